@@ -29,3 +29,15 @@ func (n *Node) ChangeAddress() {
 		return n.node.SetHost(h)
 	})
 }
+
+// SetClockRate sets the speed of the monotonic clock of the running process: at 1.1, it counts 11 seconds
+// in 10.
+func (n *Node) SetClockRate(rate float64) {
+	n.cluster.apply(fmt.Sprintf("clock of %s runs at %v", n.ID(), rate), func() error {
+		if !(rate >= 0.1 && rate <= 10) {
+			return errors.New("give a rate from 0.1 to 10")
+		}
+		n.node.SetClockRate(rate)
+		return nil
+	})
+}

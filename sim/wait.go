@@ -80,8 +80,5 @@ func (n *Node) await(ctx context.Context, problem string, condition func() bool)
 // endError is the reason for the end of a process. It matches hearsay.ErrClosed for every cause.
 type endError struct{ error }
 
-// Is reports whether target is hearsay.ErrClosed, or matched by it.
-func (e endError) Is(target error) bool { return errors.Is(hearsay.ErrClosed, target) }
-
-// Unwrap returns the cause.
-func (e endError) Unwrap() error { return e.error }
+// Unwrap returns the cause, and hearsay.ErrClosed.
+func (e endError) Unwrap() []error { return []error{e.error, hearsay.ErrClosed} }

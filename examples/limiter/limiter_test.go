@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/examples/limiter"
 	limiterv1 "github.com/hearsay-gossip/hearsay/examples/limiter/gen/limiter/v1"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -32,11 +33,12 @@ func (s *simulation) start(n *sim.Node) error {
 	return l.SetDemand(uint32(10 * (n.Index() + 1)))
 }
 
-// total returns the sum of the shares of the nodes that are running.
+// total returns the sum of the shares of the nodes that receive requests. Others send none to a node that is
+// dead for them, such as one that catches up after a split.
 func (s *simulation) total(nodes []*sim.Node) float64 {
 	sum := 0.0
 	for _, n := range nodes {
-		if n.Running() {
+		if self, _ := n.View().Get(n.ID()); n.Running() && self.Status != hearsay.StatusDead {
 			sum += s.limiters[n].Share()
 		}
 	}

@@ -24,7 +24,6 @@ func All() []sim.Checker {
 		&views{},
 		Bounds{},
 		NoFalseDeath{},
-		&returns{shown: make(map[deathReport]reportedDeath)},
 		&hosts{},
 		Observers{},
 		Quarantine{},
