@@ -30,7 +30,7 @@ RELEASED_NAMES := ./admin ./cmd/hearsay ./config ./internal/compat ./status
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: modules help run test test-sequential test-concurrent net-test ci generate fresh fmt vet lint tidy vuln cross otel grpc fuzz fuzz-long deploy-check mechanisms bench quic-peers largest compare compare-cluster compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
+.PHONY: modules help run test test-sequential test-concurrent net-test ci generate fresh fmt vet lint tidy vuln cross otel grpc fuzz fuzz-long deploy-check holders mechanisms bench quic-peers largest compare compare-cluster compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
@@ -99,6 +99,11 @@ fuzz-long: ## fuzz for an hour: also generated decoders, with FUZZINPUTS (10,000
 	@GO=$(GO) FUZZTIME=2m GENFUZZTIME=1m .ci/fuzz
 	@GO=$(GO) FUZZTIME=1m GENFUZZTIME=1m .ci/generated $(CURDIR)/.ci/fuzz
 	@GO=$(GO) .ci/generated $(GO) test ./conformance -run='^TestCorruptedInputs$$' -inputs=$(FUZZINPUTS) -timeout=0 -v
+
+holders: ## look for two holders of a shard and for lost writes in long simulations (20 minutes)
+	$(GO) test -timeout=0 ./placement/sharded -run=FaultsLose -seeds=500 -disturbed=6m
+	$(GO) test -timeout=0 ./placement/placementtest -run=Holder -holder-seeds=100
+	$(GO) test -timeout=0 ./placement/placementtest -run='Holder/n(64|300)' -holder-nodes=300
 
 mechanisms: ## switch off each mechanism of the protocol, and name a test that fails (8 minutes)
 	$(GO) run ./internal/mechanisms

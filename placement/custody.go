@@ -2,7 +2,6 @@ package placement
 
 import (
 	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -20,8 +19,8 @@ type custody struct {
 	// held has the same shards. claimed has those that the member publishes, and ripe the claims that all
 	// members know.
 	held, claimed, ripe bitset
-	// first has the shards of which this member is the first owner, by table. released are those of
-	// them that it has released to another owner.
+	// first has the shards of which this member is the first owner, by table. released are those of parting
+	// that it has released while it was.
 	table           *Table
 	first, released bitset
 	// kept has the shards of parting that this member still claims, so that the service has time to release
@@ -40,7 +39,7 @@ type custody struct {
 	lapses atomic.Uint32
 	// reviews counts the reviews.
 	reviews int
-	// hasBegun: the present review has begun something that endLag ends. hasMoved: held has changed.
+	// hasBegun: something that endLag ends has begun since the last review. hasMoved: held has changed.
 	hasBegun, hasMoved bool
 }
 
@@ -58,7 +57,7 @@ type parting struct {
 	fence uint64
 	// to is the member that gets the shard, or empty if the service has not named it yet.
 	to string
-	// endedIn is the review since which this member is not the first owner, or 0.
+	// endedIn is the first review in which this member does not hold the shard.
 	endedIn int
 }
 
@@ -87,18 +86,6 @@ func (c *custody) setTable(t *Table, self string) {
 	for shard, owners := range t.owners {
 		if len(owners) > 0 && owners[0] == self {
 			c.first.add(shard)
-		}
-	}
-	for shard, p := range c.parting {
-		switch {
-		case !c.released.has(shard):
-		case !c.first.has(shard): // the next owner has its data
-			c.released.remove(shard)
-			p.endedIn, c.hasBegun = c.reviews, true
-			c.parting[shard] = p
-		case !slices.Contains(t.owners[shard], p.to): // it does not take the shard any more
-			c.released.remove(shard)
-			delete(c.parting, shard)
 		}
 	}
 }
@@ -147,6 +134,7 @@ func (c *custody) restart(now time.Time) {
 	clear(c.held)
 	clear(c.ripe)
 	clear(c.parting)
+	clear(c.arriving)
 	clear(c.released)
 	clear(c.kept)
 	c.greatest, c.hasBegun, c.hasMoved = fence, true, true
@@ -203,6 +191,7 @@ func (c *custody) hold(shard int, previous uint64, now time.Time) {
 	}
 	delete(c.parting, shard)
 	c.kept.remove(shard)
+	c.released.remove(shard)
 	c.taken[shard].Store(fence)
 	c.held.add(shard)
 	c.hasMoved = true
@@ -237,6 +226,7 @@ func (c *custody) endLag(review int) {
 	maps.DeleteFunc(c.parting, func(shard int, p parting) bool {
 		if p.endedIn == review {
 			c.kept.remove(shard)
+			c.released.remove(shard) // if this member is still the first owner, the other one has not taken it
 		}
 		return p.endedIn == review
 	})
@@ -246,7 +236,8 @@ func (c *custody) endLag(review int) {
 // release ends the hold of a shard in favour of another owner, and returns the fencing token.
 func (c *custody) release(shard int, to string) uint64 {
 	if c.held.has(shard) {
-		c.parting[shard] = parting{fence: c.taken[shard].Swap(0), to: to}
+		c.parting[shard] = parting{fence: c.taken[shard].Swap(0), to: to, endedIn: c.reviews + 1}
+		c.hasBegun = true
 		c.held.remove(shard)
 		c.released.add(shard)
 		return c.parting[shard].fence
@@ -266,7 +257,8 @@ func (c *custody) release(shard int, to string) uint64 {
 // arrive notes that the previous holder has released a shard to this member.
 func (c *custody) arrive(shard int, fence uint64) {
 	if fence > max(c.taken[shard].Load(), c.parting[shard].fence) { // else it is an old message
-		c.arriving[shard] = arriving{fence, c.reviews}
+		c.arriving[shard] = arriving{fence, c.reviews + 1}
+		c.hasBegun = true
 		c.greatest = max(c.greatest, fence)
 	}
 }

@@ -95,6 +95,7 @@ func (s *Shards) startHolding() {
 		return
 	}
 	s.review()
+	s.watchContact()
 }
 
 // Release ends the hold of this node in favour of another owner, and returns the fencing token. Send it to
@@ -103,7 +104,8 @@ func (s *Shards) startHolding() {
 //
 // The result is 0 if this node does not hold the shard. For a few seconds after another member has become
 // the first owner, Release still returns the token. So a service can follow the owners, and then release
-// their shards. It can also repeat a call for the same owner.
+// their shards. It can also repeat a call for the same owner. If this node is still the first owner after
+// these seconds, it takes the shard again.
 func (s *Shards) Release(shard int, to string) (fence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -224,6 +224,30 @@ func TestReleaseToMemberThatCrashes(t *testing.T) {
 	h.await(10*time.Second, "after the crash", h.areAllHeld)
 }
 
+func TestReleasedShardThatNobodyTakesIsHeldAgain(t *testing.T) {
+	h := startHolders(t, sim.Options{Nodes: 3, Seed: 1}, placement.Config{Shards: 4, Copies: 2}, nil)
+	h.await(10*time.Second, "start", h.areAllHeld)
+	holder := h.shards[h.last[0].id]
+	if holder.Release(0, holder.Table().OwnersOf(0)[1]) == 0 || h.areAllHeld() {
+		t.Fatal("the shard was not released")
+	}
+	h.await(5*time.Second, "after Release", h.areAllHeld)
+}
+
+// With a pause tolerance above the pause, the view of the member stays the same.
+func TestMemberHoldsAgainAfterAPauseWithoutDeath(t *testing.T) {
+	tolerant := func(int) hearsay.Config { return hearsay.Config{PauseTolerance: 30 * time.Second} }
+	h := startHolders(t, sim.Options{Nodes: 2, Seed: 1, Config: tolerant}, placement.Config{Shards: 16}, nil)
+	h.await(10*time.Second, "start", h.areAllHeld)
+	h.run(10 * time.Second)
+	h.Node("n1").Pause(6 * time.Second)
+	h.run(6 * time.Second)
+	if h.areAllHeld() {
+		t.Fatal("the paused member holds its shards")
+	}
+	h.await(5*time.Second, "after the pause", h.areAllHeld)
+}
+
 func TestTakeIgnoresInvalidTokens(t *testing.T) {
 	h := startHolders(t, sim.Options{Nodes: 3, Seed: 1}, placement.Config{Shards: 4}, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
@@ -291,15 +315,13 @@ func TestMemberWithOldTableKeepsItsShards(t *testing.T) {
 	h.await(time.Second, "after the update", func() bool { return h.areAllHeld() && h.held("n0") < count })
 }
 
-// While n0 was paused, others have taken its shards. It does not hold them when it returns, also if its
-// placement does not know that yet.
-func TestPausedMemberWithOldTableHoldsNothing(t *testing.T) {
+// While n0 was paused, others have taken its shards. When it returns, it must claim them again, also if its
+// placement does not know that yet. The rule of startSlow finds two holders, and an old token.
+func TestPausedMemberWithOldTableClaimsItsShardsAgain(t *testing.T) {
 	h, isSlow := startSlow(t)
 	h.Node("n0").Pause(20 * time.Second)
+	h.await(20*time.Second, "takeover", func() bool { return h.held("n1", "n2") == 16 })
 	h.run(40 * time.Second)
-	if count := h.held("n0"); count > 0 {
-		t.Errorf("n0 holds %d shards", count)
-	}
 	*isSlow = false
 	h.await(10*time.Second, "after the update", func() bool { return h.areAllHeld() && h.held("n0") > 0 })
 }

@@ -14,8 +14,8 @@ type reviewer struct {
 	// reach may hold shards.
 	view  *hearsay.View
 	waits int
-	// isRetrying: a review is due because the node had no contact.
-	isRetrying bool
+	// wasInContact: the node had contact in the latest review.
+	wasInContact bool
 	// isReviewDue: a review is due because the service has released shards.
 	isReviewDue bool
 	// isConfirming: this node waits until all members know its claims.
@@ -23,13 +23,10 @@ type reviewer struct {
 }
 
 const (
-	// retryInterval is the time between reviews while the node has no contact.
-	retryInterval = 250 * time.Millisecond
+	// watchInterval is the time between two looks at the contact of the node.
+	watchInterval = 250 * time.Millisecond
 	// releaseDelay is the time from a call of Release to the review that publishes it.
 	releaseDelay = time.Millisecond
-	// maxConfirming is the number of members up to which a node asks all of them whether they know its claims.
-	// In larger clusters, it waits for Contact.Lag.
-	maxConfirming = 100
 )
 
 // review updates the claims of this member, and takes the shards for which the time has come.
@@ -41,7 +38,7 @@ func (s *Shards) review() {
 	contact, view, now := s.contact.Contact(), s.node.View(), s.now()
 	isInContact := s.isInContact(contact)
 	r.reviews++
-	r.hasBegun, r.hasMoved = false, false
+	r.hasMoved, r.wasInContact = false, isInContact
 	review := r.reviews
 	if isInContact {
 		if wait := r.waitAfter(contact, view); wait > 0 {
@@ -65,19 +62,34 @@ func (s *Shards) review() {
 	}
 	if isInContact {
 		r.take(others, r.waits == 0, now)
-	} else if !r.isRetrying {
-		r.isRetrying = true
-		s.reviewAfter(retryInterval, func() { r.isRetrying = false })
 	}
 	if r.hasBegun {
+		r.hasBegun = false
 		s.reviewAfter(contact.Lag, func() { r.endLag(review) })
 	}
-	if isInContact && !r.isConfirming && view.Len() <= maxConfirming && r.hasUnripe() {
+	if isInContact && !r.isConfirming && r.hasUnripe() {
 		s.confirm(contact.Lag)
 	}
 	if r.hasMoved {
 		s.replace(s.Table()) // wakes loops over Tables
 	}
+}
+
+// watchContact begins a review when the node has contact again. No event reports that: after a short pause,
+// the view is the same.
+func (s *Shards) watchContact() {
+	s.node.After(watchInterval, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.isClosed {
+			return
+		}
+		r, contact := s.reviewer, s.contact.Contact()
+		if s.isInContact(contact) != r.wasInContact || contact.Lapses != r.lapses.Load() {
+			s.review()
+		}
+		s.watchContact()
+	})
 }
 
 // confirm waits until all members know the present claims, for up to a time.

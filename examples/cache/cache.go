@@ -9,7 +9,7 @@ import (
 const maxValueBytes = 1 << 20
 
 // cache has the values of the keys that this member holds or has a copy of. It implements
-// sharded.Data.
+// sharded.Store.
 type cache struct {
 	mu     sync.Mutex
 	values map[string][]byte

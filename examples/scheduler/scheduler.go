@@ -36,7 +36,7 @@ type job struct {
 	Runs  int       // the number of runs that have begun
 }
 
-// scheduler runs the jobs that this member holds. It implements sharded.Data.
+// scheduler runs the jobs that this member holds. It implements sharded.Store.
 type scheduler struct {
 	service *sharded.Service
 	client  *http.Client
@@ -124,8 +124,9 @@ func (s *scheduler) list(w http.ResponseWriter, _ *http.Request) {
 
 // startDue starts the runs that are due. It passes each one to start, which is a go statement.
 func (s *scheduler) startDue(start func(run func())) {
-	for name, j := range s.held() {
-		if j.Next.After(s.now()) || !s.setRunning(name, true) {
+	held := s.held()
+	for _, name := range slices.Sorted(maps.Keys(held)) {
+		if held[name].Next.After(s.now()) || !s.setRunning(name, true) {
 			continue
 		}
 		start(func() {

@@ -110,7 +110,7 @@ func (sh *shard) followers() (ids []string) {
 
 // confirm returns when enough other members have all changes. The caller can change the shard.
 func (s *Service) confirm(ctx context.Context, sh *shard) error {
-	for s.holds(sh) {
+	for wait := retryInterval; s.holds(sh); wait = longer(wait) {
 		owners := s.shards.Table().OwnersOf(sh.number)
 		targets := sh.followers()
 		if !s.hasCopies(sh) {
@@ -136,7 +136,7 @@ func (s *Service) confirm(ctx context.Context, sh *shard) error {
 			sh.mu.Unlock()
 			return nil
 		}
-		if s.pause(ctx, retryInterval, never) != nil {
+		if s.pause(ctx, wait, never) != nil {
 			break
 		}
 	}

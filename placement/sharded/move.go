@@ -13,9 +13,15 @@ const (
 	// before later ones.
 	retryInterval    = 10 * time.Millisecond
 	maxRetryInterval = time.Second
+	// maxRequestRetryInterval replaces maxRetryInterval while a client waits.
+	maxRequestRetryInterval = 250 * time.Millisecond
 	// takeTimeout limits the message that passes a shard on. Later, the other member takes it anyway.
 	takeTimeout = time.Second
 )
+
+// longer returns the time before the next repetition of a request. A handover takes milliseconds, but after a
+// crash all requests for the keys of a member wait for seconds.
+func longer(wait time.Duration) time.Duration { return min(wait+wait/2, maxRequestRetryInterval) }
 
 // step is the next work of a member for a shard.
 type step int
@@ -162,6 +168,10 @@ func (s *Service) do(sh *shard, step step, member string) (hasProgress bool) {
 func (s *Service) pass(sh *shard, to string) bool {
 	if s.lock(s.ctx, sh, true) != nil { // the last change has ended
 		return false
+	}
+	if step, next := s.next(sh); step != stepPass || next != to { // there were more changes, or owners
+		s.unlock(sh)
+		return true
 	}
 	fence := s.shards.Release(sh.number, to)
 	sh.mu.Lock()

@@ -117,7 +117,7 @@ func (s *Service) route(r request) *answer {
 	ctx, cancel := s.node.WithTimeout(r.Context(), s.config.Timeout)
 	defer cancel()
 	var last, uncertain error // of an attempt, and of one that may have made the change
-	for ctx.Err() == nil && (uncertain == nil || r.isRepeatable()) {
+	for wait := retryInterval; ctx.Err() == nil && (uncertain == nil || r.isRepeatable()); wait = longer(wait) {
 		table := s.shards.Table()
 		a, err := s.attempt(ctx, r, table.Owner([]byte(r.key)))
 		if err == nil {
@@ -126,7 +126,7 @@ func (s *Service) route(r request) *answer {
 		if last = err; r.isChange() && !errors.Is(err, ErrMoved) && !errors.Is(err, errUnsent) {
 			uncertain = err
 		}
-		if s.pause(ctx, retryInterval, func() bool { return s.shards.Table() != table }) != nil {
+		if s.pause(ctx, wait, func() bool { return s.shards.Table() != table }) != nil {
 			break
 		}
 	}

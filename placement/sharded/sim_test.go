@@ -70,6 +70,9 @@ type cluster struct {
 	requests int
 	slowest  time.Duration
 	loading  int // the functions of load that still run
+	// stopping is the node of the last planned restart, and stopped its service at that time.
+	stopping *sim.Node
+	stopped  *Service
 }
 
 const clientID = "client"
@@ -78,7 +81,7 @@ func simulate(t *testing.T, seed uint64, nodes, copies int) *cluster {
 	c := &cluster{t: t, copies: copies, services: map[string]*Service{}, stores: map[string]store{}}
 	var err error
 	c.Cluster, err = sim.New(sim.Options{Nodes: nodes, Seed: seed, Main: c.start, Config: func(int) hearsay.Config {
-		return hearsay.Config{Services: map[string]string{"http": ":80"}}
+		return hearsay.Config{Services: map[string]string{"http": ":80"}, StateFile: "state"}
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -165,14 +168,14 @@ func (c *cluster) send(method, node, key, value string) (status int, body string
 }
 
 // load sends requests for some keys, one after the other for each key.
-func (c *cluster) load(keys int, until time.Duration) {
+func (c *cluster) load(keys int, maxGap, until time.Duration) {
 	for i := range keys {
 		c.loading++
 		c.client.Go(func() {
 			defer func() { c.loading-- }()
 			for n := 0; c.Now() < until; n++ {
 				c.request(fmt.Sprint("key", i), n)
-				_ = c.client.Await(c.client.Context(time.Duration(c.Rand().IntN(int(500*time.Millisecond)))), func() bool { return false })
+				_ = c.client.Await(c.client.Context(time.Duration(c.Rand().IntN(int(maxGap)))), func() bool { return false })
 			}
 		})
 	}
@@ -253,7 +256,7 @@ func TestRollingRestartLosesNothing(t *testing.T) {
 		t.Run(fmt.Sprint(copies, " copies"), func(t *testing.T) {
 			sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 				c := simulate(t, seed, 4, copies)
-				c.load(20, c.Now()+time.Minute)
+				c.load(20, 500*time.Millisecond, c.Now()+time.Minute)
 				for _, n := range c.Nodes()[:4] {
 					c.run(time.Second)
 					c.stop(n, time.Second)
@@ -268,12 +271,13 @@ func TestRollingRestartLosesNothing(t *testing.T) {
 	}
 }
 
-// restart is a planned restart, as a fault for Disturb.
+// restart is a planned restart, as a fault for Disturb. As in a rolling restart, one member stops at a time.
 func (c *cluster) restart(n *sim.Node, d time.Duration) {
 	s := c.services[n.ID()]
-	if s == nil || !n.Running() {
+	if s == nil || !n.Running() || c.stopping != nil && c.stopping.Running() && c.services[c.stopping.ID()] == c.stopped {
 		return
 	}
+	c.stopping, c.stopped = n, s
 	generation := n.Generation()
 	n.Go(func() {
 		if err := s.Stop(n.Context(10 * time.Minute)); err == nil {
@@ -317,8 +321,10 @@ func (c *cluster) settle() {
 // crash crashes a node. The data of which it has the only copy is lost.
 func (c *cluster) crash(n *sim.Node, d time.Duration) {
 	if c.copies == 1 && n.Running() {
-		for key := range c.stores[n.ID()] {
-			c.writes.Lose(key)
+		for _, sh := range c.services[n.ID()].all {
+			for key := range sh.byKey { // also the deleted ones
+				c.writes.Lose(key)
+			}
 		}
 	}
 	n.CrashFor(d)
@@ -331,7 +337,7 @@ func TestFaultsLoseOnlyCrashedData(t *testing.T) {
 			sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 				c := simulate(t, seed, 5, copies)
 				c.isForgetful = true
-				c.load(10, c.Now()+*disturbed)
+				c.load(10, 10*time.Second, c.Now()+*disturbed)
 				faults := []func(*sim.Node, time.Duration){(*sim.Node).Pause, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff, c.restart, c.crash}
 				if copies == 2 {
 					faults = faults[:5]
@@ -352,7 +358,7 @@ func TestFaultsLoseOnlyCrashedData(t *testing.T) {
 func TestCrashLosesNothingWithTwoCopies(t *testing.T) {
 	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 		c := simulate(t, seed, 4, 2)
-		c.load(20, c.Now()+2*time.Minute)
+		c.load(20, 500*time.Millisecond, c.Now()+2*time.Minute)
 		for range 4 {
 			n := c.Nodes()[c.Rand().IntN(4)]
 			c.run(time.Duration(c.Rand().IntN(int(5 * time.Second))))

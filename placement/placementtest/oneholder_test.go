@@ -1,0 +1,169 @@
+package placementtest_test
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/placement/placementtest"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+var (
+	seedCount = flag.Int("holder-seeds", 2, "number of seeds for each size of a cluster with holders")
+	maxNodes  = flag.Int("holder-nodes", 20, "greatest size of a cluster with holders, up to 300")
+)
+
+const heldShards = 16
+
+// holders is a cluster whose members hold shards.
+type holders struct {
+	*sim.Cluster
+	t      *testing.T
+	rule   placementtest.OneHolder
+	shards map[*sim.Node]*placement.Shards
+}
+
+// forSizes runs a test with clusters of all sizes from a least one, in which each shard has a holder.
+func forSizes(t *testing.T, least int, test func(h *holders)) {
+	for _, nodes := range []int{2, 3, 4, 5, 8, 20, 64, 300} {
+		if nodes < least || nodes > *maxNodes {
+			continue
+		}
+		t.Run(fmt.Sprint("n", nodes), func(t *testing.T) {
+			sim.Seeds(t, *seedCount, func(t *testing.T, seed uint64) { test(startHolders(t, nodes, seed)) })
+		})
+	}
+}
+
+func startHolders(t *testing.T, nodes int, seed uint64) *holders {
+	h := &holders{t: t, shards: map[*sim.Node]*placement.Shards{}}
+	var err error
+	h.Cluster, err = sim.New(sim.Options{Nodes: nodes, Seed: seed, Main: func(n *sim.Node) error {
+		replica, err := sim.Open(n, placement.NewReplica())
+		if err != nil {
+			return err
+		}
+		h.shards[n], err = placementtest.Open(n, replica, placement.Config{Shards: heldShards}, nil)
+		h.rule.Add(n, h.shards[n])
+		return err
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(h.Close)
+	next := time.Duration(0)
+	h.Always("one holder", func() error {
+		if nodes > 8 && h.Now() < next { // the cost of a check at each instant grows with n²
+			return nil
+		}
+		next = h.Now() + 20*time.Millisecond
+		return h.rule.Check()
+	})
+	h.await(time.Minute, h.areAllHeld)
+	h.run(10 * time.Second)
+	return h
+}
+
+// holder returns the member that holds a shard, or nil.
+func (h *holders) holder(shard int) *sim.Node {
+	for _, n := range h.Nodes() {
+		if s := h.shards[n]; s != nil && n.Running() && s.HoldsShard(shard) {
+			return n
+		}
+	}
+	return nil
+}
+
+func (h *holders) areAllHeld() bool {
+	for shard := range heldShards {
+		if h.holder(shard) == nil {
+			return false
+		}
+	}
+	return true
+}
+
+func (h *holders) run(d time.Duration) {
+	h.t.Helper()
+	if err := h.Run(d); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+// await returns the time until a condition holds.
+func (h *holders) await(limit time.Duration, condition func() bool) time.Duration {
+	h.t.Helper()
+	since := h.Now()
+	for !condition() {
+		if h.Now()-since > limit {
+			for _, n := range h.Nodes() {
+				h.t.Logf("%v: %+v", n, n.Contact())
+			}
+			h.t.Fatalf("%v: no result after %v", h.Now(), limit)
+		}
+		h.run(20 * time.Millisecond)
+	}
+	return h.Now() - since
+}
+
+// slow makes a host stand still for most of a time.
+func (h *holders) slow(n *sim.Node, d time.Duration) {
+	stall := time.Duration(h.Rand().Int64N(int64(2 * time.Second)))
+	for at := time.Duration(0); at < d; at += stall + 50*time.Millisecond {
+		h.At(h.Now()+at, func() { n.Pause(stall) })
+	}
+}
+
+// lose drops a part of the datagrams of a node in one direction.
+func (h *holders) lose(n *sim.Node, d time.Duration) {
+	from, to := n, (*sim.Node)(nil)
+	if h.Rand().IntN(2) == 0 {
+		from, to = to, from
+	}
+	h.SetLink(from, to, sim.Link{Latency: time.Millisecond, Loss: h.Rand().Float64()})
+	h.At(h.Now()+d, func() { h.SetLink(from, to, sim.Link{Latency: time.Millisecond}) })
+}
+
+// drift makes the clock of a node up to 10 % too fast or too slow.
+func (h *holders) drift(n *sim.Node, _ time.Duration) { n.SetClockRate(0.9 + 0.2*h.Rand().Float64()) }
+
+func TestRandomFaultsNeverCauseTwoHolders(t *testing.T) {
+	forSizes(t, 2, func(h *holders) {
+		faults := []func(*sim.Node, time.Duration){
+			(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff,
+			h.slow, h.lose, h.drift,
+		}
+		for i, fault := range faults { // in a large cluster, most members hold nothing
+			faults[i] = func(n *sim.Node, d time.Duration) {
+				if holder := h.holder(h.Rand().IntN(heldShards)); holder != nil {
+					n = holder
+				}
+				fault(n, d)
+			}
+		}
+		h.Disturb(3*time.Minute, faults...)
+		h.run(3 * time.Minute)
+		h.await(10*time.Minute, h.areAllHeld) // more than the longest return delay
+	})
+}
+
+func TestNextHolderBeginsSoonAfterACrashIsDetected(t *testing.T) {
+	forSizes(t, 3, func(h *holders) {
+		crashed := h.holder(0)
+		crashed.Crash()
+		witness := h.Nodes()[(crashed.Index()+1)%len(h.Nodes())]
+		detection := h.await(time.Minute, func() bool {
+			m, _ := witness.View().Get(crashed.ID())
+			return m.Status == hearsay.StatusDead
+		})
+		takeover := h.await(time.Minute, h.areAllHeld)
+		h.t.Logf("detected after %v, and all shards are held %v later", detection, takeover)
+		if takeover > 2*time.Second {
+			h.t.Error("want at most 2s")
+		}
+	})
+}
