@@ -5,6 +5,7 @@ TRANSPORT  ?= udp
 FUZZTIME   ?= 5s
 FUZZINPUTS ?= 10000000
 PEERS      ?= 1000
+AGENTS     ?= 200
 BENCH      ?= .
 BENCHCOUNT ?= 6
 SIZES      ?= 16,128
@@ -30,7 +31,7 @@ RELEASED_NAMES := ./admin ./cmd/hearsay ./config ./internal/compat ./status
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: modules help run test test-sequential test-concurrent net-test ci generate fresh fmt vet lint tidy vuln cross otel grpc fuzz fuzz-long deploy-check holders mechanisms bench quic-peers largest compare compare-cluster compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
+.PHONY: modules help run test test-sequential test-concurrent net-test fleet ci generate fresh fmt vet lint tidy vuln cross otel grpc fuzz fuzz-long deploy-check holders mechanisms bench quic-peers largest compare compare-cluster large-clusters compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
@@ -50,6 +51,9 @@ test-concurrent: ## run all other tests, with the race detector if there is a C 
 
 net-test: ## test clusters of processes in network namespaces; skipped without Linux and root
 	@GO=$(GO) .ci/net-test
+
+fleet: ## measure AGENTS (200) agents in network namespaces, over each transport; needs Linux and root
+	@GO=$(GO) .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS)
 
 ci: fresh fmt vet ## run all checks that a change must pass before it is merged
 	@.ci/beside "$(MAKE) --no-print-directory test-concurrent net-test" "$(MAKE) --no-print-directory lint tidy cross test-sequential fuzz"
@@ -123,6 +127,10 @@ compare: ## compare the codecs with other implementations; fails if they are too
 
 compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; takes 4 minutes
 	cd internal/compare && $(GO) run ./cluster -n $(SIZES)
+
+large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; takes 4 minutes
+	cd internal/compare && $(GO) run ./cluster -n 256 -only 'hearsay, QUIC' -one-by-one=false
+	cd internal/compare && $(GO) run ./cluster -n 1000 -only hearsay -one-by-one=false
 
 compare-ring: ## compare the traffic of package placement with the hash ring of Mimir and Loki; takes 5 minutes
 	cd internal/compare/ring && $(GO) run .

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,8 @@ type plan struct {
 	Library string
 	Size    int
 	Sealed  bool
+	// OneByOne: each node starts when the previous one has joined.
+	OneByOne bool
 	// Quiet is the time for which the cluster is measured without updates.
 	Quiet time.Duration
 	// Updates, Leaves and Crashes are the numbers of these events.
@@ -21,15 +24,20 @@ type plan struct {
 
 // The maximum times for which an event is awaited.
 const (
-	joinLimit   = 20 * time.Second
+	joinLimit   = time.Minute
 	settleLimit = 15 * time.Second
 	updateLimit = 4 * time.Second
 	leaveLimit  = 10 * time.Second
 	crashLimit  = 40 * time.Second
 )
 
-// updateBytes is the size of the value in an update.
-const updateBytes = 100
+// updateBytes is the size of the value in an update, and writeBytes that in a large one.
+const (
+	updateBytes = 100
+	writeBytes  = 1000
+)
+
+func nodeID(i int) string { return fmt.Sprintf("node-%03d", i) }
 
 // experiment is one cluster and its measurements.
 type experiment struct {
@@ -48,6 +56,17 @@ type node struct {
 // runCluster runs a cluster in this process and returns its measurements.
 func runCluster(p plan) (samples, error) {
 	e := &experiment{plan: p, library: openLibrary(p.Library, p.Sealed), nodes: make([]node, p.Size), results: samples{}}
+	if p.Library == nameQUIC {
+		dir, err := os.MkdirTemp("", "certificates")
+		if err != nil {
+			return nil, err
+		}
+		defer os.RemoveAll(dir)
+		if err := (quicLibrary{dir}).issue(p.Size); err != nil {
+			return nil, err
+		}
+		e.library = quicLibrary{dir}
+	}
 	idle := currentFootprint()
 	if err := e.join(); err != nil {
 		return nil, err
@@ -61,10 +80,20 @@ func runCluster(p plan) (samples, error) {
 			return nil, err
 		}
 	}
+	if p.Updates > 0 && p.Library != nameMemberlist { // its metadata has at most 512 bytes
+		for i := range min(p.Updates, 3) {
+			if err := e.write(i); err != nil {
+				return nil, err
+			}
+		}
+	}
 	for range p.Leaves {
-		if err := e.leave(); err != nil {
+		var err error
+		packets, _ := e.cost(func() { err = e.leave() })
+		if err != nil {
 			return nil, err
 		}
+		e.results.add(leavePackets, packets)
 	}
 	if p.Crashes > 0 {
 		e.crash()
@@ -75,13 +104,13 @@ func runCluster(p plan) (samples, error) {
 	return e.results, nil
 }
 
-// join starts one node, and then all other nodes at the same time with the first one as their
-// seed. It returns when the traffic has settled.
+// join starts one node, and then all other nodes with the first one as their seed.
+// It returns when the traffic has settled.
 func (e *experiment) join() error {
 	before, begin := usageOf(nil), time.Now()
 	failed := make([]error, e.Size)
 	start := func(i int, seed string) {
-		id := fmt.Sprintf("node-%03d", i)
+		id := nodeID(i)
 		started, err := e.library.start(id, seed)
 		e.nodes[i], failed[i] = node{id, started}, err
 	}
@@ -90,9 +119,15 @@ func (e *experiment) join() error {
 		return failed[0]
 	}
 	seed := e.nodes[0].address()
+	ctx, cancel := context.WithTimeout(context.Background(), joinLimit)
+	defer cancel()
 	var starting sync.WaitGroup
 	for i := 1; i < e.Size; i++ {
-		starting.Go(func() { start(i, seed) })
+		if !e.OneByOne {
+			starting.Go(func() { start(i, seed) })
+		} else if start(i, seed); failed[i] == nil {
+			failed[i] = e.nodes[i].waitJoined(ctx)
+		}
 	}
 	starting.Wait()
 	for i, err := range failed {
@@ -102,6 +137,12 @@ func (e *experiment) join() error {
 		}
 	}
 	took := await(begin, joinLimit, conditions(e.nodes, func(m member) bool { return m.seesAll(e.Size) }))
+	if e.OneByOne {
+		e.results.addTime(serialTime, percentile(took, 100))
+		e.settle()
+		e.results.add(serialPackets, float64(sent(e.nodes).packets))
+		return nil
+	}
 	e.results.addTime(joinTime, percentile(took, 100))
 	e.results.add(joinPackets, float64(sent(e.nodes).packetBytes))
 	e.settle()
@@ -162,6 +203,38 @@ func (e *experiment) update(i int) error {
 	e.results.addTime(updateHalf, percentile(took, 50))
 	e.results.addTime(updateMost, percentile(took, 99))
 	e.results.addTime(updateAll, percentile(took, 100))
+	return failed
+}
+
+// cost returns the traffic of a change: that from its beginning until the cluster is quiet, less that of a
+// quiet cluster in this time.
+func (e *experiment) cost(change func()) (packets, bytes float64) {
+	nodes := e.nodes
+	e.settle()
+	before, begin := sent(nodes), time.Now()
+	change()
+	e.settle()
+	used, nodeSeconds := sent(nodes).minus(before), time.Since(begin).Seconds()*float64(len(e.nodes))
+	quiet := func(m metric) float64 {
+		if e.Quiet == 0 {
+			return 0
+		}
+		return nodeSeconds * e.results[m].median()
+	}
+	return float64(used.packets) - quiet(quietPackets), float64(used.packetBytes) - quiet(quietBytes)
+}
+
+// write measures the traffic of a large update.
+func (e *experiment) write(i int) (failed error) {
+	writer, others := split(e.nodes, i)
+	value := fmt.Sprintf("%0*d", writeBytes, i)
+	_, bytes := e.cost(func() {
+		begin := time.Now()
+		failed = writer.update(context.Background(), value)
+		took := await(begin, updateLimit, conditions(others, func(m member) bool { return m.seesMeta(writer.id, value) }))
+		e.results.addTime(writeAll, percentile(took, 100))
+	})
+	e.results.add(writePayload, bytes/float64(len(e.nodes)))
 	return failed
 }
 

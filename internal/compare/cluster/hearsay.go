@@ -3,8 +3,12 @@ package main
 import (
 	"context"
 	"net/netip"
+	"os"
+	"path/filepath"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/transport/quic"
+	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -29,7 +33,11 @@ func (l hearsayLibrary) start(id, seed string) (member, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := hearsay.Config{NodeID: id, Cluster: clusterName, Transport: transport}
+	return startHearsay(hearsay.Config{NodeID: id, Transport: transport}, seed, framing)
+}
+
+func startHearsay(cfg hearsay.Config, seed string, framing uint64) (member, error) {
+	cfg.Cluster = clusterName
 	if seed != "" {
 		cfg.Seeds = []string{seed}
 	}
@@ -48,6 +56,35 @@ func (l hearsayLibrary) transport() (udp.Config, uint64, error) {
 	}
 	keys, err := udp.NewKeyring(udp.Key(l.key))
 	return udp.Config{Listen: loopback, Keys: keys}, sealedFraming, err
+}
+
+// quicLibrary starts nodes over QUIC, with the certificates in a folder. Their traffic is that of the
+// envelopes alone, without the headers, acknowledgements and handshakes of QUIC.
+type quicLibrary struct{ dir string }
+
+// issue writes the certificates of a cluster.
+func (l quicLibrary) issue(size int) error {
+	ca, err := devca.New(clusterName, devca.Options{})
+	if err != nil {
+		return err
+	}
+	for i := range size {
+		pair, err := ca.Issue(nodeID(i), devca.Options{})
+		if err != nil {
+			return err
+		}
+		if err := pair.Write(l.dir, false); err != nil {
+			return err
+		}
+	}
+	return os.WriteFile(filepath.Join(l.dir, "ca.pem"), ca.Pair.CertPEM(), 0o600)
+}
+
+func (l quicLibrary) start(id, seed string) (member, error) {
+	return startHearsay(hearsay.Config{NodeID: id, Transport: quic.Config{
+		Listen:   netip.MustParseAddrPort("127.0.0.1:0"),
+		CertFile: filepath.Join(l.dir, id+".pem"), KeyFile: filepath.Join(l.dir, id+".key"), CAFile: filepath.Join(l.dir, "ca.pem"),
+	}}, seed, 0)
 }
 
 type hearsayMember struct {
@@ -87,6 +124,8 @@ func (m *hearsayMember) seesGone(id string) bool {
 	other, _ := m.node.View().Get(id)
 	return !other.Status.Live()
 }
+
+func (m *hearsayMember) waitJoined(ctx context.Context) error { return m.node.WaitJoined(ctx) }
 
 func (m *hearsayMember) update(_ context.Context, value string) error {
 	return m.node.Metadata().SetLabelsEntry(label, value)

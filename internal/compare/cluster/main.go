@@ -5,7 +5,9 @@
 //
 // Each cluster runs alone in a process of its own, with the default configuration of its library:
 // memberlist's LAN configuration over UDP and TCP, and hearsay over UDP. Both run in plaintext and
-// encrypted. The variants take turns in several rounds, and the tables show medians. Every round
+// encrypted, and hearsay also over QUIC.
+//
+// The variants take turns in several rounds, and the tables show medians. Every round
 // measures how the nodes join. The first round also measures everything else.
 package main
 
@@ -17,6 +19,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -31,6 +34,8 @@ func main() {
 	flag.IntVar(&c.full.Updates, "updates", 6, "number of updates")
 	flag.IntVar(&c.full.Leaves, "leaves", 3, "number of nodes that leave, one after the other")
 	flag.IntVar(&c.full.Crashes, "crashes", 3, "number of nodes that crash, at the same time")
+	flag.StringVar(&c.only, "only", "", `run one variant, such as "hearsay" or "hearsay, QUIC"`)
+	flag.BoolVar(&c.oneByOne, "one-by-one", true, "also let the nodes join one after the other")
 	planned := flag.String("plan", "", "run one cluster that is described by this JSON, and print its measurements (used for child processes)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -38,6 +43,8 @@ func main() {
 	err := c.setSizes(*sizes)
 	switch {
 	case err != nil:
+	case c.only != "" && !slices.ContainsFunc(variants, func(v variant) bool { return v.String() == c.only }):
+		err = fmt.Errorf("-only %q: give one of %q", c.only, variants)
 	case *planned != "":
 		err = runPlan(*planned)
 	default:
@@ -51,8 +58,10 @@ func main() {
 
 // comparison describes all runs.
 type comparison struct {
-	sizes  []int
-	rounds int
+	sizes    []int
+	rounds   int
+	only     string
+	oneByOne bool
 	// full is the plan of the first round. The other rounds only start the nodes.
 	full plan
 }
@@ -98,7 +107,14 @@ func (c *comparison) run(ctx context.Context) error {
 func (c *comparison) runSize(n int, run func(variant, plan) error) error {
 	for round := range c.rounds {
 		for _, v := range variants {
-			if err := run(v, c.plan(v, n, round)); err != nil {
+			if c.only != "" && c.only != v.String() {
+				continue
+			}
+			err := run(v, c.plan(v, n, round))
+			if err == nil && c.oneByOne {
+				err = run(v, plan{Library: v.library, Sealed: v.sealed, Size: n, OneByOne: true})
+			}
+			if err != nil {
 				return fmt.Errorf("%d nodes, %v: %w", n, v, err)
 			}
 		}

@@ -20,6 +20,8 @@ type member interface {
 	// seesGone reports whether another member is no longer among the live members.
 	seesGone(id string) bool
 
+	// waitJoined returns when a program would go on after the start of this member.
+	waitJoined(ctx context.Context) error
 	// update changes the metadata of this member. It may wait until the update was sent, or
 	// until ctx ends, which is not an error.
 	update(ctx context.Context, value string) error
@@ -54,6 +56,7 @@ type library interface {
 // The names of the libraries in tables.
 const (
 	nameHearsay    = "hearsay"
+	nameQUIC       = "hearsay, QUIC"
 	nameMemberlist = "memberlist"
 )
 
@@ -68,5 +71,5 @@ func openLibrary(name string, sealed bool) library {
 	if name == nameMemberlist {
 		return memberlistLibrary{key}
 	}
-	return hearsayLibrary{key}
+	return hearsayLibrary{key: key}
 }

@@ -75,6 +75,9 @@ func (m *memberlistMember) seesGone(id string) bool {
 	return m.gone[id]
 }
 
+// waitJoined has nothing to wait for, because Memberlist.Join blocks.
+func (m *memberlistMember) waitJoined(context.Context) error { return nil }
+
 func (m *memberlistMember) update(ctx context.Context, value string) error {
 	m.mu.Lock()
 	m.ownMeta = value

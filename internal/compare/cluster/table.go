@@ -25,7 +25,7 @@ func (c variant) String() string {
 
 // variants is the order of the columns, and of the runs in each round.
 var variants = []variant{
-	{nameMemberlist, false}, {nameHearsay, false}, {nameMemberlist, true}, {nameHearsay, true},
+	{nameMemberlist, false}, {nameHearsay, false}, {nameMemberlist, true}, {nameHearsay, true}, {nameQUIC, false},
 }
 
 // row is one line of the table.
@@ -44,11 +44,16 @@ var rows = []row{
 	{settledPackets, "UDP payload until the cluster is quiet, KB", 1e3},
 	{settledStreams, "TCP payload until the cluster is quiet, KB", 1e3},
 	{settledCPU, "CPU until the cluster is quiet, ms", milli},
+	{serialTime, "the nodes join one by one: all see all members after, s", 1},
+	{serialPackets, "datagrams until the cluster is quiet", 1},
 	{updateHalf, "an update of 100 bytes reaches half of the members, ms", milli},
 	{updateMost, "99 % of the members, ms", milli},
 	{updateAll, "all members, ms", milli},
+	{writeAll, "an update of 1,000 bytes reaches all members, ms", milli},
+	{writePayload, "UDP payload for each member, B", 1},
 	{leaveKnown, "a node leaves: all members know after, ms", milli},
 	{leaveGone, "removed from all member lists after, ms", milli},
+	{leavePackets, "datagrams", 1},
 	{crashFirst, "a node crashes: first declared dead after, s", 1},
 	{crashRest, "then shown as dead by all after, ms (resolution 2 ms)", milli},
 	{quietPackets, "quiet cluster, per node: datagrams per s", 1},
@@ -73,7 +78,7 @@ func table(results map[variant]samples) string {
 			b.WriteString(" | ×")
 		}
 	}
-	b.WriteString(" |\n|---|---:|---:|---:|---:|---:|---:|\n")
+	b.WriteString(" |\n|---|---:|---:|---:|---:|---:|---:|---:|\n")
 	for _, r := range rows {
 		if !r.isMeasured(results) {
 			continue
