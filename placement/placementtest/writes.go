@@ -23,6 +23,7 @@ type written struct {
 	// open has the values without an acknowledgement, and all has all values.
 	open, all []string
 	isLost    bool
+	losses    int // calls of Lose
 }
 
 func (w *Writes) of(key string) *written {
@@ -40,9 +41,10 @@ func (w *Writes) of(key string) *written {
 func (w *Writes) Begin(key, value string) (end func(isAcknowledged bool)) {
 	k := w.of(key)
 	k.open, k.all = append(k.open, value), append(k.all, value)
+	losses := k.losses
 	return func(isAcknowledged bool) {
 		if isAcknowledged {
-			k.last, k.isLost = value, false
+			k.last, k.isLost = value, k.losses > losses // the answer can outlive its sender
 			k.open = slices.DeleteFunc(k.open, func(v string) bool { return v == value })
 		}
 	}
@@ -50,7 +52,11 @@ func (w *Writes) Begin(key, value string) (end func(isAcknowledged bool)) {
 
 // Lose notes that the service may have lost the last value of a key, because all members with a copy of it
 // have crashed. Until the next write, a client can read nothing, or any older value.
-func (w *Writes) Lose(key string) { w.of(key).isLost = true }
+func (w *Writes) Lose(key string) {
+	k := w.of(key)
+	k.isLost = true
+	k.losses++
+}
 
 // Read returns an error if a client must not read a value: it is older than an acknowledged write, or was
 // never written.

@@ -30,3 +30,13 @@ func TestWritesFindLostWrite(t *testing.T) {
 	w.Begin("k", "")(true)
 	allows("after a deletion", map[string]bool{"": true, "a": false, "c": false})
 }
+
+func TestCrashWhileTheAnswerIsOnItsWay(t *testing.T) {
+	var writes placementtest.Writes
+	end := writes.Begin("key", "blue")
+	writes.Lose("key")
+	end(true)
+	if err := writes.Read("key", ""); err != nil {
+		t.Error(err)
+	}
+}

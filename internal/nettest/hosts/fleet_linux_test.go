@@ -21,7 +21,7 @@ var (
 
 const (
 	fleetSeeds   = 3
-	fleetTimeout = 3 * time.Minute
+	fleetTimeout = time.Minute
 	// An idle fleet is measured for idleTime, after calmTime.
 	calmTime, idleTime = 10 * time.Second, 10 * time.Second
 )
@@ -41,6 +41,7 @@ type fleet struct {
 type fleetAgent struct {
 	cmd        *exec.Cmd
 	generation string
+	lastLine   string
 	// statuses has the status of each member, and counts the number of members with each status.
 	statuses map[string]string
 	counts   map[string]int
@@ -63,6 +64,7 @@ func TestFleet(t *testing.T) {
 				if cells[label] == "" {
 					labels = append(labels, label)
 				}
+				t.Logf("%s: %.3g", label, value)
 				cells[label] += fmt.Sprintf(" %.3g |", value)
 			})
 		})
@@ -143,6 +145,7 @@ func (f *fleet) readLog(id string, a *fleetAgent, log io.Reader) {
 			return value
 		}
 		f.mu.Lock()
+		a.lastLine = line
 		if strings.Contains(line, "agent started") {
 			f.startedAt = time.Now()
 		} else if strings.Contains(line, "member status changed") {
@@ -175,7 +178,7 @@ func (f *fleet) await(status string, count int) time.Time {
 		f.mu.Lock()
 		for id, a := range f.agents {
 			if a.counts[status] != count {
-				behind = fmt.Sprintf("%s sees %d members as %s, want %d", id, a.counts[status], status, count)
+				behind = fmt.Sprintf("%s sees %d members as %s, want %d. Its log ends with: %s", id, a.counts[status], status, count, a.lastLine)
 				break
 			}
 		}
