@@ -167,7 +167,7 @@ func (g *Gossiper) publish() {
 
 // maxReusedCap is the capacity up to which resetSlice keeps the memory of a
 // slice.
-const maxReusedCap = 256
+const maxReusedCap = 32
 
 // resetSlice clears s and returns it with length 0, or nil if its capacity
 // exceeds maxReusedCap. A burst of failed sends then leaves no memory behind.
