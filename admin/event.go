@@ -72,6 +72,7 @@ var decoders = map[string]func(text []byte) (hearsay.Event, error){
 	"isolated":              decodeLine[isolatedLine],
 	"majority_lost":         decodeLine[majorityLine],
 	"return_delayed":        decodeLine[returnDelayedLine],
+	"seed_busy":             decodeLine[seedBusyLine],
 	"returned":              decodeLine[returnedLine],
 	"address_unreachable":   decodeLine[unreachableLine],
 	"fallback_route_used":   decodeLine[fallbackLine],

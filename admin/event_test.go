@@ -62,6 +62,7 @@ func everyEvent(t testing.TB) []hearsay.Event {
 		hearsay.MajorityLost{Live: 2, Known: 5},
 		hearsay.MajorityLost{Live: 3, Known: 5, Recovered: true},
 		hearsay.ReturnDelayed{Until: at},
+		hearsay.SeedBusy{},
 		hearsay.Returned{Out: 6500 * time.Millisecond, Reason: hearsay.AbsencePause},
 		hearsay.AddressUnreachable{Advertised: []hearsay.Endpoint{{Network: "udp", Address: address}}, Observed: address, SharedWith: "b"},
 		hearsay.FallbackRouteUsed{Member: "b", Network: "quic", Fallback: "udp"},

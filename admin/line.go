@@ -122,6 +122,8 @@ type evictedLine struct {
 	New hearsay.Generation `json:"new"`
 }
 
+type seedBusyLine struct{ header }
+
 type laggedLine struct {
 	header
 	Missed uint64 `json:"missed"`
@@ -159,6 +161,8 @@ func lineOf(at time.Time, event hearsay.Event) any {
 		return fallbackLine{named("fallback_route_used"), e.Member, e.Network, e.Fallback, e.Recovered}
 	case hearsay.SeedUnresponsive:
 		return seedLine{named("seed_unresponsive"), e.Address}
+	case hearsay.SeedBusy:
+		return seedBusyLine{named("seed_busy")}
 	case hearsay.StateMemoryExceeded:
 		return stateMemoryLine{named("state_memory_exceeded"), e.Limit}
 	case hearsay.SendFailed:
@@ -245,6 +249,8 @@ func (l majorityLine) event() (hearsay.Event, error) {
 func (l returnDelayedLine) event() (hearsay.Event, error) {
 	return hearsay.ReturnDelayed{Until: l.Until}, nil
 }
+
+func (seedBusyLine) event() (hearsay.Event, error) { return hearsay.SeedBusy{}, nil }
 
 func (l returnedLine) event() (hearsay.Event, error) {
 	return hearsay.Returned{Out: time.Duration(l.OutSeconds * float64(time.Second)), Reason: l.Reason}, nil

@@ -159,7 +159,7 @@ func quicConnectionSettings() []setting {
 	return []setting{
 		number("quic.max_connections", "connections", quic.MinMaxConnections, quic.MaxMaxConnections, quic.DefaultMaxConnections,
 			func(s *Settings) *int { return &s.QUIC.MaxConnections },
-			"The largest number of open connections. Set it above the number of peers: with fewer connections, most messages cost a handshake."),
+			"The largest number of open connections. A node needs about ten all the time. A seed, and a node that waits until all members agree, has one to each member for a while."),
 		number("quic.max_dials_in_flight", "handshakes", 1, quic.MaxMaxDialsInFlight, quic.DefaultMaxDialsInFlight,
 			func(s *Settings) *int { return &s.QUIC.MaxDialsInFlight },
 			"The largest number of outgoing handshakes at the same time. Further ones wait. While handshakes are slow, the node uses a lower limit."),
@@ -175,7 +175,7 @@ func quicConnectionSettings() []setting {
 			withDefault("5s, or `backoff_min` if that is longer"),
 		duration("quic.idle_timeout", quic.MinIdleTimeout, quic.MaxIdleTimeout, quic.DefaultIdleTimeout,
 			func(s *Settings) *time.Duration { return &s.QUIC.IdleTimeout },
-			"The time without a received packet after which a connection is closed. In a cluster of n members, use several times n seconds to avoid repeated handshakes.").
+			"The time without a received packet after which a connection is closed. Use at least 60 probe intervals to avoid repeated handshakes.").
 			withDefault("4s for each open connection, within 3m to 2h"),
 		duration("quic.keep_alive", quic.MinKeepAlive, quic.MaxIdleTimeout/2, 0,
 			func(s *Settings) *time.Duration { return &s.QUIC.KeepAlive },

@@ -184,7 +184,7 @@ func (v *visibility) stepConvergence(wall time.Time) Instant {
 	if v.now >= c.probeAt {
 		c.probeAt = v.now.Add(v.cfg.GossipInterval)
 		count := min(max(peers/digestProbeShare, minDigestProbes), maxDigestProbes)
-		for _, e := range v.pickPeers(count, func(e *records.Entry) bool { return e.IsMarked(c.epoch) || !e.Live() }) {
+		for _, e := range v.pickAny(count, func(e *records.Entry) bool { return e.IsMarked(c.epoch) || !e.Live() }) {
 			if to, ok := v.route(e); ok {
 				v.updates.sendProbe(to, c.firstSequence+c.probeCount)
 				c.probeCount++

@@ -56,6 +56,7 @@ func Example() {
 	fmt.Println(nodes[order[0]].View().Hash == nodes[order[1]].View().Hash)
 	// Output:
 	// web-1 sees web-1 up
+	// web-1 sees web-2 joining
 	// web-1 sees web-2 up
 	// web-1 up 192.0.2.1:7946
 	// web-2 up 192.0.2.2:7946

@@ -21,7 +21,7 @@ const (
 // sendDead sends the dead members to a node that has just joined, if this node is one of the members
 // before it on the ring.
 func (c *Coordinator) sendDead(joining *records.Entry) {
-	if c.stage != stageUp || !joining.Live() || len(c.table.Gone()) == 0 {
+	if c.stage != stageUp || !joining.Live() || len(c.table.Gone()) == 0 || c.load.owesDead {
 		return
 	}
 	between := 0
@@ -30,11 +30,31 @@ func (c *Coordinator) sendDead(joining *records.Entry) {
 			between++
 		}
 	}
-	to, ok := c.route(joining)
-	if !ok || between >= deadSenders {
+	if between < deadSenders {
+		c.postDead(joining, c.Dead(c.now))
+	}
+}
+
+// sendDeadToCrowd makes a seed send the dead members to the nodes of a crowd that has ended. With partners,
+// other members have learned of these nodes only from comparisons.
+func (c *Coordinator) sendDeadToCrowd() {
+	if !c.load.owesDead || c.isInCrowd() {
 		return
 	}
+	c.load.owesDead = false
 	dead := c.Dead(c.now)
+	for _, e := range c.table.Peers() {
+		if e.IsHeard() && e.VerdictChangedAt() >= c.crowd.since {
+			c.postDead(e, dead)
+		}
+	}
+}
+
+func (c *Coordinator) postDead(receiver *records.Entry, dead []hearsayv1.NodeRecord) {
+	to, ok := c.route(receiver)
+	if !ok {
+		return
+	}
 	for range maxDeadDatagrams {
 		d := c.open(to)
 		d.measure(c.bulkBytes())

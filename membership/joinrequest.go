@@ -18,6 +18,9 @@ type JoinRequest struct {
 	// endsAt is the end of a request of Rejoin (isRejoin). Other requests end with EndJoin.
 	endsAt   Instant
 	isRejoin bool
+	// isRestart: the addresses are those of the last run. A node with partners first gets the table from one
+	// member, and then contacts those that it still misses.
+	isRestart bool
 }
 
 const (
@@ -56,6 +59,7 @@ func (c *Coordinator) EndJoin(now Instant, r *JoinRequest) {
 func (c *Coordinator) Rejoin(now Instant, addresses []netip.AddrPort) {
 	r := c.RequestJoin(now, addresses)
 	r.endsAt, r.isRejoin = now.Add(rejoinPeriods*c.cfg.ProbeInterval), true
+	r.isRestart = c.stage == stageNew
 }
 
 // RejoinAddresses returns the addresses of up to 32 live members for a later Rejoin. Larger
@@ -126,9 +130,26 @@ func (l *lifecycle) stepRequests() Instant {
 		return next
 	}
 	for _, r := range l.requests {
+		if r.isRestart && l.stage != stageContacting && l.cfg.Partners {
+			if l.isInCrowd() || !l.isJoined && l.now < l.joining.askedAt.Add(l.cfg.ProbeInterval) {
+				r.endsAt = l.now.Add(rejoinPeriods * l.cfg.ProbeInterval)
+				continue
+			}
+			l.dropMembers(r)
+		}
 		next = min(next, r.endsAt, l.contactDue(&r.seeds))
 	}
 	return next
+}
+
+// dropMembers removes the addresses from a request at which the node has found a member in another way. Each
+// would cost a connection.
+func (l *lifecycle) dropMembers(r *JoinRequest) {
+	r.isRestart = false
+	r.seeds.list = slices.DeleteFunc(r.seeds.list, func(s seed) bool {
+		e := l.table.LookupAddress("", s.address)
+		return s.key == 0 && e != nil && e.Live()
+	})
 }
 
 // mergeWithSeed handles the answer of a requested seed to a node that has joined. It

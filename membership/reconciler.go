@@ -44,7 +44,7 @@ type reconciler struct {
 // compare handles the digest in a member's header. It starts a comparison of the tables if
 // the digests have differed for longer than updates need.
 func (c *reconciler) compare(from *sender) {
-	if c.agrees(from.envelope.Digest) || from.inExchange(&c.questions) {
+	if c.agrees(from.envelope.Digest) || from.inExchange(&c.questions) || c.isResting() {
 		return
 	}
 	if c.differsSince == Never || c.now.Sub(c.differedAt) > 2*c.cfg.ProbeInterval {

@@ -106,6 +106,7 @@ func (l *lifecycle) compareWithSeed(from *sender, s *seed, known Generation) (is
 	}
 	digest := from.envelope.Digest
 	switch {
+	case l.stage == stageJoining && l.isInCrowd() && l.now < l.joining.nextAt && l.joining.sequence != 0: // one is open
 	case l.stage == stageJoining:
 		l.syncWith(l.replyTo(from))
 	case digest == 0 || l.stage != stageUp && l.stage != stageObserving:

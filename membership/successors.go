@@ -32,7 +32,12 @@ type successors struct {
 // successorKeys returns the keys of this node's successors, the next one first.
 func (c *broadcaster) successorKeys() []uint64 {
 	s := &c.successors
-	if isDoubtful := c.now >= c.doubtAt; !s.isKnown || isDoubtful != s.isDoubtful {
+	if c.keepsToPartners() {
+		s.isKnown, s.keys = false, s.keys[:0]
+		for _, e := range c.partnerList() {
+			s.keys = addSuccessor(s.keys, c.key, e.Key())
+		}
+	} else if isDoubtful := c.now >= c.doubtAt; !s.isKnown || isDoubtful != s.isDoubtful {
 		s.isKnown, s.isDoubtful = true, isDoubtful
 		s.keys = s.keys[:0]
 		for _, e := range c.table.Peers() {
@@ -48,6 +53,7 @@ func (c *broadcaster) successorKeys() []uint64 {
 // noteExists notes that this node has heard a member for the first time. Until then, the member was
 // left out if successors are in doubt.
 func (c *broadcaster) noteExists(e *records.Entry) {
+	c.placePartner(e)
 	if s := &c.successors; s.isKnown && s.isDoubtful && c.isDirect(e) {
 		s.keys = addSuccessor(s.keys, c.key, e.Key())
 	}

@@ -72,7 +72,8 @@
 //
 // If the service uses Holds, the previous holder calls [Shards.Release] when it has passed on its last
 // change, and the new owner [Shards.Take] with the result. If it does not, the new owner holds the shard 3
-// seconds later.
+// seconds later. A new process holds nothing before [hearsay.Node.Contact] reports a majority, about half a
+// second after its start, so call SetReady after that.
 //
 // To stop a member, call [Shards.Stop]: the other members take over its shards, and then it leaves. If
 // members stop one after the other, wait with [Shards.WaitSettled] before each of them.

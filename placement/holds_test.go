@@ -156,7 +156,11 @@ func TestTimeWithoutHolder(t *testing.T) {
 func (h *holders) custody(n *sim.Node, c placement.Change) {
 	self := h.shards[n.ID()]
 	if slices.Contains(c.To, n.ID()) && !slices.Contains(c.From, n.ID()) {
-		n.After(10*time.Millisecond, func() { self.SetReady(c.Shard) })
+		n.Go(func() {
+			if n.Await(n.Context(time.Minute), func() bool { return n.Contact().Majority }) == nil {
+				n.After(10*time.Millisecond, func() { self.SetReady(c.Shard) })
+			}
+		})
 	}
 	if len(c.To) == 0 || c.To[0] == n.ID() {
 		return

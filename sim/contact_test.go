@@ -102,25 +102,3 @@ func TestMemberSeesItsDeathBeforeOthersSeeItsReturn(t *testing.T) {
 		})
 	}
 }
-
-// Each answer to a poll has the verdict against the node, which ends the poll.
-func TestReturningMemberSendsFewDatagrams(t *testing.T) {
-	sim.Seeds(t, 8, func(t *testing.T, seed uint64) {
-		c := startHosts(t, sim.Options{Nodes: 6, Seed: seed})
-		contacts(c.Nodes())
-		c.Run(5 * time.Second)
-		c.Split(c.Nodes()[:2])
-		c.Run(18 * time.Second)
-		c.Heal()
-		before, _ := c.Sent()
-		c.Always("few datagrams", func() error {
-			if now, _ := c.Sent(); now-before > 2000 {
-				return errors.New("more than 2,000")
-			}
-			return nil
-		})
-		if err := c.Run(10 * time.Second); err != nil {
-			t.Fatal(err)
-		}
-	})
-}

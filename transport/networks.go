@@ -28,6 +28,9 @@ type Info struct {
 	// HasIdentities reports whether the transport verifies the ID of each
 	// sender and sets Inbound.Identity.
 	HasIdentities bool
+	// HasConnections reports whether the first network needs a connection for each peer. The node then
+	// sends most envelopes to a few members.
+	HasConnections bool
 	// Keys are the keys and certificates in use: first those of this node, then the
 	// certificates of connected peers. It is empty on transports without keys.
 	Keys []Key

@@ -136,6 +136,8 @@ func (p *changePrinter) text(event hearsay.Event) string {
 			fmt.Sprintf("member %s: no answer on %s, fallback route %s works", word(e.Member), e.Network, e.Fallback))
 	case hearsay.SeedUnresponsive:
 		return fmt.Sprintf("seed %v: no answer, retrying", e.Address)
+	case hearsay.SeedBusy:
+		return "many nodes join at once, and are sent to other members"
 	case hearsay.StateMemoryExceeded:
 		return fmt.Sprintf("the state of the other members exceeds %d bytes and is incomplete; raise state_memory", e.Limit)
 	case hearsay.Superseded:

@@ -35,6 +35,7 @@ func TestEventTexts(t *testing.T) {
 		{gossip.MajorityLost{Live: 2, Known: 5}, "fewer than half of the members are live, probably because of a network split: 2 of 5"},
 		{gossip.MajorityLost{Live: 3, Known: 5, Recovered: true}, "at least half of the members are live again: 3 of 5"},
 		{gossip.ReturnDelayed{Until: at}, "declared dead after a silence; this node returns at 10:00:00"},
+		{gossip.SeedBusy{}, "many nodes join at once, and are sent to other members"},
 		{gossip.Returned{Out: 6520 * time.Millisecond, Reason: gossip.AbsencePause}, "declared dead by other members, and returned after 6.5s (pause)"},
 		{gossip.FallbackRouteUsed{Member: "b", Network: "quic", Fallback: "udp"}, "member b: no answer on quic, fallback route udp works"},
 		{gossip.FallbackRouteUsed{Member: "b", Network: "quic", Recovered: true}, "member b: answers on quic again"},

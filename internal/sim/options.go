@@ -259,6 +259,7 @@ func (o Options) coordinatorConfig() membership.Config {
 	detector, _ := baseline.Detector(o.Detector, o.Period, o.PauseTolerance) // checked by Validate
 	return membership.Config{
 		Detector:           detector,
+		Partners:           o.Detector == baseline.Partners,
 		Cluster:            ClusterName,
 		WireMin:            wireVersion,
 		WireMax:            wireVersion,

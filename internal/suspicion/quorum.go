@@ -44,6 +44,10 @@ func LonePeriods(tolerance int) int { return loneFactor * tolerance }
 // probe. No node declares a death only because others accuse.
 type Quorum struct {
 	table *records.Table
+	// IsPartner reports whether the node has partners, and whether a member is one of them. It may be nil. The
+	// partners of a suspect have connections to it, so they probe first, and its confirmers only if
+	// there is no quorum after a period.
+	IsPartner func(*records.Entry) (hasPartners, isPartner bool)
 	// tolerance is the pause tolerance in periods.
 	tolerance int
 	suspects  records.KeyedList[suspect]
@@ -66,6 +70,8 @@ type suspect struct {
 	isAccuser bool
 	// isProbing: this node probes the suspect in each period until it has a result.
 	isProbing bool
+	// isReserve: this node leaves the first period to the partners of the suspect.
+	isReserve bool
 }
 
 // NewQuorum returns a detector that reads the table. The pause tolerance is in
@@ -93,6 +99,10 @@ func (q *Quorum) BeginPeriod(dst []Action, report Report) []Action {
 			s.periods++
 		}
 		s.isCounting = true
+		if e := Current(q.table, s.Subject); s.isReserve && s.periods > 0 && e != nil {
+			s.isReserve = false
+			s.isProbing = !s.isAccuser && e.AccuserCount() < AccusersNeeded(q.table.LiveCount()) && IsConfirmer(q.table, e)
+		}
 		// A lone accuser probes again before it declares a death. A node that has
 		// known of the accusation for as long finds out by itself.
 		s.isProbing = s.isProbing || s.periods >= LonePeriods(q.tolerance)
@@ -172,7 +182,12 @@ func (q *Quorum) Accused(dst []Action, e *records.Entry, own bool) []Action {
 	q.Cleared(e.Key())
 	s := suspect{Subject: e.Subject(), isAccuser: own}
 	// Confirmers probe at once. An accuser has just done so.
-	s.isProbing = !own && IsConfirmer(q.table, e)
+	hasPartners, isPartner := false, false
+	if q.IsPartner != nil {
+		hasPartners, isPartner = q.IsPartner(e)
+	}
+	s.isProbing = !own && (hasPartners && isPartner || !hasPartners && IsConfirmer(q.table, e))
+	s.isReserve = hasPartners && !isPartner
 	q.suspects.Put(s.Key, s)
 	if s.isProbing {
 		dst = append(dst, Action{Kind: Probe, Member: s.Key})

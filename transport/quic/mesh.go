@@ -87,6 +87,7 @@ func (m *mesh) Info() transport.Info {
 		Filter:           m.config.Filter,
 		DatagramBudget:   m.config.MaxDatagramBytes,
 		MaxEnvelopeBytes: m.config.MaxEnvelopeBytes,
+		HasConnections:   true,
 		HasIdentities:    true,
 		Keys:             keys,
 		Stats:            stats,

@@ -210,7 +210,11 @@ func TestSilentConnectedPeerDoesNotDelayOthers(t *testing.T) {
 		t.Errorf("Send took %v", slowest)
 	}
 	t.Logf("slowest Send %v", slowest)
-	if r := a.nextNotice(); r.Notice != transport.NoticeExpired || r.Source != at {
+	r := a.nextNotice()
+	for r.Notice == transport.NoticeUnreachable { // a late ack has found the port before occupyPort
+		r = a.nextNotice()
+	}
+	if r.Notice != transport.NoticeExpired || r.Source != at {
 		t.Errorf("notice %v about %v, want expired", r.Notice, r.Source)
 	}
 	a.Forget(at)

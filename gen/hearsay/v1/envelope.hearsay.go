@@ -585,7 +585,7 @@ func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(112) {
+		if !budget.Enter(144) {
 			return wire.ErrLimit
 		}
 		if m.spareJoinAck == nil {
@@ -986,7 +986,7 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(112) {
+				if !budget.Enter(144) {
 					return wire.ErrLimit
 				}
 				if m.spareJoinAck == nil {

@@ -20,6 +20,8 @@ const (
 	EnvelopeFlagNewcomer EnvelopeFlag = 4
 	// The sender has lost contact with the majority. Newcomers do not count on it.
 	EnvelopeFlagMinority EnvelopeFlag = 8
+	// Many nodes are joining through the sender, so answers may be late.
+	EnvelopeFlagBusy EnvelopeFlag = 16
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -35,6 +37,8 @@ func (v EnvelopeFlag) String() string {
 		return "Newcomer"
 	case EnvelopeFlagMinority:
 		return "Minority"
+	case EnvelopeFlagBusy:
+		return "Busy"
 	default:
 		return "EnvelopeFlag(" + strconv.Itoa(int(v)) + ")"
 	}

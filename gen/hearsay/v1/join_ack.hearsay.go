@@ -24,6 +24,10 @@ type JoinAck struct {
 	// the Join. Empty if there is none.
 	MemberIP   []byte
 	MemberPort uint32
+	// If the answering node is busy, the address of another member from which the
+	// joining node should get the table. Else empty.
+	DeputyIP   []byte
+	DeputyPort uint32
 
 	unknown []byte
 }
@@ -51,6 +55,12 @@ func (m *JoinAck) Size() int {
 	}
 	if m.MemberPort != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.MemberPort))
+	}
+	if len(m.DeputyIP) > 0 {
+		n += 1 + wire.SizeBytes(len(m.DeputyIP))
+	}
+	if m.DeputyPort != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.DeputyPort))
 	}
 	return n
 }
@@ -100,6 +110,21 @@ func (m *JoinAck) AppendTo(b []byte) []byte {
 			b = append(b, 0x30, byte(v))
 		} else {
 			b = wire.AppendVarint(append(b, 0x30), v)
+		}
+	}
+	if n := len(m.DeputyIP); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x3a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x3a), uint64(n))
+		}
+		b = append(b, m.DeputyIP...)
+	}
+	if v := uint64(m.DeputyPort); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x40, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x40), v)
 		}
 	}
 	if len(m.unknown) > 0 {
@@ -226,6 +251,36 @@ func (m *JoinAck) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.MemberPort = 0
 	}
+	// deputy_ip
+	if i+1 < len(b) && b[i] == 0x3a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.DeputyIP = append(m.DeputyIP[:0], s...)
+	} else {
+		m.DeputyIP = m.DeputyIP[:0]
+	}
+	// deputy_port
+	if i+1 < len(b) && b[i] == 0x40 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.DeputyPort = uint32(v)
+	} else {
+		m.DeputyPort = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -292,6 +347,20 @@ func (m *JoinAck) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.MemberPort = uint32(v)
+		case 0x3a:
+			// deputy_ip
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.DeputyIP = append(m.DeputyIP[:0], s...)
+		case 0x40:
+			// deputy_port
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.DeputyPort = uint32(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -310,6 +379,8 @@ func (m *JoinAck) Reset() {
 	m.ObservedPort = 0
 	m.MemberIP = m.MemberIP[:0]
 	m.MemberPort = 0
+	m.DeputyIP = m.DeputyIP[:0]
+	m.DeputyPort = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -334,6 +405,12 @@ func (m *JoinAck) Equal(o *JoinAck) bool {
 		return false
 	}
 	if m.MemberPort != o.MemberPort {
+		return false
+	}
+	if !bytes.Equal(m.DeputyIP, o.DeputyIP) {
+		return false
+	}
+	if m.DeputyPort != o.DeputyPort {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -365,6 +442,8 @@ func (m *JoinAck) CopyFrom(o *JoinAck) {
 	m.ObservedPort = o.ObservedPort
 	m.MemberIP = append(m.MemberIP[:0], o.MemberIP...)
 	m.MemberPort = o.MemberPort
+	m.DeputyIP = append(m.DeputyIP[:0], o.DeputyIP...)
+	m.DeputyPort = o.DeputyPort
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

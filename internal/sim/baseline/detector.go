@@ -8,11 +8,15 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/suspicion"
 )
 
-// Own is the name of hearsay's detector.
-const Own = "hearsay"
+// Own is the name of hearsay's detector, and Partners that of the same one on nodes that keep to their
+// partners, as over QUIC.
+const (
+	Own      = "hearsay"
+	Partners = "partners"
+)
 
 // Names are the names that Detector accepts.
-var Names = []string{Own, "lifeguard", "swim"}
+var Names = []string{Own, "lifeguard", "swim", Partners}
 
 // suspicionMultiplier is memberlist's default.
 const suspicionMultiplier = 4
@@ -22,7 +26,7 @@ const suspicionMultiplier = 4
 // empty name.
 func Detector(name string, period, tolerance time.Duration) (func(*records.Table) suspicion.Detector, error) {
 	switch name {
-	case "", Own:
+	case "", Own, Partners:
 		return nil, nil
 	case "lifeguard":
 		return func(t *records.Table) suspicion.Detector { return NewLifeguard(t, period, suspicionMultiplier) }, nil

@@ -86,7 +86,7 @@ func (a *accusations) check(c *sim.Cluster, all []hearsayv1.Accusation) error {
 // isOwnDetector reports whether the detector is hearsay's own, which accuses a member
 // only with a confirmation.
 func isOwnDetector(c *sim.Cluster) bool {
-	return c.Options().Detector == "" || c.Options().Detector == baseline.Own
+	return c.Options().Detector == "" || c.Options().Detector == baseline.Own || c.Options().Detector == baseline.Partners
 }
 
 // deaths: a member is dead only at an incarnation that was accused before.

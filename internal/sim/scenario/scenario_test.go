@@ -36,7 +36,7 @@ func TestSwarm(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/%d", detector, seed), func(t *testing.T) {
 				t.Parallel()
 				r := Request{Scenario: "swarm", Seed: seed, Detector: detector}
-				if detector != baseline.Own {
+				if detector != baseline.Own && detector != baseline.Partners {
 					r.Scenario = "swarm:hosts=0" // only the own detector has rules for hosts without a right address
 				}
 				result := mustRun(t, r)
