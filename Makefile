@@ -6,6 +6,7 @@ FUZZTIME   ?= 5s
 FUZZINPUTS ?= 10000000
 PEERS      ?= 1000
 AGENTS     ?= 200
+GAP        ?= 0s
 BENCH      ?= .
 BENCHCOUNT ?= 6
 SIZES      ?= 16,128
@@ -52,8 +53,8 @@ test-concurrent: ## run all other tests, with the race detector if there is a C 
 net-test: ## test clusters of processes in network namespaces; skipped without Linux and root
 	@GO=$(GO) .ci/net-test
 
-fleet: ## measure AGENTS (200) agents in network namespaces, over each transport; needs Linux and root
-	@GO=$(GO) .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS)
+fleet: ## measure AGENTS (200) agents that start GAP (0s) apart in network namespaces; needs Linux and root
+	@GO=$(GO) .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS) -gap=$(GAP)
 
 ci: fresh fmt vet ## run all checks that a change must pass before it is merged
 	@.ci/beside "$(MAKE) --no-print-directory test-concurrent net-test" "$(MAKE) --no-print-directory lint tidy cross test-sequential fuzz"

@@ -16,6 +16,13 @@ const (
 	calmSize        = 4
 	calmPeriods     = 3
 	maxCrowdPeriods = 15
+	// Each start is work for each member. A cluster grows quickly if the starts in a period, times the members,
+	// reach growthWork.
+	growthWork             = 600
+	growthWorkWithPartners = 200
+	// Meanwhile, the first answer to a probe may take growthPatience times the timeout, but growthPeriods at most.
+	growthPatience = 40
+	growthPeriods  = 4
 	// maxOpenJoins is the number of nodes that a seed serves at the same time. More are a crowd.
 	maxOpenJoins = 16
 	// busyPeriods is how long a crowd explains the death of a seed.
@@ -30,6 +37,8 @@ type crowd struct {
 	// starts counts the nodes that have started since countedAt.
 	starts    int
 	countedAt Instant
+	// growsUntil is the end of isGrowing.
+	growsUntil Instant
 	// The last crowd lasts from since to until.
 	since, until Instant
 	// slowest is the longest time that a member took to answer while this node joined.
@@ -40,13 +49,41 @@ type crowd struct {
 
 func (c *core) isInCrowd() bool { return c.now < c.crowd.until }
 
+// isGrowing reports whether nodes start in quick succession, which can go on for any time. A node then keeps
+// to its partners, waits longer for answers, and leaves the starts to the gossip rounds.
+func (c *core) isGrowing() bool { return c.now < c.crowd.growsUntil }
+
+// firstWait returns how long a member has to answer a probe before helpers are asked.
+func (c *core) firstWait(e *records.Entry, timeout time.Duration) time.Duration {
+	if !c.isGrowing() || e.Accused() {
+		return timeout
+	}
+	return min(growthPatience*timeout, growthPeriods*c.cfg.ProbeInterval)
+}
+
+// roundInterval returns the time between two gossip rounds.
+func (c *core) roundInterval() time.Duration {
+	if c.cfg.Partners && c.isGrowing() {
+		return max(c.cfg.GossipInterval, c.cfg.ProbeInterval/2)
+	}
+	return c.cfg.GossipInterval
+}
+
 // noteStarts notes that some nodes have started.
 func (c *core) noteStarts(count int) {
 	w, period := &c.crowd, c.cfg.ProbeInterval
 	if c.now.Sub(w.countedAt) > period {
 		w.starts, w.countedAt = 0, c.now
 	}
-	if w.starts += count; w.starts < calmSize {
+	limit := growthWork
+	if c.cfg.Partners {
+		limit = growthWorkWithPartners
+	}
+	if w.starts += count; w.starts > 1 && w.starts*c.table.LiveCount() >= limit {
+		c.partners.isCurrent = c.partners.isCurrent && c.isGrowing()
+		w.growsUntil = c.now.Add(calmPeriods * period)
+	}
+	if w.starts < calmSize {
 		return
 	}
 	if !c.isInCrowd() {
@@ -109,11 +146,11 @@ func (c *core) isResting() bool {
 
 // seedLoad counts the nodes that are joining through this one.
 type seedLoad struct {
-	// open is the number of Joins less that of members which have become Up. The last Join came from the
-	// key last, at joinAt.
-	open   int
-	last   uint64
-	joinAt Instant
+	// open is the number of Joins since countedAt, less that of members which have become Up. The last Join came
+	// from the key last, at joinAt.
+	open              int
+	last              uint64
+	countedAt, joinAt Instant
 	// repeated is the key of the last node that has repeated its Join.
 	repeated uint64
 	// owesDead: the crowd has not received the dead members yet.
@@ -138,14 +175,20 @@ func (c *core) noteProgress(e *records.Entry, outcome records.Outcome) bool {
 	return c.isInCrowd()
 }
 
+// isOneOfManyStarts reports whether a record can wait for the gossip round, which passes on several starts in one
+// datagram. In a crowd, the pushes do that.
+func (c *core) isOneOfManyStarts(e *records.Entry) bool {
+	return c.isGrowing() && !c.isInCrowd() && e.Status() == StatusUp && e.Incarnation() == 0
+}
+
 // noteJoin counts a Join, and reports whether it is one too many.
 //
 // Over connections, a crowd waits in handshakes, and its Joins arrive slowly. But a node that had to wait has
 // repeated its Join by then, so a few such nodes count as a crowd.
 func (c *core) noteJoin(key uint64) bool {
 	s := &c.load
-	if c.now.Sub(s.joinAt) > c.cfg.ProbeInterval {
-		s.open, s.last = 0, 0
+	if c.now.Sub(s.countedAt) > c.cfg.ProbeInterval { // observers never become Up
+		s.open, s.last, s.countedAt = 0, 0, c.now
 	}
 	if key != s.last {
 		s.open++

@@ -25,7 +25,7 @@ func TestBusySeedSaysSoAndNamesOthers(t *testing.T) {
 		}
 	}
 	c.startCrowd(60)
-	c.within(1500*time.Millisecond, "all are Up", func() bool { return c.allSee(68, StatusUp) })
+	c.within(850*time.Millisecond, "all are Up", func() bool { return c.allSee(68, StatusUp) })
 	served := 0
 	for _, address := range firstAsked {
 		if address == seed.at {
@@ -62,7 +62,7 @@ func TestSeedOfACrowdReturnsWithoutDelay(t *testing.T) {
 	c.isolate(seed)
 	c.within(8*time.Second, "dead", func() bool { return c.nodes[1].View().status(seed.cfg.ID) == StatusDead })
 	c.cut = nil
-	c.within(3*time.Second, "all are Up", func() bool { return c.allSee(40, StatusUp) })
+	c.within(1350*time.Millisecond, "all are Up", func() bool { return c.allSee(40, StatusUp) })
 }
 
 func TestEndlessCrowdDoesNotHideACrash(t *testing.T) {
@@ -121,4 +121,41 @@ func TestCrowdWithPartnersLearnsOfTheDead(t *testing.T) {
 	c.run(10*time.Second, nil)
 	c.startCrowd(40)
 	c.within(8*time.Second, "all know the dead member", func() bool { return c.everywhere(dead.cfg.ID, StatusDead) })
+}
+
+func TestObserversOneAfterTheOtherAreNoCrowd(t *testing.T) {
+	c := formed(t, 9, 3, nil)
+	for i := range 2 * maxOpenJoins {
+		c.observer(100+i, addressOf(0))
+		c.run(300*time.Millisecond, nil)
+	}
+	if len(eventsOf[SeedBusy](c.nodes[0])) > 0 {
+		t.Error("the seed was busy")
+	}
+}
+
+// Eight starts a second are no crowd.
+func TestGrowingClusterBatchesStartsAndStillDetectsACrash(t *testing.T) {
+	c := formed(t, 10, 100, nil)
+	slow, victim, datagrams := c.nodes[7], c.nodes[8], 0
+	grow := func(seconds int) {
+		for range 8 * seconds {
+			c.startCrowd(1)
+			c.run(time.Second/8, nil)
+		}
+	}
+	grow(2)
+	c.spy = func(*testNode, Outbound, int) { datagrams++ }
+	for range 3 {
+		c.pause(slow, c.now.Add(800*time.Millisecond))
+		grow(1)
+	}
+	if each := datagrams / 3 / len(c.nodes); each > 25 || slow.Stats().Refutations > 0 {
+		t.Errorf("%d datagrams per node and second, %d refutations", each, slow.Stats().Refutations)
+	}
+	c.crash(victim)
+	grow(7)
+	if status := slow.statusOf(victim.cfg.ID); status != StatusDead {
+		t.Errorf("the crashed member is %v", status)
+	}
 }

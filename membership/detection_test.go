@@ -123,8 +123,8 @@ func TestConfirmersAccuseSoonAfterTheFirstAccusation(t *testing.T) {
 		}
 		return most
 	}
-	c.within(2*time.Second, "one member accuses", func() bool { return accusers() == 1 })
-	took := c.within(time.Second, "three members accuse", func() bool { return accusers() >= 3 })
+	c.within(900*time.Millisecond, "one member accuses", func() bool { return accusers() == 1 })
+	took := c.within(500*time.Millisecond, "three members accuse", func() bool { return accusers() >= 3 })
 	if took > 500*time.Millisecond {
 		t.Errorf("three members accuse after %v", took)
 	}

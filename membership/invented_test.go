@@ -57,8 +57,8 @@ func TestInventedMembersDoNotKeepANewMemberOut(t *testing.T) {
 	c.run(inventedAfter*time.Second, nil)
 	c.addInvented("udp", 1000)
 	n := c.start(c.config(9), addressOf(0))
-	c.within(3*time.Second, "the new member knows all others", func() bool { return n.table.Len() == 1005 })
-	c.within(1500*time.Millisecond, "all members see the new one", func() bool { return c.everywhere("node-009", StatusUp) })
+	c.within(100*time.Millisecond, "the new member knows all others", func() bool { return n.table.Len() == 1005 })
+	c.within(400*time.Millisecond, "all members see the new one", func() bool { return c.everywhere("node-009", StatusUp) })
 }
 
 // All tables are full of invented members.

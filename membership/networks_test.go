@@ -35,7 +35,7 @@ func mixed(t *testing.T, seed uint64, quic, udp int) (c *cluster, bridge *testNo
 		}
 		c.startOn(1+i, bridge, network)
 	}
-	c.within(4500*time.Millisecond, "all are Up", func() bool { return c.allSee(1+quic+udp, StatusUp) })
+	c.within(time.Second, "all are Up", func() bool { return c.allSee(1+quic+udp, StatusUp) })
 	c.run(4*time.Second, nil)
 	return c, bridge
 }

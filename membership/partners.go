@@ -84,7 +84,7 @@ func (c *core) placePartner(e *records.Entry) {
 // keepsToPartners reports whether this node limits itself to its partners now. It does not if all of them seem
 // to be gone.
 func (c *core) keepsToPartners() bool {
-	if !c.cfg.Partners && !c.isInCrowd() || !c.hasRecord() {
+	if !c.cfg.Partners && !c.isInCrowd() && !c.isGrowing() || !c.hasRecord() {
 		return false
 	}
 	if !c.isInCrowd() && (c.table.LiveCount() < minForPartners || c.isolation.silentPeriods >= partnerSilence) {

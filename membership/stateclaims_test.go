@@ -56,7 +56,7 @@ func TestClaimsCauseFewTransfers(t *testing.T) {
 			if transfers > 1.5*(periods/pause+1) {
 				t.Errorf("%d claims cause %.1f transfers of the state to each node", 10*periods, transfers)
 			}
-			c.stateWithin(time.Second, "the owner's state is everywhere")
+			c.stateWithin(550*time.Millisecond, "the owner's state is everywhere")
 			c.check()
 		})
 	}

@@ -16,6 +16,7 @@ import (
 
 var (
 	fleetSize   = flag.Int("fleet", 0, "number of hosts of TestFleet, up to 250")
+	fleetGap    = flag.Duration("gap", 0, "time between the starts of two agents")
 	fleetOutage = flag.Duration("outage", time.Minute, "time for which three quarters of the fleet are down")
 )
 
@@ -77,7 +78,7 @@ func TestFleet(t *testing.T) {
 
 func (f *fleet) measure(report func(label string, value float64)) {
 	hosts := f.lab.hosts
-	report("all start at once: all see all as up, s after the last start", f.start(hosts).Seconds())
+	report("start: all see all as up, s after the last start", f.start(hosts).Seconds())
 	cpu, _ := f.usage()
 	report("CPU of all agents until then, s", cpu)
 	<-time.After(calmTime)
@@ -106,19 +107,19 @@ udp: {listen: "0.0.0.0:7946", key_file: %[2]s/keys}
 quic: {listen: "0.0.0.0:7947", cert_file: "%[2]s/{node_id}.pem", key_file: "%[2]s/{node_id}.key", ca_file: %[2]s/trusted.pem}
 `
 
-// start starts agents at the same instant. It returns the time from the last start until all agents
+// start boots hosts, and then starts their agents. It returns the time from the last start until all agents
 // of the fleet see each other as up.
 func (f *fleet) start(hosts []*host) time.Duration {
-	gate, open, err := os.Pipe()
-	f.must(err)
-	defer gate.Close()
+	var gates []io.Closer
 	for _, h := range hosts {
 		f.issue(h.name, f.ca)
 		h.writeNames()
 		h.write("node.yaml", fmt.Sprintf(fleetFile, f.transport, f.dir), 0o600)
 		a := &fleetAgent{statuses: map[string]string{}, counts: map[string]int{}}
 		a.cmd = h.command("sh", "-c", "echo >&2; read line; exec hearsay agent -config node.yaml"+f.join(f.lab.hosts[:fleetSeeds]...))
-		a.cmd.Stdin = gate
+		gate, err := a.cmd.StdinPipe()
+		f.must(err)
+		gates = append(gates, gate)
 		log, err := a.cmd.StderrPipe()
 		f.must(err)
 		f.must(a.cmd.Start())
@@ -129,7 +130,13 @@ func (f *fleet) start(hosts []*host) time.Duration {
 		f.mu.Unlock()
 		go f.readLog(h.name, a, log)
 	}
-	f.must(open.Close())
+	begin := time.Now()
+	for i, gate := range gates {
+		if wait := time.Duration(i)**fleetGap - time.Since(begin); wait > 0 {
+			<-time.After(wait)
+		}
+		f.must(gate.Close())
+	}
 	upAt := f.await("up", len(f.lab.hosts))
 	f.mu.Lock()
 	defer f.mu.Unlock()
