@@ -48,7 +48,7 @@ func TestClusterOnEveryTransport(t *testing.T) {
 func testJoin(t *testing.T, open func(string) transport.Opener) {
 	nodes := startAll(t, open, "a", "b", "c", "d", "e")
 	for _, n := range nodes {
-		if self, _ := n.View().Get(n.ID()); self.Status != hearsay.StatusUp || n.View().Len() < 2 {
+		if self, _ := n.View().Get(n.ID()); self.Status != hearsay.StatusUp || n != nodes[0] && n.View().Len() < 2 { // the seed has joined alone
 			t.Errorf("%s has joined, but sees\n%s", n.ID(), dump(n.View()))
 		}
 	}

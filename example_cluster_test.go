@@ -128,6 +128,10 @@ func ExampleConfig_observer() {
 		fmt.Println(err)
 		return
 	}
+	if err := nodes[0].WaitMembers(ctx, 2, nil); err != nil {
+		fmt.Println(err)
+		return
+	}
 	for member := range dashboard.Members() {
 		fmt.Println("the dashboard sees", member.ID)
 	}

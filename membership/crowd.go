@@ -209,9 +209,9 @@ func (c *core) noteJoin(key uint64) bool {
 	return s.open > maxOpenJoins
 }
 
-// isOnlyJoiner reports whether a member is joining through this node at this moment, and no other one.
-func (c *core) isOnlyJoiner(e *records.Entry) bool {
-	return e.Key() == c.load.last && c.load.open == 1 && c.now.Sub(c.load.joinAt) < c.cfg.GossipInterval && !c.isInCrowd()
+// isJoiningHere reports whether a member is the last one that joins through this node, outside a crowd.
+func (c *core) isJoiningHere(e *records.Entry) bool {
+	return e.Key() == c.load.last && e.Status() == StatusJoining && !c.isInCrowd()
 }
 
 // deputyDraws limits the search for a deputy.

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/records"
@@ -94,7 +95,8 @@ func (l *lifecycle) stepSettling() Instant {
 }
 
 // pickInformed returns the next member to ask, or none. A busy seed asks another one, because the seeds know
-// most of a crowd.
+// most of a crowd. After clusters have merged, one question goes to the next member on the ring, which is no
+// successor before it has answered.
 func (l *lifecycle) pickInformed() []*records.Entry {
 	if l.isBusy() {
 		isNoSeed := func(e *records.Entry) bool {
@@ -102,6 +104,12 @@ func (l *lifecycle) pickInformed() []*records.Entry {
 		}
 		if picks := l.pickAny(1, isNoSeed); len(picks) > 0 {
 			return picks
+		}
+	}
+	if peers := l.table.Peers(); l.joining.matchCount == 1 && len(peers) > 0 {
+		next := slices.MinFunc(peers, func(a, b *records.Entry) int { return cmp.Compare(a.Key()-l.key, b.Key()-l.key) })
+		if _, ok := l.route(next); ok && l.mayBeInvented(next) && next.Key() != l.joining.lastPeer {
+			return []*records.Entry{next}
 		}
 	}
 	return l.pickOtherPeer()

@@ -102,7 +102,10 @@ func TestMembersAgreeSoonAfterTheirViews(t *testing.T) {
 				change func()
 				isSeen func(view *hearsay.View) bool
 			}{
-				{"join", func() { c.Add("new").Start() }, func(v *hearsay.View) bool { return v.Len() == count+1 }},
+				{"join", func() { c.Add("new").Start() }, func(v *hearsay.View) bool {
+					m, _ := v.Get("new")
+					return m.Available()
+				}},
 				{"leave", func() { c.Node("new").Leave() }, func(v *hearsay.View) bool { return v.Len() == count }},
 				{"drain", func() { _ = c.Nodes()[1].SetHealth(hearsay.HealthUnhealthy) }, func(v *hearsay.View) bool {
 					m, _ := v.Get(c.Nodes()[1].ID())
