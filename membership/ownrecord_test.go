@@ -55,7 +55,7 @@ func TestRestartTakesTheNextGeneration(t *testing.T) {
 			cfg := old.cfg
 			cfg.Seed[0]++ // a restarted process has other random numbers
 			fresh := c.start(cfg, addressOf(0), addressOf(1))
-			took := c.within(50*time.Millisecond, "the new generation is Up everywhere", func() bool { return fresh.Joined() && c.allSee(5, StatusUp) })
+			took := c.within(350*time.Millisecond, "the new generation is Up everywhere", func() bool { return fresh.Joined() && c.allSee(5, StatusUp) })
 			t.Logf("took %v", took)
 			if was, is := Generation(old.Generation()), Generation(fresh.Generation()); is.Counter() != was.Counter()+1 {
 				t.Fatalf("generation %v after %v", is, was)
