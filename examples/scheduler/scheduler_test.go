@@ -48,21 +48,24 @@ func (s *target) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	s.last[job], s.at[job] = run, now
 }
 
-// wait waits until each job runs again.
-func (s *target) wait(t *testing.T, count int) {
+// wait waits until each job runs again, and returns the longest gap so far.
+func (s *target) wait(t *testing.T, count int) time.Duration {
 	t.Helper()
 	begin := time.Now()
-	for range time.Tick(10 * time.Millisecond) {
+	for tick := time.Tick(10 * time.Millisecond); ; <-tick {
 		s.mu.Lock()
-		running := 0
+		running, gap, doubles := 0, s.gap, s.doubles
 		for _, at := range s.at {
 			if at.After(begin) {
 				running++
 			}
 		}
 		s.mu.Unlock()
+		if len(doubles) > 0 {
+			t.Fatalf("double runs: %q", doubles)
+		}
 		if running == count {
-			return
+			return gap
 		}
 		if time.Since(begin) > time.Minute {
 			t.Fatalf("%d of %d jobs run", running, count)
@@ -85,16 +88,11 @@ func TestJobsRunOnceAndAgainAfterCrash(t *testing.T) {
 		t.Error(err)
 	}
 	members.StartMember(0)
-	calls.wait(t, jobs)
-	t.Logf("longest gap in a restart: %v", calls.gap)
+	t.Logf("longest gap in a restart: %v", calls.wait(t, jobs))
 	if err := members.Members[1].Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	calls.wait(t, jobs)
-	t.Logf("longest gap after a crash: %v", calls.gap)
-	if len(calls.doubles) > 0 {
-		t.Errorf("double runs: %q", calls.doubles)
-	}
+	t.Logf("longest gap after a crash: %v", calls.wait(t, jobs))
 	for _, c := range []struct{ method, path, want string }{
 		{http.MethodPut, "/jobs/a?every=often&url=http://localhost/", `400 every is "often": give a duration of 100ms or more, such as every=1s` + "\n"},
 		{http.MethodPut, "/jobs/a?every=1s&url=localhost", `400 url is "localhost": give the address that the job calls, such as url=http://localhost:8080/work` + "\n"},
