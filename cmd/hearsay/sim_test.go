@@ -65,9 +65,10 @@ func TestSimPrintsFailureAndCommand(t *testing.T) {
 	}
 }
 
+// The log has the datagrams also of a cluster that is too large for a check of each one.
 func TestSimWritesEventLog(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "log")
-	code, _, stderr := simulate("-scenario", "split:for=10s", "-nodes", "6", "-log", name, "-packets")
+	code, _, stderr := simulate("-scenario", "quiet:for=1s", "-nodes", "33", "-log", name, "-packets")
 	if code != exitDone {
 		t.Fatalf("exit code %d: %s", code, stderr)
 	}

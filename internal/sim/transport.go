@@ -63,7 +63,8 @@ func (t *nodeTransport) route(out transport.Outbound) error {
 func (t *nodeTransport) transmit(out transport.Outbound) error {
 	n, c := t.process.node, t.process.node.cluster
 	checks, recorder := c.checksPackets(), c.network.recorder
-	if checks || recorder != nil {
+	logs := checks || c.options.Packets
+	if logs || recorder != nil {
 		t.scratch = out.Envelope.AppendTo(t.scratch[:0])
 	}
 	if err := c.network.send(t, out); err != nil {
@@ -73,8 +74,10 @@ func (t *nodeTransport) transmit(out transport.Outbound) error {
 	if recorder != nil {
 		recorder.record(n.address, out, t.scratch)
 	}
-	if checks {
+	if logs {
 		c.log.packet(c.now, n.id, out.Target, t.scratch)
+	}
+	if checks {
 		check(c, n, c.checkers.send, func(s SendChecker) error { return s.Sent(c, n, out, t.scratch) })
 	}
 	return nil
