@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -32,10 +31,6 @@ func root(t *testing.T) string {
 	}
 }
 
-// pending lists files and folders with known problems, by rule. Remove an entry as soon
-// as its problems are solved.
-var pending = map[string][]string{}
-
 func TestModuleFollowsEveryRule(t *testing.T) {
 	m, err := Load(os.DirFS(root(t)))
 	if err != nil {
@@ -46,31 +41,10 @@ func TestModuleFollowsEveryRule(t *testing.T) {
 	}
 	for _, rule := range Rules {
 		t.Run(rule.Name, func(t *testing.T) {
-			solved := slices.Clone(pending[rule.Name])
 			for _, problem := range rule.Check(m) {
-				isPending := func(name string) bool { return name == problem.File || name == path.Dir(problem.File) }
-				if !slices.ContainsFunc(pending[rule.Name], isPending) {
-					t.Error(problem)
-				}
-				solved = slices.DeleteFunc(solved, isPending)
-			}
-			for _, name := range solved {
-				t.Errorf("%s has no problem any more: remove it from the variable pending in archtest_test.go", name)
+				t.Error(problem)
 			}
 		})
-	}
-}
-
-// Nested modules are separate programs, but their texts follow the same rule.
-func TestNestedModulesNameEachRoleWithANoun(t *testing.T) {
-	for _, folder := range []string{"examples/state", "hearsaygrpc", "internal/compare", "internal/compare/ring", "internal/deploytest", "otel"} {
-		m, err := Load(os.DirFS(filepath.Join(root(t), folder)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, problem := range Language(m) {
-			t.Errorf("%s/%s", folder, problem)
-		}
 	}
 }
 

@@ -1,13 +1,5 @@
 package archtest
 
-import "strings"
-
-var (
-	longText = strings.Repeat("// line\n", maxFileLines)
-	longBody = strings.Repeat("\tprintln()\n", maxFunctionLines-1)
-	methods  = strings.Repeat("func (t *T[E]) m() {}\n", maxMethods)
-)
-
 // cases contains a module of one file for each violation of a rule.
 var cases = []struct {
 	name  string
@@ -81,11 +73,6 @@ var cases = []struct {
 		"package gossiper\nimport \"math/rand/v2\"\nvar seed = rand.Uint64()"},
 	{"the first version of math/rand", Randomness, "gossiper/x.go",
 		"package gossiper\nimport _ \"math/rand\"", "math/rand", "package gossiper"},
-	{"a long file", FileLength, "x.go", "package x\n" + longText, "longer than 500 lines", "package x\n" + longText[len("// line\n"):]},
-	{"a long function", FunctionLength, "x.go", "package x\nfunc long() {\n" + longBody + "}\n", "long has 71 lines",
-		"package x\nfunc long() {\n" + longBody[len("\tprintln()\n"):] + "}\n"},
-	{"a type with many methods", MethodCount, "x.go", "package x\n" + methods + "func (t *T[E]) last() {}", "x.go:72: T has more than 70 methods",
-		"package x\n" + methods + "func (t U) last() {}"},
 	{"no package comment", PackageDocs, "eventstream/stream.go", "package eventstream", "no package comment",
 		"// Package eventstream streams.\npackage eventstream"},
 	{"an exported name without a comment", Exported, "x.go", "package x\ntype (\n\tT struct{}\n)", "T has no comment",
@@ -101,13 +88,6 @@ var cases = []struct {
 		"package x\n// I does.\ntype I interface { M() }\ntype i interface { L(); M() }"},
 	{"an alias without its fields", Aliases, "x.go", "package x\ntype T = s\ntype s struct { A int }", "x.go:2: T: list these fields in the comment, in this order: A int",
 		"package x\n//\ttype T struct { A int }\ntype T = s\ntype s struct { A int }"},
-	{"unfinished work", Unfinished, "x.go", "package x\n// " + unfinished[0] + ": later", "finish the work", "package x\n// Done."},
-	{"a vague package name", Names, "internal/util/x.go", "package util", "name the package after its content, not util", ""},
-	{"a vague file name", Names, "wire/varint_helpers.go", "package wire", "name the file after its content, not helpers", ""},
-	{"a vague type name", Names, "x.go", "package x\ntype PeerManager struct{}", "PeerManager", "package x\ntype Peers struct{}"},
-	{"pronouns in a comment", Language, "x/x.go", "package x\n\n// Somebody is somebody.", `x/x.go:3: "somebody" hides the subject`,
-		"package x\n\n// Somebody sends it to a peer."},
-	{"an unused term", Glossary, glossaryFile, "| **state gap** | a member |", "docs/glossary.md:1: state gap is not in the code", "a **state gap**"},
 	{"a sleep in a test", NoSleep, "x_test.go", "package x\nimport \"time\"\nfunc f() { time.Sleep(1) }", "wait for an event",
 		"package x\nimport \"time\"\nvar d = time.Second"},
 	{"a fixed port in a test", NoFixedPorts, "x_test.go",

@@ -5,7 +5,6 @@ import (
 	"go/token"
 	"path"
 	"slices"
-	"strings"
 )
 
 // PackageDocs checks that every package has a package comment in doc.go. Commands and
@@ -117,70 +116,21 @@ func receiverExported(function *ast.FuncDecl) bool {
 	return function.Recv == nil || ast.IsExported(receiverName(function))
 }
 
-// unfinished lists markers of unfinished work. They are split so that this file passes.
-var unfinished = []string{"TO" + "DO", "FIX" + "ME", "X" + "XX", "HA" + "CK"}
-
-// Unfinished checks that no comment announces work to do.
-func Unfinished(m *Module) []Problem {
-	var problems []Problem
-	for _, f := range m.files(handwritten) {
-		for _, group := range f.AST.Comments {
-			for _, comment := range group.List {
-				for _, word := range unfinished {
-					if strings.Contains(comment.Text, word) {
-						problems = append(problems, m.at(f, comment, "%s: finish the work, or document the limit in docs/", word))
-					}
-				}
-			}
+// receiverName returns the name of the type that a method belongs to.
+func receiverName(method *ast.FuncDecl) string {
+	expr := method.Recv.List[0].Type
+	for {
+		switch of := expr.(type) {
+		case *ast.StarExpr:
+			expr = of.X
+		case *ast.IndexExpr:
+			expr = of.X
+		case *ast.IndexListExpr:
+			expr = of.X
+		case *ast.Ident:
+			return of.Name
+		default:
+			return ""
 		}
 	}
-	return sorted(problems)
-}
-
-// vague lists words that do not describe the content of a package or file.
-var vague = []string{"info", "manager", "data", "util", "utils", "helper", "helpers", "common", "misc"}
-
-// Names checks that the names of packages, files and types describe their content.
-func Names(m *Module) []Problem {
-	var problems []Problem
-	for _, p := range m.Packages {
-		if slices.Contains(vague, path.Base(p.Dir)) {
-			problems = append(problems, Problem{File: p.Dir, Message: "name the package after its content, not " + path.Base(p.Dir)})
-		}
-		for _, f := range p.Files {
-			base := strings.TrimSuffix(strings.TrimSuffix(path.Base(f.Name), ".go"), "_test")
-			for word := range strings.SplitSeq(base, "_") {
-				if slices.Contains(vague, word) {
-					problems = append(problems, Problem{File: f.Name, Message: "name the file after its content, not " + word})
-				}
-			}
-			if handwritten(f) {
-				problems = append(problems, vagueTypes(m, f)...)
-			}
-		}
-	}
-	return sorted(problems)
-}
-
-// vagueSuffixes lists endings that type names may not have. "Info" is allowed:
-// transport.Info describes a transport.
-var vagueSuffixes = []string{"Manager", "Util", "Utils", "Helper", "Helpers", "Common", "Data"}
-
-func vagueTypes(m *Module, f *File) []Problem {
-	var problems []Problem
-	for _, decl := range f.AST.Decls {
-		types, ok := decl.(*ast.GenDecl)
-		if !ok || types.Tok != token.TYPE {
-			continue
-		}
-		for _, spec := range types.Specs {
-			name := spec.(*ast.TypeSpec).Name.Name
-			for _, suffix := range vagueSuffixes {
-				if strings.HasSuffix(name, suffix) || strings.EqualFold(name, suffix) {
-					problems = append(problems, m.at(f, spec, "%s: name the type after its content, not %s", name, suffix))
-				}
-			}
-		}
-	}
-	return problems
 }

@@ -1,5 +1,5 @@
 // Package archtest tests the structure of the module: imports between packages,
-// determinism, the size of files, functions and types, comments, and language.
+// determinism, comments on exported names, and tests that sleep or use fixed ports.
 //
 // A [Rule] is a function from a parsed [Module] to a list of [Problem] values. One test
 // runs every rule on this module. Another runs each rule on a small module with a

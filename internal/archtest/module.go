@@ -44,8 +44,6 @@ type File struct {
 	Test, External bool
 	// Generated is true if the file has the standard header of generated code.
 	Generated bool
-	// Lines is the number of lines.
-	Lines int
 	// AST is the syntax tree with comments.
 	AST *ast.File
 }
@@ -57,22 +55,14 @@ type Package struct {
 	Files []*File
 }
 
-// Text is a Markdown or proto file.
-type Text struct {
-	// Name is the path relative to the module's root, with slashes.
-	Name    string
-	Content string
-}
-
-// Module contains the parsed Go files of a module, and its texts.
+// Module contains the parsed Go files of a module.
 type Module struct {
 	// FileSet has the positions of all syntax trees.
 	FileSet  *token.FileSet
 	Packages []*Package
-	Texts    []Text
 }
 
-// Load reads all Go, Markdown and proto files under root. It skips nested modules and
+// Load reads all Go files under root. It skips nested modules and
 // the folders that the go command ignores, such as testdata.
 func Load(root fs.FS) (*Module, error) {
 	m := &Module{FileSet: token.NewFileSet()}
@@ -89,18 +79,14 @@ func Load(root fs.FS) (*Module, error) {
 			}
 			return nil
 		}
-		if isIgnored || !slices.Contains([]string{".go", ".md", ".proto"}, path.Ext(name)) {
+		if isIgnored || path.Ext(name) != ".go" {
 			return nil
 		}
 		content, err := fs.ReadFile(root, name)
 		if err != nil {
 			return err
 		}
-		if path.Ext(name) == ".go" {
-			return m.parse(name, content)
-		}
-		m.Texts = append(m.Texts, Text{name, string(content)})
-		return nil
+		return m.parse(name, content)
 	})
 	return m, err
 }
@@ -125,7 +111,6 @@ func (m *Module) parse(name string, source []byte) error {
 		Test:      isTest,
 		External:  isTest && strings.HasSuffix(syntax.Name.Name, "_test"),
 		Generated: generatedHeader.Match(source),
-		Lines:     strings.Count(string(source), "\n"),
 		AST:       syntax,
 	})
 	return nil
