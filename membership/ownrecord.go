@@ -1,6 +1,11 @@
 package membership
 
 import (
+	"math"
+	"net/netip"
+	"slices"
+	"time"
+
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/internal/returndelay"
@@ -184,4 +189,465 @@ func (o *ownRecord) handleAccusation(a *hearsayv1.Accusation) {
 	case len(o.stale) < maxStale:
 		o.stale = append(o.stale, o.cfg.ID)
 	}
+}
+
+// accused handles an accusation of the present incarnation.
+func (o *ownRecord) accused(incarnation records.Incarnation) {
+	if !o.isReached() {
+		o.hold(incarnation, false)
+		return
+	}
+	if o.returning.IsOut() {
+		o.returning.Restart(o.now)
+	}
+	o.refute(incarnation)
+}
+
+// absence is the time in which this node is or was dead for the others.
+type absence struct {
+	since  Instant
+	reason Absence
+	// seen: the node has been out after every death in an incarnation below.
+	seen records.Incarnation
+}
+
+// died handles a verdict of death against this node. The caller refutes it.
+//
+// If users of other members have seen this node as dead, these may have taken over its work, and its own
+// users must see the death too. The sender says so (shownDeadFor), or a silence explains the death.
+func (o *ownRecord) died(verdict *hearsayv1.NodeRecord) {
+	if o.stage != stageUp || o.cfg.Detector != nil {
+		return
+	}
+	wasOut, s := o.returning.IsOut(), o.contact.Recent(o.now)
+	last := absence{since: s.EndedAt.Add(-s.Length), reason: AbsenceSilence, seen: o.absence.seen}
+	switch {
+	case s.Length > 0 && s.IsPause:
+		last.reason = AbsencePause
+	case s.Length == 0 && (verdict.GoneSeconds == 0 || wasOut):
+		return
+	case s.Length == 0:
+		last.since, last.reason = o.now.Add(-time.Duration(verdict.GoneSeconds)*time.Second), AbsenceUnnoticed
+	}
+	if s.Length == 0 || o.isExcused() || verdict.Verdict == hearsayv1.VerdictRemoved {
+		o.returning.CatchUp(o.now)
+	} else {
+		o.returning.Died(o.now, s)
+	}
+	if !wasOut {
+		o.absence = last
+		o.publishStatus()
+	}
+}
+
+// inquiry is a verdict of death that may be wrong. The node asks whether others have shown it as dead, and
+// refutes the verdict at endsAt if none says so. Until then, users see no difference (pendingDeath).
+type inquiry struct {
+	charged records.Incarnation
+	endsAt  Instant // 0: there is no inquiry
+}
+
+// inquired is the number of live members, and of dead ones, that are asked. After a split, the dead ones know
+// the answer.
+const inquired = 3
+
+// isDoubtful reports whether nothing confirms a verdict against this node.
+func (o *ownRecord) isDoubtful(verdict *hearsayv1.NodeRecord) bool {
+	return o.stage == stageUp && o.cfg.Detector == nil && !o.returning.IsOut() && verdict.GoneSeconds == 0 && o.contact.Recent(o.now).Length == 0
+}
+
+// inquire asks others for their verdict against this node.
+func (o *ownRecord) inquire(charged records.Incarnation) {
+	o.inquiry.charged = max(o.inquiry.charged, charged)
+	if o.inquiry.endsAt != 0 {
+		return
+	}
+	o.inquiry.endsAt = o.now.Add(min(max(o.patience(), o.rtt.Timeout()), o.cfg.ProbeInterval/2))
+	asked := slices.Clone(o.pickPeers(inquired, nil))
+	gone := o.table.Gone()
+	for i := range min(inquired, len(gone)) {
+		asked = append(asked, gone[len(gone)-1-i]) // the last ones died last
+	}
+	for _, e := range asked {
+		if to, ok := o.route(e); ok && e.Verdict() != hearsayv1.VerdictRemoved {
+			o.updates.sendProbe(to, o.random.sequence())
+		}
+	}
+}
+
+// handleOldVerdict handles a verdict of death that this node has already refuted. The node may have
+// refuted it at once, because the first member that sent it did not show this node as dead.
+func (o *ownRecord) handleOldVerdict(rec *hearsayv1.NodeRecord) {
+	if rec.Verdict == hearsayv1.VerdictDead && rec.GoneSeconds > 0 && !o.returning.IsOut() && !o.isExcluded &&
+		Generation(rec.Generation) == o.table.Self().Generation() && records.Incarnation(rec.Incarnation) >= o.absence.seen {
+		o.died(rec)
+	}
+}
+
+// shownDeadFor returns for how many seconds the users of this node have seen a member as dead, or 0. A node
+// that may be on the smaller side of a split, or that is out itself, does not claim that.
+func (c *core) shownDeadFor(key uint64) uint32 {
+	e := c.table.Lookup(key)
+	if e == nil || e.Live() || c.isMinor || c.isolation.isOn || c.pending.Find(key) != nil || !c.hasRecord() || !c.table.Self().Status().Live() {
+		return 0
+	}
+	return uint32(min(max(c.now.Sub(e.VerdictChangedAt())/time.Second, 1), math.MaxUint32))
+}
+
+// step replaces false copies of the node's state, and ends the return delay, when they are
+// due. It returns the time of the next call.
+func (o *ownRecord) step(wall time.Time) Instant {
+	replaceAt, needsGeneration := o.state.replaceFalse()
+	if needsGeneration {
+		o.renew(0)
+	}
+	if o.inquiry.endsAt != 0 && o.now >= o.inquiry.endsAt {
+		o.refute(o.inquiry.charged)
+	}
+	if o.inquiry.endsAt != 0 {
+		replaceAt = min(replaceAt, o.inquiry.endsAt)
+	}
+	if o.stage != stageUp || !o.returning.IsOut() {
+		return replaceAt
+	}
+	next, hasEnded := o.returning.Step(o.now, o.contact.IsSilent(o.now), o.table.LiveCount())
+	if hasEnded {
+		o.absence.seen = o.table.Self().Incarnation()
+		o.stats.Returns++
+		o.emit(Returned{Out: o.now.Sub(o.absence.since), Reason: o.absence.reason})
+		o.publishStatus()
+	}
+	if until, isNew := o.returning.Announce(o.now); isNew {
+		o.emit(ReturnDelayed{Until: wall.Add(until.Sub(o.now))})
+	}
+	return min(next, replaceAt)
+}
+
+// reach finds out whether other members reach this node at its endpoints. A probe of any member
+// proves it. Answers to the node's own messages do not: they go to the source of these messages.
+//
+// An accusation says that the node does not answer at its endpoints. If no probe has arrived lately,
+// this may be true, so the node asks members to probe it, and refutes when one has done so. A node
+// with a wrong address is therefore dead once, and stays dead until a member reaches it. Otherwise it
+// would refute each verdict, and return and die without end.
+type reach struct {
+	// setAt is the time at which the generation began or the endpoints were set. hasMoved: there were others before.
+	setAt    Instant
+	hasMoved bool
+	// reachedAt is the time of the last proof that a member reaches the endpoints, or 0. unprobedSince
+	// is since when there was none although there are other members.
+	reachedAt, unprobedSince Instant
+	// attempts is the number of requests in the current check, and sequence the sequence of all of
+	// them. nextAt is the time of the next one, or Never if the node has no doubt.
+	attempts int
+	sequence uint32
+	nextAt   Instant
+	// beganAt is when the check began.
+	beganAt Instant
+	// isAnswered: a member has replied to a request of this check, so it did not reach the endpoints.
+	isAnswered bool
+	// isUnreached: a check has ended without a probe.
+	isUnreached bool
+	// isCharged: the node must refute charged when it is reached.
+	isCharged bool
+	charged   records.Incarnation
+}
+
+const (
+	// Members may still probe earlier endpoints for knownPeriods after new ones were set.
+	knownPeriods = 2
+	// A death is explained by new endpoints if they were set within movedPeriods before.
+	movedPeriods = 5
+	// A node that is not accused has a doubt after unprobedPeriods without a probe.
+	unprobedPeriods = 10
+	// A check takes half a period for each of reachAttempts. The next one begins recheckPeriods later.
+	reachAttempts  = 3
+	recheckPeriods = 60
+	// reachHelpers members are asked in each attempt.
+	reachHelpers = 3
+)
+
+// Reach describes how other members reach a node.
+type Reach struct {
+	// Peer is the source address of the last envelope of a live member, or the zero value.
+	Peer netip.AddrPort
+	// Observed is the node's address as the last answering seed or member saw it, and the network.
+	Observed Endpoint
+	// Reached: a member has reached this node at its endpoints.
+	Reached bool
+	// Unreached: members answer this node, but none of them reaches it at its endpoints.
+	Unreached bool
+}
+
+// Reach returns how other members reach this node. If they do not, the driver can look for other
+// endpoints and call SetEndpoints.
+func (c *Coordinator) Reach() Reach {
+	return Reach{Peer: c.heard.address, Observed: c.lifecycle.joining.observed, Reached: c.own.reach.reachedAt != 0, Unreached: c.own.reach.isUnreached}
+}
+
+// isReached reports whether the node may refute a charge at once. Nobody dies within the pause
+// tolerance after the last probe that arrived, so an earlier verdict is wrong. After a silence, the node
+// cannot know whether members reach it, and the return delay applies.
+func (o *ownRecord) isReached() bool {
+	r := &o.reach
+	return o.stage != stageUp || o.cfg.Detector != nil || o.contact.Recent(o.now).Length > 0 ||
+		r.reachedAt != 0 && o.now.Sub(r.reachedAt) < o.cfg.PauseTolerance
+}
+
+// hold keeps a charge until a member reaches the node. After a verdict of death, the node is
+// excluded until then.
+func (o *ownRecord) hold(charged records.Incarnation, isDead bool) {
+	o.reach.isCharged, o.reach.charged = true, max(o.reach.charged, charged)
+	if isDead && !o.isExcluded {
+		o.isExcluded = true
+		o.absence.since, o.absence.reason = o.now, AbsenceUnreachable
+		o.publishStatus()
+	}
+	o.doubt()
+}
+
+// doubt begins a check, unless there is one.
+func (o *ownRecord) doubt() {
+	if o.reach.nextAt == Never && o.hasRecord() && o.stage == stageUp {
+		o.reach.attempts, o.reach.nextAt, o.reach.sequence = 0, o.now, o.random.sequence()
+		o.reach.beganAt, o.reach.isAnswered = o.now, false
+	}
+}
+
+// probed handles a probe of another member, which proves that it reaches this node. It may have been
+// sent to earlier endpoints.
+func (o *ownRecord) probed() {
+	if o.now.Sub(o.reach.setAt) >= knownPeriods*o.cfg.ProbeInterval {
+		o.reached()
+	}
+}
+
+// handleProbeReply handles the reply of a member that was asked to probe this node.
+func (o *ownRecord) handleProbeReply(reply *hearsayv1.ProbeReply) {
+	if reply.Target != o.key || reply.Sequence == 0 || reply.Sequence != o.reach.sequence {
+		return
+	}
+	o.reach.isAnswered = true
+	if reply.Result == hearsayv1.ProbeResultAck && reply.Generation == o.nonce {
+		o.reached()
+	}
+}
+
+// reached ends the doubt, and the node answers the charges against it. It returns soon after its
+// first death and at a new address, and otherwise later.
+func (o *ownRecord) reached() {
+	r := o.reach
+	o.reach = reach{setAt: r.setAt, hasMoved: r.hasMoved, reachedAt: o.now, unprobedSince: o.now, nextAt: Never}
+	if !r.isCharged {
+		return
+	}
+	wasExcluded := o.isExcluded
+	o.isExcluded = false
+	if wasExcluded && o.isExcused() {
+		o.returning.CatchUp(o.now)
+	} else if wasExcluded {
+		o.returning.Died(o.now, returndelay.Silence{Length: o.cfg.PauseTolerance, EndedAt: o.now, IsPause: true})
+	}
+	o.refute(r.charged)
+}
+
+// isExcused reports whether new endpoints explain a death, or the load of many joining nodes. Neither is a
+// reason to stay out.
+func (o *ownRecord) isExcused() bool {
+	return o.reach.hasMoved && o.now.Sub(o.reach.setAt) < movedPeriods*o.cfg.ProbeInterval || o.now < o.load.busyUntil
+}
+
+// moved begins a check of new endpoints.
+func (o *ownRecord) moved() {
+	o.reach = reach{
+		setAt: o.now, hasMoved: true, unprobedSince: o.now, nextAt: Never, isCharged: o.reach.isCharged, charged: o.reach.charged,
+	}
+	if o.returning.IsOut() {
+		o.returning.CatchUp(o.now)
+	}
+	o.doubt()
+}
+
+// stepReach does the due work of a check. It returns the time of the next call, and whether the
+// check has ended without a probe.
+func (o *ownRecord) stepReach() (next Instant, isUnreached bool) {
+	r := &o.reach
+	switch {
+	case o.now < r.nextAt:
+	case len(o.table.Peers()) == 0: // nobody is left that could reach the node
+		r.attempts, r.nextAt = 0, Never
+	case o.contact.IsSilent(o.now) && !r.isAnswered || r.attempts == reachAttempts && o.heardAt < r.beganAt:
+		// There is no answer either, which proves nothing. But members must learn a new address, and
+		// if all members have the same wrong one, they answer nothing but these requests.
+		r.attempts, r.nextAt, r.beganAt = 0, o.now.Add(o.cfg.ProbeInterval), o.now
+		if r.reachedAt == 0 {
+			o.requestProbes()
+		}
+	case r.attempts < reachAttempts:
+		r.attempts++
+		r.nextAt = o.now.Add(o.cfg.ProbeInterval / 2)
+		o.requestProbes()
+	default:
+		r.attempts, r.nextAt = 0, o.now.Add(recheckPeriods*o.cfg.ProbeInterval)
+		r.beganAt, r.isAnswered = r.nextAt, false
+		r.isUnreached, r.reachedAt = true, 0
+		return r.nextAt, true
+	}
+	return r.nextAt, false
+}
+
+// requestProbes asks members to probe this node. The request is that for an indirect probe of
+// another member. It contains the node's record, so that the members know its endpoints.
+func (o *ownRecord) requestProbes() {
+	self := o.table.Self()
+	for _, to := range o.helpers() {
+		d := o.open(to)
+		d.probeRequest = hearsayv1.ProbeRequest{
+			Target: o.key, Generation: uint64(self.Generation()), Incarnation: uint32(self.Incarnation()),
+			Sequence: o.reach.sequence, TimeoutMicros: uint32(o.rtt.Timeout().Microseconds()),
+		}
+		d.envelope.ProbeRequest = &d.probeRequest
+		d.measure(o.cfg.DatagramBudget)
+		rec := self.Record()
+		d.addRecord(&rec)
+		o.post(d)
+	}
+}
+
+// helpers returns the member that this node heard last, at the source of its envelope, and random
+// others at their endpoints.
+func (c *core) helpers() []destination {
+	found := make([]destination, 0, reachHelpers)
+	if c.heard.address.IsValid() {
+		found = append(found, c.heard)
+	}
+	for _, e := range c.pickPeers(reachHelpers, func(e *records.Entry) bool { return !e.Live() || e.Accused() || e.Key() == c.heard.key }) {
+		if to, ok := c.route(e); ok && len(found) < reachHelpers {
+			found = append(found, to)
+		}
+	}
+	return found
+}
+
+// checkUnprobed begins a check if no member has probed this node for long.
+func (o *ownRecord) checkUnprobed() {
+	if o.stage != stageUp || len(o.table.Peers()) == 0 {
+		o.reach.unprobedSince = o.now
+	}
+	if o.now.Sub(o.reach.unprobedSince) >= unprobedPeriods*o.cfg.ProbeInterval {
+		o.doubt()
+	}
+}
+
+// observe asks members for the address from which they receive this node's messages.
+func (c *Coordinator) observe() {
+	addresses := make([]netip.AddrPort, 0, reachHelpers)
+	for _, to := range c.helpers() {
+		addresses = append(addresses, to.address)
+	}
+	c.Rejoin(c.now, addresses)
+}
+
+// duplicate is a generation of this node's ID, which another node reported. It is either
+// from before a restart of this node, or of another process with the same ID. The node
+// probes its address to find out.
+//
+// If another process answers, the process that was first to join keeps the ID, unless the
+// other one had Config.Takeover. Two processes can also join on both sides of a split, or
+// through seeds that do not know the ID. Then the greater generation keeps the ID.
+type duplicate struct {
+	// generation is 0 if there is no duplicate.
+	generation Generation
+	to         destination
+	// sequence is the sequence of all probes, and attempts their number.
+	sequence uint32
+	attempts int
+	// answers is the number of answers without a verified identity.
+	answers int
+}
+
+// duplicatePeers is the number of members whose records a duplicate receives.
+const duplicatePeers = 3
+
+// duplicateAnswers is the number of answers after which this node stops, if the transport does
+// not verify identities. Any holder of the cluster's key can then forge an answer. If the answers
+// end earlier, this node keeps the ID.
+const duplicateAnswers = 3
+
+// maxDuplicateProbes returns the number of probes without an answer after which the
+// duplicate is from before a restart. They take as long as the pause tolerance.
+func (o *ownRecord) maxDuplicateProbes() int {
+	return int(o.cfg.PauseTolerance/o.cfg.ProbeInterval) + 1
+}
+
+// checkDuplicate handles a record of this node's ID with a greater generation. If the
+// record is dead or has this node's address, it is from before a restart, and the node
+// starts a greater generation. Otherwise the node probes the address.
+func (o *ownRecord) checkDuplicate(rec *hearsayv1.NodeRecord) {
+	g := Generation(rec.Generation)
+	if g == o.duplicate.generation {
+		return
+	}
+	candidate, err := o.table.Candidate(rec)
+	if err != nil {
+		return
+	}
+	if rec.Verdict != hearsayv1.VerdictNone {
+		o.renew(g.Counter())
+		return
+	}
+	to, ok := o.route(candidate)
+	if !ok || o.cfg.ownAddress(to.address) {
+		o.renew(g.Counter())
+		return
+	}
+	o.probeDuplicate(g, to)
+}
+
+// probeDuplicate probes the process of a generation.
+func (o *ownRecord) probeDuplicate(g Generation, to destination) {
+	d := &o.duplicate
+	if d.generation != g {
+		*d = duplicate{generation: g, to: to, sequence: o.random.sequence()}
+	}
+	d.attempts++
+	probe := o.open(d.to)
+	probe.envelope.Probe, probe.envelope.Sequence = o.key, d.sequence
+	// If this node stops, the duplicate may know no other member.
+	probe.measure(o.cfg.DatagramBudget)
+	for _, e := range o.pickPeers(duplicatePeers, nil) {
+		rec := e.Record()
+		probe.addRecord(&rec)
+	}
+	o.post(probe)
+}
+
+// stepDuplicate probes a duplicate again, once per period. After the last probe without
+// an answer the node starts a greater generation. Before the node has a record, the
+// lifecycle probes.
+func (o *ownRecord) stepDuplicate() {
+	d := &o.duplicate
+	switch {
+	case d.generation == 0 || !o.hasRecord():
+	case d.attempts > o.maxDuplicateProbes():
+		above := d.generation.Counter()
+		*d = duplicate{}
+		o.renew(above)
+	default:
+		o.probeDuplicate(d.generation, d.to)
+	}
+}
+
+// handleDuplicateAck stops this node if the envelope is the answer of a duplicate.
+func (o *ownRecord) handleDuplicateAck(from *sender) {
+	d, env := &o.duplicate, from.envelope
+	if d.generation == 0 || env.Sender != o.key || env.Ack != d.sequence || env.Generation != d.generation.Nonce() {
+		return
+	}
+	if d.answers++; from.in.Identity == "" && d.answers < duplicateAnswers && o.hasRecord() {
+		d.attempts = 0
+		return
+	}
+	o.emit(Superseded{Generation: d.generation, Address: from.in.Source})
+	o.stage = stageStopped
 }

@@ -1,8 +1,12 @@
 package membership
 
 import (
+	"net/netip"
+	"slices"
+
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
 )
 
 // When tables are compared.
@@ -217,4 +221,131 @@ func (c *reconciler) sendRecords(to destination, ack uint32, entries []*records.
 	}
 }
 
-// all, before it turns to another member.
+// sendVerdict sends a node that is dead here, and sends without a request, the verdict
+// against it. Because nothing asked for it, it is sent once per period.
+func (c *reconciler) sendVerdict(from *sender) {
+	// The inverted key: its own key may be requested in addition.
+	if !c.hasProvenAddress(from) || !c.mayRequest(from, ^from.envelope.Sender) {
+		return
+	}
+	d := c.open(c.replyTo(from))
+	d.measure(c.cfg.DatagramBudget)
+	c.addCharges(d, from.entry)
+	c.post(d)
+}
+
+// requestRecord requests the record of a key from the sender, at most once per period.
+// A sender that must prove its address first is asked after that, because a challenge
+// and a request together would be longer than its envelope. Other members can be asked
+// for the same key.
+func (c *reconciler) requestRecord(from *sender, key uint64) {
+	switch {
+	case from.envelope.BucketFingerprints != nil && !c.hasProvenAddress(from):
+	case c.allowance(from) < recordRequestBytes:
+		c.stats.AnswersWithheld++
+	case c.mayRequest(from, key):
+		c.postTo(from, c.newSyncRequest(c.replyTo(from), key, nil))
+	}
+}
+
+// recordRequestBytes is the size of an envelope that requests one record, without a
+// token: sender, generation, incarnation, sequence, flags, and the key in its list.
+const recordRequestBytes = 9 + 5 + 5 + 5 + 2 + 2 + 10
+
+// newSyncRequest returns an envelope that requests the record of a key. token may be
+// nil. Without the digest it is shorter than the shortest probe.
+func (c *reconciler) newSyncRequest(to destination, key uint64, token []byte) *draft {
+	d := c.open(to)
+	d.envelope.Digest = 0
+	d.envelope.Sequence = c.questions.expect(&c.random, questionRequest, key, to.address)
+	d.syncRequest = hearsayv1.SyncRequest{Keys: append(d.syncRequest.Keys[:0], key), Fingerprints: d.syncRequest.Fingerprints[:0]}
+	d.envelope.SyncRequest = &d.syncRequest
+	d.token = append(d.token, token...)
+	d.envelope.Token = d.token
+	return d
+}
+
+// answerStale answers outdated records with the present ones. It skips records whose
+// update is about to reach the sender anyway.
+func (c *reconciler) answerStale(from *sender) {
+	d := c.open(c.replyTo(from))
+	d.measure(min(c.cfg.DatagramBudget, c.allowance(from)))
+	hears := from.isCurrent && from.entry.Live()
+	for _, id := range c.stale {
+		if e := c.table.LookupID(id); e != nil && hears && c.updates.records.Has(sendqueue.ID{Subject: e.Key()}) {
+			continue
+		}
+		if rec, ok := c.table.RecordOf(id); ok {
+			d.addRecord(&rec)
+		}
+	}
+	clear(c.stale)
+	c.stale = c.stale[:0]
+	if !d.empty() {
+		c.postTo(from, d)
+	}
+}
+
+// Limits on the records that are requested in one period: maxRequested keys from
+// members, and as many from other senders, of which at most maxRequestedAt go to one
+// address.
+const (
+	maxRequested   = 256
+	maxRequestedAt = maxRequested / 4
+)
+
+// requestedKeys are the keys that were requested in this period, each at most once.
+// Senders that are no members can name any number of keys. Their separate limit keeps
+// requests to members possible. A key that such a sender did not deliver is requested
+// from a member in the next period.
+type requestedKeys struct {
+	ofMembers, ofStrangers []requestedKey
+}
+
+type requestedKey struct {
+	key uint64
+	at  netip.Addr
+}
+
+func (a *requestedKeys) clear() { a.ofMembers, a.ofStrangers = a.ofMembers[:0], a.ofStrangers[:0] }
+
+// note reports whether a key may be requested at an address, and records the request.
+func (a *requestedKeys) note(key uint64, at netip.Addr, isMember bool) bool {
+	if isRequested(a.ofMembers, key) || isRequested(a.ofStrangers, key) {
+		return false
+	}
+	of := &a.ofMembers
+	if !isMember {
+		of = &a.ofStrangers
+		if a.strangersAt(at) == maxRequestedAt {
+			return false
+		}
+	}
+	if len(*of) == maxRequested {
+		return false
+	}
+	*of = append(*of, requestedKey{key, at})
+	return true
+}
+
+func isRequested(keys []requestedKey, key uint64) bool {
+	return slices.ContainsFunc(keys, func(k requestedKey) bool { return k.key == key })
+}
+
+// strangersAt returns the number of keys that were requested from non-members at an
+// address.
+func (a *requestedKeys) strangersAt(at netip.Addr) (count int) {
+	for i := range a.ofStrangers {
+		if a.ofStrangers[i].at == at {
+			count++
+		}
+	}
+	return count
+}
+
+// mayRequest reports whether a key may be requested from the sender in this period, and
+// records the request.
+func (c *reconciler) mayRequest(from *sender, key uint64) bool {
+	isMember := from.entry != nil && from.entry.Live() && c.hasProvenAddress(from)
+	return c.requested.note(key, from.in.Source.Addr(), isMember)
+}
