@@ -5,13 +5,12 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-
 	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
 	"github.com/hearsay-gossip/hearsay/internal/suspicion"
 )
 
 func TestAccusationByAnEarlierGenerationIsNotOwn(t *testing.T) {
-	c := formed(t, 48, 5, withSWIM)
+	c := formed(t, 48, 5, nil)
 	n, sender, subject := c.nodes[0], c.nodes[1], c.nodes[4]
 	env := sender.header()
 	env.Accusations = []hearsayv1.Accusation{{

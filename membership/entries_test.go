@@ -2,13 +2,11 @@ package membership
 
 import (
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
-	"github.com/hearsay-gossip/hearsay/internal/sim/baseline"
 )
 
 // tableOf returns a table of the node "a", in which "a" is Up.
@@ -22,11 +20,6 @@ func tableOf(tb testing.TB) *records.Table {
 		tb.Fatal(err)
 	}
 	return table
-}
-
-// withSWIM selects the detector of the SWIM paper.
-func withSWIM(cfg *Config) {
-	cfg.Detector, _ = baseline.Detector("swim", time.Second, 3*time.Second)
 }
 
 // ownerAt returns an owner part with the UDP endpoint 10.0.0.host:7946.

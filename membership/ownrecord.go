@@ -216,7 +216,7 @@ type absence struct {
 // If users of other members have seen this node as dead, these may have taken over its work, and its own
 // users must see the death too. The sender says so (shownDeadFor), or a silence explains the death.
 func (o *ownRecord) died(verdict *hearsayv1.NodeRecord) {
-	if o.stage != stageUp || o.cfg.Detector != nil {
+	if o.stage != stageUp {
 		return
 	}
 	wasOut, s := o.returning.IsOut(), o.contact.Recent(o.now)
@@ -253,7 +253,7 @@ const inquired = 3
 
 // isDoubtful reports whether nothing confirms a verdict against this node.
 func (o *ownRecord) isDoubtful(verdict *hearsayv1.NodeRecord) bool {
-	return o.stage == stageUp && o.cfg.Detector == nil && !o.returning.IsOut() && verdict.GoneSeconds == 0 && o.contact.Recent(o.now).Length == 0
+	return o.stage == stageUp && !o.returning.IsOut() && verdict.GoneSeconds == 0 && o.contact.Recent(o.now).Length == 0
 }
 
 // inquire asks others for their verdict against this node.
@@ -390,7 +390,7 @@ func (c *Coordinator) Reach() Reach {
 // cannot know whether members reach it, and the return delay applies.
 func (o *ownRecord) isReached() bool {
 	r := &o.reach
-	return o.stage != stageUp || o.cfg.Detector != nil || o.contact.Recent(o.now).Length > 0 ||
+	return o.stage != stageUp || o.contact.Recent(o.now).Length > 0 ||
 		r.reachedAt != 0 && o.now.Sub(r.reachedAt) < o.cfg.PauseTolerance
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-
 	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
 )
 

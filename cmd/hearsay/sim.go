@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -41,6 +42,9 @@ type simFlags struct {
 	seedCount uint64
 }
 
+// detectors are the values of -detector.
+var detectors = slices.Concat(sim.Detectors, report.FrozenDetectors)
+
 // maxSeeds is the maximum number of seeds of one command.
 const maxSeeds = 10_000_000
 
@@ -49,7 +53,7 @@ func (f *simFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.scenario, "scenario", "", "`name` of the scenario, with parameters: crash:times=3,gap=20s")
 	flags.IntVar(&f.nodes, "nodes", 0, "number of nodes; 0 means the default of the scenario. With -report: size of the largest cluster")
 	flags.StringVar(&f.seeds, "seeds", "1", "`seed` or range of seeds: 1-20. With -report: a range sets the number of seeds")
-	flags.StringVar(&f.detector, "detector", "", "failure detector: "+strings.Join(sim.Detectors, ", ")+"; empty means the default one. With -report: one or several, separated by commas")
+	flags.StringVar(&f.detector, "detector", "", "failure detector: "+strings.Join(detectors, ", ")+"; empty means the default one. lifeguard and swim print frozen results. With -report: one or several, separated by commas")
 	flags.BoolVar(&f.json, "json", false, "print one JSON object for each run")
 	flags.StringVar(&f.log, "log", "", "write the event log to this `file`; needs a single seed. A failed run always writes its log")
 	flags.BoolVar(&f.packets, "packets", false, "add a line for each datagram to -log")
@@ -91,7 +95,11 @@ func (f *simFlags) validate() error {
 	case f.isReport():
 		return nil
 	}
-	if err := f.request(f.firstSeed).Validate(); err != nil {
+	request := f.request(f.firstSeed)
+	if report.IsFrozen(f.detector) {
+		request.Detector = ""
+	}
+	if err := request.Validate(); err != nil {
 		return usagef("%v", err)
 	}
 	return nil
@@ -150,6 +158,9 @@ func (f *simFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if f.isReport() {
 		return f.writeReport(ctx, stdout, stderr)
 	}
+	if report.IsFrozen(f.detector) {
+		return f.printFrozen(stdout, stderr)
+	}
 	return f.runSeeds(ctx, stdout, stderr)
 }
 
@@ -185,6 +196,6 @@ func listScenarios(stdout io.Writer) error {
 			fmt.Fprintf(w, "  :%s=%v\t\t  %s\n", p.Name, p.Default, p.Help)
 		}
 	}
-	fmt.Fprintf(w, "\ndetectors: %s\n", strings.Join(sim.Detectors, ", "))
+	fmt.Fprintf(w, "\ndetectors: %s\n", strings.Join(detectors, ", "))
 	return w.Flush()
 }

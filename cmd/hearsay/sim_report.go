@@ -1,10 +1,13 @@
 package main
 
 import (
+	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -58,8 +61,8 @@ func (f *simFlags) reportOptions() (report.Options, error) {
 		o.Detectors = strings.Split(f.detector, ",")
 	}
 	for _, d := range o.Detectors {
-		if !slices.Contains(sim.Detectors, d) {
-			return o, usagef("-detector %q: choose from %s", d, strings.Join(sim.Detectors, ", "))
+		if !slices.Contains(detectors, d) {
+			return o, usagef("-detector %q: choose from %s", d, strings.Join(detectors, ", "))
 		}
 	}
 	if f.nodes > 0 {
@@ -80,4 +83,27 @@ func (f *simFlags) reportOptions() (report.Options, error) {
 		return o, usagef("-only %q: no title contains it. The titles are: %s", f.only, strings.Join(titles, "; "))
 	}
 	return o, nil
+}
+
+// printFrozen prints the results of a detector that the simulator cannot run.
+func (f *simFlags) printFrozen(stdout, stderr io.Writer) error {
+	results := report.FrozenResults(f.detector, f.scenario, f.nodes)
+	fmt.Fprintf(stderr, "The results of %s are frozen: nothing runs, and -seeds, -log and parameters have no effect.\n", f.detector)
+	if len(results) == 0 {
+		fmt.Fprintf(stderr, "It has none for this scenario. To see all: hearsay sim -detector %s -report %[1]s.md\n", f.detector)
+	}
+	out := bufio.NewWriter(stdout)
+	for _, r := range results {
+		if f.json {
+			if err := json.NewEncoder(out).Encode(r); err != nil {
+				return err
+			}
+			continue
+		}
+		fmt.Fprintf(out, "%s, %d nodes, %s\n", r.Scenario, r.Nodes, r.Detector)
+		for _, name := range slices.Sorted(maps.Keys(r.Values)) {
+			fmt.Fprintf(out, "  %s: %s\n", name, r.Values[name])
+		}
+	}
+	return out.Flush()
 }

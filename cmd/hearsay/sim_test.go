@@ -137,3 +137,28 @@ func TestSimReportOfOneSection(t *testing.T) {
 		t.Errorf("got\n%s", text)
 	}
 }
+
+func TestSimPrintsFrozenResults(t *testing.T) {
+	for arguments, want := range map[string]string{
+		"-detector lifeguard -scenario crash -nodes 128":   "detection, s: p50 / p99 / max: 8.33 / 12.3 / 13.8",
+		"-detector lifeguard -scenario blocked:c=32 -json": `"14 (0)"`,
+		"-detector swim -scenario crash -nodes 7":          "16 nodes, swim",
+		"-detector swim -scenario swarm":                   "none for this scenario",
+	} {
+		code, stdout, stderr := simulate(strings.Fields(arguments)...)
+		if code != exitDone || !strings.Contains(stderr, "frozen") || !strings.Contains(stdout+stderr, want) {
+			t.Errorf("%s: exit code %d, want %q in\n%s%s", arguments, code, want, stdout, stderr)
+		}
+	}
+	name := filepath.Join(t.TempDir(), "results.md")
+	code, _, stderr := simulate("-detector", "lifeguard,swim", "-report", name)
+	text, err := os.ReadFile(name)
+	if code != exitDone || err != nil {
+		t.Fatalf("exit code %d, %v: %s", code, err, stderr)
+	}
+	for _, want := range []string{"| ✗ **4.82 / 8.33 / 12.4 s** |", "| n = 128 | lifeguard | 500 | 8.33 /", "| C = 32, D = 16s | 14 (0) / "} {
+		if !strings.Contains(string(text), want) {
+			t.Errorf("the report lacks %q", want)
+		}
+	}
+}

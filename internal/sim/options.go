@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/sim/baseline"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -25,8 +25,15 @@ const (
 	maxNodesEveryStep = 32
 )
 
-// Detectors lists the names of the failure detectors.
-var Detectors = baseline.Names
+// Own is the name of hearsay's failure detector, and Partners that of the same one on nodes that keep to their
+// partners, as over QUIC.
+const (
+	Own      = "hearsay"
+	Partners = "partners"
+)
+
+// Detectors lists the values of Options.Detector.
+var Detectors = []string{Own, Partners}
 
 // Checking selects how often the checkers look at a node.
 type Checking uint8
@@ -59,8 +66,7 @@ type Options struct {
 	Nodes int
 	// Seed determines every random value of the run.
 	Seed uint64
-	// Detector is the name of the failure detector. If it is empty, the nodes use
-	// hearsay's own detector.
+	// Detector is one of Detectors. Empty means Own.
 	Detector string
 	// Link describes the network between any two nodes. The zero value is a local
 	// network: DefaultLatency plus a random delay of at most the same length.
@@ -175,8 +181,8 @@ func (o Options) Validate() error {
 	if o.Checking > CheckNever {
 		add("Checking = %d: give CheckBySize, CheckEveryStep, CheckEveryPeriod or CheckNever", o.Checking)
 	}
-	if _, err := baseline.Detector(o.Detector, 0, 0); err != nil {
-		problems = append(problems, err)
+	if o.Detector != "" && !slices.Contains(Detectors, o.Detector) {
+		add("Detector = %q: give one of %q", o.Detector, Detectors)
 	}
 	problems = append(problems, o.validateGroups(), o.validateProtocol())
 	return errors.Join(problems...)
@@ -256,10 +262,8 @@ func (o Options) withDefaults() Options {
 
 // coordinatorConfig returns the configuration that all nodes have in common.
 func (o Options) coordinatorConfig() membership.Config {
-	detector, _ := baseline.Detector(o.Detector, o.Period, o.PauseTolerance) // checked by Validate
 	return membership.Config{
-		Detector:           detector,
-		Partners:           o.Detector == baseline.Partners,
+		Partners:           o.Detector == Partners,
 		Cluster:            ClusterName,
 		WireMin:            wireVersion,
 		WireMax:            wireVersion,

@@ -80,9 +80,6 @@ func NewQuorum(table *records.Table, tolerance int) *Quorum {
 	return &Quorum{table: table, tolerance: tolerance, next: -1}
 }
 
-// Pace implements Detector.
-func (q *Quorum) Pace() Pace { return Pace{Slowdown: 1, Rounds: MaxRounds, Successors: true} }
-
 // LocalHealth implements Detector.
 func (q *Quorum) LocalHealth() int { return q.health.score }
 

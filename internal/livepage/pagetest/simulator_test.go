@@ -51,9 +51,6 @@ func TestSplitShowsTwoColours(t *testing.T) {
 
 // TestAddressRepeatsRun opens an address with actions, and compares two rules.
 func TestAddressRepeatsRun(t *testing.T) {
-	page := openSimulator(t, "seed=7&nodes=20&compare=lifeguard&actions=3000-loss 15,4000-kill n04", false)
+	page := openSimulator(t, "seed=7&nodes=20&compare=partners&actions=3000-loss 15,4000-kill n04", false)
 	page.await(`simulator.now > 30000 && document.querySelectorAll(".node.dead[data-id=n04]").length === 2`)
-	page.evaluate(`simulator.run(false)`)
-	page.settle()
-	page.screenshot("simulator-compare")
 }

@@ -107,7 +107,7 @@ func TestSplitFormsGroups(t *testing.T) {
 // TestRunDependsOnSeedOnly compares runs in which the browser has different speeds.
 func TestRunDependsOnSeedOnly(t *testing.T) {
 	run := func(seed uint64, step time.Duration) string {
-		r := start(t, Options{Seed: seed, Nodes: 12, Detector: "lifeguard"}, step)
+		r := start(t, Options{Seed: seed, Nodes: 12, Detector: "partners"}, step)
 		r.until(3 * time.Second)
 		r.do("loss 30")
 		r.do("kill n05")

@@ -6,7 +6,6 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
-	"github.com/hearsay-gossip/hearsay/internal/sim/baseline"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -75,18 +74,12 @@ func (a *accusations) check(c *sim.Cluster, all []hearsayv1.Accusation) error {
 			return fmt.Errorf("%x accuses itself", one.Subject)
 		case one.Evidence == hearsayv1.EvidenceUnspecified:
 			return fmt.Errorf("%x accuses %x without evidence", one.Accuser, one.Subject)
-		case one.Evidence == hearsayv1.EvidenceSilence && isOwnDetector(c) && !a.isolated[one.Accuser]:
+		case one.Evidence == hearsayv1.EvidenceSilence && !a.isolated[one.Accuser]:
 			return fmt.Errorf("%x accuses %x without a second node that confirms the silence", one.Accuser, one.Subject)
 		}
 		a.suspects[suspect{one.Subject, one.Generation, one.Incarnation}] = struct{}{}
 	}
 	return nil
-}
-
-// isOwnDetector reports whether the detector is hearsay's own, which accuses a member
-// only with a confirmation.
-func isOwnDetector(c *sim.Cluster) bool {
-	return c.Options().Detector == "" || c.Options().Detector == baseline.Own || c.Options().Detector == baseline.Partners
 }
 
 // deaths: a member is dead only at an incarnation that was accused before.

@@ -17,8 +17,6 @@ type evidence struct {
 	suspicions perProcess[suspicions]
 	// accusations knows the nodes that may declare deaths after an isolation.
 	accusations *accusations
-	// allDetectors applies the rule also to detectors that do not guarantee it.
-	allDetectors bool
 }
 
 // suspicions are the suspects of one process, and the periods in which it received
@@ -64,7 +62,7 @@ func (e *evidence) Received(c *sim.Cluster, n *sim.Node, in transport.Inbound) e
 
 // Node implements sim.NodeChecker.
 func (e *evidence) Node(c *sim.Cluster, n *sim.Node) error {
-	if c.Options().Checking != sim.CheckEveryStep || !e.allDetectors && !isOwnDetector(c) {
+	if c.Options().Checking != sim.CheckEveryStep {
 		return nil
 	}
 	s, table := e.suspicions.of(n), n.Coordinator().Table()

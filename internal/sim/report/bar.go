@@ -24,6 +24,9 @@ type Bar struct {
 
 // check measures a detector, and returns the text for the summary.
 func (b Bar) check(r *Report, s Section, detector string) string {
+	if IsFrozen(detector) {
+		return frozenKey{detector, s.Title, b.Text}.cell(0, "not run")
+	}
 	var measured []float64
 	for _, c := range r.options.cells(s) {
 		if c.detector == detector && (b.Lines == nil || slices.Contains(b.Lines, c.line.Label)) {

@@ -13,6 +13,7 @@ const introduction = `# Protocol results
 give equal runs on every machine.
 
 - The detector ` + "`hearsay`" + ` is the project's own. ` + "`lifeguard`" + ` follows the Lifeguard paper, with the constants of memberlist.
+  Its results are frozen: they are of an earlier version of hearsay with these rules in place of its own, and do not depend on the seeds of this page.
 - Links have a latency of 1 to 2 ms and lose nothing, unless a section says otherwise. The configuration is the default one, with a pause tolerance of 3 s.
 - Every run must also keep all rules of ` + "`internal/sim/check`" + `. They are checked after every step for up to 32 nodes, once per period for larger
   clusters, and not at all for 10,000 nodes.
@@ -110,10 +111,11 @@ func (p *page) lines(s Section) {
 		if c.detector != p.report.options.Detectors[0] {
 			line[0] = ""
 		}
-		for _, metric := range s.Metrics {
-			line = append(line, metric.Format(rows))
+		stored := frozenKey{c.detector, s.Title, c.line.Label}
+		for i, metric := range s.Metrics {
+			line = append(line, stored.cell(i, metric.Format(rows)))
 		}
-		table = append(table, append(line, runCount(rows)))
+		table = append(table, append(line, stored.cell(len(s.Metrics), runCount(rows))))
 	}
 	p.table(append(head, "runs"), table)
 }
@@ -130,11 +132,11 @@ func (p *page) variants(s Section) {
 	for _, l := range s.Lines {
 		line := []string{l.Label}
 		var all []Row
-		for _, variant := range s.Variants {
+		for column, variant := range s.Variants {
 			words := make([]string, len(detectors))
 			for i, detector := range detectors {
 				rows := p.report.of(cell{l, variant, detector})
-				words[i] = s.Metrics[0].Format(rows)
+				words[i] = frozenKey{detector, s.Title, l.Label}.cell(column, s.Metrics[0].Format(rows))
 				all = append(all, rows...)
 			}
 			line = append(line, strings.Join(words, " / "))

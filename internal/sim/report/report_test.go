@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -155,7 +156,7 @@ func TestInvalidScenarioOrCancelledContextEndsReport(t *testing.T) {
 }
 
 func TestSectionsAreValid(t *testing.T) {
-	o := Options{Sections: Sections(), Detectors: Detectors, Seeds: 1, MaxNodes: math.MaxInt}
+	o := Options{Sections: Sections(), Detectors: Detectors[:1], Seeds: 1, MaxNodes: math.MaxInt}
 	titles := map[string]bool{}
 	for _, s := range o.sections() {
 		if titles[s.Title] || s.Text == "" || len(s.Metrics) == 0 || len(s.Variants) > 0 && len(s.Metrics) != 1 {
@@ -233,5 +234,25 @@ func TestFormatAndQuantile(t *testing.T) {
 	}
 	if got := undetected.sum([]Row{{Result: scenario.Result{Undetected: 2, Missed: 1}}, {}}); got != 3 {
 		t.Errorf("the sum is %v", got)
+	}
+}
+
+// A new label or column must not hide a frozen result, or show it under another name.
+func TestFrozenResultsFitTheSections(t *testing.T) {
+	cells := make(map[frozenKey]int)
+	for _, detector := range FrozenDetectors {
+		for _, s := range Sections() {
+			for _, line := range s.Lines {
+				cells[frozenKey{detector, s.Title, line.Label}] = cmp.Or(len(s.Variants), len(s.Metrics)+1)
+			}
+			for _, bar := range s.Bars {
+				cells[frozenKey{detector, s.Title, bar.Text}] = 1
+			}
+		}
+	}
+	for key, stored := range frozen() {
+		if len(stored) != cells[key] {
+			t.Errorf("frozen.tsv has %d cells for %q, and the page %d", len(stored), key, cells[key])
+		}
 	}
 }

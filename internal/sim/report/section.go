@@ -110,6 +110,9 @@ func (o Options) cells(s Section) []cell {
 
 // seeds returns the number of seeds of a cell.
 func (o Options) seeds(c cell) int {
+	if IsFrozen(c.detector) {
+		return 0
+	}
 	if c.line.MaxSeeds > 0 {
 		return min(c.line.MaxSeeds, o.Seeds)
 	}

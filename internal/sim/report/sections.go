@@ -3,7 +3,7 @@ package report
 import (
 	"fmt"
 
-	"github.com/hearsay-gossip/hearsay/internal/sim/baseline"
+	"github.com/hearsay-gossip/hearsay/internal/sim"
 )
 
 // Sections returns the sections of docs/protocol-results.md.
@@ -18,7 +18,7 @@ func Sections() []Section {
 }
 
 // Detectors are the failure detectors that the page compares.
-var Detectors = []string{baseline.Own, "lifeguard"}
+var Detectors = []string{sim.Own, "lifeguard"}
 
 func crashSection() Section {
 	s := Section{

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim"
-	"github.com/hearsay-gossip/hearsay/internal/sim/baseline"
 )
 
 const (
@@ -17,8 +16,8 @@ const (
 	// each scenario.
 	testNodes     = 24
 	scenarioSeeds = 2
-	// swarmSeeds is the number of seeds in TestSwarm, and baselineSeeds that of each detector for comparison.
-	swarmSeeds, baselineSeeds = 106, 8
+	// swarmSeeds is the number of seeds in TestSwarm, and partnerSeeds that of nodes with partners.
+	swarmSeeds, partnerSeeds = 106, 8
 	// hostSeeds is the number of seeds in TestSwarmOfHosts.
 	hostSeeds = 12
 	// repeatEvery selects the seeds that run twice.
@@ -29,16 +28,13 @@ const (
 func TestSwarm(t *testing.T) {
 	for _, detector := range sim.Detectors {
 		count := uint64(swarmSeeds / slowdown)
-		if testing.Short() || detector != baseline.Own {
-			count = min(count, baselineSeeds)
+		if testing.Short() || detector != sim.Own {
+			count = min(count, partnerSeeds)
 		}
 		for seed := range count {
 			t.Run(fmt.Sprintf("%s/%d", detector, seed), func(t *testing.T) {
 				t.Parallel()
 				r := Request{Scenario: "swarm", Seed: seed, Detector: detector}
-				if detector != baseline.Own && detector != baseline.Partners {
-					r.Scenario = "swarm:hosts=0" // only the own detector has rules for hosts without a right address
-				}
 				result := mustRun(t, r)
 				if seed%repeatEvery != 0 {
 					return

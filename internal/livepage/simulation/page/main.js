@@ -17,7 +17,7 @@ class Simulator {
     const number = (name, usual) => Number.parseInt(address.get(name) ?? usual) || usual;
     this.seed = number("seed", 1);
     this.nodes = Math.min(Math.max(number("nodes", 12), 2), 200);
-    this.compares = address.get("compare") === "lifeguard";
+    this.compares = address.get("compare") === "partners";
     // An action is a time in milliseconds and a text: 2400-kill n3.
     this.actions = (address.get("actions") ?? "").split(",").filter(Boolean).map(text => {
       const [at, ...action] = text.split("-");
@@ -41,11 +41,11 @@ class Simulator {
   restart() {
     this.now = this.pending = 0;
     this.done = 0; // the number of performed actions
-    const titles = this.compares ? ["hearsay", "Lifeguard"] : [""];
+    const titles = this.compares ? ["as over UDP", "with partners, as over QUIC"] : [""];
     this.page = new Page({ name: "simulated cluster", titles, time: at => `${(at / 1000).toFixed(2)} s`, choose: id => this.act(`${this.mode} ${id}`) });
     this.page.connection("", "");
     this.setLoss(0);
-    this.call("create", JSON.stringify(titles.map((_, i) => ({ seed: this.seed, nodes: this.nodes, detector: ["", "lifeguard"][i] }))));
+    this.call("create", JSON.stringify(titles.map((_, i) => ({ seed: this.seed, nodes: this.nodes, detector: ["", "partners"][i] }))));
     this.run(true);
     this.save();
     this.show(this.call("advance", 0));
@@ -120,7 +120,7 @@ class Simulator {
 
   save() {
     const address = new URLSearchParams({ seed: this.seed, nodes: this.nodes });
-    if (this.compares) address.set("compare", "lifeguard");
+    if (this.compares) address.set("compare", "partners");
     if (this.actions.length) address.set("actions", this.actions.map(a => `${a.at}-${a.action}`).join(","));
     history.replaceState(null, "", `#${address}`);
   }
@@ -163,7 +163,7 @@ class Simulator {
       html("div", {}, html("label", { htmlFor: "loss", textContent: "Loss" }), this.loss, this.lost));
     document.getElementById("settings").replaceChildren(
       number("seed", "Seed", 1, 2 ** 31), number("nodes", "Nodes", 2, 200),
-      html("div", {}, compare, html("label", { htmlFor: "compare", textContent: "Lifeguard beside it" })),
+      html("div", {}, compare, html("label", { htmlFor: "compare", textContent: "Partners beside it" })),
       html("div", {}, button("Repeat", () => this.restart(), "Repeat the run with the same actions"),
         button("Clear", () => { this.actions = []; this.restart(); }, "Start again without actions")));
     document.addEventListener("keydown", e => {
