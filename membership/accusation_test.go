@@ -6,7 +6,6 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
-	"github.com/hearsay-gossip/hearsay/internal/suspicion"
 )
 
 func TestAccusationByAnEarlierGenerationIsNotOwn(t *testing.T) {
@@ -20,8 +19,8 @@ func TestAccusationByAnEarlierGenerationIsNotOwn(t *testing.T) {
 	if _, ok := n.table.Lookup(subject.key).Accusation(n.key); !ok {
 		t.Fatal("the accusation is not in the table")
 	}
-	if _, wait := n.detector.Due(); wait != suspicion.Forever {
-		t.Fatalf("the detector waits %v for a suspicion of its own", wait)
+	if w := n.watched(subject.key); !w.isSuspect || w.isAccuser {
+		t.Fatalf("the watch is %+v", w)
 	}
 }
 

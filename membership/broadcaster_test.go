@@ -16,7 +16,7 @@ func TestGossipRoundsStartSoonAfterUpdatesAndDeaths(t *testing.T) {
 	n := c.nodes[0]
 	n.begin(c.now)
 	updates := &n.updates
-	declare := func(i int) { n.declare(n.table.Lookup(c.nodes[i].key)) }
+	declare := func(i int) { n.detector.declare(n.table.Lookup(c.nodes[i].key)) }
 	scheduled := c.now.Add(200 * time.Millisecond)
 	expect := func(event string, isSoon bool) {
 		t.Helper()
@@ -28,15 +28,15 @@ func TestGossipRoundsStartSoonAfterUpdatesAndDeaths(t *testing.T) {
 
 	updates.broadcast(sendqueue.ID{Subject: n.key, Accuser: c.nodes[1].key}, 0, false)
 	expect("the first update", true)
-	updates.successors.turn = 2
+	updates.successorTurn = 2
 	updates.broadcast(sendqueue.ID{Subject: n.key, Accuser: c.nodes[2].key}, 0, false)
 	expect("another accusation", false)
-	if updates.successors.turn != 2 {
+	if updates.successorTurn != 2 {
 		t.Error("another accusation starts the turns of the successors again")
 	}
 	declare(3)
 	expect("a death", true)
-	if updates.successors.turn != 0 {
+	if updates.successorTurn != 0 {
 		t.Error("the first successor does not receive the death first")
 	}
 	declare(4)

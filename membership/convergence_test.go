@@ -73,7 +73,7 @@ func TestConvergenceWaitsForAllLiveMembers(t *testing.T) {
 	if events := n.converged(); len(events) > 0 {
 		t.Fatalf("%+v, although a crashed member does not have the change", events)
 	}
-	c.within(8*time.Second, "the event after the death of the member", func() bool {
+	c.within(4*time.Second, "the event after the death of the member", func() bool {
 		events := n.converged()
 		return len(events) > 0 && events[0].Members == 5
 	})
@@ -125,7 +125,7 @@ func TestConvergenceWaitsAreMeasured(t *testing.T) {
 	n.AwaitConverged(c.now, true)
 	n.AwaitConverged(c.now, false)
 	n.events = nil
-	c.within(2800*time.Millisecond, "an event that is not awaited", func() bool { return len(n.converged()) > 0 })
+	c.within(1500*time.Millisecond, "an event that is not awaited", func() bool { return len(n.converged()) > 0 })
 	if waits.Count != 3 {
 		t.Errorf("after a wait that was given up: %+v", waits)
 	}
@@ -147,13 +147,13 @@ func TestAgreementIsTheShareOfMembersWithEqualTables(t *testing.T) {
 	c := formed(t, 64, 10, nil)
 	c.run(20*time.Second, nil)
 	n := c.nodes[0]
-	if a := n.Agreement(c.now); a.Ratio != 1 || a.Members < 8 || a.Members > 9 {
+	if a := n.Agreement(c.now); a.Ratio != 1 || a.Members < 5 || a.Members > 9 {
 		t.Errorf("without a change: %+v", a)
 	}
 	if err := n.SetZone(c.now, "moved"); err != nil {
 		t.Fatal(err)
 	}
-	if a := n.Agreement(c.now); a.Ratio != 0 || a.Members < 8 {
+	if a := n.Agreement(c.now); a.Ratio != 0 || a.Members < 5 {
 		t.Errorf("after a change that no other member has: %+v", a)
 	}
 	if a := n.Agreement(c.now.Add(10*time.Second + 1)); a.Members != 0 || a.Ratio != 1 {

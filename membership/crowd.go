@@ -80,7 +80,6 @@ func (c *core) noteStarts(count int) {
 		limit = growthWorkWithPartners
 	}
 	if w.starts += count; w.starts > 1 && w.starts*c.table.LiveCount() >= limit {
-		c.partners.isCurrent = c.partners.isCurrent && c.isGrowing()
 		w.growsUntil = c.now.Add(calmPeriods * period)
 	}
 	if w.starts < calmSize {
@@ -90,7 +89,7 @@ func (c *core) noteStarts(count int) {
 		if w.starts < crowdSize || c.now.Sub(w.until) < w.until.Sub(w.since) {
 			return
 		}
-		w.since, w.busy, w.slowest, c.partners.isCurrent = c.now, destination{}, 0, false
+		w.since, w.busy, w.slowest = c.now, destination{}, 0
 	}
 	w.until = min(c.now.Add(calmPeriods*period), w.since.Add(maxCrowdPeriods*period))
 }
@@ -204,7 +203,7 @@ func (c *core) noteJoin(key uint64) bool {
 		if c.now >= s.busyUntil {
 			c.emit(SeedBusy{})
 		}
-		s.busyUntil, s.owesDead = c.now.Add(busyPeriods*c.cfg.ProbeInterval), c.cfg.Partners
+		s.busyUntil, s.owesDead = c.afterPeriods(busyPeriods), c.cfg.Partners
 	}
 	return s.open > maxOpenJoins
 }

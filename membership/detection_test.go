@@ -69,7 +69,7 @@ func TestReachableSuspectIsNotDeclaredDead(t *testing.T) {
 		suspect := c.nodes[4]
 		for _, n := range c.nodes[:3] {
 			n.begin(c.now)
-			n.accuse(n.table.Lookup(suspect.key), hearsayv1.EvidenceNack)
+			n.detector.accuse(n.table.Lookup(suspect.key), hearsayv1.EvidenceNack)
 			for _, other := range c.nodes[:3] {
 				if other != n {
 					n.accusedBy(t, suspect, other)
@@ -103,7 +103,7 @@ func TestEachProbeRoundAsksOtherHelpers(t *testing.T) {
 			}
 		}
 		prober.begin(c.now)
-		prober.probe(victim.key)
+		prober.detector.probe(prober.member(victim.key))
 		prober.next = c.now
 		c.within(time.Second, "the prober accuses", func() bool { return prober.Stats().Accusations == 1 })
 		if requests != test.requests || len(helpers) != test.helpers {
@@ -137,7 +137,7 @@ func TestUnconfirmedAccusationHasNoEffect(t *testing.T) {
 	liar, x := c.nodes[0], c.nodes[5]
 	deafTo := true
 	c.cut = func(from, to netip.AddrPort) bool { return deafTo && to == x.at && from == liar.at }
-	liar.accuse(liar.table.Lookup(x.key), hearsayv1.EvidenceNack)
+	liar.detector.accuse(liar.table.Lookup(x.key), hearsayv1.EvidenceNack)
 	c.run(time.Minute, nil)
 	for _, n := range c.nodes {
 		if n != liar && n.Stats().Accusations != 0 || slices.ContainsFunc(n.events, isDead) {
@@ -162,7 +162,7 @@ func TestClosedPortIsDetectedSoonerThanSilence(t *testing.T) {
 			}
 		}
 		prober.begin(c.now)
-		prober.probe(victim.key)
+		prober.detector.probe(prober.member(victim.key))
 		prober.next = c.now
 		return c.within(850*time.Millisecond, "the prober accuses", func() bool { return prober.Stats().Accusations == 1 })
 	}

@@ -50,7 +50,7 @@ func TestSecondProcessWithOneIDIsRefusedDespiteLoss(t *testing.T) {
 		c := formed(t, 1200+seed, 4, nil)
 		c.loss = 0.1
 		second := c.again(c.nodes[3], false, addressOf(0), addressOf(1))
-		c.within(700*time.Millisecond, "the second process stops", func() bool { return second.isSupersededBy(c.nodes[3]) })
+		c.within(400*time.Millisecond, "the second process stops", func() bool { return second.isSupersededBy(c.nodes[3]) })
 	}
 }
 

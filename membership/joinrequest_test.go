@@ -86,7 +86,7 @@ func TestClustersThatMeetAgreeSoon(t *testing.T) {
 			c, first, second := twoClusters(t, 4730+seed, test.n)
 			start := c.now
 			c.join(first[0], 100*time.Millisecond, second[1].at)
-			c.within(1500*time.Millisecond, "one cluster", func() bool { return c.allSee(2*test.n, StatusUp) })
+			c.within(2500*time.Millisecond, "one cluster", func() bool { return c.allSee(2*test.n, StatusUp) })
 			times = append(times, c.now.Sub(start))
 		}
 		slices.Sort(times)

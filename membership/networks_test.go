@@ -58,7 +58,7 @@ func TestMemberThatNoMemberReachesDies(t *testing.T) {
 	c, bridge := mixed(t, 702, 5, 1)
 	lone := c.nodes[6]
 	c.crash(bridge)
-	took := c.within(25*time.Second, "dead at all members on the other network", func() bool {
+	took := c.within(13*time.Second, "dead at all members on the other network", func() bool {
 		return !slices.ContainsFunc(c.nodes[1:6], func(n *testNode) bool { return n.statusOf(lone.cfg.ID) != StatusDead })
 	})
 	t.Logf("dead after %v", took)
@@ -149,7 +149,7 @@ func (c *cluster) addInvented(network string, count int) {
 			if err != nil {
 				c.t.Fatal(err)
 			}
-			n.memberChanged(e)
+			n.detector.noteRecord(e)
 		}
 	}
 }

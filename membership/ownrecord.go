@@ -166,7 +166,7 @@ func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 func (o *ownRecord) refute(accused records.Incarnation) {
 	o.stats.Refutations++
 	accused, o.inquiry = max(accused, o.inquiry.charged), inquiry{}
-	o.detector.Refuted()
+	o.health.Worsen() // it was slow to answer
 	if o.table.Refute(o.now, accused) != nil {
 		o.renew(0)
 		return
@@ -241,7 +241,7 @@ func (o *ownRecord) died(verdict *hearsayv1.NodeRecord) {
 }
 
 // inquiry is a verdict of death that may be wrong. The node asks whether others have shown it as dead, and
-// refutes the verdict at endsAt if none says so. Until then, users see no difference (pendingDeath).
+// refutes the verdict at endsAt if none says so. Until then, users see no difference (watch.pendingUntil).
 type inquiry struct {
 	charged records.Incarnation
 	endsAt  Instant // 0: there is no inquiry
@@ -288,7 +288,7 @@ func (o *ownRecord) handleOldVerdict(rec *hearsayv1.NodeRecord) {
 // that may be on the smaller side of a split, or that is out itself, does not claim that.
 func (c *core) shownDeadFor(key uint64) uint32 {
 	e := c.table.Lookup(key)
-	if e == nil || e.Live() || c.isMinor || c.isolation.isOn || c.pending.Find(key) != nil || !c.hasRecord() || !c.table.Self().Status().Live() {
+	if e == nil || e.Live() || c.isMinor || c.isolation.isOn || c.watched(key).pendingUntil != 0 || !c.hasRecord() || !c.table.Self().Status().Live() {
 		return 0
 	}
 	return uint32(min(max(c.now.Sub(e.VerdictChangedAt())/time.Second, 1), math.MaxUint32))
@@ -310,7 +310,7 @@ func (o *ownRecord) step(wall time.Time) Instant {
 	if o.stage != stageUp || !o.returning.IsOut() {
 		return replaceAt
 	}
-	next, hasEnded := o.returning.Step(o.now, o.contact.IsSilent(o.now), o.table.LiveCount())
+	next, hasEnded := o.returning.Step(o.now, o.contact.IsSilent(o.now), o.isJointReturn())
 	if hasEnded {
 		o.absence.seen = o.table.Self().Incarnation()
 		o.stats.Returns++
@@ -321,6 +321,18 @@ func (o *ownRecord) step(wall time.Time) Instant {
 		o.emit(ReturnDelayed{Until: wall.Add(until.Sub(o.now))})
 	}
 	return min(next, replaceAt)
+}
+
+// isJointReturn reports whether more than a sixteenth of all members, this node included, died and
+// return together. The cause was then the network, not a single link.
+func (o *ownRecord) isJointReturn() bool {
+	missing := max(1, o.table.LiveCount()/16)
+	for i := 0; i < o.watches.Len() && missing > 0; i++ {
+		if o.watches.At(i).returnedUntil != 0 {
+			missing--
+		}
+	}
+	return missing == 0
 }
 
 // reach finds out whether other members reach this node at its endpoints. A probe of any member
@@ -488,7 +500,7 @@ func (o *ownRecord) stepReach() (next Instant, isUnreached bool) {
 		r.nextAt = o.now.Add(o.cfg.ProbeInterval / 2)
 		o.requestProbes()
 	default:
-		r.attempts, r.nextAt = 0, o.now.Add(recheckPeriods*o.cfg.ProbeInterval)
+		r.attempts, r.nextAt = 0, o.afterPeriods(recheckPeriods)
 		r.beganAt, r.isAnswered = r.nextAt, false
 		r.isUnreached, r.reachedAt = true, 0
 		return r.nextAt, true

@@ -13,7 +13,7 @@ import (
 func TestAccusedMemberRefutes(t *testing.T) {
 	c := formed(t, 7, 5, nil)
 	victim, accuser := c.nodes[3], c.nodes[1]
-	accuser.accuse(accuser.table.Lookup(victim.key), hearsayv1.EvidenceSilence)
+	accuser.detector.accuse(accuser.table.Lookup(victim.key), hearsayv1.EvidenceSilence)
 	c.step(accuser)
 	c.within(350*time.Millisecond, "a greater incarnation everywhere", func() bool {
 		for _, n := range c.up() {
@@ -38,7 +38,7 @@ func TestExhaustedIncarnationStartsANewGeneration(t *testing.T) {
 	if _, _, err := accuser.table.Merge(c.now, &rec); err != nil {
 		t.Fatal(err)
 	}
-	accuser.memberChanged(accuser.table.Lookup(victim.key))
+	accuser.detector.noteRecord(accuser.table.Lookup(victim.key))
 	accuser.updates.broadcast(sendqueue.ID{Subject: victim.key}, 0, false)
 	c.step(accuser)
 	c.within(350*time.Millisecond, "a new generation everywhere", func() bool { return victim.Generation() > old && c.allSee(3, StatusUp) })
@@ -124,7 +124,7 @@ func TestRemovedMemberReturnsWithANewGeneration(t *testing.T) {
 	if _, err := other.table.MergeVerdict(c.now, e.Subject(), hearsayv1.VerdictRemoved); err != nil {
 		t.Fatal(err)
 	}
-	other.memberChanged(e)
+	other.detector.noteRecord(e)
 	other.updates.broadcast(sendqueue.ID{Subject: victim.key}, 0, false)
 	c.step(other)
 	c.within(400*time.Millisecond, "Up everywhere", func() bool { return victim.Generation() > old && c.allSee(4, StatusUp) })

@@ -6,61 +6,34 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/records"
 )
 
-// inventedAfter is the time in periods after a join in which a node does not doubt that members
-// exist. It has heard few of them yet.
-const inventedAfter = 10
-
-// mayBeInvented reports whether a member may not exist: this node has never heard it. A hostile
-// member can invent others, whose addresses do not answer.
-func (c *core) mayBeInvented(e *records.Entry) bool { return !e.IsHeard() && c.now >= c.doubtAt }
-
-// doubtfulWithPartners replaces the one member of mayContact for a node with partners, which never hears most
-// of the real members.
-const doubtfulWithPartners = 8
-
-// mayContact reports whether this node may send to a member now. It sends to one member per period
-// that may not exist. next is the earliest time of the next one.
-func (c *core) mayContact(e *records.Entry, next *Instant) bool {
-	if !c.mayBeInvented(e) {
-		return true
-	}
-	if c.now < *next {
-		return false
-	}
-	gap := c.cfg.ProbeInterval
-	if c.cfg.Partners {
-		gap /= doubtfulWithPartners
-	}
-	*next = max(*next, c.now.Add(gap-c.cfg.ProbeInterval)).Add(gap)
-	return true
-}
-
 // pickPeers is pickAny for work that any peer can do. It returns partners, unless none of them fits.
 func (c *core) pickPeers(count int, skip func(*records.Entry) bool) []*records.Entry {
 	if !c.keepsToPartners() {
 		return c.pickAny(count, skip)
 	}
-	if picks := c.pickFrom(c.partnerList(), 0, count, skip); len(picks) > 0 {
-		return picks
+	c.picks = c.picks[:0]
+	if c.pickFrom(c.partnerList(), 0, count, skip); len(c.picks) == 0 {
+		c.pickFrom(c.table.Heard(), 0, count, skip)
 	}
-	return c.pickAny(count, func(e *records.Entry) bool { return !e.IsHeard() || skip != nil && skip(e) })
+	return c.picks
 }
 
 // pickAny returns at most count distinct random peers that this node can send to, and
 // for which skip is false. skip may be nil. The slice is valid until the next call.
 //
-// In each period, at most one of all picked peers is a member that may not exist, unless there are
-// too few others.
+// Members with a pending death are among them. Members that may not exist are only if there are too few others.
 func (c *core) pickAny(count int, skip func(*records.Entry) bool) []*records.Entry {
-	return c.pickFrom(c.table.Peers(), c.pending.Len(), count, skip)
+	c.picks = c.picks[:0]
+	c.pickFrom(c.table.Trusted(), c.watches.Len(), count, skip)
+	c.pickFrom(c.table.Doubted(), 0, count, skip)
+	return c.picks
 }
 
-// pickFrom picks from some peers, and from the first members with a pending death.
-func (c *core) pickFrom(peers []*records.Entry, pending, count int, skip func(*records.Entry) bool) []*records.Entry {
-	c.picks = c.picks[:0]
-	total := len(peers) + pending
-	if total == 0 {
-		return nil
+// pickFrom fills picks up to count from some peers, and from the pending deaths among the first watches.
+func (c *core) pickFrom(peers []*records.Entry, watches, count int, skip func(*records.Entry) bool) {
+	total := len(peers) + watches
+	if total == 0 || len(c.picks) >= count {
+		return
 	}
 	// A walk from a random place, by a random step that is coprime to the total, visits
 	// each peer once in a different order each time, without a copy of the list.
@@ -69,44 +42,26 @@ func (c *core) pickFrom(peers []*records.Entry, pending, count int, skip func(*r
 		for step = 1 + c.random.peers.IntN(total-1); gcd(step, total) != 1; step = step%(total-1) + 1 {
 		}
 	}
-	spare := c.spare[:0]
-	for range total {
-		if len(c.picks) == count {
-			break
+	for i := 0; i < total && len(c.picks) < count; i, at = i+1, (at+step)%total {
+		if e := c.peerAt(peers, at); e != nil && (skip == nil || !skip(e)) {
+			if _, ok := c.route(e); ok {
+				c.picks = append(c.picks, e)
+			}
 		}
-		e := c.peerAt(peers, at)
-		at = (at + step) % total
-		if e == nil || skip != nil && skip(e) {
-			continue
-		}
-		mayBeInvented := c.mayBeInvented(e)
-		isSpare := mayBeInvented && c.now < c.nextDoubtfulAt
-		if isSpare && len(spare) == count { // there can be many of them
-			continue
-		}
-		if _, ok := c.route(e); !ok {
-			continue
-		}
-		if isSpare {
-			spare = append(spare, e)
-			continue
-		}
-		if mayBeInvented {
-			c.nextDoubtfulAt = c.now.Add(c.cfg.ProbeInterval)
-		}
-		c.picks = append(c.picks, e)
 	}
-	c.picks = append(c.picks, spare[:min(len(spare), count-len(c.picks))]...)
-	c.spare = spare
-	return c.picks
 }
 
-// peerAt numbers the peers, and behind them the members with a pending death.
+// peerAt numbers the peers, and behind them the watches. It returns nil for a watch without a pending death.
 func (c *core) peerAt(peers []*records.Entry, i int) *records.Entry {
 	if i < len(peers) {
 		return peers[i]
 	}
-	return c.table.Lookup(c.pending.At(i - len(peers)).Key)
+	if w := c.watches.At(i - len(peers)); w.pendingUntil != 0 {
+		if e := c.table.Lookup(w.Key); e != nil && !c.table.IsDoubted(e) {
+			return e
+		}
+	}
+	return nil
 }
 
 func gcd(a, b int) int {
@@ -116,11 +71,68 @@ func gcd(a, b int) int {
 	return a
 }
 
+// neighbours are the successors and the partners of this node. They follow from the table, which they
+// have read up to version and forgets.
+type neighbours struct {
+	version, forgets uint64
+	// successors has keys, the next one first.
+	successors []uint64
+	// known are the nearest of all live members, and heard the nearest of those that have sent an envelope.
+	// Without connections, it is enough that there is no doubt about them. Both are empty until hasPartners.
+	known, heard ringPlaces
+	hasPartners  bool
+	// list and keys are reused by partnerList and successorKeys.
+	list []*records.Entry
+	keys []uint64
+}
+
+// updateNeighbours reads the changes of the table. If a neighbour is lost, it reads all members again.
+func (c *core) updateNeighbours() {
+	n := &c.neighbours
+	if n.version == c.table.Version() {
+		return
+	}
+	isLost := n.version == 0 || n.forgets != c.table.ForgottenCount()
+	if !isLost {
+		for e := range c.table.ChangedSince(n.version) {
+			if isLost = c.placeNeighbour(e); isLost {
+				break
+			}
+		}
+	}
+	if isLost {
+		n.successors, n.known, n.heard = n.successors[:0], ringPlaces{}, ringPlaces{}
+		for _, e := range c.table.Peers() {
+			c.placeNeighbour(e)
+		}
+	}
+	n.version, n.forgets = c.table.Version(), c.table.ForgottenCount()
+}
+
+// placeNeighbour gives a member the places that it may have. It reports whether it has another one.
+func (c *core) placeNeighbour(e *records.Entry) (isLost bool) {
+	n, key := &c.neighbours, e.Key()
+	isKnown := key != c.key && e.Live() && c.isDirect(e)
+	isTrusted := isKnown && !c.table.IsDoubted(e)
+	isHeard := isTrusted && (e.IsHeard() || !c.cfg.Partners)
+	isSuccessor := slices.Contains(n.successors, key)
+	if isTrusted && !isSuccessor {
+		n.successors = addSuccessor(n.successors, c.key, key)
+	}
+	if n.hasPartners && isKnown {
+		n.known.offer(c.key, key)
+	}
+	if n.hasPartners && isHeard {
+		n.heard.offer(c.key, key)
+	}
+	return !isTrusted && isSuccessor || !isKnown && n.known.has(key) || !isHeard && n.heard.has(key)
+}
+
 // maxSuccessors is how many successors a node sends updates to in turn: the next member
 // on the ring, and two more in case that one is unreachable or has the update.
 const maxSuccessors = 3
 
-// successors are the live members that follow this node on the ring of all keys. Members
+// successorKeys returns the live members that follow this node on the ring of all keys. Members
 // that share no network with this node are left out, and those that may not exist.
 //
 // Random peers alone leave out a fraction e⁻ᵏ of all members after k sends by each
@@ -133,66 +145,17 @@ const maxSuccessors = 3
 // Probes have the same problem: if each of n members probes a random one per period, a
 // fraction e⁻ᵏ is not probed for k periods. A member that its predecessor probes in
 // every second period waits two periods at most.
-type successors struct {
-	keys []uint64
-	// isKnown: keys matches the live members. isDoubtful: it was made after doubtAt.
-	isKnown, isDoubtful bool
-	// turn counts the updates that were sent to successors.
-	turn int
-	// isProbeTurn: the last regular probe went to a successor.
-	isProbeTurn bool
-}
-
-// successorKeys returns the keys of this node's successors, the next one first.
-func (c *broadcaster) successorKeys() []uint64 {
-	s := &c.successors
-	if c.keepsToPartners() {
-		s.isKnown, s.keys = false, s.keys[:0]
-		for _, e := range c.partnerList() {
-			s.keys = addSuccessor(s.keys, c.key, e.Key())
-		}
-	} else if isDoubtful := c.now >= c.doubtAt; !s.isKnown || isDoubtful != s.isDoubtful {
-		s.isKnown, s.isDoubtful = true, isDoubtful
-		s.keys = s.keys[:0]
-		for _, e := range c.table.Peers() {
-			isNear := len(s.keys) < maxSuccessors || e.Key()-c.key < s.keys[maxSuccessors-1]-c.key
-			if isNear && c.isDirect(e) && !c.mayBeInvented(e) {
-				s.keys = addSuccessor(s.keys, c.key, e.Key())
-			}
-		}
+func (c *core) successorKeys() []uint64 {
+	n := &c.neighbours
+	if !c.keepsToPartners() {
+		c.updateNeighbours()
+		return n.successors
 	}
-	return s.keys
-}
-
-// noteExists notes that this node has heard a member for the first time. Until then, the member was
-// left out if successors are in doubt.
-func (c *broadcaster) noteExists(e *records.Entry) {
-	c.placePartner(e)
-	if s := &c.successors; s.isKnown && s.isDoubtful && c.isDirect(e) {
-		s.keys = addSuccessor(s.keys, c.key, e.Key())
+	n.keys = n.keys[:0]
+	for _, e := range c.partnerList() {
+		n.keys = addSuccessor(n.keys, c.key, e.Key())
 	}
-}
-
-// nextSuccessor returns one of this node's successors, in turn, or nil.
-func (c *broadcaster) nextSuccessor() *records.Entry {
-	keys := c.successorKeys()
-	if len(keys) == 0 {
-		return nil
-	}
-	key := keys[c.successors.turn%len(keys)]
-	c.successors.turn++
-	return c.member(key)
-}
-
-// successorToProbe returns the next successor that is not accused, or nil. Confirmers
-// probe accused members.
-func (c *broadcaster) successorToProbe() *records.Entry {
-	for _, key := range c.successorKeys() {
-		if e := c.member(key); e != nil && !e.Accused() && !c.quarantine.has(e) {
-			return e
-		}
-	}
-	return nil
+	return n.keys
 }
 
 // addSuccessor adds a candidate to the keys that follow a key on the ring. dst is
@@ -214,6 +177,13 @@ func addSuccessor(dst []uint64, key, candidate uint64) []uint64 {
 	return dst
 }
 
+// Partners are the few members to which a node sends its probes and updates if each peer needs a
+// connection (Config.Partners). All members are on several rings, each in another order of their keys, and
+// neighbours on a ring are partners (Fireflies, Rapid). Both sides compute that without a message, and the rings
+// together are a random graph, in which updates spread almost as fast as among all members.
+//
+// A neighbour may not exist, and its connection takes time. So the partners are the nearest members that the
+// node has heard, and it greets nearer ones, one after the other.
 const (
 	// partnerRings is the number of rings. A node has two partners on each.
 	partnerRings = 5
@@ -223,32 +193,12 @@ const (
 	partnerSilence = 2
 )
 
-// partners are the few members to which a node sends its probes and updates if each peer needs a
-// connection (Config.Partners). All members are on several rings, each in another order of their keys, and
-// neighbours on a ring are partners (Fireflies, Rapid). Both sides compute that without a message, and the rings
-// together are a random graph, in which updates spread almost as fast as among all members.
-//
-// A neighbour may not exist, and its connection takes time. So the partners are the nearest members that the
-// node has heard, and it greets nearer ones, one after the other.
-type partners struct {
-	// known are the nearest of all live members, and heard the nearest of those that have sent an envelope.
-	// Without connections, it is enough that there is no doubt about them.
-	known, heard neighbours
-	// isCurrent: both match the table.
-	isCurrent bool
-	// next is the place in known for the next greeting, which is due at greetAt.
-	next    int
-	greetAt Instant
-	// list is reused by partnerList.
-	list []*records.Entry
-}
-
-// neighbours has the next member on each ring, and then the previous ones. Greetings have the same order, so two
+// ringPlaces has the next member on each ring, and then the previous ones. Greetings have the same order, so two
 // neighbours rarely dial each other at once. A place without a member has the key 0.
-type neighbours [2 * partnerRings]struct{ key, distance uint64 }
+type ringPlaces [2 * partnerRings]struct{ key, distance uint64 }
 
 // offer gives a member each place for which it is nearer to self than the present one.
-func (n *neighbours) offer(self, key uint64) {
+func (n *ringPlaces) offer(self, key uint64) {
 	for ring := range partnerRings {
 		ahead := ringPosition(ring, key) - ringPosition(ring, self) // wraps around the ring
 		for side, distance := range [2]uint64{ahead, -ahead} {
@@ -259,7 +209,7 @@ func (n *neighbours) offer(self, key uint64) {
 	}
 }
 
-func (n *neighbours) has(key uint64) bool {
+func (n *ringPlaces) has(key uint64) bool {
 	for i := range n {
 		if n[i].key == key {
 			return true
@@ -276,19 +226,6 @@ func ringPosition(ring int, key uint64) uint64 {
 	return records.RendezvousRank(key, uint64(ring), 0)
 }
 
-// placePartner updates the partners after a member has changed, or was heard for the first time.
-func (c *core) placePartner(e *records.Entry) {
-	switch p := &c.partners; {
-	case !p.isCurrent || e.Key() == c.key:
-	case e.Live() && c.isDirect(e):
-		if p.known.offer(c.key, e.Key()); e.IsHeard() || !c.cfg.Partners && !c.mayBeInvented(e) {
-			p.heard.offer(c.key, e.Key())
-		}
-	case p.known.has(e.Key()) || p.heard.has(e.Key()):
-		p.isCurrent = false
-	}
-}
-
 // keepsToPartners reports whether this node limits itself to its partners now. It does not if all of them seem
 // to be gone.
 func (c *core) keepsToPartners() bool {
@@ -298,29 +235,27 @@ func (c *core) keepsToPartners() bool {
 	if !c.isInCrowd() && (c.table.LiveCount() < minForPartners || c.isolation.silentPeriods >= partnerSilence) {
 		return false
 	}
-	if p := &c.partners; !p.isCurrent {
-		p.known, p.heard, p.isCurrent = neighbours{}, neighbours{}, true
-		for _, e := range c.table.Peers() {
-			c.placePartner(e)
-		}
+	if n := &c.neighbours; !n.hasPartners {
+		n.hasPartners, n.version = true, 0
 	}
+	c.updateNeighbours()
 	return true
 }
 
 // isPartner reports whether this node sends to a member without a special reason.
 func (c *core) isPartner(e *records.Entry) bool {
-	return !c.keepsToPartners() || c.partners.heard.has(e.Key())
+	return !c.keepsToPartners() || c.neighbours.heard.has(e.Key())
 }
 
-// isWatched reports whether a member gets regular probes. A neighbour that answers no greeting does, so that
+// getsProbes reports whether a member gets regular probes. A neighbour that answers no greeting does, so that
 // it is accused.
-func (c *core) isWatched(e *records.Entry) bool {
-	return c.isPartner(e) || c.mayBeInvented(e) && c.partners.known.has(e.Key())
+func (c *core) getsProbes(e *records.Entry) bool {
+	return c.isPartner(e) || c.table.IsDoubted(e) && c.neighbours.known.has(e.Key())
 }
 
 // partnerList returns the partners. The slice is valid until the next call.
 func (c *core) partnerList() []*records.Entry {
-	p := &c.partners
+	p := &c.neighbours
 	p.list = p.list[:0]
 	for _, place := range p.heard {
 		if e := c.member(place.key); e != nil && !slices.Contains(p.list, e) {
@@ -330,12 +265,8 @@ func (c *core) partnerList() []*records.Entry {
 	return p.list
 }
 
-// fallbackRoutes are the members, by key, that answer only through another network than
-// the preferred one. This happens while a cluster moves to a new network and a firewall
-// still blocks its port. Such members must stay alive and receive updates. Otherwise
-// the map is empty.
-type fallbackRoutes map[uint64]fallbackRoute
-
+// fallbackRoute is the network of a member that does not answer through the preferred one. This happens while a
+// cluster moves to a new network and a firewall still blocks its port. Such members must stay alive and receive updates.
 type fallbackRoute struct {
 	network string
 	// times counts the probes in a row that were answered in this way.
@@ -350,8 +281,8 @@ const reportedAnswers = 3
 // or of the preferred one. There is none for a quarantined member, or if the address is
 // this node's own.
 func (c *core) route(e *records.Entry) (destination, bool) {
-	if len(c.fallbacks) > 0 {
-		if d, ok := c.fallbacks[e.Key()]; ok && !c.quarantine.has(e) {
+	if len(c.cfg.Endpoints) > 1 {
+		if d := c.watched(e.Key()).fallback; d.times > 0 && !c.quarantine.has(e) {
 			if to, ok := c.routeVia(d.network, e); ok {
 				return to, true
 			}
@@ -424,30 +355,21 @@ func (c *core) noteAnswerVia(e *records.Entry, network string) {
 	if len(c.cfg.Endpoints) == 1 {
 		return
 	}
-	d := c.fallbacks[e.Key()]
+	d := c.watched(e.Key()).fallback
 	to, ok := c.preferredRoute(e)
 	if !ok || to.network == network {
-		if delete(c.fallbacks, e.Key()); d.times >= reportedAnswers {
+		if d.times > 0 {
+			c.watch(e).fallback = fallbackRoute{}
+		}
+		if d.times >= reportedAnswers {
 			c.emit(FallbackRouteUsed{Member: e.ID(), Network: to.network, Recovered: true})
 		}
 		return
 	}
 	c.stats.FallbackAnswers++
-	if c.fallbacks == nil {
-		c.fallbacks = make(fallbackRoutes)
-	}
-	c.fallbacks[e.Key()] = fallbackRoute{network, d.times + 1}
+	c.watch(e).fallback = fallbackRoute{network, d.times + 1}
 	if d.times+1 == reportedAnswers {
 		c.emit(FallbackRouteUsed{Member: e.ID(), Network: to.network, Fallback: network})
-	}
-}
-
-// dropFallbackRoutes removes the fallback routes of members that are gone.
-func (c *core) dropFallbackRoutes() {
-	for key := range c.fallbacks {
-		if c.member(key) == nil {
-			delete(c.fallbacks, key)
-		}
 	}
 }
 

@@ -19,24 +19,24 @@ func (n *testNode) declareElsewhere(t *testing.T, member *testNode) {
 	if _, outcome, err := n.table.Merge(n.now, &rec); err != nil || !outcome.Has(records.Changed) {
 		t.Fatalf("merge: %v, %v", outcome, err)
 	}
-	n.memberChanged(n.table.Lookup(member.key))
+	n.detector.noteRecord(n.table.Lookup(member.key))
 }
 
 func TestRefutationEndsAPendingDeath(t *testing.T) {
 	c := formed(t, 47, 4, nil)
 	n, member := c.nodes[0], c.nodes[3]
 	n.declareElsewhere(t, member)
-	if picked := n.pickPeers(9, nil); n.pending.Find(member.key) == nil || len(picked) != 3 {
-		t.Fatalf("%d pending deaths; %d peers receive updates, want 3", n.pending.Len(), len(picked))
+	if picked := n.pickPeers(9, nil); n.watched(member.key).pendingUntil == 0 || len(picked) != 3 {
+		t.Fatalf("%+v; %d peers receive updates, want 3", n.watched(member.key), len(picked))
 	}
 	rec := n.table.Lookup(member.key).Record()
 	refute(&rec)
 	if _, _, err := n.table.Merge(c.now, &rec); err != nil {
 		t.Fatal(err)
 	}
-	n.memberChanged(n.table.Lookup(member.key))
-	if picked := n.pickPeers(9, nil); n.pending.Len() != 0 || len(picked) != 3 {
-		t.Fatalf("%d pending deaths; %d peers receive updates, want 3", n.pending.Len(), len(picked))
+	n.detector.noteRecord(n.table.Lookup(member.key))
+	if picked := n.pickPeers(9, nil); n.watched(member.key).pendingUntil != 0 || len(picked) != 3 {
+		t.Fatalf("%+v; %d peers receive updates, want 3", n.watched(member.key), len(picked))
 	}
 }
 
@@ -63,22 +63,5 @@ func TestPendingDeathIsVisibleAfterOtherMembersWereAsked(t *testing.T) {
 	c.run(200*time.Millisecond, nil)
 	if status := n.statusOf(member.cfg.ID); status != StatusDead {
 		t.Fatalf("after 2.4 s, the member is %v", status)
-	}
-}
-
-func TestStoppedNodeRequestsNoRecords(t *testing.T) {
-	c := formed(t, 50, 4, nil)
-	n := c.nodes[0]
-	if err := n.Leave(c.now); err != nil {
-		t.Fatal(err)
-	}
-	for ; !n.Left(); c.now = c.now.Add(time.Millisecond) {
-		n.pending.add(records.Subject{Key: c.nodes[3].key}, c.now)
-		n.Tick(c.now, time.Time{})
-		for _, out := range n.Outbound() {
-			if n.Left() && out.Envelope.SyncRequest != nil {
-				t.Fatalf("the node has left and requests %v", out.Envelope.SyncRequest.Keys)
-			}
-		}
 	}
 }

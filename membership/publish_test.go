@@ -31,7 +31,7 @@ func (n *testNode) accusedBy(t *testing.T, subject, accuser *testNode) {
 		t.Fatalf("outcome %v, %v", outcome, err)
 	}
 	n.isDirty = true
-	n.memberAccused(e, false)
+	n.detector.noteAccusation(e, false)
 }
 
 // Another accuser of a visible suspect causes no event. So it does not delay the death
@@ -63,11 +63,11 @@ func TestDeathIsPublishedAtOnceAfterAnIntervalWithoutEvents(t *testing.T) {
 	if m, _ := n.View().Get(first.cfg.ID); len(m.Accusers) != 4 {
 		t.Fatalf("accused by %v", m.Accusers)
 	}
-	n.declare(n.table.Lookup(first.key))
+	n.detector.declare(n.table.Lookup(first.key))
 	tick(time.Millisecond)
 	expect(first, StatusDead)
 
-	n.declare(n.table.Lookup(second.key))
+	n.detector.declare(n.table.Lookup(second.key))
 	tick(199 * time.Millisecond)
 	expect(second, StatusSuspect)
 	tick(time.Millisecond)

@@ -248,6 +248,28 @@ func (c *reconciler) requestRecord(from *sender, key uint64) {
 	}
 }
 
+// refutationQueries is how many members are asked whether a member refuted. With 20 %
+// packet loss, one request in three remains without an answer.
+const refutationQueries = 3
+
+// requestRecords requests the records of members from other members. Of the many
+// refutations after a split, some may not have reached this node.
+func (c *reconciler) requestRecords(keys []uint64) {
+	if len(keys) == 0 {
+		return
+	}
+	room := (c.cfg.DatagramBudget - headerBytes - records.SyncRequestOverhead) / 8
+	keys = keys[:min(len(keys), room)]
+	isUnfit := func(e *records.Entry) bool { return !e.Live() || e.Accused() }
+	for _, e := range c.pickPeers(refutationQueries, isUnfit) {
+		if to, ok := c.route(e); ok {
+			d := c.newSyncRequest(to, keys[0], nil)
+			d.syncRequest.Keys = append(d.syncRequest.Keys, keys[1:]...)
+			c.post(d)
+		}
+	}
+}
+
 // recordRequestBytes is the size of an envelope that requests one record, without a
 // token: sender, generation, incarnation, sequence, flags, and the key in its list.
 const recordRequestBytes = 9 + 5 + 5 + 5 + 2 + 2 + 10

@@ -153,8 +153,8 @@ func TestFallbackRouteEndsWithItsMember(t *testing.T) {
 		if e := n.table.Lookup(s.nodes[3].key); e == nil || e.Live() {
 			t.Errorf("n%d takes n3 for live", from)
 		}
-		if len(n.fallbacks) > 0 {
-			t.Errorf("n%d keeps %d fallback routes", from, len(n.fallbacks))
+		if n.watches.Len() > 0 {
+			t.Errorf("n%d keeps %d fallback routes", from, n.watches.Len())
 		}
 	}
 }

@@ -28,7 +28,7 @@ func TestImportedNodeHasHeardAllMembers(t *testing.T) {
 	}
 	first := c.nodes[0]
 	c.hearsay(first, c.nodes[1], recordOf("invented", 1))
-	if e := first.table.LookupID("invented"); e == nil || !first.mayBeInvented(e) {
+	if e := first.table.LookupID("invented"); e == nil || !first.table.IsDoubted(e) {
 		t.Error("a member that was never heard is not in doubt")
 	}
 }

@@ -41,7 +41,7 @@ func TestStateOfInventedMembersTakesLimitedMemory(t *testing.T) {
 			for i := range invented {
 				e := n.table.LookupID(fmt.Sprintf("invented-%d", i))
 				if test.isHeard {
-					e.NoteHeard()
+					n.table.NoteHeard(e)
 				}
 				for version := uint64(1); version < 500 && int(version)*test.size < 200_000; version++ {
 					ch := written(field(uint32(version), "", ""), version)

@@ -49,7 +49,7 @@ func TestOwnerReplacesFalseState(t *testing.T) {
 				if c.sameState() {
 					t.Error("no node has accepted the false state")
 				}
-				took := c.stateWithin(800*time.Millisecond, "the owner's state is everywhere")
+				took := c.stateWithin(300*time.Millisecond, "the owner's state is everywhere")
 				t.Logf("took %v", took)
 				for _, n := range c.nodes {
 					if got := value(n, owner.cfg.ID, 1, "") + value(n, owner.cfg.ID, 2, "x") + value(n, owner.cfg.ID, 2, "y") + value(n, owner.cfg.ID, 9, ""); got != "abc" {

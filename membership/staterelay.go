@@ -92,9 +92,9 @@ type stateRelay struct {
 	doubted uint64
 	askedAt Instant
 
-	// changes are recorded since the first call of takeChanges (isWatched). previous
+	// changes are recorded since the first call of takeChanges (getsProbes). previous
 	// has the changes that the last call returned.
-	isWatched         bool
+	getsProbes        bool
 	changes, previous []StateChange
 
 	// selected, delta and scratch are reused.
@@ -151,7 +151,7 @@ func (s *stateRelay) bindOwn() {
 
 // takeChanges returns the recorded changes and starts a new list.
 func (s *stateRelay) takeChanges() []StateChange {
-	s.isWatched = true
+	s.getsProbes = true
 	s.noteDropped()
 	clear(s.previous)
 	taken := s.changes
@@ -162,7 +162,7 @@ func (s *stateRelay) takeChanges() []StateChange {
 // noteChanges records changes of a member's state, and updates its health in the view.
 func (s *stateRelay) noteChanges(id string, g Generation, changes []state.Change) {
 	s.noteHealth(id, changes)
-	if !s.isWatched {
+	if !s.getsProbes {
 		return
 	}
 	s.noteDropped()
@@ -174,7 +174,7 @@ func (s *stateRelay) noteChanges(id string, g Generation, changes []state.Change
 // noteDropped records the members whose state the table has dropped.
 func (s *stateRelay) noteDropped() {
 	for _, dropped := range s.table.TakeDroppedState() {
-		if !s.isWatched || dropped.ID == s.cfg.ID {
+		if !s.getsProbes || dropped.ID == s.cfg.ID {
 			continue
 		}
 		if dropped.Next != 0 && dropped.IsUnchanged {
@@ -295,8 +295,7 @@ func (s *stateRelay) noteHealth(id string, changes []state.Change) {
 			continue
 		}
 		if e := s.table.LookupID(id); e != nil {
-			s.table.MarkChanged(e)
-			s.isDirty = true
+			s.review(e)
 		}
 		return
 	}
@@ -374,7 +373,10 @@ func (s *stateRelay) requestNow(gap *stateGap) {
 // holds. In the answer to a comparison, the difference is certain to remain, so the
 // state is requested at once.
 func (s *stateRelay) recordMerged(e *records.Entry, source uint64, isAnswer bool) {
-	if e == nil || e == s.table.Self() || !e.HasStateGap() {
+	if e.Live() && e.VerdictChangedAt() == s.now {
+		s.memberRevived(e)
+	}
+	if !e.HasStateGap() {
 		return
 	}
 	if !isAnswer {

@@ -44,7 +44,7 @@ func TestSuccessorsChangeWithTheMembers(t *testing.T) {
 	if outcome, err := n.table.MergeVerdict(n.now, first.Subject(), 1); err != nil || !outcome.Has(records.Changed) {
 		t.Fatalf("condemned: %v, %v", outcome, err)
 	}
-	n.memberChanged(first)
+	n.detector.noteRecord(first)
 	for range 2 * maxSuccessors {
 		if e := n.updates.nextSuccessor(); e == nil || e == first || !e.Live() {
 			t.Fatalf("%v follows, after the death of %v", e, first)
@@ -108,13 +108,13 @@ func TestPredecessorSkipsAccusedMembers(t *testing.T) {
 	n := c.nodes[0]
 	followers := n.updates.successorKeys()
 	for i, key := range followers {
-		if e := n.updates.successorToProbe(); e == nil || e.Key() != key {
+		if e := n.prober.successorToProbe(); e == nil || e.Key() != key {
 			t.Fatalf("after %d accusations %v is watched, not follower %d", i, e, i)
 		}
 		e := n.table.Lookup(key)
-		n.accuse(e, hearsayv1.EvidenceNack)
+		n.detector.accuse(e, hearsayv1.EvidenceNack)
 	}
-	if e := n.updates.successorToProbe(); e != nil {
+	if e := n.prober.successorToProbe(); e != nil {
 		t.Fatalf("%v is watched, and all followers are accused", e)
 	}
 }

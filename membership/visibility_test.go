@@ -9,9 +9,8 @@ import (
 // Each case adds the condition of one rule to those of the cases below it. The first
 // rule that applies decides, so each case has the status of the rule that it adds.
 func TestVisibilityRulesHaveAnOrderOfPrecedence(t *testing.T) {
-	v := newVisibilityBench(t)
-	x := v.table.LookupID("b")
-	v.flaps.Accused(v.now, x)
+	s := newDetectorBench(t, 6)
+	v, x := &s.views, s.members[1]
 	for _, rule := range []struct {
 		condition string
 		add       func()
@@ -24,40 +23,36 @@ func TestVisibilityRulesHaveAnOrderOfPrecedence(t *testing.T) {
 			}
 		}, StatusSuspect},
 		{"accused by one member for less than a period", func() {
-			merge(t, v.table, "b", refute)
+			merge(t, v.table, "m1", refute)
 			accuse(t, v.table, x, 1)
-			v.flaps.Accused(v.now, x)
+			v.watch(x).hiddenUntil = Never
 		}, StatusUp},
-		{"flapping", func() {
-			merge(t, v.table, "b", refute)
-			accuse(t, v.table, x, 1)
-			v.flaps.Accused(v.now, x)
-		}, StatusSuspect},
+		{"flapping", func() { v.watch(x).suspectUntil = Never }, StatusSuspect},
 		{"leaving", func() {
-			merge(t, v.table, "b", refute)
-			merge(t, v.table, "b", func(r *hearsayv1.NodeRecord) {
+			merge(t, v.table, "m1", refute)
+			merge(t, v.table, "m1", func(r *hearsayv1.NodeRecord) {
 				r.Version, r.Owner = 2, ownerAt(2, hearsayv1.NodeStatusLeaving).AppendTo(nil)
 			})
 		}, StatusLeaving},
 		{"returning", func() {
-			merge(t, v.table, "b", func(r *hearsayv1.NodeRecord) {
+			merge(t, v.table, "m1", func(r *hearsayv1.NodeRecord) {
 				r.Version, r.Owner = 3, ownerAt(3, hearsayv1.NodeStatusReturning).AppendTo(nil)
 			})
 		}, StatusDead},
-		{"dead", func() { merge(t, v.table, "b", kill) }, StatusDead},
-		{"dead, and it knows that itself", func() { v.pending.add(x.Subject(), Never) }, StatusDead},
+		{"dead", func() { merge(t, v.table, "m1", kill) }, StatusDead},
+		{"dead, and it knows that itself", func() { v.watch(x).pendingUntil = Never }, StatusDead},
 		{"dead, but the death is pending", func() {
-			merge(t, v.table, "b", func(r *hearsayv1.NodeRecord) {
+			merge(t, v.table, "m1", func(r *hearsayv1.NodeRecord) {
 				r.Version, r.Owner = 4, ownerAt(4, hearsayv1.NodeStatusUp).AppendTo(nil)
 			})
 		}, StatusUp},
 		{"this node is isolated", func() { v.isolation.isOn = true }, StatusDead},
 		{"removed, and this node is isolated", func() {
-			v.pending.Remove(x.Key())
-			merge(t, v.table, "b", func(r *hearsayv1.NodeRecord) { r.Verdict = hearsayv1.VerdictRemoved })
+			v.watches.Remove(x.Key())
+			merge(t, v.table, "m1", func(r *hearsayv1.NodeRecord) { r.Verdict = hearsayv1.VerdictRemoved })
 		}, StatusRemoved},
 		{"quarantined", func() {
-			if _, err := v.quarantine.set(QuarantineTarget{ID: "b"}, Never); err != nil {
+			if _, err := v.quarantine.set(QuarantineTarget{ID: "m1"}, Never); err != nil {
 				t.Fatal(err)
 			}
 		}, StatusUnknown},

@@ -1,8 +1,6 @@
 package records
 
-import (
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-)
+import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 
 // certificate is a death certificate: the generation, incarnation and verdict of a
 // forgotten member. Only a record with a greater judgement brings the member back.

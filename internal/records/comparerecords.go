@@ -1,8 +1,6 @@
 package records
 
-import (
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-)
+import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 
 // RecordAnswer is the answer to record fingerprints.
 type RecordAnswer struct {

@@ -26,7 +26,7 @@ type Entry struct {
 	inBucket uint32
 	// mark is the argument of the last call of Mark.
 	mark uint32
-	// isHeard: NoteHeard was called.
+	// isHeard: Table.NoteHeard was called.
 	isHeard bool
 	// stateBytes is the part of Table.stateBytes that belongs to the node.
 	stateBytes uint32
@@ -43,13 +43,6 @@ type Entry struct {
 
 // Key returns the key of the node ID.
 func (e *Entry) Key() uint64 { return e.key }
-
-// NoteHeard notes that the node itself has sent an envelope. All other knowledge of a node can be
-// invented by the node that passed it on.
-func (e *Entry) NoteHeard() { e.isHeard = true }
-
-// IsHeard reports whether NoteHeard was called.
-func (e *Entry) IsHeard() bool { return e.isHeard }
 
 // Verdict returns the verdict on the node. It can be a value that this version of the
 // protocol does not define.

@@ -88,23 +88,6 @@ func (t *Table) remove(e *Entry) {
 	t.release(e)
 }
 
-// maxRoomSearch is the number of members that makeRoom examines.
-const maxRoomSearch = 64
-
-// makeRoom removes a live member that this node has never heard, for a new one with a key. It
-// reports whether it found one. An attacker can invent members until the table is full, and real
-// nodes must still be able to join. It cannot foresee which member is removed.
-func (t *Table) makeRoom(key uint64) bool {
-	for i := range min(len(t.peers), maxRoomSearch) {
-		at := (hashWords(t.cfg.Seed, key, 0) + uint64(i)) % uint64(len(t.peers))
-		if e := t.peers[at]; !e.isHeard {
-			t.remove(e)
-			return true
-		}
-	}
-	return false
-}
-
 // ForgottenCount returns how many entries the table has forgotten since it was created.
 // If it has not changed, all entries are still valid.
 func (t *Table) ForgottenCount() uint64 { return t.forgottenCount }

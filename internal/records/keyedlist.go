@@ -52,4 +52,7 @@ func (l *KeyedList[T]) Remove(key uint64) {
 		l.places[l.keys[i]] = i
 	}
 	delete(l.places, key)
+	if len(l.values) == 0 {
+		*l = KeyedList[T]{} // releases the memory
+	}
 }

@@ -1,8 +1,6 @@
 package records
 
-import (
-	"github.com/hearsay-gossip/hearsay/state"
-)
+import "github.com/hearsay-gossip/hearsay/state"
 
 // MaxStateBudget is the largest budget of one member's replicated state, in bytes.
 const MaxStateBudget = 32 << 20

@@ -1,8 +1,6 @@
 package records
 
-import (
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-)
+import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 
 // store makes rec the record of e, which can be a new entry. It also updates everything
 // that depends on the record: the digest, the lists of live and gone members, the indexes
@@ -55,6 +53,9 @@ func (t *Table) moveToList(now Instant, e *Entry, isNew bool, verdictBefore hear
 	list := t.listOf(e.Live())
 	e.index = int32(len(*list))
 	*list = append(*list, e)
+	if e.Live() && e.isHeard {
+		t.addHeard(e)
+	}
 	if e.verdict == hearsayv1.VerdictRemoved {
 		t.removedCount++
 	}
@@ -66,6 +67,10 @@ func (t *Table) moveToList(now Instant, e *Entry, isNew bool, verdictBefore hear
 // removeFromList removes e from the list of live or of gone members. The last member of
 // the list takes its index.
 func (t *Table) removeFromList(e *Entry, isLive bool) {
+	if isLive && e.isHeard {
+		t.heardCount--
+		t.swapPeers(e.index, int32(t.heardCount))
+	}
 	list := t.listOf(isLive)
 	*list = removeAt(*list, int(e.index))
 	if int(e.index) < len(*list) {

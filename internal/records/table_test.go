@@ -130,7 +130,7 @@ func TestFullTableKeepsMembersThatWereHeard(t *testing.T) {
 	}
 	mustMerge(t, table, 0, sampleRecord("b", 2))
 	mustMerge(t, table, 0, sampleRecord("invented", 3))
-	table.LookupID("b").NoteHeard()
+	table.NoteHeard(table.LookupID("b"))
 	malformed := sampleRecord("malformed", 3)
 	malformed.Owner = []byte{0xff}
 	if _, _, err := table.Merge(0, &malformed); !errors.Is(err, ErrBadOwner) || table.LookupID("invented") == nil {
@@ -140,7 +140,7 @@ func TestFullTableKeepsMembersThatWereHeard(t *testing.T) {
 	if table.Len() != 2 || table.LookupID("invented") != nil {
 		t.Error("the new member has not replaced the one that was never heard")
 	}
-	table.LookupID("c").NoteHeard()
+	table.NoteHeard(table.LookupID("c"))
 	rec := sampleRecord("d", 4)
 	if _, _, err := table.Merge(0, &rec); !errors.Is(err, ErrTableFull) {
 		t.Errorf("third member, limit 2: %v", err)

@@ -1,10 +1,6 @@
-// Package suspicion decides which members have failed.
-//
-// A Detector receives the outcomes of probes and the accusations of other
-// members, and returns Actions: probe a member, accuse it, remind it of an
-// accusation, or declare it dead. It reads the record table and never writes to
-// it. It has no clock: callers report how much time has passed.
-//
-// Quorum is the detector of hearsay. The simulator compares it with those of the
-// Lifeguard and SWIM papers.
+// Package suspicion has the rules of evidence by which the detector of package membership decides: what a
+// failed probe proves, which members confirm an accusation, and how many accusers are enough.
 package suspicion
+
+// Detector keeps the type of the deprecated field membership.Config.Detector.
+type Detector any

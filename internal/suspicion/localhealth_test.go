@@ -8,7 +8,7 @@ import (
 
 func TestLocalHealthFollowsSignsOfLocalFault(t *testing.T) {
 	answered := Report{Sent: 1, Acks: 1}
-	var h localHealth
+	var h LocalHealth
 	for _, o := range []Outcome{
 		{Helpers: 3},
 		{Helpers: 3, Nacks: 1},
@@ -16,30 +16,30 @@ func TestLocalHealthFollowsSignsOfLocalFault(t *testing.T) {
 		{},
 		{Helpers: 3, Hard: hearsayv1.EvidenceUnreachable},
 	} {
-		h.probed(o)
+		h.Probed(o)
 	}
-	if h.score != 1 {
-		t.Fatalf("score %d, want 1: only a probe without any answer counts", h.score)
+	if h.Score != 1 {
+		t.Fatalf("score %d, want 1: only a probe without any answer counts", h.Score)
 	}
-	h.period(answered)
-	if h.score != 1 {
+	h.EndPeriod(answered)
+	if h.Score != 1 {
 		t.Fatal("the period of the fault improved the score")
 	}
-	h.period(Report{Sent: 1})
-	h.period(answered)
-	if h.score != 0 {
+	h.EndPeriod(Report{Sent: 1})
+	h.EndPeriod(answered)
+	if h.Score != 0 {
 		t.Fatal("a good period did not improve the score")
 	}
-	h.period(answered)
-	h.period(Report{Acks: 1, Voided: 1})
-	h.period(Report{Acks: 1, Troubles: 3})
-	if h.score != 2 {
-		t.Fatalf("score %d after a late tick and a transport error, want 2", h.score)
+	h.EndPeriod(answered)
+	h.EndPeriod(Report{Acks: 1, Voided: 1})
+	h.EndPeriod(Report{Acks: 1, Troubles: 3})
+	if h.Score != 2 {
+		t.Fatalf("score %d after a late tick and a transport error, want 2", h.Score)
 	}
 	for range 20 {
-		h.worsen()
+		h.Worsen()
 	}
-	if h.score != WorstHealth {
-		t.Fatalf("score %d, want at most %d", h.score, WorstHealth)
+	if h.Score != WorstHealth {
+		t.Fatalf("score %d, want at most %d", h.Score, WorstHealth)
 	}
 }
