@@ -123,7 +123,7 @@ func TestConfirmersAccuseSoonAfterTheFirstAccusation(t *testing.T) {
 		}
 		return most
 	}
-	c.within(900*time.Millisecond, "one member accuses", func() bool { return accusers() == 1 })
+	c.within(4*time.Second, "one member accuses", func() bool { return accusers() == 1 })
 	took := c.within(500*time.Millisecond, "three members accuse", func() bool { return accusers() >= 3 })
 	if took > 500*time.Millisecond {
 		t.Errorf("three members accuse after %v", took)

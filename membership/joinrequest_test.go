@@ -86,7 +86,7 @@ func TestClustersThatMeetAgreeSoon(t *testing.T) {
 			c, first, second := twoClusters(t, 4730+seed, test.n)
 			start := c.now
 			c.join(first[0], 100*time.Millisecond, second[1].at)
-			c.within(2500*time.Millisecond, "one cluster", func() bool { return c.allSee(2*test.n, StatusUp) })
+			c.within(800*time.Millisecond, "one cluster", func() bool { return c.allSee(2*test.n, StatusUp) })
 			times = append(times, c.now.Sub(start))
 		}
 		slices.Sort(times)
@@ -173,5 +173,21 @@ func TestNodeWithoutSeedsLooksForFormerMembers(t *testing.T) {
 		if members := back.table.LiveCount(); isUp && (members != 3 || took > 50*time.Millisecond) || !isUp && (members != 1 || took != rejoinPeriods*time.Second) {
 			t.Errorf("others run: %v; joined after %v with %d members", isUp, took, members)
 		}
+	}
+}
+
+// A node that has only answered the Join has not merged its cluster with this one.
+func TestRequestWaitsForASeedThatFallsSilent(t *testing.T) {
+	c := formed(t, 4711, 3, nil)
+	n, seed := c.start(c.config(9)), c.nodes[0]
+	r := n.RequestJoin(c.now, []netip.AddrPort{seed.at})
+	c.step(n)
+	c.cut = func(from, to netip.AddrPort) bool { return r.Answered() && (from == n.at || to == n.at) }
+	if c.run(time.Minute, r.Done) || !r.Answered() {
+		t.Fatalf("answered %v, done %v, with the view\n%v", r.Answered(), r.Done(), n.View())
+	}
+	n.EndJoin(c.now, r)
+	if c.step(n); len(n.agreement.named) > 0 {
+		t.Error("the node asks the seed after the end of the request")
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
-	"github.com/hearsay-gossip/hearsay/internal/returndelay"
 	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
 )
 
@@ -18,14 +17,15 @@ import (
 // exhausted.
 type ownRecord struct {
 	*core
-	updates *broadcaster
-	state   *stateRelay
+	updates   *broadcaster
+	state     *stateRelay
+	agreement *agreement
 
 	// knownCounter is the greatest generation counter of this node's ID that other
 	// nodes reported before the node had a record.
 	knownCounter uint32
 	duplicate    duplicate
-	returning    returndelay.Delay
+	delay        returnDelay
 	absence      absence
 	inquiry      inquiry
 	reach        reach
@@ -85,7 +85,7 @@ func (o *ownRecord) renew(above uint32) bool {
 // status returns the status that the node publishes.
 func (o *ownRecord) status() hearsayv1.NodeStatus {
 	switch {
-	case o.returning.IsOut(), o.isExcluded && o.stage == stageUp:
+	case o.delay.isOut(), o.isExcluded && o.stage == stageUp:
 		return hearsayv1.NodeStatusReturning
 	case o.stage == stageUp:
 		return hearsayv1.NodeStatusUp
@@ -175,18 +175,20 @@ func (o *ownRecord) refute(accused records.Incarnation) {
 }
 
 // handleAccusation handles an accusation of this node. It refutes one of the present
-// incarnation. The sender of an older one receives the node's record.
+// incarnation. The sender receives the refutation.
 func (o *ownRecord) handleAccusation(a *hearsayv1.Accusation) {
 	self := o.table.Self()
 	if self == nil || a.Evidence <= hearsayv1.EvidenceUnspecified {
 		return
 	}
 	g, i := Generation(a.Generation), records.Incarnation(a.Incarnation)
-	switch {
-	case g > self.Generation() || !self.Live():
-	case g == self.Generation() && i >= self.Incarnation():
+	if g > self.Generation() || !self.Live() {
+		return
+	}
+	if g == self.Generation() && i >= self.Incarnation() {
 		o.accused(i)
-	case len(o.stale) < maxStale:
+	}
+	if (g < self.Generation() || i < self.Incarnation()) && !slices.Contains(o.stale, o.cfg.ID) {
 		o.stale = append(o.stale, o.cfg.ID)
 	}
 }
@@ -197,8 +199,8 @@ func (o *ownRecord) accused(incarnation records.Incarnation) {
 		o.hold(incarnation, false)
 		return
 	}
-	if o.returning.IsOut() {
-		o.returning.Restart(o.now)
+	if o.delay.isOut() {
+		o.delay.restart(o.now)
 	}
 	o.refute(incarnation)
 }
@@ -219,20 +221,20 @@ func (o *ownRecord) died(verdict *hearsayv1.NodeRecord) {
 	if o.stage != stageUp {
 		return
 	}
-	wasOut, s := o.returning.IsOut(), o.contact.Recent(o.now)
-	last := absence{since: s.EndedAt.Add(-s.Length), reason: AbsenceSilence, seen: o.absence.seen}
+	wasOut, s := o.delay.isOut(), o.silences.recent(o.now)
+	last := absence{since: s.endedAt.Add(-s.length), reason: AbsenceSilence, seen: o.absence.seen}
 	switch {
-	case s.Length > 0 && s.IsPause:
+	case s.length > 0 && s.isPause:
 		last.reason = AbsencePause
-	case s.Length == 0 && (verdict.GoneSeconds == 0 || wasOut):
+	case s.length == 0 && (verdict.GoneSeconds == 0 || wasOut):
 		return
-	case s.Length == 0:
+	case s.length == 0:
 		last.since, last.reason = o.now.Add(-time.Duration(verdict.GoneSeconds)*time.Second), AbsenceUnnoticed
 	}
-	if s.Length == 0 || o.isExcused() || verdict.Verdict == hearsayv1.VerdictRemoved {
-		o.returning.CatchUp(o.now)
+	if s.length == 0 || o.isExcused() || verdict.Verdict == hearsayv1.VerdictRemoved {
+		o.delay.beginShortest(o.now)
 	} else {
-		o.returning.Died(o.now, s)
+		o.delay.begin(o.now, s)
 	}
 	if !wasOut {
 		o.absence = last
@@ -253,7 +255,7 @@ const inquired = 3
 
 // isDoubtful reports whether nothing confirms a verdict against this node.
 func (o *ownRecord) isDoubtful(verdict *hearsayv1.NodeRecord) bool {
-	return o.stage == stageUp && !o.returning.IsOut() && verdict.GoneSeconds == 0 && o.contact.Recent(o.now).Length == 0
+	return o.stage == stageUp && !o.delay.isOut() && verdict.GoneSeconds == 0 && o.silences.recent(o.now).length == 0
 }
 
 // inquire asks others for their verdict against this node.
@@ -278,7 +280,7 @@ func (o *ownRecord) inquire(charged records.Incarnation) {
 // handleOldVerdict handles a verdict of death that this node has already refuted. The node may have
 // refuted it at once, because the first member that sent it did not show this node as dead.
 func (o *ownRecord) handleOldVerdict(rec *hearsayv1.NodeRecord) {
-	if rec.Verdict == hearsayv1.VerdictDead && rec.GoneSeconds > 0 && !o.returning.IsOut() && !o.isExcluded &&
+	if rec.Verdict == hearsayv1.VerdictDead && rec.GoneSeconds > 0 && !o.delay.isOut() && !o.isExcluded &&
 		Generation(rec.Generation) == o.table.Self().Generation() && records.Incarnation(rec.Incarnation) >= o.absence.seen {
 		o.died(rec)
 	}
@@ -307,17 +309,21 @@ func (o *ownRecord) step(wall time.Time) Instant {
 	if o.inquiry.endsAt != 0 {
 		replaceAt = min(replaceAt, o.inquiry.endsAt)
 	}
-	if o.stage != stageUp || !o.returning.IsOut() {
+	if o.stage != stageUp || !o.delay.isOut() {
 		return replaceAt
 	}
-	next, hasEnded := o.returning.Step(o.now, o.contact.IsSilent(o.now), o.isJointReturn())
+	next, hasEnded := o.delay.step(o.now, o.agreement.agreedAt, o.silences.isSilent(o.now), o.isJointReturn())
+	if o.delay.mustCatchUp(o.now, o.agreement.agreedAt) && !o.agreement.isAsking() {
+		o.agreement.want(settlingMatches, 0)
+		o.agreement.preferred = o.heard // others may have been paused together with this node
+	}
 	if hasEnded {
 		o.absence.seen = o.table.Self().Incarnation()
 		o.stats.Returns++
 		o.emit(Returned{Out: o.now.Sub(o.absence.since), Reason: o.absence.reason})
 		o.publishStatus()
 	}
-	if until, isNew := o.returning.Announce(o.now); isNew {
+	if until, isNew := o.delay.announce(o.now); isNew {
 		o.emit(ReturnDelayed{Until: wall.Add(until.Sub(o.now))})
 	}
 	return min(next, replaceAt)
@@ -333,6 +339,192 @@ func (o *ownRecord) isJointReturn() bool {
 		}
 	}
 	return missing == 0
+}
+
+// The limits of the return delay, in periods.
+const (
+	// The first delay is twice the silence, from minReturnDelay to maxReturnDelay.
+	minReturnDelay = 15
+	maxReturnDelay = 30
+	// A silence of splitSilence or more was probably caused by a split, not by the node's
+	// link. The first delay is then splitReturnDelay.
+	splitSilence     = 40
+	splitReturnDelay = 5
+	// The next delays are 2, 4, 8 and 16 times maxReturnDelay. The count starts again
+	// after returnMemory without a death.
+	maxDoublings = 4
+	returnMemory = 600
+)
+
+// returnDelay delays the return of this node after other members declared it dead. During the
+// delay the node is out: it takes part in the protocol and publishes the status Returning,
+// which all nodes show as Dead. Otherwise a node with a bad link would appear and disappear
+// again and again.
+//
+// The last half period of each delay is the least time in which the node catches up: it returns only
+// when it has the same members and replicated state as others. These name those that took over its work.
+//
+// A wrong verdict, which no member has shown to its users, causes no delay.
+type returnDelay struct {
+	period time.Duration
+	// diedAt is the time of the last death that counts. liveAt is the end of the delay, or 0
+	// if the node is not out.
+	diedAt, liveAt Instant
+	length         time.Duration
+	// count is the number of deaths. It is void after countUntil.
+	count      int
+	countUntil Instant
+	// announced is the end of the delay that users know.
+	announced Instant
+}
+
+// isOut reports whether the node is out.
+func (d *returnDelay) isOut() bool { return d.liveAt != 0 }
+
+// catchUpTime is the least duration of each delay.
+func (d *returnDelay) catchUpTime() time.Duration { return d.period / 2 }
+
+// begin starts a delay after a death that a silence explains. A node returns after its first pause as
+// soon as it has caught up.
+func (d *returnDelay) begin(now Instant, s silence) {
+	if s.length == 0 {
+		return
+	}
+	if now >= d.countUntil {
+		d.count = 0
+	}
+	switch {
+	case d.count > 0:
+		d.length = maxReturnDelay << d.count * d.period
+	case s.isPause:
+		d.length = d.catchUpTime()
+	case s.length >= splitSilence*d.period:
+		d.length = splitReturnDelay * d.period
+	default:
+		d.length = min(max(2*s.length, minReturnDelay*d.period), maxReturnDelay*d.period)
+	}
+	d.count = min(d.count+1, maxDoublings)
+	d.diedAt = now
+	d.restart(now)
+}
+
+// restart starts the delay again, because the node was accused. The delay ends after the
+// longest delay: accusations must not keep the node out for ever.
+func (d *returnDelay) restart(now Instant) {
+	longest := maxReturnDelay << maxDoublings * d.period
+	d.liveAt = min(now.Add(d.length), d.diedAt.Add(longest))
+	d.countUntil = d.liveAt.Add(returnMemory * d.period)
+}
+
+// beginShortest starts the shortest delay after a death that a new address explains, or none that the node
+// knows. It does not count.
+func (d *returnDelay) beginShortest(now Instant) {
+	d.diedAt, d.length = now, d.catchUpTime()
+	d.restart(now)
+}
+
+// mustCatchUp reports whether the last part of the delay has begun, and no member has agreed with this node in it.
+func (d *returnDelay) mustCatchUp(now, agreedAt Instant) bool {
+	from := d.liveAt.Add(-d.catchUpTime())
+	return d.isOut() && now >= from && agreedAt <= from
+}
+
+// step ends the delay when it is due and the node has caught up, and reports whether it did. isSilent:
+// no other member answers this node, so the delay starts again. isJoint: many members
+// return together. It returns the time of the next call.
+func (d *returnDelay) step(now, agreedAt Instant, isSilent, isJoint bool) (next Instant, hasEnded bool) {
+	switch {
+	case !d.isOut():
+		return Never, false
+	case isSilent:
+		d.diedAt = now
+		d.restart(now)
+	case isJoint:
+		d.liveAt, d.count = min(d.liveAt, max(now, d.diedAt.Add(d.catchUpTime()))), 0
+	}
+	switch {
+	case now < d.liveAt.Add(-d.catchUpTime()):
+		return d.liveAt.Add(-d.catchUpTime()), false
+	case now < d.liveAt:
+		return d.liveAt, false
+	case d.mustCatchUp(now, agreedAt):
+		return Never, false
+	}
+	d.liveAt, d.announced = 0, 0
+	return Never, true
+}
+
+// announce returns the end of the delay, and reports whether users must learn it: the delay is
+// new, or it did not end when they expected it.
+func (d *returnDelay) announce(now Instant) (until Instant, isNew bool) {
+	if !d.isOut() || now < d.announced || d.length <= d.catchUpTime() {
+		return 0, false
+	}
+	d.announced = d.liveAt
+	return d.liveAt, true
+}
+
+// silenceMemory is the number of periods in which a death that follows a silence is explained
+// by it.
+const silenceMemory = 60
+
+// silences records when other members answered this node. A silence is a time without an answer
+// that is at least as long as the pause tolerance. The others may then have declared this node
+// dead.
+type silences struct {
+	tolerance, period time.Duration
+	// answeredAt is the time of the last answer to a probe of this node.
+	answeredAt Instant
+	// pausedFor is the part of the time since then in which the process did not run.
+	pausedFor time.Duration
+	// last is the last silence that has ended.
+	last silence
+}
+
+// silence is the zero value if there was none.
+type silence struct {
+	length  time.Duration
+	endedAt Instant
+	// isPause: the process did not run, and its links may be good.
+	isPause bool
+}
+
+// idle records the time between two inputs. A process that runs has an input in each period.
+func (k *silences) idle(d time.Duration) {
+	if d >= k.tolerance {
+		k.pausedFor += d
+	}
+}
+
+// answered ends a silence. The first call is for the start of the node, which no silence precedes.
+func (k *silences) answered(now Instant) {
+	if s := k.current(now); s.length > 0 && k.answeredAt != 0 {
+		k.last = s
+	}
+	k.answeredAt, k.pausedFor = now, 0
+}
+
+// current returns the silence that has not ended.
+func (k *silences) current(now Instant) silence {
+	length := now.Sub(k.answeredAt)
+	if length < k.tolerance {
+		return silence{}
+	}
+	return silence{length, now, length-k.pausedFor < k.tolerance}
+}
+
+// isSilent reports whether a silence has not ended.
+func (k *silences) isSilent(now Instant) bool { return k.current(now).length > 0 }
+
+// recent returns the present silence, or the last one if it has ended a moment ago.
+func (k *silences) recent(now Instant) silence {
+	if s := k.current(now); s.length > 0 {
+		return s
+	}
+	if now.Sub(k.last.endedAt) > silenceMemory*k.period {
+		return silence{}
+	}
+	return k.last
 }
 
 // reach finds out whether other members reach this node at its endpoints. A probe of any member
@@ -402,7 +594,7 @@ func (c *Coordinator) Reach() Reach {
 // cannot know whether members reach it, and the return delay applies.
 func (o *ownRecord) isReached() bool {
 	r := &o.reach
-	return o.stage != stageUp || o.contact.Recent(o.now).Length > 0 ||
+	return o.stage != stageUp || o.silences.recent(o.now).length > 0 ||
 		r.reachedAt != 0 && o.now.Sub(r.reachedAt) < o.cfg.PauseTolerance
 }
 
@@ -456,9 +648,9 @@ func (o *ownRecord) reached() {
 	wasExcluded := o.isExcluded
 	o.isExcluded = false
 	if wasExcluded && o.isExcused() {
-		o.returning.CatchUp(o.now)
+		o.delay.beginShortest(o.now)
 	} else if wasExcluded {
-		o.returning.Died(o.now, returndelay.Silence{Length: o.cfg.PauseTolerance, EndedAt: o.now, IsPause: true})
+		o.delay.begin(o.now, silence{length: o.cfg.PauseTolerance, endedAt: o.now, isPause: true})
 	}
 	o.refute(r.charged)
 }
@@ -474,8 +666,8 @@ func (o *ownRecord) moved() {
 	o.reach = reach{
 		setAt: o.now, hasMoved: true, unprobedSince: o.now, nextAt: Never, isCharged: o.reach.isCharged, charged: o.reach.charged,
 	}
-	if o.returning.IsOut() {
-		o.returning.CatchUp(o.now)
+	if o.delay.isOut() {
+		o.delay.beginShortest(o.now)
 	}
 	o.doubt()
 }
@@ -488,7 +680,7 @@ func (o *ownRecord) stepReach() (next Instant, isUnreached bool) {
 	case o.now < r.nextAt:
 	case len(o.table.Peers()) == 0: // nobody is left that could reach the node
 		r.attempts, r.nextAt = 0, Never
-	case o.contact.IsSilent(o.now) && !r.isAnswered || r.attempts == reachAttempts && o.heardAt < r.beganAt:
+	case o.silences.isSilent(o.now) && !r.isAnswered || r.attempts == reachAttempts && o.heardAt < r.beganAt:
 		// There is no answer either, which proves nothing. But members must learn a new address, and
 		// if all members have the same wrong one, they answer nothing but these requests.
 		r.attempts, r.nextAt, r.beganAt = 0, o.now.Add(o.cfg.ProbeInterval), o.now

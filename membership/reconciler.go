@@ -45,10 +45,10 @@ type reconciler struct {
 	entries    []*records.Entry
 }
 
-// compare handles the digest in a member's header. It starts a comparison of the tables if
+// noteDifference handles another digest in a member's header. It starts a comparison of the tables if
 // the digests have differed for longer than updates need.
-func (c *reconciler) compare(from *sender) {
-	if c.agrees(from.envelope.Digest) || from.inExchange(&c.questions) || c.isResting() {
+func (c *reconciler) noteDifference(from *sender) {
+	if from.inExchange(&c.questions) || c.isResting() {
 		return
 	}
 	if c.differsSince == Never || c.now.Sub(c.differedAt) > 2*c.cfg.ProbeInterval {
@@ -69,9 +69,8 @@ func (from *sender) inExchange(r *questionLog) bool {
 	return env.Probe != 0 || env.BucketFingerprints != nil || env.RecordFingerprints != nil || env.SyncRequest != nil || r.answers(env.Ack, from.in.Source)
 }
 
-// startComparison sends the fingerprints of this table's buckets to a peer. It returns
-// the sequence of the question.
-func (c *reconciler) startComparison(to destination) uint32 {
+// startComparison sends the fingerprints of this table's buckets to a peer.
+func (c *reconciler) startComparison(to destination) {
 	c.differsSince, c.nextAt = Never, c.now.Add(c.cfg.ProbeInterval)
 	c.stats.ComparisonsSent++
 	d := c.open(to)
@@ -81,7 +80,6 @@ func (c *reconciler) startComparison(to destination) uint32 {
 	d.token = append(d.token, c.questions.tokenFor(c.now, to.address)...)
 	d.envelope.Token = d.token
 	c.post(d)
-	return d.envelope.Sequence
 }
 
 // challenge asks the sender of a question to prove its address. It is shorter than the
@@ -137,14 +135,12 @@ func (c *reconciler) answerBucketFingerprints(from *sender) {
 }
 
 // handleRecordFingerprints handles the answer to a comparison. It sends the records
-// that the other side lacks, and requests those that this side lacks. It returns the
-// sequence of the request, or 0, and whether the fingerprints answer a question of this
-// node.
-func (c *reconciler) handleRecordFingerprints(from *sender) (request uint32, isAnswer bool) {
+// that the other side lacks, and requests those that this side lacks.
+func (c *reconciler) handleRecordFingerprints(from *sender) {
 	env := from.envelope
 	asked := c.questions.find(env.Ack, from.in.Source)
 	if asked == nil || asked.kind != questionBuckets || env.Sequence == 0 {
-		return 0, false
+		return
 	}
 	from.proof = proofGiven
 	answer := &c.tagsAnswer
@@ -152,7 +148,7 @@ func (c *reconciler) handleRecordFingerprints(from *sender) (request uint32, isA
 	room := (c.bulkBytes() - headerBytes) * c.cfg.AnswerDatagrams
 	if err := c.table.AnswerRecordFingerprints(env.RecordFingerprints, size, room, answer); err != nil {
 		c.stats.EnvelopesRefused++
-		return 0, true
+		return
 	}
 	to := c.replyTo(from)
 	if len(answer.Missing) > 0 {
@@ -162,10 +158,8 @@ func (c *reconciler) handleRecordFingerprints(from *sender) (request uint32, isA
 		d.syncRequest = hearsayv1.SyncRequest{Keys: d.syncRequest.Keys[:0], Salt: env.RecordFingerprints.Salt, Fingerprints: append(d.syncRequest.Fingerprints[:0], answer.Missing...)}
 		d.envelope.SyncRequest = &d.syncRequest
 		c.post(d)
-		request = d.envelope.Sequence
 	}
 	c.sendRecords(to, env.Sequence, answer.Records)
-	return request, true
 }
 
 // answerSyncRequest sends the requested records. It reports whether the sender has
@@ -288,11 +282,16 @@ func (c *reconciler) newSyncRequest(to destination, key uint64, token []byte) *d
 }
 
 // answerStale answers outdated records with the present ones. It skips records whose
-// update is about to reach the sender anyway.
+// update is about to reach the sender anyway. A reminder always gets the refutation: in a split, the
+// update may go only to members on the other side.
 func (c *reconciler) answerStale(from *sender) {
 	d := c.open(c.replyTo(from))
 	d.measure(min(c.cfg.DatagramBudget, c.allowance(from)))
-	hears := from.isCurrent && from.entry.Live()
+	env := from.envelope
+	isReminder := env.Probe == 0 && slices.ContainsFunc(env.Accusations, func(a hearsayv1.Accusation) bool {
+		return a.Subject == c.key && a.Accuser == env.Sender
+	})
+	hears := from.isCurrent && from.entry.Live() && !isReminder
 	for _, id := range c.stale {
 		if e := c.table.LookupID(id); e != nil && hears && c.updates.records.Has(sendqueue.ID{Subject: e.Key()}) {
 			continue

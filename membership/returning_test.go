@@ -135,3 +135,142 @@ func TestAwaitConvergedWaitsForADetection(t *testing.T) {
 		t.Errorf("Converged while the crashed member is %v", status)
 	}
 }
+
+// returnBench is the return delay of a node with a period of one second.
+type returnBench struct {
+	returnDelay
+	t   *testing.T
+	now Instant
+}
+
+func newReturnBench(t *testing.T) *returnBench {
+	return &returnBench{returnDelay: returnDelay{period: time.Second}, t: t, now: 1}
+}
+
+// die lets the node die after a silence.
+func (b *returnBench) die(s silence) { b.begin(b.now, s) }
+
+// expect checks the rest of the delay, and lets it pass.
+func (b *returnBench) expect(want time.Duration) {
+	b.t.Helper()
+	var got time.Duration
+	if b.isOut() {
+		got = b.liveAt.Sub(b.now)
+	}
+	if got != want {
+		b.t.Errorf("the delay is %v, want %v", got, want)
+	}
+	b.now = b.now.Add(got)
+	if _, hasEnded := b.step(b.now, b.now, false, false); hasEnded != (got > 0) {
+		b.t.Errorf("the delay of %v has ended: %v", got, hasEnded)
+	}
+}
+
+func TestFirstReturnDelayDependsOnTheSilence(t *testing.T) {
+	for _, test := range []struct {
+		silence silence
+		want    time.Duration
+	}{
+		{silence{}, 0}, // a wrong verdict
+		{silence{length: 2 * time.Second}, 15 * time.Second},
+		{silence{length: 10 * time.Second}, 20 * time.Second},
+		{silence{length: 39 * time.Second}, 30 * time.Second},
+		{silence{length: 40 * time.Second}, 5 * time.Second}, // probably a split
+		{silence{length: 10 * time.Second, isPause: true}, time.Second / 2},
+	} {
+		b := newReturnBench(t)
+		t.Logf("%+v", test.silence)
+		b.die(test.silence)
+		b.expect(test.want)
+	}
+}
+
+func TestReturnDelayDoublesWithEachDeath(t *testing.T) {
+	b := newReturnBench(t)
+	pause := silence{length: 5 * time.Second, isPause: true}
+	for _, want := range []time.Duration{time.Second / 2, time.Minute, 2 * time.Minute, 4 * time.Minute, 8 * time.Minute, 8 * time.Minute} {
+		b.die(silence{}) // does not count
+		b.expect(0)
+		b.beginShortest(b.now) // does not count either
+		b.expect(time.Second / 2)
+		b.die(pause)
+		b.expect(want)
+	}
+	b.now = b.now.Add(returnMemory*time.Second - 1)
+	b.die(pause)
+	b.expect(480 * time.Second)
+	b.now = b.now.Add(returnMemory * time.Second)
+	b.die(pause)
+	b.expect(time.Second / 2)
+}
+
+// A node that has not caught up at the end of its delay stays out, and one that did so too early must do
+// it again.
+func TestNodeCatchesUpBeforeItReturns(t *testing.T) {
+	b := newReturnBench(t)
+	b.die(silence{length: 10 * time.Second})
+	tooEarly := b.now.Add(19 * time.Second)
+	b.now = b.now.Add(25 * time.Second)
+	if _, hasEnded := b.step(b.now, tooEarly, false, false); hasEnded || !b.mustCatchUp(b.now, tooEarly) {
+		t.Errorf("the delay has ended: %v", hasEnded)
+	}
+	if _, hasEnded := b.step(b.now, b.now, false, false); !hasEnded || b.mustCatchUp(b.now, b.now) {
+		t.Errorf("the delay has ended: %v", hasEnded)
+	}
+}
+
+func TestAccusationRestartsTheReturnDelay(t *testing.T) {
+	b := newReturnBench(t)
+	b.die(silence{length: 10 * time.Second})
+	b.now = b.now.Add(19 * time.Second)
+	b.restart(b.now)
+	b.expect(20 * time.Second)
+}
+
+func TestReturnDelayEndsAfterEightMinutesDespiteAccusations(t *testing.T) {
+	b := newReturnBench(t)
+	b.die(silence{length: 10 * time.Second})
+	for range 47 {
+		b.now = b.now.Add(10 * time.Second)
+		b.restart(b.now)
+	}
+	b.expect(10 * time.Second)
+}
+
+func TestReturnDelayDoesNotEndDuringASilence(t *testing.T) {
+	b := newReturnBench(t)
+	b.die(silence{length: 10 * time.Second})
+	b.now = b.now.Add(time.Hour)
+	b.step(b.now, b.now, true, false)
+	b.expect(20 * time.Second)
+}
+
+func TestContactFindsSilencesAndPauses(t *testing.T) {
+	k := silences{tolerance: 2 * time.Second, period: time.Second}
+	k.answered(1)
+	if k.isSilent(Instant(2 * time.Second)) {
+		t.Error("silent before the tolerance has passed")
+	}
+	now := Instant(1).Add(2 * time.Second)
+	if s := k.current(now); s.length != 2*time.Second || s.isPause {
+		t.Errorf("the silence is %+v", s)
+	}
+	k.answered(now)
+	for range 60 {
+		if s := k.recent(now); s.length != 2*time.Second {
+			t.Errorf("the last silence is %+v", s)
+		}
+		now = now.Add(time.Second)
+		k.answered(now)
+	}
+	if s := k.recent(now.Add(1)); s != (silence{}) {
+		t.Errorf("an old silence is recent: %+v", s)
+	}
+	k.idle(10 * time.Second)
+	if s := k.recent(now.Add(11 * time.Second)); s.length != 11*time.Second || !s.isPause {
+		t.Errorf("after a pause, the silence is %+v", s)
+	}
+	if s := k.current(now.Add(12 * time.Second)); s.isPause {
+		t.Error("a silence of 2 s after a pause is part of the pause")
+	}
+}
