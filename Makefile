@@ -11,7 +11,8 @@ BENCH      ?= .
 BENCHCOUNT ?= 6
 SIZES      ?= 16,128
 TESTFLAGS  ?=
-STATICCHECK = $(GO) tool -modfile=$(CURDIR)/tools.mod staticcheck
+TOOL        = $(GO) tool -modfile=$(CURDIR)/internal/tools/tools.mod
+STATICCHECK = $(TOOL) staticcheck
 
 # The race detector needs cgo and a C compiler.
 CC_FOUND := $(shell command -v "$$($(GO) env CC | cut -d' ' -f1)" 2>/dev/null)
@@ -77,16 +78,16 @@ vet: ## run go vet
 	$(GO) vet ./...
 
 lint: ## run staticcheck, also on generated code, and check the workflows of GitHub
-	$(GO) tool -modfile=tools.mod actionlint .github/workflows/*.yml
+	$(TOOL) actionlint .github/workflows/*.yml
 	$(STATICCHECK) ./...
 	@GO=$(GO) .ci/generated $(STATICCHECK) ./...
 
-tidy: ## fail if go.mod or tools.mod is not tidy
+tidy: ## fail if go.mod is not tidy
 	$(GO) mod tidy -diff
 	$(GO) mod verify
 
 vuln: ## look for known vulnerabilities in the code and its dependencies; needs the internet
-	@.ci/vuln $(GO) tool -modfile=$(CURDIR)/tools.mod govulncheck
+	@.ci/vuln $(TOOL) govulncheck
 
 cross: ## type-check the module for other systems, without cgo
 	$(GO) run ./internal/crosscheck darwin/arm64 windows/amd64 linux/arm64 freebsd/amd64
@@ -115,7 +116,7 @@ mechanisms: ## switch off each mechanism of the protocol, and name a test that f
 
 bench: ## run benchmarks: BENCH=regexp, BENCHCOUNT=6; compare two outputs with benchstat
 	$(GO) test -run='^$$' -bench='$(BENCH)' -benchmem -count=$(BENCHCOUNT) ./... | tee bench.out
-	$(GO) tool -modfile=tools.mod benchstat bench.out
+	$(TOOL) benchstat bench.out
 
 quic-peers: ## measure memory, goroutines and CPU of PEERS (1,000) idle QUIC connections
 	$(GO) test ./transport/quic -run='^$$' -bench='^BenchmarkIdleConnection$$' -benchtime=1x -args -peers=$(PEERS)

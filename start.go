@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
@@ -176,4 +178,217 @@ func (n *Node) begin(ctx context.Context) error {
 		n.helpers.Go(n.watchJoin)
 	}
 	return nil
+}
+
+// configuredAddress returns the address to advertise for a network that is bound to
+// bound. The zero value means that the configuration has none. Config.Advertise has the
+// port of the preferred transport, so other networks use only its host.
+func (c Config) configuredAddress(network string, bound, preferred netip.AddrPort) netip.AddrPort {
+	if address, ok := c.AdvertiseBy[network]; ok {
+		return address
+	}
+	if c.Advertise.IsValid() && bound != preferred {
+		return netip.AddrPortFrom(c.Advertise.Addr(), 0)
+	}
+	return c.Advertise
+}
+
+// networks returns the networks on which a transport listens.
+func (c Config) networks(info transport.Info) ([]address.Network, error) {
+	for _, network := range slices.Sorted(maps.Keys(c.AdvertiseBy)) {
+		if !slices.Contains(info.Networks, network) {
+			return nil, fmt.Errorf("hearsay: AdvertiseBy has an address for %q, but the node listens on %s: remove it",
+				network, strings.Join(info.Networks, " and "))
+		}
+	}
+	var networks []address.Network
+	for name, described := range info.ByNetwork() {
+		bound := described.LocalAddr
+		networks = append(networks, address.Network{Name: name, Bound: bound, Configured: c.configuredAddress(name, bound, info.LocalAddr)})
+	}
+	return networks, nil
+}
+
+// isAdvertisable reports whether other nodes can use an address.
+func isAdvertisable(a netip.AddrPort) bool {
+	ip := a.Addr()
+	return ip.IsValid() && !ip.IsUnspecified() && !ip.IsMulticast() && ip.Zone() == ""
+}
+
+// AddressUnreachable reports that members answer this node, but that none of them reaches it at the
+// addresses that it advertises, and that the node knows no better one. All other members show it as
+// dead until one reaches it. When one does, or the node has found another address, a second event
+// has Recovered set.
+//
+// The usual causes are a firewall, a wrong Config.Advertise, and an address translation, such as that
+// of a container, without Config.Advertise.
+type AddressUnreachable struct {
+	// Advertised has the addresses that the node advertises.
+	Advertised []Endpoint
+	// Observed is the address from which members receive the node's messages. It is the zero value
+	// if none has answered yet.
+	Observed netip.AddrPort
+	// SharedWith is the ID of another member that advertises the same address, or empty.
+	SharedWith string
+	// Recovered reports whether the addresses are right again.
+	Recovered bool
+}
+
+// GossipEvent implements Event.
+func (AddressUnreachable) GossipEvent() {}
+
+// AddressProblem returns the last [AddressUnreachable] event until the node has recovered from it. ok
+// is false if there is none.
+func (n *Node) AddressProblem() (problem AddressUnreachable, ok bool) {
+	if p := n.unreachable.Load(); p != nil {
+		return *p, true
+	}
+	return AddressUnreachable{}, false
+}
+
+// learnAddress advertises another address if there is a reason. It runs on the goroutine of the
+// protocol.
+func (n *Node) learnAddress(now membership.Instant) {
+	reach, before := n.coordinator.Reach(), n.addresses.Endpoints()
+	if n.addresses.Step(now, reach) {
+		after := n.addresses.Endpoints()
+		if err := n.coordinator.SetEndpoints(now, after); err != nil {
+			n.logAside(slog.LevelWarn, "new address not advertised", "advertised", before, "new", after, "error", err)
+			return
+		}
+		n.logAside(slog.LevelInfo, "advertised address changed", "old", before, "new", after)
+	}
+	known := n.unreachable.Load()
+	if n.addresses.Stuck() == (known != nil) {
+		return
+	}
+	event := AddressUnreachable{Advertised: n.addresses.Endpoints(), Observed: reach.Observed.Address, Recovered: known != nil}
+	if event.Recovered {
+		n.unreachable.Store(nil)
+	} else {
+		event.SharedWith = n.View().SharesAddress(Member{ID: n.ID(), Endpoints: event.Advertised})
+		n.unreachable.Store(&event)
+	}
+	n.events.Publish(event)
+}
+
+// addressLearner adds learnAddress to each tick of the coordinator. A learned address
+// is then in the next record that the node sends.
+type addressLearner struct {
+	*membership.Coordinator
+	node *Node
+}
+
+// Tick replaces a guessed address, and then advances the coordinator.
+func (l addressLearner) Tick(now membership.Instant, wall time.Time) membership.Instant {
+	l.node.learnAddress(now)
+	if l.node.wantsLease.Load() {
+		l.WatchContact()
+	}
+	return l.Coordinator.Tick(now, wall)
+}
+
+// publisher is the gossiper.Publisher of a node.
+type publisher Node
+
+// Publish passes the result of a step to the users of the node. The new view is stored
+// before, and the replicas are updated first. A caller of WaitJoined therefore finds the
+// members in both, and so does the receiver of an event.
+func (p *publisher) Publish(events ...Event) {
+	n := (*Node)(p)
+	n.publishCounters()
+	if hasNewState := n.replicas.Feed(events...); hasNewState || n.View() != n.published {
+		n.published = n.View()
+		n.views.Publish(n.published)
+		if peers := min(n.published.Len()-1, earlyPeers); peers > n.knownPeers {
+			n.knownPeers = peers
+			n.file.changed()
+		}
+	}
+	if lease := n.coordinator.Lease(); lease != n.lease.Load() {
+		n.lease.Store(lease)
+	}
+	if !n.hasJoined && n.coordinator.Joined() && n.isInView() {
+		n.hasJoined = true
+		close(n.joined)
+		n.file.changed()
+		if last := n.file.Peers; len(last) > 0 && n.published.Len() <= 1 && !n.cfg.Observer {
+			n.logAside(slog.LevelWarn, "no member of the last run answers, so this node has started a cluster alone; "+
+				"if the others run, merge the clusters with \"hearsay join HOST\"", "last_members", sample(last))
+		}
+	}
+	if !n.hasAnnounced && n.coordinator.LeaveAnnounced() {
+		n.hasAnnounced = true
+		close(n.announced)
+	}
+	n.isLeaveConfirmed.Store(n.coordinator.LeaveConfirmed())
+	for request, merged := range n.joins {
+		if request.Done() {
+			delete(n.joins, request)
+			close(merged)
+		}
+	}
+	for _, event := range events {
+		switch e := event.(type) {
+		case Superseded:
+			n.superseded = &e
+		case Isolated:
+			n.isolated.Store(!e.Recovered)
+		case TopologyUpdated:
+			if len(e.Dead) > 0 {
+				n.file.changed()
+			}
+		}
+	}
+	n.events.Publish(events...)
+}
+
+// publishCounters copies the generation and counters of the coordinator for other
+// goroutines.
+func (n *Node) publishCounters() {
+	if generation := n.coordinator.Generation(); generation != n.Generation() {
+		n.generation.Store(uint64(generation))
+		n.file.changed()
+	}
+	stats := n.coordinator.Stats()
+	n.mu.Lock()
+	n.stats = stats
+	n.mu.Unlock()
+}
+
+// isInView reports whether the view shows that the node has joined.
+func (n *Node) isInView() bool {
+	if n.cfg.Observer {
+		return n.View().Len() > 0
+	}
+	self, ok := n.View().Get(n.ID())
+	return ok && self.Status != StatusJoining
+}
+
+// end releases everything that the node uses. It runs once, on the goroutine of the
+// protocol after its last step.
+func (n *Node) end() {
+	cause := n.gossiper.Err()
+	switch {
+	case n.superseded != nil && n.Generation() == 0:
+		cause = fmt.Errorf("%w: it answers at %v; stop it, choose another NodeID, or set Takeover", ErrNodeIDInUse, n.superseded.Address)
+	case n.superseded != nil:
+		cause = fmt.Errorf("%w: generation %v at %v", ErrSuperseded, n.superseded.Generation, n.superseded.Address)
+	case errors.Is(cause, gossiper.ErrCoordinatorStopped) && n.coordinator.LeaveConfirmed():
+		cause = ErrLeft
+	case errors.Is(cause, gossiper.ErrCoordinatorStopped):
+		cause = ErrLeaveUnconfirmed
+	}
+	n.lease.Store(&membership.Lease{})
+	n.stopRunning()
+	closing := n.transport.Close()
+	n.events.Close()
+	n.views.Close()
+	n.replicas.Close()
+	n.helpers.Wait()
+	if closing != nil {
+		n.log.Warn("transport closed with an error", "node", n.cfg.NodeID, "error", closing)
+	}
+	n.err = &endError{cause: cause}
+	close(n.done)
 }

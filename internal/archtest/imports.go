@@ -55,6 +55,7 @@ var importRules = []importRule{
 		because: "it only reads source files"},
 	{from: "internal/smallfile", because: "it only reads files"},
 	{from: "internal/errortext", because: "it only formats errors"},
+	{from: "internal/nodetest", because: "it contains only tests"},
 	{from: "internal/largest", because: "it contains only tests"},
 	{from: "internal/rusage", because: "it only makes a system call"},
 	{from: "internal/records", own: []string{gen, "wire", "state"},

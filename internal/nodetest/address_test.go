@@ -1,4 +1,4 @@
-package hearsay_test
+package nodetest_test
 
 import (
 	"errors"
