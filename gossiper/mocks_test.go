@@ -83,13 +83,11 @@ func (r *rig) polls(batches ...[]transport.Inbound) *gomock.Call {
 }
 
 // ticks expects the calls of the coordinator that follow the polling in the
-// step at now. It returns them in order.
-func (r *rig) ticks(now membership.Instant, out []membership.Outbound, events []membership.Event) []*gomock.Call {
+// step at now.
+func (r *rig) ticks(now membership.Instant, out []membership.Outbound, events []membership.Event) {
 	c := r.coordinator.EXPECT()
-	return []*gomock.Call{
-		c.Tick(now, wall).Return(now.Add(time.Second)),
-		c.Outbound().Return(out),
-		c.Forgotten().Return(nil),
-		c.Events().Return(events),
-	}
+	c.Tick(now, wall).Return(now.Add(time.Second))
+	c.Outbound().Return(out)
+	c.Forgotten().Return(nil)
+	c.Events().Return(events)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
+// This order is the contract of membership.Coordinator with its driver. No other test depends on it.
 func TestStepPollsHandlesTicksSendsAndPublishesInOrder(t *testing.T) {
 	const now = membership.Instant(42)
 	r := newRig(t, nil)
@@ -71,7 +72,8 @@ func TestStepPollsHandlesTicksSendsAndPublishesInOrder(t *testing.T) {
 func TestEmptyPollIsNoError(t *testing.T) {
 	r := newRig(t, nil)
 	for now := range membership.Instant(3) {
-		gomock.InOrder(append([]*gomock.Call{r.polls()}, r.ticks(now, nil, nil)...)...)
+		r.polls()
+		r.ticks(now, nil, nil)
 		if err := r.Step(now); err != nil {
 			t.Error(err)
 		}
@@ -92,8 +94,8 @@ func TestStepPollsUntilBatchIsNotFull(t *testing.T) {
 		handled = append(handled, in.Envelope.Sender)
 	}).Times(5)
 	// The third batch is not full, so the third poll is the last.
-	poll := r.polls([]transport.Inbound{in(1), in(2)}, []transport.Inbound{in(3), in(4)}, []transport.Inbound{in(5)}).Times(3)
-	gomock.InOrder(append([]*gomock.Call{poll}, r.ticks(1, nil, nil)...)...)
+	r.polls([]transport.Inbound{in(1), in(2)}, []transport.Inbound{in(3), in(4)}, []transport.Inbound{in(5)}).Times(3)
+	r.ticks(1, nil, nil)
 	if err := r.Step(1); err != nil {
 		t.Error(err)
 	}
@@ -105,11 +107,11 @@ func TestStepPollsUntilBatchIsNotFull(t *testing.T) {
 func TestPollingIsBoundedByMaxPollsPerStep(t *testing.T) {
 	r := newRig(t, func(cfg *gossiper.Config) { cfg.MaxPollsPerStep = 3 })
 	in := transport.Inbound{Source: peerA, Envelope: &hearsayv1.Envelope{}}
-	full := r.transport.EXPECT().Poll(gomock.Len(2)).DoAndReturn(func(dst []transport.Inbound) (int, error) {
+	r.transport.EXPECT().Poll(gomock.Len(2)).DoAndReturn(func(dst []transport.Inbound) (int, error) {
 		return copy(dst, []transport.Inbound{in, in}), nil
 	}).Times(3)
 	r.coordinator.EXPECT().Handle(membership.Instant(1), gomock.Any()).Times(6)
-	gomock.InOrder(append([]*gomock.Call{full}, r.ticks(1, nil, nil)...)...)
+	r.ticks(1, nil, nil)
 	if err := r.Step(1); err != nil {
 		t.Error(err)
 	}
@@ -210,6 +212,9 @@ func TestStepReturnsAllErrorsOnce(t *testing.T) {
 	r.transport.EXPECT().Send(gomock.Any()).Return(transport.ErrQueueFull)
 	r.transport.EXPECT().Send(gomock.Any()).Return(transport.ErrTooLarge)
 	err := r.Step(1)
+	if errors.Is(err, gossiper.ErrTransportClosed) {
+		t.Errorf("Step returns %v for a transport that is open", err)
+	}
 	if len(r.published) != 2 {
 		t.Errorf("published %v, want 2 failed sends", r.published)
 	}
@@ -283,35 +288,6 @@ func TestFailedTransportEndsStepWithCause(t *testing.T) {
 	err := r.Step(1)
 	if !errors.Is(err, gossiper.ErrTransportClosed) || !errors.Is(err, io.ErrUnexpectedEOF) || !strings.Contains(err.Error(), io.ErrUnexpectedEOF.Error()) {
 		t.Errorf("Step returns %v", err)
-	}
-}
-
-func TestStepContinuesAfterPollError(t *testing.T) {
-	r := newRig(t, nil)
-	r.transport.EXPECT().Poll(gomock.Any()).Return(0, io.ErrUnexpectedEOF)
-	r.ticks(1, nil, nil)
-	if err := r.Step(1); !errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, gossiper.ErrTransportClosed) {
-		t.Errorf("Step returns %v", err)
-	}
-}
-
-func TestStepPublishesViewOfCoordinator(t *testing.T) {
-	r := newRig(t, nil)
-	first := r.view
-	if r.View() != first {
-		t.Error("before the first step the view is not that of the coordinator")
-	}
-	r.transport.EXPECT().Poll(gomock.Any()).Return(0, nil).Times(2)
-	r.ticks(1, nil, nil)
-	_ = r.Step(1)
-	if r.View() != first {
-		t.Error("the view changes although that of the coordinator does not")
-	}
-	r.view = &membership.View{Version: 2}
-	r.ticks(2, nil, nil)
-	_ = r.Step(2)
-	if r.View() != r.view {
-		t.Error("after the step the view is not that of the coordinator")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
 )
 
@@ -144,5 +145,645 @@ func TestNewGenerationIsSentBeforeOtherUpdates(t *testing.T) {
 	n.updates.fill(d, nil)
 	if len(d.records) == 0 || d.records[0].ID != n.cfg.ID {
 		t.Errorf("%s is sent first", d.records[0].ID)
+	}
+}
+
+// requireEqualStatuses runs the cluster for d. At all times, all nodes must show the member
+// with the same status, the member itself included. Suspect counts as Up.
+func (c *cluster) requireEqualStatuses(d time.Duration, member *testNode) {
+	c.t.Helper()
+	c.run(d, func() bool {
+		want := member.statusOf(member.cfg.ID).Live()
+		for _, n := range c.up() {
+			if got := n.statusOf(member.cfg.ID); got.Live() != want {
+				c.t.Fatalf("after %v, %s shows the member %v, and the member shows itself live: %v", time.Duration(c.now), n.cfg.ID, got, want)
+			}
+		}
+		return false
+	})
+}
+
+func TestReturningMemberKnowsThatItWasDead(t *testing.T) {
+	for _, test := range []struct {
+		name string
+		// isCut reports whether datagrams to and from the member are lost.
+		isCut func(fromMember, toMember bool) bool
+	}{
+		{"no link", func(from, to bool) bool { return from || to }},
+		{"receives only", func(from, _ bool) bool { return from }},
+		{"sends only", func(_, to bool) bool { return to }},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := formed(t, 12, 8, nil)
+			member := c.nodes[5]
+			id := member.cfg.ID
+			c.cut = func(from, to netip.AddrPort) bool { return test.isCut(from == member.at, to == member.at) }
+			c.run(15*time.Second, nil)
+			if status := member.statusOf(id); test.name == "receives only" && status != StatusDead {
+				t.Errorf("during the fault the member is %v in its own view", status)
+			}
+			c.cut = nil
+			c.run(time.Second, nil)
+			if delays := eventsOf[ReturnDelayed](member); len(delays) != 1 {
+				t.Errorf("%d events ReturnDelayed, want 1", len(delays))
+			}
+			if !c.everywhere(id, StatusDead) {
+				t.Fatal("the member is not dead at all others")
+			}
+			c.requireEqualStatuses(10*time.Second, member)
+			c.within(30*time.Second, "the member is back", func() bool { return c.allSee(8, StatusUp) })
+		})
+	}
+}
+
+// An attacker or a member with bad links can declare a healthy member dead. The member has
+// noticed no silence, and returns at once.
+func TestWrongVerdictDelaysNoReturn(t *testing.T) {
+	c := formed(t, 13, 8, nil)
+	member := c.nodes[5]
+	for _, n := range c.nodes {
+		if n != member {
+			n.declareElsewhere(t, member)
+		}
+	}
+	c.within(600*time.Millisecond, "the member is live in all tables", func() bool {
+		for _, n := range c.nodes {
+			if !n.table.Lookup(member.key).Live() {
+				return false
+			}
+		}
+		return true
+	})
+	c.requireEqualStatuses(10*time.Second, member)
+	if delays := eventsOf[ReturnDelayed](member); len(delays) != 0 {
+		t.Errorf("%d events ReturnDelayed", len(delays))
+	}
+}
+
+// A hostile member can remove another one. The victim starts a new generation, and users see no
+// change.
+func TestFalseRemovalIsNotVisible(t *testing.T) {
+	c := formed(t, 16, 8, nil)
+	member, liar := c.nodes[5], c.nodes[1]
+	for range 20 {
+		rec := member.table.Self().Record()
+		rec.Verdict = hearsayv1.VerdictRemoved
+		for _, n := range c.nodes {
+			if n != member && n != liar {
+				env := &hearsayv1.Envelope{Sender: liar.key, Generation: liar.nonce, Delta: &hearsayv1.MembershipDelta{Records: []hearsayv1.NodeRecord{rec}}}
+				n.Handle(c.now, Inbound{Source: liar.at, Network: "udp", Version: 1, Envelope: env})
+				c.step(n)
+			}
+		}
+		c.run(time.Second, func() bool {
+			if !c.everywhere(member.cfg.ID, StatusUp) {
+				t.Fatal("the removal is visible")
+			}
+			return false
+		})
+	}
+}
+
+func TestQuarantineOnOneNodePreventsConvergedOnAll(t *testing.T) {
+	c := formed(t, 14, 4, nil)
+	n, other := c.nodes[0], c.nodes[1]
+	if err := n.Quarantine(c.now, QuarantineTarget{ID: c.nodes[3].cfg.ID}, 20*time.Second); err != nil {
+		t.Fatal(err)
+	}
+	c.run(2*time.Second, nil)
+	count := len(other.converged())
+	other.AwaitConverged(c.now, true)
+	c.run(10*time.Second, nil)
+	if got := len(other.converged()); got != count {
+		t.Errorf("%d events Converged during the quarantine", got-count)
+	}
+	if a := other.Agreement(c.now); a.Ratio == 1 {
+		t.Errorf("agreement %v during the quarantine", a)
+	}
+	c.within(15*time.Second, "Converged after the quarantine", func() bool { return len(other.converged()) > count })
+}
+
+// AwaitConverged must not report a view that includes a member which has just crashed.
+func TestAwaitConvergedWaitsForADetection(t *testing.T) {
+	c := formed(t, 15, 5, nil)
+	n, crashed := c.nodes[0], c.nodes[4]
+	crashed.down = true
+	n.events = nil
+	n.AwaitConverged(c.now, true)
+	c.within(10*time.Second, "Converged", func() bool { return len(n.converged()) > 0 })
+	if status := n.statusOf(crashed.cfg.ID); status != StatusDead {
+		t.Errorf("Converged while the crashed member is %v", status)
+	}
+}
+
+// returnBench is the return delay of a node with a period of one second.
+type returnBench struct {
+	returnDelay
+	t   *testing.T
+	now Instant
+}
+
+func newReturnBench(t *testing.T) *returnBench {
+	return &returnBench{returnDelay: returnDelay{period: time.Second}, t: t, now: 1}
+}
+
+// die lets the node die after a silence.
+func (b *returnBench) die(s silence) { b.begin(b.now, s) }
+
+// expect checks the rest of the delay, and lets it pass.
+func (b *returnBench) expect(want time.Duration) {
+	b.t.Helper()
+	var got time.Duration
+	if b.isOut() {
+		got = b.liveAt.Sub(b.now)
+	}
+	if got != want {
+		b.t.Errorf("the delay is %v, want %v", got, want)
+	}
+	b.now = b.now.Add(got)
+	if _, hasEnded := b.step(b.now, b.now, false, false); hasEnded != (got > 0) {
+		b.t.Errorf("the delay of %v has ended: %v", got, hasEnded)
+	}
+}
+
+func TestFirstReturnDelayDependsOnTheSilence(t *testing.T) {
+	for _, test := range []struct {
+		silence silence
+		want    time.Duration
+	}{
+		{silence{}, 0}, // a wrong verdict
+		{silence{length: 2 * time.Second}, 15 * time.Second},
+		{silence{length: 10 * time.Second}, 20 * time.Second},
+		{silence{length: 39 * time.Second}, 30 * time.Second},
+		{silence{length: 40 * time.Second}, 5 * time.Second}, // probably a split
+		{silence{length: 10 * time.Second, isPause: true}, time.Second / 2},
+	} {
+		b := newReturnBench(t)
+		t.Logf("%+v", test.silence)
+		b.die(test.silence)
+		b.expect(test.want)
+	}
+}
+
+func TestReturnDelayDoublesWithEachDeath(t *testing.T) {
+	b := newReturnBench(t)
+	pause := silence{length: 5 * time.Second, isPause: true}
+	for _, want := range []time.Duration{time.Second / 2, time.Minute, 2 * time.Minute, 4 * time.Minute, 8 * time.Minute, 8 * time.Minute} {
+		b.die(silence{}) // does not count
+		b.expect(0)
+		b.beginShortest(b.now) // does not count either
+		b.expect(time.Second / 2)
+		b.die(pause)
+		b.expect(want)
+	}
+	b.now = b.now.Add(returnMemory*time.Second - 1)
+	b.die(pause)
+	b.expect(480 * time.Second)
+	b.now = b.now.Add(returnMemory * time.Second)
+	b.die(pause)
+	b.expect(time.Second / 2)
+}
+
+// A node that has not caught up at the end of its delay stays out, and one that did so too early must do
+// it again.
+func TestNodeCatchesUpBeforeItReturns(t *testing.T) {
+	b := newReturnBench(t)
+	b.die(silence{length: 10 * time.Second})
+	tooEarly := b.now.Add(19 * time.Second)
+	b.now = b.now.Add(25 * time.Second)
+	if _, hasEnded := b.step(b.now, tooEarly, false, false); hasEnded || !b.mustCatchUp(b.now, tooEarly) {
+		t.Errorf("the delay has ended: %v", hasEnded)
+	}
+	if _, hasEnded := b.step(b.now, b.now, false, false); !hasEnded || b.mustCatchUp(b.now, b.now) {
+		t.Errorf("the delay has ended: %v", hasEnded)
+	}
+}
+
+func TestAccusationRestartsTheReturnDelay(t *testing.T) {
+	b := newReturnBench(t)
+	b.die(silence{length: 10 * time.Second})
+	b.now = b.now.Add(19 * time.Second)
+	b.restart(b.now)
+	b.expect(20 * time.Second)
+}
+
+func TestReturnDelayEndsAfterEightMinutesDespiteAccusations(t *testing.T) {
+	b := newReturnBench(t)
+	b.die(silence{length: 10 * time.Second})
+	for range 47 {
+		b.now = b.now.Add(10 * time.Second)
+		b.restart(b.now)
+	}
+	b.expect(10 * time.Second)
+}
+
+func TestReturnDelayDoesNotEndDuringASilence(t *testing.T) {
+	b := newReturnBench(t)
+	b.die(silence{length: 10 * time.Second})
+	b.now = b.now.Add(time.Hour)
+	b.step(b.now, b.now, true, false)
+	b.expect(20 * time.Second)
+}
+
+func TestContactFindsSilencesAndPauses(t *testing.T) {
+	k := silences{tolerance: 2 * time.Second, period: time.Second}
+	k.answered(1)
+	if k.isSilent(Instant(2 * time.Second)) {
+		t.Error("silent before the tolerance has passed")
+	}
+	now := Instant(1).Add(2 * time.Second)
+	if s := k.current(now); s.length != 2*time.Second || s.isPause {
+		t.Errorf("the silence is %+v", s)
+	}
+	k.answered(now)
+	for range 60 {
+		if s := k.recent(now); s.length != 2*time.Second {
+			t.Errorf("the last silence is %+v", s)
+		}
+		now = now.Add(time.Second)
+		k.answered(now)
+	}
+	if s := k.recent(now.Add(1)); s != (silence{}) {
+		t.Errorf("an old silence is recent: %+v", s)
+	}
+	k.idle(10 * time.Second)
+	if s := k.recent(now.Add(11 * time.Second)); s.length != 11*time.Second || !s.isPause {
+		t.Errorf("after a pause, the silence is %+v", s)
+	}
+	if s := k.current(now.Add(12 * time.Second)); s.isPause {
+		t.Error("a silence of 2 s after a pause is part of the pause")
+	}
+}
+
+// startAt starts a node that publishes one address and is at another one.
+func (c *cluster) startAt(i int, published, at netip.AddrPort) *testNode {
+	c.t.Helper()
+	cfg := c.config(i)
+	cfg.Endpoints[0].Address = published
+	coordinator, err := New(cfg)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	n := &testNode{Coordinator: coordinator, cfg: cfg, at: at}
+	c.nodes = append(c.nodes, n)
+	n.SetSeeds(c.now, []netip.AddrPort{addressOf(0)})
+	if err := n.Join(c.now); err != nil {
+		c.t.Fatal(err)
+	}
+	c.step(n)
+	return n
+}
+
+// adopt lets a node publish another address, as its driver does.
+func (c *cluster) adopt(n *testNode, address netip.AddrPort) {
+	c.t.Helper()
+	if err := n.SetEndpoints(c.now, []Endpoint{{Network: "udp", Address: address}}); err != nil {
+		c.t.Fatal(err)
+	}
+	c.step(n)
+}
+
+// changesOf returns how often a node has shown another status of a member that was Up.
+func (n *testNode) changesOf(id string) (changes, deaths int) {
+	for _, e := range n.events {
+		change, ok := e.(MemberStatusChanged)
+		if !ok || change.Member.ID != id || change.From == StatusUnknown || change.From == StatusJoining {
+			continue
+		}
+		if changes++; change.Member.Status == StatusDead {
+			deaths++
+		}
+	}
+	return changes, deaths
+}
+
+// expectChanges checks how often the other nodes have shown another status of a member, and that no
+// other member had one.
+func (c *cluster) expectChanges(n *testNode, most int) {
+	c.t.Helper()
+	for _, viewer := range c.nodes {
+		for _, shown := range c.nodes {
+			changes, deaths := viewer.changesOf(shown.cfg.ID)
+			if limit := map[bool]int{true: most}[shown == n]; viewer != n && changes > limit {
+				c.t.Errorf("%d nodes: %s has shown %d changes and %d deaths of %s, want at most %d",
+					len(c.nodes), viewer.cfg.ID, changes, deaths, shown.cfg.ID, limit)
+			}
+		}
+	}
+}
+
+// In an hour, a member that no other member reaches becomes suspect and dead, and stays dead.
+func TestUnreachedMemberIsDeadOnce(t *testing.T) {
+	for _, size := range []int{2, 3, 8, 20} {
+		for _, isNew := range []bool{false, true} {
+			c := formed(t, uint64(4200+size), size, nil)
+			n := c.nodes[1]
+			if isNew {
+				n = c.startAt(size, addressOf(901), addressOf(900))
+			} else {
+				n.at = addressOf(900)
+			}
+			c.run(time.Minute, nil)
+			sent := n.bytes
+			c.run(59*time.Minute, nil)
+			c.expectChanges(n, 2)
+			rate := (n.bytes - sent) / (59 * 60)
+			t.Logf("%d nodes, new %v: %d bytes per second", size, isNew, rate)
+			if !n.Reach().Unreached || rate > 100 {
+				t.Errorf("unreached %v, and %d bytes per second", n.Reach().Unreached, rate)
+			}
+			if size == 2 && !isNew {
+				continue // the other member receives its messages, and has no witness against it
+			}
+			m, _ := c.nodes[0].View().Get(n.cfg.ID)
+			self, _ := n.View().Get(n.cfg.ID)
+			if m.Status != StatusDead || self.Status != StatusDead {
+				t.Errorf("%d nodes, new %v: the others show it %v, and it shows itself %v", size, isNew, m.Status, self.Status)
+			}
+		}
+	}
+}
+
+// A node publishes a wrong address, although others have reached it before, and still probe the right
+// one for a moment.
+func TestNodeThatMovesToAWrongAddressIsDeadOnce(t *testing.T) {
+	for _, size := range []int{3, 8, 40} {
+		for seed := range uint64(5) {
+			c := formed(t, 4600+seed, size, nil)
+			n := c.nodes[1]
+			c.adopt(n, addressOf(901))
+			c.run(10*time.Minute, nil)
+			c.expectChanges(n, 2)
+			if r := n.Reach(); !r.Unreached || r.Reached {
+				t.Errorf("%d nodes: %+v", size, r)
+			}
+		}
+	}
+}
+
+// The address of a running node changes, and its driver publishes the new one a second later.
+func TestMemberWithNewAddressIsNeverDead(t *testing.T) {
+	for _, size := range []int{2, 3, 8, 40} {
+		c := formed(t, uint64(4100+size), size, nil)
+		n := c.nodes[1]
+		for i := range 5 {
+			n.at = addressOf(900 + i)
+			c.run(time.Second, nil)
+			c.adopt(n, n.at)
+			c.run((suspectPeriods+5)*time.Second, nil)
+			if !c.allSee(size, StatusUp) || n.Reach().Unreached {
+				t.Errorf("%d nodes: unreached %v\n%v", size, n.Reach().Unreached, c.nodes[0].View())
+			}
+		}
+		if _, deaths := c.nodes[0].changesOf(n.cfg.ID); deaths > 0 {
+			t.Errorf("%d nodes: %d deaths", size, deaths)
+		}
+	}
+}
+
+// A node joins with an address at which nobody reaches it, and the seed observes another one. It
+// knows this before the others have declared it dead.
+func TestJoiningNodeLearnsThatItIsUnreached(t *testing.T) {
+	for _, size := range []int{1, 2, 8, 40} {
+		c := formed(t, uint64(4500+size), size, nil)
+		n := c.startAt(size, addressOf(901), addressOf(900))
+		took := c.within(2*time.Second, "the node knows it", func() bool { return n.Reach().Unreached })
+		observed := n.Reach().Observed
+		if observed.Address != n.at {
+			t.Fatalf("%v is observed, want %v", observed, n.at)
+		}
+		c.adopt(n, observed.Address)
+		back := c.within(11*time.Second, "all are Up", func() bool { return c.allSee(size+1, StatusUp) })
+		c.run(time.Minute, nil)
+		if _, deaths := c.nodes[0].changesOf(n.cfg.ID); deaths > 0 || !c.allSee(size+1, StatusUp) {
+			t.Errorf("%d nodes: %d deaths", size, deaths)
+		}
+		t.Logf("%d nodes: known after %v, Up after another %v", size, took, back)
+	}
+}
+
+// All nodes run in containers with one private address, and the network sees them at others. Nothing
+// arrives but what a node asks for, so it may take this for a silence before it has a doubt.
+func TestNodesWithOnePrivateAddressFindTheirOwn(t *testing.T) {
+	for _, size := range []int{2, 3, 8} {
+		for _, tolerance := range []time.Duration{3 * time.Second, time.Second} {
+			c := newCluster(t, uint64(4700+size))
+			c.configure = func(cfg *Config) { cfg.PauseTolerance = tolerance }
+			drive := func() bool {
+				for _, n := range c.nodes {
+					if r := n.Reach(); r.Unreached && r.Observed.Address == n.at {
+						c.adopt(n, n.at)
+					}
+				}
+				return false
+			}
+			for i := range size {
+				c.startAt(i, addressOf(900), addressOf(i))
+				c.run(200*time.Millisecond, drive)
+			}
+			took := c.within(3*time.Second, "all have their own address and are live", func() bool {
+				drive()
+				for _, n := range c.nodes {
+					if !n.Reach().Reached || n.View().Len() < size || n.table.Digest() != c.nodes[0].table.Digest() {
+						return false
+					}
+				}
+				return true
+			})
+			t.Logf("%d nodes, tolerance %v: after %v", size, tolerance, took)
+		}
+	}
+}
+
+// A firewall keeps all messages to a node away that are no answers. When it is open again, the node
+// returns soon.
+func TestMemberReturnsWhenItIsReachedAgain(t *testing.T) {
+	for _, size := range []int{3, 8, 40} {
+		c := formed(t, uint64(4400+size), size, nil)
+		n := c.nodes[1]
+		at := n.at
+		n.at = addressOf(900)
+		c.run(20*time.Minute, nil)
+		n.at = at
+		took := c.within(7*time.Second, "all are Up", func() bool { return c.allSee(size, StatusUp) })
+		t.Logf("%d nodes: after %v", size, took)
+	}
+}
+
+// A hostile member declares a node dead again and again. Others reach it and show it as live, so it does not
+// doubt its address, and refutes at once.
+func TestReachedNodeRefutesAtOnce(t *testing.T) {
+	c := formed(t, 4300, 8, nil)
+	n, hostile := c.nodes[1], c.nodes[2]
+	for range 300 {
+		rec := n.table.Self().Record()
+		rec.Verdict = hearsayv1.VerdictDead
+		env := hostile.header()
+		env.Delta = &hearsayv1.MembershipDelta{Records: []hearsayv1.NodeRecord{rec}}
+		n.Handle(c.now, Inbound{Source: hostile.at, Network: "udp", Version: 1, Envelope: &env})
+		c.step(n)
+		c.run(200*time.Millisecond, nil)
+		if uint32(n.table.Self().Incarnation()) <= rec.Incarnation || n.isExcluded {
+			t.Fatal("the node has not refuted")
+		}
+		c.run(800*time.Millisecond, nil)
+		if n.Reach().Unreached || n.own.delay.isOut() {
+			t.Fatalf("%+v, delayed %v", n.Reach(), n.own.delay.isOut())
+		}
+	}
+}
+
+// A node doubts its address, and the only other member leaves. The node does not ask it for probes any more.
+func TestDoubtEndsWithTheLastMember(t *testing.T) {
+	c := formed(t, 4950, 2, nil)
+	n, other := c.nodes[0], c.nodes[1]
+	n.at = addressOf(900)
+	c.adopt(n, addressOf(901))
+	if err := other.Leave(c.now); err != nil {
+		t.Fatal(err)
+	}
+	c.step(other)
+	c.run(10*time.Second, nil)
+	requests := 0
+	c.spy = func(_ *testNode, out Outbound, _ int) {
+		if out.Envelope.ProbeRequest != nil {
+			requests++
+		}
+	}
+	c.run(time.Minute, nil)
+	if len(n.table.Peers()) > 0 || requests > 0 {
+		t.Errorf("%d members, and %d requests in a minute", len(n.table.Peers()), requests)
+	}
+}
+
+// again starts another process with the ID of a node, at another address.
+func (c *cluster) again(old *testNode, takeover bool, seeds ...netip.AddrPort) *testNode {
+	cfg := old.cfg
+	cfg.Seed[0]++
+	cfg.Endpoints = []Endpoint{{Network: "udp", Address: addressOf(77)}}
+	cfg.Takeover = takeover
+	return c.start(cfg, seeds...)
+}
+
+// isSupersededBy reports whether a node has stopped because of another process.
+func (n *testNode) isSupersededBy(other *testNode) bool {
+	return n.Stopped() && !n.Left() && slices.Contains(n.events, Event(Superseded{Generation: other.Generation(), Address: other.at}))
+}
+
+func TestSecondProcessWithOneIDIsRefused(t *testing.T) {
+	for name, test := range map[string]struct{ count, seed int }{
+		"through another member":     {4, 0},
+		"through the first process":  {4, 3},
+		"in a cluster of one member": {1, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := formed(t, 12, test.count, nil)
+			first := c.nodes[test.count-1]
+			views := first.View().Version
+			second := c.again(first, false, addressOf(test.seed))
+			took := c.within(5*time.Millisecond, "the second process stops", func() bool { return second.isSupersededBy(first) })
+			t.Logf("refused after %v", took)
+			c.run(10*time.Second, nil)
+			if second.Generation() != 0 || first.Stopped() || first.View().Version != views {
+				t.Errorf("the second process has generation %v, the first one has stopped: %v", second.Generation(), first.Stopped())
+			}
+		})
+	}
+}
+
+func TestSecondProcessWithOneIDIsRefusedDespiteLoss(t *testing.T) {
+	for seed := range uint64(50) {
+		c := formed(t, 1200+seed, 4, nil)
+		c.loss = 0.1
+		second := c.again(c.nodes[3], false, addressOf(0), addressOf(1))
+		c.within(400*time.Millisecond, "the second process stops", func() bool { return second.isSupersededBy(c.nodes[3]) })
+	}
+}
+
+func TestTakeoverOfTheOnlySeedDespiteLoss(t *testing.T) {
+	for seed := range uint64(50) {
+		c := formed(t, 1300+seed, 4, nil)
+		c.loss = 0.2
+		first := c.nodes[3]
+		second := c.again(first, true, first.at)
+		c.within(30*time.Second, "one process stops", func() bool { return first.Stopped() != second.Stopped() })
+		c.within(300*time.Millisecond, "all members agree", func() bool { return c.allSee(4, StatusUp) })
+	}
+}
+
+func TestTakeoverStopsTheFirstProcess(t *testing.T) {
+	for name, test := range map[string]struct{ count, seed int }{
+		"through another member":     {4, 0},
+		"through the first process":  {4, 3},
+		"in a cluster of one member": {1, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := formed(t, 12, test.count, nil)
+			first := c.nodes[test.count-1]
+			second := c.again(first, true, addressOf(test.seed))
+			c.within(3500*time.Millisecond, "the first process stops", func() bool { return first.isSupersededBy(second) })
+			took := c.within(300*time.Millisecond, "all members agree", func() bool { return c.allSee(test.count, StatusUp) })
+			t.Logf("took %v", took)
+		})
+	}
+}
+
+// An attacker with the cluster's key claims to be a newer process of a member, and answers its
+// first probes.
+func TestForgedSuccessorDoesNotStopMember(t *testing.T) {
+	c := formed(t, 14, 4, nil)
+	victim, liar := c.nodes[2], c.nodes[1]
+	cfg := victim.cfg
+	cfg.Endpoints = []Endpoint{{Network: "udp", Address: addressOf(77)}}
+	part := ownerPartOf(&cfg, hearsayv1.NodeStatusUp)
+	rec := victim.table.Self().Record()
+	newer := records.NewGeneration(victim.Generation().Counter()+1, 5)
+	rec.Generation, rec.Owner = uint64(newer), part.AppendTo(nil)
+	send := func(from netip.AddrPort, env *hearsayv1.Envelope) {
+		victim.Handle(c.now, Inbound{Source: from, Network: "udp", Version: 1, Envelope: env})
+	}
+	answers := 0
+	c.spy = func(from *testNode, out Outbound, _ int) {
+		if from == victim && out.Target == addressOf(77) && out.Envelope.Probe == victim.key && answers < 2 {
+			answers++
+			victim.inbox = append(victim.inbox, packet{from: out.Target, network: "udp", bytes: (&hearsayv1.Envelope{
+				Sender: victim.key, Generation: newer.Nonce(), Ack: out.Envelope.Sequence,
+			}).AppendTo(nil)})
+		}
+	}
+	send(liar.at, &hearsayv1.Envelope{Sender: liar.key, Generation: liar.nonce, Delta: &hearsayv1.MembershipDelta{Records: []hearsayv1.NodeRecord{rec}}})
+	c.run(10*time.Second, nil)
+	if answers != 2 || victim.Stopped() {
+		t.Errorf("after %d forged answers the member has stopped: %v", answers, victim.Stopped())
+	}
+	c.within(300*time.Millisecond, "all are Up", func() bool { return c.allSee(4, StatusUp) })
+}
+
+// The cluster has not detected the crash of the first process. If its host is gone, too, no
+// answer comes, and the second process waits for one period. A closed port is reported.
+func TestNodeRestartsAtAnotherAddress(t *testing.T) {
+	for name, test := range map[string]struct {
+		notice Notice
+		limit  time.Duration
+	}{
+		"silent host":                     {NoticeNone, DefaultProbeInterval + 350*time.Millisecond},
+		"closed port":                     {NoticeUnreachable, 50 * time.Millisecond},
+		"another node at the old address": {NoticeWrongIdentity, 50 * time.Millisecond},
+		"no connection":                   {NoticeBackoff, DefaultProbeInterval + 350*time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := formed(t, 13, 4, nil)
+			old := c.nodes[3]
+			c.crash(old)
+			c.spy = func(from *testNode, out Outbound, _ int) {
+				if out.Target == old.at && test.notice != NoticeNone {
+					from.notices = append(from.notices, Inbound{Source: old.at, Network: "udp", Notice: test.notice})
+				}
+			}
+			fresh := c.again(old, false, addressOf(0))
+			took := c.within(test.limit, "joined", fresh.Joined)
+			t.Logf("joined after %v", took)
+			c.within(350*time.Millisecond, "all members agree", func() bool { return c.allSee(4, StatusUp) })
+		})
 	}
 }
