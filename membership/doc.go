@@ -40,8 +40,28 @@
 //
 // # Finding your way in the code
 //
-// core.go describes the parts of the protocol and their order. receive.go and tick.go route
-// messages and time to them. The record table is package internal/records, and the
-// failure detector package internal/suspicion. The files in testdata are transcripts of
-// small clusters: a good place to start reading.
+// Each file has one part of the protocol. A part calls only those below it:
+//
+//	coordinator   routes each input to the parts: Handle, Tick
+//	lease         whether the node is in contact with a majority
+//	visibility    turns the table into views and events
+//	lifecycle     joins, reconnects and leaves
+//	ownrecord     refutes, and returns from the dead
+//	agreement     asks members until enough of them have this node's table
+//	staterelay    replicated state
+//	detector      accuses, declares deaths, and watches members
+//	reconciler    compares two tables
+//	prober        direct and indirect probes
+//	broadcaster   passes updates on
+//	core          time, table and outbox; with peers, crowd and quarantine: whom to send to
+//
+// Data flows from envelopes into the record table (package internal/records), and from there to its readers:
+//
+//   - A probe: prober.probeNext, then handleAck or expire, detector.probed, accuse, step, declare.
+//   - A changed record: Coordinator.mergeRecords, detector.noteRecord, broadcaster.broadcast. Later,
+//     visibility.publish finds it in the table.
+//   - A join: lifecycle.join, handleJoinAck, agreement.ask, handleDigest, lifecycle.finishJoining.
+//   - The return of a dead member: see ownRecord.
+//
+// The files in testdata are transcripts of small clusters.
 package membership

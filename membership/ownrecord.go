@@ -15,6 +15,16 @@ import (
 // If they hold a wrong verdict, an accusation or a false copy, the node publishes a
 // newer record. It starts a new generation if its record was removed or a counter is
 // exhausted.
+//
+// A node that others have declared dead returns in these steps:
+//
+//  1. It receives the verdict (handleRecord, override). Each envelope to a dead member has it, and members
+//     contact the dead from time to time (lifecycle.reconnect).
+//  2. If no member reaches its endpoints, it waits until one does (hold, reached). If the verdict may be
+//     wrong, it asks others (inquire). One that no user has seen is only refuted.
+//  3. It begins a delay (died, returnDelay), and refutes. Its record is live again, with the status
+//     Returning, which all views show as Dead.
+//  4. At the end of the delay, it wants a member to agree with its table, and then publishes Up (step).
 type ownRecord struct {
 	*core
 	updates   *broadcaster

@@ -21,7 +21,7 @@ func (c *core) pickPeers(count int, skip func(*records.Entry) bool) []*records.E
 // pickAny returns at most count distinct random peers that this node can send to, and
 // for which skip is false. skip may be nil. The slice is valid until the next call.
 //
-// Members with a pending death are among them. Members that may not exist are only if there are too few others.
+// Members with a pending death are among them. It picks members that may not exist only if there are too few others.
 func (c *core) pickAny(count int, skip func(*records.Entry) bool) []*records.Entry {
 	c.picks = c.picks[:0]
 	c.pickFrom(c.table.Trusted(), c.watches.Len(), count, skip)
