@@ -193,8 +193,8 @@ func (n *Node) keepState() {
 		}
 		latest := written
 		latest.Counter = max(written.Counter, n.Generation().Counter())
-		// The last node of a cluster that stops remembers the others.
-		if peers := membership.RejoinAddresses(n.View()); len(peers) > 0 {
+		// When a whole cluster stops, a node remembers those that have left just before it.
+		if peers := membership.RejoinAddresses(n.View()); len(peers) > 0 && (isRunning || len(peers) >= len(written.Peers)) {
 			latest.Peers = peers
 		}
 		knownDead := deadIn(n.View())

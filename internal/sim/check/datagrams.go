@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
@@ -25,7 +26,9 @@ func (d *datagrams) Sent(c *sim.Cluster, n *sim.Node, out transport.Outbound, en
 	e := out.Envelope
 	comparison := e.RecordFingerprints != nil || e.SyncRequest != nil
 	// With streams, replies with many records may be larger than a datagram.
-	large := c.Options().Streams && e.Ack != 0 && (e.Delta != nil || comparison || len(e.State) > 0)
+	// The dead members for a joining node are such a reply.
+	hasDead := e.Delta != nil && !slices.ContainsFunc(e.Delta.Records, func(r hearsayv1.NodeRecord) bool { return r.GoneSeconds == 0 })
+	large := c.Options().Streams && (e.Ack != 0 || hasDead) && (e.Delta != nil || comparison || len(e.State) > 0)
 	if budget := c.Options().DatagramBudget; len(encoded) > budget && !large {
 		return fmt.Errorf("an envelope has %d bytes, more than the budget of %d: %s", len(encoded), budget, sim.Describe(e))
 	}
