@@ -2,10 +2,12 @@ package replica
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/state"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // UpdateKind is the kind of an Update.
@@ -97,17 +99,27 @@ func (r *Replica[M, F]) applyChange(id string, generation uint64, ch state.Chang
 	m := r.members[id]
 	if m == nil {
 		m = &member[M]{slots: map[state.Slot]state.Change{}, message: new(M)}
+		if id == r.self {
+			m.counts = map[uint32]int{}
+		}
 		r.members[id] = m
 	}
 	m.generation, m.version = generation, max(m.version, ch.Version)
 	_, hadContent := m.slots[ch.Slot]
+	if hadContent {
+		m.count(ch.Field, -1)
+	}
 	if ch.Deleted {
 		delete(m.slots, ch.Slot)
 	} else {
+		m.count(ch.Field, 1)
 		m.slots[ch.Slot] = ch
 	}
 	if !r.isHidden(id, ch.Field) {
 		r.show(id, m, ch, hadContent)
+		if waiting := m.surplus[ch.Field]; ch.Deleted && len(waiting) > 0 {
+			r.show(id, m, m.slots[slices.MinFunc(slices.Collect(maps.Keys(waiting)), state.Slot.Compare)], false)
+		}
 	}
 }
 
@@ -118,7 +130,12 @@ func (r *Replica[M, F]) show(id string, m *member[M], ch state.Change, wasVisibl
 	if m.isShared {
 		m.message, m.isShared = r.typ.Clone(m.message), false
 	}
+	wasVisible = wasVisible && !m.surplus[ch.Field][ch.Slot]
+	delete(m.surplus[ch.Field], ch.Slot)
 	if err := r.typ.Apply(m.message, &ch); err != nil {
+		if errors.Is(err, wire.ErrLimit) && !ch.Deleted {
+			m.addSurplus(ch.Slot)
+		}
 		// The owner's replica refuses values that cannot be decoded. Clear the field.
 		ch.Deleted, ch.Value = true, nil
 		_ = r.typ.Apply(m.message, &ch)
@@ -197,6 +214,22 @@ func (r *Replica[M, F]) forget(id string) {
 		ch.Deleted, ch.Value = true, nil
 		r.publish(id, ch, true)
 	}
+}
+
+func (m *member[M]) count(field uint32, slots int) {
+	if m.counts != nil {
+		m.counts[field] += slots
+	}
+}
+
+func (m *member[M]) addSurplus(slot state.Slot) {
+	if m.surplus == nil {
+		m.surplus = map[uint32]map[state.Slot]bool{}
+	}
+	if m.surplus[slot.Field] == nil {
+		m.surplus[slot.Field] = map[state.Slot]bool{}
+	}
+	m.surplus[slot.Field][slot] = true
 }
 
 // sorted returns the contents in the order of their versions.

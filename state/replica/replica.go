@@ -46,6 +46,11 @@ type Replica[M any, F ~uint32] struct {
 
 // member is the state of one member.
 type member[M any] struct {
+	// counts has the number of slots of each field, for this node only.
+	counts map[uint32]int
+	// surplus has the entries of each map that max_items hides. An entry can arrive before the removal that made
+	// room for it.
+	surplus map[uint32]map[state.Slot]bool
 	// slots are all contents. message has the visible ones only.
 	slots   map[state.Slot]state.Change
 	message *M

@@ -75,12 +75,13 @@ func (r *Replica[M, F]) checkItems(number uint32, changes []state.Change) error 
 	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	count, slots := len(changes), map[state.Slot]state.Change{}
-	if m := r.members[r.self]; m != nil {
-		slots = m.slots
+	m := r.members[r.self]
+	if m == nil {
+		return r.tooManyItems(f, len(changes))
 	}
-	for slot := range slots {
-		if slot.Field == number && !slices.ContainsFunc(changes, func(c state.Change) bool { return c.Slot == slot }) {
+	count := m.counts[number]
+	for _, ch := range changes {
+		if _, exists := m.slots[ch.Slot]; !exists {
 			count++
 		}
 	}
@@ -129,7 +130,7 @@ func (r *Replica[M, F]) writeDifference(before, after *M) error {
 			}
 			continue
 		}
-		old, entries := map[string]string{}, 0
+		old, entries, first := map[string]string{}, 0, len(changes)
 		r.typ.Entries(before, f.Number, func(entry []byte) { old[entryKey(entry)] = string(entry) })
 		r.typ.Entries(after, f.Number, func(entry []byte) {
 			entries++
@@ -142,11 +143,14 @@ func (r *Replica[M, F]) writeDifference(before, after *M) error {
 		if err := r.tooManyItems(f, entries); err != nil && failed == nil {
 			failed = err
 		}
+		written := slices.Clone(changes[first:]) // removals make room for them
+		changes = changes[:first]
 		r.typ.Entries(before, f.Number, func(entry []byte) {
 			if _, isRemoved := old[entryKey(entry)]; isRemoved {
 				add(f, entryKey(entry), nil)
 			}
 		})
+		changes = append(changes, written...)
 	}
 	if failed != nil {
 		return failed
