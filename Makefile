@@ -25,6 +25,9 @@ SEQUENTIAL := ./docs ./gen/... ./internal/archtest ./internal/codegen ./internal
     ./placement/sharded ./state
 CONCURRENT  = $(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./...))
 
+# Users fetch these modules, which require hearsay.
+MODULES := otel hearsaygrpc hearsayprom
+
 # The released version, with which agents and programs must be compatible.
 RELEASED ?= a4d55d8
 # These packages have names in testdata/released.names.
@@ -33,7 +36,7 @@ RELEASED_NAMES := ./admin ./cmd/hearsay ./config ./internal/compat ./status
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: modules help run test test-sequential test-concurrent net-test fleet ci generate fresh fmt vet lint tidy vuln cross otel grpc fuzz fuzz-long deploy-check holders mechanisms bench quic-peers largest compare compare-cluster large-clusters compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
+.PHONY: modules help run test test-sequential test-concurrent net-test fleet ci generate fresh fmt vet lint tidy vuln cross otel grpc prom go-get tag fuzz fuzz-long deploy-check schemas holders mechanisms bench quic-peers largest compare compare-cluster large-clusters compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
@@ -60,7 +63,13 @@ fleet: ## measure AGENTS (200) agents that start GAP (0s) apart in network names
 ci: fresh fmt vet ## run all checks that a change must pass before it is merged
 	@.ci/beside "$(MAKE) --no-print-directory test-concurrent net-test" "$(MAKE) --no-print-directory lint tidy cross test-sequential fuzz"
 
-modules: otel grpc deploy-check ## check the other modules: otel/, hearsaygrpc/ and the tests of deploy/
+modules: otel grpc prom deploy-check go-get ## check the other modules, the files in deploy/, and go get
+
+go-get: ## fetch each module from a bare clone of the last commit, with and without tags; needs the history of git
+	@GO=$(GO) MODULES="$(MODULES)" .ci/go-get
+
+tag: ## commit and tag the release VERSION of all modules
+	@GO=$(GO) MODULES="$(MODULES)" .ci/tag "$(VERSION)"
 
 deploy-check: ## test the files in deploy/ with the types of Kubernetes and the parser of Prometheus
 	cd internal/deploytest && $(GO) test -count=1 -v .
@@ -98,6 +107,9 @@ otel: ## check and test the module otel/, which exports metrics to OpenTelemetry
 grpc: ## vet, lint and test hearsaygrpc, which is a separate module
 	cd hearsaygrpc && $(GO) mod tidy -diff && $(GO) vet ./... && $(STATICCHECK) ./... && $(GO) test $(RACE) ./...
 
+prom: ## vet, lint and test hearsayprom, which is a separate module
+	cd hearsayprom && $(GO) mod tidy -diff && $(GO) vet ./... && $(STATICCHECK) ./... && $(GO) test ./...
+
 fuzz: ## fuzz every target for FUZZTIME (5s), except those in generated files
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) .ci/fuzz
 
@@ -105,6 +117,9 @@ fuzz-long: ## fuzz for an hour: also generated decoders, with FUZZINPUTS (10,000
 	@GO=$(GO) FUZZTIME=2m GENFUZZTIME=1m .ci/fuzz
 	@GO=$(GO) FUZZTIME=1m GENFUZZTIME=1m .ci/generated $(CURDIR)/.ci/fuzz
 	@GO=$(GO) .ci/generated $(GO) test ./conformance -run='^TestCorruptedInputs$$' -inputs=$(FUZZINPUTS) -timeout=0 -v
+
+schemas: ## generate and compile all schemas below the folder SCHEMAS, and test every SAMPLE-th (8) package
+	@GO=$(GO) .ci/schemas "$(SCHEMAS)"
 
 holders: ## look for two holders of a shard and for lost writes in long simulations (20 minutes)
 	$(GO) test -timeout=0 ./placement/sharded -run=FaultsLose -seeds=500 -disturbed=6m

@@ -3,7 +3,7 @@
 //
 // Usage:
 //
-//	hearsay-gen -schema DIR -out DIR [-M file.proto=import/path;name]... [-tests=false]
+//	hearsay-gen -schema DIR -out DIR [-I DIR]... [-M file.proto=import/path;name]... [-tests=false]
 //	hearsay-gen -protos DIR
 //
 // It reads all .proto files below the schema folder. The code for app/v1/service.proto is
@@ -11,16 +11,18 @@
 // service_state.hearsay.go with the type and its codec, and service_state.hearsay_test.go
 // with a test and a fuzz target.
 //
-// The Go package of a .proto file is, in this order: the flag -M, the option
-// (hearsay.v1.go_package), the option go_package.
+// Imports are found in the schema folder, and then in the folders of -I, whose files get no code. If a field has
+// one of their types, -M names the package with its code. A package below the output folder is generated too.
 //
-// A schema may import hearsay/v1/options.proto, hearsay's messages and protobuf's
-// well-known files. The generator contains these files. The flag -protos writes hearsay's
-// files to a folder, for editors and for protoc with the plugin protoc-gen-hearsay.
+// The Go package of a .proto file is, in this order: the flag -M, hearsay's option go_package, the folder
+// to which the code is written if that is in a module, protobuf's option go_package.
 //
-// All of proto3 is supported, but not proto2, editions and extensions. Services are
-// ignored. The types of the well-known files are in package wire. If a schema has errors,
-// hearsay-gen reports the first 20 as file:line:col: message, and writes nothing.
+// A schema may import hearsay's options and messages, and protobuf's files. The generator contains them. The flag
+// -protos writes hearsay's files to a folder, for editors, and for protoc and buf with the plugin protoc-gen-hearsay.
+//
+// All of proto3 is supported, and as much of edition 2023. Services and custom options are ignored. The types of the
+// well-known files are in package wire. If a schema has errors, hearsay-gen reports the first 20 as
+// file:line:col: message, and writes nothing.
 //
 // In each folder that it writes to, hearsay-gen removes the files of deleted messages. It
 // never changes a file that it did not generate.
@@ -39,6 +41,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/codegen"
@@ -46,7 +49,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
-const usage = `Usage: hearsay-gen -schema DIR -out DIR [-M file.proto=import/path;name]... [-tests=false]
+const usage = `Usage: hearsay-gen -schema DIR -out DIR [-I DIR]... [-M file.proto=import/path;name]... [-tests=false]
        hearsay-gen -protos DIR
 
 Generates Go types with codecs from .proto files, and replicas for messages of
@@ -79,6 +82,7 @@ func run(args []string, stderr io.Writer) int {
 type command struct {
 	schema, out string
 	protos      string
+	imports     []string
 	options     codegen.Options
 }
 
@@ -94,6 +98,10 @@ func parseArgs(args []string, stderr io.Writer) (*command, error) {
 	flags.StringVar(&c.out, "out", "", "output `folder` for Go files, with the same subfolders as the schema")
 	flags.StringVar(&c.protos, "protos", "", "only write hearsay's .proto files to this `folder`")
 	flags.BoolVar(&c.options.Tests, "tests", true, "generate a test file for each message")
+	flags.Func("I", "`folder` with imported .proto files that get no code (repeatable)", func(s string) error {
+		c.imports = append(c.imports, filepath.SplitList(s)...)
+		return nil
+	})
 	flags.Func("M", "Go package of a .proto file, as `file.proto=import/path;name` (repeatable)", func(s string) error {
 		file, pkg, ok := strings.Cut(s, "=")
 		if !ok {
@@ -101,6 +109,12 @@ func parseArgs(args []string, stderr io.Writer) (*command, error) {
 		}
 		return c.options.SetPackage(file, pkg)
 	})
+	args = slices.Clone(args)
+	for i, arg := range args {
+		if folder, ok := strings.CutPrefix(arg, "-I"); ok && folder != "" && folder[0] != '=' { // as in protoc
+			args[i] = "-I=" + folder
+		}
+	}
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
@@ -135,6 +149,12 @@ func (c *command) run() error {
 }
 
 func (c *command) generate() error {
+	c.options.Root = codegen.FolderPath(c.out)
+	for _, folder := range c.imports {
+		if err := c.addImports(folder); err != nil {
+			return fmt.Errorf("hearsay-gen: -I: %w", err)
+		}
+	}
 	root := smallfile.Folder(c.schema, codegen.MaxFileBytes)
 	files, err := codegen.Generate(root, c.options)
 	if problems, ok := errors.AsType[codegen.Problems](err); ok {
@@ -149,13 +169,28 @@ func (c *command) generate() error {
 	return nil
 }
 
+// addImports adds a folder of -I, which may be inside the schema folder.
+func (c *command) addImports(folder string) error {
+	_, readErr := os.ReadDir(folder)
+	from, fromErr := filepath.Abs(c.schema)
+	to, toErr := filepath.Abs(folder)
+	if relative, err := filepath.Rel(from, to); err == nil {
+		c.options.Skipped = append(c.options.Skipped, filepath.ToSlash(relative))
+	}
+	c.options.Imports = append(c.options.Imports, smallfile.Folder(folder, codegen.MaxFileBytes))
+	return errors.Join(readErr, fromErr, toErr)
+}
+
 // located returns the first problems, with file names relative to the current folder, so that
 // editors find the files.
 func (c *command) located(problems codegen.Problems) error {
 	for i, p := range problems {
-		file := filepath.Join(c.schema, filepath.FromSlash(p.File))
-		if _, err := os.Stat(file); err == nil {
-			problems[i].File = file
+		for _, folder := range append([]string{c.schema}, c.imports...) {
+			file := filepath.Join(folder, filepath.FromSlash(p.File))
+			if _, err := os.Stat(file); err == nil {
+				problems[i].File = file
+				break
+			}
 		}
 	}
 	return errors.New(errortext.Lines(len(problems), func(i int) string { return problems[i].String() }))

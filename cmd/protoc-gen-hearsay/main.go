@@ -21,8 +21,8 @@
 //	Mfile.proto=import/path;name Go package of a .proto file
 //	tests=false                  generate no test files
 //
-// The Go package of a .proto file is, in this order: the option M, the option
-// (hearsay.v1.go_package), the option go_package. Pass all files of one Go package
+// The Go package of a .proto file is, in this order: the option M, hearsay's option
+// go_package, protobuf's option go_package. Pass all files of one Go package
 // together, as protoc and buf do with the files of a folder.
 //
 // Unlike hearsay-gen, protoc does not remove the files of deleted messages, and it
@@ -39,6 +39,7 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/pluginpb"
 
 	"github.com/hearsay-gossip/hearsay/internal/codegen"
@@ -110,7 +111,9 @@ func run(stdin io.Reader, stdout io.Writer) error {
 // answer generates the requested files.
 func answer(request *pluginpb.CodeGeneratorRequest) *pluginpb.CodeGeneratorResponse {
 	response := &pluginpb.CodeGeneratorResponse{
-		SupportedFeatures: proto.Uint64(uint64(pluginpb.CodeGeneratorResponse_FEATURE_PROTO3_OPTIONAL)),
+		SupportedFeatures: proto.Uint64(uint64(pluginpb.CodeGeneratorResponse_FEATURE_PROTO3_OPTIONAL | pluginpb.CodeGeneratorResponse_FEATURE_SUPPORTS_EDITIONS)),
+		MinimumEdition:    proto.Int32(int32(descriptorpb.Edition_EDITION_PROTO2)),
+		MaximumEdition:    proto.Int32(int32(descriptorpb.Edition_EDITION_2023)),
 	}
 	options, err := parseParameter(request.GetParameter())
 	var files []codegen.File

@@ -2,10 +2,12 @@ package codegen
 
 import (
 	"cmp"
+	"errors"
 	"path"
 	"slices"
 	"strings"
 
+	"golang.org/x/mod/module"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
@@ -19,6 +21,8 @@ type BuildOptions struct {
 	ByImportPath bool
 	// Module is a prefix of all import paths that ByImportPath omits from folders.
 	Module string
+	// Root is the import path of the output folder, if it is known. It decides the paths of all generated packages.
+	Root string
 }
 
 // SetPackage sets the Go package of a .proto file, "path" or "path;name".
@@ -35,10 +39,10 @@ func (o *BuildOptions) SetPackage(file, pkg string) error {
 
 // Build converts a schema to a model. If the generator does not support the schema, the
 // error is of type Problems.
-func Build(schema *Schema, options BuildOptions) (*Model, error) {
+func Build(schema *Schema, options Options) (*Model, error) {
 	b := &builder{
 		settings:  options,
-		options:   schema.options,
+		places:    map[string]place{},
 		requested: map[string]bool{},
 		byPath:    map[string]*Package{},
 		byDir:     map[string]*Package{},
@@ -49,12 +53,12 @@ func Build(schema *Schema, options BuildOptions) (*Model, error) {
 		enums:     map[protoreflect.FullName]*Enum{},
 		messages:  map[protoreflect.FullName]*Message{},
 	}
-	for _, file := range schema.files {
-		b.requested[file.Path()] = true
-	}
-	files := closure(schema.files)
+	files := b.selectFiles(schema)
+	b.placeFiles(files)
 	for _, file := range files {
 		b.file(file)
+		b.checkFeatures(file)
+		b.checkImports(file)
 	}
 	b.declare(files)
 	b.define()
@@ -69,12 +73,12 @@ func Build(schema *Schema, options BuildOptions) (*Model, error) {
 // builder is the state of Build.
 type builder struct {
 	problems  Problems
-	settings  BuildOptions
-	options   *optionReader
+	settings  Options
 	requested map[string]bool // paths of the .proto files to generate code for
 
 	byPath map[string]*Package // by import path
 	byDir  map[string]*Package // by folder, only packages to write
+	places map[string]place    // by the path of a .proto file
 	ofFile map[string]*Package // by the path of a .proto file
 	names  map[*Package]scope  // used identifiers
 	files  map[*Package]scope  // used file names
@@ -91,38 +95,9 @@ type declared struct {
 	descriptor protoreflect.MessageDescriptor
 }
 
-// closure returns the files and all their imports. Each file follows its imports. Files
-// without Go code are omitted: hearsay's options and protobuf's files that are not well
-// known.
-func closure(files []protoreflect.FileDescriptor) []protoreflect.FileDescriptor {
-	var all []protoreflect.FileDescriptor
-	seen := map[string]bool{optionsFile: true}
-	var visit func(file protoreflect.FileDescriptor)
-	visit = func(file protoreflect.FileDescriptor) {
-		if seen[file.Path()] || isProtobufs(file.Path()) && !wellKnown[file.Path()] {
-			return
-		}
-		seen[file.Path()] = true
-		imports := file.Imports()
-		for i := range imports.Len() {
-			visit(imports.Get(i).FileDescriptor)
-		}
-		all = append(all, file)
-	}
-	for _, file := range files {
-		visit(file)
-	}
-	return all
-}
-
 // file adds a file to its Go package.
 func (b *builder) file(file protoreflect.FileDescriptor) {
-	b.refuseExtensions(file)
-	at, ok := b.goPackage(file)
-	if !ok {
-		// With a placeholder, the problems of the fields are found too.
-		at.Path = "unknown package of " + path.Dir(file.Path())
-	}
+	at := b.places[file.Path()].ImportPath
 	dir := b.dir(file, at)
 	pkg := b.byPath[at.Path]
 	if pkg == nil {
@@ -132,14 +107,17 @@ func (b *builder) file(file protoreflect.FileDescriptor) {
 		b.files[pkg] = newScope(descriptorFile)
 	}
 	if pkg.Name != at.Name {
-		b.problems.at(file, "Go package %q has the name %q here and %q in %s", at.Path, at.Name, pkg.Name, pkg.Sources[0])
+		b.problems.at(file, "Go package %q has the name %q here and %q in %s: give both files the same go_package", at.Path, at.Name, pkg.Name, pkg.Sources[0])
 	}
 	if b.requested[file.Path()] {
+		if err := module.CheckFilePath(path.Join(strings.TrimLeft(dir, "./"), descriptorFile)); err != nil {
+			b.problems.at(file, "the Go tools refuse a module with the folder %s: %v: rename the folder", dir, errors.Unwrap(err))
+		}
 		if pkg.Dir != dir {
 			b.problems.at(file, "Go package %q is in two folders: move this file to the folder of %s", at.Path, pkg.Sources[0])
 		}
 		if other := cmp.Or(b.byDir[dir], pkg); other != pkg {
-			b.problems.at(file, "two Go packages in one folder: %q here and %q in %s", at.Path, other.Path, other.Sources[0])
+			b.problems.at(file, "two Go packages in one folder: %q here and %q in %s: give both files the same go_package, or move one", at.Path, other.Path, other.Sources[0])
 		} else {
 			b.byDir[dir] = pkg
 		}
@@ -192,23 +170,16 @@ func (b *builder) acyclic(files []protoreflect.FileDescriptor) {
 	}
 }
 
-// imported returns the Go packages of a file's imports and of their public imports,
-// without the package of the file.
+// imported returns the other Go packages that have the types of a file's fields.
 func (b *builder) imported(file protoreflect.FileDescriptor) []*Package {
 	var list []*Package
-	var visit func(imports protoreflect.FileImports, publicOnly bool)
-	visit = func(imports protoreflect.FileImports, publicOnly bool) {
-		for i := range imports.Len() {
-			if publicOnly && !imports.Get(i).IsPublic {
-				continue
-			}
-			if to := b.ofFile[imports.Get(i).Path()]; to != nil && to != b.ofFile[file.Path()] && !slices.Contains(list, to) {
+	for _, field := range fieldsIn(file) {
+		if t := namedType(field); t != nil {
+			if to := b.ofFile[t.ParentFile().Path()]; to != nil && to != b.ofFile[file.Path()] && !slices.Contains(list, to) {
 				list = append(list, to)
 			}
-			visit(imports.Get(i).Imports(), true)
 		}
 	}
-	visit(file.Imports(), false)
 	return list
 }
 

@@ -1,6 +1,7 @@
 package codegen
 
 import (
+	"regexp"
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -89,11 +90,14 @@ func (b *builder) values(enum *Enum, d protoreflect.EnumDescriptor) {
 // deprecated starts the paragraph by which Go tools recognize deprecated identifiers.
 const deprecated = "Deprecated:"
 
+// lintDirective is a line of a comment that is meant for buf.
+var lintDirective = regexp.MustCompile(`(?m)^ *buf:lint:ignore .*\n?`)
+
 // docOf returns the comment above d, or else the comment after it. If d is deprecated, it
 // adds a paragraph about that.
 func docOf(d protoreflect.Descriptor) []string {
 	at := d.ParentFile().SourceLocations().ByDescriptor(d)
-	lines := docLines(at.LeadingComments)
+	lines := docLines(lintDirective.ReplaceAllString(at.LeadingComments, ""))
 	if len(lines) == 0 {
 		lines = docLines(at.TrailingComments)
 	}
@@ -104,16 +108,4 @@ func docOf(d protoreflect.Descriptor) []string {
 		lines = append(lines, deprecated+" marked as deprecated in the schema.")
 	}
 	return lines
-}
-
-func (b *builder) refuseExtensions(in container) {
-	extensions := in.Extensions()
-	for i := range extensions.Len() {
-		d := extensions.Get(i)
-		b.problems.at(d, "extension %s: extensions are not supported", d.FullName())
-	}
-	messages := in.Messages()
-	for i := range messages.Len() {
-		b.refuseExtensions(messages.Get(i))
-	}
 }

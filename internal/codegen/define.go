@@ -94,7 +94,7 @@ func (b *builder) field(d protoreflect.FieldDescriptor, name string) *Field {
 		f.Shape = Repeated
 	case d.ContainingOneof() != nil && !d.ContainingOneof().IsSynthetic():
 		f.Shape = Case
-	case d.HasOptionalKeyword() && d.Message() == nil:
+	case d.HasPresence() && d.Message() == nil:
 		f.Shape = Optional
 	}
 	if f.Shape != Map {
@@ -120,16 +120,16 @@ func (b *builder) entry(d protoreflect.FieldDescriptor, name string) *Field {
 }
 
 func (b *builder) maxItems(f *Field, d protoreflect.FieldDescriptor) {
-	value, ok := b.options.read(d, optionMaxItems)
+	value, ok := b.option(d, optionMaxItems)
 	if !ok || value.Uint() == 0 {
 		return
 	}
 	if f.Shape != Repeated && f.Shape != Map {
-		b.problems.at(d, "field %s: (%s) applies only to repeated fields and maps", d.FullName(), optionMaxItems)
+		b.problems.at(d, "field %s: option %s applies only to repeated fields and maps", d.FullName(), optionMaxItems)
 		return
 	}
 	if value.Uint() > math.MaxInt32 {
-		b.problems.at(d, "field %s: (%s) is %d, the largest value is %d", d.FullName(), optionMaxItems, value.Uint(), math.MaxInt32)
+		b.problems.at(d, "field %s: option %s is %d, the largest value is %d", d.FullName(), optionMaxItems, value.Uint(), math.MaxInt32)
 		return
 	}
 	f.MaxItems = int(value.Uint())
@@ -155,43 +155,14 @@ var kinds = map[protoreflect.Kind]Kind{
 	protoreflect.MessageKind:  KindMessage,
 }
 
+// typeOf returns the type of a field. It is incomplete if checkFeatures refuses the field.
 func (b *builder) typeOf(d protoreflect.FieldDescriptor) Type {
-	kind, ok := kinds[d.Kind()]
-	if !ok {
-		b.problems.at(d, "field %s: type %s is not supported", d.FullName(), d.Kind())
-		return Type{}
-	}
-	t := Type{Kind: kind}
-	switch kind {
+	t := Type{Kind: kinds[d.Kind()]}
+	switch t.Kind {
 	case KindEnum:
 		t.Enum = b.enums[d.Enum().FullName()]
-		if t.Enum == nil {
-			b.foreign(d, d.Enum())
-		}
 	case KindMessage:
 		t.Message = b.messages[d.Message().FullName()]
-		if t.Message == nil {
-			b.foreign(d, d.Message())
-		}
 	}
 	return t
-}
-
-// foreign adds a problem about a type without Go code.
-func (b *builder) foreign(d protoreflect.FieldDescriptor, t protoreflect.Descriptor) {
-	place := d
-	if parent, ok := d.Parent().(protoreflect.MessageDescriptor); ok && parent.IsMapEntry() {
-		// The fields of a map entry have no position. The problem is at the map.
-		fields := parent.Parent().(protoreflect.MessageDescriptor).Fields()
-		for i := range fields.Len() {
-			if fields.Get(i).IsMap() && fields.Get(i).Message() == parent {
-				place = fields.Get(i)
-			}
-		}
-	}
-	if isProtobufs(t.ParentFile().Path()) {
-		b.problems.at(place, "field %s: type %s is not supported: declare your own message", place.FullName(), t.FullName())
-		return
-	}
-	b.problems.at(place, "field %s: type %s belongs to an option and has no Go code", place.FullName(), t.FullName())
 }

@@ -17,26 +17,14 @@ import (
 const descriptorFile = "descriptor"
 
 // descriptorSet returns an encoded FileDescriptorSet of the named files and their imports,
-// without comments. Each file follows its imports. It omits the files of protobuf itself,
+// without comments. Each file follows its imports. It omits descriptor.proto and the well-known files,
 // which every program that reads descriptors has.
 func descriptorSet(files []protoreflect.FileDescriptor, names []string) string {
 	set := &descriptorpb.FileDescriptorSet{}
-	seen := map[string]bool{}
-	var add func(file protoreflect.FileDescriptor)
-	add = func(file protoreflect.FileDescriptor) {
-		if seen[file.Path()] || isProtobufs(file.Path()) {
-			return
-		}
-		seen[file.Path()] = true
-		imports := file.Imports()
-		for i := range imports.Len() {
-			add(imports.Get(i).FileDescriptor)
-		}
-		set.File = append(set.File, canonical(protoutil.ProtoFromFileDescriptor(file)))
-	}
-	for _, file := range files {
-		if slices.Contains(names, file.Path()) {
-			add(file)
+	named := slices.DeleteFunc(slices.Clone(files), func(file protoreflect.FileDescriptor) bool { return !slices.Contains(names, file.Path()) })
+	for _, file := range closure(named) {
+		if !wellKnown[file.Path()] && file.Path() != descriptorpb.File_google_protobuf_descriptor_proto.Path() {
+			set.File = append(set.File, canonical(file))
 		}
 	}
 	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(set)
@@ -48,19 +36,26 @@ func descriptorSet(files []protoreflect.FileDescriptor, names []string) string {
 
 // canonical returns a file without comments and with custom options sorted by number. Its
 // encoding does not depend on the compiler.
-func canonical(file *descriptorpb.FileDescriptorProto) *descriptorpb.FileDescriptorProto {
-	raw, err := proto.Marshal(file)
-	if err != nil {
-		panic(fmt.Sprintf("BUG: descriptor of %s: %v", file.GetName(), err))
+func canonical(source protoreflect.FileDescriptor) *descriptorpb.FileDescriptorProto {
+	file := protoutil.ProtoFromFileDescriptor(source)
+	if sees(source, annotationsFile) { // protoc can send a message of options in parts
+		file = decodedAgain(file, optionTypes()[annotationsFile])
 	}
-	// Without a registry of extensions, custom options become unknown fields.
-	file = new(descriptorpb.FileDescriptorProto)
-	if err := (proto.UnmarshalOptions{Resolver: new(protoregistry.Types)}).Unmarshal(raw, file); err != nil {
-		panic(fmt.Sprintf("BUG: descriptor: %v", err))
-	}
+	file = decodedAgain(file, new(protoregistry.Types)) // custom options become unknown fields
 	file.SourceCodeInfo = nil
 	sortUnknown(file.ProtoReflect())
 	return file
+}
+
+// decodedAgain returns a copy of a file, with the options that do not belong to types as unknown fields. If the
+// others do not fit their types, the copy is exact.
+func decodedAgain(file *descriptorpb.FileDescriptorProto, types *protoregistry.Types) *descriptorpb.FileDescriptorProto {
+	again := new(descriptorpb.FileDescriptorProto)
+	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(file)
+	if err != nil || (proto.UnmarshalOptions{Resolver: types}).Unmarshal(raw, again) != nil {
+		return proto.CloneOf(file)
+	}
+	return again
 }
 
 // sortUnknown sorts the unknown fields of m and of its messages by number.

@@ -1,7 +1,10 @@
 package codegen
 
 import (
+	"bytes"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -43,8 +46,40 @@ func TestSchemaDocumentationIsCorrect(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, option := range regexp.MustCompile(`(?m)^  \w+ (\w+) = 518\d\d;`).FindAllSubmatch(options, -1) {
-		if name := "(hearsay.v1." + string(option[1]) + ")"; !strings.Contains(string(text), name) {
+		if name := ")." + string(option[1]); !strings.Contains(string(text), name) {
 			t.Errorf("docs/schema.md does not mention the option %s", name)
 		}
 	}
+}
+
+// TestBufWorksAsDocumented runs the commands with the files of docs/schema.md, if buf is installed.
+func TestBufWorksAsDocumented(t *testing.T) {
+	if _, err := exec.LookPath("buf"); err != nil {
+		t.Skip("no buf in PATH")
+	}
+	text, err := os.ReadFile("../../docs/schema.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	module := t.TempDir()
+	writeGoMod(t, module)
+	for _, block := range regexp.MustCompile("(?s)```yaml\n# (\\S+)\n(.*?)```").FindAllSubmatch(text, -1) {
+		write(t, filepath.Join(module, string(block[1])), block[2])
+	}
+	source := regexp.MustCompile("(?s)```proto\n(.*?)```").FindSubmatch(text)[1]
+	write(t, filepath.Join(module, "schema/app/v1/service.proto"), bytes.ReplaceAll(source, []byte("example.com/app"), []byte("golden.test")))
+	const commands = "github.com/hearsay-gossip/hearsay/cmd/"
+	runGo(t, module, "mod", "edit", "-tool="+commands+"hearsay-gen", "-tool="+commands+"protoc-gen-hearsay")
+	runGo(t, module, "tool", "hearsay-gen", "-protos", "third_party")
+	for _, verb := range []string{"lint", "generate"} {
+		buf := exec.Command("buf", verb)
+		buf.Dir = module
+		if output, err := buf.CombinedOutput(); err != nil {
+			t.Fatalf("buf %s: %v\n%s", verb, err, output)
+		}
+	}
+	if folders, err := os.ReadDir(filepath.Join(module, "gen")); err != nil || len(folders) != 1 {
+		t.Errorf("gen has %v, %v", folders, err)
+	}
+	runGo(t, module, "vet", "./...")
 }

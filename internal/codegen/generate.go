@@ -12,6 +12,12 @@ type Options struct {
 	BuildOptions
 	// Tests adds a test file for each message and replica.
 	Tests bool
+	// Imports are further folders in which Generate looks for imported files. Skipped has the paths of those
+	// that are inside the schema folder.
+	Imports []fs.FS
+	Skipped []string
+
+	isPlugin bool
 }
 
 // MaxFileBytes is the largest size of a .proto file that hearsay-gen reads.
@@ -20,7 +26,11 @@ const MaxFileBytes = 4 << 20
 // Generate returns the Go files for the .proto files in fsys. The same schema gives the
 // same bytes. If the schema is invalid or unsupported, the error is of type Problems.
 func Generate(fsys fs.FS, options Options) ([]File, error) {
-	schema, parsed := Parse(fsys)
+	files, err := protoFiles(fsys, options.Skipped...)
+	if err != nil {
+		return nil, err
+	}
+	schema, parsed := Parse(append(searchPath{fsys}, options.Imports...), files...)
 	return generate(schema, parsed, options)
 }
 
@@ -28,6 +38,7 @@ func Generate(fsys fs.FS, options Options) ([]File, error) {
 // the same as those of Generate. If the schema is unsupported, the error is of type
 // Problems.
 func GenerateRequest(request *pluginpb.CodeGeneratorRequest, options Options) ([]File, error) {
+	options.isPlugin = true
 	schema, parsed := ParseRequest(request)
 	return generate(schema, parsed, options)
 }
@@ -38,7 +49,7 @@ func generate(schema *Schema, parseErr error, options Options) ([]File, error) {
 	if schema == nil {
 		return nil, parseErr
 	}
-	model, buildErr := Build(schema, options.BuildOptions)
+	model, buildErr := Build(schema, options)
 	if parseErr != nil || buildErr != nil {
 		return nil, joinProblems(parseErr, buildErr)
 	}

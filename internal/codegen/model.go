@@ -59,7 +59,7 @@ type Message struct {
 	// the oneofs.
 	Wire   []Part
 	Oneofs []*Oneof
-	// Replica is nil for messages without the option (hearsay.v1.state).
+	// Replica is nil for messages without the option state.
 	Replica *Replica
 }
 

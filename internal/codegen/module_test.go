@@ -14,6 +14,7 @@ import (
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/protoutil"
+	gomodule "golang.org/x/mod/module"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -70,6 +71,9 @@ func writeModule(t *testing.T, module string) {
 		t.Fatal(err)
 	}
 	for _, file := range files {
+		if err := gomodule.CheckFilePath(file.Path); err != nil {
+			t.Error(err)
+		}
 		// The package conformance has other tests for these types.
 		if !strings.HasPrefix(file.Path, "conformance/") || strings.HasSuffix(file.Path, codeEnding) {
 			write(t, filepath.Join(module, filepath.FromSlash(file.Path)), file.Content)

@@ -3,6 +3,8 @@ package codegen
 import (
 	"strings"
 	"unicode"
+
+	"golang.org/x/mod/module"
 )
 
 // initialisms maps words in lower case to their form in Go names.
@@ -133,7 +135,7 @@ var systems = newScope(strings.Fields(`aix android darwin dragonfly freebsd hurd
 func fileName(typeName string) string {
 	name := snakeName(typeName)
 	last := name[strings.LastIndexByte(name, '_')+1:]
-	if systems[last] || name == descriptorFile {
+	if systems[last] || name == descriptorFile || module.CheckFilePath(name) != nil { // Windows has no file aux.go
 		name += "_type"
 	}
 	return name

@@ -1,64 +1,91 @@
 package codegen
 
 import (
-	"fmt"
+	"errors"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/hearsay-gossip/hearsay/schema"
 )
 
-// The full names of the options in hearsay/v1/options.proto.
+// Both files declare hearsay's options: optionsFile as an extension each, and annotationsFile as fields of three
+// messages. The generator always uses its embedded copies, which match the code that reads the options.
 const (
-	optionGoPackage = "hearsay.v1.go_package"
-	optionState     = "hearsay.v1.state"
-	optionMaxItems  = "hearsay.v1.max_items"
-	optionPriority  = "hearsay.v1.priority"
-	optionMaxBytes  = "hearsay.v1.max_bytes"
-	optionWhenDead  = "hearsay.v1.when_dead"
-	optionDropAfter = "hearsay.v1.drop_after_seconds"
+	optionsFile     = "hearsay/v1/options.proto"
+	annotationsFile = "hearsay/v1/annotations.proto"
 )
 
-// optionReader reads hearsay's options, which have no Go types. Depending on the compiler,
-// they are known extensions or unknown fields.
-type optionReader struct {
-	types *protoregistry.Types
-}
+func isOptionsFile(file string) bool { return file == optionsFile || file == annotationsFile }
 
-func newOptionReader(declared protoreflect.FileDescriptor) *optionReader {
-	r := &optionReader{types: new(protoregistry.Types)}
-	extensions := declared.Extensions()
-	for i := range extensions.Len() {
-		// This fails only for duplicate names, which the compiler rejects.
-		if err := r.types.RegisterExtension(dynamicpb.NewExtensionType(extensions.Get(i))); err != nil {
-			panic("BUG: " + err.Error())
+// The names of the options in both files.
+const (
+	optionGoPackage = "go_package"
+	optionState     = "state"
+	optionMaxItems  = "max_items"
+	optionPriority  = "priority"
+	optionMaxBytes  = "max_bytes"
+	optionWhenDead  = "when_dead"
+	optionDropAfter = "drop_after_seconds"
+)
+
+// optionTypes returns the extensions of both files, which have no Go types.
+var optionTypes = sync.OnceValue(func() map[string]*protoregistry.Types {
+	files, problems, err := compile(schema.FS, optionsFile, annotationsFile)
+	types := map[string]*protoregistry.Types{}
+	for _, file := range files {
+		types[file.Path()] = new(protoregistry.Types)
+		for _, extension := range extensionsIn(file) {
+			err = errors.Join(err, types[file.Path()].RegisterExtension(dynamicpb.NewExtensionType(extension)))
 		}
 	}
-	return r
+	if err = errors.Join(err, problems.errOrNil()); err != nil {
+		panic("BUG: " + err.Error())
+	}
+	return types
+})
+
+// sees reports whether a file can use the declarations of another one. If it cannot, the same numbers may be other
+// options.
+func sees(file protoreflect.FileDescriptor, other string) bool { return imports(file, other, false) }
+
+func imports(file protoreflect.FileDescriptor, other string, mustBePublic bool) bool {
+	for i := range file.Imports().Len() {
+		next := file.Imports().Get(i)
+		if (next.IsPublic || !mustBePublic) && (next.Path() == other || imports(next, other, true)) {
+			return true
+		}
+	}
+	return false
 }
 
-// read returns the value of an option of d. It returns false if the option is not set.
-func (r *optionReader) read(d protoreflect.Descriptor, name protoreflect.FullName) (protoreflect.Value, bool) {
-	set := d.Options().ProtoReflect()
-	if !set.IsValid() {
-		return protoreflect.Value{}, false
-	}
-	raw, err := proto.Marshal(set.Interface())
-	if err != nil {
-		panic(fmt.Sprintf("BUG: options of %s: %v", d.FullName(), err))
-	}
-	set = set.New()
-	if err := (proto.UnmarshalOptions{Resolver: r.types}).Unmarshal(raw, set.Interface()); err != nil {
-		panic(fmt.Sprintf("BUG: options of %s: %v", d.FullName(), err))
-	}
-	var value protoreflect.Value
-	found := false
-	set.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		if field.FullName() == name {
-			value, found = v, true
+// option returns the value of an option of d. It returns false if the option is not set.
+func (b *builder) option(d protoreflect.Descriptor, name protoreflect.Name) (protoreflect.Value, bool) {
+	for _, file := range []string{annotationsFile, optionsFile} {
+		if !d.Options().ProtoReflect().IsValid() || !sees(d.ParentFile(), file) {
+			continue
 		}
-		return !found
-	})
-	return value, found
+		// Depending on the compiler, the options are known extensions or unknown fields.
+		set := d.Options().ProtoReflect().New()
+		raw, err := proto.Marshal(d.Options())
+		if err = errors.Join(err, proto.UnmarshalOptions{Resolver: optionTypes()[file]}.Unmarshal(raw, set.Interface())); err != nil {
+			b.problems.at(d, "the options of %s do not fit %s: replace its copy with hearsay-gen -protos DIR", d.FullName(), file)
+			break
+		}
+		for extension, value := range set.Range {
+			switch {
+			case !extension.IsExtension():
+			case extension.Name() == name:
+				return value, true
+			case extension.Message() != nil:
+				if field := extension.Message().Fields().ByName(name); field != nil && value.Message().Has(field) {
+					return value.Message().Get(field), true
+				}
+			}
+		}
+	}
+	return protoreflect.Value{}, false
 }

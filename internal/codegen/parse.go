@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -19,16 +20,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/schema"
 )
 
-// optionsFile declares hearsay's options. The generator always uses its embedded copy,
-// which matches the code that reads the options.
-const optionsFile = "hearsay/v1/options.proto"
-
 // Schema is a set of valid .proto files. The generator may not support them.
 type Schema struct {
 	// files are the files to generate code for, sorted by path.
 	files []protoreflect.FileDescriptor
-	// options reads hearsay's options.
-	options *optionReader
+	// isHearsays: it is hearsay's own schema, and not another one with copies of its files.
+	isHearsays bool
 }
 
 // Parse reads the named .proto files from fsys, or all files if none are named. Imports
@@ -43,18 +40,20 @@ func Parse(fsys fs.FS, files ...string) (*Schema, error) {
 			return nil, err
 		}
 	}
-	files = slices.DeleteFunc(slices.Sorted(slices.Values(files)), func(file string) bool {
-		return file == optionsFile
-	})
+	files = slices.DeleteFunc(slices.Sorted(slices.Values(files)), isOptionsFile)
+	isOwn := !slices.ContainsFunc(files, func(file string) bool { return !isHearsays(file) })
 	scan, err := scanFiles(fsys, files)
 	if err != nil {
 		return nil, err
+	}
+	if linked, problems, err := compile(fsys, files...); err == nil && len(problems)+len(scan.problems) == 0 {
+		return newSchema(linked, isOwn), nil
 	}
 	valid, problems, err := compileEach(fsys, files, scan)
 	if err != nil {
 		return nil, err
 	}
-	linked, clashes, err := compile(fsys, append(valid, optionsFile)...)
+	linked, clashes, err := compile(fsys, valid...)
 	if err != nil {
 		return nil, err
 	}
@@ -62,11 +61,8 @@ func Parse(fsys fs.FS, files ...string) (*Schema, error) {
 	if len(clashes) > 0 {
 		return nil, problems.sorted()
 	}
-	return newSchema(linked), problems.errOrNil()
+	return newSchema(linked, isOwn), problems.errOrNil()
 }
-
-// isProtobufs reports whether a file belongs to protobuf itself.
-func isProtobufs(file string) bool { return strings.HasPrefix(file, "google/protobuf/") }
 
 // compileEach compiles each file separately and returns the valid ones. Compiling all
 // files together would report fewer problems: the compiler skips files that import an
@@ -89,23 +85,39 @@ func compileEach(fsys fs.FS, files []string, scan *scan) (valid []string, proble
 	return valid, problems, nil
 }
 
-// newSchema returns the schema of the linked files. The last file declares hearsay's
-// options and is not part of the schema.
-func newSchema(linked linker.Files) *Schema {
-	last := len(linked) - 1
-	s := &Schema{options: newOptionReader(linked[last])}
-	for _, file := range linked[:last] {
+func newSchema(linked linker.Files, isOwn bool) *Schema {
+	s := &Schema{isHearsays: isOwn}
+	for _, file := range linked {
 		s.files = append(s.files, file)
 	}
 	return s
 }
 
+// searchPath has the files of several folders. The first one with a file wins. It has no copy of a file that the compiler
+// contains, because the files of the compiler import each other.
+type searchPath []fs.FS
+
+func (p searchPath) Open(name string) (file fs.File, err error) {
+	if isBuiltIn(name) {
+		return nil, fs.ErrNotExist
+	}
+	for _, folder := range p {
+		if file, err = folder.Open(name); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	return file, err
+}
+
 // protoFiles lists all .proto files in fsys. It omits copies of protobuf's files, which
-// some tools store beside a schema.
-func protoFiles(fsys fs.FS) ([]string, error) {
+// some tools store beside a schema, the side files of macOS and editors, and the skipped folders.
+func protoFiles(fsys fs.FS, skipped ...string) ([]string, error) {
 	var files []string
 	err := fs.WalkDir(fsys, ".", func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() && strings.HasSuffix(path, ".proto") && !isProtobufs(path) {
+		if err == nil && entry.IsDir() && path != "." && slices.Contains(skipped, path) {
+			return fs.SkipDir
+		}
+		if err == nil && !entry.IsDir() && entry.Name()[0] != '.' && strings.HasSuffix(path, ".proto") && !isProtobufs(path) {
 			files = append(files, path)
 		}
 		return err
@@ -206,15 +218,35 @@ func (f *findings) take() Problems {
 func problemAt(found reporter.ErrorWithPos) Problem {
 	at := found.GetPosition()
 	message := found.Unwrap().Error()
-	if strings.Contains(message, "unknown extension hearsay.v1.") {
-		message += fmt.Sprintf(": import %q", optionsFile)
+	return Problem{File: at.Filename, Line: at.Line, Column: at.Col, Message: message + remedy(message)}
+}
+
+var (
+	unknownAnnotation = regexp.MustCompile(`unknown extension \.?hearsay\.v1\.(file|message|field)\b`)
+	unknownOption     = regexp.MustCompile(`unknown extension \.?(hearsay\.v1\.\w+)`)
+	takenNumber       = regexp.MustCompile(`extension with tag 5182[0-4] .* already defined`)
+)
+
+// remedy returns the advice that follows a message of the compiler, or "".
+func remedy(message string) string {
+	switch option := unknownOption.FindStringSubmatch(message); {
+	case option != nil && strings.Contains(message, "leading dot"):
+		return fmt.Sprintf(": write (.%s)", option[1])
+	case unknownAnnotation.MatchString(message):
+		return fmt.Sprintf(": add import %q;", annotationsFile)
+	case option != nil:
+		return fmt.Sprintf(": add import %q;", optionsFile)
+	case takenNumber.MatchString(message):
+		return fmt.Sprintf(": import %q instead of %q, and write (hearsay.v1.message).state, (hearsay.v1.field).max_items and so on", annotationsFile, optionsFile)
+	case strings.Contains(message, "proto2 requires"):
+		return ": " + syntaxAdvice
 	}
-	return Problem{File: at.Filename, Line: at.Line, Column: at.Col, Message: message}
+	return ""
 }
 
 // open opens a .proto file by its import path.
 func open(fsys fs.FS, path string) (io.ReadCloser, error) {
-	if path == optionsFile {
+	if isOptionsFile(path) {
 		return schema.FS.Open(path)
 	}
 	file, err := fsys.Open(path)

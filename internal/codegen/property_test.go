@@ -129,7 +129,7 @@ func TestAnySchemaGivesCodeThatCompiles(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v:\n%s", err, source)
 		}
-		model, err := Build(schema, BuildOptions{})
+		model, err := Build(schema, Options{})
 		if err != nil {
 			t.Fatalf("%v:\n%s", err, source)
 		}

@@ -17,13 +17,13 @@ const (
 	whenDeadDrop = 2
 )
 
-// replica builds the replica of a message with the option (hearsay.v1.state). In other
+// replica builds the replica of a message with the option state. In other
 // messages, the options for fields of state are problems.
 func (b *builder) replica(m *Message, d protoreflect.MessageDescriptor) {
-	scope, ok := b.options.read(d, optionState)
+	scope, ok := b.option(d, optionState)
 	isState := ok && scope.Enum() != 0
 	if isState && scope.Enum() != scopeMember {
-		b.problems.at(d, "message %s: (%s) = %d is unknown to this version of the generator", d.FullName(), optionState, scope.Enum())
+		b.problems.at(d, "message %s: option %s = %d is unknown to this version of the generator", d.FullName(), optionState, scope.Enum())
 	}
 	if !isState {
 		for i := range d.Fields().Len() {
@@ -86,20 +86,20 @@ func (b *builder) typeID(d protoreflect.MessageDescriptor) {
 
 // stateOptions reads the options for fields of replicated state.
 func (b *builder) stateOptions(f *ReplicaField, d protoreflect.FieldDescriptor) {
-	number := func(name protoreflect.FullName) int {
-		value, ok := b.options.read(d, name)
+	number := func(name protoreflect.Name) int {
+		value, ok := b.option(d, name)
 		if !ok {
 			return 0
 		}
 		if value.Uint() > math.MaxInt32 {
-			b.problems.at(d, "field %s: (%s) is %d, the largest value is %d", d.FullName(), name, value.Uint(), math.MaxInt32)
+			b.problems.at(d, "field %s: option %s is %d, the largest value is %d", d.FullName(), name, value.Uint(), math.MaxInt32)
 		}
 		return int(value.Uint())
 	}
-	choice := func(name protoreflect.FullName, values int) int {
-		value, ok := b.options.read(d, name)
+	choice := func(name protoreflect.Name, values int) int {
+		value, ok := b.option(d, name)
 		if ok && (value.Enum() < 0 || int(value.Enum()) >= values) {
-			b.problems.at(d, "field %s: (%s) = %d is unknown to this version of the generator", d.FullName(), name, value.Enum())
+			b.problems.at(d, "field %s: option %s = %d is unknown to this version of the generator", d.FullName(), name, value.Enum())
 		}
 		if !ok {
 			return 0
@@ -110,16 +110,16 @@ func (b *builder) stateOptions(f *ReplicaField, d protoreflect.FieldDescriptor) 
 	f.MaxBytes, f.DropAfter = number(optionMaxBytes), number(optionDropAfter)
 	switch drops := f.WhenDead == whenDeadDrop; {
 	case drops && f.DropAfter == 0:
-		b.problems.at(d, "field %s: (%s) = STATE_WHEN_DEAD_DROP requires (%s), at least 1", d.FullName(), optionWhenDead, optionDropAfter)
+		b.problems.at(d, "field %s: option %s = STATE_WHEN_DEAD_DROP requires option %s, at least 1", d.FullName(), optionWhenDead, optionDropAfter)
 	case !drops && f.DropAfter != 0:
-		b.problems.at(d, "field %s: (%s) applies only with (%s) = STATE_WHEN_DEAD_DROP", d.FullName(), optionDropAfter, optionWhenDead)
+		b.problems.at(d, "field %s: option %s applies only with option %s = STATE_WHEN_DEAD_DROP", d.FullName(), optionDropAfter, optionWhenDead)
 	}
 }
 
 func (b *builder) refuseStateOptions(d protoreflect.FieldDescriptor) {
-	for _, name := range []protoreflect.FullName{optionPriority, optionMaxBytes, optionWhenDead, optionDropAfter} {
-		if _, ok := b.options.read(d, name); ok {
-			b.problems.at(d, "field %s: (%s) applies only to fields of messages with (%s)", d.FullName(), name, optionState)
+	for _, name := range []protoreflect.Name{optionPriority, optionMaxBytes, optionWhenDead, optionDropAfter} {
+		if _, ok := b.option(d, name); ok {
+			b.problems.at(d, "field %s: option %s applies only to fields of messages with option %s", d.FullName(), name, optionState)
 		}
 	}
 }

@@ -3,11 +3,13 @@ package codegen
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -49,6 +51,10 @@ func validSchemas(t *testing.T) map[string]*golden {
 	all := map[string]*golden{
 		"hearsay": {schema: readTree(t, "../../schema"), options: Options{Tests: true}},
 		"module":  {schema: readTree(t, "testdata/module"), options: Options{Tests: true}},
+	}
+	all["hearsay"].options.Packages = map[string]string{} // otherwise the plugin takes the files for copies
+	for name := range all["hearsay"].schema {
+		all["hearsay"].options.Packages[name] = "example.test/hearsay"
 	}
 	for _, file := range goldens(t) {
 		if g := readGolden(t, file); len(g.want) > 0 && g.want[0].Name != "errors" {
@@ -109,6 +115,11 @@ func TestProtocGeneratesSameFiles(t *testing.T) {
 	if err != nil {
 		t.Skip("no protoc in PATH: TestRequestsGenerateSameFiles makes the requests itself")
 	}
+	var major int
+	version, _ := exec.Command(protoc, "--version").Output()
+	if _, err := fmt.Sscanf(string(version), "libprotoc %d", &major); err != nil || major < 27 {
+		t.Skipf("%s has no editions, and encodes options in another way", version)
+	}
 	bin := t.TempDir()
 	plugin := filepath.Join(bin, "protoc-gen-hearsay")
 	if output, err := exec.Command("go", "build", "-o", plugin, "../../cmd/protoc-gen-hearsay").CombinedOutput(); err != nil {
@@ -139,9 +150,6 @@ func TestProtocGeneratesSameFiles(t *testing.T) {
 				args = append(args, "--hearsay_opt=M"+file+"="+pkg)
 			}
 			output, err := exec.Command(protoc, append(args, names...)...).CombinedOutput()
-			if bytes.Contains(output, []byte("JSON camel-case name")) {
-				t.Skipf("protoc before v22 rejects names that differ only in case: %s", output)
-			}
 			if err != nil {
 				t.Fatalf("%v:\n%s", err, output)
 			}
@@ -149,7 +157,9 @@ func TestProtocGeneratesSameFiles(t *testing.T) {
 			for name, content := range tree(t, out) {
 				got = append(got, File{Path: name, Content: []byte(content)})
 			}
-			sameFiles(t, got, want)
+			// A descriptor can contain files of protobuf, of which protoc has another version.
+			isEdition := func(f File) bool { return f.Path == "everything/edition/"+descriptorFile+codeEnding }
+			sameFiles(t, slices.DeleteFunc(got, isEdition), slices.DeleteFunc(want, isEdition))
 		})
 	}
 }
@@ -157,29 +167,43 @@ func TestProtocGeneratesSameFiles(t *testing.T) {
 func TestRequestsHaveSameProblems(t *testing.T) {
 	g := readGolden(t, "testdata/faults.txtar")
 	_, err := GenerateRequest(requestOf(t, g.schema), g.options)
-	if got, want := err.Error()+"\n", string(g.want[0].Data); got != want {
+	if got, want := err.Error()+"\n", strings.ReplaceAll(string(g.want[0].Data), "the flag -M ", "the option M"); got != want {
 		t.Errorf("problems are\n%swant\n%s", got, want)
 	}
 }
 
-// TestRequestsOfOtherSyntaxAreRejected checks the positions of problems in files that
-// protoc compiles and the generator does not support. Imported files count too.
-func TestRequestsOfOtherSyntaxAreRejected(t *testing.T) {
-	fsys := fstest.MapFS{
-		"a.proto": {Data: []byte("syntax = \"proto3\";\nimport \"b.proto\";\nimport \"c.proto\";\nimport \"d.proto\";\noption go_package = \"golden.test/a\";\n")},
-		"b.proto": {Data: []byte("// A comment.\n\n  syntax = \"proto2\";\noption go_package = \"golden.test/a\";\nmessage B { optional group G = 1 {} }\n")},
-		"c.proto": {Data: []byte("option go_package = \"golden.test/a\";\n")},
-		"d.proto": {Data: []byte("edition = \"2023\";\noption go_package = \"golden.test/a\";\n")},
+func TestPluginRefusesOnlyWhatNeedsCode(t *testing.T) {
+	const proto3 = "syntax = \"proto3\";\n"
+	fsys := fstest.MapFS{}
+	for name, source := range map[string]string{
+		"two.proto":      "// A comment.\n\n  syntax = \"proto2\";\nmessage Two {}",
+		"none.proto":     "message None {}",
+		"other.proto":    proto3 + `option go_package = "github.com/other/api"; message Other {}`,
+		"own.proto":      proto3 + `option go_package = "github.com/acme/api"; message Own {}`,
+		"context.proto":  proto3 + `option go_package = "github.com/acme/app"; import "two.proto"; import "other.proto"; import "own.proto"; message A { Own own = 1; }`,
+		"field.proto":    proto3 + `option go_package = "github.com/acme/app"; import "two.proto"; message B { Two two = 1; }`,
+		"foreign.proto":  proto3 + `option go_package = "github.com/acme/app"; import "other.proto"; message C { Other other = 1; }`,
+		"relative.proto": proto3 + `option go_package = "./pb"; import "hearsay/v1/metadata.proto";`,
+		"word.proto":     proto3 + `option go_package = "pb";`,
+	} {
+		fsys[name] = &fstest.MapFile{Data: []byte(source)}
 	}
 	request := requestOf(t, fsys)
-	request.FileToGenerate = []string{"a.proto"}
-	_, err := GenerateRequest(request, Options{})
-	const want = "b.proto:3:3: " + proto2Refused + "\n" +
-		"b.proto:5:13: field B.g: type group is not supported\n" +
-		"c.proto:1:1: " + noSyntaxRefused + "\n" +
-		"d.proto:1:1: " + editionsRefused
-	if err == nil || err.Error() != want {
-		t.Errorf("problems are\n%v\nwant\n%s", err, want)
+	for name, want := range map[string]string{
+		"two.proto":                 "two.proto:3:3: " + proto2Refused,
+		"none.proto":                "none.proto:1:1: " + noSyntaxRefused,
+		"context.proto":             "3 files, <nil>",
+		"hearsay/v1/metadata.proto": "0 files, <nil>",
+		"field.proto":               "field B.two: type Two is proto2",
+		"foreign.proto":             `generate other.proto too, with the option Mother.proto=`,
+		"relative.proto":            `relative.proto:2:1: "./pb" is no Go import path`,
+		"word.proto":                `"pb" is no Go import path`,
+	} {
+		request.FileToGenerate = []string{name}
+		files, err := GenerateRequest(request, Options{Tests: true})
+		if got := fmt.Sprint(len(files), " files, ", err); !strings.Contains(got, want) {
+			t.Errorf("%s: %s, want %q", name, got, want)
+		}
 	}
 }
 

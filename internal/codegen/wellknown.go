@@ -24,7 +24,7 @@ func GenerateWellKnown(fsys fs.FS) ([]File, error) {
 	if err != nil {
 		return nil, err
 	}
-	model, err := Build(schema, BuildOptions{ByImportPath: true, Module: wirePath})
+	model, err := Build(schema, Options{BuildOptions: BuildOptions{ByImportPath: true, Module: wirePath}})
 	if err != nil {
 		return nil, err
 	}

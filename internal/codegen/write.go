@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/mod/modfile"
+
 	"github.com/hearsay-gossip/hearsay/schema"
 )
 
@@ -163,4 +165,20 @@ func WriteProtos(dir string) error {
 		}
 		return os.WriteFile(target, content, 0o666)
 	})
+}
+
+// FolderPath returns the import path of a folder, which need not exist, by the nearest go.mod. It is empty
+// if there is none.
+func FolderPath(folder string) string {
+	folder, err := filepath.Abs(folder)
+	for below := ""; err == nil; folder, below = filepath.Dir(folder), path.Join(filepath.Base(folder), below) {
+		content, _ := os.ReadFile(filepath.Join(folder, "go.mod"))
+		if name := modfile.ModulePath(content); name != "" {
+			return path.Join(name, below)
+		}
+		if folder == filepath.Dir(folder) {
+			break
+		}
+	}
+	return ""
 }

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// Folder returns the files below a folder. Each has the limit of Read.
+// Folder returns the texts below a folder. Each is the result of ReadText.
 func Folder(name string, limit int) fs.FS { return folder{os.DirFS(name), name, limit} }
 
 type folder struct {
@@ -22,7 +22,7 @@ func (f folder) Open(name string) (fs.File, error) {
 	if err != nil || info.IsDir() {
 		return f.FS.Open(name)
 	}
-	content, err := Read(filepath.Join(f.name, filepath.FromSlash(name)), f.limit)
+	content, err := ReadText(filepath.Join(f.name, filepath.FromSlash(name)), f.limit)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ type Options struct {
 func Marshal(m Message) ([]byte, error) { return Options{}.Marshal(m) }
 
 // Unmarshal replaces m by the message in the JSON text b. After an error m is empty. If a
-// field has more elements than (hearsay.v1.max_items), the error is wire.ErrLimit. There are
+// field has more elements than its option max_items, the error is wire.ErrLimit. There are
 // no other limits: m may take a few dozen times the memory of b.
 func Unmarshal(b []byte, m Message) error { return Options{}.Unmarshal(b, m) }
 
@@ -78,7 +78,7 @@ func (o Options) Marshal(m Message) ([]byte, error) {
 }
 
 // Unmarshal replaces m by the message in the JSON text b, with the options o. After an error m
-// is empty. If a field has more elements than (hearsay.v1.max_items), the error is
+// is empty. If a field has more elements than its option max_items, the error is
 // wire.ErrLimit.
 func (o Options) Unmarshal(b []byte, m Message) error {
 	m.Reset()

@@ -2,12 +2,13 @@ package wiretest
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -168,27 +169,43 @@ func exceedsMaxItems(m protoreflect.Message) bool {
 	return exceeds
 }
 
-// maxItemsNumber is the field number of the option (hearsay.v1.max_items).
-const maxItemsNumber = 51820
-
 // maxItems returns the max_items of a field, or 0. The option is an unknown field, because
 // tests of generated code have no Go type for it.
 func maxItems(field protoreflect.FieldDescriptor) int {
 	raw, err := proto.Marshal(field.Options())
-	if err != nil {
+	if err != nil || len(raw) == 0 {
 		return 0
 	}
-	for len(raw) > 0 {
-		number, kind, n := protowire.ConsumeTag(raw)
-		size := protowire.ConsumeFieldValue(number, kind, raw[n:])
-		if n < 0 || size < 0 {
-			return 0
+	types := new(protoregistry.Types)
+	addOptions(types, field.ParentFile(), false)
+	options := field.Options().ProtoReflect().New()
+	if (proto.UnmarshalOptions{Resolver: types}).Unmarshal(raw, options.Interface()) != nil {
+		return 0
+	}
+	for option, value := range options.Range {
+		switch option.FullName() {
+		case "hearsay.v1.max_items":
+			return int(value.Uint())
+		case "hearsay.v1.field":
+			if limit := value.Message().Get(option.Message().Fields().ByName("max_items")).Uint(); limit > 0 {
+				return int(limit)
+			}
 		}
-		if number == maxItemsNumber && kind == protowire.VarintType {
-			v, _ := protowire.ConsumeVarint(raw[n:])
-			return int(v)
-		}
-		raw = raw[n+size:]
 	}
 	return 0
+}
+
+// addOptions adds the extensions with max_items that a file imports.
+func addOptions(types *protoregistry.Types, file protoreflect.FileDescriptor, mustBePublic bool) {
+	for i := range file.Imports().Len() {
+		next := file.Imports().Get(i)
+		if mustBePublic && !next.IsPublic {
+			continue
+		}
+		option := cmp.Or(next.Extensions().ByName("max_items"), next.Extensions().ByName("field"))
+		if option != nil && next.Package() == "hearsay.v1" {
+			_ = types.RegisterExtension(dynamicpb.NewExtensionType(option)) // two imports can lead to one file
+		}
+		addOptions(types, next, true)
+	}
 }

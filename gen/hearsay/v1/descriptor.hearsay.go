@@ -12,162 +12,167 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\x99\a\n\x18hearsay/v1/options.proto\x12\nhearsay.v1\x1a googl" +
-	"e/protobuf/descriptor.proto*A\n\nStateScope\x12\x1b\n\x17STA" +
-	"TE_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCOPE_MEMBER\x10\x01*[" +
-	"\n\rStatePriority\x12\x19\n\x15STATE_PRIORITY_NORMAL\x10\x00\x12\x17\n\x13ST" +
-	"ATE_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRIORITY_LOW\x10\x02*]\n\rS" +
-	"tateWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_KEEP\x10\x00\x12\x18\n\x14STATE_" +
-	"WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_DEAD_DROP\x10\x02:=\n\ngo" +
-	"_package\x12\x1c.google.protobuf.FileOptions\x18\xec\x94\x03 \x01(\tR\t" +
-	"goPackage:O\n\x05state\x12\x1f.google.protobuf.MessageOpti" +
-	"ons\x18\xec\x94\x03 \x01(\x0e2\x16.hearsay.v1.StateScopeR\x05state:<\n\tma" +
-	"x_items\x12\x1d.google.protobuf.FieldOptions\x18\xec\x94\x03 \x01(\rR\b" +
-	"maxItems:V\n\bpriority\x12\x1d.google.protobuf.FieldOpti" +
-	"ons\x18\xed\x94\x03 \x01(\x0e2\x19.hearsay.v1.StatePriorityR\bpriority" +
-	":<\n\tmax_bytes\x12\x1d.google.protobuf.FieldOptions\x18\xee\x94\x03" +
-	" \x01(\rR\bmaxBytes:W\n\twhen_dead\x12\x1d.google.protobuf.Fi" +
-	"eldOptions\x18\xef\x94\x03 \x01(\x0e2\x19.hearsay.v1.StateWhenDeadR\bw" +
-	"henDead:M\n\x12drop_after_seconds\x12\x1d.google.protobuf." +
-	"FieldOptions\x18\xf0\x94\x03 \x01(\rR\x10dropAfterSecondsB<Z:github" +
-	".com/hearsay-gossip/hearsay/gen/hearsay/v1;hears" +
-	"ayv1b\x06proto3\n\xc7\v\n\x1bhearsay/v1/membership.proto\x12\nhe" +
-	"arsay.v1\x1a\x18hearsay/v1/options.proto\"b\n\bEndpoint\x12\x1c" +
-	"\n\ttransport\x18\x01 \x01(\tR\ttransport\x12\x0e\n\x02ip\x18\x02 \x01(\fR\x02ip\x12\x12\n\x04" +
-	"port\x18\x03 \x01(\rR\x04port\x12\x14\n\x05scope\x18\x04 \x01(\tR\x05scope\"A\n\aServic" +
-	"e\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04port\x18\x02 \x01(\rR\x04port\x12\x0e\n\x02ip\x18" +
-	"\x03 \x01(\fR\x02ip\"\x92\x02\n\tOwnerPart\x128\n\tendpoints\x18\x01 \x03(\v2\x14.hea" +
-	"rsay.v1.EndpointB\x04\xe0\xa6\x19\bR\tendpoints\x12.\n\x06status\x18\x02 \x01(" +
-	"\x0e2\x16.hearsay.v1.NodeStatusR\x06status\x12\x19\n\bwire_min\x18\x03 " +
-	"\x01(\rR\awireMin\x12\x19\n\bwire_max\x18\x04 \x01(\rR\awireMax\x12\x1a\n\bfeatu" +
-	"res\x18\x05 \x01(\x04R\bfeatures\x12\x12\n\x04zone\x18\x06 \x01(\tR\x04zone\x12/\n\bservi" +
-	"ces\x18\b \x03(\v2\x13.hearsay.v1.ServiceR\bservicesJ\x04\b\a\x10\b\"\x85" +
-	"\x02\n\nNodeRecord\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n\ngeneration\x18\x02 \x01(" +
-	"\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12" +
-	"-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.VerdictR\averdict\x12\x18" +
-	"\n\aversion\x18\x05 \x01(\rR\aversion\x12\x14\n\x05owner\x18\x06 \x01(\fR\x05owner\x12#" +
-	"\n\rstate_version\x18\a \x01(\x04R\fstateVersion\x12!\n\fgone_seco" +
-	"nds\x18\b \x01(\rR\vgoneSeconds\"\xb4\x01\n\nAccusation\x12\x18\n\asubject" +
-	"\x18\x01 \x01(\x06R\asubject\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12" +
-	" \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x18\n\aaccuser\x18\x04 \x01" +
-	"(\x06R\aaccuser\x120\n\bevidence\x18\x05 \x01(\x0e2\x14.hearsay.v1.Evide" +
-	"nceR\bevidence\"g\n\x0fMembershipDelta\x12\x12\n\x04from\x18\x01 \x01(\x04R\x04" +
-	"from\x12\x0e\n\x02to\x18\x02 \x01(\x04R\x02to\x120\n\arecords\x18\x03 \x03(\v2\x16.hearsay." +
-	"v1.NodeRecordR\arecords*\x8a\x01\n\nNodeStatus\x12\x1b\n\x17NODE_ST" +
-	"ATUS_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_STATUS_JOINING\x10\x01\x12\x12\n\x0eN" +
-	"ODE_STATUS_UP\x10\x02\x12\x17\n\x13NODE_STATUS_LEAVING\x10\x03\x12\x19\n\x15NODE" +
-	"_STATUS_RETURNING\x10\x04*B\n\aVerdict\x12\x10\n\fVERDICT_NONE\x10\x00" +
-	"\x12\x10\n\fVERDICT_DEAD\x10\x01\x12\x13\n\x0fVERDICT_REMOVED\x10\x02*\x84\x01\n\bEvid" +
-	"ence\x12\x18\n\x14EVIDENCE_UNSPECIFIED\x10\x00\x12\x14\n\x10EVIDENCE_SILEN" +
-	"CE\x10\x01\x12\x11\n\rEVIDENCE_NACK\x10\x02\x12\x1b\n\x17EVIDENCE_WRONG_IDENTI" +
-	"TY\x10\x03\x12\x18\n\x14EVIDENCE_UNREACHABLE\x10\x04B>\xe2\xa6\x19:github.com/h" +
-	"earsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06" +
-	"proto3\n\x88\b\n\x16hearsay/v1/state.proto\x12\nhearsay.v1\x1a\x18h" +
-	"earsay/v1/options.proto\"\x87\x02\n\nStateDelta\x12\x14\n\x05owner\x18" +
-	"\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n\x04" +
-	"type\x18\x03 \x01(\aR\x04type\x12\x12\n\x04from\x18\x04 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x05 \x01(\x04" +
-	"R\x02to\x12,\n\achanges\x18\x06 \x03(\v2\x12.hearsay.v1.ChangeR\achang" +
-	"es\x12\x1d\n\ngc_version\x18\a \x01(\x04R\tgcVersion\x12\x16\n\x06latest\x18\b \x01(" +
-	"\x04R\x06latest\x12&\n\x03end\x18\t \x01(\x0e2\x14.hearsay.v1.StateEndR\x03en" +
-	"d\"\x8f\x02\n\x06Change\x12\x14\n\x05field\x18\x01 \x01(\rR\x05field\x12\x10\n\x03key\x18\x02 \x01(\fR" +
-	"\x03key\x12\x18\n\aversion\x18\x03 \x01(\x04R\aversion\x12\x16\n\x05value\x18\x04 \x01(\fH\x00R" +
-	"\x05value\x12\x1a\n\adeleted\x18\x05 \x01(\bH\x00R\adeleted\x12\x12\n\x04type\x18\x06 \x01(\a" +
-	"R\x04type\x12\x1a\n\bpriority\x18\a \x01(\rR\bpriority\x12\x1d\n\ndrop_after" +
-	"\x18\b \x01(\rR\tdropAfter\x12\x16\n\x06offset\x18\t \x01(\rR\x06offset\x12\x1d\n\ntot" +
-	"al_size\x18\n \x01(\rR\ttotalSizeB\t\n\acontent\"\x9d\x02\n\fStateReq" +
-	"uest\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\n" +
-	"generation\x12\x12\n\x04from\x18\x03 \x01(\x04R\x04from\x12\x1d\n\ngc_version\x18\x04 \x01" +
-	"(\x04R\tgcVersion\x12\x14\n\x05until\x18\x05 \x01(\x04R\x05until\x12!\n\fpart_vers" +
-	"ion\x18\x06 \x01(\x04R\vpartVersion\x12\x1f\n\vpart_offset\x18\a \x01(\rR\npar" +
-	"tOffset\x12\x1e\n\ncontinuing\x18\b \x01(\bR\ncontinuing\x12\x16\n\x06lates" +
-	"t\x18\t \x01(\x04R\x06latest\x12\x12\n\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEnd\x12" +
-	"\x12\n\x0eSTATE_END_NONE\x10\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTATE_" +
-	"END_ALL\x10\x02B>\xe2\xa6\x19:github.com/hearsay-gossip/hearsay" +
-	"/gen/hearsay/v1;hearsayv1b\x06proto3\n\xc7\x13\n\x19hearsay/v1" +
-	"/envelope.proto\x12\nhearsay.v1\x1a\x1bhearsay/v1/membersh" +
-	"ip.proto\x1a\x18hearsay/v1/options.proto\x1a\x16hearsay/v1/s" +
-	"tate.proto\"\xfb\x06\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12" +
-	"\x1e\n\ngeneration\x18\x02 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x03" +
-	" \x01(\aR\vincarnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12\x16\n" +
-	"\x06digest\x18\x05 \x01(\x06R\x06digest\x12\x14\n\x05flags\x18\x06 \x01(\rR\x05flags\x12\x14\n\x05p" +
-	"robe\x18\a \x01(\x06R\x05probe\x12\x10\n\x03ack\x18\b \x01(\aR\x03ack\x121\n\x05delta\x18\t \x01" +
-	"(\v2\x1b.hearsay.v1.MembershipDeltaR\x05delta\x128\n\vaccusa" +
-	"tions\x18\n \x03(\v2\x16.hearsay.v1.AccusationR\vaccusations" +
-	"\x12=\n\rprobe_request\x18\v \x01(\v2\x18.hearsay.v1.ProbeReques" +
-	"tR\fprobeRequest\x127\n\vprobe_reply\x18\f \x01(\v2\x16.hearsay.v" +
-	"1.ProbeReplyR\nprobeReply\x12O\n\x13bucket_fingerprints\x18" +
-	"\r \x01(\v2\x1e.hearsay.v1.BucketFingerprintsR\x12bucketFin" +
-	"gerprints\x12O\n\x13record_fingerprints\x18\x0e \x01(\v2\x1e.hearsay" +
-	".v1.RecordFingerprintsR\x12recordFingerprints\x12:\n\fsy" +
-	"nc_request\x18\x0f \x01(\v2\x17.hearsay.v1.SyncRequestR\vsyncR" +
-	"equest\x12$\n\x04join\x18\x10 \x01(\v2\x10.hearsay.v1.JoinR\x04join\x12.\n\b" +
-	"join_ack\x18\x11 \x01(\v2\x13.hearsay.v1.JoinAckR\ajoinAck\x12\x1c\n\t" +
-	"challenge\x18\x12 \x01(\fR\tchallenge\x12\x14\n\x05token\x18\x13 \x01(\fR\x05token" +
-	"\x12,\n\x05state\x18\x14 \x03(\v2\x16.hearsay.v1.StateDeltaR\x05state\x12(" +
-	"\n\x03app\x18\x15 \x03(\v2\x16.hearsay.v1.AppMessageR\x03app\"\xab\x01\n\fPro" +
-	"beRequest\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngeneration\x18" +
-	"\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnat" +
-	"ion\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_micro" +
-	"s\x18\x05 \x01(\rR\rtimeoutMicros\"\xb3\x01\n\nProbeReply\x12\x16\n\x06target\x18" +
-	"\x01 \x01(\x06R\x06target\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bsequence\x12/\n\x06res" +
-	"ult\x18\x03 \x01(\x0e2\x17.hearsay.v1.ProbeResultR\x06result\x12\x1e\n\nge" +
-	"neration\x18\x04 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x05 \x01(\aR" +
-	"\vincarnation\"S\n\x12BucketFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06" +
-	"R\x04salt\x12)\n\ffingerprints\x18\x02 \x03(\aB\x05\xe0\xa6\x19\x80\x02R\ffingerprint" +
-	"s\"\x88\x01\n\x12RecordFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\a" +
-	"buckets\x18\x02 \x01(\rR\abuckets\x12\x18\n\acovered\x18\x03 \x01(\fR\acovered" +
-	"\x12*\n\ffingerprints\x18\x04 \x03(\aB\x06\xe0\xa6\x19\x80\x80\x01R\ffingerprints\"\xa1\x01\n" +
-	"\vSyncRequest\x12\x19\n\x04keys\x18\x01 \x03(\x06B\x05\xe0\xa6\x19\x80@R\x04keys\x12\x12\n\x04salt\x18" +
-	"\x02 \x01(\x06R\x04salt\x12*\n\ffingerprints\x18\x03 \x03(\aB\x06\xe0\xa6\x19\x80\x80\x01R\ffinge" +
-	"rprints\x127\n\x06states\x18\x04 \x03(\v2\x18.hearsay.v1.StateReques" +
-	"tB\x05\xe0\xa6\x19\x80\x02R\x06states\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonc" +
-	"e\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\x86\x02\n\aJoi" +
-	"nAck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generation\x18\x02 \x01(\x06R\x0f" +
-	"knownGeneration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\nobservedIp" +
-	"\x12#\n\robserved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n\tmember_" +
-	"ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR\nmemberP" +
-	"ort\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdeputy_port\x18" +
-	"\b \x01(\rR\ndeputyPort\"@\n\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\r" +
-	"R\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload*\xb3\x01\n\fEnvelope" +
-	"Flag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO" +
-	"_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENV" +
-	"ELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10" +
-	"\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10*X\n\vProbeResult\x12\x1c\n\x18PROB" +
-	"E_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11" +
-	"PROBE_RESULT_NACK\x10\x02B>\xe2\xa6\x19:github.com/hearsay-goss" +
-	"ip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf4\x03\n\x19" +
-	"hearsay/v1/metadata.proto\x12\nhearsay.v1\x1a\x18hearsay/v" +
-	"1/options.proto\"\xef\x01\n\bMetadata\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05rol" +
-	"es\x128\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1.Metadata.LabelsE" +
-	"ntryR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hearsay.v1.NodeHe" +
-	"althB\b\xe8\xa6\x19\x01\xf8\xa6\x19\x01R\x06health\x12\x18\n\aversion\x18\x04 \x01(\tR\aversion" +
-	"\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\t" +
-	"R\x05value:\x028\x01:\x04\xe0\xa6\x19\x01*w\n\nNodeHealth\x12\x1b\n\x17NODE_HEALTH_U" +
-	"NSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NODE_HE" +
-	"ALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B>\xe2\xa6\x19:" +
+	"\n\x92\t\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
+	"oogle/protobuf/descriptor.proto\"@\n\vFileOptions\x12\"" +
+	"\n\ngo_package\x18\x01 \x01(\tH\x00R\tgoPackage\x88\x01\x01B\r\n\v_go_packag" +
+	"e\"\x9f\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
+	".MessageOptions.StateScopeH\x00R\x05state\x88\x01\x01\"A\n\nStateS" +
+	"cope\x12\x1b\n\x17STATE_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCOPE" +
+	"_MEMBER\x10\x01B\b\n\x06_state\"\xa2\x04\n\fFieldOptions\x12 \n\tmax_item" +
+	"s\x18\x01 \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12G\n\bpriority\x18\x02 \x01(\x0e2&.hears" +
+	"ay.v1.FieldOptions.StatePriorityH\x01R\bpriority\x88\x01\x01\x12" +
+	" \n\tmax_bytes\x18\x03 \x01(\rH\x02R\bmaxBytes\x88\x01\x01\x12H\n\twhen_dead\x18\x04" +
+	" \x01(\x0e2&.hearsay.v1.FieldOptions.StateWhenDeadH\x03R\b" +
+	"whenDead\x88\x01\x01\x121\n\x12drop_after_seconds\x18\x05 \x01(\rH\x04R\x10dropA" +
+	"fterSeconds\x88\x01\x01\"[\n\rStatePriority\x12\x19\n\x15STATE_PRIORIT" +
+	"Y_NORMAL\x10\x00\x12\x17\n\x13STATE_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRI" +
+	"ORITY_LOW\x10\x02\"]\n\rStateWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_" +
+	"KEEP\x10\x00\x12\x18\n\x14STATE_WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_D" +
+	"EAD_DROP\x10\x02B\f\n\n_max_itemsB\v\n\t_priorityB\f\n\n_max_by" +
+	"tesB\f\n\n_when_deadB\x15\n\x13_drop_after_seconds:K\n\x04file" +
+	"\x12\x1c.google.protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17.hearsay" +
+	".v1.FileOptionsR\x04file:W\n\amessage\x12\x1f.google.protob" +
+	"uf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.MessageOp" +
+	"tionsR\amessage:O\n\x05field\x12\x1d.google.protobuf.FieldO" +
+	"ptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR\x05fieldB" +
+	"<Z:github.com/hearsay-gossip/hearsay/gen/hearsay" +
+	"/v1;hearsayv1b\x06proto3\n\xcb\v\n\x1bhearsay/v1/membership." +
+	"proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\"" +
+	"b\n\bEndpoint\x12\x1c\n\ttransport\x18\x01 \x01(\tR\ttransport\x12\x0e\n\x02ip\x18" +
+	"\x02 \x01(\fR\x02ip\x12\x12\n\x04port\x18\x03 \x01(\rR\x04port\x12\x14\n\x05scope\x18\x04 \x01(\tR\x05sc" +
+	"ope\"A\n\aService\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04port\x18\x02 \x01(\r" +
+	"R\x04port\x12\x0e\n\x02ip\x18\x03 \x01(\fR\x02ip\"\x94\x02\n\tOwnerPart\x12:\n\tendpoint" +
+	"s\x18\x01 \x03(\v2\x14.hearsay.v1.EndpointB\x06\x8a\xdb-\x02\b\bR\tendpoints" +
+	"\x12.\n\x06status\x18\x02 \x01(\x0e2\x16.hearsay.v1.NodeStatusR\x06status" +
+	"\x12\x19\n\bwire_min\x18\x03 \x01(\rR\awireMin\x12\x19\n\bwire_max\x18\x04 \x01(\rR\aw" +
+	"ireMax\x12\x1a\n\bfeatures\x18\x05 \x01(\x04R\bfeatures\x12\x12\n\x04zone\x18\x06 \x01(\t" +
+	"R\x04zone\x12/\n\bservices\x18\b \x03(\v2\x13.hearsay.v1.ServiceR\bs" +
+	"ervicesJ\x04\b\a\x10\b\"\x85\x02\n\nNodeRecord\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n\n" +
+	"generation\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(" +
+	"\rR\vincarnation\x12-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.Ver" +
+	"dictR\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR\aversion\x12\x14\n\x05owner" +
+	"\x18\x06 \x01(\fR\x05owner\x12#\n\rstate_version\x18\a \x01(\x04R\fstateVersi" +
+	"on\x12!\n\fgone_seconds\x18\b \x01(\rR\vgoneSeconds\"\xb4\x01\n\nAccusa" +
+	"tion\x12\x18\n\asubject\x18\x01 \x01(\x06R\asubject\x12\x1e\n\ngeneration\x18\x02 \x01" +
+	"(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation" +
+	"\x12\x18\n\aaccuser\x18\x04 \x01(\x06R\aaccuser\x120\n\bevidence\x18\x05 \x01(\x0e2\x14.h" +
+	"earsay.v1.EvidenceR\bevidence\"g\n\x0fMembershipDelta\x12" +
+	"\x12\n\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x02 \x01(\x04R\x02to\x120\n\arecords\x18\x03" +
+	" \x03(\v2\x16.hearsay.v1.NodeRecordR\arecords*\x8a\x01\n\nNodeSt" +
+	"atus\x12\x1b\n\x17NODE_STATUS_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_STATUS" +
+	"_JOINING\x10\x01\x12\x12\n\x0eNODE_STATUS_UP\x10\x02\x12\x17\n\x13NODE_STATUS_LE" +
+	"AVING\x10\x03\x12\x19\n\x15NODE_STATUS_RETURNING\x10\x04*B\n\aVerdict\x12\x10\n" +
+	"\fVERDICT_NONE\x10\x00\x12\x10\n\fVERDICT_DEAD\x10\x01\x12\x13\n\x0fVERDICT_REM" +
+	"OVED\x10\x02*\x84\x01\n\bEvidence\x12\x18\n\x14EVIDENCE_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10EVIDENCE_SILENCE\x10\x01\x12\x11\n\rEVIDENCE_NACK\x10\x02\x12\x1b\n\x17EVIDEN" +
+	"CE_WRONG_IDENTITY\x10\x03\x12\x18\n\x14EVIDENCE_UNREACHABLE\x10\x04B<Z" +
+	":github.com/hearsay-gossip/hearsay/gen/hearsay/v" +
+	"1;hearsayv1b\x06proto3\n\xec\a\n\x16hearsay/v1/state.proto\x12\n" +
+	"hearsay.v1\"\x87\x02\n\nStateDelta\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12" +
+	"\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n\x04type\x18\x03 \x01(\aR\x04t" +
+	"ype\x12\x12\n\x04from\x18\x04 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x05 \x01(\x04R\x02to\x12,\n\achang" +
+	"es\x18\x06 \x03(\v2\x12.hearsay.v1.ChangeR\achanges\x12\x1d\n\ngc_vers" +
+	"ion\x18\a \x01(\x04R\tgcVersion\x12\x16\n\x06latest\x18\b \x01(\x04R\x06latest\x12&\n\x03" +
+	"end\x18\t \x01(\x0e2\x14.hearsay.v1.StateEndR\x03end\"\x8f\x02\n\x06Change\x12" +
+	"\x14\n\x05field\x18\x01 \x01(\rR\x05field\x12\x10\n\x03key\x18\x02 \x01(\fR\x03key\x12\x18\n\aversi" +
+	"on\x18\x03 \x01(\x04R\aversion\x12\x16\n\x05value\x18\x04 \x01(\fH\x00R\x05value\x12\x1a\n\adel" +
+	"eted\x18\x05 \x01(\bH\x00R\adeleted\x12\x12\n\x04type\x18\x06 \x01(\aR\x04type\x12\x1a\n\bpri" +
+	"ority\x18\a \x01(\rR\bpriority\x12\x1d\n\ndrop_after\x18\b \x01(\rR\tdropA" +
+	"fter\x12\x16\n\x06offset\x18\t \x01(\rR\x06offset\x12\x1d\n\ntotal_size\x18\n \x01(\r" +
+	"R\ttotalSizeB\t\n\acontent\"\x9d\x02\n\fStateRequest\x12\x14\n\x05owner" +
+	"\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n" +
+	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x1d\n\ngc_version\x18\x04 \x01(\x04R\tgcVersion" +
+	"\x12\x14\n\x05until\x18\x05 \x01(\x04R\x05until\x12!\n\fpart_version\x18\x06 \x01(\x04R\vpa" +
+	"rtVersion\x12\x1f\n\vpart_offset\x18\a \x01(\rR\npartOffset\x12\x1e\n\nco" +
+	"ntinuing\x18\b \x01(\bR\ncontinuing\x12\x16\n\x06latest\x18\t \x01(\x04R\x06late" +
+	"st\x12\x12\n\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_END_" +
+	"NONE\x10\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B<Z:" +
 	"github.com/hearsay-gossip/hearsay/gen/hearsay/v1" +
-	";hearsayv1b\x06proto3\n\xa1\x04\n\x1ahearsay/v1/placement.prot" +
-	"o\x12\nhearsay.v1\x1a\x18hearsay/v1/options.proto\"\xc6\x01\n\x0ePlac" +
-	"ementState\x12P\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Plac" +
-	"ementState.PlacementsEntryB\x04\xe8\xa6\x19\x01R\nplacements\x1a\\\n\x0f" +
-	"PlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v" +
-	"2\x1d.hearsay.v1.PlacementSettingsR\x05value:\x028\x01:\x04\xe0\xa6\x19\x01" +
-	"\"\xcb\x01\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06sh" +
-	"ards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06fi" +
-	"lter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05re" +
-	"ady\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fenc" +
-	"e\x18\b \x01(\x04R\x05fenceB>\xe2\xa6\x19:github.com/hearsay-gossip/he" +
-	"arsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xe6\x04\n\x18hears" +
-	"ay/v1/sharded.proto\x12\nhearsay.v1\x1a\x18hearsay/v1/opti" +
-	"ons.proto\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12" +
-	"\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rrec" +
-	"eiver_copy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2" +
-	"\x16.hearsay.v1.ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(" +
-	"\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b" +
-	" \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry" +
-	"\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_del" +
-	"eted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04t" +
-	"ime\x18\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04cop" +
-	"y\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\a" +
-	"mayDropB>\xe2\xa6\x19:github.com/hearsay-gossip/hearsay/g" +
-	"en/hearsay/v1;hearsayv1b\x06proto3"
+	";hearsayv1b\x06proto3\n\xd3\x13\n\x19hearsay/v1/envelope.proto" +
+	"\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\x1a\x1bhear" +
+	"say/v1/membership.proto\x1a\x16hearsay/v1/state.proto\"" +
+	"\xfb\x06\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngenerati" +
+	"on\x18\x02 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\aR\vincar" +
+	"nation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12\x16\n\x06digest\x18\x05 \x01" +
+	"(\x06R\x06digest\x12\x14\n\x05flags\x18\x06 \x01(\rR\x05flags\x12\x14\n\x05probe\x18\a \x01(\x06R" +
+	"\x05probe\x12\x10\n\x03ack\x18\b \x01(\aR\x03ack\x121\n\x05delta\x18\t \x01(\v2\x1b.hearsa" +
+	"y.v1.MembershipDeltaR\x05delta\x128\n\vaccusations\x18\n \x03(\v" +
+	"2\x16.hearsay.v1.AccusationR\vaccusations\x12=\n\rprobe_r" +
+	"equest\x18\v \x01(\v2\x18.hearsay.v1.ProbeRequestR\fprobeReq" +
+	"uest\x127\n\vprobe_reply\x18\f \x01(\v2\x16.hearsay.v1.ProbeRepl" +
+	"yR\nprobeReply\x12O\n\x13bucket_fingerprints\x18\r \x01(\v2\x1e.hea" +
+	"rsay.v1.BucketFingerprintsR\x12bucketFingerprints\x12O" +
+	"\n\x13record_fingerprints\x18\x0e \x01(\v2\x1e.hearsay.v1.RecordF" +
+	"ingerprintsR\x12recordFingerprints\x12:\n\fsync_request\x18" +
+	"\x0f \x01(\v2\x17.hearsay.v1.SyncRequestR\vsyncRequest\x12$\n\x04j" +
+	"oin\x18\x10 \x01(\v2\x10.hearsay.v1.JoinR\x04join\x12.\n\bjoin_ack\x18\x11 " +
+	"\x01(\v2\x13.hearsay.v1.JoinAckR\ajoinAck\x12\x1c\n\tchallenge\x18\x12" +
+	" \x01(\fR\tchallenge\x12\x14\n\x05token\x18\x13 \x01(\fR\x05token\x12,\n\x05state\x18\x14" +
+	" \x03(\v2\x16.hearsay.v1.StateDeltaR\x05state\x12(\n\x03app\x18\x15 \x03(\v" +
+	"2\x16.hearsay.v1.AppMessageR\x03app\"\xab\x01\n\fProbeRequest\x12\x16" +
+	"\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngene" +
+	"ration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x1a\n\bsequ" +
+	"ence\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_micros\x18\x05 \x01(\rR\rti" +
+	"meoutMicros\"\xb3\x01\n\nProbeReply\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06targ" +
+	"et\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bsequence\x12/\n\x06result\x18\x03 \x01(\x0e2\x17" +
+	".hearsay.v1.ProbeResultR\x06result\x12\x1e\n\ngeneration\x18\x04 " +
+	"\x01(\aR\ngeneration\x12 \n\vincarnation\x18\x05 \x01(\aR\vincarnatio" +
+	"n\"U\n\x12BucketFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+\n\ff" +
+	"ingerprints\x18\x02 \x03(\aB\a\x8a\xdb-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12Rec" +
+	"ordFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02" +
+	" \x01(\rR\abuckets\x12\x18\n\acovered\x18\x03 \x01(\fR\acovered\x12,\n\ffinge" +
+	"rprints\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\"\xa7\x01\n\vSyncRe" +
+	"quest\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06" +
+	"R\x04salt\x12,\n\ffingerprints\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerpr" +
+	"ints\x129\n\x06states\x18\x04 \x03(\v2\x18.hearsay.v1.StateRequestB\a" +
+	"\x8a\xdb-\x03\b\x80\x02R\x06states\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce" +
+	"\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\x86\x02\n\aJoin" +
+	"Ack\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generation\x18\x02 \x01(\x06R\x0fk" +
+	"nownGeneration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\nobservedIp\x12" +
+	"#\n\robserved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n\tmember_i" +
+	"p\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR\nmemberPo" +
+	"rt\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdeputy_port\x18\b" +
+	" \x01(\rR\ndeputyPort\"@\n\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\rR" +
+	"\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload*\xb3\x01\n\fEnvelopeF" +
+	"lag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_" +
+	"RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVE" +
+	"LOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b" +
+	"\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10*X\n\vProbeResult\x12\x1c\n\x18PROBE" +
+	"_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11P" +
+	"ROBE_RESULT_NACK\x10\x02B<Z:github.com/hearsay-gossip/" +
+	"hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf8\x03\n\x19hea" +
+	"rsay/v1/metadata.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/a" +
+	"nnotations.proto\"\xf1\x01\n\bMetadata\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05ro" +
+	"les\x128\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1.Metadata.Labels" +
+	"EntryR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hearsay.v1.NodeH" +
+	"ealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\aversion\x18\x04 \x01(\tR\aversio" +
+	"n\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(" +
+	"\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12\x1b\n\x17NODE_HEALT" +
+	"H_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NODE" +
+	"_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B<Z" +
+	":github.com/hearsay-gossip/hearsay/gen/hearsay/v" +
+	"1;hearsayv1b\x06proto3\n\xa7\x04\n\x1ahearsay/v1/placement.pro" +
+	"to\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n" +
+	"\x0ePlacementState\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1" +
+	".PlacementState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplaceme" +
+	"nts\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05valu" +
+	"e\x18\x02 \x01(\v2\x1d.hearsay.v1.PlacementSettingsR\x05value:\x028" +
+	"\x01:\x06\x8a\xdb-\x02\b\x01\"\xcb\x01\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04r" +
+	"ule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06cop" +
+	"ies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06wei" +
+	"ght\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claim" +
+	"s\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fenceB<Z:github.com/hearsay-go" +
+	"ssip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xca\x04" +
+	"\n\x18hearsay/v1/sharded.proto\x12\nhearsay.v1\"\x86\x02\n\tShard" +
+	"Push\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05sha" +
+	"rd\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\fr" +
+	"eceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1.ShardE" +
+	"ntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest" +
+	"\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04t" +
+	"ake\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12" +
+	"\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\tisDelet" +
+	"ed\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\n" +
+	"ShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\b" +
+	"R\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:github.c" +
+	"om/hearsay-gossip/hearsay/gen/hearsay/v1;hearsay" +
+	"v1b\x06proto3"

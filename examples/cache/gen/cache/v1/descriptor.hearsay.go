@@ -12,27 +12,32 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\x99\a\n\x18hearsay/v1/options.proto\x12\nhearsay.v1\x1a googl" +
-	"e/protobuf/descriptor.proto*A\n\nStateScope\x12\x1b\n\x17STA" +
-	"TE_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCOPE_MEMBER\x10\x01*[" +
-	"\n\rStatePriority\x12\x19\n\x15STATE_PRIORITY_NORMAL\x10\x00\x12\x17\n\x13ST" +
-	"ATE_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRIORITY_LOW\x10\x02*]\n\rS" +
-	"tateWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_KEEP\x10\x00\x12\x18\n\x14STATE_" +
-	"WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_DEAD_DROP\x10\x02:=\n\ngo" +
-	"_package\x12\x1c.google.protobuf.FileOptions\x18\xec\x94\x03 \x01(\tR\t" +
-	"goPackage:O\n\x05state\x12\x1f.google.protobuf.MessageOpti" +
-	"ons\x18\xec\x94\x03 \x01(\x0e2\x16.hearsay.v1.StateScopeR\x05state:<\n\tma" +
-	"x_items\x12\x1d.google.protobuf.FieldOptions\x18\xec\x94\x03 \x01(\rR\b" +
-	"maxItems:V\n\bpriority\x12\x1d.google.protobuf.FieldOpti" +
-	"ons\x18\xed\x94\x03 \x01(\x0e2\x19.hearsay.v1.StatePriorityR\bpriority" +
-	":<\n\tmax_bytes\x12\x1d.google.protobuf.FieldOptions\x18\xee\x94\x03" +
-	" \x01(\rR\bmaxBytes:W\n\twhen_dead\x12\x1d.google.protobuf.Fi" +
-	"eldOptions\x18\xef\x94\x03 \x01(\x0e2\x19.hearsay.v1.StateWhenDeadR\bw" +
-	"henDead:M\n\x12drop_after_seconds\x12\x1d.google.protobuf." +
-	"FieldOptions\x18\xf0\x94\x03 \x01(\rR\x10dropAfterSecondsB<Z:github" +
-	".com/hearsay-gossip/hearsay/gen/hearsay/v1;hears" +
-	"ayv1b\x06proto3\n\xbc\x01\n\x14cache/v1/stats.proto\x12\bcache.v1\x1a" +
-	"\x18hearsay/v1/options.proto\"-\n\x05Stats\x12\x1e\n\aentries\x18\x01 " +
-	"\x01(\rB\x04\xf8\xa6\x19\x01R\aentries:\x04\xe0\xa6\x19\x01BI\xe2\xa6\x19Egithub.com/hearsay" +
-	"-gossip/hearsay/examples/cache/gen/cache/v1;cach" +
-	"ev1b\x06proto3"
+	"\n\x92\t\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
+	"oogle/protobuf/descriptor.proto\"@\n\vFileOptions\x12\"" +
+	"\n\ngo_package\x18\x01 \x01(\tH\x00R\tgoPackage\x88\x01\x01B\r\n\v_go_packag" +
+	"e\"\x9f\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
+	".MessageOptions.StateScopeH\x00R\x05state\x88\x01\x01\"A\n\nStateS" +
+	"cope\x12\x1b\n\x17STATE_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCOPE" +
+	"_MEMBER\x10\x01B\b\n\x06_state\"\xa2\x04\n\fFieldOptions\x12 \n\tmax_item" +
+	"s\x18\x01 \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12G\n\bpriority\x18\x02 \x01(\x0e2&.hears" +
+	"ay.v1.FieldOptions.StatePriorityH\x01R\bpriority\x88\x01\x01\x12" +
+	" \n\tmax_bytes\x18\x03 \x01(\rH\x02R\bmaxBytes\x88\x01\x01\x12H\n\twhen_dead\x18\x04" +
+	" \x01(\x0e2&.hearsay.v1.FieldOptions.StateWhenDeadH\x03R\b" +
+	"whenDead\x88\x01\x01\x121\n\x12drop_after_seconds\x18\x05 \x01(\rH\x04R\x10dropA" +
+	"fterSeconds\x88\x01\x01\"[\n\rStatePriority\x12\x19\n\x15STATE_PRIORIT" +
+	"Y_NORMAL\x10\x00\x12\x17\n\x13STATE_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRI" +
+	"ORITY_LOW\x10\x02\"]\n\rStateWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_" +
+	"KEEP\x10\x00\x12\x18\n\x14STATE_WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_D" +
+	"EAD_DROP\x10\x02B\f\n\n_max_itemsB\v\n\t_priorityB\f\n\n_max_by" +
+	"tesB\f\n\n_when_deadB\x15\n\x13_drop_after_seconds:K\n\x04file" +
+	"\x12\x1c.google.protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17.hearsay" +
+	".v1.FileOptionsR\x04file:W\n\amessage\x12\x1f.google.protob" +
+	"uf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.MessageOp" +
+	"tionsR\amessage:O\n\x05field\x12\x1d.google.protobuf.FieldO" +
+	"ptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR\x05fieldB" +
+	"<Z:github.com/hearsay-gossip/hearsay/gen/hearsay" +
+	"/v1;hearsayv1b\x06proto3\n\xc6\x01\n\x14cache/v1/stats.proto\x12\b" +
+	"cache.v1\x1a\x1chearsay/v1/annotations.proto\"1\n\x05Stats\x12" +
+	" \n\aentries\x18\x01 \x01(\rB\x06\x8a\xdb-\x02 \x01R\aentries:\x06\x8a\xdb-\x02\b\x01BK\x8a\xdb-G\n" +
+	"Egithub.com/hearsay-gossip/hearsay/examples/cach" +
+	"e/gen/cache/v1;cachev1b\x06proto3"

@@ -1,0 +1,145 @@
+package codegen
+
+import (
+	"io/fs"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/hearsay-gossip/hearsay/schema"
+)
+
+// selectFiles returns the files that have Go code: those to generate, and those that declare the types of their
+// fields. All other imports are context, in any syntax. Each file follows its imports.
+func (b *builder) selectFiles(s *Schema) []protoreflect.FileDescriptor {
+	all := closure(s.files)
+	isImported := map[string]bool{}
+	for _, file := range all {
+		for i := range file.Imports().Len() {
+			isImported[file.Imports().Get(i).Path()] = true
+		}
+	}
+	hasCode := map[string]bool{}
+	var add func(file protoreflect.FileDescriptor)
+	add = func(file protoreflect.FileDescriptor) {
+		if hasCode[file.Path()] || file.Syntax() == protoreflect.Proto2 || isOptionsFile(file.Path()) {
+			return
+		}
+		hasCode[file.Path()] = true
+		for _, field := range fieldsIn(file) {
+			if t := namedType(field); t != nil {
+				add(t.ParentFile())
+			}
+		}
+	}
+	for _, file := range s.files {
+		_, isMapped := b.settings.Packages[file.Path()]
+		if isHearsays(file.Path()) && !s.isHearsays && !isMapped {
+			continue // a copy for another compiler
+		}
+		b.requested[file.Path()] = true
+		options := slices.DeleteFunc(extensionsIn(file), func(d protoreflect.FieldDescriptor) bool { return !isOption(d) })
+		switch isProto2 := file.Syntax() == protoreflect.Proto2; {
+		case isProto2 && len(options) == 0 && !isImported[file.Path()]:
+			b.problems.refuseProto2(file)
+		case len(options) == 0 || hasOtherTypes(file, options):
+			add(file)
+		}
+	}
+	return slices.DeleteFunc(all, func(file protoreflect.FileDescriptor) bool { return !hasCode[file.Path()] })
+}
+
+// closure returns the files and all their imports. Each file follows its imports.
+func closure(files []protoreflect.FileDescriptor) []protoreflect.FileDescriptor {
+	var all []protoreflect.FileDescriptor
+	seen := map[string]bool{}
+	var visit func(file protoreflect.FileDescriptor)
+	visit = func(file protoreflect.FileDescriptor) {
+		if seen[file.Path()] {
+			return
+		}
+		seen[file.Path()] = true
+		for i := range file.Imports().Len() {
+			visit(file.Imports().Get(i).FileDescriptor)
+		}
+		all = append(all, file)
+	}
+	for _, file := range files {
+		visit(file)
+	}
+	return all
+}
+
+// isProtobufs reports whether a file belongs to protobuf itself.
+func isProtobufs(file string) bool { return strings.HasPrefix(file, "google/protobuf/") }
+
+// isHearsays reports whether a file belongs to hearsay's own schema.
+func isHearsays(file string) bool {
+	_, err := fs.Stat(schema.FS, file)
+	return err == nil
+}
+
+// isOption reports whether an extension is a custom option.
+func isOption(extension protoreflect.FieldDescriptor) bool {
+	return isProtobufs(extension.ContainingMessage().ParentFile().Path())
+}
+
+// hasOtherTypes reports whether a file declares a type that is no part of these options.
+func hasOtherTypes(file protoreflect.FileDescriptor, options []protoreflect.FieldDescriptor) bool {
+	others := file.Messages().Len() + file.Enums().Len()
+	seen := map[protoreflect.FullName]bool{}
+	for i := 0; i < len(options); i++ {
+		t := namedType(options[i])
+		if t == nil || seen[t.FullName()] || t.ParentFile().Path() != file.Path() {
+			continue
+		}
+		seen[t.FullName()] = true
+		if t.FullName().Parent() == file.Package() {
+			others--
+		}
+		if message, ok := t.(protoreflect.MessageDescriptor); ok {
+			options = append(options, fieldsIn(message)...)
+		}
+	}
+	return others > 0
+}
+
+// namedType returns the message or the enum of a field or of the values of a map, or nil.
+func namedType(field protoreflect.FieldDescriptor) protoreflect.Descriptor {
+	switch {
+	case field.IsMap():
+		return namedType(field.MapValue())
+	case field.Message() != nil:
+		return field.Message()
+	case field.Enum() != nil:
+		return field.Enum()
+	}
+	return nil
+}
+
+// fieldsIn returns all fields in a file or a message, at any depth.
+func fieldsIn(in container) []protoreflect.FieldDescriptor {
+	var fields []protoreflect.FieldDescriptor
+	if message, ok := in.(protoreflect.MessageDescriptor); ok && !message.IsMapEntry() {
+		for i := range message.Fields().Len() {
+			fields = append(fields, message.Fields().Get(i))
+		}
+	}
+	for i := range in.Messages().Len() {
+		fields = append(fields, fieldsIn(in.Messages().Get(i))...)
+	}
+	return fields
+}
+
+// extensionsIn returns all extensions in a file or a message, at any depth.
+func extensionsIn(in container) []protoreflect.FieldDescriptor {
+	var extensions []protoreflect.FieldDescriptor
+	for i := range in.Extensions().Len() {
+		extensions = append(extensions, in.Extensions().Get(i))
+	}
+	for i := range in.Messages().Len() {
+		extensions = append(extensions, extensionsIn(in.Messages().Get(i))...)
+	}
+	return extensions
+}
