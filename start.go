@@ -82,6 +82,25 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
+// CheckFiles returns the errors that Start would return for files: the state file, and the keys and certificates of
+// the transports. It opens no socket and changes no file, so it works while the node runs. Call Validate first.
+func (c Config) CheckFiles() error {
+	c = c.withDefaults()
+	_, err := readStateFile(c, func(f *stateFile, cause error) {
+		if c.Logger != nil {
+			c.Logger.Warn("state file not readable: the node will rename it, and start without it", "file", f.path, "error", cause)
+		}
+	})
+	for _, opener := range append([]transport.Opener{c.Transport}, c.AdditionalTransports...) {
+		if files, ok := opener.(interface {
+			CheckFiles(transport.LocalNode) error
+		}); ok {
+			err = errors.Join(err, files.CheckFiles(transport.LocalNode{NodeID: c.NodeID, Cluster: c.Cluster}))
+		}
+	}
+	return err
+}
+
 // resolver combines Seeds and Resolver.
 func (c Config) resolver() (discovery.Resolver, error) {
 	seeds, err := discovery.Seeds(c.Seeds...)

@@ -85,6 +85,10 @@ const maxStateBytes = 256 << 10
 // openStateFile reads the file. If it does not exist, this is the first start of the node. If it is
 // damaged, the node starts without it, because the other members remember its generation.
 func openStateFile(cfg Config, log *slog.Logger) (*stateFile, error) {
+	return readStateFile(cfg, func(f *stateFile, cause error) { f.setAside(log, cause) })
+}
+
+func readStateFile(cfg Config, onDamage func(*stateFile, error)) (*stateFile, error) {
 	f := &stateFile{
 		path: cfg.StateFile, stateContent: stateContent{Version: stateVersion, Cluster: cfg.Cluster, NodeID: cfg.NodeID},
 		signal: make(chan struct{}, 1),
@@ -111,7 +115,7 @@ func openStateFile(cfg Config, log *slog.Logger) (*stateFile, error) {
 	kept, err := readState(f.path)
 	switch {
 	case err != nil:
-		f.setAside(log, err)
+		onDamage(f, err)
 	case kept.Cluster != f.Cluster || kept.NodeID != f.NodeID:
 		return wrong("%w: %s belongs to node %q of cluster %q: use a separate file for each node", ErrWrongStateFile, f.path, kept.NodeID, kept.Cluster)
 	default:

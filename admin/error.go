@@ -28,6 +28,8 @@ const (
 	// CodeBadHost: the Host header of a TCP request is not this host. A web page
 	// in a browser can cause such requests.
 	CodeBadHost Code = "bad_host"
+	// CodeForeignOrigin: a browser has sent the request for a web page of another origin.
+	CodeForeignOrigin Code = "foreign_origin"
 	// CodeUnknownMember: the node does not know the member.
 	CodeUnknownMember Code = "unknown_member"
 	// CodeNotDead is hearsay.ErrNotDead.
@@ -57,6 +59,7 @@ var httpStatuses = map[Code]int{
 	CodeContentType:       http.StatusUnsupportedMediaType,
 	CodeTooLarge:          http.StatusRequestEntityTooLarge,
 	CodeBadRequest:        http.StatusBadRequest,
+	CodeForeignOrigin:     http.StatusForbidden,
 	CodeBadHost:           http.StatusMisdirectedRequest,
 	CodeUnknownMember:     http.StatusNotFound,
 	CodeNotDead:           http.StatusConflict,

@@ -69,6 +69,10 @@ var endpoints = map[string]map[string]endpoint{
 
 // ServeHTTP answers a request.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if isFromOtherPage(r) {
+		write(w, httpStatuses[CodeForeignOrigin], newError(CodeForeignOrigin, "a web page has made this request: use the hearsay command, or curl"))
+		return
+	}
 	if err := h.serve(w, r); err != nil {
 		failure := errorOf(err)
 		h.write(w, httpStatuses[failure.Code], failure)

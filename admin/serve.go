@@ -47,3 +47,11 @@ func requireLocalHost(handler http.Handler) http.Handler {
 		handler.ServeHTTP(w, r)
 	})
 }
+
+// isFromOtherPage reports whether a browser makes a request for a page of another origin. Even a link or a frame
+// could occupy a stream of events.
+func isFromOtherPage(r *http.Request) bool {
+	// The site is "none" for an address that the user has typed. Old browsers send only the origin.
+	site, origin := r.Header.Get("Sec-Fetch-Site"), r.Header.Get("Origin")
+	return site == "cross-site" || site == "same-site" || site == "" && origin != "" && !strings.HasSuffix(origin, "://"+r.Host)
+}

@@ -38,12 +38,18 @@ func TestServeRefusesOtherHostsInTCPRequests(t *testing.T) {
 		address: http.StatusOK, fmt.Sprintf("localhost:%d", port): http.StatusOK, "[::1]": http.StatusOK, "127.1.2.3": http.StatusOK,
 		"evil.example": http.StatusMisdirectedRequest, fmt.Sprintf("evil.example:%d", port): http.StatusMisdirectedRequest,
 		"192.0.2.1": http.StatusMisdirectedRequest, "localhost.evil.example": http.StatusMisdirectedRequest,
+		"localhost Sec-Fetch-Site cross-site": http.StatusForbidden, "localhost Sec-Fetch-Site same-site": http.StatusForbidden,
+		"localhost Origin http://localhost:3000": http.StatusForbidden, "localhost Origin null": http.StatusForbidden,
+		"localhost Sec-Fetch-Site none": http.StatusOK,
 	} {
 		r, err := http.NewRequestWithContext(testContext(t), http.MethodGet, "http://"+address+"/v1/members", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Host = host
+		words := strings.Fields(host) // the host, and a header with its value
+		if r.Host = words[0]; len(words) > 1 {
+			r.Header.Set(words[1], words[2])
+		}
 		answer, err := client.http.Do(r)
 		if err != nil {
 			t.Fatal(err)

@@ -47,6 +47,22 @@ func Listen(ctx context.Context, address string) (net.Listener, error) {
 	return listener, err
 }
 
+// CheckAddress returns the error of Listen for an address that is invalid, without listening.
+func CheckAddress(address string) error {
+	network, target, err := parseAddress(address)
+	if err == nil && network == "unix" {
+		return checkLength(target, len(target))
+	}
+	return err
+}
+
+func checkLength(path string, length int) error {
+	if length > maxSocketPath {
+		return fmt.Errorf("%w: the path %s is %d bytes too long for a socket: choose a shorter one", ErrAddress, path, length-maxSocketPath)
+	}
+	return nil
+}
+
 // listenUnix binds the socket in a directory that only its owner can enter. It
 // then sets the mode of the socket and moves it to path.
 func listenUnix(ctx context.Context, path string) (net.Listener, error) {
@@ -59,8 +75,8 @@ func listenUnix(ctx context.Context, path string) (net.Listener, error) {
 	}
 	defer os.RemoveAll(directory)
 	bound := filepath.Join(directory, "s")
-	if longest := max(len(path), len(bound)); longest > maxSocketPath {
-		return nil, fmt.Errorf("%w: the path %s is %d bytes too long for a socket: choose a shorter one", ErrAddress, path, longest-maxSocketPath)
+	if err := checkLength(path, max(len(path), len(bound))); err != nil {
+		return nil, err
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, "unix", bound)
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"runtime"
 	"strings"
+
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // DefaultPort is the port of a node whose configuration has no address.
@@ -60,7 +62,7 @@ func hostID() (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("is missing, and this host has no name (%w): give a node ID", err)
 	case name == "" || len(name) > 64:
-		return "", fmt.Errorf("is missing, and the host name %q has %d bytes: give a node ID of 1 to 64 bytes", abridge(name), len(name))
+		return "", fmt.Errorf("is missing, and the host name %q has %d bytes: give a node ID of 1 to 64 bytes", notation.Abridge(name), len(name))
 	case name == "localhost" || strings.HasPrefix(name, "localhost."):
 		return "", fmt.Errorf("is missing, and the host name %q is not unique: give a node ID", name)
 	}

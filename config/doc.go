@@ -54,6 +54,6 @@
 //	node.yaml:6: udp.listen: "n1:7946" is not an IP address with a port: …
 //	environment: HEARSAY_PROBE_INTERVAL: 1 has no unit: write 1s or 1ms
 //
-// docs/configuration.md lists all settings. It is generated from the table that
+// docs/configuration.md lists all settings and spellings. It is generated from the table that
 // this package uses to read them.
 package config

@@ -56,7 +56,23 @@ package ` + "`config`" + `.
   dot. An empty variable counts as not set. Lists are separated by commas.
 - **Shared file.** An application can keep its own settings in the same file. If the file
   has the top-level key ` + "`hearsay`" + `, all settings of this page are below it.
-- **Units.** Write durations like 100ms, 1.5s or 2m, and bytes like 1160, 64KiB or 4MiB.
+- **Spellings.** These rules hold for all sources. Names and words can have any case, and a name any marks
+  between its words: node_id, node-id, nodeId.
+
+  | | accepted | refused, with the forms that work |
+  |---|---|---|
+  | duration | 100ms, 1.5 s, 2 minutes, 1h 30m, 7d, PT5S | 5, 5M, 1,500s |
+  | bytes | 1160, 64KiB, 1.5 MiB, 4Mi, 1GiB | 64MB, 64k |
+  | number | 1000, 1_000, 1e3, "1000"; 0.05, 5 % | 1,000, 1.000 |
+  | true, false | yes, on, 1; no, off, 0 | |
+  | address | 10.0.0.1:7946, "[fd00::7]:7946", localhost; to listen also 7946 and :7946 | |
+  | list | [a, b], "a, b", JSON; addresses also with spaces or semicolons | |
+  | text | as it is written: 1.10 stays 1.10, and NO stays NO | |
+
+  Files may be UTF-8 or UTF-16, with any line ends. They may be indented by tabs or by spaces, but not by both.
+- **Warnings.** The node starts, and logs a warning, if a section belongs to a transport that it does not use, or a text
+  has quotes, outer spaces or a placeholder such as ${HOST}.
+- **Check.** With the flag -check, the agent checks the configuration and the files that it names, and does not start.
 - **File names.** A relative name is resolved against the directory of the configuration
   file.
 - **Errors.** A configuration is used only if all of it is valid. Otherwise every problem is

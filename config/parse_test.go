@@ -97,11 +97,11 @@ func TestServicesArePortsOrAddresses(t *testing.T) {
 
 func TestStateProblemsAreReportedAtTheirLine(t *testing.T) {
 	for source, want := range map[string]string{
-		"labels:\n  shard: 7\n": `hearsay.yaml:8: labels: entry "shard" is a number: put it in quotes, "7"`,
-		"labels: [rack]\n":      `hearsay.yaml:8: labels: "rack" has no name: write it like name=value`,
-		"labels: [a=b, a=c]\n":  `hearsay.yaml:8: labels: "a" is set twice`,
-		"labels:\n  a=b: c\n":   "hearsay.yaml:8: labels: entry 1: write a name without =",
-		"labels: rack\n":        "hearsay.yaml:8: labels: is text: write a line `name: value` for each",
+		"labels:\n  shard:\n":  `hearsay.yaml:8: labels: entry "shard" is empty: give a value`,
+		"labels: [rack]\n":     `hearsay.yaml:8: labels: "rack" has no name: write it like name=value`,
+		"labels: [a=b, a=c]\n": `hearsay.yaml:8: labels: "a" is set twice`,
+		"labels:\n  a=b: c\n":  "hearsay.yaml:8: labels: entry 1: write a name without =",
+		"labels: rack 7\n":     "hearsay.yaml:8: labels: is text: write a line `name: value` for each",
 		"state_budget: 1KiB\nroles: [" + strings.Repeat("x", 2000) + "]\n": "hearsay.yaml:8: state_budget: is 1024: Roles, Labels and AppVersion alone take 22",
 		"labels: [" + strings.Repeat("k", 100) + "=v]\n":                   "hearsay.yaml:8: labels: state: field too large",
 		"services:\n  http: 80800\n":                                       `hearsay.yaml:8: services: other members cannot reach http at "80800": give a port such as 8080`,

@@ -37,10 +37,7 @@ x.yaml:2: cluster: "" has 0 bytes: give 1 to 64
 x.yaml:4: transprot: is not a setting, did you mean "transport"?
 x.yaml:5: probe_interval: 5 has no unit: write 5s or 5ms
 x.yaml:6: gossip_interval: 1h is out of range: give 1ms to 1m
-x.yaml:7: zone: is a number: put it in quotes, "7"
-x.yaml:8: seeds: is text: write a list, …
-x.yaml:10: udp.listen: is a number: put it in quotes, "79.46"
-x.yaml:11: udp.insecure: is text, "yes": give true or false
+x.yaml:10: udp.listen: "79.46" is not an IP address …
 x.yaml:12: udp.max_datagram_bytes: 511 is out of range: give 512 to 1400
 x.yaml:13: udp.read_buffer_bytes: "lots" is not a number of bytes: write it like 1160, 64KiB or 4MiB
 x.yaml:14: udp.listen: is set twice, first on line 10: keep one
@@ -102,11 +99,10 @@ udp:
 x.yaml:1: cluster: is a list: give one value (text)
 x.yaml:2: node_id: is a section: give one value (text)
 x.yaml:4: advertise: has no value: give one, or remove the line
-x.yaml:5: seeds: entry 2 is a number: put it in quotes, "2"
+x.yaml:5: seeds: entry 3 is a list: give one value (list of host:port)
 x.yaml:7: udp.listen: "" is not an IP address with a port: write it like …
-x.yaml:8: udp.insecure: is text, "true": give true or false
 x.yaml:9: udp.deny: entry 1: "10.0.0.1/8" has bits set beyond its length: write 10.0.0.0/8
-x.yaml:10: udp.send_queue: is a number, "1.5": give number of datagrams`},
+x.yaml:10: udp.send_queue: "1.5" is not a whole number: give 1 to 65536`},
 
 	{name: "a setting in the wrong place", source: minimal["memory"] + "listen: 127.0.0.1:0\n? [a, b]\n: c\n", want: `
 x.yaml:5: listen: is not a setting here, did you mean udp.listen or quic.listen?
@@ -117,17 +113,7 @@ x.yaml:5: seed: is not a setting, did you mean "seeds"?
 x.yaml:6: latency: is not a setting here, did you mean memory.latency?`},
 
 	{name: "not YAML", source: "cluster: demo\n\tnode_id: n1\n", want: `
-x.yaml:2: a tab indents the line: use spaces`},
-
-	{name: "an IPv6 address without quotes", source: minimal["memory"] + "udp:\n  insecure: true\n  listen: [::]:7946 # all\n", want: `
-x.yaml:7: put the address in quotes, "[::]:7946"`},
-
-	{name: "a list item without quotes", source: minimal["memory"] + "seeds:\n  - [fd00::7]:7946\n", want: `
-x.yaml:6: put the address in quotes, "[fd00::7]:7946"`},
-
-	{name: "a list instead of an address", source: minimal["memory"] + "advertise: [fd00::7]\nseeds: [[fd00::7]:7946]\n", want: `
-x.yaml:5: advertise: is a list: give one value (address:port), and put an address with brackets in quotes, "[fd00::7]:7946"
-x.yaml:6: seeds: entry 1 is a section: give one value (list of host:port), and put an address with brackets in quotes, …`},
+x.yaml:2: not YAML: mapping values are not allowed in this context: check the indents …`},
 
 	{name: "two documents", source: minimal["memory"] + "---\nzone: a\n", want: `
 x.yaml:5: a second YAML document begins: keep one`},

@@ -4,11 +4,15 @@ import (
 	"fmt"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/hearsay-gossip/hearsay/internal/compat"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // TestReleasedSettings fails if a file or an environment that is valid in the released
@@ -50,7 +54,7 @@ func addValues(names compat.Names, name string, v reflect.Value) {
 // duration can improve, and so can a computed one. It adds a name for each word and each type of
 // YAML that the setting accepts.
 func describeSetting(names compat.Names, row setting) string {
-	for _, accepted := range row.yamlTypes {
+	for _, accepted := range acceptedTypes(row) {
 		names[row.key+" "+accepted] = "accepted"
 	}
 	if words := strings.TrimPrefix(row.typeName, "list of "); strings.Contains(words, ", ") {
@@ -76,9 +80,16 @@ func plainNumber(t *testing.T, text string) string {
 	if d, err := time.ParseDuration(text); err == nil {
 		return fmt.Sprint(d.Seconds())
 	}
-	n, err := parseBytes(strings.TrimSuffix(text, " bytes"))
+	n, err := notation.Bytes(strings.TrimSuffix(text, " bytes"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return fmt.Sprint(n)
+}
+
+// acceptedTypes returns the YAML types that a value of a setting may have.
+func acceptedTypes(row setting) []string {
+	return slices.DeleteFunc([]string{"!!str", "!!int", "!!float", "!!bool"}, func(tag string) bool {
+		return typeProblem(row, &yaml.Node{Kind: yaml.ScalarNode, Tag: tag}) != ""
+	})
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // setting is one row of the table: everything that is known about one setting.
@@ -28,8 +30,8 @@ type setting struct {
 	// hasNames is true for a list whose values are "name=value". In a file it may
 	// also be a mapping.
 	hasNames bool
-	// yamlTypes are the YAML types that a value may have.
-	yamlTypes []string
+	// isText: spaces and quotes are a part of the value.
+	isText bool
 	// description is one or more sentences for the documentation.
 	description string
 	// set parses values and stores the result; there is one value unless isList is
@@ -46,6 +48,12 @@ func (s setting) withDefault(description string) setting {
 // withValue sets a fixed default in the notation of a file.
 func (s setting) withValue(value string) setting {
 	s.defaultValue = value
+	return s
+}
+
+// asText marks a list whose entries are texts.
+func (s setting) asText() setting {
+	s.isText = true
 	return s
 }
 
@@ -100,11 +108,11 @@ func setList[T any](field func(*Settings) *[]T, parse func(string) (T, error)) f
 // text is a string of minBytes to maxBytes.
 func text(key string, minBytes, maxBytes int, field func(*Settings) *string, description string) setting {
 	return setting{
-		key: key, typeName: "text", yamlTypes: []string{"!!str"}, description: description,
+		key: key, typeName: "text", isText: true, description: description,
 		min: fmt.Sprint(minBytes), max: fmt.Sprintf("%d bytes", maxBytes),
 		set: setOne(field, func(value string) (string, error) {
 			if len(value) < minBytes || len(value) > maxBytes {
-				return "", fmt.Errorf("%q has %d bytes: give %d to %d", abridge(value), len(value), minBytes, maxBytes)
+				return "", fmt.Errorf("%q has %d bytes: give %d to %d", notation.Abridge(value), len(value), minBytes, maxBytes)
 			}
 			return value, nil
 		}),
@@ -114,17 +122,17 @@ func text(key string, minBytes, maxBytes int, field func(*Settings) *string, des
 // parseChoice returns a parse function that accepts the given words.
 func parseChoice[T ~string](words []string) func(string) (T, error) {
 	return func(value string) (T, error) {
-		if slices.Contains(words, value) {
-			return T(value), nil
+		if word := strings.ToLower(value); slices.Contains(words, word) {
+			return T(word), nil
 		}
-		return "", fmt.Errorf("%q is not one of %s%s", abridge(value), strings.Join(words, ", "), suggest(value, words))
+		return "", fmt.Errorf("%q is not one of %s%s", notation.Abridge(value), strings.Join(words, ", "), suggest(value, words))
 	}
 }
 
 // choice is one of several words.
 func choice[T ~string](key string, words []string, field func(*Settings) *T, description string) setting {
 	return setting{
-		key: key, typeName: strings.Join(words, ", "), yamlTypes: []string{"!!str"}, description: description,
+		key: key, typeName: strings.Join(words, ", "), description: description,
 		set: setOne(field, parseChoice[T](words)),
 	}
 }
@@ -132,7 +140,7 @@ func choice[T ~string](key string, words []string, field func(*Settings) *T, des
 // choices is a list of words out of several.
 func choices(key string, words []string, field func(*Settings) *[]string, description string) setting {
 	return setting{
-		key: key, typeName: "list of " + strings.Join(words, ", "), isList: true, yamlTypes: []string{"!!str"}, description: description,
+		key: key, typeName: "list of " + strings.Join(words, ", "), isList: true, description: description,
 		set: setList(field, parseChoice[string](words)),
 	}
 }
@@ -141,7 +149,7 @@ func choices(key string, words []string, field func(*Settings) *[]string, descri
 // of the configuration file.
 func file(key string, field func(*Settings) *string, description string) setting {
 	return setting{
-		key: key, typeName: "file", yamlTypes: []string{"!!str"}, description: description,
+		key: key, typeName: "file", description: description,
 		set: func(s *Settings, values []string) error {
 			if values[0] == "" {
 				return fmt.Errorf("the name is empty: name a file")
@@ -154,35 +162,30 @@ func file(key string, field func(*Settings) *string, description string) setting
 
 func boolean(key string, field func(*Settings) *bool, description string) setting {
 	return setting{
-		key: key, typeName: "true or false", defaultValue: "false", yamlTypes: []string{"!!bool"}, description: description,
-		set: setOne(field, func(value string) (bool, error) {
-			switch value {
-			case "true", "True", "TRUE": // the forms of YAML, which Ansible writes
-				return true, nil
-			case "false", "False", "FALSE":
-				return false, nil
-			}
-			return false, fmt.Errorf("%q is neither true nor false", abridge(value))
-		}),
+		key: key, typeName: "true or false", defaultValue: "false", description: description,
+		set: setOne(field, notation.Bool),
 	}
+}
+
+// rangeError returns the problem of a number that was parsed with the error err, or nil. The range is the
+// remedy, unless err has one.
+func rangeError(value string, err error, isInRange bool, least, most any) error {
+	switch {
+	case errors.Is(err, notation.ErrRange), err == nil && !isInRange:
+		return fmt.Errorf("%s is out of range: give %v to %v", notation.Abridge(value), least, most)
+	case err != nil && !strings.Contains(err.Error(), ": write "):
+		return fmt.Errorf("%w: give %v to %v", err, least, most)
+	}
+	return err
 }
 
 func duration(key string, least, most, defaultValue time.Duration, field func(*Settings) *time.Duration, description string) setting {
 	return setting{
 		key: key, typeName: "duration", min: formatDuration(least), max: formatDuration(most), defaultValue: formatDuration(defaultValue),
-		yamlTypes: []string{"!!str", "!!int", "!!float"}, description: description,
+		description: description,
 		set: setOne(field, func(value string) (time.Duration, error) {
-			if _, err := strconv.ParseFloat(value, 64); err == nil {
-				return 0, fmt.Errorf("%s has no unit: write %ss or %sms", abridge(value), abridge(value), abridge(value))
-			}
-			d, err := time.ParseDuration(strings.ReplaceAll(value, " ", ""))
-			if err != nil {
-				return 0, fmt.Errorf("%q is not a duration: write it like 100ms, 1.5s or 2m", abridge(value))
-			}
-			if d < least || d > most {
-				return 0, fmt.Errorf("%s is out of range: give %s to %s", value, formatDuration(least), formatDuration(most))
-			}
-			return d, nil
+			d, err := notation.Duration(value)
+			return d, rangeError(value, err, d >= least && d <= most, formatDuration(least), formatDuration(most))
 		}),
 	}
 }
@@ -191,18 +194,10 @@ func duration(key string, least, most, defaultValue time.Duration, field func(*S
 func number[T int | uint32 | uint64](key, unit string, least, most, defaultValue T, field func(*Settings) *T, description string) setting {
 	return setting{
 		key: key, typeName: strings.TrimSuffix("number of "+unit, " of "), min: fmt.Sprint(least), max: fmt.Sprint(most), defaultValue: fmt.Sprint(defaultValue),
-		yamlTypes: []string{"!!int"}, description: description,
+		description: description,
 		set: setOne(field, func(value string) (T, error) {
-			n, err := strconv.ParseInt(value, 10, 64)
-			switch {
-			case err != nil && isInteger(value):
-				return 0, fmt.Errorf("%s is out of range: give %d to %d", abridge(value), least, most)
-			case err != nil:
-				return 0, fmt.Errorf("%q is not a whole number: give %d to %d", abridge(value), least, most)
-			case n < 0 || uint64(n) < uint64(least) || uint64(n) > uint64(most):
-				return 0, fmt.Errorf("%d is out of range: give %d to %d", n, least, most)
-			}
-			return T(n), nil
+			n, err := notation.Int(value)
+			return T(n), rangeError(value, err, n >= 0 && uint64(n) >= uint64(least) && uint64(n) <= uint64(most), least, most)
 		}),
 	}
 }
@@ -211,16 +206,10 @@ func number[T int | uint32 | uint64](key, unit string, least, most, defaultValue
 func size(key string, least, most, defaultValue int, field func(*Settings) *int, description string) setting {
 	return setting{
 		key: key, typeName: "bytes", min: formatBytes(least), max: formatBytes(most), defaultValue: formatBytes(defaultValue),
-		yamlTypes: []string{"!!int", "!!str"}, description: description,
+		description: description,
 		set: setOne(field, func(value string) (int, error) {
-			n, err := parseBytes(value)
-			if err != nil {
-				return 0, err
-			}
-			if n < int64(least) || n > int64(most) {
-				return 0, fmt.Errorf("%s is out of range: give %s to %s", value, formatBytes(least), formatBytes(most))
-			}
-			return int(n), nil
+			n, err := notation.Bytes(value)
+			return int(n), rangeError(value, err, n >= int64(least) && n <= int64(most), formatBytes(least), formatBytes(most))
 		}),
 	}
 }
@@ -229,16 +218,10 @@ func size(key string, least, most, defaultValue int, field func(*Settings) *int,
 func fraction(key string, field func(*Settings) *float64, description string) setting {
 	return setting{
 		key: key, typeName: "fraction", min: "0", max: "1", defaultValue: "0",
-		yamlTypes: []string{"!!int", "!!float"}, description: description,
+		description: description,
 		set: setOne(field, func(value string) (float64, error) {
-			f, err := strconv.ParseFloat(value, 64)
-			if err != nil {
-				return 0, fmt.Errorf("%q is not a number: give 0 to 1", abridge(value))
-			}
-			if !(f >= 0 && f <= 1) { // also true for NaN
-				return 0, fmt.Errorf("%s is out of range: give 0 to 1", value)
-			}
-			return f, nil
+			f, err := notation.Fraction(value)
+			return f, rangeError(value, err, f >= 0 && f <= 1, 0, 1)
 		}),
 	}
 }
@@ -247,16 +230,16 @@ func fraction(key string, field func(*Settings) *float64, description string) se
 // without an IP address stands for all addresses.
 func listen(section string, field func(*Settings) *netip.AddrPort, description string) setting {
 	row := address(section+".listen", true, field, description+" Without a port, it is 7946.")
-	row.yamlTypes = append(row.yamlTypes, "!!int")
 	parse := row.set
 	row.set = func(s *Settings, values []string) error {
 		text := values[0]
 		if _, err := strconv.ParseUint(text, 10, 16); err == nil {
 			text = ":" + text
 		}
-		if port, ok := strings.CutPrefix(text, "localhost"); ok {
-			text = "127.0.0.1" + port
+		if port, ok := strings.CutPrefix(text, "*"); ok {
+			text = "[" + allAddresses().String() + "]" + port
 		}
+		text = withoutLocalhost(text)
 		if strings.HasPrefix(text, ":") && !strings.HasPrefix(text, "::") {
 			text = "[" + allAddresses().String() + "]" + text
 		}
@@ -268,6 +251,13 @@ func listen(section string, field func(*Settings) *netip.AddrPort, description s
 	return row
 }
 
+func withoutLocalhost(address string) string {
+	if host, _, _ := strings.Cut(address, ":"); strings.EqualFold(host, "localhost") {
+		return "127.0.0.1" + address[len(host):]
+	}
+	return address
+}
+
 func isAddressPort(text string) bool {
 	_, err := netip.ParseAddrPort(text)
 	return err == nil
@@ -277,15 +267,15 @@ func isAddressPort(text string) bool {
 // default.
 func address(key string, allowPortZero bool, field func(*Settings) *netip.AddrPort, description string) setting {
 	return setting{
-		key: key, typeName: "address:port", yamlTypes: []string{"!!str"}, description: description,
+		key: key, typeName: "address:port", description: description,
 		set: setOne(field, func(value string) (netip.AddrPort, error) {
-			text := value
-			if complete := discovery.WithPort(value, 0); allowPortZero && isAddressPort(complete) {
+			text := withoutLocalhost(value)
+			if complete := discovery.WithPort(text, 0); allowPortZero && isAddressPort(complete) {
 				text = complete
 			}
 			a, err := netip.ParseAddrPort(text)
 			if err != nil {
-				return a, fmt.Errorf("%q is not an IP address with a port: write it like 192.0.2.1:7946 or [2001:db8::1]:7946", abridge(value))
+				return a, fmt.Errorf("%q is not an IP address with a port: write it like 192.0.2.1:7946 or \"[2001:db8::1]:7946\"", notation.Abridge(value))
 			}
 			if a.Port() == 0 && !allowPortZero {
 				return a, fmt.Errorf("%q has port 0: give the port at which other nodes reach this node", value)
@@ -298,7 +288,7 @@ func address(key string, allowPortZero bool, field func(*Settings) *netip.AddrPo
 // textList is a list of strings. parse returns an entry, or its problem.
 func textList(key, typeName string, parse func(string) (string, error), field func(*Settings) *[]string, description string) setting {
 	return setting{
-		key: key, typeName: typeName, isList: true, yamlTypes: []string{"!!str"}, description: description,
+		key: key, typeName: typeName, isList: true, description: description,
 		set: setList(field, parse),
 	}
 }
@@ -309,16 +299,16 @@ func acceptAny(text string) (string, error) { return text, nil }
 // namedTexts is a mapping of names to texts.
 func namedTexts(key string, field func(*Settings) *map[string]string, description string) setting {
 	return setting{
-		key: key, typeName: "names with text", isList: true, hasNames: true, yamlTypes: []string{"!!str"}, description: description,
+		key: key, typeName: "names with text", isList: true, hasNames: true, isText: true, description: description,
 		set: func(s *Settings, values []string) error {
 			all := make(map[string]string, len(values))
 			for _, pair := range values {
 				name, value, ok := strings.Cut(pair, "=")
 				if !ok || name == "" {
-					return fmt.Errorf("%q has no name: write it like name=value", abridge(pair))
+					return fmt.Errorf("%q has no name: write it like name=value", notation.Abridge(pair))
 				}
 				if _, isRepeated := all[name]; isRepeated {
-					return fmt.Errorf("%q is set twice: keep one", abridge(name))
+					return fmt.Errorf("%q is set twice: keep one", notation.Abridge(name))
 				}
 				all[name] = value
 			}
@@ -331,21 +321,21 @@ func namedTexts(key string, field func(*Settings) *map[string]string, descriptio
 // namedAddresses is a mapping of names to ports or addresses. Package hearsay checks the values.
 func namedAddresses(key string, field func(*Settings) *map[string]string, description string) setting {
 	s := namedTexts(key, field, description)
-	s.typeName, s.yamlTypes = "names with port or address", []string{"!!int", "!!str"}
+	s.typeName = "names with port or address"
 	return s
 }
 
 // prefixes is a list of address prefixes.
 func prefixes(key string, field func(*Settings) *[]netip.Prefix, description string) setting {
 	return setting{
-		key: key, typeName: "list of prefixes", isList: true, yamlTypes: []string{"!!str"}, description: description,
+		key: key, typeName: "list of prefixes", isList: true, description: description,
 		set: setList(field, func(value string) (netip.Prefix, error) {
 			if a, err := netip.ParseAddr(value); err == nil {
 				return a.Prefix(a.BitLen())
 			}
 			p, err := netip.ParsePrefix(value)
 			if err != nil {
-				return p, fmt.Errorf("%q is not an address prefix: write it like 10.0.0.0/8 or 2001:db8::/32", abridge(value))
+				return p, fmt.Errorf("%q is not an address prefix: write it like 10.0.0.0/8 or 2001:db8::/32", notation.Abridge(value))
 			}
 			if p.Masked() != p {
 				return p, fmt.Errorf("%q has bits set beyond its length: write %s", value, p.Masked())

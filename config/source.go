@@ -1,8 +1,11 @@
 package config
 
 import (
-	"slices"
 	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // reader reads the values of several sources into one Settings and collects the
@@ -10,6 +13,7 @@ import (
 type reader struct {
 	settings *Settings
 	table    []setting
+	byKey    map[string]setting
 	report   report
 	// places contains the settings that a source has set. The last source counts.
 	places map[string]place
@@ -22,20 +26,33 @@ type place struct {
 	isReported bool
 }
 
-// find returns the setting with a key.
+// keyMarks are the characters between the words of a key.
+var keyMarks = strings.NewReplacer("_", "", "-", "", " ", "")
+
+// folded returns what node_id, node-id, nodeId and NODE_ID have in common.
+func folded(key string) string { return strings.ToLower(keyMarks.Replace(key)) }
+
+// find returns the setting with a key, in any spelling.
 func (r *reader) find(key string) (setting, bool) {
-	i := slices.IndexFunc(r.table, func(s setting) bool { return s.key == key })
-	if i < 0 {
-		return setting{}, false
+	if r.byKey == nil {
+		r.byKey = make(map[string]setting)
+		for _, s := range r.table {
+			r.byKey[folded(s.key)] = s
+		}
 	}
-	return r.table[i], true
+	s, ok := r.byKey[folded(key)]
+	return s, ok
 }
 
 // apply sets one setting, or reports the problem of its values.
 func (r *reader) apply(s setting, values []string, at Problem) {
+	values = s.cleaned(values)
 	if err := s.set(r.settings, values); err != nil {
 		r.reportSetting(s.key, at, err.Error())
 		return
+	}
+	for _, value := range values[:min(len(values), maxSuggestions)] {
+		r.warnAboutText(s, value, at)
 	}
 	r.places[s.key] = place{Problem: at, isReported: r.places[s.key].isReported}
 }
@@ -102,10 +119,39 @@ func (r *reader) readFlags(pairs []string) {
 	}
 }
 
-// split splits the value of a list at its commas and trims the spaces.
+// cleaned returns values without spaces and quotes around them, and the entries of a list one by one. Texts stay
+// as they are.
+func (s setting) cleaned(values []string) []string {
+	if s.isText {
+		return values
+	}
+	if !s.isList {
+		return []string{notation.Trim(values[0])}
+	}
+	words := []string{}
+	for _, value := range values {
+		found := notation.Words(value)
+		if len(found) == 0 {
+			found = []string{value} // an empty entry is a problem
+		}
+		words = append(words, found...)
+	}
+	return words
+}
+
+// split splits a list that is given as one text. Texts are separated by commas, or in the form of YAML and JSON.
 func (s setting) split(value string) []string {
 	if !s.isList {
 		return []string{value}
+	}
+	if !s.isText {
+		return notation.Words(value)
+	}
+	var document yaml.Node
+	if yaml.Unmarshal([]byte(value), &document) == nil && len(document.Content) == 1 && document.Content[0].Style == yaml.FlowStyle {
+		if values, problem := scalars(s, document.Content[0]); problem == "" {
+			return values
+		}
 	}
 	values := []string{}
 	for part := range strings.SplitSeq(value, ",") {

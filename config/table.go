@@ -60,7 +60,7 @@ func nodeSettings() []setting {
 func stateSettings() []setting {
 	return []setting{
 		textList("roles", "list of text", acceptAny, func(s *Settings) *[]string { return &s.Node.Roles },
-			"The roles of the node. All members see them, and the application can change them."),
+			"The roles of the node. All members see them, and the application can change them.").asText(),
 		namedTexts("labels", func(s *Settings) *map[string]string { return &s.Node.Labels },
 			"Further properties of the node, each with a name. All members see them, and the application can change them."),
 		text("app_version", 0, 256, func(s *Settings) *string { return &s.Node.AppVersion },

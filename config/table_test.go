@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // values are texts in and around the range of a numeric setting.
@@ -28,8 +30,8 @@ func valuesOf(t *testing.T, row setting) (values, bool) {
 	case row.typeName == "fraction":
 		return values{row.min, row.max, "-0.0001", fmt.Sprint(parseFloat(t, row.max) + 0.0001), "-1", "0", true}, true
 	case row.min != "" && row.typeName != "text":
-		least, err1 := parseBytes(row.min)
-		most, err2 := parseBytes(row.max)
+		least, err1 := notation.Bytes(row.min)
+		most, err2 := notation.Bytes(row.max)
 		if err1 != nil || err2 != nil {
 			t.Fatal(err1, err2)
 		}
@@ -113,9 +115,6 @@ func TestEverySettingIsDocumented(t *testing.T) {
 		}
 		if row.defaultValue == "" && !row.isRequired && !row.isList {
 			t.Errorf("%s has no default and is not required", row.key)
-		}
-		if len(row.yamlTypes) == 0 {
-			t.Errorf("%s accepts no YAML type", row.key)
 		}
 		if section := row.section(); section != "" && !slices.Contains(transportNames, section) {
 			t.Errorf("%s is in the section of an unknown transport", row.key)

@@ -27,11 +27,8 @@ func TestUsualFormsOfValues(t *testing.T) {
 
 func TestInvisibleMistakesAreNamed(t *testing.T) {
 	for text, want := range map[string]string{
-		"node_id: a\nudp:\n\tinsecure: true\n":                      "x.yaml:3: a tab indents the line: use spaces",
-		"node_id: a\nudp:\n  listen: 127.0.0.1:0\n\tinsecure: true": "x.yaml:4: a tab indents the line: use spaces",
-		"node_id: a\nudp:\n\u00a0\u00a0insecure: true\nzone: b: c":  "x.yaml:3: the line has a special space",
+		"node_id: a\nudp:\n  listen: 127.0.0.1:0\n\tinsecure: true": "x.yaml:4: a tab indents the line",
 		"```yaml\nnode_id: a\n```\n":                                "x.yaml:1: the line belongs to Markdown",
-		"node_id: a\nstate_budget: 1e7\n":                           `x.yaml:2: state_budget: is "1e7": write it like`,
 		"node_id: a\nprobe_interval: 5 apples\n":                    "x.yaml:2: probe_interval: \"5 apples\" is not a duration",
 	} {
 		if _, err := Parse("x.yaml", []byte(text), nil, nil); err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "\n") {

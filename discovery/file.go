@@ -6,14 +6,15 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
 // maxFileBytes is the greatest size of a file: about 40,000 lines.
 const maxFileBytes = 1 << 20
 
-// File is a resolver that reads seeds from a text file. Each line contains one
-// seed in the format of DNS.Names. Text after a # is a comment, and empty lines
+// File is a resolver that reads seeds from a text file. Each line contains seeds
+// in the format of DNS.Names, separated by commas or spaces. Text after a # is a comment, and empty lines
 // are ignored.
 //
 // The file may change while the node runs. To replace it, write a new file and
@@ -31,7 +32,7 @@ type File struct {
 // line causes an error with the line number, and Resolve still returns the
 // addresses of the others.
 func (f File) Resolve(ctx context.Context) ([]netip.AddrPort, error) {
-	text, err := smallfile.Read(f.Path, maxFileBytes)
+	text, err := smallfile.ReadText(f.Path, maxFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("discovery: seeds file: %w", err)
 	}
@@ -43,8 +44,7 @@ func (f File) Resolve(ctx context.Context) ([]netip.AddrPort, error) {
 	line := 0
 	for content := range strings.Lines(string(text)) {
 		line++
-		content, _, _ = strings.Cut(content, "#")
-		if name := strings.TrimSpace(content); name != "" {
+		for _, name := range notation.Words(notation.Line(content)) {
 			if f.Port != 0 {
 				name = WithPort(name, f.Port)
 			}

@@ -48,7 +48,7 @@ type nodeFlags struct {
 
 func (f *nodeFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.address, "admin", "", adminHelp)
-	flags.DurationVar(&f.timeout, "timeout", defaultTimeout, "the maximum `time` of the command")
+	durationVar(flags, &f.timeout, "timeout", defaultTimeout, "the maximum `time` of the command")
 }
 
 // connect returns a client of the node. The caller closes it.

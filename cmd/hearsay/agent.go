@@ -39,6 +39,7 @@ type agent struct {
 	web          string
 	logFormat    string
 	leaveTimeout time.Duration
+	isCheck      bool
 }
 
 func agentCommand() *cobra.Command {
@@ -68,6 +69,7 @@ Exit codes:
 "hearsay leave" and SIGTERM give code 0 when all members have confirmed the leave.`,
 		Example: `  hearsay agent
   hearsay agent -join seed-1.example.com -key /etc/hearsay/keys
+  hearsay agent -config node.yaml -check
   hearsay agent -config node.yaml -metrics :9746 -web 127.0.0.1:9747`,
 		RunE: func(c *cobra.Command, _ []string) error { return a.start(c) },
 	}
@@ -102,8 +104,9 @@ func (a *agent) register(flags *pflag.FlagSet) {
 	flags.StringVar(&a.address, "admin", "", adminHelp)
 	flags.StringVar(&a.metrics, "metrics", "", "serve /metrics, /healthz and /readyz to other hosts at this `address`, such as :9746")
 	flags.StringVar(&a.web, "web", "", "serve the live page to browsers on this host at this `address`, such as "+pageAddress)
+	flags.BoolVar(&a.isCheck, "check", false, "check the configuration and the files that it names, and do not start: exit code 0 or 78")
 	flags.StringVar(&a.logFormat, "log", "text", "the `format` of the log: text or json")
-	flags.DurationVar(&a.leaveTimeout, "leave-timeout", admin.DefaultLeaveTimeout, "the maximum `time` to announce the leave")
+	durationVar(flags, &a.leaveTimeout, "leave-timeout", admin.DefaultLeaveTimeout, "the maximum `time` to announce the leave")
 }
 
 // check checks the flags, and sets the default of -admin.
@@ -114,7 +117,12 @@ func (a *agent) check() (err error) {
 	if a.leaveTimeout <= 0 || a.leaveTimeout > admin.MaxLeaveTimeout {
 		return usagef("-leave-timeout %v: give a duration above 0 and up to %v", a.leaveTimeout, admin.MaxLeaveTimeout)
 	}
-	if a.address, err = adminAddress(a.address, true); err != nil || a.metrics == "" {
+	if a.web != "" {
+		if err := checkPageAddress(a.web); err != nil {
+			return err
+		}
+	}
+	if a.address, err = adminAddress(a.address, !a.isCheck); err != nil || a.metrics == "" {
 		return err
 	}
 	_, port, err := net.SplitHostPort(a.metrics)
@@ -198,6 +206,9 @@ func (a *agent) start(c *cobra.Command) error {
 	cfg, err := a.configuration(log)
 	if err != nil {
 		return invalidConfig(err)
+	}
+	if a.isCheck {
+		return a.checkOnly(ctx, cfg, c.OutOrStdout())
 	}
 	// Listen before the node starts: if the address is in use, the same node is
 	// probably running.

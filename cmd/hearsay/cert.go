@@ -37,7 +37,7 @@ type certFlags struct {
 func (c *certFlags) register(flags *pflag.FlagSet, validity time.Duration) {
 	flags.StringVar(&c.cluster, "cluster", "", "the `name` of the cluster, as in the configuration of its nodes (required)")
 	flags.StringVar(&c.dir, "dir", ".", "the `directory` of the files; created if it is missing")
-	flags.DurationVar(&c.validity, "validity", validity, "the validity of the certificate, such as 24h")
+	durationVar(flags, &c.validity, "validity", validity, "the validity of the certificate, such as 24h")
 	flags.BoolVar(&c.force, "force", false, "replace files that exist")
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/discovery"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 )
@@ -63,7 +64,7 @@ func (c *clusterFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.certFile, "cert", "", "with QUIC, the `file` of the observer's certificate, PEM (default quic.cert_file, with -id for {node_id})")
 	flags.StringVar(&c.keyFile, "key", "", "with QUIC, the `file` of its private key, PEM (default quic.key_file, with -id for {node_id})")
 	flags.Func("seed", "a further seed for the observer, `host` or host:port (repeatable)", addSeeds(&c.seeds))
-	flags.DurationVar(&c.timeout, "timeout", cmp.Or(c.timeout, defaultTimeout), "the maximum `time` to wait for the cluster")
+	durationVar(flags, &c.timeout, "timeout", cmp.Or(c.timeout, defaultTimeout), "the maximum `time` to wait for the cluster")
 }
 
 // check checks the flags, and sets the default of -admin.
@@ -286,12 +287,11 @@ func isInCluster(n *admin.Identity) bool { return n.Joined && n.Ended == "" }
 // starts a cluster of its own.
 func addSeeds(seeds *[]string) func(string) error {
 	return func(list string) error {
-		for seed := range strings.SplitSeq(list, ",") {
-			if seed = strings.TrimSpace(seed); seed == "" {
-				return errors.New("an address is empty: give a host name or an IP address")
-			}
-			*seeds = append(*seeds, seed)
+		words := notation.Words(list)
+		if len(words) == 0 {
+			return errors.New("an address is empty: give a host name or an IP address")
 		}
+		*seeds = append(*seeds, words...)
 		return nil
 	}
 }

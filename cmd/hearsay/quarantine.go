@@ -41,7 +41,7 @@ nodes still see the member. Repeat the command on each node that you want to pro
 		return err
 	})
 	registerTarget(c.Flags(), &target)
-	c.Flags().DurationVar(&d, "for", 0, "the `duration` of the quarantine (required)")
+	durationVar(c.Flags(), &d, "for", 0, "the `duration` of the quarantine (required)")
 	return c
 }
 

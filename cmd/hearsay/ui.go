@@ -54,15 +54,22 @@ they happen. The page changes nothing. Only browsers on this host can open it.` 
 
 // listenPage opens the listener of the live page. Its address must be a loopback one.
 func listenPage(ctx context.Context, address string) (net.Listener, error) {
-	parsed, err := netip.ParseAddrPort(address)
-	if err != nil || !parsed.Addr().Unmap().IsLoopback() {
-		return nil, usagef("-web %q: give a loopback address with its port, such as %s; for remote access, use ssh -L", address, pageAddress)
+	if err := checkPageAddress(address); err != nil {
+		return nil, err
 	}
 	listener, err := admin.Listen(ctx, "tcp://"+address)
 	if err != nil {
 		return nil, fmt.Errorf("-web: %w", err)
 	}
 	return listener, nil
+}
+
+func checkPageAddress(address string) error {
+	parsed, err := netip.ParseAddrPort(address)
+	if err != nil || !parsed.Addr().Unmap().IsLoopback() {
+		return usagef("-web %q: give a loopback address with its port, such as %s; for remote access, use ssh -L", address, pageAddress)
+	}
+	return nil
 }
 
 // pageURL returns the URL of a live page.

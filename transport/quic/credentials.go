@@ -76,12 +76,19 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 	return &credentials{certificate: pair, authorities: authorities}, nil
 }
 
+// CheckFiles returns the error that Open would return for the certificates and the key of a node.
+// hearsay.Config.CheckFiles calls it.
+func (c Config) CheckFiles(node transport.LocalNode) error {
+	_, err := loadCredentials(c, node.Cluster, node.NodeID, time.Now())
+	return err
+}
+
 // maxPEMBytes is the largest size of a file. The certificates of all authorities that Linux
 // distributions trust are a quarter of it.
 const maxPEMBytes = 1 << 20
 
 func readPEM(field, file string) ([]byte, error) {
-	content, err := smallfile.Read(file, maxPEMBytes)
+	content, err := smallfile.ReadText(file, maxPEMBytes)
 	if err != nil {
 		cause, advice := err, "give a file with certificates or keys in PEM"
 		switch {

@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 // maxKeyFileBytes is the largest size of a key file. Eight keys with comments need
@@ -32,8 +34,8 @@ func ReadKeyFile(name string) ([]Key, error) {
 	number := 0
 	for line := range strings.Lines(string(content)) {
 		number++
-		text, _, _ := strings.Cut(line, "#")
-		if text = strings.TrimSpace(text); text == "" {
+		text := notation.Line(line)
+		if text == "" {
 			continue
 		}
 		key, err := ParseKey(text)
@@ -55,7 +57,7 @@ func ReadKeyFile(name string) ([]Key, error) {
 }
 
 func readSecret(name string) ([]byte, error) {
-	content, err := smallfile.Read(name, maxKeyFileBytes)
+	content, err := smallfile.ReadText(name, maxKeyFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: copy the file from another node of the cluster; for a new cluster, create it with \"hearsay keygen -file %s\"", err, name)
 	}
@@ -82,4 +84,16 @@ func (k *Keyring) Load(name string) error {
 		return err
 	}
 	return k.Replace(keys[0], keys[1:]...)
+}
+
+// CheckFiles returns the error that Open would return for the key file. hearsay.Config.CheckFiles calls it.
+func (c Config) CheckFiles(transport.LocalNode) error {
+	if c.KeyFile == "" {
+		return nil
+	}
+	keys, err := ReadKeyFile(c.KeyFile)
+	if err == nil {
+		_, err = NewKeyring(keys[0], keys[1:]...)
+	}
+	return err
 }

@@ -90,11 +90,11 @@ func (p Pair) Write(dir string, overwrite bool) error {
 // Read reads the authority of a cluster from dir.
 func Read(cluster, dir string) (*Authority, error) {
 	pair := Pair{Name: "ca"}
-	certificate, err := smallfile.Read(pair.CertFile(dir), maxBytes)
+	certificate, err := smallfile.ReadText(pair.CertFile(dir), maxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("authority in %s: %w", dir, err)
 	}
-	private, err := smallfile.Read(pair.KeyFile(dir), maxBytes)
+	private, err := smallfile.ReadText(pair.KeyFile(dir), maxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("authority in %s: %w", dir, err)
 	}

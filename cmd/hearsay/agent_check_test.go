@@ -1,0 +1,54 @@
+package main
+
+import (
+	"bytes"
+	"net"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	inUse, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inUse.Close()
+	for name, content := range map[string]string{
+		"keys":      "\ufeff# from Notepad\r\"AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\"\r",
+		"seeds":     "\ufeffa.invalid, b.invalid\r\n- 127.0.0.1:7\r\n",
+		"bad-seeds": "a.invalid\n127.0.0.1 7000\n10.0.0.256\n",
+		"damaged":   "{",
+		"foreign":   `{"version":1,"cluster":"hearsay","node_id":"n2"}`,
+	} {
+		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const quic = "-set additional_transports=quic -set quic.listen=127.0.0.1:0 -set quic.cert_file=keys -set quic.key_file=keys -set quic.ca_file=keys"
+	for _, test := range []struct {
+		flags, want string
+		code        int
+	}{
+		{"-key keys -set seeds_file=seeds -leave-timeout 5sec", `node "n1" in cluster "hearsay" is valid`, 0},
+		{"-set state_file=damaged", "will rename it", 0},
+		{"-set quic.listen=7947", "write transport: quic", 0},
+		{"-key seeds", "seeds:1: the key is not base64", 78},
+		{"-set seeds_file=bad-seeds", "bad-seeds:2: ", 78},
+		{"-set seeds_file=bad-seeds", "bad-seeds:3: ", 78},
+		{"-set state_file=foreign", `belongs to node "n2"`, 78},
+		{quic, "contains no certificate", 78},
+		{"-admin tcp://192.0.2.1:1", "-admin: ", 78},
+		{"-web 9747", "give a loopback address", 2},
+	} {
+		var out bytes.Buffer
+		args := strings.Fields("agent -check -id n1 -admin tcp://127.0.0.1:0 -listen " + inUse.LocalAddr().String() + " " + test.flags)
+		if code := run(t.Context(), args, &out, &out); code != test.code || !strings.Contains(out.String(), test.want) {
+			t.Errorf("%s: exit code %d, want %d and %q in:\n%s", test.flags, code, test.code, test.want, &out)
+		}
+	}
+	if _, err := os.Stat("damaged"); err != nil {
+		t.Errorf("the check has changed a file: %v", err)
+	}
+}

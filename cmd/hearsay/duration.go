@@ -1,0 +1,26 @@
+package main
+
+import (
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/hearsay-gossip/hearsay/internal/notation"
+)
+
+// durationValue is a flag that accepts a duration as the configuration does.
+type durationValue time.Duration
+
+func durationVar(flags *pflag.FlagSet, d *time.Duration, name string, value time.Duration, usage string) {
+	*d = value
+	flags.Var((*durationValue)(d), name, usage)
+}
+
+func (d *durationValue) Set(text string) error {
+	parsed, err := notation.Duration(text)
+	*d = durationValue(parsed)
+	return err
+}
+
+func (d *durationValue) String() string { return time.Duration(*d).String() }
+func (*durationValue) Type() string     { return "duration" }
