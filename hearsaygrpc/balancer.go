@@ -29,7 +29,11 @@ type pickerBuilder struct{}
 func (pickerBuilder) Build(info base.PickerBuildInfo) balancer.Picker {
 	p := &picker{connections: map[string]balancer.SubConn{}}
 	for connection, to := range info.ReadySCs {
-		m, _ := to.Address.Attributes.Value(memberKey{}).(member)
+		m, isMember := to.Address.Attributes.Value(memberKey{}).(member)
+		if !isMember {
+			return base.NewErrPicker(status.Errorf(codes.Internal,
+				"hearsaygrpc: %s is not the address of a member, but of a proxy (HTTPS_PROXY) or from another resolver: use DialOptions, or add grpc.WithNoProxy()", to.Address.Addr))
+		}
 		if m.shards == nil {
 			return base.NewErrPicker(status.Error(codes.Internal, "hearsaygrpc: "+PolicyOwner+" needs a placement: pass it to NewResolver"))
 		}

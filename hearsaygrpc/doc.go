@@ -12,22 +12,19 @@
 //
 // A client finds all servers through its own node, which may be an observer:
 //
-//	conn, err := grpc.NewClient("hearsay:///users",
-//		grpc.WithResolvers(hearsaygrpc.NewResolver(node, nil)),
-//		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`),
-//		…
-//	)
+//	conn, err := grpc.NewClient("hearsay:///users", hearsaygrpc.DialOptions(node, nil,
+//		grpc.WithTransportCredentials(credentials),
+//		grpc.WithAuthority("users.example.com"),
+//	)...)
+//
+// With TLS, the authority is the name in the certificates of the servers. Its default is the name of the service.
 //
 // # Requests to the owner of a key
 //
 // With a placement and the load balancing policy of this package, each request goes to the owner
 // of its key:
 //
-//	conn, err := grpc.NewClient("hearsay:///users",
-//		grpc.WithResolvers(hearsaygrpc.NewResolver(node, shards)),
-//		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"hearsay_owner": {}}]}`),
-//		…
-//	)
+//	conn, err := grpc.NewClient("hearsay:///users", hearsaygrpc.DialOptions(node, shards, …)...)
 //	…
 //	user, err := users.Get(hearsaygrpc.WithKey(ctx, []byte(id)), &pb.GetRequest{Id: id})
 //

@@ -4,19 +4,38 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/attributes"
+	"google.golang.org/grpc/resolver"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/placement"
-	"google.golang.org/grpc/attributes"
-	"google.golang.org/grpc/resolver"
 )
 
 // Scheme is the scheme of targets, such as "hearsay:///users" for the service "users".
 const Scheme = "hearsay"
 
+// DialOptions returns the options for grpc.NewClient with a target such as "hearsay:///users", followed by more:
+// the resolver, and the policy "hearsay_owner" with a placement or "round_robin" if shards is nil. Members are
+// reached directly, also if HTTPS_PROXY is set.
+func DialOptions(node *hearsay.Node, shards *placement.Shards, more ...grpc.DialOption) []grpc.DialOption {
+	policy := PolicyOwner
+	if shards == nil {
+		policy = "round_robin"
+	}
+	return append([]grpc.DialOption{
+		grpc.WithResolvers(NewResolver(node, shards)),
+		grpc.WithDefaultServiceConfig(fmt.Sprintf(`{"loadBalancingConfig": [{%q: {}}]}`, policy)),
+		grpc.WithNoProxy(),
+	}, more...)
+}
+
 // NewResolver returns a resolver for grpc.WithResolvers. It finds the available members that offer
-// a service, see hearsay.Config.Services.
+// a service, see hearsay.Config.Services. If the node has joined and there is none, requests fail, unless they have
+// grpc.WaitForReady. DialOptions has this resolver.
 //
 // The policy "hearsay_owner" needs a placement on the same node. Otherwise shards is nil.
 func NewResolver(node *hearsay.Node, shards *placement.Shards) resolver.Builder {
@@ -45,6 +64,11 @@ func (b *builder) Build(target resolver.Target, client resolver.ClientConn, _ re
 	r := &memberResolver{builder: b, service: target.Endpoint(), client: client, stop: stop}
 	go func() {
 		for range roster {
+			r.update()
+		}
+	}()
+	go func() {
+		if b.node.WaitJoined(ctx) == nil {
 			r.update()
 		}
 	}()
@@ -81,6 +105,7 @@ func (r *memberResolver) update() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var state resolver.State
+	isJoined := r.node.Joined() // before the members are read
 	for m := range r.node.Members() {
 		address, ok := m.Service(r.service)
 		// A member that hands over its shards is not available, but still their owner.
@@ -90,9 +115,25 @@ func (r *memberResolver) update() {
 			})
 		}
 	}
-	if len(state.Addresses) > 0 { // otherwise requests would fail before the node has joined
+	if len(state.Addresses) > 0 {
 		_ = r.client.UpdateState(state) // an error only asks for an earlier ResolveNow
+	} else if isJoined {
+		r.client.ReportError(fmt.Errorf("hearsaygrpc: no available member offers the service %q: the members offer %q", r.service, r.offered()))
 	}
+}
+
+// offered returns the names of the services of all available members.
+func (r *memberResolver) offered() []string {
+	var names []string
+	for m := range r.node.Members() {
+		for _, service := range m.Services {
+			if m.Available() {
+				names = append(names, service.Name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // ResolveNow implements resolver.Resolver. The addresses are always up to date.

@@ -1,6 +1,8 @@
 // Package otel exports the metrics of a node to OpenTelemetry. It is a module of its own, so
 // that programs without OpenTelemetry do not depend on it.
 //
+//	go get github.com/hearsay-gossip/hearsay/otel
+//
 //	import hearsayotel "github.com/hearsay-gossip/hearsay/otel"
 //
 //	registration, err := hearsayotel.Register(provider, node)
@@ -14,13 +16,6 @@
 //
 // OpenTelemetry's exporter for Prometheus restores the names of package status, and adds _total
 // to the three counters of a histogram.
-//
-// There is no release yet. Add the module from a clone in the folder ../hearsay, as
-// docs/getting-started.md adds hearsay:
-//
-//	go mod edit -require github.com/hearsay-gossip/hearsay/otel@v0.0.0 \
-//	    -replace github.com/hearsay-gossip/hearsay/otel=../hearsay/otel
-//	go mod tidy
 package otel
 
 import (
@@ -42,10 +37,11 @@ const scope = "github.com/hearsay-gossip/hearsay/otel"
 // once, and between collections there is no cost. After the end of the node, collections
 // return the last values. To stop the export, call Unregister of the result.
 //
-// The scope of the metrics has the attribute hearsay.node, the node ID. Several nodes of a
-// process can therefore use the same provider.
+// Each sample and the scope have the attribute hearsay.node, the node ID. So the series of two nodes differ,
+// also in one process, and behind a receiver of OTLP that drops the scope.
 func Register(provider metric.MeterProvider, node *hearsay.Node) (metric.Registration, error) {
-	meter := provider.Meter(scope, metric.WithInstrumentationAttributes(attribute.String("hearsay.node", node.ID())))
+	id := attribute.String("hearsay.node", node.ID())
+	meter := provider.Meter(scope, metric.WithInstrumentationAttributes(id))
 	collect := status.Collector(node)
 	var instruments []metric.Float64Observable
 	var observables []metric.Observable
@@ -61,9 +57,9 @@ func Register(provider metric.MeterProvider, node *hearsay.Node) (metric.Registr
 	registration, err := meter.RegisterCallback(func(ctx context.Context, observer metric.Observer) error {
 		for i, m := range collect(ctx) {
 			for _, sample := range m.Samples {
-				attributes := make([]attribute.KeyValue, len(sample.Labels))
-				for j, label := range sample.Labels {
-					attributes[j] = attribute.String(label.Name, label.Value)
+				attributes := []attribute.KeyValue{id}
+				for _, label := range sample.Labels {
+					attributes = append(attributes, attribute.String(label.Name, label.Value))
 				}
 				observer.ObserveFloat64(instruments[i], sample.Value, metric.WithAttributes(attributes...))
 			}

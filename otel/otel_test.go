@@ -69,7 +69,11 @@ func samples(t *testing.T, scope metricdata.ScopeMetrics) map[string]float64 {
 			t.Errorf("%s has no description", m.Name)
 		}
 		for _, point := range points {
-			values[name+"{"+point.Attributes.Encoded(attribute.DefaultEncoder())+"}"] = point.Value
+			labels, node := point.Attributes.Filter(attribute.NewDenyKeysFilter("hearsay.node"))
+			if !slices.Equal(node, scope.Scope.Attributes.ToSlice()) {
+				t.Errorf("%s names the node by %v", m.Name, node)
+			}
+			values[name+"{"+labels.Encoded(attribute.DefaultEncoder())+"}"] = point.Value
 		}
 	}
 	return values

@@ -17,6 +17,8 @@ type Metric struct {
 	IsCounter bool
 	// Samples can be empty. Each has different labels.
 	Samples []Sample
+	// HistogramHelp is the help of the histogram that the metric is a part of, or empty.
+	HistogramHelp string
 }
 
 // Sample is a value of a Metric.
@@ -41,11 +43,16 @@ func Collector(node *hearsay.Node) func(ctx context.Context) []Metric {
 
 func metricsOf(s *snapshot) []Metric {
 	metrics := make([]Metric, 0, len(families))
+	var histogramHelp string
 	for _, f := range families {
 		if f.kind == histogram {
+			histogramHelp = f.help
 			continue // its parts follow
 		}
 		m := Metric{Name: prefix + f.name, Help: f.help, IsCounter: f.kind == counter || f.kind == part}
+		if f.kind == part {
+			m.HistogramHelp = histogramHelp
+		}
 		if f.kind == info {
 			m.Name += suffixes[info]
 		}

@@ -19,6 +19,8 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
+      - name: Check that make tag has made the tag
+        run: grep -F "hearsay $GITHUB_REF_NAME" otel/go.mod
       - run: make ci
       - run: make release-archives
       - name: Check that the programs have the version of the tag
