@@ -177,7 +177,7 @@ func (s *Shards) Close() {
 }
 
 // Update reads the view and the state of the node, and computes the owners again if an input
-// has changed. Only users of New call it.
+// has changed. Users of Open need not call it.
 func (s *Shards) Update() {
 	s.updating.Lock()
 	defer s.updating.Unlock()

@@ -91,7 +91,7 @@ func (s *Service) record(sh *shard, key string, fence uint64) {
 
 // hasCopies reports whether as many members have the data as there are owners.
 func (s *Service) hasCopies(sh *shard) bool {
-	owners := s.shards.Table().OwnersOf(sh.number)
+	owners := s.table().OwnersOf(sh.number)
 	return 1+len(sh.followers()) >= min(s.copies, len(owners))
 }
 

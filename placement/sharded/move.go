@@ -87,9 +87,33 @@ func (s *Service) table() *table {
 		for _, m := range current.Members() {
 			t.ready[m.ID] = m.Ready
 		}
+		s.forgetRestarted(current)
 		s.latest.Store(t)
 	}
 	return t
+}
+
+// forgetRestarted forgets the copies of members that have started again. They lack all that was sent to them.
+func (s *Service) forgetRestarted(t *placement.Table) {
+	view := s.node.View()
+	var restarted []string
+	s.mu.Lock()
+	for id, known := range s.generations {
+		if m, _ := view.Get(id); m.Generation != known {
+			restarted = append(restarted, id)
+			delete(s.generations, id)
+		}
+	}
+	for _, member := range t.Members() {
+		m, _ := view.Get(member.ID)
+		s.generations[member.ID] = m.Generation
+	}
+	s.mu.Unlock()
+	for _, id := range restarted {
+		for _, sh := range s.all {
+			sh.forget(id)
+		}
+	}
 }
 
 // check looks at all shards after a change of the owners or the holders, and once a second.
@@ -197,7 +221,7 @@ func (s *Service) pass(sh *shard, to string) bool {
 // mayDrop reports whether another member may drop its data, because the owners have it. It is for the
 // holder.
 func (s *Service) mayDrop(sh *shard, id string) bool {
-	owners := s.shards.Table().OwnersOf(sh.number)
+	owners := s.table().OwnersOf(sh.number)
 	if slices.Contains(owners, id) {
 		return false
 	}

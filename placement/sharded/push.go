@@ -174,6 +174,9 @@ func (s *Service) receive(ctx context.Context, m *hearsayv1.ShardPush) (*hearsay
 func (s *Service) merge(sh *shard, m *hearsayv1.ShardPush) (hasChanged bool, err error) {
 	sh.mu.Lock()
 	sender := sh.peers[m.Sender]
+	if sender.copy != 0 && sender.copy != m.Copy { // it has started again, or has dropped its data
+		delete(sh.peers, m.Sender)
+	}
 	hasAll := sh.changes == 0 || sender.copy == m.Copy && sender.sent == sh.changes
 	sh.mu.Unlock()
 	for i := range m.Entries {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"testing"
 	"time"
@@ -271,10 +272,10 @@ func TestRollingRestartLosesNothing(t *testing.T) {
 	}
 }
 
-// restart is a planned restart, as a fault for Disturb. As in a rolling restart, one member stops at a time.
+// restart is a planned restart, as a fault for Disturb. As in a rolling restart, the next member stops when the last one is back.
 func (c *cluster) restart(n *sim.Node, d time.Duration) {
 	s := c.services[n.ID()]
-	if s == nil || !n.Running() || c.stopping != nil && c.stopping.Running() && c.services[c.stopping.ID()] == c.stopped {
+	if s == nil || !n.Running() || c.stopping != nil && (c.services[c.stopping.ID()] == c.stopped || !c.stopping.Joined()) {
 		return
 	}
 	c.stopping, c.stopped = n, s
@@ -373,4 +374,33 @@ func TestCrashLosesNothingWithTwoCopies(t *testing.T) {
 			t.Errorf("the slowest request took %v", c.slowest)
 		}
 	})
+}
+
+// The second owner has sent everything to an earlier copy of the holder.
+func TestHolderWithANewCopyGetsItsDataAgain(t *testing.T) {
+	c := simulate(t, 1, 4, 2)
+	c.load(20, time.Second, c.Now()+5*time.Second)
+	c.run(7 * time.Second)
+	s := c.services["n1"]
+	for _, sh := range s.all {
+		if s.holds(sh) {
+			maps.DeleteFunc(c.stores["n1"], func(key string, _ []byte) bool { return s.shardOf(key) == sh })
+			sh.entries, sh.copy, sh.peers = entries{}, s.newCopy(), map[string]peer{}
+		}
+	}
+	c.settle()
+}
+
+func TestCopiesOfAnEarlierProcessDoNotCount(t *testing.T) {
+	c := simulate(t, 1, 4, 2)
+	last := c.services["n1"].lastCopy
+	c.Nodes()[1].CrashFor(10 * time.Second)
+	c.run(10 * time.Second)
+	s := c.services["n0"]
+	c.until(func() bool { _, isBack := s.table().ready["n1"]; return isBack })
+	for _, sh := range s.all {
+		if p := sh.peer("n1"); p.copy != 0 && p.copy <= last {
+			t.Errorf("shard %d relies on %+v", sh.number, p)
+		}
+	}
 }
