@@ -20,8 +20,8 @@ import (
 //
 //  1. It receives the verdict (handleRecord, override). Each envelope to a dead member has it, and members
 //     contact the dead from time to time (lifecycle.reconnect).
-//  2. If no member reaches its endpoints, it waits until one does (hold, reached). If the verdict may be
-//     wrong, it asks others (inquire). One that no user has seen is only refuted.
+//  2. If the verdict may be wrong, it asks others (inquire). One that no user has seen is only refuted. If no
+//     member reaches its endpoints, it waits until one does (hold, reached).
 //  3. It begins a delay (died, returnDelay), and refutes. Its record is live again, with the status
 //     Returning, which all views show as Dead.
 //  4. At the end of the delay, it wants a member to agree with its table, and then publishes Up (step).
@@ -149,12 +149,12 @@ func (o *ownRecord) handleRecord(rec *hearsayv1.NodeRecord) {
 func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 	self := o.table.Self()
 	outranked := records.LastOutranked(records.Incarnation(rec.Incarnation), rec.Verdict)
-	switch {
-	case rec.Verdict != hearsayv1.VerdictNone && outranked >= self.Incarnation() && !o.isReached():
-		o.hold(outranked, true)
-	case rec.Verdict != hearsayv1.VerdictNone && outranked >= self.Incarnation() && o.isDoubtful(rec):
+	switch isDead := rec.Verdict != hearsayv1.VerdictNone && outranked >= self.Incarnation(); {
+	case isDead && o.isDoubtful(rec):
 		o.inquire(outranked)
-	case rec.Verdict != hearsayv1.VerdictNone && outranked >= self.Incarnation():
+	case isDead && !o.isReached():
+		o.hold(outranked, true)
+	case isDead:
 		o.died(rec)
 		o.refute(outranked)
 	case outranked > self.Incarnation():
@@ -265,7 +265,7 @@ const inquired = 3
 
 // isDoubtful reports whether nothing confirms a verdict against this node.
 func (o *ownRecord) isDoubtful(verdict *hearsayv1.NodeRecord) bool {
-	return o.stage == stageUp && !o.delay.isOut() && verdict.GoneSeconds == 0 && o.silences.recent(o.now).length == 0
+	return o.stage == stageUp && !o.delay.isOut() && !o.isExcluded && verdict.GoneSeconds == 0 && o.silences.recent(o.now).length == 0
 }
 
 // inquire asks others for their verdict against this node.
@@ -275,6 +275,9 @@ func (o *ownRecord) inquire(charged records.Incarnation) {
 		return
 	}
 	o.inquiry.endsAt = o.now.Add(min(max(o.patience(), o.rtt.Timeout()), o.cfg.ProbeInterval/2))
+	if !o.isReached() {
+		o.doubt()
+	}
 	asked := slices.Clone(o.pickPeers(inquired, nil))
 	gone := o.table.Gone()
 	for i := range min(inquired, len(gone)) {
@@ -284,6 +287,16 @@ func (o *ownRecord) inquire(charged records.Incarnation) {
 		if to, ok := o.route(e); ok && e.Verdict() != hearsayv1.VerdictRemoved {
 			o.updates.sendProbe(to, o.random.sequence())
 		}
+	}
+}
+
+// endInquiry refutes a verdict that no member has confirmed, unless none has reached this node either.
+func (o *ownRecord) endInquiry() {
+	charged := o.inquiry.charged
+	if o.inquiry = (inquiry{}); o.isReached() {
+		o.refute(charged)
+	} else {
+		o.hold(charged, true)
 	}
 }
 
@@ -314,7 +327,7 @@ func (o *ownRecord) step(wall time.Time) Instant {
 		o.renew(0)
 	}
 	if o.inquiry.endsAt != 0 && o.now >= o.inquiry.endsAt {
-		o.refute(o.inquiry.charged)
+		o.endInquiry()
 	}
 	if o.inquiry.endsAt != 0 {
 		replaceAt = min(replaceAt, o.inquiry.endsAt)

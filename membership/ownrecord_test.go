@@ -787,3 +787,18 @@ func TestNodeRestartsAtAnotherAddress(t *testing.T) {
 		})
 	}
 }
+
+// After a split, a member may have had no probe for a while. That alone must not make it believe the other side.
+func TestUnprobedMemberRefutesAWrongVerdictUnseen(t *testing.T) {
+	c := formed(t, 4712, 6, nil)
+	n := c.nodes[2]
+	rec := n.table.Self().Record()
+	kill(&rec)
+	n.own.reach.reachedAt = 0
+	c.hearsay(n, c.nodes[0], rec)
+	c.step(n)
+	c.run(5*time.Second, nil)
+	if n.Stats().Refutations != 1 || slices.ContainsFunc(n.events, isDead) {
+		t.Errorf("%d refutations, events %v", n.Stats().Refutations, eventsOf[MemberStatusChanged](n))
+	}
+}
