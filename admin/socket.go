@@ -50,10 +50,16 @@ func Listen(ctx context.Context, address string) (net.Listener, error) {
 // CheckAddress returns the error of Listen for an address that is invalid, without listening.
 func CheckAddress(address string) error {
 	network, target, err := parseAddress(address)
-	if err == nil && network == "unix" {
-		return checkLength(target, len(target))
+	if err != nil || network != "unix" {
+		return err
 	}
-	return err
+	if _, err := os.Stat(filepath.Dir(target)); err != nil {
+		return fmt.Errorf("admin: the directory of the socket must exist and be writable: %w", err)
+	}
+	if found, err := os.Lstat(target); err == nil && (found.Mode().IsRegular() || found.IsDir()) {
+		return fmt.Errorf("%w: %s exists and is no socket: choose another path", ErrAddress, target)
+	}
+	return checkLength(target, len(target))
 }
 
 func checkLength(path string, length int) error {

@@ -15,8 +15,10 @@ var (
 	spaceIndent = regexp.MustCompile(`(?m)^\t* [ \t]*[^\s#]`)
 	// blankLine has nothing but spaces, and perhaps a comment.
 	blankLine = regexp.MustCompile(`(?m)^[ \t]+(#.*)?$`)
-	// repairable matches texts in quotes, which stay as they are, special spaces, and what may be an IPv6 address.
-	repairable = regexp.MustCompile(`"[^"\n]*"|'[^'\n]*'|[\pZ\p{Cf}\t]|[\w=/]*\[[\w:.%-]*\](?::\d+)?|[\w=/.:%-]+`)
+	// specialSpace and bareValue also match texts in quotes, which stay as they are.
+	specialSpace = regexp.MustCompile(`"[^"\n]*"|'[^'\n]*'|[\pZ\p{Cf}\t]`)
+	// bareValue is the start of a value or of an entry, and what may be an IPv6 address there.
+	bareValue = regexp.MustCompile(`"[^"\n]*"|'[^'\n]*'|([:-] +|, *|\[ *)(\[[\w.%-]*:[\w:.%-]*\](?::\d+)?|[[:xdigit:]:]*::[\w:./]*)`)
 )
 
 // repaired returns a file without the mistakes that YAML refuses although their meaning is clear: tabs, special
@@ -27,14 +29,15 @@ func repaired(source []byte) []byte {
 	if tabIndent.Match(source) && spaceIndent.Match(source) {
 		return source
 	}
-	return repairable.ReplaceAllFunc(source, func(part []byte) []byte {
-		switch text := string(part); {
-		case len(bytes.TrimSpace(part)) == 0:
+	source = specialSpace.ReplaceAllFunc(source, func(part []byte) []byte {
+		if len(bytes.TrimSpace(part)) == 0 {
 			return []byte(" ")
-		case len(bytes.TrimFunc(part, notation.IsSpace)) == 0:
-			return nil
-		case needsQuotes(text):
-			return strconv.AppendQuote(nil, text)
+		}
+		return bytes.TrimFunc(part, notation.IsSpace)
+	})
+	return bareValue.ReplaceAllFunc(source, func(part []byte) []byte {
+		if match := bareValue.FindSubmatch(part); needsQuotes(string(match[2])) {
+			return strconv.AppendQuote(bytes.Clone(match[1]), string(match[2]))
 		}
 		return part
 	})

@@ -330,7 +330,7 @@ func prefixes(key string, field func(*Settings) *[]netip.Prefix, description str
 	return setting{
 		key: key, typeName: "list of prefixes", isList: true, description: description,
 		set: setList(field, func(value string) (netip.Prefix, error) {
-			if a, err := netip.ParseAddr(value); err == nil {
+			if a, err := netip.ParseAddr(strings.Trim(value, "[]")); err == nil {
 				return a.Prefix(a.BitLen())
 			}
 			p, err := netip.ParsePrefix(value)

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+	"io"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -47,6 +49,9 @@ func (r *reader) find(key string) (setting, bool) {
 // apply sets one setting, or reports the problem of its values.
 func (r *reader) apply(s setting, values []string, at Problem) {
 	values = s.cleaned(values)
+	if last := r.places[s.key]; last.Line > 0 && at.Line > 0 {
+		r.warn(at, "replaces the value on line %d: keep one", last.Line)
+	}
 	if err := s.set(r.settings, values); err != nil {
 		r.reportSetting(s.key, at, err.Error())
 		return
@@ -148,7 +153,8 @@ func (s setting) split(value string) []string {
 		return notation.Words(value)
 	}
 	var document yaml.Node
-	if yaml.Unmarshal([]byte(value), &document) == nil && len(document.Content) == 1 && document.Content[0].Style == yaml.FlowStyle {
+	decoder := yaml.NewDecoder(strings.NewReader(value))
+	if decoder.Decode(&document) == nil && errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) && document.Content[0].Style == yaml.FlowStyle {
 		if values, problem := scalars(s, document.Content[0]); problem == "" {
 			return values
 		}

@@ -100,6 +100,7 @@ func TestFileAsEditorsAndTemplatesSaveIt(t *testing.T) {
 	for source, want := range map[string]string{
 		with("  insecure", "\tinsecure"): ":6: a tab indents", with("- ", "-"): ":2: seeds: is text", with("ö", "\xf6"): ":1: the line is not UTF-8",
 		with("id: ", "id = "): ":1: write a colon", "node_id:n1": ":1: write a colon", file + "nodeID: n2": "is set twice",
+		file + "\t\n  listen: [::]:1\n  allow: [::1]\nzone: rack ::1": "Zone:rack ::1 ", file + `labels: '{"a":"1"},b=2'`: "has no name",
 		file + "roles:\n  web\n  db": "roles: is text", file + "zone: !vault 0123": "another program must replace",
 	} {
 		if got := outcome(source, nil, nil); !strings.Contains(got, want) {
@@ -110,13 +111,16 @@ func TestFileAsEditorsAndTemplatesSaveIt(t *testing.T) {
 
 func TestSettingsWithoutTheirEffectAreLoggedOnce(t *testing.T) {
 	for source, want := range map[string]string{
-		"quic:\n  listen: 7947\n  ca_file: ca": "node.yaml:2: quic.listen: the settings of quic have no effect, because the node runs over udp: to use them, write transport: quic",
-		"zone: ${ZONE}":                        "nothing in it is replaced",
-		"cluster: “prod”":                      "without them, write prod",
-		"seeds: [10.0.0.256]":                  "no host name",
-		"hearsay:\ncluster: prod":              "indent the settings",
-		"":                                     "is empty",
-		"udp: {listen: localhost}":             "",
+		"quic:\n  listen: 7947\n  ca_file: ca":            "node.yaml:2: quic.listen: the settings of quic have no effect, because the node runs over udp: to use them, write transport: quic",
+		"zone: ${ZONE}":                                   "nothing in it is replaced",
+		"cluster: “prod”":                                 "without them, write prod",
+		"seeds: [10.0.0.256]":                             "no host name",
+		"hearsay:\ncluster: prod":                         "indent the settings",
+		"roles: ['\"a']":                                  "is one entry",
+		"udp.listen: localhost\nudp: {listen: localhost}": "replaces the value on line 1",
+		"advertise: fd00::1:7946":                         "[fd00::1]:7946",
+		"":                                                "is empty",
+		"udp: {listen: localhost}":                        "",
 	} {
 		s, err := Parse("node.yaml", []byte(source), nil, []string{"node_id=n1"})
 		if err != nil {

@@ -41,6 +41,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -86,6 +87,9 @@ type command struct {
 	options     codegen.Options
 }
 
+// attached matches a flag that its value follows directly, as in protoc.
+var attached = regexp.MustCompile(`^(-[IM])([^=])`)
+
 func parseArgs(args []string, stderr io.Writer) (*command, error) {
 	c := &command{}
 	flags := flag.NewFlagSet("hearsay-gen", flag.ContinueOnError)
@@ -111,9 +115,7 @@ func parseArgs(args []string, stderr io.Writer) (*command, error) {
 	})
 	args = slices.Clone(args)
 	for i, arg := range args {
-		if folder, ok := strings.CutPrefix(arg, "-I"); ok && folder != "" && folder[0] != '=' { // as in protoc
-			args[i] = "-I=" + folder
-		}
+		args[i] = attached.ReplaceAllString(strings.Replace(arg, "--proto_path", "-I", 1), "$1=$2")
 	}
 	if err := flags.Parse(args); err != nil {
 		return nil, err
@@ -149,7 +151,7 @@ func (c *command) run() error {
 }
 
 func (c *command) generate() error {
-	c.options.Root = codegen.FolderPath(c.out)
+	c.options.Root, c.options.HasCode = codegen.FolderPath(c.out), codegen.CodeFinder()
 	for _, folder := range c.imports {
 		if err := c.addImports(folder); err != nil {
 			return fmt.Errorf("hearsay-gen: -I: %w", err)

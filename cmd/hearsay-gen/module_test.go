@@ -59,6 +59,17 @@ func TestSchemasOfOtherProjects(t *testing.T) {
 			others: map[string]string{"schema/google/protobuf/any.proto": "an old copy", "schema/b.proto": proto3 + `import "google/protobuf/any.proto";`},
 			code:   `"example.test/app/gen/google/protobuf"`,
 		},
+		"file that another run has generated": {
+			source: proto3 + `import "b/b.proto"; message A { B b = 1; }`, code: `"example.test/app/shared"`,
+			others: map[string]string{"schema/b/b.proto": proto3 + `option go_package = "example.test/app/shared"; message B {}`, "shared/descriptor.hearsay.go": "package shared"},
+		},
+		"folder of another package":    {source: proto3, others: map[string]string{"gen/app/doc.go": "package own"}, problem: `"example.test/app/gen/app;own"`},
+		"name that Go does not import": {source: proto3 + "package init; message A {}", code: "package initpb\n"},
+		"vendor":                       {source: proto3, others: map[string]string{"schema/vendor/v1/b.proto": proto3}, problem: "the name vendor: rename the folder"},
+		"file under two paths": {
+			source: proto3 + `import "schema/b.proto";`, others: map[string]string{"schema/b.proto": proto3 + "message B {}"},
+			flags: "--proto_path=.", problem: "under two paths",
+		},
 		"missing import": {source: usesRPC, problem: "if it is DIR/google/rpc/status.proto, add the flag -I DIR"},
 		"internal package": {
 			source: proto3 + `import "b/internal/b.proto"; message A { B b = 1; }`,

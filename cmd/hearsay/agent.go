@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,7 @@ func (a *agent) register(flags *pflag.FlagSet) {
 
 // check checks the flags, and sets the default of -admin.
 func (a *agent) check() (err error) {
-	if a.logFormat != "text" && a.logFormat != "json" {
+	if a.logFormat = strings.ToLower(a.logFormat); a.logFormat != "text" && a.logFormat != "json" {
 		return usagef("-log %q: give text or json", a.logFormat)
 	}
 	if a.leaveTimeout <= 0 || a.leaveTimeout > admin.MaxLeaveTimeout {
@@ -122,9 +123,14 @@ func (a *agent) check() (err error) {
 			return err
 		}
 	}
-	if a.address, err = adminAddress(a.address, !a.isCheck); err != nil || a.metrics == "" {
+	// The folder of the default is made at the start.
+	if a.address = cmp.Or(a.address, os.Getenv(adminVariable)); !a.isCheck {
+		a.address, err = adminAddress(a.address, true)
+	}
+	if err != nil || a.metrics == "" {
 		return err
 	}
+	a.metrics = strings.TrimPrefix(a.metrics, "*")
 	_, port, err := net.SplitHostPort(a.metrics)
 	if _, notNumber := strconv.ParseUint(port, 10, 16); err != nil || notNumber != nil {
 		return usagef("-metrics %q: give an address with its port, such as :9746", a.metrics)
@@ -190,7 +196,7 @@ func (a *agent) checkLoopback(s *config.Settings, log *slog.Logger) error {
 func isRemote(seed string) bool {
 	host, _, _ := net.SplitHostPort(discovery.WithPort(seed, config.DefaultPort))
 	ip, err := netip.ParseAddr(host)
-	return host != "localhost" && (err != nil || !ip.IsLoopback())
+	return !strings.EqualFold(host, "localhost") && (err != nil || !ip.IsLoopback())
 }
 
 // start starts the node and serves it until it has ended.

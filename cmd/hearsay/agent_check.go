@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/netip"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -22,8 +23,11 @@ func (a *agent) checkOnly(ctx context.Context, cfg hearsay.Config, stdout io.Wri
 		_, err := file.Resolve(ctx)
 		problems = append(problems, err)
 	}
-	if err := admin.CheckAddress(a.address); err != nil {
+	if err := admin.CheckAddress(a.address); err != nil && a.address != "" {
 		problems = append(problems, fmt.Errorf("-admin: %w", err))
+	}
+	if _, port, _ := net.SplitHostPort(a.web); port != "" && port != "0" && (a.metrics == a.web || a.metrics == ":"+port || a.address == "tcp://"+a.web) {
+		problems = append(problems, fmt.Errorf("-web has the port %s of -metrics or -admin: give another one", port))
 	}
 	if err := errors.Join(problems...); err != nil {
 		return invalidConfig(err)

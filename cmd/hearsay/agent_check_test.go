@@ -40,6 +40,8 @@ func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
 		{"-set state_file=foreign", `belongs to node "n2"`, 78},
 		{quic, "contains no certificate", 78},
 		{"-admin tcp://192.0.2.1:1", "-admin: ", 78},
+		{"-admin unix:///missing/admin.sock", "must exist", 78},
+		{"-web 127.0.0.1:9747 -metrics :9747", "give another one", 78},
 		{"-web 9747", "give a loopback address", 2},
 	} {
 		var out bytes.Buffer

@@ -23,6 +23,8 @@ type BuildOptions struct {
 	Module string
 	// Root is the import path of the output folder, if it is known. It decides the paths of all generated packages.
 	Root string
+	// HasCode reports whether a package has code of this generator already. It may be nil.
+	HasCode func(importPath string) bool
 }
 
 // SetPackage sets the Go package of a .proto file, "path" or "path;name".

@@ -80,6 +80,9 @@ func (b *builder) placeFiles(files []protoreflect.FileDescriptor) {
 	}
 	for _, file := range inFolder {
 		at := b.folderPath(file)
+		if given, err := ParseImportPath(goPackageOption(file)); err == nil && (given.Name == "main" || given.Path == at) {
+			names[at] = cmp.Or(names[at], given.Name)
+		}
 		names[at] = cmp.Or(names[at], packageName(file))
 		b.places[file.Path()], b.requested[file.Path()] = place{ImportPath{at, names[at]}, true}, true
 	}
@@ -96,7 +99,14 @@ func (b *builder) givenPackage(file protoreflect.FileDescriptor) (given string, 
 	if value, ok := b.option(file, optionGoPackage); ok {
 		return value.String(), true
 	}
-	return goPackageOption(file), isHearsays(file.Path())
+	given = goPackageOption(file)
+	return given, isHearsays(file.Path()) || b.isGeneratedElsewhere(file, given)
+}
+
+// isGeneratedElsewhere reports whether another run has written the package that is given to a file.
+func (b *builder) isGeneratedElsewhere(file protoreflect.FileDescriptor, given string) bool {
+	at, _, _ := strings.Cut(given, ";")
+	return b.settings.HasCode != nil && at != b.folderPath(file) && module.CheckImportPath(at) == nil && b.settings.HasCode(at)
 }
 
 func goPackageOption(file protoreflect.FileDescriptor) string {
@@ -108,6 +118,9 @@ func goPackageOption(file protoreflect.FileDescriptor) string {
 func (b *builder) folderPath(file protoreflect.FileDescriptor) string {
 	return path.Join(cmp.Or(b.settings.Root, b.settings.Module, "example.com/app/gen"), path.Dir(file.Path()))
 }
+
+// specialNames are names of packages that Go does not import.
+var specialNames = newScope("main", "init", "documentation")
 
 var majorVersion = regexp.MustCompile(`^v\d`)
 
@@ -122,7 +135,7 @@ func packageName(file protoreflect.FileDescriptor) string {
 		own = string(file.Package().Parent().Name()) + own
 	}
 	for _, name := range []string{name, own} {
-		if parsed, err := ParseImportPath(strings.Trim(name, ".")); err == nil {
+		if parsed, err := ParseImportPath(strings.Trim(name, ".")); err == nil && !specialNames[parsed.Name] {
 			return parsed.Name
 		}
 	}
@@ -199,9 +212,12 @@ func (b *builder) checkPath(file protoreflect.FileDescriptor) {
 	at := b.places[file.Path()]
 	isInFolder := b.settings.Root != "" && b.requested[file.Path()]
 	err := module.CheckImportPath(at.Path)
+	if strings.Contains(at.Path, "/vendor/") {
+		err = fmt.Errorf("the Go tools import nothing from %q, because of the name vendor", at.Path)
+	}
 	switch {
 	case at.Name == "": // it has a problem already
-	case isInFolder && at.Path != b.folderPath(file):
+	case isInFolder && at.Path != b.folderPath(file) && !b.isGeneratedElsewhere(file, at.Path):
 		b.atPackage(file, "the Go package is %q, but its code is written to %q: change -out, write %q, or use %s",
 			at.Path, b.folderPath(file), b.suggestedPackage(file), b.suggestedFlag(file))
 	case isInFolder && err != nil:

@@ -218,7 +218,7 @@ func (f *findings) take() Problems {
 func problemAt(found reporter.ErrorWithPos) Problem {
 	at := found.GetPosition()
 	message := found.Unwrap().Error()
-	return Problem{File: at.Filename, Line: at.Line, Column: at.Col, Message: message + remedy(message)}
+	return Problem{File: at.Filename, Line: at.Line, Column: at.Col, Message: message + remedy(at.Filename, message)}
 }
 
 var (
@@ -228,7 +228,7 @@ var (
 )
 
 // remedy returns the advice that follows a message of the compiler, or "".
-func remedy(message string) string {
+func remedy(file, message string) string {
 	switch option := unknownOption.FindStringSubmatch(message); {
 	case option != nil && strings.Contains(message, "leading dot"):
 		return fmt.Sprintf(": write (.%s)", option[1])
@@ -238,10 +238,19 @@ func remedy(message string) string {
 		return fmt.Sprintf(": add import %q;", optionsFile)
 	case takenNumber.MatchString(message):
 		return fmt.Sprintf(": import %q instead of %q, and write (hearsay.v1.message).state, (hearsay.v1.field).max_items and so on", annotationsFile, optionsFile)
+	case isSameFile(file, message):
+		return ": the file is read under two paths: let -schema be the folder at which the paths of the imports begin"
 	case strings.Contains(message, "proto2 requires"):
 		return ": " + syntaxAdvice
 	}
 	return ""
+}
+
+// isSameFile reports whether a message says that a symbol is also defined in a file whose path ends like this one.
+func isSameFile(file, message string) bool {
+	_, other, ok := strings.Cut(message, " already defined at ")
+	other, _, _ = strings.Cut(other, ":")
+	return ok && (strings.HasSuffix(file, "/"+other) || strings.HasSuffix(other, "/"+file))
 }
 
 // open opens a .proto file by its import path.

@@ -184,7 +184,9 @@ func TestPluginRefusesOnlyWhatNeedsCode(t *testing.T) {
 		"field.proto":    proto3 + `option go_package = "github.com/acme/app"; import "two.proto"; message B { Two two = 1; }`,
 		"foreign.proto":  proto3 + `option go_package = "github.com/acme/app"; import "other.proto"; message C { Other other = 1; }`,
 		"relative.proto": proto3 + `option go_package = "./pb"; import "hearsay/v1/metadata.proto";`,
-		"word.proto":     proto3 + `option go_package = "pb";`,
+		"role.proto": proto3 + `option go_package = "github.com/acme/role"; import "google/protobuf/descriptor.proto"; enum Role { NONE = 0; }
+			extend google.protobuf.MethodOptions { Role role = 50001; }`,
+		"word.proto": proto3 + `option go_package = "pb";`,
 	} {
 		fsys[name] = &fstest.MapFile{Data: []byte(source)}
 	}
@@ -194,6 +196,7 @@ func TestPluginRefusesOnlyWhatNeedsCode(t *testing.T) {
 		"none.proto":                "none.proto:1:1: " + noSyntaxRefused,
 		"context.proto":             "3 files, <nil>",
 		"hearsay/v1/metadata.proto": "0 files, <nil>",
+		"role.proto":                "2 files, <nil>",
 		"field.proto":               "field B.two: type Two is proto2",
 		"foreign.proto":             `generate other.proto too, with the option Mother.proto=`,
 		"relative.proto":            `relative.proto:2:1: "./pb" is no Go import path`,

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/mod/module"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hearsay-gossip/hearsay/schema"
@@ -45,9 +46,18 @@ func (b *builder) selectFiles(s *Schema) []protoreflect.FileDescriptor {
 			b.problems.refuseProto2(file)
 		case len(options) == 0 || hasOtherTypes(file, options):
 			add(file)
+		case b.settings.isPlugin && b.canHaveCode(file): // a field in another call of the plugin may have its types
+			add(file)
 		}
 	}
 	return slices.DeleteFunc(all, func(file protoreflect.FileDescriptor) bool { return !hasCode[file.Path()] })
+}
+
+// canHaveCode reports whether a file has types, a Go package, and no field that is refused.
+func (b *builder) canHaveCode(file protoreflect.FileDescriptor) bool {
+	given, _ := b.givenPackage(file)
+	return file.Messages().Len()+file.Enums().Len() > 0 && module.CheckImportPath(strings.Split(given, ";")[0]) == nil &&
+		!slices.ContainsFunc(fieldsIn(file), func(d protoreflect.FieldDescriptor) bool { return unsupported(d) != "" })
 }
 
 // closure returns the files and all their imports. Each file follows its imports.

@@ -2,10 +2,15 @@ package codegen
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"go/build"
+	"go/parser"
+	"go/token"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -51,6 +56,7 @@ func (p *plan) check(file File) {
 	if dir := path.Dir(file.Path); !slices.Contains(p.dirs, dir) {
 		p.dirs = append(p.dirs, dir)
 		p.checkDir(filepath.Join(p.out, filepath.FromSlash(dir)))
+		p.checkPackage(filepath.Join(p.out, filepath.FromSlash(dir)), file)
 	}
 	switch own, err := isGenerated(name); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -67,6 +73,32 @@ func (p *plan) checkDir(dir string) {
 	for _, other := range others {
 		p.errs = append(p.errs, fmt.Errorf("%s was written by another generator and has types of the same names: choose another output folder", other))
 	}
+}
+
+// checkPackage adds an error if the folder has other Go files with another package name than a new file.
+func (p *plan) checkPackage(dir string, file File) {
+	own := packageOf(file.Path, file.Content)
+	others, _ := filepath.Glob(filepath.Join(escapeGlob(dir), "*.go"))
+	for _, other := range others {
+		if strings.HasSuffix(other, codeEnding) || strings.HasSuffix(other, "_test.go") {
+			continue
+		}
+		isBuilt, _ := build.Default.MatchFile(dir, filepath.Base(other))
+		if name := packageOf(other, nil); isBuilt && name != "" && own != "" && name != own {
+			p.errs = append(p.errs, fmt.Errorf("%s is in package %s, and the generated code in %s: choose another output folder, or give the schema the go_package %q",
+				other, name, own, cmp.Or(FolderPath(dir), "import/path")+";"+name))
+			return
+		}
+	}
+}
+
+// packageOf returns the package name in a Go file, or "". If content is nil, it reads the file.
+func packageOf(name string, content any) string {
+	file, err := parser.ParseFile(token.NewFileSet(), name, content, parser.PackageClauseOnly)
+	if err != nil {
+		return ""
+	}
+	return file.Name.Name
 }
 
 // escapeGlob quotes the special characters of file name patterns.
@@ -181,4 +213,19 @@ func FolderPath(folder string) string {
 		}
 	}
 	return ""
+}
+
+// CodeFinder returns a function for BuildOptions.HasCode. It asks the go command of the current folder, which
+// downloads nothing.
+func CodeFinder() func(importPath string) bool {
+	known := map[string]bool{}
+	return func(importPath string) bool {
+		if _, ok := known[importPath]; !ok {
+			list := exec.Command("go", "list", "-find", "-f", "{{.GoFiles}}", importPath)
+			list.Env = append(os.Environ(), "GOPROXY=off", "GONOPROXY=none")
+			files, _ := list.Output()
+			known[importPath] = bytes.Contains(files, []byte(descriptorFile+codeEnding))
+		}
+		return known[importPath]
+	}
 }

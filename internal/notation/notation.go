@@ -37,7 +37,7 @@ func Trim(value string) string {
 }
 
 // beside matches a comment, and the dash of a list. A key in base64 can begin with two slashes.
-var beside = regexp.MustCompile(`#.*|^\s*;.*|(^|\s)//\s.*|^\s*-\s`)
+var beside = regexp.MustCompile(`#.*|(^|\s);.*|(^|\s)//\s.*|^\s*-\s`)
 
 // Line returns the value in a line of a file, without comments, spaces and quotes.
 func Line(line string) string { return Trim(beside.ReplaceAllString(line, "")) }
@@ -212,8 +212,11 @@ func Duration(value string) (time.Duration, error) {
 	return time.Duration(n), err
 }
 
+// noEntry matches a port, and the start of a comment or of a remark.
+var noEntry = regexp.MustCompile(`^(:?\d+$|[#(=-]|:$)`)
+
 // Words splits a list whose entries have no spaces, such as addresses, at commas, semicolons and spaces. It may
-// have the brackets and quotes of JSON. A text with a lone number, such as "host 7946", is no list.
+// have the brackets and quotes of JSON. A part such as "host 7946" stays whole, so that it is refused.
 func Words(list string) []string {
 	list = Trim(list)
 	if inner, ok := strings.CutPrefix(list, "["); ok && strings.HasSuffix(inner, "]") {
@@ -222,10 +225,14 @@ func Words(list string) []string {
 			list = strings.TrimSuffix(inner, "]")
 		}
 	}
-	words := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ';' || IsSpace(r) })
-	for i, word := range words {
-		if words[i] = Trim(word); strings.Trim(words[i], "0123456789") == "" && !strings.Contains(list, ",") {
-			return []string{list}
+	var words []string
+	for part := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == ';' }) {
+		found := strings.FieldsFunc(part, IsSpace)
+		if len(found) > 1 && slices.ContainsFunc(found, noEntry.MatchString) {
+			found = []string{part}
+		}
+		for _, word := range found {
+			words = append(words, Trim(word))
 		}
 	}
 	return words

@@ -24,7 +24,7 @@ func TestDurationsOfGoKeepTheirMeaning(t *testing.T) {
 func TestLinesOfAList(t *testing.T) {
 	for line, want := range map[string][]string{
 		"a, b; c\td # e\n": {"a", "b", "c", "d"}, `  - "a:1"`: {"a:1"}, "[fd00::7], [::1]": {"[fd00::7]", "[::1]"},
-		"; a": nil, "// a": nil, "\u200b\n": nil, "//8=": {"//8="}, "10.0.0.1 7000": {"10.0.0.1 7000"}, "10.0.0.1,7000": {"10.0.0.1", "7000"},
+		"a 1, b 2": {"a 1", "b 2"}, "a ; old": {"a"}, "; a": nil, "// a": nil, "\u200b\n": nil, "//8=": {"//8="}, "10.0.0.1 7000": {"10.0.0.1 7000"}, "10.0.0.1,7000": {"10.0.0.1", "7000"},
 	} {
 		if got := Words(Line(line)); !slices.Equal(got, want) {
 			t.Errorf("%q has the words %q, want %q", line, got, want)
