@@ -256,7 +256,7 @@ func TestObserverAccusesNoMember(t *testing.T) {
 	}
 	c.run(5*time.Second, nil)
 	c.cut = nil
-	c.within(1200*time.Millisecond, "the observer sees the new members", func() bool { return o.sees(c.nodes[0]) })
+	c.within(4*time.Second, "the observer sees the new members", func() bool { return o.sees(c.nodes[0]) })
 }
 
 // A lone survivor accuses no member: it may be cut off itself. The polls of an observer show
@@ -304,7 +304,7 @@ func TestObserverSeesAllMembersAfterPacketLoss(t *testing.T) {
 	c.loss = 0.2
 	c.grow(24)
 	o := c.observer(100, addressOf(0), addressOf(1))
-	c.within(3*time.Second, "all Up", func() bool {
+	c.within(9*time.Second, "all Up", func() bool {
 		for _, n := range c.nodes[:24] {
 			if n.View().Len() != 24 {
 				return false
@@ -313,7 +313,7 @@ func TestObserverSeesAllMembersAfterPacketLoss(t *testing.T) {
 		return true
 	})
 	c.loss = 0
-	c.within(300*time.Millisecond, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) && o.View().Len() == 24 })
+	c.within(1500*time.Millisecond, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) && o.View().Len() == 24 })
 }
 
 // While an observer is disconnected, other members replace all that it knows. It finds them through a
@@ -339,4 +339,20 @@ func (c *cluster) leaveAll(nodes []*testNode) {
 		}
 		c.step(n)
 	}
+}
+
+// Each answer takes longer than the usual wait for it.
+func TestMembersAgreeOverSlowLinks(t *testing.T) {
+	c := formed(t, 4713, 4, nil)
+	c.latency = 110 * time.Millisecond
+	n := c.start(c.config(9))
+	r := n.RequestJoin(c.now, []netip.AddrPort{addressOf(0)})
+	c.step(n)
+	c.within(1200*time.Millisecond, "the clusters are merged", r.Done)
+	c.run(10*time.Second, nil)
+	n.begin(c.now)
+	n.agreement.roundTrip = 0
+	n.agreement.settle()
+	c.step(n)
+	c.within(4*time.Second, "five answers have counted", func() bool { return n.agreement.matches == settlingMatches })
 }

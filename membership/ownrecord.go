@@ -22,9 +22,9 @@ import (
 //     contact the dead from time to time (lifecycle.reconnect).
 //  2. If the verdict may be wrong, it asks others (inquire). One that no user has seen is only refuted. If no
 //     member reaches its endpoints, it waits until one does (hold, reached).
-//  3. It begins a delay (died, returnDelay), and refutes. Its record is live again, with the status
-//     Returning, which all views show as Dead.
-//  4. At the end of the delay, it wants a member to agree with its table, and then publishes Up (step).
+//  3. It begins a returnDelay (died, or reached), and refutes. It is out now: its record is live again, with the
+//     status Returning, which all views show as Dead.
+//  4. At the end of the delay, it settles (agreement). With the first member that agrees, it publishes Up (step).
 type ownRecord struct {
 	*core
 	updates   *broadcaster
@@ -150,7 +150,7 @@ func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 	self := o.table.Self()
 	outranked := records.LastOutranked(records.Incarnation(rec.Incarnation), rec.Verdict)
 	switch isDead := rec.Verdict != hearsayv1.VerdictNone && outranked >= self.Incarnation(); {
-	case isDead && o.isDoubtful(rec):
+	case isDead && o.isUnconfirmed(rec):
 		o.inquire(outranked)
 	case isDead && !o.isReached():
 		o.hold(outranked, true)
@@ -219,7 +219,7 @@ func (o *ownRecord) accused(incarnation records.Incarnation) {
 type absence struct {
 	since  Instant
 	reason Absence
-	// seen: the node has been out after every death in an incarnation below.
+	// seen is the incarnation of the last return. The node has been out for all deaths in earlier ones.
 	seen records.Incarnation
 }
 
@@ -263,8 +263,8 @@ type inquiry struct {
 // the answer.
 const inquired = 3
 
-// isDoubtful reports whether nothing confirms a verdict against this node.
-func (o *ownRecord) isDoubtful(verdict *hearsayv1.NodeRecord) bool {
+// isUnconfirmed reports whether nothing confirms a verdict against this node.
+func (o *ownRecord) isUnconfirmed(verdict *hearsayv1.NodeRecord) bool {
 	return o.stage == stageUp && !o.delay.isOut() && !o.isExcluded && verdict.GoneSeconds == 0 && o.silences.recent(o.now).length == 0
 }
 
@@ -276,7 +276,7 @@ func (o *ownRecord) inquire(charged records.Incarnation) {
 	}
 	o.inquiry.endsAt = o.now.Add(min(max(o.patience(), o.rtt.Timeout()), o.cfg.ProbeInterval/2))
 	if !o.isReached() {
-		o.doubt()
+		o.checkReach()
 	}
 	asked := slices.Clone(o.pickPeers(inquired, nil))
 	gone := o.table.Gone()
@@ -384,8 +384,8 @@ const (
 // which all nodes show as Dead. Otherwise a node with a bad link would appear and disappear
 // again and again.
 //
-// The last half period of each delay is the least time in which the node catches up: it returns only
-// when it has the same members and replicated state as others. These name those that took over its work.
+// In the last half period of each delay, the node catches up, so that it knows which members have taken over its
+// work. It stays out until a member has the same table and replicated state, or the agreement gives up.
 //
 // A wrong verdict, which no member has shown to its users, causes no delay.
 type returnDelay struct {
@@ -480,7 +480,7 @@ func (d *returnDelay) step(now, agreedAt Instant, isSilent, isJoint bool) (next 
 // announce returns the end of the delay, and reports whether users must learn it: the delay is
 // new, or it did not end when they expected it.
 func (d *returnDelay) announce(now Instant) (until Instant, isNew bool) {
-	if !d.isOut() || now < d.announced || d.length <= d.catchUpTime() {
+	if !d.isOut() || now < d.announced || now >= d.liveAt || d.length <= d.catchUpTime() {
 		return 0, false
 	}
 	d.announced = d.liveAt
@@ -630,11 +630,11 @@ func (o *ownRecord) hold(charged records.Incarnation, isDead bool) {
 		o.absence.since, o.absence.reason = o.now, AbsenceUnreachable
 		o.publishStatus()
 	}
-	o.doubt()
+	o.checkReach()
 }
 
-// doubt begins a check, unless there is one.
-func (o *ownRecord) doubt() {
+// checkReach begins a check, unless there is one.
+func (o *ownRecord) checkReach() {
 	if o.reach.nextAt == Never && o.hasRecord() && o.stage == stageUp {
 		o.reach.attempts, o.reach.nextAt, o.reach.sequence = 0, o.now, o.random.sequence()
 		o.reach.beganAt, o.reach.isAnswered = o.now, false
@@ -692,7 +692,7 @@ func (o *ownRecord) moved() {
 	if o.delay.isOut() {
 		o.delay.beginShortest(o.now)
 	}
-	o.doubt()
+	o.checkReach()
 }
 
 // stepReach does the due work of a check. It returns the time of the next call, and whether the
@@ -762,7 +762,7 @@ func (o *ownRecord) checkUnprobed() {
 		o.reach.unprobedSince = o.now
 	}
 	if o.now.Sub(o.reach.unprobedSince) >= unprobedPeriods*o.cfg.ProbeInterval {
-		o.doubt()
+		o.checkReach()
 	}
 }
 

@@ -802,3 +802,12 @@ func TestUnprobedMemberRefutesAWrongVerdictUnseen(t *testing.T) {
 		t.Errorf("%d refutations, events %v", n.Stats().Refutations, eventsOf[MemberStatusChanged](n))
 	}
 }
+
+func TestOverdueReturnIsNotAnnouncedAgain(t *testing.T) {
+	b := newReturnBench(t)
+	b.die(silence{length: 10 * time.Second})
+	until, isFirst := b.announce(b.now)
+	if _, isRepeated := b.announce(until); !isFirst || isRepeated {
+		t.Errorf("announced %v, and again at its end %v", isFirst, isRepeated)
+	}
+}
