@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
@@ -27,4 +28,34 @@ func TestVerdictsCauseOnePollPerGossipInterval(t *testing.T) {
 	if probes < 5 || probes > 5+inquired {
 		t.Errorf("%d probes for 5 members", probes)
 	}
+}
+
+func TestRestartedNodesNeedAMajorityOfTheirLastRun(t *testing.T) {
+	c := newCluster(t, 4714)
+	restart := func(i, lastRun int) *testNode {
+		coordinator, err := New(c.config(i))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var others []netip.AddrPort
+		for other := range lastRun {
+			if other != i {
+				others = append(others, addressOf(other))
+			}
+		}
+		coordinator.WatchContact()
+		coordinator.Rejoin(c.now, others)
+		return c.begin(c.config(i), coordinator)
+	}
+	hasMajority := func(n *testNode) func() bool {
+		return func() bool { return n.Lease().At(c.now, c.wall()).Majority }
+	}
+	first := restart(0, 4)
+	if c.run(time.Minute, hasMajority(first)) || c.run(time.Minute, hasMajority(restart(1, 4))) {
+		t.Fatal("half of the members have the majority")
+	}
+	restart(2, 4)
+	c.within(1600*time.Millisecond, "three of four have the majority", hasMajority(first))
+	c.run(10*time.Second, nil)
+	c.within(500*time.Millisecond, "a cluster that has shrunk meanwhile vouches for a node", hasMajority(restart(3, 20)))
 }
