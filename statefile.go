@@ -189,16 +189,18 @@ func (n *Node) keepState() {
 	written := n.file.stateContent
 	hasDead := ""
 	for isRunning := true; isRunning; {
+		isDue := false
 		select {
 		case <-n.file.signal:
 		case <-ticker.C:
+			isDue = true
 		case <-n.running.Done():
 			isRunning = false
 		}
 		latest := written
 		latest.Counter = max(written.Counter, n.Generation().Counter())
 		// When a whole cluster stops, a node remembers those that have left just before it.
-		if peers := membership.RejoinAddresses(n.View()); len(peers) > 0 && (isRunning || len(peers) >= len(written.Peers)) {
+		if peers := membership.RejoinAddresses(n.View()); len(peers) > 0 && (isDue || len(peers) >= len(written.Peers)) {
 			latest.Peers = peers
 		}
 		knownDead := deadIn(n.View())

@@ -47,6 +47,27 @@ func TestStateFileRemembersDeadMembers(t *testing.T) {
 	})
 }
 
+func TestStateFileKeepsMembersThatLeftJustBefore(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
+		file := filepath.Join(t.TempDir(), "a")
+		a := start(t, hearsay.Config{NodeID: "a", Cluster: cluster, Transport: open("a"), StateFile: file})
+		join := func(id string) *hearsay.Node {
+			return start(t, hearsay.Config{NodeID: id, Cluster: cluster, Transport: open(id), Seeds: []string{a.LocalAddr().String()}})
+		}
+		b := join("b")
+		awaitAll(t, a, b, join("c"))
+		after(time.Second)
+		for _, n := range []*hearsay.Node{b, a} {
+			if err := n.Leave(deadline(t)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if content, err := os.ReadFile(file); err != nil || !strings.Contains(string(content), b.LocalAddr().String()) {
+			t.Errorf("no %s in %s, %v", b.LocalAddr(), content, err)
+		}
+	})
+}
+
 // awaitStatus waits until a node shows a member with a status.
 func awaitStatus(t *testing.T, n *hearsay.Node, id string, status hearsay.Status) {
 	t.Helper()
