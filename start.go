@@ -156,6 +156,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 		return nil, fmt.Errorf("hearsay: %w", err)
 	}
 	n.lease.Store(n.coordinator.Lease())
+	n.beginExamination()
 	n.replicas = replicas.New(n.coordinator)
 	if n.metadata, err = cfg.metadata(); err != nil {
 		return nil, fmt.Errorf("hearsay: Roles, Labels and AppVersion: %w", err)
@@ -304,7 +305,9 @@ func (l addressLearner) Tick(now membership.Instant, wall time.Time) membership.
 	if l.node.wantsLease.Load() {
 		l.WatchContact()
 	}
-	return l.Coordinator.Tick(now, wall)
+	next := l.Coordinator.Tick(now, wall)
+	l.node.examine(now, next, wall)
+	return next
 }
 
 // publisher is the gossiper.Publisher of a node.

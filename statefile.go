@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -37,6 +38,8 @@ type stateFile struct {
 	stateContent
 	// signal has a capacity of 1 and requests an early write.
 	signal chan struct{}
+	// failure points to the result of the last write.
+	failure atomic.Pointer[error]
 }
 
 // stateVersion is the version of the format. A greater one means that this program cannot
@@ -209,9 +212,11 @@ func (n *Node) keepState() {
 			_ = n.gossiper.Do(context.Background(), func(now membership.Instant) { latest.setDead(n.coordinator.Dead(now), time.Now()) })
 		}
 		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && knownDead == hasDead {
+			n.file.failure.Store(nil) // the file has what it should
 			continue
 		}
-		if err := n.file.write(latest); err != nil {
+		err := n.file.write(latest)
+		if n.file.failure.Store(&err); err != nil {
 			n.log.Warn("state file not written, a restart relies on the memory of the other members", "node", n.cfg.NodeID, "error", err)
 			continue
 		}

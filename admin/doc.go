@@ -54,6 +54,8 @@
 //	POST /v1/release            id, address or prefix: ends a quarantine
 //	POST /v1/converge           {}: answers when the node has joined and all live members have the
 //	                            same view: version, hash, members
+//	POST /v1/diagnose           {}: asks all members, and answers with findings, examined and keys
+//	POST /v1/log-level          level: debug, info, warn or error
 //	POST /v1/join               addresses: answers when the clusters of the nodes at these addresses
 //	                            are merged with that of the node
 //	POST /v1/leave              {} or timeout (a duration such as 5s): answers when the node has left
@@ -77,7 +79,7 @@
 // # Concurrency
 //
 // Handler and Client are safe for concurrent use. Requests that need the node's
-// loop wait for it one at a time, for Config.RequestTimeout at most. converge and
-// join wait until the client disconnects. At most Config.MaxStreams of them and
+// loop wait for it one at a time, for Config.RequestTimeout at most. converge,
+// diagnose and join wait until the client disconnects. At most Config.MaxStreams of them and
 // of streams of events may run at the same time; further ones receive CodeBusy.
 package admin

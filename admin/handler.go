@@ -63,6 +63,8 @@ var endpoints = map[string]map[string]endpoint{
 	"/v1/quarantine": {http.MethodPost: post("quarantine", (*handler).quarantine)},
 	"/v1/release":    {http.MethodPost: post("release", (*handler).release)},
 	"/v1/converge":   {http.MethodPost: post("", (*handler).converge)},
+	"/v1/diagnose":   {http.MethodPost: post("", (*handler).diagnose)},
+	"/v1/log-level":  {http.MethodPost: post("log-level", (*handler).setLogLevel)},
 	"/v1/join":       {http.MethodPost: post("join", (*handler).join)},
 	"/v1/leave":      {http.MethodPost: post("leave", (*handler).leave)},
 }

@@ -15,6 +15,8 @@ type Status struct {
 	// Agreement is nil if the node's loop did not answer, or if the node has
 	// ended.
 	Agreement *hearsay.Agreement `json:"agreement"`
+	// Findings are those of Node.Findings. They are nil like Agreement, and from a node of an earlier version.
+	Findings []hearsay.Finding `json:"findings"`
 	// Keys are the keys and certificates that the node uses, and the certificates of the
 	// members to which it has a QUIC connection.
 	Keys []transport.Key `json:"keys"`

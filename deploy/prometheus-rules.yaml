@@ -9,6 +9,25 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not joined its cluster, or no other member answers it"
           description: Check its network and seeds. The logs of the seeds have the cause if they refuse the node.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+
+      - alert: HearsaySplit
+        expr: max by (job) (hearsay_findings{kind="split"}) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The network of {{ $labels.job }} is probably split"
+          description: Run "hearsay doctor" to list the other side. Repair the network, and do not forget members.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+
+      - alert: HearsayFileUnusable
+        expr: hearsay_findings{kind=~"reload_failed|state_file"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot load a key or certificate, or write its state file"
+          description: Run "hearsay status" there. Copy a lost key file from another node, before a restart.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
       - alert: HearsayViewsDiffer
         expr: max by (job) (hearsay_view_hash) != min by (job) (hearsay_view_hash)
@@ -16,7 +35,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The nodes of {{ $labels.job }} see different members"
-          description: Check the network between the nodes. A quarantine has the same effect.
+          description: Run "hearsay doctor". It tells a split from a quarantine.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
       - alert: HearsayMemberDead
         expr: max by (job) (hearsay_members{status="dead"}) > 0
@@ -24,7 +44,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Dead members of {{ $labels.job }}: {{ $value }}"
-          description: Run "hearsay members" to list them. "hearsay forget" removes a member that does not return.
+          description: Run "hearsay doctor" to list them, each with the cause.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
       - alert: HearsayCertificateExpires
         expr: hearsay_certificate_expiry_timestamp_seconds - time() < 7 * 86400
@@ -32,6 +53,7 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
           description: Replace the certificate file. The node reloads it.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
       - alert: HearsayUnauthenticated
         expr: sum by (job, instance) (rate(hearsay_transport_dropped_total{cause="unauthenticated"}[5m])) > 0
@@ -40,6 +62,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} receives messages that it cannot authenticate"
           description: A key or certificate is wrong, or an attacker sends them. The log of the node has their addresses.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
       - alert: HearsayOverloaded
         expr: sum by (job, instance) (rate(hearsay_transport_dropped_total{cause=~"inbox_full|kernel|rate_limited"}[5m])) > 0
@@ -48,6 +71,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} drops messages"
           description: The node has too little CPU time, or unknown addresses flood it.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
       - alert: HearsayUpdatesLate
         expr: histogram_quantile(0.9, sum by (job, le) (rate(hearsay_convergence_wait_seconds_bucket[1h]))) > 5
@@ -55,6 +79,7 @@ groups:
         annotations:
           summary: "Updates take {{ $value | humanizeDuration }} to reach all members of {{ $labels.job }}"
           description: Check the network between the members, and alerts about single nodes.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
       - alert: HearsayStateIncomplete
         expr: hearsay_state_gaps > 0
@@ -63,3 +88,4 @@ groups:
         annotations:
           summary: "Members whose replicated state {{ $labels.instance }} has only in part: {{ $value }}"
           description: Increase the setting state_memory if the log has a warning about it.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts

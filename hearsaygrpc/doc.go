@@ -30,8 +30,7 @@
 //
 // If the first owner is not connected, the request goes to the next one. Without a connected owner,
 // it waits until the placement has another one, or until its context ends. After a crash this takes
-// about 4 seconds, and 7 if the node of the client is an observer. An observer does not detect the
-// crash of one of the last two members.
+// about 4 seconds, and 7 if the node of the client is an observer.
 //
 // Client and server can have different views for a moment. So a server checks that it has the data
 // of the key, and otherwise returns an error with codes.Unavailable. With a retryPolicy in the

@@ -156,8 +156,16 @@ func TestAgreementIsTheShareOfMembersWithEqualTables(t *testing.T) {
 	if err := n.SetZone(c.now, "moved"); err != nil {
 		t.Fatal(err)
 	}
-	if a := n.Agreement(c.now); a.Ratio != 0 || a.Members < 5 {
+	if a := n.Agreement(c.now); a.Ratio != 1 || a.Members != 0 {
 		t.Errorf("after a change that no other member has: %+v", a)
+	}
+	if err := c.nodes[1].Quarantine(c.now, QuarantineTarget{ID: c.nodes[2].cfg.ID}, time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	n.AwaitConverged(c.now, true)
+	c.run(5*time.Second, nil)
+	if a := n.Agreement(c.now); a != (Agreement{Members: 9, Ratio: 8.0 / 9}) {
+		t.Errorf("with one member that hides another: %+v", a)
 	}
 	if a := n.Agreement(c.now.Add(10*time.Second + 1)); a.Members != 0 || a.Ratio != 1 {
 		t.Errorf("after ten periods without a datagram: %+v", a)

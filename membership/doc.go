@@ -43,6 +43,7 @@
 // Each file has one part of the protocol. A part calls only those below it:
 //
 //	coordinator   routes each input to the parts: Handle, Tick
+//	examiner      what an operator needs to know; no other part depends on it
 //	lease         whether the node is in contact with a majority
 //	visibility    turns the table into views and events
 //	lifecycle     joins, reconnects and leaves

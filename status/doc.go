@@ -25,6 +25,7 @@
 //	           quarantine has id, address or prefix, and until
 //	agreement  members and ratio of hearsay.Agreement; null if the node's loop did not answer
 //	           within a second, or has ended
+//	findings   the problems that the node knows: kind, nodes, problem, remedy; null like agreement
 //	keys       keys and certificates of the node, and the certificates of members to which it
 //	           has a QUIC connection: network, node_id, fingerprint, use, expires_at
 //	stats      the fields of hearsay.Stats in snake_case. Durations are in seconds and end in

@@ -16,6 +16,7 @@ type document struct {
 	Node      identity           `json:"node"`
 	View      *hearsay.View      `json:"view"`
 	Agreement *hearsay.Agreement `json:"agreement"`
+	Findings  []hearsay.Finding  `json:"findings"`
 	Keys      []transport.Key    `json:"keys"`
 	Stats     map[string]any     `json:"stats"`
 }
@@ -48,6 +49,7 @@ func documentOf(s *snapshot) document {
 		},
 		View:      s.view,
 		Agreement: s.agreement,
+		Findings:  s.findings,
 		Keys:      s.keys,
 		Stats:     fieldsOf(reflect.ValueOf(s.stats)),
 	}

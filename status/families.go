@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 )
 
 // families are all metrics in the order of the exposition.
@@ -55,6 +56,7 @@ var nodeFamilies = []family{
 				}
 			}
 		}},
+	{"findings", gauge, "Number of nodes for which this node knows a problem, by kind. hearsay doctor prints the remedy.", addFindings},
 	newGauge("quarantines", "Number of quarantines in force on this node.",
 		func(s *snapshot) float64 { return float64(len(s.view.Quarantines)) }),
 }
@@ -81,7 +83,7 @@ var viewFamilies = []family{
 				add(s.agreement.Ratio)
 			}
 		}},
-	{"agreement_members", gauge, "Number of members that sent a datagram to this node in the last ten probe intervals, at most 128.",
+	{"agreement_members", gauge, "Number of members that sent a datagram to this node in the last ten probe intervals, at most 128, without those that a change may not have reached.",
 		func(s *snapshot, add func(float64, ...Label)) {
 			if s.agreement != nil {
 				add(float64(s.agreement.Members))
@@ -111,5 +113,18 @@ func addByHealth(s *snapshot, add func(float64, ...Label)) {
 	}
 	for health := hearsay.HealthUnreported; health <= hearsay.HealthUnhealthy; health++ {
 		add(float64(counts[health]), Label{"health", health.String()})
+	}
+}
+
+func addFindings(s *snapshot, add func(float64, ...Label)) {
+	if s.agreement == nil { // the loop has not answered
+		return
+	}
+	counts := make(map[string]int)
+	for _, f := range s.findings {
+		counts[f.Kind] += len(f.Nodes)
+	}
+	for _, kind := range diagnosis.LocalKinds {
+		add(float64(counts[kind]), Label{"kind", kind})
 	}
 }

@@ -54,7 +54,7 @@ func readiness(s *snapshot) error {
 		return errors.New("the node has not joined its cluster: no seed has answered yet")
 	case s.agreement == nil:
 		return errors.New("the node's loop does not answer")
-	case s.agreement.Ratio == 0:
+	case s.agreement.Ratio == 0, s.agreement.Members == 0 && (s.view.Len() > 1 || s.observer):
 		return errors.New("the node does not have the data of the other members yet")
 	}
 	return nil

@@ -34,6 +34,8 @@ type Info struct {
 	// Keys are the keys and certificates in use: first those of this node, then the
 	// certificates of connected peers. It is empty on transports without keys.
 	Keys []Key
+	// Problems are the faults that need an operator at present.
+	Problems []Problem
 	// Stats are the counters since the transport was opened.
 	Stats Stats
 	// Parts describe the transports that a combined transport consists of, in

@@ -92,7 +92,9 @@ func nodeCommand(c *cobra.Command, run func(ctx context.Context, node *admin.Cli
 
 // withRemedy adds the remedy to an error of a client.
 func withRemedy(address string, err error) error {
-	switch {
+	switch refusal, isRefused := errors.AsType[*admin.Error](err); {
+	case isRefused && refusal.Code == admin.CodeNotFound:
+		return fmt.Errorf("the node runs an earlier version of hearsay, without this command: upgrade it, or use hearsay status\n%w", err)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w\nonly the user of the node's process may connect: run this command as that user", err)
 	case errors.Is(err, admin.ErrUnreachable):
@@ -110,7 +112,7 @@ func withRemedy(address string, err error) error {
 func awaitAllMembers(ctx context.Context, node *admin.Client, stdout io.Writer, change string) error {
 	converged, err := node.WaitConverged(ctx)
 	if err != nil {
-		return fmt.Errorf("%s, but not all members have confirmed it: %w", change, err)
+		return fmt.Errorf("%s, but not all members have confirmed it: %w\nhearsay doctor names the cause", change, err)
 	}
 	_, err = fmt.Fprintf(stdout, "%s; confirmed by %s\n", change, allMembers(converged.Members))
 	return err

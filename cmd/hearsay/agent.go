@@ -39,6 +39,7 @@ type agent struct {
 	metrics      string
 	web          string
 	logFormat    string
+	logLevel     slog.LevelVar
 	leaveTimeout time.Duration
 	isCheck      bool
 }
@@ -107,6 +108,11 @@ func (a *agent) register(flags *pflag.FlagSet) {
 	flags.StringVar(&a.web, "web", "", "serve the live page to browsers on this host at this `address`, such as "+pageAddress)
 	flags.BoolVar(&a.isCheck, "check", false, "check the configuration and the files that it names, and do not start: exit code 0 or 78")
 	flags.StringVar(&a.logFormat, "log", "text", "the `format` of the log: text or json")
+	flags.Func("log-level", "the lowest `level` in the log: debug, info, warn or error (default info)", func(text string) error {
+		level, err := parseLevel(text)
+		a.logLevel.Set(level)
+		return err
+	})
 	durationVar(flags, &a.leaveTimeout, "leave-timeout", admin.DefaultLeaveTimeout, "the maximum `time` to announce the leave")
 }
 
@@ -200,15 +206,21 @@ func isRemote(seed string) bool {
 }
 
 // start starts the node and serves it until it has ended.
-func (a *agent) start(c *cobra.Command) error {
+func (a *agent) start(c *cobra.Command) (err error) {
 	if err := a.check(); err != nil {
 		return err
 	}
-	var logHandler slog.Handler = slog.NewTextHandler(c.ErrOrStderr(), nil)
+	options := &slog.HandlerOptions{Level: &a.logLevel}
+	log, ctx := slog.New(slog.NewTextHandler(c.ErrOrStderr(), options)), c.Context()
 	if a.logFormat == "json" {
-		logHandler = slog.NewJSONHandler(c.ErrOrStderr(), nil)
+		log = slog.New(slog.NewJSONHandler(c.ErrOrStderr(), options))
+		defer func() {
+			if err != nil {
+				log.Error(c.CommandPath() + ": " + err.Error())
+				err = errors.Join(errLogged, err)
+			}
+		}()
 	}
-	log, ctx := slog.New(logHandler), c.Context()
 	cfg, err := a.configuration(log)
 	if err != nil {
 		return invalidConfig(err)
@@ -255,7 +267,7 @@ func (a *agent) run(ctx context.Context, node *hearsay.Node, servers servers, lo
 	defer stopServing()
 	served := make(chan error, 1)
 	go func() {
-		served <- servers.serve(serving, node, admin.Config{Logger: log, LeaveTimeout: a.leaveTimeout})
+		served <- servers.serve(serving, node, admin.Config{Logger: log, LogLevel: &a.logLevel, LeaveTimeout: a.leaveTimeout})
 	}()
 
 	interrupted := ctx.Done()

@@ -241,6 +241,8 @@ type source interface {
 	WaitConverged(ctx context.Context) (hearsay.Converged, error)
 	// Status returns the status of the node and its view.
 	Status(ctx context.Context) (*admin.Status, error)
+	// Diagnose asks all members what is wrong.
+	Diagnose(ctx context.Context) (hearsay.Diagnosis, error)
 	Close()
 }
 
@@ -253,10 +255,11 @@ func (o observer) Status(context.Context) (*admin.Status, error) {
 	if err != nil {
 		return nil, err
 	}
+	findings, err := o.Findings()
 	return &admin.Status{
 		Node: admin.Identity{ID: o.ID(), Cluster: o.Cluster(), Observer: true, Joined: o.Joined(), Isolated: o.Isolated()},
-		View: o.View(), Agreement: &agreement,
-	}, nil
+		View: o.View(), Agreement: &agreement, Findings: findings,
+	}, err
 }
 
 // Close ends the observer.

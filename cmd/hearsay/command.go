@@ -32,8 +32,8 @@ member of the cluster, like a node within a program.
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Run a node:", []*cobra.Command{agentCommand(), devCommand(), leaveCommand()}},
-		{"Inspect the cluster:", []*cobra.Command{statusCommand(), membersCommand(), watchCommand(), topCommand(), uiCommand(), waitCommand(), keysCommand(), shardsCommand()}},
+		{"Run a node:", []*cobra.Command{agentCommand(), devCommand(), leaveCommand(), logLevelCommand()}},
+		{"Inspect the cluster:", []*cobra.Command{doctorCommand(), statusCommand(), membersCommand(), watchCommand(), topCommand(), uiCommand(), waitCommand(), keysCommand(), shardsCommand()}},
 		{"Change the cluster:", []*cobra.Command{joinCommand(), healthCommand(), stateCommand(), forgetCommand(), quarantineCommand(), releaseCommand()}},
 		{"Create keys and certificates:", []*cobra.Command{keygenCommand(), certCommand()}},
 		{"Other commands:", []*cobra.Command{simCommand(), versionCommand(), help, completionCommand(), manCommand()}},

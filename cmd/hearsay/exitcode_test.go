@@ -63,7 +63,7 @@ func TestUnitHelpAndDocumentationHaveTheSameExitCodes(t *testing.T) {
 		}
 		return string(content)
 	}
-	_, documented, _ := strings.Cut(read("docs/operating.md"), "Exit codes of the agent:")
+	_, documented, _ := strings.Cut(read("docs/troubleshooting.md"), "Exit codes of the agent:")
 	documented, _, _ = strings.Cut(documented, "Exit codes of `members`")
 	rows := regexp.MustCompile(`(?m)^\| (\d+) \| (.+?) \| (.*)\|$`).FindAllStringSubmatch(documented, -1)
 	var described, final []string
@@ -80,7 +80,7 @@ func TestUnitHelpAndDocumentationHaveTheSameExitCodes(t *testing.T) {
 		helped = append(helped, strings.Join(strings.Fields(line), " "))
 	}
 	if len(described) != 5 || !slices.Equal(described, helped) {
-		t.Errorf("the help has\n%q\nand docs/operating.md\n%q", helped, described)
+		t.Errorf("the help has\n%q\nand docs/troubleshooting.md\n%q", helped, described)
 	}
 
 	unit := read("deploy/hearsay.service")
@@ -92,7 +92,7 @@ func TestUnitHelpAndDocumentationHaveTheSameExitCodes(t *testing.T) {
 		t.Fatal("hearsay.service has no start limit")
 	}
 	if want := "up to " + burst[2] + " times in " + burst[1] + " minutes"; !strings.Contains(documented, want) {
-		t.Errorf("docs/operating.md has no %q", want)
+		t.Errorf("docs/troubleshooting.md has no %q", want)
 	}
 	if want := burst[2] + " starts within " + burst[1] + " minutes"; !strings.Contains(strings.Join(strings.Fields(read("deploy/README.md")), " "), want) {
 		t.Errorf("deploy/README.md has no %q", want)

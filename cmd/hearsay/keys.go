@@ -5,39 +5,65 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 func keysCommand() *cobra.Command {
-	var asJSON bool
+	var asJSON, isAll bool
 	c := nodeCommand(&cobra.Command{
 		Use:   "keys",
 		Short: "List the keys and certificates that a running node knows",
 		Long: `keys lists the keys of a node and the end of each certificate, without any secret. With
 QUIC, it also lists the certificates of the members to which the node has a connection. With
-UDP, a node does not know the keys of other members: run the command on each host.
+-all, it asks each member for its own keys, and ends with code 4 if one does not answer.
 
 KEY is a part of a hash. It is the name of a UDP key in "hearsay keygen list", and the begin
 of the SHA-256 fingerprint of a certificate.`,
 		Example: "  hearsay keys",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		status, err := node.Status(ctx)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case asJSON:
-			return printJSON(stdout, status.Keys)
 		}
-		return printKeys(stdout, status)
+		var incomplete error
+		if isAll {
+			d, err := node.Diagnose(ctx)
+			if err != nil {
+				return err
+			}
+			status.Keys, incomplete = d.Keys, unexamined(status.View, d)
+		}
+		if asJSON {
+			return cmp.Or(printJSON(stdout, status.Keys), incomplete)
+		}
+		return cmp.Or(printKeys(stdout, status), incomplete)
 	})
+	c.Flags().BoolVar(&isAll, "all", false, "list the keys of all members")
 	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array of objects: network, node_id, fingerprint, use, expires_at")
 	return c
+}
+
+// unexamined returns an error if a member has given no report. A dead one can return, and needs the keys too.
+func unexamined(view *hearsay.View, d hearsay.Diagnosis) error {
+	var missing []string
+	for _, m := range slices.AppendSeq(slices.Collect(view.Members()), view.Gone()) {
+		if _, ok := slices.BinarySearch(d.Examined, m.ID); !ok && m.Status != hearsay.StatusRemoved {
+			missing = append(missing, word(m.ID))
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return &codeError{exitNotConverged, "the keys of " + diagnosis.List(missing) + " are unknown: run hearsay keys there"}
 }
 
 // printKeys prints one line for each key.

@@ -39,6 +39,9 @@ const (
 // no effect. Some supervisors, such as timeout(1), send the same signal twice.
 const secondSignalDelay = time.Second
 
+// errLogged marks an error that a command has printed itself.
+var errLogged = errors.New("logged")
+
 // codeError is an error with its own exit code.
 type codeError struct {
 	code int
@@ -80,7 +83,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err == nil {
 		return exitDone
 	}
-	fmt.Fprintf(stderr, "%s: %v\n", command.CommandPath(), err)
+	if !errors.Is(err, errLogged) {
+		fmt.Fprintf(stderr, "%s: %v\n", command.CommandPath(), err)
+	}
 	if failure, ok := errors.AsType[*codeError](err); ok {
 		return failure.code
 	}

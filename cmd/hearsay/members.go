@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // answersHelp is part of the help of commands that check the members.
@@ -22,11 +25,12 @@ const answersHelp = `
 
 Use -config in scripts: each live member must then answer this command. With -admin,
 earlier answers to that node also count, so a crash within the last few seconds may not be
-noticed.`
+noticed. After -timeout, the command takes up to 4 seconds to name the cause.`
 
 func membersCommand() *cobra.Command {
 	var f clusterFlags
 	var asJSON bool
+	var statuses []hearsay.Status
 	c := &cobra.Command{
 		Use:   "members",
 		Short: "List the members, and check that all answer and have the same view",
@@ -36,11 +40,14 @@ Exit codes: 0, all live members have the same view, and no known member is dead;
 member is dead, does not answer, or has another view; 5, the node at -admin is in no
 cluster; 1, another failure; 2, the command line is invalid.
 
-An observer does not know members that were dead before it joined. To require a number of
+An observer may not know members that were dead before it joined. To require a number of
 members, use "hearsay wait -members N".`,
 		Example: `  hearsay members
   hearsay members -config node.yaml`,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if asJSON && len(statuses) > 0 {
+				return usagef("-json prints the whole view: give it without -status")
+			}
 			found, err := f.observe(c.Context())
 			if err != nil {
 				return err
@@ -48,13 +55,24 @@ members, use "hearsay wait -members N".`,
 			if asJSON {
 				err = printJSON(c.OutOrStdout(), found)
 			} else {
+				found.statuses = statuses
 				err = printMembers(c.OutOrStdout(), found)
 			}
 			return cmp.Or(err, found.problem())
 		},
 	}
 	f.register(c.Flags())
-	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: converged, agreement, and view as in status.JSON")
+	c.Flags().Func("status", "list only members with this `status`, such as dead or suspect,dead", func(list string) error {
+		for _, name := range notation.Words(strings.ToLower(list)) {
+			var status hearsay.Status
+			if status.UnmarshalText([]byte(name)) != nil {
+				return errors.New("give joining, up, suspect, leaving, dead or removed")
+			}
+			statuses = append(statuses, status)
+		}
+		return nil
+	})
+	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: converged, agreement, findings, and view as in status.JSON")
 	return c
 }
 
@@ -65,6 +83,9 @@ type observation struct {
 	Converged bool              `json:"converged"`
 	Agreement hearsay.Agreement `json:"agreement"`
 	View      *hearsay.View     `json:"view"`
+	Findings  []hearsay.Finding `json:"findings"`
+	// statuses selects the members of the table. Empty means all.
+	statuses []hearsay.Status
 	// node is the source of the view.
 	node admin.Identity
 	// timeout is the time for which the command has waited for convergence.
@@ -101,7 +122,10 @@ func (c *clusterFlags) observe(ctx context.Context) (observation, error) {
 	}
 	found := observation{
 		Converged: unconverged == nil && !status.Node.Isolated, View: status.View,
-		node: status.Node, timeout: c.timeout,
+		node: status.Node, timeout: c.timeout, Findings: findingsOf(status),
+	}
+	if !found.Converged || hasKind(found.Findings, diagnosis.Returning) {
+		found.Findings = explain(ctx, node, status)
 	}
 	if status.Agreement != nil {
 		found.Agreement = *status.Agreement
@@ -113,30 +137,28 @@ func (c *clusterFlags) observe(ctx context.Context) (observation, error) {
 // the error names the problem and the remedy, and has its exit code.
 func (o *observation) problem() error {
 	if !isInCluster(&o.node) {
-		return &codeError{exitNotJoined, fmt.Sprintf("node %s is in no cluster (%s): check its log, seeds, keys and cluster name",
-			word(o.node.ID), nodeStatus(&o.node))}
+		return &codeError{exitNotJoined, fmt.Sprintf("node %s is in no cluster (%s): check its log, seeds, keys and cluster name%s",
+			word(o.node.ID), nodeStatus(&o.node), findingLines(o.Findings))}
 	}
+	isDead := slices.ContainsFunc(slices.Collect(o.View.Gone()), func(m hearsay.Member) bool { return m.Status == hearsay.StatusDead })
 	var silent []string
-	isDead := false
-	for m := range o.View.Gone() {
-		if m.Status == hearsay.StatusDead {
-			silent, isDead = append(silent, word(m.ID)+" (dead)"), true
-		}
-	}
-	for m := range o.View.Members() {
-		if m.Status == hearsay.StatusSuspect {
-			silent = append(silent, word(m.ID)+" (suspect)")
+	for _, f := range o.Findings {
+		for _, id := range f.Nodes {
+			if f.Kind == diagnosis.Dead || f.Kind == diagnosis.Suspect {
+				silent = append(silent, word(id)+" ("+f.Kind+")")
+			}
 		}
 	}
 	switch {
 	case o.Converged && !isDead:
 		return nil
 	case len(silent) > 0:
-		return &codeError{exitNotConverged, fmt.Sprintf("no answer from %s: start the node again, or check its host and network; "+
-			"if it is gone for good, run hearsay forget ID", strings.Join(silent, ", "))}
+		return &codeError{exitNotConverged, "no answer from " + diagnosis.List(silent) + findingLines(o.Findings)}
+	case isDead:
+		return &codeError{exitNotConverged, "not all members are live" + findingLines(o.Findings)}
 	}
-	return &codeError{exitNotConverged, fmt.Sprintf("not all members have confirmed the view within %v: give a longer -timeout; "+
-		"a silent member is named as soon as the cluster suspects it", o.timeout)}
+	return &codeError{exitNotConverged, fmt.Sprintf("not all members have confirmed the view within %v%s", o.timeout,
+		cmp.Or(findingLines(o.Findings), ": no member knows a problem; give a longer -timeout"))}
 }
 
 // printMembers prints one line for each member, the live ones first, and a
@@ -144,13 +166,12 @@ func (o *observation) problem() error {
 func printMembers(w io.Writer, found observation) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "ID\tSTATUS\tHEALTH\tZONE\tADDRESS\tGENERATION\tINCARNATION")
-	gone := 0
-	for m := range found.View.Members() {
-		printMember(table, found.View, m)
-	}
-	for m := range found.View.Gone() {
-		printMember(table, found.View, m)
-		gone++
+	all := slices.AppendSeq(slices.Collect(found.View.Members()), found.View.Gone())
+	gone := len(all) - found.View.Len()
+	for _, m := range all {
+		if len(found.statuses) == 0 || slices.Contains(found.statuses, m.Status) {
+			printMember(table, found.View, m)
+		}
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -163,6 +184,8 @@ func printMember(w io.Writer, view *hearsay.View, m hearsay.Member) {
 	status := m.Status.String()
 	if len(m.Accusers) > 0 {
 		status += " (by " + words(m.Accusers) + evidenceText(view, m) + ")"
+	} else if m.Status == hearsay.StatusSuspect {
+		status += " (answers again)"
 	}
 	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%v\t%d\n", word(m.ID), status, healthColumn(m.Health), word(m.Zone),
 		addresses(m.Endpoints), m.Generation, m.Incarnation)
@@ -194,7 +217,7 @@ func addresses(endpoints []hearsay.Endpoint) string {
 // convergence describes whether all members have the same view.
 func (o observation) convergence() string {
 	switch {
-	case o.node.Isolated:
+	case o.node.Isolated || hasKind(o.Findings, diagnosis.CutOff):
 		return "; this node is isolated: no other member answers"
 	case o.Converged && len(o.View.Quarantines) > 0:
 		return "; all members agree, apart from the quarantines of this node"
@@ -208,5 +231,8 @@ func (o observation) convergence() string {
 
 // agreementText describes an agreement.
 func agreementText(a hearsay.Agreement) string {
+	if a.Ratio == 1 {
+		return fmt.Sprintf("confirmed by %d so far", a.Members)
+	}
 	return fmt.Sprintf("%.0f of %d recently active members have the same view", math.Round(a.Ratio*float64(a.Members)), a.Members)
 }

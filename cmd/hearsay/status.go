@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 )
 
 func statusCommand() *cobra.Command {
@@ -23,7 +23,7 @@ func statusCommand() *cobra.Command {
 		Use:   "status",
 		Short: "Print the status of a running node and its view of the cluster",
 		Long: `status prints whether a node has joined, its addresses, and the members that it sees.
-Members that do not answer are listed with their accusers.`,
+It lists the problems that this node knows, each with its remedy. "hearsay doctor" asks all members.`,
 		Example: "  hearsay status",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		if metrics {
@@ -60,15 +60,27 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time) error {
 	}
 	row("node", "%s", node)
 	self, _ := s.View.Get(s.Node.ID)
-	row("status", "%s", choose(self.Status == hearsay.StatusDead && s.Node.Unreachable == nil, "declared dead after a silence; it returns when its link is good", nodeStatus(&s.Node)))
+	findings := s.Findings
+	if s.Node.Unreachable != nil { // the line "status" has all else that an earlier version knows
+		findings = findingsOf(s)
+	}
+	switch {
+	case !s.Node.Isolated && hasKind(findings, diagnosis.CutOff):
+		row("status", "cut off: no other member answers")
+	case self.Status == hearsay.StatusDead && s.Node.Unreachable == nil:
+		row("status", "declared dead after a silence; it returns by itself")
+	default:
+		row("status", "%s", nodeStatus(&s.Node))
+	}
+	for _, f := range findings {
+		row("problem", "%s", f.Summary())
+		row("", "%s", f.Advice())
+	}
 	var bound []string
 	for _, network := range slices.Sorted(maps.Keys(s.Node.Addresses)) {
 		bound = append(bound, word(network)+"/"+s.Node.Addresses[network].String())
 	}
 	row("bound to", "%s", strings.Join(bound, " "))
-	if u := s.Node.Unreachable; u != nil {
-		row("problem", "%s", unreachableText(u.Advertised, u.Observed, u.SharedWith))
-	}
 	if self.ID != "" {
 		row("health", "%v", self.Health)
 	}
@@ -82,9 +94,9 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time) error {
 		row("view", "none yet")
 	} else {
 		row("members", "%s", countByStatus(s.View))
-		row("view", "%016x, version %d, unchanged for %v", s.View.Hash, s.View.Version, now.Sub(s.View.ObservedAt).Truncate(time.Second))
+		row("view", "%016x, version %d, unchanged for %v", s.View.Hash, s.View.Version, max(0, now.Sub(s.View.ObservedAt)).Truncate(time.Second))
 	}
-	if s.Agreement != nil && s.Agreement.Members > 0 {
+	if s.Agreement != nil && s.Agreement.Members > 0 && !hasKind(findings, diagnosis.CutOff) {
 		row("agreement", "%s", agreementText(*s.Agreement))
 	}
 	for m := range s.View.Members() {
@@ -115,18 +127,6 @@ func nodeStatus(n *admin.Identity) string {
 		return "observer"
 	}
 	return "joined"
-}
-
-// unreachableText describes why other members do not reach a node, and what to change.
-func unreachableText(advertised []hearsay.Endpoint, observed netip.AddrPort, sharedWith string) string {
-	text := "other members do not reach this node at " + addresses(advertised)
-	if sharedWith != "" {
-		text += ", which is also the address of " + word(sharedWith)
-	}
-	if observed.IsValid() {
-		text += fmt.Sprintf(", and see it at %v", observed)
-	}
-	return text + ": set advertise to an address at which they reach it, or open its port in the firewall"
 }
 
 // countByStatus returns the number of members by status.

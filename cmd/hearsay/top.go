@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"os"
+	"slices"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -13,11 +16,12 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 )
 
 // The numbers of lines in a frame of top, and the control sequences of the terminal.
 const (
-	topMembers = 40
+	topHeight  = 30 // of a terminal that does not tell its size
 	topChanges = 10
 
 	openScreen  = "\x1b[?1049h\x1b[?25l" // another screen, without a cursor
@@ -32,8 +36,9 @@ func topCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "top",
 		Short: "Show the members and their last changes in the terminal, live",
-		Long: `top shows the members of a running cluster and the last changes. It updates the screen after
-each change and once per second, until it is interrupted (Ctrl-C).` + clusterHelp,
+		Long: `top shows the problems of a running cluster, its members, the sick ones first, and the last
+changes. It updates the screen after each change and once per second, until it is
+interrupted (Ctrl-C).` + clusterHelp,
 		Example: `  hearsay top
   hearsay top -config node.yaml`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -55,6 +60,9 @@ func (c *clusterFlags) top(ctx context.Context, out io.Writer) error {
 	draw := func() error {
 		mu.Lock()
 		defer mu.Unlock()
+		if file, ok := out.(*os.File); ok {
+			s.width, s.height = terminalSize(file)
+		}
 		frame := s.frame(time.Now())
 		_, err := io.WriteString(out, startFrame+strings.ReplaceAll(frame, "\n", endLine)+endFrame)
 		return err
@@ -83,6 +91,10 @@ func (c *clusterFlags) top(ctx context.Context, out io.Writer) error {
 					case <-ctx.Done():
 						return
 					case <-ticker.C:
+						findings := c.findings(ctx)
+						mu.Lock()
+						s.findings = findings
+						mu.Unlock()
 						_ = draw() // the next event reports a closed terminal
 					}
 				}
@@ -95,9 +107,28 @@ func (c *clusterFlags) top(ctx context.Context, out io.Writer) error {
 	})
 }
 
+// findings returns the findings of the node at -admin, or nil.
+func (c *clusterFlags) findings(ctx context.Context) []hearsay.Finding {
+	client, err := admin.NewClient(c.admin)
+	if err != nil {
+		return nil // an observer has no address
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	status, err := client.Status(ctx)
+	if err != nil {
+		return nil
+	}
+	return findingsOf(status)
+}
+
 // topScreen is the content of the screen.
 type topScreen struct {
 	view *hearsay.View
+	// findings are those of the node. width and height are 0 if they are unknown.
+	findings      []hearsay.Finding
+	width, height int
 	// since has the time of the last change of each member's status, if it was seen.
 	since   map[string]time.Time
 	changes []string
@@ -121,23 +152,47 @@ func (s *topScreen) apply(e admin.Event) {
 	}
 }
 
-// frame returns the text of the screen.
+// frame returns the text of the screen. It leaves the last line free, or the terminal would scroll.
 func (s *topScreen) frame(now time.Time) string {
-	var text strings.Builder
 	if s.view == nil {
 		return "no member has answered yet\n"
 	}
-	fmt.Fprintf(&text, "%d live members, view %016x of %s, %s\n\n", s.view.Len(), s.view.Hash, word(s.view.Self), now.Format("15:04:05"))
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "ID\tSTATUS\tFOR\tHEALTH\tZONE\tADDRESS")
-	count := 0
-	row := func(m hearsay.Member) {
-		if count++; count > topMembers {
-			return
+	height := cmp.Or(s.height, topHeight)
+	lines := []string{fmt.Sprintf("%d live members, view %016x of %s, %s", s.view.Len(), s.view.Hash, word(s.view.Self), now.Format("15:04:05")), countByStatus(s.view)}
+	findings := s.findings
+	if findings == nil {
+		findings = diagnosis.Find(diagnosis.Facts{View: s.view, Now: now})
+	}
+	for _, f := range findings[:min(len(findings), height/8)] {
+		lines = append(lines, f.Summary(), "    "+f.Advice())
+	}
+	changes := s.changes[max(0, len(s.changes)-height/3):]
+	lines = slices.Concat(lines, []string{""}, s.table(now, height-len(lines)-len(changes)-3), []string{""}, changes)
+	var text strings.Builder
+	for _, line := range lines[:min(len(lines), height-1)] {
+		if runes := []rune(line); s.width > 0 && len(runes) >= s.width {
+			line = string(runes[:s.width-1])
 		}
+		text.WriteString(line + "\n")
+	}
+	return text.String()
+}
+
+// table returns the members in a number of lines.
+func (s *topScreen) table(now time.Time, height int) []string {
+	all := slices.AppendSeq(slices.Collect(s.view.Members()), s.view.Gone())
+	slices.SortStableFunc(all, func(a, b hearsay.Member) int { return urgency(b) - urgency(a) })
+	shown := all
+	if len(all) >= height {
+		shown = all[:max(0, height-2)]
+	}
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprint(table, "ID\tSTATUS\tFOR\tHEALTH\tZONE\tADDRESS")
+	for _, m := range shown {
 		age, address := "", ""
 		if at, ok := s.since[m.ID]; ok {
-			age = now.Sub(at).Truncate(time.Second).String()
+			age = max(0, now.Sub(at)).Truncate(time.Second).String()
 		}
 		if len(m.Endpoints) > 0 {
 			address = m.Endpoints[0].Address.String()
@@ -146,20 +201,26 @@ func (s *topScreen) frame(now time.Time) string {
 		if len(m.Accusers) > 0 {
 			status += " (by " + words(m.Accusers) + ")"
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", word(m.ID), status, age, healthColumn(m.Health), word(m.Zone), address)
-	}
-	for m := range s.view.Members() {
-		row(m)
-	}
-	for m := range s.view.Gone() {
-		row(m)
+		fmt.Fprintf(table, "\n%s\t%s\t%s\t%s\t%s\t%s", word(m.ID), status, age, healthColumn(m.Health), word(m.Zone), address)
 	}
 	_ = table.Flush() // a strings.Builder returns no error
-	if count > topMembers {
-		fmt.Fprintf(&text, "and %d more members\n", count-topMembers)
+	if len(shown) < len(all) {
+		fmt.Fprintf(&text, "\nand %d more members", len(all)-len(shown))
 	}
-	if len(s.changes) > 0 {
-		text.WriteString("\n" + strings.Join(s.changes, "\n") + "\n")
+	return strings.Split(text.String(), "\n")
+}
+
+// urgency is greater for the members that an operator must see first.
+func urgency(m hearsay.Member) int {
+	switch {
+	case m.Status == hearsay.StatusSuspect:
+		return 4
+	case m.Status == hearsay.StatusDead:
+		return 3
+	case m.Status == hearsay.StatusRemoved:
+		return 0
+	case m.Status != hearsay.StatusUp || m.Health == hearsay.HealthDegraded || m.Health == hearsay.HealthUnhealthy:
+		return 2
 	}
-	return text.String()
+	return 1
 }

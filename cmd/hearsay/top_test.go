@@ -1,7 +1,9 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -29,5 +31,23 @@ func TestTopShowsMembersAndLastChanges(t *testing.T) {
 	}
 	if got := strings.Count(s.frame(at), "events were missed"); got != topChanges {
 		t.Errorf("%d changes are shown, want %d", got, topChanges)
+	}
+}
+
+func TestTopFitsTheTerminalAndShowsSickMembersFirst(t *testing.T) {
+	members := ""
+	for i := range 999 {
+		members += fmt.Sprintf(`{"id": "n%03d", "status": "up"},`, i)
+	}
+	s := topScreen{view: new(gossip.View), width: 60, changes: make([]string, topChanges)}
+	if err := json.Unmarshal([]byte(`{"hash": "0000000000000001", "members": [`+members+`{"id": "z", "status": "suspect"}], "gone": [{"id": "y", "status": "dead"}]}`), s.view); err != nil {
+		t.Fatal(err)
+	}
+	for s.height = 1; s.height < 60; s.height++ {
+		frame := s.frame(time.Time{})
+		if strings.Count(frame, "\n") != s.height-1 || regexp.MustCompile(`.{60}`).MatchString(frame) ||
+			s.height >= 24 && !regexp.MustCompile(`ADDRESS\nz +suspect.*\ny +dead.*\nn000`).MatchString(frame) {
+			t.Fatalf("%d lines:\n%s", s.height, frame)
+		}
 	}
 }

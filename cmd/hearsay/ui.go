@@ -142,7 +142,7 @@ func sampleOf(ctx context.Context, client *admin.Client) (frame.Sample, error) {
 		return frame.Sample{}, fmt.Errorf("invalid counters: %w", err)
 	}
 	stats.Transport.RoundTrip = stats.Membership.RoundTrip * 1000
-	sample := frame.Sample{At: time.Now(), Cluster: status.Node.Cluster, Views: []*hearsay.View{status.View}, Traffic: stats.Transport}
+	sample := frame.Sample{At: time.Now(), Cluster: status.Node.Cluster, Views: []*hearsay.View{status.View}, Traffic: stats.Transport, Findings: findingsOf(status)}
 	if status.Agreement != nil {
 		sample.Agreement = *status.Agreement
 	}

@@ -62,7 +62,7 @@ func (c *waitCondition) run(ctx context.Context) (hearsay.Converged, error) {
 	}
 	waiting, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	seen, err := c.wait(waiting)
+	seen, err := c.wait(ctx, waiting)
 	switch {
 	case ctx.Err() != nil:
 		return seen, context.Cause(ctx)
@@ -73,8 +73,8 @@ func (c *waitCondition) run(ctx context.Context) (hearsay.Converged, error) {
 }
 
 // wait waits until the cluster meets the conditions. If ctx ends first, the error
-// describes the missing condition.
-func (c *waitCondition) wait(ctx context.Context) (hearsay.Converged, error) {
+// describes the missing condition. command ends with an interrupt.
+func (c *waitCondition) wait(command, ctx context.Context) (hearsay.Converged, error) {
 	node, err := c.connect(ctx)
 	if err != nil {
 		return hearsay.Converged{}, err
@@ -103,6 +103,9 @@ func (c *waitCondition) wait(ctx context.Context) (hearsay.Converged, error) {
 	view, err := c.view(last, node)
 	if err == nil {
 		err = errors.New(c.missing(view))
+	}
+	if status, failed := node.Status(last); failed == nil {
+		err = fmt.Errorf("%w%s", err, findingLines(explain(command, node, status)))
 	}
 	return hearsay.Converged{}, err
 }

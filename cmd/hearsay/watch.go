@@ -11,6 +11,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 )
 
 // watchBuffer is the number of events that can wait for the output.
@@ -130,7 +131,7 @@ func (p *changePrinter) text(event hearsay.Event) string {
 		if e.Recovered {
 			return "other members reach this node again"
 		}
-		return unreachableText(e.Advertised, e.Observed, e.SharedWith)
+		return diagnosis.Address{Advertised: e.Advertised, Observed: e.Observed, SharedWith: e.SharedWith}.Finding("this node").String()
 	case hearsay.FallbackRouteUsed:
 		return choose(e.Recovered, fmt.Sprintf("member %s: answers on %s again", word(e.Member), e.Network),
 			fmt.Sprintf("member %s: no answer on %s, fallback route %s works", word(e.Member), e.Network, e.Fallback))

@@ -24,6 +24,9 @@ func NodeSource(node *hearsay.Node) Source {
 		if sample.Agreement, err = node.Agreement(); err != nil {
 			return sample, err
 		}
+		if sample.Findings, err = node.Findings(); err != nil {
+			return sample, err
+		}
 		sample.Placements, err = shards.Read(func() ([]frame.Placement, error) { return PlacementsOf(node) })
 		return sample, err
 	}

@@ -31,6 +31,8 @@
 //
 // # Limits
 //
+//   - There are never more copies than available members. If all but one have stopped or are cut off, that one confirms
+//     changes alone, and its crash loses them. So stop no member during a split, and only one at a time.
 //   - The data of a key is sent as a whole after each change. Use keys with little data, up to [MaxBytes].
 //   - Changes in one shard run one after the other. Use many shards.
 //   - A member that was away for more than an hour can bring back keys that were deleted since.

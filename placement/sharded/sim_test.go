@@ -74,12 +74,14 @@ type cluster struct {
 	// stopping is the node of the last planned restart, and stopped its service at that time.
 	stopping *sim.Node
 	stopped  *Service
+	// wasAlone has the services that held shards while no other member could take a copy.
+	wasAlone map[*Service]bool
 }
 
 const clientID = "client"
 
 func simulate(t *testing.T, seed uint64, nodes, copies int) *cluster {
-	c := &cluster{t: t, copies: copies, services: map[string]*Service{}, stores: map[string]store{}}
+	c := &cluster{t: t, copies: copies, services: map[string]*Service{}, stores: map[string]store{}, wasAlone: map[*Service]bool{}}
 	var err error
 	c.Cluster, err = sim.New(sim.Options{Nodes: nodes, Seed: seed, Main: c.start, Config: func(int) hearsay.Config {
 		return hearsay.Config{Services: map[string]string{"http": ":80"}, StateFile: "state"}
@@ -91,6 +93,14 @@ func simulate(t *testing.T, seed uint64, nodes, copies int) *cluster {
 	c.client = c.Add(clientID)
 	c.Always("one holder", c.rule.Check)
 	c.until(c.isSettled)
+	c.Always("lone holders are noted", func() error {
+		for _, s := range c.services {
+			if copies > 1 && len(s.shards.Table().OwnersOf(0)) == 1 && s.holds(s.all[0]) {
+				c.wasAlone[s] = true
+			}
+		}
+		return nil
+	})
 	return c
 }
 
@@ -321,10 +331,12 @@ func (c *cluster) settle() {
 
 // crash crashes a node. The data of which it has the only copy is lost.
 func (c *cluster) crash(n *sim.Node, d time.Duration) {
-	if c.copies == 1 && n.Running() {
-		for _, sh := range c.services[n.ID()].all {
+	if s := c.services[n.ID()]; n.Running() {
+		for _, sh := range s.all {
 			for key := range sh.byKey { // also the deleted ones
-				c.writes.Lose(key)
+				if c.copies == 1 || c.wasAlone[s] && len(sh.followers()) == 0 {
+					c.writes.Lose(key)
+				}
 			}
 		}
 	}

@@ -39,6 +39,8 @@ func (e *CertificateError) Unwrap() error { return e.Err }
 type credentials struct {
 	certificate tls.Certificate
 	authorities *x509.CertPool
+	// fingerprints identify the authorities.
+	fingerprints []string
 }
 
 // loadCredentials reads and verifies the files. It rejects every certificate that a
@@ -73,7 +75,13 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 	if err := checkLeaf(c, pair, authorities, cluster, nodeID, now); err != nil {
 		return nil, err
 	}
-	return &credentials{certificate: pair, authorities: authorities}, nil
+	loaded := &credentials{certificate: pair, authorities: authorities}
+	for block, rest := pem.Decode(caPEM); block != nil; block, rest = pem.Decode(rest) {
+		if authority, err := x509.ParseCertificate(block.Bytes); err == nil {
+			loaded.fingerprints = append(loaded.fingerprints, describe(authority, "").Fingerprint)
+		}
+	}
+	return loaded, nil
 }
 
 // CheckFiles returns the error that Open would return for the certificates and the key of a node.

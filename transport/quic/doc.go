@@ -97,9 +97,8 @@
 // of CPU, which is 4 to 7 times the cost over UDP. A node that exchanges 15
 // messages a second uses 0.15 to 0.3% of a core.
 //
-// Starting 256 nodes at once, in one process on two cores, takes 18 s until they
-// form a cluster. They then have a third of all possible connections, and create
-// the others over time. Config.IdleTimeout describes how long idle connections are
+// docs/measurements.md has the cost of whole clusters.
+// Config.IdleTimeout describes how long idle connections are
 // kept. They send no keep-alive packets unless Config.KeepAlive is set.
 //
 // # Notices

@@ -90,6 +90,7 @@ func (m *mesh) Info() transport.Info {
 		HasConnections:   true,
 		HasIdentities:    true,
 		Keys:             keys,
+		Problems:         append(m.credentials.problems(), m.mismatches.Problems(knownProblems)...),
 		Stats:            stats,
 	}
 }

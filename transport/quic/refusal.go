@@ -6,18 +6,26 @@ import (
 
 	quicgo "github.com/quic-go/quic-go"
 
+	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
 
 // tooLarge is the log message about a network that cannot carry QUIC.
 const tooLarge = "packets not sent: the interface to the peer has an MTU below 1,280 bytes, which QUIC needs"
 
-// Log messages about refused handshakes. docs/operating.md lists them.
+// Log messages about refused handshakes. docs/troubleshooting.md lists them.
 const (
 	otherCluster  = "handshake refused: the peer belongs to another cluster"
 	refusedPeer   = "handshake refused: the peer's certificate or wire version is not accepted"
 	refusedByPeer = "handshake refused by the peer: it does not accept this node's certificate or wire version"
 )
+
+var knownProblems = []transport.Problem{
+	{Text: otherCluster, Remedy: "if the peers belong here, give all the same setting cluster; else correct the seeds"},
+	{Text: refusedPeer, Remedy: "renew the certificate of the peer, add its authority to quic.ca_file, or correct a clock"},
+	{Text: refusedByPeer, Remedy: "run hearsay doctor on the peer, which has the reason"},
+	{Kind: transport.ProblemSize, Text: tooLarge, Remedy: "raise the MTU, or use UDP with a smaller udp.max_datagram_bytes"},
+}
 
 // alertInternalError is the QUIC error code of the TLS alert internal_error.
 const alertInternalError quicgo.TransportErrorCode = 0x100 + 80

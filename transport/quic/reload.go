@@ -29,6 +29,8 @@ type credentialStore struct {
 	onCheck func(now time.Time)
 
 	current atomic.Pointer[tlsConfigPair]
+	// failure points to the result of the last check of the files.
+	failure atomic.Pointer[error]
 
 	mu     sync.Mutex   // held while the files are checked
 	stamps [3]fileStamp // of CertFile, KeyFile and CAFile
@@ -45,6 +47,8 @@ type tlsConfigPair struct {
 	server, client *tls.Config
 	// certificate describes the certificate in both.
 	certificate transport.Key
+	// renewAt is when a tenth of its validity is left. Automatic renewal happens earlier.
+	renewAt time.Time
 }
 
 // fileStamp changes when a file changes.
@@ -71,8 +75,11 @@ func newCredentialStore(config Config, local transport.LocalNode, log *slog.Logg
 
 func (s *credentialStore) install(c *credentials) {
 	server, client := c.tlsConfigs(s.local, s.config.PostQuantum)
-	s.current.Store(&tlsConfigPair{server: server, client: client, certificate: describe(c.certificate.Leaf, s.local.NodeID)})
 	s.leaf, s.hasWarned = c.certificate.Leaf, false
+	s.current.Store(&tlsConfigPair{
+		server: server, client: client, certificate: describe(s.leaf, s.local.NodeID),
+		renewAt: s.leaf.NotAfter.Add(-s.leaf.NotAfter.Sub(s.leaf.NotBefore) / 10),
+	})
 	secretfile.WarnIfOpen(s.log, s.config.KeyFile, s.stamps[1].mode)
 }
 
@@ -109,6 +116,7 @@ func (s *credentialStore) stop() {
 // reload loads the files if they have changed. The caller must hold the lock.
 func (s *credentialStore) reload(now time.Time) {
 	stamps, err := s.readStamps()
+	defer s.failure.Store(&err)
 	if err == nil && stamps == s.stamps {
 		s.warnBeforeExpiry(now)
 		return
@@ -129,14 +137,33 @@ func (s *credentialStore) reload(now time.Time) {
 	if s.onReload != nil {
 		s.onReload(loaded.authorities)
 	}
-	s.log.Info("certificate files reloaded", "not_after", loaded.certificate.Leaf.NotAfter)
+	s.log.Info("certificate files reloaded", "not_after", loaded.certificate.Leaf.NotAfter, "authorities", loaded.fingerprints)
 }
 
-// warnBeforeExpiry logs one warning when a tenth of the certificate's validity is
-// left. Automatic renewal happens earlier.
+// problems returns the faults of the files. It does not wait for a check.
+func (s *credentialStore) problems() (found []transport.Problem) {
+	if err := s.failure.Load(); err != nil && *err != nil {
+		found = append(found, transport.Problem{
+			Kind: transport.ProblemReload, Text: "cannot load its certificate files, and would not start again: " + (*err).Error(),
+			Remedy: "restore the files; the node reloads them",
+		})
+	}
+	if c, now := s.current.Load(), time.Now(); !now.Before(c.renewAt) {
+		text := "its certificate expires at "
+		if now.After(c.certificate.ExpiresAt) {
+			text = "its certificate has expired at "
+		}
+		found = append(found, transport.Problem{
+			Kind: transport.ProblemExpiry, Text: text + c.certificate.ExpiresAt.UTC().Format(time.RFC3339),
+			Remedy: "renew it in " + s.config.CertFile + "; the node reloads it",
+		})
+	}
+	return found
+}
+
+// warnBeforeExpiry logs one warning when the certificate should have been renewed.
 func (s *credentialStore) warnBeforeExpiry(now time.Time) {
-	validity, left := s.leaf.NotAfter.Sub(s.leaf.NotBefore), s.leaf.NotAfter.Sub(now)
-	if s.hasWarned || left > validity/10 {
+	if s.hasWarned || now.Before(s.current.Load().renewAt) {
 		return
 	}
 	s.hasWarned = true

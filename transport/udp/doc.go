@@ -131,10 +131,7 @@
 // takes about 50 KB of memory, and 1.3 KB for each sender. Sending and receiving do not
 // allocate. Sealing takes about a tenth of the time of the system call.
 //
-// A round trip over loopback takes 18.6 µs, and 12.9 µs with bare sockets. Of the
-// difference, 4 µs are the time in which Go wakes the goroutines that wait for Ready. If
-// both ends are idle in between, a round trip takes 43 µs, and 32 µs with bare sockets. It
-// then takes a quarter more CPU time.
+// BenchmarkRoundTrip and BenchmarkPacedRoundTrip compare it with bare sockets.
 //
 // Config.ReadBufferBytes and Config.WriteBufferBytes set the sizes of the kernel's buffers.
 // A burst that does not fit is lost. On Linux it counts as transport.DropKernel. The

@@ -4,8 +4,10 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"sync/atomic"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/secretfile"
 )
 
@@ -15,8 +17,8 @@ type keyFile struct {
 	keys  *Keyring
 	log   *slog.Logger
 	stamp fileStamp // of the content in keys
-	// hasWarned reports whether the present problem of the file was logged.
-	hasWarned bool
+	// problem is nil while the file has the content of keys.
+	problem atomic.Pointer[transport.Problem]
 }
 
 // fileStamp identifies one state of a file.
@@ -73,20 +75,23 @@ func (f *keyFile) watch(interval time.Duration, stop <-chan struct{}) {
 func (f *keyFile) refresh() {
 	stamp, err := stampOf(f.name)
 	if err == nil && stamp.equals(f.stamp) {
-		f.hasWarned = false
+		f.problem.Store(nil)
 		return
 	}
 	if err == nil {
 		err = f.keys.Load(f.name)
 	}
 	if err != nil {
-		if !f.hasWarned {
-			f.log.Warn("cannot load the changed key file, keeping the old keys", "field", "KeyFile", "error", err)
+		if f.problem.Swap(&transport.Problem{
+			Kind: transport.ProblemReload, Text: "cannot load its key file " + f.name + ", and would not start again",
+			Remedy: "copy the file from another node; do not create a new key",
+		}) == nil {
+			f.log.Warn("cannot load the changed key file, keeping the old keys; copy it from another node", "field", "KeyFile", "error", err)
 		}
-		f.hasWarned = true
 		return
 	}
-	f.stamp, f.hasWarned = stamp, false
+	f.stamp = stamp
+	f.problem.Store(nil)
 	secretfile.WarnIfOpen(f.log, f.name, stamp.mode)
 	f.log.Info("keys reloaded", "primary", f.keys.Primary().String(), "keys", f.keys.String())
 }

@@ -87,22 +87,11 @@ func (t *Transport) write(batch []*socket.Datagram) {
 		}
 		t.inbox.CountDrop(transport.DropSend)
 		if socket.IsTooLarge(err) {
-			t.warnTooLarge(batch[0])
+			t.mismatches.Report(tooLarge, batch[0].Target, nil)
 		}
 		batch = batch[1:]
 		retries = 0
 	}
-}
-
-// warnTooLarge logs one warning for all datagrams that are too large for their path.
-// Without it the problem is hard to find: small datagrams still arrive.
-func (t *Transport) warnTooLarge(d *socket.Datagram) {
-	if t.hasWarnedTooLarge {
-		return
-	}
-	t.hasWarnedTooLarge = true
-	t.log.Warn("datagram is too large for the path to its target: lower the field on every node",
-		"field", "MaxDatagramBytes", "value", t.config.MaxDatagramBytes, "target", d.Target.String(), "bytes", len(d.Bytes))
 }
 
 // readLoop receives datagrams until the socket is closed. An ICMP error can make a read

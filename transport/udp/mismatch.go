@@ -7,7 +7,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/frame"
 )
 
-// Log messages about peers with another configuration. docs/operating.md lists them.
+// Log messages about peers with another configuration. docs/troubleshooting.md lists them.
 const (
 	otherCluster      = "datagrams dropped: they come from another cluster or program"
 	otherVersion      = "datagrams dropped: this node does not support their wire version"
@@ -16,6 +16,29 @@ const (
 	sealedWithoutKeys = "datagrams dropped: they are sealed, and this node has no keys"
 	acceptedPlaintext = "datagrams accepted in plaintext: their senders do not encrypt yet"
 )
+
+// tooLarge is the log message about a path that does not carry whole datagrams. Small ones still arrive.
+const tooLarge = "datagram is too large for the path to its target: lower MaxDatagramBytes on every node"
+
+var knownProblems = []transport.Problem{
+	{Text: otherCluster, Remedy: "if the senders belong here, give them the same setting cluster; else remove this address from their seeds"},
+	{Text: otherVersion, Remedy: "run the same release on the senders; hearsay version prints it"},
+	{Text: otherKey, Remedy: "use one key file on all hosts: copy that of a node that has joined; hearsay keys lists the keys"},
+	{Text: refusedPlaintext, Remedy: "copy the key file to the senders, and set udp.key_file there"},
+	{Text: sealedWithoutKeys, Remedy: "copy the key file of the senders to this host, and set udp.key_file"},
+	{Kind: transport.ProblemSize, Text: tooLarge, Remedy: "raise the MTU to 1,280 bytes, or lower udp.max_datagram_bytes"},
+}
+
+// problems returns the faults for Info.
+func (t *Transport) problems() []transport.Problem {
+	found := t.mismatches.Problems(knownProblems)
+	if t.keyFile != nil {
+		if p := t.keyFile.problem.Load(); p != nil {
+			found = append(found, *p)
+		}
+	}
+	return found
+}
 
 // reportDrop logs the sender of a dropped datagram if the cause is its configuration.
 func (t *Transport) reportDrop(source netip.AddrPort, datagram []byte, cause transport.DropCause) {

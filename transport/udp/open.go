@@ -72,7 +72,7 @@ func (c Config) open(local transport.LocalNode, newSocket newSocket) (*Transport
 		logger.Warn("udp transport accepts plaintext: anyone who can reach the port can act as a member")
 	}
 	t := newTransport(c, local, conn, bound, s, format, inbox)
-	t.keys, t.keyFile, t.log, t.mismatches = c.Keys, file, logger, mismatch.NewLog(logger)
+	t.keys, t.keyFile, t.mismatches = c.Keys, file, mismatch.NewLog(logger)
 	if file != nil {
 		t.keys = file.keys
 	}

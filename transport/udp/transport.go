@@ -1,7 +1,6 @@
 package udp
 
 import (
-	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
@@ -32,7 +31,6 @@ type Transport struct {
 	sources *sourceLimiter
 	keys    *Keyring // nil for plaintext
 	keyFile *keyFile // nil if there is no file to watch
-	log     *slog.Logger
 	// mismatches logs peers whose configuration differs.
 	mismatches *mismatch.Log
 
@@ -42,8 +40,7 @@ type Transport struct {
 	receivedPlaintext atomic.Uint64
 
 	// Only the writer goroutine uses these fields.
-	icmpTotal         uint64 // the last result of Socket.ReadICMP
-	hasWarnedTooLarge bool
+	icmpTotal uint64 // the last result of Socket.ReadICMP
 
 	stopping   chan struct{} // closed when Close begins
 	drained    chan struct{} // closed when the writer has ended
@@ -163,6 +160,7 @@ func (t *Transport) Info() transport.Info {
 		DatagramBudget:   t.config.MaxDatagramBytes,
 		MaxEnvelopeBytes: t.config.MaxDatagramBytes,
 		Keys:             t.keys.describe(t.config.Plaintext != PlaintextSend),
+		Problems:         t.problems(),
 		Stats:            stats,
 	}
 }

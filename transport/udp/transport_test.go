@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/internal/mismatch"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/frame"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/socket"
@@ -293,13 +294,13 @@ func TestOneWarningForDatagramsTooLargeForPath(t *testing.T) {
 		script.writeErrs = repeat(syscall.Errno(10040), 3)
 	}
 	node := openScripted(t, script)
-	node.log = slog.New(slog.NewTextHandler(&log, nil))
+	node.mismatches = mismatch.NewLog(slog.New(slog.NewTextHandler(&log, nil)))
 	sendMany(t, node, addressOf4, 5)
 	close(script.closed)
 	if err := node.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if got := strings.Count(log.String(), "field=MaxDatagramBytes"); got != 1 {
+	if got := strings.Count(log.String(), "MaxDatagramBytes"); got != 1 {
 		t.Errorf("%d warnings for 3 datagrams, want 1: %s", got, log.String())
 	}
 	if got := node.Info().Stats.Dropped[transport.DropSend]; got != 3 {

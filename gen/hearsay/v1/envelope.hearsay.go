@@ -52,6 +52,9 @@ type Envelope struct {
 	State []StateDelta
 	// Messages of the application. A part of each datagram is reserved for them.
 	App []AppMessage
+	// In a probe: padding that asks for the receiver's Report. In the ack: the
+	// encoded Report.
+	Checkup []byte
 
 	spareDelta              *MembershipDelta
 	spareProbeRequest       *ProbeRequest
@@ -132,6 +135,9 @@ func (m *Envelope) Size() int {
 	}
 	for i := range m.App {
 		n += 2 + wire.SizeBytes(m.App[i].Size())
+	}
+	if len(m.Checkup) > 0 {
+		n += 2 + wire.SizeBytes(len(m.Checkup))
 	}
 	return n
 }
@@ -251,6 +257,14 @@ func (m *Envelope) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.App[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if n := len(m.Checkup); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0xb2, 0x01, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0xb2, 0x01), uint64(n))
+		}
+		b = append(b, m.Checkup...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -689,6 +703,23 @@ func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// checkup
+	if i+2 < len(b) && b[i] == 0xb2 && b[i+1] == 0x01 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.Checkup = append(m.Checkup[:0], s...)
+	} else {
+		m.Checkup = m.Checkup[:0]
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -1048,6 +1079,13 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0xb2:
+			// checkup
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Checkup = append(m.Checkup[:0], s...)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -1081,6 +1119,7 @@ func (m *Envelope) Reset() {
 	m.Token = m.Token[:0]
 	m.State = m.State[:0]
 	m.App = m.App[:0]
+	m.Checkup = m.Checkup[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -1166,6 +1205,9 @@ func (m *Envelope) Equal(o *Envelope) bool {
 		if !m.App[i].Equal(&o.App[i]) {
 			return false
 		}
+	}
+	if !bytes.Equal(m.Checkup, o.Checkup) {
+		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -1284,6 +1326,7 @@ func (m *Envelope) CopyFrom(o *Envelope) {
 	for i := range o.App {
 		m.App[i].CopyFrom(&o.App[i])
 	}
+	m.Checkup = append(m.Checkup[:0], o.Checkup...)
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

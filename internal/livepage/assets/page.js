@@ -43,6 +43,7 @@ export class Page {
     const [frame] = frames;
     find("cluster").textContent = [this.name ?? `cluster ${frame.cluster}`, frame.self && `as ${frame.self} sees it`].filter(Boolean).join(", ");
     this.showFigures(frame);
+    this.showFindings(frame.findings ?? []);
     this.showMember();
   }
 
@@ -71,12 +72,20 @@ export class Page {
     const shown = [["sent" + perNode, ...rate("sent_bytes")]];
     if (!perNode) shown.push(["received", ...rate("received_bytes")]);
     if (traffic.round_trip) shown.push(["round trip", traffic.round_trip.toPrecision(2), "ms"]);
-    if (agreement.members) shown.push(["agree", Math.round(agreement.ratio * agreement.members), `of ${agreement.members}`]);
+    if (agreement.members && agreement.ratio < 1) shown.push(["agree", Math.round(agreement.ratio * agreement.members), `of ${agreement.members}`]);
     const text = shown.join();
     if (text === this.figures) return;
     this.figures = text;
     find("figures").replaceChildren(...shown.map(([name, value, unit]) =>
       html("div", {}, html("dt", { textContent: name }), html("dd", {}, value, html("small", { textContent: ` ${unit}` })))));
+  }
+
+  showFindings(findings) {
+    const text = JSON.stringify(findings);
+    if (text === this.findings) return;
+    this.findings = text;
+    find("findings").replaceChildren(...findings.flatMap(f =>
+      [html("p", {}, html("b", { textContent: list(f.nodes) }), `: ${f.problem}`), html("p", { textContent: f.remedy })]));
   }
 
   select(id) {

@@ -90,9 +90,15 @@ func statusText(old, status hearsay.Status) string {
 	return ""
 }
 
+// maxListedGroups is the number of groups up to which a change lists their sizes.
+const maxListedGroups = 4
+
 // groupChanges compares the groups of two frames.
 func groupChanges(at int64, before, after [][]string) []Change {
 	switch {
+	case len(after) > maxListedGroups:
+		largest := slices.MaxFunc(after, func(a, b []string) int { return len(a) - len(b) })
+		return []Change{{At: at, Kind: "views", Text: fmt.Sprintf("%d groups see different members; nodes in the largest: %d", len(after), len(largest))}}
 	case len(after) > 1:
 		sizes := make([]string, len(after))
 		for i, group := range after {

@@ -22,6 +22,8 @@ type Sample struct {
 	Traffic   Traffic
 	// Agreement is that of the node, if there is only one view.
 	Agreement hearsay.Agreement
+	// Findings are those of the node, if there is only one view.
+	Findings []hearsay.Finding
 	// Placements are sorted by name.
 	Placements []Placement
 }
@@ -68,6 +70,7 @@ type Frame struct {
 	Changes   []Change          `json:"changes,omitempty"`
 	Traffic   Traffic           `json:"traffic"`
 	Agreement hearsay.Agreement `json:"agreement"`
+	Findings  []hearsay.Finding `json:"findings,omitempty"`
 	// Mistakes counts from the first frame on.
 	Mistakes Mistakes `json:"mistakes"`
 	// Shards has the shards of all placements. It is nil if no owner has changed since the
@@ -114,7 +117,7 @@ type Recorder struct {
 // groups or changes than the last frame.
 func (r *Recorder) Next(s Sample) (f *Frame, isNew bool) {
 	isFirst := r.members == nil
-	f = &Frame{At: s.At.UnixMilli(), Cluster: s.Cluster, Traffic: s.Traffic, Agreement: s.Agreement}
+	f = &Frame{At: s.At.UnixMilli(), Cluster: s.Cluster, Traffic: s.Traffic, Agreement: s.Agreement, Findings: s.Findings}
 	if len(s.Views) == 1 && len(s.Processes) == 0 {
 		f.Self = s.Views[0].Self
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 const (
@@ -40,6 +42,14 @@ type state struct {
 	isWriting bool
 	count     int
 	peers     []netip.AddrPort
+	// recent has the latest peers, whether logged or not, and err the latest error.
+	recent []report
+	err    error
+}
+
+type report struct {
+	peer netip.AddrPort
+	at   time.Time
 }
 
 // NewLog returns a Log that writes to logger.
@@ -58,6 +68,9 @@ func (l *Log) Report(cause string, peer netip.AddrPort, err error) {
 		l.causes[cause] = s
 	}
 	s.count++
+	s.recent = slices.DeleteFunc(s.recent, func(r report) bool { return r.peer == peer })
+	s.recent = slices.Delete(s.recent, 0, max(0, len(s.recent)-MaxPeers+1))
+	s.recent, s.err = append(s.recent, report{peer, time.Now()}), err
 	if len(s.peers) < MaxPeers && !slices.Contains(s.peers, peer) {
 		s.peers = append(s.peers, peer)
 	}
@@ -66,16 +79,44 @@ func (l *Log) Report(cause string, peer netip.AddrPort, err error) {
 	}
 	args := []any{"peers", s.peers, "count", s.count}
 	if err != nil {
-		text := err.Error()
-		args = append(args, "error", text[:min(len(text), maxErrorBytes)])
+		args = append(args, "error", shortText(err))
 	}
-	*s = state{loggedAt: time.Now(), isWriting: true}
+	*s = state{loggedAt: time.Now(), isWriting: true, recent: s.recent, err: err}
 	l.writers.Go(func() {
 		l.logger.Warn(cause, args...)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		s.isWriting = false
 	})
+}
+
+func shortText(err error) string {
+	text := err.Error()
+	return text[:min(len(text), maxErrorBytes)]
+}
+
+// Problems returns those of the known problems whose Text was reported within the last Interval, with their peers.
+func (l *Log) Problems(known []transport.Problem) (found []transport.Problem) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range known {
+		s := l.causes[p.Text]
+		if s == nil {
+			continue
+		}
+		for _, r := range s.recent {
+			if time.Since(r.at) < Interval {
+				p.Peers = append(p.Peers, r.peer)
+			}
+		}
+		if s.err != nil {
+			p.Text += ": " + shortText(s.err)
+		}
+		if len(p.Peers) > 0 {
+			found = append(found, p)
+		}
+	}
+	return found
 }
 
 // Close waits for the logger. Later reports are ignored.

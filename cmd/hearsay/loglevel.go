@@ -1,0 +1,44 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hearsay-gossip/hearsay/admin"
+)
+
+func logLevelCommand() *cobra.Command {
+	return nodeCommand(&cobra.Command{
+		Use:       "log-level debug|info|warn|error",
+		Short:     "Change the log level of a running node",
+		Long:      `log-level changes which lines an agent logs, until it restarts. "hearsay agent -log-level" sets the first level.`,
+		Example:   "  hearsay log-level debug",
+		ValidArgs: []string{"debug", "info", "warn", "error"},
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
+		level, err := parseLevel(operands[0])
+		if err != nil {
+			return usagef("%q is not a log level: %v", operands[0], err)
+		}
+		if err := node.SetLogLevel(ctx, level); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(stdout, "the log level is %s\n", strings.ToLower(level.String()))
+		return err
+	})
+}
+
+func parseLevel(text string) (level slog.Level, err error) {
+	if strings.EqualFold(text, "warning") {
+		return slog.LevelWarn, nil
+	}
+	if level.UnmarshalText([]byte(text)) != nil {
+		return 0, errors.New("give debug, info, warn or error")
+	}
+	return level, nil
+}

@@ -1,0 +1,210 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/membership"
+	"github.com/hearsay-gossip/hearsay/transport"
+)
+
+// Diagnosis is the result of a question to all members.
+type Diagnosis struct {
+	// Findings is empty if nothing is wrong.
+	Findings []Finding `json:"findings"`
+	// Examined has the IDs of the members that have given a report, sorted.
+	Examined []string `json:"examined"`
+	// Keys has the keys and certificates of these members, each with its NodeID.
+	Keys []transport.Key `json:"keys"`
+}
+
+// The settings of a report that have a remedy of their own.
+const (
+	SettingVersion = "the version of hearsay"
+	settingKeys    = "the use of keys"
+)
+
+// maxSettings and maxFindings are the limits in the schema.
+const (
+	maxSettings = 64
+	maxFindings = 32
+)
+
+// Report returns the encoded report of a node, of at most maxBytes. settings should be equal on all members.
+func Report(f Facts, settings map[string]string, maxBytes int) []byte {
+	r := hearsayv1.Report{Clock: f.Now.Unix(), Settings: make(map[string]string), IsCut: true} // its bytes count, too
+	for _, key := range f.Keys {
+		k := hearsayv1.ReportKey{Network: key.Network, Fingerprint: key.Fingerprint, Use: string(key.Use)}
+		if !key.ExpiresAt.IsZero() {
+			k.ExpiresAt = key.ExpiresAt.Unix()
+		}
+		r.Keys = append(r.Keys, k)
+	}
+	isCut := false
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if r.Settings[name] = settings[name]; r.Size() > maxBytes || len(r.Settings) > maxSettings {
+			delete(r.Settings, name)
+			isCut = true
+		}
+	}
+	for _, found := range Find(f) {
+		// The node that asks has its own view of third members, but may not hear an unreachable one.
+		if found.Nodes[0] != f.View.Self && found.Kind != Unreachable || found.Kind == Suspect {
+			continue
+		}
+		r.Findings = append(r.Findings, hearsayv1.ReportFinding{
+			Kind: found.Kind, Node: found.Nodes[0], Problem: strings.ToValidUTF8(found.Problem, "?"), Remedy: strings.ToValidUTF8(found.Remedy, "?"),
+		})
+		if r.Size() > maxBytes || len(r.Findings) > maxFindings {
+			r.Findings, isCut = r.Findings[:len(r.Findings)-1], true
+		}
+	}
+	r.IsCut = isCut
+	return r.AppendTo(nil)
+}
+
+// minProbeAnswers tells a path that loses only large datagrams from one that loses any.
+const minProbeAnswers = 5
+
+// Combine returns the diagnosis of a node that has asked all members, which took some time. The answers
+// include its own one, unless it is an observer.
+func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis {
+	l := findings(Find(f))
+	isInContact := !f.IsCutOff && f.Unreachable == nil
+	d := Diagnosis{Examined: []string{}, Keys: []transport.Key{}}
+	reports := make(map[string]*hearsayv1.Report)
+	isAsked := make(map[string]bool)
+	for _, a := range answers {
+		isAsked[a.ID] = true
+		r := new(hearsayv1.Report)
+		switch m, _ := f.View.Get(a.ID); {
+		case len(a.Report) > 0 && r.Unmarshal(a.Report) == nil:
+			reports[a.ID] = r
+		case a.HasAnswered:
+			l.add(SettingsDiffer, "runs another version of hearsay, which gives no report", remedyFor(SettingVersion), a.ID)
+		case a.ProbeAnswers >= minProbeAnswers:
+			l.add(SmallMTU, "gets small datagrams from "+f.View.Self+", but no large ones",
+				"raise the MTU of the path to 1,280 bytes, or lower udp.max_datagram_bytes on all nodes", a.ID)
+		case isInContact && m.Status.Live() && m.Status != membership.StatusLeaving:
+			l.add(NoAnswer, "does not answer "+f.View.Self+", but other members do not suspect it",
+				"run hearsay doctor there, which names a quarantine; else check the firewalls between both hosts", a.ID)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(reports)) {
+		d.Examined, d.Keys = append(d.Examined, id), append(d.Keys, keysOf(id, reports[id])...)
+		if id != f.View.Self {
+			l.addReport(id, reports[id])
+		}
+	}
+	for m := range f.View.Members() {
+		if !isAsked[m.ID] && m.Status == membership.StatusUp {
+			l.add(Incomplete, "was not asked: it has just joined, or shares no transport with "+f.View.Self, "run hearsay doctor there", m.ID)
+		}
+	}
+	l.compareSettings(reports)
+	l.compareClocks(reports, f.Now, took)
+	d.Findings = l.tidy()
+	return d
+}
+
+func keysOf(id string, r *hearsayv1.Report) (keys []transport.Key) {
+	for _, k := range r.Keys {
+		key := transport.Key{Network: k.Network, NodeID: id, Fingerprint: k.Fingerprint, Use: transport.KeyUse(k.Use)}
+		if k.ExpiresAt > 0 {
+			key.ExpiresAt = timeOf(k.ExpiresAt)
+		}
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+// timeOf returns a time of a report. JSON has none after the year 9999.
+func timeOf(seconds int64) time.Time { return time.Unix(min(max(seconds, 0), 253402300799), 0).UTC() }
+
+// addReport adds the findings of another member.
+func (l *findings) addReport(id string, r *hearsayv1.Report) {
+	for _, found := range r.Findings {
+		if found.Kind == Returning { // the member itself knows the time
+			for i, known := range *l {
+				if known.Kind == Returning {
+					(*l)[i].Nodes = slices.DeleteFunc(known.Nodes, func(node string) bool { return node == id })
+				}
+			}
+		}
+		l.add(found.Kind, found.Problem, found.Remedy, found.Node)
+	}
+	if r.IsCut {
+		l.add(Incomplete, "has more to report than fits a datagram", "run hearsay doctor there", id)
+	}
+}
+
+func remedyFor(setting string) string {
+	switch setting {
+	case SettingVersion:
+		return "finish the upgrade; until then, the versions work together"
+	case settingKeys:
+		return "finish the rotation: give all hosts the newest key file, and the same udp.plaintext; hearsay keys -all lists the keys"
+	}
+	return "use one value on all members"
+}
+
+// compareSettings names the members that do not have the most frequent value of a setting.
+func (l *findings) compareSettings(reports map[string]*hearsayv1.Report) {
+	holders := make(map[string]map[string][]string) // by setting and value
+	note := func(id, name, value string) {
+		if holders[name] == nil {
+			holders[name] = make(map[string][]string)
+		}
+		holders[name][value] = append(holders[name][value], id)
+	}
+	for _, id := range slices.Sorted(maps.Keys(reports)) {
+		for name, value := range reports[id].Settings {
+			note(id, name, value)
+		}
+		var shared []string
+		for _, key := range reports[id].Keys {
+			if key.Use != string(transport.KeyIdentifies) {
+				shared = append(shared, key.Fingerprint+" "+key.Use)
+			}
+		}
+		if slices.Sort(shared); len(shared) > 0 {
+			note(id, settingKeys, "["+strings.Join(shared, ", ")+"]")
+		}
+	}
+	for name, byValue := range holders {
+		values := slices.SortedFunc(maps.Keys(byValue), func(a, b string) int { return cmp.Or(len(byValue[b])-len(byValue[a]), cmp.Compare(a, b)) })
+		for _, value := range values[1:] {
+			l.add(SettingsDiffer, fmt.Sprintf("%s is %s, but %s on %s", name, value, values[0], List(byValue[values[0]])), remedyFor(name), byValue[value]...)
+		}
+	}
+}
+
+// clockTolerance is the difference between clocks that no finding reports.
+const clockTolerance = 5 * time.Second
+
+// compareClocks names the members whose clock is far from the median. The clock of this node, now, decides a tie.
+func (l *findings) compareClocks(reports map[string]*hearsayv1.Report, now time.Time, took time.Duration) {
+	var clocks []time.Time
+	for _, r := range reports {
+		clocks = append(clocks, timeOf(r.Clock))
+	}
+	if len(clocks)%2 == 0 {
+		clocks = append(clocks, now)
+	}
+	slices.SortFunc(clocks, time.Time.Compare)
+	for id, r := range reports {
+		offset, side := timeOf(r.Clock).Sub(clocks[len(clocks)/2]), "ahead of"
+		if offset < 0 {
+			side = "behind"
+		}
+		if offset.Abs() > clockTolerance+took {
+			l.add(Clock, fmt.Sprintf("its clock is %v %s the others", offset.Abs().Round(time.Second), side),
+				"synchronise it, for example with NTP: certificates and fencing tokens depend on it", id)
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// Finding is a problem with its remedy.
+type Finding struct {
+	// Kind is one of Kinds, or a kind of a later version.
+	Kind string `json:"kind"`
+	// Nodes has the IDs of the nodes that have the problem, sorted.
+	Nodes []string `json:"nodes"`
+	// Problem and Remedy are texts for people. They may change between versions.
+	Problem string `json:"problem"`
+	Remedy  string `json:"remedy"`
+}
+
+// The kinds of findings. docs/troubleshooting.md describes each one.
+const (
+	NotJoined      = "not_joined"
+	Alone          = "alone"
+	CutOff         = "cut_off"
+	Split          = "split"
+	Unreachable    = "unreachable"
+	SharedAddress  = "shared_address"
+	DuplicateID    = "duplicate_id"
+	Returning      = "returning"
+	Dead           = "dead"
+	Suspect        = "suspect"
+	Paused         = "paused"
+	Overloaded     = "overloaded"
+	Quarantine     = "quarantine"
+	ViewsDiffer    = "views_differ"
+	PeerRefused    = "peer_refused"
+	SmallMTU       = "small_mtu"
+	Certificate    = "certificate"
+	ReloadFailed   = "reload_failed"
+	StateFile      = "state_file"
+	NoAnswer       = "no_answer"
+	Clock          = "clock"
+	SettingsDiffer = "settings_differ"
+	Incomplete     = "incomplete"
+)
+
+// LocalKinds are the kinds that Find returns, and Kinds all of them.
+var (
+	LocalKinds = []string{
+		NotJoined, Alone, CutOff, Split, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect, Paused, Overloaded,
+		Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
+	}
+	Kinds = slices.Concat(LocalKinds, []string{NoAnswer, Clock, SettingsDiffer, Incomplete})
+)
+
+// Summary returns the nodes and the problem. Like all texts of the methods, it is safe for a terminal.
+func (f Finding) Summary() string { return printable(List(f.Nodes) + ": " + f.Problem) }
+
+// Advice returns the remedy.
+func (f Finding) Advice() string { return printable(f.Remedy) }
+
+// String returns the finding as one line.
+func (f Finding) String() string { return f.Summary() + "; " + f.Advice() }
+
+// maxListed is the number of names in a text.
+const maxListed = 8
+
+// List returns the first names, and the number of the others.
+func List(names []string) string {
+	if len(names) > maxListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
+	}
+	return strings.Join(names, ", ")
+}
+
+// printable escapes control characters, which other nodes can send.
+func printable(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if unicode.IsGraphic(r) {
+			b.WriteRune(r)
+		} else {
+			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return b.String()
+}
+
+// argument quotes a text for a shell, if that is necessary.
+func argument(text string) string {
+	isSpecial := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.:/", r)
+	}
+	if strings.ContainsFunc(text, isSpecial) {
+		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+	}
+	return text
+}
+
+// findings is a list under construction.
+type findings []Finding
+
+// add adds a finding, unless no node has it.
+func (l *findings) add(kind, problem, remedy string, nodes ...string) {
+	if len(nodes) > 0 {
+		*l = append(*l, Finding{kind, slices.Clone(nodes), problem, remedy})
+	}
+}
+
+// causes has for each symptom the kinds that explain it on the same node.
+var causes = map[string][]string{
+	Dead:        {Unreachable, SharedAddress, Returning},
+	Unreachable: {SharedAddress},
+	Suspect:     {Paused, Overloaded, SharedAddress, Unreachable},
+	ViewsDiffer: {Quarantine, SmallMTU, Returning, Unreachable, Suspect},
+	NoAnswer:    {Suspect, Dead, Split, Unreachable, SharedAddress, Returning},
+}
+
+// tidy removes the symptoms that other findings explain, joins equal findings, and sorts them.
+func (l findings) tidy() []Finding {
+	has := make(map[[2]string]bool)
+	for _, f := range l {
+		for _, id := range f.Nodes {
+			has[[2]string{f.Kind, id}] = true
+		}
+	}
+	nodes := make(map[[3]string][]string)
+	for _, f := range l {
+		for _, id := range f.Nodes {
+			if !slices.ContainsFunc(causes[f.Kind], func(cause string) bool { return has[[2]string{cause, id}] }) {
+				text := [3]string{f.Kind, f.Problem, f.Remedy}
+				nodes[text] = append(nodes[text], id)
+			}
+		}
+	}
+	result := []Finding{}
+	for text, ids := range nodes {
+		slices.Sort(ids)
+		result = append(result, Finding{text[0], slices.Compact(ids), text[1], text[2]})
+	}
+	slices.SortFunc(result, func(a, b Finding) int {
+		return cmp.Or(slices.Index(Kinds, a.Kind)-slices.Index(Kinds, b.Kind), slices.Compare(a.Nodes, b.Nodes), cmp.Compare(a.Problem, b.Problem))
+	})
+	return result
+}

@@ -1,0 +1,255 @@
+package membership
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+// examiner collects what an operator needs to know about a node, and asks other members for the same. No other part
+// depends on it, and it sends nothing before a call of StartCheckup.
+type examiner struct {
+	*core
+	// report returns the answer to a checkup of another node. It may be nil.
+	report func(now Instant, maxBytes int) []byte
+	// checkup is the one that runs, or nil.
+	checkup *Checkup
+	// strays are processes that send to this node and are no live members, the latest one last.
+	strays []stray
+}
+
+type stray struct {
+	key             uint64
+	source          netip.AddrPort
+	firstAt, lastAt Instant
+}
+
+const (
+	maxStrays = 16
+	// A dead member counts as running for strayPeriods after an envelope. A second process with this node's ID ends
+	// at once, and is reported for claimantPeriods.
+	strayPeriods    = 10
+	claimantPeriods = 60
+)
+
+// noteStray records an envelope of a dead member, or of another process with this node's ID.
+func (x *examiner) noteStray(from *sender) {
+	latest := stray{from.envelope.Sender, from.in.Source, x.now, x.now}
+	x.strays = slices.DeleteFunc(x.strays, func(s stray) bool {
+		if s.key == latest.key && s.lastAt > x.afterPeriods(-strayPeriods) {
+			latest.firstAt = s.firstAt
+		}
+		return s.key == latest.key
+	})
+	x.strays = append(x.strays[max(0, len(x.strays)-maxStrays+1):], latest)
+}
+
+// Connectivity tells how much of its cluster a node reaches.
+type Connectivity struct {
+	// IsCutOff reports whether no member has answered for the pause tolerance. Others declare this node
+	// dead at about that time. The event Isolated comes later.
+	IsCutOff bool
+	// IsHalved reports whether half of the members or more have died within 600 periods, and are not back.
+	IsHalved bool
+}
+
+// Connectivity takes constant time.
+func (c *Coordinator) Connectivity() Connectivity {
+	s := &c.isolation
+	return Connectivity{
+		IsCutOff: s.isOn || !s.hasReceived && s.silentPeriods >= c.cfg.tolerancePeriods() && !c.isInCrowd(),
+		IsHalved: c.views.majority.halvedBy > 0,
+	}
+}
+
+// Condition is what a node knows about faults besides its view.
+type Condition struct {
+	Connectivity
+	// ProbeInterval and PauseTolerance are those of the Config, with their defaults.
+	ProbeInterval, PauseTolerance time.Duration
+	// Returning has the IDs of members that are shown as dead, but run and wait for their return.
+	Returning []string
+	// ReturnIn is the time until this node returns, if it is one of them.
+	ReturnIn time.Duration
+	// Unreached has dead members that still send to this node, with the source of their envelopes.
+	Unreached map[string]netip.AddrPort
+	// Differing has the IDs of members that have other data or another view, although nothing changes.
+	Differing []string
+	// Claimant is the address of another process that has tried to join with this node's ID in the last 60 periods.
+	Claimant netip.AddrPort
+}
+
+// Condition sends nothing, and takes time in proportion to the number of members.
+func (c *Coordinator) Condition(now Instant) Condition {
+	c.begin(now)
+	found := Condition{
+		Connectivity: c.Connectivity(), ProbeInterval: c.cfg.ProbeInterval, PauseTolerance: c.cfg.PauseTolerance,
+		ReturnIn: max(0, c.own.delay.liveAt.Sub(c.now)), Unreached: make(map[string]netip.AddrPort),
+	}
+	for m := range c.view.Gone() {
+		if e := c.table.LookupID(m.ID); e != nil && e.Live() && e.OwnStatus() == StatusDead {
+			found.Returning = append(found.Returning, m.ID)
+		}
+	}
+	for _, s := range c.examiner.strays {
+		switch e := c.table.Lookup(s.key); {
+		case s.key == c.key:
+			if s.lastAt > c.afterPeriods(-claimantPeriods) {
+				found.Claimant = s.source
+			}
+		case e == nil || e.Live() || e.Status() != StatusDead || s.lastAt <= c.afterPeriods(-strayPeriods):
+		case s.lastAt.Sub(max(s.firstAt, e.VerdictChangedAt())) >= pendingPeriods*c.cfg.ProbeInterval: // it had time to refute
+			found.Unreached[e.ID()] = s.source
+		}
+	}
+	_, found.Differing = c.agreement.census.log.compare(c.now, c.table, c.cfg.ProbeInterval)
+	return found
+}
+
+// AnswerCheckups sets the function that returns this node's report for the checkup of another node. Handle calls it,
+// and sends at most maxBytes. The coordinator does not read the report, and keeps it as long as an Outbound.
+func (c *Coordinator) AnswerCheckups(report func(now Instant, maxBytes int) []byte) {
+	c.examiner.report = report
+}
+
+// Checkup asks all live members for their report.
+type Checkup struct {
+	// Answers has one element for each member that is asked.
+	Answers []Answer
+	// IsDone reports whether Answers is final.
+	IsDone bool
+
+	// The question to Answers[i] has the sequence firstSequence+2i, and its small probe the next one.
+	firstSequence uint32
+	// turn counts the steps through Answers, over all rounds.
+	turn, open         int
+	nextAt, answeredAt Instant
+}
+
+// Answer is the result of a checkup for one member.
+type Answer struct {
+	// ID is the node ID of the member.
+	ID string
+	// HasAnswered reports whether the member has answered the question, which fills a datagram.
+	HasAnswered bool
+	// ProbeAnswers counts its answers to small probes. It gets one with each repeated question, at least 7 if all are lost.
+	ProbeAnswers int
+	// Report is empty if the member has a version without checkups.
+	Report []byte
+}
+
+const (
+	// A member is asked in up to checkupRounds rounds. With 20 % loss, all fail for one member in 3,500.
+	checkupRounds = 8
+	// checkupOverhead is the tag and the length of Envelope.checkup.
+	checkupOverhead = 4
+	// checkupHeader is more than the header of an ack with checkupOverhead.
+	checkupHeader = 48
+)
+
+// StartCheckup starts a checkup, or returns the one that runs. It ends when all members have answered, or when
+// answers have stopped for about two periods.
+func (c *Coordinator) StartCheckup(now Instant) *Checkup {
+	c.begin(now)
+	if c.examiner.checkup != nil {
+		return c.examiner.checkup
+	}
+	k := &Checkup{firstSequence: c.random.sequence()>>1 + 1}
+	for _, e := range c.table.Peers() {
+		if _, ok := c.route(e); ok {
+			k.Answers = append(k.Answers, Answer{ID: e.ID()})
+		}
+	}
+	k.open = len(k.Answers)
+	if k.IsDone = k.open == 0; !k.IsDone {
+		c.examiner.checkup = k
+	}
+	return k
+}
+
+// step asks the next members, and returns the time of the next call.
+func (x *examiner) step() Instant {
+	k := x.checkup
+	if k == nil {
+		return Never
+	}
+	count := len(k.Answers)
+	switch isOver := x.now >= k.nextAt && k.turn == checkupRounds*count; {
+	case k.open > 0 && isOver && k.answeredAt > x.afterPeriods(-2): // handshakes with many members take their time
+		k.turn = count
+	case k.open == 0, isOver:
+		k.IsDone, x.checkup = true, nil
+		return Never
+	case x.now < k.nextAt:
+		return k.nextAt
+	}
+	padding := make([]byte, x.cfg.DatagramBudget)
+	roundEnd := (k.turn/count + 1) * count
+	for left := probesAtOnce(count); left > 0 && k.turn < roundEnd; k.turn++ {
+		if i := k.turn % count; !k.Answers[i].HasAnswered {
+			x.ask(i, padding, k.turn >= count)
+			left--
+		}
+	}
+	if k.nextAt = x.now.Add(x.cfg.GossipInterval); k.turn == checkupRounds*count {
+		k.nextAt = x.afterPeriods(1)
+	}
+	return k.nextAt
+}
+
+// ask sends the question to a member. The padding allows an answer of the same size, and tests the path.
+func (x *examiner) ask(i int, padding []byte, isRepeated bool) {
+	e := x.table.LookupID(x.checkup.Answers[i].ID)
+	if e == nil {
+		return
+	}
+	to, ok := x.route(e)
+	if !ok {
+		return
+	}
+	sequence := x.checkup.firstSequence + 2*uint32(i)
+	d := x.open(to)
+	d.envelope.Probe, d.envelope.Sequence = to.key, sequence
+	d.envelope.Checkup = padding[d.envelope.Size()+checkupOverhead:]
+	x.post(d)
+	if isRepeated {
+		d = x.open(to)
+		d.envelope.Probe, d.envelope.Sequence = to.key, sequence+1
+		x.post(d)
+	}
+}
+
+// isQuestion reports whether an envelope asks for a report that this node can give.
+func (x *examiner) isQuestion(env *hearsayv1.Envelope) bool {
+	return len(env.Checkup) > checkupHeader && env.Probe == x.key && env.Sequence != 0 && x.report != nil
+}
+
+// answer sends this node's report.
+func (x *examiner) answer(from *sender) {
+	room := min(from.envelope.Size(), x.cfg.DatagramBudget) - checkupHeader
+	if report := x.report(x.now, room); len(report) <= room {
+		d := x.open(x.replyTo(from))
+		d.envelope.Ack, d.envelope.Checkup = from.envelope.Sequence, report
+		x.postTo(from, d)
+	}
+}
+
+// handleAck stores the answer of a member.
+func (x *examiner) handleAck(from *sender) {
+	k := x.checkup
+	offset := from.envelope.Ack - k.firstSequence
+	if offset/2 >= uint32(len(k.Answers)) || from.entry == nil || len(from.envelope.Checkup) > x.cfg.DatagramBudget {
+		return
+	}
+	switch a := &k.Answers[offset/2]; {
+	case a.ID != from.entry.ID() || a.HasAnswered:
+	case offset%2 == 1:
+		a.ProbeAnswers++
+	default:
+		a.HasAnswered, a.Report = true, bytes.Clone(from.envelope.Checkup)
+		k.open, k.answeredAt = k.open-1, x.now
+	}
+}

@@ -1,0 +1,27 @@
+package transport
+
+import "net/netip"
+
+// Problem is a lasting fault of a transport that needs an operator.
+type Problem struct {
+	Kind ProblemKind
+	// Text says what is wrong, and Remedy what helps.
+	Text, Remedy string
+	// Peers has the addresses of some of the peers concerned. An attacker can forge them.
+	Peers []netip.AddrPort
+}
+
+// ProblemKind is the kind of a Problem.
+type ProblemKind uint8
+
+// The kinds of problems.
+const (
+	// ProblemPeer: peers have another cluster name, key, authority or wire version.
+	ProblemPeer ProblemKind = iota
+	// ProblemSize: datagrams are too large for the path to peers.
+	ProblemSize
+	// ProblemReload: a file of keys or certificates is missing or damaged. The transport uses its earlier content.
+	ProblemReload
+	// ProblemExpiry: the certificate has ended, or ends soon.
+	ProblemExpiry
+)
