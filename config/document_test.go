@@ -53,7 +53,7 @@ package ` + "`config`" + `.
 - **Sources.** A setting can come from the file, from an environment variable or from a
   flag. Flags override variables, and variables override the file.
 - **Variables.** The variable of a setting is HEARSAY_ and its name in capitals, with _ for a
-  dot. An empty variable counts as not set. Lists are separated by commas.
+  dot: HEARSAY_UDP_KEY_FILE. An empty variable counts as not set. Lists are separated by commas.
 - **Shared file.** An application can keep its own settings in the same file. If the file
   has the top-level key ` + "`hearsay`" + `, all settings of this page are below it.
 - **Spellings.** These rules hold for all sources. Names and words can have any case, and a name any marks
@@ -92,24 +92,19 @@ func document(rows []setting) string {
 	for _, row := range rows {
 		if row.section() != section {
 			section = row.section()
-			b.WriteString(introductions[section])
+			b.WriteString(introductions[section] + "\n| setting | values | default | meaning |\n|---|---|---|---|\n")
 		}
-		fmt.Fprintf(&b, "\n### `%s`\n\n%s\n\n", row.key, row.description)
-		fmt.Fprintf(&b, "- type: %s\n", row.typeName)
-		switch {
-		case row.isRequired && section == "":
-			b.WriteString("- required\n")
-		case row.isRequired:
-			b.WriteString("- required with this transport\n")
-		case row.isList:
-			b.WriteString("- default: none\n")
-		default:
-			fmt.Fprintf(&b, "- default: %s\n", row.defaultValue)
-		}
+		values, defaultValue := row.typeName, row.defaultValue
 		if row.min != "" {
-			fmt.Fprintf(&b, "- range: %s to %s\n", row.min, row.max)
+			values += fmt.Sprintf(", %s to %s", row.min, row.max)
 		}
-		fmt.Fprintf(&b, "- variable: `%s`\n", row.variable())
+		switch {
+		case row.isRequired:
+			defaultValue = "required"
+		case row.isList:
+			defaultValue = "none"
+		}
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", row.key, values, defaultValue, strings.Join(strings.Fields(row.description), " "))
 	}
 	return b.String()
 }

@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,12 +18,12 @@ func TestReadmeShowsExampleHello(t *testing.T) {
 	}
 }
 
-// The README shows a test that fails. Package examples runs it.
-func TestReadmeShowsTestThatFindsBug(t *testing.T) {
+// The page shows a test that fails. Package examples runs it.
+func TestGettingStartedShowsTestThatFindsBug(t *testing.T) {
 	_, rest, _ := strings.Cut(read(t, "../examples/testdata/leader/leader_test.go"), "\nfunc Test")
 	body, _, _ := strings.Cut(rest, "\n}\n")
-	if want := "```go\nfunc Test" + body + "\n}\n```"; !strings.Contains(read(t, "../README.md"), want) {
-		t.Errorf("README.md does not show\n%s", want)
+	if want := "```go\nfunc Test" + body + "\n}\n```"; !strings.Contains(read(t, "getting-started.md"), want) {
+		t.Errorf("getting-started.md does not show\n%s", want)
 	}
 }
 
@@ -71,15 +72,16 @@ func codeBlock(t *testing.T, page, language string) string {
 }
 
 var (
-	link       = regexp.MustCompile(`\]\(([^)#:]+)(?:#[^)]*)?\)`)
-	quoted     = regexp.MustCompile("`((?:docs|examples|internal|schema)/[A-Za-z0-9_./-]*|[A-Z][A-Z_]+\\.md)`")
-	makeTarget = regexp.MustCompile(`\bmake ([a-z-]+)\b`)
+	link        = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
+	notInAnchor = regexp.MustCompile(`[^\w\n #-]`)
+	quoted      = regexp.MustCompile("`((?:docs|examples|internal|schema)/[A-Za-z0-9_./-]*|[A-Z][A-Z_]+\\.md)`")
+	makeTarget  = regexp.MustCompile(`\bmake ([a-z-]+)\b`)
 )
 
 // The files and make targets that Markdown pages refer to exist.
 func TestMarkdownReferencesExist(t *testing.T) {
 	var pages []string
-	for _, pattern := range []string{"../*.md", "*.md", "adr/*.md", "../deploy/*.md"} {
+	for _, pattern := range []string{"../*.md", "*.md", "../deploy/*.md"} {
 		found, err := filepath.Glob(pattern)
 		if err != nil || len(found) == 0 {
 			t.Fatal(pattern, found, err)
@@ -90,7 +92,11 @@ func TestMarkdownReferencesExist(t *testing.T) {
 	for _, page := range pages {
 		text := read(t, page)
 		for _, match := range link.FindAllStringSubmatch(text, -1) {
-			checkExists(t, page, filepath.Join(filepath.Dir(page), match[1]))
+			target := filepath.Join(filepath.Dir(page), cmp.Or(match[1], filepath.Base(page)))
+			checkExists(t, page, target)
+			if match[2] != "" && !hasHeading(read(t, target), match[2]) {
+				t.Errorf("%s: no heading for %s", page, match[0])
+			}
 		}
 		for _, match := range quoted.FindAllStringSubmatch(text, -1) {
 			checkExists(t, page, filepath.Join("..", match[1]))
@@ -99,6 +105,29 @@ func TestMarkdownReferencesExist(t *testing.T) {
 			if isCommand(text, match[0]) && !strings.Contains(makefile, "\n"+match[1]+":") {
 				t.Errorf("%s: the Makefile has no target for %q", page, match[0])
 			}
+		}
+	}
+}
+
+func hasHeading(text, anchor string) bool {
+	anchors := strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(text), ""), " ", "-")
+	return strings.Contains(anchors, "#-"+anchor+"\n")
+}
+
+func TestReadmeListsAllPages(t *testing.T) {
+	pages, _ := filepath.Glob("*.md")
+	for _, page := range pages {
+		if !strings.Contains(read(t, "../README.md"), "(docs/"+page+")") {
+			t.Errorf("README.md has no link to %s", page)
+		}
+	}
+}
+
+func TestEveryAlertIsExplained(t *testing.T) {
+	for _, alert := range strings.Split(read(t, "../deploy/prometheus-rules.yaml"), "- alert: ")[1:] {
+		name := strings.Fields(alert)[0]
+		if !strings.Contains(alert, "troubleshooting.md#alerts") || !strings.Contains(read(t, "troubleshooting.md"), "| `"+name+"` |") {
+			t.Errorf("%s needs a runbook_url and a row in troubleshooting.md", name)
 		}
 	}
 }
