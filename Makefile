@@ -36,7 +36,7 @@ RELEASED_NAMES := ./admin ./cmd/hearsay ./config ./internal/compat ./status
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: modules help run test test-sequential test-concurrent net-test fleet ci generate fresh fmt vet lint tidy vuln cross otel grpc prom go-get tag fuzz fuzz-long deploy-check schemas holders mechanisms bench quic-peers largest compare compare-cluster large-clusters compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
+.PHONY: modules help run test test-sequential test-concurrent net-test doctor-test fleet ci generate fresh fmt vet lint tidy vuln cross otel grpc prom go-get tag fuzz fuzz-long deploy-check schemas holders mechanisms bench quic-peers largest compare compare-cluster large-clusters compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
@@ -56,6 +56,9 @@ test-concurrent: ## run all other tests, with the race detector if there is a C 
 
 net-test: ## test clusters of processes in network namespaces; skipped without Linux and root
 	@GO=$(GO) .ci/net-test
+
+doctor-test: ## test hearsay doctor in network namespaces, also with a wrong clock and the released version
+	@GO=$(GO) RELEASED=$(RELEASED) .ci/doctor-test
 
 fleet: ## measure AGENTS (200) agents that start GAP (0s) apart in network namespaces; needs Linux and root
 	@GO=$(GO) .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS) -gap=$(GAP)

@@ -2,6 +2,7 @@ package hosts
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -71,7 +72,7 @@ type agent struct {
 // the name of the host.
 func (h *host) agent(flags string) *agent {
 	h.lab.t.Helper()
-	return h.start(append([]string{"hearsay", "agent"}, strings.Fields(flags)...)...)
+	return h.start(append([]string{cmp.Or(h.program, "hearsay"), "agent"}, strings.Fields(flags)...)...)
 }
 
 // start starts a command that runs an agent.

@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"flag"
 	"fmt"
 	"net/netip"
 	"os"
@@ -51,6 +52,16 @@ func (w *ward) admit(flags ...string) *agent {
 }
 
 func (w *ward) with(a *agent) []*agent { return append(slices.Clone(w.healthy), a) }
+
+var variants = flag.String("variants", "", "the folder with the programs that make doctor-test builds")
+
+// variant returns the path of one of these programs.
+func (w *ward) variant(name string) string {
+	if *variants == "" {
+		w.t.Skip(`runs by "make doctor-test"`)
+	}
+	return filepath.Join(*variants, name)
+}
 
 var situations = map[string]func(*ward){
 	"nothing over QUIC": func(w *ward) { w.want("", "nothing is wrong: examined all 4 members", w.with(w.admit())...) },
@@ -148,6 +159,27 @@ var situations = map[string]func(*ward){
 		w.n4.must("nsenter", "--mount", "--target", fmt.Sprint(a.cmd.Process.Pid), "mount", "--bind", "-o", "ro", "/var/lib", "/var/lib")
 		w.healthy[2].kill() // a death is written at once
 		w.want("dead[n3] state_file[n4]", "read-only", w.healthy[0], w.healthy[1], a)
+	},
+	"wrong clock": func(w *ward) {
+		w.n4.program = w.variant("ahead")
+		w.want("clock[n4]", "1h0m0s ahead", w.with(w.admit())...)
+	},
+	"mixed versions": func(w *ward) {
+		w.n4.program = w.variant("released")
+		w.admit()
+		w.want("settings_differ[n4]", "another version", w.healthy...)
+		if out := w.n4.run("hearsay doctor"); !strings.Contains(out, "runs an earlier version") {
+			w.t.Error(out)
+		}
+	},
+	"different placements": func(w *ward) {
+		w.n4.program = w.variant("placer")
+		for i, a := range w.healthy[1:] {
+			a.leave()
+			a.host.program = w.n4.program
+			w.healthy[1+i] = w.start(a.host, "-shards 64", w.join(w.lab.hosts[0]))
+		}
+		w.want("settings_differ[n4]", "{Shards: 128", w.with(w.admit("-shards 128"))...)
 	},
 	"different settings": func(w *ward) {
 		w.want("settings_differ[n4]", "pause_tolerance is 9s, but 2s on n1, n2, n3", w.with(w.admit("-set pause_tolerance=9s"))...)

@@ -54,6 +54,8 @@ type host struct {
 	namespace string
 	port      string // the port of the switch
 	dir       string // has the host's own folders, and is the working directory of its commands
+	// program replaces the command hearsay in agents, unless it is empty.
+	program string
 	// addresses are those of the host on the LAN. The other hosts resolve its name to them.
 	addresses []netip.Addr
 	// ownNames are the addresses for the host's own name in its /etc/hosts. By default, the
