@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -89,6 +90,12 @@ func (f *fleet) measure(report func(label string, value float64)) {
 	report("idle: resident memory per agent, MB", memory/1e6/float64(len(hosts)))
 	report("CPU of all agents, cores", (cpu-before)/idleTime.Seconds())
 
+	askedAt := time.Now()
+	if out := hosts[len(hosts)/2].run("hearsay doctor"); !regexp.MustCompile(fmt.Sprint("examined(:| all) ", len(hosts))).MatchString(out) {
+		f.t.Error(out)
+	}
+	report("hearsay doctor examines all, s", time.Since(askedAt).Seconds())
+
 	crashedAt := time.Now()
 	f.kill(hosts[len(hosts)-1:])
 	report("a crash is known to all, s", f.await("dead", 1).Sub(crashedAt).Seconds())
@@ -116,7 +123,7 @@ func (f *fleet) start(hosts []*host) time.Duration {
 		h.writeNames()
 		h.write("node.yaml", fmt.Sprintf(fleetFile, f.transport, f.dir), 0o600)
 		a := &fleetAgent{statuses: map[string]string{}, counts: map[string]int{}}
-		a.cmd = h.command("sh", "-c", "echo >&2; read line; exec hearsay agent -config node.yaml"+f.join(f.lab.hosts[:fleetSeeds]...))
+		a.cmd = h.command("sh", "-c", "echo >&2; read line; exec hearsay agent -config node.yaml -log-level debug"+f.join(f.lab.hosts[:fleetSeeds]...))
 		gate, err := a.cmd.StdinPipe()
 		f.must(err)
 		gates = append(gates, gate)
