@@ -145,10 +145,10 @@ largest: ## measure the time and the memory for the largest files and messages t
 compare: ## compare the codecs with other implementations; fails if they are too slow
 	cd internal/compare && $(GO) test ./... && $(GO) test ./codec -run='^TestHearsayReachesMinimumSpeeds$$' -bars -v
 
-compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; takes 4 minutes
+compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; takes 9 minutes
 	cd internal/compare && $(GO) run ./cluster -n $(SIZES)
 
-large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; takes 4 minutes
+large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; takes 2 minutes
 	cd internal/compare && $(GO) run ./cluster -n 256 -only 'hearsay, QUIC' -one-by-one=false
 	cd internal/compare && $(GO) run ./cluster -n 1000 -only hearsay -one-by-one=false
 
