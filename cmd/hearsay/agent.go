@@ -63,12 +63,12 @@ certificates by itself; SIGHUP has no effect.
 
 Exit codes:
   0   the node has left
-  1   it could not start or continue, or not all members have confirmed the leave
+  1   it could not start or continue, or no member has confirmed the leave
   2   the command line is invalid, or the agent has crashed
   3   another process uses the node ID: do not restart the agent
   78  the configuration is invalid: correct it before you restart the agent
 
-"hearsay leave" and SIGTERM give code 0 when all members have confirmed the leave.`,
+"hearsay leave" and SIGTERM give code 0 when a member has confirmed the leave.`,
 		Example: `  hearsay agent
   hearsay agent -join seed-1.example.com -key /etc/hearsay/keys
   hearsay agent -config node.yaml -check

@@ -12,8 +12,8 @@ func leaveCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "leave",
 		Short: "Make a running node leave its cluster and end",
-		Long: `leave makes a node announce its leave, and ends it. It returns when the other
-members have confirmed the leave, or after -timeout. They then list the node as removed.`,
+		Long: `leave makes a node announce its leave, and ends it. It returns when a
+member has confirmed the leave, or after -timeout. All then list the node as removed.`,
 		Example: "  hearsay leave",
 		RunE: func(c *cobra.Command, _ []string) error {
 			node, err := f.connect()
