@@ -13,6 +13,8 @@ import (
 var (
 	tabIndent   = regexp.MustCompile(`(?m)^[ \t]*\t[ \t]*`)
 	spaceIndent = regexp.MustCompile(`(?m)^\t* [ \t]*[^\s#]`)
+	// version12 is a directive that the parser refuses, although it reads such files.
+	version12 = regexp.MustCompile(`(?m)^%YAML[ \t]+1\.2\b`)
 	// blankLine has nothing but spaces, and perhaps a comment.
 	blankLine = regexp.MustCompile(`(?m)^[ \t]+(#.*)?$`)
 	// specialSpace and bareValue also match texts in quotes, which stay as they are.
@@ -22,9 +24,10 @@ var (
 )
 
 // repaired returns a file without the mistakes that YAML refuses although their meaning is clear: tabs, special
-// spaces, and IPv6 addresses without quotes. All lines keep their numbers. Indents of both tabs and spaces
-// stay, because the width of a tab is unknown.
+// spaces, and IPv6 addresses without quotes. It also replaces the directive of YAML 1.2. All lines keep their numbers.
+// Indents of both tabs and spaces stay, because the width of a tab is unknown.
 func repaired(source []byte) []byte {
+	source = version12.ReplaceAll(source, []byte("%YAML 1.1"))
 	source = blankLine.ReplaceAll(source, nil)
 	if tabIndent.Match(source) && spaceIndent.Match(source) {
 		return source

@@ -91,7 +91,7 @@ func TestFileAsEditorsAndTemplatesSaveIt(t *testing.T) {
 	for _, source := range []string{
 		with("\n", "\r\n"), with("\n", "\r"), "\ufeff" + file + "\x1a", wide("\ufeff"+with("\n", "\r\n"), binary.LittleEndian), wide(file, binary.BigEndian),
 		with("  ", "\t"), with("\n", "\n\t\n"), with(" ", "\u00a0"), with("- ", "-\t"), "---\n---\n" + file + "---\n",
-		with("node_id", "nodeId", "udp", "UDP"), with("node_id", "Node-ID"),
+		with("node_id", "nodeId", "udp", "UDP"), with("node_id", "Node-ID"), "%YAML 1.2\n---\n" + file + "...\n",
 	} {
 		if got, want := outcome(source, nil, nil), outcome(file, nil, nil); got != want {
 			t.Errorf("%q:\n%s\nwant\n%s", source, got, want)
@@ -102,6 +102,38 @@ func TestFileAsEditorsAndTemplatesSaveIt(t *testing.T) {
 		with("id: ", "id = "): ":1: write a colon", "node_id:n1": ":1: write a colon", file + "nodeID: n2": "is set twice",
 		file + "\t\n  listen: [::]:1\n  allow: [::1]\nzone: rack ::1": "Zone:rack ::1 ", file + `labels: '{"a":"1"},b=2'`: "has no name",
 		file + "roles:\n  web\n  db": "roles: is text", file + "zone: !vault 0123": "another program must replace",
+	} {
+		if got := outcome(source, nil, nil); !strings.Contains(got, want) {
+			t.Errorf("%q: %s, want %q", source, got, want)
+		}
+	}
+}
+
+func TestZoneOfAnAddressDoesNotSwallowItsPort(t *testing.T) {
+	for value, want := range map[string]string{
+		"[fe80::1%eth0]:7000": "[fe80::1%eth0]:7000", "[fe80::1%eth0]": "[fe80::1%eth0]:7946", "fe80::1%eth0": "[fe80::1%eth0]:7946",
+	} {
+		for key, form := range map[string]string{"udp.listen": "Listen:%s ", "seeds": "Seeds:[%s] "} {
+			for _, got := range inEachSource(key, value) {
+				if !strings.Contains(got, fmt.Sprintf(form, want)) {
+					t.Errorf("%s: %s: %s", key, value, got)
+				}
+			}
+		}
+	}
+}
+
+func TestLeftoversOfTemplatesAndOtherLayoutsAreNamed(t *testing.T) {
+	for source, want := range map[string]string{
+		"zone: {{ zone }}":                     ":1: zone: " + unrendered,
+		"seeds:\n  - {{ .Values.seed }}":       ":1: seeds: " + unrendered,
+		"zone: a\nadvertise: {{ ip }}:7946":    ":2: " + unrendered,
+		"zone: a\n{% if a %}\ncluster: a":      ":2: " + unrendered,
+		`seeds: ""`:                            "write [] for none",
+		"labels:\n  - rack: a":                 "without a dash",
+		"seeds:\n  - 192.0.2.1: 7946":          "without a space",
+		"seeds:\n  - {host: a, port: 7946}":    "like `- 192.0.2.1:7946`",
+		"zone: a\nadvertise: 192.0.2.1: 7946 ": ":2: a space follows the colon",
 	} {
 		if got := outcome(source, nil, nil); !strings.Contains(got, want) {
 			t.Errorf("%q: %s, want %q", source, got, want)
