@@ -104,6 +104,9 @@ func findingsOf(s *admin.Status) []hearsay.Finding {
 	return diagnosis.Find(facts)
 }
 
+// isCutOff reports whether no member answers a node. Its view and earlier confirmations then prove nothing.
+func isCutOff(s *admin.Status) bool { return s.Node.Isolated || hasKind(s.Findings, diagnosis.CutOff) }
+
 // explainTimeout is the time that a command adds to -timeout, to find out why it has failed.
 const explainTimeout = 4 * time.Second
 

@@ -78,8 +78,8 @@ members, use "hearsay wait -members N".`,
 
 // observation is the view of a cluster, and how far the members agree on it.
 type observation struct {
-	// Converged reports whether all live members have the same view. It is false on an
-	// isolated node, which cannot know this.
+	// Converged reports whether all live members have the same view. It is false on a
+	// node that no member answers, which cannot know this.
 	Converged bool              `json:"converged"`
 	Agreement hearsay.Agreement `json:"agreement"`
 	View      *hearsay.View     `json:"view"`
@@ -105,6 +105,11 @@ func (c *clusterFlags) observe(ctx context.Context) (observation, error) {
 		return observation{}, err
 	}
 	defer node.Close()
+	return c.observeAt(ctx, converging, node)
+}
+
+// observeAt is observe for a connected node. converging ends after -timeout.
+func (c *clusterFlags) observeAt(ctx, converging context.Context, node source) (observation, error) {
 	_, unconverged := node.WaitConverged(converging)
 	_, isRefused := errors.AsType[*admin.Error](unconverged)
 	switch {
@@ -121,7 +126,7 @@ func (c *clusterFlags) observe(ctx context.Context) (observation, error) {
 		return observation{}, withRemedy(c.admin, err)
 	}
 	found := observation{
-		Converged: unconverged == nil && !status.Node.Isolated, View: status.View,
+		Converged: unconverged == nil && !isCutOff(status), View: status.View,
 		node: status.Node, timeout: c.timeout, Findings: findingsOf(status),
 	}
 	if !found.Converged || hasKind(found.Findings, diagnosis.Returning) {
@@ -154,6 +159,8 @@ func (o *observation) problem() error {
 		return nil
 	case len(silent) > 0:
 		return &codeError{exitNotConverged, "no answer from " + diagnosis.List(silent) + findingLines(o.Findings)}
+	case hasKind(o.Findings, diagnosis.CutOff):
+		return &codeError{exitNotConverged, "no member answers this node" + findingLines(o.Findings)}
 	case isDead:
 		return &codeError{exitNotConverged, "not all members are live" + findingLines(o.Findings)}
 	}
@@ -177,6 +184,11 @@ func printMembers(w io.Writer, found observation) error {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "\n%d live, %d gone; view %016x%s\n", found.View.Len(), gone, found.View.Hash, found.convergence())
+	for _, f := range found.Findings {
+		if f.Kind == diagnosis.Alone && err == nil { // its only member agrees, so no error has this finding
+			_, err = fmt.Fprintln(w, f)
+		}
+	}
 	return err
 }
 

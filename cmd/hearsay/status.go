@@ -48,6 +48,12 @@ It lists the problems that this node knows, each with its remedy. "hearsay docto
 	return c
 }
 
+// cutOffStatus describes a node with the finding cut_off that is not isolated yet.
+const cutOffStatus = "cut off: no other member answers"
+
+// maxSuspectRows is the number of suspects whose accusers status prints.
+const maxSuspectRows = 8
+
 // printStatus prints the status for people, one property per line.
 func printStatus(w io.Writer, s *admin.Status, now time.Time) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
@@ -66,7 +72,7 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time) error {
 	}
 	switch {
 	case !s.Node.Isolated && hasKind(findings, diagnosis.CutOff):
-		row("status", "cut off: no other member answers")
+		row("status", cutOffStatus)
 	case self.Status == hearsay.StatusDead && s.Node.Unreachable == nil:
 		row("status", "declared dead after a silence; it returns by itself")
 	default:
@@ -99,10 +105,12 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time) error {
 	if s.Agreement != nil && s.Agreement.Members > 0 && !hasKind(findings, diagnosis.CutOff) {
 		row("agreement", "%s", agreementText(*s.Agreement))
 	}
-	for m := range s.View.Members() {
-		if len(m.Accusers) > 0 {
-			row("suspect", "%s, accused by %s", word(m.ID), words(m.Accusers))
-		}
+	suspects := slices.DeleteFunc(slices.Collect(s.View.Members()), func(m hearsay.Member) bool { return len(m.Accusers) == 0 })
+	for _, m := range suspects[:min(len(suspects), maxSuspectRows)] {
+		row("suspect", "%s, accused by %s", word(m.ID), words(m.Accusers))
+	}
+	if len(suspects) > maxSuspectRows {
+		row("suspect", "and %d more: hearsay members -status suspect", len(suspects)-maxSuspectRows)
 	}
 	for _, q := range s.View.Quarantines {
 		row("quarantine", "%s until %s", word(q.String()), q.Until.Format(time.RFC3339))

@@ -16,7 +16,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 )
 
 // The numbers of lines in a frame of top, and the control sequences of the terminal.
@@ -77,7 +76,7 @@ func (c *clusterFlags) top(ctx context.Context, out io.Writer) error {
 			_, _ = io.WriteString(out, closeScreen)
 		}
 	}()
-	return c.watch(ctx, func(e admin.Event) error {
+	return c.watch(ctx, func(node source, e admin.Event) error {
 		if !isOpen { // an error before the first event stays on the normal screen
 			isOpen = true
 			if _, err := io.WriteString(out, openScreen); err != nil {
@@ -87,15 +86,18 @@ func (c *clusterFlags) top(ctx context.Context, out io.Writer) error {
 				ticker := time.NewTicker(time.Second)
 				defer ticker.Stop()
 				for {
+					findings, err := askFindings(ctx, node)
+					if ctx.Err() != nil {
+						return
+					}
+					mu.Lock()
+					s.findings, s.isStale = findings, err != nil
+					mu.Unlock()
+					_ = draw() // the next event reports a closed terminal
 					select {
 					case <-ctx.Done():
 						return
 					case <-ticker.C:
-						findings := c.findings(ctx)
-						mu.Lock()
-						s.findings = findings
-						mu.Unlock()
-						_ = draw() // the next event reports a closed terminal
 					}
 				}
 			})
@@ -107,20 +109,15 @@ func (c *clusterFlags) top(ctx context.Context, out io.Writer) error {
 	})
 }
 
-// findings returns the findings of the node at -admin, or nil.
-func (c *clusterFlags) findings(ctx context.Context) []hearsay.Finding {
-	client, err := admin.NewClient(c.admin)
-	if err != nil {
-		return nil // an observer has no address
-	}
-	defer client.Close()
+// askFindings returns the findings of a node, or an error if it does not answer within a second.
+func askFindings(ctx context.Context, node source) ([]hearsay.Finding, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	status, err := client.Status(ctx)
+	status, err := node.Status(ctx)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	return findingsOf(status)
+	return findingsOf(status), nil
 }
 
 // topScreen is the content of the screen.
@@ -129,6 +126,8 @@ type topScreen struct {
 	// findings are those of the node. width and height are 0 if they are unknown.
 	findings      []hearsay.Finding
 	width, height int
+	// isStale: the node has not answered the last question.
+	isStale bool
 	// since has the time of the last change of each member's status, if it was seen.
 	since   map[string]time.Time
 	changes []string
@@ -159,13 +158,7 @@ func (s *topScreen) frame(now time.Time) string {
 	}
 	height := cmp.Or(s.height, topHeight)
 	lines := []string{fmt.Sprintf("%d live members, view %016x of %s, %s", s.view.Len(), s.view.Hash, word(s.view.Self), now.Format("15:04:05")), countByStatus(s.view)}
-	findings := s.findings
-	if findings == nil {
-		findings = diagnosis.Find(diagnosis.Facts{View: s.view, Now: now})
-	}
-	for _, f := range findings[:min(len(findings), height/8)] {
-		lines = append(lines, f.Summary(), "    "+f.Advice())
-	}
+	lines = append(lines, s.problems(height/3)...)
 	changes := s.changes[max(0, len(s.changes)-height/3):]
 	lines = slices.Concat(lines, []string{""}, s.table(now, height-len(lines)-len(changes)-3), []string{""}, changes)
 	var text strings.Builder
@@ -176,6 +169,39 @@ func (s *topScreen) frame(now time.Time) string {
 		text.WriteString(line + "\n")
 	}
 	return text.String()
+}
+
+// problems returns the findings that fit a number of lines. It shows each one whole: a cut command could name
+// another member.
+func (s *topScreen) problems(height int) (lines []string) {
+	if s.isStale {
+		return s.wrap("", "the node does not answer, so this view may be old: run hearsay doctor on another host")
+	}
+	for i, f := range s.findings {
+		next := slices.Concat(s.wrap("", f.Summary()), s.wrap("    ", f.Advice()))
+		if len(lines)+len(next) >= height {
+			return append(lines, s.wrap("", fmt.Sprintf("%d of %d problems do not fit: hearsay doctor", len(s.findings)-i, len(s.findings)))...)
+		}
+		lines = append(lines, next...)
+	}
+	return lines
+}
+
+// wrap breaks a text into indented lines that are narrower than the terminal, between words if possible.
+func (s *topScreen) wrap(indent, text string) (lines []string) {
+	rest, room := []rune(text), s.width-1-len(indent)
+	for room > 0 && len(rest) > room {
+		end := room
+		for end > 0 && rest[end] != ' ' {
+			end--
+		}
+		if end == 0 {
+			lines, rest = append(lines, indent+string(rest[:room])), rest[room:]
+		} else {
+			lines, rest = append(lines, indent+string(rest[:end])), rest[end+1:]
+		}
+	}
+	return append(lines, indent+string(rest))
 }
 
 // table returns the members in a number of lines.

@@ -51,3 +51,41 @@ func TestTopFitsTheTerminalAndShowsSickMembersFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestTopCutsNoCommandAndCountsHiddenProblems(t *testing.T) {
+	dead := gossip.Finding{Nodes: []string{"n12"}, Problem: "dead", Remedy: "check its host, process and network; only if it is gone for good: hearsay forget n12"}
+	s := topScreen{view: sampleView(t), height: 24, findings: []gossip.Finding{dead, dead, dead, dead, dead}}
+	for s.width = 40; s.width < 120; s.width++ {
+		requireAll(t, strings.Join(strings.Fields(s.frame(time.Time{})), " "), dead.Remedy, "of 5 problems do not fit: hearsay doctor")
+	}
+	for s.width = 1; s.width < 40; s.width++ {
+		if frame := s.frame(time.Time{}); strings.Count(frame, "\n") >= s.height {
+			t.Errorf("%d columns:\n%s", s.width, frame)
+		}
+	}
+}
+
+func TestTopSaysThatItsNodeDoesNotAnswer(t *testing.T) {
+	s := topScreen{view: sampleView(t), isStale: true}
+	requireAll(t, s.frame(time.Time{}), "this view may be old")
+}
+
+func TestStatusAndWaitGroupManySuspects(t *testing.T) {
+	members := `{"id": "a", "status": "up"}`
+	for i := range 500 {
+		members += fmt.Sprintf(`, {"id": "n%03d", "status": "suspect", "accusers": ["a"]}`, i)
+	}
+	view := new(gossip.View)
+	if err := json.Unmarshal([]byte(`{"hash": "0000000000000001", "members": [`+members+`]}`), view); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	if err := printStatus(&out, &admin.Status{View: view}, time.Time{}); err != nil {
+		t.Fatal(err)
+	}
+	requireAll(t, out.String(), "n007, accused by a\nsuspect   and 492 more: hearsay members -status suspect\n")
+	w := waitCondition{members: 501, up: []string{"x"}}
+	if got, want := w.missing(view), "1 members are up, 501 are required; n000, n001, n002, n003, n004, n005, n006, n007 and 492 more are suspect; x is unknown"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 )
 
 const (
@@ -80,6 +82,11 @@ func (c *waitCondition) wait(command, ctx context.Context) (hearsay.Converged, e
 		return hearsay.Converged{}, err
 	}
 	defer node.Close()
+	return c.waitAt(command, ctx, node)
+}
+
+// waitAt is wait for a connected node.
+func (c *waitCondition) waitAt(command, ctx context.Context, node source) (hearsay.Converged, error) {
 	next := time.NewTicker(waitInterval)
 	defer next.Stop()
 	for ctx.Err() == nil {
@@ -110,7 +117,7 @@ func (c *waitCondition) wait(command, ctx context.Context) (hearsay.Converged, e
 	return hearsay.Converged{}, err
 }
 
-// view returns the view of a node, or an error if the node is in no cluster or isolated.
+// view returns the view of a node, or an error if the node is in no cluster or cut off.
 func (c *waitCondition) view(ctx context.Context, node source) (*hearsay.View, error) {
 	status, err := node.Status(ctx)
 	if err != nil {
@@ -118,6 +125,9 @@ func (c *waitCondition) view(ctx context.Context, node source) (*hearsay.View, e
 	}
 	if !isInCluster(&status.Node) || status.Node.Isolated {
 		return nil, fmt.Errorf("node %s: %s", word(status.Node.ID), nodeStatus(&status.Node))
+	}
+	if isCutOff(status) {
+		return nil, fmt.Errorf("node %s: %s", word(status.Node.ID), cutOffStatus)
 	}
 	return status.View, nil
 }
@@ -156,12 +166,16 @@ func (c *waitCondition) missing(view *hearsay.View) string {
 		}
 	}
 	slices.Sort(ids)
+	byStatus := make(map[string][]string)
 	for _, id := range slices.Compact(ids) {
 		if m, isKnown := view.Get(id); !isKnown {
-			text += "; " + word(id) + " is unknown"
+			byStatus["unknown"] = append(byStatus["unknown"], word(id))
 		} else if m.Status != hearsay.StatusUp {
-			text += "; " + word(id) + " is " + m.Status.String()
+			byStatus[m.Status.String()] = append(byStatus[m.Status.String()], word(id))
 		}
+	}
+	for _, status := range slices.Sorted(maps.Keys(byStatus)) {
+		text += "; " + diagnosis.List(byStatus[status]) + choose(len(byStatus[status]) == 1, " is ", " are ") + status
 	}
 	return text
 }

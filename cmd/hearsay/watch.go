@@ -34,7 +34,7 @@ every event of the node.` + clusterHelp,
 			if asJSON {
 				printEvent = func(e admin.Event) error { return json.NewEncoder(out).Encode(e) }
 			}
-			return f.watch(c.Context(), printEvent)
+			return f.watch(c.Context(), func(_ source, e admin.Event) error { return printEvent(e) })
 		},
 	}
 	f.register(c.Flags())
@@ -42,9 +42,9 @@ every event of the node.` + clusterHelp,
 	return c
 }
 
-// watch calls printEvent with each event of the node until ctx ends or the node has
-// ended.
-func (c *clusterFlags) watch(ctx context.Context, printEvent func(admin.Event) error) error {
+// watch calls printEvent with the node and each of its events until ctx ends or the node
+// has ended.
+func (c *clusterFlags) watch(ctx context.Context, printEvent func(source, admin.Event) error) error {
 	if err := c.check(); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (c *clusterFlags) watch(ctx context.Context, printEvent func(admin.Event) e
 	}
 	defer node.Close()
 	for event := range node.Events(ctx, watchBuffer) {
-		if err := printEvent(admin.Event{At: time.Now(), Event: event}); err != nil {
+		if err := printEvent(observer{node}, admin.Event{At: time.Now(), Event: event}); err != nil {
 			return err
 		}
 	}
@@ -70,7 +70,7 @@ func (c *clusterFlags) watch(ctx context.Context, printEvent func(admin.Event) e
 }
 
 // watchNode is watch for a node with an admin API.
-func (c *clusterFlags) watchNode(ctx context.Context, printEvent func(admin.Event) error) error {
+func (c *clusterFlags) watchNode(ctx context.Context, printEvent func(source, admin.Event) error) error {
 	client, err := newClient(c.admin)
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func (c *clusterFlags) watchNode(ctx context.Context, printEvent func(admin.Even
 		if err != nil {
 			return withRemedy(c.admin, err)
 		}
-		if err := printEvent(event); err != nil {
+		if err := printEvent(client, event); err != nil {
 			return err
 		}
 	}
