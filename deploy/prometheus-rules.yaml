@@ -3,12 +3,12 @@ groups:
   - name: hearsay
     rules:
       - alert: HearsayNodeAlone
-        expr: hearsay_joined == 0 or hearsay_isolated == 1
+        expr: hearsay_joined == 0 or hearsay_isolated == 1 or hearsay_findings{kind="alone"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has not joined its cluster, or no other member answers it"
-          description: Check its network and seeds. The logs of the seeds have the cause if they refuse the node.
+          description: Run "hearsay doctor" there, and then on a seed, which names the cause if it refuses the node.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
       - alert: HearsaySplit

@@ -116,6 +116,9 @@ func hasHeading(text, anchor string) bool {
 
 func TestReadmeListsAllPages(t *testing.T) {
 	pages, _ := filepath.Glob("*.md")
+	if len(pages) > 20 {
+		t.Errorf("docs has %d pages, at most 20 are allowed: merge pages that are read together", len(pages))
+	}
 	for _, page := range pages {
 		if !strings.Contains(read(t, "../README.md"), "(docs/"+page+")") {
 			t.Errorf("README.md has no link to %s", page)
@@ -128,6 +131,16 @@ func TestEveryAlertIsExplained(t *testing.T) {
 		name := strings.Fields(alert)[0]
 		if !strings.Contains(alert, "troubleshooting.md#alerts") || !strings.Contains(read(t, "troubleshooting.md"), "| `"+name+"` |") {
 			t.Errorf("%s needs a runbook_url and a row in troubleshooting.md", name)
+		}
+	}
+}
+
+// A node in one of these conditions serves a wrong view or cannot restart, and may look healthy otherwise.
+func TestLastingFindingsHaveAnAlert(t *testing.T) {
+	rules := read(t, "../deploy/prometheus-rules.yaml")
+	for _, kind := range []string{"alone", "split", "reload_failed", "state_file"} {
+		if !regexp.MustCompile(`hearsay_findings\{kind=~?"[^"]*\b` + kind + `\b`).MatchString(rules) {
+			t.Errorf("no alert for the finding %s", kind)
 		}
 	}
 }
