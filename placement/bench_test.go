@@ -29,9 +29,11 @@ func BenchmarkOwner(b *testing.B) {
 	s.current.Store(&snapshot{Table: newTable(4096, 3, randomMembers(rand.New(rand.NewPCG(1, 1)), 50, 1, 3), nil)})
 	key := []byte("user-17")
 	b.ReportAllocs()
+	before := rusage.CPU()
 	for b.Loop() {
 		found = s.Owner(key)
 	}
+	b.ReportMetric(float64(rusage.CPU()-before)/float64(b.N), "cpu-ns/op")
 }
 
 // BenchmarkTable computes the owners after a change of the members.

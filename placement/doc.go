@@ -100,6 +100,6 @@
 //
 // # Testing
 //
-// Package placementtest opens a placement on a simulated node. It also has a rule that detects
-// two owners of a shard in one epoch.
+// Package placementtest opens a placement on a simulated node. It also has checks that detect
+// two owners of a shard in one epoch, two holders, and the loss of an acknowledged write.
 package placement

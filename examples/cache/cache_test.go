@@ -130,6 +130,8 @@ func TestCrashAffectsOnlyShardsOfMemberUntilDetection(t *testing.T) {
 func TestAllMembersStopAtOnce(t *testing.T) {
 	p := startMembers(t)
 	p.Change(http.MethodPut, "cache-1", "/keys/greeting", "hello")
+	begin := time.Now()
+	defer func() { t.Logf("all members have ended after %v", time.Since(begin)) }()
 	for _, member := range p.Members {
 		if err := member.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -16,6 +17,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
+
+var seeds = flag.Int("seeds", 1, "number of seeds of each simulation")
 
 const simulatedShards = 64
 
@@ -35,8 +38,16 @@ type simulation struct {
 	slowest time.Duration
 }
 
-// simulate starts a cluster and its client.
+// simulate starts a cluster, and a client that sends requests all the time.
 func simulate(t *testing.T, seed uint64) *simulation {
+	s := simulateIdle(t, seed)
+	s.client.Go(s.sendRequests)
+	s.run(10 * time.Second) // all keys have values then
+	return s
+}
+
+// simulateIdle starts a cluster and its client.
+func simulateIdle(t *testing.T, seed uint64) *simulation {
 	s := &simulation{t: t, services: map[string]*sharded.Service{}, values: map[string]string{}, misses: map[string]bool{}}
 	var err error
 	s.Cluster, err = sim.New(sim.Options{Nodes: 5, Seed: seed, Main: s.start, Config: func(int) hearsay.Config {
@@ -50,8 +61,6 @@ func simulate(t *testing.T, seed uint64) *simulation {
 	s.Always("one owner in each epoch", s.owners.Check)
 	s.Always("one holder", s.holders.Check)
 	s.until(s.isSettled)
-	s.client.Go(s.sendRequests)
-	s.run(10 * time.Second) // all keys have values then
 	return s
 }
 
@@ -118,8 +127,13 @@ func (s *simulation) request(method, key, value string) (status int, result stri
 			members = append(members, m.ID)
 		}
 	}
+	if len(members) == 0 {
+		return 0, ""
+	}
 	url := fmt.Sprintf("http://%s/keys/%s", members[s.Rand().IntN(len(members))], key)
-	request, err := http.NewRequestWithContext(context.Background(), method, url, strings.NewReader(value))
+	ctx, cancel := s.client.WithTimeout(context.Background(), 15*time.Second)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(value))
 	if err != nil {
 		s.t.Error(err)
 		return 0, ""
@@ -176,19 +190,24 @@ func (s *simulation) run(d time.Duration) {
 	}
 }
 
+// restart stops a member as the program does, and starts it again.
+func (s *simulation) restart(n *sim.Node) {
+	n.Go(func() {
+		if err := s.services[n.ID()].Stop(n.Context(time.Minute)); err != nil {
+			s.t.Error(err)
+		}
+		_ = n.LeaveAndWait(context.Background())
+	})
+	s.until(func() bool { return !n.Running() })
+	n.Start()
+	s.until(n.Joined)
+}
+
 func TestSimulatedRollingRestartLosesNothing(t *testing.T) {
-	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 		s := simulate(t, seed)
 		for _, n := range s.Nodes()[:5] {
-			n.Go(func() {
-				if err := s.services[n.ID()].Stop(n.Context(time.Minute)); err != nil {
-					t.Error(err)
-				}
-				_ = n.LeaveAndWait(context.Background())
-			})
-			s.until(func() bool { return !n.Running() })
-			n.Start()
-			s.until(n.Joined)
+			s.restart(n)
 		}
 		s.until(s.isSettled)
 		s.run(time.Second)
@@ -199,7 +218,7 @@ func TestSimulatedRollingRestartLosesNothing(t *testing.T) {
 }
 
 func TestSimulatedCrashLosesOnlyShardsOfMember(t *testing.T) {
-	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 		s := simulate(t, seed)
 		crashed := s.Nodes()[2]
 		owned := s.owned(crashed)
@@ -218,11 +237,11 @@ func TestSimulatedCrashLosesOnlyShardsOfMember(t *testing.T) {
 
 // While a member is paused, the others store new values for its keys. It must not bring back the old ones.
 func TestSimulatedPauseLosesNoNewValue(t *testing.T) {
-	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, 2**seeds, func(t *testing.T, seed uint64) {
 		s := simulate(t, seed)
 		paused := s.Nodes()[seed%5]
 		before := s.owned(paused)
-		paused.Pause(time.Duration(6+14*seed) * time.Second)
+		paused.Pause(time.Duration(6+14*(seed%2)) * time.Second)
 		s.run(40 * time.Second)
 		s.until(s.isSettled)
 		clear(s.misses)
@@ -231,4 +250,60 @@ func TestSimulatedPauseLosesNoNewValue(t *testing.T) {
 			t.Errorf("of %d keys of the paused member, %v are lost", len(before), s.misses)
 		}
 	})
+}
+
+// Random pauses and cuts overlap, and a rolling restart follows. Most keys are written only a few times, so
+// that few losses are hidden by a later write.
+func TestSimulatedFaultsLoseNoAcknowledgedWrite(t *testing.T) {
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+		s := simulateIdle(t, seed)
+		var writes placementtest.Writes
+		isWriting, writers, acknowledged := true, 0, 0
+		for i := range 5 {
+			writers++
+			s.client.Go(func() {
+				for n := 0; isWriting; n++ {
+					key, value := fmt.Sprintf("key-%d-%d", i, s.Rand().IntN(20)), fmt.Sprint(n)
+					end := writes.Begin(key, value)
+					status, _ := s.request(http.MethodPut, key, value)
+					if end(status == http.StatusNoContent); status == http.StatusNoContent {
+						acknowledged++
+					}
+					_ = s.client.Await(s.client.Context(time.Second), func() bool { return false })
+				}
+				writers--
+			})
+		}
+		s.Disturb(time.Minute, s.ofMember((*sim.Node).Pause), s.ofMember((*sim.Node).CutOff))
+		s.run(70 * time.Second)
+		s.until(func() bool { return s.Agreed() && s.isSettled() })
+		for _, n := range s.Nodes()[:5] {
+			s.restart(n)
+		}
+		isWriting = false
+		s.until(func() bool { return writers == 0 && s.isSettled() })
+		isRead := false
+		s.client.Go(func() {
+			for _, key := range writes.Keys() {
+				_, value := s.request(http.MethodGet, key, "")
+				if err := writes.Read(key, value); err != nil {
+					t.Error(err)
+				}
+			}
+			isRead = true
+		})
+		s.until(func() bool { return isRead })
+		if acknowledged == 0 {
+			t.Error("no write was acknowledged")
+		}
+	})
+}
+
+// ofMember makes a fault spare the client.
+func (s *simulation) ofMember(fault func(*sim.Node, time.Duration)) func(*sim.Node, time.Duration) {
+	return func(n *sim.Node, d time.Duration) {
+		if n != s.client {
+			fault(n, d)
+		}
+	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"maps"
 	"net/http"
@@ -16,6 +17,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
+
+var seeds = flag.Int("seeds", 1, "number of seeds of each simulation")
 
 const (
 	members = 4
@@ -37,6 +40,7 @@ type simulation struct {
 	client     *sim.Node
 	schedulers map[string]*scheduler // of the latest process, by node ID
 	runs       map[string][]begun    // by job
+	holders    placementtest.OneHolder
 }
 
 // simulate starts a cluster with jobs that run once a second.
@@ -51,9 +55,10 @@ func simulate(t *testing.T, seed uint64) *simulation {
 	}
 	t.Cleanup(s.Close)
 	s.client = s.Add("client")
+	s.Always("one holder", s.holders.Check)
 	for i := range jobs {
 		s.client.Go(func() {
-			for !s.put(fmt.Sprint("job-", i)) {
+			for name := fmt.Sprint("job-", i); !s.put(name, "1s", "http://client/"+name); {
 			}
 		})
 	}
@@ -62,8 +67,8 @@ func simulate(t *testing.T, seed uint64) *simulation {
 }
 
 // put creates a job at a random member.
-func (s *simulation) put(name string) bool {
-	url := fmt.Sprintf("http://n%d/jobs/%s?every=1s&url=http://client/%s", s.Rand().IntN(members), name, name)
+func (s *simulation) put(name, every, target string) bool {
+	url := fmt.Sprintf("http://n%d/jobs/%s?every=%s&url=%s", s.Rand().IntN(members), name, every, target)
 	request, err := http.NewRequestWithContext(context.Background(), http.MethodPut, url, nil)
 	if err != nil {
 		s.t.Error(err)
@@ -94,6 +99,7 @@ func (s *simulation) start(n *sim.Node) error {
 		return err
 	}
 	s.schedulers[n.ID()] = sch
+	s.holders.Add(n, shards)
 	n.Handle(sch.handler())
 	n.Every(tickInterval, func() { sch.startDue(n.Go) })
 	return nil
@@ -161,7 +167,7 @@ func TestSimulatedFaultsCauseNoDoubleRun(t *testing.T) {
 		{"crash", func(_ *simulation, n *sim.Node) { n.Crash() }, 8 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
+			sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 				s := simulate(t, seed)
 				begin := s.Now()
 				c.fault(s, s.Nodes()[seed%members])
@@ -187,5 +193,58 @@ func (s *simulation) rollingRestart(*sim.Node) {
 		s.until(func() bool { return !n.Running() })
 		n.Start()
 		s.until(n.Joined)
+	}
+}
+
+// A client changes jobs while random pauses and cuts overlap, and during a rolling restart. recorder finds
+// double runs.
+func TestSimulatedFaultsLoseNoAcknowledgedJob(t *testing.T) {
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+		s := simulate(t, seed)
+		var writes placementtest.Writes
+		isWriting, hasEnded := true, false
+		s.client.Go(func() {
+			for n := 0; isWriting; n++ {
+				name, target := fmt.Sprint("rare-", s.Rand().IntN(30)), fmt.Sprint("http://client/", n)
+				end := writes.Begin(name, target)
+				end(s.put(name, "1h", target))
+				_ = s.client.Await(s.client.Context(time.Second), func() bool { return false })
+			}
+			hasEnded = true
+		})
+		s.Disturb(time.Minute, s.ofMember((*sim.Node).Pause), s.ofMember((*sim.Node).CutOff))
+		s.run(70 * time.Second)
+		s.until(func() bool { return s.Agreed() && len(s.held()) >= jobs })
+		s.rollingRestart(nil)
+		isWriting = false
+		s.until(func() bool { return hasEnded })
+		s.run(10 * time.Second)
+		held := s.held()
+		for _, name := range writes.Keys() {
+			if err := writes.Read(name, held[name].URL); err != nil {
+				t.Error(err)
+			}
+		}
+		if len(held) <= jobs {
+			t.Errorf("the members hold %d jobs", len(held))
+		}
+	})
+}
+
+// held returns the jobs that the members hold.
+func (s *simulation) held() map[string]job {
+	all := map[string]job{}
+	for _, sch := range s.schedulers {
+		maps.Copy(all, sch.held())
+	}
+	return all
+}
+
+// ofMember makes a fault spare the client.
+func (s *simulation) ofMember(fault func(*sim.Node, time.Duration)) func(*sim.Node, time.Duration) {
+	return func(n *sim.Node, d time.Duration) {
+		if n != s.client {
+			fault(n, d)
+		}
 	}
 }
