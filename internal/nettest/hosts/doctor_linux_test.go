@@ -106,6 +106,12 @@ var situations = map[string]func(*ward){
 		w.admit().kill()
 		w.want("dead[n4]", "the process does not run", w.healthy...)
 	},
+	"crashed host": func(w *ward) {
+		a := w.admit()
+		w.n4.setLink("down") // so no member finds a closed port
+		a.kill()
+		w.want("dead[n4]", "check its host", w.healthy...)
+	},
 	"paused process": func(w *ward) {
 		a := w.admit()
 		a.signal(syscall.SIGSTOP)
