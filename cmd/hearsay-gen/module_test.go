@@ -15,7 +15,8 @@ const (
 	options = proto3 + `package company; import "google/protobuf/descriptor.proto";
 		message Rule { google.protobuf.FieldOptions all = 1; }
 		extend google.protobuf.FieldOptions { uint32 weight = 51820; Rule rule = 51821; }`
-	edition = "edition = \"2023\";\n"
+	annotated = proto3 + `import "hearsay/v1/annotations.proto";`
+	edition   = "edition = \"2023\";\n"
 )
 
 var advice = regexp.MustCompile(`-M "?([^"\s]*)`)
@@ -89,12 +90,30 @@ func TestSchemasOfOtherProjects(t *testing.T) {
 			source:  proto3 + `package acme.hearsay.v1; import "hearsay/v1/options.proto"; message A { option (hearsay.v1.state) = STATE_SCOPE_MEMBER; }`,
 			problem: ": write (.hearsay.v1.state)",
 		},
-		"required":    {source: edition + "message A { bool b = 1 [features.field_presence = LEGACY_REQUIRED]; }", problem: "a.proto:2:13: field A.b: required"},
-		"group":       {source: edition + "message A { A a = 1 [features.message_encoding = DELIMITED]; }", problem: "= LENGTH_PREFIXED"},
-		"default":     {source: edition + "message A { int32 n = 1 [default = 3]; }", problem: "remove the option default"},
-		"closed enum": {source: edition + "enum E { option features.enum_type = CLOSED; X = 1; } message A { E e = 1; }", problem: "= OPEN"},
-		"any bytes":   {source: edition + "option features.utf8_validation = NONE; message A { map<string, bool> m = 1; }", problem: "= VERIFY"},
-		"extension":   {source: edition + "message A { extensions 5; } extend A { bool b = 5; }", problem: "declare the field in A"},
+		"misspelt option": {
+			source:  proto3 + `import "hearsay/v1/options.proto"; message A { option (hearsay.v1.sate) = STATE_SCOPE_MEMBER; }`,
+			problem: "hearsay.v1.sate: hearsay has no such option",
+		},
+		"misspelt field of an option": {
+			source: annotated + "message A { repeated bool b = 1 [(hearsay.v1.field).max_item = 1]; }", problem: "(hearsay.v1.field).max_items, ",
+		},
+		"option of the other file": {
+			source: annotated + "message A { repeated bool b = 1 [(hearsay.v1.max_items) = 1]; }", problem: "write (hearsay.v1.field).max_items",
+		},
+		"option without the version": {
+			source: annotated + "message A { option (hearsay.state) = STATE_SCOPE_MEMBER; }", problem: ": write (hearsay.v1.message).state",
+		},
+		"option without its import": {
+			source: proto3 + "message A { option (hearsay.v1.message).state = STATE_SCOPE_MEMBER; }", problem: `: add import "hearsay/v1/annotations.proto";`,
+		},
+		"text from a web page": {source: proto3 + "message\u00a0A {}", problem: "a.proto:2:8: invalid character: remove it, or replace"},
+		"later edition":        {source: `edition = "2024";`, problem: `write edition = "2023";`},
+		"required":             {source: edition + "message A { bool b = 1 [features.field_presence = LEGACY_REQUIRED]; }", problem: "a.proto:2:13: field A.b: required"},
+		"group":                {source: edition + "message A { A a = 1 [features.message_encoding = DELIMITED]; }", problem: "= LENGTH_PREFIXED"},
+		"default":              {source: edition + "message A { int32 n = 1 [default = 3]; }", problem: "remove the option default"},
+		"closed enum":          {source: edition + "enum E { option features.enum_type = CLOSED; X = 1; } message A { E e = 1; }", problem: "= OPEN"},
+		"any bytes":            {source: edition + "option features.utf8_validation = NONE; message A { map<string, bool> m = 1; }", problem: "= VERIFY"},
+		"extension":            {source: edition + "message A { extensions 5; } extend A { bool b = 5; }", problem: "declare the field in A"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())

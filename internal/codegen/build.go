@@ -44,6 +44,7 @@ func (o *BuildOptions) SetPackage(file, pkg string) error {
 func Build(schema *Schema, options Options) (*Model, error) {
 	b := &builder{
 		settings:  options,
+		folders:   map[string]string{},
 		places:    map[string]place{},
 		requested: map[string]bool{},
 		byPath:    map[string]*Package{},
@@ -85,6 +86,8 @@ type builder struct {
 	names  map[*Package]scope  // used identifiers
 	files  map[*Package]scope  // used file names
 
+	folders map[string]string // the folders to write and those above them, by their path in lower case
+
 	typeIDs  map[uint32]protoreflect.FullName // of replicated state
 	enums    map[protoreflect.FullName]*Enum
 	messages map[protoreflect.FullName]*Message
@@ -115,6 +118,7 @@ func (b *builder) file(file protoreflect.FileDescriptor) {
 		if err := module.CheckFilePath(path.Join(strings.TrimLeft(dir, "./"), descriptorFile)); err != nil {
 			b.problems.at(file, "the Go tools refuse a module with the folder %s: %v: rename the folder", dir, errors.Unwrap(err))
 		}
+		b.checkCase(file, dir)
 		if pkg.Dir != dir {
 			b.problems.at(file, "Go package %q is in two folders: move this file to the folder of %s", at.Path, pkg.Sources[0])
 		}
@@ -126,6 +130,18 @@ func (b *builder) file(file protoreflect.FileDescriptor) {
 	}
 	pkg.Sources = append(pkg.Sources, file.Path())
 	b.ofFile[file.Path()] = pkg
+}
+
+// checkCase adds a problem if a folder, or one above it, differs from another one only in its letter case. Windows and
+// macOS take them for one folder, and go get refuses the whole module.
+func (b *builder) checkCase(file protoreflect.FileDescriptor, dir string) {
+	for ; dir != path.Dir(dir); dir = path.Dir(dir) {
+		if other := cmp.Or(b.folders[strings.ToLower(dir)], dir); other != dir {
+			b.problems.at(file, "the Go tools refuse a module with the folders %s and %s, which differ only in case: rename one", other, dir)
+			return
+		}
+		b.folders[strings.ToLower(dir)] = dir
+	}
 }
 
 // dir returns the output folder of a file.

@@ -35,8 +35,12 @@ func docLines(comment string) []string {
 func docLine(line string) string {
 	line = strings.Map(func(r rune) rune {
 		switch {
-		case r == '\t':
+		case r == '\t', r == '\u200c', r == '\u200d': // the joiners are part of Persian words and of emoji
 			return r
+		case unicode.Is(unicode.Zs, r): // such as the no-break space of word processors
+			return ' '
+		case r == '\u00ad', r == '\u200b', r == '\u2060': // they only say where a line may break
+			return -1
 		case !unicode.IsPrint(r):
 			// These include byte order marks, which Go rejects, and direction marks,
 			// which can hide text from a reader.

@@ -83,6 +83,9 @@ func TestDocLinesAreText(t *testing.T) {
 		"go:build ignore":           {"go:build ignore"},
 		" +build ignore":            {"+ build ignore"},
 		"\t+build ignore":           {"+ build ignore"},
+		"\u00a05\u202fs\u3000":      {"5 s"},
+		" hy\u00adph\u200ben":       {"hyphen"},
+		" a\u200cb\u202ec":          {"a\u200cb\uFFFDc"},
 		" nul\x00 bad\xff":          {"nul\uFFFD bad\uFFFD"},
 	}
 	for comment, want := range tests {

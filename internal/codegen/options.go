@@ -17,6 +17,7 @@ import (
 const (
 	optionsFile     = "hearsay/v1/options.proto"
 	annotationsFile = "hearsay/v1/annotations.proto"
+	optionsPackage  = "hearsay.v1"
 )
 
 func isOptionsFile(file string) bool { return file == optionsFile || file == annotationsFile }
@@ -31,6 +32,15 @@ const (
 	optionWhenDead  = "when_dead"
 	optionDropAfter = "drop_after_seconds"
 )
+
+// annotations returns all options as a schema writes them with annotationsFile.
+func annotations() []string {
+	const file, message, field = "(hearsay.v1.file).", "(hearsay.v1.message).", "(hearsay.v1.field)."
+	return []string{
+		file + optionGoPackage, message + optionState,
+		field + optionMaxItems, field + optionPriority, field + optionMaxBytes, field + optionWhenDead, field + optionDropAfter,
+	}
+}
 
 // optionTypes returns the extensions of both files, which have no Go types.
 var optionTypes = sync.OnceValue(func() map[string]*protoregistry.Types {

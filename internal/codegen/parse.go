@@ -222,9 +222,9 @@ func problemAt(found reporter.ErrorWithPos) Problem {
 }
 
 var (
-	unknownAnnotation = regexp.MustCompile(`unknown extension \.?hearsay\.v1\.(file|message|field)\b`)
-	unknownOption     = regexp.MustCompile(`unknown extension \.?(hearsay\.v1\.\w+)`)
-	takenNumber       = regexp.MustCompile(`extension with tag 5182[0-4] .* already defined`)
+	unknownOption      = regexp.MustCompile(`unknown extension \.?(hearsay\.[\w.]*\w)`)
+	unknownOptionField = regexp.MustCompile(`of hearsay\.v1\.\w+Options does not exist`)
+	takenNumber        = regexp.MustCompile(`extension with tag 5182[0-4] .* already defined`)
 )
 
 // remedy returns the advice that follows a message of the compiler, or "".
@@ -232,18 +232,40 @@ func remedy(file, message string) string {
 	switch option := unknownOption.FindStringSubmatch(message); {
 	case option != nil && strings.Contains(message, "leading dot"):
 		return fmt.Sprintf(": write (.%s)", option[1])
-	case unknownAnnotation.MatchString(message):
-		return fmt.Sprintf(": add import %q;", annotationsFile)
 	case option != nil:
-		return fmt.Sprintf(": add import %q;", optionsFile)
+		return optionRemedy(protoreflect.FullName(option[1]))
+	case unknownOptionField.MatchString(message):
+		return ": write one of " + strings.Join(annotations(), ", ")
 	case takenNumber.MatchString(message):
 		return fmt.Sprintf(": import %q instead of %q, and write (hearsay.v1.message).state, (hearsay.v1.field).max_items and so on", annotationsFile, optionsFile)
 	case isSameFile(file, message):
 		return ": the file is read under two paths: let -schema be the folder at which the paths of the imports begin"
+	case message == "invalid character":
+		return ": remove it, or replace a typographic quote or a no-break space by the plain one"
+	case strings.HasPrefix(message, "edition value"):
+		return `: write edition = "2023"; or syntax = "proto3";`
 	case strings.Contains(message, "proto2 requires"):
 		return ": " + syntaxAdvice
 	}
 	return ""
+}
+
+// optionRemedy returns the advice for an unknown extension in hearsay's package. An import helps only if the
+// name is right.
+func optionRemedy(name protoreflect.FullName) string {
+	all := annotations()
+	for _, option := range all {
+		switch {
+		case strings.HasPrefix(option, "("+string(name)+")"):
+			return fmt.Sprintf(": add import %q;", annotationsFile)
+		case !strings.HasSuffix(option, ")."+string(name.Name())):
+		case name.Parent() == optionsPackage:
+			return fmt.Sprintf(": add import %q; or, with %q, write %s", optionsFile, annotationsFile, option)
+		default:
+			return ": write " + option
+		}
+	}
+	return fmt.Sprintf(": hearsay has no such option: with %q, write one of %s", annotationsFile, strings.Join(all, ", "))
 }
 
 // isSameFile reports whether a message says that a symbol is also defined in a file whose path ends like this one.
