@@ -28,9 +28,11 @@ func ShardOf(key []byte, shards int) int {
 	for ; len(key) >= 8; key = key[8:] {
 		hash = mix(hash ^ binary.LittleEndian.Uint64(key))
 	}
-	var last uint64
-	for i, b := range key {
-		last |= uint64(b) << (8 * i)
+	var last uint64 // the remaining bytes in little-endian order. Loads that overlap are faster than a loop.
+	if n := uint(len(key)); n >= 4 {
+		last = uint64(binary.LittleEndian.Uint32(key)) | uint64(binary.LittleEndian.Uint32(key[n-4:]))<<(8*(n-4))
+	} else if n > 0 {
+		last = uint64(key[0]) | uint64(key[n/2])<<(8*(n/2)) | uint64(key[n-1])<<(8*(n-1))
 	}
 	return int(mix(hash^last) >> 32 * uint64(shards) >> 32)
 }

@@ -1,0 +1,24 @@
+package placement
+
+import (
+	"encoding/binary"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestShardOfPadsKeysOfAllLengthsWithZeros(t *testing.T) {
+	random := rand.NewChaCha8([32]byte{})
+	for i := range 2500 {
+		length := i % 25
+		padded := make([]byte, length/8*8+8)
+		key := padded[:length]
+		_, _ = random.Read(key)
+		hash := uint64(length)
+		for rest := padded; len(rest) > 0; rest = rest[8:] {
+			hash = mix(hash ^ binary.LittleEndian.Uint64(rest))
+		}
+		if shard, want := ShardOf(key, MaxShards), int(hash>>32*MaxShards>>32); shard != want {
+			t.Fatalf("the key %x is in shard %d, want %d", key, shard, want)
+		}
+	}
+}
