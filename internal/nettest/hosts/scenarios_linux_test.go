@@ -93,6 +93,9 @@ func TestNodeReturnsAfterLongPause(t *testing.T) {
 		agentsAgree(c.t, all[:4]...)
 		all[4].signal(syscall.SIGCONT)
 		agentsAgree(c.t, all...)
+		all[4].await("its own log has the death and its cause", func() bool {
+			return all[4].logCount("other members declared this node dead while it did not run") > 0
+		})
 	})
 }
 
