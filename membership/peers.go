@@ -77,6 +77,8 @@ type neighbours struct {
 	version, forgets uint64
 	// successors has keys, the next one first.
 	successors []uint64
+	// following are the members that would be the successors if none were doubted.
+	following []uint64
 	// known are the nearest of all live members, and heard the nearest of those that have sent an envelope.
 	// Without connections, it is enough that there is no doubt about them. Both are empty until hasPartners.
 	known, heard ringPlaces
@@ -101,7 +103,7 @@ func (c *core) updateNeighbours() {
 		}
 	}
 	if isLost {
-		n.successors, n.known, n.heard = n.successors[:0], ringPlaces{}, ringPlaces{}
+		n.successors, n.following, n.known, n.heard = n.successors[:0], n.following[:0], ringPlaces{}, ringPlaces{}
 		for _, e := range c.table.Peers() {
 			c.placeNeighbour(e)
 		}
@@ -119,13 +121,17 @@ func (c *core) placeNeighbour(e *records.Entry) (isLost bool) {
 	if isTrusted && !isSuccessor {
 		n.successors = addSuccessor(n.successors, c.key, key)
 	}
+	isFollowing := slices.Contains(n.following, key)
+	if isKnown && !isFollowing {
+		n.following = addSuccessor(n.following, c.key, key)
+	}
 	if n.hasPartners && isKnown {
 		n.known.offer(c.key, key)
 	}
 	if n.hasPartners && isHeard {
 		n.heard.offer(c.key, key)
 	}
-	return !isTrusted && isSuccessor || !isKnown && n.known.has(key) || !isHeard && n.heard.has(key)
+	return !isTrusted && isSuccessor || !isKnown && (isFollowing || n.known.has(key)) || !isHeard && n.heard.has(key)
 }
 
 // maxSuccessors is how many successors a node sends updates to in turn: the next member

@@ -122,6 +122,44 @@ func TestPredecessorSkipsAccusedMembers(t *testing.T) {
 	}
 }
 
+// In a large cluster, a node has heard few members. It must have heard the member behind its successor when that
+// dies, or no node sends the verdict to that member for certain.
+func TestMemberBehindADeadSuccessorIsTheNextSuccessor(t *testing.T) {
+	c := formed(t, 19, 64, nil)
+	c.run((inventedAfter+2)*time.Second, nil)
+	ring := slices.SortedFunc(slices.Values(c.nodes), func(a, b *testNode) int { return cmp.Compare(a.key, b.key) })
+	crashes := 0
+	for i := 0; i+2 < len(ring) && crashes < 3; i++ {
+		n, victim, behind := ring[i], ring[i+1], ring[i+2]
+		if n.table.Lookup(behind.key).IsHeard() {
+			continue
+		}
+		c.crash(victim)
+		c.within(8*time.Second, "the verdict", func() bool { return !n.table.Lookup(victim.key).Live() })
+		if n.successorKeys()[0] != behind.key {
+			t.Errorf("%s skips %s after the death of %s", n.cfg.ID, behind.cfg.ID, victim.cfg.ID)
+		}
+		crashes, i = crashes+1, i+2
+	}
+	if crashes < 3 {
+		t.Fatalf("only %d nodes have not heard the member behind their successor", crashes)
+	}
+}
+
+func TestInventedSuccessorIsGreetedOnce(t *testing.T) {
+	c := formed(t, 20, 3, nil)
+	c.run((inventedAfter+2)*time.Second, nil)
+	c.addInvented("udp", 100)
+	n := c.nodes[0]
+	n.Outbound()
+	for range 3 {
+		n.prober.greetSuccessor()
+	}
+	if sent := len(n.Outbound()); sent != 1 {
+		t.Errorf("%d greetings", sent)
+	}
+}
+
 func withPartners(cfg *Config) { cfg.Partners = true }
 
 // partnered returns a cluster of nodes with partners, long after its start.
