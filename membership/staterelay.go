@@ -310,11 +310,14 @@ const (
 	// promptAttempts limits the requests that follow each other at once because the
 	// last peer had nothing more.
 	promptAttempts = 4
+	// steadyAttempts is the number of requests before the backoff begins. With 20 % packet
+	// loss, one request in three remains without an answer.
+	steadyAttempts = 7
 	// maxGapDoublings limits the backoff between requests.
 	maxGapDoublings = 4
 	// maxAttempts is the number of requests without progress after which no member seems to
 	// have the state. If a member has it, the next comparison of tables finds it.
-	maxAttempts = 10
+	maxAttempts = steadyAttempts + 7
 	// maxExaminedGaps limits the gaps that are examined for one request.
 	maxExaminedGaps = 1024
 )
@@ -539,7 +542,7 @@ func (s *stateRelay) randomPeer() uint64 {
 func (s *stateRelay) postpone(gap *stateGap) {
 	wait := s.rtt.Timeout()
 	if gap.attempts > 0 {
-		wait = max(wait, s.patience()<<min(gap.attempts-1, maxGapDoublings))
+		wait = max(wait, s.patience()<<min(max(gap.attempts-steadyAttempts, 0), maxGapDoublings))
 	}
 	gap.attempts, gap.isAnswering = gap.attempts+1, false
 	s.gaps.schedule(gap, s.now.Add(wait))
