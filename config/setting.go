@@ -243,21 +243,12 @@ func listen(section string, field func(*Settings) *netip.AddrPort, description s
 		if strings.HasPrefix(text, ":") && !strings.HasPrefix(text, "::") {
 			text = "[" + allAddresses().String() + "]" + text
 		}
-		if complete := withPort(text, DefaultPort); isAddressPort(complete) {
+		if complete := discovery.WithPort(text, DefaultPort); isAddressPort(complete) {
 			text = complete
 		}
 		return parse(s, []string{text})
 	}
 	return row
-}
-
-// withPort adds a port to an address that has none. The zone of an IPv6 address may have any characters, so the
-// port must be looked for first, or it becomes a part of the zone.
-func withPort(address string, port uint16) string {
-	if isAddressPort(address) {
-		return address
-	}
-	return discovery.WithPort(address, port)
 }
 
 func withoutLocalhost(address string) string {
@@ -279,7 +270,7 @@ func address(key string, allowPortZero bool, field func(*Settings) *netip.AddrPo
 		key: key, typeName: "address:port", description: description,
 		set: setOne(field, func(value string) (netip.AddrPort, error) {
 			text := withoutLocalhost(value)
-			if complete := withPort(text, 0); allowPortZero && isAddressPort(complete) {
+			if complete := discovery.WithPort(text, 0); allowPortZero && isAddressPort(complete) {
 				text = complete
 			}
 			a, err := netip.ParseAddrPort(text)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
@@ -39,7 +40,7 @@ var (
 
 // warnAboutText warns about a value that is valid, and probably not what was meant.
 func (r *reader) warnAboutText(s setting, value string, at Problem) {
-	host, _, _ := net.SplitHostPort(withPort(value, DefaultPort))
+	host, _, _ := net.SplitHostPort(discovery.WithPort(value, DefaultPort))
 	entry := value
 	if s.hasNames {
 		_, value, _ = strings.Cut(value, "=")

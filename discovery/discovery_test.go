@@ -242,3 +242,13 @@ func TestAtMost16LookupsRunConcurrently(t *testing.T) {
 		t.Errorf("%d concurrent lookups, want 16", most)
 	}
 }
+
+func TestWithPortKeepsThePortBehindAZone(t *testing.T) {
+	for address, want := range map[string]string{
+		"[fe80::1%lo]:7000": "[fe80::1%lo]:7000", "[fe80::1%lo]": "[fe80::1%lo]:7946", "fe80::1%lo": "[fe80::1%lo]:7946",
+	} {
+		if got := discovery.WithPort(address, 7946); got != want {
+			t.Errorf("%s: got %s, want %s", address, got, want)
+		}
+	}
+}

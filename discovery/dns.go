@@ -64,6 +64,9 @@ func Seeds(seeds ...string) (Resolver, error) {
 // has a port stays as it is. Otherwise it may be a name, an IPv4 address, or an IPv6 address with
 // or without brackets, and gets the given port.
 func WithPort(address string, port uint16) string {
+	if _, err := netip.ParseAddrPort(address); err == nil {
+		return address // below, the port would count as a part of the zone of an IPv6 address
+	}
 	host, isBracketed := strings.CutPrefix(address, "[")
 	if isBracketed {
 		host, isBracketed = strings.CutSuffix(host, "]")
