@@ -20,7 +20,7 @@ RACE     := $(if $(and $(CC_FOUND),$(filter 1,$(shell $(GO) env CGO_ENABLED))),-
 
 # These tests simulate in virtual time, or check code, files and the use of memory. The race detector takes
 # ten times as long, and finds nothing: other tests run the same code in several goroutines.
-SEQUENTIAL := ./docs ./gen/... ./internal/archtest ./internal/codegen ./internal/compat ./internal/largest \
+SEQUENTIAL := ./docs ./gen/... ./internal/archtest ./internal/calls ./internal/codegen ./internal/compat ./internal/largest \
     ./internal/records ./internal/sim/... ./internal/sortedlist ./membership ./placement/placementtest \
     ./placement/sharded ./state
 CONCURRENT  = $(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./...))

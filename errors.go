@@ -39,7 +39,7 @@ var (
 	ErrInvalidQuarantine = membership.ErrInvalidQuarantine
 	// ErrNotQuarantined: there is no quarantine for this target.
 	ErrNotQuarantined = errors.New("hearsay: not in quarantine")
-	// ErrObserver: the node is an observer, which cannot publish state.
+	// ErrObserver: the node is an observer, which cannot publish state, call or be called.
 	ErrObserver = membership.ErrObserver
 )
 

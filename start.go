@@ -18,6 +18,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/eventstream"
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/address"
+	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -157,7 +158,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 	}
 	n.lease.Store(n.coordinator.Lease())
 	n.beginExamination()
-	n.replicas = replicas.New(n.coordinator)
+	n.replicas, n.methods = replicas.New(n.coordinator), methods.New(n.coordinator)
 	if n.metadata, err = cfg.metadata(); err != nil {
 		return nil, fmt.Errorf("hearsay: Roles, Labels and AppVersion: %w", err)
 	}
@@ -301,6 +302,7 @@ type addressLearner struct {
 
 // Tick replaces a guessed address, and then advances the coordinator.
 func (l addressLearner) Tick(now membership.Instant, wall time.Time) membership.Instant {
+	l.node.tickedAt = now
 	l.node.learnAddress(now)
 	if l.node.wantsLease.Load() {
 		l.WatchContact()
@@ -363,6 +365,7 @@ func (p *publisher) Publish(events ...Event) {
 		}
 	}
 	n.events.Publish(events...)
+	n.methods.Step(n.tickedAt, n.startHandler)
 }
 
 // publishCounters copies the generation and counters of the coordinator for other

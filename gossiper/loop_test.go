@@ -273,6 +273,25 @@ func TestDoWakesLoop(t *testing.T) {
 	})
 }
 
+func TestPostedFunctionsRunInOrder(t *testing.T) {
+	const count = 500 // more than the mailbox holds
+	runLoop(t, nil, func(t *testing.T, s *fixture) {
+		next := 0
+		for i := range count {
+			if err := s.Post(t.Context(), func(membership.Instant) {
+				if next == i {
+					next++
+				}
+			}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := s.Do(t.Context(), func(membership.Instant) {}); err != nil || next != count {
+			t.Errorf("%d functions ran in order, error %v", next, err)
+		}
+	})
+}
+
 func TestDoRunsAllFunctionsOfManyCallers(t *testing.T) {
 	const calls = 500 // more than the mailbox holds
 	runLoop(t, nil, func(t *testing.T, s *fixture) {

@@ -17,7 +17,7 @@ const mailboxSize = 64
 type command struct {
 	do    func(now membership.Instant)
 	taken atomic.Bool
-	done  chan struct{}
+	done  chan struct{} // nil if nobody waits
 }
 
 // Do makes the driver call do at once. It blocks until the step that follows
@@ -29,12 +29,8 @@ type command struct {
 // blocks.
 func (g *Gossiper) Do(ctx context.Context, do func(now membership.Instant)) error {
 	c := &command{do: do, done: make(chan struct{})}
-	select {
-	case <-g.done:
-		return ErrStopped
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case g.mailbox <- c:
+	if err := g.enqueue(ctx, c); err != nil {
+		return err
 	}
 	err := ErrStopped
 	select {
@@ -51,6 +47,24 @@ func (g *Gossiper) Do(ctx context.Context, do func(now membership.Instant)) erro
 	return nil
 }
 
+// Post is Do without the wait for the driver: it returns when do is queued. The
+// functions of one goroutine run in order. do is not called after an error, or
+// if the loop ends first.
+func (g *Gossiper) Post(ctx context.Context, do func(now membership.Instant)) error {
+	return g.enqueue(ctx, &command{do: do})
+}
+
+func (g *Gossiper) enqueue(ctx context.Context, c *command) error {
+	select {
+	case <-g.done:
+		return ErrStopped
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case g.mailbox <- c:
+		return nil
+	}
+}
+
 func (g *Gossiper) runMailbox(now membership.Instant) {
 	for range mailboxSize {
 		select {
@@ -64,8 +78,9 @@ func (g *Gossiper) runMailbox(now membership.Instant) {
 
 func (g *Gossiper) run(c *command, now membership.Instant) {
 	if c.taken.CompareAndSwap(false, true) {
-		c.do(now)
-		g.ran = append(g.ran, c)
+		if c.do(now); c.done != nil {
+			g.ran = append(g.ran, c)
+		}
 	}
 }
 

@@ -20,8 +20,9 @@ import (
 //
 // Step returns the errors of Poll and Send, joined. Each error of Send is also
 // a SendFailed event and a counter, and the coordinator receives it in the next
-// step. An error does not stop the rest of the work. The exception is
-// ErrTransportClosed: Step then returns after polling, without a tick.
+// step; a full queue for a call is only counted. An error does not stop the rest
+// of the work. The exception is ErrTransportClosed: Step then returns after
+// polling, without a tick.
 //
 // Tests and simulators call Step directly. Step is not safe for concurrent use,
 // and must not be called after Start. now must not decrease between calls.
@@ -135,6 +136,12 @@ func (g *Gossiper) send() {
 			continue
 		}
 		g.counts.sendsFailed.Add(1)
+		// Calls are repeated, and can fill a queue many times in a second. That must
+		// neither void the probes nor flood the subscribers.
+		isCall := out.Envelope != nil && len(out.Envelope.App) > 0
+		if isCall && errors.Is(err, transport.ErrQueueFull) {
+			continue
+		}
 		g.errs = append(g.errs, err)
 		g.events = append(g.events, SendFailed{Target: out.Target, Err: err})
 		// A failed send is a fault of this node and no evidence against the
@@ -142,9 +149,12 @@ func (g *Gossiper) send() {
 		// the transport has just failed to reach the target. An answer that is
 		// refused while earlier ones wait says nothing about the probes.
 		notice := membership.NoticeExpired
-		if errors.Is(err, transport.ErrBackoff) {
+		switch e := out.Envelope; {
+		case isCall:
+			continue
+		case errors.Is(err, transport.ErrBackoff):
 			notice = membership.NoticeBackoff
-		} else if e := out.Envelope; e != nil && e.Ack != 0 && e.Probe == 0 {
+		case e != nil && e.Ack != 0 && e.Probe == 0:
 			continue
 		}
 		g.failedSends = append(g.failedSends, membership.Inbound{

@@ -177,6 +177,24 @@ func TestFailedAnswerVoidsNoProbe(t *testing.T) {
 	}
 }
 
+// Calls are repeated. Even one with a probe, a greeting, is no probe of the failure detector.
+func TestFailedCallVoidsNoProbe(t *testing.T) {
+	for cause, isReported := range map[error]bool{transport.ErrQueueFull: false, transport.ErrBackoff: true, transport.ErrNotAllowed: true} {
+		r := newRig(t, nil)
+		r.polls()
+		r.ticks(1, []membership.Outbound{{Target: peerA, Envelope: &hearsayv1.Envelope{Probe: 1, App: make([]hearsayv1.AppMessage, 1)}}}, nil)
+		r.transport.EXPECT().Send(gomock.Any()).Return(&transport.SendError{Target: peerA, Err: cause})
+		if err := r.Step(1); (err != nil) != isReported || r.Stats().SendsFailed != 1 {
+			t.Errorf("%v: Step returns %v", cause, err)
+		}
+		r.polls()
+		r.ticks(2, nil, nil) // without a call of Handle
+		if err := r.Step(2); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func testFailedSendNotice(t *testing.T, sendErr error, notice membership.Notice) {
 	r := newRig(t, nil)
 	r.polls()

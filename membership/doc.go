@@ -44,6 +44,7 @@
 //
 //	coordinator   routes each input to the parts: Handle, Tick
 //	examiner      what an operator needs to know; no other part depends on it
+//	callrelay     calls of the application; no other part depends on it
 //	lease         whether the node is in contact with a majority
 //	visibility    turns the table into views and events
 //	lifecycle     joins, reconnects and leaves
@@ -62,6 +63,7 @@
 //   - A changed record: Coordinator.mergeRecords, detector.noteRecord, broadcaster.broadcast. Later,
 //     visibility.publish finds it in the table.
 //   - A join: lifecycle.join, handleJoinAck, agreement.ask, handleDigest, lifecycle.finishJoining.
+//   - A call: StartCall, callRelay.step and send; at the receiver, receive, TakeCalls and AnswerCall.
 //   - The return of a dead member: see ownRecord.
 //
 // The files in testdata are transcripts of small clusters.

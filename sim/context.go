@@ -21,7 +21,19 @@ func (n *Node) Context(timeout time.Duration) context.Context {
 func (n *Node) WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	n.cluster.sim.AfterFunc(max(timeout, 0), func() error { cancel(context.DeadlineExceeded); return nil })
-	return virtualContext{ctx}, func() { cancel(nil) }
+	deadline := n.cluster.Now() + min(max(timeout, 0), maxTime-n.cluster.Now())
+	if earlier, ok := deadlineOf(parent); ok {
+		deadline = min(deadline, earlier)
+	}
+	return virtualContext{context.WithValue(ctx, deadlineKey{}, deadline)}, func() { cancel(nil) }
+}
+
+type deadlineKey struct{}
+
+// deadlineOf returns the virtual time at which WithTimeout ends a context, if it does.
+func deadlineOf(ctx context.Context) (deadline time.Duration, ok bool) {
+	deadline, ok = ctx.Value(deadlineKey{}).(time.Duration)
+	return deadline, ok && ctx.Done() != nil // context.WithoutCancel keeps the values
 }
 
 // virtualContext is a context that WithTimeout ends.

@@ -8,13 +8,14 @@ import (
 )
 
 // deterministic lists the packages with output that depends only on their input.
-var deterministic = []string{"membership", "internal/records", "internal/suspicion", "state", "sim"}
+var deterministic = []string{"membership", "internal/calls", "internal/records", "internal/suspicion", "state", "sim"}
 
 // clockless lists the packages that may not read a clock, and their files that may.
 var clockless = map[string][]string{
-	"membership": nil,
-	"state":      nil,
-	"sim":        nil,
+	"membership":     nil,
+	"internal/calls": nil,
+	"state":          nil,
+	"sim":            nil,
 	// drive.go runs a simulated network in real time.
 	"transport/memory": {"drive.go"},
 	"eventstream":      nil,

@@ -30,6 +30,9 @@ var clusterTests = []struct {
 	{"all members read the state of a member", testState},
 	{"an unhealthy member stays up", testHealth},
 	{"false state of a member is replaced by its owner", testFalseState},
+	{"members call each other with messages of all sizes", testCalls},
+	{"a burst of calls loses none", testCallBurst},
+	{"calls to a crashed member end with its death", testCrashDuringCalls},
 }
 
 func TestClusterOnEveryTransport(t *testing.T) {

@@ -29,6 +29,9 @@ func (t *Table) BeginDoubt() {
 	}
 }
 
+// HasDoubt reports whether BeginDoubt was called.
+func (t *Table) HasDoubt() bool { return t.hasDoubt }
+
 // IsDoubted reports whether a member may not exist.
 func (t *Table) IsDoubted(e *Entry) bool { return t.hasDoubt && !e.isHeard }
 

@@ -6,9 +6,9 @@ import "time"
 const (
 	minProbeTimeout     = 20 * time.Millisecond
 	defaultProbeTimeout = 100 * time.Millisecond
-	// minRTTSamples is the number of round trips after which the estimate replaces the
+	// MinSamples is the number of round trips after which the estimate replaces the
 	// default.
-	minRTTSamples = 3
+	MinSamples = 3
 	// maxTimeoutDoublings limits the backoff.
 	maxTimeoutDoublings = 8
 )
@@ -18,7 +18,7 @@ const (
 // load, and a single member is probed too rarely.
 type Estimator struct {
 	mean, deviation time.Duration
-	// samples counts the round trips, up to minRTTSamples.
+	// samples counts the round trips, up to MinSamples.
 	samples int
 	// doublings counts the timeouts since the last sample.
 	doublings int
@@ -41,7 +41,7 @@ func (e *Estimator) Observe(rtt time.Duration) {
 		e.deviation += ((e.mean - rtt).Abs() - e.deviation) / 4
 		e.mean += (rtt - e.mean) / 8
 	}
-	e.samples = min(e.samples+1, minRTTSamples)
+	e.samples = min(e.samples+1, MinSamples)
 	e.doublings = 0
 }
 
@@ -51,7 +51,7 @@ func (e *Estimator) BackOff() { e.doublings = min(e.doublings+1, maxTimeoutDoubl
 // Timeout returns the time to wait for the ack of a direct probe.
 func (e *Estimator) Timeout() time.Duration {
 	wait := defaultProbeTimeout
-	if e.samples >= minRTTSamples {
+	if e.samples >= MinSamples {
 		wait = max(e.mean+4*e.deviation, minProbeTimeout)
 	}
 	return min(wait<<e.doublings, e.maxTimeout)

@@ -101,6 +101,7 @@ type checkers struct {
 	send    []named[SendChecker]
 	receive []named[ReceiveChecker]
 	event   []named[EventChecker]
+	call    []named[CallChecker]
 }
 
 type named[T any] struct {
@@ -111,7 +112,7 @@ type named[T any] struct {
 func sortCheckers(all []Checker) checkers {
 	return checkers{
 		implementing[NodeChecker](all), implementing[SubmitChecker](all), implementing[SendChecker](all),
-		implementing[ReceiveChecker](all), implementing[EventChecker](all),
+		implementing[ReceiveChecker](all), implementing[EventChecker](all), implementing[CallChecker](all),
 	}
 }
 

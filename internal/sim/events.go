@@ -17,6 +17,7 @@ func (p *process) Publish(events ...membership.Event) {
 	for _, event := range events {
 		p.publish(event)
 	}
+	p.methods.Step(p.node.local(), p.startHandler)
 }
 
 // publish logs an event, and passes it to the monitor, the checkers and the service.

@@ -10,6 +10,8 @@ import (
 // Monitor compares the reports of the nodes with the simulated events. Its exported
 // fields are read-only, except for Disturbed.
 type Monitor struct {
+	// Calls has the results of the calls that faults have made.
+	Calls CallResults
 	// Crashes, Updates and Marks have all crashes, updates and marks of the run.
 	Crashes []*Crash
 	Updates []*Update

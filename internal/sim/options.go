@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -126,6 +127,8 @@ type Options struct {
 	Prepare func(*Node)
 	// Service, if set, returns the service of a node, once for each start.
 	Service func(*Node) Service
+	// Handler, if set, handles the calls of Method on all nodes.
+	Handler hearsay.Handler
 	// Groups are drawn once from the initial nodes. The first seed joins a group
 	// only if there are not enough other nodes.
 	Groups []Group

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
@@ -20,6 +21,9 @@ type Service interface {
 	// ReplicasUpdated is called after an update of the node's replicas. It must not
 	// call the node either.
 	ReplicasUpdated()
+	// Called is called during a step for each call of the node. The service runs the job after the step,
+	// and then calls answer.
+	Called(job *methods.Job, answer func())
 	// Ended is called at the end of the process. reason is the error that hearsay.Node.Err has then.
 	Ended(how Ending, reason error)
 }

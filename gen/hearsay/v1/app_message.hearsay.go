@@ -4,14 +4,42 @@ package hearsayv1
 
 import (
 	"bytes"
+	"encoding/binary"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// AppMessage is reserved for messages of the application.
+// AppMessage is a message of a caller, or the answer to one. A caller sends a
+// piece of its request, or asks for a piece of the response, and repeats that
+// until it is answered.
 type AppMessage struct {
+	// In a piece of a request: the type ID of the method's name. Else 0.
 	Channel uint32
+	// A piece of the request or the response. With CALL_OUTCOME_FAILED, the
+	// response is the text of the error.
 	Payload []byte
+	// The number of the call. It starts at 1, and rises with each call of a
+	// process. 0 in the probe that asks whether a member knows calls.
+	Number uint64
+	// The lower 32 bits of the generation of the node that the message is for.
+	Receiver uint32
+	// In the first piece of a request: the time until the caller gives up, in
+	// milliseconds. 0 means no limit.
+	TimeoutMillis uint32
+	// Set in an answer.
+	Outcome CallOutcome
+	// The place of the call at its receiver, below 256. A caller uses it for the
+	// next call when this one is over.
+	Slot uint32
+	// The index of the piece, and that of the last one.
+	Piece     uint32
+	LastPiece uint32
+	// Counts the caller's messages of this call to this receiver. An answer repeats
+	// it, which gives the round-trip time.
+	Serial uint32
+	// The caller needs nothing more, so the receiver can release the pieces. There
+	// is no answer.
+	IsOver bool
 
 	unknown []byte
 }
@@ -27,6 +55,33 @@ func (m *AppMessage) Size() int {
 	}
 	if len(m.Payload) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Payload))
+	}
+	if m.Number != 0 {
+		n += 1 + wire.SizeVarint(m.Number)
+	}
+	if m.Receiver != 0 {
+		n += 5
+	}
+	if m.TimeoutMillis != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.TimeoutMillis))
+	}
+	if m.Outcome != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Outcome))
+	}
+	if m.Slot != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Slot))
+	}
+	if m.Piece != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Piece))
+	}
+	if m.LastPiece != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.LastPiece))
+	}
+	if m.Serial != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Serial))
+	}
+	if m.IsOver {
+		n += 2
 	}
 	return n
 }
@@ -51,6 +106,61 @@ func (m *AppMessage) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x12), uint64(n))
 		}
 		b = append(b, m.Payload...)
+	}
+	if v := m.Number; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x18, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x18), v)
+		}
+	}
+	if v := m.Receiver; v != 0 {
+		b = binary.LittleEndian.AppendUint32(append(b, 0x25), v)
+	}
+	if v := uint64(m.TimeoutMillis); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x28, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x28), v)
+		}
+	}
+	if v := uint64(m.Outcome); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x30, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x30), v)
+		}
+	}
+	if v := uint64(m.Slot); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x38, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x38), v)
+		}
+	}
+	if v := uint64(m.Piece); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x40, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x40), v)
+		}
+	}
+	if v := uint64(m.LastPiece); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x48, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x48), v)
+		}
+	}
+	if v := uint64(m.Serial); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x50, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x50), v)
+		}
+	}
+	if m.IsOver {
+		b = append(b, 0x58, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -116,6 +226,118 @@ func (m *AppMessage) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Payload = m.Payload[:0]
 	}
+	// number
+	if i+1 < len(b) && b[i] == 0x18 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Number = v
+	} else {
+		m.Number = 0
+	}
+	// receiver
+	if i+4 < len(b) && b[i] == 0x25 {
+		v := binary.LittleEndian.Uint32(b[i+1:])
+		i += 5
+		m.Receiver = v
+	} else {
+		m.Receiver = 0
+	}
+	// timeout_millis
+	if i+1 < len(b) && b[i] == 0x28 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.TimeoutMillis = uint32(v)
+	} else {
+		m.TimeoutMillis = 0
+	}
+	// outcome
+	if i+1 < len(b) && b[i] == 0x30 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Outcome = CallOutcome(v)
+	} else {
+		m.Outcome = 0
+	}
+	// slot
+	if i+1 < len(b) && b[i] == 0x38 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Slot = uint32(v)
+	} else {
+		m.Slot = 0
+	}
+	// piece
+	if i+1 < len(b) && b[i] == 0x40 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Piece = uint32(v)
+	} else {
+		m.Piece = 0
+	}
+	// last_piece
+	if i+1 < len(b) && b[i] == 0x48 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.LastPiece = uint32(v)
+	} else {
+		m.LastPiece = 0
+	}
+	// serial
+	if i+1 < len(b) && b[i] == 0x50 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Serial = uint32(v)
+	} else {
+		m.Serial = 0
+	}
+	// is_over
+	if i+1 < len(b) && b[i] == 0x58 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsOver = v != 0
+	} else {
+		m.IsOver = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -149,6 +371,69 @@ func (m *AppMessage) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Payload = append(m.Payload[:0], s...)
+		case 0x18:
+			// number
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Number = v
+		case 0x25:
+			// receiver
+			var v uint32
+			if v, i = wire.Fixed32(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Receiver = v
+		case 0x28:
+			// timeout_millis
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.TimeoutMillis = uint32(v)
+		case 0x30:
+			// outcome
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Outcome = CallOutcome(v)
+		case 0x38:
+			// slot
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Slot = uint32(v)
+		case 0x40:
+			// piece
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Piece = uint32(v)
+		case 0x48:
+			// last_piece
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.LastPiece = uint32(v)
+		case 0x50:
+			// serial
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Serial = uint32(v)
+		case 0x58:
+			// is_over
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsOver = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -163,6 +448,15 @@ func (m *AppMessage) MergeWithin(b []byte, budget *wire.Budget) error {
 func (m *AppMessage) Reset() {
 	m.Channel = 0
 	m.Payload = m.Payload[:0]
+	m.Number = 0
+	m.Receiver = 0
+	m.TimeoutMillis = 0
+	m.Outcome = 0
+	m.Slot = 0
+	m.Piece = 0
+	m.LastPiece = 0
+	m.Serial = 0
+	m.IsOver = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -175,6 +469,33 @@ func (m *AppMessage) Equal(o *AppMessage) bool {
 		return false
 	}
 	if !bytes.Equal(m.Payload, o.Payload) {
+		return false
+	}
+	if m.Number != o.Number {
+		return false
+	}
+	if m.Receiver != o.Receiver {
+		return false
+	}
+	if m.TimeoutMillis != o.TimeoutMillis {
+		return false
+	}
+	if m.Outcome != o.Outcome {
+		return false
+	}
+	if m.Slot != o.Slot {
+		return false
+	}
+	if m.Piece != o.Piece {
+		return false
+	}
+	if m.LastPiece != o.LastPiece {
+		return false
+	}
+	if m.Serial != o.Serial {
+		return false
+	}
+	if m.IsOver != o.IsOver {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -202,6 +523,15 @@ func (m *AppMessage) CopyFrom(o *AppMessage) {
 	}
 	m.Channel = o.Channel
 	m.Payload = append(m.Payload[:0], o.Payload...)
+	m.Number = o.Number
+	m.Receiver = o.Receiver
+	m.TimeoutMillis = o.TimeoutMillis
+	m.Outcome = o.Outcome
+	m.Slot = o.Slot
+	m.Piece = o.Piece
+	m.LastPiece = o.LastPiece
+	m.Serial = o.Serial
+	m.IsOver = o.IsOver
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

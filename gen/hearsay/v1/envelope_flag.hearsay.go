@@ -22,6 +22,8 @@ const (
 	EnvelopeFlagMinority EnvelopeFlag = 8
 	// Many nodes are joining through the sender, so answers may be late.
 	EnvelopeFlagBusy EnvelopeFlag = 16
+	// In the ack of a probe that had an AppMessage: the sender knows calls.
+	EnvelopeFlagCalls EnvelopeFlag = 32
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -39,6 +41,8 @@ func (v EnvelopeFlag) String() string {
 		return "Minority"
 	case EnvelopeFlagBusy:
 		return "Busy"
+	case EnvelopeFlagCalls:
+		return "Calls"
 	default:
 		return "EnvelopeFlag(" + strconv.Itoa(int(v)) + ")"
 	}

@@ -29,5 +29,6 @@ func All() []sim.Checker {
 		Quarantine{},
 		&convergence{},
 		newWrites(),
+		newHandledOnce(),
 	}
 }

@@ -36,6 +36,8 @@ type Result struct {
 	LateUpdates int            `json:"late_updates,omitempty"`
 	// Joins has the time from start to joined of each process.
 	Joins []float64 `json:"joins,omitempty"`
+	// Calls has the results of calls between members.
+	Calls sim.CallResults `json:"calls,omitzero"`
 	// Marks has the measurements of each mark, by its name.
 	Marks map[string]MarkResult `json:"marks,omitempty"`
 	// StatusChanges is the greatest number of status changes of one member that one
@@ -103,7 +105,7 @@ func newResult(s Scenario, r Request, c *sim.Cluster, failure *sim.Failure) Resu
 	m := c.Monitor()
 	result := Result{
 		Scenario: r.Scenario, Nodes: c.Options().Nodes, Seed: r.Seed, Detector: c.Options().Detector,
-		VirtualSeconds: c.Now().Seconds(), FalseDeaths: m.FalseDeaths,
+		VirtualSeconds: c.Now().Seconds(), FalseDeaths: m.FalseDeaths, Calls: m.Calls,
 		StatusChanges: m.MaxStatusChanges(), DeathUpdates: m.MaxDeathUpdates(),
 		Superseded: m.Superseded, Evicted: m.Evicted, TableGrowth: m.MaxTableGrowth,
 		FirstComparison: c.Traffic().FirstComparison().Seconds(), Traffic: newTrafficResult(c.Traffic().Total()),

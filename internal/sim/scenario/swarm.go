@@ -58,6 +58,8 @@ func swarm(a Args) Plan {
 		b.hostFault(time.Duration(b.Int64N(int64(b.end))))
 		b.settling = 5 * time.Minute
 	}
+	b.Rand = a.Rand(17)
+	b.calls()
 	b.repair()
 	return p
 }
@@ -209,6 +211,15 @@ func (b *swarmBuilder) features() {
 	}
 	for range b.poisson(0.5) {
 		p.at(time.Duration(b.Int64N(int64(b.end))), fault.AwaitConverged(b.some()))
+	}
+}
+
+// calls draws calls between the members.
+func (b *swarmBuilder) calls() {
+	if p := b.plan; b.IntN(3) == 0 {
+		p.Options.Handler = fault.Echo
+		p.at(0, fault.Every(time.Second, b.end, fault.RandomCall(sim.GroupAll, b.Rand)))
+		p.Expect = append(p.Expect, callsOver())
 	}
 }
 

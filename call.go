@@ -1,0 +1,188 @@
+package hearsay
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// MaxCallBytes is the size of the largest encoded request and response of a call, on all transports.
+const MaxCallBytes = membership.MaxCallBytes
+
+// Errors of calls. Test for them with errors.Is.
+var (
+	// ErrGone: the member has died, left or restarted, or there is none with this ID.
+	ErrGone = methods.ErrGone
+	// ErrNoAnswer: the context or the node has ended before the answer came, or the member cannot be reached.
+	ErrNoAnswer = methods.ErrNoAnswer
+	// ErrNoHandler: the member has no handler for the method, or a version of hearsay without calls.
+	ErrNoHandler = methods.ErrNoHandler
+	// ErrTooLarge: the request has more than MaxCallBytes.
+	ErrTooLarge = membership.ErrCallTooLarge
+	// ErrNotCalled matches besides the cause if it is certain that the handler has not run, and will not. After
+	// all other errors it may have. Test the error of a single Answer: that of a whole call matches if one does.
+	ErrNotCalled = methods.ErrNotCalled
+	// ErrHandled: the node already has a handler for the method.
+	ErrHandled = methods.ErrHandled
+)
+
+type (
+	// Answer is the answer of one member to a call.
+	//
+	//	type Answer[T any] struct {
+	//		Member   string // ID of the member
+	//		Response T      // set if Err is nil
+	//		Err      error  // nil if the handler has returned without an error
+	//	}
+	Answer[T any] = methods.Answer[T]
+
+	// HandlerError is in the error of an answer if the handler has returned an error, or has panicked. Only the
+	// text of an error crosses the network, up to 1,000 bytes. Errors that a program must tell apart belong
+	// in the response.
+	//
+	//	type HandlerError struct{ Text string }
+	HandlerError = methods.HandlerError
+
+	// Handler handles the encoded requests of a method. It may keep the request. It must not change the response
+	// after its return.
+	//
+	//	type Handler func(ctx context.Context, request []byte) (response []byte, err error)
+	Handler = methods.Handler
+
+	// Signature is the name of a method, and the types of its messages. "hearsay call" needs the types for JSON.
+	//
+	//	type Signature struct {
+	//		Name              string
+	//		Request, Response interface{ ProtoDescriptor() (set, name string) } // generated messages; nil for plain bytes
+	//	}
+	Signature = methods.Signature
+
+	// OpenCall is a call that a node waits for, or handles.
+	//
+	//	type OpenCall struct {
+	//		Method   string
+	//		Caller   string        // ID of the calling member
+	//		Waiting  []string      // members that have not answered; in a call of another member, this node
+	//		Answered int           // number of the other receivers; 0 in a call of another member
+	//		Age      time.Duration // since the node has started the call or its handler
+	//	}
+	OpenCall = methods.OpenCall
+)
+
+// Caller is a node that makes and handles calls: a *Node, or a node of package sim. Its methods take encoded
+// messages. Most programs use a [Method] instead.
+type Caller interface {
+	// HandleCalls is Node.HandleCalls.
+	HandleCalls(method Signature, handler Handler) error
+	// Call is Node.Call.
+	Call(ctx context.Context, method string, request []byte, members ...string) ([]Answer[[]byte], error)
+	// CallAll is Node.CallAll.
+	CallAll(ctx context.Context, method string, request []byte) ([]Answer[[]byte], error)
+}
+
+// CallerID returns the ID of the calling member from the context of a handler, and "" from other contexts. Over
+// QUIC its certificate proves it. Over UDP every holder of the key can claim it.
+func CallerID(ctx context.Context) string { return methods.CallerID(ctx) }
+
+// HandleCalls is [Method.Handle] for encoded messages.
+func (n *Node) HandleCalls(method Signature, handler Handler) error {
+	if n.cfg.Observer {
+		return fmt.Errorf("hearsay: handle %q: %w", method.Name, ErrObserver)
+	}
+	return n.do(func(membership.Instant) error { return n.methods.Handle(method, handler) })
+}
+
+// Call is [Method.CallEach] for encoded messages. The request must not change until it returns.
+func (n *Node) Call(ctx context.Context, method string, request []byte, members ...string) ([]Answer[[]byte], error) {
+	return n.call(ctx, method, request, func() []string { return members })
+}
+
+// CallAll is [Method.CallAll] for encoded messages. The request must not change until it returns.
+func (n *Node) CallAll(ctx context.Context, method string, request []byte) ([]Answer[[]byte], error) {
+	return n.call(ctx, method, request, func() []string { return methods.Everybody(n.View()) })
+}
+
+// call asks for the members when the node has joined.
+func (n *Node) call(ctx context.Context, method string, request []byte, members func() []string) ([]Answer[[]byte], error) {
+	if err := n.waitCallable(ctx); err != nil {
+		return nil, methods.NotCalled(method, err)
+	}
+	var call *membership.Call
+	var refusal error
+	receivers, isOver := members(), make(chan struct{})
+	if err := n.gossiper.Post(ctx, func(now membership.Instant) {
+		deadline := membership.Never
+		if at, ok := ctx.Deadline(); ok && time.Until(at) < maxCallTimeout {
+			deadline = n.gossiper.At(at)
+		}
+		if call, refusal = n.methods.Start(now, method, request, deadline, receivers, func() { close(isOver) }); refusal != nil {
+			close(isOver)
+		}
+	}); err != nil && ctx.Err() != nil {
+		return nil, methods.NotCalled(method, err)
+	}
+	for canceled := ctx.Done(); ; {
+		select {
+		case <-isOver:
+		case <-n.done:
+		case <-canceled:
+			canceled = nil
+			_ = n.gossiper.Post(context.Background(), func(now membership.Instant) { // it fails if the node has ended
+				if call != nil {
+					n.coordinator.CancelCall(now, call)
+				}
+			})
+			continue
+		}
+		if call == nil {
+			return nil, methods.NotCalled(method, cmp.Or(n.Err(), refusal))
+		}
+		// The protocol may see the deadline a moment before ctx does.
+		return methods.Answers(call, cmp.Or(n.Err(), context.Cause(ctx), context.DeadlineExceeded))
+	}
+}
+
+// maxCallTimeout is the time from which on a deadline counts as none. It fits into a message.
+const maxCallTimeout = 40 * 24 * time.Hour
+
+// waitCallable waits until the node has joined, so that its view has the members.
+func (n *Node) waitCallable(ctx context.Context) error {
+	switch {
+	case n.cfg.Observer:
+		return ErrObserver
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	}
+	return n.WaitJoined(ctx)
+}
+
+// startHandler runs the handler of a call. The end of the node does not wait for it, so that it can call Leave.
+func (n *Node) startHandler(job *methods.Job) {
+	go func() {
+		ctx := n.running
+		if timeout, ok := job.Timeout(); ok {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, timeout)
+			defer cancel()
+		}
+		job.Run(ctx, func(problem error) {
+			// Post fails if the node has ended. The caller learns that from the cluster.
+			_ = n.gossiper.Post(context.Background(), func(now membership.Instant) { n.methods.Answer(now, job) })
+			if problem != nil {
+				n.Logger().Error("handler panicked", "error", problem)
+			}
+		})
+	}()
+}
+
+// OpenCalls returns the calls for whose answers the node waits, and those of other members that it handles, the
+// oldest first. The error matches [ErrClosed] after the end of the node.
+func (n *Node) OpenCalls() ([]OpenCall, error) {
+	var open []OpenCall
+	err := n.do(func(now membership.Instant) error { open = n.methods.Open(now, n.ID()); return nil })
+	return open, err
+}

@@ -1,0 +1,133 @@
+package methods
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/internal/calls"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// The errors that package hearsay exports and documents.
+var (
+	ErrGone      = errors.New("the member has died, left or restarted")
+	ErrNoAnswer  = errors.New("the member has not answered in time")
+	ErrNoHandler = errors.New("the member does not handle this method")
+	ErrNotCalled = errors.New("no handler has run")
+	ErrHandled   = errors.New("the method has a handler already")
+)
+
+// Answer is the answer of one member.
+type Answer[T any] struct {
+	Member   string
+	Response T
+	Err      error
+}
+
+// HandlerError is the error that the handler of a member has returned.
+type HandlerError struct{ Text string }
+
+// Error returns Text.
+func (e *HandlerError) Error() string { return e.Text }
+
+// matching is an error that matches others without their text.
+type matching struct {
+	text   string
+	others []error
+}
+
+func (e *matching) Error() string   { return e.text }
+func (e *matching) Unwrap() []error { return e.others }
+
+// NotCalled returns the error of a call that has not begun.
+func NotCalled(method string, cause error) error {
+	return &matching{fmt.Sprintf("hearsay: call %q: %v", method, cause), []error{cause, ErrNotCalled}}
+}
+
+// Answers returns the answers to a call, and the result of Join. The call is over, or its node has ended. cause is the
+// reason for which it was canceled or is still open.
+func Answers(call *membership.Call, cause error) ([]Answer[[]byte], error) {
+	answers := make([]Answer[[]byte], len(call.Results))
+	for i, r := range call.Results {
+		if answers[i].Member = r.Member; r.Outcome == calls.Done {
+			answers[i].Response = r.Payload
+			continue
+		}
+		problem := explain(r, cause)
+		if !r.MayHaveRun {
+			problem.others = append(problem.others, ErrNotCalled)
+		}
+		answers[i].Err = problem
+	}
+	return answers, Join(answers)
+}
+
+// explain returns the error for a result without a response.
+func explain(r calls.Result, cause error) *matching {
+	because := func(text string, others ...error) *matching { return &matching{text, others} }
+	switch r.Outcome {
+	case calls.Failed:
+		text := strings.ToValidUTF8(string(r.Payload[:min(len(r.Payload), maxErrorBytes)]), "")
+		return because(text, &HandlerError{text})
+	case calls.NoHandler:
+		return because(ErrNoHandler.Error(), ErrNoHandler)
+	case calls.Unsupported:
+		return because("the member has a version of hearsay without calls: upgrade it", ErrNoHandler)
+	case calls.NoMember:
+		return because("no member has this ID", ErrGone)
+	case calls.Gone:
+		return because(ErrGone.Error(), ErrGone)
+	case calls.NoRoute:
+		return because("the member is in quarantine, or shares no transport with this node", ErrNoAnswer)
+	case calls.Silent:
+		return because("the member has not answered for 10 probe intervals", ErrNoAnswer)
+	case calls.Lost:
+		return because("the member's answer is lost", ErrNoAnswer)
+	case calls.Open:
+		return because(cause.Error(), ErrNoAnswer, cause)
+	}
+	return because(ErrNoAnswer.Error(), ErrNoAnswer, cause)
+}
+
+// Limits of the text of Join.
+const (
+	maxNamed = 5
+	maxLines = 10
+)
+
+// Join returns nil if no answer has an error, and otherwise one that matches them all. Its text has a line for
+// each text among them, with the members that have it.
+func Join[T any](answers []Answer[T]) error {
+	var joined matching
+	var texts []string
+	members := make(map[string][]string)
+	for _, a := range answers {
+		if a.Err == nil {
+			continue
+		}
+		text := a.Err.Error()
+		if members[text] == nil {
+			texts = append(texts, text)
+		}
+		members[text], joined.others = append(members[text], a.Member), append(joined.others, a.Err)
+	}
+	if len(texts) == 0 {
+		return nil
+	}
+	var lines []string
+	for _, text := range texts[:min(len(texts), maxLines)] {
+		ids := members[text]
+		names := strings.Join(ids[:min(len(ids), maxNamed)], ", ")
+		if len(ids) > maxNamed {
+			names += fmt.Sprintf(" and %d more", len(ids)-maxNamed)
+		} else if names == "" {
+			names = `""`
+		}
+		lines = append(lines, names+": "+text)
+	}
+	if len(texts) > maxLines {
+		lines = append(lines, fmt.Sprintf("and %d other errors", len(texts)-maxLines))
+	}
+	return &matching{strings.Join(lines, "\n"), joined.others}
+}

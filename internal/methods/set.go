@@ -1,0 +1,258 @@
+package methods
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/calls"
+	"github.com/hearsay-gossip/hearsay/membership"
+	"github.com/hearsay-gossip/hearsay/state"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// DescribeName is the name of the method that describes the others. Each node with a handler has it.
+const DescribeName = "hearsay.v1.Methods/Describe"
+
+// Handler handles the calls of a method.
+type Handler func(ctx context.Context, request []byte) (response []byte, err error)
+
+// Signature is the name of a method, and the types of its messages.
+type Signature struct {
+	Name string
+	// Request and Response are nil if the method takes and returns plain bytes.
+	Request, Response interface {
+		ProtoDescriptor() (set, name string)
+	}
+}
+
+// Set has the handlers and the open calls of a node. Only the goroutine of the protocol may use it.
+type Set struct {
+	coordinator *membership.Coordinator
+	// The maps are nil before the first use.
+	handlers map[uint32]handler
+	open     map[*membership.Call]openCall
+	running  map[*Job]struct{}
+}
+
+type handler struct {
+	Signature
+	handle Handler
+}
+
+type openCall struct {
+	method string
+	done   func()
+}
+
+// New returns the empty set of a coordinator.
+func New(c *membership.Coordinator) *Set { return &Set{coordinator: c} }
+
+var errNoName = errors.New(`the method has no name: give one, such as "users/forget"`)
+
+// Handle adds the handler of a method.
+func (s *Set) Handle(method Signature, handle Handler) error {
+	id := state.TypeID(method.Name)
+	switch other, isTaken := s.handlers[id]; {
+	case method.Name == "":
+		return fmt.Errorf("hearsay: handle: %w", errNoName)
+	case handle == nil:
+		return fmt.Errorf("hearsay: handle %q: the handler is nil", method.Name)
+	case method.Name == DescribeName, isTaken && other.Name == method.Name:
+		return fmt.Errorf("hearsay: handle %q: %w", method.Name, ErrHandled)
+	case isTaken:
+		return fmt.Errorf("hearsay: handle %q: the name has the same hash as %q: change one of them", method.Name, other.Name)
+	}
+	s.add(handler{method, handle})
+	all := slices.SortedFunc(maps.Values(s.handlers), func(a, b handler) int { return cmp.Compare(a.Name, b.Name) })
+	s.add(handler{Signature{DescribeName, new(wire.StringValue), new(hearsayv1.MethodList)}, describe(all)})
+	return nil
+}
+
+func (s *Set) add(h handler) {
+	if s.handlers == nil {
+		s.handlers, s.running = make(map[uint32]handler), make(map[*Job]struct{})
+	}
+	s.handlers[state.TypeID(h.Name)] = h
+	s.coordinator.HandleCalls(state.TypeID(h.Name))
+}
+
+// describe returns the handler of DescribeName.
+func describe(all []handler) Handler {
+	return func(_ context.Context, request []byte) ([]byte, error) {
+		var name wire.StringValue
+		if err := name.Unmarshal(request); err != nil {
+			return nil, err
+		}
+		var list hearsayv1.MethodList
+		for _, h := range all {
+			if name.Value != h.Name && (name.Value != "" || h.Name == DescribeName) {
+				continue
+			}
+			d := hearsayv1.MethodDescription{Name: h.Name}
+			var requestSchema, responseSchema string
+			if h.Request != nil && h.Response != nil {
+				requestSchema, d.RequestType = h.Request.ProtoDescriptor()
+				responseSchema, d.ResponseType = h.Response.ProtoDescriptor()
+			}
+			if name.Value != "" {
+				if d.RequestSchema = []byte(requestSchema); responseSchema != requestSchema {
+					d.ResponseSchema = []byte(responseSchema)
+				}
+			}
+			list.Methods = append(list.Methods, d)
+		}
+		return list.AppendTo(nil), nil
+	}
+}
+
+// Start calls a method of some members, each once. Step calls done when the call is over.
+func (s *Set) Start(now membership.Instant, method string, request []byte, deadline membership.Instant, members []string, done func()) (*membership.Call, error) {
+	if method == "" {
+		return nil, errNoName
+	}
+	call, err := s.coordinator.StartCall(now, state.TypeID(method), request, deadline, distinct(members))
+	if err != nil {
+		return nil, err
+	}
+	if s.open == nil {
+		s.open = make(map[*membership.Call]openCall)
+	}
+	s.open[call] = openCall{method, done}
+	return call, nil
+}
+
+// distinct returns the first of equal IDs, in their order.
+func distinct(ids []string) []string {
+	if len(ids) < 2 {
+		return ids
+	}
+	seen := make(map[string]bool, len(ids))
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+		isSeen := seen[id]
+		seen[id] = true
+		return isSeen
+	})
+}
+
+// Everybody returns the IDs of the live members of a view.
+func Everybody(view *membership.View) []string {
+	ids := make([]string, 0, view.Len())
+	for m := range view.Members() {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
+// Step ends the calls that are over, and passes the calls that have arrived to start. Call it after each step of
+// the coordinator.
+func (s *Set) Step(now membership.Instant, start func(*Job)) {
+	over, requests := s.coordinator.TakeCalls()
+	for _, call := range over {
+		s.open[call].done()
+		delete(s.open, call)
+	}
+	for _, request := range requests {
+		job := &Job{handler: s.handlers[request.Method], request: request, startedAt: now}
+		s.running[job] = struct{}{}
+		start(job)
+	}
+}
+
+// Job is a call that the node handles.
+type Job struct {
+	handler   handler
+	request   *membership.CallRequest
+	startedAt membership.Instant
+	response  []byte
+	hasFailed bool
+}
+
+// Request returns the call as the coordinator has received it.
+func (j *Job) Request() *membership.CallRequest { return j.request }
+
+// Timeout returns the time from the start of the job until its caller gives up, if it does.
+func (j *Job) Timeout() (timeout time.Duration, ok bool) {
+	return j.request.Deadline.Sub(j.startedAt), j.request.Deadline != membership.Never
+}
+
+// maxErrorBytes limits the text of a handler's error.
+const maxErrorBytes = 1000
+
+// Run runs the handler, on any goroutine, and then calls finish, which must lead to Set.Answer. If the handler has
+// panicked, problem has the value and the stack. Otherwise one bad request to all members would end them all.
+func (j *Job) Run(ctx context.Context, finish func(problem error)) {
+	err := errors.New("the handler has ended its goroutine")
+	defer func() {
+		var problem error
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("the handler has panicked: %v", cause)
+			problem = fmt.Errorf("call of %q by %s: %w\n%s", j.handler.Name, j.request.Caller, err, debug.Stack())
+		}
+		if err != nil {
+			text := fmt.Sprint(err) // it survives a panic in the method Error
+			j.response, j.hasFailed = []byte(text[:min(len(text), maxErrorBytes)]), true
+		}
+		finish(problem)
+	}()
+	j.response, err = j.handler.handle(context.WithValue(ctx, callerKey{}, j.request.Caller), j.request.Payload)
+}
+
+// Answer sends the result of a job that has run.
+func (s *Set) Answer(now membership.Instant, j *Job) {
+	delete(s.running, j)
+	s.coordinator.AnswerCall(now, j.request, j.response, j.hasFailed)
+}
+
+type callerKey struct{}
+
+// CallerID returns the ID of the caller from the context of a handler, or "".
+func CallerID(ctx context.Context) string {
+	id, _ := ctx.Value(callerKey{}).(string)
+	return id
+}
+
+// OpenCall is a call that a node waits for, or handles.
+type OpenCall struct {
+	Method string `json:"method"`
+	// Caller is the ID of the calling member.
+	Caller string `json:"caller"`
+	// Waiting has the IDs of the members that have not answered. In a call of another member, it is this node.
+	Waiting []string `json:"waiting"`
+	// Answered is the number of the other receivers. It is 0 in a call of another member.
+	Answered int `json:"answered"`
+	// Age is the time since the node has started the call or its handler.
+	Age time.Duration `json:"age"`
+}
+
+// Open returns the open calls of the node self, the oldest first.
+func (s *Set) Open(now membership.Instant, self string) []OpenCall {
+	all := []OpenCall{}
+	for call, open := range s.open {
+		c := OpenCall{Method: open.method, Caller: self, Age: now.Sub(call.StartedAt)}
+		for _, r := range call.Results {
+			if r.Outcome == calls.Open {
+				c.Waiting = append(c.Waiting, r.Member)
+			}
+		}
+		if c.Answered = len(call.Results) - len(c.Waiting); !call.IsOver() {
+			all = append(all, c)
+		}
+	}
+	for j := range s.running {
+		if !j.request.IsOwn() {
+			all = append(all, OpenCall{Method: j.handler.Name, Caller: j.request.Caller, Waiting: []string{self}, Age: now.Sub(j.startedAt)})
+		}
+	}
+	slices.SortFunc(all, func(a, b OpenCall) int {
+		return cmp.Or(cmp.Compare(b.Age, a.Age), strings.Compare(a.Method, b.Method), strings.Compare(a.Caller, b.Caller), slices.Compare(a.Waiting, b.Waiting))
+	})
+	return all
+}

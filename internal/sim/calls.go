@@ -1,0 +1,117 @@
+package sim
+
+import (
+	"context"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/calls"
+	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// A CallChecker checks the calls of all nodes.
+type CallChecker interface {
+	// CallStarted is called when a node has started a call.
+	CallStarted(c *Cluster, n *Node, call *membership.Call) error
+	// CallOver is called when its results are final.
+	CallOver(c *Cluster, n *Node, call *membership.Call) error
+	// CallHandled is called when a node starts a handler.
+	CallHandled(c *Cluster, n *Node, request *membership.CallRequest) error
+}
+
+// Method is the name of the method that Options.Handler handles.
+const Method = "sim/call"
+
+// HandleCalls adds the handler of a method to the running process.
+func (n *Node) HandleCalls(method methods.Signature, handler methods.Handler) error {
+	if n.process == nil {
+		return hearsay.ErrClosed
+	}
+	return n.process.methods.Handle(method, handler)
+}
+
+// NoTimeout is the timeout of a call without a deadline.
+const NoTimeout = time.Duration(-1)
+
+// Call starts a call. done is called during the step in which it is over, and must not call the node. cancel ends
+// the call early: use it after the timeout.
+func (n *Node) Call(method string, request []byte, timeout time.Duration, members []string, done func()) (call *membership.Call, cancel func(), err error) {
+	c, p := n.cluster, n.process
+	if p == nil {
+		return nil, nil, hearsay.ErrClosed
+	}
+	deadline := membership.Never
+	if timeout != NoTimeout {
+		deadline = n.local().Add(timeout)
+	}
+	c.wake(n)
+	call, err = p.methods.Start(n.local(), method, request, deadline, members, func() {
+		check(c, n, c.checkers.call, func(r CallChecker) error { return r.CallOver(c, n, call) })
+		done()
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	check(c, n, c.checkers.call, func(r CallChecker) error { return r.CallStarted(c, n, call) })
+	return call, func() {
+		if n.process == p {
+			c.wake(n)
+			p.coordinator.CancelCall(n.local(), call)
+		}
+	}, nil
+}
+
+// OpenCalls returns the calls for which the running process waits, and those that it handles.
+func (n *Node) OpenCalls() []methods.OpenCall {
+	if n.process == nil {
+		return nil
+	}
+	return n.process.methods.Open(n.local(), n.id)
+}
+
+// startHandler passes a call to the service. Without one, the handler runs at once, and its answer is sent after
+// the node's HandlerTime.
+func (p *process) startHandler(job *methods.Job) {
+	n, c := p.node, p.node.cluster
+	check(c, n, c.checkers.call, func(r CallChecker) error { return r.CallHandled(c, n, job.Request()) })
+	answer := func() error {
+		if n.process == p {
+			c.wake(n)
+			p.methods.Answer(n.local(), job)
+		}
+		return nil
+	}
+	if p.service != nil {
+		p.service.Called(job, func() { _ = answer() })
+		return
+	}
+	job.Run(context.Background(), func(problem error) {
+		c.Fail("handler", n, problem)
+		c.AfterFunc(n.HandlerTime, answer)
+	})
+}
+
+// CallResults sums up calls that are over.
+type CallResults struct {
+	// Answered counts the receivers that have given a response, and Failed the others.
+	Answered int `json:"answered"`
+	Failed   int `json:"failed"`
+	// Seconds has the duration of each call that all receivers have answered.
+	Seconds []float64 `json:"seconds,omitempty"`
+}
+
+// Add adds a call that took a time.
+func (r *CallResults) Add(call *membership.Call, took time.Duration) {
+	failedBefore := r.Failed
+	for _, result := range call.Results {
+		if result.Outcome == calls.Done {
+			r.Answered++
+		} else {
+			r.Failed++
+		}
+	}
+	if r.Failed == failedBefore {
+		r.Seconds = append(r.Seconds, took.Seconds())
+	}
+}

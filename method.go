@@ -1,0 +1,144 @@
+package hearsay
+
+import (
+	"context"
+	"fmt"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// Method is a function that members call on each other. Callers and receivers use the same variable:
+//
+//	var forget = hearsay.NewMethod[wire.StringValue, wire.Empty]("users/forget")
+//
+//	err := forget.Handle(node, func(_ context.Context, user *wire.StringValue) (*wire.Empty, error) {
+//		cache.Delete(user.Value)
+//		return nil, nil
+//	})
+//	…
+//	_, err = forget.CallAll(ctx, node, &wire.StringValue{Value: id}) // "n7: the member has not answered in time"
+//
+// Each receiver handles a call at most once, and the caller gets exactly one answer for each: a response or an
+// error. Calls have no order and are not stored. Data that must reach all members in the end belongs in
+// replicated state.
+//
+// A Method is immutable. Create it with [NewMethod], or generate it from a service of a schema.
+type Method[Request, Response any] struct {
+	name     string
+	request  func(*Request) encodable
+	response func(*Response) encodable
+}
+
+// Message is a pointer to a generated message of type T, or to one of package wire, such as wire.Empty.
+type Message[T any] interface {
+	*T
+	encodable
+}
+
+type encodable interface {
+	AppendTo(b []byte) []byte
+	Unmarshal(b []byte) error
+	ProtoDescriptor() (set, name string)
+}
+
+// NewMethod returns the method with a name, which all members must use for the same types. Give only the first
+// two type arguments.
+func NewMethod[Request, Response any, RequestPointer Message[Request], ResponsePointer Message[Response]](name string) Method[Request, Response] {
+	return Method[Request, Response]{
+		name:     name,
+		request:  func(m *Request) encodable { return RequestPointer(m) },
+		response: func(m *Response) encodable { return ResponsePointer(m) },
+	}
+}
+
+// DescribeMethods is handled by each node that has any other handler. With an empty request it lists the names and
+// types of those methods. With the name of one it returns that method, with the schemas of its messages.
+var DescribeMethods = NewMethod[wire.StringValue, hearsayv1.MethodList](methods.DescribeName)
+
+// Name returns the name of the method.
+func (m Method[Request, Response]) Name() string { return m.name }
+
+// Handle makes a node handle the calls of the method. Call it right after [Start]: other members can call the node
+// as soon as it has joined, and wait for a missing handler only in its first second.
+//
+// Each call runs on a goroutine of its own, up to 256 of other members at a time; further callers wait. The
+// context has the deadline of the caller and its [CallerID], and ends with the node. A nil response is an empty one.
+// An error or a panic becomes a [HandlerError] at the caller, and a panic is logged, too. The handler may call all
+// methods of the node. After Leave or Close, the caller gets [ErrGone].
+//
+// The error matches [ErrHandled], [ErrObserver] or [ErrClosed].
+func (m Method[Request, Response]) Handle(node Caller, handler func(ctx context.Context, request *Request) (*Response, error)) error {
+	if m.name == "" || handler == nil {
+		return node.HandleCalls(Signature{Name: m.name}, nil) // for its error
+	}
+	signature := Signature{Name: m.name, Request: m.request(new(Request)), Response: m.response(new(Response))}
+	return node.HandleCalls(signature, func(ctx context.Context, encoded []byte) ([]byte, error) {
+		request := new(Request)
+		if err := m.request(request).Unmarshal(encoded); err != nil {
+			return nil, fmt.Errorf("the member cannot decode the request: %w", err)
+		}
+		response, err := handler(ctx, request)
+		if err != nil || response == nil {
+			return nil, err
+		}
+		return m.response(response).AppendTo(nil), nil
+	})
+}
+
+// Call calls the method on one member, which may be this node. The errors are those of [Method.CallEach].
+func (m Method[Request, Response]) Call(ctx context.Context, node Caller, member string, request *Request) (*Response, error) {
+	answers, err := m.CallEach(ctx, node, []string{member}, request)
+	if err != nil {
+		return nil, err
+	}
+	return answers[0].Response, nil
+}
+
+// CallAll is [Method.CallEach] for the live members in the node's view, the node included, sorted by ID. Members
+// that join later are not called. Neither are those that the view shows as dead, although they may run on the other
+// side of a split.
+func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, request *Request) ([]Answer[*Response], error) {
+	return m.decode(node.CallAll(ctx, m.name, m.encode(request)))
+}
+
+// CallEach calls the method on some members at the same time, and returns one answer for each, in their order. A nil
+// request is an empty one. A node that has not joined waits for that first.
+//
+// It returns when each member has answered or is gone, or when ctx ends. Without a deadline it also gives up on
+// a live member that gives no sign for 10 probe intervals. A handler that runs is a sign.
+//
+// The error is nil if all handlers have returned without one. Otherwise it names the members, and matches the
+// errors of all answers: [ErrGone], [ErrNoAnswer] with the cause of ctx, [ErrNoHandler] or a [HandlerError]. If the call
+// cannot begin there are no answers, and the error matches [ErrNotCalled] and one of [ErrTooLarge], [ErrObserver], [ErrClosed]
+// and the cause of ctx.
+func (m Method[Request, Response]) CallEach(ctx context.Context, node Caller, members []string, request *Request) ([]Answer[*Response], error) {
+	return m.decode(node.Call(ctx, m.name, m.encode(request), members...))
+}
+
+func (m Method[Request, Response]) encode(request *Request) []byte {
+	if request == nil || m.request == nil {
+		return nil
+	}
+	return m.request(request).AppendTo(nil)
+}
+
+func (m Method[Request, Response]) decode(encoded []Answer[[]byte], err error) ([]Answer[*Response], error) {
+	if encoded == nil {
+		return nil, err
+	}
+	answers := make([]Answer[*Response], len(encoded))
+	for i, a := range encoded {
+		if answers[i].Member, answers[i].Err = a.Member, a.Err; a.Err != nil {
+			continue
+		}
+		response := new(Response)
+		if err := m.response(response).Unmarshal(a.Response); err != nil {
+			answers[i].Err = fmt.Errorf("cannot decode the response: %w", err)
+		} else {
+			answers[i].Response = response
+		}
+	}
+	return answers, methods.Join(answers)
+}

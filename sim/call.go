@@ -1,0 +1,107 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/internal/sim"
+)
+
+// HandleCalls adds the handler of a method until the process ends, as the method of hearsay.Node does. Call it, or
+// hearsay.Method.Handle, in Options.Main. Each call runs as a function of Node.Go, so the handler can wait.
+func (n *Node) HandleCalls(method hearsay.Signature, handler hearsay.Handler) error {
+	if n.Observer() {
+		return fmt.Errorf("sim: %v: handle %q: %w", n, method.Name, hearsay.ErrObserver)
+	}
+	return n.node.HandleCalls(method, handler)
+}
+
+// Called runs the handler of a call.
+func (p *process) Called(job *methods.Job, answer func()) {
+	p.start(func() {
+		ctx := context.Background()
+		if timeout, ok := job.Timeout(); ok {
+			ctx = p.node.Context(timeout)
+		}
+		job.Run(ctx, func(error) { answer() })
+	})
+}
+
+// Call calls a method of some members, as the method of hearsay.Node does. Time passes until it returns. The test can
+// call it like any function, between two calls of Run. A service calls it in a function of Node.Go, or in a handler
+// of a call or request.
+func (n *Node) Call(ctx context.Context, method string, request []byte, members ...string) ([]hearsay.Answer[[]byte], error) {
+	return n.call(ctx, method, request, func() []string { return members })
+}
+
+// CallAll is Call for the live members in the node's view.
+func (n *Node) CallAll(ctx context.Context, method string, request []byte) ([]hearsay.Answer[[]byte], error) {
+	return n.call(ctx, method, request, func() []string { return methods.Everybody(n.View()) })
+}
+
+// longestCall ends a call of the test that would wait for ever.
+const longestCall = time.Hour
+
+func (n *Node) call(ctx context.Context, method string, request []byte, members func() []string) (answers []hearsay.Answer[[]byte], err error) {
+	c := n.cluster
+	if c.isRunning || c.isInMain {
+		return n.callAndWait(ctx, method, request, members)
+	}
+	p := n.process
+	if p == nil {
+		return nil, methods.NotCalled(method, hearsay.ErrClosed)
+	}
+	hasReturned := false
+	p.start(func() {
+		answers, err = n.callAndWait(ctx, method, request, members)
+		hasReturned = true
+	})
+	if failure := c.Until(func() bool { return hasReturned || p.hasCrashed }, longestCall); failure != nil {
+		return nil, failure
+	}
+	if !hasReturned {
+		return nil, fmt.Errorf("sim: %v: call %q: %w", n, method, p.err)
+	}
+	return answers, err
+}
+
+// callAndWait makes a call in the running function.
+func (n *Node) callAndWait(ctx context.Context, method string, request []byte, members func() []string) ([]hearsay.Answer[[]byte], error) {
+	f, err := n.waiting(ctx)
+	switch {
+	case err != nil:
+	case n.Observer():
+		err = hearsay.ErrObserver
+	case f.process.hasEnded:
+		err = f.process.err
+	default:
+		err = cmp.Or(context.Cause(ctx), n.WaitJoined(ctx))
+	}
+	if err != nil {
+		return nil, methods.NotCalled(method, err)
+	}
+	timeout := sim.NoTimeout
+	if deadline, ok := deadlineOf(ctx); ok {
+		timeout = deadline - n.cluster.Now()
+	}
+	call, cancel, err := n.node.Call(method, request, timeout, members(), func() {})
+	if err != nil {
+		return nil, methods.NotCalled(method, err)
+	}
+	cause := n.Await(ctx, call.IsOver)
+	cancel()
+	return methods.Answers(call, cmp.Or(cause, context.Cause(ctx), context.DeadlineExceeded))
+}
+
+// OpenCalls returns the calls for whose answers the node waits, and those of other members that it handles. The
+// error matches hearsay.ErrClosed if the node does not run.
+func (n *Node) OpenCalls() ([]hearsay.OpenCall, error) {
+	if !n.Running() {
+		return nil, hearsay.ErrClosed
+	}
+	return n.node.OpenCalls(), nil
+}

@@ -1,0 +1,106 @@
+package sim_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// work takes as many milliseconds as the request says, and returns the IDs of caller and receiver.
+var work = hearsay.NewMethod[wire.Int64Value, wire.StringValue]("test/work")
+
+func handleWork(n *sim.Node) error {
+	return work.Handle(n, func(ctx context.Context, r *wire.Int64Value) (*wire.StringValue, error) {
+		limited, cancel := n.WithTimeout(ctx, time.Duration(r.Value)*time.Millisecond)
+		defer cancel()
+		_ = n.Await(limited, never)
+		return &wire.StringValue{Value: hearsay.CallerID(ctx) + ">" + n.ID()}, ctx.Err()
+	})
+}
+
+func ExampleNode_Call() {
+	c, err := sim.New(sim.Options{Nodes: 3, Seed: 1, Converged: true, Main: handleWork})
+	if err != nil {
+		panic(err)
+	}
+	defer c.Close()
+	c.Node("n2").Crash()
+	answers, err := work.CallAll(context.Background(), c.Node("n0"), nil)
+	fmt.Println(answers[1].Response.Value)
+	fmt.Println(err)
+	// Output:
+	// n0>n1
+	// n2: the member has died, left or restarted
+}
+
+func TestHandlerAndCallerShareTheVirtualDeadline(t *testing.T) {
+	c := start(t, sim.Options{Nodes: 2, Seed: 1, Main: handleWork})
+	n0, n1, from := c.Node("n0"), c.Node("n1"), c.Now()
+	_, err := work.Call(n0.Context(time.Minute), n0, "n1", &wire.Int64Value{Value: 100_000})
+	if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, hearsay.ErrNoAnswer) || c.Now()-from != time.Minute {
+		t.Errorf("after %v: %v", c.Now()-from, err)
+	}
+	for _, want := range []int{1, 0} { // the handler's time began a moment later
+		if open, err := n1.OpenCalls(); err != nil || len(open) != want {
+			t.Errorf("n1 has the calls %v, want %d: %v", open, want, err)
+		}
+		if err := c.Run(10 * time.Millisecond); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestServicesCallInFunctionsRepeatably(t *testing.T) {
+	run := func() (hash any, responses int) {
+		c := start(t, sim.Options{Nodes: 5, Seed: 2, Link: sim.Link{Latency: time.Millisecond, Loss: 0.1}, Main: func(n *sim.Node) error {
+			n.Go(func() {
+				for range 20 {
+					answers, _ := work.CallAll(context.Background(), n, &wire.Int64Value{Value: n.Rand().Int64N(50)})
+					for _, a := range answers {
+						if a.Err == nil && a.Response.Value == n.ID()+">"+a.Member {
+							responses++
+						}
+					}
+				}
+			})
+			return handleWork(n)
+		}})
+		defer c.Close()
+		if err := c.Run(time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		return c.Hash(), responses
+	}
+	hash, responses := run()
+	if again, _ := run(); again != hash || responses < 400 {
+		t.Errorf("%d responses, and the hashes %v and %v", responses, hash, again)
+	}
+}
+
+func TestCallsOfNodesThatCannotWait(t *testing.T) {
+	var inMain, inTimer error
+	c := start(t, sim.Options{Nodes: 2, Seed: 3, Main: func(n *sim.Node) error {
+		_, inMain = work.CallAll(t.Context(), n, nil)
+		n.After(0, func() { _, inTimer = work.CallAll(t.Context(), n, nil) })
+		return handleWork(n)
+	}})
+	n0 := c.Node("n0")
+	c.At(c.Now()+time.Second, n0.Crash)
+	_, crashing := work.Call(t.Context(), n0, "n1", &wire.Int64Value{Value: 5000})
+	_, crashed := work.Call(t.Context(), n0, "n1", nil)
+	for _, err := range []error{inMain, inTimer} {
+		if !errors.Is(err, hearsay.ErrNotCalled) || !strings.Contains(err.Error(), "Node.Go") {
+			t.Errorf("outside of a function: %v", err)
+		}
+	}
+	if !errors.Is(crashing, hearsay.ErrClosed) || errors.Is(crashing, hearsay.ErrNotCalled) || !errors.Is(crashed, hearsay.ErrNotCalled) {
+		t.Errorf("during the crash: %v; after it: %v", crashing, crashed)
+	}
+}
