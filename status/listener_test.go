@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"testing"
 	"time"
 )
@@ -63,32 +62,38 @@ func (c *openConnection) readAnswer() {
 	}
 }
 
-// isClosed reports whether the server closes the connection within a time.
-func (c *openConnection) isClosed(within time.Duration) bool {
-	_ = c.SetReadDeadline(time.Now().Add(within))
-	_, err := c.answers.ReadByte()
-	return !errors.Is(err, os.ErrDeadlineExceeded)
-}
-
+// The test sets the states itself. A server does that after the client has its answer, in any order.
 func TestLongestIdleConnectionIsClosedForNewOne(t *testing.T) {
-	connect := serveFor(t, func(http.ResponseWriter, *http.Request) {})
-	var idle []*openConnection
+	inner, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	listener := newLimitedListener(inner)
+	defer listener.Close()
+	accept := func() net.Conn {
+		client, err := net.Dial("tcp", inner.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = client.Close() })
+		conn, err := listener.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		return conn
+	}
+	var idle []net.Conn
 	for range maxConnections {
-		c := connect()
-		c.request()
-		c.readAnswer()
-		idle = append(idle, c)
+		idle = append(idle, accept())
 	}
-	idle[0].request() // the second connection has now been idle for longer
-	idle[0].readAnswer()
-	c := connect()
-	c.request()
-	c.readAnswer()
-	if !idle[1].isClosed(20 * time.Second) {
-		t.Error("the connection that was idle for the longest time is open")
-	}
-	if idle[0].isClosed(10*time.Millisecond) || idle[2].isClosed(10*time.Millisecond) {
-		t.Error("another connection is closed")
+	listener.setState(idle[0], http.StateActive) // the second connection has now been idle for longer
+	listener.setState(idle[0], http.StateIdle)
+	accept()
+	for i, conn := range idle {
+		if isClosed := errors.Is(conn.SetDeadline(time.Time{}), net.ErrClosed); isClosed != (i == 1) {
+			t.Errorf("connection %d is closed: %v", i, isClosed)
+		}
 	}
 }
 
