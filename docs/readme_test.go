@@ -60,6 +60,19 @@ func TestGettingStartedShowsExampleState(t *testing.T) {
 	}
 }
 
+// The code of docs/calls.md runs in an example.
+func TestCallsShowsItsExample(t *testing.T) {
+	blocks := strings.Split(read(t, "calls.md"), "```go\n")[1:]
+	for _, block := range blocks {
+		if code, _, _ := strings.Cut(block, "```"); !strings.Contains(read(t, "../example_call_test.go"), code) {
+			t.Errorf("example_call_test.go does not contain\n%s", code)
+		}
+	}
+	if len(blocks) == 0 {
+		t.Error("calls.md has no code")
+	}
+}
+
 // codeBlock returns the first code block of a language in a page.
 func codeBlock(t *testing.T, page, language string) string {
 	t.Helper()
@@ -73,6 +86,7 @@ func codeBlock(t *testing.T, page, language string) string {
 
 var (
 	link        = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
+	goBlock     = regexp.MustCompile("(?s)```go\n.*?```") // type arguments look like links
 	notInAnchor = regexp.MustCompile(`[^\w\n #-]`)
 	quoted      = regexp.MustCompile("`((?:docs|examples|internal|schema)/[A-Za-z0-9_./-]*|[A-Z][A-Z_]+\\.md)`")
 	makeTarget  = regexp.MustCompile(`\bmake ([a-z-]+)\b`)
@@ -91,7 +105,7 @@ func TestMarkdownReferencesExist(t *testing.T) {
 	makefile := read(t, "../Makefile")
 	for _, page := range pages {
 		text := read(t, page)
-		for _, match := range link.FindAllStringSubmatch(text, -1) {
+		for _, match := range link.FindAllStringSubmatch(goBlock.ReplaceAllString(text, ""), -1) {
 			target := filepath.Join(filepath.Dir(page), cmp.Or(match[1], filepath.Base(page)))
 			checkExists(t, page, target)
 			if match[2] != "" && !hasHeading(read(t, target), match[2]) {

@@ -51,10 +51,11 @@
 //   - [Node.After] and [Node.Every] are the timers, [Node.Now] is the clock, and
 //     [Node.Rand] is the source of random numbers.
 //   - [Node.Handle] serves HTTP requests, and [Node.Client] sends them.
+//   - A hearsay.Method takes a Node, to handle calls and to make them. See [Node.Call].
 //
 // Node and hearsay.Node have these methods in common: ID, Generation, Joined, Isolated,
-// Observer, View, Members, Metadata, SetHealth, WaitJoined and WaitConverged. A service that needs
-// only these can accept both types through an interface.
+// Observer, View, Members, Metadata, SetHealth, WaitJoined, WaitConverged, OpenCalls and those of
+// hearsay.Caller. A service that needs only these can accept both types through an interface.
 //
 // # Code that waits
 //

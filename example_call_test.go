@@ -1,0 +1,122 @@
+package hearsay_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// docs/calls.md shows the declarations of this file.
+
+var forget = hearsay.NewMethod[wire.StringValue, wire.Empty]("users/forget")
+
+// Each member calls this right after hearsay.Start.
+func handleForget(node *hearsay.Node, cache *sync.Map) error {
+	return forget.Handle(node, func(ctx context.Context, user *wire.StringValue) (*wire.Empty, error) {
+		cache.Delete(user.Value)
+		return nil, nil
+	})
+}
+
+func forgetEverywhere(ctx context.Context, node *hearsay.Node, user string) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	_, err := forget.CallAll(ctx, node, &wire.StringValue{Value: user})
+	return err // such as "n7: the member has not answered in time"
+}
+
+var online = hearsay.NewMethod[wire.Empty, wire.Int64Value]("users/online")
+
+// The error names the members that are missing in the total.
+func countOnline(ctx context.Context, node *hearsay.Node) (total int64, err error) {
+	answers, err := online.CallAll(ctx, node, nil)
+	for _, a := range answers {
+		if a.Err == nil {
+			total += a.Response.Value
+		}
+	}
+	return total, err
+}
+
+var get = hearsay.NewMethod[wire.StringValue, wire.BytesValue]("cache/get")
+
+func askOwner(ctx context.Context, node *hearsay.Node, shards *placement.Shards, key string) ([]byte, error) {
+	value, err := get.Call(ctx, node, shards.Owner([]byte(key)), &wire.StringValue{Value: key})
+	if err != nil {
+		return nil, err
+	}
+	return value.Value, nil
+}
+
+var reload = hearsay.NewMethod[wire.Empty, wire.Empty]("config/reload")
+
+func reloadAll(ctx context.Context, node *hearsay.Node) error {
+	answers, err := reload.CallAll(ctx, node, nil)
+	for _, a := range answers {
+		if refusal, ok := errors.AsType[*hearsay.HandlerError](a.Err); ok {
+			fmt.Println(a.Member, "keeps its old configuration:", refusal.Text)
+		} else if a.Err != nil {
+			fmt.Println(a.Member, "has not confirmed:", a.Err)
+		}
+	}
+	return err
+}
+
+func ExampleMethod() {
+	check := func(err error) {
+		if err != nil {
+			panic(err)
+		}
+	}
+	ctx := context.Background()
+	config := hearsay.Config{Cluster: "example", Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}}
+	var node *hearsay.Node
+	var cache sync.Map
+	for _, config.NodeID = range []string{"n1", "n2"} {
+		var err error
+		node, err = hearsay.Start(ctx, config)
+		check(err)
+		defer node.Close()
+		config.Seeds = []string{node.LocalAddr().String()}
+
+		id := node.ID()
+		check(handleForget(node, &cache))
+		check(online.Handle(node, func(context.Context, *wire.Empty) (*wire.Int64Value, error) {
+			return &wire.Int64Value{Value: 21}, nil
+		}))
+		check(get.Handle(node, func(_ context.Context, key *wire.StringValue) (*wire.BytesValue, error) {
+			return &wire.BytesValue{Value: []byte("value of " + key.Value)}, nil
+		}))
+		check(reload.Handle(node, func(context.Context, *wire.Empty) (*wire.Empty, error) {
+			if id == "n1" {
+				return nil, errors.New("line 3: unknown key")
+			}
+			return nil, nil
+		}))
+	}
+	fmt.Println(forgetEverywhere(ctx, node, "ada"))
+	fmt.Println(countOnline(ctx, node))
+	fmt.Println(reloadAll(ctx, node))
+
+	replica, err := hearsay.Open(node, placement.NewReplica())
+	check(err)
+	shards, err := placement.Open(node, replica, placement.Config{Shards: 64})
+	check(err)
+	check(shards.WaitSettled(ctx))
+	value, err := askOwner(ctx, node, shards, "ada")
+	fmt.Println(string(value), err)
+	// Output:
+	// <nil>
+	// 42 <nil>
+	// n1 keeps its old configuration: line 3: unknown key
+	// n1: line 3: unknown key
+	// value of ada <nil>
+}
