@@ -16,6 +16,7 @@ const (
 		message Rule { google.protobuf.FieldOptions all = 1; }
 		extend google.protobuf.FieldOptions { uint32 weight = 51820; Rule rule = 51821; }`
 	annotated = proto3 + `import "hearsay/v1/annotations.proto";`
+	calls     = "option (hearsay.v1.service).calls = true;"
 	edition   = "edition = \"2023\";\n"
 )
 
@@ -105,6 +106,37 @@ func TestSchemasOfOtherProjects(t *testing.T) {
 		},
 		"option without its import": {
 			source: proto3 + "message A { option (hearsay.v1.message).state = STATE_SCOPE_MEMBER; }", problem: `: add import "hearsay/v1/annotations.proto";`,
+		},
+		"foreign type of an rpc": {
+			source: annotated + `import "google/rpc/status.proto"; service A {` + calls + "rpc B(google.rpc.Status) returns (google.rpc.Status); }",
+			others: map[string]string{"other/google/rpc/status.proto": rpcFile}, flags: "-I other",
+			problem: "rpc A.B: type google.rpc.Status needs code", code: `"example.test/app/gen/google/rpc"`,
+		},
+		"foreign type of an ignored rpc": {
+			source: annotated + `import "google/rpc/status.proto"; service A { rpc B(google.rpc.Status) returns (google.rpc.Status); }`,
+			others: map[string]string{"other/google/rpc/status.proto": rpcFile}, flags: "-I other", absent: "gen/app/a.hearsay.go",
+		},
+		"service of an import": {
+			source: proto3 + `import "b/b.proto"; message A { B b = 1; }`, flags: "-I other -M b/b.proto=example.test/shared", absent: "gen/b",
+			others: map[string]string{"other/b/b.proto": annotated + "message B {} service S {" + calls + "rpc C(stream B) returns (B); }"},
+		},
+		"service of an import that is generated too": {
+			source: proto3 + `import "b/b.proto"; message A { B b = 1; }`, flags: "-I other -M b/b.proto=example.test/app/gen/b",
+			others: map[string]string{
+				"other/b/b.proto":               annotated + `import "google/rpc/status.proto"; message B {} service S {` + calls + "rpc C(B) returns (google.rpc.Status); }",
+				"other/google/rpc/status.proto": rpcFile,
+			},
+			problem: "rpc S.C: type google.rpc.Status needs code",
+		},
+		"service in the style of the old file": {
+			source:  proto3 + `import "hearsay/v1/options.proto"; service A { option (hearsay.v1.calls) = true; }`,
+			problem: `: with "hearsay/v1/annotations.proto", write (hearsay.v1.service).calls`,
+		},
+		"service beside the old file and its numbers": {
+			source: annotated + `import "hearsay/v1/options.proto"; import "google/protobuf/descriptor.proto"; import "google/protobuf/empty.proto";
+				extend google.protobuf.ServiceOptions { bool own = 51820; }
+				service A { option (own) = true;` + calls + "rpc B(google.protobuf.Empty) returns (google.protobuf.Empty); }",
+			code: `var AB = hearsay.NewMethod[wire.Empty, wire.Empty]("A/B")`,
 		},
 		"text from a web page": {source: proto3 + "message\u00a0A {}", problem: "a.proto:2:8: invalid character: remove it, or replace"},
 		"later edition":        {source: `edition = "2024";`, problem: `write edition = "2023";`},

@@ -53,6 +53,7 @@ func Build(schema *Schema, options Options) (*Model, error) {
 		files:     map[*Package]scope{},
 		ofFile:    map[string]*Package{},
 		typeIDs:   map[uint32]protoreflect.FullName{},
+		methodIDs: map[uint32]protoreflect.FullName{},
 		enums:     map[protoreflect.FullName]*Enum{},
 		messages:  map[protoreflect.FullName]*Message{},
 	}
@@ -65,6 +66,7 @@ func Build(schema *Schema, options Options) (*Model, error) {
 	}
 	b.declare(files)
 	b.define()
+	b.services(files)
 	b.acyclic(files)
 	if err := b.problems.errOrNil(); err != nil {
 		return nil, err
@@ -88,10 +90,11 @@ type builder struct {
 
 	folders map[string]string // the folders to write and those above them, by their path in lower case
 
-	typeIDs  map[uint32]protoreflect.FullName // of replicated state
-	enums    map[protoreflect.FullName]*Enum
-	messages map[protoreflect.FullName]*Message
-	pending  []declared
+	typeIDs   map[uint32]protoreflect.FullName // of replicated state
+	methodIDs map[uint32]protoreflect.FullName // of rpcs
+	enums     map[protoreflect.FullName]*Enum
+	messages  map[protoreflect.FullName]*Message
+	pending   []declared
 }
 
 // declared is a message with a name but without fields.
@@ -188,14 +191,12 @@ func (b *builder) acyclic(files []protoreflect.FileDescriptor) {
 	}
 }
 
-// imported returns the other Go packages that have the types of a file's fields.
+// imported returns the other Go packages that have the types of a file's fields and rpcs.
 func (b *builder) imported(file protoreflect.FileDescriptor) []*Package {
 	var list []*Package
-	for _, field := range fieldsIn(file) {
-		if t := namedType(field); t != nil {
-			if to := b.ofFile[t.ParentFile().Path()]; to != nil && to != b.ofFile[file.Path()] && !slices.Contains(list, to) {
-				list = append(list, to)
-			}
+	for _, r := range b.references(file) {
+		if to := b.ofFile[r.to.ParentFile().Path()]; to != nil && to != b.ofFile[file.Path()] && !slices.Contains(list, to) {
+			list = append(list, to)
 		}
 	}
 	return list

@@ -95,17 +95,27 @@ var lintDirective = regexp.MustCompile(`(?m)^ *buf:lint:ignore .*\n?`)
 
 // docOf returns the comment above d, or else the comment after it. If d is deprecated, it
 // adds a paragraph about that.
-func docOf(d protoreflect.Descriptor) []string {
+func docOf(d protoreflect.Descriptor) []string { return withDeprecation(commentOf(d), d) }
+
+// commentOf returns the comment above d, or else the comment after it.
+func commentOf(d protoreflect.Descriptor) []string {
 	at := d.ParentFile().SourceLocations().ByDescriptor(d)
 	lines := docLines(lintDirective.ReplaceAllString(at.LeadingComments, ""))
 	if len(lines) == 0 {
 		lines = docLines(at.TrailingComments)
 	}
-	if options, ok := d.Options().(interface{ GetDeprecated() bool }); ok && options.GetDeprecated() {
-		if len(lines) > 0 {
-			lines = append(lines, "")
+	return lines
+}
+
+// withDeprecation adds a paragraph to a comment if one of the declarations is deprecated.
+func withDeprecation(lines []string, declarations ...protoreflect.Descriptor) []string {
+	for _, d := range declarations {
+		if options, ok := d.Options().(interface{ GetDeprecated() bool }); ok && options.GetDeprecated() {
+			if len(lines) > 0 {
+				lines = append(lines, "")
+			}
+			return append(lines, deprecated+" marked as deprecated in the schema.")
 		}
-		lines = append(lines, deprecated+" marked as deprecated in the schema.")
 	}
 	return lines
 }

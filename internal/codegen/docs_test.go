@@ -36,7 +36,8 @@ func TestSchemaDocumentationIsCorrect(t *testing.T) {
 	}
 	for _, name := range []string{"HasWeight bool", "Checks map[string]Health", "DrainKind ServiceStateDrainKind",
 		"ServiceStateDrainNone", "HealthPassing ", "Started *wire.Timestamp", runtimeVersion,
-		"NewServiceStateReplica()", "SetVersion(", "ClearWeight()", "ClearDrain()", "SetChecksEntry(", "RemoveChecksEntry("} {
+		"NewServiceStateReplica()", "SetVersion(", "ClearWeight()", "ClearDrain()", "SetChecksEntry(", "RemoveChecksEntry(",
+		`// CacheDrop removes an entry from the cache of a member. var CacheDrop = hearsay.NewMethod[Key, wire.Empty]("app.v1.Cache/Drop")`} {
 		if !strings.Contains(strings.Join(strings.Fields(code.String()), " "), name) {
 			t.Errorf("docs/schema.md mentions %q, but the generated code does not have it", name)
 		}

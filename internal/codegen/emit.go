@@ -11,6 +11,7 @@ import (
 )
 
 const (
+	hearsayPath     = "github.com/hearsay-gossip/hearsay"
 	wirePath        = "github.com/hearsay-gossip/hearsay/wire"
 	wiretestPath    = "github.com/hearsay-gossip/hearsay/wire/wiretest"
 	statePath       = "github.com/hearsay-gossip/hearsay/state"
@@ -43,7 +44,7 @@ type File struct {
 	Content []byte
 }
 
-// Emit returns the files of a model: one for each message, replica and enum, and one
+// Emit returns the files of a model: one for each message, replica, enum and service, and one
 // with the descriptor of each package. If tests is true, each message and replica
 // also has a test file.
 func Emit(model *Model, tests bool) ([]File, error) {
@@ -61,6 +62,11 @@ func Emit(model *Model, tests bool) ([]File, error) {
 		}
 		for _, message := range pkg.Messages {
 			e.message(pkg, message)
+		}
+		for _, service := range pkg.Services {
+			file := newFile(pkg, service.Source)
+			emitService(file, service)
+			e.add(pkg, service.File+codeEnding, file)
 		}
 	}
 	return e.files, e.err
@@ -145,7 +151,7 @@ func newTestFile(m *Message) *j.File {
 
 func begin(file *j.File, sources ...string) *j.File {
 	file.HeaderComment(header(sources...))
-	for _, importPath := range []string{wirePath, wiretestPath, statePath, replicaPath, replicatestPath} {
+	for _, importPath := range []string{hearsayPath, wirePath, wiretestPath, statePath, replicaPath, replicatestPath} {
 		file.ImportName(importPath, path.Base(importPath))
 	}
 	return file

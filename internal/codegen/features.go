@@ -44,10 +44,8 @@ func unsupported(d protoreflect.FieldDescriptor) string {
 	t := namedType(d)
 	enum, isEnum := t.(protoreflect.EnumDescriptor)
 	switch {
-	case t != nil && isOptionsFile(t.ParentFile().Path()):
-		return fmt.Sprintf("type %s belongs to an option and has no Go code: declare your own type", t.FullName())
-	case t != nil && t.ParentFile().Syntax() == protoreflect.Proto2:
-		return fmt.Sprintf("type %s is proto2, which is not supported: declare your own type, or use bytes for an encoded message", t.FullName())
+	case t != nil && unsupportedType(t) != "":
+		return unsupportedType(t)
 	case isEnum && enum.IsClosed():
 		return fmt.Sprintf("closed enums are not supported: write option features.enum_type = OPEN; in %s", t.FullName())
 	case d.Cardinality() == protoreflect.Required:
@@ -58,6 +56,20 @@ func unsupported(d protoreflect.FieldDescriptor) string {
 		return "default values are not supported: remove the option default"
 	case skipsUTF8(d) || d.IsMap() && (skipsUTF8(d.MapKey()) || skipsUTF8(d.MapValue())):
 		return "strings must be UTF-8: write features.utf8_validation = VERIFY, or use bytes"
+	}
+	return ""
+}
+
+// unsupportedType returns why there is no code for a message or an enum, with the remedy, or "".
+func unsupportedType(t protoreflect.Descriptor) string {
+	message, isMessage := t.(protoreflect.MessageDescriptor)
+	switch {
+	case isOptionsFile(t.ParentFile().Path()):
+		return fmt.Sprintf("type %s belongs to an option and has no Go code: declare your own type", t.FullName())
+	case t.ParentFile().Syntax() == protoreflect.Proto2:
+		return fmt.Sprintf("type %s is proto2, which is not supported: declare your own type, or use bytes for an encoded message", t.FullName())
+	case isMessage && message.IsMapEntry():
+		return fmt.Sprintf("type %s is the entry of a map and has no Go code: declare your own type", t.FullName())
 	}
 	return ""
 }

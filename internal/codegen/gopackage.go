@@ -74,9 +74,6 @@ func (b *builder) placeFiles(files []protoreflect.FileDescriptor) {
 			at, isCertain = ImportPath{Path: "unknown.invalid/" + path.Dir(file.Path())}, true
 		}
 		b.places[file.Path()], names[at.Path] = place{at, isCertain}, at.Name
-		if _, isMapped := b.settings.Packages[file.Path()]; isMapped && at.Path == b.folderPath(file) {
-			b.requested[file.Path()] = true
-		}
 	}
 	for _, file := range inFolder {
 		at := b.folderPath(file)
@@ -101,6 +98,13 @@ func (b *builder) givenPackage(file protoreflect.FileDescriptor) (given string, 
 	}
 	given = goPackageOption(file)
 	return given, isHearsays(file.Path()) || b.isGeneratedElsewhere(file, given)
+}
+
+// isMappedToFolder reports whether the flag -M gives a file the package at its place in the output folder. Then it
+// is generated, even if it is only imported.
+func (b *builder) isMappedToFolder(file protoreflect.FileDescriptor) bool {
+	at, err := ParseImportPath(b.settings.Packages[file.Path()])
+	return err == nil && !wellKnown[file.Path()] && at.Path == b.folderPath(file)
 }
 
 // isGeneratedElsewhere reports whether another run has written the package that is given to a file.
@@ -184,23 +188,19 @@ func (b *builder) checkImports(file protoreflect.FileDescriptor) {
 	if b.settings.Tests && b.requested[file.Path()] {
 		b.checkPath(file)
 	}
-	for _, field := range fieldsIn(file) {
-		t := namedType(field)
-		if t == nil {
-			continue
-		}
-		other := t.ParentFile()
+	for _, r := range b.references(file) {
+		other := r.to.ParentFile()
 		to, hasCode := b.places[other.Path()]
 		outside, _, isInternal := strings.Cut(to.Path+"/", "/internal/")
 		switch {
 		case !hasCode || to.Path == from.Path && b.requested[file.Path()]:
 		case b.isForeign(other, from.Path):
-			b.problems.at(field, "field %s: type %s needs code of hearsay, and %q is probably of another generator: generate %s too, with %s",
-				field.FullName(), t.FullName(), to.Path, other.Path(), b.suggestedFlag(other))
+			b.problems.at(r.from, "%s %s: type %s needs code of hearsay, and %q is probably of another generator: generate %s too, with %s",
+				r.kind, r.from.FullName(), r.to.FullName(), to.Path, other.Path(), b.suggestedFlag(other))
 		case to.Path == from.Path:
 		case to.Name == "main" || isInternal && !strings.HasPrefix(from.Path+"/", outside+"/"):
-			b.problems.at(field, "field %s: Go does not let %q import %q, which is internal or a program: move %s to another package",
-				field.FullName(), from.Path, to.Path, t.FullName())
+			b.problems.at(r.from, "%s %s: Go does not let %q import %q, which is internal or a program: move %s to another package",
+				r.kind, r.from.FullName(), from.Path, to.Path, r.to.FullName())
 		default:
 			b.checkPath(other)
 		}

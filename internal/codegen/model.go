@@ -21,6 +21,24 @@ type Package struct {
 
 	Enums    []*Enum
 	Messages []*Message
+	Services []*Service
+}
+
+// Service is a service of the schema with the option calls and at least one rpc. It has no Go type.
+type Service struct {
+	Name    string // the start of the Go names of its methods
+	Source  string // path of the .proto file
+	Doc     []string
+	File    string // file name without ending
+	Methods []Method
+}
+
+// Method is an rpc of a service. In Go it is a variable of type hearsay.Method.
+type Method struct {
+	Name              string // Go name
+	FullName          string // the name by which members call it, such as app.v1.Cache/Drop
+	Doc               []string
+	Request, Response *Message
 }
 
 // Enum is an enum of the schema. Its Go type is an int32.

@@ -12,7 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/schema"
 )
 
-// Both files declare hearsay's options: optionsFile as an extension each, and annotationsFile as fields of three
+// Both files declare hearsay's options: optionsFile as an extension each, and annotationsFile as fields of four
 // messages. The generator always uses its embedded copies, which match the code that reads the options.
 const (
 	optionsFile     = "hearsay/v1/options.proto"
@@ -33,11 +33,15 @@ const (
 	optionDropAfter = "drop_after_seconds"
 )
 
+// optionCalls is only in annotationsFile. A further number in optionsFile would break each schema that uses it for an
+// option of its own.
+const optionCalls = "calls"
+
 // annotations returns all options as a schema writes them with annotationsFile.
 func annotations() []string {
-	const file, message, field = "(hearsay.v1.file).", "(hearsay.v1.message).", "(hearsay.v1.field)."
+	const file, message, field, service = "(hearsay.v1.file).", "(hearsay.v1.message).", "(hearsay.v1.field).", "(hearsay.v1.service)."
 	return []string{
-		file + optionGoPackage, message + optionState,
+		file + optionGoPackage, message + optionState, service + optionCalls,
 		field + optionMaxItems, field + optionPriority, field + optionMaxBytes, field + optionWhenDead, field + optionDropAfter,
 	}
 }

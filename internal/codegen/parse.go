@@ -259,6 +259,8 @@ func optionRemedy(name protoreflect.FullName) string {
 		case strings.HasPrefix(option, "("+string(name)+")"):
 			return fmt.Sprintf(": add import %q;", annotationsFile)
 		case !strings.HasSuffix(option, ")."+string(name.Name())):
+		case name.Name() == optionCalls:
+			return fmt.Sprintf(": with %q, write %s", annotationsFile, option)
 		case name.Parent() == optionsPackage:
 			return fmt.Sprintf(": add import %q; or, with %q, write %s", optionsFile, annotationsFile, option)
 		default:

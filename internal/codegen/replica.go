@@ -31,7 +31,7 @@ func (b *builder) replica(m *Message, d protoreflect.MessageDescriptor) {
 		}
 		return
 	}
-	b.typeID(d)
+	b.checkTypeID(d)
 	pkg := b.names[m.Package]
 	r := &Replica{
 		File:   b.files[m.Package].take(m.File + "_replica"),
@@ -74,10 +74,15 @@ func (b *builder) replica(m *Message, d protoreflect.MessageDescriptor) {
 	}
 }
 
-// typeID adds a problem if the message has the same type ID on the wire as another one.
-func (b *builder) typeID(d protoreflect.MessageDescriptor) {
-	sum := sha256.Sum256([]byte(d.FullName()))
-	id := max(1, binary.LittleEndian.Uint32(sum[:]))
+// typeID returns the number that stands for the name of a message or a method on the wire.
+func typeID(name string) uint32 {
+	sum := sha256.Sum256([]byte(name))
+	return max(1, binary.LittleEndian.Uint32(sum[:]))
+}
+
+// checkTypeID adds a problem if the message has the same type ID on the wire as another one.
+func (b *builder) checkTypeID(d protoreflect.MessageDescriptor) {
+	id := typeID(string(d.FullName()))
 	if other, taken := b.typeIDs[id]; taken {
 		b.problems.at(d, "message %s has the same type ID on the wire as %s: rename one of them", d.FullName(), other)
 	}

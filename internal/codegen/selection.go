@@ -12,7 +12,7 @@ import (
 )
 
 // selectFiles returns the files that have Go code: those to generate, and those that declare the types of their
-// fields. All other imports are context, in any syntax. Each file follows its imports.
+// fields and rpcs. All other imports are context, in any syntax. Each file follows its imports.
 func (b *builder) selectFiles(s *Schema) []protoreflect.FileDescriptor {
 	all := closure(s.files)
 	isImported := map[string]bool{}
@@ -21,6 +21,13 @@ func (b *builder) selectFiles(s *Schema) []protoreflect.FileDescriptor {
 			isImported[file.Imports().Get(i).Path()] = true
 		}
 	}
+	own := slices.DeleteFunc(slices.Clone(s.files), func(file protoreflect.FileDescriptor) bool {
+		_, isMapped := b.settings.Packages[file.Path()]
+		return isHearsays(file.Path()) && !s.isHearsays && !isMapped // a copy for another compiler
+	})
+	for _, file := range own {
+		b.requested[file.Path()] = true
+	}
 	hasCode := map[string]bool{}
 	var add func(file protoreflect.FileDescriptor)
 	add = func(file protoreflect.FileDescriptor) {
@@ -28,23 +35,20 @@ func (b *builder) selectFiles(s *Schema) []protoreflect.FileDescriptor {
 			return
 		}
 		hasCode[file.Path()] = true
-		for _, field := range fieldsIn(file) {
-			if t := namedType(field); t != nil {
-				add(t.ParentFile())
-			}
+		if b.isMappedToFolder(file) {
+			b.requested[file.Path()] = true
+		}
+		for _, r := range b.references(file) {
+			add(r.to.ParentFile())
 		}
 	}
-	for _, file := range s.files {
-		_, isMapped := b.settings.Packages[file.Path()]
-		if isHearsays(file.Path()) && !s.isHearsays && !isMapped {
-			continue // a copy for another compiler
-		}
-		b.requested[file.Path()] = true
+	for _, file := range own {
+		hasCalls := len(b.servicesIn(file)) > 0
 		options := slices.DeleteFunc(extensionsIn(file), func(d protoreflect.FieldDescriptor) bool { return !isOption(d) })
 		switch isProto2 := file.Syntax() == protoreflect.Proto2; {
-		case isProto2 && len(options) == 0 && !isImported[file.Path()]:
+		case isProto2 && (hasCalls || len(options) == 0 && !isImported[file.Path()]):
 			b.problems.refuseProto2(file)
-		case len(options) == 0 || hasOtherTypes(file, options):
+		case hasCalls || len(options) == 0 || hasOtherTypes(file, options):
 			add(file)
 		case b.settings.isPlugin && b.canHaveCode(file): // a field in another call of the plugin may have its types
 			add(file)
@@ -113,6 +117,29 @@ func hasOtherTypes(file protoreflect.FileDescriptor, options []protoreflect.Fiel
 		}
 	}
 	return others > 0
+}
+
+// reference is a place where generated code names a message or an enum.
+type reference struct {
+	from, to protoreflect.Descriptor
+	kind     string // of from: field or rpc
+}
+
+// references returns the types of a file's fields and rpcs.
+func (b *builder) references(file protoreflect.FileDescriptor) []reference {
+	var list []reference
+	for _, field := range fieldsIn(file) {
+		if t := namedType(field); t != nil {
+			list = append(list, reference{field, t, "field"})
+		}
+	}
+	for _, service := range b.servicesIn(file) {
+		for i := range service.Methods().Len() {
+			rpc := service.Methods().Get(i)
+			list = append(list, reference{rpc, rpc.Input(), "rpc"}, reference{rpc, rpc.Output(), "rpc"})
+		}
+	}
+	return list
 }
 
 // namedType returns the message or the enum of a field or of the values of a map, or nil.

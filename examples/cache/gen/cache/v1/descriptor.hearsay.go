@@ -12,7 +12,7 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\x92\t\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
+	"\n\xa2\n\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
 	"oogle/protobuf/descriptor.proto\"@\n\vFileOptions\x12\"" +
 	"\n\ngo_package\x18\x01 \x01(\tH\x00R\tgoPackage\x88\x01\x01B\r\n\v_go_packag" +
 	"e\"\x9f\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
@@ -29,12 +29,15 @@ const fileDescriptorSet = "" +
 	"ORITY_LOW\x10\x02\"]\n\rStateWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_" +
 	"KEEP\x10\x00\x12\x18\n\x14STATE_WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_D" +
 	"EAD_DROP\x10\x02B\f\n\n_max_itemsB\v\n\t_priorityB\f\n\n_max_by" +
-	"tesB\f\n\n_when_deadB\x15\n\x13_drop_after_seconds:K\n\x04file" +
-	"\x12\x1c.google.protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17.hearsay" +
-	".v1.FileOptionsR\x04file:W\n\amessage\x12\x1f.google.protob" +
-	"uf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.MessageOp" +
-	"tionsR\amessage:O\n\x05field\x12\x1d.google.protobuf.FieldO" +
-	"ptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR\x05fieldB" +
+	"tesB\f\n\n_when_deadB\x15\n\x13_drop_after_seconds\"5\n\x0eServ" +
+	"iceOptions\x12\x19\n\x05calls\x18\x01 \x01(\bH\x00R\x05calls\x88\x01\x01B\b\n\x06_calls:" +
+	"K\n\x04file\x12\x1c.google.protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17." +
+	"hearsay.v1.FileOptionsR\x04file:W\n\amessage\x12\x1f.google" +
+	".protobuf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.Me" +
+	"ssageOptionsR\amessage:O\n\x05field\x12\x1d.google.protobuf" +
+	".FieldOptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR" +
+	"\x05field:W\n\aservice\x12\x1f.google.protobuf.ServiceOptio" +
+	"ns\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.ServiceOptionsR\aserviceB" +
 	"<Z:github.com/hearsay-gossip/hearsay/gen/hearsay" +
 	"/v1;hearsayv1b\x06proto3\n\xc6\x01\n\x14cache/v1/stats.proto\x12\b" +
 	"cache.v1\x1a\x1chearsay/v1/annotations.proto\"1\n\x05Stats\x12" +
