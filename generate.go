@@ -14,6 +14,7 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -schema examples/state/schema -out examples/state/gen
 //go:generate go run ./cmd/hearsay-gen -schema examples/limiter/schema -out examples/limiter/gen
 //go:generate go run ./cmd/hearsay-gen -schema examples/cache/schema -out examples/cache/gen
+//go:generate go run ./cmd/hearsay-gen -schema examples/calls/schema -out examples/calls/gen
 
 //go:generate go tool mockgen -source=transport/transport.go -destination=gen/mocks/mocktransport/transport.go -package=mocktransport
 //go:generate go tool mockgen -source=gossiper/interfaces.go -destination=gen/mocks/mockgossiper/interfaces.go -package=mockgossiper

@@ -14,6 +14,12 @@
 // The folder state is a separate module, as a user's service is. Its members
 // publish a version that a schema defines.
 //
+// The program calls shows calls between members, with a service of a schema: it forgets a
+// cache entry everywhere, counts who is online, asks the owner of a key, and reloads a
+// configuration.
+//
+//	go run ./examples/calls -transport quic
+//
 // The programs cache and scheduler are services that are distributed over several processes: a
 // cache for any values, and jobs that each run on one member.
 //

@@ -71,6 +71,29 @@ func TestNodesAgreeOverEveryTransport(t *testing.T) {
 	}
 }
 
+const callsOutput = `forget: no member has the profile of ada
+online: 3 connections
+owner:  n2 has counted visit 1 of ada
+owner:  n2 has counted visit 2 of ada
+owner:  n2 has counted visit 3 of ada
+reload: n1 has the new configuration
+reload: n2 has the new configuration
+reload: n3 has failed: the old configuration stays: unexpected end of JSON input
+`
+
+func TestMembersCallEachOtherOverEveryTransport(t *testing.T) {
+	program := build(t, "calls")
+	for _, name := range []string{"udp", "quic", "memory"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			output, err := exec.CommandContext(limited(t), program, "-transport", name).CombinedOutput()
+			if err != nil || string(output) != callsOutput {
+				t.Errorf("%v, output:\n%s", err, output)
+			}
+		})
+	}
+}
+
 // The test of the example fails in a way that the README describes. Its output has a command that
 // repeats the failure.
 func TestSimulationFindsBugOfExample(t *testing.T) {

@@ -1,0 +1,137 @@
+// Command calls runs three members of a chat, which call each other for four usual jobs: they forget a cache entry
+// everywhere, count who is online, ask the owner of a key, and reload their configuration.
+//
+//	calls [-transport udp|quic|memory]
+//
+// The code to copy is in server.go, and its service in schema/chat/v1/chat.proto. After a change of the schema, run:
+//
+//	go tool hearsay-gen -schema schema -out gen
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement"
+)
+
+const cluster = "chat"
+
+// shardsConfig must be equal on all members.
+var shardsConfig = placement.Config{Shards: 64}
+
+// members has the ID and the configuration of each member. That of n3 is broken.
+var members = []struct{ id, config string }{
+	{"n1", `{"greeting": "Welcome"}`},
+	{"n2", `{"greeting": "Welcome"}`},
+	{"n3", `{"greeting": "Welc`},
+}
+
+func main() {
+	kind := flag.String("transport", "udp", "udp, quic or memory")
+	flag.Parse()
+	if err := run(*kind); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// run starts all members in this process. A real process starts one.
+func run(kind string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	dir, err := os.MkdirTemp("", "hearsay-calls")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	transportOf, err := transports(ctx, kind, dir)
+	if err != nil {
+		return err
+	}
+	var seeds []string
+	var servers []*server
+	for _, m := range members {
+		opener, err := transportOf(m.id)
+		if err != nil {
+			return err
+		}
+		node, err := hearsay.Start(ctx, hearsay.Config{NodeID: m.id, Cluster: cluster, Seeds: seeds, Transport: opener})
+		if err != nil {
+			return err
+		}
+		defer node.Close()
+		s, err := open(node, filepath.Join(dir, m.id+".json"))
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(s.configFile, []byte(m.config), 0o600); err != nil {
+			return err
+		}
+		seeds, servers = append(seeds, node.LocalAddr().String()), append(servers, s)
+	}
+	for _, s := range servers { // until all know each other, and agree on the owners
+		for table := range s.shards.Tables(ctx) {
+			if len(table.Members()) == len(members) {
+				break
+			}
+		}
+	}
+	return show(ctx, servers[0], servers[1], servers[2])
+}
+
+func open(node *hearsay.Node, configFile string) (*server, error) {
+	replica, err := hearsay.Open(node, placement.NewReplica())
+	if err != nil {
+		return nil, err
+	}
+	shards, err := placement.Open(node, replica, shardsConfig)
+	if err != nil {
+		return nil, err
+	}
+	return newServer(node, shards, configFile)
+}
+
+// show does the four jobs, and prints their results.
+func show(ctx context.Context, n1, n2, n3 *server) error {
+	n1.connect("ada")
+	n2.connect("ada")
+	n3.connect("bob")
+
+	if err := n3.forget(ctx, "ada"); err != nil {
+		return err
+	}
+	fmt.Println("forget: no member has the profile of ada")
+
+	online, err := n1.countOnline(ctx)
+	if err != nil {
+		return err
+	}
+	fmt.Println("online:", online, "connections")
+
+	for _, s := range []*server{n1, n2, n3} {
+		visits, err := s.countVisit(ctx, "ada")
+		if err != nil {
+			return err
+		}
+		fmt.Printf("owner:  %s has counted visit %d of ada\n", s.shards.Owner([]byte("ada")), visits)
+	}
+
+	answers, err := n1.reload(ctx)
+	if len(answers) == 0 { // the call could not begin
+		return err
+	}
+	for _, answer := range answers {
+		if answer.Err != nil {
+			fmt.Println("reload:", answer.Member, "has failed:", answer.Err)
+		} else {
+			fmt.Println("reload:", answer.Member, "has the new configuration")
+		}
+	}
+	return nil
+}

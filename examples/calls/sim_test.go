@@ -1,0 +1,53 @@
+package main
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/placement/placementtest"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+// The servers of the program run unchanged in virtual time, which passes while the test waits for a call.
+func TestCallsReachAllLiveMembersAndNameTheCrashedOne(t *testing.T) {
+	servers := map[string]*server{}
+	start := func(n *sim.Node) error {
+		replica, err := sim.Open(n, placement.NewReplica())
+		if err != nil {
+			return err
+		}
+		shards, err := placementtest.Open(n, replica, shardsConfig, nil)
+		if err != nil {
+			return err
+		}
+		servers[n.ID()], err = newServer(n, shards, "")
+		return err
+	}
+	c, err := sim.New(sim.Options{Nodes: 5, Seed: 1, Converged: true, Link: sim.Link{Latency: time.Millisecond, Loss: 0.1}, Main: start})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for _, s := range servers {
+		s.connect("ada")
+	}
+	ctx := c.Node("n0").Context(time.Minute)
+
+	if err := servers["n0"].forget(ctx, "ada"); err != nil {
+		t.Fatal(err)
+	}
+	for id, s := range servers {
+		if len(s.profiles) > 0 {
+			t.Errorf("%s still has %v", id, s.profiles)
+		}
+	}
+
+	c.Node("n4").Crash()
+	online, err := servers["n0"].countOnline(ctx)
+	if online != 4 || !errors.Is(err, hearsay.ErrGone) || err.Error() != "n4: "+hearsay.ErrGone.Error() {
+		t.Errorf("%d are online: %v", online, err)
+	}
+}
