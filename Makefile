@@ -26,7 +26,7 @@ SEQUENTIAL := ./docs ./gen/... ./internal/archtest ./internal/calls ./internal/c
 CONCURRENT  = $(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./...))
 
 # Users fetch these modules, which require hearsay.
-MODULES := otel hearsaygrpc hearsayprom
+MODULES := otel hearsaygrpc hearsayprom protoactor
 
 # The released version, with which agents and programs must be compatible.
 RELEASED ?= a4d55d8
@@ -36,7 +36,7 @@ RELEASED_NAMES := ./admin ./cmd/hearsay ./config ./internal/compat ./status
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: modules help run test test-sequential test-concurrent net-test doctor-test fleet ci generate fresh fmt vet lint tidy vuln cross otel grpc prom go-get tag fuzz fuzz-long deploy-check schemas holders mechanisms bench quic-peers largest compare compare-cluster large-clusters compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
+.PHONY: modules help run test test-sequential test-concurrent net-test doctor-test fleet ci generate fresh fmt vet lint tidy vuln cross otel grpc prom protoactor go-get tag fuzz fuzz-long deploy-check schemas holders mechanisms bench quic-peers largest compare compare-cluster compare-calls large-clusters compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
@@ -66,7 +66,7 @@ fleet: ## measure AGENTS (200) agents that start GAP (0s) apart in network names
 ci: fresh fmt vet ## run all checks that a change must pass before it is merged
 	@.ci/beside "$(MAKE) --no-print-directory test-concurrent net-test" "$(MAKE) --no-print-directory lint tidy cross test-sequential fuzz"
 
-modules: otel grpc prom deploy-check go-get ## check the other modules, the files in deploy/, and go get
+modules: otel grpc prom protoactor deploy-check go-get ## check the other modules, the files in deploy/, and go get
 
 go-get: ## fetch each module from a bare clone of the last commit, with and without tags; needs the history of git
 	@GO=$(GO) MODULES="$(MODULES)" .ci/go-get
@@ -113,6 +113,10 @@ grpc: ## vet, lint and test hearsaygrpc, which is a separate module
 prom: ## vet, lint and test hearsayprom, which is a separate module
 	cd hearsayprom && $(GO) mod tidy -diff && $(GO) vet ./... && $(STATICCHECK) ./... && $(GO) test ./...
 
+# protoactor-go has data races of its own, so these tests run without the race detector.
+protoactor: ## vet, lint and test the provider for protoactor-go, which is a separate module
+	cd protoactor && $(GO) mod tidy -diff && $(GO) vet ./... && $(STATICCHECK) ./... && $(GO) test -shuffle=on ./...
+
 fuzz: ## fuzz every target for FUZZTIME (5s), except those in generated files
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) .ci/fuzz
 
@@ -147,6 +151,9 @@ compare: ## compare the codecs with other implementations; fails if they are too
 
 compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; takes 9 minutes
 	cd internal/compare && $(GO) run ./cluster -n $(SIZES)
+
+compare-calls: ## compare calls with the events and queries of serf, and with memberlist; takes 2 minutes
+	cd internal/compare && $(GO) run ./cluster -calls
 
 large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; takes 2 minutes
 	cd internal/compare && $(GO) run ./cluster -n 256 -only 'hearsay, QUIC' -one-by-one=false

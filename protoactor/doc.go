@@ -1,0 +1,22 @@
+// Package protoactor is a cluster provider for protoactor-go. The members find each other through hearsay,
+// without Consul, etcd or a fixed list, and a member that was away returns:
+//
+//	node, err := hearsay.Start(ctx, hearsay.Config{
+//		NodeID:    "shop-1",
+//		Cluster:   "shop",
+//		Transport: udp.Config{Listen: netip.MustParseAddrPort("[::]:7946"), KeyFile: "keys"},
+//		Seeds:     []string{"shop.example.com:7946"},
+//	})
+//	…
+//	c := cluster.New(actor.NewActorSystem(), cluster.Configure("shop", protoactor.New(node),
+//		disthash.New(), remote.Configure("10.0.0.7", 8080), cluster.WithKinds(…)))
+//	c.StartMember()
+//	…
+//	c.Shutdown(true)
+//	err = node.Leave(ctx)
+//
+// A client calls StartClient. Its node may be an observer.
+//
+// Package gateway lets a node without an actor system take part in the gossip of protoactor-go. docs/protoactor.md
+// has the behaviour in each fault, and a comparison with other providers.
+package protoactor

@@ -1,0 +1,67 @@
+package system
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// connect makes a member open a TCP connection to an address, and close it. It fails if the member cannot.
+var connect = hearsay.NewMethod[wire.StringValue, wire.Empty]("hearsay.protoactor.v1/Connect")
+
+const (
+	// testers is the number of members that try the address of a new system.
+	testers        = 3
+	connectTimeout = 3 * time.Second
+)
+
+// askToConnect returns an error if members with an actor system try an address, and none of them connects. Gossip
+// can work while a firewall blocks this port, and every request to the actors of the node would then time out.
+// From now on, the node tries the addresses of others.
+func askToConnect(node *hearsay.Node, address string) error {
+	err := connect.Handle(node, func(ctx context.Context, address *wire.StringValue) (*wire.Empty, error) {
+		conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", address.Value)
+		if err != nil {
+			return nil, err
+		}
+		return nil, conn.Close()
+	})
+	if err != nil && !errors.Is(err, hearsay.ErrHandled) { // by an earlier system of this node
+		return err
+	}
+	var others []string
+	for id, metadata := range node.Metadata().All() {
+		if _, ok := metadata.Labels[Label]; ok && id != node.ID() {
+			others = append(others, id)
+		}
+	}
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout+time.Second)
+	defer cancel()
+	results := make(chan error, testers)
+	others = others[:min(len(others), testers)]
+	for _, id := range others { // not CallEach: a crashed member would delay the start
+		go func() { _, err := connect.Call(ctx, node, id, &wire.StringValue{Value: address}); results <- err }()
+	}
+	var refusals []error
+	for range others {
+		err := <-results
+		if err == nil {
+			return nil
+		}
+		if _, hasTried := errors.AsType[*hearsay.HandlerError](err); hasTried {
+			refusals = append(refusals, err)
+		}
+	}
+	if len(refusals) == 0 {
+		return nil
+	}
+	return fmt.Errorf("other members cannot connect to the actor system at %s: open this TCP port for them, or give its address "+
+		"with remote.WithAdvertisedHost:\n%w", address, errors.Join(refusals...))
+}

@@ -1,0 +1,125 @@
+package protoactor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/asynkron/protoactor-go/cluster"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/protoactor/internal/system"
+)
+
+// Label is the label of a member that describes its actor system, as JSON. Only this module may write it.
+const Label = system.Label
+
+// Provider implements cluster.ClusterProvider for one cluster.Cluster. Its methods are safe for concurrent use.
+type Provider struct {
+	node *hearsay.Node
+
+	mu sync.Mutex
+	// stop is nil before the start. It returns when the provider has ended.
+	stop func() error
+}
+
+var _ cluster.ClusterProvider = (*Provider)(nil)
+
+// New returns a provider with the members of a node. The node can serve other purposes, too, and the provider does
+// not end it: call Node.Leave after Cluster.Shutdown.
+//
+// Cluster.StartMember and StartClient panic with the errors of a provider.
+func New(node *hearsay.Node) *Provider { return &Provider{node: node} }
+
+// StartMember publishes the actor system, and follows those of all members. It waits up to 30 s until the node has
+// joined. It fails if the node is an observer or has an actor system already, if the others cannot connect to
+// its address, and if one of them has a version of this module that it cannot work with.
+func (p *Provider) StartMember(c *cluster.Cluster) error { return p.start(c, true) }
+
+// StartClient follows the actor systems of all members. It waits and fails as StartMember does, but publishes nothing.
+func (p *Provider) StartClient(c *cluster.Cluster) error { return p.start(c, false) }
+
+func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.node == nil:
+		return errors.New("protoactor: the provider has no node: pass the result of hearsay.Start to protoactor.New")
+	case p.stop != nil:
+		return errors.New("protoactor: the provider has been started before: call protoactor.New for each cluster.Cluster")
+	}
+	if err := system.Join(p.node, c.Config.Name); err != nil {
+		return fmt.Errorf("protoactor: %w", err)
+	}
+	t := newTopology(c, p.node)
+	withdraw := func() error { return nil }
+	if isMember {
+		t.stopStrays()
+		own := system.System{Cluster: c.Config.Name, ID: c.ActorSystem.ID, Address: c.ActorSystem.Address(), Kinds: c.GetClusterKinds()}
+		if err := system.Publish(p.node, own); err != nil {
+			return fmt.Errorf("protoactor: %w", err)
+		}
+		withdraw = func() error { return system.Withdraw(p.node) }
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	roster, err := hearsay.Roster(ctx, p.node, p.node.Metadata())
+	if err != nil {
+		cancel()
+		return fmt.Errorf("protoactor: %w", errors.Join(err, withdraw()))
+	}
+	for members := range roster { // the first list is there when the start returns
+		t.update(members)
+		break
+	}
+	var following sync.WaitGroup
+	following.Go(func() {
+		for members := range roster {
+			t.update(members)
+		}
+		if ctx.Err() == nil {
+			<-p.node.Done()
+			t.end(p.node.Err())
+		}
+	})
+	p.stop = sync.OnceValue(func() error {
+		cancel()
+		following.Wait()
+		return withdraw()
+	})
+	go p.watchSystem(ctx, c)
+	return nil
+}
+
+// stopCheck is the time between two looks at the actor system, which has no signal for its end.
+const stopCheck = 200 * time.Millisecond
+
+// watchSystem ends the provider with the actor system. Cluster.Shutdown(false) does not call it, and the others would
+// send to the system for as long as the node runs.
+func (p *Provider) watchSystem(ctx context.Context, c *cluster.Cluster) {
+	ticker := time.NewTicker(stopCheck)
+	defer ticker.Stop()
+	for !c.ActorSystem.IsStopped() {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+	if err := p.Shutdown(false); err != nil {
+		c.Logger().Error("actor system not withdrawn from hearsay", "error", err)
+	}
+}
+
+// Shutdown removes the actor system from the lists of all members. Cluster.Shutdown calls it. Further calls return the
+// same result.
+func (p *Provider) Shutdown(bool) error {
+	p.mu.Lock()
+	stop := p.stop
+	p.mu.Unlock()
+	if stop == nil {
+		return nil
+	}
+	return stop()
+}

@@ -1,0 +1,129 @@
+package protoactor
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/asynkron/protoactor-go/cluster"
+	"github.com/asynkron/protoactor-go/cluster/identitylookup/disthash"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/protoactor/internal/system"
+)
+
+// topology turns the roster of a node into the member list of a cluster. One goroutine at a time calls update and end.
+type topology struct {
+	cluster *cluster.Cluster
+	node    *hearsay.Node
+	// returns is the number of the node's returns from the dead at the last update. wasListed: its system was in that list.
+	returns   uint64
+	wasListed bool
+	// labels has the labels of the members at the last update. The log has their problems once.
+	labels map[string]string
+	// owners places actors on the members of the last list, as disthash does.
+	owners atomic.Pointer[cluster.Rendezvous]
+}
+
+func newTopology(c *cluster.Cluster, node *hearsay.Node) *topology {
+	t := &topology{cluster: c, node: node}
+	t.owners.Store(cluster.NewRendezvous())
+	return t
+}
+
+// update passes the systems of the available members to the cluster.
+func (t *topology) update(roster []hearsay.RosterMember[hearsay.Metadata]) {
+	systems := t.read(roster)
+	isOwn := func(s system.System) bool { return s.ID == t.cluster.ActorSystem.ID }
+	// While the node is shown as dead, others activate its actors, and a list without it stops the outdated ones. A
+	// slow reader of the roster can miss that time.
+	returns := t.node.Stats().Membership.Returns
+	if returns != t.returns && t.wasListed {
+		t.set(slices.DeleteFunc(slices.Clone(systems), isOwn))
+	}
+	t.returns, t.wasListed = returns, slices.ContainsFunc(systems, isOwn)
+	t.set(systems)
+}
+
+// read returns the systems of the available members.
+func (t *topology) read(roster []hearsay.RosterMember[hearsay.Metadata]) (systems []system.System) {
+	labels := make(map[string]string, len(roster))
+	for _, m := range roster {
+		s, ok, err := system.Of(m.State, t.cluster.Config.Name)
+		if ok && m.Available() {
+			systems = append(systems, s)
+		}
+		switch labels[m.ID] = m.State.Labels[Label]; {
+		case ok || labels[m.ID] == "" || labels[m.ID] == t.labels[m.ID]:
+		case err != nil:
+			t.cluster.Logger().Error("member of hearsay gets no actors", "member", m.ID, "error", err)
+		default:
+			t.cluster.Logger().Info("member of hearsay is in another cluster of actors", "member", m.ID, "cluster", s.Cluster)
+		}
+	}
+	t.labels = labels
+	return systems
+}
+
+// set makes some systems the members of the cluster.
+func (t *topology) set(systems []system.System) {
+	blocked := t.cluster.GetBlockedMembers()
+	members := make(cluster.Members, len(systems))
+	for i, s := range systems {
+		// protoactor-go blocks the ID of each member that was gone, for good. It places actors by addresses, so a member
+		// can return under another ID.
+		id := s.ID
+		for life := 2; blocked.Contains(id); life++ {
+			id = fmt.Sprintf("%s~%d", s.ID, life)
+		}
+		members[i] = s.Member(id)
+	}
+	owners := cluster.NewRendezvous()
+	owners.UpdateMembers(members)
+	t.owners.Store(owners)
+	t.cluster.MemberList.UpdateClusterTopology(members)
+}
+
+// end stops all actors of a system whose node has ended, because the other members activate them again.
+func (t *topology) end(cause error) {
+	if !t.cluster.ActorSystem.IsStopped() {
+		t.cluster.Logger().Error("the node of hearsay has ended, so the cluster has no members", "error", cause)
+		t.set(nil)
+	}
+}
+
+// strayTime is how long an actor may run on a member that does not own it. The member that has asked for it may know
+// of a change a moment earlier.
+const strayTime = 400 * time.Millisecond
+
+// stopStrays stops actors that are activated on the wrong member. disthash activates whatever it is asked for, also by
+// a member with an older list, and looks at its actors only when its own list changes. Such an actor would be active
+// twice until the next change.
+func (t *topology) stopStrays() {
+	c := t.cluster
+	if _, ok := c.IdentityLookup.(*disthash.IdentityLookup); !ok {
+		return
+	}
+	isStray := func(identity *cluster.ClusterIdentity) bool {
+		return t.owners.Load().GetByClusterIdentity(identity) != c.ActorSystem.Address()
+	}
+	watch := func(next actor.ReceiverFunc) actor.ReceiverFunc {
+		return func(ctx actor.ReceiverContext, envelope *actor.MessageEnvelope) {
+			if start, ok := envelope.Message.(*cluster.ClusterInit); ok && start.Identity != nil && isStray(start.Identity) {
+				pid := ctx.Self()
+				time.AfterFunc(strayTime, func() {
+					if isStray(start.Identity) {
+						c.ActorSystem.Root.Poison(pid)
+					}
+				})
+			}
+			next(ctx, envelope)
+		}
+	}
+	for _, name := range c.GetClusterKinds() {
+		kind := c.GetClusterKind(name)
+		kind.Props = kind.Props.Clone(actor.WithReceiverMiddleware(watch))
+	}
+}
