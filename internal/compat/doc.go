@@ -10,5 +10,6 @@
 //
 // The tests of this package cover exported names, and the data in its folder testdata. The
 // released version wrote all of it: files of a node, datagrams, and code from a schema. With the
-// commands of both versions, they also upgrade a cluster agent by agent ("make compat").
+// commands of both versions, they also upgrade a cluster agent by agent, and call a released
+// agent ("make compat").
 package compat

@@ -27,14 +27,21 @@ const anyPort = "127.0.0.1:0"
 // nodeIDs are the members of each cluster.
 var nodeIDs = []string{"n1", "n2", "n3", "n4"}
 
+// versions returns both versions, or skips the test.
+func versions(t *testing.T) (released, today version) {
+	t.Helper()
+	released, today = version{"released", os.Getenv(releasedVariable)}, version{"today", os.Getenv(todayVariable)}
+	if released.path == "" || today.path == "" {
+		t.Skip("make compat runs this test, because it needs the released version")
+	}
+	return released, today
+}
+
 // TestUpgradeAndDowngrade starts a cluster of the released version, replaces one agent after
 // the other by today's version, and then goes back. After each step, all members must have the
 // same view and show the same state. The commands that check an agent are of the other version.
 func TestUpgradeAndDowngrade(t *testing.T) {
-	released, today := version{"released", os.Getenv(releasedVariable)}, version{"today", os.Getenv(todayVariable)}
-	if released.path == "" || today.path == "" {
-		t.Skip("make compat runs this test, because it needs the released version")
-	}
+	released, today := versions(t)
 	for _, network := range []string{"udp", "quic"} {
 		t.Run(network, func(t *testing.T) {
 			t.Parallel()
