@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/netip"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,7 +44,7 @@ func TestEveryVariantFillsEveryRow(t *testing.T) {
 			})
 		}
 	})
-	printed := table(results)
+	printed := table(variants, rows, results)
 	if lines := strings.Count(printed, "\n"); lines != len(rows)+2 || strings.Contains(printed, "NaN") {
 		t.Errorf("%d lines:\n%s", lines, printed)
 	}
@@ -93,22 +92,6 @@ func startWith(t *testing.T, cfg udp.Config, framing uint64) *hearsayMember {
 		t.Fatal(err)
 	}
 	return &hearsayMember{node: n, framing: framing}
-}
-
-// countingSocket counts the written datagrams.
-type countingSocket struct {
-	net.PacketConn
-	packets, bytes atomic.Uint64
-}
-
-func (s *countingSocket) WriteTo(b []byte, to net.Addr) (int, error) {
-	s.packets.Add(1)
-	s.bytes.Add(uint64(len(b)))
-	return s.PacketConn.WriteTo(b, to)
-}
-
-func (s *countingSocket) sent() traffic {
-	return traffic{packets: s.packets.Load(), packetBytes: s.bytes.Load()}
 }
 
 func TestMedianWithLateEvents(t *testing.T) {

@@ -20,6 +20,8 @@ type plan struct {
 	Quiet time.Duration
 	// Updates, Leaves and Crashes are the numbers of these events.
 	Updates, Leaves, Crashes int
+	// Calls replaces all other measurements, unless it is empty.
+	Calls callPlan
 }
 
 // The maximum times for which an event is awaited.
@@ -62,10 +64,14 @@ func runCluster(p plan) (samples, error) {
 			return nil, err
 		}
 		defer os.RemoveAll(dir)
-		if err := (quicLibrary{dir}).issue(p.Size); err != nil {
+		library := quicLibrary{dir: dir, countsSocket: p.Calls.Broadcasts > 0}
+		if err := library.issue(p.Size); err != nil {
 			return nil, err
 		}
-		e.library = quicLibrary{dir}
+		e.library = library
+	}
+	if p.Calls != (callPlan{}) {
+		return e.results, runCalls(e)
 	}
 	idle := currentFootprint()
 	if err := e.join(); err != nil {
@@ -104,10 +110,8 @@ func runCluster(p plan) (samples, error) {
 	return e.results, nil
 }
 
-// join starts one node, and then all other nodes with the first one as their seed.
-// It returns when the traffic has settled.
-func (e *experiment) join() error {
-	before, begin := usageOf(nil), time.Now()
+// startNodes starts one node, and then all other nodes with the first one as their seed.
+func (e *experiment) startNodes() error {
 	failed := make([]error, e.Size)
 	start := func(i int, seed string) {
 		id := nodeID(i)
@@ -135,6 +139,15 @@ func (e *experiment) join() error {
 			crash(slices.DeleteFunc(e.nodes, func(n node) bool { return n.member == nil }))
 			return fmt.Errorf("node %d: %w", i, err)
 		}
+	}
+	return nil
+}
+
+// join starts the nodes, and returns when the traffic has settled.
+func (e *experiment) join() error {
+	before, begin := usageOf(nil), time.Now()
+	if err := e.startNodes(); err != nil {
+		return err
 	}
 	took := await(begin, joinLimit, conditions(e.nodes, func(m member) bool { return m.seesAll(e.Size) }))
 	if e.OneByOne {

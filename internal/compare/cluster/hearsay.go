@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"errors"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -10,6 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // Bytes that a datagram adds to its envelope (docs/wire.md). The counters of a transport do not
@@ -25,6 +28,12 @@ const clusterName = "compare"
 // label is the entry of a member's Metadata that an update changes.
 const label = "meta"
 
+// The methods for messages and for queries.
+var (
+	tellMethod = hearsay.NewMethod[wire.BytesValue, wire.Empty]("compare/tell")
+	askMethod  = hearsay.NewMethod[wire.BytesValue, wire.BytesValue]("compare/ask")
+)
+
 // hearsayLibrary starts nodes over UDP. If key is nil, they use plaintext.
 type hearsayLibrary struct{ key []byte }
 
@@ -33,10 +42,14 @@ func (l hearsayLibrary) start(id, seed string) (member, error) {
 	if err != nil {
 		return nil, err
 	}
-	return startHearsay(hearsay.Config{NodeID: id, Transport: transport}, seed, framing)
+	m, err := startHearsay(hearsay.Config{NodeID: id, Transport: transport}, seed, framing)
+	if err != nil {
+		return nil, err
+	}
+	return m, nil
 }
 
-func startHearsay(cfg hearsay.Config, seed string, framing uint64) (member, error) {
+func startHearsay(cfg hearsay.Config, seed string, framing uint64) (*hearsayMember, error) {
 	cfg.Cluster = clusterName
 	if seed != "" {
 		cfg.Seeds = []string{seed}
@@ -58,9 +71,16 @@ func (l hearsayLibrary) transport() (udp.Config, uint64, error) {
 	return udp.Config{Listen: loopback, Keys: keys}, sealedFraming, err
 }
 
-// quicLibrary starts nodes over QUIC, with the certificates in a folder. Their traffic is that of the
-// envelopes alone, without the headers, acknowledgements and handshakes of QUIC.
-type quicLibrary struct{ dir string }
+// quicLibrary starts nodes over QUIC, with the certificates in a folder.
+type quicLibrary struct {
+	dir string
+	// countsSocket: the traffic is that of the socket, which then reads and writes one packet at a time. Otherwise
+	// it is that of the envelopes alone, without the headers, acknowledgements and handshakes of QUIC.
+	countsSocket bool
+}
+
+// quicReadBuffer is the size in bytes that quic-go asks for.
+const quicReadBuffer = 7 << 20
 
 // issue writes the certificates of a cluster.
 func (l quicLibrary) issue(size int) error {
@@ -81,15 +101,37 @@ func (l quicLibrary) issue(size int) error {
 }
 
 func (l quicLibrary) start(id, seed string) (member, error) {
-	return startHearsay(hearsay.Config{NodeID: id, Transport: quic.Config{
+	cfg := quic.Config{
 		Listen:   netip.MustParseAddrPort("127.0.0.1:0"),
 		CertFile: filepath.Join(l.dir, id+".pem"), KeyFile: filepath.Join(l.dir, id+".key"), CAFile: filepath.Join(l.dir, "ca.pem"),
-	}}, seed, 0)
+	}
+	var counted *countingSocket
+	if l.countsSocket {
+		socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(cfg.Listen))
+		if err != nil {
+			return nil, err
+		}
+		// QUIC cannot enlarge the buffer of a wrapped socket, and would print a warning.
+		_ = socket.SetReadBuffer(quicReadBuffer)
+		_ = os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true")
+		counted = &countingSocket{PacketConn: socket}
+		cfg.Listen, cfg.Conn = netip.AddrPort{}, counted
+	}
+	m, err := startHearsay(hearsay.Config{NodeID: id, Transport: cfg}, seed, 0)
+	if err != nil {
+		if counted != nil {
+			_ = counted.Close() // the transport may have closed it
+		}
+		return nil, err
+	}
+	m.socket = counted
+	return m, nil
 }
 
 type hearsayMember struct {
 	node    *hearsay.Node
 	framing uint64
+	socket  *countingSocket // nil if the counters of the transport count
 	// partial is the last view that has all members but does not show all of them as up.
 	partial *hearsay.View
 }
@@ -138,6 +180,35 @@ func (m *hearsayMember) leave(ctx context.Context) error {
 func (m *hearsayMember) crash() { _ = m.node.Close() }
 
 func (m *hearsayMember) sent() traffic {
+	if m.socket != nil {
+		return m.socket.sent()
+	}
 	stats := m.node.Stats().Transport
 	return traffic{packets: stats.Sent, packetBytes: stats.SentBytes + stats.Sent*m.framing}
+}
+
+func (m *hearsayMember) listen(arrived func()) error {
+	return errors.Join(
+		tellMethod.Handle(m.node, func(context.Context, *wire.BytesValue) (*wire.Empty, error) { arrived(); return nil, nil }),
+		askMethod.Handle(m.node, func(_ context.Context, r *wire.BytesValue) (*wire.BytesValue, error) { return r, nil }))
+}
+
+func (m *hearsayMember) tell(ctx context.Context, to node, payload []byte) error {
+	_, err := tellMethod.Call(ctx, m.node, to.id, &wire.BytesValue{Value: payload})
+	return err
+}
+
+func (m *hearsayMember) tellAll(ctx context.Context, payload []byte) error {
+	_, err := tellMethod.CallAll(ctx, m.node, &wire.BytesValue{Value: payload})
+	return err
+}
+
+func (m *hearsayMember) askAll(ctx context.Context, payload []byte, answered func()) error {
+	answers, err := askMethod.CallAll(ctx, m.node, &wire.BytesValue{Value: payload})
+	for _, a := range answers {
+		if a.Err == nil {
+			answered()
+		}
+	}
+	return err
 }

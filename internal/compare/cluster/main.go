@@ -9,6 +9,11 @@
 //
 // The variants take turns in several rounds, and the tables show medians. Every round
 // measures how the nodes join. The first round also measures everything else.
+//
+//	go run ./cluster -calls
+//
+// compares the calls of hearsay with the user events and queries of hashicorp's serf, and with
+// memberlist's SendReliable. Of the other flags, only -rounds applies.
 package main
 
 import (
@@ -36,6 +41,7 @@ func main() {
 	flag.IntVar(&c.full.Crashes, "crashes", 3, "number of nodes that crash, at the same time")
 	flag.StringVar(&c.only, "only", "", `run one variant, such as "hearsay" or "hearsay, QUIC"`)
 	flag.BoolVar(&c.oneByOne, "one-by-one", true, "also let the nodes join one after the other")
+	calls := flag.Bool("calls", false, "compare calls with the messages of serf and memberlist")
 	planned := flag.String("plan", "", "run one cluster that is described by this JSON, and print its measurements (used for child processes)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -47,6 +53,8 @@ func main() {
 		err = fmt.Errorf("-only %q: give one of %q", c.only, variants)
 	case *planned != "":
 		err = runPlan(*planned)
+	case *calls:
+		err = compareCalls(ctx, c.rounds)
 	default:
 		err = c.run(ctx)
 	}
@@ -82,7 +90,7 @@ func (c *comparison) setSizes(list string) error {
 
 // run prints a table for each size. If it is interrupted, it prints the results so far.
 func (c *comparison) run(ctx context.Context) error {
-	defer fmt.Println(environment())
+	defer fmt.Println(environment(nameMemberlist))
 	begin := time.Now()
 	for _, n := range c.sizes {
 		results := map[variant]samples{}
@@ -95,7 +103,7 @@ func (c *comparison) run(ctx context.Context) error {
 			results[v].merge(got)
 			return err
 		})
-		fmt.Printf("### %d nodes\n\n%s\n", n, table(results))
+		fmt.Printf("### %d nodes\n\n%s\n", n, table(variants, rows, results))
 		if err != nil {
 			return err
 		}

@@ -33,6 +33,26 @@ type member interface {
 	sent() traffic
 }
 
+// receiver is a member that takes messages of the application.
+type receiver interface {
+	// listen makes the member call arrived for each message, and answer queries.
+	listen(arrived func()) error
+}
+
+// broadcaster is a member that reaches all members, including itself.
+type broadcaster interface {
+	// tellAll sends a message. It may return before the message has arrived.
+	tellAll(ctx context.Context, payload []byte) error
+	// askAll sends a query, and calls answered for each response. It returns when the library ends the query.
+	askAll(ctx context.Context, payload []byte, answered func()) error
+}
+
+// sender is a member that reaches one member reliably.
+type sender interface {
+	// tell sends a message. It may return before the message has arrived.
+	tell(ctx context.Context, to node, payload []byte) error
+}
+
 // traffic is the payload that a node has passed to the system, with framing and encryption. The
 // bytes of a stream count at the end that has dialled, in both directions.
 type traffic struct {
@@ -58,6 +78,7 @@ const (
 	nameHearsay    = "hearsay"
 	nameQUIC       = "hearsay, QUIC"
 	nameMemberlist = "memberlist"
+	nameSerf       = "serf"
 )
 
 // openLibrary returns a library with its default configuration. If sealed is set, the members
@@ -68,8 +89,11 @@ func openLibrary(name string, sealed bool) library {
 		key = make([]byte, 32)
 		rand.Read(key)
 	}
-	if name == nameMemberlist {
+	switch name {
+	case nameMemberlist:
 		return memberlistLibrary{key}
+	case nameSerf:
+		return serfLibrary{key}
 	}
 	return hearsayLibrary{key: key}
 }

@@ -22,11 +22,8 @@ func (l memberlistLibrary) start(id, seed string) (member, error) {
 		return nil, err
 	}
 	m := &memberlistMember{transport: transport, gone: map[string]bool{}, metas: map[string]string{}}
-	cfg := memberlist.DefaultLANConfig()
-	cfg.Name, cfg.SecretKey = id, l.key
-	cfg.BindAddr, cfg.BindPort = "127.0.0.1", transport.GetAutoBindPort()
-	cfg.Transport, cfg.Delegate, cfg.Events = transport, m, m
-	cfg.LogOutput = io.Discard
+	cfg := lanConfig(id, l.key, transport)
+	cfg.Delegate, cfg.Events = m, m
 	if m.list, err = memberlist.Create(cfg); err != nil {
 		return nil, errors.Join(err, transport.Shutdown())
 	}
@@ -35,6 +32,14 @@ func (l memberlistLibrary) start(id, seed string) (member, error) {
 		_, _ = m.list.Join([]string{seed})
 	}
 	return m, nil
+}
+
+func lanConfig(id string, key []byte, transport *countingTransport) *memberlist.Config {
+	cfg := memberlist.DefaultLANConfig()
+	cfg.Name, cfg.SecretKey = id, key
+	cfg.BindAddr, cfg.BindPort = "127.0.0.1", transport.GetAutoBindPort()
+	cfg.Transport, cfg.LogOutput = transport, io.Discard
+	return cfg
 }
 
 // memberlistMember is a node and its delegates. It takes the state of other members from events,
@@ -48,6 +53,7 @@ type memberlistMember struct {
 	liveCount int
 	gone      map[string]bool   // members that have left or died
 	metas     map[string]string // by member
+	arrived   func()
 }
 
 func (m *memberlistMember) address() string {
@@ -92,6 +98,17 @@ func (m *memberlistMember) leave(ctx context.Context) error {
 func (m *memberlistMember) crash() { _ = m.list.Shutdown() }
 
 func (m *memberlistMember) sent() traffic { return m.transport.sent() }
+
+func (m *memberlistMember) listen(arrived func()) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.arrived = arrived
+	return nil
+}
+
+func (m *memberlistMember) tell(_ context.Context, to node, payload []byte) error {
+	return m.list.SendReliable(to.member.(*memberlistMember).list.LocalNode(), payload)
+}
 
 // remaining returns the time until ctx ends, as a timeout for memberlist. 0 means no timeout.
 func remaining(ctx context.Context) time.Duration {
@@ -149,9 +166,15 @@ func (m *memberlistMember) NodeMeta(int) []byte {
 	return []byte(m.ownMeta)
 }
 
+// NotifyMsg implements memberlist.Delegate.
+func (m *memberlistMember) NotifyMsg([]byte) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.arrived()
+}
+
 // The other methods of memberlist.Delegate are not used.
 
-func (m *memberlistMember) NotifyMsg([]byte)                {}
 func (m *memberlistMember) GetBroadcasts(int, int) [][]byte { return nil }
 func (m *memberlistMember) LocalState(bool) []byte          { return nil }
 func (m *memberlistMember) MergeRemoteState([]byte, bool)   {}

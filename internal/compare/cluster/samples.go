@@ -38,6 +38,15 @@ const (
 	quietGoroutines metric = "quiet goroutines"
 	quietHeap       metric = "quiet heap"
 
+	firstCallBytes metric = "first call bytes"
+	laterCallBytes metric = "later call bytes"
+	askAnswered    metric = "ask answered"
+	askClosed      metric = "ask closed"
+	burstShare     metric = "burst share"
+	burstTime      metric = "burst time"
+	smallCall      metric = "small call"
+	largeCall      metric = "large call"
+
 	starved metric = "starved"
 )
 

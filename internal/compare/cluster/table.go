@@ -36,7 +36,7 @@ type row struct {
 	unit float64
 }
 
-const milli = 1e-3
+const milli, micro = 1e-3, 1e-6
 
 var rows = []row{
 	{joinTime, "all nodes join through one seed: all see all members after, s", 1},
@@ -67,9 +67,9 @@ var rows = []row{
 	{starved, "runnable time spent waiting for a core, %", 1e-2},
 }
 
-// table returns the medians of all metrics that were measured. The columns × contain memberlist's
-// value divided by hearsay's.
-func table(results map[variant]samples) string {
+// table returns the medians of all metrics that were measured. The columns × contain the value of
+// the other library divided by hearsay's.
+func table(variants []variant, rows []row, results map[variant]samples) string {
 	var b strings.Builder
 	b.WriteString("|")
 	for i, v := range variants {
@@ -80,7 +80,7 @@ func table(results map[variant]samples) string {
 	}
 	b.WriteString(" |\n|---|---:|---:|---:|---:|---:|---:|---:|\n")
 	for _, r := range rows {
-		if !r.isMeasured(results) {
+		if !r.isMeasured(variants, results) {
 			continue
 		}
 		fmt.Fprintf(&b, "| %s", r.label)
@@ -96,7 +96,7 @@ func table(results map[variant]samples) string {
 	return b.String()
 }
 
-func (r row) isMeasured(results map[variant]samples) bool {
+func (r row) isMeasured(variants []variant, results map[variant]samples) bool {
 	return slices.ContainsFunc(variants, func(v variant) bool { return !results[v][r.metric].isEmpty() })
 }
 
@@ -105,6 +105,9 @@ func (r row) cell(s sample) string {
 	text := "–"
 	if middle := s.median(); !math.IsNaN(middle) {
 		text = digits(middle / r.unit)
+		if r.metric == firstCallBytes || r.metric == laterCallBytes { // their bars have two places
+			text = strconv.FormatFloat(middle/r.unit, 'f', 2, 64)
+		}
 	}
 	if s.Late > 0 {
 		text += fmt.Sprintf(" (%d of %d not in time)", s.Late, s.Late+len(s.Values))
@@ -112,12 +115,12 @@ func (r row) cell(s sample) string {
 	return text
 }
 
-// ratio returns memberlist's value divided by hearsay's, if both exist.
-func ratio(memberlist, hearsay float64) string {
-	if math.IsNaN(memberlist) || !(hearsay > 0) {
+// ratio returns the value of another library divided by hearsay's, if both exist.
+func ratio(other, hearsay float64) string {
+	if math.IsNaN(other) || !(hearsay > 0) {
 		return "–"
 	}
-	return digits(memberlist / hearsay)
+	return digits(other / hearsay)
 }
 
 // digits formats x with two significant digits, or as an integer from 100.
@@ -129,15 +132,15 @@ func digits(x float64) string {
 	return strconv.FormatFloat(x, 'f', places, 64)
 }
 
-// environment returns the versions and the machine on which the numbers depend.
-func environment() string {
-	version := "?"
+// environment returns the versions of some libraries of hashicorp, and the machine on which the numbers depend.
+func environment(libraries ...string) string {
+	var versions string
 	if build, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range build.Deps {
-			if m.Path == "github.com/hashicorp/memberlist" {
-				version = m.Version
+			if name := strings.TrimPrefix(m.Path, "github.com/hashicorp/"); slices.Contains(libraries, name) {
+				versions += name + " " + m.Version + ", "
 			}
 		}
 	}
-	return fmt.Sprintf("memberlist %s, %s, %s/%s, %d CPUs", version, runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+	return fmt.Sprintf("%s%s, %s/%s, %d CPUs", versions, runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
 }

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+)
+
+// callVariants are the columns of the comparison of calls. Serf has no message to one member, so its columns show
+// memberlist there.
+var callVariants = []variant{
+	{nameSerf, false}, {nameHearsay, false}, {nameSerf, true}, {nameHearsay, true}, {nameQUIC, false},
+}
+
+var callRows = []row{
+	{laterCallBytes, "300 bytes to all of 128: UDP payload for each delivery, × the message (bars: 1.35, encrypted 1.6)", 1},
+	{firstCallBytes, "the same for the first message of a node", 1},
+	{askAnswered, "ask all of 16: the last response arrives after, ms (bar: 5)", milli},
+	{askClosed, "the query ends after, ms", milli},
+	{burstShare, "3,000 messages of 100 bytes to all of 16 at once: arrive within 10 s, % (bar: 100)", 1e-2},
+	{burstTime, "the last of these arrives after, s", 1},
+	{smallCall, "100 bytes to one member: acknowledged, or received from memberlist's SendReliable, µs (bar: 3 ×)", micro},
+	{largeCall, "10 KB, µs", micro},
+}
+
+const (
+	// trafficGap is the time between the starts of the clusters whose traffic is measured. They run at the same
+	// time, because they mostly wait. With the gap, their busy moments do not coincide.
+	trafficGap = 3 * time.Second
+	// clusterLimit is the maximum time of one cluster. Without enough CPU, a large one may never become quiet.
+	clusterLimit = 2 * time.Minute
+	// pairsEachRound is the number of turns that the variants take with two nodes in each round.
+	pairsEachRound = 3
+)
+
+// callComparison has the results of the comparison of calls.
+type callComparison struct {
+	begin   time.Time
+	results map[variant]samples
+}
+
+// compareCalls prints the table of calls. If it fails or is interrupted, it prints the results so far.
+func compareCalls(ctx context.Context, rounds int) error {
+	c := callComparison{time.Now(), map[variant]samples{}}
+	for _, v := range callVariants {
+		c.results[v] = samples{}
+	}
+	var err error
+	for round := 0; round < rounds && err == nil; round++ {
+		err = c.round(ctx, round)
+	}
+	if err == nil {
+		err = c.traffic(ctx)
+	}
+	fmt.Printf("%s\n%s\n", table(callVariants, callRows, c.results), environment(nameMemberlist, nameSerf))
+	return err
+}
+
+// traffic measures the bytes in large clusters.
+func (c callComparison) traffic(ctx context.Context) error {
+	gap := time.NewTicker(trafficGap)
+	defer gap.Stop()
+	failed := make([]error, len(callVariants))
+	var running sync.WaitGroup
+	for i, v := range callVariants {
+		p := plan{Library: v.library, Size: 128, OneByOne: true, Quiet: 3 * time.Second, Calls: callPlan{Broadcasts: 10, Age: establishedAge}}
+		running.Go(func() { failed[i] = c.run(ctx, v, p) })
+		select {
+		case <-gap.C:
+		case <-ctx.Done():
+		}
+	}
+	running.Wait()
+	return errors.Join(failed...)
+}
+
+// round measures times. The variants take turns. The times of serf are those of its timers, so it runs only once.
+func (c callComparison) round(ctx context.Context, round int) error {
+	for _, v := range callVariants {
+		p := plan{Library: v.library, Size: 16, Calls: callPlan{Queries: 200, Burst: 3000}}
+		if v.library == nameSerf {
+			if round > 0 {
+				continue
+			}
+			p.Calls.Queries = 9
+		}
+		if err := c.run(ctx, v, p); err != nil {
+			return err
+		}
+	}
+	for range pairsEachRound {
+		for _, v := range callVariants {
+			p := plan{Library: v.library, Size: 2, Calls: callPlan{Singles: 300}}
+			if v.library == nameSerf {
+				p.Library = nameMemberlist
+			}
+			if err := c.run(ctx, v, p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// run adds the measurements of one cluster to those of a variant. Different variants may run at the same time.
+func (c callComparison) run(ctx context.Context, v variant, p plan) error {
+	p.Sealed = v.sealed
+	name := fmt.Sprintf("%d nodes, %v", p.Size, variant{p.Library, p.Sealed})
+	fmt.Fprintf(os.Stderr, "%4.0f s: %s\n", time.Since(c.begin).Seconds(), name)
+	ctx, cancel := context.WithTimeout(ctx, clusterLimit)
+	defer cancel()
+	got, err := runChild(ctx, p)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, cmp.Or(ctx.Err(), err))
+	}
+	c.results[v].merge(got)
+	return nil
+}
