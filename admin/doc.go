@@ -25,7 +25,8 @@
 // # Access
 //
 // The API has no authentication: every client that can connect may stop the
-// node. Only the owner of a socket file can connect to it (mode 0600). Every
+// node, and call the methods of all members in its name. Only the owner of a
+// socket file can connect to it (mode 0600). Every
 // user of the host can connect to a loopback port, so use a socket on a shared
 // host. Listen and Serve refuse all other addresses. For remote access, use
 // ssh, or serve the Handler behind your own server with authentication.
@@ -45,6 +46,8 @@
 //	GET  /v1/state?member=ID    the replicated state of a member, even if the node does not know
 //	                            its schema: types, each with type_id, slots, message (base64)
 //	GET  /v1/placements         placements, each with name, epoch, and the owners of each shard
+//	GET  /v1/open-calls         calls that the node waits for or handles, the oldest first, each with
+//	                            method, caller, waiting, answered, age (nanoseconds)
 //	GET  /v1/events             a stream of events, one JSON object per line
 //	POST /v1/metadata           roles, version, labels: changes the node's own metadata; a label
 //	                            with the value null is removed
@@ -55,6 +58,10 @@
 //	POST /v1/converge           {}: answers when the node has joined and all live members have the
 //	                            same view: version, hash, members
 //	POST /v1/diagnose           {}: asks all members, and answers with findings, examined and keys
+//	POST /v1/call               method, request (base64), members, timeout: answers with answers, each
+//	                            with member, and response (base64) or failure, error, not_called
+//	POST /v1/methods            method, members, timeout: asks the members, and answers with methods,
+//	                            without and failed; see Methods
 //	POST /v1/log-level          level: debug, info, warn or error
 //	POST /v1/join               addresses: answers when the clusters of the nodes at these addresses
 //	                            are merged with that of the node
@@ -65,6 +72,13 @@
 // the metrics and the events. An error has a status of 400 or above. Its object
 // has two fields: error is a message for people, and code is one of the Code
 // constants.
+//
+// # Calls
+//
+// Without members, the node calls all live members. Without a timeout, it waits as
+// hearsay.Method.CallEach does without a deadline. The status is 200 even if all answers are
+// failures. Requests, responses and schemas are encoded protobuf; "hearsay call" converts JSON. A
+// body can have MaxCallBodyBytes. The log has the method of each call, but not its request.
 //
 // # Events
 //
@@ -80,6 +94,6 @@
 //
 // Handler and Client are safe for concurrent use. Requests that need the node's
 // loop wait for it one at a time, for Config.RequestTimeout at most. converge,
-// diagnose and join wait until the client disconnects. At most Config.MaxStreams of them and
-// of streams of events may run at the same time; further ones receive CodeBusy.
+// diagnose, join, call and methods wait until the client disconnects. At most Config.MaxStreams
+// of them and of streams of events may run at the same time; further ones receive CodeBusy.
 package admin

@@ -21,7 +21,8 @@ const (
 	CodeMethod Code = "method_not_allowed"
 	// CodeContentType: the content type of the body is not application/json.
 	CodeContentType Code = "content_type"
-	// CodeTooLarge: the body is larger than MaxBodyBytes.
+	// CodeTooLarge: the body is larger than MaxBodyBytes or MaxCallBodyBytes, or the request of a call
+	// larger than hearsay.MaxCallBytes.
 	CodeTooLarge Code = "too_large"
 	// CodeBadRequest: the body or a parameter is invalid.
 	CodeBadRequest Code = "bad_request"

@@ -78,6 +78,10 @@ func TestEndpointsRefuseInvalidRequests(t *testing.T) {
 
 func checkInvalidBodies(t *testing.T, handler http.Handler, path string) {
 	t.Helper()
+	maxBytes := MaxBodyBytes
+	if path == "/v1/call" || path == "/v1/methods" {
+		maxBytes = MaxCallBodyBytes
+	}
 	for _, test := range []struct {
 		contentType, body string
 		want              Code
@@ -92,7 +96,7 @@ func checkInvalidBodies(t *testing.T, handler http.Handler, path string) {
 		{"application/json", "{}{}", CodeBadRequest},
 		{"application/json", "{} x", CodeBadRequest},
 		{"application/json", `{"colour":"red"}`, CodeBadRequest},
-		{"application/json", "{" + strings.Repeat(" ", MaxBodyBytes) + "}", CodeTooLarge},
+		{"application/json", "{" + strings.Repeat(" ", maxBytes) + "}", CodeTooLarge},
 	} {
 		if code := codeOf(t, request(t, handler, http.MethodPost, path, test.contentType, test.body)); code != test.want {
 			t.Errorf("%s with %.20q of the type %q: %q, want %q", path, test.body, test.contentType, code, test.want)
@@ -106,6 +110,11 @@ func TestInvalidValuesInBodies(t *testing.T) {
 		path, body string
 		want       Code
 	}{
+		{"/v1/call", `{}`, CodeBadRequest},
+		{"/v1/call", `{"method":"m","request":"?"}`, CodeBadRequest},
+		{"/v1/call", `{"method":"m","members":[]}`, CodeBadRequest},
+		{"/v1/call", `{"method":"m","timeout":"-1s"}`, CodeBadRequest},
+		{"/v1/methods", `{"members":[]}`, CodeBadRequest},
 		{"/v1/forget", `{}`, CodeBadRequest},
 		{"/v1/forget", `{"id":7}`, CodeBadRequest},
 		{"/v1/forget", `{"id":"x"}`, CodeNotDead},

@@ -16,9 +16,14 @@ import (
 // post returns the endpoint for a function with a JSON body. Each call is
 // logged with the name of the change, unless change is empty.
 func post[B any](change string, call func(h *handler, ctx context.Context, body *B) (any, error)) endpoint {
+	return postUpTo(MaxBodyBytes, change, call)
+}
+
+// postUpTo is post with another limit for the body.
+func postUpTo[B any](maxBytes int64, change string, call func(h *handler, ctx context.Context, body *B) (any, error)) endpoint {
 	return endpoint{serve: func(h *handler, w http.ResponseWriter, r *http.Request) error {
 		var body B
-		if err := h.receive(w, r, &body); err != nil {
+		if err := h.receive(w, r, maxBytes, &body); err != nil {
 			return err
 		}
 		answer, err := call(h, r.Context(), &body)
@@ -47,22 +52,22 @@ func (h *handler) logChange(change string, body any, err error) {
 // receive decodes the JSON object in the body of a request. The required
 // content type protects against web pages: a browser asks the server for
 // permission before it sends application/json.
-func (h *handler) receive(w http.ResponseWriter, r *http.Request, body any) error {
+func (h *handler) receive(w http.ResponseWriter, r *http.Request, maxBytes int64, body any) error {
 	if contentType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || contentType != "application/json" {
 		return newError(CodeContentType, "the Content-Type is %q: use application/json", r.Header.Get("Content-Type"))
 	}
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(h.RequestTimeout))
 	defer func() { _ = control.SetReadDeadline(time.Time{}) }()
-	return decode(http.MaxBytesReader(w, r.Body, MaxBodyBytes), body)
+	return decode(http.MaxBytesReader(w, r.Body, maxBytes), body)
 }
 
 // decode decodes one JSON object. It refuses unknown fields and data after the
 // object.
 func decode(r io.Reader, body any) error {
 	text, err := io.ReadAll(r)
-	if _, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
-		return newError(CodeTooLarge, "the body has more than %d bytes", MaxBodyBytes)
+	if tooLarge, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
+		return newError(CodeTooLarge, "the body has more than %d bytes", tooLarge.Limit)
 	}
 	if err == nil && !bytes.HasPrefix(bytes.TrimLeft(text, " \t\r\n"), []byte("{")) {
 		err = errors.New("it is not a JSON object: send at least {}")

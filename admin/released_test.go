@@ -56,8 +56,17 @@ func addAnswers(t *testing.T, names compat.Names) {
 		t.Fatal(err)
 	}
 	handler := Handler(node, Config{})
-	for _, path := range []string{"/v1/metadata", "/v1/state?member=a", "/v1/placements", "/v1/unknown"} {
+	for _, path := range []string{"/v1/open-calls", "/v1/metadata", "/v1/state?member=a", "/v1/placements", "/v1/unknown"} {
 		if err := names.AddJSON("answer of "+path, bodyOf(t, request(t, handler, http.MethodGet, path, "", ""))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	handle(t, node, "echo", echo)
+	for path, body := range map[string]string{
+		"/v1/call":    `{"method":"echo","request":"eA==","members":["a","x"],"timeout":"1m"}`,
+		"/v1/methods": `{"method":"echo","members":["a","x"],"timeout":"1m"}`,
+	} {
+		if err := names.AddJSON("answer of "+path, bodyOf(t, sendBody(t, handler, path, body))); err != nil {
 			t.Fatal(err)
 		}
 	}

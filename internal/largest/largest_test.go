@@ -98,7 +98,8 @@ var inputs = []input{
 		_, err := discovery.File{Path: file}.Resolve(context.Background())
 		return err
 	}, 10 * time.Second, 200},
-	{"request to the admin API", admin.MaxBodyBytes, request, administer, 10 * time.Second, 100},
+	{"request to the admin API", admin.MaxBodyBytes, request, administer("/v1/forget"), 10 * time.Second, 100},
+	{"call through the admin API", admin.MaxCallBodyBytes, call, administer("/v1/call"), 10 * time.Second, 300},
 	{"UDP datagram, `udp.receive_max_bytes` at most", udp.MaxReceiveMaxBytes, envelope, deliver(udp.MaxReceiveMaxBytes), 10 * time.Second, 100},
 	{"QUIC envelope, `quic.max_envelope_bytes` by default", quic.DefaultMaxEnvelopeBytes, envelope, deliver(quic.DefaultMaxEnvelopeBytes), 10 * time.Second, 100},
 	{"QUIC envelope, `quic.max_envelope_bytes` at most", quic.MaxMaxEnvelopeBytes, envelope, deliver(quic.MaxMaxEnvelopeBytes), 30 * time.Second, 1500},
@@ -130,8 +131,19 @@ func request(size int) []byte {
 	return []byte(begin + strings.Repeat("a", size-len(begin+end)) + end)
 }
 
-// administer sends a request to a node.
-func administer(file string) error {
+// call returns the body of a call to as many unknown members as possible. Each has an answer.
+func call(size int) []byte {
+	const end = "]}"
+	body := numbered(`{"method":"m","members":["x"`, `,"%x"`)(size - len(end))
+	return append(append(body, bytes.Repeat([]byte(" "), size-len(body)-len(end))...), end...)
+}
+
+// administer returns a function that sends a request to an endpoint of a node.
+func administer(path string) func(string) error {
+	return func(file string) error { return postFile(path, file) }
+}
+
+func postFile(path, file string) error {
 	body, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -141,7 +153,7 @@ func administer(file string) error {
 		return err
 	}
 	defer node.Close()
-	answer, post := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/forget", bytes.NewReader(body))
+	answer, post := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, path, bytes.NewReader(body))
 	post.Header.Set("Content-Type", "application/json")
 	admin.Handler(node, admin.Config{}).ServeHTTP(answer, post)
 	if answer.Code == http.StatusRequestEntityTooLarge {

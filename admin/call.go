@@ -1,0 +1,252 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// Receivers selects the members of a call, and limits its time.
+type Receivers struct {
+	// Members has their IDs. nil stands for all live members. An empty list is refused.
+	Members []string
+	// Timeout is the time after which the node answers for members that have not. It should end before
+	// the context of the request does. 0 is no limit; see Method.CallEach.
+	Timeout time.Duration
+}
+
+// receivers is Receivers in the body of a request.
+type receivers struct {
+	Members []string `json:"members,omitzero"`
+	Timeout duration `json:"timeout,omitempty"`
+}
+
+// Failure is the reason why a call has no response of a member. Failures are stable; messages are not.
+type Failure string
+
+// The failures.
+const (
+	// FailureHandler is a hearsay.HandlerError.
+	FailureHandler Failure = "handler"
+	// FailureNoHandler is hearsay.ErrNoHandler.
+	FailureNoHandler Failure = "no_handler"
+	// FailureGone is hearsay.ErrGone.
+	FailureGone Failure = "gone"
+	// FailureNoAnswer is hearsay.ErrNoAnswer.
+	FailureNoAnswer Failure = "no_answer"
+	// FailureInvalid: the response cannot be decoded.
+	FailureInvalid Failure = "invalid_response"
+)
+
+// Answer is the answer of one member to a call.
+type Answer struct {
+	Member string `json:"member"`
+	// Response is the encoded response, if Failure is empty.
+	Response []byte  `json:"response,omitempty"`
+	Failure  Failure `json:"failure,omitempty"`
+	// Error describes the failure. It can contain any text of the member.
+	Error string `json:"error,omitempty"`
+	// NotCalled reports whether it is certain that the handler has not run; see hearsay.ErrNotCalled.
+	NotCalled bool `json:"not_called,omitempty"`
+}
+
+// failedAnswer returns the answer for an error of a member.
+func failedAnswer(member string, err error) Answer {
+	a := Answer{Member: member, Failure: FailureInvalid, Error: err.Error(), NotCalled: errors.Is(err, hearsay.ErrNotCalled)}
+	switch _, isOfHandler := errors.AsType[*hearsay.HandlerError](err); {
+	case isOfHandler:
+		a.Failure = FailureHandler
+	case errors.Is(err, hearsay.ErrNoHandler):
+		a.Failure = FailureNoHandler
+	case errors.Is(err, hearsay.ErrGone):
+		a.Failure = FailureGone
+	case errors.Is(err, hearsay.ErrNoAnswer):
+		a.Failure = FailureNoAnswer
+	}
+	return a
+}
+
+// beginCall counts a request for MaxStreams, and returns the context of its call. The caller calls end.
+func (h *handler) beginCall(ctx context.Context, to receivers) (_ context.Context, end func(), err error) {
+	switch {
+	case to.Members != nil && len(to.Members) == 0: // a filter without a result must not call everybody
+		return nil, nil, newError(CodeBadRequest, "members is empty: give node IDs, or omit it to call all members")
+	case to.Timeout < 0:
+		return nil, nil, newError(CodeBadRequest, "timeout is %v: give a positive duration", time.Duration(to.Timeout))
+	}
+	release, err := h.acquireStream()
+	if err != nil || to.Timeout == 0 {
+		return ctx, release, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(to.Timeout))
+	return ctx, func() { cancel(); release() }, nil
+}
+
+// callRequest is the body of /v1/call.
+type callRequest struct {
+	Method  string `json:"method"`
+	Request []byte `json:"request,omitempty"`
+	receivers
+}
+
+// callAnswer is the answer of /v1/call.
+type callAnswer struct {
+	Answers []Answer `json:"answers"`
+}
+
+func (h *handler) call(ctx context.Context, body *callRequest) (any, error) {
+	switch {
+	case body.Method == "":
+		return nil, newError(CodeBadRequest, "method is missing: give one of the names in /v1/methods")
+	case len(body.Request) > hearsay.MaxCallBytes:
+		return nil, newError(CodeTooLarge, "the request has %d bytes, and a call at most %d", len(body.Request), hearsay.MaxCallBytes)
+	}
+	ctx, end, err := h.beginCall(ctx, body.receivers)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	var answers []hearsay.Answer[[]byte]
+	if body.Members == nil {
+		answers, err = h.node.CallAll(ctx, body.Method, body.Request)
+	} else {
+		answers, err = h.node.Call(ctx, body.Method, body.Request, body.Members...)
+	}
+	// The request may be large or secret, so the log has only its size.
+	h.logChange("call", map[string]any{"method": body.Method, "bytes": len(body.Request), "receivers": len(answers)}, err)
+	if answers == nil && err != nil {
+		return nil, err
+	}
+	all := make([]Answer, len(answers))
+	for i, a := range answers {
+		if all[i] = (Answer{Member: a.Member, Response: a.Response}); a.Err != nil {
+			all[i] = failedAnswer(a.Member, a.Err)
+		}
+	}
+	return callAnswer{all}, nil
+}
+
+// Call makes the node call a method with an encoded request, and returns one answer for each member; see Node.Call.
+// The error is nil even if all answers are failures. With a node of an earlier version, it has CodeNotFound.
+func (c *Client) Call(ctx context.Context, method string, request []byte, to Receivers) ([]Answer, error) {
+	var answer callAnswer
+	err := c.post(ctx, "/v1/call", callRequest{method, request, receivers{to.Members, duration(to.Timeout)}}, &answer)
+	return answer.Answers, err
+}
+
+// Method is a method as some members describe it.
+type Method struct {
+	Name string `json:"name"`
+	// RequestType and ResponseType are the full names of the messages, or empty for plain bytes.
+	RequestType  string `json:"request_type"`
+	ResponseType string `json:"response_type"`
+	// RequestSchema and ResponseSchema are encoded FileDescriptorSets. They are empty for well-known types,
+	// and in a list of all methods.
+	RequestSchema  []byte `json:"request_schema,omitempty"`
+	ResponseSchema []byte `json:"response_schema,omitempty"`
+	// Members has the IDs of the members that handle it.
+	Members []string `json:"members"`
+}
+
+// Methods is the answer of members to the question which methods they handle.
+type Methods struct {
+	// Methods are sorted by name. If members describe a method differently, it has one entry for each
+	// description, that of the most members first.
+	Methods []Method `json:"methods"`
+	// Without has the IDs of the members that handle none of them.
+	Without []string `json:"without"`
+	// Failed has the answers of the members whose methods are unknown.
+	Failed []Answer `json:"failed"`
+}
+
+// methodsRequest is the body of /v1/methods.
+type methodsRequest struct {
+	Method string `json:"method,omitempty"`
+	receivers
+}
+
+// methods asks the members, because the node itself may have no handler and know no type.
+func (h *handler) methods(ctx context.Context, body *methodsRequest) (any, error) {
+	ctx, end, err := h.beginCall(ctx, body.receivers)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	name := &wire.StringValue{Value: body.Method}
+	if body.Members == nil {
+		return methodsOf(hearsay.DescribeMethods.CallAll(ctx, h.node, name))
+	}
+	return methodsOf(hearsay.DescribeMethods.CallEach(ctx, h.node, body.Members, name))
+}
+
+// methodsOf combines the equal descriptions in the result of a call of hearsay.DescribeMethods.
+func methodsOf(answers []hearsay.Answer[*hearsayv1.MethodList], err error) (Methods, error) {
+	all := Methods{Methods: []Method{}, Without: []string{}, Failed: []Answer{}}
+	if answers == nil {
+		return all, err
+	}
+	found := make(map[[5]string]Method)
+	for _, a := range answers {
+		switch {
+		case errors.Is(a.Err, hearsay.ErrNoHandler), a.Err == nil && len(a.Response.Methods) == 0:
+			all.Without = append(all.Without, a.Member)
+			continue
+		case a.Err != nil:
+			all.Failed = append(all.Failed, failedAnswer(a.Member, a.Err))
+			continue
+		}
+		for _, d := range a.Response.Methods {
+			if len(d.ResponseSchema) == 0 { // members omit an equal one
+				d.ResponseSchema = d.RequestSchema
+			}
+			key := [...]string{d.Name, d.RequestType, d.ResponseType, string(d.RequestSchema), string(d.ResponseSchema)}
+			found[key] = Method{d.Name, d.RequestType, d.ResponseType, d.RequestSchema, d.ResponseSchema, append(found[key].Members, a.Member)}
+		}
+	}
+	all.Methods = slices.AppendSeq(all.Methods, maps.Values(found))
+	slices.SortFunc(all.Methods, func(a, b Method) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(len(b.Members), len(a.Members)), slices.Compare(a.Members, b.Members))
+	})
+	return all, nil
+}
+
+// Methods makes the node ask members which methods they handle. With the name of a method, the result has only this
+// one, with its schemas. With a node of an earlier version, the error has CodeNotFound.
+func (c *Client) Methods(ctx context.Context, method string, of Receivers) (Methods, error) {
+	var all Methods
+	err := c.post(ctx, "/v1/methods", methodsRequest{method, receivers{of.Members, duration(of.Timeout)}}, &all)
+	return all, err
+}
+
+// openCallList is the answer of /v1/open-calls.
+type openCallList struct {
+	Calls []hearsay.OpenCall `json:"calls"`
+}
+
+func (h *handler) serveOpenCalls(w http.ResponseWriter, r *http.Request) error {
+	found := make(chan []hearsay.OpenCall, 1) // buffered, because the call may end after the timeout
+	if err := h.runOnLoop(r.Context(), func() error {
+		open, err := h.node.OpenCalls()
+		found <- open
+		return err
+	}); err != nil {
+		return err
+	}
+	h.write(w, http.StatusOK, openCallList{<-found})
+	return nil
+}
+
+// OpenCalls returns the calls that the node waits for or handles; see Node.OpenCalls.
+func (c *Client) OpenCalls(ctx context.Context) ([]hearsay.OpenCall, error) {
+	var list openCallList
+	err := c.get(ctx, "/v1/open-calls", nil, &list)
+	return list.Calls, err
+}
