@@ -42,8 +42,22 @@ func SampleOf(nodes ...*hearsay.Node) frame.Sample {
 		s.Traffic.SentBytes += stats.Transport.SentBytes
 		s.Traffic.ReceivedBytes += stats.Transport.ReceivedBytes
 		s.Traffic.RoundTrip += stats.Membership.RoundTrip.Seconds() * 1000 / float64(len(nodes))
+		s.Traffic.CallsStarted += stats.Membership.CallsStarted
+		s.Traffic.CallsFailed += stats.Membership.CallsFailed
+		s.Traffic.CallsHandled += stats.Membership.CallsHandled
+		if stats.Membership.OpenCalls+stats.Membership.RunningHandlers > 0 {
+			s.Calls = append(s.Calls, callsOf(node, nodes)...)
+		}
 	}
 	return s
+}
+
+// callsOf returns the open calls of a node, without those that another observed node has made: it shows them itself.
+func callsOf(node *hearsay.Node, observed []*hearsay.Node) []hearsay.OpenCall {
+	open, _ := node.OpenCalls() // a node that has ended has none
+	return slices.DeleteFunc(open, func(c hearsay.OpenCall) bool {
+		return slices.ContainsFunc(observed, func(other *hearsay.Node) bool { return other != node && other.ID() == c.Caller })
+	})
 }
 
 // PlacementsOf returns the owners of all shards in the cluster of a node.

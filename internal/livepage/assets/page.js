@@ -1,4 +1,4 @@
-// Page shows frames: the rings, the figures, the selected member and the changes.
+// Page shows frames: the rings, the figures, the selected member, the calls and the changes.
 
 import { html, icon } from "./marks.js";
 import { list, Ring } from "./ring.js";
@@ -45,6 +45,7 @@ export class Page {
     this.showFigures(frame);
     this.showFindings(frame.findings ?? []);
     this.showMember();
+    this.showCalls(frame);
   }
 
   // showPlacements shows the shards of the first placement, and a choice if there are several.
@@ -72,6 +73,9 @@ export class Page {
     const shown = [["sent" + perNode, ...rate("sent_bytes")]];
     if (!perNode) shown.push(["received", ...rate("received_bytes")]);
     if (traffic.round_trip) shown.push(["round trip", traffic.round_trip.toPrecision(2), "ms"]);
+    for (const [name, counter] of [["calls made", "calls_started"], ["calls handled", "calls_handled"], ["calls failed", "calls_failed"]]) {
+      if (traffic[counter]) shown.push([name, ...seconds > 0 ? perSecond((traffic[counter] - (first[counter] ?? 0)) / seconds) : ["–", ""]]);
+    }
     if (agreement.members && agreement.ratio < 1) shown.push(["agree", Math.round(agreement.ratio * agreement.members), `of ${agreement.members}`]);
     const text = shown.join();
     if (text === this.figures) return;
@@ -86,6 +90,16 @@ export class Page {
     this.findings = text;
     find("findings").replaceChildren(...findings.flatMap(f =>
       [html("p", {}, html("b", { textContent: list(f.nodes) }), `: ${f.problem}`), html("p", { textContent: f.remedy })]));
+  }
+
+  // showCalls lists the oldest open calls. The list stays after the first one, so that the page does not jump.
+  showCalls({ calls = [], open_calls: count = 0 }) {
+    const section = find("calls");
+    if (count) section.hidden = false;
+    section.lastElementChild.replaceChildren(...calls.map(c => html("li", {},
+      html("b", { textContent: c.method }), html("time", { textContent: c.age < 1000 ? `${c.age} ms` : `${(c.age / 1000).toFixed(1)} s` }),
+      html("p", { textContent: `${c.caller} waits for ${list(c.awaited, c.waiting)}${c.answered ? `; ${c.answered} answered` : ""}` }))),
+    ...count > calls.length ? [html("li", {}, html("p", { textContent: `and ${count - calls.length} more` }))] : []);
   }
 
   select(id) {
@@ -135,6 +149,11 @@ export class Page {
     if (element.textContent !== text) element.textContent = text;
     element.className = state;
   }
+}
+
+function perSecond(n) {
+  if (n >= 1e4) return [Math.round(n / 1e3), "k/s"];
+  return [n > 0 && n < 10 ? n.toFixed(1) : Math.round(Math.max(n, 0)), "/s"];
 }
 
 function bytes(n) {

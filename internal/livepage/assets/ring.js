@@ -12,8 +12,8 @@ const at = (angle, r) => [r * Math.sin(angle), -r * Math.cos(angle)];
 const isGone = m => m.status === "dead" || m.status === "removed";
 const plural = (n, noun) => `${n} ${noun}${n === 1 ? "" : "s"}`;
 
-// list names the first members of a list, and counts the others.
-export const list = ids => ids.length > 4 ? `${ids.slice(0, 3).join(", ")} and ${ids.length - 3} more` : ids.join(", ");
+// list names the first members of a list, and counts the others. count is its length, if ids is only its start.
+export const list = (ids, count = ids.length) => count > 4 ? `${ids.slice(0, 3).join(", ")} and ${count - 3} more` : ids.join(", ");
 
 export class Ring {
   // choose is called with the ID of a member that the user selects.
@@ -24,14 +24,15 @@ export class Ring {
     this.wall = svg("circle", { class: "wall", r: radius - awayDistance / 2 });
     this.shards = new Shards();
     this.accusations = svg("g");
+    this.calls = svg("g");
     this.members = svg("g", { role: "group", "aria-label": "Members" });
     this.count = svg("text", { class: "count", y: 10 });
     this.summary = svg("text", { class: "summary", y: 52 });
     this.detail = svg("text", { class: "summary", y: 82 });
     this.element = svg("svg", { class: "ring", role: "group", viewBox: "-450 -438 900 876" },
-      svg("defs", {}, svg("marker", { id: "arrow", viewBox: "0 0 8 8", refX: 7, refY: 4, markerWidth: 9, markerHeight: 9, markerUnits: "userSpaceOnUse", orient: "auto" },
-        svg("path", { class: "arrow", d: "M0 0L8 4L0 8z" }))),
-      this.zones, this.wall, this.shards.element, this.accusations, this.count, this.summary, this.detail, this.members);
+      svg("defs", {}, ...["arrow", "call-arrow"].map(id => svg("marker", { id, viewBox: "0 0 8 8", refX: 7, refY: 4, markerWidth: 9, markerHeight: 9, markerUnits: "userSpaceOnUse", orient: "auto" },
+        svg("path", { class: id, d: "M0 0L8 4L0 8z" })))),
+      this.zones, this.wall, this.shards.element, this.calls, this.accusations, this.count, this.summary, this.detail, this.members);
     this.members.addEventListener("keydown", e => this.move(e));
   }
 
@@ -46,6 +47,7 @@ export class Ring {
     for (const m of frame.members) this.update(this.nodes.get(m.id), m, groupOf.get(m.id) ?? 0, frame.groups.length > 1 && groupOf.has(m.id));
     this.drawShards(shards);
     this.accuse(frame.members);
+    this.drawCalls(frame.calls ?? []);
     this.summarize(frame);
   }
 
@@ -148,12 +150,21 @@ export class Ring {
     const key = arrows.map(([from, to]) => `${from?.x},${to.x}`).join(";");
     if (key === this.arrows) return;
     this.arrows = key;
-    this.accusations.replaceChildren(...arrows.filter(([from]) => from).map(([from, to]) => {
-      const bend = 0.32, cx = (from.x + to.x) * bend, cy = (from.y + to.y) * bend;
-      const distance = Math.hypot(cx - to.x, cy - to.y) || 1, stop = this.size * 1.9 / distance;
-      return svg("path", { class: "accusation", "marker-end": "url(#arrow)",
-        d: `M${from.x} ${from.y}Q${cx} ${cy} ${to.x + (cx - to.x) * stop} ${to.y + (cy - to.y) * stop}` });
-    }));
+    this.accusations.replaceChildren(...arrows.filter(([from]) => from).map(([from, to]) => this.arrow(from, to, 0.32, "accusation", "arrow")));
+  }
+
+  // drawCalls draws an arrow from each caller to the members for which it waits.
+  drawCalls(calls) {
+    this.calls.replaceChildren(...calls.flatMap(c => c.awaited.map(id => [this.nodes.get(c.caller), this.nodes.get(id)]))
+      .filter(([from, to]) => from && to && from !== to).map(([from, to]) => this.arrow(from, to, 0.22, "call", "call-arrow")));
+  }
+
+  // arrow returns a curve between two members. With a smaller bend it passes closer to the centre.
+  arrow(from, to, bend, className, marker) {
+    const cx = (from.x + to.x) * bend, cy = (from.y + to.y) * bend;
+    const distance = Math.hypot(cx - to.x, cy - to.y) || 1, stop = this.size * 1.9 / distance;
+    return svg("path", { class: className, "marker-end": `url(#${marker})`,
+      d: `M${from.x} ${from.y}Q${cx} ${cy} ${to.x + (cx - to.x) * stop} ${to.y + (cy - to.y) * stop}` });
   }
 
   // summarize writes the state of the cluster into the centre.

@@ -26,6 +26,8 @@ type Sample struct {
 	Findings []hearsay.Finding
 	// Placements are sorted by name.
 	Placements []Placement
+	// Calls are the open calls of the observed nodes, each once.
+	Calls []hearsay.OpenCall
 }
 
 // Process is the true state of a process, independent of all views.
@@ -52,6 +54,10 @@ type Traffic struct {
 	ReceivedBytes uint64 `json:"received_bytes"`
 	// RoundTrip is the mean round-trip time of probes in milliseconds, or 0 if unknown.
 	RoundTrip float64 `json:"round_trip"`
+	// The counters of calls are those of hearsay.Stats. Most calls are too short to be in a sample.
+	CallsStarted uint64 `json:"calls_started,omitempty"`
+	CallsFailed  uint64 `json:"calls_failed,omitempty"`
+	CallsHandled uint64 `json:"calls_handled,omitempty"`
 }
 
 // Frame is the state of a cluster, as the page draws it.
@@ -76,6 +82,9 @@ type Frame struct {
 	// Shards has the shards of all placements. It is nil if no owner has changed since the
 	// last frame.
 	Shards []Shards `json:"shards"`
+	// Calls has the oldest of the open calls, and OpenCalls is the number of all.
+	Calls     []Call `json:"calls,omitempty"`
+	OpenCalls int    `json:"open_calls,omitempty"`
 }
 
 // Member is a member of the cluster. Its status is that in the views of other nodes.
@@ -111,10 +120,12 @@ type Recorder struct {
 	// placements are those of the last sample. hasShards: there was one.
 	placements []Placement
 	hasShards  bool
+	// hadCalls: the last sample had open calls.
+	hadCalls bool
 }
 
 // Next returns the frame of a sample. isNew reports whether it shows other members,
-// groups or changes than the last frame.
+// groups, calls or changes than the last frame.
 func (r *Recorder) Next(s Sample) (f *Frame, isNew bool) {
 	isFirst := r.members == nil
 	f = &Frame{At: s.At.UnixMilli(), Cluster: s.Cluster, Traffic: s.Traffic, Agreement: s.Agreement, Findings: s.Findings}
@@ -145,7 +156,10 @@ func (r *Recorder) Next(s Sample) (f *Frame, isNew bool) {
 	shards, moves := r.nextShards(f.At, s.Placements)
 	f.Shards, f.Changes = shards, append(f.Changes, moves...)
 	f.Members, f.Groups, f.Mistakes = r.members, r.groups, r.mistakes
-	return f, isNew || shards != nil
+	f.Calls, f.OpenCalls = oldestCalls(s.Calls), len(s.Calls)
+	callsChanged := r.hadCalls || f.OpenCalls > 0 // an open call ages
+	r.hadCalls = f.OpenCalls > 0
+	return f, isNew || shards != nil || callsChanged
 }
 
 // groupsOf returns the IDs of the nodes with equal views.

@@ -128,3 +128,26 @@ func TestMistakesNeedRunningProcess(t *testing.T) {
 		t.Errorf("mistakes: %+v, want one suspicion and one death", f.Mistakes)
 	}
 }
+
+func TestFramesFollowOpenCalls(t *testing.T) {
+	var r Recorder
+	quiet := Sample{Views: []*hearsay.View{view("a", 1, up("a"))}}
+	r.Next(quiet)
+	busy := quiet
+	for i := range 100 {
+		busy.Calls = append(busy.Calls, hearsay.OpenCall{Method: "m", Caller: "a", Waiting: make([]string, 1000), Age: time.Duration(i) * time.Second})
+	}
+	f, isNew := r.Next(busy)
+	if !isNew || f.OpenCalls != 100 || len(f.Calls) != maxCalls {
+		t.Fatalf("new %v, %d of %d calls", isNew, len(f.Calls), f.OpenCalls)
+	}
+	if c := f.Calls[0]; c.Age != 99_000 || c.Waiting != 1000 || len(c.Awaited) != maxAwaited {
+		t.Errorf("the first call: %+v", c)
+	}
+	if f, isNew = r.Next(quiet); !isNew || f.Calls != nil {
+		t.Errorf("after the calls: new %v, %v", isNew, f.Calls)
+	}
+	if _, isNew = r.Next(quiet); isNew {
+		t.Error("a quiet frame is new")
+	}
+}

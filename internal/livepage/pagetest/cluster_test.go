@@ -88,3 +88,32 @@ func TestPageShowsMovesOfShards(t *testing.T) {
 	page.screenshot("live-page-shards") // while the shards fly to their new owners
 	page.await(`document.querySelector(".shard.moved") === null`)
 }
+
+// TestPageShowsCalls makes a call to all members, of which two are slow.
+func TestPageShowsCalls(t *testing.T) {
+	nodes, release := startNodes(t, 9), make(chan struct{})
+	for i, node := range nodes {
+		check(t, node.HandleCalls(hearsay.Signature{Name: "config/reload"}, func(ctx context.Context, _ []byte) ([]byte, error) {
+			if i == 4 || i == 5 {
+				select {
+				case <-release:
+				case <-ctx.Done():
+				}
+			}
+			return nil, nil
+		}))
+	}
+	server := httptest.NewServer(livepage.Handler(func(context.Context) (frame.Sample, error) { return livepage.SampleOf(nodes...), nil }, nil))
+	t.Cleanup(server.Close) // after the browser
+
+	page := open(t, server.URL, 1280, 800, false)
+	page.await(`document.querySelectorAll(".node.up").length === 9 && document.querySelector("#calls").hidden`)
+	_, err := nodes[0].WaitConverged(t.Context())
+	check(t, err)
+	go func() { _, _ = nodes[0].CallAll(t.Context(), "config/reload", nil) }()
+	page.await(`/n1 waits for n5, n6; 7 answered$/.test(document.querySelector("#calls ol").textContent) && document.querySelectorAll("#calls li").length === 1`)
+	page.await(`document.querySelectorAll("path.call").length === 2 && /calls made[\d.]*[1-9]/.test(document.querySelector("#figures").textContent)`)
+	page.screenshot("live-page-calls")
+	close(release)
+	page.await(`!document.querySelector("#calls li, path.call")`)
+}
