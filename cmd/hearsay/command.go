@@ -34,7 +34,7 @@ member of the cluster, like a node within a program.
 	}{
 		{"Run a node:", []*cobra.Command{agentCommand(), devCommand(), leaveCommand(), logLevelCommand()}},
 		{"Inspect the cluster:", []*cobra.Command{doctorCommand(), statusCommand(), membersCommand(), watchCommand(), topCommand(), uiCommand(), waitCommand(), keysCommand(), shardsCommand()}},
-		{"Change the cluster:", []*cobra.Command{joinCommand(), healthCommand(), stateCommand(), forgetCommand(), quarantineCommand(), releaseCommand()}},
+		{"Change the cluster:", []*cobra.Command{joinCommand(), healthCommand(), stateCommand(), callCommand(), forgetCommand(), quarantineCommand(), releaseCommand()}},
 		{"Create keys and certificates:", []*cobra.Command{keygenCommand(), certCommand()}},
 		{"Other commands:", []*cobra.Command{simCommand(), versionCommand(), help, completionCommand(), manCommand()}},
 	} {

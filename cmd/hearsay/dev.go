@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"net/netip"
 	"os"
 	"sync"
@@ -23,6 +24,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 const (
@@ -60,6 +62,10 @@ no file. In the page, you can kill nodes and start them again. The nodes use onl
 With -transport udp, an agent on this host can join the cluster:
 
   hearsay agent -listen 127.0.0.1:0 -join ADDRESS
+
+Through this agent, you can call a method of the nodes, and watch the call in the page:
+
+  hearsay call dev/wait '"5s"'
 
 With -simulator, the cluster runs in the page and in virtual time. There you can also split
 the network. "make sim-page" in the repository of hearsay writes the files.`,
@@ -150,7 +156,10 @@ func (d *devNodes) start(ctx context.Context, i int) error {
 	d.nodes[i], err = hearsay.Start(ctx, hearsay.Config{
 		NodeID: devID(i), Cluster: devCluster, Zone: devZone(i), Seeds: seeds, Transport: opener, Logger: d.log,
 	})
-	if err != nil || d.shards == 0 {
+	if err != nil {
+		return err
+	}
+	if err := devWait.Handle(d.nodes[i], waitRandomly); err != nil || d.shards == 0 {
 		return err
 	}
 	replica, err := hearsay.Open(d.nodes[i], placement.NewReplica())
@@ -159,6 +168,19 @@ func (d *devNodes) start(ctx context.Context, i int) error {
 	}
 	_, err = placement.Open(d.nodes[i], replica, placement.Config{Shards: d.shards}) // ends with the node
 	return err
+}
+
+// devWait is the method of the nodes. It waits for a random part of a duration, and returns that part.
+var devWait = hearsay.NewMethod[wire.Duration, wire.Duration]("dev/wait")
+
+func waitRandomly(ctx context.Context, limit *wire.Duration) (*wire.Duration, error) {
+	d := rand.N(max(limit.Duration(), 1)).Truncate(time.Millisecond)
+	select {
+	case <-time.After(d):
+		return wire.NewDuration(d), nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // act kills a node or starts it again.

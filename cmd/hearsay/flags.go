@@ -75,15 +75,22 @@ func flagUsages(flags *pflag.FlagSet) string {
 
 // similarFlags returns the flags of a command whose names resemble an unknown one.
 func similarFlags(c *cobra.Command, name string) []string {
-	names := &cobra.Command{SuggestionsMinimumDistance: 2} // only commands can search for similar names
-	c.Flags().VisitAll(func(f *pflag.Flag) {
-		names.AddCommand(&cobra.Command{Use: f.Name, Run: func(*cobra.Command, []string) {}})
-	})
-	similar := names.SuggestionsFor(name)
-	for i := range similar {
-		similar[i] = "-" + similar[i]
+	var names []string
+	c.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	names = similar(name, names)
+	for i := range names {
+		names[i] = "-" + names[i]
 	}
-	return similar
+	return names
+}
+
+// similar returns the names that resemble an unknown one.
+func similar(unknown string, names []string) []string {
+	parent := &cobra.Command{SuggestionsMinimumDistance: 2} // only commands can search for similar names
+	for _, name := range names {
+		parent.AddCommand(&cobra.Command{Use: name, Run: func(*cobra.Command, []string) {}})
+	}
+	return parent.SuggestionsFor(unknown)
 }
 
 // withTwoDashes returns a command line in which all flags have two dashes.

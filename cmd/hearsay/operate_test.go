@@ -18,6 +18,12 @@ import (
 func startAdmin(t *testing.T) (*gossip.Node, string) {
 	t.Helper()
 	node := cluster(t, plain, "a")[0]
+	return node, serveAdmin(t, node)
+}
+
+// serveAdmin serves the admin API of a node and returns the address.
+func serveAdmin(t *testing.T, node *gossip.Node) string {
+	t.Helper()
 	address := socketIn(t, "a")
 	listener, err := admin.Listen(t.Context(), address)
 	if err != nil {
@@ -32,7 +38,7 @@ func startAdmin(t *testing.T) (*gossip.Node, string) {
 			t.Error(err)
 		}
 	})
-	return node, address
+	return address
 }
 
 func TestJoinCommandMergesClusters(t *testing.T) {

@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf16"
 
 	"github.com/hearsay-gossip/hearsay"
 )
@@ -56,4 +58,57 @@ func word(text string) string {
 		return strconv.QuoteToGraphic(text)
 	}
 	return text
+}
+
+// maxListedWords is the number of texts that someWords names.
+const maxListedWords = 8
+
+// someWords is words for a list that can be long. It counts the rest.
+func someWords(texts []string) string {
+	if len(texts) <= maxListedWords {
+		return words(texts)
+	}
+	return fmt.Sprintf("%s and %d more", words(texts[:maxListedWords]), len(texts)-maxListedWords)
+}
+
+// printable returns a text from the cluster as one line that is safe for a terminal. It escapes
+// characters as JSON does, so that JSON without indentation keeps its meaning.
+func printable(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		switch {
+		case unicode.IsGraphic(r):
+			b.WriteRune(r)
+		case r == '\n':
+			b.WriteString(`\n`)
+		default:
+			for _, unit := range utf16.AppendRune(nil, r) {
+				fmt.Fprintf(&b, `\u%04x`, unit)
+			}
+		}
+	}
+	return b.String()
+}
+
+// printPeerJSON is printJSON for any texts of members. Package json escapes only some control characters.
+func printPeerJSON(w io.Writer, v any) error {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return printJSON(w, json.RawMessage(printable(string(text))))
+}
+
+var plainShellWord = regexp.MustCompile(`^[\w./:@,+-]+$`)
+
+// shellWord returns a text as one argument for a shell, safe for a terminal.
+func shellWord(text string) string {
+	switch {
+	case plainShellWord.MatchString(text):
+		return text
+	case printable(text) == text:
+		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+	}
+	quoted := strconv.QuoteToGraphic(text)
+	return "$'" + strings.ReplaceAll(quoted[1:len(quoted)-1], "'", `\'`) + "'"
 }

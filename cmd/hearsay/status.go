@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -105,6 +106,9 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time) error {
 	if s.Agreement != nil && s.Agreement.Members > 0 && !hasKind(findings, diagnosis.CutOff) {
 		row("agreement", "%s", agreementText(*s.Agreement))
 	}
+	if calls := callCountersOf(s); calls != (callCounters{}) {
+		row("calls", "%d made, %d failed, %d open; %d handled, %d running", calls.Started, calls.Failed, calls.Open, calls.Handled, calls.Running)
+	}
 	suspects := slices.DeleteFunc(slices.Collect(s.View.Members()), func(m hearsay.Member) bool { return len(m.Accusers) == 0 })
 	for _, m := range suspects[:min(len(suspects), maxSuspectRows)] {
 		row("suspect", "%s, accused by %s", word(m.ID), words(m.Accusers))
@@ -116,6 +120,22 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time) error {
 		row("quarantine", "%s until %s", word(q.String()), q.Until.Format(time.RFC3339))
 	}
 	return table.Flush()
+}
+
+// callCounters are the counters of calls in a status.
+type callCounters struct {
+	Started uint64 `json:"calls_started"`
+	Failed  uint64 `json:"calls_failed"`
+	Handled uint64 `json:"calls_handled"`
+	Open    int    `json:"open_calls"`
+	Running int    `json:"running_handlers"`
+}
+
+// callCountersOf returns zeros for a node of an earlier version.
+func callCountersOf(s *admin.Status) callCounters {
+	var stats struct{ Membership callCounters }
+	_ = json.Unmarshal(s.Stats, &stats) // invalid counters are none
+	return stats.Membership
 }
 
 // nodeStatus describes whether the node takes part in its cluster.

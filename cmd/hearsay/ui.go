@@ -142,9 +142,14 @@ func sampleOf(ctx context.Context, client *admin.Client) (frame.Sample, error) {
 		return frame.Sample{}, fmt.Errorf("invalid counters: %w", err)
 	}
 	stats.Transport.RoundTrip = stats.Membership.RoundTrip * 1000
+	calls := callCountersOf(status)
+	stats.Transport.CallsStarted, stats.Transport.CallsFailed, stats.Transport.CallsHandled = calls.Started, calls.Failed, calls.Handled
 	sample := frame.Sample{At: time.Now(), Cluster: status.Node.Cluster, Views: []*hearsay.View{status.View}, Traffic: stats.Transport, Findings: findingsOf(status)}
 	if status.Agreement != nil {
 		sample.Agreement = *status.Agreement
 	}
-	return sample, nil
+	if calls.Open+calls.Running > 0 { // never in a node of an earlier version, which lacks the endpoint
+		sample.Calls, err = client.OpenCalls(ctx)
+	}
+	return sample, err
 }

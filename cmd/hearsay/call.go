@@ -1,0 +1,475 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
+)
+
+const (
+	// maxInputBytes limits a request on standard input. JSON is longer than its encoded message.
+	maxInputBytes = 16 * hearsay.MaxCallBytes
+	// maxAnswerMargin is the most time that is kept for the node's answer after the end of a call.
+	maxAnswerMargin = time.Second
+	// completionTimeout is how long a shell waits for the names of methods and members.
+	completionTimeout = time.Second
+)
+
+// call contains the command line of "hearsay call", and its connection.
+type call struct {
+	nodeFlags
+	members        []string
+	isList, asJSON bool
+	// method and input are the operands. The input is the text of the request.
+	method, input string
+	isPiped       bool
+
+	command *cobra.Command
+	node    *admin.Client
+}
+
+func callCommand() *cobra.Command {
+	var c call
+	c.command = &cobra.Command{
+		Use:   "call [METHOD] [JSON|-]",
+		Short: "Call a method of the members, or list the methods",
+		Long: `call makes a node call a method of all members that handle it, and prints one line for each
+answer. The exit code is 1 if an answer is an error. Members without the method, such as plain
+agents, are no error unless -member names them. Without METHOD, call lists the methods.
+
+The request is JSON in the mapping of protobuf. "-" reads it from standard input, and the default
+is an empty message. The members supply the schemas. If the request does not fit one of them, no
+member is called. A method without a schema receives the text as it is.`,
+		Example: `  hearsay call
+  hearsay call app.v1.Cache/Drop '{"name":"x"}'
+  hearsay call config/reload -member n2 -member n3 -timeout 1m
+  hearsay call -list app.v1.Cache/Drop`,
+		RunE:              func(command *cobra.Command, operands []string) error { return c.run(command.Context(), operands) },
+		ValidArgsFunction: c.completeMethod,
+	}
+	flags := c.command.Flags()
+	c.register(flags)
+	flags.StringArrayVar(&c.members, "member", nil, "call only the member with this `ID`; can be repeated")
+	flags.BoolVar(&c.isList, "list", false, "call nothing: list the methods, or show the request and the response of METHOD")
+	flags.BoolVar(&c.asJSON, "json", false, "print a JSON array of objects: member, and response, bytes (base64), or failure, error and not_called; for a list, the answer of /v1/methods")
+	_ = c.command.RegisterFlagCompletionFunc("member", c.completeMember) // fails only for an unknown flag
+	return c.command
+}
+
+func (c *call) run(ctx context.Context, operands []string) (err error) {
+	if c.isList && len(operands) > 1 {
+		return usagef("-list calls nothing: omit the request, or -list")
+	}
+	if len(operands) > 0 {
+		if c.method = operands[0]; c.method == "" {
+			return usagef("METHOD is empty; \"%s\" lists the methods", c.commandLine(c.members))
+		}
+	}
+	if c.node, err = c.connect(); err != nil {
+		return err
+	}
+	defer c.node.Close()
+	if len(operands) > 1 {
+		if c.input, c.isPiped = operands[1], operands[1] == "-"; c.isPiped {
+			if c.input, err = readInput(ctx, c.command.InOrStdin()); err != nil {
+				return err
+			}
+		}
+		if c.input == "" { // a failed step of a script must not call all members
+			return usagef("the request is empty; to send an empty one, omit it:\n  %s", c.commandLine(c.members, c.method))
+		}
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("not completed within %v", c.timeout))
+	defer cancel()
+	if c.isList || c.method == "" {
+		err = c.list(ctx)
+	} else {
+		err = c.callMembers(ctx)
+	}
+	switch {
+	case errors.Is(err, hearsay.ErrObserver):
+		return errors.New("the node is an observer, and only members can call: give the address of a member's admin API with -admin")
+	case errors.Is(err, context.DeadlineExceeded): // only the node's refusal matches: ctx has another cause
+		return fmt.Errorf("the node has not joined a cluster, or is too busy to call: hearsay status shows the cause\n%w", err)
+	}
+	return withRemedy(c.address, err)
+}
+
+// readInput reads a request until the input or ctx ends.
+func readInput(ctx context.Context, r io.Reader) (string, error) {
+	var text []byte
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		text, err = io.ReadAll(io.LimitReader(r, maxInputBytes+1))
+		done <- err
+	}()
+	select {
+	case <-ctx.Done():
+		return "", context.Cause(ctx)
+	case err := <-done:
+		if len(text) > maxInputBytes {
+			err = fmt.Errorf("standard input has more than %d bytes, and a call at most %d", maxInputBytes, hearsay.MaxCallBytes)
+		}
+		return string(text), err
+	}
+}
+
+// describe asks the members for a method, or for all. It takes a quarter of -timeout at most, so that a
+// crashed member leaves time to call the others.
+func (c *call) describe(ctx context.Context, method string, members []string) (admin.Methods, error) {
+	return c.node.Methods(ctx, method, admin.Receivers{Members: members, Timeout: max(c.timeout/4, 1)})
+}
+
+// list prints the methods, or the messages of one.
+func (c *call) list(ctx context.Context) error {
+	found, err := c.describe(ctx, c.method, c.members)
+	if err != nil {
+		return err
+	}
+	if c.method != "" && len(found.Methods) == 0 {
+		return c.unknownMethod(ctx, found)
+	}
+	switch stdout := c.command.OutOrStdout(); {
+	case c.asJSON:
+		err = printPeerJSON(stdout, found)
+	case len(found.Methods) > 0:
+		err = printMethods(stdout, found.Methods, c.method != "")
+	case len(found.Failed) == 0:
+		_, err = fmt.Fprintln(stdout, choose(c.members == nil, "no member handles a method", "these members handle no method"))
+	}
+	return errors.Join(err, unknownTo(found.Failed))
+}
+
+// printMethods prints one line for each method, with the types of its messages or with their fields.
+func printMethods(w io.Writer, methods []admin.Method, withFields bool) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "METHOD\tREQUEST\tRESPONSE\tMEMBERS")
+	for _, m := range methods {
+		request, response := requestOf(m).String(), responseOf(m).String()
+		if withFields {
+			request, response = request+" "+requestOf(m).example(), response+" "+responseOf(m).example()
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", word(m.Name), request, response, someWords(m.Members))
+	}
+	return table.Flush()
+}
+
+// unknownTo returns the error for members that have not described their methods, or nil.
+func unknownTo(failed []admin.Answer) error {
+	if len(failed) == 0 {
+		return nil
+	}
+	var ids []string
+	for _, a := range failed {
+		if a.Error == failed[0].Error {
+			ids = append(ids, a.Member)
+		}
+	}
+	others := slices.DeleteFunc(slices.Clone(failed), func(a admin.Answer) bool { return a.Error == failed[0].Error })
+	return errors.Join(fmt.Errorf("the methods of %s are unknown: %s%s", someWords(ids), printable(failed[0].Error), remedyOf(failed[0])), unknownTo(others))
+}
+
+// remedyOf returns the end of a line about a failure.
+func remedyOf(a admin.Answer) string {
+	switch a.Failure {
+	case admin.FailureGone:
+		return "; hearsay members lists the members"
+	case admin.FailureNoAnswer:
+		return "; give a longer -timeout, or run hearsay doctor"
+	}
+	return ""
+}
+
+// unknownMethod returns the error for a method that none of the asked members has described.
+func (c *call) unknownMethod(ctx context.Context, found admin.Methods) error {
+	if len(found.Without) == 0 && len(found.Failed) > 0 {
+		return unknownTo(found.Failed)
+	}
+	all, err := c.describe(ctx, "", nil)
+	if err != nil {
+		return err
+	}
+	var names, handlers []string
+	for _, m := range all.Methods {
+		if names = append(names, m.Name); m.Name == c.method {
+			handlers = append(handlers, m.Members...)
+		}
+	}
+	switch like := similarMethods(c.method, slices.Compact(names)); {
+	case len(handlers) > 0:
+		err = fmt.Errorf("%s is handled by %s, not by %s; to call these:\n  %s", word(c.method), someWords(handlers), someWords(found.Without), c.again(nil, c.method, c.input))
+	case len(like) == 1:
+		err = fmt.Errorf("no member handles %s, did you mean %s?\n  %s", word(c.method), word(like[0]), c.again(c.members, like[0], c.input))
+	case len(like) > 1:
+		err = fmt.Errorf("no member handles %s, did you mean one of %s?", word(c.method), someWords(like))
+	default:
+		err = fmt.Errorf("no member handles %s; to list the methods:\n  %s", word(c.method), c.commandLine(nil))
+	}
+	return errors.Join(unknownTo(found.Failed), err)
+}
+
+// similarMethods returns the names that resemble an unknown one, or contain it.
+func similarMethods(unknown string, names []string) []string {
+	like := similar(unknown, names)
+	return slices.DeleteFunc(names, func(name string) bool {
+		return !slices.Contains(like, name) && !strings.Contains(strings.ToLower(name), strings.ToLower(unknown))
+	})
+}
+
+// again returns the command line of the user with other members, another method or another request.
+func (c *call) again(members []string, method, input string) string {
+	operands := []string{method}
+	if c.isPiped && input == c.input {
+		input = "-"
+	}
+	if input != "" {
+		operands = append(operands, input)
+	}
+	return c.commandLine(members, operands...)
+}
+
+// commandLine returns a command line for a shell, with the flags of the user.
+func (c *call) commandLine(members []string, operands ...string) string {
+	line := []string{"hearsay", "call"}
+	for _, name := range []string{"admin", "timeout"} {
+		if f := c.command.Flags().Lookup(name); f.Changed {
+			line = append(line, "-"+name, shellWord(f.Value.String()))
+		}
+	}
+	if c.asJSON {
+		line = append(line, "-json")
+	}
+	if c.isList {
+		line = append(line, "-list")
+	}
+	for _, id := range members {
+		line = append(line, "-member", shellWord(id))
+	}
+	if slices.ContainsFunc(operands, func(o string) bool { return o != "-" && strings.HasPrefix(o, "-") }) {
+		line = append(line, "--")
+	}
+	for _, operand := range operands {
+		line = append(line, shellWord(operand))
+	}
+	return strings.Join(line, " ")
+}
+
+// answer is the answer of a member, with its response as JSON if the method has a schema.
+type answer struct {
+	Member    string          `json:"member"`
+	Response  json.RawMessage `json:"response,omitempty"`
+	Bytes     []byte          `json:"bytes,omitzero"`
+	Failure   admin.Failure   `json:"failure,omitempty"`
+	Error     string          `json:"error,omitempty"`
+	NotCalled bool            `json:"not_called,omitempty"`
+}
+
+// callMembers calls the method, and prints the answers.
+func (c *call) callMembers(ctx context.Context) error {
+	found, err := c.describe(ctx, c.method, c.members)
+	if err != nil {
+		return err
+	}
+	if len(found.Methods) == 0 {
+		return c.unknownMethod(ctx, found)
+	}
+	// A member that has not described the method may still handle it. The call gives its answer.
+	usual := &found.Methods[0]
+	for _, a := range found.Failed {
+		usual.Members = append(usual.Members, a.Member)
+	}
+	receivers, err := c.encode(found.Methods)
+	if err != nil {
+		return err
+	}
+	received := c.send(ctx, receivers)
+	for _, id := range found.Without {
+		received = append(received, admin.Answer{Member: id, Failure: admin.FailureNoHandler, Error: hearsay.ErrNoHandler.Error(), NotCalled: true})
+	}
+	slices.SortFunc(received, func(a, b admin.Answer) int { return cmp.Compare(a.Member, b.Member) })
+	responses := make(map[string]message)
+	for _, m := range found.Methods {
+		for _, id := range m.Members {
+			responses[id] = responseOf(m)
+		}
+	}
+	answers, skipped := []answer{}, []string{}
+	for _, a := range received {
+		if a.Failure == admin.FailureNoHandler && c.members == nil && slices.ContainsFunc(received, hasHandler) {
+			skipped = append(skipped, a.Member)
+		} else {
+			answers = append(answers, decodeAnswer(a, responses[a.Member]))
+		}
+	}
+	return c.report(answers, skipped)
+}
+
+func hasHandler(a admin.Answer) bool { return a.Failure != admin.FailureNoHandler }
+
+// encode encodes the input with the schema of each member. It returns the IDs of the receivers by request.
+func (c *call) encode(methods []admin.Method) (map[string][]string, error) {
+	receivers := make(map[string][]string)
+	var fitting []string
+	var unfit *admin.Method
+	var problem error
+	for i, m := range methods {
+		request, err := requestOf(m).encode(c.input)
+		if requestOf(m).isPlain() != requestOf(methods[0]).isPlain() && c.input != "" {
+			err = errors.New("some members take plain bytes, and others JSON")
+		}
+		switch {
+		case err == nil && len(request) > hearsay.MaxCallBytes:
+			return nil, fmt.Errorf("the request has %d bytes, and a call at most %d", len(request), hearsay.MaxCallBytes)
+		case err == nil:
+			receivers[string(request)], fitting = append(receivers[string(request)], m.Members...), append(fitting, m.Members...)
+		case unfit == nil:
+			unfit, problem = &methods[i], err
+		}
+	}
+	if unfit == nil {
+		return receivers, nil
+	}
+	request, cause := requestOf(*unfit), printable(problem.Error())
+	if len(fitting) > 0 {
+		return nil, fmt.Errorf("no member was called, because their schemas differ and the request does not fit that of %s: %s\nto call only the members that it fits:\n  %s",
+			someWords(unfit.Members), cause, c.again(fitting, c.method, c.input))
+	}
+	if corrected, ok := request.correct(c.input); ok && len(corrected) < maxShownRequest {
+		return nil, usagef("the request is no %v: %s; did you mean this?\n  %s", request, cause, c.again(c.members, c.method, corrected))
+	}
+	return nil, usagef("the request is no %v: %s; put your values into this one:\n  %s", request, cause, c.again(c.members, c.method, request.example()))
+}
+
+// maxShownRequest is the length up to which an error repeats a request.
+const maxShownRequest = 2000
+
+// send makes one call for each request, all at the same time. They end shortly before ctx, so that the node can name
+// the members that have not answered.
+func (c *call) send(ctx context.Context, receivers map[string][]string) (all []admin.Answer) {
+	deadline, _ := ctx.Deadline()
+	timeout := max(time.Until(deadline)-min(c.timeout/10, maxAnswerMargin), 1)
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	for request, members := range receivers {
+		calls.Go(func() {
+			answers, err := c.node.Call(ctx, c.method, []byte(request), admin.Receivers{Members: members, Timeout: timeout})
+			if err != nil { // the answers to other requests still count
+				_, isRefused := errors.AsType[*admin.Error](err)
+				for _, id := range members {
+					answers = append(answers, admin.Answer{Member: id, Failure: admin.FailureNoAnswer, Error: err.Error(), NotCalled: isRefused})
+				}
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all = append(all, answers...)
+		})
+	}
+	calls.Wait()
+	return all
+}
+
+// decodeAnswer converts the response in an answer.
+func decodeAnswer(a admin.Answer, response message) answer {
+	decoded := answer{Member: a.Member, Failure: a.Failure, Error: a.Error, NotCalled: a.NotCalled}
+	switch {
+	case a.Failure != "":
+	case response.isPlain():
+		decoded.Bytes = append([]byte{}, a.Response...)
+	default:
+		var err error
+		if decoded.Response, err = response.decode(a.Response); err != nil {
+			decoded.Failure, decoded.Error = admin.FailureInvalid, fmt.Sprintf("the handler has run, but its response is no %v: %v", response, err)
+		}
+	}
+	return decoded
+}
+
+// report prints the answers, and returns an error if one is a failure. skipped has the members without the method.
+func (c *call) report(answers []answer, skipped []string) (err error) {
+	if c.asJSON {
+		err = printPeerJSON(c.command.OutOrStdout(), answers)
+	} else {
+		err = printAnswers(c.command.OutOrStdout(), answers)
+	}
+	if len(skipped) > 0 {
+		fmt.Fprintf(c.command.ErrOrStderr(), "without this method, and not called: %s\n", someWords(skipped))
+	}
+	var failed []string
+	for _, a := range answers {
+		if a.Failure != "" {
+			failed = append(failed, a.Member)
+		}
+	}
+	if len(failed) > 0 {
+		err = errors.Join(err, fmt.Errorf("%d of %d failed: %s", len(failed), len(answers), someWords(failed)))
+	}
+	return err
+}
+
+// printAnswers prints one line for each answer.
+func printAnswers(w io.Writer, answers []answer) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, a := range answers {
+		var text string
+		switch isUncertain := a.Failure == admin.FailureNoAnswer || a.Failure == admin.FailureGone; {
+		case a.Failure != "":
+			text = "error: " + a.Error + choose(isUncertain && !a.NotCalled, "; the handler may have run", "")
+		case a.Bytes != nil:
+			text = fmt.Sprintf("%q", a.Bytes)
+		default:
+			text = string(a.Response)
+		}
+		fmt.Fprintf(table, "%s\t%s\n", word(a.Member), printable(text))
+	}
+	return table.Flush()
+}
+
+func (c *call) completeMethod(command *cobra.Command, operands []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	if len(operands) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return c.complete(command.Context(), func(ctx context.Context, node *admin.Client) (names []string) {
+		found, _ := node.Methods(ctx, "", admin.Receivers{Members: c.members, Timeout: completionTimeout})
+		for _, m := range found.Methods {
+			names = append(names, m.Name)
+		}
+		return slices.Compact(names)
+	})
+}
+
+func (c *call) completeMember(command *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	return c.complete(command.Context(), func(ctx context.Context, node *admin.Client) (ids []string) {
+		if view, err := node.Members(ctx); err == nil {
+			for m := range view.Members() {
+				ids = append(ids, m.ID)
+			}
+		}
+		return ids
+	})
+}
+
+// complete returns the words that ask gets from the node, without those that a shell could interpret.
+func (c *call) complete(ctx context.Context, ask func(context.Context, *admin.Client) []string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	node, err := c.connect()
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	defer node.Close()
+	ctx, cancel := context.WithTimeout(ctx, 2*completionTimeout)
+	defer cancel()
+	return slices.DeleteFunc(ask(ctx, node), func(w string) bool { return shellWord(w) != w }), cobra.ShellCompDirectiveNoFileComp
+}

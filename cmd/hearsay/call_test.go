@@ -1,0 +1,197 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
+	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// callees is a cluster of the members a, b and c. a has the admin API, and no handler.
+type callees struct {
+	nodes   []*gossip.Node
+	address string
+	// echoes counts the calls of the methods that return their request.
+	echoes atomic.Int32
+	// hanging receives a value when a handler of "hang" begins.
+	hanging chan struct{}
+}
+
+const hostileText = "a\x1b[2J\u009b\u202e\nb"
+
+func startCallees(t *testing.T) *callees {
+	t.Helper()
+	c := &callees{nodes: cluster(t, plain, "a", "b", "c"), hanging: make(chan struct{}, 10)}
+	c.address = serveAdmin(t, c.nodes[0])
+	echo := func(_ context.Context, request []byte) ([]byte, error) { c.echoes.Add(1); return request, nil }
+	hang := func(context.Context, []byte) ([]byte, error) {
+		c.hanging <- struct{}{}
+		<-t.Context().Done()
+		return nil, nil
+	}
+	fail := func(context.Context, []byte) ([]byte, error) { return nil, errors.New(hostileText) }
+	endpoint := func(name string) gossip.Signature {
+		return gossip.Signature{Name: name, Request: new(hearsayv1.Endpoint), Response: new(hearsayv1.Endpoint)}
+	}
+	text := func(name string) gossip.Signature {
+		return gossip.Signature{Name: name, Request: new(wire.StringValue), Response: new(wire.StringValue)}
+	}
+	first, second := c.nodes[1].HandleCalls, c.nodes[2].HandleCalls
+	if err := errors.Join(
+		first(endpoint("net/echo"), echo), second(endpoint("net/echo"), echo),
+		first(text("text"), echo), second(text("text"), fail),
+		first(endpoint("changed"), echo), second(text("changed"), echo),
+		first(text("mixed"), echo), second(gossip.Signature{Name: "mixed"}, echo),
+		first(gossip.Signature{Name: "plain"}, echo), second(gossip.Signature{Name: hostileText}, echo),
+		first(gossip.Signature{Name: "hang"}, echo), second(gossip.Signature{Name: "hang"}, hang),
+	); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestCall(t *testing.T) {
+	c := startCallees(t)
+	t.Setenv(adminVariable, c.address)
+	const endpoint = `{"transport":"udp","ip":"","port":0,"scope":""}`
+	for _, test := range []struct {
+		name           string
+		args           []string
+		code           int
+		stdout, stderr string
+	}{
+		{"all with the method", []string{"net/echo", `{"transport":"udp"}`}, 0, "b  " + endpoint + "\nc  " + endpoint + "\n", "not called: a\n"},
+		{"named member without it", []string{"text", "-member", "a", "-member", "b"}, 1, "a  error: the member does not handle this method\nb  \"\"\n", "1 of 2 failed: a"},
+		{"unknown member", []string{"text", "-member", "x"}, 1, "", "no member has this ID; hearsay members"},
+		{"control characters", []string{"text", `"\u009b"`}, 1, `b  "\u009b"` + "\n" + `c  error: a\u001b[2J\u009b\u202e\nb` + "\n", "1 of 2 failed: c"},
+		{"plain bytes", []string{"plain", "a\xff"}, 0, `b  "a\xff"` + "\n", ""},
+		{"plain bytes and JSON", []string{"mixed", `"x"`}, 1, "", "some members take plain bytes"},
+		{"schema of each member", []string{"changed"}, 0, "b  " + strings.Replace(endpoint, "udp", "", 1) + "\nc  \"\"\n", ""},
+		{"timeout", []string{"hang", "-timeout", "1s"}, 1, "b  \"\"\nc  error: the member has not answered in time; the handler may have run\n", ""},
+		{"too large", []string{"plain", strings.Repeat("x", gossip.MaxCallBytes+1)}, 1, "", "a call at most 262144"},
+		{"fields", []string{"-list", "text"}, 0, "METHOD  REQUEST                         RESPONSE                        MEMBERS\n" +
+			`text    google.protobuf.StringValue ""  google.protobuf.StringValue ""  b c` + "\n", ""},
+		{"list of none", []string{"-member", "a"}, 0, "these members handle no method\n", ""},
+		{"list with request", []string{"-list", "text", "{}"}, 2, "", "-list calls nothing"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			code, stdout, stderr := invoke(t, append([]string{"call"}, test.args...)...)
+			if code != test.code || stdout != test.stdout || !strings.Contains(stderr, test.stderr) {
+				t.Errorf("exit code %d\n%s%s", code, stdout, stderr)
+			}
+		})
+	}
+	t.Run("list", func(t *testing.T) {
+		requireAll(t, strings.Join(strings.Fields(mustRun(t, "call")), " "), "net/echo hearsay.v1.Endpoint hearsay.v1.Endpoint b c",
+			"plain bytes bytes b", "changed google.protobuf.StringValue google.protobuf.StringValue c", `"a\x1b[2J\u009b\u202e\nb" bytes`)
+	})
+	t.Run("JSON", func(t *testing.T) {
+		_, stdout, _ := invoke(t, "call", "text", `"x"`, "-json")
+		var answers []answer
+		if err := json.Unmarshal([]byte(stdout), &answers); err != nil || len(answers) != 2 || string(answers[0].Response) != `"x"` ||
+			answers[1].Error != hostileText || answers[1].Failure != admin.FailureHandler || strings.ContainsAny(stdout, "\u009b\u202e") {
+			t.Errorf("%q, %v", stdout, err)
+		}
+	})
+	t.Run("largest request on standard input", func(t *testing.T) {
+		command, request := exec.CommandContext(testContext(t), "hearsay", "call", "plain", "-"), strings.Repeat("x", gossip.MaxCallBytes)
+		command.Stdin = strings.NewReader(request)
+		if out, err := command.Output(); err != nil || string(out) != `b  "`+request+"\"\n" {
+			t.Errorf("%.50q, %v", out, err)
+		}
+	})
+	t.Run("completion", func(t *testing.T) {
+		_, methods, _ := invoke(t, "__complete", "call", "")
+		_, members, _ := invoke(t, "__complete", "call", "-member", "")
+		if methods != "changed\nhang\nmixed\nnet/echo\nplain\ntext\n:4\n" || members != "a\nb\nc\n:4\n" {
+			t.Errorf("%q, %q", methods, members)
+		}
+	})
+	t.Run("status", func(t *testing.T) {
+		mustRun(t, "call")
+		requireAll(t, mustRun(t, "status"), "\ncalls ", " made, ")
+	})
+	t.Run("crashed member", func(t *testing.T) {
+		_ = c.nodes[2].Close()
+		if code, stdout, _ := invoke(t, "call", "plain", "x", "-timeout", "1s"); code != 1 || !strings.HasPrefix(stdout, "b  \"x\"\nc  error: ") {
+			t.Errorf("exit code %d\n%s", code, stdout)
+		}
+	})
+}
+
+// TestRemediesOfCallWork passes the last line of each error to a shell.
+func TestRemediesOfCallWork(t *testing.T) {
+	if _, err := exec.LookPath("sh"); err != nil {
+		t.Skip(err)
+	}
+	c := startCallees(t)
+	for _, test := range []struct {
+		args          []string
+		cause, output string
+	}{
+		{[]string{"net/ehco", `{"port":7}`}, "no member handles net/ehco, did you mean net/echo?", `"port":7`},
+		{[]string{"ECHO"}, "did you mean net/echo?", `"port":0`},
+		{[]string{"net/echo", ""}, "the request is empty", `"port":0`},
+		{[]string{"unheard-of"}, "to list the methods", "METHOD"},
+		{[]string{"plain", "-member", "c", "--", "-it's"}, "plain is handled by b, not by c", `b  "-it's"`},
+		{[]string{"net/echo", `{"prot": 7}`}, `unknown field "prot"`, `"port":7`},
+		{[]string{"net/echo", `{"colour":7}`}, "put your values into this one", `"port":0`},
+		{[]string{"text", "it's", "-member", "b"}, "the request is no google.protobuf.StringValue", `b  "it's"`},
+		{[]string{"changed", `{"port":7}`}, "does not fit that of c", `"port":7`},
+	} {
+		c.echoes.Store(0)
+		code, stdout, stderr := invoke(t, append([]string{"call", "-admin", c.address}, test.args...)...)
+		if code == 0 || stdout != "" || !strings.Contains(stderr, test.cause) || c.echoes.Load() > 0 {
+			t.Errorf("%q: exit code %d, %d calls\n%s%s", test.args, code, c.echoes.Load(), stdout, stderr)
+			continue
+		}
+		t.Log(stderr)
+		lines := strings.Split(strings.TrimSpace(stderr), "\n")
+		if out, err := exec.CommandContext(testContext(t), "sh", "-c", lines[len(lines)-1]).CombinedOutput(); err != nil || !strings.Contains(string(out), test.output) {
+			t.Errorf("%s: %v\n%s", stderr, err, out)
+		}
+	}
+}
+
+func TestObserverCannotCall(t *testing.T) {
+	seed := cluster(t, plain, "a")[0].LocalAddr().String()
+	observer, err := gossip.Start(testContext(t), gossip.Config{NodeID: "o", Cluster: "test", Transport: plain("o"), Seeds: []string{seed}, Observer: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = observer.Close() })
+	requireFailure(t, exitFailure, "only members can call: give the address", "call", "text", "-admin", serveAdmin(t, observer))
+}
+
+func TestPageShowsOpenCalls(t *testing.T) {
+	c := startCallees(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	go func() { _, _ = c.nodes[0].Call(ctx, "hang", nil, "b", "c") }()
+	<-c.hanging
+	awaitFrame(t, servedPage(t, "ui", "-admin", c.address, "-web", "127.0.0.1:0"), func(f *frame.Frame) bool {
+		return len(f.Calls) == 1 && f.Calls[0].Method == "hang" && strings.Join(f.Calls[0].Awaited, ",") == "c" && f.Traffic.CallsStarted == 2
+	})
+}
+
+func TestDevNodesHandleMethod(t *testing.T) {
+	d := devNodes{open: func(id string) (transport.Opener, error) { return plain(id), nil }, nodes: make([]*gossip.Node, 1)}
+	defer d.close()
+	if err := d.start(testContext(t), 0); err != nil {
+		t.Fatal(err)
+	}
+	if out := mustRun(t, "call", "dev/wait", `"0s"`, "-admin", serveAdmin(t, d.nodes[0])); out != "n1  \"0s\"\n" {
+		t.Errorf("call prints %q", out)
+	}
+}
