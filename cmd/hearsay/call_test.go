@@ -191,7 +191,7 @@ func TestDevNodesHandleMethod(t *testing.T) {
 	if err := d.start(testContext(t), 0); err != nil {
 		t.Fatal(err)
 	}
-	if out := mustRun(t, "call", "dev/wait", `"0s"`, "-admin", serveAdmin(t, d.nodes[0])); out != "n1  \"0s\"\n" {
+	if out := mustRun(t, "call", "dev/wait", `"0.001s"`, "-admin", serveAdmin(t, d.nodes[0])); out != "n1  \"0.001s\"\n" {
 		t.Errorf("call prints %q", out)
 	}
 }

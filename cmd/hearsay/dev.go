@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"os"
 	"sync"
@@ -159,7 +158,7 @@ func (d *devNodes) start(ctx context.Context, i int) error {
 	if err != nil {
 		return err
 	}
-	if err := devWait.Handle(d.nodes[i], waitRandomly); err != nil || d.shards == 0 {
+	if err := d.handleWait(i); err != nil || d.shards == 0 {
 		return err
 	}
 	replica, err := hearsay.Open(d.nodes[i], placement.NewReplica())
@@ -170,17 +169,22 @@ func (d *devNodes) start(ctx context.Context, i int) error {
 	return err
 }
 
-// devWait is the method of the nodes. It waits for a random part of a duration, and returns that part.
+// devWait is the method of the nodes. It waits for a part of a duration, and returns that part. The last node
+// waits for all of it, so that the answers come one by one.
 var devWait = hearsay.NewMethod[wire.Duration, wire.Duration]("dev/wait")
 
-func waitRandomly(ctx context.Context, limit *wire.Duration) (*wire.Duration, error) {
-	d := rand.N(max(limit.Duration(), 1)).Truncate(time.Millisecond)
-	select {
-	case <-time.After(d):
-		return wire.NewDuration(d), nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+// handleWait makes a node handle devWait.
+func (d *devNodes) handleWait(i int) error {
+	count := len(d.nodes)
+	return devWait.Handle(d.nodes[i], func(ctx context.Context, whole *wire.Duration) (*wire.Duration, error) {
+		part := whole.Duration() / time.Duration(count) * time.Duration(i+1)
+		select {
+		case <-time.After(part):
+			return wire.NewDuration(part), nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	})
 }
 
 // act kills a node or starts it again.
