@@ -87,7 +87,8 @@ func (m Method[Request, Response]) Handle(node Caller, handler func(ctx context.
 	})
 }
 
-// Call calls the method on one member, which may be this node. The errors are those of [Method.CallEach].
+// Call calls the method on one member, which may be this node. The errors are those of [Method.CallEach]. An ID
+// of no member, such as the "" of a key without an owner, gives [ErrGone].
 func (m Method[Request, Response]) Call(ctx context.Context, node Caller, member string, request *Request) (*Response, error) {
 	answers, err := m.CallEach(ctx, node, []string{member}, request)
 	if err != nil {
@@ -112,7 +113,12 @@ func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, req
 // The error is nil if all handlers have returned without one. Otherwise it names the members, and matches the
 // errors of all answers: [ErrGone], [ErrNoAnswer] with the cause of ctx, [ErrNoHandler] or a [HandlerError]. If the call
 // cannot begin there are no answers, and the error matches [ErrNotCalled] and one of [ErrTooLarge], [ErrObserver], [ErrClosed]
-// and the cause of ctx.
+// and the cause of ctx. So the answers are valid also with an error:
+//
+//	answers, err := count.CallAll(ctx, node, nil)
+//	if len(answers) == 0 {
+//		return err // the call has not begun
+//	}
 func (m Method[Request, Response]) CallEach(ctx context.Context, node Caller, members []string, request *Request) ([]Answer[*Response], error) {
 	return m.decode(node.Call(ctx, m.name, m.encode(request), members...))
 }
