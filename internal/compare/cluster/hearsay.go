@@ -74,8 +74,8 @@ func (l hearsayLibrary) transport() (udp.Config, uint64, error) {
 // quicLibrary starts nodes over QUIC, with the certificates in a folder.
 type quicLibrary struct {
 	dir string
-	// countsSocket: the traffic is that of the socket, which then reads and writes one packet at a time. Otherwise
-	// it is that of the envelopes alone, without the headers, acknowledgements and handshakes of QUIC.
+	// countsSocket: the bytes are those of the socket, which then reads and writes one packet at a time. Otherwise
+	// they are those of the envelopes alone, without the headers, acknowledgements and handshakes of QUIC.
 	countsSocket bool
 }
 
@@ -180,10 +180,10 @@ func (m *hearsayMember) leave(ctx context.Context) error {
 func (m *hearsayMember) crash() { _ = m.node.Close() }
 
 func (m *hearsayMember) sent() traffic {
-	if m.socket != nil {
-		return m.socket.sent()
-	}
 	stats := m.node.Stats().Transport
+	if m.socket != nil { // with the acknowledgements of QUIC among the packets, the cluster would never count as quiet
+		return traffic{packets: stats.Sent, packetBytes: m.socket.sent().packetBytes}
+	}
 	return traffic{packets: stats.Sent, packetBytes: stats.SentBytes + stats.Sent*m.framing}
 }
 
