@@ -152,7 +152,7 @@ compare: ## compare the codecs with other implementations; fails if they are too
 compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; takes 9 minutes
 	cd internal/compare && $(GO) run ./cluster -n $(SIZES)
 
-compare-calls: ## compare calls with the events and queries of serf, and with memberlist; takes 2 minutes
+compare-calls: ## compare calls with the events and queries of serf, and with memberlist; takes 5 minutes
 	cd internal/compare && $(GO) run ./cluster -calls
 
 large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; takes 2 minutes

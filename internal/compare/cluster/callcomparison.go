@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sync"
 	"time"
 )
 
@@ -28,9 +27,6 @@ var callRows = []row{
 }
 
 const (
-	// trafficGap is the time between the starts of the clusters whose traffic is measured. They run at the same
-	// time, because they mostly wait. With the gap, their busy moments do not coincide.
-	trafficGap = 3 * time.Second
 	// clusterLimit is the maximum time of one cluster. Without enough CPU, a large one may never become quiet.
 	clusterLimit = 2 * time.Minute
 	// pairsEachRound is the number of turns that the variants take with two nodes in each round.
@@ -60,22 +56,19 @@ func compareCalls(ctx context.Context, rounds int) error {
 	return err
 }
 
-// traffic measures the bytes in large clusters.
-func (c callComparison) traffic(ctx context.Context) error {
-	gap := time.NewTicker(trafficGap)
-	defer gap.Stop()
-	failed := make([]error, len(callVariants))
-	var running sync.WaitGroup
-	for i, v := range callVariants {
-		p := plan{Library: v.library, Size: 128, OneByOne: true, Quiet: 3 * time.Second, Calls: callPlan{Broadcasts: 10, Age: establishedAge}}
-		running.Go(func() { failed[i] = c.run(ctx, v, p) })
-		select {
-		case <-gap.C:
-		case <-ctx.Done():
+// traffic measures the bytes in large clusters, one at a time: without enough CPU, nodes repeat their messages. A
+// cluster that fails does not stop the others.
+func (c callComparison) traffic(ctx context.Context) (failed error) {
+	for _, v := range callVariants {
+		p := plan{Library: v.library, Size: 128, Quiet: 3 * time.Second, Calls: callPlan{Broadcasts: 10, Age: establishedAge}}
+		if v.library == nameSerf {
+			p.OneByOne, p.Calls.Age = true, 0
+		}
+		if failed = errors.Join(failed, c.run(ctx, v, p)); ctx.Err() != nil {
+			break
 		}
 	}
-	running.Wait()
-	return errors.Join(failed...)
+	return failed
 }
 
 // round measures times. The variants take turns. The times of serf are those of its timers, so it runs only once.
@@ -106,7 +99,7 @@ func (c callComparison) round(ctx context.Context, round int) error {
 	return nil
 }
 
-// run adds the measurements of one cluster to those of a variant. Different variants may run at the same time.
+// run adds the measurements of one cluster to those of a variant.
 func (c callComparison) run(ctx context.Context, v variant, p plan) error {
 	p.Sealed = v.sealed
 	name := fmt.Sprintf("%d nodes, %v", p.Size, variant{p.Library, p.Sealed})
