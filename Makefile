@@ -36,13 +36,16 @@ RELEASED_NAMES := ./admin ./cmd/hearsay ./config ./internal/compat ./status
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: modules help run test test-sequential test-concurrent net-test doctor-test fleet ci generate fresh fmt vet lint tidy vuln cross otel grpc prom protoactor go-get tag fuzz fuzz-long deploy-check schemas holders mechanisms bench quic-peers largest compare compare-cluster compare-calls large-clusters compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
+.PHONY: modules help run run-actors test test-sequential test-concurrent net-test doctor-test fleet ci generate fresh fmt vet lint tidy vuln cross otel grpc prom protoactor go-get tag fuzz fuzz-long deploy-check schemas holders mechanisms bench quic-peers largest compare compare-cluster compare-calls large-clusters compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
 
 run: ## run the five-node example; TRANSPORT=udp (default), quic or memory; V=1 shows events
 	$(GO) run ./examples/$(TRANSPORT) $(if $(V),-v)
+
+run-actors: ## run virtual actors of protoactor-go in three processes, with HTTP in front
+	cd protoactor && $(GO) run ./example
 
 test: test-sequential test-concurrent ## run all tests in random order
 

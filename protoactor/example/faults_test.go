@@ -1,0 +1,152 @@
+//go:build unix
+
+package main
+
+import (
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// maxOverlap is how long an actor may be active twice while the members have the same topology.
+const maxOverlap = time.Second
+
+func TestActorsSurviveFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs and disturbs processes for half a minute")
+	}
+	t.Parallel()
+	var scenarios sync.WaitGroup // not t.Parallel, which runs only as many as there are cores: they mostly wait
+	for _, s := range []struct {
+		name  string
+		run   func(*world)
+		probe time.Duration
+	}{
+		{"crash", crash, time.Second}, {"leave", leave, time.Second}, {"pause", pause, time.Second},
+		{"split", split, 300 * time.Millisecond}, // a member that was cut off delays its return by 30 intervals
+	} {
+		scenarios.Go(func() {
+			t.Run(s.name, func(t *testing.T) {
+				w := newWorld(t, s.probe)
+				s.run(w)
+				w.checkOverlaps()
+			})
+		})
+	}
+	scenarios.Wait()
+}
+
+func crash(w *world) {
+	p, _ := w.busiest()
+	w.fault("kill -9", func() { w.kill(p) })
+	w.comeback("restart after kill -9", p.id, func() { w.start(p.id) })
+}
+
+func leave(w *world) {
+	p, _ := w.busiest()
+	w.fault("leave", func() { w.leave(p) })
+	w.comeback("restart after leave", p.id, func() { w.start(p.id) })
+}
+
+func pause(w *world) {
+	p, others := w.busiest()
+	w.must(p.Process.Signal(syscall.SIGSTOP))
+	over := time.After(12 * time.Second)
+	w.awaitActors(others, 0)
+	<-over
+	w.comeback("pause of 12 s", p.id, func() { w.must(p.Process.Signal(syscall.SIGCONT)) })
+}
+
+func split(w *world) {
+	p, others := w.busiest()
+	w.cutOff(p, others...)
+	for _, other := range others {
+		w.cutOff(other, p)
+	}
+	w.awaitActors(others, 0)
+	w.awaitActors([]*process{p}, 0) // each side runs all actors
+	w.comeback("split and heal", p.id, func() {
+		for _, p := range w.members {
+			w.cutOff(p)
+		}
+	})
+}
+
+// fault is a step of a scenario. It ends when all actors answer again.
+type fault struct {
+	name               string
+	begin, agreed, end time.Time
+	// answering is when the last actor has answered at the last member, to a request after the agreement.
+	answering time.Time
+}
+
+// fault takes a step, and waits until all actors answer at all members, for long enough to see an overlap that lasts.
+func (w *world) fault(name string, step func()) fault {
+	f := fault{name: name, begin: time.Now()}
+	step()
+	f.agreed = w.awaitActors(w.members, 2*maxOverlap)
+	f.end = time.Now()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, p := range w.members {
+		for _, answers := range p.answers {
+			first := slices.IndexFunc(answers, func(a answer) bool { return !a.asked.Before(f.agreed) })
+			f.answering = later(f.answering, answers[first].answered)
+		}
+	}
+	w.faults = append(w.faults, f)
+	return f
+}
+
+// comeback is a fault in which a member returns. Others have run its actors, so their memory is outdated. Until the
+// member has heard of that, it cannot know.
+func (w *world) comeback(name, id string, step func()) {
+	f := w.fault(name, step)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var outdated []answer
+	var lastOutdated time.Time
+	for _, p := range w.members {
+		for _, a := range slices.Concat(p.answers[:]...) {
+			if a.Member != id || !a.Since.Before(f.begin) {
+				continue
+			}
+			if lastOutdated = later(lastOutdated, a.answered); a.asked.After(f.agreed) {
+				outdated = append(outdated, a)
+			}
+		}
+	}
+	if len(outdated) > 0 {
+		w.Errorf("%s: %d answers after the return have memory from before, such as %+v", name, len(outdated), outdated[0].counter)
+	} else if lastOutdated.After(f.begin) {
+		w.Logf("%s: the member has answered with old memory for %v, until it heard of its death", name, round(lastOutdated.Sub(f.begin)))
+	}
+}
+
+// checkOverlaps ends all members, so that the events are complete, and finds the longest overlap of each fault.
+func (w *world) checkOverlaps() {
+	w.leave(slices.Clone(w.members)...)
+	all, agreed := overlaps(w.events)
+	var previous time.Time
+	for _, f := range w.faults {
+		longest := func(overlaps []overlap) (longest overlap) {
+			for _, o := range overlaps {
+				if o.begin.After(previous) && !o.begin.After(f.end) && o.length() > longest.length() {
+					longest = o
+				}
+			}
+			return longest
+		}
+		o := longest(agreed)
+		w.Logf("%s: the views agree after %v, all actors answer after %v; longest overlap %v, with equal views %v", f.name,
+			round(f.agreed.Sub(f.begin)), round(f.answering.Sub(f.begin)), round(longest(all).length()), round(o.length()))
+		if o.length() > maxOverlap {
+			w.Errorf("%s: %s is active twice for %v from %v on, although the views agree", f.name, o.name, round(o.length()), o.begin)
+		}
+		previous = f.end
+	}
+}
+
+func round(d time.Duration) time.Duration { return d.Round(time.Millisecond) }

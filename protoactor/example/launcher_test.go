@@ -1,0 +1,85 @@
+//go:build unix
+
+package main
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func TestLauncherStartsAndEndsThreeMembers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs processes for several seconds")
+	}
+	t.Parallel()
+	launcher := command(t, "main")
+	launcher.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	var log strings.Builder
+	launcher.Stderr = &log
+	output, err := launcher.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := launcher.Start(); err != nil {
+		t.Fatal(err)
+	}
+	killAll := func() { _ = syscall.Kill(-launcher.Process.Pid, syscall.SIGKILL) }
+	defer time.AfterFunc(patience, killAll).Stop()
+	defer func() {
+		if t.Failed() {
+			killAll()
+			_ = launcher.Wait()
+			t.Log(log.String())
+		}
+	}()
+
+	var children []child
+	var urls []string
+	lines := bufio.NewScanner(output)
+	for lines.Scan() && !strings.HasPrefix(lines.Text(), "Ctrl-C") {
+		var c child
+		if _, err := fmt.Sscanf(lines.Text(), "%s is process %d at %s", &c.id, &c.pid, &c.url); err == nil {
+			children = append(children, c)
+		} else if _, url, ok := strings.Cut(lines.Text(), "curl -X POST "); ok {
+			urls = append(urls, url)
+		}
+	}
+	if len(children) != 3 || len(urls) != 2 {
+		t.Fatalf("the launcher has printed the members %v and the URLs %v", children, urls)
+	}
+	// On a busy machine, the last member may still take over the counter.
+	for limit := time.Now().Add(patience); ; {
+		first, err1 := count(t.Context(), http.DefaultClient, urls[0])
+		second, err2 := count(t.Context(), http.DefaultClient, urls[1])
+		if err1 == nil && err2 == nil && second.Count == first.Count+1 {
+			break
+		} else if time.Now().After(limit) {
+			t.Fatalf("got %+v (%v), and then %+v (%v)", first, err1, second, err2)
+		}
+	}
+	if _, err := count(t.Context(), http.DefaultClient, urls[0]+"%ff"); err == nil || !strings.HasPrefix(err.Error(), "400") {
+		t.Errorf("a name that is not UTF-8: %v", err)
+	}
+
+	if err := launcher.Process.Signal(syscall.SIGINT); err != nil { // only the launcher, which must pass it on
+		t.Fatal(err)
+	}
+	var rest string
+	for lines.Scan() {
+		rest += lines.Text() + "\n"
+	}
+	if err := launcher.Wait(); err != nil || strings.Count(rest, "has ended: exit status 0") != 3 {
+		t.Errorf("the launcher has ended with %v, after:%s", err, rest)
+	}
+	for _, c := range children {
+		if err := syscall.Kill(c.pid, 0); !errors.Is(err, syscall.ESRCH) {
+			t.Errorf("%s outlives the launcher", c.id)
+		}
+	}
+}
