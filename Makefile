@@ -36,7 +36,7 @@ RELEASED_NAMES := ./admin ./cmd/hearsay ./config ./internal/compat ./status
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: modules help run run-actors test test-sequential test-concurrent net-test doctor-test fleet ci generate fresh fmt vet lint tidy vuln cross otel grpc prom protoactor go-get tag fuzz fuzz-long deploy-check schemas holders mechanisms bench quic-peers largest compare compare-cluster compare-calls large-clusters compare-ring compat compat-record build release-archives sim-report sim-page page-test config-docs clean
+.PHONY: modules help run run-actors test test-sequential test-concurrent net-test doctor-test fleet ci generate fresh fmt vet lint tidy vuln cross otel grpc prom protoactor protoactor-upstream go-get tag fuzz fuzz-long deploy-check schemas holders mechanisms bench quic-peers largest compare compare-cluster compare-calls large-clusters compare-ring compare-providers compat compat-record build release-archives sim-report sim-page page-test config-docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-16s %s\n", $$1, $$2 }'
@@ -120,6 +120,9 @@ prom: ## vet, lint and test hearsayprom, which is a separate module
 protoactor: ## vet, lint and test the provider for protoactor-go, which is a separate module
 	cd protoactor && $(GO) mod tidy -diff && $(GO) vet ./... && $(STATICCHECK) ./... && $(GO) test -shuffle=on ./...
 
+protoactor-upstream: ## run the tests of protoactor-go that take a provider with that of hearsay; takes 2 minutes
+	@GO=$(GO) .ci/protoactor-upstream
+
 fuzz: ## fuzz every target for FUZZTIME (5s), except those in generated files
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) .ci/fuzz
 
@@ -164,6 +167,9 @@ large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; 
 
 compare-ring: ## compare the traffic of package placement with the hash ring of Mimir and Loki; takes 5 minutes
 	cd internal/compare/ring && $(GO) run .
+
+compare-providers: ## compare the provider for protoactor-go with automanaged and etcd; takes 2 minutes
+	cd internal/compare/providers && $(GO) run .
 
 compat: ## upgrade and downgrade clusters between the released version and this one; needs the history of git
 	@GO=$(GO) RELEASED=$(RELEASED) .ci/compat
