@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -30,7 +31,8 @@ var _ cluster.ClusterProvider = (*Provider)(nil)
 // New returns a provider with the members of a node. The node can serve other purposes, too, and the provider does
 // not end it: call Node.Leave after Cluster.Shutdown.
 //
-// Cluster.StartMember and StartClient panic with the errors of a provider.
+// The provider switches off Config.HeartbeatExpiration. Cluster.StartMember and StartClient panic with the errors of a
+// provider.
 func New(node *hearsay.Node) *Provider { return &Provider{node: node} }
 
 // StartMember publishes the actor system, and follows those of all members. It waits up to 30 s until the node has
@@ -50,6 +52,9 @@ func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
 	case p.stop != nil:
 		return errors.New("protoactor: the provider has been started before: call protoactor.New for each cluster.Cluster")
 	}
+	// Only hearsay decides who is dead. A member would block all others after its own long pause, and their next IDs
+	// would end its connections to them, with the requests in these.
+	c.Config.HeartbeatExpiration = math.MaxInt64
 	if err := system.Join(p.node, c.Config.Name); err != nil {
 		return fmt.Errorf("protoactor: %w", err)
 	}

@@ -83,6 +83,25 @@ func TestReturnThatTheRosterHasSkippedStopsTheActors(t *testing.T) {
 	}
 }
 
+// After a long pause, all heartbeats that a member has are old.
+func TestOldHeartbeatBlocksNoMember(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.prepare(w.node(1), cluster.WithHeartbeatExpiration(time.Nanosecond)), w.prepare(w.node(2))
+	a.StartMember()
+	b.StartMember()
+	var first int64
+	w.await("a has looked at heartbeats of b", func() bool {
+		heartbeats, _ := a.Gossip.GetState(cluster.HeartbeatKey)
+		if first == 0 && heartbeats[b.ActorSystem.ID] != nil {
+			first = heartbeats[a.ActorSystem.ID].GetSequenceNumber()
+		}
+		return first > 0 && heartbeats[a.ActorSystem.ID].GetSequenceNumber() > first+2
+	})
+	if blocked := a.GetBlockedMembers(); blocked.Size() > 0 {
+		t.Errorf("live members are blocked: %v", blocked.ToSlice())
+	}
+}
+
 func TestUnhealthyMemberHasNoActors(t *testing.T) {
 	w := newWorld(t)
 	all := w.members(2)
