@@ -16,5 +16,8 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -schema examples/cache/schema -out examples/cache/gen
 //go:generate go run ./cmd/hearsay-gen -schema examples/calls/schema -out examples/calls/gen
 
+// The replicated state of the gateway in the module protoactor.
+//go:generate go run ./cmd/hearsay-gen -schema protoactor/gateway/schema -out protoactor/gateway/internal/gen -tests=false
+
 //go:generate go tool mockgen -source=transport/transport.go -destination=gen/mocks/mocktransport/transport.go -package=mocktransport
 //go:generate go tool mockgen -source=gossiper/interfaces.go -destination=gen/mocks/mockgossiper/interfaces.go -package=mockgossiper

@@ -1,0 +1,47 @@
+package gateway
+
+import (
+	"crypto/tls"
+	"errors"
+)
+
+// Config is the configuration of a gateway.
+type Config struct {
+	// Cluster is the name that the actor systems pass to cluster.Configure.
+	Cluster string
+	// Listen is the host and TCP port on which the gateway listens. With port 0, the system chooses one.
+	Listen string
+	// Advertise is the host and port to which actor systems connect. The default is the address of the listener.
+	Advertise string
+	// TLS is for the connections in both directions, and is required. It needs a certificate for client and server
+	// authentication, RootCAs, ClientCAs, and ClientAuth tls.RequireAndVerifyClientCert. Without a ServerName, the
+	// certificate of each actor system must have the host of its address.
+	TLS *tls.Config
+}
+
+// check returns all problems of the configuration, joined.
+func (c Config) check() error {
+	var problems []error
+	require := func(isSo bool, problem string) {
+		if !isSo {
+			problems = append(problems, errors.New(problem))
+		}
+	}
+	require(c.Cluster != "", "Config.Cluster is empty: give the name that the actor systems pass to cluster.Configure")
+	require(c.Listen != "", `Config.Listen is empty: give a host and a port, such as "10.0.0.7:8080"`)
+	require(c.TLS != nil, "Config.TLS is nil, and the gossip of protoactor-go believes everybody: set it for mutual TLS, and give "+
+		"the actor systems the same with remote.WithServerOptions and remote.WithDialOptions")
+	if t := c.TLS; t != nil {
+		require(len(t.Certificates) > 0 || t.GetCertificate != nil && t.GetClientCertificate != nil,
+			"Config.TLS has no certificate: set Certificates, or both GetCertificate and GetClientCertificate")
+		require(t.ClientAuth == tls.RequireAndVerifyClientCert,
+			"Config.TLS does not verify clients: set ClientAuth to tls.RequireAndVerifyClientCert")
+		require(!t.InsecureSkipVerify,
+			"Config.TLS does not verify servers: remove InsecureSkipVerify, and set ServerName if certificates lack the hosts")
+		require(t.RootCAs != nil && t.ClientCAs != nil,
+			"Config.TLS trusts all public authorities: set RootCAs and ClientCAs to the authority of the cluster")
+		require(t.GetConfigForClient == nil,
+			"Config.TLS has GetConfigForClient, which can switch verification off: use GetCertificate to change certificates")
+	}
+	return errors.Join(problems...)
+}
