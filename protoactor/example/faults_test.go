@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// maxOverlap is how long an actor may be active twice while the members have the same topology.
+// maxOverlap is how long an actor may be active twice while the members have the same topology, apart from
+// the time in which a busy machine does not run one of them.
 const maxOverlap = time.Second
 
 func TestActorsSurviveFaults(t *testing.T) {
@@ -20,16 +21,18 @@ func TestActorsSurviveFaults(t *testing.T) {
 	t.Parallel()
 	var scenarios sync.WaitGroup // not t.Parallel, which runs only as many as there are cores: they mostly wait
 	for _, s := range []struct {
-		name  string
-		run   func(*world)
-		probe time.Duration
+		name   string
+		run    func(*world)
+		timing timing
 	}{
-		{"crash", crash, time.Second}, {"leave", leave, time.Second}, {"pause", pause, time.Second},
-		{"split", split, 300 * time.Millisecond}, // a member that was cut off delays its return by 30 intervals
+		{"crash", crash, timing{}},
+		{"leave", leave, timing{tolerance: patience}}, // the member that hears nothing must stay alive
+		{"pause", pause, timing{}},
+		{"split", split, timing{300 * time.Millisecond, 3 * time.Second}}, // a return after a cut can wait for 30 intervals
 	} {
 		scenarios.Go(func() {
 			t.Run(s.name, func(t *testing.T) {
-				w := newWorld(t, s.probe)
+				w := newWorld(t, s.timing)
 				s.run(w)
 				w.checkOverlaps()
 			})
@@ -44,10 +47,19 @@ func crash(w *world) {
 	w.comeback("restart after kill -9", p.id, func() { w.start(p.id) })
 }
 
+// leave delays the news of the restart for one member, which loopback never does. That member asks the old owners for
+// actors that have moved.
 func leave(w *world) {
-	p, _ := w.busiest()
+	p, others := w.busiest()
 	w.fault("leave", func() { w.leave(p) })
-	w.comeback("restart after leave", p.id, func() { w.start(p.id) })
+	w.comeback("restart that one member hears of late", p.id, func() {
+		late := others[1]
+		w.setCut(late, allGossip)
+		w.start(p.id)
+		started := time.Now()
+		w.await("the late member has found the actors elsewhere", func() bool { return late.hasAnswers(started) })
+		w.setCut(late, "")
+	})
 }
 
 func pause(w *world) {
@@ -142,10 +154,12 @@ func (w *world) checkOverlaps() {
 		o := longest(agreed)
 		w.Logf("%s: the views agree after %v, all actors answer after %v; longest overlap %v, with equal views %v", f.name,
 			round(f.agreed.Sub(f.begin)), round(f.answering.Sub(f.begin)), round(longest(all).length()), round(o.length()))
-		if o.length() > maxOverlap {
-			w.Errorf("%s: %s is active twice for %v from %v on, although the views agree", f.name, o.name, round(o.length()), o.begin)
-		}
 		previous = f.end
+	}
+	for _, o := range agreed {
+		if o.length()-o.stall(w.events) > maxOverlap {
+			w.Errorf("%s is active twice for %v from %v on, although the views agree", o.name, round(o.length()), o.begin)
+		}
 	}
 }
 

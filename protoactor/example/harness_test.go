@@ -36,13 +36,15 @@ type world struct {
 	// members are the processes that have not been ended.
 	members []*process
 	faults  []fault
-	// probe is the probe interval of the members.
-	probe time.Duration
+	timing  timing
 
 	mu     sync.Mutex
 	events []event
 	log    []string
 }
+
+// timing has ProbeInterval and PauseTolerance of the members. Zero is the default.
+type timing struct{ probe, tolerance time.Duration }
 
 // process is a member. The mutex of its world guards the last three fields.
 type process struct {
@@ -77,8 +79,8 @@ func command(t *testing.T, name string, args ...string) *exec.Cmd {
 }
 
 // newWorld starts three members, and waits until all actors answer.
-func newWorld(t *testing.T, probe time.Duration) *world {
-	w := &world{T: t, probe: probe}
+func newWorld(t *testing.T, timing timing) *world {
+	w := &world{T: t, timing: timing}
 	t.Cleanup(func() {
 		if t.Failed() || *showLogs {
 			t.Log("logs:\n" + strings.Join(w.log, "\n"))
@@ -98,7 +100,8 @@ func (w *world) start(id string) *process {
 	for _, p := range w.members {
 		seeds = append(seeds, p.gossip)
 	}
-	p := &process{Cmd: command(w.T, "member", "-id", id, "-probe", w.probe.String(), "-seeds", strings.Join(seeds, ",")), id: id}
+	p := &process{id: id}
+	p.Cmd = command(w.T, "member", w.timing.probe.String(), w.timing.tolerance.String(), "-id", id, "-seeds", strings.Join(seeds, ","))
 	var err error
 	p.cuts, err = p.StdinPipe()
 	w.must(err)
@@ -143,10 +146,10 @@ func (w *world) read(p *process, log io.Reader) {
 		if e.Msg == topologyChanged {
 			p.view = e
 		}
-		if e.Msg == topologyChanged || e.Name != "" {
+		if e.Msg == topologyChanged || e.Msg == stalled || e.Name != "" {
 			w.events = append(w.events, e)
 		}
-		if e.Name == "" && !strings.Contains(lines.Text(), "sendGossipForMember failed") { // three each second in a fault
+		if e.Name == "" {
 			w.log = append(w.log, p.id+": "+lines.Text())
 		}
 		w.mu.Unlock()
@@ -217,8 +220,8 @@ func (w *world) await(what string, isSo func() bool) {
 	}
 }
 
-// awaitActors waits until some members have exactly each other in their topologies, and have found the same activation
-// of each actor, for a time after that agreement. It returns the time of the agreement.
+// awaitActors waits until some members have exactly each other in their topologies, and all actors have answered at
+// each of them, a time after that agreement. It returns the time of the agreement.
 func (w *world) awaitActors(side []*process, after time.Duration) (agreed time.Time) {
 	w.Helper()
 	var addresses []string
@@ -233,16 +236,19 @@ func (w *world) awaitActors(side []*process, after time.Duration) (agreed time.T
 			}
 			agreed = later(agreed, p.view.Time)
 		}
-		for i := range actors {
-			for _, p := range side {
-				if a := p.last(i); a.asked.Before(agreed.Add(after)) || !a.Since.Equal(side[0].last(i).Since) {
-					return false
-				}
-			}
-		}
-		return true
+		return !slices.ContainsFunc(side, func(p *process) bool { return !p.hasAnswers(agreed.Add(after)) })
 	})
 	return agreed
+}
+
+// hasAnswers reports whether all actors have answered at a member, to requests after a time.
+func (p *process) hasAnswers(after time.Time) bool {
+	for i := range actors {
+		if p.last(i).asked.Before(after) {
+			return false
+		}
+	}
+	return true
 }
 
 func later(a, b time.Time) time.Time {
@@ -323,6 +329,10 @@ func (w *world) cutOff(p *process, others ...*process) {
 	for _, other := range others {
 		line += " udp/" + other.gossip + " tcp/" + other.address
 	}
-	_, err := fmt.Fprintln(p.cuts, line)
+	w.setCut(p, line)
+}
+
+func (w *world) setCut(p *process, addresses string) {
+	_, err := fmt.Fprintln(p.cuts, addresses)
 	w.must(err)
 }

@@ -11,6 +11,7 @@ const (
 	activated       = "counter activated"
 	stopped         = "counter stopped"
 	topologyChanged = "topology changed"
+	stalled         = "stalled" // the process has not run for Length
 	leaving         = "leaving" // the view of the process no longer counts, but its actors do
 	ended           = "ended"
 )
@@ -21,6 +22,7 @@ type event struct {
 	Msg     string
 	Name    string
 	Members []string
+	Length  time.Duration
 	process int
 }
 
@@ -31,6 +33,18 @@ type overlap struct {
 }
 
 func (o overlap) length() time.Duration { return o.end.Sub(o.begin) }
+
+// stall returns the longest time for which one process has not run during the overlap.
+func (o overlap) stall(events []event) (longest time.Duration) {
+	sums := map[int]time.Duration{}
+	for _, e := range events {
+		if e.Msg == stalled {
+			sums[e.process] += max(0, min(e.Time.Sub(o.begin), o.length())-max(e.Time.Add(-e.Length).Sub(o.begin), 0))
+			longest = max(longest, sums[e.process])
+		}
+	}
+	return longest
+}
 
 // overlaps returns all overlaps in the events of processes that have ended, and those parts of them in which all members
 // have the same topology.
@@ -106,5 +120,9 @@ func TestOverlapsAreFound(t *testing.T) {
 	}
 	if want := []overlap{{"x", second(6), second(8)}, {"x", second(9), second(10)}}; !slices.Equal(agreed, want) {
 		t.Errorf("agreed: got %v, want %v", agreed, want)
+	}
+	stalls := []event{{Time: second(4), Msg: stalled, Length: 3 * time.Second}, {Time: second(20), Msg: stalled, Length: time.Second}}
+	if got := all[0].stall(stalls); got != time.Second {
+		t.Errorf("stall: got %v, want 1s", got)
 	}
 }

@@ -49,11 +49,11 @@ Count at one member, and go on at another. The answer names the member with the 
     curl -X POST %[1]s/counters/alice
     curl -X POST %[2]s/counters/alice
 
-Disturb %[4]s, and count again:
+Disturb %[4]s with a pause, a leave or a crash, and count again:
 
-    kill -STOP %[3]d; sleep 12; kill -CONT %[3]d   # a pause
-    kill %[3]d                                    # a leave
-    kill -9 %[3]d                                 # a crash
+    kill -STOP %[3]d; sleep 12; kill -CONT %[3]d
+    kill %[3]d
+    kill -9 %[3]d
 
 Start it again at new ports, in the folder protoactor:
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -42,12 +41,11 @@ type member struct {
 // newMember reads the flags of a member. All its ports are on loopback: between hosts, give udp.Config a KeyFile, and
 // the remote TLS.
 func newMember(args []string) *member {
-	m := &member{node: hearsay.Config{Cluster: "actors", PauseTolerance: 3 * time.Second}, remote: remote.Configure("127.0.0.1", 0)}
+	m := &member{node: hearsay.Config{Cluster: "actors"}, remote: remote.Configure("127.0.0.1", 0)}
 	m.node.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
 	flags := flag.NewFlagSet("member", flag.ExitOnError)
 	flags.StringVar(&m.node.NodeID, "id", "", "name of this member, the same after a restart")
 	flags.StringVar(&m.http, "http", "127.0.0.1:0", "address for HTTP")
-	flags.DurationVar(&m.node.ProbeInterval, "probe", time.Second, "probe interval; a shorter one lets a member that was cut off return sooner")
 	seeds := flags.String("seeds", "", "gossip addresses of other members, with commas; none starts a new cluster")
 	_ = flags.Parse(args) // it exits
 	m.node.Seeds = strings.FieldsFunc(*seeds, func(r rune) bool { return r == ',' })
@@ -71,7 +69,7 @@ func (m *member) run(ctx context.Context) error {
 	}
 
 	system := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
-		return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
 	}))
 	system.EventStream.Subscribe(logTopology)
 	counters := cluster.NewKind(counterKind, actor.PropsFromProducer(func() actor.Actor { return &counter{Member: node.ID()} }))
@@ -92,7 +90,10 @@ func (m *member) run(ctx context.Context) error {
 		defer cancel()
 		err := web.Shutdown(ctx) // first, because its requests need the cluster
 		c.Shutdown(true)
-		return errors.Join(err, node.Leave(ctx))
+		if err := node.Leave(ctx); err != nil { // no failure: if all stop at once, none may be there to confirm
+			slog.Warn("leave not confirmed", "error", err)
+		}
+		return err
 	case <-node.Done():
 		return node.Err()
 	}

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -29,7 +30,10 @@ func TestMain(m *testing.M) {
 	case "main":
 		main()
 	case "member":
-		if err := runWithCut(newMember(os.Args[1:])); err != nil {
+		example := newMember(os.Args[3:])
+		example.node.ProbeInterval, _ = time.ParseDuration(os.Args[1]) // world.start has written them
+		example.node.PauseTolerance, _ = time.ParseDuration(os.Args[2])
+		if err := runWithCut(example); err != nil {
 			log.Fatal(err)
 		}
 	default:
@@ -54,18 +58,33 @@ func runWithCut(m *member) error {
 		}
 		stop()
 	}()
+	go logStalls()
 	m.node.Logger = slog.Default()
 	m.node.Transport = udp.Config{Conn: cutSocket{socket, c}, Insecure: true}
 	m.remote.DialOptions = append(m.remote.DialOptions, grpc.WithContextDialer(c.dial))
 	return m.run(ctx)
 }
 
-// cut is one side of a split. Gossip to the other side is lost. The connections of the actor system stall without an
+// logStalls logs the times in which the process does not run.
+func logStalls() {
+	last := time.Now()
+	for range time.Tick(20 * time.Millisecond) {
+		if length := time.Since(last); length > 150*time.Millisecond {
+			slog.Info(stalled, "length", length)
+		}
+		last = time.Now()
+	}
+}
+
+// cut is one side of a split. Gossip with the other side is lost. The connections of the actor system stall without an
 // error, and continue after the heal, as those of TCP do, but without its delay for retransmissions. HTTP is not cut.
 type cut struct {
 	changed   *sync.Cond
 	addresses []string // with their network: "udp/127.0.0.1:7946"
 }
+
+// allGossip stands for the gossip addresses of all members.
+const allGossip = "udp/*"
 
 func (c *cut) set(addresses []string) {
 	c.changed.L.Lock()
@@ -77,7 +96,7 @@ func (c *cut) set(addresses []string) {
 func (c *cut) drops(address string) bool {
 	c.changed.L.Lock()
 	defer c.changed.L.Unlock()
-	return slices.Contains(c.addresses, "udp/"+address)
+	return slices.Contains(c.addresses, "udp/"+address) || slices.Contains(c.addresses, allGossip)
 }
 
 // stall returns when an address is reachable.
@@ -101,6 +120,14 @@ func (c *cut) dial(ctx context.Context, address string) (net.Conn, error) {
 type cutSocket struct {
 	net.PacketConn
 	cut *cut
+}
+
+func (s cutSocket) ReadFrom(p []byte) (int, net.Addr, error) {
+	for {
+		if n, from, err := s.PacketConn.ReadFrom(p); err != nil || !s.cut.drops(from.String()) {
+			return n, from, err
+		}
+	}
 }
 
 func (s cutSocket) WriteTo(p []byte, to net.Addr) (int, error) {
