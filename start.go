@@ -375,6 +375,7 @@ func (n *Node) publishCounters() {
 		n.generation.Store(uint64(generation))
 		n.file.changed()
 	}
+	n.missesLastRun.Store(n.coordinator.MissesLastRun())
 	stats := n.coordinator.Stats()
 	n.mu.Lock()
 	n.stats = stats

@@ -203,7 +203,8 @@ func (n *Node) keepState() {
 		latest := written
 		latest.Counter = max(written.Counter, n.Generation().Counter())
 		// When a whole cluster stops, a node remembers those that have left just before it.
-		if peers := membership.RejoinAddresses(n.View()); len(peers) > 0 && (isDue || len(peers) >= len(written.Peers)) {
+		mayShrink := isDue && !n.missesLastRun.Load()
+		if peers := membership.RejoinAddresses(n.View()); len(peers) > 0 && (mayShrink || len(peers) >= len(written.Peers)) {
 			latest.Peers = peers
 		}
 		knownDead := deadIn(n.View())

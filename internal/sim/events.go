@@ -28,6 +28,7 @@ func (p *process) publish(event membership.Event) {
 	case membership.TopologyUpdated:
 		line.word("topology").number("version", e.View.Version).number("live", uint64(e.View.Len())).
 			hex("hash", e.View.Hash).number("changed", uint64(len(e.Changed)))
+		n.file.note(p, e.View)
 		c.monitor.published(p, e)
 	case membership.MemberStatusChanged:
 		line.word("status").word(e.Member.ID).word(e.From.String()).word(e.Member.Status.String()).
