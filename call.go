@@ -24,7 +24,7 @@ var (
 	// ErrTooLarge: the request has more than MaxCallBytes.
 	ErrTooLarge = membership.ErrCallTooLarge
 	// ErrNotCalled matches besides the cause if it is certain that the handler has not run, and will not. After
-	// all other errors it may have. Test the error of a single Answer: that of a whole call matches if one does.
+	// all other errors it may have. The error of a whole call matches only if that of each answer does.
 	ErrNotCalled = methods.ErrNotCalled
 	// ErrHandled: the node already has a handler for the method.
 	ErrHandled = methods.ErrHandled

@@ -63,7 +63,7 @@ func (m Method[Request, Response]) Name() string { return m.name }
 // Handle makes a node handle the calls of the method. Call it right after [Start]: other members can call the node
 // as soon as it has joined, and wait for a missing handler only in its first second.
 //
-// Each call runs on a goroutine of its own, up to 256 of other members at a time; further callers wait. The
+// Each call runs on a goroutine of its own, up to 256 of other members at a time; further calls wait. The
 // context has the deadline of the caller and its [CallerID], and ends with the node. A nil response is an empty one.
 // An error or a panic becomes a [HandlerError] at the caller, and a panic is logged, too. The handler may call all
 // methods of the node. After Leave or Close, the caller gets [ErrGone].
@@ -104,14 +104,14 @@ func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, req
 	return m.decode(node.CallAll(ctx, m.name, m.encode(request)))
 }
 
-// CallEach calls the method on some members at the same time, and returns one answer for each, in their order. A nil
-// request is an empty one. A node that has not joined waits for that first.
+// CallEach calls the method on some members at the same time, and returns one answer for each, in their order. An ID
+// that is repeated counts once. A nil request is an empty one. A node that has not joined waits for that first.
 //
 // It returns when each member has answered or is gone, or when ctx ends. Without a deadline it also gives up on
 // a live member that gives no sign for 10 probe intervals. A handler that runs is a sign.
 //
-// The error is nil if all handlers have returned without one. Otherwise it names the members, and matches the
-// errors of all answers: [ErrGone], [ErrNoAnswer] with the cause of ctx, [ErrNoHandler] or a [HandlerError]. If the call
+// The error is nil if all answers have a response. Otherwise it names the members, and matches the errors of all answers:
+// [ErrGone], [ErrNoAnswer] with the cause of ctx, [ErrNoHandler], a [HandlerError], or that of the decoder. If the call
 // cannot begin there are no answers, and the error matches [ErrNotCalled] and one of [ErrTooLarge], [ErrObserver], [ErrClosed]
 // and the cause of ctx. So the answers are valid also with an error:
 //

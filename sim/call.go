@@ -12,7 +12,8 @@ import (
 )
 
 // HandleCalls adds the handler of a method until the process ends, as the method of hearsay.Node does. Call it, or
-// hearsay.Method.Handle, in Options.Main. Each call runs as a function of Node.Go, so the handler can wait.
+// hearsay.Method.Handle, in Options.Main. Each call runs as a function of Node.Go, so the handler can wait, and a
+// panic ends the run.
 func (n *Node) HandleCalls(method hearsay.Signature, handler hearsay.Handler) error {
 	if n.Observer() {
 		return fmt.Errorf("sim: %v: handle %q: %w", n, method.Name, hearsay.ErrObserver)
@@ -27,7 +28,12 @@ func (p *process) Called(job *methods.Job, answer func()) {
 		if timeout, ok := job.Timeout(); ok {
 			ctx = p.node.Context(timeout)
 		}
-		job.Run(ctx, func(error) { answer() })
+		job.Run(ctx, func(problem error) {
+			if c := p.node.cluster; problem != nil && !p.hasCrashed {
+				c.end(c.ruleFailure("panic", problem))
+			}
+			answer()
+		})
 	})
 }
 

@@ -104,3 +104,13 @@ func TestCallsOfNodesThatCannotWait(t *testing.T) {
 		t.Errorf("during the crash: %v; after it: %v", crashing, crashed)
 	}
 }
+
+func TestPanicOfHandlerEndsTheRun(t *testing.T) {
+	c := start(t, sim.Options{Nodes: 2, Seed: 4, Main: func(n *sim.Node) error {
+		return work.Handle(n, func(context.Context, *wire.Int64Value) (*wire.StringValue, error) { panic("ouch") })
+	}})
+	_, err := work.Call(t.Context(), c.Node("n0"), "n1", nil)
+	if failure, ok := errors.AsType[*sim.Failure](err); !ok || failure.Rule != "panic" || !strings.Contains(err.Error(), "call_test.go") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -92,7 +92,7 @@ var protocolFamilies = []family{
 		func(s *hearsay.Stats) uint64 { return s.Membership.OutboundDropped }),
 	newGauge("open_calls", "Answers for which the calls of this node wait.",
 		func(s *snapshot) float64 { return float64(s.stats.Membership.OpenCalls) }),
-	newGauge("running_handlers", "Calls of other members that this node handles at present, at most 256.",
+	newGauge("running_handlers", "Calls of other members that this node handles at present.",
 		func(s *snapshot) float64 { return float64(s.stats.Membership.RunningHandlers) }),
 	newGauge("waiting_updates", "Updates that wait for a gossip round.",
 		func(s *snapshot) float64 { return float64(s.stats.Membership.WaitingUpdates) }),

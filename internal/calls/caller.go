@@ -64,13 +64,13 @@ type peer struct {
 	Process
 	// slots has the deliveries that have begun, and nil in free places.
 	slots []*delivery
-	// In this order, the peer gets exchanges that are due again, further pieces, and new calls. All three
-	// queues can have elements that are over.
-	repeats            []*exchange
-	transfers, waiting []*delivery
-	open, flying       int
-	hasTurn            bool
-	isUnsupported      bool
+	// The peer gets exchanges that are due again, further pieces, and new calls. All three queues can have
+	// elements that are over.
+	repeats             []*exchange
+	transfers, waiting  []*delivery
+	open, flying        int
+	hasTurn, isCallNext bool
+	isUnsupported       bool
 
 	progress progress
 	// timeouts counts those in a row, of which the last was noticed after the send timedOutAt.
@@ -281,11 +281,11 @@ func (c *Caller) serve(now Instant, p *peer) {
 		limit = 1
 	}
 	for sent := 0; p.flying < limit; {
-		if !c.window.hasRoom() || sent > 0 && sent+c.nextBytes(p) > c.cfg.PieceBytes {
+		if !c.window.hasRoom() || sent > 0 && sent+p.nextBytes() > c.cfg.PieceBytes {
 			c.giveTurn(p)
 			return
 		}
-		x := p.next(now)
+		x := p.next(now, c.cfg.PieceBytes)
 		if x == nil {
 			return
 		}
@@ -293,30 +293,49 @@ func (c *Caller) serve(now Instant, p *peer) {
 	}
 }
 
-// nextBytes guesses the size of the next message to a peer.
-func (c *Caller) nextBytes(p *peer) int {
+// nextBytes returns the size of the next new request.
+func (p *peer) nextBytes() int {
 	if len(p.waiting) == 0 {
 		return 0
 	}
 	return len(p.waiting[0].call.request)
 }
 
-// next returns the exchange to send, or nil.
-func (p *peer) next(now Instant) *exchange {
+// next returns the exchange to send, or nil. Repetitions come first, unless the peer is silent: then they may be what
+// it does not answer. Small new calls alternate with the pieces of large ones. Large new calls wait for these.
+func (p *peer) next(now Instant, pieceBytes int) *exchange {
+	for len(p.waiting) > 0 && p.waiting[0].isOver() {
+		pop(&p.waiting)
+	}
+	if p.timeouts > 0 {
+		if x := p.nextCall(now); x != nil {
+			return x
+		}
+	}
 	for len(p.repeats) > 0 {
 		if x := pop(&p.repeats); x.state == due {
 			return x
 		}
 	}
-	for ; len(p.transfers) > 0; pop(&p.transfers) {
-		if d := p.transfers[0]; d.next < d.end {
-			d.next++
+	if p.isCallNext = !p.isCallNext; p.isCallNext && p.nextBytes() <= pieceBytes {
+		if x := p.nextCall(now); x != nil {
+			return x
+		}
+	}
+	for len(p.transfers) > 0 { // in turn, because the receiver removes a call for which nobody asks
+		if d := pop(&p.transfers); d.next < d.end {
+			if d.next++; d.next < d.end {
+				p.transfers = append(p.transfers, d)
+			}
 			return d.begin(d.next - 1)
 		}
 	}
-	for len(p.waiting) > 0 && p.waiting[0].isOver() {
-		pop(&p.waiting)
-	}
+	return p.nextCall(now)
+}
+
+// nextCall puts the first waiting delivery into a slot, and returns its first exchange. It returns nil without one
+// of the two.
+func (p *peer) nextCall(now Instant) *exchange {
 	if len(p.waiting) == 0 {
 		return nil
 	}

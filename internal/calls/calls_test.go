@@ -420,6 +420,81 @@ func TestReceiverReleasesLargeResponsesWhenTheCallIsOver(t *testing.T) {
 	}
 }
 
+// Together, the transfers take longer than a receiver keeps a call for which nobody asks.
+func TestQueuedTransfersLoseNoneAndLetSmallCallsPass(t *testing.T) {
+	for _, requestBytes := range []int{MaxBytes, 10} {
+		w, response := newWorld(1), payloadOf(MaxBytes)
+		w.travel = func(*message) (time.Duration, bool) { return 50 * time.Millisecond, true }
+		w.handle = func(_ uint64, r *Request) {
+			size := 0
+			if len(r.Payload) == 10 {
+				size = MaxBytes
+			}
+			w.receivers[0].Answer(w.now, r, response[:size], false)
+		}
+		for range 20 {
+			w.call(requestBytes, Instant(time.Hour))
+		}
+		w.run(2*period, nil)
+		if took := w.run(time.Minute, w.call(1, never).IsOver); took > 300*time.Millisecond {
+			t.Errorf("a small call has taken %v", took)
+		}
+		if w.run(time.Minute, nil); w.caller.Stats.Failed > 0 || w.caller.Stats.Open > 0 {
+			t.Errorf("requests of %d bytes: %+v", requestBytes, w.caller.Stats)
+		}
+	}
+}
+
+func TestTransferThatTheReceiverHasForgottenEnds(t *testing.T) {
+	w := newWorld(1)
+	w.handle = func(_ uint64, r *Request) { w.receivers[0].Answer(w.now, r, payloadOf(5000), false) }
+	w.travel = func(*message) (time.Duration, bool) {
+		return time.Millisecond, w.now < Instant(2*time.Millisecond) || w.now > Instant(15*period)
+	}
+	call := w.call(10, Instant(time.Hour))
+	w.run(20*period, call.IsOver)
+	wantOutcomes(t, call, Lost)
+}
+
+func TestCallsThatAreNeverAnsweredBlockNoOthers(t *testing.T) {
+	w := newWorld(1)
+	w.travel = func(m *message) (time.Duration, bool) { return time.Millisecond, len(m.Message.Payload) < 500 }
+	for range 30 {
+		w.call(900, Instant(time.Hour))
+	}
+	w.run(20*period, nil)
+	small := w.call(10, never)
+	w.run(2*period, small.IsOver)
+	wantOutcomes(t, small, Done)
+}
+
+func TestCallerWithoutAPlaceGetsOneOfAFullReceiver(t *testing.T) {
+	r := newReceiver()
+	for i := range uint32(MaxRunning) {
+		r.Receive(0, self, "", &hearsayv1.AppMessage{Channel: method, Number: 1 + uint64(i), Slot: i})
+	}
+	for i := range uint32(2) {
+		r.Receive(0, Process{Key: 1}, "", &hearsayv1.AppMessage{Channel: method, Number: 1 + uint64(i), Slot: i})
+	}
+	if r.Stats.Running != MaxRunning+1 || r.Stats.Deferred != 1 {
+		t.Errorf("%+v", r.Stats)
+	}
+}
+
+func TestActiveCallerKeepsNoOldAnswers(t *testing.T) {
+	w := newWorld(1)
+	for range 100 {
+		w.call(10, never)
+	}
+	for range 12 {
+		w.run(period, nil)
+		w.call(10, never)
+	}
+	if stored := w.receivers[0].stored; stored > slotBytes+10 {
+		t.Errorf("the receiver keeps %d bytes", stored)
+	}
+}
+
 func TestReceiverLimitsItsMemory(t *testing.T) {
 	r, response := newReceiver(), payloadOf(MaxBytes)
 	for key := range uint64(1000) { // callers that never fetch
@@ -435,7 +510,7 @@ func TestReceiverLimitsItsMemory(t *testing.T) {
 	for key := range uint64(1000) { // callers that never complete their requests
 		r.Receive(0, Process{Key: key}, "", &hearsayv1.AppMessage{Channel: method, Number: 2, LastPiece: 1})
 	}
-	if r.collecting != MaxRunning {
+	if r.collecting != 2*MaxRunning {
 		t.Errorf("%d requests are incomplete", r.collecting)
 	}
 }

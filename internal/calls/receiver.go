@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// MaxRunning is the number of calls that a receiver handles, or collects the pieces of, at the same time.
+	// MaxRunning is the number of calls that a receiver handles, or collects the pieces of, at the same time,
+	// besides the reserve of hasPlace.
 	MaxRunning = 256
 	// maxStoredBytes is the memory for answers from which on a receiver takes no call. Each slot counts
 	// as slotBytes besides its response.
@@ -87,14 +88,16 @@ type Receiver struct {
 // session is what a receiver remembers of a caller.
 type session struct {
 	nonce uint32
-	slots map[uint32]*slot
-	// floor is the highest number of the slots that were removed.
-	floor   uint64
-	askedAt Instant
+	// numbers has that of the latest call in each slot, and slots the call itself until it is removed.
+	numbers []uint64
+	slots   map[uint32]*slot
+	// places is the number of the caller's incomplete requests and running handlers.
+	places int
 }
 
 // slot is the latest call in one of the slots of a caller.
 type slot struct {
+	session       *session
 	index, serial uint32
 	number        uint64
 	// outcome is Received while the request is incomplete.
@@ -107,10 +110,9 @@ type slot struct {
 }
 
 type sign struct {
-	from   Process
-	slot   *slot
-	number uint64
-	dueAt  Instant
+	from  Process
+	slot  *slot
+	dueAt Instant
 }
 
 // NewReceiver returns a receiver without calls.
@@ -123,28 +125,24 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	if m.Slot >= maxSlots || m.Number == 0 {
 		return
 	}
-	caller := r.callers[from.Key]
-	if caller == nil || caller.nonce != from.Nonce {
-		if caller != nil {
-			r.removeSlots(caller)
-		}
-		caller = &session{nonce: from.Nonce}
-		r.callers[from.Key] = caller
-	}
-	caller.askedAt = now
+	caller := r.sessionOf(from)
 	s := caller.slots[m.Slot]
-	if s == nil || s.number < m.Number {
-		if s = r.begin(now, from, caller, m); s == nil {
+	if s != nil && (s.number < m.Number || s.number == m.Number && m.IsOver) {
+		r.remove(s) // the caller has ended that call
+		s = nil
+	}
+	if m.IsOver || s != nil && s.number > m.Number {
+		return
+	}
+	if s == nil {
+		var refusal hearsayv1.CallOutcome
+		if s, refusal = r.begin(now, caller, m); s == nil {
+			r.reply(from, &slot{index: m.Slot, serial: m.Serial, number: m.Number, outcome: refusal}, 0)
 			return
 		}
 	}
-	if s.number > m.Number {
-		return
-	}
 	s.askedAt, s.serial = now, m.Serial
 	switch {
-	case m.IsOver:
-		r.release(s)
 	case s.outcome == hearsayv1.CallOutcomeReceived && m.Channel != 0:
 		r.collect(now, from, id, s, m)
 	case m.Channel != 0:
@@ -154,52 +152,62 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	}
 }
 
-// begin puts a call into its slot. It returns nil, and has answered, if it does not take the call.
-func (r *Receiver) begin(now Instant, from Process, caller *session, m *hearsayv1.AppMessage) *slot {
-	s := caller.slots[m.Slot]
-	if s != nil {
-		r.release(s) // the caller has ended the previous call
+func (r *Receiver) sessionOf(from Process) *session {
+	caller := r.callers[from.Key]
+	if caller != nil && caller.nonce == from.Nonce {
+		return caller
 	}
-	refuse := func(outcome hearsayv1.CallOutcome) *slot {
-		r.reply(from, &slot{index: m.Slot, serial: m.Serial, number: m.Number, outcome: outcome}, 0)
-		return nil
+	if caller != nil {
+		r.forget(from.Key)
 	}
-	if m.IsOver {
-		return nil
-	}
-	if m.Number <= caller.floor || m.Channel == 0 || m.Piece != 0 {
-		return refuse(hearsayv1.CallOutcomeForgotten)
+	caller = &session{nonce: from.Nonce}
+	r.callers[from.Key] = caller
+	return caller
+}
+
+// begin puts a call into its empty slot, or returns nil and the reason.
+func (r *Receiver) begin(now Instant, caller *session, m *hearsayv1.AppMessage) (*slot, hearsayv1.CallOutcome) {
+	if m.Channel == 0 || m.Piece != 0 || int(m.Slot) < len(caller.numbers) && m.Number <= caller.numbers[m.Slot] {
+		return nil, hearsayv1.CallOutcomeForgotten
 	}
 	admission := r.cfg.Admit(m.Channel)
-	if admission == NotYet || r.stored >= maxStoredBytes || admission == Implemented && r.Stats.Running+r.collecting >= MaxRunning {
+	if admission == NotYet || r.stored >= maxStoredBytes || admission == Implemented && !r.hasPlace(caller) {
 		r.Stats.Deferred++
-		return refuse(hearsayv1.CallOutcomeBusy)
-	}
-	if s == nil {
-		if caller.slots == nil {
-			caller.slots = make(map[uint32]*slot)
-		}
-		s = &slot{}
-		caller.slots[m.Slot] = s
-		r.stored += slotBytes
+		return nil, hearsayv1.CallOutcomeBusy
 	}
 	// A duplicate must not run a handler that is added later, so Unimplemented is stored, too.
-	*s = slot{index: m.Slot, number: m.Number, outcome: hearsayv1.CallOutcomeUnimplemented, method: m.Channel, deadline: never}
+	s := &slot{session: caller, index: m.Slot, number: m.Number, outcome: hearsayv1.CallOutcomeUnimplemented, method: m.Channel, deadline: never}
 	if m.TimeoutMillis > 0 {
 		s.deadline = now.Add(time.Duration(m.TimeoutMillis) * time.Millisecond)
 	}
 	if admission == Implemented {
 		s.outcome = hearsayv1.CallOutcomeReceived
 		r.collecting++
+		caller.places++
 	}
-	return s
+	if caller.slots == nil {
+		caller.slots = make(map[uint32]*slot)
+	}
+	for len(caller.numbers) <= int(m.Slot) {
+		caller.numbers = append(caller.numbers, 0)
+	}
+	caller.slots[m.Slot], caller.numbers[m.Slot] = s, m.Number
+	r.stored += slotBytes
+	return s, 0
+}
+
+// hasPlace reports whether the receiver can handle one more call of a caller. As many places again are reserved for
+// callers that have none, so that no caller can keep the others waiting.
+func (r *Receiver) hasPlace(caller *session) bool {
+	taken := r.Stats.Running + r.collecting
+	return taken < MaxRunning || caller.places == 0 && taken < 2*MaxRunning
 }
 
 // collect adds a piece to a request, and passes on the request when it is complete.
 func (r *Receiver) collect(now Instant, from Process, id string, s *slot, m *hearsayv1.AppMessage) {
 	payload, isComplete, isValid := s.request.add(m)
 	if !isValid {
-		r.release(s)
+		r.remove(s)
 	}
 	if !isComplete {
 		r.reply(from, s, m.Piece)
@@ -209,7 +217,7 @@ func (r *Receiver) collect(now Instant, from Process, id string, s *slot, m *hea
 	r.collecting--
 	r.Stats.Running++
 	r.Stats.Handled++
-	r.signs = append(r.signs, sign{from, s, s.number, now.Add(signAfter)})
+	r.signs = append(r.signs, sign{from, s, now.Add(signAfter)})
 	r.Requests = append(r.Requests, &Request{
 		Caller: id, Method: s.method, Payload: payload, Deadline: s.deadline, From: from, Number: s.number, slot: s,
 	})
@@ -219,7 +227,8 @@ func (r *Receiver) collect(now Instant, from Process, id string, s *slot, m *hea
 func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFailed bool) {
 	r.Stats.Running--
 	s := request.slot
-	if s.number != request.Number || s.outcome != hearsayv1.CallOutcomeRunning {
+	s.session.places--
+	if s.outcome != hearsayv1.CallOutcomeRunning {
 		return // the caller has given up
 	}
 	s.outcome, s.response, s.askedAt = hearsayv1.CallOutcomeDone, response, now
@@ -239,17 +248,19 @@ func (r *Receiver) reply(to Process, s *slot, piece uint32) {
 	case piece <= lastPiece(s.response, r.cfg.PieceBytes):
 		cut(&m, s.response, piece, r.cfg.PieceBytes)
 	default:
-		return
+		m.Outcome = hearsayv1.CallOutcomeForgotten
 	}
 	r.Out = append(r.Out, Outgoing{To: to, Message: m})
 }
 
-// release frees the request and the response of a call. Its number stays, so that duplicates run no handler.
-func (r *Receiver) release(s *slot) {
+// remove removes a call. Its number stays in the session, so that duplicates run no handler.
+func (r *Receiver) remove(s *slot) {
 	if s.outcome == hearsayv1.CallOutcomeReceived {
 		r.collecting--
+		s.session.places--
 	}
-	r.stored -= len(s.response)
+	r.stored -= slotBytes + len(s.response)
+	delete(s.session.slots, s.index)
 	s.outcome, s.request, s.response = hearsayv1.CallOutcomeForgotten, assembly{}, nil
 }
 
@@ -257,7 +268,7 @@ func (r *Receiver) release(s *slot) {
 func (r *Receiver) Step(now Instant) Instant {
 	for len(r.signs) > 0 {
 		next := r.signs[0]
-		if s := next.slot; s.number == next.number && s.outcome == hearsayv1.CallOutcomeRunning {
+		if s := next.slot; s.outcome == hearsayv1.CallOutcomeRunning {
 			if now < next.dueAt {
 				return next.dueAt
 			}
@@ -268,35 +279,29 @@ func (r *Receiver) Step(now Instant) Instant {
 	return never
 }
 
-// Sweep releases what callers no longer ask for. Call it once per period. Of a caller that has been idle for
-// long, one number remains.
+// Sweep removes the calls for which their callers no longer ask, except their numbers. Call it once per period.
 func (r *Receiver) Sweep(now Instant) {
 	idleBefore := now.Add(-silencePeriods * r.cfg.Period)
 	for key, caller := range r.callers { // the order leaves no trace
-		isIdle := caller.askedAt < idleBefore
+		if !r.cfg.IsKnown(Process{key, caller.nonce}) {
+			r.forget(key)
+			continue
+		}
 		for _, s := range caller.slots {
-			switch {
-			case s.askedAt >= idleBefore, s.outcome == hearsayv1.CallOutcomeRunning:
-				isIdle = false
-			case s.outcome == hearsayv1.CallOutcomeReceived, len(s.response) > 0:
-				r.release(s)
+			if s.askedAt < idleBefore && s.outcome != hearsayv1.CallOutcomeRunning {
+				r.remove(s)
 			}
 		}
-		if !r.cfg.IsKnown(Process{key, caller.nonce}) {
-			delete(r.callers, key)
-			isIdle = true
-		}
-		if isIdle {
-			r.removeSlots(caller)
+		if len(caller.slots) == 0 {
+			caller.slots = nil
 		}
 	}
 }
 
-func (r *Receiver) removeSlots(caller *session) {
-	for _, s := range caller.slots {
-		r.release(s)
-		r.stored -= slotBytes
-		caller.floor = max(caller.floor, s.number)
+// forget removes the session of a process that has ended.
+func (r *Receiver) forget(key uint64) {
+	for _, s := range r.callers[key].slots {
+		r.remove(s)
 	}
-	caller.slots = nil
+	delete(r.callers, key)
 }

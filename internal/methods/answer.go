@@ -35,14 +35,17 @@ func (e *HandlerError) Error() string { return e.Text }
 type matching struct {
 	text   string
 	others []error
+	// isNotCalled makes it match ErrNotCalled.
+	isNotCalled bool
 }
 
-func (e *matching) Error() string   { return e.text }
-func (e *matching) Unwrap() []error { return e.others }
+func (e *matching) Is(target error) bool { return e.isNotCalled && target == ErrNotCalled }
+func (e *matching) Error() string        { return e.text }
+func (e *matching) Unwrap() []error      { return e.others }
 
 // NotCalled returns the error of a call that has not begun.
 func NotCalled(method string, cause error) error {
-	return &matching{fmt.Sprintf("hearsay: call %q: %v", method, cause), []error{cause, ErrNotCalled}}
+	return &matching{fmt.Sprintf("hearsay: call %q: %v", method, cause), []error{cause}, true}
 }
 
 // Answers returns the answers to a call, and the result of Join. The call is over, or its node has ended. cause is the
@@ -55,9 +58,7 @@ func Answers(call *membership.Call, cause error) ([]Answer[[]byte], error) {
 			continue
 		}
 		problem := explain(r, cause)
-		if !r.MayHaveRun {
-			problem.others = append(problem.others, ErrNotCalled)
-		}
+		problem.isNotCalled = !r.MayHaveRun
 		answers[i].Err = problem
 	}
 	return answers, Join(answers)
@@ -65,7 +66,7 @@ func Answers(call *membership.Call, cause error) ([]Answer[[]byte], error) {
 
 // explain returns the error for a result without a response.
 func explain(r calls.Result, cause error) *matching {
-	because := func(text string, others ...error) *matching { return &matching{text, others} }
+	because := func(text string, others ...error) *matching { return &matching{text: text, others: others} }
 	switch r.Outcome {
 	case calls.Failed:
 		text := strings.ToValidUTF8(string(r.Payload[:min(len(r.Payload), maxErrorBytes)]), "")
@@ -96,21 +97,26 @@ const (
 	maxLines = 10
 )
 
-// Join returns nil if no answer has an error, and otherwise one that matches them all. Its text has a line for
-// each text among them, with the members that have it.
+// Join returns nil if no answer has an error, and otherwise one that matches them all, but ErrNotCalled only if each
+// answer does. Its text has a line for each text among them, with the members that have it.
 func Join[T any](answers []Answer[T]) error {
-	var joined matching
+	joined := &matching{isNotCalled: true}
 	var texts []string
 	members := make(map[string][]string)
 	for _, a := range answers {
-		if a.Err == nil {
+		if joined.isNotCalled = joined.isNotCalled && errors.Is(a.Err, ErrNotCalled); a.Err == nil {
 			continue
+		}
+		if m, ok := a.Err.(*matching); ok {
+			joined.others = append(joined.others, m.others...)
+		} else {
+			joined.others = append(joined.others, a.Err)
 		}
 		text := a.Err.Error()
 		if members[text] == nil {
 			texts = append(texts, text)
 		}
-		members[text], joined.others = append(members[text], a.Member), append(joined.others, a.Err)
+		members[text] = append(members[text], a.Member)
 	}
 	if len(texts) == 0 {
 		return nil
@@ -129,5 +135,6 @@ func Join[T any](answers []Answer[T]) error {
 	if len(texts) > maxLines {
 		lines = append(lines, fmt.Sprintf("and %d other errors", len(texts)-maxLines))
 	}
-	return &matching{strings.Join(lines, "\n"), joined.others}
+	joined.text = strings.Join(lines, "\n")
+	return joined
 }

@@ -176,7 +176,8 @@ func TestCallsThatReachNoHandler(t *testing.T) {
 func TestCallEachAnswersOnceForEachMemberInTheirOrder(t *testing.T) {
 	withCallees(t, func(t *testing.T, nodes []*hearsay.Node) {
 		answers, err := greet.CallEach(deadline(t), nodes[0], []string{"n2", "n9", "n2", "n1"}, nil)
-		wantCallError(t, err, "n9: no member", hearsay.ErrGone, true)
+		wantCallError(t, err, "n9: no member", hearsay.ErrGone, false) // the others were called
+		wantCallError(t, answers[1].Err, "no member", hearsay.ErrGone, true)
 		var got []string
 		for _, a := range answers {
 			got = append(got, fmt.Sprint(a.Member, " ", a.Err == nil, " ", a.Response != nil))
@@ -356,8 +357,8 @@ func TestFullReceiverLetsCallersWait(t *testing.T) {
 			})
 		}
 		after(30 * time.Second)
-		if handled.Load() != 256 || nodes[2].Stats().Membership.CallsDeferred == 0 {
-			t.Errorf("%d handlers run, want 256", handled.Load())
+		if running := handled.Load(); running < 256 || running > 257 || nodes[2].Stats().Membership.CallsDeferred == 0 {
+			t.Errorf("%d handlers run, want 256 and at most one of the reserve", handled.Load())
 		}
 		close(release)
 		if callers.Wait(); handled.Load() != 600 {
