@@ -387,9 +387,7 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) int {
 		c.window.flying++
 	}
 	p.silentSince = min(p.silentSince, now)
-	timeout := c.timeout(p)
-	doublings := min(max(x.tries-1, p.timeouts-1, 0), maxDoublings) // one loss is no reason to wait longer
-	x.timeout = min(timeout<<doublings, max(4*timeout, c.cfg.Period/4), c.cfg.Period)
+	x.timeout = c.backOff(p, max(x.tries, p.timeouts))
 	x.tries++
 	x.dueAt = now.Add(x.timeout)
 	heap.Push(&c.timers, x)
@@ -399,6 +397,16 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) int {
 // timeout returns the time within which a peer normally answers.
 func (c *Caller) timeout(p *peer) time.Duration {
 	return max(c.window.rtt.Timeout(), 2*p.latest, 2*signAfter)
+}
+
+// backOff returns the timeout after some timeouts in a row. It stays short for as long as packet loss explains them.
+func (c *Caller) backOff(p *peer, timeouts int) time.Duration {
+	if p.timeouts > maxDoublings {
+		return c.cfg.Period
+	}
+	timeout := c.timeout(p)
+	doublings := min(max(timeouts-1, 0), maxDoublings) // one loss is no reason to wait longer
+	return min(timeout<<doublings, max(4*timeout, c.cfg.Period/4), c.cfg.Period)
 }
 
 // expire handles an exchange whose flight or rest is over.

@@ -17,7 +17,7 @@ const (
 	// maxSlots is the number of calls that a caller can have open at one receiver.
 	maxSlots = 256
 	// silencePeriods is how long a caller without a deadline waits for a sign of the receiver, and how long
-	// a receiver keeps an answer for which nobody asks.
+	// a receiver keeps a call for which nobody asks, at least.
 	silencePeriods = 10
 )
 

@@ -445,15 +445,17 @@ func TestQueuedTransfersLoseNoneAndLetSmallCallsPass(t *testing.T) {
 	}
 }
 
-func TestTransferThatTheReceiverHasForgottenEnds(t *testing.T) {
-	w := newWorld(1)
-	w.handle = func(_ uint64, r *Request) { w.receivers[0].Answer(w.now, r, payloadOf(5000), false) }
-	w.travel = func(*message) (time.Duration, bool) {
-		return time.Millisecond, w.now < Instant(2*time.Millisecond) || w.now > Instant(15*period)
+func TestResponseOutlastsACutUpToALimit(t *testing.T) {
+	for cut, want := range map[time.Duration]Outcome{100 * period: Done, 130 * period: Lost} {
+		w := newWorld(1)
+		w.handle = func(_ uint64, r *Request) { w.receivers[0].Answer(w.now, r, payloadOf(5000), false) }
+		w.travel = func(*message) (time.Duration, bool) {
+			return time.Millisecond, w.now < Instant(2*time.Millisecond) || w.now > Instant(cut)
+		}
+		call := w.call(10, Instant(time.Hour))
+		w.run(cut+2*period, call.IsOver)
+		wantOutcomes(t, call, want)
 	}
-	call := w.call(10, Instant(time.Hour))
-	w.run(20*period, call.IsOver)
-	wantOutcomes(t, call, Lost)
 }
 
 func TestCallsThatAreNeverAnsweredBlockNoOthers(t *testing.T) {
@@ -549,7 +551,7 @@ func TestAnyMessagesEndWell(t *testing.T) {
 			w.deliver(message{Outgoing: Outgoing{Message: m}})
 			w.deliver(message{Outgoing: Outgoing{Message: m}, isAnswer: true})
 		}
-		w.run(25*period, nil)
+		w.run(125*period, nil)
 		if r := w.receivers[0]; !calls[0].IsOver() || !calls[1].IsOver() || r.stored != 0 || r.collecting != 0 {
 			t.Fatalf("results %+v and %+v, %d bytes and %d requests at the receiver", calls[0].Results, calls[1].Results, r.stored, r.collecting)
 		}

@@ -14,6 +14,8 @@ const (
 	// as slotBytes besides its response.
 	maxStoredBytes = 32 << 20
 	slotBytes      = 192
+	// maxKeptPeriods limits the time for which an answer waits for a caller with a deadline.
+	maxKeptPeriods = 120
 	// signAfter is how long a handler may run before the caller learns that it does.
 	signAfter = 10 * time.Millisecond
 )
@@ -281,20 +283,33 @@ func (r *Receiver) Step(now Instant) Instant {
 
 // Sweep removes the calls for which their callers no longer ask, except their numbers. Call it once per period.
 func (r *Receiver) Sweep(now Instant) {
-	idleBefore := now.Add(-silencePeriods * r.cfg.Period)
+	isCrowded := r.stored > maxStoredBytes/2
 	for key, caller := range r.callers { // the order leaves no trace
 		if !r.cfg.IsKnown(Process{key, caller.nonce}) {
 			r.forget(key)
 			continue
 		}
 		for _, s := range caller.slots {
-			if s.askedAt < idleBefore && s.outcome != hearsayv1.CallOutcomeRunning {
+			if !r.isWanted(now, s, isCrowded) {
 				r.remove(s)
 			}
 		}
 		if len(caller.slots) == 0 {
 			caller.slots = nil
 		}
+	}
+}
+
+// isWanted reports whether a caller may still ask for a call. One with a deadline can be silent until then, for example
+// on a busy host. Its answer stays as long as that keeps no other calls waiting.
+func (r *Receiver) isWanted(now Instant, s *slot, isCrowded bool) bool {
+	switch idle := now.Sub(s.askedAt); {
+	case s.outcome == hearsayv1.CallOutcomeRunning, idle <= silencePeriods*r.cfg.Period:
+		return true
+	case s.outcome == hearsayv1.CallOutcomeReceived, s.deadline == never:
+		return false
+	default:
+		return now < s.deadline && idle <= maxKeptPeriods*r.cfg.Period && !isCrowded
 	}
 }
 

@@ -37,7 +37,10 @@ func BenchmarkCallBurst(b *testing.B) {
 					var callers sync.WaitGroup
 					for i := range 48_000 / n {
 						callers.Go(func() {
-							answers, _ := echo.CallAll(deadline(b), nodes[i%n], request)
+							answers, err := echo.CallAll(deadline(b), nodes[i%n], request)
+							if err != nil || len(answers) < n {
+								b.Logf("%d answers: %v", len(answers), err)
+							}
 							for _, a := range answers {
 								if a.Err == nil {
 									delivered.Add(1)
