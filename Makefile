@@ -67,9 +67,9 @@ fleet: ## measure AGENTS (200) agents that start GAP (0s) apart in network names
 	@GO=$(GO) .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS) -gap=$(GAP)
 
 ci: fresh fmt vet ## run all checks that a change must pass before it is merged
-	@.ci/beside "$(MAKE) --no-print-directory test-concurrent net-test" "$(MAKE) --no-print-directory lint tidy cross test-sequential fuzz"
+	@.ci/beside "$(MAKE) --no-print-directory test-concurrent net-test protoactor" "$(MAKE) --no-print-directory lint tidy cross test-sequential fuzz"
 
-modules: otel grpc prom protoactor deploy-check go-get ## check the other modules, the files in deploy/, and go get
+modules: otel grpc prom protoactor-upstream deploy-check go-get ## check the other modules, the files in deploy/, and go get
 
 go-get: ## fetch each module from a bare clone of the last commit, with and without tags; needs the history of git
 	@GO=$(GO) MODULES="$(MODULES)" .ci/go-get
@@ -158,7 +158,7 @@ compare: ## compare the codecs with other implementations; fails if they are too
 compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; takes 9 minutes
 	cd internal/compare && $(GO) run ./cluster -n $(SIZES)
 
-compare-calls: ## compare calls with the events and queries of serf, and with memberlist; takes 5 minutes
+compare-calls: ## compare calls with the events and queries of serf, and with memberlist; takes 4 minutes
 	cd internal/compare && $(GO) run ./cluster -calls
 
 large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; takes 2 minutes
