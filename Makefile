@@ -22,7 +22,10 @@ RACE     := $(if $(and $(CC_FOUND),$(filter 1,$(shell $(GO) env CGO_ENABLED))),-
 # ten times as long, and finds nothing: other tests run the same code in several goroutines.
 SEQUENTIAL := ./docs ./gen/... ./internal/archtest ./internal/calls ./internal/codegen ./internal/compat ./internal/largest \
     ./internal/records ./internal/sim/... ./internal/sortedlist ./membership ./placement/placementtest \
-    ./placement/sharded ./state
+    ./placement/sharded ./sim ./state
+# These have tests of both kinds. The simulations are those with this pattern.
+MIXED       := ./examples/cache ./examples/scheduler
+SIMULATIONS := ^TestSimulated
 CONCURRENT  = $(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./...))
 
 # Users fetch these modules, which require hearsay.
@@ -51,11 +54,12 @@ test: test-sequential test-concurrent ## run all tests in random order
 
 test-sequential: ## run tests that need no race detector: simulations, and checks of code and files
 	$(GO) test -vet=off -shuffle=on -timeout=15m $(TESTFLAGS) $(SEQUENTIAL)
+	$(GO) test -vet=off -shuffle=on -timeout=15m -run='$(SIMULATIONS)' $(TESTFLAGS) $(MIXED)
 
 test-concurrent: ## run all other tests, with the race detector if there is a C compiler
 	@$(if $(RACE),:,echo "make test: running without the race detector, which needs a C compiler and CGO_ENABLED=1")
 	@echo "$(GO) test $(RACE) $(TESTFLAGS): $(words $(CONCURRENT)) packages"
-	@$(GO) test $(RACE) -vet=off -p=3 -shuffle=on -timeout=15m $(TESTFLAGS) $(CONCURRENT)
+	@$(GO) test $(RACE) -vet=off -p=3 -shuffle=on -timeout=15m -skip='$(SIMULATIONS)' $(TESTFLAGS) $(CONCURRENT)
 
 net-test: ## test clusters of processes in network namespaces; skipped without Linux and root
 	@GO=$(GO) .ci/net-test
@@ -67,9 +71,9 @@ fleet: ## measure AGENTS (200) agents that start GAP (0s) apart in network names
 	@GO=$(GO) .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS) -gap=$(GAP)
 
 ci: fresh fmt vet ## run all checks that a change must pass before it is merged
-	@.ci/beside "$(MAKE) --no-print-directory test-concurrent net-test protoactor" "$(MAKE) --no-print-directory lint tidy cross test-sequential fuzz"
+	@.ci/beside "$(MAKE) --no-print-directory test-concurrent net-test" "$(MAKE) --no-print-directory lint tidy cross test-sequential fuzz"
 
-modules: otel grpc prom protoactor-upstream deploy-check go-get ## check the other modules, the files in deploy/, and go get
+modules: otel grpc prom protoactor protoactor-upstream deploy-check go-get ## check the other modules, the files in deploy/, and go get
 
 go-get: ## fetch each module from a bare clone of the last commit, with and without tags; needs the history of git
 	@GO=$(GO) MODULES="$(MODULES)" .ci/go-get

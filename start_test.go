@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -115,9 +114,18 @@ func TestWrongAdvertiseIsReported(t *testing.T) {
 // startLog.
 func TestLogHasEveryEventAfterStartLog(t *testing.T) {
 	var written bytes.Buffer
-	n := &Node{
-		cfg: Config{NodeID: "a"}, log: slog.New(slog.NewTextHandler(&written, nil)),
-		events: gossiper.NewStream(&View{}),
+	network, err := memory.NewNetwork(memory.NetworkConfig{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	opened, err := memory.Config{Network: network}.Open(transport.LocalNode{NodeID: "a", Cluster: "test"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
+	n, err := newNode(t.Context(), Config{NodeID: "a", Cluster: "test"}.withDefaults(), nil, &stateFile{}, opened, slog.New(slog.NewTextHandler(&written, nil)))
+	if err != nil {
+		t.Fatal(err)
 	}
 	n.startLog()
 	n.events.Publish(Isolated{})

@@ -31,14 +31,6 @@ func (p *process) kill(t *testing.T) {
 	p.end(t)
 }
 
-// requireFailure runs a command line that must fail with an exit code and a text.
-func requireFailure(t *testing.T, want int, text string, args ...string) {
-	t.Helper()
-	if code, out, errs := invoke(t, args...); code != want || !strings.Contains(errs, text) {
-		t.Errorf("hearsay %s: exit code %d, want %d; %q is not in %q\n%s", strings.Join(args, " "), code, want, text, errs, out)
-	}
-}
-
 func TestMembersFailsRightAfterMemberIsKilled(t *testing.T) {
 	_, b, c, file := spawnCluster(t)
 	mustRun(t, "members", "-config", file, "-timeout", "1m")

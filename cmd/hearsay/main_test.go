@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,4 +19,12 @@ func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
+}
+
+// requireFailure runs a command line that must fail with an exit code and a text.
+func requireFailure(t *testing.T, want int, text string, args ...string) {
+	t.Helper()
+	if code, out, errs := invoke(t, args...); code != want || !strings.Contains(errs, text) {
+		t.Errorf("hearsay %s: exit code %d, want %d; %q is not in %q\n%s", strings.Join(args, " "), code, want, text, errs, out)
+	}
 }
