@@ -105,6 +105,13 @@ type delivery struct {
 
 func (d *delivery) isOver() bool { return d.result.Outcome != Open }
 
+// begin opens the exchange for a piece.
+func (d *delivery) begin(piece uint32) *exchange {
+	x := &exchange{delivery: d, piece: piece}
+	d.open = append(d.open, x)
+	return x
+}
+
 // find returns the open exchange for a piece, or nil.
 func (d *delivery) find(piece uint32) *exchange {
 	for _, x := range d.open {
