@@ -139,8 +139,14 @@ func TestMembersWithSilentSeed(t *testing.T) {
 	address := silent.LocalAddr().String()
 	file := configure(t, "transport: udp\nseeds: ['%s']\nudp: {listen: '127.0.0.1:0', insecure: true}\n", address)
 	for _, name := range []string{"members", "watch"} {
-		code, out, errs := invoke(t, name, "-config", file, "-timeout", "50ms")
-		if code != exitFailure || out != "" || !strings.Contains(errs, "no answer within 50ms; contacted "+address) {
+		var code int
+		var out, errs, timeout string
+		for _, timeout = range []string{"50ms", "500ms", "5s"} { // on a busy machine, the time can end before the start
+			if code, out, errs = invoke(t, name, "-config", file, "-timeout", timeout); !strings.Contains(errs, "hearsay: start:") {
+				break
+			}
+		}
+		if code != exitFailure || out != "" || !strings.Contains(errs, "no answer within "+timeout+"; contacted "+address) {
 			t.Errorf("%s: exit code %d, %q, %q", name, code, out, errs)
 		}
 	}

@@ -324,9 +324,8 @@ func TestSilentTargetDoesNotDelayOthers(t *testing.T) {
 	if r := a.nextNotice(); r.Notice != transport.NoticeExpired || r.Source != silent {
 		t.Fatalf("notice %v about %v, want expired about %v", r.Notice, r.Source, silent)
 	}
-	if got := a.dropCount(transport.DropSend); got != 4 {
-		t.Errorf("%d envelopes dropped, want 4", got)
-	}
+	// They were queued one after the other, so the first notice need not stand for all.
+	waitFor(t, "four envelopes are dropped", func() bool { return a.dropCount(transport.DropSend) == 4 })
 }
 
 func TestSendRefusesEnvelopesThatWaitTooLongForDial(t *testing.T) {
