@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hearsay-gossip/hearsay/eventstream"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // A subscriber must receive each event in order, or have it reported as missed.
@@ -19,7 +20,7 @@ func TestSlowSubscriberEndsWithLatestState(t *testing.T) {
 		full   bool
 		missed uint64
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := eventstream.New(eventstream.Config[entry]{
 			Retain: func(e entry) bool { return e.state > 0 },
 			Full:   func(e entry) entry { e.full = true; return e },

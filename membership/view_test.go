@@ -18,6 +18,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/internal/sortedlist"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -84,7 +85,7 @@ func completeView(t *records.Table, like *View) *View {
 }
 
 func TestViewBuilderComputesTheViewsOfTheNode(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		table := tableOf(t)
 		f := viewFollower{table: table}
 		var builder, lagging ViewBuilder

@@ -4,13 +4,15 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // FuzzApply applies deltas that no correct owner sends. The store must keep its
 // counts and limits, and another store must be able to synchronise with it.
 func FuzzApply(f *testing.F) { f.Fuzz(rapid.MakeFuzz(checkInvalidDeltas)) }
 
-func TestInvalidDeltasKeepCountsAndLimits(t *testing.T) { rapid.Check(t, checkInvalidDeltas) }
+func TestInvalidDeltasKeepCountsAndLimits(t *testing.T) { property.Check(t, checkInvalidDeltas) }
 
 func checkInvalidDeltas(t *rapid.T) {
 	c := NewStore(Config{Limit: 2000})

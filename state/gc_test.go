@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // simpleStore is a Store without indexes. It visits all contents each time, and
@@ -78,7 +80,7 @@ func (p *simpleStore) apply(d *Delta) {
 // TestStoreEqualsSimpleStore compares a Store with a simpleStore that receives
 // the same deltas.
 func TestStoreEqualsSimpleStore(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		c := NewStore(Config{})
 		plain := &simpleStore{slots: map[Slot]Change{}, isUnconfirmed: map[Slot]bool{}, isApplied: map[uint64]bool{}}
 		version := rapid.Uint64Range(0, 24)

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // TestIndexesEqualOneSortedList compares several indexes with one list that is
 // sorted before each read.
 func TestIndexesEqualOneSortedList(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var indexes [indexCount]versionIndex
 		var naive []*register
 		version, slots := rapid.Uint64Range(0, 400), 0

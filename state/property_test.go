@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // network is an owner's store and its copies on other nodes, with deltas in
@@ -142,7 +144,7 @@ func (h *network) synchronise(t *rapid.T) {
 }
 
 func TestStoresConverge(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		h := newNetwork(4)
 		actions := map[string]func(*rapid.T){
 			"write": h.write, "send": h.send, "": h.check,
@@ -171,7 +173,7 @@ func TestStoresConverge(t *testing.T) {
 // commutative, associative and idempotent. This holds for any contents without
 // a GC version.
 func TestDeltasMergeInAnyOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		deltas := make([]Delta, rapid.IntRange(1, 6).Draw(t, "deltas"))
 		for i := range deltas {
 			for range rapid.IntRange(0, 5).Draw(t, "changes") {
@@ -201,7 +203,7 @@ func TestDeltasMergeInAnyOrder(t *testing.T) {
 }
 
 func TestDeltasFitTheirRoom(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		c := NewStore(Config{})
 		for range rapid.IntRange(1, 20).Draw(t, "slots") {
 			ch := set(rapid.Uint32Range(1, 40).Draw(t, "field"), rapid.StringN(0, 20, MaxKeyBytes).Draw(t, "key"),

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"pgregory.net/rapid"
 )
 
@@ -38,7 +39,7 @@ func TestEveryCounterIsMetric(t *testing.T) {
 // The exposition is valid for any node ID, cluster name and generation.
 func TestExpositionIsValidForAnyText(t *testing.T) {
 	base, tested := sampleSnapshot(t), slices.Concat(nodeFamilies, viewFamilies) // the other families contain only numbers
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		s, view := *base, *base.view
 		s.view = &view
 		s.id, s.cluster = rapid.String().Draw(r, "id"), rapid.String().Draw(r, "cluster")

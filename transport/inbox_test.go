@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 )
@@ -201,7 +202,7 @@ func TestClosedInboxReturnsErrClosedAndKeepsItsCounters(t *testing.T) {
 
 // The model is a slice with the sequence numbers that wait.
 func TestInboxBehavesLikeItsModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		slots := rapid.IntRange(1, 8).Draw(t, "slots")
 		inbox, err := transport.NewInbox(transport.InboxConfig{Slots: slots, MaxEnvelopeBytes: 1400})
 		if err != nil {

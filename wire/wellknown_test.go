@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 	"pgregory.net/rapid"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/wire"
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 )
@@ -50,7 +51,7 @@ var (
 
 // TestTimestampMatchesProtobuf compares Timestamp with the type of protobuf-go.
 func TestTimestampMatchesProtobuf(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		m := wire.Timestamp{Seconds: seconds.Draw(t, "seconds"), Nanos: nanos.Draw(t, "nanos")}
 		theirs := &timestamppb.Timestamp{Seconds: m.Seconds, Nanos: m.Nanos}
 		if got, want := m.Time(), theirs.AsTime(); got != want {
@@ -66,7 +67,7 @@ func TestTimestampMatchesProtobuf(t *testing.T) {
 }
 
 func TestDurationMatchesProtobuf(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		m := wire.Duration{Seconds: seconds.Draw(t, "seconds"), Nanos: nanos.Draw(t, "nanos")}
 		theirs := &durationpb.Duration{Seconds: m.Seconds, Nanos: m.Nanos}
 		// Near the limits, protobuf-go is not exact if the signs differ. Such durations are

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 const (
@@ -180,7 +181,7 @@ func wantOutcomes(t *testing.T, call *Call, want ...Outcome) {
 
 // Messages are lost, delayed and replayed at any later time, handlers take any time, and calls are canceled.
 func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		w := newWorld(2)
 		type job struct {
 			key     uint64
@@ -536,7 +537,7 @@ func TestAssemblyRefusesFalsePieces(t *testing.T) {
 
 // Whatever a member sends to either side, nothing panics, and each call ends.
 func TestAnyMessagesEndWell(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		w := newWorld(1)
 		w.travel = func(*message) (time.Duration, bool) { return 0, false }
 		calls := []*Call{w.call(10, never), w.call(2500, never)}

@@ -16,6 +16,8 @@ import (
 	"testing/fstest"
 
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // TestAnyCommentStaysComment checks that gofmt and the parser treat the text of any schema
@@ -25,7 +27,7 @@ func TestAnyCommentStaysComment(t *testing.T) {
 		"//go:build ignore", "go:generate x", "+build linux", "\n", "\r", "\u2028", "\f", "*/", "/*", " ", "\t", "//", "`", "\"",
 		"package x", "func init() {}", "\x00", "\xff", "\uFEFF", "import \"C\"", "line x.go:1", "# Heading", "- item", "é",
 	})
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		comment := strings.Join(rapid.SliceOf(rapid.OneOf(pieces, rapid.String())).Draw(t, "comment"), "")
 		var b strings.Builder
 		b.WriteString(header("x.proto") + "\n\npackage x\n\n")
@@ -123,7 +125,7 @@ func compiled(t *testing.T, dir string) importer.Lookup {
 func TestAnySchemaGivesCodeThatCompiles(t *testing.T) {
 	fset := token.NewFileSet()
 	imports := importer.ForCompiler(fset, "gc", compiled(t, "../../wire"))
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		source := drawSchema(t)
 		schema, err := Parse(fstest.MapFS{"p/p.proto": {Data: []byte(source)}})
 		if err != nil {

@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // Package config tests the spellings, in each of its sources.
 
 func TestDurationsOfGoKeepTheirMeaning(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		text := rapid.StringMatching(`[+-]?(\d{0,5}(\.\d{0,3})?(ns|us|µs|ms|s|m|h)){1,3}`).Draw(t, "text")
 		if want, err := time.ParseDuration(text); err == nil {
 			if got, err := Duration(text); err != nil || (got-want).Abs() > 3 { // Go rounds each part

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // tableWithCertificate returns a table that has forgotten b after a verdict on incarnation 3.
@@ -111,7 +112,7 @@ func TestUnusedCertificateIsRemovedFirst(t *testing.T) {
 
 // The model is a slice of keys, the newest last.
 func TestCertificatesEqualAModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		const limit = 4
 		c := newCertificates(limit)
 		var model []uint64

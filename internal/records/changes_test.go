@@ -8,11 +8,12 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // A reader of ChangedSince has the records of the table, at any reading speed.
 func TestChangesMakeACopyEqual(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		table, reader := sampleTable(t, "a"), sampleTable(t, "z")
 		version := uint64(0)
 		for range rapid.IntRange(1, 30).Draw(rt, "steps") {

@@ -7,10 +7,11 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 func TestTableKnowsHeardMembersThroughDeathsAndRestarts(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		table := newTable(TableConfig{Cluster: "test", Self: "self"}.withDefaults())
 		heard, doubtFrom := make(map[string]bool), rapid.IntRange(0, 40).Draw(t, "doubt")
 		for step := range 40 {

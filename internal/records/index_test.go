@@ -9,12 +9,13 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // Many tags collide, so that searches continue at the start of the slots.
 func TestEntryIndexEqualsAMap(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		x := newEntryIndex(0)
 		twin := map[uint32]uint32{} // number to tag
 		number := rapid.Uint32Range(1, 40)

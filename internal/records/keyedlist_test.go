@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 func TestKeyedListEqualsAMap(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var list KeyedList[int]
 		want := map[uint64]int{}
 		for value := range rapid.IntRange(0, 200).Draw(t, "steps") {

@@ -6,10 +6,11 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 func TestJoinIsASemilattice(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		draw := drawRecord("a")
 		a, b, c := draw.Draw(t, "a"), draw.Draw(t, "b"), draw.Draw(t, "c")
 		ab, ba := Join(a, b), Join(b, a)
@@ -30,7 +31,7 @@ func TestJoinIsASemilattice(t *testing.T) {
 }
 
 func TestJoinOfValidRecordsIsValid(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		draw := rapid.Custom(func(t *rapid.T) hearsayv1.NodeRecord {
 			id := "an id of some length"
 			rec := hearsayv1.NodeRecord{

@@ -8,10 +8,11 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 func TestProfilesStoreOwnerPartsOfAnySize(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		count := rapid.IntRange(1, 4).Draw(t, "endpoints")
 		part := &hearsayv1.OwnerPart{
 			Status: hearsayv1.NodeStatusUp,

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -129,7 +130,7 @@ func liveRecords(t *Table) []string {
 }
 
 func TestExchangesMakeTablesEqual(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		n := rapid.IntRange(0, 60)
 		common := n.Draw(rt, "common") + 15
 		a, b := diverged(t, common, n.Draw(rt, "only a"), n.Draw(rt, "only b"),

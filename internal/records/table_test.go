@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -214,7 +215,7 @@ func TestMergeNeverChangesTheOwnRecord(t *testing.T) {
 func TestOrderAndRepetitionDoNotChangeATable(t *testing.T) {
 	ids := []string{"b", "c", "d"}
 	keys := []uint64{wire.Key("b"), wire.Key("c"), wire.Key("d")}
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		records := rapid.SliceOfN(drawRecord(ids...), 1, 12).Draw(rt, "records")
 		accusations := rapid.SliceOfN(drawAccusation(keys...), 0, 20).Draw(rt, "accusations")
 		shuffled := func(name string) *Table {
@@ -379,7 +380,7 @@ func (m *tableMachine) check(t *rapid.T) {
 }
 
 func TestTableEqualsAModel(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		m := &tableMachine{table: sampleTable(t, "a"), model: map[string]hearsayv1.NodeRecord{}}
 		rt.Repeat(map[string]func(*rapid.T){
 			"merge": m.merge, "accuse": m.accuse, "own": m.own,

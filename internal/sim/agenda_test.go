@@ -4,12 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"pgregory.net/rapid"
 )
 
 func TestAgendaEqualsLinearSearch(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		nodes := rapid.IntRange(1, 20).Draw(t, "nodes")
 		var a agenda
 		a.grow(nodes)
@@ -48,7 +49,7 @@ func TestAgendaEqualsLinearSearch(t *testing.T) {
 }
 
 func TestTimelineKeepsOrderOfOneInstant(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		type faultAt struct {
 			at   membership.Instant
 			name string
@@ -74,7 +75,7 @@ func TestTimelineKeepsOrderOfOneInstant(t *testing.T) {
 }
 
 func TestClockReachesDeadlinesOnTime(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		now := membership.Instant(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "start"))
 		c := newClock(now)
 		for range rapid.IntRange(0, 5).Draw(t, "changes") {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // item is an element. An item with the value 0 does not belong to a list.
@@ -21,7 +23,7 @@ func (i item) belongs() bool        { return i.value != 0 }
 func itemOf(number, value int) item { return item{fmt.Sprintf("%05d", number), value} }
 
 func TestListEqualsAMap(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var l List[item]
 		want := map[string]item{}
 		for range rapid.IntRange(1, 12).Draw(t, "steps") {

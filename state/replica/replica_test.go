@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/state/replica"
 )
@@ -396,7 +397,7 @@ func TestAttachedReplicaStoresNothingItself(t *testing.T) {
 
 // Replicas that receive the same changes in any order and any deltas are equal.
 func TestReplicasWithoutNodeConverge(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		a, b := hearsayv1.NewMetadataReplica(), hearsayv1.NewMetadataReplica()
 		var deltas []state.Delta
 		for range rapid.IntRange(1, 20).Draw(t, "writes") {

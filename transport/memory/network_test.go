@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
@@ -442,7 +443,7 @@ func TestTrafficOfOneNodeDoesNotChangeLossesOfAnother(t *testing.T) {
 }
 
 func TestCountersAccountForEachEnvelope(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		share := rapid.Float64Range(0, 1)
 		network := newNetwork(t, memory.NetworkConfig{
 			Seed: rapid.Uint64().Draw(rt, "seed"), ReportUnreachable: rapid.Bool().Draw(rt, "unreachable"),

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 func TestArrivalsPopInSortedOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var heap arrivals
 		var want []entry
 		for i, due := range rapid.SliceOf(rapid.Int64Range(0, 9)).Draw(t, "due") {

@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/multi"
@@ -130,7 +131,7 @@ func TestFloodOnOneNetworkDoesNotBlockOther(t *testing.T) {
 
 // Nothing is lost either, and each network keeps its order.
 func TestReadyIsFullOnlyWhileItemsWait(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		p := newPair(t)
 		waiting, sent, polled := 0, map[string]uint32{}, map[string]uint32{}
 		for range rapid.IntRange(1, 40).Draw(rt, "steps") {

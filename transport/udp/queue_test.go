@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // queueModel contains a sendQueue, and the datagrams that must wait in it.
@@ -114,7 +116,7 @@ func (m *queueModel) take(t *rapid.T) {
 }
 
 func TestSendQueueAgainstModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		m := queueModel{queue: newSendQueue(rapid.IntRange(1, 6).Draw(t, "bound"))}
 		t.Repeat(map[string]func(*rapid.T){
 			"send": m.send, "send directly": m.sendDirectly, "cancel": m.cancel, "forget": m.forget, "take": m.take,

@@ -10,10 +10,12 @@ import (
 
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 func TestParseReturnsFormattedAddress(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var z Zones
 		var sa Raw
 		port := rapid.Uint16().Draw(t, "port")

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
 
@@ -39,7 +40,7 @@ func TestLabelIsDNSLabelForEveryCluster(t *testing.T) {
 
 // A certificate contains the URI as text.
 func TestNodeIDReturnsIDOfURI(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		cluster := string(rapid.SliceOfN(rapid.Byte(), 1, 64).Draw(t, "cluster"))
 		id := string(rapid.SliceOfN(rapid.Byte(), 1, 64).Draw(t, "id"))
 		uri, err := url.Parse(identity.URI(cluster, id).String())

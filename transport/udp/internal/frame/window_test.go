@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
 // simpleWindow does the same as a replayWindow, with a map.
@@ -23,7 +25,7 @@ func (w *simpleWindow) mark(counter uint64) {
 }
 
 func TestReplayWindowAgainstModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var window replayWindow
 		model := simpleWindow{seen: map[uint64]bool{}}
 		at := rapid.Uint64Range(1, math.MaxUint64-100_000).Draw(t, "start")

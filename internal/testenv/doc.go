@@ -1,0 +1,11 @@
+// Package testenv gives the tests of all packages their seeds, their kind, and the only limit in
+// real time. Three environment variables control it; the Makefile sets them.
+//
+//	TEST_SEED_SHIFT=1000   adds 1,000 to the seed of every test
+//	TEST_LONG=1            also runs the long tests
+//	TEST_NO_SKIP=1         fails a test that the machine cannot run, instead of skipping it
+//
+// A test is one of three kinds. Most are pure or run in virtual time, and need no mark. [Kernel]
+// marks a quick test of the kernel's sockets, and [Long] a test that starts processes or computes
+// for seconds. Package archtest checks that each test keeps to its kind.
+package testenv
