@@ -37,7 +37,6 @@ func TestFiveNodesJoinThroughOneSeed(t *testing.T) {
 
 // What a start of many at one seed costs, in time and in bytes, is bounded.
 func TestMassJoinIsCheap(t *testing.T) {
-	onlyWithoutRace(t)
 	c := newCluster(t, 1000)
 	c.grow(128)
 	seen := c.within(time.Second, "all see all", func() bool {

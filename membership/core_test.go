@@ -109,7 +109,6 @@ func init() {
 // Defective members make false claims about another member, ten times a second. The traffic that this
 // causes does not depend on the size of the victim's state.
 func TestFalseClaimsCauseLittleTraffic(t *testing.T) {
-	onlyWithoutRace(t)
 	const nodes, periods = 4, 10
 	for _, size := range []int{50_000, 1 << 20, 4 << 20} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // cluster runs coordinators in virtual time over a simulated network. Each envelope is
@@ -90,15 +91,15 @@ func (q *packetQueue) Pop() any {
 	return p
 }
 
-// onlyWithoutRace skips a test that takes long with the race detector. The package has no goroutines, and
-// make test also runs it without the race detector.
-func onlyWithoutRace(t *testing.T) {
-	if raceEnabled {
-		t.Skip("runs without the race detector")
-	}
+// newCluster returns a cluster without nodes. It shifts the seed. A test takes further
+// randomness from cluster.seed.
+func newCluster(t testing.TB, seed uint64) *cluster {
+	t.Helper()
+	return newRecordedCluster(t, testenv.Seed(seed))
 }
 
-func newCluster(t testing.TB, seed uint64) *cluster {
+// newRecordedCluster is newCluster without the shift, for a run that is compared with a file.
+func newRecordedCluster(t testing.TB, seed uint64) *cluster {
 	t.Helper()
 	t.Logf("seed %d", seed)
 	return &cluster{
@@ -310,7 +311,7 @@ func (c *cluster) run(limit time.Duration, done func() bool) bool {
 }
 
 // within runs the cluster until done, and returns the time that it took. The test fails
-// if it takes longer than the limit, and the package if the limit is too generous.
+// if it takes longer than the limit.
 func (c *cluster) within(limit time.Duration, what string, done func() bool) time.Duration {
 	c.t.Helper()
 	start := c.now
@@ -320,9 +321,7 @@ func (c *cluster) within(limit time.Duration, what string, done func() bool) tim
 		}
 		c.t.Fatalf("not within %v: %s", limit, what)
 	}
-	took := c.now.Sub(start)
-	useLimit(limit, took)
-	return took
+	return c.now.Sub(start)
 }
 
 // up returns the nodes that run.

@@ -533,7 +533,6 @@ func TestUnreachableMemberCanBeForgotten(t *testing.T) {
 }
 
 func TestMembersOnAnotherNetworkDoNotDelayDetection(t *testing.T) {
-	onlyWithoutRace(t)
 	const count = 50
 	for name, start := range map[string]func(seed uint64) *cluster{
 		"reached by helpers": func(seed uint64) *cluster {

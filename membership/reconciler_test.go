@@ -44,7 +44,6 @@ func TestSuspectReceivesItsAccusationsFirst(t *testing.T) {
 }
 
 func TestAnswersAreBounded(t *testing.T) {
-	onlyWithoutRace(t)
 	c := newCluster(t, 92)
 	c.grow(100)
 	c.within(900*time.Millisecond, "all Up", func() bool { return c.allSee(100, StatusUp) })
@@ -195,7 +194,6 @@ func (c *cluster) imported(cfg Config, s *Snapshot) *testNode {
 // A node that missed a few updates gets them in two round trips, and all that is
 // sent besides probes and acks is one Sum, a few tags, and the records.
 func TestOutdatedTableIsRepairedCheaply(t *testing.T) {
-	onlyWithoutRace(t)
 	const n = 1000
 	for _, test := range []struct{ behind, most int }{{1, 1400}, {10, 2600}} {
 		t.Run(fmt.Sprint(test.behind, " behind"), func(t *testing.T) {
