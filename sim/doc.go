@@ -110,6 +110,11 @@
 // A failure shows the last events of its run, and the command that repeats it. Set [Options].Log
 // to see the whole event log. [Sometimes] checks that the test reaches rare states.
 //
+// More seeds find more bugs. The environment variable TEST_SEED_SHIFT adds a number to every seed
+// of Seeds, for example another one each night:
+//
+//	TEST_SEED_SHIFT=$(date +%s) go test ./...
+//
 // A run is repeatable only if the service and the test are deterministic:
 //
 //   - They start no goroutines.

@@ -6,19 +6,25 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // Seeds runs a test with the seeds 0 to count-1, each as a subtest. Pass the seed to
 // [Options].Seed. The subtests may call t.Parallel. A failed one logs the command that repeats
 // it.
 //
+// The environment variable TEST_SEED_SHIFT adds its number to every seed, so that a nightly job can
+// try other seeds than the usual ones. Seeds panics if it is not a whole number from 0 up.
+//
 // Each goal must be reached with at least one of the seeds. Seeds ignores the goals if the flag
 // -run selects only some of them.
 func Seeds(t *testing.T, count int, test func(t *testing.T, seed uint64), goals ...*Goal) {
 	t.Helper()
+	first := testenv.Seed(0)
 	hasRun := make([]bool, count)
 	for _, goal := range goals {
-		goal.isReached = make([]bool, count)
+		goal.firstSeed, goal.isReached = first, make([]bool, count)
 	}
 	t.Cleanup(func() { // parallel subtests have ended
 		if t.Failed() || slices.Contains(hasRun, false) {
@@ -30,17 +36,27 @@ func Seeds(t *testing.T, count int, test func(t *testing.T, seed uint64), goals 
 			}
 		}
 	})
-	for seed := range uint64(count) {
+	for i := range hasRun {
+		seed := first + uint64(i)
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
-			hasRun[seed] = true
+			hasRun[i] = true
 			t.Cleanup(func() {
 				if t.Failed() {
-					t.Logf("repeat with: go test %s -run '^%s$' -count=1", testedPackage(), t.Name())
+					t.Logf("repeat with: %sgo test %s -run '^%s$' -count=1", shiftSetting(first), testedPackage(), t.Name())
 				}
 			})
 			test(t, seed)
 		})
 	}
+}
+
+// shiftSetting returns the words before a command of a shell that shift its seeds. It is empty for
+// the shift 0.
+func shiftSetting(shift uint64) string {
+	if shift == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s=%d ", testenv.ShiftVariable, shift)
 }
 
 // testedPackage returns the import path of the package whose tests are running, so that a
@@ -57,8 +73,10 @@ func testedPackage() string {
 // crashed during a handover". A test that never reaches it may not find the errors that it is
 // for.
 type Goal struct {
-	name string
-	// isReached has an element for each seed, so that parallel tests share no memory.
+	name      string
+	firstSeed uint64
+	// isReached has an element for each seed from firstSeed on, so that parallel tests share no
+	// memory.
 	isReached []bool
 }
 
@@ -66,4 +84,4 @@ type Goal struct {
 func Sometimes(name string) *Goal { return &Goal{name: name} }
 
 // Reach notes that the test with a seed has reached the goal.
-func (g *Goal) Reach(seed uint64) { g.isReached[seed] = true }
+func (g *Goal) Reach(seed uint64) { g.isReached[seed-g.firstSeed] = true }

@@ -138,7 +138,7 @@ var importRules = []importRule{
 		because: "it connects a placement to a simulated node"},
 	{from: "placement/sharded", own: []string{".", gen, "placement", "wire"},
 		because: "it works with real and simulated nodes"},
-	{from: "sim", own: []string{".", "internal/methods", "internal/coroutine", "internal/sim", "internal/sim/check", "gossiper", "state/replica", "transport/memory", gen},
+	{from: "sim", own: []string{".", "internal/methods", "internal/coroutine", "internal/sim", "internal/sim/check", "internal/testenv", "gossiper", "state/replica", "transport/memory", gen},
 		because: "it is the public interface of the simulator"},
 	{from: "internal/sim", own: []string{"internal/calls", "internal/methods", "internal/address", "internal/replicas", "internal/records", "membership", "gossiper", "transport", "transport/memory", "eventstream", "discovery", gen, "wire", "state", "."},
 		because: "the simulator runs the real protocol over the simulated network"},
