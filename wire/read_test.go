@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -142,7 +143,7 @@ func FuzzSkip(f *testing.F) {
 }
 
 func TestEndLengthMovesLongContent(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 1))
+	rng := rand.New(rand.NewPCG(testenv.Seed(1), 1))
 	for _, n := range []int{0, 1, 0x7f, 0x80, 0x3fff, 0x4000, 0x1fffff, 0x200000} {
 		body := make([]byte, n)
 		for i := range body {

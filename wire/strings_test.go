@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -69,7 +70,7 @@ func TestStringCacheRejectsInvalidUTF8(t *testing.T) {
 // TestStringCacheReturnsRightStrings decodes more strings than the cache keeps, of all
 // lengths, in several goroutines.
 func TestStringCacheReturnsRightStrings(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
 	limits := wire.Limits{Strings: wire.NewStringCache()}
 	var all sync.WaitGroup

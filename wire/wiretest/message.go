@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 	"github.com/hearsay-gossip/hearsay/wire/internal/descriptor"
 )
@@ -57,6 +58,9 @@ const seedVariable = "WIRETEST_SEED"
 func newRand(tb testing.TB) *rand.Rand {
 	tb.Helper()
 	seed := rand.Uint64()
+	if os.Getenv(testenv.ShiftVariable) != "" {
+		seed = testenv.Seed(0)
+	}
 	if given := os.Getenv(seedVariable); given != "" {
 		var err error
 		if seed, err = strconv.ParseUint(given, 10, 64); err != nil {
@@ -86,16 +90,18 @@ func randomEncoded(tb testing.TB, rng *rand.Rand, d protoreflect.MessageDescript
 }
 
 // variant returns an encoded message that differs from the message b in at most one field.
-func variant(tb testing.TB, rng *rand.Rand, d protoreflect.MessageDescriptor, b []byte) []byte {
+// Consecutive values of turn change one field after the other.
+func variant(tb testing.TB, rng *rand.Rand, d protoreflect.MessageDescriptor, b []byte, turn int) []byte {
 	tb.Helper()
 	m := dynamicpb.NewMessage(d)
 	if err := proto.Unmarshal(b, m); err != nil {
 		tb.Fatalf("dynamicpb cannot decode its own message: %v", err)
 	}
 	if n := d.Fields().Len(); n > 0 {
-		field := d.Fields().Get(rng.IntN(n))
+		field := d.Fields().Get(turn % n)
+		wasSet := m.Has(field)
 		m.Clear(field)
-		if rng.IntN(2) == 0 {
+		if !wasSet || rng.IntN(2) == 0 {
 			fillField(rng, m, field, 3)
 		}
 	}

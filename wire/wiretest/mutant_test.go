@@ -2,11 +2,13 @@ package wiretest
 
 import (
 	"errors"
+	"fmt"
 	"runtime"
 	"strings"
 	"testing"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -143,6 +145,8 @@ func fails(t *testing.T) bool {
 
 func TestSuiteFindsDefects(t *testing.T) {
 	defer func() { defect = "" }()
+	seed := testenv.Seed(0)
+	t.Setenv(seedVariable, fmt.Sprint(seed))
 	defects := `
 		Size is wrong
 		AppendTo omits a field
@@ -163,16 +167,13 @@ func TestSuiteFindsDefects(t *testing.T) {
 	for line := range strings.Lines(strings.TrimSpace(defects)) {
 		defect = strings.TrimSpace(line)
 		t.Run(defect, func(t *testing.T) {
-			for range 2 { // the inputs are random, and a few do not show the defect
-				if fails(t) {
-					return
-				}
+			if !fails(t) {
+				t.Errorf("no test fails with the seed %d", seed)
 			}
-			t.Error("no test fails")
 		})
 	}
 	defect = ""
 	if fails(t) {
-		t.Error("a test fails without a defect")
+		t.Errorf("a test fails without a defect, with the seed %d", seed)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -133,9 +134,9 @@ func corrupt(rng *rand.Rand, b []byte) []byte {
 func (s *suite[T, M]) copies(t testing.TB) {
 	rng := newRand(t)
 	target := M(new(T))
-	for range rounds {
+	for turn := range max(rounds, s.d.Fields().Len()) {
 		a := randomEncoded(t, rng, s.d)
-		b := variant(t, rng, s.d, a)
+		b := variant(t, rng, s.d, a, turn)
 		m, o := M(new(T)), M(new(T))
 		s.decode(t, m, a)
 		s.decode(t, o, b)
@@ -212,7 +213,7 @@ func (s *suite[T, M]) allocations(t testing.TB, expect Expect) {
 // Fuzz is a fuzz target for the decoder of a generated message.
 func Fuzz[T any, M Message[T]](f *testing.F) {
 	d := Descriptor[T, M](f)
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(testenv.Seed(1), 2))
 	for range 16 {
 		b := randomEncoded(f, rng, d)
 		f.Add(b)
