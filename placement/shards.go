@@ -99,7 +99,9 @@ func Open(node *hearsay.Node, replica *Replica, config Config) (*Shards, error) 
 	return s, nil
 }
 
-// Node is the part of a node that a placement uses. *sim.Node implements it.
+// Node is the part of a node that a placement uses. *sim.Node implements it, and so does a struct that embeds one.
+// Any other wrapper of a simulated node must also pass on Now, Go and Await, or the placement uses the real clock
+// and goroutines.
 type Node interface {
 	// ID returns the node ID.
 	ID() string

@@ -42,5 +42,5 @@
 // # Testing
 //
 // [New] works on simulated nodes. So a service can be tested in package sim, with its HTTP requests, through
-// pauses, splits and crashes.
+// pauses, splits and crashes. Its requests then take the simulated network, and it opens no socket.
 package sharded

@@ -2,8 +2,6 @@ package sharded
 
 import (
 	"context"
-	"net"
-	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -11,7 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
-// Node is the part of a node that a Service uses. *sim.Node implements it.
+// Node is the part of a node that a Service uses. *sim.Node implements it, and so does a struct that embeds one.
 type Node interface {
 	placement.Node
 	// SetHealth publishes the health of the application.
@@ -88,15 +86,4 @@ func (n *realNode) Await(ctx context.Context, condition func() bool) error {
 			return hearsay.ErrClosed
 		}
 	}
-}
-
-// dialTimeout is short, because the request is repeated.
-const dialTimeout = time.Second
-
-func newClient() *http.Client {
-	return &http.Client{Transport: &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
-		MaxIdleConnsPerHost: 64,
-		IdleConnTimeout:     time.Minute,
-	}}
 }

@@ -6,19 +6,21 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 // Members that hold shards and have copies of data send as much as those without a placement.
 func TestQuietClusterSendsNothingMore(t *testing.T) {
-	c := simulate(t, 1, 4, 2)
-	c.load(20, time.Second, c.Now()+5*time.Second)
-	c.settle()
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2})
+	l := c.load(20, time.Second)
+	c.run(5 * time.Second)
+	l.settle()
 	requests := 0
 	for _, n := range c.Nodes() {
 		n.Handle(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests++ }))
 	}
-	plain, err := sim.New(sim.Options{Nodes: 4, Seed: 1, Config: func(int) hearsay.Config {
+	plain, err := sim.New(sim.Options{Nodes: 4, Seed: c.seed, Config: func(int) hearsay.Config {
 		return hearsay.Config{Services: map[string]string{"http": ":80"}}
 	}})
 	if err != nil {

@@ -230,11 +230,15 @@ func (s *Service) call(ctx context.Context, member string, r *http.Request) (*an
 	case !ok:
 		return nil, fmt.Errorf("%w: %s publishes no service %q: add it to its hearsay.Config.Services", errUnsent, member, s.config.Service)
 	}
+	ctx, end := s.client.limit(ctx)
+	defer end()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	c := &call{member, cancel}
 	defer s.setConnected(c, false)
-	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { s.setConnected(c, true) }})
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: s.client.checkSocket, GotConn: func(httptrace.GotConnInfo) { s.setConnected(c, true) },
+	})
 	r.URL.Scheme, r.URL.Host = s.config.Scheme, address.String()
 	response, err := s.client.Do(r.WithContext(traced))
 	if err != nil {

@@ -6,38 +6,14 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
-
-// member returns a node that holds a key, or one that does not.
-func (c *cluster) member(key string, holds bool) *sim.Node {
-	nodes := c.Nodes()
-	return nodes[slices.IndexFunc(nodes, func(n *sim.Node) bool {
-		s := c.services[n.ID()]
-		return s != nil && n.Running() && s.shards.Holds([]byte(key)) == holds
-	})]
-}
-
-// do sends a request of the client, and returns its status and body.
-func (c *cluster) do(method, node, key, value string) (status int, body string) {
-	c.t.Helper()
-	isDone := false
-	c.client.Go(func() {
-		var err error
-		if status, body, err = c.send(method, node, key, value); err != nil {
-			c.t.Error(err)
-		}
-		isDone = true
-	})
-	c.until(func() bool { return isDone })
-	return status, body
-}
 
 // The holder crashes after it has handled a request, and before it can answer.
 func TestOnlyIdempotentRequestsAreRepeated(t *testing.T) {
@@ -45,14 +21,14 @@ func TestOnlyIdempotentRequestsAreRepeated(t *testing.T) {
 		method          string
 		handled, status int
 	}{{http.MethodPost, 1, http.StatusGatewayTimeout}, {http.MethodPut, 2, http.StatusOK}} {
-		c := simulate(t, 1, 3, 2)
+		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 2})
 		handled := 0
 		c.handled = func(n *sim.Node, _ *http.Request) {
 			if handled++; handled == 1 {
 				c.At(c.Now(), n.Crash)
 			}
 		}
-		status, body := c.do(test.method, c.member("a", false).ID(), "a", "x")
+		status, body := c.do(test.method, c.member("a", false), "a", "x")
 		if status != test.status || handled != test.handled {
 			t.Errorf("%s: status %d (%s) after %d calls of the handler, want %d after %d", test.method, status, body, handled, test.status, test.handled)
 		}
@@ -60,33 +36,33 @@ func TestOnlyIdempotentRequestsAreRepeated(t *testing.T) {
 }
 
 func TestRequestWaitsForNextHolder(t *testing.T) {
-	c := simulate(t, 1, 3, 2)
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 2})
 	holder, other := c.member("a", true), c.member("a", false)
-	if status, _ := c.do(http.MethodPost, other.ID(), "a", "x"); status != http.StatusOK {
+	if status, _ := c.do(http.MethodPost, other, "a", "x"); status != http.StatusOK {
 		t.Error(status)
 	}
 	holder.Crash()
 	c.run(10 * time.Millisecond)
 	// The crashed member cannot get the request, so even a POST is repeated.
-	if status, body := c.do(http.MethodPost, other.ID(), "a", "y"); status != http.StatusOK {
+	if status, body := c.do(http.MethodPost, other, "a", "y"); status != http.StatusOK {
 		t.Error(status, body)
 	}
-	if status, body := c.do(http.MethodGet, other.ID(), "a", ""); status != http.StatusOK || body != "xy" {
+	if status, body := c.do(http.MethodGet, other, "a", ""); status != http.StatusOK || body != "xy" {
 		t.Errorf("%d %q, want both changes", status, body)
 	}
 }
 
 func TestSmallerSideOfSplitRefusesRequests(t *testing.T) {
-	c := simulate(t, 1, 4, 1)
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 1})
 	alone := c.Nodes()[3]
 	c.Split([]*sim.Node{alone, c.client}) // two of five
-	if status, body := c.do(http.MethodPut, alone.ID(), "a", "x"); status != http.StatusServiceUnavailable || !strings.Contains(body, "nothing was done") {
+	if status, body := c.do(http.MethodPut, alone, "a", "x"); status != http.StatusServiceUnavailable || !strings.Contains(body, "nothing was done") {
 		t.Errorf("status %d: %s", status, body)
 	}
 }
 
 func TestLimitOfRequests(t *testing.T) {
-	c := simulate(t, 1, 1, 1)
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 1, copies: 1})
 	s := c.services["n0"]
 	handler := s.Handler(func(*http.Request) string { return "a" }, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		part := make([]byte, 1<<20)
@@ -104,12 +80,10 @@ func TestLimitOfRequests(t *testing.T) {
 		method       string
 		size, status int
 	}{{http.MethodGet, MaxBytes, http.StatusOK}, {http.MethodGet, MaxBytes + 1, http.StatusRequestEntityTooLarge}, {http.MethodPut, 0, http.StatusInternalServerError}} {
-		recorder, isDone := httptest.NewRecorder(), false
-		c.Node("n0").Go(func() {
+		recorder := httptest.NewRecorder()
+		c.in(c.Node("n0"), func() {
 			handler.ServeHTTP(recorder, httptest.NewRequest(test.method, "/", bytes.NewReader(make([]byte, test.size))))
-			isDone = true
 		})
-		c.until(func() bool { return isDone })
 		if recorder.Code != test.status {
 			t.Errorf("%s with %d bytes: %d, want %d", test.method, test.size, recorder.Code, test.status)
 		}
@@ -118,7 +92,7 @@ func TestLimitOfRequests(t *testing.T) {
 
 // The path for other members is open to everybody who reaches the port.
 func TestImpossiblePushesChangeNothing(t *testing.T) {
-	c := simulate(t, 1, 1, 1)
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 1, copies: 1})
 	s := c.services["n0"]
 	entry := func(key string, fence uint64) []hearsayv1.ShardEntry {
 		return []hearsayv1.ShardEntry{{Key: key, Data: []byte("x"), Fence: fence, Time: 1}}
@@ -138,12 +112,10 @@ func TestImpossiblePushesChangeNothing(t *testing.T) {
 		{"other number of shards", (&hearsayv1.ShardPush{Sender: "n1", Shard: (shard + 1) % 16, Entries: entry("a", 1)}).AppendTo(nil), http.StatusConflict, "use the same Placement.Shards"},
 		{"greatest version", (&hearsayv1.ShardPush{Sender: "n1", Shard: shard, Entries: entry("a", 1<<63)}).AppendTo(nil), http.StatusConflict, "impossible"},
 	} {
-		recorder, isDone := httptest.NewRecorder(), false
-		c.Node("n0").Go(func() {
+		recorder := httptest.NewRecorder()
+		c.in(c.Node("n0"), func() {
 			s.ServeHTTP(recorder, httptest.NewRequest(http.MethodPost, Path, bytes.NewReader(test.body)))
-			isDone = true
 		})
-		c.until(func() bool { return isDone })
 		answer, _ := io.ReadAll(recorder.Body)
 		if recorder.Code != test.status || !strings.Contains(string(answer), test.want) {
 			t.Errorf("%s: %d %s, want %d with %q", test.name, recorder.Code, answer, test.status, test.want)

@@ -1,0 +1,75 @@
+package sharded
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"time"
+)
+
+// dialTimeout is short, because the request is repeated.
+const dialTimeout = time.Second
+
+// client sends the requests to other members. That of a simulated node opens no socket and has no real timer:
+// simulated addresses, such as 10.0.0.1, may be real hosts.
+type client struct {
+	http.Client
+	node        Node
+	isSimulated bool
+	// timeout replaces http.Client.Timeout on a simulated node.
+	timeout time.Duration
+}
+
+// newClient returns the client for a node and Config.Client, which may be nil.
+func newClient(node Node, given *http.Client) (*client, error) {
+	c := &client{node: node, isSimulated: isSimulated(node)}
+	if given != nil {
+		c.Client = *given
+	}
+	c.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	if !c.isSimulated {
+		if given == nil {
+			c.Transport = &http.Transport{
+				DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+				MaxIdleConnsPerHost: 64,
+				IdleConnTimeout:     time.Minute,
+			}
+		}
+		return c, nil
+	}
+	c.timeout, c.Timeout = c.Timeout, 0
+	if _, isReal := c.Transport.(*http.Transport); isReal || c.Transport == nil {
+		simulated, ok := node.(interface{ Client() *http.Client })
+		if !ok {
+			return nil, errors.New("sharded: the node is simulated, but hides its method Client: set Config.Client to the result of sim.Node.Client")
+		}
+		c.Transport = simulated.Client().Transport
+	}
+	return c, nil
+}
+
+// isSimulated reports whether the timeouts of a node are not in real time. Unlike its type, this also shows
+// through a wrapper.
+func isSimulated(node Node) bool {
+	ctx, cancel := node.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_, isReal := ctx.Deadline()
+	return !isReal
+}
+
+// limit returns the context for one request.
+func (c *client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if c.timeout > 0 {
+		return c.node.WithTimeout(ctx, c.timeout)
+	}
+	return ctx, func() {}
+}
+
+// checkSocket is called by an http.Transport before it connects. It ends a simulation in which the RoundTripper
+// of a program has one inside. Only a panic does that in time: the transport also dials for a canceled request.
+func (c *client) checkSocket(address string) {
+	if c.isSimulated {
+		panic("sharded: Config.Client of a simulated node wants a real connection to " + address + ": build it on the Transport of sim.Node.Client")
+	}
+}

@@ -1,0 +1,279 @@
+package sharded
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/placement/placementtest"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+// store is a service that keeps a text for each key.
+type store map[string][]byte
+
+func (s store) Save(key string) ([]byte, error) { return s[key], nil }
+
+func (s store) Load(key string, saved []byte) error {
+	if s[key] = saved; saved == nil {
+		delete(s, key)
+	}
+	return nil
+}
+
+func (s store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch key := r.PathValue("key"); r.Method {
+	case http.MethodGet:
+		if s[key] == nil {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		_, _ = w.Write(s[key])
+	case http.MethodDelete:
+		delete(s, key)
+	case http.MethodPost:
+		body, _ := io.ReadAll(r.Body)
+		s[key] = append(bytes.Clone(s[key]), body...)
+	default:
+		s[key], _ = io.ReadAll(r.Body)
+	}
+}
+
+// setup describes a cluster.
+type setup struct {
+	seed          uint64
+	nodes, copies int
+	shards        int // 0 means 16
+	link          sim.Link
+	// change changes the configuration of a service, and returns its node. It may be nil.
+	change func(*sim.Node, *Config) Node
+	// wrap returns the Store of a service. It may be nil.
+	wrap func(*sim.Node, store) Store
+}
+
+// cluster is a simulated cluster of services. One more node is the client.
+type cluster struct {
+	*sim.Cluster
+	setup
+	t        *testing.T
+	client   *sim.Node
+	services map[string]*Service // of the latest process, by node ID
+	stores   map[string]store
+	rule     placementtest.OneHolder
+	log      bytes.Buffer
+	// handled is called after each request for a key, on the member that holds it. It may be nil.
+	handled func(*sim.Node, *http.Request)
+}
+
+const clientID = "client"
+
+// newCluster returns a cluster that has not run yet.
+func newCluster(t *testing.T, s setup) (c *cluster, err error) {
+	t.Log("seed", s.seed)
+	s.shards = cmp.Or(s.shards, 16)
+	c = &cluster{setup: s, t: t, services: map[string]*Service{}, stores: map[string]store{}}
+	c.Cluster, err = sim.New(sim.Options{Nodes: s.nodes, Seed: s.seed, Link: s.link, Main: c.start, Config: func(int) hearsay.Config {
+		return hearsay.Config{Services: map[string]string{"http": ":80"}, StateFile: "state"}
+	}})
+	if err != nil {
+		return nil, err
+	}
+	t.Cleanup(c.Close)
+	c.client = c.Add(clientID)
+	c.Always("one holder", c.rule.Check)
+	return c, c.Run(0)
+}
+
+// simulate returns a cluster in which each shard has its copies.
+func simulate(t *testing.T, s setup) *cluster {
+	t.Helper()
+	c, err := newCluster(t, s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.until(c.isSettled)
+	return c
+}
+
+func (c *cluster) start(n *sim.Node) error {
+	if n.ID() == clientID {
+		return nil
+	}
+	replica, err := sim.Open(n, placement.NewReplica())
+	if err != nil {
+		return err
+	}
+	// With the client of the node, the tests send no packet even if New does not find it.
+	config := Config{
+		Placement: placement.Config{Shards: c.shards, Copies: c.copies, Handover: time.Minute}, Service: "http", Client: n.Client(),
+		Logger: slog.New(slog.NewTextHandler(&c.log, nil)),
+	}
+	data := store{}
+	node, wrapped := Node(n), Store(data)
+	if c.change != nil {
+		node = c.change(n, &config)
+	}
+	if c.wrap != nil {
+		wrapped = c.wrap(n, data)
+	}
+	shards, err := placementtest.Open(n, replica, config.Placement, nil)
+	if err != nil {
+		return err
+	}
+	s, err := New(node, shards, config, wrapped)
+	if err != nil {
+		return err
+	}
+	c.rule.Add(n, shards)
+	c.services[n.ID()], c.stores[n.ID()] = s, data
+	mux := http.NewServeMux()
+	mux.Handle("/keys/{key}", s.Handler(func(r *http.Request) string { return r.PathValue("key") }, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		data.ServeHTTP(w, r)
+		if c.handled != nil {
+			c.handled(n, r)
+		}
+	})))
+	mux.Handle(Path, s)
+	n.Handle(mux)
+	return nil
+}
+
+// roundTripper is a function as an http.RoundTripper.
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+func sleep(n *sim.Node, d time.Duration) { _ = n.Await(n.Context(d), never) }
+
+// isSettled reports whether each shard has its copies.
+func (c *cluster) isSettled() bool {
+	held := 0
+	for _, n := range c.Nodes() {
+		s := c.services[n.ID()]
+		if s == nil || !n.Running() {
+			continue
+		}
+		if !s.shards.Table().Settled() {
+			return false
+		}
+		for _, sh := range s.all {
+			if step, _ := s.next(sh); step != stepNone {
+				return false
+			}
+			if s.holds(sh) {
+				held++
+			}
+		}
+	}
+	return held == c.shards
+}
+
+// send sends a request of the client to a node.
+func (c *cluster) send(method, node, key, value string) (status int, body string, err error) {
+	ctx, cancel := c.client.WithTimeout(context.Background(), 15*time.Second)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("http://%s/keys/%s", node, url.PathEscape(key)), bytes.NewReader([]byte(value)))
+	if err != nil {
+		return 0, "", err
+	}
+	response, err := c.client.Client().Do(request)
+	if err != nil {
+		return 0, "", err
+	}
+	content, err := io.ReadAll(response.Body)
+	return response.StatusCode, string(content), err
+}
+
+func (c *cluster) until(condition func() bool) {
+	c.t.Helper()
+	if err := c.Until(condition, 2*time.Minute); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *cluster) run(d time.Duration) {
+	c.t.Helper()
+	if err := c.Run(d); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// in runs a function that waits on a node, until it returns.
+func (c *cluster) in(n *sim.Node, f func()) {
+	c.t.Helper()
+	isDone := false
+	n.Go(func() { f(); isDone = true })
+	c.until(func() bool { return isDone })
+}
+
+// member returns a node that holds a key, or one that does not.
+func (c *cluster) member(key string, holds bool) *sim.Node {
+	nodes := c.Nodes()
+	return nodes[slices.IndexFunc(nodes, func(n *sim.Node) bool {
+		s := c.services[n.ID()]
+		return s != nil && n.Running() && s.shards.Holds([]byte(key)) == holds
+	})]
+}
+
+// roles returns the owners of a key in their order, and then the other members.
+func (c *cluster) roles(key string) (nodes []*sim.Node) {
+	for _, id := range c.services[c.member(key, true).ID()].shards.Owners([]byte(key)) {
+		nodes = append(nodes, c.Node(id))
+	}
+	for _, n := range c.Nodes() {
+		if n != c.client && !slices.Contains(nodes, n) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// do sends a request of the client, and returns its status and body.
+func (c *cluster) do(method string, to *sim.Node, key, value string) (status int, body string) {
+	c.t.Helper()
+	var err error
+	if c.in(c.client, func() { status, body, err = c.send(method, to.ID(), key, value) }); err != nil {
+		c.t.Error(err)
+	}
+	return status, body
+}
+
+// must is do for a request that must succeed.
+func (c *cluster) must(method string, to *sim.Node, key, value string) (body string) {
+	c.t.Helper()
+	status, body := c.do(method, to, key, value)
+	if status != http.StatusOK {
+		c.t.Fatalf("%s %q at %v: %d %s", method, key, to, status, body)
+	}
+	return body
+}
+
+// checkCopies checks that all owners of each key have equal data, and the other members none.
+func (c *cluster) checkCopies() {
+	c.t.Helper()
+	for id, data := range c.stores {
+		if !c.Node(id).Running() {
+			continue
+		}
+		for key, value := range data {
+			owners := c.services[id].shards.Owners([]byte(key))
+			if !slices.Contains(owners, id) || len(owners) != c.copies {
+				c.t.Errorf("%s has the key %q, which has the owners %v", id, key, owners)
+			}
+			for _, owner := range owners {
+				if other := c.stores[owner][key]; other == nil || !bytes.Equal(other, value) {
+					c.t.Errorf("the key %q is %q at %s, and %q at its owner %s", key, value, id, other, owner)
+				}
+			}
+		}
+	}
+}
