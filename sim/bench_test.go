@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -11,7 +12,7 @@ import (
 // count includes the rules.
 func TestIdleNodesAllocateLessThanOncePerSecond(t *testing.T) {
 	const nodes, seconds = 40, 10
-	c := start(t, sim.Options{Nodes: nodes, Seed: 1, Converged: true})
+	c := start(t, sim.Options{Nodes: nodes, Seed: testenv.Seed(1), Converged: true})
 	run(t, c, time.Minute)
 	allocations := testing.AllocsPerRun(5, func() { run(t, c, seconds*time.Second) })
 	if perNodeSecond := allocations / nodes / seconds; perNodeSecond > 1 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -41,7 +42,7 @@ func ExampleNode_Call() {
 }
 
 func TestHandlerAndCallerShareTheVirtualDeadline(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 2, Seed: 1, Main: handleWork})
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1), Main: handleWork})
 	n0, n1, from := c.Node("n0"), c.Node("n1"), c.Now()
 	_, err := work.Call(n0.Context(time.Minute), n0, "n1", &wire.Int64Value{Value: 100_000})
 	if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, hearsay.ErrNoAnswer) || c.Now()-from != time.Minute {
@@ -59,7 +60,7 @@ func TestHandlerAndCallerShareTheVirtualDeadline(t *testing.T) {
 
 func TestServicesCallInFunctionsRepeatably(t *testing.T) {
 	run := func() (hash any, responses int) {
-		c := start(t, sim.Options{Nodes: 5, Seed: 2, Link: sim.Link{Latency: time.Millisecond, Loss: 0.1}, Main: func(n *sim.Node) error {
+		c := start(t, sim.Options{Nodes: 5, Seed: testenv.Seed(2), Converged: true, Link: sim.Link{Latency: time.Millisecond, Loss: 0.1}, Main: func(n *sim.Node) error {
 			n.Go(func() {
 				for range 20 {
 					answers, _ := work.CallAll(context.Background(), n, &wire.Int64Value{Value: n.Rand().Int64N(50)})
@@ -86,7 +87,7 @@ func TestServicesCallInFunctionsRepeatably(t *testing.T) {
 
 func TestCallsOfNodesThatCannotWait(t *testing.T) {
 	var inMain, inTimer error
-	c := start(t, sim.Options{Nodes: 2, Seed: 3, Main: func(n *sim.Node) error {
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(3), Main: func(n *sim.Node) error {
 		_, inMain = work.CallAll(t.Context(), n, nil)
 		n.After(0, func() { _, inTimer = work.CallAll(t.Context(), n, nil) })
 		return handleWork(n)
@@ -106,7 +107,7 @@ func TestCallsOfNodesThatCannotWait(t *testing.T) {
 }
 
 func TestPanicOfHandlerEndsTheRun(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 2, Seed: 4, Main: func(n *sim.Node) error {
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(4), Main: func(n *sim.Node) error {
 		return work.Handle(n, func(context.Context, *wire.Int64Value) (*wire.StringValue, error) { panic("ouch") })
 	}})
 	_, err := work.Call(t.Context(), c.Node("n0"), "n1", nil)

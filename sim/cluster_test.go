@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -28,13 +29,21 @@ type anyNode interface {
 
 var _, _ anyNode = (*hearsay.Node)(nil), (*sim.Node)(nil)
 
-// start returns a cluster whose nodes have joined and agree.
-func start(t testing.TB, o sim.Options) *sim.Cluster {
+// newCluster returns a cluster at the beginning of its run, and logs its seed.
+func newCluster(t testing.TB, o sim.Options) *sim.Cluster {
 	t.Helper()
+	t.Logf("seed %d", o.Seed)
 	c, err := sim.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return c
+}
+
+// start returns a cluster whose nodes have joined and agree.
+func start(t testing.TB, o sim.Options) *sim.Cluster {
+	t.Helper()
+	c := newCluster(t, o)
 	until(t, c, func() bool { return c.Agreed() && joined(c) }, 20*time.Second)
 	return c
 }
@@ -94,10 +103,7 @@ func runWithFaults(t *testing.T, o sim.Options) (log, hash string) {
 		})
 		return nil
 	}
-	c, err := sim.New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newCluster(t, o)
 	nodes := c.Nodes()
 	c.At(10*time.Second, func() { nodes[1].Crash() })
 	c.At(12*time.Second, func() { nodes[2].Pause(5 * time.Second) })
@@ -116,7 +122,7 @@ func runWithFaults(t *testing.T, o sim.Options) (log, hash string) {
 }
 
 func TestEqualSeedsGiveEqualRuns(t *testing.T) {
-	o := sim.Options{Nodes: 5, Seed: 11, StartSpread: 2 * time.Second}
+	o := sim.Options{Nodes: 5, Seed: testenv.Seed(11), StartSpread: 2 * time.Second}
 	log, hash := runWithFaults(t, o)
 	again, hashAgain := runWithFaults(t, o)
 	if log != again || hash != hashAgain {
@@ -127,7 +133,7 @@ func TestEqualSeedsGiveEqualRuns(t *testing.T) {
 			t.Errorf("the log lacks %q", want)
 		}
 	}
-	o.Seed = 12
+	o.Seed++
 	if _, other := runWithFaults(t, o); other == hash {
 		t.Error("different seeds give equal runs")
 	}
@@ -135,7 +141,7 @@ func TestEqualSeedsGiveEqualRuns(t *testing.T) {
 
 // The number of calls of Run must not affect the run.
 func TestShortRunsEqualOneLongRun(t *testing.T) {
-	long, short := start(t, sim.Options{Nodes: 4, Seed: 3}), start(t, sim.Options{Nodes: 4, Seed: 3})
+	long, short := start(t, sim.Options{Nodes: 4, Seed: testenv.Seed(3)}), start(t, sim.Options{Nodes: 4, Seed: testenv.Seed(3)})
 	run(t, long, 7*time.Second)
 	for range 70 {
 		run(t, short, 100*time.Millisecond)
@@ -149,13 +155,10 @@ func TestShortRunsEqualOneLongRun(t *testing.T) {
 func TestNewRunsMainOnAllNodes(t *testing.T) {
 	for _, converged := range []bool{false, true} {
 		var started []string
-		c, err := sim.New(sim.Options{Nodes: 3, Converged: converged, Main: func(n *sim.Node) error {
+		c := newCluster(t, sim.Options{Nodes: 3, Seed: testenv.Seed(0), Converged: converged, Main: func(n *sim.Node) error {
 			started = append(started, fmt.Sprint(n, " at ", n.Now().Format("2006-01-02 15:04:05")))
 			return nil
 		}})
-		if err != nil {
-			t.Fatal(err)
-		}
 		if want := "[n0 at 2000-01-01 00:00:00 n1 at 2000-01-01 00:00:00 n2 at 2000-01-01 00:00:00]"; fmt.Sprint(started) != want {
 			t.Errorf("converged %v: started %v, want %s", converged, started, want)
 		}
@@ -174,21 +177,19 @@ func TestErrorOfMainEndsRun(t *testing.T) {
 		}
 		return nil
 	}
-	_, err := sim.New(sim.Options{Nodes: 2, Seed: 5, Main: failing})
-	if !errors.Is(err, broken) || !strings.Contains(err.Error(), "seed 5") || !strings.Contains(err.Error(), "Main of n1") {
+	seed := testenv.Seed(5)
+	_, err := sim.New(sim.Options{Nodes: 2, Seed: seed, Main: failing})
+	if !errors.Is(err, broken) || !strings.Contains(err.Error(), fmt.Sprint("seed ", seed)) || !strings.Contains(err.Error(), "Main of n1") {
 		t.Errorf("New returns %v", err)
 	}
-	c, err := sim.New(sim.Options{Nodes: 2, StartSpread: time.Minute, Main: failing})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newCluster(t, sim.Options{Nodes: 2, Seed: seed, StartSpread: time.Minute, Main: failing})
 	if err := c.Run(time.Minute); !errors.Is(err, broken) {
 		t.Errorf("Run returns %v", err)
 	}
 }
 
 func TestAddedNodesJoin(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 2, Config: func(node int) hearsay.Config {
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(0), Config: func(node int) hearsay.Config {
 		return hearsay.Config{Zone: fmt.Sprint("z", node), Observer: node == 3}
 	}})
 	added, observer := c.Add("x"), c.Add("dashboard")
@@ -221,7 +222,7 @@ func TestAddedNodesJoin(t *testing.T) {
 
 func TestOneOfTwoProcessesWithOneIDEnds(t *testing.T) {
 	for _, takeover := range []bool{false, true} {
-		c := start(t, sim.Options{Nodes: 3, Seed: 2, Config: func(int) hearsay.Config { return hearsay.Config{Takeover: takeover} }})
+		c := start(t, sim.Options{Nodes: 3, Seed: testenv.Seed(2), Config: func(int) hearsay.Config { return hearsay.Config{Takeover: takeover} }})
 		kept, ended := c.Node("n2"), c.Add("n2")
 		if c.Agreed() {
 			t.Error("the nodes agree while two processes have the same ID")

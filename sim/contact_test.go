@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -25,17 +26,14 @@ func contacts(nodes []*sim.Node) (majority, live int) {
 
 func TestQuietClusterKeepsContactWithoutMessages(t *testing.T) {
 	for _, count := range []int{1, 2, 3, 5, 40} {
-		c, err := sim.New(sim.Options{Nodes: count, Seed: 1, Converged: true})
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := newCluster(t, sim.Options{Nodes: count, Seed: testenv.Seed(1), Converged: true})
 		if majority, live := contacts(c.Nodes()); majority+live > 0 {
 			t.Errorf("%d nodes: %d and %d have contact before they can know it", count, majority, live)
 		}
-		c.Run(3 * time.Second)
+		run(t, c, 3*time.Second)
 		before, _ := c.Sent()
 		for range 200 {
-			c.Run(100 * time.Millisecond)
+			run(t, c, 100*time.Millisecond)
 			if majority, live := contacts(c.Nodes()); majority < count || live < count {
 				t.Fatalf("%d nodes: %d have Majority, and %d Live", count, majority, live)
 			}
@@ -47,21 +45,18 @@ func TestQuietClusterKeepsContactWithoutMessages(t *testing.T) {
 }
 
 func TestSmallerSideOfASplitHasNoMajority(t *testing.T) {
-	c, err := sim.New(sim.Options{Nodes: 5, Seed: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newCluster(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)})
 	contacts(c.Nodes())
-	c.Run(5 * time.Second)
+	run(t, c, 5*time.Second)
 	c.Split(c.Nodes()[:2])
-	c.Run(4 * time.Second)
+	run(t, c, 4*time.Second)
 	smaller, _ := contacts(c.Nodes()[:2])
 	larger, _ := contacts(c.Nodes()[2:])
 	if smaller != 0 || larger != 3 {
 		t.Errorf("during the split, %d of 2 and %d of 3 have Majority", smaller, larger)
 	}
 	c.Heal()
-	c.Run(time.Minute)
+	run(t, c, time.Minute)
 	if majority, _ := contacts(c.Nodes()); majority != 5 {
 		t.Errorf("after the split, %d of 5 have Majority", majority)
 	}
@@ -101,4 +96,24 @@ func TestMemberSeesItsDeathBeforeOthersSeeItsReturn(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Each answer to a poll has the verdict against the node, which ends the poll.
+func TestReturningMemberSendsFewDatagrams(t *testing.T) {
+	sim.Seeds(t, 8, func(t *testing.T, seed uint64) {
+		c := startHosts(t, sim.Options{Nodes: 6, Seed: seed})
+		contacts(c.Nodes())
+		run(t, c, 5*time.Second)
+		c.Split(c.Nodes()[:2])
+		run(t, c, 18*time.Second)
+		c.Heal()
+		before, _ := c.Sent()
+		c.Always("few datagrams", func() error {
+			if now, _ := c.Sent(); now-before > 2000 {
+				return errors.New("more than 2,000")
+			}
+			return nil
+		})
+		run(t, c, 10*time.Second)
+	})
 }

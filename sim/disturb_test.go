@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -21,10 +22,7 @@ func TestDisturbCausesEachFaultAndEndsThemAll(t *testing.T) {
 			fault(n, d)
 		}
 	}
-	c, err := sim.New(sim.Options{Nodes: 5, Seed: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newCluster(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)})
 	isQuiet := func() bool {
 		return c.Agreed() && !slices.ContainsFunc(c.Nodes(), func(n *sim.Node) bool { return !n.Running() || n.Paused() })
 	}
@@ -55,10 +53,7 @@ func TestDisturbCausesEachFaultAndEndsThemAll(t *testing.T) {
 }
 
 func TestDisturbWithoutFaultsIsAnError(t *testing.T) {
-	c, err := sim.New(sim.Options{Nodes: 2, Seed: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newCluster(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
 	c.Disturb(time.Minute)
 	if err := c.Run(time.Second); err == nil {
 		t.Error("Run returned no error")

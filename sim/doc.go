@@ -8,37 +8,39 @@
 // leader, and expects that all other nodes follow the next one.
 //
 //	func TestNodesFollowNewLeaderAfterCrash(t *testing.T) {
-//		leaders := map[string]string{} // the leader that each node follows, by node ID
-//		serve := func(n *sim.Node) error {
-//			n.OnEvent(func(hearsay.Event) {
-//				for m := range n.Members() { // sorted by ID
-//					leaders[n.ID()] = m.ID
-//					break
-//				}
-//			})
-//			return nil
-//		}
-//		c, err := sim.New(sim.Options{Nodes: 5, Seed: 7, Main: serve})
-//		if err != nil {
-//			t.Fatal(err)
-//		}
-//		allFollow := func(leader string) func() bool {
-//			return func() bool {
-//				for _, n := range c.Nodes() {
-//					if n.Running() && leaders[n.ID()] != leader {
-//						return false
+//		sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
+//			leaders := map[string]string{} // the leader that each node follows, by node ID
+//			serve := func(n *sim.Node) error {
+//				n.OnEvent(func(hearsay.Event) {
+//					for m := range n.Members() { // sorted by ID
+//						leaders[n.ID()] = m.ID
+//						break
 //					}
-//				}
-//				return true
+//				})
+//				return nil
 //			}
-//		}
-//		if err := c.Until(allFollow("n0"), 10*time.Second); err != nil {
-//			t.Fatal(err)
-//		}
-//		c.Node("n0").Crash()
-//		if err := c.Until(allFollow("n1"), 15*time.Second); err != nil {
-//			t.Fatal(err)
-//		}
+//			c, err := sim.New(sim.Options{Nodes: 5, Seed: seed, Main: serve})
+//			if err != nil {
+//				t.Fatal(err)
+//			}
+//			allFollow := func(leader string) func() bool {
+//				return func() bool {
+//					for _, n := range c.Nodes() {
+//						if n.Running() && leaders[n.ID()] != leader {
+//							return false
+//						}
+//					}
+//					return true
+//				}
+//			}
+//			if err := c.Until(allFollow("n0"), 10*time.Second); err != nil {
+//				t.Fatal(err)
+//			}
+//			c.Node("n0").Crash()
+//			if err := c.Until(allFollow("n1"), 15*time.Second); err != nil {
+//				t.Fatal(err)
+//			}
+//		})
 //	}
 //
 // # The service

@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 func TestCrashedNodeIsDeadUntilItRestarts(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 5, Seed: 1})
+	c := start(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)})
 	n := c.Node("n2")
 	before, last := n.Generation(), n.View()
 	n.Crash()
@@ -35,7 +36,7 @@ func TestCrashedNodeIsDeadUntilItRestarts(t *testing.T) {
 // With a single node, no other member remembers the generation.
 func TestStateFileKeepsGenerationCounter(t *testing.T) {
 	for _, file := range []string{"", "any"} {
-		c := start(t, sim.Options{Nodes: 1, Config: func(int) hearsay.Config { return hearsay.Config{StateFile: file} }})
+		c := start(t, sim.Options{Nodes: 1, Seed: testenv.Seed(0), Config: func(int) hearsay.Config { return hearsay.Config{StateFile: file} }})
 		n := c.Node("n0")
 		before := n.Generation() >> 32
 		n.Restart()
@@ -47,10 +48,7 @@ func TestStateFileKeepsGenerationCounter(t *testing.T) {
 }
 
 func TestPausedNodeLeavesOnce(t *testing.T) {
-	c, err := sim.New(sim.Options{Nodes: 3, Seed: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newCluster(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)})
 	n := c.Node("n1")
 	n.Pause(5 * time.Second)
 	run(t, c, time.Second)
@@ -61,7 +59,7 @@ func TestPausedNodeLeavesOnce(t *testing.T) {
 }
 
 func TestLeavingNodeIsRemovedAndNeverDead(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 4, Seed: 9})
+	c := start(t, sim.Options{Nodes: 4, Seed: testenv.Seed(9)})
 	c.Always("n3 is never suspect or dead", func() error {
 		if got := statusAt(c.Node("n0"), "n3"); got == hearsay.StatusDead || got == hearsay.StatusSuspect {
 			return fmt.Errorf("the status is %v", got)
@@ -76,7 +74,7 @@ func TestLeavingNodeIsRemovedAndNeverDead(t *testing.T) {
 }
 
 func TestEachSideOfSplitConverges(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 7, Seed: 4})
+	c := start(t, sim.Options{Nodes: 7, Seed: testenv.Seed(4)})
 	nodes := c.Nodes()
 	left, right, rest := nodes[:3], nodes[3:5], nodes[5:]
 	c.Split(left, right)
@@ -99,7 +97,7 @@ func version(n *sim.Node, member string) string {
 }
 
 func TestCutStopsOneDirectionOnly(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 2, Seed: 6})
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(6)})
 	a, b := c.Nodes()[0], c.Nodes()[1]
 	// lost reports whether updates of a and b do not arrive.
 	lost := func() (fromA, fromB bool) {
@@ -132,7 +130,7 @@ func TestCutStopsOneDirectionOnly(t *testing.T) {
 }
 
 func TestSetLinkChangesLatencyAndLoss(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 2, Seed: 6})
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(6)})
 	a, b := c.Nodes()[0], c.Nodes()[1]
 	// delay returns the time that an update of a takes to b.
 	delay := func() time.Duration {
@@ -172,7 +170,7 @@ func TestOnlySmallerSideOfASplitLosesTheMajority(t *testing.T) {
 		})
 		return nil
 	}
-	c := start(t, sim.Options{Nodes: 20, Seed: 12, Main: follow})
+	c := start(t, sim.Options{Nodes: 20, Seed: testenv.Seed(12), Main: follow})
 	small := c.Nodes()[:7]
 	c.Split(small)
 	until(t, c, func() bool { return len(events) == len(small) }, 30*time.Second)
@@ -191,7 +189,7 @@ func TestOnlySmallerSideOfASplitLosesTheMajority(t *testing.T) {
 }
 
 func TestPausedNodeStopsAndBlockedNodeOnlyRunsTimers(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 4, Seed: 8})
+	c := start(t, sim.Options{Nodes: 4, Seed: testenv.Seed(8)})
 	n, ticks := c.Node("n1"), 0
 	n.Every(100*time.Millisecond, func() { ticks++ })
 	during := func(d time.Duration) (ticked int, sent uint64) {
@@ -241,7 +239,7 @@ func TestInvalidCallsEndRun(t *testing.T) {
 	} {
 		starts := map[string]int{}
 		c, err := sim.New(sim.Options{
-			Nodes: 2, Seed: 77,
+			Nodes: 2, Seed: testenv.Seed(77),
 			Config: func(node int) hearsay.Config { return hearsay.Config{NodeID: strings.Repeat("x", max(0, node-1))} },
 			Main: func(n *sim.Node) error {
 				if starts[n.ID()]++; starts[n.ID()] > 1 {

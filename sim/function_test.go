@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -20,7 +21,7 @@ func never() bool { return false }
 func sleep(n *sim.Node, d time.Duration) error { return n.Await(n.Context(d), never) }
 
 func TestFunctionsWaitInVirtualTime(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 2, Seed: 1})
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
 	from := c.Now()
 	var log []string
 	note := func(what string) { log = append(log, fmt.Sprint(c.Now()-from, " ", what)) }
@@ -54,7 +55,7 @@ func TestFunctionsWaitInVirtualTime(t *testing.T) {
 
 // Each function takes the lock when it is free.
 func TestConditionCanTakeLock(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 1, Seed: 1})
+	c := start(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
 	n, isLocked, order := c.Node("n0"), false, ""
 	for i := range 3 {
 		n.Go(func() {
@@ -78,7 +79,7 @@ func TestConditionCanTakeLock(t *testing.T) {
 }
 
 func TestPausedFunctionContinuesLater(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 3, Seed: 1})
+	c := start(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)})
 	from := c.Now()
 	n, continued := c.Node("n1"), time.Duration(0)
 	n.Go(func() { _ = sleep(n, time.Second); continued = c.Now() - from })
@@ -92,7 +93,7 @@ func TestPausedFunctionContinuesLater(t *testing.T) {
 
 func TestFunctionEndsWithProcess(t *testing.T) {
 	before := runtime.NumGoroutine()
-	c := start(t, sim.Options{Nodes: 4, Seed: 1})
+	c := start(t, sim.Options{Nodes: 4, Seed: testenv.Seed(1)})
 	var log []string
 	for _, n := range c.Nodes() {
 		n.Go(func() {
@@ -127,7 +128,7 @@ func TestFunctionEndsWithProcess(t *testing.T) {
 }
 
 func TestWaitsNeedFunctionOfTheirNode(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 2, Seed: 1})
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
 	n, other := c.Node("n0"), c.Node("n1")
 	expect := func(want string) {
 		t.Helper()
@@ -142,8 +143,7 @@ func TestWaitsNeedFunctionOfTheirNode(t *testing.T) {
 	n.After(0, func() { expect("Node.Go") })
 	other.Go(func() { expect("Node.Go") })
 	n.Go(func() {
-		realTime, cancel := context.WithTimeout(t.Context(), time.Hour)
-		defer cancel()
+		realTime := testenv.Context(t)
 		if err := n.Await(realTime, func() bool { return true }); err == nil || !strings.Contains(err.Error(), "Node.WithTimeout") {
 			t.Errorf("a context in real time: %v", err)
 		}
@@ -156,7 +156,7 @@ func TestWaitsNeedFunctionOfTheirNode(t *testing.T) {
 
 func TestPanicOfFunctionIsFailure(t *testing.T) {
 	before := runtime.NumGoroutine()
-	c := start(t, sim.Options{Nodes: 2, Seed: 3})
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(3)})
 	c.Node("n0").Go(func() { _ = sleep(c.Node("n0"), time.Hour); t.Error("a function continues after a failure") })
 	c.Node("n1").Go(func() { _ = sleep(c.Node("n1"), time.Second); panic("ouch") })
 	err := c.Run(2 * time.Hour)
@@ -183,7 +183,7 @@ func TestLoopThatNeverWaitsIsFailure(t *testing.T) {
 			}
 		},
 	} {
-		c := start(t, sim.Options{Nodes: 2, Seed: 3})
+		c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(3)})
 		c.Node("n1").Go(func() { loop(c.Node("n1")) })
 		if failure, ok := errors.AsType[*sim.Failure](c.Run(time.Minute)); !ok || failure.Rule != "progress" {
 			t.Errorf("%s: Run returns %v", name, failure)
@@ -192,7 +192,7 @@ func TestLoopThatNeverWaitsIsFailure(t *testing.T) {
 }
 
 func TestContextEndsInVirtualTime(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 1, Seed: 3})
+	c := start(t, sim.Options{Nodes: 1, Seed: testenv.Seed(3)})
 	n := c.Node("n0")
 	parent, cancelParent := n.WithTimeout(t.Context(), time.Hour)
 	short, cancelShort := n.WithTimeout(parent, time.Minute)
@@ -223,7 +223,7 @@ func TestContextEndsInVirtualTime(t *testing.T) {
 }
 
 func TestFailedTestEndsInFunction(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 1, Seed: 3})
+	c := start(t, sim.Options{Nodes: 1, Seed: testenv.Seed(3)})
 	hasReturned, done := false, make(chan struct{})
 	go func() { // as the goroutine of a test
 		defer close(done)

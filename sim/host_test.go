@@ -6,16 +6,14 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 // startHosts returns a cluster whose nodes have joined.
 func startHosts(t *testing.T, o sim.Options) *sim.Cluster {
 	t.Helper()
-	c, err := sim.New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newCluster(t, o)
 	if err := c.Run(20 * time.Second); err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +21,7 @@ func startHosts(t *testing.T, o sim.Options) *sim.Cluster {
 }
 
 func TestNodeWithNewAddressStaysUp(t *testing.T) {
-	c := startHosts(t, sim.Options{Nodes: 5, Seed: 1})
+	c := startHosts(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)})
 	n := c.Node("n3")
 	before, _ := c.Node("n1").View().Get("n3")
 	c.Always("n3 is live", func() error {
@@ -43,7 +41,7 @@ func TestNodeWithNewAddressStaysUp(t *testing.T) {
 
 // No other member reaches n4 at the configured address. The others agree, and n4 does not flap.
 func TestNodeWithWrongAddressDoesNotDisturbOthers(t *testing.T) {
-	c := startHosts(t, sim.Options{Nodes: 6, Seed: 2, Config: func(node int) (cfg hearsay.Config) {
+	c := startHosts(t, sim.Options{Nodes: 6, Seed: testenv.Seed(2), Config: func(node int) (cfg hearsay.Config) {
 		if node == 4 {
 			cfg.Advertise = netip.MustParseAddrPort("192.0.2.1:7946")
 		}
@@ -71,7 +69,7 @@ func TestNodeWithWrongAddressDoesNotDisturbOthers(t *testing.T) {
 }
 
 func TestSleepingHostIsDeadAndReturns(t *testing.T) {
-	c := startHosts(t, sim.Options{Nodes: 5, Seed: 3})
+	c := startHosts(t, sim.Options{Nodes: 5, Seed: testenv.Seed(3)})
 	n := c.Node("n2")
 	n.Sleep(time.Minute)
 	if err := c.Run(50 * time.Second); err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -90,7 +91,7 @@ func (w *web) get(ctx context.Context, url string) (status int, took time.Durati
 }
 
 func TestRequestReachesHandler(t *testing.T) {
-	w := startWeb(t, sim.Options{Nodes: 3, Seed: 1, Link: sim.Link{Latency: 5 * time.Millisecond}})
+	w := startWeb(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Link: sim.Link{Latency: 5 * time.Millisecond}})
 	n := w.Node("n0")
 	m, _ := n.View().Get("n2")
 	address, _ := m.Service("http")
@@ -146,7 +147,7 @@ func TestRequestFailsWithoutAnswer(t *testing.T) {
 		{"aborted", "http://n1/abort", "aborted", nil, false, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			w := startWeb(t, sim.Options{Nodes: 3, Seed: 1})
+			w := startWeb(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)})
 			if test.fault != nil {
 				test.fault(w, w.Node("n1"))
 			}
@@ -173,7 +174,7 @@ func TestRequestFailsWithoutAnswer(t *testing.T) {
 }
 
 func TestSlowHandlerEndsWithItsNodeOrRequest(t *testing.T) {
-	w := startWeb(t, sim.Options{Nodes: 4, Seed: 1})
+	w := startWeb(t, sim.Options{Nodes: 4, Seed: testenv.Seed(1)})
 	if status, took, err := w.get(t.Context(), "http://n1/slow"); status != http.StatusOK || took < 10*time.Second || w.handled["n1"] != 1 {
 		t.Errorf("got %d after %v: %v", status, took, err)
 	}
@@ -196,8 +197,7 @@ func TestSlowHandlerEndsWithItsNodeOrRequest(t *testing.T) {
 	if _, err := n.Client().Get("http://n1/slow"); err != nil || w.handled["n1"] != 3 {
 		t.Errorf("the handler cannot wait in the test, and goes on: %v", err)
 	}
-	realTime, cancel := context.WithTimeout(t.Context(), time.Hour)
-	defer cancel()
+	realTime := testenv.Context(t)
 	if _, _, err := w.get(realTime, "http://n1/count"); err == nil || !strings.Contains(err.Error(), "Node.WithTimeout") {
 		t.Errorf("a context in real time: %v", err)
 	}
@@ -223,14 +223,15 @@ func TestLossyLinkLosesRequestsAndAnswers(t *testing.T) {
 		}
 		return log + w.Hash(), answered, w.handled["n1"]
 	}
-	log, answered, handled := send(1)
+	seed := testenv.Seed(1)
+	log, answered, handled := send(seed)
 	if answered < 30 || answered >= handled || handled > 90 {
 		t.Errorf("%d requests were handled, and %d answered", handled, answered)
 	}
-	if again, _, _ := send(1); again != log {
+	if again, _, _ := send(seed); again != log {
 		t.Error("two runs with one seed differ")
 	}
-	if other, _, _ := send(2); other == log {
+	if other, _, _ := send(seed + 1); other == log {
 		t.Error("two seeds give the same run")
 	}
 }

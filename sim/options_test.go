@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
@@ -68,7 +69,7 @@ func TestInvalidOptionsAreRejected(t *testing.T) {
 // The caller may reuse its slices and maps after New.
 func TestConfigurationsAreCopied(t *testing.T) {
 	shared := hearsay.Config{Roles: []string{"a"}, Labels: map[string]string{"k": "v"}}
-	c, err := New(Options{Nodes: 1, StartSpread: time.Minute, Config: func(int) hearsay.Config { return shared }})
+	c, err := New(Options{Nodes: 1, Seed: testenv.Seed(0), StartSpread: time.Minute, Config: func(int) hearsay.Config { return shared }})
 	if err != nil {
 		t.Fatal(err)
 	}

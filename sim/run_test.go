@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 func TestUntilReturnsAsSoonAsConditionHolds(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 3, Seed: 21})
+	seed := testenv.Seed(21)
+	c := start(t, sim.Options{Nodes: 3, Seed: seed})
 	from := c.Now()
 	until(t, c, func() bool { return true }, time.Hour)
 	if c.Now() != from {
@@ -38,7 +40,7 @@ func TestUntilReturnsAsSoonAsConditionHolds(t *testing.T) {
 	if !errors.Is(err, sim.ErrConditionNotMet) {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"seed 21", "within 10s", "n0 n1 n2 see n0 n1 n2"} {
+	for _, want := range []string{fmt.Sprint("seed ", seed), "within 10s", "n0 n1 n2 see n0 n1 n2"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q lacks %q", err, want)
 		}
@@ -47,7 +49,7 @@ func TestUntilReturnsAsSoonAsConditionHolds(t *testing.T) {
 }
 
 func TestTimeStopsAtItsMaximum(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 1, Seed: 1})
+	c := start(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
 	c.Node("n0").Crash()
 	for range 2 {
 		before := c.Now()
@@ -59,7 +61,7 @@ func TestTimeStopsAtItsMaximum(t *testing.T) {
 }
 
 func TestErrorOfUntilListsFewViews(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 40, Seed: 1, Converged: true})
+	c := start(t, sim.Options{Nodes: 40, Seed: testenv.Seed(1), Converged: true})
 	for _, n := range c.Nodes()[:9] {
 		c.Cut(nil, n)
 	}
@@ -75,7 +77,8 @@ func TestErrorOfUntilListsFewViews(t *testing.T) {
 }
 
 func TestBrokenRuleEndsRunWithItsSeed(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 3, Seed: 31})
+	seed := testenv.Seed(31)
+	c := start(t, sim.Options{Nodes: 3, Seed: seed})
 	crashed, missing := c.Now()+time.Second, errors.New("n2 is missing")
 	c.At(crashed, func() { c.Node("n2").Crash() })
 	calls := 0
@@ -93,10 +96,10 @@ func TestBrokenRuleEndsRunWithItsSeed(t *testing.T) {
 	if !ok || !errors.Is(err, missing) {
 		t.Fatalf("Run returns %v", err)
 	}
-	if failure.Seed != 31 || failure.Rule != "three nodes run" || failure.At != crashed || c.Now() != crashed {
+	if failure.Seed != seed || failure.Rule != "three nodes run" || failure.At != crashed || c.Now() != crashed {
 		t.Errorf("the failure is %+v, at %v", failure, c.Now())
 	}
-	if want := fmt.Sprintf("sim: seed 31: after %v: three nodes run: n2 is missing\n", crashed); !strings.HasPrefix(err.Error(), want) {
+	if want := fmt.Sprintf("sim: seed %d: after %v: three nodes run: n2 is missing\n", seed, crashed); !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("the error is %q, want %q", err, want)
 	}
 	if c.Until(func() bool { return true }, time.Second) != err || c.Check() != err {
@@ -105,7 +108,7 @@ func TestBrokenRuleEndsRunWithItsSeed(t *testing.T) {
 }
 
 func TestPanicOfServiceIsFailure(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 2, Seed: 3})
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(3)})
 	c.Node("n1").After(time.Second, func() { panic("ouch") })
 	err := c.Run(time.Minute)
 	failure, ok := errors.AsType[*sim.Failure](err)
@@ -118,13 +121,13 @@ func TestPanicOfServiceIsFailure(t *testing.T) {
 // cluster is such a fault.
 func TestFalseDeathsNeedFault(t *testing.T) {
 	for _, n := range []int{2, 33} {
-		c := start(t, sim.Options{Nodes: n, Seed: 1})
+		c := start(t, sim.Options{Nodes: n, Seed: testenv.Seed(1)})
 		run(t, c, 2*time.Minute)
 		if err := c.Check(); err != nil {
 			t.Error(err)
 		}
 	}
-	c := start(t, sim.Options{Nodes: 3, Seed: 1, Link: sim.Link{Latency: 20 * time.Second}, Converged: true})
+	c := start(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Link: sim.Link{Latency: 20 * time.Second}, Converged: true})
 	until(t, c, func() bool { return !c.Agreed() }, time.Hour)
 }
 
@@ -136,9 +139,10 @@ func TestRandomNumbersDependOnSeedOnly(t *testing.T) {
 		n.Restart()
 		return text + fmt.Sprint(" ", n.Rand().Uint64())
 	}
-	a, b, c := draw(1), draw(1), draw(2)
+	seed := testenv.Seed(1)
+	a, b, c := draw(seed), draw(seed), draw(seed+1)
 	if a != b || a == c {
-		t.Errorf("seeds 1, 1 and 2 give %s, %s and %s", a, b, c)
+		t.Errorf("one seed gives %s and %s, and the next one %s", a, b, c)
 	}
 	words := strings.Fields(a)
 	for i, word := range words {
@@ -162,7 +166,7 @@ func TestViewBuiltFromEventsEqualsView(t *testing.T) {
 		})
 		return nil
 	}
-	c := start(t, sim.Options{Nodes: 5, Seed: 3, Main: main})
+	c := start(t, sim.Options{Nodes: 5, Seed: testenv.Seed(3), Main: main})
 	c.Always("views equal those built from events", func() error {
 		for _, n := range c.Nodes() {
 			if view := built[n].View(); n.Running() && (view == nil || !view.Equal(n.View())) {
@@ -179,7 +183,7 @@ func TestViewBuiltFromEventsEqualsView(t *testing.T) {
 }
 
 func TestTimersAndHandlersEndWithProcess(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 3, Seed: 3})
+	c := start(t, sim.Options{Nodes: 3, Seed: testenv.Seed(3)})
 	n := c.Node("n1")
 	var log []string
 	note := func(what string) func() { return func() { log = append(log, what) } }

@@ -20,10 +20,7 @@ func TestSeedsFindRareStates(t *testing.T) {
 	overlap := sim.Sometimes("a crash during a split")
 	sim.Seeds(t, count, func(t *testing.T, seed uint64) {
 		t.Parallel()
-		c, err := sim.New(sim.Options{Nodes: 3, Seed: seed, Converged: true})
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := newCluster(t, sim.Options{Nodes: 3, Seed: seed, Converged: true})
 		crashAt := time.Duration(seed%count) * time.Second // only the last two are during the split
 		c.At(splitAt, func() { c.Split(c.Nodes()[:1], c.Nodes()[1:]) })
 		c.At(crashAt, c.Node("n2").Crash)
@@ -101,10 +98,7 @@ func TestSeedsReportsFailures(t *testing.T) {
 }
 
 func TestFailureShowsTheLastEvents(t *testing.T) {
-	c, err := sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(4), Converged: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newCluster(t, sim.Options{Nodes: 3, Seed: testenv.Seed(4), Converged: true})
 	c.At(10*time.Second, c.Node("n1").Crash)
 	c.Always("three nodes run", func() error {
 		if !c.Node("n1").Running() {
@@ -112,7 +106,7 @@ func TestFailureShowsTheLastEvents(t *testing.T) {
 		}
 		return nil
 	})
-	err = c.Run(time.Minute)
+	err := c.Run(time.Minute)
 	var failure *sim.Failure
 	if !errors.As(err, &failure) || len(failure.Events) == 0 || !strings.HasSuffix(err.Error(), "10.000000000 n1 ended by crash") {
 		t.Errorf("the error is %v", err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	limiterv1 "github.com/hearsay-gossip/hearsay/examples/limiter/gen/limiter/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/state"
 )
@@ -34,7 +35,7 @@ func rate(r *limiterv1.DemandReplica, member string) uint32 {
 }
 
 func TestReplicaValuesReachAllMembers(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 4, Seed: 2})
+	c := start(t, sim.Options{Nodes: 4, Seed: testenv.Seed(2)})
 	first := open(t, c.Node("n0"))
 	if err := first.SetRate(7); err != nil {
 		t.Fatal(err)
@@ -63,7 +64,7 @@ func TestReplicaValuesReachAllMembers(t *testing.T) {
 }
 
 func TestReplicaIsClosedAfterCrash(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 3, Seed: 2})
+	c := start(t, sim.Options{Nodes: 3, Seed: testenv.Seed(2)})
 	n, other := c.Node("n1"), open(t, c.Node("n0"))
 	old := open(t, n)
 	if err := errors.Join(old.SetRate(3), other.SetRate(1)); err != nil {
@@ -123,7 +124,7 @@ func followsView(n *sim.Node) error {
 }
 
 func TestAllYieldsNoDeadMemberAndYieldsItAfterItsReturn(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 5, Seed: 3, Config: func(node int) hearsay.Config {
+	c := start(t, sim.Options{Nodes: 5, Seed: testenv.Seed(3), Config: func(node int) hearsay.Config {
 		return hearsay.Config{AppVersion: fmt.Sprint(node)}
 	}})
 	n, other := c.Node("n4"), c.Node("n0")
@@ -169,7 +170,7 @@ func TestAllYieldsNoDeadMemberAndYieldsItAfterItsReturn(t *testing.T) {
 }
 
 func TestConfiguredMetadataIsPublishedAfterEachStart(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 2, Seed: 2, Config: func(node int) hearsay.Config {
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(2), Config: func(node int) hearsay.Config {
 		return hearsay.Config{Roles: []string{fmt.Sprint("role", node)}, Labels: map[string]string{"k": "v"}, AppVersion: "1"}
 	}})
 	n, other := c.Node("n1"), c.Node("n0")
@@ -195,7 +196,7 @@ func TestConfiguredMetadataIsPublishedAfterEachStart(t *testing.T) {
 // State that exceeds a datagram still arrives. A write that exceeds the budget has no
 // effect.
 func TestStateBudgetLimitsWrites(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 3, Seed: 2, Config: func(int) hearsay.Config { return hearsay.Config{StateBudget: 200_000} }})
+	c := start(t, sim.Options{Nodes: 3, Seed: testenv.Seed(2), Config: func(int) hearsay.Config { return hearsay.Config{StateBudget: 200_000} }})
 	large := strings.Repeat("x", 150_000)
 	n := c.Node("n0")
 	if err := n.Metadata().SetLabelsEntry("large", large); err != nil {
@@ -214,7 +215,7 @@ func TestStateBudgetLimitsWrites(t *testing.T) {
 }
 
 func TestStateOfBothSidesIsMergedAfterSplit(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 6, Seed: 5})
+	c := start(t, sim.Options{Nodes: 6, Seed: testenv.Seed(5)})
 	demands := map[*sim.Node]*limiterv1.DemandReplica{}
 	for _, n := range c.Nodes() {
 		demands[n] = open(t, n)
@@ -244,7 +245,7 @@ func TestStateOfBothSidesIsMergedAfterSplit(t *testing.T) {
 }
 
 func TestOnChangeReportsLatestValues(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 3, Seed: 2})
+	c := start(t, sim.Options{Nodes: 3, Seed: testenv.Seed(2)})
 	n, writer := c.Node("n0"), open(t, c.Node("n1"))
 	if err := writer.SetRate(1); err != nil {
 		t.Fatal(err)
@@ -291,7 +292,7 @@ func TestOnChangeReportsLatestValues(t *testing.T) {
 }
 
 func TestHandlerThatTriggersItselfIsFailure(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 2, Seed: 2})
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(2)})
 	n := c.Node("n0")
 	demands := open(t, n)
 	sim.OnChange(n, demands.Replica, func(ch limiterv1.DemandChange) {

@@ -12,10 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var (
-	first = flag.Uint64("first", 0, "first seed of TestRandomFaultsBreakNoRule")
-	seeds = flag.Uint64("seeds", 2, "number of seeds of TestRandomFaultsBreakNoRule")
-)
+var seeds = flag.Int("seeds", 8, "number of seeds of TestRandomFaultsBreakNoRule")
 
 // randomOptions returns valid options.
 func randomOptions(rng *rand.Rand) sim.Options {
@@ -90,7 +87,7 @@ func applyRandomFault(c *sim.Cluster, rng *rand.Rand, demands map[*sim.Node]*lim
 // No fault may break a rule of the protocol. After the faults, all nodes must agree on
 // members and state.
 func TestRandomFaultsBreakNoRule(t *testing.T) {
-	for seed := *first; seed < *first+*seeds; seed++ {
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 		rng := rand.New(rand.NewPCG(seed, 28))
 		demands := map[*sim.Node]*limiterv1.DemandReplica{}
 		o := randomOptions(rng)
@@ -104,25 +101,25 @@ func TestRandomFaultsBreakNoRule(t *testing.T) {
 			err = c.Run(time.Duration(rng.IntN(4000)) * time.Millisecond)
 		}
 		if err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatal(err)
 		}
 		c.Heal()
 		for _, n := range c.Nodes() {
 			n.Unblock()
 		}
 		if err := c.Run(30 * time.Second); err != nil { // until leaving nodes have ended
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatal(err)
 		}
 		for _, n := range c.Nodes() {
 			n.Start()
 		}
 		if err := c.Until(func() bool { return c.Agreed() && stateAgrees(c, demands) }, 5*time.Minute); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatal(err)
 		}
 		if err := c.Check(); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatal(err)
 		}
-	}
+	})
 }
 
 // stateAgrees reports whether each replica has the latest value of each member.

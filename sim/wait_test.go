@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -22,7 +23,7 @@ func TestWaitJoinedReturnsWithMembers(t *testing.T) {
 		})
 		return nil
 	}
-	c := start(t, sim.Options{Nodes: 3, Seed: 1, Main: main, StartSpread: 5 * time.Second})
+	c := start(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Main: main, StartSpread: 5 * time.Second})
 	c.Add("late")
 	until(t, c, func() bool { return results["late"] != 0 }, 10*time.Second)
 	if results["late"] != 4 {
@@ -75,7 +76,7 @@ func TestWaitConvergedMeansThatAllHaveChange(t *testing.T) {
 }
 
 func TestLeaveAndWaitReturnsWhatOthersKnow(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 6, Seed: 1})
+	c := start(t, sim.Options{Nodes: 6, Seed: testenv.Seed(1)})
 	results := map[string]error{}
 	leave := func(n *sim.Node, ctx context.Context) {
 		n.Go(func() { results[n.ID()] = n.LeaveAndWait(ctx) })

@@ -18,7 +18,7 @@ import (
 // does not depend on a seed, so a run cannot be repeated exactly.
 func TestLimitIsSharedByRealNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: 1, Link: memory.Link{Latency: time.Millisecond}})
+		network, err := memory.NewNetwork(memory.NetworkConfig{Link: memory.Link{Latency: time.Millisecond}})
 		if err != nil {
 			t.Fatal(err)
 		}

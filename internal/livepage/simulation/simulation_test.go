@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // runner runs a simulation in steps of a duration.
@@ -19,6 +20,7 @@ type runner struct {
 
 func start(t *testing.T, o Options, step time.Duration) *runner {
 	t.Helper()
+	t.Logf("seed %d", o.Seed)
 	s, err := New(o)
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +62,7 @@ func (r *runner) text(kind string) string {
 }
 
 func TestKilledNodeReturns(t *testing.T) {
-	r := start(t, Options{Seed: 1, Nodes: 8}, time.Second)
+	r := start(t, Options{Seed: testenv.Seed(1), Nodes: 8}, time.Second)
 	if f := r.until(0); len(f.Members) != 8 || f.Groups == nil {
 		t.Fatalf("before the start: %d members, groups %v", len(f.Members), f.Groups)
 	}
@@ -78,7 +80,7 @@ func TestKilledNodeReturns(t *testing.T) {
 }
 
 func TestPausedNodeReturns(t *testing.T) {
-	r := start(t, Options{Seed: 1, Nodes: 8}, time.Second)
+	r := start(t, Options{Seed: testenv.Seed(1), Nodes: 8}, time.Second)
 	r.until(4 * time.Second)
 	r.do("pause n3")
 	if f := r.until(20 * time.Second); f.Members[3].Process != frame.ProcessPaused || r.text("dead") != "n3 dead" {
@@ -91,7 +93,7 @@ func TestPausedNodeReturns(t *testing.T) {
 }
 
 func TestSplitFormsGroups(t *testing.T) {
-	r := start(t, Options{Seed: 1, Nodes: 8}, time.Second)
+	r := start(t, Options{Seed: testenv.Seed(1), Nodes: 8}, time.Second)
 	r.until(4 * time.Second)
 	r.do("split")
 	r.do("cut n7")
@@ -114,20 +116,22 @@ func TestRunDependsOnSeedOnly(t *testing.T) {
 		r.until(30 * time.Second)
 		return r.cluster.Log().Hash() + r.text("suspect")
 	}
-	if first := run(1, Tick); first != run(1, 170*time.Millisecond) {
+	seed := testenv.Seed(1)
+	if first := run(seed, Tick); first != run(seed, 170*time.Millisecond) {
 		t.Error("the speed changes the run")
-	} else if first == run(2, Tick) {
+	} else if first == run(seed+1, Tick) {
 		t.Error("the seed has no effect")
 	}
 }
 
 func TestStepStopsAtChange(t *testing.T) {
-	r := start(t, Options{Seed: 1, Nodes: 8}, time.Second)
-	r.until(4 * time.Second)
+	r := start(t, Options{Seed: testenv.Seed(1), Nodes: 8}, time.Second)
+	const quiet = 15 * time.Second // the joins cause no more changes
+	r.until(quiet)
 	r.do("kill n3")
-	r.until(4 * time.Second) // shows the stopped process
+	r.until(quiet) // shows the stopped process
 	f, err := r.Step()
-	if err != nil || len(f.Members[3].Accusers) != 1 || r.Now() > 10*time.Second {
+	if err != nil || len(f.Members[3].Accusers) != 1 || r.Now() > quiet+6*time.Second {
 		t.Errorf("after %v: %+v, %v, want the first accusation", r.Now(), f.Members[3], err)
 	}
 }
