@@ -108,6 +108,18 @@ func (sh *shard) followers() (ids []string) {
 	return ids
 }
 
+// isFollowed reports whether all followers have all changes. A late reply adds a follower that lacks the last ones.
+func (sh *shard) isFollowed() bool {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	for _, p := range sh.peers {
+		if p.isFollowing && p.sent != sh.changes {
+			return false
+		}
+	}
+	return true
+}
+
 // confirm returns when enough other members have all changes. The caller can change the shard.
 func (s *Service) confirm(ctx context.Context, sh *shard) error {
 	for wait := retryInterval; s.holds(sh); wait = longer(wait) {
@@ -127,7 +139,7 @@ func (s *Service) confirm(ctx context.Context, sh *shard) error {
 				isComplete = false
 			}
 		}
-		if isComplete && s.hasCopies(sh) {
+		if isComplete && s.hasCopies(sh) && sh.isFollowed() {
 			if !s.holds(sh) {
 				break
 			}

@@ -181,9 +181,9 @@ func (s *Service) do(sh *shard, step step, member string) (hasProgress bool) {
 		return s.pass(sh, member)
 	}
 	before := sh.peer(member)
-	reply, _ := s.push(s.ctx, sh, member, 0, false)
-	if step == stepDrop && reply != nil && reply.MayDrop {
-		return s.drop(sh)
+	reply, isSent := s.push(s.ctx, sh, member, 0, false)
+	if step == stepDrop && isSent && reply.MayDrop {
+		return s.drop(sh, member)
 	}
 	return sh.peer(member) != before
 }
@@ -208,7 +208,7 @@ func (s *Service) pass(sh *shard, to string) bool {
 	ctx, cancel := s.node.WithTimeout(s.ctx, takeTimeout)
 	defer cancel()
 	for {
-		if reply, _ := s.push(ctx, sh, to, fence, false); reply != nil {
+		if _, isSent := s.push(ctx, sh, to, fence, false); isSent {
 			break
 		}
 		if s.pause(ctx, retryInterval, never) != nil {
@@ -229,7 +229,7 @@ func (s *Service) mayDrop(sh *shard, id string) bool {
 	defer sh.mu.Unlock()
 	count := 1
 	for _, owner := range owners {
-		if p := sh.peers[owner]; p.isFollowing {
+		if p := sh.peers[owner]; p.isFollowing && p.sent == sh.changes {
 			count++
 		}
 	}
@@ -240,13 +240,13 @@ func (s *Service) mayDrop(sh *shard, id string) bool {
 	return true
 }
 
-// drop drops the data of a shard, unless this member owns it again.
-func (s *Service) drop(sh *shard) bool {
+// drop drops the data of a shard that the holder has.
+func (s *Service) drop(sh *shard, holder string) bool {
 	if s.lock(s.ctx, sh, true) != nil {
 		return false
 	}
 	defer s.unlock(sh)
-	if slices.Contains(s.shards.Table().OwnersOf(sh.number), s.node.ID()) {
+	if step, next := s.next(sh); step != stepDrop || next != holder { // there were more changes, or owners
 		return true
 	}
 	sh.mu.Lock()

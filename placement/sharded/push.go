@@ -39,22 +39,32 @@ func (s *Service) push(ctx context.Context, sh *shard, to string, take uint64, i
 	if s.report(to, err); err != nil {
 		return nil, false
 	}
+	defer s.wake()
+	return reply, sh.noteReply(to, m, upTo, reply)
+}
+
+// noteReply notes what a reply proves about the copy of another member, and reports whether that copy has all
+// changes. Pushes overlap, so replies come in any order, also from a copy that no longer exists.
+func (sh *shard) noteReply(from string, m *hearsayv1.ShardPush, upTo uint64, reply *hearsayv1.ShardReply) (isSent bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	p := sh.peers[to]
+	p := sh.peers[from]
 	switch {
 	case m.Copy != sh.copy:
-		return reply, false // the data was dropped meanwhile
-	case reply.IsEqual:
-		p = peer{reply.Copy, max(p.sent, upTo), true}
-	case reply.Copy != p.copy:
+		return false // the data was dropped meanwhile
+	case p.copy == reply.Copy:
+	case p.copy == m.ReceiverCopy:
 		p = peer{copy: reply.Copy} // it lacks everything
 	default:
-		p = peer{p.copy, max(p.sent, upTo), p.isFollowing || m.IsLast}
+		return false // this member has learned of another copy meanwhile
 	}
-	sh.peers[to] = p
-	s.wake()
-	return reply, p.sent == sh.changes
+	// A push for another copy lacks the entries that were sent to that one.
+	isProof := reply.IsEqual || reply.Copy == m.ReceiverCopy
+	if isProof {
+		p.sent, p.isFollowing = max(p.sent, upTo), p.isFollowing || m.IsLast
+	}
+	sh.peers[from] = p
+	return isProof && p.sent == sh.changes
 }
 
 // failure is a member that gets no data.
@@ -148,12 +158,13 @@ func (s *Service) receive(ctx context.Context, m *hearsayv1.ShardPush) (*hearsay
 	}
 	sh.isUnconfirmed = sh.isUnconfirmed || hasChanged && holds
 	sh.mu.Unlock()
-	if m.Take > 0 {
+	hasAll := reply.IsEqual || m.IsLast && m.ReceiverCopy == reply.Copy
+	if m.Take > 0 && hasAll {
 		s.shards.Take(sh.number, m.Take)
 	}
 	switch {
 	case !s.holds(sh):
-		if m.IsHolder && (reply.IsEqual || m.IsLast && m.ReceiverCopy == reply.Copy) && s.isInContact() {
+		if m.IsHolder && hasAll && s.isInContact() {
 			s.shards.SetReady(sh.number) // ignored if the member is no owner
 		}
 	case m.IsHolder:
