@@ -46,8 +46,8 @@ func (s *Shards) HoldsShard(shard int) bool { return s.Fence(shard) != 0 }
 //	UPDATE accounts SET balance = $1, fence = $2 WHERE id = $3 AND fence <= $2
 //
 // The token rises with each change of the holder. There is one exception, because no server gives the
-// tokens: the new holder has not received the token of the previous one, which crashed, and its clock is
-// behind by more than the takeover took.
+// tokens: the new holder has not received the token of the previous one, which crashed or lost contact, and its
+// clock is behind by more than the takeover took.
 func (s *Shards) Fence(shard int) uint64 {
 	if shard < 0 || shard >= s.config.Shards {
 		return 0
@@ -68,10 +68,16 @@ func (s *Shards) fence(t *Table, shard int) uint64 {
 	if fence == 0 || len(owners) == 0 || owners[0] != s.self {
 		return 0
 	}
-	if contact := s.contact.Contact(); !s.isInContact(contact) || contact.Lapses != c.lapses.Load() {
+	if !s.isValid(c) {
 		return 0
 	}
 	return fence
+}
+
+// isValid reports whether no other member can have taken the shards of a custody.
+func (s *Shards) isValid(c *custody) bool {
+	contact := s.contact.Contact()
+	return s.isInContact(contact) && contact.Lapses == c.lapses.Load()
 }
 
 func (s *Shards) isInContact(c hearsay.Contact) bool {
@@ -110,7 +116,7 @@ func (s *Shards) Release(shard int, to string) (fence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.reviewer
-	if r == nil || s.isClosed || shard < 0 || shard >= s.config.Shards || to == "" || to == s.self || !s.isInContact(s.contact.Contact()) {
+	if r == nil || s.isClosed || shard < 0 || shard >= s.config.Shards || to == "" || to == s.self || !s.isValid(r.custody) {
 		return 0
 	}
 	fence = r.release(shard, to)

@@ -47,21 +47,25 @@ func (s *Shards) review() {
 		}
 		r.view = view
 	}
-	if contact.Lapses != r.lapses.Load() {
+	others := s.othersClaims(view)
+	if isInContact && contact.Lapses != r.lapses.Load() { // only now does the node know the tokens that it has missed
 		r.restart(now)
 		r.lapses.Store(contact.Lapses)
+		s.isUnpublished = true
 	}
 	r.setTable(s.Table(), s.self)
-	others := s.othersClaims(view)
 	hasChanged := r.end(others)
 	if isInContact {
 		hasChanged = r.begin(others, now) || hasChanged
 	}
-	if hasChanged && s.publish() != nil {
+	if (hasChanged || s.isUnpublished) && s.publish() != nil {
 		return // the node has ended
 	}
 	if isInContact {
-		r.take(others, r.waits == 0, now)
+		published := r.greatest
+		if r.take(others, r.waits == 0, now); r.greatest != published && s.publish() != nil {
+			return
+		}
 	}
 	if r.hasBegun {
 		r.hasBegun = false
@@ -85,7 +89,7 @@ func (s *Shards) watchContact() {
 			return
 		}
 		r, contact := s.reviewer, s.contact.Contact()
-		if s.isInContact(contact) != r.wasInContact || contact.Lapses != r.lapses.Load() {
+		if s.isInContact(contact) != r.wasInContact || r.wasInContact && contact.Lapses != r.lapses.Load() {
 			s.review()
 		}
 		s.watchContact()

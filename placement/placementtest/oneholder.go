@@ -7,13 +7,20 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// OneHolder is a rule for sim.Cluster.Always: at most one member holds each shard at any instant. A
-// service relies on it when it acts only while placement.Shards.Holds is true. The zero value is ready to
-// use. Use one for each cluster.
+// OneHolder is a rule for sim.Cluster.Always: at most one member holds each shard at any instant, and
+// each new holder has a greater fencing token. A service relies on it when it acts only while
+// placement.Shards.Holds is true. The zero value is ready to use. Use one for each cluster.
 type OneHolder struct {
 	holders []holder
 	// byShard has the node that holds each shard, during Check.
 	byShard []*sim.Node
+	// last has the latest hold of each shard.
+	last []hold
+}
+
+type hold struct {
+	holder
+	fence uint64
 }
 
 type holder struct {
@@ -32,8 +39,8 @@ func (o *OneHolder) Add(n *sim.Node, s *placement.Shards) {
 	o.holders = append(o.holders, holder{n, s})
 }
 
-// Check returns an error if two nodes hold a shard. A process that has ended or stands still holds
-// nothing, because it cannot ask.
+// Check returns an error if two nodes hold a shard, or a token does not rise. A process that has ended or
+// stands still holds nothing, because it cannot ask.
 func (o *OneHolder) Check() error {
 	clear(o.byShard)
 	for _, h := range o.holders {
@@ -43,15 +50,20 @@ func (o *OneHolder) Check() error {
 		shards := h.shards.Table().Shards()
 		if len(o.byShard) < shards {
 			o.byShard = append(o.byShard, make([]*sim.Node, shards-len(o.byShard))...)
+			o.last = append(o.last, make([]hold, shards-len(o.last))...)
 		}
 		for shard := range shards {
-			if !h.shards.HoldsShard(shard) {
+			now, last := hold{h, h.shards.Fence(shard)}, o.last[shard]
+			if now.fence == 0 {
 				continue
 			}
 			if other := o.byShard[shard]; other != nil {
 				return fmt.Errorf("%v and %v hold shard %d", other, h.node, shard)
 			}
-			o.byShard[shard] = h.node
+			if now != last && now.fence <= last.fence {
+				return fmt.Errorf("%v holds shard %d with the token %d, after %v with %d", h.node, shard, now.fence, last.node, last.fence)
+			}
+			o.byShard[shard], o.last[shard] = h.node, now
 		}
 	}
 	return nil
