@@ -16,6 +16,9 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -schema examples/cache/schema -out examples/cache/gen
 //go:generate go run ./cmd/hearsay-gen -schema examples/calls/schema -out examples/calls/gen
 
+// The messages between the members of a sharded service.
+//go:generate go run ./cmd/hearsay-gen -schema placement/sharded/internal/schema -out placement/sharded/internal/gen -tests=false
+
 // The replicated state of the gateway in the module protoactor.
 //go:generate go run ./cmd/hearsay-gen -schema protoactor/gateway/schema -out protoactor/gateway/internal/gen -tests=false
 

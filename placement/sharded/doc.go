@@ -34,6 +34,9 @@
 //   - There are never more copies than available members. If all but one have stopped or are cut off, that one confirms
 //     changes alone, and its crash loses them. So stop no member during a split, and only one at a time.
 //   - The data of a key is sent as a whole after each change. Use keys with little data, up to [MaxBytes].
+//   - A key can be any bytes. If its data cannot be copied, only requests for this key fail, and the log names it: the
+//     data is too big, the Store returns an error, or the key is not UTF-8 and the other member has an earlier version.
+//     Stop then returns an error. Replace or delete such a key.
 //   - Changes in one shard run one after the other. Use many shards.
 //   - A member that was away for more than an hour can bring back keys that were deleted since.
 //   - Members trust each other. If clients must not reach [Path], serve it at an address of its own, or require a

@@ -106,6 +106,9 @@ func (e *entries) next(key string, fence uint64, now time.Time) version {
 	return version{max(fence, last.fence), max(uint64(now.UnixMicro()), last.time+1)}
 }
 
+// isCurrent reports whether a change is the last one of its key.
+func (e *entries) isCurrent(l logged) bool { return e.byKey[l.key].change == l.change }
+
 // after returns the changes after one, in order. Some may be outdated.
 func (e *entries) after(change uint64) []logged {
 	return e.log[sort.Search(len(e.log), func(i int) bool { return e.log[i].change > change }):]

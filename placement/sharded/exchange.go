@@ -10,7 +10,7 @@ import (
 	"net/url"
 	"time"
 
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -24,8 +24,11 @@ const receiveTimeout = 2 * time.Second
 // errTwoHolders answers a member that wrongly believes that it holds a shard.
 var errTwoHolders = errors.New("sharded: another member holds the shard")
 
+// errUnreadable: the other member cannot decode a push.
+var errUnreadable = errors.New("400")
+
 // send sends a push to another member.
-func (s *Service) send(ctx context.Context, to string, m *hearsayv1.ShardPush) (*hearsayv1.ShardReply, error) {
+func (s *Service) send(ctx context.Context, to string, m *shardedv1.ShardPush) (*shardedv1.ShardReply, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.path(), bytes.NewReader(m.AppendTo(nil)))
 	if err != nil {
 		return nil, err
@@ -36,12 +39,14 @@ func (s *Service) send(ctx context.Context, to string, m *hearsayv1.ShardPush) (
 	}
 	switch a.status {
 	case http.StatusOK:
+	case http.StatusBadRequest:
+		return nil, fmt.Errorf("%w: %s", errUnreadable, bytes.TrimSpace(a.body))
 	case http.StatusNotFound:
 		return nil, fmt.Errorf("its HTTP server does not know %s: register the service there, at sharded.Path", s.path())
 	default:
 		return nil, fmt.Errorf("%d: %s", a.status, bytes.TrimSpace(a.body))
 	}
-	reply := &hearsayv1.ShardReply{}
+	reply := &shardedv1.ShardReply{}
 	return reply, reply.Unmarshal(a.body)
 }
 
@@ -54,7 +59,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(w, err)
 		return
 	}
-	m := &hearsayv1.ShardPush{}
+	m := &shardedv1.ShardPush{}
 	if err := m.UnmarshalLimits(body, wire.Limits{Items: pushEntries}); err != nil || m.Shard >= uint32(len(s.all)) || m.Sender == "" {
 		http.Error(w, "this path is for the other members of the cluster", http.StatusBadRequest)
 		return

@@ -24,7 +24,34 @@ func (s *Service) Do(ctx context.Context, key string, do func(fence uint64)) err
 // use calls do while this member holds the shard of a key, and returns when enough members have the
 // change. Reads of a shard run at the same time, and changes one after the other.
 func (s *Service) use(ctx context.Context, key string, isChange bool, do func(fence uint64)) error {
-	sh := s.shardOf(key)
+	sh, fence := s.shardOf(key), uint64(0)
+	if err := s.useShard(ctx, sh, key, isChange, func(f uint64) { fence = f; do(f) }); err != nil || !sh.hasFailed(key) {
+		return err
+	}
+	// The other keys of the shard are free meanwhile.
+	isLost := func() bool { return s.shards.Fence(sh.number) != fence }
+	err := s.node.Await(ctx, func() bool { return isLost() || s.hasCopies(sh) && sh.isCopied(key) })
+	switch {
+	case err == nil && !isLost():
+		return nil
+	case isChange:
+		return ErrUnconfirmed
+	}
+	return ErrMoved
+}
+
+// hasFailed reports whether the data of a key has failed to reach a follower.
+func (sh *shard) hasFailed(key string) bool {
+	return sh.hasFollower(func(p peer) bool { return slices.Contains(p.failed, logged{sh.byKey[key].change, key}) })
+}
+
+// isCopied reports whether all followers have the data of a key.
+func (sh *shard) isCopied(key string) bool {
+	return !sh.hasFollower(func(p peer) bool { return p.lacks(logged{sh.byKey[key].change, key}) })
+}
+
+// useShard is use, but does not wait for a key that fails.
+func (s *Service) useShard(ctx context.Context, sh *shard, key string, isChange bool, do func(fence uint64)) error {
 	if isChange && s.holds(sh) && !s.hasCopies(sh) { // others can read while a new copy is filled
 		s.tend(sh)
 		if err := s.node.Await(ctx, func() bool { return !s.holds(sh) || s.hasCopies(sh) }); err != nil {
@@ -110,17 +137,22 @@ func (sh *shard) followers() (ids []string) {
 
 // isFollowed reports whether all followers have all changes. A late reply adds a follower that lacks the last ones.
 func (sh *shard) isFollowed() bool {
+	return !sh.hasFollower(func(p peer) bool { return p.sent != sh.changes })
+}
+
+// hasFollower reports whether a follower meets a condition, which runs under sh.mu.
+func (sh *shard) hasFollower(condition func(peer) bool) bool {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	for _, p := range sh.peers {
-		if p.isFollowing && p.sent != sh.changes {
-			return false
+		if p.isFollowing && condition(p) {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
-// confirm returns when enough other members have all changes. The caller can change the shard.
+// confirm returns when enough other members have all changes, except those that fail. The caller can change the shard.
 func (s *Service) confirm(ctx context.Context, sh *shard) error {
 	for wait := retryInterval; s.holds(sh); wait = longer(wait) {
 		owners := s.shards.Table().OwnersOf(sh.number)
@@ -133,7 +165,8 @@ func (s *Service) confirm(ctx context.Context, sh *shard) error {
 			if id == s.node.ID() {
 				continue
 			}
-			if reply, isSent := s.push(ctx, sh, id, 0, true); reply == nil && !slices.Contains(owners, id) {
+			reply, isSent := s.push(ctx, sh, id, 0, true)
+			if (reply == nil || len(sh.peer(id).failed) > 0) && !slices.Contains(owners, id) {
 				sh.forget(id)
 			} else if !isSent {
 				isComplete = false

@@ -54,7 +54,12 @@ func (s *Service) next(sh *shard) (step, string) {
 			return stepWait, ""
 		}
 		for _, id := range owners[1:] {
-			if p := sh.peers[id]; !p.isFollowing || p.sent != sh.changes || !table.ready[id].Has(sh.number) {
+			if p := sh.peers[id]; !p.isFollowing || p.sent != sh.changes {
+				return stepSend, id
+			}
+		}
+		for _, id := range owners[1:] { // a key that always fails must not keep other copies empty
+			if !sh.peers[id].hasAll(&sh.entries) || !table.ready[id].Has(sh.number) {
 				return stepSend, id
 			}
 		}
@@ -63,7 +68,7 @@ func (s *Service) next(sh *shard) (step, string) {
 	switch p := sh.peers[owners[0]]; {
 	case sh.changes == 0 && !sh.wasFirst:
 		return stepNone, ""
-	case p.copy == 0 || p.sent != sh.changes:
+	case p.copy == 0 || !p.hasAll(&sh.entries):
 		return stepSend, owners[0]
 	case sh.wasFirst:
 		return stepPass, owners[0]
@@ -185,7 +190,7 @@ func (s *Service) do(sh *shard, step step, member string) (hasProgress bool) {
 	if step == stepDrop && isSent && reply.MayDrop {
 		return s.drop(sh, member)
 	}
-	return sh.peer(member) != before
+	return !sh.peer(member).equals(before)
 }
 
 // pass lets another member hold a shard that this one has held. That member has all changes.
@@ -229,7 +234,7 @@ func (s *Service) mayDrop(sh *shard, id string) bool {
 	defer sh.mu.Unlock()
 	count := 1
 	for _, owner := range owners {
-		if p := sh.peers[owner]; p.isFollowing && p.sent == sh.changes {
+		if p := sh.peers[owner]; p.isFollowing && p.hasAll(&sh.entries) {
 			count++
 		}
 	}

@@ -2,10 +2,11 @@ package sharded
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
 const (
@@ -13,7 +14,9 @@ const (
 	// number.
 	pushBytes   = 1 << 20
 	pushEntries = 10_000
-	// maxPushBytes is the maximum size of a push. The last entry can have MaxBytes.
+	// maxEntryBytes is the maximum size of a key with its data.
+	maxEntryBytes = MaxBytes + 1<<19
+	// maxPushBytes is the maximum size of a push. The last entry can have maxEntryBytes.
 	maxPushBytes = pushBytes + MaxBytes + 1<<20
 	// maxVersion is the limit of fencing tokens and times. Greater ones would never be replaced.
 	maxVersion = 1 << 62
@@ -21,31 +24,34 @@ const (
 
 // push sends the next changes of a shard to another member, and with them the shard itself if take
 // is its fencing token. reply is nil without an answer. isSent reports whether the other member now
-// has all changes.
+// has all changes, except those of peer.failed.
 //
 // isLocked: the caller has access to the data.
-func (s *Service) push(ctx context.Context, sh *shard, to string, take uint64, isLocked bool) (reply *hearsayv1.ShardReply, isSent bool) {
+func (s *Service) push(ctx context.Context, sh *shard, to string, take uint64, isLocked bool) (reply *shardedv1.ShardReply, isSent bool) {
 	if !isLocked && s.lock(ctx, sh, false) != nil {
 		return nil, false
 	}
-	m, upTo, err := s.nextPush(sh, to)
+	b := s.nextBatch(sh, to, !isLocked) // a change does not wait for the failures of other keys
 	if !isLocked {
 		s.unlock(sh)
 	}
-	if err == nil {
-		m.Take = take
-		reply, err = s.send(ctx, to, m)
+	b.Take = take
+	reply, err := s.send(ctx, to, b.ShardPush)
+	if errors.Is(err, errUnreadable) && b.leaveOutBinaryKeys() {
+		reply, err = s.send(ctx, to, b.ShardPush)
 	}
 	if s.report(to, err); err != nil {
 		return nil, false
 	}
+	b.noteRefused(reply.Refused)
+	s.reportKey(to, b.problem)
 	defer s.wake()
-	return reply, sh.noteReply(to, m, upTo, reply)
+	return reply, sh.noteReply(to, b, reply)
 }
 
 // noteReply notes what a reply proves about the copy of another member, and reports whether that copy has all
 // changes. Pushes overlap, so replies come in any order, also from a copy that no longer exists.
-func (sh *shard) noteReply(from string, m *hearsayv1.ShardPush, upTo uint64, reply *hearsayv1.ShardReply) (isSent bool) {
+func (sh *shard) noteReply(from string, m *batch, reply *shardedv1.ShardReply) (isSent bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	p := sh.peers[from]
@@ -61,7 +67,8 @@ func (sh *shard) noteReply(from string, m *hearsayv1.ShardPush, upTo uint64, rep
 	// A push for another copy lacks the entries that were sent to that one.
 	isProof := reply.IsEqual || reply.Copy == m.ReceiverCopy
 	if isProof {
-		p.sent, p.isFollowing = max(p.sent, upTo), p.isFollowing || m.IsLast
+		p.sent, p.isFollowing = max(p.sent, m.upTo), p.isFollowing || m.hasRest
+		p.failed = m.failedAfter(p.failed, &sh.entries)
 	}
 	sh.peers[from] = p
 	return isProof && p.sent == sh.changes
@@ -95,70 +102,36 @@ func (s *Service) report(member string, err error) {
 	s.failures[member] = f
 }
 
-// nextPush returns a push with the next changes for another member, and the number of the last one.
-// The first push to a member has none. It only finds out whether that member has equal entries.
-func (s *Service) nextPush(sh *shard, to string) (m *hearsayv1.ShardPush, upTo uint64, err error) {
-	m = &hearsayv1.ShardPush{Sender: s.node.ID(), Shard: uint32(sh.number), IsHolder: s.holds(sh), IsLast: true}
-	var changes []uint64 // of the entries of m
-	sh.mu.Lock()
-	p := sh.peers[to]
-	m.Copy, m.ReceiverCopy, m.Digest, upTo = sh.copy, p.copy, sh.digest, sh.changes
-	if p.copy != 0 {
-		for _, l := range sh.after(p.sent) {
-			e := sh.byKey[l.key]
-			if e.change != l.change {
-				continue
-			}
-			if len(changes) == pushEntries {
-				m.IsLast, upTo = false, changes[len(changes)-1]
-				break
-			}
-			changes = append(changes, l.change)
-			m.Entries = append(m.Entries, hearsayv1.ShardEntry{Key: l.key, IsDeleted: e.isDeleted, Fence: e.fence, Time: e.time})
-		}
+// reportKey logs that the data of a key does not reach a member, unless problem is nil.
+func (s *Service) reportKey(member string, problem error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now := s.node.Now(); problem != nil && now.Sub(s.keyLogged) > failureInterval {
+		s.keyLogged = now
+		s.log.Warn("the data of a key does not reach another member, trying again", "member", member, "error", problem)
 	}
-	sh.mu.Unlock()
-	size := 0
-	for i := range m.Entries {
-		e := &m.Entries[i]
-		if size > pushBytes {
-			m.Entries, m.IsLast, upTo = m.Entries[:i], false, changes[i-1]
-			break
-		}
-		if !e.IsDeleted {
-			if e.Data, err = s.store.Save(e.Key); err != nil {
-				return nil, 0, fmt.Errorf("Store.Save(%q): %w", e.Key, err)
-			}
-			e.IsDeleted = e.Data == nil
-		}
-		if len(e.Data) > MaxBytes {
-			return nil, 0, fmt.Errorf("Store.Save(%q) returns %d bytes, and the limit is %d: distribute the data over several keys", e.Key, len(e.Data), MaxBytes)
-		}
-		size += len(e.Key) + len(e.Data)
-	}
-	return m, upTo, nil
 }
 
 // receive merges a push of another member into the own copy.
-func (s *Service) receive(ctx context.Context, m *hearsayv1.ShardPush) (*hearsayv1.ShardReply, error) {
+func (s *Service) receive(ctx context.Context, m *shardedv1.ShardPush) (*shardedv1.ShardReply, error) {
 	sh := s.all[m.Shard]
 	if err := s.lock(ctx, sh, true); err != nil {
 		return nil, fmt.Errorf("the shard is in use: %w", err)
 	}
 	defer s.unlock(sh)
-	hasChanged, err := s.merge(sh, m)
+	hasChanged, refused, err := s.merge(sh, m)
 	if err != nil {
 		return nil, err
 	}
 	holds := s.holds(sh)
 	sh.mu.Lock()
-	reply := &hearsayv1.ShardReply{Copy: sh.copy, IsEqual: m.IsLast && m.Digest == sh.digest}
+	reply := &shardedv1.ShardReply{Copy: sh.copy, IsEqual: m.IsLast && m.Digest == sh.digest, Refused: refused}
 	if reply.IsEqual {
-		sh.peers[m.Sender] = peer{m.Copy, sh.changes, true}
+		sh.peers[m.Sender] = peer{copy: m.Copy, sent: sh.changes, isFollowing: true}
 	}
 	sh.isUnconfirmed = sh.isUnconfirmed || hasChanged && holds
 	sh.mu.Unlock()
-	hasAll := reply.IsEqual || m.IsLast && m.ReceiverCopy == reply.Copy
+	hasAll := reply.IsEqual || m.IsLast && m.ReceiverCopy == reply.Copy && len(refused) == 0
 	if m.Take > 0 && hasAll {
 		s.shards.Take(sh.number, m.Take)
 	}
@@ -181,8 +154,9 @@ func (s *Service) receive(ctx context.Context, m *hearsayv1.ShardPush) (*hearsay
 	return reply, nil
 }
 
-// merge takes the later entries of a push, and reports whether there are some.
-func (s *Service) merge(sh *shard, m *hearsayv1.ShardPush) (hasChanged bool, err error) {
+// merge takes the later entries of a push, and reports whether there are some. refused has the indexes of
+// those that the Store does not load.
+func (s *Service) merge(sh *shard, m *shardedv1.ShardPush) (hasChanged bool, refused []uint32, err error) {
 	sh.mu.Lock()
 	sender := sh.peers[m.Sender]
 	if sender.copy != 0 && sender.copy != m.Copy { // it has started again, or has dropped its data
@@ -192,15 +166,15 @@ func (s *Service) merge(sh *shard, m *hearsayv1.ShardPush) (hasChanged bool, err
 	sh.mu.Unlock()
 	for i := range m.Entries {
 		e := &m.Entries[i]
-		v := version{e.Fence, e.Time}
+		key, v := string(e.Key), version{e.Fence, e.Time}
 		switch {
 		case v.fence > maxVersion || v.time > maxVersion:
-			return hasChanged, fmt.Errorf("the version of the key %q is impossible", e.Key)
-		case s.shardOf(e.Key) != sh:
-			return hasChanged, fmt.Errorf("the key %q is not in shard %d here: use the same Placement.Shards on all members", e.Key, sh.number)
+			return hasChanged, refused, fmt.Errorf("the version of the key %q is impossible", key)
+		case s.shardOf(key) != sh:
+			return hasChanged, refused, fmt.Errorf("the key %q is not in shard %d here: use the same Placement.Shards on all members", key, sh.number)
 		}
 		sh.mu.Lock()
-		isLater := sh.byKey[e.Key].isBefore(v)
+		isLater := sh.byKey[key].isBefore(v)
 		sh.mu.Unlock()
 		if !isLater {
 			continue
@@ -211,18 +185,28 @@ func (s *Service) merge(sh *shard, m *hearsayv1.ShardPush) (hasChanged bool, err
 		} else if data == nil {
 			data = []byte{}
 		}
-		if err := s.store.Load(e.Key, data); err != nil {
-			return hasChanged, fmt.Errorf("Store.Load(%q): %w", e.Key, err)
+		if err := s.store.Load(key, data); err != nil {
+			if err = fmt.Errorf("Store.Load(%q): %w", key, err); !m.MayRefuse {
+				return hasChanged, refused, err
+			}
+			s.reportKey(s.node.ID(), err)
+			refused = append(refused, uint32(i))
+			continue
 		}
 		hasChanged = true
 		sh.mu.Lock()
-		sh.set(e.Key, v, e.IsDeleted, s.node.Now())
+		sh.set(key, v, e.IsDeleted, s.node.Now())
 		sh.mu.Unlock()
 	}
 	if hasAll { // it does not need its own entries
 		sh.mu.Lock()
-		sh.peers[m.Sender] = peer{m.Copy, sh.changes, sender.isFollowing && sender.copy == m.Copy}
+		p := sh.peers[m.Sender]
+		if p.copy != m.Copy {
+			p = peer{copy: m.Copy}
+		}
+		p.sent = sh.changes
+		sh.peers[m.Sender] = p
 		sh.mu.Unlock()
 	}
-	return hasChanged, nil
+	return hasChanged, refused, nil
 }

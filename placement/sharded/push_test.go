@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -34,9 +34,9 @@ func TestReplyProvesOnlyWhatItsCopyHasGot(t *testing.T) {
 		{"late reply of a forgotten copy", peer{}, 1, 9, 1, true, peer{}},
 	} {
 		sh := &shard{entries: entries{changes: 9}, copy: 7, peers: map[string]peer{"b": test.known}}
-		m := &hearsayv1.ShardPush{Copy: 7, ReceiverCopy: test.pushedTo, IsLast: true}
-		isSent := sh.noteReply("b", m, test.upTo, &hearsayv1.ShardReply{Copy: test.got, IsEqual: test.isEqual})
-		if got := sh.peer("b"); got != test.want || isSent != (test.want.sent == 9) {
+		m := &batch{ShardPush: &shardedv1.ShardPush{Copy: 7, ReceiverCopy: test.pushedTo}, upTo: test.upTo, hasRest: true}
+		isSent := sh.noteReply("b", m, &shardedv1.ShardReply{Copy: test.got, IsEqual: test.isEqual})
+		if got := sh.peer("b"); !got.equals(test.want) || isSent != (test.want.sent == 9) {
 			t.Errorf("%s: got %+v and isSent %v, want %+v", test.name, got, isSent, test.want)
 		}
 	}
@@ -46,8 +46,8 @@ func TestReplyProvesOnlyWhatItsCopyHasGot(t *testing.T) {
 type tap struct {
 	*cluster
 	// before and after run in the sender, and can wait. An error of before fails the push. Both may be nil.
-	before func(from, to *sim.Node, m *hearsayv1.ShardPush) error
-	after  func(from, to *sim.Node, m *hearsayv1.ShardPush)
+	before func(from, to *sim.Node, m *shardedv1.ShardPush) error
+	after  func(from, to *sim.Node, m *shardedv1.ShardPush)
 }
 
 const tappedKeys = 5
@@ -72,7 +72,7 @@ func (p *tap) send(from *sim.Node, r *http.Request) (*http.Response, error) {
 	}
 	body, _ := io.ReadAll(r.Body)
 	r.Body = io.NopCloser(bytes.NewReader(body))
-	m := &hearsayv1.ShardPush{}
+	m := &shardedv1.ShardPush{}
 	if err := m.Unmarshal(body); err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func TestLateFollowerDoesNotConfirmAChange(t *testing.T) {
 	p, nodes := startTap(t, 3, 2)
 	holder, second, third := nodes[0], nodes[1], nodes[2]
 	sh, isFilled, isChanged := p.services[holder.ID()].all[0], false, false
-	p.after = func(from, to *sim.Node, m *hearsayv1.ShardPush) {
+	p.after = func(from, to *sim.Node, m *shardedv1.ShardPush) {
 		if from == holder && to == third && len(m.Entries) == tappedKeys {
 			isFilled = true
 			_ = from.Await(t.Context(), func() bool { return isChanged })
@@ -130,7 +130,7 @@ func TestLateFollowerDoesNotConfirmAChange(t *testing.T) {
 	}
 	_ = second.SetHealth(hearsay.HealthUnhealthy)
 	p.until(func() bool { return isFilled })
-	p.before = func(from, to *sim.Node, _ *hearsayv1.ShardPush) error {
+	p.before = func(from, to *sim.Node, _ *shardedv1.ShardPush) error {
 		if from != holder || to != second {
 			return nil
 		}
@@ -150,7 +150,7 @@ func TestLateFollowerDoesNotConfirmAChange(t *testing.T) {
 func TestEmptyCopyDoesNotTakeTheShard(t *testing.T) {
 	p, nodes := startTap(t, 2, 1)
 	next, isLost := nodes[1], false
-	p.before = func(_, _ *sim.Node, m *hearsayv1.ShardPush) error {
+	p.before = func(_, _ *sim.Node, m *shardedv1.ShardPush) error {
 		if m.Take > 0 && !isLost {
 			p.loseCopy(next, 0)
 			isLost = true
@@ -168,7 +168,7 @@ func TestEmptyCopyDoesNotTakeTheShard(t *testing.T) {
 func TestEmptyHolderLetsNobodyDropData(t *testing.T) {
 	p, nodes := startTap(t, 2, 1)
 	next, isLost := nodes[1], false
-	p.before = func(from, _ *sim.Node, m *hearsayv1.ShardPush) error {
+	p.before = func(from, _ *sim.Node, m *shardedv1.ShardPush) error {
 		if s := p.services[from.ID()]; from == nodes[0] && m.Take == 0 && !s.all[0].wasFirst && !isLost {
 			_ = from.Await(t.Context(), func() bool { return p.services[next.ID()].shards.HoldsShard(0) })
 			p.loseCopy(next, 0)

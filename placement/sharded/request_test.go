@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -94,11 +94,11 @@ func TestLimitOfRequests(t *testing.T) {
 func TestImpossiblePushesChangeNothing(t *testing.T) {
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 1, copies: 1})
 	s := c.services["n0"]
-	entry := func(key string, fence uint64) []hearsayv1.ShardEntry {
-		return []hearsayv1.ShardEntry{{Key: key, Data: []byte("x"), Fence: fence, Time: 1}}
+	entry := func(key string, fence uint64) []shardedv1.ShardEntry {
+		return []shardedv1.ShardEntry{{Key: []byte(key), Data: []byte("x"), Fence: fence, Time: 1}}
 	}
 	shard := uint32(s.shardOf("a").number)
-	many := make([]hearsayv1.ShardEntry, pushEntries+1)
+	many := make([]shardedv1.ShardEntry, pushEntries+1)
 	for _, test := range []struct {
 		name   string
 		body   []byte
@@ -107,10 +107,10 @@ func TestImpossiblePushesChangeNothing(t *testing.T) {
 	}{
 		{"no message", []byte("GET / HTTP/1.1"), http.StatusBadRequest, "for the other members"},
 		{"empty", nil, http.StatusBadRequest, "for the other members"},
-		{"unknown shard", (&hearsayv1.ShardPush{Sender: "n1", Shard: 16}).AppendTo(nil), http.StatusBadRequest, "for the other members"},
-		{"too many entries", (&hearsayv1.ShardPush{Sender: "n1", Entries: many}).AppendTo(nil), http.StatusBadRequest, "for the other members"},
-		{"other number of shards", (&hearsayv1.ShardPush{Sender: "n1", Shard: (shard + 1) % 16, Entries: entry("a", 1)}).AppendTo(nil), http.StatusConflict, "use the same Placement.Shards"},
-		{"greatest version", (&hearsayv1.ShardPush{Sender: "n1", Shard: shard, Entries: entry("a", 1<<63)}).AppendTo(nil), http.StatusConflict, "impossible"},
+		{"unknown shard", (&shardedv1.ShardPush{Sender: "n1", Shard: 16}).AppendTo(nil), http.StatusBadRequest, "for the other members"},
+		{"too many entries", (&shardedv1.ShardPush{Sender: "n1", Entries: many}).AppendTo(nil), http.StatusBadRequest, "for the other members"},
+		{"other number of shards", (&shardedv1.ShardPush{Sender: "n1", Shard: (shard + 1) % 16, Entries: entry("a", 1)}).AppendTo(nil), http.StatusConflict, "use the same Placement.Shards"},
+		{"greatest version", (&shardedv1.ShardPush{Sender: "n1", Shard: shard, Entries: entry("a", 1<<63)}).AppendTo(nil), http.StatusConflict, "impossible"},
 	} {
 		recorder := httptest.NewRecorder()
 		c.in(c.Node("n0"), func() {

@@ -9,7 +9,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// ShardPush brings data of a shard from one member to another. Package placement/sharded sends it.
+// ShardPush brings data of a shard from one member to another. These three messages stay for the
+// programs that use them. Package placement/sharded has messages of its own with the same encoding, whose keys
+// need not be UTF-8.
 type ShardPush struct {
 	Sender string
 	Shard  uint32
