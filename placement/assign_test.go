@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // randomMembers returns members with random IDs, weights up to a limit and one of some
@@ -82,7 +84,7 @@ func greedy(members []Member, shards, copies int) [][]int32 {
 
 func TestAssignEqualsGreedyAssignment(t *testing.T) {
 	for seed := range uint64(300) {
-		random := rand.New(rand.NewPCG(seed, 1))
+		random := rand.New(rand.NewPCG(testenv.Seed(seed), 1))
 		members := randomMembers(random, random.IntN(31), 1+random.IntN(MaxWeight), 1+random.IntN(4))
 		shards, copies := 1+random.IntN(200), 1+random.IntN(5)
 		if got, want := assign(members, shards, copies), greedy(members, shards, copies); !slices.EqualFunc(got, want, slices.Equal) {

@@ -1,11 +1,12 @@
 package placement
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // spread measures a placement with random members.
@@ -19,9 +20,9 @@ type spread struct {
 
 // measure returns the spread over some seeds. The greatest weight is up to maxWeight times the
 // least one.
-func measure(members, shards, maxWeight, seeds int) (s spread) {
+func measure(members, shards, maxWeight, seeds int, first uint64) (s spread) {
 	for seed := range uint64(seeds) {
-		random := rand.New(rand.NewPCG(seed, uint64(members)))
+		random := rand.New(rand.NewPCG(first+seed, uint64(members)))
 		all := randomMembers(random, members, 1, 1)
 		total := 0
 		for i := range all {
@@ -45,29 +46,38 @@ func measure(members, shards, maxWeight, seeds int) (s spread) {
 	return s
 }
 
-var allSeeds = flag.Bool("all-seeds", false, "test ten times as many seeds for the table in docs/placement.md")
+func TestLoadIsBalanced(t *testing.T) { checkSpread(t, testenv.Seed(0), false) }
+
+// tableSeed is the first seed of the table in docs/placement.md.
+const tableSeed = 0
+
+// The moves are means, so they need all seeds.
+func TestLoadIsBalancedAndLeaveMovesFewShards(t *testing.T) {
+	testenv.Long(t)
+	checkSpread(t, tableSeed, true)
+}
 
 // The rows with a maximum weight of 1 are the table in docs/placement.md.
-func TestLoadIsBalancedAndLeaveMovesFewShards(t *testing.T) {
+func checkSpread(t *testing.T, firstSeed uint64, hasAllSeeds bool) {
 	for _, c := range []struct {
 		members, shards, maxWeight, seeds int
 		busiest, moves                    float64
 	}{
 		{10, 4096, 1, 50, 1.06, 1.05}, {30, 4096, 1, 50, 1.06, 1.1}, {50, 4096, 1, 50, 1.06, 1.2},
 		{100, 4096, 1, 30, 1.08, 1.7}, {100, 16384, 1, 20, 1.06, 1.2},
-		{300, 4096, 1, 30, 1.1, 3.1}, {300, 65536, 1, 5, 1.06, 1.2},
+		{300, 4096, 1, 30, 1.1, 2.6}, {300, 65536, 1, 5, 1.06, 1.2},
 
 		{3, 4096, 4, 50, 1.06, 1.2}, {10, 4096, 4, 50, 1.06, 1.2}, {30, 4096, 4, 50, 1.08, 1.2},
-		{50, 8192, 4, 30, 1.08, 1.2}, {100, 16384, 4, 20, 1.06, 1.2},
+		{50, 8192, 4, 30, 1.08, 1.2}, {100, 16384, 4, 20, 1.06, 1.2}, {300, 65536, 4, 5, 1.06, 1.2},
 	} {
 		t.Run(fmt.Sprintf("%d members, %d shards, weights 1 to %d", c.members, c.shards, c.maxWeight), func(t *testing.T) {
-			if !*allSeeds {
+			if !hasAllSeeds {
 				c.seeds = max(1, c.seeds/10)
 			}
-			s := measure(c.members, c.shards, c.maxWeight, c.seeds)
+			s := measure(c.members, c.shards, c.maxWeight, c.seeds, firstSeed)
 			moves := float64(s.moved) / float64(s.had)
-			t.Logf("the busiest member has %.3f of its share; a leave moves %.2f of its shards", s.busiest, moves)
-			if s.busiest > c.busiest || moves > c.moves {
+			t.Logf("seeds from %d: the busiest member has %.3f of its share; a leave moves %.2f of its shards", firstSeed, s.busiest, moves)
+			if s.busiest > c.busiest || hasAllSeeds && moves > c.moves {
 				t.Errorf("want at most %.2f and %.2f", c.busiest, c.moves)
 			}
 		})
@@ -77,7 +87,7 @@ func TestLoadIsBalancedAndLeaveMovesFewShards(t *testing.T) {
 func TestCopiesAreBalancedInDifferentZones(t *testing.T) {
 	const shards, copies = 8192, 3
 	for seed := range uint64(10) {
-		members := randomMembers(rand.New(rand.NewPCG(seed, 3)), 30, 1, 4)
+		members := randomMembers(rand.New(rand.NewPCG(testenv.Seed(seed), 3)), 30, 1, 4)
 		zoneOf, size := map[string]string{}, map[string]int{}
 		for _, m := range members {
 			zoneOf[m.ID] = m.Zone

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/rusage"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 var found string
 
 func TestLookupsDoNotAllocate(t *testing.T) {
-	table := newTable(64, 2, randomMembers(rand.New(rand.NewPCG(1, 1)), 5, 1, 2), nil)
+	table := newTable(64, 2, randomMembers(rand.New(rand.NewPCG(testenv.Seed(1), 1)), 5, 1, 2), nil)
 	s := &Shards{}
 	s.current.Store(&snapshot{Table: table})
 	key := "a string of more than thirty-two bytes"
@@ -26,7 +27,7 @@ func TestLookupsDoNotAllocate(t *testing.T) {
 
 func BenchmarkOwner(b *testing.B) {
 	s := &Shards{}
-	s.current.Store(&snapshot{Table: newTable(4096, 3, randomMembers(rand.New(rand.NewPCG(1, 1)), 50, 1, 3), nil)})
+	s.current.Store(&snapshot{Table: newTable(4096, 3, randomMembers(rand.New(rand.NewPCG(testenv.Seed(1), 1)), 50, 1, 3), nil)})
 	key := []byte("user-17")
 	b.ReportAllocs()
 	before := rusage.CPU()
@@ -40,7 +41,7 @@ func BenchmarkOwner(b *testing.B) {
 func BenchmarkTable(b *testing.B) {
 	for _, size := range []struct{ members, copies, zones int }{{50, 3, 3}, {1000, 1, 1}, {1000, 3, 1}, {1000, 3, 3}} {
 		b.Run(fmt.Sprintf("members=%d/copies=%d/zones=%d", size.members, size.copies, size.zones), func(b *testing.B) {
-			members := randomMembers(rand.New(rand.NewPCG(1, 1)), size.members, 1, size.zones)
+			members := randomMembers(rand.New(rand.NewPCG(testenv.Seed(1), 1)), size.members, 1, size.zones)
 			before := rusage.CPU()
 			for b.Loop() {
 				newTable(4096, size.copies, members, nil)

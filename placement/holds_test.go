@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -128,7 +129,7 @@ func TestTimeWithoutHolder(t *testing.T) {
 		{"split", func(h *holders) { h.Split(h.Nodes()[:2]) }, 8 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			h := startHolders(t, sim.Options{Nodes: 5, Seed: 1}, placement.Config{Shards: 16}, nil)
+			h := startHolders(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)}, placement.Config{Shards: 16}, nil)
 			h.await(5*time.Second, "start", h.areAllHeld)
 			h.run(10 * time.Second)
 			before := slices.Clone(h.last)
@@ -181,7 +182,7 @@ func TestCustodyTakesMilliseconds(t *testing.T) {
 	for _, copies := range []int{1, 2} {
 		var h *holders
 		config := placement.Config{Shards: 16, Copies: copies, Handover: time.Minute}
-		h = startHolders(t, sim.Options{Nodes: 3, Seed: 1}, config, func(n *sim.Node, c placement.Change) { h.custody(n, c) })
+		h = startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, config, func(n *sim.Node, c placement.Change) { h.custody(n, c) })
 		h.await(10*time.Second, "start", h.areAllHeld)
 		h.run(10 * time.Second)
 		h.Add("new").Start()
@@ -206,7 +207,7 @@ func TestCustodyTakesMilliseconds(t *testing.T) {
 }
 
 func TestReleaseToMemberThatCrashes(t *testing.T) {
-	h := startHolders(t, sim.Options{Nodes: 3, Seed: 1}, placement.Config{Shards: 4, Handover: time.Second}, nil)
+	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 4, Handover: time.Second}, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
 	h.run(10 * time.Second)
 	h.Add("new").Start()
@@ -229,7 +230,7 @@ func TestReleaseToMemberThatCrashes(t *testing.T) {
 }
 
 func TestReleasedShardThatNobodyTakesIsHeldAgain(t *testing.T) {
-	h := startHolders(t, sim.Options{Nodes: 3, Seed: 1}, placement.Config{Shards: 4, Copies: 2}, nil)
+	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 4, Copies: 2}, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
 	holder := h.shards[h.last[0].id]
 	if holder.Release(0, holder.Table().OwnersOf(0)[1]) == 0 || h.areAllHeld() {
@@ -241,7 +242,7 @@ func TestReleasedShardThatNobodyTakesIsHeldAgain(t *testing.T) {
 // With a pause tolerance above the pause, the view of the member stays the same.
 func TestMemberHoldsAgainAfterAPauseWithoutDeath(t *testing.T) {
 	tolerant := func(int) hearsay.Config { return hearsay.Config{PauseTolerance: 30 * time.Second} }
-	h := startHolders(t, sim.Options{Nodes: 2, Seed: 1, Config: tolerant}, placement.Config{Shards: 16}, nil)
+	h := startHolders(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1), Config: tolerant}, placement.Config{Shards: 16}, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
 	h.run(10 * time.Second)
 	h.Node("n1").Pause(6 * time.Second)
@@ -253,7 +254,7 @@ func TestMemberHoldsAgainAfterAPauseWithoutDeath(t *testing.T) {
 }
 
 func TestTakeIgnoresInvalidTokens(t *testing.T) {
-	h := startHolders(t, sim.Options{Nodes: 3, Seed: 1}, placement.Config{Shards: 4}, nil)
+	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 4}, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
 	before := slices.Clone(h.last)
 	for shard, holder := range h.last {
@@ -282,7 +283,7 @@ func startSlow(t *testing.T) (h *holders, isSlow *bool) {
 	isSlow = new(bool)
 	h = &holders{t: t, shards: map[string]*placement.Shards{}, last: make([]holder, 16)}
 	var err error
-	h.Cluster, err = sim.New(sim.Options{Nodes: 3, Seed: 1, Main: func(n *sim.Node) error {
+	h.Cluster, err = sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
 		replica, err := sim.Open(n, placement.NewReplica())
 		if err != nil {
 			return err
@@ -332,7 +333,7 @@ func TestPausedMemberWithOldTableClaimsItsShardsAgain(t *testing.T) {
 
 // Members that start together first see only each other.
 func TestNewMembersWaitUntilTheyKnowAll(t *testing.T) {
-	h := startHolders(t, sim.Options{Nodes: 5, Seed: 1}, placement.Config{Shards: 16}, nil)
+	h := startHolders(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)}, placement.Config{Shards: 16}, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
 	for _, n := range h.Nodes()[:3] {
 		n.Leave()
@@ -347,7 +348,7 @@ func TestNewMembersWaitUntilTheyKnowAll(t *testing.T) {
 // On a slow network, two members can both see themselves as the first owner, and claim a shard.
 func TestConcurrentClaims(t *testing.T) {
 	for seed := range uint64(3) {
-		h := startHolders(t, sim.Options{Nodes: 5, Seed: seed, Link: sim.Link{Latency: 100 * time.Millisecond, Spread: 200 * time.Millisecond}}, placement.Config{Shards: 16}, nil)
+		h := startHolders(t, sim.Options{Nodes: 5, Seed: testenv.Seed(seed), Link: sim.Link{Latency: 100 * time.Millisecond, Spread: 200 * time.Millisecond}}, placement.Config{Shards: 16}, nil)
 		h.run(10 * time.Second)
 		for range 50 {
 			n := h.Nodes()[h.Rand().IntN(5)]
@@ -379,7 +380,7 @@ func TestShardsOfDeadMemberWait(t *testing.T) {
 		return diedAt > 0 && h.Now()-diedAt >= h.Node("n1").Contact().DeathLag
 	}
 	var err error
-	h.Cluster, err = sim.New(sim.Options{Nodes: 3, Seed: 1, Main: func(n *sim.Node) error {
+	h.Cluster, err = sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
 		replica, err := sim.Open(n, placement.NewReplica())
 		if err != nil {
 			return err
@@ -405,7 +406,7 @@ func TestShardsOfDeadMemberWait(t *testing.T) {
 
 func TestCloseAndOpenAgain(t *testing.T) {
 	config := placement.Config{Shards: 16}
-	h := startHolders(t, sim.Options{Nodes: 3, Seed: 1}, config, nil)
+	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, config, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
 	h.run(10 * time.Second)
 	old := h.shards["n0"]
@@ -424,7 +425,7 @@ func TestCloseAndOpenAgain(t *testing.T) {
 func TestMemberWithOtherSettingsHoldsNothing(t *testing.T) {
 	for _, other := range []placement.Config{{Shards: 32}, {Shards: 16, Copies: 2}} {
 		config := placement.Config{Shards: 16}
-		h := startHolders(t, sim.Options{Nodes: 3, Seed: 1}, config, nil)
+		h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, config, nil)
 		h.await(10*time.Second, "start", h.areAllHeld)
 		h.run(10 * time.Second)
 		h.shards["n0"].Close()
@@ -450,7 +451,7 @@ func TestMemberWithOtherSettingsHoldsNothing(t *testing.T) {
 
 func TestHoldWithoutMajority(t *testing.T) {
 	for _, holds := range []bool{false, true} {
-		h := startHolders(t, sim.Options{Nodes: 5, Seed: 1}, placement.Config{Shards: 16, HoldWithoutMajority: holds}, nil)
+		h := startHolders(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)}, placement.Config{Shards: 16, HoldWithoutMajority: holds}, nil)
 		h.await(10*time.Second, "start", h.areAllHeld)
 		h.Nodes()[0].Crash()
 		h.Nodes()[1].Crash()
@@ -463,7 +464,7 @@ func TestHoldWithoutMajority(t *testing.T) {
 
 // BenchmarkHolds measures a real node: Contact and a look-up.
 func BenchmarkHolds(b *testing.B) {
-	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: 1})
+	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 	if err != nil {
 		b.Fatal(err)
 	}

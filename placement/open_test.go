@@ -14,6 +14,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
@@ -59,7 +60,7 @@ func (m member) open(t *testing.T, config placement.Config) *placement.Shards {
 // its ID.
 func withMembers(t *testing.T, ids string, run func(t *testing.T, members []member)) {
 	synctest.Test(t, func(t *testing.T) {
-		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: 1})
+		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 		if err != nil {
 			t.Fatal(err)
 		}

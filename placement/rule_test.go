@@ -4,15 +4,19 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestShardOfPadsKeysOfAllLengthsWithZeros(t *testing.T) {
-	random := rand.NewChaCha8([32]byte{})
+	random := rand.New(rand.NewPCG(testenv.Seed(1), 0))
 	for i := range 2500 {
 		length := i % 25
 		padded := make([]byte, length/8*8+8)
 		key := padded[:length]
-		_, _ = random.Read(key)
+		for at := range key {
+			key[at] = byte(random.Uint32())
+		}
 		hash := uint64(length)
 		for rest := padded; len(rest) > 0; rest = rest[8:] {
 			hash = mix(hash ^ binary.LittleEndian.Uint64(rest))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -138,7 +139,7 @@ func TestMembersStopInAnyOrder(t *testing.T) {
 }
 
 func TestStopLeavesWhenContextEnds(t *testing.T) {
-	s := startStopping(t, sim.Options{Nodes: 3, Seed: 1}, placement.Config{Shards: 32, Handover: time.Hour})
+	s := startStopping(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 32, Handover: time.Hour})
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	stop := func(n *sim.Node, ctx context.Context, want string, cause error) {
@@ -164,7 +165,7 @@ func TestStopLeavesWhenContextEnds(t *testing.T) {
 }
 
 func TestStopOfNodeWithoutShards(t *testing.T) {
-	s := startStopping(t, sim.Options{Nodes: 3, Seed: 1, Config: func(node int) hearsay.Config {
+	s := startStopping(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Config: func(node int) hearsay.Config {
 		return hearsay.Config{Observer: node == 2}
 	}, SeedNodes: 1}, placement.Config{Shards: 8, Handover: time.Minute})
 	s.Cut(nil, s.Add("alone")) // it never joins
@@ -222,7 +223,7 @@ func TestRealMembersStopAtOnce(t *testing.T) {
 
 // A member that is cut off cannot tell the others the new owners.
 func TestIsolatedMemberStops(t *testing.T) {
-	s := startStopping(t, sim.Options{Nodes: 3, Seed: 1}, placement.Config{Shards: 8})
+	s := startStopping(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 8})
 	n := s.Node("n0")
 	s.Split([]*sim.Node{n})
 	s.stop(n)

@@ -12,6 +12,9 @@ import (
 
 var update = flag.Bool("update", false, "write the test vectors")
 
+// vectorSeed is the seed of the published vectors.
+const vectorSeed = 1
+
 // vectors are examples for implementations of the rule in other languages.
 type vectors struct {
 	Keys      []keyVector      `json:"keys"`
@@ -64,7 +67,7 @@ func computeVectors() vectors {
 			}
 		}
 	}
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(vectorSeed, 2))
 	for _, size := range []struct {
 		shards, copies, members, maxWeight, zones int
 		hasHandover                               bool

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -77,8 +78,8 @@ func TestOwnerThatWasAwayLosesNoWrite(t *testing.T) {
 					continue // the owner is on the larger side, or the others have not taken over yet
 				}
 				for seed := range uint64(awaySeeds) {
-					t.Run(fmt.Sprintf("%s, %d nodes, %v, seed %d", away.name, nodes, d, seed+1), func(t *testing.T) {
-						s := newStore(t, nodes, seed+1)
+					t.Run(fmt.Sprintf("%s, %d nodes, %v, seed %d", away.name, nodes, d, testenv.Seed(seed+1)), func(t *testing.T) {
+						s := newStore(t, nodes, testenv.Seed(seed+1))
 						s.run(t, 10*time.Second)
 						owner := s.Node(s.open["n0"].Owner(nil))
 						others := slices.DeleteFunc(slices.Clone(s.Nodes()), func(n *sim.Node) bool { return n == owner })

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -15,7 +16,7 @@ import (
 
 var (
 	seeds = flag.Uint64("seeds", 10, "number of seeds of TestNoShardHasTwoOwnersInOneEpoch")
-	large = flag.Int("large", 200, "number of nodes in the largest cluster of TestMembersAgreeSoonAfterTheirViews")
+	large = flag.Int("large", 200, "number of nodes in TestMembersOfALargeClusterAgreeSoon")
 )
 
 // cluster is a simulated cluster whose nodes open a placement.
@@ -88,13 +89,17 @@ func (c *cluster) run(d time.Duration) {
 	}
 }
 
-func TestMembersAgreeSoonAfterTheirViews(t *testing.T) {
-	for _, count := range []int{3, 30, *large} {
+func TestMembersAgreeSoonAfterTheirViews(t *testing.T) { membersAgree(t, 3, 30) }
+
+func TestMembersOfALargeClusterAgreeSoon(t *testing.T) {
+	testenv.Long(t)
+	membersAgree(t, *large)
+}
+
+func membersAgree(t *testing.T, counts ...int) {
+	for _, count := range counts {
 		t.Run(fmt.Sprint(count, " nodes"), func(t *testing.T) {
-			if testing.Short() && count > 30 {
-				t.Skip("takes several seconds")
-			}
-			c := start(t, sim.Options{Nodes: count, Seed: 1, Converged: true}, placement.Config{Shards: 64, Copies: 2}, nil)
+			c := start(t, sim.Options{Nodes: count, Seed: testenv.Seed(1), Converged: true}, placement.Config{Shards: 64, Copies: 2}, nil)
 			c.until(c.agrees)
 			first := c.shards[c.Nodes()[0].ID()]
 			for _, step := range []struct {
@@ -135,7 +140,8 @@ func TestMembersAgreeSoonAfterTheirViews(t *testing.T) {
 }
 
 func TestNoShardHasTwoOwnersInOneEpoch(t *testing.T) {
-	for seed := range *seeds {
+	for i := range *seeds {
+		seed := testenv.Seed(i)
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			config := placement.Config{Shards: 32, Copies: 2}
 			if seed%2 == 1 {
@@ -224,7 +230,7 @@ func (s *services) isSettled() bool {
 
 func TestPreviousOwnerServesDuringHandover(t *testing.T) {
 	for i := range 20 {
-		copies, seed := 1+i%2, uint64(i)
+		copies, seed := 1+i%2, testenv.Seed(uint64(i))
 		t.Run(fmt.Sprintf("%d copies, seed %d", copies, seed), func(t *testing.T) {
 			s := &services{data: map[string]map[int]bool{}}
 			s.cluster = start(t, sim.Options{Nodes: 3, Seed: seed}, placement.Config{Shards: 64, Copies: copies, Handover: time.Minute}, s.changed)
@@ -244,7 +250,7 @@ func TestPreviousOwnerServesDuringHandover(t *testing.T) {
 }
 
 func TestHandoverEndsAfterTimeLimit(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 1}, placement.Config{Shards: 8, Handover: 20 * time.Second}, nil) // never calls SetReady
+	c := start(t, sim.Options{Nodes: 1, Seed: testenv.Seed(0)}, placement.Config{Shards: 8, Handover: 20 * time.Second}, nil) // never calls SetReady
 	c.run(25 * time.Second)
 	c.Add("new").Start()
 	owned := func() (first, total int) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -15,7 +16,7 @@ import (
 func TestMemberWithWrongAddressMovesNoShards(t *testing.T) {
 	moves := 0
 	c, err := sim.New(sim.Options{
-		Nodes: 5, Seed: 1,
+		Nodes: 5, Seed: testenv.Seed(1),
 		Config: func(node int) (cfg hearsay.Config) {
 			if node == 4 {
 				cfg.Advertise = netip.MustParseAddrPort("192.0.2.1:7946")

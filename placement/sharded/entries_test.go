@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // take merges the entries of another copy, as Service.merge does.
@@ -19,7 +21,7 @@ func (e *entries) take(other *entries, after uint64, now time.Time) {
 
 func TestCopiesBecomeEqualInAnyOrder(t *testing.T) {
 	for seed := range uint64(50) {
-		random, now := rand.New(rand.NewPCG(seed, 0)), time.Unix(1e9, 0)
+		random, now := rand.New(rand.NewPCG(testenv.Seed(seed), 0)), time.Unix(1e9, 0)
 		copies := make([]entries, 3)
 		for range 300 {
 			now = now.Add(time.Duration(random.IntN(1000)) * time.Microsecond)
