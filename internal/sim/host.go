@@ -115,11 +115,12 @@ func (n *Node) SetHost(h Host) error {
 		}
 	}
 	isConfigured, before := h.Advertise != n.host.Advertise, n.isReachable()
+	at := max(c.Now(), n.PausedUntil()) // a process that sleeps notices the change when it wakes
 	c.network.leave(n)
 	n.host = &host{Host: h, flows: make(map[netip.AddrPort]membership.Instant)}
 	c.network.hosts.attached[n.address] = n
 	n.ClaimAddress()
-	n.host.change = HostChange{c.Now(), before, n.isReachable()}
+	n.host.change = HostChange{at, before, n.isReachable()}
 	if n.index < c.options.SeedNodes {
 		c.seedMoved()
 	}

@@ -5,13 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 // A datagram goes to the node that has the target as its external address, unless the sender has the
 // address itself.
 func TestNetworkDeliversToExternalAddress(t *testing.T) {
-	c, _, err := run(t, Options{Nodes: 6, Seed: 1}, time.Second, nil)
+	c, _, err := run(t, Options{Nodes: 6, Seed: testenv.Seed(1)}, time.Second, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +85,7 @@ func TestNetworkDeliversToExternalAddress(t *testing.T) {
 // A node behind an address translation with the right configuration is a member like any other.
 func TestConfiguredNodeBehindTranslationIsUp(t *testing.T) {
 	translated := netip.MustParseAddrPort("198.51.100.7:4000")
-	o := Options{Nodes: 6, Seed: 2, Prepare: func(n *Node) {
+	o := Options{Nodes: 6, Seed: testenv.Seed(2), Prepare: func(n *Node) {
 		if n.Index() == 3 {
 			if err := n.SetHost(Host{Interfaces: []netip.Addr{netip.MustParseAddr("172.17.0.2")}, External: translated, Advertise: translated}); err != nil {
 				t.Error(err)
@@ -107,7 +108,7 @@ func TestConfiguredNodeBehindTranslationIsUp(t *testing.T) {
 // returns. It takes none of them for dead, because it did not notice the time.
 func TestClockStandsStillWhileHostSleeps(t *testing.T) {
 	const asleep, sleep = 20 * time.Second, 30 * time.Second
-	c, _, err := run(t, Options{Nodes: 5, Seed: 3}, asleep, nil)
+	c, _, err := run(t, Options{Nodes: 5, Seed: testenv.Seed(3)}, asleep, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,8 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // Deaths that a split caused may be reported up to splitGrace after its end, even if
@@ -22,7 +24,7 @@ func TestRecentlySplitIncludesEndedSplits(t *testing.T) {
 			return check(1, 2, true).Apply(c)
 		})
 	}
-	_, _, err := run(t, Options{Nodes: 4, Seed: 3}, 2*time.Minute, func(c *Cluster) {
+	_, _, err := run(t, Options{Nodes: 4, Seed: testenv.Seed(3)}, 2*time.Minute, func(c *Cluster) {
 		c.At(10*time.Second, check(0, 2, false))
 		c.At(20*time.Second, split(0, 1))
 		c.At(25*time.Second, check(0, 2, true))

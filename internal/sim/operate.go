@@ -12,6 +12,10 @@ import (
 // This file has the requests of operators and applications to one node. They do
 // nothing if the node does not run.
 
+// takesRequests reports whether the node runs, and its coordinator has not stopped. A node that
+// leaves alone stops at once, but its process ends only with its next step.
+func (n *Node) takesRequests() bool { return n.Running() && !n.process.coordinator.Stopped() }
+
 // Leave starts a graceful leave.
 func (n *Node) Leave() error {
 	if !n.Running() || n.process.leaving {
@@ -39,7 +43,7 @@ func (n *Node) Join(other *Node) {
 
 // SetZone changes the zone in the node's record.
 func (n *Node) SetZone(zone string) error {
-	if !n.Running() {
+	if !n.takesRequests() {
 		return nil
 	}
 	n.cluster.wake(n)
@@ -55,7 +59,7 @@ type quarantines map[*Node]struct{ from, until membership.Instant }
 
 // Quarantine makes the node ignore another one, by its ID, for a time.
 func (n *Node) Quarantine(other *Node, d time.Duration) error {
-	if !n.Running() {
+	if !n.takesRequests() {
 		return nil
 	}
 	n.cluster.wake(n)
@@ -101,7 +105,7 @@ func (n *Node) MissesConverged() bool {
 // Write changes the node's replicated state. A change over the budget is not
 // written, and is no error.
 func (n *Node) Write(changes ...state.Change) error {
-	if !n.Running() || n.settings.Observer {
+	if !n.takesRequests() || n.settings.Observer {
 		return nil
 	}
 	n.cluster.wake(n)

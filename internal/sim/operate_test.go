@@ -1,14 +1,16 @@
 package sim
 
 import (
+	"errors"
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
 func TestObserverIsNoMember(t *testing.T) {
-	c, _, err := run(t, Options{Nodes: 6, Observers: 2, Seed: 3}, 20*time.Second, func(c *Cluster) {
+	c, _, err := run(t, Options{Nodes: 6, Observers: 2, Seed: testenv.Seed(3)}, 20*time.Second, func(c *Cluster) {
 		c.At(10*time.Second, do(func(c *Cluster) error { c.Nodes()[5].Crash(); return nil }))
 	})
 	if err != nil {
@@ -26,7 +28,7 @@ func TestObserverIsNoMember(t *testing.T) {
 }
 
 func TestMarkMeasuresTablesAndViews(t *testing.T) {
-	c, _, err := run(t, Options{Nodes: 8, Seed: 3}, 20*time.Second, func(c *Cluster) {
+	c, _, err := run(t, Options{Nodes: 8, Seed: testenv.Seed(3)}, 20*time.Second, func(c *Cluster) {
 		c.At(0, do(func(c *Cluster) error { c.Monitor().Mark("started"); return nil }))
 		c.At(10*time.Second, do(func(c *Cluster) error { c.Monitor().Mark("quiet"); return nil }))
 		c.At(12*time.Second, do(func(c *Cluster) error { c.Nodes()[3].Crash(); c.Monitor().Mark("crashed"); return nil }))
@@ -52,7 +54,7 @@ func TestMarkMeasuresTablesAndViews(t *testing.T) {
 }
 
 func TestQuarantineFollowsClockOfNode(t *testing.T) {
-	c, _, err := run(t, Options{Nodes: 3, Seed: 3}, 10*time.Second, nil)
+	c, _, err := run(t, Options{Nodes: 3, Seed: testenv.Seed(3)}, 10*time.Second, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +74,7 @@ func TestQuarantineFollowsClockOfNode(t *testing.T) {
 }
 
 func TestWrittenReturnsStateOfProcess(t *testing.T) {
-	c, _, err := run(t, Options{Nodes: 2, Seed: 3}, 10*time.Second, nil)
+	c, _, err := run(t, Options{Nodes: 2, Seed: testenv.Seed(3)}, 10*time.Second, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,5 +105,17 @@ func TestWrittenReturnsStateOfProcess(t *testing.T) {
 	n.Crash()
 	if err := n.Start(false); err != nil || n.Written() != nil {
 		t.Errorf("after a restart, Written has %v, and the error is %v", n.Written(), err)
+	}
+}
+
+func TestRequestsDoNothingBetweenLeaveAndEnd(t *testing.T) {
+	c, _, err := run(t, Options{Nodes: 1, Seed: testenv.Seed(3)}, time.Second, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := c.Nodes()[0]
+	n.Pause(time.Minute)
+	if err := errors.Join(n.Leave(), n.SetZone("z"), n.Write(state.Change{Slot: state.Slot{Type: 9, Field: 1}})); err != nil {
+		t.Error(err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
@@ -27,7 +28,8 @@ func TestValidateReturnsAllProblems(t *testing.T) {
 }
 
 func TestGroupsAreDisjointAndWithoutSeed(t *testing.T) {
-	for seed := range uint64(50) {
+	for i := range uint64(50) {
+		seed := testenv.Seed(i)
 		c, err := New(Options{Nodes: 10, Seed: seed, Groups: []Group{{Name: "a", Count: 3}, {Name: "b", Share: 0.3}}})
 		if err != nil {
 			t.Fatal(err)
@@ -62,7 +64,7 @@ func TestInvalidObserversAreRefused(t *testing.T) {
 }
 
 func TestUnknownGroupEndsRun(t *testing.T) {
-	c, err := New(Options{Nodes: 2, Seed: 1})
+	c, err := New(Options{Nodes: 2, Seed: testenv.Seed(1)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +78,8 @@ func TestUnknownGroupEndsRun(t *testing.T) {
 
 func TestStreamsDifferByNodeAndPurpose(t *testing.T) {
 	seen := map[[2]uint64]bool{}
-	for seed := range uint64(3) {
+	for i := range uint64(3) {
+		seed := testenv.Seed(i)
 		for _, purpose := range []string{"a", "b", "ab"} {
 			for node := -1; node < 5; node++ {
 				s := streamSeed(seed, purpose, node)

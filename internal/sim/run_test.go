@@ -7,12 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
-// run runs a cluster and returns it with its event log.
+// run runs a cluster and returns it with its event log. It logs the seed.
 func run(t *testing.T, o Options, length time.Duration, prepare func(*Cluster)) (*Cluster, string, error) {
 	t.Helper()
+	t.Logf("seed %d", o.Seed)
 	var log bytes.Buffer
 	o.Log, o.Packets = &log, true
 	c, err := New(o)
@@ -27,7 +29,7 @@ func run(t *testing.T, o Options, length time.Duration, prepare func(*Cluster)) 
 }
 
 func TestSeedDeterminesLog(t *testing.T) {
-	o := Options{Nodes: 5, Seed: 7, StartSpread: time.Second}
+	o := Options{Nodes: 5, Seed: testenv.Seed(7), StartSpread: time.Second}
 	_, first, err := run(t, o, 20*time.Second, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -36,14 +38,14 @@ func TestSeedDeterminesLog(t *testing.T) {
 	if first != second {
 		t.Fatal("two runs of one seed have different logs")
 	}
-	o.Seed = 8
+	o.Seed++
 	if _, third, _ := run(t, o, 20*time.Second, nil); first == third {
 		t.Fatal("two seeds have the same log")
 	}
 }
 
 func TestSeveralCallsOfRunEqualOne(t *testing.T) {
-	o := Options{Nodes: 4, Seed: 3}
+	o := Options{Nodes: 4, Seed: testenv.Seed(3)}
 	whole, _, _ := run(t, o, 10*time.Second, nil)
 	pieces, _, _ := run(t, o, time.Second, func(c *Cluster) {
 		for i := range 100 {
@@ -65,7 +67,7 @@ func TestSeveralCallsOfRunEqualOne(t *testing.T) {
 
 func TestAllNodesJoin(t *testing.T) {
 	for _, converged := range []bool{false, true} {
-		c, _, err := run(t, Options{Nodes: 9, Seed: 1, Converged: converged}, 10*time.Second, nil)
+		c, _, err := run(t, Options{Nodes: 9, Seed: testenv.Seed(1), Converged: converged}, 10*time.Second, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +81,7 @@ func TestAllNodesJoin(t *testing.T) {
 func do(call func(c *Cluster) error) Fault { return Fault{"do", call} }
 
 func TestMonitorMeasuresCrash(t *testing.T) {
-	c, _, err := run(t, Options{Nodes: 8, Seed: 2}, 30*time.Second, func(c *Cluster) {
+	c, _, err := run(t, Options{Nodes: 8, Seed: testenv.Seed(2)}, 30*time.Second, func(c *Cluster) {
 		c.At(10*time.Second, do(func(c *Cluster) error { c.Nodes()[3].Crash(); return nil }))
 	})
 	if err != nil {
@@ -102,7 +104,7 @@ func TestMonitorMeasuresCrash(t *testing.T) {
 
 func TestTimersRunDuringBlockAndNotDuringPause(t *testing.T) {
 	steps := func(fault func(n *Node)) uint64 {
-		c, _, err := run(t, Options{Nodes: 4, Seed: 5}, 10*time.Second, nil)
+		c, _, err := run(t, Options{Nodes: 4, Seed: testenv.Seed(5)}, 10*time.Second, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -121,7 +123,7 @@ func TestTimersRunDuringBlockAndNotDuringPause(t *testing.T) {
 }
 
 func TestUnblockSendsHeldEnvelopes(t *testing.T) {
-	c, _, err := run(t, Options{Nodes: 2, Seed: 5}, 5*time.Second, nil)
+	c, _, err := run(t, Options{Nodes: 2, Seed: testenv.Seed(5)}, 5*time.Second, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +143,7 @@ func TestUnblockSendsHeldEnvelopes(t *testing.T) {
 }
 
 func TestAllNodesLearnAddressOfMovedNode(t *testing.T) {
-	c, _, err := run(t, Options{Nodes: 5, Seed: 4}, 20*time.Second, func(c *Cluster) {
+	c, _, err := run(t, Options{Nodes: 5, Seed: testenv.Seed(4)}, 20*time.Second, func(c *Cluster) {
 		c.At(8*time.Second, do(func(c *Cluster) error { return c.Nodes()[2].Move() }))
 	})
 	if err != nil {
@@ -174,7 +176,7 @@ func (r lateRule) Node(c *Cluster, _ *Node) error {
 }
 
 func TestBrokenRuleEndsRun(t *testing.T) {
-	o := Options{Nodes: 3, Seed: 1, Checkers: func() []Checker { return []Checker{lateRule{3 * time.Second}} }}
+	o := Options{Nodes: 3, Seed: testenv.Seed(1), Checkers: func() []Checker { return []Checker{lateRule{3 * time.Second}} }}
 	c, log, err := run(t, o, 10*time.Second, nil)
 	var failure *Failure
 	if !errors.As(err, &failure) || !errors.Is(err, errLate) {
@@ -189,7 +191,7 @@ func TestBrokenRuleEndsRun(t *testing.T) {
 }
 
 func TestPanicIsFailure(t *testing.T) {
-	c, _, err := run(t, Options{Nodes: 3, Seed: 1}, 10*time.Second, func(c *Cluster) {
+	c, _, err := run(t, Options{Nodes: 3, Seed: testenv.Seed(1)}, 10*time.Second, func(c *Cluster) {
 		c.At(time.Second, do(func(*Cluster) error { panic("ouch") }))
 	})
 	var failure *Failure
@@ -202,7 +204,7 @@ func TestPanicIsFailure(t *testing.T) {
 }
 
 func TestQuietNodeSendsTwoPacketsPerSecond(t *testing.T) {
-	c, _, err := run(t, Options{Nodes: 6, Seed: 9}, 40*time.Second, func(c *Cluster) {
+	c, _, err := run(t, Options{Nodes: 6, Seed: testenv.Seed(9)}, 40*time.Second, func(c *Cluster) {
 		c.At(20*time.Second, do(func(c *Cluster) error { c.Traffic().Open("quiet"); return nil }))
 	})
 	if err != nil {

@@ -5,11 +5,12 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/calls"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 func TestWrongResultsOfCallsBreakRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 2, Seed: 1})
+	c := formedCluster(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
 	from, to := c.Nodes()[0], c.Nodes()[1]
 	var rule *handledOnce
 	call := &membership.Call{Number: 1}

@@ -9,6 +9,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/internal/sim/check"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -36,7 +37,7 @@ func TestForgedRecordBreaksRule(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.rule, func(t *testing.T) {
-			c, err := sim.New(sim.Options{Nodes: 5, Seed: 1, Checkers: check.All})
+			c, err := sim.New(sim.Options{Nodes: 5, Seed: testenv.Seed(1), Checkers: check.All})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -65,7 +66,7 @@ func TestForgedRecordBreaksRule(t *testing.T) {
 // pair returns a cluster of two nodes without rules.
 func pair(t *testing.T) *sim.Cluster {
 	t.Helper()
-	c, err := sim.New(sim.Options{Nodes: 2, Seed: 1})
+	c, err := sim.New(sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -16,7 +17,7 @@ func (unanswered) Received(*sim.Cluster, *sim.Node, transport.Inbound) error { r
 
 func TestVerdictWithoutAnswersBreaksRule(t *testing.T) {
 	for breaks, rule := range map[bool]sim.Checker{false: &evidence{}, true: unanswered{&evidence{}}} {
-		c, err := sim.New(sim.Options{Nodes: 5, Seed: 1, Checkers: func() []sim.Checker { return []sim.Checker{rule} }})
+		c, err := sim.New(sim.Options{Nodes: 5, Seed: testenv.Seed(1), Checkers: func() []sim.Checker { return []sim.Checker{rule} }})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -63,7 +63,7 @@ func (Quarantine) Submitted(c *sim.Cluster, n *sim.Node, out transport.Outbound)
 		return nil
 	}
 	for _, other := range c.Nodes() {
-		if other.Address() == out.Target && n.Quarantines(other, 0) && knowsAddress(n, other) && !isShared(n, other) {
+		if other.Address() == out.Target && n.Quarantines(other, 0) && knowsAddress(n, other) && !isShared(c, n, other) {
 			return fmt.Errorf("%s is in quarantine, and the node sends to it", other.ID())
 		}
 	}
@@ -77,9 +77,14 @@ func knowsAddress(n, other *sim.Node) bool {
 	return e != nil && slices.ContainsFunc(e.Endpoints(), func(at membership.Endpoint) bool { return at.Address == other.Address() })
 }
 
-// isShared reports whether a node knows another member at the address of a quarantined one. It may send
-// there.
-func isShared(n, quarantined *sim.Node) bool {
+// isShared reports whether another host has the address of a quarantined member, or a node knows
+// another member there. It may send there, for example an answer.
+func isShared(c *sim.Cluster, n, quarantined *sim.Node) bool {
+	for _, other := range c.Nodes() {
+		if other != quarantined && other.External() == quarantined.Address() {
+			return true
+		}
+	}
 	for e := range n.Coordinator().Table().All() {
 		if e.ID() != quarantined.ID() && e.ListensAt(memory.NetworkName, quarantined.Address()) {
 			return true

@@ -11,6 +11,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -23,6 +24,7 @@ import (
 // formedCluster returns a cluster in which all nodes have joined.
 func formedCluster(t *testing.T, o sim.Options) *sim.Cluster {
 	t.Helper()
+	t.Logf("seed %d", o.Seed)
 	c, err := sim.New(o)
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +48,7 @@ func wantBroken(t *testing.T, before, now error, text string) {
 }
 
 func TestOlderRecordBreaksRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 3, Seed: 1})
+	c := formedCluster(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)})
 	n, rule := c.Nodes()[0], newMonotonic()
 	before := rule.Node(c, n)
 	last := rule.tables.of(n)
@@ -58,7 +60,7 @@ func TestOlderRecordBreaksRule(t *testing.T) {
 }
 
 func TestLostRecordBreaksRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 3, Seed: 1})
+	c := formedCluster(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)})
 	n, rule := c.Nodes()[0], newDelivered()
 	newer := hearsayv1.NodeRecord{ID: c.Nodes()[1].ID(), Generation: c.Nodes()[1].Generation(), Incarnation: 5}
 	unknown := hearsayv1.NodeRecord{ID: "unknown", Generation: 1 << 32, Version: 1}
@@ -112,7 +114,7 @@ func TestUnboundedGrowthBreaksRule(t *testing.T) {
 }
 
 func TestWrongAccusationBreaksRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 2, Seed: 1})
+	c := formedCluster(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
 	rule := newAccusations()
 	check := func(a hearsayv1.Accusation) error { return rule.check(c, []hearsayv1.Accusation{a}) }
 	correct := hearsayv1.Accusation{Subject: 1, Accuser: 2, Evidence: hearsayv1.EvidenceNack}
@@ -127,7 +129,7 @@ func TestWrongAccusationBreaksRule(t *testing.T) {
 }
 
 func TestRecordOfObserverBreaksRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 4, Observers: 1, Seed: 1, Checkers: func() []sim.Checker { return []sim.Checker{Observers{}} }})
+	c := formedCluster(t, sim.Options{Nodes: 4, Observers: 1, Seed: testenv.Seed(1), Checkers: func() []sim.Checker { return []sim.Checker{Observers{}} }})
 	from, to, observer := c.Nodes()[1], c.Nodes()[2], c.Nodes()[3]
 	record := from.Coordinator().Table().Self().Record()
 	record.ID = observer.ID()
@@ -143,7 +145,7 @@ func TestRecordOfObserverBreaksRule(t *testing.T) {
 }
 
 func TestIgnoredQuarantineBreaksRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 3, Seed: 1, Checkers: func() []sim.Checker { return []sim.Checker{Quarantine{}} }})
+	c := formedCluster(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Checkers: func() []sim.Checker { return []sim.Checker{Quarantine{}} }})
 	n, target := c.Nodes()[0], c.Nodes()[1]
 	if err := n.Quarantine(target, time.Hour); err != nil {
 		t.Fatal(err)
@@ -164,7 +166,7 @@ func TestIgnoredQuarantineBreaksRule(t *testing.T) {
 }
 
 func TestEarlyConvergedEventBreaksRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 3, Seed: 1})
+	c := formedCluster(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)})
 	n, rule := c.Nodes()[0], &convergence{}
 	view := n.Coordinator().View()
 	event := membership.Converged{Hash: view.Hash, Members: view.Len()}
@@ -184,7 +186,7 @@ func TestEarlyConvergedEventBreaksRule(t *testing.T) {
 func TestLostOrForgedStateBreaksRule(t *testing.T) {
 	slot := state.Slot{Type: 9, Field: 1}
 	write := func(text string) state.Change { return state.Change{Slot: slot, Value: []byte(text)} }
-	c := formedCluster(t, sim.Options{Nodes: 2, Seed: 1})
+	c := formedCluster(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
 	n, other, rule := c.Nodes()[0], c.Nodes()[1], newWrites()
 	if err := n.Write(write("one")); err != nil {
 		t.Fatal(err)
@@ -208,7 +210,7 @@ func TestLostOrForgedStateBreaksRule(t *testing.T) {
 // A member may be suspect, dead and up again, once. Another return within the hour breaks the rule, unless
 // the host has changed in between.
 func TestFlappingMemberBreaksRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 3, Seed: 1})
+	c := formedCluster(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)})
 	n, affected, rule := c.Nodes()[0], c.Nodes()[1], &hosts{}
 	unreachable := sim.Host{Interfaces: affected.Host().Interfaces}
 	change := func(from, to membership.Status) error {
@@ -237,7 +239,7 @@ func TestFlappingMemberBreaksRule(t *testing.T) {
 // A member is live for all after a change of its address. Its process learns the new address by itself,
 // so the test stops it.
 func TestLostMemberBreaksRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 4, Seed: 1})
+	c := formedCluster(t, sim.Options{Nodes: 4, Seed: testenv.Seed(1)})
 	n, affected, rule := c.Nodes()[0], c.Nodes()[1], &hosts{}
 	host := affected.Host()
 	host.Interfaces = []netip.Addr{affected.NewIP()}

@@ -2,64 +2,78 @@ package scenario
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"flag"
 	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+)
+
+var (
+	scenarioSeeds = flag.Uint64("scenario-seeds", 2, "number of seeds of each scenario in the long tests")
+	swarmSeeds    = flag.Uint64("swarm-seeds", 106, "number of seeds of TestManySwarms")
 )
 
 const (
-	// testNodes is the largest cluster in the tests, and scenarioSeeds the number of seeds of
-	// each scenario.
-	testNodes     = 24
-	scenarioSeeds = 2
-	// swarmSeeds is the number of seeds in TestSwarm, and partnerSeeds that of nodes with partners.
-	swarmSeeds, partnerSeeds = 106, 8
-	// hostSeeds is the number of seeds in TestSwarmOfHosts.
-	hostSeeds = 12
+	// quickNodes and longNodes are the largest clusters of the quick and the long tests.
+	quickNodes, longNodes = 8, 24
+	// quickSwarmSeeds is the number of seeds of each detector in TestSwarm. In TestManySwarms,
+	// partnerSeeds is that of nodes with partners, and hostSeeds that of hostFaults.
+	quickSwarmSeeds, partnerSeeds, hostSeeds = 4, 8, 12
 	// repeatEvery selects the seeds that run twice.
 	repeatEvery = 8
+	// hostFaults has faults of hosts, without others that would switch rules off.
+	hostFaults = "swarm:faults=0,hosts=3"
 )
 
-// Two runs of one seed must have the same event log.
 func TestSwarm(t *testing.T) {
 	for _, detector := range sim.Detectors {
-		count := uint64(swarmSeeds / slowdown)
-		if testing.Short() || detector != sim.Own {
-			count = min(count, partnerSeeds)
-		}
-		for seed := range count {
-			t.Run(fmt.Sprintf("%s/%d", detector, seed), func(t *testing.T) {
-				t.Parallel()
-				r := Request{Scenario: "swarm", Seed: seed, Detector: detector}
-				result := mustRun(t, r)
-				if seed%repeatEvery != 0 {
-					return
-				}
-				if again := mustRun(t, r); again.LogHash != result.LogHash || again.LogLines != result.LogLines {
-					t.Errorf("two runs have different event logs: %s of %d lines and %s of %d\nrepeat with: %s",
-						result.LogHash, result.LogLines, again.LogHash, again.LogLines, r.Command())
-				}
-			})
-		}
+		testSwarms(t, Request{Scenario: "swarm", Nodes: quickNodes, Detector: detector}, quickSwarmSeeds)
 	}
+	testSwarms(t, Request{Scenario: hostFaults, Nodes: quickNodes}, quickSwarmSeeds)
 }
 
-// Faults of hosts, without others that would switch rules off.
-func TestSwarmOfHosts(t *testing.T) {
-	for seed := range uint64(hostSeeds) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+func TestManySwarms(t *testing.T) {
+	testenv.Long(t)
+	for _, detector := range sim.Detectors {
+		count := *swarmSeeds
+		if detector != sim.Own {
+			count = partnerSeeds
+		}
+		testSwarms(t, Request{Scenario: "swarm", Detector: detector}, count)
+	}
+	testSwarms(t, Request{Scenario: hostFaults}, hostSeeds)
+}
+
+// testSwarms runs a request with a number of seeds. Two runs of one seed must have the same event
+// log.
+func testSwarms(t *testing.T, request Request, count uint64) {
+	for i := range count {
+		r := request
+		r.Seed = testenv.Seed(i)
+		t.Run(fmt.Sprintf("%s/%s/%d", r.Scenario, cmp.Or(r.Detector, sim.Own), r.Seed), func(t *testing.T) {
 			t.Parallel()
-			mustRun(t, Request{Scenario: "swarm:faults=0,hosts=3", Seed: seed})
+			result := mustRun(t, r)
+			if i%repeatEvery != 0 {
+				return
+			}
+			if again := mustRun(t, r); again.LogHash != result.LogHash || again.LogLines != result.LogLines {
+				t.Errorf("two runs have different event logs: %s of %d lines and %s of %d",
+					result.LogHash, result.LogLines, again.LogHash, again.LogLines)
+			}
 		})
 	}
 }
 
+// mustRun returns the result of a run that succeeds. It logs the command that repeats the run.
 func mustRun(t *testing.T, r Request) Result {
 	t.Helper()
+	t.Log(r.Command())
 	result, err := Run(r)
 	if err != nil {
 		t.Fatal(err)
@@ -87,21 +101,28 @@ var shorter = map[string]string{
 	"bad-links":     "bad-links:for=90s",
 }
 
-// onlyWithoutRace skips a test that takes long with the race detector. Simulations have no
-// goroutines, and make test also runs them without the race detector.
-func onlyWithoutRace(t *testing.T) {
-	if slowdown > 1 {
-		t.Skip("runs without the race detector")
-	}
+func TestEveryScenarioSucceeds(t *testing.T) {
+	testScenarios(t, quickNodes, 1)
+	testBoolParameters(t, quickNodes)
 }
 
-func TestEveryScenarioSucceeds(t *testing.T) {
-	onlyWithoutRace(t)
+func TestEveryScenarioSucceedsWithMoreNodes(t *testing.T) {
+	testenv.Long(t)
+	testScenarios(t, longNodes, *scenarioSeeds)
+	testBoolParameters(t, longNodes)
+}
+
+// sizeUpTo returns the default size of a scenario, or a smaller one if the scenario allows it.
+func sizeUpTo(s Scenario, nodes int) int { return max(s.MinNodes, min(s.Nodes, nodes)) }
+
+// testScenarios runs every scenario with a number of seeds.
+func testScenarios(t *testing.T, nodes int, count uint64) {
 	for _, s := range All() {
-		for seed := range uint64(scenarioSeeds) {
+		for i := range count {
+			seed := testenv.Seed(i)
 			t.Run(fmt.Sprintf("%s/%d", s.Name, seed), func(t *testing.T) {
 				t.Parallel()
-				r := Request{Scenario: s.Name, Nodes: max(s.MinNodes, min(s.Nodes, testNodes)), Seed: seed}
+				r := Request{Scenario: s.Name, Nodes: sizeUpTo(s, nodes), Seed: seed}
 				if short := shorter[s.Name]; short != "" {
 					r.Scenario = short
 				}
@@ -114,8 +135,8 @@ func TestEveryScenarioSucceeds(t *testing.T) {
 	}
 }
 
-func TestEveryBoolParameterSucceeds(t *testing.T) {
-	onlyWithoutRace(t)
+// testBoolParameters runs every scenario with the other value of each of its switches.
+func testBoolParameters(t *testing.T, nodes int) {
 	for _, s := range All() {
 		for _, p := range s.Params {
 			on, isBool := p.Default.(bool)
@@ -129,19 +150,19 @@ func TestEveryBoolParameterSucceeds(t *testing.T) {
 			name += fmt.Sprintf("%s=%v", p.Name, !on)
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				mustRun(t, Request{Scenario: name, Nodes: max(s.MinNodes, min(s.Nodes, testNodes)), Seed: 3})
+				mustRun(t, Request{Scenario: name, Nodes: sizeUpTo(s, nodes), Seed: testenv.Seed(3)})
 			})
 		}
 	}
 }
 
 func TestFailureNamesRuleTimeAndCommand(t *testing.T) {
-	r := Request{Scenario: "must-fail", Nodes: 6, Seed: 11, Detector: sim.Detectors[0]}
+	r := Request{Scenario: "must-fail", Nodes: 6, Seed: testenv.Seed(11), Detector: sim.Detectors[0]}
 	result, err := Run(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := "hearsay sim -scenario must-fail -nodes 6 -seeds 11 -detector " + sim.Detectors[0]
+	command := fmt.Sprintf("hearsay sim -scenario must-fail -nodes 6 -seeds %d -detector %s", r.Seed, r.Detector)
 	if result.Repeat != command {
 		t.Errorf("the command is %q, want %q", result.Repeat, command)
 	}
@@ -153,7 +174,7 @@ func TestFailureNamesRuleTimeAndCommand(t *testing.T) {
 }
 
 func TestWritingLogDoesNotChangeRun(t *testing.T) {
-	r := Request{Scenario: "crash:times=1", Nodes: 5, Seed: 2}
+	r := Request{Scenario: "crash:times=1", Nodes: 5, Seed: testenv.Seed(2)}
 	silent := mustRun(t, r)
 	var log bytes.Buffer
 	r.Log = &log
@@ -193,7 +214,7 @@ func TestRunReturnsErrorOfLogWriter(t *testing.T) {
 
 func TestProgressIncreasesToOne(t *testing.T) {
 	var last, calls atomic.Uint64
-	r := Request{Scenario: "quiet:for=5s", Nodes: 3, Progress: func(done float64) {
+	r := Request{Scenario: "quiet:for=5s", Nodes: 3, Seed: testenv.Seed(0), Progress: func(done float64) {
 		if share := uint64(done * 1000); share < last.Swap(share) {
 			t.Errorf("progress decreased to %v", done)
 		}
@@ -254,5 +275,13 @@ func TestEveryScenarioIsDocumented(t *testing.T) {
 				t.Errorf("%s: the default of %s is invalid: %v", s.Name, p.Name, err)
 			}
 		}
+	}
+}
+
+// With these seeds, a rule or a fault of the simulator did not expect what the swarm drew.
+func TestRareSwarmsBreakNoRule(t *testing.T) {
+	const sharedAddressInQuarantine, newAddressDuringSleep = 2192, 2306
+	for _, seed := range []uint64{sharedAddressInQuarantine, newAddressDuringSleep} {
+		mustRun(t, Request{Scenario: "swarm", Nodes: 12, Seed: seed})
 	}
 }
