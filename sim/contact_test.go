@@ -38,7 +38,8 @@ func TestQuietClusterKeepsContactWithoutMessages(t *testing.T) {
 				t.Fatalf("%d nodes: %d have Majority, and %d Live", count, majority, live)
 			}
 		}
-		if after, _ := c.Sent(); after-before > uint64(2*20*count) {
+		// Each node probes 20 times. The ack of its probe before these may still be due.
+		if after, _ := c.Sent(); after-before > uint64((2*20+1)*count) {
 			t.Errorf("%d nodes sent %d datagrams in 20 s", count, after-before)
 		}
 	}

@@ -104,6 +104,8 @@ func TestRandomFaultsBreakNoRule(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Heal()
+		// The link of the options is a fault, too: its round trip may take several probe intervals.
+		c.SetLink(nil, nil, sim.Link{Latency: time.Millisecond})
 		for _, n := range c.Nodes() {
 			n.Unblock()
 		}
