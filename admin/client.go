@@ -28,6 +28,13 @@ const idleTimeout = 30 * time.Second
 // ErrUnreachable if no process serves the address. If the context has ended,
 // they return its cause.
 type Client struct {
+	// Dial opens the connections to the node. network is "unix" or "tcp", and address is the path or
+	// the host and port. Use it to reach a node on another host through a tunnel, for example with the
+	// DialContext of an SSH client, or to simulate a network in a test. An error matches ErrUnreachable
+	// if it is a *net.OpError of the operation "dial". Set it before the first request. The default is
+	// the DialContext of a net.Dialer.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
 	address string
 	http    http.Client
 }
@@ -39,11 +46,16 @@ func NewClient(address string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	c := &Client{address: address}
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		if c.Dial != nil {
+			return c.Dial(ctx, network, target)
+		}
 		return new(net.Dialer).DialContext(ctx, network, target)
 	}
 	// The client ignores HTTP_PROXY, because the server is on this host.
-	return &Client{address: address, http: http.Client{Transport: &http.Transport{DialContext: dial, IdleConnTimeout: idleTimeout}}}, nil
+	c.http.Transport = &http.Transport{DialContext: dial, IdleConnTimeout: idleTimeout}
+	return c, nil
 }
 
 // Close closes the idle connections.

@@ -29,7 +29,8 @@
 // socket file can connect to it (mode 0600). Every
 // user of the host can connect to a loopback port, so use a socket on a shared
 // host. Listen and Serve refuse all other addresses. For remote access, use
-// ssh, or serve the Handler behind your own server with authentication.
+// ssh (see Client.Dial), or serve the Handler behind your own server with
+// authentication.
 //
 // Web pages in a browser on the host cannot use the API. Changes require the
 // content type application/json, and requests over TCP must have this host in

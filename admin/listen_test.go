@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // leftBehind creates a socket that no process serves.
@@ -23,6 +25,7 @@ func leftBehind(t *testing.T, path string) {
 }
 
 func TestSocketIsRestrictedToOwner(t *testing.T) {
+	testenv.Kernel(t)
 	path := filepath.Join(t.TempDir(), "admin.sock")
 	listener, err := Listen(t.Context(), "unix://"+path)
 	if err != nil {
@@ -47,6 +50,7 @@ func TestSocketIsRestrictedToOwner(t *testing.T) {
 }
 
 func TestAbandonedSocketIsReplaced(t *testing.T) {
+	testenv.Kernel(t)
 	path := filepath.Join(t.TempDir(), "admin.sock")
 	leftBehind(t, path)
 	first, err := Listen(t.Context(), "unix://"+path)
@@ -68,6 +72,7 @@ func TestAbandonedSocketIsReplaced(t *testing.T) {
 }
 
 func TestInvalidAddresses(t *testing.T) {
+	testenv.Kernel(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")
 	if err := os.WriteFile(file, []byte("precious"), 0o600); err != nil {

@@ -2,37 +2,29 @@ package admin
 
 import (
 	"context"
+	"net"
 	"net/http"
-	"net/netip"
-	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// testContext returns a context with a timeout for one step of a test.
-func testContext(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// start starts a node on loopback and waits until it has joined.
+// start starts a node on a socket in memory and waits until it has joined.
 func start(t *testing.T, cfg hearsay.Config) *hearsay.Node {
 	t.Helper()
-	cfg.Cluster = "test"
+	cfg.Cluster, cfg.Seed = "test", testnode.Seed(t)
 	if cfg.Transport == nil {
-		cfg.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
+		cfg.Transport = udp.Config{Conn: testnode.Socket(t), Insecure: true}
 	}
-	node, err := hearsay.Start(testContext(t), cfg)
+	node, err := hearsay.Start(testenv.Context(t), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = node.Close() })
-	if err := node.WaitJoined(testContext(t)); err != nil {
+	if err := node.WaitJoined(testenv.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	return node
@@ -43,40 +35,33 @@ func cluster(t *testing.T, ids ...string) []*hearsay.Node {
 	t.Helper()
 	var nodes []*hearsay.Node
 	for _, id := range ids {
-		cfg := hearsay.Config{NodeID: id, ProbeInterval: 100 * time.Millisecond}
+		cfg := hearsay.Config{NodeID: id}
 		if len(nodes) > 0 {
 			cfg.Seeds = []string{nodes[0].LocalAddr().String()}
 		}
 		nodes = append(nodes, start(t, cfg))
 	}
-	if _, err := nodes[len(nodes)-1].WaitConverged(testContext(t)); err != nil {
+	if _, err := nodes[len(nodes)-1].WaitConverged(testenv.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	return nodes
 }
 
-// served serves a handler on a socket and returns a client.
+// served serves a handler on a listener in memory and returns a client.
 func served(t *testing.T, handler http.Handler) *Client {
 	t.Helper()
-	address := "unix://" + filepath.Join(t.TempDir(), "admin.sock")
-	listener, err := Listen(testContext(t), address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- Serve(ctx, listener, handler) }()
+	return dialing(t, "tcp://"+testnode.Serve(t, Serve, handler), testnode.Network(t).DialContext)
+}
+
+// dialing returns a client that connects with a function.
+func dialing(t *testing.T, address string, dial func(context.Context, string, string) (net.Conn, error)) *Client {
+	t.Helper()
 	client, err := NewClient(address)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		client.Close()
-		stop()
-		if err := <-ended; err != nil {
-			t.Errorf("Serve returns %v", err)
-		}
-	})
+	client.Dial = dial
+	t.Cleanup(client.Close)
 	return client
 }
 
@@ -89,7 +74,7 @@ func clientOf(t *testing.T, node *hearsay.Node) *Client {
 // await reads events until isWanted accepts one.
 func await[E hearsay.Event](t *testing.T, node *hearsay.Node, isWanted func(E) bool) {
 	t.Helper()
-	for event := range node.Events(testContext(t), 0) {
+	for event := range node.Events(testenv.Context(t), 0) {
 		if e, ok := event.(E); ok && isWanted(e) {
 			return
 		}

@@ -14,92 +14,97 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
 func TestLastEventIsEnded(t *testing.T) {
-	nodes := cluster(t, "a", "b")
-	client := clientOf(t, nodes[0])
-	var last hearsay.Event
-	updates := 0
-	for e, err := range client.Events(testContext(t)) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		last = e.Event
-		update, ok := e.Event.(hearsay.TopologyUpdated)
-		if !ok {
-			continue
-		}
-		if updates++; updates == 1 {
-			if !update.Full || update.View.Len() != 2 {
-				t.Errorf("the first update is %+v", update)
-			}
-			if err := nodes[1].Leave(testContext(t)); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := cluster(t, "a", "b")
+		client := clientOf(t, nodes[0])
+		var last hearsay.Event
+		updates := 0
+		for e, err := range client.Events(testenv.Context(t)) {
+			if err != nil {
 				t.Fatal(err)
 			}
-		}
-		if m, _ := update.View.Get("b"); m.Status == hearsay.StatusRemoved && nodes[0].Err() == nil {
-			if m, _ := update.View.Get("a"); m.Status != hearsay.StatusUp {
-				t.Errorf("the view is incomplete:\n%v", update.View)
+			last = e.Event
+			update, ok := e.Event.(hearsay.TopologyUpdated)
+			if !ok {
+				continue
 			}
-			if err := client.Leave(testContext(t), 0); err != nil {
-				t.Fatal(err)
+			if updates++; updates == 1 {
+				if !update.Full || update.View.Len() != 2 {
+					t.Errorf("the first update is %+v", update)
+				}
+				if err := nodes[1].Leave(testenv.Context(t)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if m, _ := update.View.Get("b"); m.Status == hearsay.StatusRemoved && nodes[0].Err() == nil {
+				if m, _ := update.View.Get("a"); m.Status != hearsay.StatusUp {
+					t.Errorf("the view is incomplete:\n%v", update.View)
+				}
+				if err := client.Leave(testenv.Context(t), 0); err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
-	}
-	if ended, ok := last.(Ended); !ok || ended.Reason != nodes[0].Err().Error() || updates < 2 {
-		t.Errorf("the last event is %#v", last)
-	}
+		if ended, ok := last.(Ended); !ok || ended.Reason != nodes[0].Err().Error() || updates < 2 {
+			t.Errorf("the last event is %#v", last)
+		}
+	})
 }
 
 func TestStreamEndsWhenClientDisconnects(t *testing.T) {
-	node := start(t, hearsay.Config{NodeID: "a"})
-	client := served(t, Handler(node, Config{MaxStreams: 1}))
-	for range 3 { // the server may notice the disconnect later
-		for e, err := range client.Events(testContext(t)) {
-			if isCode(err, CodeBusy) {
+	synctest.Test(t, func(t *testing.T) {
+		node := start(t, hearsay.Config{NodeID: "a"})
+		client := served(t, Handler(node, Config{MaxStreams: 1}))
+		for range 3 {
+			synctest.Wait() // the server notices the disconnect
+			for e, err := range client.Events(testenv.Context(t)) {
+				if err != nil || e.Event == nil {
+					t.Fatal(e, err)
+				}
+				second, err := first(client.Events(testenv.Context(t)))
+				if !isCode(err, CodeBusy) {
+					t.Errorf("a second reader got %+v, %v", second, err)
+				}
+				if _, err := client.WaitConverged(testenv.Context(t)); !isCode(err, CodeBusy) {
+					t.Errorf("converge: %v", err)
+				}
 				break
 			}
-			if err != nil || e.Event == nil {
-				t.Fatal(e, err)
-			}
-			second, err := first(client.Events(testContext(t)))
-			if !isCode(err, CodeBusy) {
-				t.Errorf("a second reader got %+v, %v", second, err)
-			}
-			if _, err := client.WaitConverged(testContext(t)); !isCode(err, CodeBusy) {
-				t.Errorf("converge: %v", err)
-			}
-			break
 		}
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	for _, err := range clientOf(t, node).Events(ctx) {
-		if cancel(); err != nil {
-			t.Errorf("error after the client has stopped: %v", err)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for _, err := range clientOf(t, node).Events(ctx) {
+			if cancel(); err != nil {
+				t.Errorf("error after the client has stopped: %v", err)
+			}
 		}
-	}
+	})
 }
 
 func TestLeaveNeedsNoFreeReader(t *testing.T) {
-	node := start(t, hearsay.Config{NodeID: "a"})
-	client := served(t, Handler(node, Config{MaxStreams: 1}))
-	isFirst := true
-	for _, err := range client.Events(testContext(t)) {
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		node := start(t, hearsay.Config{NodeID: "a"})
+		client := served(t, Handler(node, Config{MaxStreams: 1}))
+		isFirst := true
+		for _, err := range client.Events(testenv.Context(t)) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !isFirst {
+				continue
+			}
+			isFirst = false
+			if err := client.Leave(testenv.Context(t), 0); err != nil {
+				t.Fatalf("leave while all streams are in use: %v", err)
+			}
 		}
-		if !isFirst {
-			continue
-		}
-		isFirst = false
-		if err := client.Leave(testContext(t), 0); err != nil {
-			t.Fatalf("leave while all streams are in use: %v", err)
-		}
-	}
+	})
 }
 
 func first(events func(func(Event, error) bool)) (event Event, err error) {
@@ -132,19 +137,16 @@ func piped(t *testing.T, handler http.Handler) *Client {
 			t.Error(err)
 		}
 	})
-	client := &Client{address: "pipe", http: http.Client{Transport: &http.Transport{
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			near, far := net.Pipe()
-			select {
-			case conns <- far:
-				return near, nil
-			case <-ctx.Done():
-				return nil, ctx.Err()
-			}
-		},
-	}}}
-	t.Cleanup(func() { client.Close(); stop(); serving.Wait() })
-	return client
+	t.Cleanup(func() { stop(); serving.Wait() })
+	return dialing(t, Address(listener), func(ctx context.Context, _, _ string) (net.Conn, error) {
+		near, far := net.Pipe()
+		select {
+		case conns <- far:
+			return near, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	})
 }
 
 // pipes is a listener for pipes. Its address is that of a socket.
@@ -292,26 +294,28 @@ func TestRequestsTimeOutIfLoopHangs(t *testing.T) {
 // The server of an agent stops together with its node. The stream must still
 // end with Ended.
 func TestEndedIsSentByStoppingServer(t *testing.T) {
-	node := start(t, hearsay.Config{NodeID: "a"})
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	handler := Handler(node, Config{})
-	client := served(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		handler.ServeHTTP(w, r.WithContext(ctx)) // the context of a stopping server
-	}))
-	var last hearsay.Event
-	for e, err := range client.Events(testContext(t)) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		if last = e.Event; node.Err() == nil {
-			if err := node.Leave(testContext(t)); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		node := start(t, hearsay.Config{NodeID: "a"})
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		handler := Handler(node, Config{})
+		client := served(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			handler.ServeHTTP(w, r.WithContext(ctx)) // the context of a stopping server
+		}))
+		var last hearsay.Event
+		for e, err := range client.Events(testenv.Context(t)) {
+			if err != nil {
 				t.Fatal(err)
 			}
-			stop()
+			if last = e.Event; node.Err() == nil {
+				if err := node.Leave(testenv.Context(t)); err != nil {
+					t.Fatal(err)
+				}
+				stop()
+			}
 		}
-	}
-	if _, told := last.(Ended); !told {
-		t.Errorf("the last event is %#v", last)
-	}
+		if _, told := last.(Ended); !told {
+			t.Errorf("the last event is %#v", last)
+		}
+	})
 }
