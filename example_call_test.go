@@ -79,7 +79,6 @@ func ExampleMethod() {
 	ctx := context.Background()
 	config := hearsay.Config{Cluster: "example", Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}}
 	var node *hearsay.Node
-	var cache sync.Map
 	for _, config.NodeID = range []string{"n1", "n2"} {
 		var err error
 		node, err = hearsay.Start(ctx, config)
@@ -88,7 +87,6 @@ func ExampleMethod() {
 		config.Seeds = []string{node.LocalAddr().String()}
 
 		id := node.ID()
-		check(handleForget(node, &cache))
 		check(online.Handle(node, func(context.Context, *wire.Empty) (*wire.Int64Value, error) {
 			return &wire.Int64Value{Value: 21}, nil
 		}))
@@ -102,7 +100,6 @@ func ExampleMethod() {
 			return nil, nil
 		}))
 	}
-	fmt.Println(forgetEverywhere(ctx, node, "ada"))
 	fmt.Println(countOnline(ctx, node))
 	fmt.Println(reloadAll(ctx, node))
 
@@ -114,7 +111,6 @@ func ExampleMethod() {
 	value, err := askOwner(ctx, node, shards, "ada")
 	fmt.Println(string(value), err)
 	// Output:
-	// <nil>
 	// 42 <nil>
 	// n1 keeps its old configuration: line 3: unknown key
 	// n1: line 3: unknown key

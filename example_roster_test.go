@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 )
@@ -31,7 +30,7 @@ func followBackends(ctx context.Context, node *hearsay.Node, use func([]netip.Ad
 // Work goes to the members that offer the service, have the role and are available. Here
 // three members offer HTTP on port 8080. One has another role, and one is unhealthy.
 func ExampleRoster() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	nodes, _, err := startOnMemory(ctx, "a", "b", "c")
 	defer closeAll(nodes)

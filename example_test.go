@@ -47,7 +47,7 @@ func Example() {
 }
 
 func ExampleNode_Events() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	network, err := memory.NewNetwork(memory.NetworkConfig{})
 	if err != nil {
@@ -153,7 +153,7 @@ func closeAll(nodes []*hearsay.Node) {
 
 // WaitConverged waits until all members have received a change.
 func ExampleNode_WaitConverged() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	nodes, _, err := startOnMemory(ctx, "a", "b", "c")
 	defer closeAll(nodes)
@@ -181,7 +181,7 @@ func ExampleNode_WaitConverged() {
 
 // A quarantine hides a member on one node. Other nodes still see it.
 func ExampleNode_Quarantine() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	nodes, _, err := startOnMemory(ctx, "a", "b", "suspicious")
 	defer closeAll(nodes)
@@ -213,7 +213,7 @@ func ExampleNode_Quarantine() {
 
 // A dashboard reads the cluster without being a member.
 func ExampleConfig_observer() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	nodes, network, err := startOnMemory(ctx, "a", "b")
 	defer closeAll(nodes)
@@ -253,7 +253,7 @@ func ExampleConfig_observer() {
 
 // During a migration, a node listens on two networks. It has counters for each.
 func ExampleConfig_additionalTransports() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	networks := make(map[string]*memory.Network)
 	for _, name := range []string{"older", "newer"} { // in production udp.Config and quic.Config

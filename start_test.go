@@ -8,8 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -77,37 +80,39 @@ func TestAdvertiseByAcceptsOnlyNetworksOfTheNode(t *testing.T) {
 
 // A node with a wrong Config.Advertise says so itself, and which address members see.
 func TestWrongAdvertiseIsReported(t *testing.T) {
-	network, err := memory.NewNetwork(memory.NetworkConfig{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	go memory.Drive(t.Context(), network, time.Millisecond)
-	seed, wrong := netip.MustParseAddrPort("10.0.0.1:7946"), netip.MustParseAddrPort("10.9.9.9:7946")
-	start := func(id, address string, advertise netip.AddrPort) *Node {
-		n, err := Start(t.Context(), Config{
-			NodeID: id, Cluster: "test", Seeds: []string{seed.String()}, Advertise: advertise, ProbeInterval: 50 * time.Millisecond,
-			Transport: memory.Config{Network: network, Address: netip.MustParseAddrPort(address)},
-		})
+	synctest.Test(t, func(t *testing.T) {
+		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = n.Close() })
-		return n
-	}
-	start("a", seed.String(), netip.AddrPort{})
-	b := start("b", "10.0.0.2:7946", wrong)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for event := range b.Events(ctx, 0) {
-		if e, ok := event.(AddressUnreachable); ok {
-			problem, hasProblem := b.AddressProblem()
-			if e.Recovered || e.Advertised[0].Address != wrong || e.Observed.String() != "10.0.0.2:7946" || !hasProblem || problem.Observed != e.Observed {
-				t.Errorf("event %+v, problem %+v", e, problem)
+		go memory.Drive(t.Context(), network, time.Millisecond)
+		seed, wrong := netip.MustParseAddrPort("10.0.0.1:7946"), netip.MustParseAddrPort("10.9.9.9:7946")
+		start := func(id, address string, advertise netip.AddrPort) *Node {
+			n, err := Start(t.Context(), Config{
+				NodeID: id, Cluster: "test", Seeds: []string{seed.String()}, Advertise: advertise, Seed: testnode.Seed(t),
+				Transport: memory.Config{Network: network, Address: netip.MustParseAddrPort(address)},
+			})
+			if err != nil {
+				t.Fatal(err)
 			}
-			return
+			t.Cleanup(func() { _ = n.Close() })
+			return n
 		}
-	}
-	t.Error("no event")
+		start("a", seed.String(), netip.AddrPort{})
+		b := start("b", "10.0.0.2:7946", wrong)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for event := range b.Events(ctx, 0) {
+			if e, ok := event.(AddressUnreachable); ok {
+				problem, hasProblem := b.AddressProblem()
+				if e.Recovered || e.Advertised[0].Address != wrong || e.Observed.String() != "10.0.0.2:7946" || !hasProblem || problem.Observed != e.Observed {
+					t.Errorf("event %+v, problem %+v", e, problem)
+				}
+				return
+			}
+		}
+		t.Error("no event")
+	})
 }
 
 // The goroutine that writes the log may start late. It must still log the events after

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
 )
@@ -200,47 +200,42 @@ func TestJoinReturnsAddressesAndErrors(t *testing.T) {
 	expect(t, discovery.Join(), nil)
 }
 
-// countingLookup counts concurrent calls. Its first calls return when 16 are
-// running.
-type countingLookup struct {
-	running, most atomic.Int32
-	once          sync.Once
-	full          chan struct{} // closed when 16 calls are running
+// slowLookup counts the calls that have begun. They return when release is closed.
+type slowLookup struct {
+	begun   atomic.Int32
+	release chan struct{}
 }
 
-func (c *countingLookup) LookupNetIP(ctx context.Context, _, _ string) ([]netip.Addr, error) {
-	n := c.running.Add(1)
-	defer c.running.Add(-1)
-	for most := c.most.Load(); n > most && !c.most.CompareAndSwap(most, n); most = c.most.Load() {
-	}
-	if n == 16 {
-		c.once.Do(func() { close(c.full) })
-	}
-	select {
-	case <-c.full:
-	case <-ctx.Done():
-	}
+func (s *slowLookup) LookupNetIP(context.Context, string, string) ([]netip.Addr, error) {
+	s.begun.Add(1)
+	<-s.release
 	return []netip.Addr{netip.MustParseAddr("10.0.0.1")}, nil
 }
 
 func TestAtMost16LookupsRunConcurrently(t *testing.T) {
-	var seeds []string
-	for i := range 1000 {
-		seeds = append(seeds, fmt.Sprintf("n%d.example:%d", i, i+1))
-	}
-	c := &countingLookup{full: make(chan struct{})}
-	found, err := discovery.DNS{Lookup: c, Names: seeds}.Resolve(t.Context())
-	if err != nil || len(found) != 1000 {
-		t.Errorf("%d found, %v", len(found), err)
-	}
-	for i, address := range found {
-		if int(address.Port()) != i+1 {
-			t.Fatalf("address %d is %v, want the order of the names", i, address)
+	synctest.Test(t, func(t *testing.T) {
+		var seeds []string
+		for i := range 1000 {
+			seeds = append(seeds, fmt.Sprintf("n%d.example:%d", i, i+1))
 		}
-	}
-	if most := c.most.Load(); most != 16 {
-		t.Errorf("%d concurrent lookups, want 16", most)
-	}
+		slow := &slowLookup{release: make(chan struct{})}
+		go func() {
+			synctest.Wait()
+			if begun := slow.begun.Load(); begun != 16 {
+				t.Errorf("%d concurrent lookups, want 16", begun)
+			}
+			close(slow.release)
+		}()
+		found, err := discovery.DNS{Lookup: slow, Names: seeds}.Resolve(t.Context())
+		if err != nil || len(found) != 1000 {
+			t.Errorf("%d found, %v", len(found), err)
+		}
+		for i, address := range found {
+			if int(address.Port()) != i+1 {
+				t.Fatalf("address %d is %v, want the order of the names", i, address)
+			}
+		}
+	})
 }
 
 func TestWithPortKeepsThePortBehindAZone(t *testing.T) {

@@ -1,7 +1,6 @@
 package status_test
 
 import (
-	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -14,20 +13,21 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
 	"github.com/hearsay-gossip/hearsay/status"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// start starts a node on loopback and waits until it has joined.
+// start starts a node on a socket in memory and waits until it has joined.
 func start(t *testing.T, cfg hearsay.Config) *hearsay.Node {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	cfg.Cluster = "test"
+	ctx := testenv.Context(t)
+	cfg.Cluster, cfg.Seed = "test", testnode.Seed(t)
 	if cfg.Transport == nil {
-		cfg.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
+		cfg.Transport = udp.Config{Conn: testnode.Socket(t), Insecure: true}
 	}
 	node, err := hearsay.Start(ctx, cfg)
 	if err != nil {
@@ -86,114 +86,123 @@ func documentOf(t *testing.T, handler http.Handler) shown {
 }
 
 func TestDocumentDescribesNode(t *testing.T) {
-	first := start(t, hearsay.Config{NodeID: "a"})
-	seeds := []string{first.LocalAddr().String()}
-	second := start(t, hearsay.Config{NodeID: "b", Seeds: seeds, Roles: []string{"db"}})
-	if _, err := second.WaitConverged(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	observer := start(t, hearsay.Config{NodeID: "o", Seeds: seeds, Observer: true})
-	for _, node := range []*hearsay.Node{first, second, observer} {
-		handler := status.JSON(node)
-		d := documentOf(t, handler)
-		if d.Node.ID != node.ID() || d.Node.Cluster != "test" || !d.Node.Joined || d.Node.Isolated || d.Node.Ended != "" ||
-			d.Node.Observer != (node == observer) || d.Node.Addresses["udp"] != node.LocalAddr() {
-			t.Errorf("the document of %s contains the node %+v", node.ID(), d.Node)
+	synctest.Test(t, func(t *testing.T) {
+		first := start(t, hearsay.Config{NodeID: "a"})
+		seeds := []string{first.LocalAddr().String()}
+		second := start(t, hearsay.Config{NodeID: "b", Seeds: seeds, Roles: []string{"db"}})
+		if _, err := second.WaitConverged(testenv.Context(t)); err != nil {
+			t.Fatal(err)
 		}
-		if d.View.Len() != 2 || d.View.Hash != first.View().Hash {
-			t.Errorf("the document of %s contains the view\n%v", node.ID(), &d.View)
+		observer := start(t, hearsay.Config{NodeID: "o", Seeds: seeds, Observer: true})
+		for _, node := range []*hearsay.Node{first, second, observer} {
+			handler := status.JSON(node)
+			d := documentOf(t, handler)
+			if d.Node.ID != node.ID() || d.Node.Cluster != "test" || !d.Node.Joined || d.Node.Isolated || d.Node.Ended != "" ||
+				d.Node.Observer != (node == observer) || d.Node.Addresses["udp"] != node.LocalAddr() {
+				t.Errorf("the document of %s contains the node %+v", node.ID(), d.Node)
+			}
+			if d.View.Len() != 2 || d.View.Hash != first.View().Hash {
+				t.Errorf("the document of %s contains the view\n%v", node.ID(), &d.View)
+			}
+			if d.Agreement == nil || d.Agreement.Ratio != 1 {
+				t.Errorf("the document of %s contains the agreement %+v", node.ID(), d.Agreement)
+			}
+			if steps, ok := d.Stats["gossiper"]["steps"].(float64); !ok || steps < 1 {
+				t.Errorf("%s has made %v steps", node.ID(), d.Stats["gossiper"]["steps"])
+			}
 		}
-		if d.Agreement == nil || d.Agreement.Ratio != 1 {
-			t.Errorf("the document of %s contains the agreement %+v", node.ID(), d.Agreement)
-		}
-		if steps, ok := d.Stats["gossiper"]["steps"].(float64); !ok || steps < 1 {
-			t.Errorf("%s has made %v steps", node.ID(), d.Stats["gossiper"]["steps"])
-		}
-	}
+	})
 }
 
 func TestDocumentOfOneMember(t *testing.T) {
-	node := start(t, hearsay.Config{NodeID: "a/b c", Roles: []string{"db"}, Labels: map[string]string{"shard": "7"}, AppVersion: "1.2"})
-	handler := status.JSON(node)
-	var member struct {
-		hearsay.Member
-		Metadata hearsay.Metadata
-	}
-	answer := ask(t, handler, http.MethodGet, "/?member=a%2Fb+c")
-	if err := json.Unmarshal([]byte(read(t, answer)), &member); err != nil || answer.StatusCode != http.StatusOK {
-		t.Fatal(answer.Status, err)
-	}
-	if want, _ := node.View().Get(node.ID()); !member.Member.Equal(want) {
-		t.Errorf("%+v, want %+v", member.Member, want)
-	}
-	if m := member.Metadata; len(m.Roles) != 1 || m.Labels["shard"] != "7" || m.Version != "1.2" {
-		t.Errorf("the metadata is %+v", m)
-	}
-	for _, id := range []string{"x", ""} {
-		answer := ask(t, handler, http.MethodGet, "/?member="+id)
-		if body := read(t, answer); answer.StatusCode != http.StatusNotFound || !strings.Contains(body, `"error"`) {
-			t.Errorf("member %q: %s, %s", id, answer.Status, body)
+	synctest.Test(t, func(t *testing.T) {
+		node := start(t, hearsay.Config{NodeID: "a/b c", Roles: []string{"db"}, Labels: map[string]string{"shard": "7"}, AppVersion: "1.2"})
+		handler := status.JSON(node)
+		var member struct {
+			hearsay.Member
+			Metadata hearsay.Metadata
 		}
-	}
+		answer := ask(t, handler, http.MethodGet, "/?member=a%2Fb+c")
+		if err := json.Unmarshal([]byte(read(t, answer)), &member); err != nil || answer.StatusCode != http.StatusOK {
+			t.Fatal(answer.Status, err)
+		}
+		if want, _ := node.View().Get(node.ID()); !member.Member.Equal(want) {
+			t.Errorf("%+v, want %+v", member.Member, want)
+		}
+		if m := member.Metadata; len(m.Roles) != 1 || m.Labels["shard"] != "7" || m.Version != "1.2" {
+			t.Errorf("the metadata is %+v", m)
+		}
+		for _, id := range []string{"x", ""} {
+			answer := ask(t, handler, http.MethodGet, "/?member="+id)
+			if body := read(t, answer); answer.StatusCode != http.StatusNotFound || !strings.Contains(body, `"error"`) {
+				t.Errorf("member %q: %s, %s", id, answer.Status, body)
+			}
+		}
+	})
 }
 
 func TestOnlyGetAndHeadAreAllowed(t *testing.T) {
-	node := start(t, hearsay.Config{NodeID: "a"})
-	for name, handler := range map[string]http.Handler{"JSON": status.JSON(node), "Metrics": status.Metrics(node)} {
-		for _, method := range []string{http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodOptions, "GOSSIP"} {
-			answer := ask(t, handler, method, "/")
-			if answer.StatusCode != http.StatusMethodNotAllowed || answer.Header.Get("Allow") != "GET, HEAD" {
-				t.Errorf("%s, %s: %s, %v", name, method, answer.Status, answer.Header)
+	synctest.Test(t, func(t *testing.T) {
+		node := start(t, hearsay.Config{NodeID: "a"})
+		for name, handler := range map[string]http.Handler{"JSON": status.JSON(node), "Metrics": status.Metrics(node)} {
+			for _, method := range []string{http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodOptions, "GOSSIP"} {
+				answer := ask(t, handler, method, "/")
+				if answer.StatusCode != http.StatusMethodNotAllowed || answer.Header.Get("Allow") != "GET, HEAD" {
+					t.Errorf("%s, %s: %s, %v", name, method, answer.Status, answer.Header)
+				}
+			}
+			answer := ask(t, handler, http.MethodHead, "/")
+			if body := read(t, answer); answer.StatusCode != http.StatusOK || body != "" || answer.ContentLength < 1000 ||
+				answer.Header.Get("Cache-Control") != "no-store" {
+				t.Errorf("%s, HEAD: %s, %d bytes of %d, %v", name, answer.Status, len(body), answer.ContentLength, answer.Header)
 			}
 		}
-		answer := ask(t, handler, http.MethodHead, "/")
-		if body := read(t, answer); answer.StatusCode != http.StatusOK || body != "" || answer.ContentLength < 1000 ||
-			answer.Header.Get("Cache-Control") != "no-store" {
-			t.Errorf("%s, HEAD: %s, %d bytes of %d, %v", name, answer.Status, len(body), answer.ContentLength, answer.Header)
-		}
-	}
+	})
 }
 
 func TestFormatDependsOnAcceptHeader(t *testing.T) {
-	server := httptest.NewServer(status.Metrics(start(t, hearsay.Config{NodeID: "a"})))
-	defer server.Close()
-	for accept, want := range map[string]string{
-		"": "text/plain; version=0.0.4; charset=utf-8",
-		"application/openmetrics-text;version=1.0.0": "application/openmetrics-text; version=1.0.0; charset=utf-8",
-	} {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil)
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		address := testnode.Serve(t, status.Serve, status.Metrics(start(t, hearsay.Config{NodeID: "a"})))
+		for accept, want := range map[string]string{
+			"": "text/plain; version=0.0.4; charset=utf-8",
+			"application/openmetrics-text;version=1.0.0": "application/openmetrics-text; version=1.0.0; charset=utf-8",
+		} {
+			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			request.Header.Set("Accept", accept)
+			answer, err := testnode.Client(t).Do(request)
+			if err != nil {
+				t.Fatal(err)
+			}
+			body := read(t, answer)
+			_ = answer.Body.Close()
+			if got := answer.Header.Get("Content-Type"); got != want || answer.Header.Get("Vary") != "Accept" {
+				t.Errorf("with Accept %q: %v", accept, answer.Header)
+			}
+			if isOpen := strings.HasSuffix(body, "\n# EOF\n"); isOpen != (accept != "") {
+				t.Errorf("with Accept %q the response ends with %q", accept, body[len(body)-40:])
+			}
 		}
-		request.Header.Set("Accept", accept)
-		answer, err := server.Client().Do(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		body := read(t, answer)
-		_ = answer.Body.Close()
-		if got := answer.Header.Get("Content-Type"); got != want || answer.Header.Get("Vary") != "Accept" {
-			t.Errorf("with Accept %q: %v", accept, answer.Header)
-		}
-		if isOpen := strings.HasSuffix(body, "\n# EOF\n"); isOpen != (accept != "") {
-			t.Errorf("with Accept %q the response ends with %q", accept, body[len(body)-40:])
-		}
-	}
+	})
 }
 
 func TestStatusOfEndedNode(t *testing.T) {
-	node := start(t, hearsay.Config{NodeID: "a"})
-	if err := node.Close(); err != nil {
-		t.Fatal(err)
-	}
-	d := documentOf(t, status.JSON(node))
-	if d.Node.Ended != node.Err().Error() || d.Agreement != nil || d.View.Len() != 1 || !d.Node.Joined {
-		t.Errorf("%+v", d)
-	}
-	body := read(t, ask(t, status.Metrics(node), http.MethodGet, "/"))
-	if !strings.Contains(body, "\nhearsay_running 0\n") || strings.Contains(body, "\nhearsay_agreement_ratio ") {
-		t.Errorf("%s", body)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		node := start(t, hearsay.Config{NodeID: "a"})
+		if err := node.Close(); err != nil {
+			t.Fatal(err)
+		}
+		d := documentOf(t, status.JSON(node))
+		if d.Node.Ended != node.Err().Error() || d.Agreement != nil || d.View.Len() != 1 || !d.Node.Joined {
+			t.Errorf("%+v", d)
+		}
+		body := read(t, ask(t, status.Metrics(node), http.MethodGet, "/"))
+		if !strings.Contains(body, "\nhearsay_running 0\n") || strings.Contains(body, "\nhearsay_agreement_ratio ") {
+			t.Errorf("%s", body)
+		}
+	})
 }
 
 // blockable is a transport whose Poll blocks while turn is full. The node's

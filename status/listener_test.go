@@ -2,13 +2,15 @@ package status
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"io"
 	"net"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
 )
 
 // openConnection is the client's end of a connection to a server.
@@ -18,29 +20,15 @@ type openConnection struct {
 	answers *bufio.Reader
 }
 
-// serveFor serves a handler on a port and returns a function that connects to it.
-func serveFor(t *testing.T, handler http.HandlerFunc) (connect func() *openConnection) {
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+// connect opens a connection to a listener in memory.
+func connect(t *testing.T, address string) *openConnection {
+	t.Helper()
+	conn, err := testnode.Network(t).DialContext(t.Context(), "tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- Serve(ctx, listener, handler) }()
-	t.Cleanup(func() {
-		stop()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	})
-	return func() *openConnection {
-		conn, err := net.Dial("tcp", listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = conn.Close() })
-		return &openConnection{t, conn, bufio.NewReader(conn)}
-	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return &openConnection{t, conn, bufio.NewReader(conn)}
 }
 
 func (c *openConnection) request() {
@@ -52,7 +40,6 @@ func (c *openConnection) request() {
 
 func (c *openConnection) readAnswer() {
 	c.Helper()
-	_ = c.SetReadDeadline(time.Now().Add(20 * time.Second))
 	answer, err := http.ReadResponse(c.answers, nil)
 	if err != nil {
 		c.Fatal(err)
@@ -62,63 +49,54 @@ func (c *openConnection) readAnswer() {
 	}
 }
 
-// The test sets the states itself. A server does that after the client has its answer, in any order.
 func TestLongestIdleConnectionIsClosedForNewOne(t *testing.T) {
-	inner, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	listener := newLimitedListener(inner)
-	defer listener.Close()
-	accept := func() net.Conn {
-		client, err := net.Dial("tcp", inner.Addr().String())
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		address := testnode.Serve(t, Serve, http.NotFoundHandler())
+		use := func(c *openConnection) *openConnection {
+			c.request()
+			c.readAnswer()
+			<-time.After(time.Millisecond)
+			return c
 		}
-		t.Cleanup(func() { _ = client.Close() })
-		conn, err := listener.Accept()
-		if err != nil {
-			t.Fatal(err)
+		var idle []*openConnection
+		for range maxConnections {
+			idle = append(idle, use(connect(t, address)))
 		}
-		t.Cleanup(func() { _ = conn.Close() })
-		return conn
-	}
-	var idle []net.Conn
-	for range maxConnections {
-		idle = append(idle, accept())
-	}
-	listener.setState(idle[0], http.StateActive) // the second connection has now been idle for longer
-	listener.setState(idle[0], http.StateIdle)
-	accept()
-	for i, conn := range idle {
-		if isClosed := errors.Is(conn.SetDeadline(time.Time{}), net.ErrClosed); isClosed != (i == 1) {
-			t.Errorf("connection %d is closed: %v", i, isClosed)
+		use(idle[0]) // the second connection has now been idle for longer
+		use(connect(t, address))
+		for i, c := range idle {
+			_ = c.SetReadDeadline(time.Now().Add(time.Millisecond))
+			if _, err := c.answers.ReadByte(); errors.Is(err, io.EOF) != (i == 1) {
+				t.Errorf("connection %d: %v", i, err)
+			}
 		}
-	}
+	})
 }
 
 func TestConnectionWaitsWhileAllOthersHaveRequests(t *testing.T) {
-	started, finish := make(chan struct{}), make(chan struct{})
-	connect := serveFor(t, func(http.ResponseWriter, *http.Request) { started <- struct{}{}; <-finish })
-	var busy []*openConnection
-	for range maxConnections {
-		c := connect()
+	synctest.Test(t, func(t *testing.T) {
+		started, finish := make(chan struct{}), make(chan struct{})
+		address := testnode.Serve(t, Serve, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { started <- struct{}{}; <-finish }))
+		var busy []*openConnection
+		for range maxConnections {
+			c := connect(t, address)
+			c.request()
+			<-started
+			busy = append(busy, c)
+		}
+		c := connect(t, address)
 		c.request()
+		select {
+		case <-started:
+			t.Error("a connection above the limit is served")
+		case <-time.After(time.Second):
+		}
+		finish <- struct{}{}
 		<-started
-		busy = append(busy, c)
-	}
-	c := connect()
-	c.request()
-	select {
-	case <-started:
-		t.Error("a connection above the limit is served")
-	case <-time.After(20 * time.Millisecond):
-	}
-	finish <- struct{}{}
-	<-started
-	close(finish)
-	c.readAnswer()
-	for _, c := range busy {
+		close(finish)
 		c.readAnswer()
-	}
+		for _, c := range busy {
+			c.readAnswer()
+		}
+	})
 }

@@ -2,18 +2,17 @@ package status_test
 
 import (
 	"errors"
-	"net"
 	"net/http"
-	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
 	"github.com/hearsay-gossip/hearsay/status"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
-
-var loopback = netip.MustParseAddrPort("127.0.0.1:0")
 
 // requireAnswer fails if the answer to a GET request has another status or text.
 func requireAnswer(t *testing.T, handler http.Handler, path string, code int, text string) {
@@ -25,58 +24,61 @@ func requireAnswer(t *testing.T, handler http.Handler, path string, code int, te
 }
 
 func TestHandlerServesReadOnlyEndpoints(t *testing.T) {
-	node := start(t, hearsay.Config{NodeID: "a"})
-	handler := status.Handler(node)
-	requireAnswer(t, handler, "/metrics", http.StatusOK, "hearsay_running 1")
-	requireAnswer(t, handler, "/healthz", http.StatusOK, "ok")
-	requireAnswer(t, handler, "/readyz", http.StatusOK, "ok")
-	for _, path := range []string{"/", "/status", "/v1/status", "/v1/leave", "/debug/pprof/"} {
-		requireAnswer(t, handler, path, http.StatusNotFound, "")
-	}
-	for _, path := range []string{"/metrics", "/healthz", "/readyz"} {
-		if answer := ask(t, handler, http.MethodPost, path); answer.StatusCode != http.StatusMethodNotAllowed {
-			t.Errorf("POST %s: %s", path, answer.Status)
+	synctest.Test(t, func(t *testing.T) {
+		node := start(t, hearsay.Config{NodeID: "a"})
+		handler := status.Handler(node)
+		requireAnswer(t, handler, "/metrics", http.StatusOK, "hearsay_running 1")
+		requireAnswer(t, handler, "/healthz", http.StatusOK, "ok")
+		requireAnswer(t, handler, "/readyz", http.StatusOK, "ok")
+		for _, path := range []string{"/", "/status", "/v1/status", "/v1/leave", "/debug/pprof/"} {
+			requireAnswer(t, handler, path, http.StatusNotFound, "")
 		}
-	}
-	if err := node.Close(); err != nil {
-		t.Fatal(err)
-	}
-	requireAnswer(t, handler, "/healthz", http.StatusServiceUnavailable, "closed")
-	requireAnswer(t, handler, "/readyz", http.StatusServiceUnavailable, "closed")
+		for _, path := range []string{"/metrics", "/healthz", "/readyz"} {
+			if answer := ask(t, handler, http.MethodPost, path); answer.StatusCode != http.StatusMethodNotAllowed {
+				t.Errorf("POST %s: %s", path, answer.Status)
+			}
+		}
+		if err := node.Close(); err != nil {
+			t.Fatal(err)
+		}
+		requireAnswer(t, handler, "/healthz", http.StatusServiceUnavailable, "closed")
+		requireAnswer(t, handler, "/readyz", http.StatusServiceUnavailable, "closed")
+	})
 }
 
 func TestNodeIsNotReadyBeforeItHasJoined(t *testing.T) {
-	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	node, err := hearsay.Start(t.Context(), hearsay.Config{
-		NodeID: "a", Cluster: "test", Seeds: []string{silent.LocalAddr().String()}, Transport: udp.Config{Listen: loopback, Insecure: true},
+	synctest.Test(t, func(t *testing.T) {
+		silent := testnode.Socket(t)
+		node, err := hearsay.Start(t.Context(), hearsay.Config{
+			NodeID: "a", Cluster: "test", Seeds: []string{silent.LocalAddr().String()},
+			Transport: udp.Config{Conn: testnode.Socket(t), Insecure: true}, Seed: testnode.Seed(t),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer node.Close()
+		handler := status.Handler(node)
+		requireAnswer(t, handler, "/healthz", http.StatusOK, "ok")
+		requireAnswer(t, handler, "/readyz", http.StatusServiceUnavailable, "no seed has answered yet")
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer node.Close()
-	handler := status.Handler(node)
-	requireAnswer(t, handler, "/healthz", http.StatusOK, "ok")
-	requireAnswer(t, handler, "/readyz", http.StatusServiceUnavailable, "no seed has answered yet")
 }
 
 func TestReadyNodeStaysReady(t *testing.T) {
-	a := start(t, hearsay.Config{NodeID: "a"})
-	b := start(t, hearsay.Config{NodeID: "b", Seeds: []string{a.LocalAddr().String()}})
-	for _, node := range []*hearsay.Node{b, a} {
-		if seen, err := node.WaitConverged(t.Context()); err != nil || seen.Members != 2 {
-			t.Fatal(seen, err)
+	synctest.Test(t, func(t *testing.T) {
+		a := start(t, hearsay.Config{NodeID: "a"})
+		b := start(t, hearsay.Config{NodeID: "b", Seeds: []string{a.LocalAddr().String()}})
+		for _, node := range []*hearsay.Node{b, a} {
+			if seen, err := node.WaitConverged(testenv.Context(t)); err != nil || seen.Members != 2 {
+				t.Fatal(seen, err)
+			}
 		}
-	}
-	handler := status.Handler(a)
-	requireAnswer(t, handler, "/readyz", http.StatusOK, "ok")
-	// The last datagram of b does not confirm the new health of a.
-	if err := errors.Join(b.Close(), a.SetHealth(hearsay.HealthDegraded)); err != nil {
-		t.Fatal(err)
-	}
-	requireAnswer(t, status.Handler(a), "/readyz", http.StatusServiceUnavailable, "does not have the data of the other members yet")
-	requireAnswer(t, handler, "/readyz", http.StatusOK, "ok")
+		handler := status.Handler(a)
+		requireAnswer(t, handler, "/readyz", http.StatusOK, "ok")
+		// The last datagram of b does not confirm the new health of a.
+		if err := errors.Join(b.Close(), a.SetHealth(hearsay.HealthDegraded)); err != nil {
+			t.Fatal(err)
+		}
+		requireAnswer(t, status.Handler(a), "/readyz", http.StatusServiceUnavailable, "does not have the data of the other members yet")
+		requireAnswer(t, handler, "/readyz", http.StatusOK, "ok")
+	})
 }

@@ -14,9 +14,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
+	"github.com/hearsay-gossip/hearsay/status"
 )
 
 // request returns the answer of a handler to a request with a header.
@@ -87,57 +92,61 @@ func TestActionsNeedPermission(t *testing.T) {
 }
 
 func TestFramesFollowSource(t *testing.T) {
-	var state atomic.Pointer[frame.Process]
-	var calls atomic.Int64
-	state.Store(&frame.Process{ID: "a", State: frame.ProcessRunning})
-	server := httptest.NewServer(Handler(func(context.Context) (frame.Sample, error) {
-		calls.Add(1)
-		p := state.Load()
-		if p == nil {
-			return frame.Sample{}, hearsay.ErrLeft
+	synctest.Test(t, func(t *testing.T) {
+		var state atomic.Pointer[frame.Process]
+		var calls atomic.Int64
+		state.Store(&frame.Process{ID: "a", State: frame.ProcessRunning})
+		address := testnode.Serve(t, status.Serve, Handler(func(context.Context) (frame.Sample, error) {
+			calls.Add(1)
+			p := state.Load()
+			if p == nil {
+				return frame.Sample{}, hearsay.ErrLeft
+			}
+			return frame.Sample{Processes: []frame.Process{*p}}, nil
+		}, nil))
+		<-time.After(figuresInterval)
+		if calls.Load() != 0 {
+			t.Error("the source is in use without a viewer")
 		}
-		return frame.Sample{Processes: []frame.Process{*p}}, nil
-	}, nil))
-	defer server.Close()
-	if calls.Load() != 0 {
-		t.Error("the source is in use without a viewer")
-	}
-	answer, err := server.Client().Get(server.URL + "/frames")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer answer.Body.Close()
-	lines := bufio.NewScanner(answer.Body)
-	// next returns the name and the data of the next event.
-	next := func() (string, []byte) {
-		var name string
-		for lines.Scan() {
-			if text, ok := strings.CutPrefix(lines.Text(), "event: "); ok {
-				name = text
-			} else if text, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
-				return name, []byte(text)
+		client := testnode.Client(t)
+		client.Timeout = testenv.Hung
+		answer, err := client.Get("http://" + address + "/frames")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		lines := bufio.NewScanner(answer.Body)
+		// next returns the name and the data of the next event.
+		next := func() (string, []byte) {
+			var name string
+			for lines.Scan() {
+				if text, ok := strings.CutPrefix(lines.Text(), "event: "); ok {
+					name = text
+				} else if text, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
+					return name, []byte(text)
+				}
+			}
+			t.Fatal("the stream has ended:", lines.Err())
+			return "", nil
+		}
+		for _, want := range []frame.ProcessState{frame.ProcessRunning, frame.ProcessStopped} {
+			state.Store(&frame.Process{ID: "a", State: want})
+			for got := (frame.ProcessState)(""); got != want; {
+				var f frame.Frame
+				if name, data := next(); name != "frame" || json.Unmarshal(data, &f) != nil {
+					t.Fatalf("event %s: %s", name, data)
+				}
+				got = f.Members[0].Process
 			}
 		}
-		t.Fatal("the stream has ended:", lines.Err())
-		return "", nil
-	}
-	for _, want := range []frame.ProcessState{frame.ProcessRunning, frame.ProcessStopped} {
-		state.Store(&frame.Process{ID: "a", State: want})
-		for got := (frame.ProcessState)(""); got != want; {
-			var f frame.Frame
-			if name, data := next(); name != "frame" || json.Unmarshal(data, &f) != nil {
-				t.Fatalf("event %s: %s", name, data)
+		state.Store(nil)
+		for name := ""; name != "failure"; {
+			var data []byte
+			if name, data = next(); name == "failure" && !strings.Contains(string(data), hearsay.ErrLeft.Error()) {
+				t.Errorf("failure %s", data)
 			}
-			got = f.Members[0].Process
 		}
-	}
-	state.Store(nil)
-	for name := ""; name != "failure"; {
-		var data []byte
-		if name, data = next(); name == "failure" && !strings.Contains(string(data), hearsay.ErrLeft.Error()) {
-			t.Errorf("failure %s", data)
-		}
-	}
+	})
 }
 
 func TestSimulatorMayRunWebAssembly(t *testing.T) {
