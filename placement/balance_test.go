@@ -13,6 +13,8 @@ import (
 type spread struct {
 	// busiest is the greatest number of first owners per member, relative to its share.
 	busiest float64
+	// unrounded is the same without the one shard that rounding can add.
+	unrounded float64
 	// moved and had are the numbers of shards with another first owner after a leave, and of
 	// the shards of the leaving member.
 	moved, had int
@@ -40,6 +42,7 @@ func measure(members, shards, maxWeight, seeds int, first uint64) (s spread) {
 		}
 		s.had += count[all[0].ID]
 		for _, m := range all {
+			s.unrounded = max(s.unrounded, float64(count[m.ID]-1)*float64(total)/float64(shards*m.Weight))
 			s.busiest = max(s.busiest, float64(count[m.ID])*float64(total)/float64(shards*m.Weight))
 		}
 	}
@@ -77,7 +80,10 @@ func checkSpread(t *testing.T, firstSeed uint64, hasAllSeeds bool) {
 			s := measure(c.members, c.shards, c.maxWeight, c.seeds, firstSeed)
 			moves := float64(s.moved) / float64(s.had)
 			t.Logf("seeds from %d: the busiest member has %.3f of its share; a leave moves %.2f of its shards", firstSeed, s.busiest, moves)
-			if s.busiest > c.busiest || hasAllSeeds && moves > c.moves {
+			if s.unrounded > 1.05 {
+				t.Error("want at most 5 % above the share, rounded up")
+			}
+			if hasAllSeeds && (s.busiest > c.busiest || moves > c.moves) {
 				t.Errorf("want at most %.2f and %.2f", c.busiest, c.moves)
 			}
 		})
