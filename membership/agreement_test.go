@@ -22,7 +22,7 @@ func TestAwaitConvergedReportsWhenAllMembersHaveAChange(t *testing.T) {
 	n.AwaitConverged(c.now, true)
 	c.step(n)
 	var event Converged
-	c.within(time.Second, "the event", func() bool {
+	c.within(showTime+2*gossipInterval, "the event", func() bool {
 		for _, event = range n.converged() {
 			if event.Hash == changed.table.ViewHash() {
 				return true
@@ -44,20 +44,27 @@ func TestNodeProbesForConvergenceOnlyWhileItIsAwaited(t *testing.T) {
 	c := formed(t, 61, 24, nil)
 	c.run(20*time.Second, nil)
 	n := c.nodes[0]
-	before := n.sent
-	c.run(10*time.Second, nil)
-	idle := n.sent - before
-	if idle > 2*(10+3) {
+	// The number of acks depends on the probes of the others.
+	sentInTenPeriods := func() (sent int) {
+		c.spy = func(from *testNode, out Outbound, _ int) {
+			if from == n && out.Envelope.Ack == 0 {
+				sent++
+			}
+		}
+		c.run(10*period, nil)
+		c.spy = nil
+		return sent
+	}
+	idle := sentInTenPeriods()
+	if idle != 10 {
 		t.Errorf("%d datagrams in 10 idle periods", idle)
 	}
 	n.events = nil
 	n.AwaitConverged(c.now, true)
 	c.step(n)
-	c.within(3*time.Millisecond, "an event without a change", func() bool { return len(n.converged()) == 1 })
+	c.within(3*hopTime, "an event without a change", func() bool { return len(n.converged()) == 1 })
 	n.AwaitConverged(c.now, false)
-	before = n.sent
-	c.run(10*time.Second, nil)
-	if sent := n.sent - before; sent > idle+6 {
+	if sent := sentInTenPeriods(); sent != idle {
 		t.Errorf("%d datagrams in 10 periods after the wait, %d before it", sent, idle)
 	}
 }
@@ -76,7 +83,7 @@ func TestConvergenceWaitsForAllLiveMembers(t *testing.T) {
 	if events := n.converged(); len(events) > 0 {
 		t.Fatalf("%+v, although a crashed member does not have the change", events)
 	}
-	c.within(4*time.Second, "the event after the death of the member", func() bool {
+	c.within(detectTime+showTime-2*time.Second, "the event after the death of the member", func() bool {
 		events := n.converged()
 		return len(events) > 0 && events[0].Members == 5
 	})
@@ -98,7 +105,7 @@ func TestConvergenceWaitsAreMeasured(t *testing.T) {
 		c.step(n)
 		if !c.run(500*time.Millisecond, func() bool { return len(n.converged()) > 0 }) {
 			n.AwaitConverged(c.now, true)
-			c.within(10*time.Second, "the event", func() bool { return len(n.converged()) > 0 })
+			c.within(detectTime+showTime, "the event", func() bool { return len(n.converged()) > 0 })
 		}
 		return c.now.Sub(start)
 	}
@@ -128,7 +135,7 @@ func TestConvergenceWaitsAreMeasured(t *testing.T) {
 	n.AwaitConverged(c.now, true)
 	n.AwaitConverged(c.now, false)
 	n.events = nil
-	c.within(1500*time.Millisecond, "an event that is not awaited", func() bool { return len(n.converged()) > 0 })
+	c.within(probeRoundTime(3), "an event that is not awaited", func() bool { return len(n.converged()) > 0 })
 	if waits.Count != 3 {
 		t.Errorf("after a wait that was given up: %+v", waits)
 	}
@@ -150,7 +157,14 @@ func TestAgreementIsTheShareOfMembersWithEqualTables(t *testing.T) {
 	c := formed(t, 64, 10, nil)
 	c.run(20*time.Second, nil)
 	n := c.nodes[0]
-	if a := n.Agreement(c.now); a.Ratio != 1 || a.Members < 5 || a.Members > 9 {
+	// The regular probes of ten periods reach only some of the members.
+	for _, other := range c.nodes[1:] {
+		n.begin(c.now)
+		n.detector.probe(n.member(other.key))
+		c.step(n)
+	}
+	c.run(exchangeTime, nil)
+	if a := n.Agreement(c.now); a != (Agreement{Members: 9, Ratio: 1}) {
 		t.Errorf("without a change: %+v", a)
 	}
 	if err := n.SetZone(c.now, "moved"); err != nil {
@@ -188,7 +202,7 @@ func (n *testNode) sees(member *testNode) bool {
 func TestObserverSeesAllMembersAndIsInNoView(t *testing.T) {
 	c := formed(t, 110, 40, nil)
 	o := c.observer(100, addressOf(0))
-	took := c.within(50*time.Millisecond, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
+	took := c.within(exchangeTime, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
 	t.Logf("it saw 40 members after %v", took)
 	for _, n := range c.nodes[:40] {
 		if n.table.Lookup(o.key) != nil {
@@ -209,7 +223,7 @@ func TestObserverSeesAllMembersAndIsInNoView(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.crash(victim)
-	c.within(10*time.Second, "the observer sees all changes", func() bool {
+	c.within(detectTime+pollTime+pendingTime, "the observer sees all changes", func() bool {
 		m, _ := o.View().Get("node-003")
 		return m.Zone == "elsewhere" && o.statusOf(newcomer.cfg.ID) == StatusUp &&
 			o.statusOf(leaver.cfg.ID) == StatusRemoved && o.statusOf(victim.cfg.ID) == StatusDead && o.sees(c.nodes[0])
@@ -220,7 +234,7 @@ func TestObserverSeesAllMembersAndIsInNoView(t *testing.T) {
 func TestQuietObserverCostsOneProbeAndOneAckPerPeriod(t *testing.T) {
 	c := formed(t, 111, 16, nil)
 	o := c.observer(100, addressOf(0))
-	c.within(50*time.Millisecond, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
+	c.within(exchangeTime, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
 	c.run(5*time.Second, nil)
 	probes, bytes := 0, 0
 	c.spy = func(from *testNode, out Outbound, size int) {
@@ -246,7 +260,7 @@ func TestQuietObserverCostsOneProbeAndOneAckPerPeriod(t *testing.T) {
 func TestObserverAccusesNoMember(t *testing.T) {
 	c := formed(t, 112, 6, nil)
 	o := c.observer(100, addressOf(0))
-	c.within(50*time.Millisecond, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
+	c.within(exchangeTime, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
 	c.cut = func(from, to netip.AddrPort) bool { return from == o.at || to == o.at }
 	c.run(2*time.Minute, nil)
 	if s := o.Stats(); s.Accusations != 0 || s.Declared != 0 || o.View().Len() != 6 || o.Forget(c.now, "node-001") {
@@ -264,7 +278,7 @@ func TestObserverAccusesNoMember(t *testing.T) {
 	}
 	c.run(5*time.Second, nil)
 	c.cut = nil
-	c.within(4*time.Second, "the observer sees the new members", func() bool { return o.sees(c.nodes[0]) })
+	c.within(seedTime+observerSilence*period, "the observer sees the new members", func() bool { return o.sees(c.nodes[0]) })
 }
 
 // A lone survivor accuses no member: it may be cut off itself. The polls of an observer show
@@ -272,9 +286,9 @@ func TestObserverAccusesNoMember(t *testing.T) {
 func TestObserverSeesCrashOfOneOfTwoMembers(t *testing.T) {
 	c := formed(t, 116, 2, nil)
 	o := c.observer(100, addressOf(0))
-	c.within(50*time.Millisecond, "the observer sees both members", func() bool { return o.sees(c.nodes[0]) })
+	c.within(exchangeTime, "the observer sees both members", func() bool { return o.sees(c.nodes[0]) })
 	c.crash(c.nodes[1])
-	c.within(8*time.Second, "the observer sees the crash", func() bool {
+	c.within(detectTime+pendingTime, "the observer sees the crash", func() bool {
 		return o.statusOf("node-001") == StatusDead && o.sees(c.nodes[0])
 	})
 	if c.nodes[0].isolation.isOn {
@@ -285,10 +299,10 @@ func TestObserverSeesCrashOfOneOfTwoMembers(t *testing.T) {
 func TestObserverSeesCrashSoonAfterMembers(t *testing.T) {
 	c := formed(t, 117, 12, nil)
 	o := c.observer(100, addressOf(0))
-	c.within(50*time.Millisecond, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
+	c.within(exchangeTime, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
 	c.crash(c.nodes[5])
-	c.within(7*time.Second, "a member sees the crash", func() bool { return c.nodes[0].statusOf("node-005") == StatusDead })
-	c.within(3500*time.Millisecond, "the observer sees the crash", func() bool { return o.statusOf("node-005") == StatusDead })
+	c.within(detectTime, "a member sees the crash", func() bool { return c.nodes[0].statusOf("node-005") == StatusDead })
+	c.within(pollTime+pendingTime, "the observer sees the crash", func() bool { return o.statusOf("node-005") == StatusDead })
 }
 
 func TestObserverWaitsForSeedsAndLeavesAtOnce(t *testing.T) {
@@ -301,7 +315,7 @@ func TestObserverWaitsForSeedsAndLeavesAtOnce(t *testing.T) {
 	first := c.start(c.config(0))
 	o.SetSeeds(c.now, []netip.AddrPort{first.at})
 	c.step(o)
-	c.within(50*time.Millisecond, "the observer sees the first member", func() bool { return o.sees(first) && o.View().Len() == 1 })
+	c.within(exchangeTime, "the observer sees the first member", func() bool { return o.sees(first) && o.View().Len() == 1 })
 	if err := o.Leave(c.now); err != nil || !o.Left() {
 		t.Errorf("leave: %v, left %v", err, o.Left())
 	}
@@ -312,7 +326,7 @@ func TestObserverSeesAllMembersAfterPacketLoss(t *testing.T) {
 	c.loss = 0.2
 	c.grow(24)
 	o := c.observer(100, addressOf(0), addressOf(1))
-	c.within(9*time.Second, "all Up", func() bool {
+	c.within(lossyJoinTime, "all Up", func() bool {
 		for _, n := range c.nodes[:24] {
 			if n.View().Len() != 24 {
 				return false
@@ -321,7 +335,7 @@ func TestObserverSeesAllMembersAfterPacketLoss(t *testing.T) {
 		return true
 	})
 	c.loss = 0
-	c.within(1500*time.Millisecond, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) && o.View().Len() == 24 })
+	c.within(repairTime, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) && o.View().Len() == 24 })
 }
 
 // While an observer is disconnected, other members replace all that it knows. It finds them through a
@@ -329,13 +343,13 @@ func TestObserverSeesAllMembersAfterPacketLoss(t *testing.T) {
 func TestObserverReturnsThroughASeed(t *testing.T) {
 	c := formed(t, 115, 3, nil)
 	o := c.observer(100, addressOf(0), addressOf(9))
-	c.within(50*time.Millisecond, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
+	c.within(exchangeTime, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
 	c.cut = func(from, to netip.AddrPort) bool { return from == o.at || to == o.at }
 	c.leaveAll(c.nodes[:3])
 	c.run(10*time.Second, nil)
 	c.cut = nil
 	fresh := c.start(c.config(9))
-	c.within(4500*time.Millisecond, "the observer sees the new member", func() bool { return o.sees(fresh) })
+	c.within(seedTime, "the observer sees the new member", func() bool { return o.sees(fresh) })
 }
 
 // leaveAll lets nodes leave at the same time.
@@ -356,11 +370,11 @@ func TestMembersAgreeOverSlowLinks(t *testing.T) {
 	n := c.start(c.config(9))
 	r := n.RequestJoin(c.now, []netip.AddrPort{addressOf(0)})
 	c.step(n)
-	c.within(1200*time.Millisecond, "the clusters are merged", r.Done)
+	c.within(3*4*c.latency, "the clusters are merged", r.Done)
 	c.run(10*time.Second, nil)
 	n.begin(c.now)
 	n.agreement.roundTrip = 0
 	n.agreement.settle()
 	c.step(n)
-	c.within(4*time.Second, "five answers have counted", func() bool { return n.agreement.matches == settlingMatches })
+	c.within(settlingMatches*(4*c.latency+gossipInterval)+period, "five answers have counted", func() bool { return n.agreement.matches == settlingMatches })
 }

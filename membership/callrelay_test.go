@@ -99,7 +99,7 @@ func TestNewMemberIsAnsweredInOneRoundTrip(t *testing.T) {
 	c := formedCallees(t, 3, 30)
 	old := slices.Clone(c.nodes)
 	joiner := c.start(c.config(30), addressOf(0))
-	c.within(10*time.Millisecond, "joined", joiner.Joined)
+	c.within(exchangeTime, "joined", joiner.Joined)
 	if !slices.ContainsFunc(old, func(n *testNode) bool { return n.table.Lookup(joiner.key) == nil }) {
 		t.Fatal("all members know the new one already")
 	}

@@ -34,7 +34,7 @@ func FuzzHostileEnvelopes(f *testing.F) {
 		}
 		c := newCluster(t, 1)
 		c.grow(3)
-		c.within(350*time.Millisecond, "the cluster forms", func() bool { return c.allSee(3, StatusUp) })
+		c.within(joinTime, "the cluster forms", func() bool { return c.allSee(3, StatusUp) })
 		source := addressOf(99)
 		if mask := as % 4; mask != 0 {
 			member := c.nodes[mask-1]

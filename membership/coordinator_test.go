@@ -26,7 +26,7 @@ func TestNodeWithoutSeedsIsUpAtOnce(t *testing.T) {
 func TestFiveNodesJoinThroughOneSeed(t *testing.T) {
 	c := newCluster(t, 2)
 	c.grow(5)
-	took := c.within(350*time.Millisecond, "all see five", func() bool { return c.allSee(5, StatusUp) })
+	took := c.within(joinTime, "all see five", func() bool { return c.allSee(5, StatusUp) })
 	t.Logf("took %v", took)
 	c.run(3*time.Second, nil)
 	if !c.allSee(5, StatusUp) {
@@ -39,7 +39,7 @@ func TestFiveNodesJoinThroughOneSeed(t *testing.T) {
 func TestMassJoinIsCheap(t *testing.T) {
 	c := newCluster(t, 1000)
 	c.grow(128)
-	seen := c.within(time.Second, "all see all", func() bool {
+	seen := c.within(crowdTime, "all see all", func() bool {
 		for _, n := range c.nodes {
 			if n.View().Len() != 128 {
 				return false
@@ -47,7 +47,7 @@ func TestMassJoinIsCheap(t *testing.T) {
 		}
 		return true
 	})
-	c.within(300*time.Millisecond, "all are Up everywhere", func() bool { return c.allSee(128, StatusUp) })
+	c.within(showTime, "all are Up everywhere", func() bool { return c.allSee(128, StatusUp) })
 	bytes := 0
 	for _, n := range c.nodes {
 		bytes += n.bytes
@@ -84,7 +84,7 @@ func TestLateTickVoidsProbesWithoutAccusation(t *testing.T) {
 	n := c.nodes[0]
 	// The node sends a probe and then sleeps, while the ack waits.
 	sent := n.Stats().ProbesSent
-	c.within(600*time.Millisecond, "a probe is sent", func() bool { return n.Stats().ProbesSent > sent })
+	c.within(nextProbeTime, "a probe is sent", func() bool { return n.Stats().ProbesSent > sent })
 	sleep := func(d time.Duration) {
 		late := c.now.Add(d)
 		n.next = late
@@ -128,7 +128,7 @@ func TestPauseWithinTheToleranceIsNoDeath(t *testing.T) {
 				t.Fatalf("seed %d: %s shows a death", c.seed, n.cfg.ID)
 			}
 		}
-		c.within(91*time.Second, "all Up", func() bool { return c.allSee(8, StatusUp) })
+		c.within(suspectTime, "all Up", func() bool { return c.allSee(8, StatusUp) })
 	}
 }
 

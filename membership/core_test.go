@@ -12,6 +12,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -109,13 +110,22 @@ func init() {
 // Defective members make false claims about another member, ten times a second. The traffic that this
 // causes does not depend on the size of the victim's state.
 func TestFalseClaimsCauseLittleTraffic(t *testing.T) {
+	measureFalseClaims(t, 50_000)
+}
+
+func TestFalseClaimsAboutLargeStateCauseLittleTraffic(t *testing.T) {
+	testenv.Long(t)
+	measureFalseClaims(t, 1<<20, 4<<20)
+}
+
+func measureFalseClaims(t *testing.T, sizes ...int) {
 	const nodes, periods = 4, 10
-	for _, size := range []int{50_000, 1 << 20, 4 << 20} {
+	for _, size := range sizes {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			c := formed(t, 3420, nodes, func(cfg *Config) { cfg.StateBudget = 8 << 20 })
 			victim := c.nodes[3]
 			c.write(victim, largeState(size)...)
-			c.stateWithin(6*time.Second, "the state is everywhere")
+			c.stateWithin(transferTime(size), "the state is everywhere")
 			for _, name := range slices.Sorted(maps.Keys(costlyClaims)) {
 				for _, liars := range []int{1, 2} {
 					c.run(2*time.Second, nil)
@@ -132,7 +142,7 @@ func TestFalseClaimsCauseLittleTraffic(t *testing.T) {
 					if perMember > maxClaimTraffic {
 						t.Errorf("%s by %d members: %d bytes per member and probe interval", name, liars, perMember)
 					}
-					c.stateWithin(800*time.Millisecond, "the victim's state is everywhere after "+name)
+					c.stateWithin(fetchTime, "the victim's state is everywhere after "+name)
 					c.check()
 				}
 			}
@@ -147,7 +157,7 @@ func TestTransfersDelayNewGenerations(t *testing.T) {
 	c := formed(t, 3421, 4, nil)
 	victim, liar, old := c.nodes[3], c.nodes[0], c.nodes[1]
 	c.write(victim, largeState(size)...)
-	c.stateWithin(3*time.Second, "the state is everywhere")
+	c.stateWithin(transferTime(size), "the state is everywhere")
 	for i := range uint64(10 * periods) {
 		costlyClaims["greater state versions"](c, c.nodes[2], liar, victim, i)
 		from := uint64(0)

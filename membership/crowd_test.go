@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // startCrowd starts nodes through the first one.
@@ -25,7 +27,7 @@ func TestBusySeedSaysSoAndNamesOthers(t *testing.T) {
 		}
 	}
 	c.startCrowd(60)
-	c.within(850*time.Millisecond, "all are Up", func() bool { return c.allSee(68, StatusUp) })
+	c.within(crowdTime, "all are Up", func() bool { return c.allSee(68, StatusUp) })
 	served := 0
 	for _, address := range firstAsked {
 		if address == seed.at {
@@ -42,7 +44,7 @@ func TestNodesJoinAlthoughAllDeputiesHaveCrashed(t *testing.T) {
 	c.crash(c.nodes[1])
 	c.crash(c.nodes[2])
 	c.startCrowd(30)
-	c.within(15*time.Second, "all are Up, and the deputies dead", func() bool { return c.allSee(31, StatusUp) })
+	c.within(restTime+detectTime+accuseTime, "all are Up, and the deputies dead", func() bool { return c.allSee(31, StatusUp) })
 }
 
 func TestSlowSeedOfACrowdIsNotAccused(t *testing.T) {
@@ -60,16 +62,16 @@ func TestSeedOfACrowdReturnsWithoutDelay(t *testing.T) {
 	c := formed(t, 4, 40, nil)
 	seed := c.nodes[0]
 	c.isolate(seed)
-	c.within(8*time.Second, "dead", func() bool { return c.nodes[1].View().status(seed.cfg.ID) == StatusDead })
+	c.within(detectTime, "dead", func() bool { return c.nodes[1].View().status(seed.cfg.ID) == StatusDead })
 	c.cut = nil
-	c.within(1350*time.Millisecond, "all are Up", func() bool { return c.allSee(40, StatusUp) })
+	c.within(2*period+returnTime, "all are Up", func() bool { return c.allSee(40, StatusUp) })
 }
 
 func TestEndlessCrowdDoesNotHideACrash(t *testing.T) {
 	c := formed(t, 5, 8, nil)
 	victim := c.nodes[3]
 	c.crash(victim)
-	c.within((maxCrowdPeriods+6)*time.Second, "dead", func() bool {
+	c.within(maxCrowdPeriods*period+detectTime, "dead", func() bool {
 		for _, n := range c.up() {
 			n.noteStarts(crowdSize)
 		}
@@ -86,7 +88,7 @@ func TestCrowdWithPartnersMakesFewConnections(t *testing.T) {
 		c.run(200*time.Millisecond, nil)
 		c.startCrowd(5)
 	}
-	c.within(4*time.Second, "all are Up", func() bool { return c.allSee(130, StatusUp) })
+	c.within(restTime, "all are Up", func() bool { return c.allSee(130, StatusUp) })
 	c.run(5*time.Second, nil)
 	sum := 0
 	for _, others := range contacts {
@@ -103,7 +105,7 @@ func TestJoinsOneByOneWaitForNoTimer(t *testing.T) {
 	c.spy = func(*testNode, Outbound, int) { datagrams++ }
 	for i := range 128 {
 		n := c.start(c.config(i), addressOf(0))
-		c.within(50*time.Millisecond, "complete", func() bool { return n.View().status(n.cfg.ID) == StatusUp && n.View().Len() == i+1 })
+		c.within(exchangeTime, "complete", func() bool { return n.View().status(n.cfg.ID) == StatusUp && n.View().Len() == i+1 })
 		if i < maxOpenJoins && !c.nodes[0].View().status(n.cfg.ID).Live() {
 			t.Errorf("the seed does not show %s", n.cfg.ID)
 		}
@@ -120,7 +122,7 @@ func TestCrowdWithPartnersLearnsOfTheDead(t *testing.T) {
 	c.crash(dead)
 	c.run(10*time.Second, nil)
 	c.startCrowd(40)
-	c.within(8*time.Second, "all know the dead member", func() bool { return c.everywhere(dead.cfg.ID, StatusDead) })
+	c.within(restTime+pollTime, "all know the dead member", func() bool { return c.everywhere(dead.cfg.ID, StatusDead) })
 }
 
 func TestObserversOneAfterTheOtherAreNoCrowd(t *testing.T) {
@@ -136,6 +138,7 @@ func TestObserversOneAfterTheOtherAreNoCrowd(t *testing.T) {
 
 // Eight starts a second are no crowd.
 func TestGrowingClusterBatchesStartsAndStillDetectsACrash(t *testing.T) {
+	testenv.Long(t)
 	c := formed(t, 10, 100, nil)
 	slow, victim, datagrams := c.nodes[7], c.nodes[8], 0
 	grow := func(seconds int) {

@@ -3,7 +3,6 @@ package membership
 import (
 	"net/netip"
 	"testing"
-	"time"
 )
 
 func TestCheckupTellsMembersApart(t *testing.T) {
@@ -14,7 +13,7 @@ func TestCheckupTellsMembersApart(t *testing.T) {
 	if c.step(c.nodes[0]); c.nodes[0].StartCheckup(c.now) != k {
 		t.Error("two checkups run")
 	}
-	c.within(3*time.Second, "the checkup ends", func() bool { return k.IsDone })
+	c.within(checkupRounds*gossipInterval+period, "the checkup ends", func() bool { return k.IsDone })
 	for _, a := range k.Answers {
 		if len(k.Answers) != 3 || a.HasAnswered == (a.ID == c.nodes[3].cfg.ID) || len(a.Report) > 1000 != (a.ID == c.nodes[1].cfg.ID) {
 			t.Errorf("%s: answered %v, %d bytes", a.ID, a.HasAnswered, len(a.Report))

@@ -2,10 +2,8 @@ package membership
 
 import (
 	"container/heap"
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
-	"hash"
+	"io"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -35,8 +33,8 @@ type cluster struct {
 	loss    float64
 	// cut reports whether the path from one address to another is cut. nil cuts none.
 	cut func(from, to netip.AddrPort) bool
-	// log is the hash of everything that any node has put out.
-	log hash.Hash
+	// log, if set, receives everything that any node puts out.
+	log io.Writer
 	// spy sees all that is sent, and tap as the network does. With a tap, a node
 	// takes each datagram once.
 	spy func(from *testNode, out Outbound, size int)
@@ -102,9 +100,7 @@ func newCluster(t testing.TB, seed uint64) *cluster {
 func newRecordedCluster(t testing.TB, seed uint64) *cluster {
 	t.Helper()
 	t.Logf("seed %d", seed)
-	return &cluster{
-		t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), now: 1, latency: 500 * time.Microsecond, log: sha256.New(),
-	}
+	return &cluster{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), now: 1, latency: 500 * time.Microsecond}
 }
 
 func addressOf(i int) netip.AddrPort {
@@ -184,6 +180,9 @@ func (c *cluster) step(n *testNode) {
 	for _, e := range n.Events() {
 		n.events = append(n.events, e)
 		c.checkEvent(n, e)
+		if c.log == nil {
+			continue
+		}
 		if update, ok := e.(TopologyUpdated); ok {
 			fmt.Fprintf(c.log, "%d %s topology %d %x\n", c.now, n.cfg.ID, update.View.Version, update.View.Hash)
 		} else {
@@ -197,18 +196,16 @@ func (c *cluster) step(n *testNode) {
 func (c *cluster) wall() time.Time { return time.Unix(0, int64(c.now)).UTC() }
 
 func (c *cluster) send(n *testNode, out Outbound) {
-	bytes := out.Envelope.AppendTo(nil)
+	bytes := out.Envelope.AppendTo(make([]byte, 0, out.Envelope.Size()))
 	if len(bytes) > n.Coordinator.cfg.DatagramBudget {
 		c.t.Fatalf("%s sends %d bytes", n.cfg.ID, len(bytes))
 	}
 	c.checkHeader(n, out.Envelope)
 	n.sent++
 	n.bytes += len(bytes)
-	var head [16]byte
-	binary.LittleEndian.PutUint64(head[:], uint64(c.now))
-	c.log.Write(head[:])
-	c.log.Write([]byte(out.Target.String()))
-	c.log.Write(bytes)
+	if c.log != nil {
+		fmt.Fprintf(c.log, "%d %v %x\n", c.now, out.Target, bytes)
+	}
 	if c.spy != nil {
 		c.spy(n, out, len(bytes))
 	}
@@ -240,7 +237,6 @@ func (c *cluster) takes(n *testNode, p packet) bool {
 
 // checkHeader verifies the header of every envelope.
 func (c *cluster) checkHeader(n *testNode, env *hearsayv1.Envelope) {
-	c.t.Helper()
 	// A ProbeRequest brings its own.
 	asks := env.Probe != 0 || env.BucketFingerprints != nil || env.RecordFingerprints != nil || env.SyncRequest != nil || env.Join != nil
 	if asks != (env.Sequence != 0) {
@@ -302,7 +298,7 @@ func (c *cluster) run(limit time.Duration, done func() bool) bool {
 				n.inbox = append(n.inbox, p)
 			}
 		}
-		for _, n := range append([]*testNode(nil), c.nodes...) {
+		for _, n := range c.nodes {
 			if !n.down && c.now >= n.asleep && (len(n.inbox) > 0 || n.next <= c.now) {
 				c.step(n)
 			}
@@ -326,7 +322,7 @@ func (c *cluster) within(limit time.Duration, what string, done func() bool) tim
 
 // up returns the nodes that run.
 func (c *cluster) up() []*testNode {
-	var up []*testNode
+	up := make([]*testNode, 0, len(c.nodes))
 	for _, n := range c.nodes {
 		if !n.down && !n.Stopped() {
 			up = append(up, n)
@@ -340,17 +336,13 @@ func (c *cluster) up() []*testNode {
 func (c *cluster) allSee(n int, status Status) bool {
 	nodes := c.up()
 	for _, node := range nodes {
-		if node.table.Digest() != nodes[0].table.Digest() {
+		if view := node.View(); view.Len() != n || view.Hash != nodes[0].View().Hash || node.table.Digest() != nodes[0].table.Digest() {
 			return false
 		}
 	}
 	for _, node := range nodes {
-		view := node.View()
-		if view.Len() != n || view.Hash != nodes[0].View().Hash {
-			return false
-		}
-		for m := range view.Members() {
-			if m.Status != status {
+		for m := range node.View().live.All() {
+			if m.status != status {
 				return false
 			}
 		}
@@ -370,7 +362,6 @@ func (c *cluster) pause(n *testNode, until Instant) {
 // checkEvent verifies the events of a node: each status change starts at the previous
 // status and is valid, and the updates alone give the published view.
 func (c *cluster) checkEvent(n *testNode, e Event) {
-	c.t.Helper()
 	switch e := e.(type) {
 	case TopologyUpdated:
 		if view := n.builder.Apply(e); view == nil || !view.Equal(e.View) {
@@ -406,7 +397,12 @@ func (c *cluster) checkEvent(n *testNode, e Event) {
 			delete(n.shown, is.ID) // forgotten or quarantined
 			return
 		}
-		older := is.Generation < was.Generation || is.Generation == was.Generation && is.Incarnation < was.Incarnation
+		// A verdict replaces the next few incarnations, which have not answered it.
+		rank := records.Incarnation(is.Incarnation)
+		if entry := n.table.LookupID(is.ID); entry != nil {
+			rank = records.LastOutranked(rank, entry.Verdict())
+		}
+		older := is.Generation < was.Generation || is.Generation == was.Generation && rank < records.Incarnation(was.Incarnation)
 		risen := is.Generation > was.Generation || is.Incarnation > was.Incarnation
 		ended := was.Status == StatusRemoved && is.Generation == was.Generation
 		if older || ended || was.Status == StatusDead && is.Status.Live() && !risen {

@@ -55,7 +55,7 @@ func TestRestartedNodesNeedAMajorityOfTheirLastRun(t *testing.T) {
 		t.Fatal("half of the members have the majority")
 	}
 	restart(2, 4)
-	c.within(1600*time.Millisecond, "three of four have the majority", hasMajority(first))
+	c.within(period+joinTime, "three of four have the majority", hasMajority(first))
 	c.run(10*time.Second, nil)
-	c.within(500*time.Millisecond, "a cluster that has shrunk meanwhile vouches for a node", hasMajority(restart(3, 20)))
+	c.within(joinTime, "a cluster that has shrunk meanwhile vouches for a node", hasMajority(restart(3, 20)))
 }

@@ -9,6 +9,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestAccusedMemberRefutes(t *testing.T) {
@@ -16,7 +17,7 @@ func TestAccusedMemberRefutes(t *testing.T) {
 	victim, accuser := c.nodes[3], c.nodes[1]
 	accuser.detector.accuse(accuser.table.Lookup(victim.key), hearsayv1.EvidenceSilence)
 	c.step(accuser)
-	c.within(350*time.Millisecond, "a greater incarnation everywhere", func() bool {
+	c.within(showTime, "a greater incarnation everywhere", func() bool {
 		for _, n := range c.up() {
 			if m, _ := n.View().Get(victim.cfg.ID); m.Incarnation != 1 || m.Status != StatusUp {
 				return false
@@ -42,7 +43,7 @@ func TestExhaustedIncarnationStartsANewGeneration(t *testing.T) {
 	accuser.detector.noteRecord(accuser.table.Lookup(victim.key))
 	accuser.updates.broadcast(sendqueue.ID{Subject: victim.key}, 0, false)
 	c.step(accuser)
-	c.within(350*time.Millisecond, "a new generation everywhere", func() bool { return victim.Generation() > old && c.allSee(3, StatusUp) })
+	c.within(showTime, "a new generation everywhere", func() bool { return victim.Generation() > old && c.allSee(3, StatusUp) })
 }
 
 func TestRestartTakesTheNextGeneration(t *testing.T) {
@@ -55,7 +56,7 @@ func TestRestartTakesTheNextGeneration(t *testing.T) {
 			cfg := old.cfg
 			cfg.Seed[0]++ // a restarted process has other random numbers
 			fresh := c.start(cfg, addressOf(0), addressOf(1))
-			took := c.within(350*time.Millisecond, "the new generation is Up everywhere", func() bool { return fresh.Joined() && c.allSee(5, StatusUp) })
+			took := c.within(joinTime, "the new generation is Up everywhere", func() bool { return fresh.Joined() && c.allSee(5, StatusUp) })
 			t.Logf("took %v", took)
 			if was, is := Generation(old.Generation()), Generation(fresh.Generation()); is.Counter() != was.Counter()+1 {
 				t.Fatalf("generation %v after %v", is, was)
@@ -77,7 +78,7 @@ func TestGenerationIsAboveThePersistedCounter(t *testing.T) {
 	for i := 1; i < 4; i++ {
 		c.start(c.config(i), addressOf(0))
 	}
-	c.within(350*time.Millisecond, "all Up", func() bool { return c.allSee(4, StatusUp) })
+	c.within(joinTime, "all Up", func() bool { return c.allSee(4, StatusUp) })
 	for _, n := range c.nodes {
 		if g := Generation(n.Generation()); g.Counter() != 42 {
 			t.Fatalf("%s: generation %v", n.cfg.ID, g)
@@ -102,12 +103,12 @@ func TestRestartedNodeOutranksItsSilentOldGeneration(t *testing.T) {
 	cfg.Endpoints = []Endpoint{{Network: "udp", Address: addressOf(77)}}
 	c.start(c.config(50))
 	fresh := c.start(cfg, addressOf(50))
-	c.within(50*time.Millisecond, "joined through the lone seed", fresh.Joined)
+	c.within(exchangeTime, "joined through the lone seed", fresh.Joined)
 	if g := Generation(fresh.Generation()); g.Counter() != 1 {
 		t.Fatalf("generation %v", g)
 	}
 	fresh.SetSeeds(c.now, []netip.AddrPort{addressOf(50), addressOf(0)})
-	took := c.within(9*time.Second, "one cluster", func() bool { return c.allSee(5, StatusUp) })
+	took := c.within(reconnectTime+pauseTolerance+3*period, "one cluster", func() bool { return c.allSee(5, StatusUp) })
 	if g := Generation(fresh.Generation()); g.Counter() != 9 {
 		t.Fatalf("generation %v", g)
 	}
@@ -128,7 +129,7 @@ func TestRemovedMemberReturnsWithANewGeneration(t *testing.T) {
 	other.detector.noteRecord(e)
 	other.updates.broadcast(sendqueue.ID{Subject: victim.key}, 0, false)
 	c.step(other)
-	c.within(400*time.Millisecond, "Up everywhere", func() bool { return victim.Generation() > old && c.allSee(4, StatusUp) })
+	c.within(showTime, "Up everywhere", func() bool { return victim.Generation() > old && c.allSee(4, StatusUp) })
 	if !slices.Contains(victim.events, Event(Evicted{Old: old, New: victim.Generation()})) {
 		t.Fatalf("no Evicted event in %v", victim.events)
 	}
@@ -178,7 +179,14 @@ func TestReturningMemberKnowsThatItWasDead(t *testing.T) {
 			member := c.nodes[5]
 			id := member.cfg.ID
 			c.cut = func(from, to netip.AddrPort) bool { return test.isCut(from == member.at, to == member.at) }
-			c.run(15*time.Second, nil)
+			c.run(14*time.Second, nil)
+			// Reconnect attempts bring the verdict, but at random times.
+			teller := c.nodes[0]
+			to, _ := teller.route(teller.table.Lookup(member.key))
+			teller.begin(c.now)
+			teller.updates.sendProbe(to, teller.random.sequence())
+			c.step(teller)
+			c.run(time.Second, nil)
 			if status := member.statusOf(id); test.name == "receives only" && status != StatusDead {
 				t.Errorf("during the fault the member is %v in its own view", status)
 			}
@@ -191,7 +199,7 @@ func TestReturningMemberKnowsThatItWasDead(t *testing.T) {
 				t.Fatal("the member is not dead at all others")
 			}
 			c.requireEqualStatuses(10*time.Second, member)
-			c.within(30*time.Second, "the member is back", func() bool { return c.allSee(8, StatusUp) })
+			c.within(maxReturnDelay*period-10*time.Second+returnTime, "the member is back", func() bool { return c.allSee(8, StatusUp) })
 		})
 	}
 }
@@ -206,7 +214,7 @@ func TestWrongVerdictDelaysNoReturn(t *testing.T) {
 			n.declareElsewhere(t, member)
 		}
 	}
-	c.within(600*time.Millisecond, "the member is live in all tables", func() bool {
+	c.within(period+spreadTime, "the member is live in all tables", func() bool {
 		for _, n := range c.nodes {
 			if !n.table.Lookup(member.key).Live() {
 				return false
@@ -260,7 +268,7 @@ func TestQuarantineOnOneNodePreventsConvergedOnAll(t *testing.T) {
 	if a := other.Agreement(c.now); a.Ratio == 1 {
 		t.Errorf("agreement %v during the quarantine", a)
 	}
-	c.within(15*time.Second, "Converged after the quarantine", func() bool { return len(other.converged()) > count })
+	c.within(8*time.Second+2*showTime, "Converged after the quarantine", func() bool { return len(other.converged()) > count })
 }
 
 // AwaitConverged must not report a view that includes a member which has just crashed.
@@ -270,7 +278,7 @@ func TestAwaitConvergedWaitsForADetection(t *testing.T) {
 	crashed.down = true
 	n.events = nil
 	n.AwaitConverged(c.now, true)
-	c.within(10*time.Second, "Converged", func() bool { return len(n.converged()) > 0 })
+	c.within(detectTime+showTime, "Converged", func() bool { return len(n.converged()) > 0 })
 	if status := n.statusOf(crashed.cfg.ID); status != StatusDead {
 		t.Errorf("Converged while the crashed member is %v", status)
 	}
@@ -474,7 +482,16 @@ func (c *cluster) expectChanges(n *testNode, most int) {
 
 // In an hour, a member that no other member reaches becomes suspect and dead, and stays dead.
 func TestUnreachedMemberIsDeadOnce(t *testing.T) {
-	for _, size := range []int{2, 3, 8, 20} {
+	leaveUnreached(t, 2, 3)
+}
+
+func TestUnreachedMemberOfALargeClusterIsDeadOnce(t *testing.T) {
+	testenv.Long(t)
+	leaveUnreached(t, 8, 20)
+}
+
+func leaveUnreached(t *testing.T, sizes ...int) {
+	for _, size := range sizes {
 		for _, isNew := range []bool{false, true} {
 			c := formed(t, uint64(4200+size), size, nil)
 			n := c.nodes[1]
@@ -507,7 +524,16 @@ func TestUnreachedMemberIsDeadOnce(t *testing.T) {
 // A node publishes a wrong address, although others have reached it before, and still probe the right
 // one for a moment.
 func TestNodeThatMovesToAWrongAddressIsDeadOnce(t *testing.T) {
-	for _, size := range []int{3, 8, 40} {
+	moveToAWrongAddress(t, 3)
+}
+
+func TestNodeOfALargeClusterThatMovesIsDeadOnce(t *testing.T) {
+	testenv.Long(t)
+	moveToAWrongAddress(t, 8, 40)
+}
+
+func moveToAWrongAddress(t *testing.T, sizes ...int) {
+	for _, size := range sizes {
 		for seed := range uint64(5) {
 			c := formed(t, 4600+seed, size, nil)
 			n := c.nodes[1]
@@ -547,13 +573,13 @@ func TestJoiningNodeLearnsThatItIsUnreached(t *testing.T) {
 	for _, size := range []int{1, 2, 8, 40} {
 		c := formed(t, uint64(4500+size), size, nil)
 		n := c.startAt(size, addressOf(901), addressOf(900))
-		took := c.within(2*time.Second, "the node knows it", func() bool { return n.Reach().Unreached })
+		took := c.within(reachAttempts*period/2+exchangeTime, "the node knows it", func() bool { return n.Reach().Unreached })
 		observed := n.Reach().Observed
 		if observed.Address != n.at {
 			t.Fatalf("%v is observed, want %v", observed, n.at)
 		}
 		c.adopt(n, observed.Address)
-		back := c.within(11*time.Second, "all are Up", func() bool { return c.allSee(size+1, StatusUp) })
+		back := c.within(firstSuspectTime, "all are Up", func() bool { return c.allSee(size+1, StatusUp) })
 		c.run(time.Minute, nil)
 		if _, deaths := c.nodes[0].changesOf(n.cfg.ID); deaths > 0 || !c.allSee(size+1, StatusUp) {
 			t.Errorf("%d nodes: %d deaths", size, deaths)
@@ -581,7 +607,7 @@ func TestNodesWithOnePrivateAddressFindTheirOwn(t *testing.T) {
 				c.startAt(i, addressOf(900), addressOf(i))
 				c.run(200*time.Millisecond, drive)
 			}
-			took := c.within(3*time.Second, "all have their own address and are live", func() bool {
+			took := c.within(2*(reachAttempts*period/2+joinTime), "all have their own address and are live", func() bool {
 				drive()
 				for _, n := range c.nodes {
 					if !n.Reach().Reached || n.View().Len() < size || n.table.Digest() != c.nodes[0].table.Digest() {
@@ -598,14 +624,23 @@ func TestNodesWithOnePrivateAddressFindTheirOwn(t *testing.T) {
 // A firewall keeps all messages to a node away that are no answers. When it is open again, the node
 // returns soon.
 func TestMemberReturnsWhenItIsReachedAgain(t *testing.T) {
-	for _, size := range []int{3, 8, 40} {
+	reachAgain(t, 3, 8)
+}
+
+func TestMemberOfALargeClusterReturnsWhenItIsReachedAgain(t *testing.T) {
+	testenv.Long(t)
+	reachAgain(t, 40)
+}
+
+func reachAgain(t *testing.T, sizes ...int) {
+	for _, size := range sizes {
 		c := formed(t, uint64(4400+size), size, nil)
 		n := c.nodes[1]
 		at := n.at
 		n.at = addressOf(900)
 		c.run(20*time.Minute, nil)
 		n.at = at
-		took := c.within(7*time.Second, "all are Up", func() bool { return c.allSee(size, StatusUp) })
+		took := c.within(reconnectTime+returnTime, "all are Up", func() bool { return c.allSee(size, StatusUp) })
 		t.Logf("%d nodes: after %v", size, took)
 	}
 }
@@ -681,7 +716,7 @@ func TestSecondProcessWithOneIDIsRefused(t *testing.T) {
 			first := c.nodes[test.count-1]
 			views := first.View().Version
 			second := c.again(first, false, addressOf(test.seed))
-			took := c.within(5*time.Millisecond, "the second process stops", func() bool { return second.isSupersededBy(first) })
+			took := c.within(5*hopTime, "the second process stops", func() bool { return second.isSupersededBy(first) })
 			t.Logf("refused after %v", took)
 			c.run(10*time.Second, nil)
 			if second.Generation() != 0 || first.Stopped() || first.View().Version != views {
@@ -696,8 +731,20 @@ func TestSecondProcessWithOneIDIsRefusedDespiteLoss(t *testing.T) {
 		c := formed(t, 1200+seed, 4, nil)
 		c.loss = 0.1
 		second := c.again(c.nodes[3], false, addressOf(0), addressOf(1))
-		c.within(400*time.Millisecond, "the second process stops", func() bool { return second.isSupersededBy(c.nodes[3]) })
+		c.within(seedTime, "the second process stops", func() bool { return second.isSupersededBy(c.nodes[3]) })
 	}
+}
+
+// The seed answers only once, and the first probes of the first process are lost. The second
+// process must not take the ID for that reason.
+func TestFirstProcessIsProbedAgainWithoutAnotherAnswerOfTheSeed(t *testing.T) {
+	c := formed(t, 1250, 4, nil)
+	first := c.nodes[3]
+	second := c.again(first, false, addressOf(0))
+	c.cut = func(from, _ netip.AddrPort) bool { return from == second.at }
+	c.run(period*3/4, nil)
+	c.cut = func(from, to netip.AddrPort) bool { return from == second.at && to != first.at }
+	c.within(answerPatience+2*hopTime, "the second process stops", func() bool { return second.isSupersededBy(first) })
 }
 
 func TestTakeoverOfTheOnlySeedDespiteLoss(t *testing.T) {
@@ -706,8 +753,8 @@ func TestTakeoverOfTheOnlySeedDespiteLoss(t *testing.T) {
 		c.loss = 0.2
 		first := c.nodes[3]
 		second := c.again(first, true, first.at)
-		c.within(30*time.Second, "one process stops", func() bool { return first.Stopped() != second.Stopped() })
-		c.within(300*time.Millisecond, "all members agree", func() bool { return c.allSee(4, StatusUp) })
+		c.within(lossyJoinTime, "one process stops", func() bool { return first.Stopped() != second.Stopped() })
+		c.within(showTime, "all members agree", func() bool { return c.allSee(4, StatusUp) })
 	}
 }
 
@@ -721,8 +768,8 @@ func TestTakeoverStopsTheFirstProcess(t *testing.T) {
 			c := formed(t, 12, test.count, nil)
 			first := c.nodes[test.count-1]
 			second := c.again(first, true, addressOf(test.seed))
-			c.within(3500*time.Millisecond, "the first process stops", func() bool { return first.isSupersededBy(second) })
-			took := c.within(300*time.Millisecond, "all members agree", func() bool { return c.allSee(test.count, StatusUp) })
+			c.within(duplicateAnswers*period+showTime, "the first process stops", func() bool { return first.isSupersededBy(second) })
+			took := c.within(showTime, "all members agree", func() bool { return c.allSee(test.count, StatusUp) })
 			t.Logf("took %v", took)
 		})
 	}
@@ -756,7 +803,7 @@ func TestForgedSuccessorDoesNotStopMember(t *testing.T) {
 	if answers != 2 || victim.Stopped() {
 		t.Errorf("after %d forged answers the member has stopped: %v", answers, victim.Stopped())
 	}
-	c.within(300*time.Millisecond, "all are Up", func() bool { return c.allSee(4, StatusUp) })
+	c.within(showTime, "all are Up", func() bool { return c.allSee(4, StatusUp) })
 }
 
 // The cluster has not detected the crash of the first process. If its host is gone, too, no
@@ -766,10 +813,10 @@ func TestNodeRestartsAtAnotherAddress(t *testing.T) {
 		notice Notice
 		limit  time.Duration
 	}{
-		"silent host":                     {NoticeNone, DefaultProbeInterval + 350*time.Millisecond},
-		"closed port":                     {NoticeUnreachable, 50 * time.Millisecond},
-		"another node at the old address": {NoticeWrongIdentity, 50 * time.Millisecond},
-		"no connection":                   {NoticeBackoff, DefaultProbeInterval + 350*time.Millisecond},
+		"silent host":                     {NoticeNone, period + joinTime},
+		"closed port":                     {NoticeUnreachable, exchangeTime},
+		"another node at the old address": {NoticeWrongIdentity, exchangeTime},
+		"no connection":                   {NoticeBackoff, period + joinTime},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := formed(t, 13, 4, nil)
@@ -783,7 +830,7 @@ func TestNodeRestartsAtAnotherAddress(t *testing.T) {
 			fresh := c.again(old, false, addressOf(0))
 			took := c.within(test.limit, "joined", fresh.Joined)
 			t.Logf("joined after %v", took)
-			c.within(350*time.Millisecond, "all members agree", func() bool { return c.allSee(4, StatusUp) })
+			c.within(joinTime, "all members agree", func() bool { return c.allSee(4, StatusUp) })
 		})
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -42,7 +43,7 @@ func TestSuccessorsAreNextOnTheRing(t *testing.T) {
 func TestSuccessorsChangeWithTheMembers(t *testing.T) {
 	c := newCluster(t, 3)
 	nodes := c.grow(8)
-	c.within(350*time.Millisecond, "all see all", func() bool { return c.allSee(8, StatusUp) })
+	c.within(joinTime, "all see all", func() bool { return c.allSee(8, StatusUp) })
 	n := nodes[0]
 	first := n.updates.nextSuccessor()
 	if outcome, err := n.table.MergeVerdict(n.now, first.Subject(), 1); err != nil || !outcome.Has(records.Changed) {
@@ -61,8 +62,7 @@ func TestSuccessorsChangeWithTheMembers(t *testing.T) {
 func TestUpdateReachesAllMembersInTheFirstInterval(t *testing.T) {
 	c := newCluster(t, 11)
 	nodes := c.grow(48)
-	c.within(600*time.Millisecond, "all see all", func() bool { return c.allSee(48, StatusUp) })
-	limit := nodes[0].Coordinator.cfg.GossipInterval/firstRoundFraction + 20*time.Millisecond
+	c.within(crowdTime, "all see all", func() bool { return c.allSee(48, StatusUp) })
 	for i := range 20 {
 		c.run(10*time.Second, nil)
 		zone := string(rune('a' + i))
@@ -71,7 +71,7 @@ func TestUpdateReachesAllMembersInTheFirstInterval(t *testing.T) {
 		}
 		c.step(nodes[i])
 		id := nodes[i].cfg.ID
-		c.within(limit, "all know", func() bool {
+		c.within(spreadTime, "all know", func() bool {
 			for _, n := range nodes {
 				if n.table.LookupID(id).Zone() != zone {
 					return false
@@ -136,7 +136,7 @@ func TestMemberBehindADeadSuccessorIsTheNextSuccessor(t *testing.T) {
 			continue
 		}
 		c.crash(victim)
-		c.within(8*time.Second, "the verdict", func() bool { return !n.table.Lookup(victim.key).Live() })
+		c.within(detectTime, "the verdict", func() bool { return !n.table.Lookup(victim.key).Live() })
 		if n.successorKeys()[0] != behind.key {
 			t.Errorf("%s skips %s after the death of %s", n.cfg.ID, behind.cfg.ID, victim.cfg.ID)
 		}
@@ -168,7 +168,7 @@ func partnered(t *testing.T, seed uint64, n int) *cluster {
 	c := newCluster(t, seed)
 	c.configure = withPartners
 	c.grow(n)
-	c.within(3*time.Second, "all are Up", func() bool { return c.allSee(n, StatusUp) })
+	c.within(restTime, "all are Up", func() bool { return c.allSee(n, StatusUp) })
 	c.run(2*inventedAfter*time.Second, nil)
 	return c
 }
@@ -192,7 +192,7 @@ func TestProbesAndUpdatesStayAmongPartners(t *testing.T) {
 	contacts := c.contacts()
 	for _, n := range c.nodes[:30] {
 		c.write(n, field(1, "", "value"))
-		c.stateWithin(100*time.Millisecond, "equal state")
+		c.stateWithin(spreadTime, "equal state")
 		c.run(time.Second, nil)
 	}
 	for address, others := range contacts {
@@ -206,9 +206,18 @@ func TestPartnersConfirmACrash(t *testing.T) {
 	c := partnered(t, 2, 100)
 	contacts, victim := c.contacts(), c.nodes[50]
 	c.crash(victim)
-	c.within(6*time.Second, "dead", func() bool { return c.everywhere(victim.cfg.ID, StatusDead) })
-	if count := len(contacts[victim.at]); count > 2*partnerRings*(1+victim.core.cfg.IndirectProbes) {
-		t.Errorf("%d members have turned to the suspect", count)
+	c.within(detectTime, "dead", func() bool { return c.everywhere(victim.cfg.ID, StatusDead) })
+	// Only partners probe the suspect, some of them twice. Each probe keeps its helpers in all rounds.
+	probers, probes := 0, 0
+	for _, n := range c.up() {
+		count := int(n.Stats().ProbesFailed)
+		if slices.ContainsFunc(n.prober.probes, func(p pendingProbe) bool { return p.Subject.Key == victim.key }) {
+			count++
+		}
+		probers, probes = probers+min(count, 1), probes+count
+	}
+	if count := len(contacts[victim.at]); probers > 2*partnerRings || count > 2*partnerRings+probes*victim.core.cfg.IndirectProbes {
+		t.Errorf("%d members have turned to the suspect, for %d probes of %d members", count, probes, probers)
 	}
 }
 
@@ -220,7 +229,7 @@ func TestNodeOutlivesAllItsPartners(t *testing.T) {
 			c.crash(n)
 		}
 	}
-	c.within(12*time.Second, "all see the survivors", func() bool { return c.allSee(len(c.up()), StatusUp) })
+	c.within(massDetectTime, "all see the survivors", func() bool { return c.allSee(len(c.up()), StatusUp) })
 	if len(survivor.isolations()) > 0 || survivor.Stats().Refutations > 0 {
 		t.Errorf("the survivor was isolated or accused: %+v", survivor.Stats())
 	}
@@ -231,7 +240,7 @@ func TestInventedMembersDoNotBecomePartners(t *testing.T) {
 	c.addInvented("udp", 500)
 	victim := c.nodes[5]
 	c.crash(victim)
-	c.within(12*time.Second, "dead", func() bool { return c.everywhere(victim.cfg.ID, StatusDead) })
+	c.within(detectTime, "dead", func() bool { return c.everywhere(victim.cfg.ID, StatusDead) })
 }
 
 func TestRestartedNodeContactsFewMembers(t *testing.T) {
@@ -258,7 +267,7 @@ func TestNodeWithPartnersTriesOneSeedAfterTheOther(t *testing.T) {
 	}
 	for i := range 6 {
 		n := c.start(c.config(10+i), addressOf(100), addressOf(101), addressOf(0))
-		c.within(2500*time.Millisecond, "joined in spite of two silent seeds", n.Joined)
+		c.within(maxStaggered*period+exchangeTime, "joined in spite of two silent seeds", n.Joined)
 	}
 }
 
@@ -284,10 +293,12 @@ func addressBy(network string, i int) netip.AddrPort {
 
 func newStreet(t *testing.T, count int) *multiNetwork {
 	t.Helper()
+	seed := testenv.Seed(1)
+	t.Logf("seed %d", seed)
 	s := &multiNetwork{t: t, now: 1, closed: make(map[netip.AddrPort]bool), reported: make(map[string][]FallbackRouteUsed)}
 	for i := range count {
 		n, err := New(Config{
-			ID: fmt.Sprintf("n%d", i), Cluster: "test", Seed: [2]uint64{1, uint64(i)},
+			ID: fmt.Sprintf("n%d", i), Cluster: "test", Seed: [2]uint64{seed, uint64(i)},
 			Endpoints: []Endpoint{{Network: "quic", Address: addressBy("quic", i)}, {Network: "udp", Address: addressBy("udp", i)}},
 		})
 		if err != nil {
@@ -468,7 +479,7 @@ func mixed(t *testing.T, seed uint64, quic, udp int) (c *cluster, bridge *testNo
 		}
 		c.startOn(1+i, bridge, network)
 	}
-	c.within(time.Second, "all are Up", func() bool { return c.allSee(1+quic+udp, StatusUp) })
+	c.within(crowdTime, "all are Up", func() bool { return c.allSee(1+quic+udp, StatusUp) })
 	c.run(4*time.Second, nil)
 	return c, bridge
 }
@@ -483,7 +494,7 @@ func TestMemberOnAnotherNetworkIsProbedThroughHelpers(t *testing.T) {
 	}
 	for _, victim := range []*testNode{c.nodes[3], c.nodes[8]} {
 		c.crash(victim)
-		c.within(10*time.Second, "the crash is detected", func() bool { return c.everywhere(victim.cfg.ID, StatusDead) })
+		c.within(detectTime, "the crash is detected", func() bool { return c.everywhere(victim.cfg.ID, StatusDead) })
 	}
 }
 
@@ -491,7 +502,7 @@ func TestMemberThatNoMemberReachesDies(t *testing.T) {
 	c, bridge := mixed(t, 702, 5, 1)
 	lone := c.nodes[6]
 	c.crash(bridge)
-	took := c.within(13*time.Second, "dead at all members on the other network", func() bool {
+	took := c.within(probeRoundTime(6)+verdictTime, "dead at all members on the other network", func() bool {
 		return !slices.ContainsFunc(c.nodes[1:6], func(n *testNode) bool { return n.statusOf(lone.cfg.ID) != StatusDead })
 	})
 	t.Logf("dead after %v", took)
@@ -500,14 +511,15 @@ func TestMemberThatNoMemberReachesDies(t *testing.T) {
 		t.Errorf("the lone node has accused %d members and declared %d dead; isolated: %v", s.Accusations, s.Declared, lone.apart)
 	}
 	c.startOn(0, c.nodes[1], "quic", "udp")
-	c.within(15*time.Second, "all are Up again", func() bool { return c.allSee(7, StatusUp) })
+	c.within(splitReturnTime, "all are Up again", func() bool { return c.allSee(7, StatusUp) })
 }
 
 func TestManyUnreachableMembersDie(t *testing.T) {
+	const unreachableTime = 80 * time.Second // twice the worst of 200 seeds
 	c := formed(t, 704, 12, nil)
 	c.addUnreachable(50)
-	c.within(time.Second, "all are shown", func() bool { return c.allSee(62, StatusUp) })
-	took := c.within(time.Minute, "all are dead", func() bool { return c.allSee(12, StatusUp) })
+	c.within(period+showTime, "all are shown", func() bool { return c.allSee(62, StatusUp) })
+	took := c.within(unreachableTime, "all are dead", func() bool { return c.allSee(12, StatusUp) })
 	t.Logf("dead after %v", took)
 }
 
@@ -521,18 +533,19 @@ func TestUnreachableMemberCanBeForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.step(bridge)
-	c.within(350*time.Millisecond, "the bridge has left", func() bool { return c.everywhere(bridge.cfg.ID, StatusRemoved) })
+	c.within(showTime, "the bridge has left", func() bool { return c.everywhere(bridge.cfg.ID, StatusRemoved) })
 	if !c.nodes[1].Forget(c.now, lone) {
 		t.Fatal("Forget refuses a member that no member reaches")
 	}
 	c.step(c.nodes[1])
 	// Until two periods have passed, the member could still contradict.
-	c.within(2500*time.Millisecond, "forgotten", func() bool {
+	c.within(pendingTime, "forgotten", func() bool {
 		return c.nodes[2].statusOf(lone) == StatusRemoved && c.nodes[3].statusOf(lone) == StatusRemoved
 	})
 }
 
 func TestMembersOnAnotherNetworkDoNotDelayDetection(t *testing.T) {
+	testenv.Long(t)
 	const count = 50
 	for name, start := range map[string]func(seed uint64) *cluster{
 		"reached by helpers": func(seed uint64) *cluster {
@@ -551,7 +564,7 @@ func TestMembersOnAnotherNetworkDoNotDelayDetection(t *testing.T) {
 				c := start(710 + seed)
 				victim := c.nodes[5]
 				c.crash(victim)
-				times = append(times, c.within(7500*time.Millisecond, "the crash is detected", func() bool {
+				times = append(times, c.within(detectTime, "the crash is detected", func() bool {
 					return c.everywhere(victim.cfg.ID, StatusDead)
 				}))
 			}

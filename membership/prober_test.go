@@ -23,7 +23,7 @@ func (c *cluster) member(key uint64) *testNode {
 func probing(t *testing.T, seed uint64) (c *cluster, n, subject *testNode) {
 	c = formed(t, seed, 4, nil)
 	n = c.nodes[0]
-	c.within(450*time.Millisecond, "a probe is pending", func() bool { return len(n.prober.probes) == 1 })
+	c.within(nextProbeTime, "a probe is pending", func() bool { return len(n.prober.probes) == 1 })
 	subject = c.member(n.prober.probes[0].Subject.Key)
 	c.ask(n, c.nodes[1].at, requestFor(c.nodes[1], subject.key))
 	if len(n.prober.relayed) != 1 {
@@ -77,7 +77,7 @@ func TestHelperRepliesForKnownMembers(t *testing.T) {
 
 	var reply *hearsayv1.ProbeReply
 	c.spy = func(_ *testNode, out Outbound, _ int) {
-		if out.Envelope.ProbeReply != nil {
+		if r := out.Envelope.ProbeReply; r != nil && r.Sequence == 55 { // the others probe, too
 			reply = out.Envelope.ProbeReply.Clone()
 		}
 	}
@@ -86,7 +86,7 @@ func TestHelperRepliesForKnownMembers(t *testing.T) {
 		request := requestFor(requester, subject.key)
 		helper.Handle(c.now, Inbound{Source: requester.at, Network: "udp", Version: 1, Envelope: &request})
 		c.step(helper)
-		return c.within(100*time.Millisecond, "the helper replies", func() bool { return reply != nil })
+		return c.within(answerPatience, "the helper replies", func() bool { return reply != nil })
 	}
 	if relay(); reply.Result != hearsayv1.ProbeResultAck || reply.Generation != subject.nonce || reply.Sequence != 55 {
 		t.Fatalf("live member: %+v", reply)
@@ -138,7 +138,7 @@ func TestAckCountsOnlyFromTheProbedMember(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := formed(t, 85, 4, nil)
 			n := c.nodes[0]
-			c.within(300*time.Millisecond, "a probe is pending", func() bool { return len(n.prober.probes) == 1 })
+			c.within(nextProbeTime, "a probe is pending", func() bool { return len(n.prober.probes) == 1 })
 			f := n.prober.probes[0]
 			var subject, other *testNode
 			for _, node := range c.nodes[1:] {
@@ -158,7 +158,7 @@ func TestAckCountsOnlyFromTheProbedMember(t *testing.T) {
 			stray := other.header()
 			stray.Ack = f.attempts[0].sequence
 			c.ask(n, subject.at, stray)
-			c.within(90*time.Millisecond, "the probe ends", func() bool {
+			c.within(failedProbeTime, "the probe ends", func() bool {
 				return len(n.prober.probes) == 0 || n.prober.probes[0].Subject.Key != subject.key
 			})
 			want := hearsayv1.EvidenceUnspecified
@@ -180,7 +180,7 @@ func TestClosedPortIsEvidence(t *testing.T) {
 		c := formed(t, 86, 2, nil)
 		n, subject := c.nodes[0], c.nodes[1]
 		c.crash(subject)
-		c.within(750*time.Millisecond, "a probe is pending", func() bool { return len(n.prober.probes) == 1 })
+		c.within(nextProbeTime, "a probe is pending", func() bool { return len(n.prober.probes) == 1 })
 		deadline := n.prober.probes[0].deadline
 		n.Handle(c.now, Inbound{Source: subject.at, Network: "udp", Notice: notice})
 		if f := n.prober.probes[0]; f.Hard != want || f.deadline >= deadline {
@@ -278,7 +278,7 @@ func TestMemberAtThisNodesAddressIsAccused(t *testing.T) {
 	cfg.Endpoints = a.cfg.Endpoints
 	cfg.Takeover = true // do not wait for an answer from its old address
 	moved := c.start(cfg, addressOf(0))
-	c.within(850*time.Millisecond, "accused", func() bool {
+	c.within(nextProbeTime, "accused", func() bool {
 		e := moved.table.Lookup(a.key)
 		if e == nil {
 			return false
@@ -286,7 +286,7 @@ func TestMemberAtThisNodesAddressIsAccused(t *testing.T) {
 		accusation, _ := e.Accusation(moved.key)
 		return accusation.Evidence == hearsayv1.EvidenceWrongIdentity
 	})
-	c.within(5500*time.Millisecond, "dead everywhere", func() bool { return c.everywhere(a.cfg.ID, StatusDead) })
+	c.within(verdictTime, "dead everywhere", func() bool { return c.everywhere(a.cfg.ID, StatusDead) })
 }
 
 // The round-trip time grows from 2 ms to 150 ms, above the timeout. Late acks still raise the estimate,
@@ -314,7 +314,7 @@ func TestTimeoutAdaptsToASlowerNetwork(t *testing.T) {
 func TestLateAckGivesARoundTripTime(t *testing.T) {
 	c := formed(t, 442, 4, nil)
 	n := c.nodes[0]
-	c.within(1500*time.Millisecond, "a probe is pending", func() bool { return len(n.prober.probes) == 1 })
+	c.within(nextProbeTime, "a probe is pending", func() bool { return len(n.prober.probes) == 1 })
 	f := n.prober.probes[0]
 	n.prober.drop(0)
 	subject := c.member(f.Subject.Key)

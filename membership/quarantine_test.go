@@ -53,7 +53,7 @@ func TestQuarantineIgnoresAndHidesAMember(t *testing.T) {
 				t.Errorf("after 19 s the node sees\n%v\nand another one\n%v", n.View(), other.View())
 			}
 			c.spy = nil
-			c.within(1200*time.Millisecond, "the target is visible again", func() bool { return c.allSee(5, StatusUp) })
+			c.within(time.Second+showTime, "the target is visible again", func() bool { return c.allSee(5, StatusUp) })
 			if got := n.quarantined(); len(got) != 0 {
 				t.Errorf("after the quarantine, the event lists %q", got)
 			}

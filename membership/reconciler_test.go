@@ -9,6 +9,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestSuspectReceivesItsAccusationsFirst(t *testing.T) {
@@ -46,7 +47,7 @@ func TestSuspectReceivesItsAccusationsFirst(t *testing.T) {
 func TestAnswersAreBounded(t *testing.T) {
 	c := newCluster(t, 92)
 	c.grow(100)
-	c.within(900*time.Millisecond, "all Up", func() bool { return c.allSee(100, StatusUp) })
+	c.within(crowdTime, "all Up", func() bool { return c.allSee(100, StatusUp) })
 	n, asker := c.nodes[0], c.nodes[1]
 	sum := asker.header()
 	sum.Sequence, sum.BucketFingerprints = 5, &hearsayv1.BucketFingerprints{Salt: 7, Fingerprints: make([]uint32, 256)}
@@ -104,7 +105,7 @@ func TestRequestedRecordsAreNotPassedOn(t *testing.T) {
 	c := formed(t, 94, 40, nil)
 	late := c.start(c.config(60), addressOf(3))
 	most := 0
-	c.within(50*time.Millisecond, "joined", func() bool {
+	c.within(exchangeTime, "joined", func() bool {
 		most = max(most, late.updates.records.Len())
 		return late.Joined()
 	})
@@ -194,6 +195,7 @@ func (c *cluster) imported(cfg Config, s *Snapshot) *testNode {
 // A node that missed a few updates gets them in two round trips, and all that is
 // sent besides probes and acks is one Sum, a few tags, and the records.
 func TestOutdatedTableIsRepairedCheaply(t *testing.T) {
+	testenv.Long(t)
 	const n = 1000
 	for _, test := range []struct{ behind, most int }{{1, 1400}, {10, 2600}} {
 		t.Run(fmt.Sprint(test.behind, " behind"), func(t *testing.T) {
@@ -222,7 +224,7 @@ func TestOutdatedTableIsRepairedCheaply(t *testing.T) {
 				kinds += fmt.Sprintf(" %s %d", kind, size)
 			}
 			root := c.nodes[0].table.Digest()
-			c.within(2*time.Second, "mended", func() bool { return late.table.Digest() == root })
+			c.within(period+exchangeTime, "mended", func() bool { return late.table.Digest() == root })
 			took := c.now.Sub(first)
 			c.run(5*time.Second, nil)
 			t.Logf("%d bytes in %v:%s", bytes, took, kinds)

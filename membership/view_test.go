@@ -295,7 +295,7 @@ func TestAllMembersSeeTheHealthOfAMember(t *testing.T) {
 	version := n.table.Self().Version()
 	for _, health := range []Health{HealthUnhealthy, HealthDegraded, HealthHealthy, HealthUnreported} {
 		c.write(n, healthChange(health))
-		c.within(400*time.Millisecond, health.String()+" is visible to all members", isVisible(health))
+		c.within(showTime, health.String()+" is visible to all members", isVisible(health))
 	}
 	c.write(n, healthChange(HealthUnhealthy))
 	c.run(20*time.Second, nil)
@@ -306,7 +306,7 @@ func TestAllMembersSeeTheHealthOfAMember(t *testing.T) {
 		t.Error("a change of the health changes the record")
 	}
 	joiner := c.start(c.config(20), addressOf(0))
-	c.within(50*time.Millisecond, "a new member and an observer see the health", func() bool {
+	c.within(exchangeTime, "a new member and an observer see the health", func() bool {
 		return joiner.healthOf(n.cfg.ID) == HealthUnhealthy && observer.healthOf(n.cfg.ID) == HealthUnhealthy
 	})
 	c.check()
@@ -318,14 +318,14 @@ func TestDeadMemberHasNoHealth(t *testing.T) {
 	c.write(n, healthChange(HealthDegraded))
 	c.run(time.Second, nil)
 	c.crash(n)
-	c.within(8*time.Second, "the member is dead", func() bool { return watcher.statusOf(n.cfg.ID) == StatusDead })
+	c.within(detectTime, "the member is dead", func() bool { return watcher.statusOf(n.cfg.ID) == StatusDead })
 	if health := watcher.healthOf(n.cfg.ID); health != HealthUnreported {
 		t.Errorf("the dead member is %v", health)
 	}
 	n.cfg.Seed[0]++ // as in a new process
 	restarted := c.start(n.cfg, addressOf(0))
 	c.write(restarted, healthChange(HealthHealthy))
-	c.within(400*time.Millisecond, "the restarted member is healthy", func() bool { return watcher.healthOf(n.cfg.ID) == HealthHealthy })
+	c.within(joinTime, "the restarted member is healthy", func() bool { return watcher.healthOf(n.cfg.ID) == HealthHealthy })
 	var changes []string
 	for _, e := range eventsOf[MemberHealthChanged](watcher) {
 		changes = append(changes, fmt.Sprintf("%v to %v", e.From, e.Member.Health))

@@ -209,10 +209,10 @@ func TestSmallerSideOfASplitLosesTheMajority(t *testing.T) {
 		}
 		return true
 	}
-	c.within(20*time.Second, "the smaller side has lost the majority", lost)
+	c.within(massDetectTime, "the smaller side has lost the majority", lost)
 	c.run(15*time.Minute, nil)
 	c.cut = nil
-	c.within(1900*time.Millisecond, "all see each other again", func() bool { return c.allSee(9, StatusUp) })
+	c.within(healTime, "all see each other again", func() bool { return c.allSee(9, StatusUp) })
 	for i, n := range c.nodes {
 		got := eventsOf[MajorityLost](n)
 		isCutOff := i >= 1 && i < 4

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -155,7 +156,7 @@ func TestExchangesMakeTablesEqual(t *testing.T) {
 
 func TestOneExchangeRepairsAFewDifferences(t *testing.T) {
 	a, b := diverged(t, 1000, 3, 3, 2, 2, 2)
-	x := exchange{size: 1160, count: 4, rng: rand.New(rand.NewPCG(1, 2))}
+	x := exchange{size: 1160, count: 4, rng: rand.New(rand.NewPCG(testenv.Seed(1), 2))}
 	x.run(t, a, b)
 	if a.Digest() != b.Digest() {
 		t.Error("the digests differ after an exchange")
@@ -173,7 +174,7 @@ func TestJoinerReceivesEachRecordOnce(t *testing.T) {
 	_, b := diverged(t, n, 0, 0, 0, 0, 0)
 	joiner := sampleTable(t, "joiner")
 	beginSample(t, joiner, 9)
-	x := exchange{size: 1160, count: 4, rng: rand.New(rand.NewPCG(3, 4))}
+	x := exchange{size: 1160, count: 4, rng: rand.New(rand.NewPCG(testenv.Seed(3), 4))}
 	rounds := 0
 	for ; joiner.Digest() != b.Digest(); rounds++ {
 		if rounds == 20 {
@@ -190,7 +191,7 @@ func TestJoinerReceivesEachRecordOnce(t *testing.T) {
 // The fingerprints of one bucket do not fit a datagram here.
 func TestLargeBucketsAreReconciledInParts(t *testing.T) {
 	a, b := diverged(t, 3000, 20, 20, 0, 0, 0)
-	x := exchange{size: 256, count: 4, rng: rand.New(rand.NewPCG(5, 6))}
+	x := exchange{size: 256, count: 4, rng: rand.New(rand.NewPCG(testenv.Seed(5), 6))}
 	for rounds := 0; a.Digest() != b.Digest(); rounds++ {
 		if rounds == 1000 {
 			t.Fatalf("%d and %d members after %d exchanges", a.LiveCount(), b.LiveCount(), rounds)
@@ -228,7 +229,7 @@ func TestEmptyBucketsAreAnsweredWithRecords(t *testing.T) {
 // and repeated exchanges would make no progress after a loss.
 func TestIncompleteAnswersBeginAtDifferentMembers(t *testing.T) {
 	_, table := diverged(t, 300, 0, 0, 0, 0, 0)
-	rng := rand.New(rand.NewPCG(7, 8))
+	rng := rand.New(rand.NewPCG(testenv.Seed(7), 8))
 	var buckets hearsayv1.BucketFingerprints
 	var answer BucketAnswer
 	firsts := map[string]bool{}
@@ -373,7 +374,7 @@ func TestRequestExaminesAPartOfALargeBucket(t *testing.T) {
 			mustMerge(t, table, 0, sampleRecord(id, 1))
 		}
 	}
-	rng, found := rand.New(rand.NewPCG(9, 10)), 0
+	rng, found := rand.New(rand.NewPCG(testenv.Seed(9), 10)), 0
 	for range requests {
 		salt := rng.Uint64() | 1
 		request := hearsayv1.SyncRequest{Salt: salt}
