@@ -1,13 +1,15 @@
 package multi_test
 
 import (
-	"net"
+	"cmp"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/memnet"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/multi"
@@ -32,7 +34,7 @@ func opened(t testing.TB, local transport.LocalNode, openers ...transport.Opener
 // newNetwork returns a network with the given name that loses nothing.
 func newNetwork(t testing.TB, name string) *memory.Network {
 	t.Helper()
-	network, err := memory.NewNetwork(memory.NetworkConfig{Name: name, Seed: 1, ReportUnreachable: true})
+	network, err := memory.NewNetwork(memory.NetworkConfig{Name: name, Seed: testenv.Seed(1), ReportUnreachable: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,18 +71,19 @@ func TestConformanceOverMemory(t *testing.T) {
 			return address
 		},
 		ZeroAlloc: true,
+		Synctest:  true,
 	})
 }
 
 // quicConfigs returns a function that returns the QUIC configuration of a node.
 // Both clusters of the suite trust the same authorities, and must still stay
-// separate.
+// separate. The certificates are valid in a synctest bubble.
 func quicConfigs(t *testing.T) func(local transport.LocalNode) quic.Config {
 	dir := t.TempDir()
 	authorities := make(map[string]*devca.Authority)
 	var trusted []byte
 	for _, cluster := range []string{transporttest.Cluster, "another"} {
-		ca, err := devca.New(cluster, devca.Options{})
+		ca, err := devca.New(cluster, devca.Options{NotBefore: time.Date(1999, time.December, 31, 0, 0, 0, 0, time.UTC)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -100,7 +103,7 @@ func quicConfigs(t *testing.T) func(local transport.LocalNode) quic.Config {
 			t.Fatal(err)
 		}
 		return quic.Config{
-			Listen: loopback, CAFile: caFile, DialTimeout: time.Second, BackoffMax: time.Second,
+			CAFile:   caFile,
 			CertFile: filepath.Join(dir, local.NodeID+".pem"), KeyFile: filepath.Join(dir, local.NodeID+".key"),
 		}
 	}
@@ -115,48 +118,46 @@ func TestConformanceOverSockets(t *testing.T) {
 				t.Fatal(err)
 			}
 			newConfig := quicConfigs(t)
+			var network memnet.Network
 			var silent func(testing.TB) netip.AddrPort
-			if preferred == quic.Network { // the UDP suite tests silent addresses already, and it takes long
-				silent = func(t testing.TB) netip.AddrPort { return addressOf(listen(t)) }
+			if preferred == quic.Network { // the queue of UDP does not fill with a silent peer
+				silent = func(t testing.TB) netip.AddrPort { return listen(t, &network, loopback).AddrPort() }
 			}
 			transporttest.Run(t, transporttest.Harness{
 				Open: func(t testing.TB, local transport.LocalNode, options transporttest.Options) transport.Transport {
-					udpConfig, quicConfig := udp.Config{Listen: loopback, Keys: keys, Filter: options.Filter}, newConfig(local)
-					quicConfig.Filter = options.Filter
+					at := loopback
 					if options.IPv6 {
-						udpConfig.Listen, quicConfig.Listen = loopback6, loopback6
+						at = loopback6
 					}
+					first, second := listen(t, &network, cmp.Or(options.Listen, at)), listen(t, &network, at)
+					udpConfig, quicConfig := udp.Config{Keys: keys, Filter: options.Filter}, newConfig(local)
+					quicConfig.Filter = options.Filter
 					if preferred == quic.Network {
-						if options.Listen.IsValid() {
-							quicConfig.Listen = options.Listen
-						}
+						quicConfig.Conn, udpConfig.Conn = first, second
 						return opened(t, local, quicConfig, udpConfig)
 					}
-					if options.Listen.IsValid() {
-						udpConfig.Listen = options.Listen
-					}
+					udpConfig.Conn, quicConfig.Conn = first, second
 					return opened(t, local, udpConfig, quicConfig)
 				},
 				SilentAddress: silent,
 				ClosedPort: func(t testing.TB) netip.AddrPort {
-					conn := listen(t)
+					conn := listen(t, &network, loopback)
 					conn.Close()
-					return addressOf(conn)
+					return conn.AddrPort()
 				},
+				Synctest: true,
 			})
 		})
 	}
 }
 
-// listen opens a socket that is never read.
-func listen(t testing.TB) *net.UDPConn {
+// listen opens a socket in memory until the end of the test.
+func listen(t testing.TB, network *memnet.Network, at netip.AddrPort) *memnet.PacketConn {
 	t.Helper()
-	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(loopback))
+	conn, err := network.ListenPacket(at)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
 	return conn
 }
-
-func addressOf(conn *net.UDPConn) netip.AddrPort { return conn.LocalAddr().(*net.UDPAddr).AddrPort() }

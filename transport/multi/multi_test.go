@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -249,7 +248,7 @@ func TestCloseClosesAllPartsAndReturnsTheirErrors(t *testing.T) {
 	}
 	select {
 	case <-node.Ready():
-	case <-time.After(time.Second):
+	default:
 		t.Error("Close does not signal Ready")
 	}
 }

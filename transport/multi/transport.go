@@ -23,8 +23,8 @@ type Transport struct {
 	ready   chan struct{}
 	first   int // index of the part that the next Poll polls first
 
-	closed  atomic.Bool
-	closing sync.Once
+	closed atomic.Bool
+	ended  chan struct{} // closed when all parts are closed
 }
 
 // part is one of the transports, with the constant fields of its Info.
@@ -38,7 +38,9 @@ var _ transport.Transport = (*Transport)(nil)
 
 // newTransport returns a transport without parts. The parts must be opened with
 // an OnReady that calls updateReady.
-func newTransport() *Transport { return &Transport{ready: make(chan struct{}, 1)} }
+func newTransport() *Transport {
+	return &Transport{ready: make(chan struct{}, 1), ended: make(chan struct{})}
+}
 
 // add adds a part. If another part has one of its networks, add returns the
 // name of that network and false.
@@ -150,17 +152,18 @@ func (t *Transport) Info() transport.Info {
 
 // Close implements transport.Transport. It closes all parts concurrently and
 // joins their errors.
-func (t *Transport) Close() (err error) {
-	t.closing.Do(func() {
-		t.closed.Store(true)
-		t.updateReady()
-		problems := make([]error, len(t.parts))
-		var parts sync.WaitGroup
-		for i := range t.parts {
-			parts.Go(func() { problems[i] = t.parts[i].Close() })
-		}
-		parts.Wait()
-		err = errors.Join(problems...)
-	})
-	return err
+func (t *Transport) Close() error {
+	if t.closed.Swap(true) {
+		<-t.ended // a wait for sync.Once would stop the clock of testing/synctest
+		return nil
+	}
+	defer close(t.ended)
+	t.updateReady()
+	problems := make([]error, len(t.parts))
+	var parts sync.WaitGroup
+	for i := range t.parts {
+		parts.Go(func() { problems[i] = t.parts[i].Close() })
+	}
+	parts.Wait()
+	return errors.Join(problems...)
 }

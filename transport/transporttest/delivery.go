@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -73,7 +74,7 @@ func (s *suite) testSenderKeepsEnvelope(t *testing.T) {
 }
 
 func (s *suite) testRandomEnvelopes(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed(1)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	a, b := s.open(t, "a"), s.open(t, "b")

@@ -18,7 +18,8 @@
 //	}
 //
 // Only Open is required. Each other field enables more tests: silent addresses,
-// closed ports, notices, hostile bytes, allocations.
+// closed ports, notices, hostile bytes, allocations. If the transport can run on
+// sockets in memory, set Synctest: the suite then runs in virtual time.
 //
 // # What the suite tests
 //
@@ -32,5 +33,6 @@
 //     envelopes and end all goroutines.
 //
 // Run the suite with the race detector too. It never sleeps: it waits for
-// Ready, or the harness advances the time. Random tests log their seed.
+// Ready, or the harness advances the time. Random tests log their seed, to which
+// they add the number in the environment variable TEST_SEED_SHIFT.
 package transporttest

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -23,7 +24,7 @@ func TestEnvelopeOfSizeHasExactSize(t *testing.T) {
 }
 
 func TestRandomEnvelopesAreValidAndFit(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed(1)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	sizes := make(map[int]bool)

@@ -138,5 +138,6 @@ func TestHubConforms(t *testing.T) {
 		},
 		ClosedPort:       func(testing.TB) netip.AddrPort { return netip.MustParseAddrPort("192.0.2.9:9") },
 		ClosedPortNotice: transport.NoticeUnreachable,
+		Synctest:         true,
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 )
@@ -46,12 +47,10 @@ var faults = []struct {
 
 // The suite must fail for each fault, so each runs in its own process.
 func TestSuiteDetectsFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts many processes")
-	}
+	testenv.Long(t)
 	for _, fault := range faults {
 		t.Run(fault.name, func(t *testing.T) {
-			command := exec.Command(os.Args[0], "-test.run=^TestFaultyHub$", "-test.v")
+			command := exec.Command(os.Args[0], "-test.run=^TestFaultyHub$", "-test.v", "-test.timeout="+testenv.Hung.String())
 			command.Env = append(os.Environ(), faultVariable+"="+fault.name)
 			output, err := command.CombinedOutput()
 			if err == nil {
@@ -63,7 +62,7 @@ func TestSuiteDetectsFaults(t *testing.T) {
 				}
 			}
 			if fault.name == "allocates" && strings.Contains(string(output), "the race detector allocates") {
-				t.Skip("the suite skips this test under the race detector")
+				testenv.NotApplicable(t, "the suite skips this test under the race detector")
 			}
 			t.Errorf("no test named %q failed:\n%s", fault.failingTest, output)
 		})
@@ -74,11 +73,9 @@ func TestSuiteDetectsFaults(t *testing.T) {
 func TestFaultyHub(t *testing.T) {
 	fault, ok := os.LookupEnv(faultVariable)
 	if !ok {
-		t.Skip("TestSuiteDetectsFaults runs this test")
+		testenv.NotApplicable(t, "TestSuiteDetectsFaults runs this test")
 	}
 	hub := &Hub{nodes: make(map[netip.AddrPort]*HubNode)}
-	stop := make(chan struct{})
-	defer close(stop)
 	transporttest.Run(t, transporttest.Harness{
 		Open: func(t testing.TB, local transport.LocalNode, options transporttest.Options) transport.Transport {
 			if fault == "accepts other clusters" {
@@ -91,7 +88,7 @@ func TestFaultyHub(t *testing.T) {
 				options.Filter = transport.Filter{}
 			}
 			if fault == "leaks a goroutine" {
-				go func() { <-stop }()
+				go func() { <-t.Context().Done() }()
 			}
 			node, err := hub.Open(local, options)
 			if err != nil {
@@ -101,6 +98,7 @@ func TestFaultyHub(t *testing.T) {
 		},
 		ZeroAlloc: fault == "allocates",
 		Timeout:   200 * time.Millisecond,
+		Synctest:  true,
 	})
 }
 

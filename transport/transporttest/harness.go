@@ -3,6 +3,7 @@ package transporttest
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -43,8 +44,15 @@ type Harness struct {
 	ZeroAlloc bool
 
 	// Timeout is the longest time that the suite waits for an arrival. The
-	// default is 10 s.
+	// default is 10 s. A Send may take a tenth of it, and always 1 s.
 	Timeout time.Duration
+
+	// Synctest runs each test in its own bubble of testing/synctest, where a
+	// slow machine changes no result, and Send must take no time at all. The
+	// transport must use no socket of the system. Time in a bubble stands still
+	// while a goroutine waits for a mutex, so its holder must not wait for a
+	// timer. Certificates must be valid on 1 January 2000.
+	Synctest bool
 }
 
 // Options are options for Harness.Open.
@@ -117,7 +125,13 @@ func Run(t *testing.T, harness Harness) {
 		{"Close ends all goroutines", s.testGoroutines},
 		{"a steady state allocates nothing", s.testAllocations},
 	} {
-		t.Run(test.name, test.run)
+		t.Run(test.name, func(t *testing.T) {
+			if harness.Synctest {
+				synctest.Test(t, test.run)
+			} else {
+				test.run(t)
+			}
+		})
 	}
 }
 

@@ -135,7 +135,7 @@ func (s *suite) testConcurrency(t *testing.T) {
 					t.Errorf("%v after Close, Send does not return ErrClosed", s.Timeout)
 					return
 				}
-				runtime.Gosched()
+				s.yield()
 			}
 		})
 		group.Go(func() { a.Close() })

@@ -2,6 +2,7 @@ package transporttest
 
 import (
 	"errors"
+	"runtime"
 	"testing"
 	"time"
 
@@ -137,6 +138,7 @@ func (n *node) until(description string, done func() bool) {
 			default:
 				n.s.Advance()
 			}
+			n.s.yield()
 			continue
 		}
 		select {
@@ -144,6 +146,16 @@ func (n *node) until(description string, done func() bool) {
 		case <-deadline.C:
 			n.t.Fatalf("no %s within %v", description, n.s.Timeout)
 		}
+	}
+}
+
+// yield lets other goroutines run. A loop with a deadline must call it, because
+// virtual time advances only while all goroutines wait.
+func (s *suite) yield() {
+	if s.Synctest {
+		<-time.After(time.Millisecond)
+	} else {
+		runtime.Gosched()
 	}
 }
 

@@ -13,12 +13,18 @@ const (
 	// maxSends is the number of sends that fill any bounded queue, even while
 	// the transport empties it.
 	maxSends = 1 << 18
-	// maxSendTime is the longest time that a Send without blocking takes on a
-	// busy machine.
-	maxSendTime = time.Second
 	// maxHeapGrowth is more than the full queues of a transport take, in bytes.
 	maxHeapGrowth = 64 << 20
 )
+
+// maxSendTime returns the longest time that a Send without blocking takes on a
+// busy machine.
+func (s *suite) maxSendTime() time.Duration {
+	if s.Synctest {
+		return 0
+	}
+	return max(time.Second, s.Timeout/10)
+}
 
 // fill sends out repeatedly and reports whether the queue became full.
 func (n *node) fill(out transport.Outbound) bool {
@@ -26,7 +32,7 @@ func (n *node) fill(out transport.Outbound) bool {
 	for range maxSends {
 		began := time.Now()
 		err := n.Send(out)
-		if took := time.Since(began); took > maxSendTime {
+		if took := time.Since(began); took > n.s.maxSendTime() {
 			n.t.Fatalf("a send took %v", took)
 		}
 		switch {
