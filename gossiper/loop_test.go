@@ -15,6 +15,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/gen/mocks/mockgossiper"
 	"github.com/hearsay-gossip/hearsay/gossiper"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
@@ -91,7 +92,7 @@ type fixture struct {
 
 func newFixture(t *testing.T, change func(*gossiper.Config, *fakeCoordinator)) *fixture {
 	t.Helper()
-	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: 1})
+	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 	if err != nil {
 		t.Fatal(err)
 	}

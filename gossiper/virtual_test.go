@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/gossiper"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
@@ -163,6 +164,7 @@ func (c *cluster) live() int {
 // history runs a cluster of five nodes for a minute, with a join through one
 // seed, a leave, a crash and a restart. It returns the log of events.
 func history(t *testing.T, seed uint64) []byte {
+	seed = testenv.Seed(seed)
 	c := newCluster(t, seed)
 	first := c.start(seed, "a")
 	address := first.transport.Info().LocalAddr
@@ -201,10 +203,10 @@ func TestEqualSeedsGiveEqualRuns(t *testing.T) {
 				at++
 			}
 			line := bytes.Count(first[:at], []byte("\n")) + 1
-			t.Errorf("seed %d: two runs differ in line %d of their logs", seed, line)
+			t.Errorf("seed %d: two runs differ in line %d of their logs", testenv.Seed(seed), line)
 		}
 		if len(first) == 0 {
-			t.Errorf("seed %d: the log is empty", seed)
+			t.Errorf("seed %d: the log is empty", testenv.Seed(seed))
 		}
 	}
 	if bytes.Equal(history(t, 1), history(t, 2)) {

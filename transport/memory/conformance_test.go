@@ -61,6 +61,7 @@ func harness(t *testing.T, config memory.NetworkConfig) transporttest.Harness {
 			return true
 		},
 		ZeroAlloc: true,
+		Synctest:  true,
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
@@ -237,9 +238,9 @@ func TestMostSpecificLinkApplies(t *testing.T) {
 }
 
 func TestLossAndDuplicationHaveTheirProbability(t *testing.T) {
-	const count = 10_000
+	const count = 20_000 // each limit is more than five standard deviations from its mean
 	network, a, b := pair(t, memory.NetworkConfig{
-		Seed: 7, Link: memory.Link{Loss: 0.2, Duplicate: 0.1, Spread: ms}, QueueEnvelopes: 3 * count,
+		Seed: testenv.Seed(7), Link: memory.Link{Loss: 0.2, Duplicate: 0.1, Spread: ms}, QueueEnvelopes: 3 * count,
 	})
 	got := 0
 	for i := range uint32(count) {
@@ -248,11 +249,11 @@ func TestLossAndDuplicationHaveTheirProbability(t *testing.T) {
 		got += len(sequences(t, b))
 	}
 	stats := network.Stats()
-	if stats.Lost < 1_800 || stats.Lost > 2_200 {
-		t.Errorf("%d of %d lost, want about 2,000", stats.Lost, count)
+	if stats.Lost < 3_600 || stats.Lost > 4_400 {
+		t.Errorf("%d of %d lost, want about 4,000", stats.Lost, count)
 	}
-	if stats.Duplicated < 700 || stats.Duplicated > 900 {
-		t.Errorf("%d duplicated, want about 800", stats.Duplicated)
+	if stats.Duplicated < 1_400 || stats.Duplicated > 1_800 {
+		t.Errorf("%d duplicated, want about 1,600", stats.Duplicated)
 	}
 	if want := count - stats.Lost + stats.Duplicated; uint64(got) != want {
 		t.Errorf("%d arrived, want %d", got, want)
@@ -261,7 +262,7 @@ func TestLossAndDuplicationHaveTheirProbability(t *testing.T) {
 
 func TestSpreadReordersEnvelopes(t *testing.T) {
 	for _, jitter := range []memory.Jitter{memory.JitterUniform, memory.JitterExponential} {
-		network, a, b := pair(t, memory.NetworkConfig{Seed: 3, Link: memory.Link{Latency: ms, Spread: 10 * ms, Jitter: jitter}})
+		network, a, b := pair(t, memory.NetworkConfig{Seed: testenv.Seed(3), Link: memory.Link{Latency: ms, Spread: 10 * ms, Jitter: jitter}})
 		for i := range uint32(100) {
 			send(t, a, b, i)
 		}
@@ -377,7 +378,7 @@ func TestTappedEnvelopeCanBeInjectedAgain(t *testing.T) {
 
 // run runs a fixed scenario and returns the arrivals and counters as text.
 func run(t *testing.T, seed uint64) string {
-	network := newNetwork(t, memory.NetworkConfig{Seed: seed, ReportUnreachable: true, Link: memory.Link{
+	network := newNetwork(t, memory.NetworkConfig{Seed: testenv.Seed(seed), ReportUnreachable: true, Link: memory.Link{
 		Latency: ms, Spread: 3 * ms, Jitter: memory.JitterExponential, Loss: 0.1, Duplicate: 0.1,
 	}})
 	var nodes []transport.Transport
@@ -423,7 +424,7 @@ func TestEqualSeedsGiveEqualArrivals(t *testing.T) {
 
 func TestTrafficOfOneNodeDoesNotChangeLossesOfAnother(t *testing.T) {
 	outcome := func(noise int) string {
-		network, a, b := pair(t, memory.NetworkConfig{Seed: 5, Link: memory.Link{Loss: 0.5, Spread: ms}})
+		network, a, b := pair(t, memory.NetworkConfig{Seed: testenv.Seed(5), Link: memory.Link{Loss: 0.5, Spread: ms}})
 		c := open(t, memory.Config{Network: network}, "c")
 		var got []int
 		for i := range uint32(200) {

@@ -2,7 +2,6 @@ package udp
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -11,22 +10,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 )
-
-// openLoopback opens a plaintext transport on the loopback address. change may change
-// its configuration.
-func openLoopback(tb testing.TB, id string, change func(*Config)) transport.Transport {
-	addr, _ := loopback(false)
-	config := Config{Listen: netip.AddrPortFrom(addr, 0), Insecure: true, UnknownSourceRate: MaxUnknownSourceRate}
-	if change != nil {
-		change(&config)
-	}
-	opened, err := config.Open(transporttest.LocalNode(id))
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() { opened.Close() })
-	return opened
-}
 
 func reportPercentiles(b *testing.B, times []time.Duration) {
 	slices.Sort(times)

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // countSockets returns the number of sockets of this process.
@@ -12,7 +14,7 @@ func countSockets(t *testing.T) (count int) {
 	const descriptors = "/proc/self/fd"
 	entries, err := os.ReadDir(descriptors)
 	if err != nil {
-		t.Skip(err)
+		testenv.Unavailable(t, "cannot list the descriptors: %v", err)
 	}
 	for _, entry := range entries {
 		// A descriptor may have been closed since ReadDir.
@@ -25,6 +27,7 @@ func countSockets(t *testing.T) (count int) {
 }
 
 func TestTransportUsesOneSocket(t *testing.T) {
+	testenv.Kernel(t)
 	before := countSockets(t)
 	node, peer := openLoopback(t, "a", nil), openLoopback(t, "b", nil)
 	if got := countSockets(t) - before; got != 2 {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/socket"
@@ -95,6 +96,7 @@ func TestOpenReportsEveryError(t *testing.T) {
 }
 
 func TestErrorForUsedPortNamesRemedy(t *testing.T) {
+	testenv.Kernel(t)
 	first := openLoopback(t, "a", nil)
 	_, err := Config{Listen: first.Info().LocalAddr, Insecure: true}.Open(transporttest.LocalNode("b"))
 	if err == nil || !socket.IsAddressInUse(err) {
@@ -108,6 +110,7 @@ func TestErrorForUsedPortNamesRemedy(t *testing.T) {
 }
 
 func TestErrorForAddressOfAnotherHostNamesRemedy(t *testing.T) {
+	testenv.Kernel(t)
 	_, err := Config{Listen: netip.MustParseAddrPort("192.0.2.1:0"), Insecure: true}.Open(transporttest.LocalNode("a"))
 	if !errors.Is(err, syscall.EADDRNOTAVAIL) || !strings.Contains(err.Error(), "give one of its addresses") {
 		t.Errorf("error %v, want EADDRNOTAVAIL and the remedy", err)
@@ -115,6 +118,7 @@ func TestErrorForAddressOfAnotherHostNamesRemedy(t *testing.T) {
 }
 
 func TestOpenWarnsAboutPlaintextFromOtherHosts(t *testing.T) {
+	testenv.Kernel(t)
 	for address, want := range map[string]int{"127.0.0.1:0": 0, "0.0.0.0:0": 1} {
 		log := openWithLog(t, address)
 		if strings.Count(log, "plaintext") != want {
@@ -147,6 +151,7 @@ func openWithLog(t *testing.T, address string) string {
 }
 
 func TestOpenWarnsIfBufferIsNotGranted(t *testing.T) {
+	testenv.Kernel(t)
 	conn := listen(t)
 	var log bytes.Buffer
 	config := Config{ReadBufferBytes: 64 << 10, WriteBufferBytes: MaxBufferBytes}

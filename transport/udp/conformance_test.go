@@ -1,46 +1,19 @@
 package udp
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"runtime"
 	"testing"
+	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/frame"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/socket"
 )
-
-// loopback returns the loopback address of a family. It reports false if the system
-// does not support the family.
-func loopback(v6 bool) (netip.Addr, bool) {
-	if !v6 {
-		return netip.AddrFrom4([4]byte{127, 0, 0, 1}), true
-	}
-	addr := netip.IPv6Loopback()
-	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(addr, 0)))
-	if err != nil {
-		return addr, false
-	}
-	conn.Close()
-	return addr, true
-}
-
-// listen opens a connection on the IPv4 loopback address.
-func listen(t testing.TB) *net.UDPConn {
-	addr, _ := loopback(false)
-	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(addr, 0)))
-	if err != nil {
-		t.Fatalf("listen: %v", err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return conn
-}
-
-func addressOf(conn *net.UDPConn) netip.AddrPort {
-	return conn.LocalAddr().(*net.UDPAddr).AddrPort()
-}
 
 // formatOf returns the format of another node. keys may be nil for plaintext.
 func formatOf(local transport.LocalNode, keys *Keyring) frame.Format {
@@ -55,56 +28,119 @@ func singleSocket(conn net.PacketConn, options socket.Options) (socket.Socket, e
 	return socket.NewSingle(conn, options), nil
 }
 
-// harness runs the conformance suite with one kind of socket. keys may be nil for
-// plaintext. If isWrapped is set, Config.Conn is a connection that is not a
-// *net.UDPConn.
-func harness(newSocket newSocket, isWrapped bool, keys *Keyring) transporttest.Harness {
+// suiteConfig returns the configuration of a node of the suite. keys may be nil for plaintext.
+func suiteConfig(keys *Keyring, options transporttest.Options) Config {
+	return Config{
+		Listen: cmp.Or(options.Listen, loopback(options.IPv6)), Keys: keys, Insecure: keys == nil, Filter: options.Filter,
+		// In plaintext the nodes of the suite are unknown to each other, and
+		// send more than unknown sources may.
+		UnknownSourceRate: MaxUnknownSourceRate,
+		// With the race detector, Send is not much faster than the writer. It must
+		// still fill the queue.
+		SendQueue: 64,
+	}
+}
+
+// bothFormats returns the keys for each format of datagrams.
+func bothFormats() map[string]*Keyring {
+	return map[string]*Keyring{"plaintext": nil, "sealed": keyringOf(NewKey())}
+}
+
+// silentHost is the host of the silent addresses in memory.
+var silentHost = netip.MustParseAddr("192.0.2.1")
+
+// slowConn needs time for each datagram to silentHost, so that a sender always fills the queue.
+type slowConn struct{ net.PacketConn }
+
+func (c slowConn) WriteTo(datagram []byte, to net.Addr) (int, error) {
+	if to.(*net.UDPAddr).AddrPort().Addr() == silentHost {
+		time.Sleep(100 * time.Microsecond)
+	}
+	return c.PacketConn.WriteTo(datagram, to)
+}
+
+func TestConformance(t *testing.T) {
+	for name, keys := range bothFormats() {
+		t.Run(name, func(t *testing.T) {
+			network := new(memory)
+			transporttest.Run(t, transporttest.Harness{
+				Open: func(t testing.TB, local transport.LocalNode, options transporttest.Options) transport.Transport {
+					config := suiteConfig(keys, options)
+					config.Listen, config.Conn = netip.AddrPort{}, slowConn{network.socketAt(t, config.Listen)}
+					opened, err := config.Open(local)
+					if err != nil {
+						t.Fatalf("open: %v", err)
+					}
+					return opened
+				},
+				SilentAddress: func(testing.TB) netip.AddrPort { return netip.AddrPortFrom(silentHost, 1) },
+				ClosedPort:    func(testing.TB) netip.AddrPort { return addressOf4 },
+				Inject: func(t testing.TB, target transport.Transport, local transport.LocalNode, cause transport.DropCause) bool {
+					return inject(t, network.socket(t), target, local, formatOf(local, keys), cause)
+				},
+				Synctest: true,
+			})
+		})
+	}
+}
+
+// patient is a transport whose Close waits for the writer without the limit of closeTimeout.
+type patient struct{ *Transport }
+
+func (p patient) Close() error {
+	p.queue.close()
+	<-p.drained
+	return p.Transport.Close()
+}
+
+// kernelHarness runs the conformance suite with one kind of the kernel's sockets. keys may be nil
+// for plaintext.
+func kernelHarness(newSocket newSocket, keys *Keyring) transporttest.Harness {
 	return transporttest.Harness{
 		Open: func(t testing.TB, local transport.LocalNode, options transporttest.Options) transport.Transport {
-			addr, ok := loopback(options.IPv6)
-			if !ok {
-				return nil
+			if options.IPv6 {
+				needIPv6(t)
 			}
-			config := Config{
-				Listen: netip.AddrPortFrom(addr, 0), Keys: keys, Insecure: keys == nil, Filter: options.Filter,
-				// In plaintext the nodes of the suite are unknown to each other, and
-				// send more than unknown sources may.
-				UnknownSourceRate: MaxUnknownSourceRate,
-				// With the race detector, Send is not much faster than the writer. It must
-				// still fill the queue.
-				SendQueue: 64,
-			}
-			if options.Listen.IsValid() {
-				config.Listen = options.Listen
-			}
-			if err := config.Validate(); err != nil {
-				t.Fatalf("configuration: %v", err)
-			}
-			if isWrapped {
-				config = withWrappedConn(t, config)
-			}
-			opened, err := config.withDefaults().open(local, newSocket)
+			opened, err := suiteConfig(keys, options).withDefaults().open(local, newSocket)
 			if err != nil {
 				t.Fatalf("open: %v", err)
 			}
-			return opened
+			return patient{opened}
 		},
 		SilentAddress: func(t testing.TB) netip.AddrPort { return addressOf(listen(t)) },
-		ClosedPort: func(t testing.TB) netip.AddrPort {
-			conn := listen(t)
-			conn.Close()
-			return addressOf(conn)
-		},
+		ClosedPort:    func(t testing.TB) netip.AddrPort { return closedPort(t, false) },
 		Inject: func(t testing.TB, target transport.Transport, local transport.LocalNode, cause transport.DropCause) bool {
-			return inject(t, target, local, formatOf(local, keys), cause)
+			return inject(t, listen(t), target, local, formatOf(local, keys), cause)
 		},
+		ZeroAlloc: true,
+		Timeout:   testenv.Hung,
+	}
+}
+
+// systemNotice returns the notice that the socket of this system gives for a closed port.
+func systemNotice() transport.Notice {
+	if runtime.GOOS == "linux" {
+		return transport.NoticeUnreachable
+	}
+	return transport.NoticeNone
+}
+
+func TestConformanceOnKernelSockets(t *testing.T) {
+	testenv.Long(t)
+	for name, keys := range bothFormats() {
+		t.Run("system socket, "+name, func(t *testing.T) {
+			h := kernelHarness(socket.New, keys)
+			h.ClosedPortNotice = systemNotice()
+			transporttest.Run(t, h)
+		})
+		t.Run("single datagrams, "+name, func(t *testing.T) { transporttest.Run(t, kernelHarness(singleSocket, keys)) })
 	}
 }
 
 // inject sends datagrams to target that it must drop for the given cause. It reports
 // false if that cause is not possible. docs/wire.md describes the bytes that it
 // changes.
-func inject(t testing.TB, target transport.Transport, local transport.LocalNode, format frame.Format, cause transport.DropCause) bool {
+func inject(t testing.TB, sender net.PacketConn, target transport.Transport, local transport.LocalNode, format frame.Format, cause transport.DropCause) bool {
 	envelope := transporttest.ProbeEnvelope("forger", 1).AppendTo(nil)
 	truncated := envelope[:len(envelope)-1]
 	seal := func(envelope []byte) []byte {
@@ -136,48 +172,12 @@ func inject(t testing.TB, target transport.Transport, local transport.LocalNode,
 	default:
 		return false
 	}
-	sender := listen(t)
 	for _, datagram := range datagrams {
-		if _, err := sender.WriteToUDPAddrPort(datagram, target.Info().LocalAddr); err != nil {
+		if _, err := sender.WriteTo(datagram, net.UDPAddrFromAddrPort(target.Info().LocalAddr)); err != nil {
 			t.Fatalf("inject: %v", err)
 		}
 	}
 	return true
-}
-
-// withWrappedConn replaces Config.Listen by a Config.Conn that is bound to it and is
-// not a *net.UDPConn.
-func withWrappedConn(t testing.TB, config Config) Config {
-	conn, err := config.bind()
-	if err != nil {
-		t.Fatalf("bind: %v", err)
-	}
-	config.Conn, config.Listen = struct{ net.PacketConn }{conn}, netip.AddrPort{}
-	return config
-}
-
-func TestConformance(t *testing.T) {
-	for _, kind := range []struct {
-		name       string
-		newSocket  newSocket
-		isWrapped  bool
-		hasNotices bool
-	}{
-		{"system socket", socket.New, false, runtime.GOOS == "linux"},
-		{"single datagrams", singleSocket, false, false},
-		{"wrapped connection", socket.New, true, false},
-	} {
-		for name, keys := range map[string]*Keyring{"plaintext": nil, "sealed": keyringOf(NewKey())} {
-			t.Run(kind.name+", "+name, func(t *testing.T) {
-				h := harness(kind.newSocket, kind.isWrapped, keys)
-				h.ZeroAlloc = !kind.isWrapped
-				if kind.hasNotices {
-					h.ClosedPortNotice = transport.NoticeUnreachable
-				}
-				transporttest.Run(t, h)
-			})
-		}
-	}
 }
 
 // onAllAddresses is a transport that is bound to ::, and reports a loopback address to the suite.
@@ -195,20 +195,15 @@ func (o onAllAddresses) Info() transport.Info {
 // The socket for both families behaves like a socket for one: its peers, filters, notices and
 // limits see plain IPv4 addresses.
 func TestConformanceOfSocketForBothFamilies(t *testing.T) {
-	if _, ok := loopback(true); !ok {
-		t.Skip("the system has no IPv6")
-	}
-	h := harness(socket.New, false, nil)
+	testenv.Long(t)
+	needIPv6(t)
+	h := kernelHarness(socket.New, nil)
 	open := h.Open
 	h.Open = func(t testing.TB, local transport.LocalNode, options transporttest.Options) transport.Transport {
-		addr, _ := loopback(options.IPv6)
 		options.Listen = netip.AddrPortFrom(netip.IPv6Unspecified(), options.Listen.Port())
-		return onAllAddresses{open(t, local, options), addr}
+		return onAllAddresses{open(t, local, options), loopback(options.IPv6).Addr()}
 	}
-	h.ZeroAlloc = true
-	if runtime.GOOS == "linux" {
-		h.ClosedPortNotice = transport.NoticeUnreachable
-	}
+	h.ClosedPortNotice = systemNotice()
 	transporttest.Run(t, h)
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 )
@@ -15,10 +16,11 @@ import (
 // A service manager passes a file descriptor, from which package net makes a
 // *net.UDPConn.
 func TestConnFromFileDescriptor(t *testing.T) {
+	testenv.Kernel(t)
 	bound := listen(t)
 	file, err := bound.File()
 	if err != nil {
-		t.Skip(err) // not on Windows
+		testenv.Unavailable(t, "the socket has no file descriptor: %v", err)
 	}
 	conn, err := net.FilePacketConn(file)
 	if err = errors.Join(err, file.Close()); err != nil {
@@ -50,6 +52,7 @@ func TestConnFromFileDescriptor(t *testing.T) {
 }
 
 func TestFailedSocketEndsTransport(t *testing.T) {
+	testenv.Kernel(t)
 	conn := listen(t)
 	node, err := Config{Conn: conn, Insecure: true}.Open(transporttest.LocalNode("a"))
 	if err != nil {
@@ -57,7 +60,7 @@ func TestFailedSocketEndsTransport(t *testing.T) {
 	}
 	defer node.Close()
 	_ = conn.Close() // not by the transport
-	<-node.Ready()
+	testenv.Receive(t, "the end of the transport", node.Ready())
 	if _, err := node.Poll(nil); !errors.Is(err, transport.ErrClosed) || !strings.Contains(err.Error(), "read") {
 		t.Errorf("poll: %v, want the error of the socket", err)
 	}
@@ -78,6 +81,7 @@ func (l *lossyConn) WriteTo(bytes []byte, to net.Addr) (int, error) {
 
 // The wrapper embeds a *net.UDPConn, so it has methods that would bypass WriteTo.
 func TestWrappedConnSeesEveryDatagram(t *testing.T) {
+	testenv.Kernel(t)
 	wrapped := &lossyConn{UDPConn: listen(t)}
 	node, err := Config{Conn: wrapped, Keys: keyringOf(testKey(1))}.Open(transporttest.LocalNode("a"))
 	if err != nil {
@@ -90,7 +94,7 @@ func TestWrappedConnSeesEveryDatagram(t *testing.T) {
 			t.Fatalf("received %d, want %d", got.Envelope.Sequence, want)
 		}
 	}
-	if err := node.Close(); err != nil { // waits for the writer
+	if err := (patient{node.(*Transport)}).Close(); err != nil { // waits for the writer
 		t.Fatal(err)
 	}
 	if wrapped.written != 10 {
@@ -99,6 +103,7 @@ func TestWrappedConnSeesEveryDatagram(t *testing.T) {
 }
 
 func TestFailedOpenLeavesConnOpen(t *testing.T) {
+	testenv.Kernel(t)
 	conn := listen(t)
 	for name, test := range map[string]struct {
 		config Config
@@ -111,7 +116,7 @@ func TestFailedOpenLeavesConnOpen(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if test.config.Conn.LocalAddr() == nil {
-				t.Skip("the system has no such sockets")
+				testenv.Unavailable(t, "the system has no such sockets")
 			}
 			_, err := test.config.Open(transporttest.LocalNode("a"))
 			if err == nil || !strings.Contains(err.Error(), test.want) {
@@ -146,17 +151,19 @@ func (noDeadlineConn) SetReadDeadline(time.Time) error  { return os.ErrNoDeadlin
 func (noDeadlineConn) SetWriteDeadline(time.Time) error { return os.ErrNoDeadline }
 
 func TestCloseNeedsNoDeadlines(t *testing.T) {
-	const count = 100
-	node, err := Config{Conn: noDeadlineConn{listen(t)}, Insecure: true}.Open(transporttest.LocalNode("a"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	peer := openLoopback(t, "b", nil)
-	sendMany(t, node, peer.Info().LocalAddr, count)
-	if err := node.Close(); err != nil {
-		t.Fatal(err)
-	}
-	awaitMany(t, peer, count)
+	inMemory(t, func(t *testing.T, network *memory) {
+		const count = 100
+		node, err := Config{Conn: noDeadlineConn{network.socket(t)}, Insecure: true}.Open(transporttest.LocalNode("a"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		peer := network.open(t, "b", nil)
+		sendMany(t, node, peer.Info().LocalAddr, count)
+		if err := node.Close(); err != nil {
+			t.Fatal(err)
+		}
+		awaitMany(t, peer, count)
+	})
 }
 
 // blockedConn blocks in WriteTo until it is closed.
@@ -176,23 +183,22 @@ func (c *blockedConn) Close() error {
 }
 
 func TestCloseEndsWriteThatBlocks(t *testing.T) {
-	const count = 3
-	node, err := Config{Conn: &blockedConn{listen(t), make(chan struct{})}, Insecure: true}.Open(transporttest.LocalNode("a"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	sendMany(t, node, addressOf4, count)
-	closed := make(chan error, 1)
-	go func() { closed <- node.Close() }()
-	select {
-	case err := <-closed:
+	inMemory(t, func(t *testing.T, network *memory) {
+		const count = 3
+		node, err := Config{Conn: &blockedConn{network.socket(t), make(chan struct{})}, Insecure: true}.Open(transporttest.LocalNode("a"))
 		if err != nil {
 			t.Fatal(err)
 		}
-	case <-time.After(10 * time.Second):
-		t.Fatal("Close does not return")
-	}
-	if got := node.Info().Stats.Dropped[transport.DropSend]; got != count {
-		t.Errorf("%d counted as DropSend, want %d", got, count)
-	}
+		sendMany(t, node, addressOf4, count)
+		began := time.Now()
+		if err := node.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took != closeTimeout {
+			t.Errorf("Close took %v, want %v", took, closeTimeout)
+		}
+		if got := node.Info().Stats.Dropped[transport.DropSend]; got != count {
+			t.Errorf("%d counted as DropSend, want %d", got, count)
+		}
+	})
 }

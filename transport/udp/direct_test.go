@@ -5,7 +5,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/socket"
 )
@@ -52,35 +54,35 @@ func TestFirstSendAfterPollWritesDirectly(t *testing.T) {
 		{"the socket is busy", true, []int{0, send, send}, []string{"writer", "writer"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			script := &recordingSocket{isBusy: test.isBusy}
-			node := openWithSocket(t, &script.scriptedSocket, script)
-			for i, call := range test.calls {
-				if call != send {
-					for range call {
-						node.notifyUnreachable(addressOf4)
+			synctest.Test(t, func(t *testing.T) {
+				script := &recordingSocket{isBusy: test.isBusy}
+				node := openWithSocket(t, &script.scriptedSocket, script)
+				for i, call := range test.calls {
+					if call != send {
+						for range call {
+							node.notifyUnreachable(addressOf4)
+						}
+						if n, err := node.Poll(make([]transport.Inbound, 4)); n != call || err != nil {
+							t.Fatalf("polled %d, %v; want %d", n, err, call)
+						}
+						continue
 					}
-					if n, err := node.Poll(make([]transport.Inbound, 4)); n != call || err != nil {
-						t.Fatalf("polled %d, %v; want %d", n, err, call)
+					if err := node.Send(probe(addressOf4, uint32(i))); err != nil {
+						t.Fatal(err)
 					}
-					continue
+					synctest.Wait()
 				}
-				if err := node.Send(probe(addressOf4, uint32(i))); err != nil {
+				close(script.closed)
+				if err := node.Close(); err != nil {
 					t.Fatal(err)
 				}
-				for node.Info().Stats.Queued > 0 {
-					runtime.Gosched()
+				if !slices.Equal(script.order, test.want) {
+					t.Errorf("written by %q, want %q", script.order, test.want)
 				}
-			}
-			close(script.closed)
-			if err := node.Close(); err != nil {
-				t.Fatal(err)
-			}
-			if !slices.Equal(script.order, test.want) {
-				t.Errorf("written by %q, want %q", script.order, test.want)
-			}
-			if stats := node.Info().Stats; stats.Sent != uint64(len(test.want)) || stats.Queued != 0 {
-				t.Errorf("%d sent and %d queued, want %d and 0", stats.Sent, stats.Queued, len(test.want))
-			}
+				if stats := node.Info().Stats; stats.Sent != uint64(len(test.want)) || stats.Queued != 0 {
+					t.Errorf("%d sent and %d queued, want %d and 0", stats.Sent, stats.Queued, len(test.want))
+				}
+			})
 		})
 	}
 }
@@ -88,12 +90,16 @@ func TestFirstSendAfterPollWritesDirectly(t *testing.T) {
 // Some datagrams are written directly and some by the writer. The datagrams of one
 // goroutine still arrive in order.
 func TestDirectWritesKeepOrder(t *testing.T) {
+	testenv.Kernel(t)
 	const senders, each = 4, 2000
 	node, peer := openLoopback(t, "a", func(c *Config) { c.SendQueue = 64 }), openLoopback(t, "b", func(c *Config) { c.InboxSlots = 4 * senders * each })
+	// The buffer of the socket holds all unread datagrams, however long its reader stalls.
+	unread := make(chan struct{}, 128)
 	var group sync.WaitGroup
 	for sender := range uint32(senders) {
 		group.Go(func() {
 			for i := range uint32(each) {
+				unread <- struct{}{}
 				for node.Send(probe(peer.Info().LocalAddr, sender<<16|i)) != nil {
 					runtime.Gosched() // the queue is full
 				}
@@ -116,6 +122,7 @@ func TestDirectWritesKeepOrder(t *testing.T) {
 	last := [senders]int{-1, -1, -1, -1}
 	for range senders * each {
 		got := await(t, peer).Envelope.Sequence
+		<-unread
 		sender, number := got>>16, int(got&0xffff)
 		if number != last[sender]+1 {
 			t.Fatalf("envelope %d of sender %d arrived after %d", number, sender, last[sender])
@@ -131,20 +138,20 @@ func TestDirectWritesKeepOrder(t *testing.T) {
 }
 
 func TestDirectWriteToClosedPortGivesNotice(t *testing.T) {
+	testenv.Kernel(t)
 	if runtime.GOOS != "linux" {
-		t.Skip("the system gives no notices")
+		testenv.NotApplicable(t, "the system gives no notices")
 	}
 	node := openLoopback(t, "a", nil)
-	closed := listen(t)
-	closed.Close()
+	closed := closedPort(t, false)
 	for range 3 {
 		if _, err := node.Poll(nil); err != nil {
 			t.Fatal(err)
 		}
-		if err := node.Send(probe(addressOf(closed), 1)); err != nil {
+		if err := node.Send(probe(closed, 1)); err != nil {
 			t.Fatal(err)
 		}
-		if got := await(t, node); got.Notice != transport.NoticeUnreachable || got.Source != addressOf(closed) {
+		if got := await(t, node); got.Notice != transport.NoticeUnreachable || got.Source != closed {
 			t.Errorf("received %+v, want the notice", got)
 		}
 	}

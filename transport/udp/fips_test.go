@@ -3,35 +3,35 @@ package udp
 import (
 	"crypto/fips140"
 	"errors"
-	"net/netip"
 	"os"
 	"os/exec"
 	"strings"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 )
 
 // The mode applies to a whole process, so the test runs itself in a second one.
 func TestStrictFIPSModeIsAnErrorOfOpen(t *testing.T) {
+	testenv.Long(t)
 	if !fips140.Enforced() {
 		again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
 		again.Env = append(os.Environ(), "GODEBUG=fips140=only")
 		out, err := again.CombinedOutput()
 		if strings.HasPrefix(string(out), "panic: fips140: ") {
-			t.Skipf("this build does not support the mode:\n%s", out)
+			testenv.Unavailable(t, "this build does not support the mode:\n%s", out)
 		}
 		if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
 			t.Errorf("in strict mode: %v\n%s", err, out)
 		}
 		return
 	}
-	loopback := netip.MustParseAddrPort("127.0.0.1:0")
-	encrypted := Config{Listen: loopback, Keys: keyringOf(testKey(1))}
+	encrypted := Config{Listen: loopback(false), Keys: keyringOf(testKey(1))}
 	if node, err := encrypted.Open(transporttest.LocalNode("a")); !errors.Is(err, errFIPSOnly) {
 		t.Errorf("Open returns %v, %v", node, err)
 	}
-	plain, err := Config{Listen: loopback, Insecure: true}.Open(transporttest.LocalNode("a"))
+	plain, err := Config{Listen: loopback(false), Insecure: true}.Open(transporttest.LocalNode("a"))
 	if err != nil {
 		t.Fatalf("without keys: %v", err)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -87,37 +86,39 @@ func TestKeyFileErrorsContainLineAndRemedy(t *testing.T) {
 }
 
 func TestOpenWithKeyFile(t *testing.T) {
-	addr, _ := loopback(false)
-	config := Config{Listen: netip.AddrPortFrom(addr, 0), KeyFile: filepath.Join(t.TempDir(), "keys")}
-	if _, err := config.Open(transporttest.LocalNode("a")); err == nil || !strings.Contains(err.Error(), "KeyFile: ") {
-		t.Fatalf("Open without the file: %v", err)
-	}
-	writeFile(t, config.KeyFile, testKey(1).Text())
-	if err := os.Chmod(config.KeyFile, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	var log bytes.Buffer
-	local := transporttest.LocalNode("a")
-	local.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	a, err := config.Open(local)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer a.Close()
-	if secretfile.HasModes && !strings.Contains(log.String(), "chmod 600") || strings.Contains(log.String(), "plaintext") {
-		t.Errorf("warnings:\n%s", &log)
-	}
-	b, err := config.Open(transporttest.LocalNode("b"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer b.Close()
-	if err := a.Send(probe(b.Info().LocalAddr, 1)); err != nil {
-		t.Fatal(err)
-	}
-	if got := await(t, b); got.Envelope.Sequence != 1 {
-		t.Errorf("envelope %d received, want 1", got.Envelope.Sequence)
-	}
+	inMemory(t, func(t *testing.T, network *memory) {
+		config := Config{Conn: network.socket(t), KeyFile: filepath.Join(t.TempDir(), "keys")}
+		if _, err := config.Open(transporttest.LocalNode("a")); err == nil || !strings.Contains(err.Error(), "KeyFile: ") {
+			t.Fatalf("Open without the file: %v", err)
+		}
+		writeFile(t, config.KeyFile, testKey(1).Text())
+		if err := os.Chmod(config.KeyFile, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		var log bytes.Buffer
+		local := transporttest.LocalNode("a")
+		local.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		a, err := config.Open(local)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer a.Close()
+		if secretfile.HasModes && !strings.Contains(log.String(), "chmod 600") || strings.Contains(log.String(), "plaintext") {
+			t.Errorf("warnings:\n%s", &log)
+		}
+		config.Conn = network.socket(t)
+		b, err := config.Open(transporttest.LocalNode("b"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer b.Close()
+		if err := a.Send(probe(b.Info().LocalAddr, 1)); err != nil {
+			t.Fatal(err)
+		}
+		if got := await(t, b); got.Envelope.Sequence != 1 {
+			t.Errorf("envelope %d received, want 1", got.Envelope.Sequence)
+		}
+	})
 }
 
 func TestChangedKeyFileIsReloaded(t *testing.T) {

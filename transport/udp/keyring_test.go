@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -145,40 +144,41 @@ func TestKeyring(t *testing.T) {
 }
 
 func TestInfoListsKeys(t *testing.T) {
-	keys, err := NewKeyring(testKey(1), testKey(2))
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := []transport.Key{
-		{Network: "udp", Fingerprint: testKey(1).ID().String(), Use: transport.KeyEncrypts},
-		{Network: "udp", Fingerprint: testKey(2).ID().String(), Use: transport.KeyDecrypts},
-	}
-	addr, _ := loopback(false)
-	listen := netip.AddrPortFrom(addr, 0)
-	file := filepath.Join(t.TempDir(), "keys")
-	writeFile(t, file, testKey(1).Text()+"\n"+testKey(2).Text())
-	for name, test := range map[string]struct {
-		config Config
-		want   []transport.Key
-	}{
-		"keyring":   {Config{Listen: listen, Keys: keys}, want},
-		"key file":  {Config{Listen: listen, KeyFile: file}, want},
-		"plaintext": {Config{Listen: listen, Insecure: true}, nil},
-		"keys that do not encrypt yet": {Config{Listen: listen, Keys: keys, Plaintext: PlaintextSend}, []transport.Key{
-			{Network: "udp", Fingerprint: want[0].Fingerprint, Use: transport.KeyDecrypts}, want[1],
-		}},
-	} {
-		opened, err := test.config.Open(transporttest.LocalNode("a"))
+	inMemory(t, func(t *testing.T, network *memory) {
+		keys, err := NewKeyring(testKey(1), testKey(2))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := opened.Info().Keys; !slices.Equal(got, test.want) {
-			t.Errorf("%s: %+v, want %+v", name, got, test.want)
+		want := []transport.Key{
+			{Network: "udp", Fingerprint: testKey(1).ID().String(), Use: transport.KeyEncrypts},
+			{Network: "udp", Fingerprint: testKey(2).ID().String(), Use: transport.KeyDecrypts},
 		}
-		if err := opened.Close(); err != nil {
-			t.Error(err)
+		file := filepath.Join(t.TempDir(), "keys")
+		writeFile(t, file, testKey(1).Text()+"\n"+testKey(2).Text())
+		for name, test := range map[string]struct {
+			config Config
+			want   []transport.Key
+		}{
+			"keyring":   {Config{Keys: keys}, want},
+			"key file":  {Config{KeyFile: file}, want},
+			"plaintext": {Config{Insecure: true}, nil},
+			"keys that do not encrypt yet": {Config{Keys: keys, Plaintext: PlaintextSend}, []transport.Key{
+				{Network: "udp", Fingerprint: want[0].Fingerprint, Use: transport.KeyDecrypts}, want[1],
+			}},
+		} {
+			test.config.Conn = network.socket(t)
+			opened, err := test.config.Open(transporttest.LocalNode("a"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := opened.Info().Keys; !slices.Equal(got, test.want) {
+				t.Errorf("%s: %+v, want %+v", name, got, test.want)
+			}
+			if err := opened.Close(); err != nil {
+				t.Error(err)
+			}
 		}
-	}
+	})
 }
 
 // One goroutine changes the keyring while others seal and one opens. Run it with the

@@ -144,7 +144,7 @@ func withoutTryWrite(conn net.PacketConn, options socket.Options) (socket.Socket
 }
 
 func transportTrip(b *testing.B, keys *Keyring, newSocket newSocket) func() error {
-	h := harness(newSocket, false, keys)
+	h := kernelHarness(newSocket, keys)
 	client, server := h.Open(b, transporttest.LocalNode("a"), transporttest.Options{}), h.Open(b, transporttest.LocalNode("b"), transporttest.Options{})
 	b.Cleanup(func() { client.Close(); server.Close() })
 	go echo(server)

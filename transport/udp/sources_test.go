@@ -3,6 +3,7 @@ package udp
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -123,27 +124,30 @@ func TestSourcesBecomeKnown(t *testing.T) {
 		{"sealed", keyringOf(testKey(1)), "", 50},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			peer := listen(t)
-			node := openLoopback(t, "a", func(c *Config) { c.UnknownSourceRate, c.Keys, c.Insecure = 1, test.keys, test.keys == nil }).(*Transport)
-			format := formatOf(local, test.keys)
-			if err := node.Send(transport.Outbound{Target: addressOf(peer), ExpectedID: test.expectedID, Envelope: transporttest.ProbeEnvelope("a", 1)}); err != nil {
-				t.Fatal(err)
-			}
-			inbox, err := transport.NewInbox(transport.InboxConfig{MaxEnvelopeBytes: DefaultReceiveMaxBytes})
-			if err != nil {
-				t.Fatal(err)
-			}
-			// A second receiving path with the known sources of node. The reader of
-			// node itself receives nothing.
-			receiver := &Transport{config: node.config, format: node.format, inbox: inbox, sources: node.sources}
-			now := time.Now()
-			for range 50 {
-				receiver.receive(addressOf(peer), format.Finish(append(format.Begin(nil, 1), envelope...)), now)
-			}
-			stats := inbox.Stats()
-			if stats.Received != test.wantReceived || stats.Dropped[transport.DropRateLimited] != 50-test.wantReceived {
-				t.Errorf("%d received, %d limited; want %d received", stats.Received, stats.Dropped[transport.DropRateLimited], test.wantReceived)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				network := new(memory)
+				peer := network.socket(t)
+				node := network.open(t, "a", func(c *Config) { c.UnknownSourceRate, c.Keys, c.Insecure = 1, test.keys, test.keys == nil }).(*Transport)
+				format := formatOf(local, test.keys)
+				if err := node.Send(transport.Outbound{Target: addressOf(peer), ExpectedID: test.expectedID, Envelope: transporttest.ProbeEnvelope("a", 1)}); err != nil {
+					t.Fatal(err)
+				}
+				inbox, err := transport.NewInbox(transport.InboxConfig{MaxEnvelopeBytes: DefaultReceiveMaxBytes})
+				if err != nil {
+					t.Fatal(err)
+				}
+				// A second receiving path with the known sources of node. The reader of
+				// node itself receives nothing.
+				receiver := &Transport{config: node.config, format: node.format, inbox: inbox, sources: node.sources}
+				now := time.Now()
+				for range 50 {
+					receiver.receive(addressOf(peer), format.Finish(append(format.Begin(nil, 1), envelope...)), now)
+				}
+				stats := inbox.Stats()
+				if stats.Received != test.wantReceived || stats.Dropped[transport.DropRateLimited] != 50-test.wantReceived {
+					t.Errorf("%d received, %d limited; want %d received", stats.Received, stats.Dropped[transport.DropRateLimited], test.wantReceived)
+				}
+			})
 		})
 	}
 }

@@ -11,8 +11,10 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mismatch"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
@@ -20,44 +22,17 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/socket"
 )
 
-// await returns the next inbound of a transport.
-func await(t *testing.T, node transport.Transport) transport.Inbound {
-	t.Helper()
-	timeout := time.After(10 * time.Second)
-	var one [1]transport.Inbound
-	for {
-		n, err := node.Poll(one[:])
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n == 1 {
-			return one[0]
-		}
-		select {
-		case <-node.Ready():
-		case <-timeout:
-			t.Fatal("nothing received")
-		}
-	}
-}
-
-// probe returns an outbound from "a" with a sequence number.
-func probe(target netip.AddrPort, sequence uint32) transport.Outbound {
-	return transport.Outbound{Target: target, Envelope: transporttest.ProbeEnvelope("a", sequence)}
-}
-
 func TestDualStackSocketUsesBothFamilies(t *testing.T) {
-	if _, ok := loopback(true); !ok {
-		t.Skip("the system has no IPv6")
-	}
+	testenv.Kernel(t)
+	needIPv6(t)
 	dual, err := Config{Listen: netip.MustParseAddrPort("[::]:0"), Insecure: true}.Open(transporttest.LocalNode("dual"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer dual.Close()
 	for _, v6 := range []bool{false, true} {
-		addr, _ := loopback(v6)
-		peer := openLoopback(t, "a", func(c *Config) { c.Listen = netip.AddrPortFrom(addr, 0) })
+		addr := loopback(v6).Addr()
+		peer := openLoopback(t, "a", func(c *Config) { c.Listen = loopback(v6) })
 		target := netip.AddrPortFrom(addr, dual.Info().LocalAddr.Port())
 		if err := peer.Send(probe(target, 1)); err != nil {
 			t.Fatalf("send to %v: %v", target, err)
@@ -76,6 +51,8 @@ func TestDualStackSocketUsesBothFamilies(t *testing.T) {
 }
 
 func TestTargetOfAnotherFamilyIsInvalid(t *testing.T) {
+	testenv.Kernel(t)
+	needIPv6(t)
 	tests := []struct{ listen, target string }{
 		{"127.0.0.1:0", "[2001:db8::1]:1"},
 		{"0.0.0.0:0", "[2001:db8::1]:1"},
@@ -85,8 +62,7 @@ func TestTargetOfAnotherFamilyIsInvalid(t *testing.T) {
 		for name, newSocket := range map[string]newSocket{"system": socket.New, "single": singleSocket} {
 			opened, err := Config{Listen: netip.MustParseAddrPort(test.listen), Insecure: true}.withDefaults().open(transporttest.LocalNode("a"), newSocket)
 			if err != nil {
-				t.Logf("%s: %v", test.listen, err)
-				continue // the system has no IPv6
+				t.Fatal(err)
 			}
 			if err := opened.Send(probe(netip.MustParseAddrPort(test.target), 1)); !errors.Is(err, transport.ErrInvalidTarget) {
 				t.Errorf("%s socket on %s, target %s: %v, want ErrInvalidTarget", name, test.listen, test.target, err)
@@ -97,10 +73,11 @@ func TestTargetOfAnotherFamilyIsInvalid(t *testing.T) {
 }
 
 func TestTruncatedDatagramsAreOversized(t *testing.T) {
+	testenv.Kernel(t)
 	local := transporttest.LocalNode("a")
 	format := frame.NewPlain(local)
 	for name, newSocket := range map[string]newSocket{"system": socket.New, "single": singleSocket} {
-		node := harness(newSocket, false, nil).Open(t, local, transporttest.Options{})
+		node := kernelHarness(newSocket, nil).Open(t, local, transporttest.Options{})
 		defer node.Close()
 		sender := listen(t)
 		for _, size := range []int{DefaultReceiveMaxBytes, DefaultReceiveMaxBytes + 1, DefaultReceiveMaxBytes + 500, 60_000} {
@@ -129,44 +106,28 @@ func TestTruncatedDatagramsAreOversized(t *testing.T) {
 	}
 }
 
-// sendMany sends envelopes with the sequence numbers from 0.
-func sendMany(t *testing.T, node transport.Transport, target netip.AddrPort, count uint32) {
-	t.Helper()
-	for i := range count {
-		if err := node.Send(probe(target, i)); err != nil {
+func TestCloseSendsQueue(t *testing.T) {
+	inMemory(t, func(t *testing.T, network *memory) {
+		const count = 100
+		node, peer := network.open(t, "a", nil), network.open(t, "b", nil)
+		sendMany(t, node, peer.Info().LocalAddr, count)
+		if err := node.Close(); err != nil {
 			t.Fatal(err)
 		}
-	}
-}
-
-// awaitMany checks that the envelopes of sendMany arrive in order.
-func awaitMany(t *testing.T, node transport.Transport, count uint32) {
-	t.Helper()
-	for i := range count {
-		if got := await(t, node); got.Envelope.Sequence != i {
-			t.Fatalf("envelope %d received, want %d", got.Envelope.Sequence, i)
-		}
-	}
-}
-
-func TestCloseSendsQueue(t *testing.T) {
-	const count = 100
-	node, peer := openLoopback(t, "a", nil), openLoopback(t, "b", nil)
-	sendMany(t, node, peer.Info().LocalAddr, count)
-	if err := node.Close(); err != nil {
-		t.Fatal(err)
-	}
-	awaitMany(t, peer, count)
+		awaitMany(t, peer, count)
+	})
 }
 
 func TestNodeReceivesItsOwnDatagram(t *testing.T) {
-	node := openLoopback(t, "a", nil)
-	if err := node.Send(probe(node.Info().LocalAddr, 3)); err != nil {
-		t.Fatal(err)
-	}
-	if got := await(t, node); got.Envelope.Sequence != 3 || got.Source != node.Info().LocalAddr {
-		t.Errorf("received %+v", got)
-	}
+	inMemory(t, func(t *testing.T, network *memory) {
+		node := network.open(t, "a", nil)
+		if err := node.Send(probe(node.Info().LocalAddr, 3)); err != nil {
+			t.Fatal(err)
+		}
+		if got := await(t, node); got.Envelope.Sequence != 3 || got.Source != node.Info().LocalAddr {
+			t.Errorf("received %+v", got)
+		}
+	})
 }
 
 // scriptedSocket returns prepared errors.
@@ -230,11 +191,11 @@ func openScripted(t *testing.T, script *scriptedSocket) *Transport {
 	return openWithSocket(t, script, script)
 }
 
-// openWithSocket opens a transport with a socket that contains script.
+// openWithSocket opens a transport with a socket that contains script, in a synctest bubble.
 func openWithSocket(t *testing.T, script *scriptedSocket, s socket.Socket) *Transport {
 	t.Helper()
 	script.closed = make(chan struct{})
-	config := Config{Listen: netip.AddrPortFrom(addressOf4.Addr(), 0), Insecure: true}.withDefaults()
+	config := Config{Conn: new(memory).socket(t), Insecure: true}.withDefaults()
 	node, err := config.open(transporttest.LocalNode("a"), func(net.PacketConn, socket.Options) (socket.Socket, error) { return s, nil })
 	if err != nil {
 		t.Fatal(err)
@@ -266,46 +227,50 @@ func TestFailedWriteDropsDatagramUnlessICMPIsCause(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			script := &scriptedSocket{writeErrs: test.writeErrs, icmpErrors: test.icmpErrors}
-			node := openScripted(t, script)
-			sendMany(t, node, addressOf4, count)
-			close(script.closed)
-			if err := node.Close(); err != nil {
-				t.Fatal(err)
-			}
-			if script.written != test.written {
-				t.Errorf("%d of %d written, want %d", script.written, count, test.written)
-			}
-			stats := node.Info().Stats
-			if got := stats.Dropped[transport.DropSend]; got != uint64(count-test.written) {
-				t.Errorf("%d counted as DropSend, want %d", got, count-test.written)
-			}
-			if stats.Notices != test.notices {
-				t.Errorf("%d notices, want %d", stats.Notices, test.notices)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				script := &scriptedSocket{writeErrs: test.writeErrs, icmpErrors: test.icmpErrors}
+				node := openScripted(t, script)
+				sendMany(t, node, addressOf4, count)
+				close(script.closed)
+				if err := node.Close(); err != nil {
+					t.Fatal(err)
+				}
+				if script.written != test.written {
+					t.Errorf("%d of %d written, want %d", script.written, count, test.written)
+				}
+				stats := node.Info().Stats
+				if got := stats.Dropped[transport.DropSend]; got != uint64(count-test.written) {
+					t.Errorf("%d counted as DropSend, want %d", got, count-test.written)
+				}
+				if stats.Notices != test.notices {
+					t.Errorf("%d notices, want %d", stats.Notices, test.notices)
+				}
+			})
 		})
 	}
 }
 
 func TestOneWarningForDatagramsTooLargeForPath(t *testing.T) {
-	var log bytes.Buffer
-	script := &scriptedSocket{writeErrs: repeat(syscall.EMSGSIZE, 3)}
-	if runtime.GOOS == "windows" {
-		script.writeErrs = repeat(syscall.Errno(10040), 3)
-	}
-	node := openScripted(t, script)
-	node.mismatches = mismatch.NewLog(slog.New(slog.NewTextHandler(&log, nil)))
-	sendMany(t, node, addressOf4, 5)
-	close(script.closed)
-	if err := node.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if got := strings.Count(log.String(), "MaxDatagramBytes"); got != 1 {
-		t.Errorf("%d warnings for 3 datagrams, want 1: %s", got, log.String())
-	}
-	if got := node.Info().Stats.Dropped[transport.DropSend]; got != 3 {
-		t.Errorf("%d counted as DropSend, want 3", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		script := &scriptedSocket{writeErrs: repeat(syscall.EMSGSIZE, 3)}
+		if runtime.GOOS == "windows" {
+			script.writeErrs = repeat(syscall.Errno(10040), 3)
+		}
+		node := openScripted(t, script)
+		node.mismatches = mismatch.NewLog(slog.New(slog.NewTextHandler(&log, nil)))
+		sendMany(t, node, addressOf4, 5)
+		close(script.closed)
+		if err := node.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Count(log.String(), "MaxDatagramBytes"); got != 1 {
+			t.Errorf("%d warnings for 3 datagrams, want 1: %s", got, log.String())
+		}
+		if got := node.Info().Stats.Dropped[transport.DropSend]; got != 3 {
+			t.Errorf("%d counted as DropSend, want 3", got)
+		}
+	})
 }
 
 func repeat(err error, times int) []error {
@@ -317,23 +282,38 @@ func repeat(err error, times int) []error {
 }
 
 func TestReaderContinuesAfterErrors(t *testing.T) {
-	script := &scriptedSocket{readErrs: repeat(syscall.ENOMEM, freeFailures+3), icmpErrors: 1}
-	node := openScripted(t, script)
-	if got := await(t, node); got.Notice != transport.NoticeUnreachable || got.Source != addressOf4 {
-		t.Errorf("received %+v, want the notice", got)
-	}
-	close(script.closed)
-	if err := node.Close(); err != nil {
-		t.Fatal(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		script := &scriptedSocket{readErrs: repeat(syscall.ENOMEM, freeFailures+3), icmpErrors: 1}
+		node := openScripted(t, script)
+		if got := await(t, node); got.Notice != transport.NoticeUnreachable || got.Source != addressOf4 {
+			t.Errorf("received %+v, want the notice", got)
+		}
+		time.Sleep(maxPause)
+		script.mu.Lock()
+		if left := len(script.readErrs); left > 0 {
+			t.Errorf("the reader has stopped %d errors before the last", left)
+		}
+		script.mu.Unlock()
+		close(script.closed)
+		if err := node.Close(); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 // Every read fails, so the reader pauses for ever longer times.
 func TestCloseEndsPauseOfReader(t *testing.T) {
-	script := &scriptedSocket{readErrs: repeat(syscall.ENOMEM, 1<<20)}
-	node := openScripted(t, script)
-	close(script.closed)
-	if err := node.Close(); err != nil {
-		t.Fatal(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		script := &scriptedSocket{readErrs: repeat(syscall.ENOMEM, 1000)}
+		node := openScripted(t, script)
+		time.Sleep(10 * maxPause)
+		began := time.Now()
+		close(script.closed)
+		if err := node.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took > 0 {
+			t.Errorf("Close has waited %v for the reader", took)
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 )
@@ -11,6 +12,7 @@ import (
 // Datagrams go alternately to a closed and to an open port. The ICMP errors of the closed
 // port must not lose datagrams to the open one.
 func TestClosedPortGivesNoticeAndLosesNoOtherDatagram(t *testing.T) {
+	testenv.Kernel(t)
 	for _, test := range []struct {
 		name, listen string
 		v6           bool
@@ -21,17 +23,18 @@ func TestClosedPortGivesNoticeAndLosesNoOtherDatagram(t *testing.T) {
 		{"dual stack to IPv6", "[::]:0", true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			addr, ok := loopback(test.v6)
+			if test.name != "IPv4" {
+				needIPv6(t)
+			}
 			node, err := Config{Listen: netip.MustParseAddrPort(test.listen), Insecure: true}.Open(transporttest.LocalNode("a"))
-			if err != nil || !ok {
-				t.Skipf("the system has no IPv6: %v", err)
+			if err != nil {
+				t.Fatal(err)
 			}
 			defer node.Close()
-			closed := openLoopback(t, "closed", func(c *Config) { c.Listen = netip.AddrPortFrom(addr, 0) })
-			open := openLoopback(t, "open", func(c *Config) { c.Listen = netip.AddrPortFrom(addr, 0) })
-			closed.Close()
+			closed := closedPort(t, test.v6)
+			open := openLoopback(t, "open", func(c *Config) { c.Listen = loopback(test.v6) })
 			for range 50 {
-				for _, target := range []netip.AddrPort{closed.Info().LocalAddr, open.Info().LocalAddr} {
+				for _, target := range []netip.AddrPort{closed, open.Info().LocalAddr} {
 					if err := node.Send(probe(target, 1)); err != nil {
 						t.Fatal(err)
 					}
@@ -41,8 +44,8 @@ func TestClosedPortGivesNoticeAndLosesNoOtherDatagram(t *testing.T) {
 				await(t, open)
 			}
 			got := await(t, node)
-			if got.Notice != transport.NoticeUnreachable || got.Source != closed.Info().LocalAddr {
-				t.Errorf("received %+v, want a notice about %v", got, closed.Info().LocalAddr)
+			if got.Notice != transport.NoticeUnreachable || got.Source != closed {
+				t.Errorf("received %+v, want a notice about %v", got, closed)
 			}
 			if lost := node.Info().Stats.Dropped[transport.DropSend]; lost != 0 {
 				t.Errorf("%d datagrams lost", lost)

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"syscall"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // withoutIPv6 makes all IPv6 sockets fail as on a system without IPv6.
@@ -30,6 +32,7 @@ func bound(t *testing.T, address string) (netip.AddrPort, error) {
 }
 
 func TestAllAddressesWithoutIPv6AreThoseOfIPv4(t *testing.T) {
+	testenv.Kernel(t)
 	withoutIPv6(t)
 	if got, err := bound(t, "[::]:0"); err != nil || got.Addr() != netip.IPv4Unspecified() || got.Port() == 0 {
 		t.Errorf("[::] is bound to %v, %v", got, err)
@@ -41,6 +44,7 @@ func TestAllAddressesWithoutIPv6AreThoseOfIPv4(t *testing.T) {
 
 // A port in use is no reason to bind another address.
 func TestPortInUseIsAnError(t *testing.T) {
+	testenv.Kernel(t)
 	first, err := bound(t, "[::]:0")
 	if err != nil {
 		t.Fatal(err)
@@ -51,6 +55,7 @@ func TestPortInUseIsAnError(t *testing.T) {
 }
 
 func TestIPv4AddressGetsIPv4Socket(t *testing.T) {
+	testenv.Kernel(t)
 	for _, address := range []string{"0.0.0.0:0", "[::ffff:0.0.0.0]:0", "127.0.0.1:0"} {
 		if got, err := bound(t, address); err != nil || !got.Addr().Is4() {
 			t.Errorf("%s is bound to %v, %v", address, got, err)

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/internal/sockaddr"
 )
 
@@ -36,7 +37,7 @@ func controlMessage(level, kind int32, origin, icmpType, icmpCode byte, reporter
 
 func TestParseRecognisesClosedPorts(t *testing.T) {
 	if unix.SizeofCmsghdr != 16 {
-		t.Skip("the test knows the layout of 64-bit systems only")
+		testenv.NotApplicable(t, "the test knows the layout of 64-bit systems only")
 	}
 	host4, host6 := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
 	tests := []struct {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
@@ -41,7 +42,7 @@ func TestParseReturnsFormattedAddress(t *testing.T) {
 func TestZonesBecomeInterfaceIndexes(t *testing.T) {
 	link, err := net.InterfaceByIndex(1)
 	if err != nil {
-		t.Skipf("no interface 1: %v", err)
+		testenv.Unavailable(t, "no interface 1: %v", err)
 	}
 	var z Zones
 	var sa Raw

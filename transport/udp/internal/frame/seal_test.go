@@ -371,25 +371,26 @@ func TestSessionsAreBounded(t *testing.T) {
 // An attacker invents session IDs. The receiver derives a bounded number of subkeys,
 // and still accepts datagrams of known sessions.
 func TestUnknownSessionsAreRateLimited(t *testing.T) {
-	member, receiver := newPair()
-	receiver.options.NewSessionsPerSecond = 10
-	wantOpened(t, receiver, seal(member, "envelope"), "envelope")
-	limited := 0
-	began := time.Now()
-	for n := range 100 {
-		forged := seal(member, "envelope")
-		binary.LittleEndian.PutUint64(forged[sessionOffset:], uint64(n))
-		switch _, _, cause, ok := receiver.Open(forged); {
-		case ok:
-			t.Fatal("a datagram of an invented session was accepted")
-		case cause == transport.DropRateLimited:
-			limited++
+	synctest.Test(t, func(t *testing.T) {
+		member, receiver := newPair()
+		receiver.options.NewSessionsPerSecond = 10
+		wantOpened(t, receiver, seal(member, "envelope"), "envelope")
+		limited := 0
+		for n := range 100 {
+			forged := seal(member, "envelope")
+			binary.LittleEndian.PutUint64(forged[sessionOffset:], uint64(n))
+			switch _, _, cause, ok := receiver.Open(forged); {
+			case ok:
+				t.Fatal("a datagram of an invented session was accepted")
+			case cause == transport.DropRateLimited:
+				limited++
+			}
 		}
-	}
-	if most := 10 + int(time.Since(began).Seconds()*10); limited < 100-most {
-		t.Errorf("%d of 100 datagrams limited, want at least %d", limited, 100-most)
-	}
-	wantOpened(t, receiver, seal(member, "envelope"), "envelope")
+		if limited < 90 {
+			t.Errorf("%d of 100 datagrams limited, want at least 90", limited)
+		}
+		wantOpened(t, receiver, seal(member, "envelope"), "envelope")
+	})
 }
 
 func TestSealingDoesNotAllocate(t *testing.T) {

@@ -4,7 +4,8 @@ import (
 	"net"
 	"net/netip"
 	"testing"
-	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // dualStack opens a socket for both families, or for IPv4 if the system has no
@@ -23,18 +24,18 @@ func dualStack(t *testing.T) (*net.UDPConn, Socket) {
 }
 
 func TestTryWriteReachesBothFamilies(t *testing.T) {
+	testenv.Kernel(t)
 	_, socket := dualStack(t)
 	for _, loopback := range []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()} {
 		target, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(loopback, 0)))
 		if err != nil {
-			t.Logf("no socket at %v: %v", loopback, err)
-			continue
+			testenv.Unavailable(t, "no socket at %v: %v", loopback, err)
 		}
 		defer target.Close()
 		if !socket.TryWrite(&Datagram{Target: addressOf(target), Bytes: []byte("test")}) {
 			t.Errorf("no datagram sent to %v", loopback)
 		}
-		if err := target.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+		if err := target.SetReadDeadline(testenv.Deadline()); err != nil {
 			t.Fatal(err)
 		}
 		buffer := make([]byte, 10)
@@ -45,6 +46,7 @@ func TestTryWriteReachesBothFamilies(t *testing.T) {
 }
 
 func TestTryWriteLeavesZonesAndErrorsToWrite(t *testing.T) {
+	testenv.Kernel(t)
 	conn, socket := dualStack(t)
 	target := addressOf(listen(t))
 	for name, d := range map[string]*Datagram{

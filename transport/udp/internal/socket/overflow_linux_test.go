@@ -5,15 +5,17 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // The kernel reports the number of lost datagrams with the next datagram that it
 // accepts.
 func TestDatagramsLostInKernelAreReported(t *testing.T) {
+	testenv.Kernel(t)
 	const sent = 500
 	conn, sender := listen(t), listen(t)
 	if _, err := SetBuffer(conn, ReadBuffer, 4096); err != nil {
@@ -33,19 +35,16 @@ func TestDatagramsLostInKernelAreReported(t *testing.T) {
 	go func() {
 		_ = socket.Read(func(batch []Received) { received.Add(uint64(len(batch))) })
 	}()
-	deadline := time.After(10 * time.Second)
-	for lost.Load() == 0 {
+	var further uint64
+	testenv.Eventually(t, "a report of lost datagrams", func() bool {
 		if _, err := sender.WriteToUDPAddrPort([]byte{1}, addressOf(conn)); err != nil {
 			t.Fatal(err)
 		}
-		select {
-		case <-deadline:
-			t.Fatalf("%d of %d datagrams received, and none reported as lost", received.Load(), sent)
-		case <-time.After(time.Millisecond):
-		}
-	}
-	if received.Load() >= sent {
-		t.Errorf("%d datagrams lost, but %d of %d received", lost.Load(), received.Load(), sent)
+		further++
+		return lost.Load() > 0
+	})
+	if lost.Load()+received.Load() > sent+further {
+		t.Errorf("%d datagrams lost, but %d of %d received", lost.Load(), received.Load(), sent+further)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // listen opens a connection on the IPv4 loopback address.
@@ -42,6 +44,7 @@ func TestFamiliesFollowFromBoundAddress(t *testing.T) {
 }
 
 func TestSetBufferReturnsGrantedSize(t *testing.T) {
+	testenv.Kernel(t)
 	conn := listen(t)
 	for _, buffer := range []Buffer{ReadBuffer, WriteBuffer} {
 		granted, err := SetBuffer(conn, buffer, 64<<10)
@@ -67,6 +70,7 @@ func (c *mappedConn) ReadFrom([]byte) (int, net.Addr, error) {
 }
 
 func TestSourceIsNeverIPv6MappedAddress(t *testing.T) {
+	testenv.Kernel(t)
 	socket := NewSingle(&mappedConn{PacketConn: listen(t)}, Options{})
 	var source netip.AddrPort
 	err := socket.Read(func(batch []Received) { source = batch[0].Source })
