@@ -8,20 +8,23 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 
-	"github.com/hearsay-gossip/hearsay"
-	hearsayotel "github.com/hearsay-gossip/hearsay/otel"
-	"github.com/hearsay-gossip/hearsay/status"
-	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	hearsayotel "github.com/hearsay-gossip/hearsay/otel"
+	"github.com/hearsay-gossip/hearsay/status"
+	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
 // start starts a node that is alone in its cluster.
 func start(t *testing.T, id string) *hearsay.Node {
 	t.Helper()
-	network, err := memory.NewNetwork(memory.NetworkConfig{})
+	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,66 +83,72 @@ func samples(t *testing.T, scope metricdata.ScopeMetrics) map[string]float64 {
 }
 
 func TestMetricsEqualThoseOfStatus(t *testing.T) {
-	node, reader := start(t, "a"), metric.NewManualReader()
-	if _, err := hearsayotel.Register(metric.NewMeterProvider(metric.WithReader(reader)), node); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := node.WaitConverged(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	_ = node.Close() // the values remain the same
-	got := samples(t, collect(t, reader)[0])
-
-	page := httptest.NewRecorder()
-	status.Metrics(node).ServeHTTP(page, httptest.NewRequestWithContext(t.Context(), "GET", "/", nil))
-	want := make(map[string]float64)
-	for _, line := range regexp.MustCompile(`(?m)^(\w+)(?:\{(.*)\})? (\S+)$`).FindAllStringSubmatch(page.Body.String(), -1) {
-		labels := strings.Split(strings.ReplaceAll(line[2], `"`, ""), ",")
-		slices.Sort(labels)
-		value, err := strconv.ParseFloat(line[3], 64)
-		if err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		node, reader := start(t, "a"), metric.NewManualReader()
+		if _, err := hearsayotel.Register(metric.NewMeterProvider(metric.WithReader(reader)), node); err != nil {
 			t.Fatal(err)
 		}
-		want[line[1]+"{"+strings.Join(labels, ",")+"}"] = value
-	}
-	if !maps.Equal(got, want) || want["hearsay_convergence_wait_seconds_count{}"] != 1 {
-		t.Errorf("OpenTelemetry has\n%v\nand package status has\n%v", got, want)
-	}
+		if _, err := node.WaitConverged(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		_ = node.Close() // the values remain the same
+		got := samples(t, collect(t, reader)[0])
+
+		page := httptest.NewRecorder()
+		status.Metrics(node).ServeHTTP(page, httptest.NewRequestWithContext(t.Context(), "GET", "/", nil))
+		want := make(map[string]float64)
+		for _, line := range regexp.MustCompile(`(?m)^(\w+)(?:\{(.*)\})? (\S+)$`).FindAllStringSubmatch(page.Body.String(), -1) {
+			labels := strings.Split(strings.ReplaceAll(line[2], `"`, ""), ",")
+			slices.Sort(labels)
+			value, err := strconv.ParseFloat(line[3], 64)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want[line[1]+"{"+strings.Join(labels, ",")+"}"] = value
+		}
+		if !maps.Equal(got, want) || want["hearsay_convergence_wait_seconds_count{}"] != 1 {
+			t.Errorf("OpenTelemetry has\n%v\nand package status has\n%v", got, want)
+		}
+	})
 }
 
 func TestNodesOfOneProcessHaveSeparateMetrics(t *testing.T) {
-	reader := metric.NewManualReader()
-	provider := metric.NewMeterProvider(metric.WithReader(reader))
-	for _, id := range []string{"a", "b"} {
-		if _, err := hearsayotel.Register(provider, start(t, id)); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		reader := metric.NewManualReader()
+		provider := metric.NewMeterProvider(metric.WithReader(reader))
+		for _, id := range []string{"a", "b"} {
+			if _, err := hearsayotel.Register(provider, start(t, id)); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	var ids []string
-	for _, scope := range collect(t, reader) {
-		id, _ := scope.Scope.Attributes.Value("hearsay.node")
-		ids = append(ids, id.AsString())
-		if series := "hearsay_node_info{cluster=test,node=" + id.AsString() + "}"; samples(t, scope)[series] != 1 {
-			t.Errorf("the scope of %s has no %s", id.AsString(), series)
+		var ids []string
+		for _, scope := range collect(t, reader) {
+			id, _ := scope.Scope.Attributes.Value("hearsay.node")
+			ids = append(ids, id.AsString())
+			if series := "hearsay_node_info{cluster=test,node=" + id.AsString() + "}"; samples(t, scope)[series] != 1 {
+				t.Errorf("the scope of %s has no %s", id.AsString(), series)
+			}
 		}
-	}
-	if slices.Sort(ids); !slices.Equal(ids, []string{"a", "b"}) {
-		t.Errorf("there are scopes for %q", ids)
-	}
+		if slices.Sort(ids); !slices.Equal(ids, []string{"a", "b"}) {
+			t.Errorf("there are scopes for %q", ids)
+		}
+	})
 }
 
 func TestUnregisterEndsExport(t *testing.T) {
-	reader := metric.NewManualReader()
-	registration, err := hearsayotel.Register(metric.NewMeterProvider(metric.WithReader(reader)), start(t, "a"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := registration.Unregister(); err != nil {
-		t.Fatal(err)
-	}
-	for _, scope := range collect(t, reader) {
-		if values := samples(t, scope); len(values) > 0 {
-			t.Errorf("after Unregister: %v", values)
+	synctest.Test(t, func(t *testing.T) {
+		reader := metric.NewManualReader()
+		registration, err := hearsayotel.Register(metric.NewMeterProvider(metric.WithReader(reader)), start(t, "a"))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		if err := registration.Unregister(); err != nil {
+			t.Fatal(err)
+		}
+		for _, scope := range collect(t, reader) {
+			if values := samples(t, scope); len(values) > 0 {
+				t.Errorf("after Unregister: %v", values)
+			}
+		}
+	})
 }
