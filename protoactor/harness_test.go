@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"strings"
 	"sync"
@@ -18,18 +19,24 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
 const (
 	kind   = "where"
 	actors = 30
+
+	probeInterval = 200 * time.Millisecond
 )
 
 // world has nodes that gossip in memory, and actor systems on loopback.
 type world struct {
 	*testing.T
 	network *memory.Network
+	// pauseTolerance is that of the next nodes. It is the longest possible one, unless a test waits for a death.
+	pauseTolerance time.Duration
 
 	mu sync.Mutex
 	// active has the addresses at which each actor runs.
@@ -39,7 +46,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Parallel()
-	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: 1})
+	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +54,7 @@ func newWorld(t *testing.T) *world {
 	var driver sync.WaitGroup
 	driver.Go(func() { _ = memory.Drive(ctx, network, time.Millisecond) })
 	t.Cleanup(func() { cancel(); driver.Wait() })
-	return &world{T: t, network: network, active: map[string]map[string]bool{}}
+	return &world{T: t, network: network, pauseTolerance: membership.MaxPauseIntervals * probeInterval, active: map[string]map[string]bool{}}
 }
 
 func gossipAddress(number byte) netip.AddrPort {
@@ -60,7 +67,7 @@ func (w *world) node(number byte, change ...func(*hearsay.Config)) *hearsay.Node
 	cfg := hearsay.Config{
 		NodeID: fmt.Sprint("n", number), Cluster: "test", Seeds: []string{gossipAddress(1).String()},
 		Transport:     memory.Config{Network: w.network, Address: gossipAddress(number)},
-		ProbeInterval: 200 * time.Millisecond, PauseTolerance: 2 * time.Second,
+		ProbeInterval: probeInterval, PauseTolerance: w.pauseTolerance,
 	}
 	for _, f := range change {
 		f(&cfg)
@@ -71,6 +78,22 @@ func (w *world) node(number byte, change ...func(*hearsay.Config)) *hearsay.Node
 	}
 	w.Cleanup(func() { _ = node.Close() })
 	return node
+}
+
+// refusingAddress returns an address that accepts no connection. A connection of the test keeps its port taken.
+func (w *world) refusingAddress() string {
+	w.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		w.Fatal(err)
+	}
+	w.Cleanup(func() { _ = listener.Close() })
+	taken, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		w.Fatal(err)
+	}
+	w.Cleanup(func() { _ = taken.Close() })
+	return taken.LocalAddr().String()
 }
 
 // process is an actor system.
@@ -103,8 +126,10 @@ func (w *world) prepare(node *hearsay.Node, change ...func(*cluster.Config)) *pr
 	system := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
 		return slog.New(slog.NewTextHandler(&p.log, nil))
 	}))
+	// A request to a member that is gone ends only by its timeout, and awaitActors then asks again.
 	cfg := cluster.Configure("test", New(node), disthash.New(), remote.Configure("127.0.0.1", 0), cluster.WithRequestTimeout(2*time.Second),
 		cluster.WithKinds(cluster.NewKind(kind, actor.PropsFromProducer(func() actor.Actor { return &where{world: w} }))))
+	cfg.TimeoutTime = testenv.Hung
 	for _, f := range change {
 		f(cfg)
 	}
@@ -184,15 +209,7 @@ func (w *world) activeAt(p *process) (count int) {
 // await waits until a condition holds. protoactor-go has no events for most of them.
 func (w *world) await(what string, isSo func() bool) {
 	w.Helper()
-	look, limit := time.NewTicker(5*time.Millisecond), time.After(time.Minute)
-	defer look.Stop()
-	for !isSo() {
-		select {
-		case <-look.C:
-		case <-limit:
-			w.Fatalf("not within a minute: %s", what)
-		}
-	}
+	testenv.Eventually(w, what, isSo)
 }
 
 func (w *world) awaitMembers(count int, all ...*process) {

@@ -2,10 +2,10 @@ package protoactor
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -14,7 +14,9 @@ import (
 	"github.com/asynkron/protoactor-go/remote"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/protoactor/internal/system"
+	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -25,7 +27,9 @@ func withLabel(text string) func(*hearsay.Config) {
 }
 
 func TestActorsMoveWithTheMembers(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
+	w.pauseTolerance = 10 * probeInterval
 	all := w.members(3)
 	a, b, c := all[0], all[1], all[2]
 	client := w.prepare(w.node(4, asObserver))
@@ -47,7 +51,9 @@ func TestActorsMoveWithTheMembers(t *testing.T) {
 
 // protoactor-go accepts no member again whose ID it has seen leave.
 func TestMemberReturnsWithoutItsOldActors(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
+	w.pauseTolerance = 10 * probeInterval
 	all := w.members(3)
 	a, b, c := all[0], all[1], all[2]
 	before := w.awaitActors(3, all...)
@@ -64,6 +70,7 @@ func TestMemberReturnsWithoutItsOldActors(t *testing.T) {
 }
 
 func TestReturnThatTheRosterHasSkippedStopsTheActors(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	p := w.members(1)[0]
 	before := w.awaitActors(1, p)
@@ -85,6 +92,7 @@ func TestReturnThatTheRosterHasSkippedStopsTheActors(t *testing.T) {
 
 // After a long pause, all heartbeats that a member has are old.
 func TestOldHeartbeatBlocksNoMember(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	a, b := w.prepare(w.node(1), cluster.WithHeartbeatExpiration(time.Nanosecond)), w.prepare(w.node(2))
 	a.StartMember()
@@ -103,6 +111,7 @@ func TestOldHeartbeatBlocksNoMember(t *testing.T) {
 }
 
 func TestUnhealthyMemberHasNoActors(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	all := w.members(2)
 	for _, step := range []struct {
@@ -119,13 +128,14 @@ func TestUnhealthyMemberHasNoActors(t *testing.T) {
 
 // A member with an older list asks for actors that belong elsewhere.
 func TestActorOnTheWrongMemberStops(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	all := w.members(2)
 	answers, owned := w.awaitActors(2, all...), w.activeAt(all[0])
 	activator := actor.NewPID(all[0].ActorSystem.Address(), disthash.PartitionActivatorActorName)
 	for i := range actors {
 		request := &cluster.ActivationRequest{ClusterIdentity: cluster.NewClusterIdentity(fmt.Sprint("actor-", i), kind)}
-		if _, err := all[1].ActorSystem.Root.RequestFuture(activator, request, time.Minute).Result(); err != nil {
+		if _, err := all[1].ActorSystem.Root.RequestFuture(activator, request, testenv.Hung).Result(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -137,6 +147,7 @@ func TestActorOnTheWrongMemberStops(t *testing.T) {
 }
 
 func TestNodeHasOneActorSystemAtATime(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	all := w.members(2)
 	node := all[1].node
@@ -156,13 +167,14 @@ func TestNodeHasOneActorSystemAtATime(t *testing.T) {
 }
 
 func TestMembersOfOtherVersionsAndClusters(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	p := w.members(1)[0]
 	w.node(2, withLabel(`{"format":1,"cluster":"other","id":"x","address":"127.0.0.1:1"}`))
 	w.node(3, withLabel(`yes`))
 	w.node(4, withLabel(`{"format":1,"cluster":"test","id":"x","address":"no port"}`))
 	w.node(5, withLabel(`{"format":2,"cluster":"test","address":[]}`))
-	w.node(6, withLabel(`{"format":1,"cluster":"test","id":"later","address":"127.0.0.1:1","new_field":true}`))
+	w.node(6, withLabel(`{"format":1,"cluster":"test","id":"later","address":"`+w.refusingAddress()+`","new_field":true}`))
 	lines := []string{"another cluster of actors\" member=n2", "member=n3 error=\"the label", "member=n4 error=\"the label", "member=n5 error=\"another version"}
 	for _, line := range lines {
 		w.await("the log has "+line, func() bool { return p.log.count(line) > 0 })
@@ -179,19 +191,9 @@ func TestMembersOfOtherVersionsAndClusters(t *testing.T) {
 }
 
 func TestStartNamesItsProblem(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	w.members(1)
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	// The port stays taken by the connection, and accepts no other.
-	taken, err := net.Dial("tcp", closed.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer closed.Close()
-	defer taken.Close()
 	ended, node := w.node(2), w.node(3)
 	_ = ended.Close()
 	onHost := w.node(4, func(cfg *hearsay.Config) { // alone, so that it sends nothing
@@ -211,7 +213,7 @@ func TestStartNamesItsProblem(t *testing.T) {
 		"missing port in address: write remote.With":          w.prepare(node, advertise("shop.example.com")),
 		"cannot reach the actor system at [::]:8080":          w.prepare(node, advertise("[::]:8080")),
 		`add remote.WithAdvertisedHost("192.0.2.7:`:           w.prepare(onHost),
-		"other members cannot connect to the actor system at": w.prepare(node, advertise(taken.LocalAddr().String())),
+		"other members cannot connect to the actor system at": w.prepare(node, advertise(w.refusingAddress())),
 	} {
 		if text := failure(p.StartMember); !strings.HasPrefix(text, "protoactor: ") || !strings.Contains(text, want) {
 			t.Errorf("got %q, want %q", text, want)
@@ -222,22 +224,19 @@ func TestStartNamesItsProblem(t *testing.T) {
 	}
 }
 
-// The test is not parallel, because it changes the limit.
+// The provider fails before it needs an actor system, so the test runs in virtual time.
 func TestNodeThatCannotJoinIsNamed(t *testing.T) {
-	defer func(limit time.Duration) { system.JoinTimeout = limit }(system.JoinTimeout)
-	system.JoinTimeout = 50 * time.Millisecond
-	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	w := &world{T: t}
-	node := w.node(1, func(cfg *hearsay.Config) {
-		cfg.Transport, cfg.Seeds = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}, []string{silent.LocalAddr().String()}
+	synctest.Test(t, func(t *testing.T) {
+		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		node, begin := (&world{T: t, network: network}).node(2), time.Now()
+		text := fmt.Sprint(New(node).StartMember(&cluster.Cluster{Config: &cluster.Config{Name: "test"}}))
+		if !strings.Contains(text, "has not joined within 30s") || !strings.Contains(text, gossipAddress(1).String()) || time.Since(begin) != 30*time.Second {
+			t.Errorf("got %q after %v", text, time.Since(begin))
+		}
 	})
-	if text := failure(w.prepare(node).StartMember); !strings.Contains(text, "has not joined within 50ms") || !strings.Contains(text, silent.LocalAddr().String()) {
-		t.Errorf("got %q", text)
-	}
 }
 
 // disthash compares the address of a member with that of the system.

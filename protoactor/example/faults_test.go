@@ -8,6 +8,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 // maxOverlap is how long an actor may be active twice while the members have the same topology, apart from
@@ -15,9 +18,7 @@ import (
 const maxOverlap = time.Second
 
 func TestActorsSurviveFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs and disturbs processes for half a minute")
-	}
+	testenv.Long(t)
 	t.Parallel()
 	var scenarios sync.WaitGroup // not t.Parallel, which runs only as many as there are cores: they mostly wait
 	for _, s := range []struct {
@@ -26,7 +27,7 @@ func TestActorsSurviveFaults(t *testing.T) {
 		timing timing
 	}{
 		{"crash", crash, timing{}},
-		{"leave", leave, timing{tolerance: patience}}, // the member that hears nothing must stay alive
+		{"leave", leave, timing{tolerance: membership.MaxPauseIntervals * membership.DefaultProbeInterval}}, // the member that hears nothing must stay alive
 		{"pause", pause, timing{}},
 		{"split", split, timing{300 * time.Millisecond, 3 * time.Second}}, // a return after a cut can wait for 30 intervals
 	} {

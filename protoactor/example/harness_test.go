@@ -18,14 +18,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 const (
 	actors = 60
 	// requestInterval is the time between two requests to one member for one actor.
 	requestInterval = 500 * time.Millisecond
-	// patience limits each wait. Only a test that fails takes that long.
-	patience = 45 * time.Second
 )
 
 var showLogs = flag.Bool("logs", false, "show the logs of the members, also of a test that passes")
@@ -114,7 +114,7 @@ func (w *world) start(id string) *process {
 	reading.Go(func() { w.read(p, log) })
 	p.wait = sync.OnceValue(func() error { reading.Wait(); return p.Wait() })
 	w.Cleanup(func() { _ = p.Process.Kill(); _ = p.wait() })
-	defer time.AfterFunc(patience, func() { _ = p.Process.Kill() }).Stop()
+	defer context.AfterFunc(testenv.Context(w), func() { _ = p.Process.Kill() })()
 	if _, err := fmt.Fscanln(ready, &p.url, &p.gossip); err != nil {
 		w.Fatalf("%s has not started: %v", id, err)
 	}
@@ -203,21 +203,11 @@ func count(ctx context.Context, client *http.Client, url string) (c counter, err
 // await waits until a condition holds, which it tests under the mutex.
 func (w *world) await(what string, isSo func() bool) {
 	w.Helper()
-	look, limit := time.NewTicker(20*time.Millisecond), time.After(patience)
-	defer look.Stop()
-	for {
+	testenv.Eventually(w, what, func() bool {
 		w.mu.Lock()
-		ok := isSo()
-		w.mu.Unlock()
-		if ok {
-			return
-		}
-		select {
-		case <-look.C:
-		case <-limit:
-			w.Fatalf("not within %v: %s", patience, what)
-		}
-	}
+		defer w.mu.Unlock()
+		return isSo()
+	})
 }
 
 // awaitActors waits until some members have exactly each other in their topologies, and all actors have answered at
@@ -301,7 +291,7 @@ func (w *world) leave(members ...*process) {
 	for _, p := range members {
 		w.record(p, leaving)
 		w.must(p.Process.Signal(syscall.SIGTERM))
-		defer time.AfterFunc(patience, func() { _ = p.Process.Kill() }).Stop()
+		defer context.AfterFunc(testenv.Context(w), func() { _ = p.Process.Kill() })()
 	}
 	for _, p := range members {
 		if err := p.wait(); err != nil {

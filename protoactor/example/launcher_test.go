@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,12 +12,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestLauncherStartsAndEndsThreeMembers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs processes for several seconds")
-	}
+	testenv.Long(t)
 	t.Parallel()
 	launcher := command(t, "main")
 	launcher.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -30,7 +31,7 @@ func TestLauncherStartsAndEndsThreeMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	killAll := func() { _ = syscall.Kill(-launcher.Process.Pid, syscall.SIGKILL) }
-	defer time.AfterFunc(patience, killAll).Stop()
+	defer context.AfterFunc(testenv.Context(t), killAll)()
 	defer func() {
 		if t.Failed() {
 			killAll()
@@ -54,7 +55,7 @@ func TestLauncherStartsAndEndsThreeMembers(t *testing.T) {
 		t.Fatalf("the launcher has printed the members %v and the URLs %v", children, urls)
 	}
 	// On a busy machine, the last member may still take over the counter.
-	for limit := time.Now().Add(patience); ; {
+	for limit := testenv.Deadline(); ; {
 		first, err1 := count(t.Context(), http.DefaultClient, urls[0])
 		second, err2 := count(t.Context(), http.DefaultClient, urls[1])
 		if err1 == nil && err2 == nil && second.Count == first.Count+1 {

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/cluster"
@@ -23,6 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	protoactorv1 "github.com/hearsay-gossip/hearsay/protoactor/gateway/internal/gen/hearsay/protoactor/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -32,6 +31,7 @@ type texts = map[string]string
 var text = wrapperspb.String
 
 func TestTwoGatewaysMirrorBothWaysAndThenAreQuiet(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	plain := w.member(1)
 	gateways := []*Gateway{w.gateway(w.member(2)), w.gateway(w.member(3))}
@@ -74,6 +74,7 @@ func TestTwoGatewaysMirrorBothWaysAndThenAreQuiet(t *testing.T) {
 }
 
 func TestRestartOfTheGateway(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	state := w.member(1)
 	g, p := w.gateway(state), w.process(w.member(2))
@@ -95,6 +96,7 @@ func TestRestartOfTheGateway(t *testing.T) {
 }
 
 func TestRestartsAndRemovalsOfOwners(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	state, owner, host := w.member(1), w.member(2), w.member(3)
 	w.gateway(state)
@@ -122,6 +124,7 @@ func TestRestartsAndRemovalsOfOwners(t *testing.T) {
 }
 
 func TestValueThatWasLostWithAConnectionArrives(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	state := w.member(1)
 	w.gateway(state)
@@ -143,6 +146,7 @@ func TestValueThatWasLostWithAConnectionArrives(t *testing.T) {
 }
 
 func TestValuesReturnWithTheirMember(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	state, host := w.member(1), w.member(2)
 	w.gateway(state)
@@ -155,6 +159,7 @@ func TestValuesReturnWithTheirMember(t *testing.T) {
 }
 
 func TestNewIDIfAnExchangeLacksItsBeginning(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	g := w.gateway(w.member(1))
 	id := g.presentID()
@@ -163,6 +168,7 @@ func TestNewIDIfAnExchangeLacksItsBeginning(t *testing.T) {
 }
 
 func TestFalseGossipChangesNothing(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	state := w.member(1)
 	g := w.gateway(state)
@@ -190,6 +196,7 @@ func TestFalseGossipChangesNothing(t *testing.T) {
 }
 
 func TestKeysOfProtoactorCannotBeWritten(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	state := w.member(1)
 	w.gateway(state)
@@ -209,6 +216,7 @@ func TestKeysOfProtoactorCannotBeWritten(t *testing.T) {
 }
 
 func TestMalformedBatches(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	state := w.member(1)
 	g := w.gateway(state)
@@ -229,6 +237,7 @@ func TestMalformedBatches(t *testing.T) {
 }
 
 func TestAnswerGoesToTheAddressInTheRoster(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	g := w.gateway(w.member(1))
 	f, other := w.fake(w.member(2), g), w.fake(w.member(3), g)
@@ -242,6 +251,7 @@ func TestAnswerGoesToTheAddressInTheRoster(t *testing.T) {
 }
 
 func TestStalledPeerDelaysNoOtherAndGetsAllOnTheNextStream(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	state := w.member(1, func(c *hearsay.Config) { c.StateBudget = 8 << 20 })
 	g := w.gateway(state)
@@ -275,6 +285,7 @@ func TestStalledPeerDelaysNoOtherAndGetsAllOnTheNextStream(t *testing.T) {
 }
 
 func TestValuesBeyondTheLimitsAreMissing(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	state := w.member(1, func(c *hearsay.Config) { c.StateBudget = 4096 })
 	g := w.gateway(state)
@@ -294,6 +305,7 @@ func TestValuesBeyondTheLimitsAreMissing(t *testing.T) {
 }
 
 func TestWatchYieldsTheNewestValueOfAllGateways(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	state := w.member(1)
 	behind, ahead := w.gateway(w.member(2)), w.gateway(w.member(3))
@@ -303,10 +315,8 @@ func TestWatchYieldsTheNewestValueOfAllGateways(t *testing.T) {
 		func() { f.send(behind, w.gossip(f.id, "k", 1, text("old"))) },
 		func() { f.send(ahead, w.gossip(f.id, "other", 2, text("")), w.gossip(f.id, "k", 3, text("new"))) },
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
 	var got []string
-	for values := range state.Watch(ctx, "k") {
+	for values := range state.Watch(testenv.Context(t), "k") {
 		if got = append(got, textOf(values["n4"])); len(got) > len(steps) {
 			break
 		}
@@ -321,6 +331,7 @@ func TestWatchYieldsTheNewestValueOfAllGateways(t *testing.T) {
 }
 
 func TestStartRefuses(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	state := w.member(1)
 	for remedy, change := range map[string]func(*Config){
@@ -354,6 +365,7 @@ func TestStartRefuses(t *testing.T) {
 }
 
 func TestConnectionsNeedACertificateAndAMember(t *testing.T) {
+	testenv.Kernel(t)
 	w := newWorld(t)
 	g := w.gateway(w.member(1))
 	f := w.fake(w.member(2), g)

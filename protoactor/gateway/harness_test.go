@@ -27,11 +27,15 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/protoactor"
 	"github.com/hearsay-gossip/hearsay/protoactor/internal/system"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 )
+
+const probeInterval = 200 * time.Millisecond
 
 // world has nodes that gossip in memory, and actor systems and gateways on loopback.
 type world struct {
@@ -44,7 +48,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Parallel()
-	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: 1})
+	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 	w := &world{T: t, network: network}
 	w.must(err)
 	w.tls = w.newTLS()
@@ -79,15 +83,7 @@ func (w *world) newTLS() *tls.Config {
 // await waits until a condition holds. protoactor-go has no events for most of them.
 func (w *world) await(what string, isSo func() bool) {
 	w.Helper()
-	look, limit := time.NewTicker(10*time.Millisecond), time.After(20*time.Second)
-	defer look.Stop()
-	for !isSo() {
-		select {
-		case <-look.C:
-		case <-limit:
-			w.Fatalf("not within 20 s: %s", what)
-		}
-	}
+	testenv.Eventually(w, what, isSo)
 }
 
 // lines collects texts.
@@ -119,7 +115,8 @@ func (w *world) member(number byte, change ...func(*hearsay.Config)) *State {
 	cfg := hearsay.Config{
 		NodeID: fmt.Sprint("n", number), Cluster: "test", Seeds: []string{address(1).String()},
 		Transport:     memory.Config{Network: w.network, Address: address(number)},
-		ProbeInterval: 200 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&w.log, nil)),
+		ProbeInterval: probeInterval, PauseTolerance: membership.MaxPauseIntervals * probeInterval, // no test waits for a death
+		Logger: slog.New(slog.NewTextHandler(&w.log, nil)),
 	}
 	for _, f := range change {
 		f(&cfg)
@@ -200,6 +197,7 @@ func (w *world) process(state *State) *process {
 	mutual := credentials.NewTLS(w.tls)
 	p.Cluster = cluster.New(actors, cluster.Configure("test", protoactor.New(state.node), disthash.New(), remote.Configure("127.0.0.1", 0,
 		remote.WithServerOptions(grpc.Creds(mutual)), remote.WithDialOptions(grpc.WithTransportCredentials(mutual), grpc.WithContextDialer(dial)))))
+	p.Config.TimeoutTime, p.Config.GossipRequestTimeout = testenv.Hung, testenv.Hung
 	p.StartMember()
 	w.Cleanup(p.stop)
 	return p
@@ -285,14 +283,13 @@ func (f *fake) Receive(stream remote.Remoting_ReceiveServer) error {
 // accept returns the next stream from a gateway.
 func (f *fake) accept() inbound {
 	f.Helper()
-	f.await("the gateway connects", func() bool { return len(f.streams) > 0 })
-	return <-f.streams
+	return testenv.Receive(f, "a stream of the gateway", f.streams)
 }
 
 // readUntil reads a stream until a batch matches.
 func (w *world) readUntil(what string, stream inbound, matches func(*remote.MessageBatch) bool) {
 	w.Helper()
-	defer time.AfterFunc(20*time.Second, stream.end).Stop()
+	defer context.AfterFunc(testenv.Context(w), stream.end)()
 	for {
 		message, err := stream.Recv()
 		if err != nil {
@@ -308,9 +305,8 @@ func (w *world) readUntil(what string, stream inbound, matches func(*remote.Mess
 func (w *world) connect(g *Gateway, id string, c credentials.TransportCredentials) (remote.Remoting_ReceiveClient, error) {
 	conn, err := grpc.Dial(g.Address(), grpc.WithTransportCredentials(c))
 	w.must(err)
-	ctx, cancel := context.WithTimeout(w.Context(), 20*time.Second)
-	w.Cleanup(func() { cancel(); _ = conn.Close() })
-	stream, err := remote.NewRemotingClient(conn).Receive(ctx)
+	w.Cleanup(func() { _ = conn.Close() })
+	stream, err := remote.NewRemotingClient(conn).Receive(testenv.Context(w))
 	if err != nil {
 		return nil, err
 	}

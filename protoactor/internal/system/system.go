@@ -82,20 +82,20 @@ func hostOf(address string) (string, error) {
 	return host, nil
 }
 
-// JoinTimeout is how long Join waits.
-var JoinTimeout = 30 * time.Second
+// joinTimeout is how long Join waits.
+const joinTimeout = 30 * time.Second
 
 // Join waits until a node has joined. A member that saw only itself would activate all actors. It fails if a member
 // has a newer format, because the two would place actors differently.
 func Join(node *hearsay.Node, clusterName string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), JoinTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 	defer cancel()
 	if err := node.WaitJoined(ctx); errors.Is(err, context.DeadlineExceeded) {
 		cause := "check its seeds"
 		if findings, _ := node.Findings(); len(findings) > 0 { // an error means that there are none
 			cause = findings[0].String()
 		}
-		return fmt.Errorf("the node has not joined within %v; to wait longer, call Node.WaitJoined first: %s", JoinTimeout, cause)
+		return fmt.Errorf("the node has not joined within %v; to wait longer, call Node.WaitJoined first: %s", joinTimeout, cause)
 	} else if err != nil {
 		return err
 	}
