@@ -2,6 +2,7 @@ package nettest
 
 import (
 	"testing"
+	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -46,46 +47,47 @@ func requests(nodes []*testNode) map[string]*hearsayv1.Envelope {
 // In plaintext an attacker can send requests with the source address of a victim. The victim
 // must not receive more bytes than the attacker sends, after one request and after several.
 func TestAnswersAreNotLargerThanRequests(t *testing.T) {
-	t.Parallel()
-	var nodes []*testNode
-	for _, id := range []string{"n1", "n2", "n3", "a node whose ID is much longer than the others"} {
-		nodes = append(nodes, startUDPNode(t, id, nil, nil, nodes...))
-	}
-	nodesAgree(t, nodes...)
-	type attempt struct {
-		name    string
-		request *hearsayv1.Envelope
-		source  transport.Transport
-	}
-	var all []attempt
-	for name, request := range requests(nodes) {
-		for _, sender := range []string{"unknown", "n2"} {
-			for _, count := range []int{1, 10} {
-				request := request.Clone()
-				request.Sender, request.Generation = wire.Key(sender), 1
-				source, err := udp.Config{Listen: loopback, Insecure: true}.Open(transport.LocalNode{NodeID: "unknown", Cluster: clusterName})
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer source.Close()
-				for range count {
-					if err := source.Send(transport.Outbound{Target: nodes[0].LocalAddr(), Envelope: request}); err != nil {
+	inMemory(t, func(t *lab) {
+		var nodes []*testNode
+		for _, id := range []string{"n1", "n2", "n3", "a node whose ID is much longer than the others"} {
+			nodes = append(nodes, startUDPNode(t, id, nil, nil, nodes...))
+		}
+		nodesAgree(t, nodes...)
+		type attempt struct {
+			name    string
+			request *hearsayv1.Envelope
+			source  transport.Transport
+		}
+		var all []attempt
+		for name, request := range requests(nodes) {
+			for _, sender := range []string{"unknown", "n2"} {
+				for _, count := range []int{1, 10} {
+					request := request.Clone()
+					request.Sender, request.Generation = wire.Key(sender), 1
+					source, err := udp.Config{Conn: listen(t), Insecure: true}.Open(transport.LocalNode{NodeID: "unknown", Cluster: clusterName})
+					if err != nil {
 						t.Fatal(err)
 					}
+					defer source.Close()
+					for range count {
+						if err := source.Send(transport.Outbound{Target: nodes[0].LocalAddr(), Envelope: request}); err != nil {
+							t.Fatal(err)
+						}
+					}
+					all = append(all, attempt{name + " as " + sender, request, source})
 				}
-				all = append(all, attempt{name + " as " + sender, request, source})
 			}
 		}
-	}
-	waitPeriods(3) // in this time the requests of the node itself get no answer
-	for _, a := range all {
-		stats := a.source.Info().Stats
-		if a.request.Probe != 0 && stats.Received == 0 {
-			t.Errorf("%s: no answer: the test proves nothing", a.name)
+		time.Sleep(detectionTime) // in this time the requests of the node itself get no answer
+		for _, a := range all {
+			stats := a.source.Info().Stats
+			if a.request.Probe != 0 && stats.Received == 0 {
+				t.Errorf("%s: no answer: the test proves nothing", a.name)
+			}
+			if stats.ReceivedBytes > stats.SentBytes {
+				t.Errorf("%s: the answer has %d bytes in %d datagrams, the request %d bytes in %d",
+					a.name, stats.ReceivedBytes, stats.Received, stats.SentBytes, stats.Sent)
+			}
 		}
-		if stats.ReceivedBytes > stats.SentBytes {
-			t.Errorf("%s: the answer has %d bytes in %d datagrams, the request %d bytes in %d",
-				a.name, stats.ReceivedBytes, stats.Received, stats.SentBytes, stats.Sent)
-		}
-	}
+	})
 }

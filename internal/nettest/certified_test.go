@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"testing"
 	"time"
 
 	quicgo "github.com/quic-go/quic-go"
@@ -21,7 +20,7 @@ import (
 // quicCluster is a cluster over QUIC with its certificate authority. Each node is behind a
 // middlebox.
 type quicCluster struct {
-	t     *testing.T
+	t     *lab
 	dir   string
 	ca    *devca.Authority
 	nodes []*testNode
@@ -29,7 +28,7 @@ type quicCluster struct {
 	configure func(*quic.Config)
 }
 
-func newQUICCluster(t *testing.T, count int, configure func(*quic.Config)) *quicCluster {
+func newQUICCluster(t *lab, count int, configure func(*quic.Config)) *quicCluster {
 	t.Helper()
 	s := &quicCluster{t: t, dir: t.TempDir(), ca: newAuthority(t, clusterName), configure: configure}
 	s.trust(s.ca)
@@ -40,7 +39,7 @@ func newQUICCluster(t *testing.T, count int, configure func(*quic.Config)) *quic
 	return s
 }
 
-func newAuthority(t *testing.T, cluster string) *devca.Authority {
+func newAuthority(t *lab, cluster string) *devca.Authority {
 	t.Helper()
 	ca, err := devca.New(cluster, devca.Options{})
 	if err != nil {
@@ -49,7 +48,7 @@ func newAuthority(t *testing.T, cluster string) *devca.Authority {
 	return ca
 }
 
-func issue(t *testing.T, ca *devca.Authority, id string, options devca.Options) devca.Pair {
+func issue(t *lab, ca *devca.Authority, id string, options devca.Options) devca.Pair {
 	t.Helper()
 	pair, err := ca.Issue(id, options)
 	if err != nil {
@@ -84,7 +83,7 @@ func (s *quicCluster) config(id string) quic.Config {
 		s.t.Fatal(err)
 	}
 	config := quic.Config{
-		Listen: loopback, CertFile: pair.CertFile(s.dir), KeyFile: pair.KeyFile(s.dir), CAFile: s.caFile(),
+		Conn: listen(s.t), CertFile: pair.CertFile(s.dir), KeyFile: pair.KeyFile(s.dir), CAFile: s.caFile(),
 		ReloadInterval: time.Second,
 	}
 	if s.configure != nil {
@@ -112,11 +111,11 @@ func (s *quicCluster) tlsConfig(pairs ...devca.Pair) *tls.Config {
 // quicClient opens connections from one socket. It does not follow the protocol of the
 // transport.
 type quicClient struct {
-	t         *testing.T
+	t         *lab
 	transport *quicgo.Transport
 }
 
-func newQUICClient(t *testing.T) *quicClient {
+func newQUICClient(t *lab) *quicClient {
 	t.Helper()
 	d := &quicClient{t, &quicgo.Transport{Conn: listen(t)}}
 	t.Cleanup(func() { _ = d.transport.Close() })

@@ -45,67 +45,67 @@ func falseClaims(about *testNode) map[string]hearsayv1.Envelope {
 // A program with a valid key or certificate, but without a record of its own, makes false statements
 // about all members. Each member corrects them.
 func TestFalseClaimsHaveNoLastingEffect(t *testing.T) {
-	t.Parallel()
-	for name, start := range map[string]func(t *testing.T) ([]*testNode, transport.Opener){
-		"udp": func(t *testing.T) ([]*testNode, transport.Opener) {
+	for name, start := range map[string]func(t *lab) ([]*testNode, transport.Opener){
+		"udp": func(t *lab) ([]*testNode, transport.Opener) {
 			nodes := startCluster(t, 3)
-			return nodes, udp.Config{Listen: loopback, Keys: nodes[0].keys}
+			return nodes, udp.Config{Conn: listen(t), Keys: nodes[0].keys}
 		},
-		"quic": func(t *testing.T) ([]*testNode, transport.Opener) {
+		"quic": func(t *lab) ([]*testNode, transport.Opener) {
 			s := newQUICCluster(t, 3, nil)
 			return s.nodes, s.config("hostile")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			nodes, opener := start(t)
-			for _, b := range nodes {
-				if err := b.SetHealth(hearsay.HealthHealthy); err != nil {
+			inMemory(t, func(t *lab) {
+				nodes, opener := start(t)
+				for _, b := range nodes {
+					if err := b.SetHealth(hearsay.HealthHealthy); err != nil {
+						t.Fatal(err)
+					}
+				}
+				hostile, err := opener.Open(transport.LocalNode{NodeID: "hostile", Cluster: clusterName})
+				if err != nil {
 					t.Fatal(err)
 				}
-			}
-			hostile, err := opener.Open(transport.LocalNode{NodeID: "hostile", Cluster: clusterName})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer hostile.Close()
-			for _, claim := range []string{"a greater generation", "a successor", "a removal", "deleted state"} {
-				nodesAreHealthy(t, nodes...)
-				handled := make([]uint64, len(nodes))
-				for i, b := range nodes {
-					handled[i] = b.Stats().Membership.EnvelopesHandled
-				}
-				for i := range 10 {
-					for _, about := range nodes {
-						env := falseClaims(about)[claim]
-						env.Sender, env.Generation, env.Flags = wire.Key("hostile"), 1, uint32(hearsayv1.EnvelopeFlagNoRecord)
-						for _, to := range nodes {
-							if err := hostile.Send(transport.Outbound{Target: to.LocalAddr(), Envelope: &env}); err != nil {
-								t.Fatalf("%s, attempt %d: %v", claim, i, err)
+				defer hostile.Close()
+				for _, claim := range []string{"a greater generation", "a successor", "a removal", "deleted state"} {
+					nodesAreHealthy(t, nodes...)
+					handled := make([]uint64, len(nodes))
+					for i, b := range nodes {
+						handled[i] = b.Stats().Membership.EnvelopesHandled
+					}
+					for i := range 10 {
+						for _, about := range nodes {
+							env := falseClaims(about)[claim]
+							env.Sender, env.Generation, env.Flags = wire.Key("hostile"), 1, uint32(hearsayv1.EnvelopeFlagNoRecord)
+							for _, to := range nodes {
+								if err := hostile.Send(transport.Outbound{Target: to.LocalAddr(), Envelope: &env}); err != nil {
+									t.Fatalf("%s, attempt %d: %v", claim, i, err)
+								}
 							}
 						}
 					}
+					for i, b := range nodes {
+						await(t, claim+" arrives", func() bool { return b.Stats().Membership.EnvelopesHandled >= handled[i]+20 })
+					}
+					waitPeriods(2) // the views show the claims, or not
 				}
-				for i, b := range nodes {
-					await(t, claim+" arrives", func() bool { return b.Stats().Membership.EnvelopesHandled >= handled[i]+20 })
+				nodesAreHealthy(t, nodes...)
+				for _, b := range nodes {
+					if err := b.Err(); err != nil {
+						t.Errorf("%s has ended: %v", b.ID(), err)
+					}
+					if stats := b.Stats().Membership; stats.Generations == 0 || stats.StateReplaced == 0 {
+						t.Errorf("%s has corrected its generation %d times, and its state %d times", b.ID(), stats.Generations, stats.StateReplaced)
+					}
 				}
-				waitPeriods(2) // the views show the claims, or not
-			}
-			nodesAreHealthy(t, nodes...)
-			for _, b := range nodes {
-				if err := b.Err(); err != nil {
-					t.Errorf("%s has ended: %v", b.ID(), err)
-				}
-				if stats := b.Stats().Membership; stats.Generations == 0 || stats.StateReplaced == 0 {
-					t.Errorf("%s has corrected its generation %d times, and its state %d times", b.ID(), stats.Generations, stats.StateReplaced)
-				}
-			}
+			})
 		})
 	}
 }
 
 // nodesAreHealthy waits until each node shows exactly these nodes, all up and healthy.
-func nodesAreHealthy(t *testing.T, nodes ...*testNode) {
+func nodesAreHealthy(t *lab, nodes ...*testNode) {
 	t.Helper()
 	await(t, "all nodes show all others up and healthy", func() bool {
 		for _, b := range nodes {

@@ -2,10 +2,10 @@ package nettest
 
 import (
 	"bytes"
-	"net"
 	"net/netip"
 	"sync"
-	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/memnet"
 )
 
 // tamper replaces a datagram that passes a middlebox by any number of datagrams.
@@ -15,12 +15,12 @@ type tamper func(datagram []byte) [][]byte
 // The other nodes send to the address of the box. To the node, each of them has another port
 // of the box. The box records all datagrams to the node.
 type middlebox struct {
-	t       *testing.T
-	outside *net.UDPConn
+	t       *lab
+	outside *memnet.PacketConn
 
 	mu       sync.Mutex
 	node     netip.AddrPort
-	inside   map[netip.AddrPort]*net.UDPConn // by the address of the other node
+	inside   map[netip.AddrPort]*memnet.PacketConn // by the address of the other node
 	record   [][]byte
 	tamper   tamper
 	isClosed bool
@@ -30,31 +30,16 @@ type middlebox struct {
 // maxRecorded is the largest number of datagrams that a middlebox records.
 const maxRecorded = 5000
 
-func newMiddlebox(t *testing.T) *middlebox {
+func newMiddlebox(t *lab) *middlebox {
 	t.Helper()
-	b := &middlebox{t: t, outside: listen(t), inside: make(map[netip.AddrPort]*net.UDPConn)}
+	b := &middlebox{t: t, outside: listen(t), inside: make(map[netip.AddrPort]*memnet.PacketConn)}
 	b.readers.Go(b.forwardToNode)
 	t.Cleanup(b.close)
 	return b
 }
 
-// listen opens a socket on the loopback address.
-func listen(t *testing.T) *net.UDPConn {
-	t.Helper()
-	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(loopback))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return conn
-}
-
-func addressOf(conn *net.UDPConn) netip.AddrPort {
-	return conn.LocalAddr().(*net.UDPAddr).AddrPort()
-}
-
 // address returns the address at which other nodes reach the node.
-func (b *middlebox) address() netip.AddrPort { return addressOf(b.outside) }
+func (b *middlebox) address() netip.AddrPort { return b.outside.AddrPort() }
 
 // setNode sets the node behind the box.
 func (b *middlebox) setNode(node netip.AddrPort) {
@@ -98,7 +83,7 @@ func (b *middlebox) forwardToNode() {
 
 // pass records a datagram. It returns the socket that represents its source, the address of
 // the node, and the datagrams to forward.
-func (b *middlebox) pass(source netip.AddrPort, datagram []byte) (*net.UDPConn, netip.AddrPort, [][]byte) {
+func (b *middlebox) pass(source netip.AddrPort, datagram []byte) (*memnet.PacketConn, netip.AddrPort, [][]byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.isClosed || !b.node.IsValid() {
@@ -110,7 +95,7 @@ func (b *middlebox) pass(source netip.AddrPort, datagram []byte) (*net.UDPConn, 
 	inside, known := b.inside[source]
 	if !known {
 		var err error
-		if inside, err = net.ListenUDP("udp4", net.UDPAddrFromAddrPort(loopback)); err != nil {
+		if inside, err = b.t.network.ListenPacket(loopback); err != nil {
 			return nil, b.node, nil
 		}
 		b.inside[source] = inside
@@ -123,7 +108,7 @@ func (b *middlebox) pass(source netip.AddrPort, datagram []byte) (*net.UDPConn, 
 }
 
 // forwardFromNode forwards the node's datagrams to one of the other nodes.
-func (b *middlebox) forwardFromNode(inside *net.UDPConn, to netip.AddrPort) {
+func (b *middlebox) forwardFromNode(inside *memnet.PacketConn, to netip.AddrPort) {
 	buffer := make([]byte, 2048)
 	for {
 		n, _, err := inside.ReadFromUDPAddrPort(buffer)

@@ -2,11 +2,12 @@ package nettest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -18,32 +19,33 @@ var loopback = netip.MustParseAddrPort("127.0.0.1:0")
 
 const clusterName = "nettest"
 
-// testNode is a node in this process. It records the members that it has reported as dead.
+// testNode is a node in this process. It records the members that it has reported as
+// suspect or dead.
 type testNode struct {
 	*hearsay.Node
 	box  *middlebox // nil if the node has no middlebox
 	keys *udp.Keyring
 
-	watching sync.WaitGroup
-	mu       sync.Mutex
-	dead     []string
+	watching  sync.WaitGroup
+	mu        sync.Mutex
+	suspected []string // such as "n1 dead"
 }
 
 // startUDPNode starts a node over UDP. If keys is nil, it uses plaintext.
-func startUDPNode(t *testing.T, id string, keys *udp.Keyring, box *middlebox, seeds ...*testNode) *testNode {
+func startUDPNode(t *lab, id string, keys *udp.Keyring, box *middlebox, seeds ...*testNode) *testNode {
 	t.Helper()
-	b := startNode(t, id, udp.Config{Listen: loopback, Keys: keys, Insecure: keys == nil}, box, seeds...)
+	b := startNode(t, id, udp.Config{Conn: listen(t), Keys: keys, Insecure: keys == nil}, box, seeds...)
 	b.keys = keys
 	return b
 }
 
 // startNode starts a node and waits until it has joined. If box is not nil, the other nodes
 // reach it only through box.
-func startNode(t *testing.T, id string, opener transport.Opener, box *middlebox, seeds ...*testNode) *testNode {
+func startNode(t *lab, id string, opener transport.Opener, box *middlebox, seeds ...*testNode) *testNode {
 	t.Helper()
 	config := hearsay.Config{
-		NodeID: id, Cluster: clusterName, ProbeInterval: 500 * time.Millisecond, PauseTolerance: 3 * time.Second,
-		Transport: opener,
+		NodeID: id, Cluster: clusterName, ProbeInterval: probeInterval, PauseTolerance: pauseTolerance,
+		Transport: opener, Seed: [2]uint64{t.random.Uint64(), t.random.Uint64()},
 	}
 	if box != nil {
 		config.Advertise = box.address()
@@ -75,9 +77,6 @@ func startNode(t *testing.T, id string, opener transport.Opener, box *middlebox,
 	return b
 }
 
-// timeout is the maximum time of every wait.
-const timeout = 40 * time.Second
-
 // publicAddress returns the address at which other nodes reach b.
 func (b *testNode) publicAddress() netip.AddrPort {
 	if b.box != nil {
@@ -86,43 +85,69 @@ func (b *testNode) publicAddress() netip.AddrPort {
 	return b.LocalAddr()
 }
 
-// leave ends the node. On a busy machine, no member may confirm the leave in time.
-func (b *testNode) leave(t *testing.T) {
+// leave ends the node. A member must confirm the leave.
+func (b *testNode) leave(t *lab) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	if err := b.Leave(ctx); err != nil && !errors.Is(err, hearsay.ErrLeaveUnconfirmed) {
+	if err := b.Leave(ctx); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// watch records deaths until the node ends.
+// watch records status changes until the node ends.
 func (b *testNode) watch() {
 	for event := range b.Events(context.Background(), 1024) {
-		if e, ok := event.(hearsay.MemberStatusChanged); ok && e.Member.Status == hearsay.StatusDead {
+		if e, ok := event.(hearsay.MemberStatusChanged); ok && (e.Member.Status == hearsay.StatusSuspect || e.Member.Status == hearsay.StatusDead) {
 			b.mu.Lock()
-			b.dead = append(b.dead, e.Member.ID)
+			b.suspected = append(b.suspected, fmt.Sprintf("%s %v", e.Member.ID, e.Member.Status))
 			b.mu.Unlock()
 		}
 	}
 }
 
-// wantNoDeath fails the test if a node has reported a member as dead. On a busy machine, members can
-// become suspect.
-func wantNoDeath(t *testing.T, nodes ...*testNode) {
+// suspicions returns the members that b has reported as suspect or dead.
+func (b *testNode) suspicions() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.suspected)
+}
+
+// wantNoSuspicion waits until the nodes would have detected a failure. It fails the test if their
+// views differ then, or if a node has ever reported a member as suspect or dead.
+func wantNoSuspicion(t *lab, nodes ...*testNode) {
 	t.Helper()
+	time.Sleep(detectionTime)
+	synctest.Wait()
 	for _, b := range nodes {
-		b.mu.Lock()
-		if len(b.dead) > 0 {
-			t.Errorf("%s has reported the death of %v", b.ID(), b.dead)
+		if reported := b.suspicions(); len(reported) > 0 {
+			t.Errorf("%s has reported %v", b.ID(), reported)
 		}
-		b.mu.Unlock()
+		if !hasView(b, nodes) {
+			t.Errorf("the view of %s differs from the others: %v", b.ID(), members(b.View()))
+		}
 	}
+}
+
+// wantNoSuspicion can fail only if it waits as long as this takes.
+func TestSilentMemberIsSuspectedWithinDetectionTime(t *testing.T) {
+	inMemory(t, func(t *lab) {
+		nodes := startCluster(t, maxMembers)
+		if err := nodes[0].Close(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(detectionTime)
+		for _, b := range nodes[1:] {
+			if len(b.suspicions()) == 0 {
+				t.Errorf("%s has reported nothing within %v", b.ID(), detectionTime)
+			}
+		}
+	})
 }
 
 // startCluster starts sealed nodes, each behind a middlebox, and waits until their views
 // agree.
-func startCluster(t *testing.T, count int) []*testNode {
+func startCluster(t *lab, count int) []*testNode {
 	t.Helper()
 	key := udp.NewKey()
 	var nodes []*testNode
@@ -139,7 +164,7 @@ func startCluster(t *testing.T, count int) []*testNode {
 
 // nodesAgree waits until the view of each node contains exactly these nodes, all with the
 // status up and the right generation.
-func nodesAgree(t *testing.T, nodes ...*testNode) {
+func nodesAgree(t *lab, nodes ...*testNode) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
@@ -182,22 +207,3 @@ func members(view *hearsay.View) (all []string) {
 func (b *testNode) dropped(cause transport.DropCause) uint64 {
 	return b.Stats().Transport.Dropped[cause]
 }
-
-// await waits until condition reports true. It is for conditions that no event reports.
-func await(t *testing.T, description string, condition func() bool) {
-	t.Helper()
-	ticker := time.NewTicker(10 * time.Millisecond)
-	defer ticker.Stop()
-	deadline := time.After(timeout)
-	for !condition() {
-		select {
-		case <-ticker.C:
-		case <-deadline:
-			t.Fatalf("not within %v: %s", timeout, description)
-		}
-	}
-}
-
-// waitPeriods waits for a number of probe intervals, so that earlier datagrams have their
-// effect.
-func waitPeriods(count int) { <-time.After(time.Duration(count) * 500 * time.Millisecond) }
