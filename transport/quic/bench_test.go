@@ -56,7 +56,7 @@ func percentiles(b *testing.B, took []time.Duration) {
 // pinger returns a function that sends 200 bytes over this package and waits for
 // the answer.
 func pinger(b *testing.B) (ping func()) {
-	ca := newAuthority(b, "prod")
+	ca := onKernel(b)
 	x, y := ca.open("x", nil), ca.open("y", nil)
 	exchange(b, x, y, 1)
 	exchange(b, y, x, 2)
@@ -162,7 +162,7 @@ func rawPair(b *testing.B) (dialled, accepted *quicgo.Conn) {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = engine.Close() })
-	dialled, err = rawDial(b, listener.Addr().(*net.UDPAddr).AddrPort(), config)
+	dialled, err = rawDial(b, listenUDP(b), listener.Addr().(*net.UDPAddr).AddrPort(), config)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -177,7 +177,7 @@ func rawPair(b *testing.B) (dialled, accepted *quicgo.Conn) {
 // second.
 func BenchmarkFlood(b *testing.B) {
 	b.Run("hearsay", func(b *testing.B) {
-		ca := newAuthority(b, "prod")
+		ca := onKernel(b)
 		x, y := ca.open("x", func(c *quic.Config) { c.QueueEnvelopes, c.QueueBytes = 1024, 4<<20 }), ca.open("y", nil)
 		exchange(b, x, y, 1)
 		out := transport.Outbound{Target: y.addr(), Envelope: x.filled(1100)}
@@ -248,16 +248,16 @@ func BenchmarkSend(b *testing.B) {
 		percentiles(b, took)
 	}
 	b.Run("connected", func(b *testing.B) {
-		ca := newAuthority(b, "prod")
+		ca := onKernel(b)
 		x, y := ca.open("x", nil), ca.open("y", nil)
 		exchange(b, x, y, 1)
 		// Gossip also sends one envelope at a time.
 		send(b, x, transport.Outbound{Target: y.addr(), Envelope: x.filled(200)}, func() { y.pollOne() })
 	})
 	b.Run("never answers", func(b *testing.B) {
-		ca := newAuthority(b, "prod")
+		ca := onKernel(b)
 		x := ca.open("x", nil)
-		send(b, x, transport.Outbound{Target: silentAddress(b), Envelope: x.filled(200)}, func() {})
+		send(b, x, transport.Outbound{Target: listenUDP(b).LocalAddr().(*net.UDPAddr).AddrPort(), Envelope: x.filled(200)}, func() {})
 	})
 }
 
@@ -265,7 +265,7 @@ func BenchmarkSend(b *testing.B) {
 func BenchmarkHandshake(b *testing.B) {
 	for _, postQuantum := range []bool{false, true} {
 		b.Run(fmt.Sprintf("postQuantum=%v", postQuantum), func(b *testing.B) {
-			ca := newAuthority(b, "prod")
+			ca := onKernel(b)
 			change := func(c *quic.Config) { c.PostQuantum, c.HandshakeRate = postQuantum, 100_000 }
 			x, y := ca.open("x", change), ca.open("y", change)
 			target, e := y.addr(), x.envelope(1)
@@ -287,7 +287,7 @@ var peers = flag.Int("peers", 50, "how many peers the node of BenchmarkIdleConne
 func BenchmarkIdleConnection(b *testing.B) {
 	const quiet = 2 * time.Second
 	for b.Loop() {
-		ca := newAuthority(b, "prod")
+		ca := onKernel(b)
 		nodes := make([]*node, *peers+1)
 		for i := range nodes {
 			nodes[i] = ca.open(fmt.Sprintf("n%04d", i), func(c *quic.Config) { c.HandshakeRate = 100_000 })

@@ -6,26 +6,24 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 )
 
-// closedPort returns an address with a closed port, and the notice that Send to it
-// causes.
-func closedPort(tb testing.TB, listen netip.Addr) (netip.AddrPort, transport.Notice) {
-	return unusedPort(tb, listen), transport.NoticeUnreachable
-}
-
 // The ICMP error arrives long before the dial timeout, and must not affect other
 // connections.
 func TestClosedPortCausesUnreachableNotice(t *testing.T) {
+	testenv.Kernel(t)
 	for name, listen := range map[string]netip.Addr{"IPv4": loopback, "IPv6": loopback6, "dual stack": netip.IPv6Unspecified()} {
 		t.Run(name, func(t *testing.T) {
-			ca := newAuthority(t, "prod")
+			if listen.Is6() {
+				needIPv6(t)
+			}
+			l := onKernel(t)
 			open := func(id string) *node {
-				return ca.open(id, func(c *quic.Config) {
+				return l.open(id, func(c *quic.Config) {
 					c.Listen = netip.AddrPortFrom(listen, 0)
-					c.DialTimeout, c.QueueExpiry = testTimeout, testTimeout
 					c.BackoffMin, c.BackoffMax = time.Millisecond, time.Millisecond
 				})
 			}
@@ -34,7 +32,7 @@ func TestClosedPortCausesUnreachableNotice(t *testing.T) {
 			if listen.IsUnspecified() {
 				at = netip.AddrPortFrom(loopback, at.Port())
 			}
-			target, want := closedPort(t, at.Addr())
+			target, want := closedPort(t, at.Addr()), transport.NoticeUnreachable
 			for i := range uint32(50) {
 				err := a.Send(transport.Outbound{Target: target, Envelope: a.envelope(i)})
 				if err != nil && !errors.Is(err, transport.ErrBackoff) {
@@ -57,8 +55,9 @@ func TestClosedPortCausesUnreachableNotice(t *testing.T) {
 
 // The ICMP error does not close the connection, because an attacker can forge it.
 func TestCrashedPeerCausesUnreachableNotice(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a, b := ca.open("a", nil), ca.open("b", nil)
+	testenv.Kernel(t)
+	l := onKernel(t)
+	a, b := l.open("a", nil), l.open("b", nil)
 	exchange(t, a, b, 1)
 	at := b.addr()
 	if err := quic.Crash(b.Transport); err != nil {
@@ -75,16 +74,11 @@ func TestCrashedPeerCausesUnreachableNotice(t *testing.T) {
 
 // Each datagram to a closed port makes a later read fail. No packet arrives between the errors.
 func TestManyClosedPortsDoNotEndReading(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a, b := ca.open("a", nil), ca.open("b", nil)
-	targets := make(map[netip.AddrPort]bool)
-	for len(targets) < 50 {
-		target, _ := closedPort(t, loopback)
-		if targets[target] {
-			continue // the system has chosen a port again
-		}
-		targets[target] = true
-		a.send(target, "", a.envelope(uint32(len(targets))))
+	testenv.Kernel(t)
+	l := onKernel(t)
+	a, b := l.open("a", nil), l.open("b", nil)
+	for i := range uint32(50) {
+		a.send(closedPort(t, loopback), "", a.envelope(i))
 		if r := a.nextNotice(); r.Notice != transport.NoticeUnreachable {
 			t.Fatalf("notice %v about %v, want unreachable", r.Notice, r.Source)
 		}

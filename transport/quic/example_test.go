@@ -41,6 +41,8 @@ func Example() {
 			CertFile: node.CertFile(dir),
 			KeyFile:  node.KeyFile(dir),
 			CAFile:   ca.Pair.CertFile(dir),
+			// This program sends only once, so its envelope must outlast a slow handshake.
+			DialTimeout: quic.MaxDialTimeout, QueueExpiry: quic.MaxQueueExpiry,
 		}.Open(transport.LocalNode{NodeID: id, Cluster: "prod"})
 		if err != nil {
 			log.Fatal(err)

@@ -98,3 +98,13 @@ func StopTimers(t transport.Transport) {
 		c.closeTimer.Stop()
 	}
 }
+
+// ResetSilence makes all connections count as if their peers had just answered.
+func ResetSilence(t transport.Transport) {
+	m := t.(*mesh)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for c := range m.connections {
+		c.silence = silence{}
+	}
+}

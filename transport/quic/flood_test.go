@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"net/netip"
 	"sync"
 	"testing"
 
@@ -22,7 +23,7 @@ func longHandshakes(c *quic.Config) { c.DialTimeout = quic.MaxDialTimeout }
 
 // stallHandshakes starts handshakes with n from several addresses and never completes
 // them, until all places are taken and n refuses one. The attacker has no certificate.
-func stallHandshakes(t *testing.T, ca *authority, n *node, addresses int) {
+func stallHandshakes(t *testing.T, l *lab, n *node, addresses int) {
 	t.Helper()
 	quic.LimitHandshakes(n.Transport, places)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -44,7 +45,7 @@ func stallHandshakes(t *testing.T, ca *authority, n *node, addresses int) {
 		case <-over:
 		}
 	}
-	config := rawTLSConfig(ca.ca, devca.Pair{Certificate: ca.ca.Pair.Certificate}, "prod")
+	config := rawTLSConfig(l.ca, devca.Pair{Certificate: l.ca.Pair.Certificate}, "prod")
 	config.Certificates = nil
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		report(true)
@@ -52,10 +53,7 @@ func stallHandshakes(t *testing.T, ca *authority, n *node, addresses int) {
 		return nil, errors.New("never meant to")
 	}
 	for i := range addresses {
-		conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, byte(1+i/250), byte(1+i%250))})
-		if err != nil {
-			t.Skipf("the system has only one loopback address: %v", err)
-		}
+		conn := l.socketAt(netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 1, byte(1 + i)}), 0))
 		engines = append(engines, &quicgo.Transport{Conn: conn})
 	}
 	quicConfig := rawQUICConfig()
@@ -74,24 +72,26 @@ func stallHandshakes(t *testing.T, ca *authority, n *node, addresses int) {
 }
 
 func TestHalfOpenHandshakesDoNotDelayJoiningNode(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	b := ca.open("b", longHandshakes)
-	stallHandshakes(t, ca, b, places*3/4)
-	sendUntilReceived(t, ca.open("a", nil), b)
+	inMemory(t, func(t *testing.T, l *lab) {
+		b := l.open("b", longHandshakes)
+		stallHandshakes(t, l, b, places*3/4)
+		sendUntilReceived(t, l.open("a", nil), b)
+	})
 }
 
 // An attacker with more addresses than places can keep new nodes out, but not a member.
 func TestMembersHaveReservedPlaces(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	b := ca.open("b", longHandshakes)
-	a := ca.open("a", nil)
-	exchange(t, a, b, 1)
-	at := a.addr()
-	if err := a.Close(); err != nil {
-		t.Fatal(err)
-	}
-	waitForConnections(t, b, 0)
-	b.Forget(at)
-	stallHandshakes(t, ca, b, places+8)
-	sendUntilReceived(t, ca.open("a", func(c *quic.Config) { c.Listen = at }), b)
+	inMemory(t, func(t *testing.T, l *lab) {
+		b := l.open("b", longHandshakes)
+		a := l.open("a", nil)
+		exchange(t, a, b, 1)
+		at := a.addr()
+		if err := a.Close(); err != nil {
+			t.Fatal(err)
+		}
+		waitForConnections(t, b, 0)
+		b.Forget(at)
+		stallHandshakes(t, l, b, places+8)
+		sendUntilReceived(t, l.open("a", func(c *quic.Config) { c.Listen = at }), b)
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 )
 
@@ -20,12 +21,12 @@ type host struct {
 	id    int // of the thread
 }
 
-// newHost returns a host with a loopback interface. It skips the test if the process may not
+// newHost returns a host with a loopback interface. It ends the test if the process may not
 // create one.
 func newHost(t *testing.T) *host {
 	t.Helper()
 	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skip("the command ip is not installed (package iproute2)")
+		testenv.Unavailable(t, "the command ip is not installed (package iproute2)")
 	}
 	h := &host{t: t, calls: make(chan func())}
 	created := make(chan error)
@@ -41,7 +42,7 @@ func newHost(t *testing.T) *host {
 		}
 	}()
 	if err := <-created; err != nil {
-		t.Skipf("cannot create a network namespace: %v", err)
+		testenv.Unavailable(t, "cannot create a network namespace: %v", err)
 	}
 	t.Cleanup(func() { close(h.calls) })
 	h.ip("link set lo up")
@@ -92,18 +93,31 @@ func (h *host) connect(name string, address string, other *host, otherName, othe
 	other.ip("link set %s up", otherName)
 }
 
-// open opens a node on the host, with the default timeouts. It listens on all IPv4 addresses.
-func (h *host) open(ca *authority, id string, change func(*quic.Config)) *node {
+// open opens a node on the host. It listens on all IPv4 addresses.
+func (h *host) open(l *lab, id string, change func(*quic.Config)) *node {
 	h.t.Helper()
 	var n *node
 	h.do(func() {
-		n = ca.open(id, func(c *quic.Config) {
+		n = l.open(id, func(c *quic.Config) {
 			c.Listen = netip.AddrPortFrom(netip.IPv4Unspecified(), 7946)
-			c.DialTimeout, c.QueueExpiry = 0, 0
 			if change != nil {
 				change(c)
 			}
 		})
 	})
+	return n
+}
+
+// openWithDefaults opens a node that gives up dials and silent connections after the usual times.
+// It suits a test that sends until an envelope arrives.
+func (h *host) openWithDefaults(l *lab, id string, change func(*quic.Config)) *node {
+	h.t.Helper()
+	n := h.open(l, id, func(c *quic.Config) {
+		c.DialTimeout, c.QueueExpiry, c.StreamTimeout = 0, 0, 0
+		if change != nil {
+			change(c)
+		}
+	})
+	n.isPatient = false
 	return n
 }

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/secretfile"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
@@ -135,9 +136,10 @@ func odd(t *testing.T, ca *authority, id string, change func(*x509.Certificate))
 }
 
 func TestOpenReportsUnusableAddresses(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a := ca.open("a", nil)
-	config := ca.config("b")
+	testenv.Kernel(t)
+	l := onKernel(t)
+	a := l.open("a", nil)
+	config := l.config("b")
 	local := transport.LocalNode{NodeID: "b", Cluster: "prod"}
 	for address, want := range map[netip.AddrPort]error{
 		a.addr():                               syscall.EADDRINUSE,
@@ -169,17 +171,19 @@ func TestOpenReportsAllProblems(t *testing.T) {
 
 func TestKeyFileThatOthersCanReadIsReported(t *testing.T) {
 	if !secretfile.HasModes {
-		t.Skip("files have no modes")
+		testenv.NotApplicable(t, "files have no modes")
 	}
-	config := newAuthority(t, "prod").config("a")
-	for mode, want := range map[os.FileMode]bool{0o600: false, 0o640: false, 0o604: true, 0o660: true} {
-		if err := os.Chmod(config.KeyFile, mode); err != nil {
-			t.Fatal(err)
+	inMemory(t, func(t *testing.T, l *lab) {
+		config := l.config("a")
+		for mode, want := range map[os.FileMode]bool{0o600: false, 0o640: false, 0o604: true, 0o660: true} {
+			if err := os.Chmod(config.KeyFile, mode); err != nil {
+				t.Fatal(err)
+			}
+			var log bytes.Buffer
+			l.openWith(config, transport.LocalNode{NodeID: "a", Cluster: "prod", Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			if got := strings.Contains(log.String(), "run chmod 600 on it"); got != want {
+				t.Errorf("mode %v: warning %v, want %v: %s", mode, got, want, &log)
+			}
 		}
-		var log bytes.Buffer
-		openNode(t, config, transport.LocalNode{NodeID: "a", Cluster: "prod", Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		if got := strings.Contains(log.String(), "run chmod 600 on it"); got != want {
-			t.Errorf("mode %v: warning %v, want %v: %s", mode, got, want, &log)
-		}
-	}
+	})
 }

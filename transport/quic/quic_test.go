@@ -4,19 +4,16 @@ import (
 	"errors"
 	"net/netip"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
-
-// testTimeout bounds each wait. The awaited events usually take milliseconds.
-const testTimeout = 20 * time.Second
 
 var (
 	loopback  = netip.MustParseAddr("127.0.0.1")
@@ -73,7 +70,6 @@ func (a *authority) issue(id string, options devca.Options) devca.Pair {
 }
 
 // config returns the configuration of a node. It reuses an existing certificate.
-// The timeouts are long, because the machine may be slow.
 func (a *authority) config(id string) quic.Config {
 	pair, issued := a.issued[id]
 	if !issued {
@@ -84,20 +80,7 @@ func (a *authority) config(id string) quic.Config {
 		CertFile: pair.CertFile(a.dir),
 		KeyFile:  pair.KeyFile(a.dir),
 		CAFile:   filepath.Join(a.dir, "ca.pem"),
-
-		DialTimeout: testTimeout,
-		QueueExpiry: testTimeout,
 	}
-}
-
-// open opens a node. The function change may be nil or modify the configuration.
-func (a *authority) open(id string, change func(*quic.Config)) *node {
-	a.tb.Helper()
-	config := a.config(id)
-	if change != nil {
-		change(&config)
-	}
-	return openNode(a.tb, config, transport.LocalNode{NodeID: id, Cluster: a.ca.Cluster})
 }
 
 // node is an open transport with helpers for tests.
@@ -105,8 +88,9 @@ type node struct {
 	transport.Transport
 	tb testing.TB
 	id string
+	// isPatient is set if a stall of the machine must not replace a connection.
+	isPatient bool
 
-	mu      sync.Mutex
 	batch   [64]transport.Inbound
 	backlog []received
 }
@@ -117,19 +101,12 @@ type received struct {
 	envelope *hearsayv1.Envelope
 }
 
-func openNode(tb testing.TB, config quic.Config, local transport.LocalNode) *node {
-	tb.Helper()
-	opened, err := config.Open(local)
-	if err != nil {
-		tb.Fatal(err)
+// Send implements transport.Transport.
+func (n *node) Send(out transport.Outbound) error {
+	if n.isPatient {
+		quic.ResetSilence(n.Transport)
 	}
-	n := &node{Transport: opened, tb: tb, id: local.NodeID}
-	tb.Cleanup(func() {
-		if err := n.Close(); err != nil {
-			tb.Errorf("Close of %s: %v", n.id, err)
-		}
-	})
-	return n
+	return n.Transport.Send(out)
 }
 
 func (n *node) addr() netip.AddrPort { return n.Info().LocalAddr }
@@ -154,31 +131,13 @@ func (n *node) send(to netip.AddrPort, expect string, e *hearsayv1.Envelope) {
 	}
 }
 
-// next returns the next Inbound of n.
-func (n *node) next() received {
+// poll adds all that has arrived to the backlog.
+func (n *node) poll() {
 	n.tb.Helper()
-	r, ok := n.nextWithin(testTimeout)
-	if !ok {
-		n.tb.Fatalf("%s received nothing; stats %+v", n.id, n.Info().Stats)
-	}
-	return r
-}
-
-// nextWithin returns the next Inbound of n, unless the limit passes first.
-func (n *node) nextWithin(limit time.Duration) (received, bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	for len(n.backlog) == 0 {
-		select {
-		case <-n.Ready():
-		case <-deadline.C:
-			return received{}, false
-		}
-		count, err := n.Poll(n.batch[:])
-		if err != nil {
-			return received{}, false
+	for count := len(n.batch); count == len(n.batch); {
+		var err error
+		if count, err = n.Poll(n.batch[:]); err != nil {
+			n.tb.Fatalf("%s: %v", n.id, err)
 		}
 		for _, in := range n.batch[:count] {
 			r := received{Inbound: in}
@@ -188,9 +147,25 @@ func (n *node) nextWithin(limit time.Duration) (received, bool) {
 			n.backlog = append(n.backlog, r)
 		}
 	}
+}
+
+// drain returns all that has arrived, without waiting.
+func (n *node) drain() (all []received) {
+	n.tb.Helper()
+	n.poll()
+	all, n.backlog = n.backlog, nil
+	return all
+}
+
+// next returns the next Inbound of n.
+func (n *node) next() received {
+	n.tb.Helper()
+	for n.poll(); len(n.backlog) == 0; n.poll() {
+		testenv.Receive(n.tb, "an arrival at "+n.id, n.Ready())
+	}
 	r := n.backlog[0]
 	n.backlog = n.backlog[1:]
-	return r, true
+	return r
 }
 
 // nextEnvelope returns the next envelope and skips notices.
@@ -230,26 +205,29 @@ func exchange(tb testing.TB, a, b *node, sequence uint32) {
 }
 
 func TestOneConnectionServesBothDirections(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a, b := ca.open("a", nil), ca.open("b", nil)
-	exchange(t, a, b, 1)
-	// The answer uses the existing connection.
-	b.send(a.addr(), "", b.envelope(2))
-	r := a.nextEnvelope()
-	if r.Identity != "b" || r.Source != b.addr() || r.Network != quic.Network || r.Version != 1 {
-		t.Fatalf("received %+v", r.Inbound)
-	}
-	for _, n := range []*node{a, b} {
-		if got := quic.Connections(n.Transport); got != 1 {
-			t.Errorf("%s has %d connections, want 1", n.id, got)
+	inMemory(t, func(t *testing.T, l *lab) {
+		a, b := l.open("a", nil), l.open("b", nil)
+		exchange(t, a, b, 1)
+		// The answer uses the existing connection.
+		b.send(a.addr(), "", b.envelope(2))
+		r := a.nextEnvelope()
+		if r.Identity != "b" || r.Source != b.addr() || r.Network != quic.Network || r.Version != 1 {
+			t.Fatalf("received %+v", r.Inbound)
 		}
-	}
+		for _, n := range []*node{a, b} {
+			if got := quic.Connections(n.Transport); got != 1 {
+				t.Errorf("%s has %d connections, want 1", n.id, got)
+			}
+		}
+	})
 }
 
 func TestSocketReachesItsAddressFamilies(t *testing.T) {
-	ca := newAuthority(t, "prod")
+	testenv.Kernel(t)
+	needIPv6(t)
+	l := onKernel(t)
 	open := func(id string, listen netip.Addr) *node {
-		return ca.open(id, func(c *quic.Config) { c.Listen = netip.AddrPortFrom(listen, 0) })
+		return l.open(id, func(c *quic.Config) { c.Listen = netip.AddrPortFrom(listen, 0) })
 	}
 	a, b := open("a", loopback6), open("b", loopback6)
 	exchange(t, a, b, 1)
@@ -275,154 +253,161 @@ func TestSocketReachesItsAddressFamilies(t *testing.T) {
 }
 
 func TestEnvelopesOfAllSizesArrive(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a, b := ca.open("a", nil), ca.open("b", nil)
-	budget, largest := a.Info().DatagramBudget, a.Info().MaxEnvelopeBytes
-	overhead := a.sized(1, largest/2).Size() - largest/2
-	for i, size := range []int{budget - overhead - 8, budget + 1, 64 << 10, largest - overhead - 8} {
-		e := a.sized(uint32(i+1), size)
-		a.send(b.addr(), "b", e)
-		if r := b.nextEnvelope(); !r.envelope.Equal(e) {
-			t.Fatalf("envelope of %d bytes arrived changed", e.Size())
+	inMemory(t, func(t *testing.T, l *lab) {
+		a, b := l.open("a", nil), l.open("b", nil)
+		budget, largest := a.Info().DatagramBudget, a.Info().MaxEnvelopeBytes
+		overhead := a.sized(1, largest/2).Size() - largest/2
+		for i, size := range []int{budget - overhead - 8, budget + 1, 64 << 10, largest - overhead - 8} {
+			e := a.sized(uint32(i+1), size)
+			a.send(b.addr(), "b", e)
+			if r := b.nextEnvelope(); !r.envelope.Equal(e) {
+				t.Fatalf("envelope of %d bytes arrived changed", e.Size())
+			}
 		}
-	}
-	err := a.Send(transport.Outbound{Target: b.addr(), Envelope: a.sized(9, largest)})
-	if !errors.Is(err, transport.ErrTooLarge) {
-		t.Errorf("too large: %v, want ErrTooLarge", err)
-	}
-	if stats := b.Info().Stats; stats.Received != 4 || stats.ReceivedBytes != a.Info().Stats.SentBytes {
-		t.Errorf("stats %+v do not match the sender's %+v", stats, a.Info().Stats)
-	}
+		err := a.Send(transport.Outbound{Target: b.addr(), Envelope: a.sized(9, largest)})
+		if !errors.Is(err, transport.ErrTooLarge) {
+			t.Errorf("too large: %v, want ErrTooLarge", err)
+		}
+		if stats := b.Info().Stats; stats.Received != 4 || stats.ReceivedBytes != a.Info().Stats.SentBytes {
+			t.Errorf("stats %+v do not match the sender's %+v", stats, a.Info().Stats)
+		}
+	})
 }
 
 func TestNodeCanSendToItself(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a := ca.open("a", nil)
-	for i := range uint32(3) {
-		a.send(a.addr(), "a", a.envelope(i+1))
-		if r := a.nextEnvelope(); r.envelope.Sequence != i+1 || r.Identity != "a" {
-			t.Fatalf("received %+v", r.Inbound)
+	inMemory(t, func(t *testing.T, l *lab) {
+		a := l.open("a", nil)
+		for i := range uint32(3) {
+			a.send(a.addr(), "a", a.envelope(i+1))
+			if r := a.nextEnvelope(); r.envelope.Sequence != i+1 || r.Identity != "a" {
+				t.Fatalf("received %+v", r.Inbound)
+			}
 		}
-	}
+	})
 }
 
 func TestSilentTargetDoesNotDelayOthers(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a, b := ca.open("a", func(c *quic.Config) {
-		c.QueueEnvelopes, c.MaxDialsInFlight = 4, 1
-		c.DialTimeout, c.QueueExpiry = 500*time.Millisecond, 200*time.Millisecond
-	}), ca.open("b", nil)
-	exchange(t, b, a, 1) // b dials, because its dial timeout is long
-	silent := silentAddress(t)
-	for i := range 4 {
-		a.send(silent, "", a.envelope(uint32(i)))
-	}
-	if err := a.Send(transport.Outbound{Target: silent, Envelope: a.envelope(5)}); !errors.Is(err, transport.ErrQueueFull) {
-		t.Fatalf("fifth envelope: %v, want ErrQueueFull", err)
-	}
-	exchange(t, a, b, 2) // uses the existing connection while the only dial is in flight
-	if r := a.nextNotice(); r.Notice != transport.NoticeExpired || r.Source != silent {
-		t.Fatalf("notice %v about %v, want expired about %v", r.Notice, r.Source, silent)
-	}
-	// They were queued one after the other, so the first notice need not stand for all.
-	waitFor(t, "four envelopes are dropped", func() bool { return a.dropCount(transport.DropSend) == 4 })
+	inMemory(t, func(t *testing.T, l *lab) {
+		a, b := l.open("a", func(c *quic.Config) {
+			c.QueueEnvelopes, c.MaxDialsInFlight = 4, 1
+			c.DialTimeout, c.QueueExpiry = 500*time.Millisecond, 200*time.Millisecond
+		}), l.open("b", nil)
+		exchange(t, b, a, 1)
+		silent := l.silentAddress()
+		for i := range 4 {
+			a.send(silent, "", a.envelope(uint32(i)))
+		}
+		if err := a.Send(transport.Outbound{Target: silent, Envelope: a.envelope(5)}); !errors.Is(err, transport.ErrQueueFull) {
+			t.Fatalf("fifth envelope: %v, want ErrQueueFull", err)
+		}
+		start := time.Now()
+		exchange(t, a, b, 2) // uses the existing connection while the only dial is in flight
+		if took := time.Since(start); took >= 200*time.Millisecond {
+			t.Errorf("the envelope to b took %v", took)
+		}
+		if r := a.nextNotice(); r.Notice != transport.NoticeExpired || r.Source != silent {
+			t.Fatalf("notice %v about %v, want expired about %v", r.Notice, r.Source, silent)
+		}
+		if got := a.dropCount(transport.DropSend); got != 4 {
+			t.Errorf("%d envelopes dropped, want 4", got)
+		}
+	})
 }
 
 func TestSendRefusesEnvelopesThatWaitTooLongForDial(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a, b := ca.open("a", func(c *quic.Config) { c.QueueExpiry = 4 * time.Second }), ca.open("b", nil)
-	exchange(t, a, b, 1)
-	quic.SetDialTime(a.Transport, 2*time.Second)
+	inMemory(t, func(t *testing.T, l *lab) {
+		a, b := l.open("a", func(c *quic.Config) { c.QueueExpiry = 4 * time.Second }), l.open("b", nil)
+		exchange(t, a, b, 1)
+		quic.SetDialTime(a.Transport, 2*time.Second)
 
-	dialled, late := silentAddress(t), silentAddress(t)
-	a.send(dialled, "", a.envelope(2))
-	peers := quic.Peers(a.Transport)
-	if err := a.Send(transport.Outbound{Target: late, Envelope: a.envelope(3)}); !errors.Is(err, transport.ErrQueueFull) {
-		t.Errorf("waiting for a dial of two seconds: %v, want ErrQueueFull", err)
-	}
-	if got := quic.Peers(a.Transport); got != peers {
-		t.Errorf("%d peers, want %d without the refused target", got, peers)
-	}
-	a.send(dialled, "", a.envelope(4)) // its dial is in flight
-	exchange(t, a, b, 5)
+		dialled, late := l.silentAddress(), l.silentAddress()
+		a.send(dialled, "", a.envelope(2))
+		peers := quic.Peers(a.Transport)
+		if err := a.Send(transport.Outbound{Target: late, Envelope: a.envelope(3)}); !errors.Is(err, transport.ErrQueueFull) {
+			t.Errorf("waiting for a dial of two seconds: %v, want ErrQueueFull", err)
+		}
+		if got := quic.Peers(a.Transport); got != peers {
+			t.Errorf("%d peers, want %d without the refused target", got, peers)
+		}
+		a.send(dialled, "", a.envelope(4)) // its dial is in flight
+		exchange(t, a, b, 5)
 
-	quic.SetDialTime(a.Transport, 100*time.Millisecond)
-	a.send(late, "", a.envelope(6))
+		quic.SetDialTime(a.Transport, 100*time.Millisecond)
+		a.send(late, "", a.envelope(6))
+	})
 }
 
 // Two unanswered dials fill the initial dial window for a second.
 func TestSilentTargetsDoNotBlockDialWindow(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a, b := ca.open("a", func(c *quic.Config) { c.DialTimeout = 30 * time.Second }), ca.open("b", nil)
-	for i := range uint32(2) {
-		a.send(silentAddress(t), "", a.envelope(i))
-	}
-	exchange(t, a, b, 9)
+	inMemory(t, func(t *testing.T, l *lab) {
+		a, b := l.open("a", func(c *quic.Config) { c.DialTimeout, c.QueueExpiry = 30*time.Second, 2*time.Second }), l.open("b", nil)
+		for i := range uint32(2) {
+			a.send(l.silentAddress(), "", a.envelope(i))
+		}
+		exchange(t, a, b, 9)
+	})
 }
 
 func TestFailedDialStartsBackoff(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a := ca.open("a", func(c *quic.Config) {
-		c.DialTimeout, c.QueueExpiry = 100*time.Millisecond, 10*time.Second
-		c.BackoffMin, c.BackoffMax = time.Minute, time.Minute
+	inMemory(t, func(t *testing.T, l *lab) {
+		a := l.open("a", func(c *quic.Config) {
+			c.DialTimeout, c.QueueExpiry = 100*time.Millisecond, 10*time.Second
+			c.BackoffMin, c.BackoffMax = time.Minute, time.Minute
+		})
+		silent := l.silentAddress()
+		a.send(silent, "", a.envelope(1))
+		if r := a.nextNotice(); r.Notice != transport.NoticeExpired {
+			t.Fatalf("notice %v, want expired", r.Notice)
+		}
+		err := a.Send(transport.Outbound{Target: silent, Envelope: a.envelope(2)})
+		if !errors.Is(err, transport.ErrBackoff) {
+			t.Fatalf("after a failed dial: %v, want ErrBackoff", err)
+		}
+		a.Forget(silent)
+		a.send(silent, "", a.envelope(3))
 	})
-	silent := silentAddress(t)
-	a.send(silent, "", a.envelope(1))
-	if r := a.nextNotice(); r.Notice != transport.NoticeExpired {
-		t.Fatalf("notice %v, want expired", r.Notice)
-	}
-	err := a.Send(transport.Outbound{Target: silent, Envelope: a.envelope(2)})
-	if !errors.Is(err, transport.ErrBackoff) {
-		t.Fatalf("after a failed dial: %v, want ErrBackoff", err)
-	}
-	a.Forget(silent)
-	a.send(silent, "", a.envelope(3))
 }
 
 func TestForgetClosesConnectionAndEndsBackoff(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a, b := ca.open("a", nil), ca.open("b", nil)
-	exchange(t, a, b, 1)
-	a.Forget(b.addr())
-	if got := quic.Connections(a.Transport); got != 0 {
-		t.Errorf("%d connections after Forget, want 0", got)
-	}
-	exchange(t, a, b, 2)
-	a.Forget(netip.AddrPort{}) // has no effect
+	inMemory(t, func(t *testing.T, l *lab) {
+		a, b := l.open("a", nil), l.open("b", nil)
+		exchange(t, a, b, 1)
+		a.Forget(b.addr())
+		if got := quic.Connections(a.Transport); got != 0 {
+			t.Errorf("%d connections after Forget, want 0", got)
+		}
+		exchange(t, a, b, 2)
+		a.Forget(netip.AddrPort{}) // has no effect
+	})
 }
 
 func TestMethodsAfterCloseReturnErrClosed(t *testing.T) {
-	ca := newAuthority(t, "prod")
-	a, b := ca.open("a", nil), ca.open("b", nil)
-	exchange(t, a, b, 1)
-	start := time.Now()
-	for range 2 {
-		if err := a.Close(); err != nil {
-			t.Fatal(err)
+	inMemory(t, func(t *testing.T, l *lab) {
+		a, b := l.open("a", nil), l.open("b", nil)
+		exchange(t, a, b, 1)
+		start := time.Now()
+		for range 2 {
+			if err := a.Close(); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if took := time.Since(start); took > 2*time.Second {
-		t.Errorf("Close took %v", took)
-	}
-	for name, err := range map[string]error{
-		"Send":    a.Send(transport.Outbound{Target: b.addr(), Envelope: a.envelope(1)}),
-		"no Send": a.Send(transport.Outbound{Envelope: a.envelope(1)}),
-	} {
-		if !errors.Is(err, transport.ErrClosed) {
-			t.Errorf("%s after Close: %v, want ErrClosed", name, err)
+		if took := time.Since(start); took >= quic.DefaultQueueExpiry {
+			t.Errorf("Close took %v", took)
 		}
-	}
-	if _, err := a.Poll(nil); !errors.Is(err, transport.ErrClosed) {
-		t.Errorf("Poll after Close: %v, want ErrClosed", err)
-	}
-	a.Forget(b.addr())
-	if a.Info().LocalAddr != a.addr() || !a.addr().IsValid() {
-		t.Errorf("Info after Close: %+v", a.Info())
-	}
-}
-
-// silentAddress returns an address with an open port that never answers.
-func silentAddress(tb testing.TB) netip.AddrPort {
-	tb.Helper()
-	return listenUDP(tb).LocalAddr().(interface{ AddrPort() netip.AddrPort }).AddrPort()
+		for name, err := range map[string]error{
+			"Send":    a.Send(transport.Outbound{Target: b.addr(), Envelope: a.envelope(1)}),
+			"no Send": a.Send(transport.Outbound{Envelope: a.envelope(1)}),
+		} {
+			if !errors.Is(err, transport.ErrClosed) {
+				t.Errorf("%s after Close: %v, want ErrClosed", name, err)
+			}
+		}
+		if _, err := a.Poll(nil); !errors.Is(err, transport.ErrClosed) {
+			t.Errorf("Poll after Close: %v, want ErrClosed", err)
+		}
+		a.Forget(b.addr())
+		if a.Info().LocalAddr != a.addr() || !a.addr().IsValid() {
+			t.Errorf("Info after Close: %+v", a.Info())
+		}
+	})
 }

@@ -1,16 +1,15 @@
 package quic_test
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"net"
 	"net/netip"
 	"testing"
-	"time"
 
 	quicgo "github.com/quic-go/quic-go"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
@@ -35,17 +34,15 @@ func rawTLSConfig(ca *devca.Authority, pair devca.Pair, cluster string) *tls.Con
 
 // rawQUICConfig returns the QUIC configuration of a peer that uses quic-go directly.
 func rawQUICConfig() *quicgo.Config {
-	return &quicgo.Config{EnableDatagrams: true, DisablePathMTUDiscovery: true, MaxIncomingUniStreams: 16}
+	return &quicgo.Config{EnableDatagrams: true, DisablePathMTUDiscovery: true, MaxIncomingUniStreams: 16, HandshakeIdleTimeout: testenv.Hung}
 }
 
 // rawDial connects to target with quic-go alone.
-func rawDial(tb testing.TB, target netip.AddrPort, config *tls.Config) (*quicgo.Conn, error) {
+func rawDial(tb testing.TB, socket net.PacketConn, target netip.AddrPort, config *tls.Config) (*quicgo.Conn, error) {
 	tb.Helper()
-	engine := &quicgo.Transport{Conn: listenUDP(tb)}
+	engine := &quicgo.Transport{Conn: socket}
 	tb.Cleanup(func() { _ = engine.Close() })
-	ctx, cancel := context.WithTimeout(tb.Context(), testTimeout)
-	defer cancel()
-	conn, err := engine.Dial(ctx, net.UDPAddrFromAddrPort(target), config, rawQUICConfig())
+	conn, err := engine.Dial(testenv.Context(tb), net.UDPAddrFromAddrPort(target), config, rawQUICConfig())
 	if err == nil {
 		tb.Cleanup(func() { _ = conn.CloseWithError(0, "") })
 	}
@@ -60,7 +57,7 @@ func rawStream(tb testing.TB, conn *quicgo.Conn, content []byte, finish bool) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	_ = stream.SetWriteDeadline(time.Now().Add(testTimeout))
+	_ = stream.SetWriteDeadline(testenv.Deadline())
 	// The peer may stop reading early.
 	_, _ = stream.Write(content)
 	if finish {
@@ -70,7 +67,7 @@ func rawStream(tb testing.TB, conn *quicgo.Conn, content []byte, finish bool) {
 
 // provokeDrop makes target, whose authority is ca, drop a packet or envelope for
 // the given cause. It reports whether QUIC has that cause.
-func provokeDrop(tb testing.TB, ca *devca.Authority, target transport.Transport, cluster string, cause transport.DropCause) bool {
+func provokeDrop(tb testing.TB, socket net.PacketConn, ca *devca.Authority, target transport.Transport, cluster string, cause transport.DropCause) bool {
 	tb.Helper()
 	pair, err := ca.Issue("hostile", devca.Options{})
 	if err != nil {
@@ -84,7 +81,7 @@ func provokeDrop(tb testing.TB, ca *devca.Authority, target transport.Transport,
 	case transport.DropVersion:
 		config.NextProtos = []string{"hearsay/99"}
 	case transport.DropMalformed, transport.DropOversize, transport.DropUnauthenticated:
-		conn, err := rawDial(tb, address, config)
+		conn, err := rawDial(tb, socket, address, config)
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -103,7 +100,7 @@ func provokeDrop(tb testing.TB, ca *devca.Authority, target transport.Transport,
 	default:
 		return false
 	}
-	if conn, err := rawDial(tb, address, config); err == nil {
+	if conn, err := rawDial(tb, socket, address, config); err == nil {
 		tb.Fatalf("a handshake succeeded that must be refused: %v", conn.ConnectionState().TLS.NegotiatedProtocol)
 	}
 	return true

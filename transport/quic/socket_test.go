@@ -4,8 +4,8 @@ import (
 	"net"
 	"net/netip"
 	"testing"
-	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 )
@@ -24,38 +24,33 @@ func listenUDP(tb testing.TB) *net.UDPConn {
 // waitForStats waits until n's statistics satisfy a condition.
 func waitForStats(tb testing.TB, n *node, event string, satisfied func(transport.Stats) bool) {
 	tb.Helper()
-	waitFor(tb, event, func() bool { return satisfied(n.Info().Stats) })
+	testenv.Eventually(tb, event, func() bool { return satisfied(n.Info().Stats) })
 }
 
 // waitForConnections waits until n has the given number of connections.
 func waitForConnections(tb testing.TB, n *node, want int) {
 	tb.Helper()
-	waitFor(tb, n.id+" to have the expected number of connections", func() bool { return quic.Connections(n.Transport) == want })
+	testenv.Eventually(tb, n.id+" to have the expected number of connections", func() bool { return quic.Connections(n.Transport) == want })
 }
 
-// waitFor checks a condition every few milliseconds until it holds.
-func waitFor(tb testing.TB, event string, holds func() bool) {
+// needIPv6 ends a test on a system without IPv6.
+func needIPv6(tb testing.TB) {
 	tb.Helper()
-	deadline := time.NewTimer(testTimeout)
-	defer deadline.Stop()
-	look := time.NewTicker(5 * time.Millisecond)
-	defer look.Stop()
-	for !holds() {
-		select {
-		case <-look.C:
-		case <-deadline.C:
-			tb.Fatalf("timeout while waiting for %s", event)
-		}
+	conn, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback})
+	if err != nil {
+		testenv.Unavailable(tb, "the system has no IPv6: %v", err)
 	}
+	_ = conn.Close()
 }
 
-// unusedPort returns an address with a closed port.
-func unusedPort(tb testing.TB, listen netip.Addr) netip.AddrPort {
+// closedPort returns a loopback address whose port the kernel reports as closed. A socket that
+// receives only from another address holds the port, so that no other program gets it.
+func closedPort(tb testing.TB, host netip.Addr) netip.AddrPort {
 	tb.Helper()
-	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(listen, 0)))
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(host, 1)))
 	if err != nil {
 		tb.Fatal(err)
 	}
-	defer conn.Close()
-	return netip.AddrPortFrom(listen, conn.LocalAddr().(*net.UDPAddr).AddrPort().Port())
+	tb.Cleanup(func() { _ = conn.Close() })
+	return conn.LocalAddr().(*net.UDPAddr).AddrPort()
 }

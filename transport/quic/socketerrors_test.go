@@ -39,43 +39,43 @@ func TestSocketErrorsEndNoConnection(t *testing.T) {
 		syscall.ENETDOWN, syscall.EADDRNOTAVAIL, syscall.EINVAL, syscall.EMSGSIZE, errors.New("unknown"),
 	} {
 		t.Run(cause.Error(), func(t *testing.T) {
-			t.Parallel()
-			ca := newAuthority(t, "prod")
-			conn := &failingConn{PacketConn: listenUDP(t), err: os.NewSyscallError("call", cause)}
-			a := ca.open("a", func(c *quic.Config) { c.Listen, c.Conn = netip.AddrPort{}, conn })
-			b := ca.open("b", nil)
-			sendUntilReceived(t, a, b)
-			dialled := a.Info().Stats.Handshakes
-			for i := range uint32(10) {
-				// Streams arrive although packets are lost.
-				a.send(b.addr(), "b", a.sized(i, 5000))
-				b.send(a.addr(), "a", b.sized(i, 5000))
-				for _, n := range []*node{a, b} {
-					for r := n.nextEnvelope(); r.envelope.Sequence != i; r = n.nextEnvelope() {
+			inMemory(t, func(t *testing.T, l *lab) {
+				conn := &failingConn{PacketConn: l.socket(), err: os.NewSyscallError("call", cause)}
+				a := l.open("a", func(c *quic.Config) { c.Listen, c.Conn = netip.AddrPort{}, conn })
+				b := l.open("b", nil)
+				sendUntilReceived(t, a, b)
+				dialled := a.Info().Stats.Handshakes
+				for i := range uint32(10) {
+					// Streams arrive although packets are lost.
+					a.send(b.addr(), "b", a.sized(i, 5000))
+					b.send(a.addr(), "a", b.sized(i, 5000))
+					for _, n := range []*node{a, b} {
+						for r := n.nextEnvelope(); r.envelope.Sequence != i; r = n.nextEnvelope() {
+						}
 					}
 				}
-			}
-			if got := a.Info().Stats.Handshakes; got != dialled {
-				t.Errorf("%d handshakes, want %d", got, dialled)
-			}
+				if got := a.Info().Stats.Handshakes; got != dialled {
+					t.Errorf("%d handshakes, want %d", got, dialled)
+				}
+			})
 		})
 	}
 }
 
 // A peer with a new key cannot reset its old connections.
 func TestSilentConnectionIsReplaced(t *testing.T) {
-	t.Parallel()
-	ca := newAuthority(t, "prod")
-	a, b := ca.open("a", nil), ca.open("b", nil)
-	exchange(t, a, b, 1)
-	at := b.addr()
-	if err := quic.Crash(b.Transport); err != nil {
-		t.Fatal(err)
-	}
-	delete(ca.issued, "b")
-	b = ca.open("b", func(c *quic.Config) { c.Listen = at })
-	sendUntilReceived(t, a, b)
-	if got := a.Info().Stats.Handshakes; got != 2 {
-		t.Errorf("%d handshakes, want 2", got)
-	}
+	inMemory(t, func(t *testing.T, l *lab) {
+		a, b := l.open("a", nil), l.open("b", nil)
+		exchange(t, a, b, 1)
+		at := b.addr()
+		if err := quic.Crash(b.Transport); err != nil {
+			t.Fatal(err)
+		}
+		delete(l.issued, "b")
+		b = l.open("b", func(c *quic.Config) { c.Listen = at })
+		sendUntilReceived(t, a, b)
+		if got := a.Info().Stats.Handshakes; got != 2 {
+			t.Errorf("%d handshakes, want 2", got)
+		}
+	})
 }

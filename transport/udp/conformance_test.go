@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
@@ -49,14 +50,12 @@ func bothFormats() map[string]*Keyring {
 // silentHost is the host of the silent addresses in memory.
 var silentHost = netip.MustParseAddr("192.0.2.1")
 
-// slowConn needs time for each datagram to silentHost, so that a sender always fills the queue.
-type slowConn struct{ net.PacketConn }
-
-func (c slowConn) WriteTo(datagram []byte, to net.Addr) (int, error) {
+// delay gives time to each datagram to silentHost, so that a sender always fills the queue.
+func delay(_ int, to net.Addr) time.Duration {
 	if to.(*net.UDPAddr).AddrPort().Addr() == silentHost {
-		time.Sleep(100 * time.Microsecond)
+		return 100 * time.Microsecond
 	}
-	return c.PacketConn.WriteTo(datagram, to)
+	return 0
 }
 
 func TestConformance(t *testing.T) {
@@ -66,7 +65,7 @@ func TestConformance(t *testing.T) {
 			transporttest.Run(t, transporttest.Harness{
 				Open: func(t testing.TB, local transport.LocalNode, options transporttest.Options) transport.Transport {
 					config := suiteConfig(keys, options)
-					config.Listen, config.Conn = netip.AddrPort{}, slowConn{network.socketAt(t, config.Listen)}
+					config.Listen, config.Conn = netip.AddrPort{}, memnet.SlowConn{PacketConn: network.socketAt(t, config.Listen), Delay: delay}
 					opened, err := config.Open(local)
 					if err != nil {
 						t.Fatalf("open: %v", err)

@@ -66,7 +66,7 @@ func inMemory(t *testing.T, test func(t *testing.T, network *memory)) {
 // socket opens a socket on the IPv4 loopback address.
 func (m *memory) socket(t testing.TB) net.PacketConn { return m.socketAt(t, loopback(false)) }
 
-func (m *memory) socketAt(t testing.TB, at netip.AddrPort) net.PacketConn {
+func (m *memory) socketAt(t testing.TB, at netip.AddrPort) *memnet.PacketConn {
 	conn, err := m.ListenPacket(at)
 	if err != nil {
 		t.Fatalf("listen: %v", err)
