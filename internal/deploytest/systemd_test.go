@@ -6,11 +6,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestSystemdUnitIsValid(t *testing.T) {
+	testenv.Long(t)
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip("systemd-analyze is not installed")
+		testenv.Unavailable(t, "the command systemd-analyze is not installed: install the package systemd")
 	}
 	installed, err := os.Executable() // systemd-analyze checks that the program exists
 	if err != nil {
