@@ -5,16 +5,18 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strconv"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/compat"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
-// TestReleasedEndpoints fails if a client of the released version can no longer read a node.
+// TestReleasedEndpoints fails if a client of a release can no longer read a node.
 func TestReleasedEndpoints(t *testing.T) {
 	names := make(compat.Names)
 	for path, methods := range endpoints {
@@ -40,7 +42,7 @@ func TestReleasedEndpoints(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	addAnswers(t, names)
+	synctest.Test(t, func(t *testing.T) { addAnswers(t, names) })
 	compat.Check(t, names)
 }
 
@@ -84,10 +86,12 @@ func bodyOf(t *testing.T, answer *http.Response) []byte {
 	return body
 }
 
-// TestReleasedBodiesAreAccepted sends each field that a client of the released version can
+// TestReleasedBodiesAreAccepted sends each field that a client of a release can
 // send. Unknown fields are errors, so a field that was renamed or removed fails.
-func TestReleasedBodiesAreAccepted(t *testing.T) {
-	handler := Handler(start(t, hearsay.Config{NodeID: "a"}), Config{})
+func TestReleasedBodiesAreAccepted(t *testing.T) { synctest.Test(t, sendReleasedBodies) }
+
+func sendReleasedBodies(t *testing.T) {
+	handler := Handler(start(t, hearsay.Config{NodeID: "a"}), Config{LogLevel: new(slog.LevelVar)})
 	other := start(t, hearsay.Config{NodeID: "b"})
 	for _, request := range []struct{ path, body string }{
 		{"health", `{"health":"degraded"}`},
@@ -100,6 +104,10 @@ func TestReleasedBodiesAreAccepted(t *testing.T) {
 		{"release", `{"prefix":"192.0.2.0/24"}`},
 		{"join", fmt.Sprintf(`{"addresses":[%q]}`, other.LocalAddr())},
 		{"converge", `{}`},
+		{"diagnose", `{}`},
+		{"log-level", `{"level":"DEBUG"}`},
+		{"call", `{"method":"echo","request":"eA==","members":["a"],"timeout":"1m"}`},
+		{"methods", `{"method":"echo","members":["a"],"timeout":"1m"}`},
 		{"leave", `{"timeout":"1m"}`},
 	} {
 		answer := sendBody(t, handler, "/v1/"+request.path, request.body)

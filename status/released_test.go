@@ -5,10 +5,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/compat"
-	"github.com/hearsay-gossip/hearsay/transport/memory"
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // openLabels are labels with any value. The values of other labels are names, too.
@@ -23,11 +25,14 @@ func TestReleasedMetrics(t *testing.T) {
 	if err := names.AddJSON("status", encode(documentOf(sampleSnapshot(t)))); err != nil {
 		t.Fatal(err)
 	}
-	network, err := memory.NewNetwork(memory.NetworkConfig{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	node, err := hearsay.Start(t.Context(), hearsay.Config{Cluster: "test", NodeID: "a", Transport: memory.Config{Network: network}})
+	synctest.Test(t, func(t *testing.T) { addRoutes(t, names) })
+	compat.Check(t, names)
+}
+
+func addRoutes(t *testing.T, names compat.Names) {
+	node, err := hearsay.Start(t.Context(), hearsay.Config{
+		Cluster: "test", NodeID: "a", Seed: testnode.Seed(t), Transport: udp.Config{Conn: testnode.Socket(t), Insecure: true},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +45,6 @@ func TestReleasedMetrics(t *testing.T) {
 			names["GET "+path] = "served"
 		}
 	}
-	compat.Check(t, names)
 }
 
 // addMetrics adds the type of each metric, and the labels of its samples.

@@ -1,4 +1,4 @@
-# All settings of the released version. Most values differ from the defaults.
+# All settings of the releases. Most values differ from the defaults.
 cluster: prod
 node_id: n1
 zone: eu-1
@@ -83,3 +83,5 @@ memory:
   inbox_slots: 500
   allow: [10.0.0.0/8]
   deny: [10.9.0.0/16]
+# Since 7ee42df.
+start_alone_after: 5m

@@ -6,10 +6,13 @@ import (
 	"go/token"
 	"go/types"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // TestReleasedAPI fails if a program that uses an exported name may no longer compile.
 func TestReleasedAPI(t *testing.T) {
+	testenv.Long(t)
 	readFolders(t)
 	today, err := API("../../...")
 	if err != nil {

@@ -3,9 +3,9 @@ package compat
 import (
 	"bytes"
 	"encoding/json"
-	"os"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -15,21 +15,21 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 )
 
-// recordFile has messages of the released version as JSON, and as the bytes that it sent.
-const recordFile = "testdata/messages.json"
+// messagesFile has messages of a release as JSON, and as the bytes that it sent.
+const messagesFile = "messages.json"
 
-// messages is the content of recordFile.
+// messages is the content of messagesFile.
 type messages struct {
 	// Envelopes has one envelope for each part that an envelope can have.
 	Envelopes []recordedEnvelope `json:"envelopes"`
-	// Encoded has messages that other messages contain in fields of the type bytes.
+	// Encoded has messages that travel in fields of the type bytes, or over HTTP.
 	Encoded []recordedMessage `json:"encoded"`
 }
 
 type recordedEnvelope struct {
 	Part     string          `json:"part"`
 	Envelope json.RawMessage `json:"envelope"`
-	// Plain and Sealed are datagrams of UDP. The key is in testdata/files.
+	// Plain and Sealed are datagrams of UDP. The key is among the files of the release.
 	Plain  []byte `json:"plain"`
 	Sealed []byte `json:"sealed"`
 }
@@ -47,71 +47,80 @@ type encodedMessage struct {
 	create     func() wirejson.Message
 }
 
-var encodedMessages = []encodedMessage{
-	{"OwnerPart", wiretest.Descriptor[hearsayv1.OwnerPart], func() wirejson.Message { return new(hearsayv1.OwnerPart) }},
-	{"Metadata", wiretest.Descriptor[hearsayv1.Metadata], func() wirejson.Message { return new(hearsayv1.Metadata) }},
-	{"PlacementState", wiretest.Descriptor[hearsayv1.PlacementState], func() wirejson.Message { return new(hearsayv1.PlacementState) }},
+func encoded[T any, M interface {
+	wiretest.Message[T]
+	wirejson.Message
+}](name string) encodedMessage {
+	return encodedMessage{name, wiretest.Descriptor[T, M], func() wirejson.Message { return M(new(T)) }}
 }
 
-func readMessages(t *testing.T) (m messages) {
+var encodedMessages = []encodedMessage{
+	encoded[hearsayv1.OwnerPart]("OwnerPart"),
+	encoded[hearsayv1.Metadata]("Metadata"),
+	encoded[hearsayv1.PlacementState]("PlacementState"),
+	encoded[hearsayv1.Report]("Report"),
+	encoded[hearsayv1.MethodList]("MethodList"),
+	encoded[hearsayv1.ShardPush]("ShardPush"),
+	encoded[hearsayv1.ShardReply]("ShardReply"),
+}
+
+func (r release) messages(t *testing.T) (m messages) {
 	t.Helper()
-	content, err := os.ReadFile(recordFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := json.Unmarshal(content, &m); err != nil {
-		t.Fatal(err)
-	}
+	readJSON(t, r.path(messagesFile), &m)
 	if len(m.Envelopes) == 0 || len(m.Encoded) == 0 {
-		t.Fatalf("%s has no messages", recordFile)
+		t.Fatalf("%s has no messages", r.path(messagesFile))
 	}
 	return m
 }
 
-// TestReleasedDatagrams sends datagrams of the released version to transports of today. They
-// must receive the same envelopes. Released nodes must also understand today's ones, so the
-// encoding must be the same.
+// TestReleasedDatagrams sends datagrams of each release to transports of today. They must receive
+// the same envelopes. Released nodes must also understand today's ones, so the encoding must be the
+// same.
 func TestReleasedDatagrams(t *testing.T) {
-	envelopes := readMessages(t).Envelopes
-	for name, config := range udpConfigs(t) {
-		receiver := openUDP(t, "a", config)
-		for _, recorded := range envelopes {
-			datagram := recorded.Plain
-			if name == "sealed" {
-				datagram = recorded.Sealed
+	eachRelease(t, func(t *testing.T, r release) {
+		synctest.Test(t, func(t *testing.T) {
+			plain, sealed := r.openUDP(t, "a")
+			for _, recorded := range r.messages(t).Envelopes {
+				recorded.check(t, "plain", plain.deliver(recorded.Plain))
+				recorded.check(t, "sealed", sealed.deliver(recorded.Sealed))
 			}
-			receiver.deliver(datagram, func(e *hearsayv1.Envelope) {
-				if text := jsonOf(t, e); text != compact(t, recorded.Envelope) {
-					t.Errorf("%s datagram with %s has another meaning:\n%s, was\n%s", name, recorded.Part, text, recorded.Envelope)
-				}
-				if encoded := e.AppendTo(nil); !bytes.HasSuffix(recorded.Plain, encoded) {
-					t.Errorf("%s has another encoding: %x is not the end of %x", recorded.Part, encoded, recorded.Plain)
-				}
-			})
-		}
+		})
+	})
+}
+
+// check compares the envelope with the one that a transport has received.
+func (r recordedEnvelope) check(t *testing.T, format string, received *hearsayv1.Envelope) {
+	t.Helper()
+	if text, want := jsonOf(t, received), compact(t, r.Envelope); text != want {
+		t.Errorf("%s datagram with %s has another meaning:\n%s, was\n%s", format, r.Part, text, want)
+	}
+	if encoded := received.AppendTo(nil); !bytes.HasSuffix(r.Plain, encoded) {
+		t.Errorf("%s has another encoding: %x is not the end of %x", r.Part, encoded, r.Plain)
 	}
 }
 
-// TestReleasedMessages does the same for messages that other messages contain as bytes.
+// TestReleasedMessages does the same for the messages that are no part of an envelope.
 func TestReleasedMessages(t *testing.T) {
-	for _, recorded := range readMessages(t).Encoded {
-		kind := slices.IndexFunc(encodedMessages, func(kind encodedMessage) bool { return kind.name == recorded.Name })
-		if kind < 0 {
-			t.Errorf("%s is in %s, but not in encodedMessages", recorded.Name, recordFile)
-			continue
+	eachRelease(t, func(t *testing.T, r release) {
+		for _, recorded := range r.messages(t).Encoded {
+			kind := slices.IndexFunc(encodedMessages, func(kind encodedMessage) bool { return kind.name == recorded.Name })
+			if kind < 0 {
+				t.Errorf("%s is in %s, but not in encodedMessages", recorded.Name, r.path(messagesFile))
+				continue
+			}
+			m := encodedMessages[kind].create()
+			if err := m.UnmarshalLimits(recorded.Bytes, wire.Unlimited); err != nil {
+				t.Errorf("%s: %v", recorded.Name, err)
+				continue
+			}
+			if text, want := jsonOf(t, m), compact(t, recorded.Message); text != want {
+				t.Errorf("%s has another meaning:\n%s, was\n%s", recorded.Name, text, want)
+			}
+			if encoded := m.AppendTo(nil); !bytes.Equal(encoded, recorded.Bytes) {
+				t.Errorf("%s has another encoding: %x, was %x", recorded.Name, encoded, recorded.Bytes)
+			}
 		}
-		m := encodedMessages[kind].create()
-		if err := m.UnmarshalLimits(recorded.Bytes, wire.Unlimited); err != nil {
-			t.Errorf("%s: %v", recorded.Name, err)
-			continue
-		}
-		if text := jsonOf(t, m); text != compact(t, recorded.Message) {
-			t.Errorf("%s has another meaning:\n%s, was\n%s", recorded.Name, text, recorded.Message)
-		}
-		if encoded := m.AppendTo(nil); !bytes.Equal(encoded, recorded.Bytes) {
-			t.Errorf("%s has another encoding: %x, was %x", recorded.Name, encoded, recorded.Bytes)
-		}
-	}
+	})
 }
 
 func jsonOf(t *testing.T, m wirejson.Message) string {

@@ -1,15 +1,32 @@
 // Package compat checks that an upgrade breaks neither programs of users nor their data.
 //
-// Names that the released version has, such as functions, flags, settings and metrics, must
-// still exist and mean the same. A test describes the names of its package from the running
-// code, and Check compares them with the released ones in testdata/released.names:
+// Names that a release has, such as functions, flags, settings and metrics, must still exist and
+// mean the same. A test describes the names of its package from the running code, and Check compares
+// them with the released ones:
 //
 //	compat.Check(t, compat.Names{"hearsay agent -join": "value"})
 //
 // An addition passes. CONTRIBUTING.md has the promises and the steps to change a name.
 //
-// The tests of this package cover exported names, and the data in its folder testdata. The
-// released version wrote all of it: files of a node, datagrams, and code from a schema. With the
-// commands of both versions, they also upgrade a cluster agent by agent, and call a released
-// agent ("make compat").
+// # Records
+//
+// A release is named by its commit, and the code of that commit has written all its records:
+//
+//	testdata/released.COMMIT.names   in each package with a Check: the names that it added or changed
+//	testdata/COMMIT/files            configuration, keys, certificates and the state file of a node
+//	testdata/COMMIT/messages.json    a datagram for each part of an envelope, and the other messages
+//	testdata/COMMIT/shards.json      the HTTP requests between members of package sharded
+//	testdata/COMMIT/user             the program of a user, with its generated code
+//
+// The tests of this package check each release that has a folder. TestMixedClusters builds these
+// commits from the history of git, and runs their processes beside those of today.
+//
+// # Adding a release
+//
+//  1. Let the recorders cover what is new, and commit that. New exported names, flags, routes,
+//     metrics and parts of an envelope need nothing. A new message outside the envelope belongs in
+//     encodedMessages, a new feature of the generator in testdata/user, a new setting in
+//     released.yaml of package config, and a new body in released_test.go of package admin.
+//  2. Run "make compat-record". It records HEAD in all modules.
+//  3. Commit the new files. They never change afterwards.
 package compat

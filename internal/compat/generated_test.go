@@ -1,60 +1,67 @@
 package compat
 
 import (
-	"encoding/json"
 	"io/fs"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
-// userPackage has the code that the released generator wrote for the schema in
-// testdata/user/schema.
-const userPackage = "./testdata/user/gen/app/v1"
+// userFolder has the program of a user: a schema, the code that the generator of the release wrote
+// for it, and tests that use this code.
+const userFolder = "user"
 
-// userTests are the tests of userPackage, and one that exchanges state with a released member.
-const userTests = "./testdata/user/..."
+func (r release) userPackage() string { return "./" + r.path(userFolder, "gen/app/v1") }
 
-// TestReleasedGeneratedCode builds and tests generated code of the released version with the
-// present packages wire, state and replica. After an upgrade of the module, users need
-// not generate it again.
+func (r release) userTests() string { return "./" + r.path(userFolder, "...") }
+
+// TestReleasedGeneratedCode builds and tests generated code of each release with the present
+// packages. After an upgrade of the module, users need not generate it again.
 func TestReleasedGeneratedCode(t *testing.T) {
+	testenv.Long(t)
 	readFolders(t)
-	runGo(t, "test", "-vet=off", userTests)
+	eachRelease(t, func(t *testing.T, r release) {
+		run(t, "go", "test", "-vet=off", r.userTests())
+	})
 }
 
 // TestReleasedGeneratedNames fails if a program that uses generated code no longer compiles
 // with the code of the present generator, or cannot exchange state with a released member.
 func TestReleasedGeneratedNames(t *testing.T) {
+	testenv.Long(t)
 	readFolders(t)
-	released, err := API(userPackage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, protos := t.TempDir(), t.TempDir()
-	runGo(t, "run", "../../cmd/hearsay-gen", "-schema", "testdata/user/schema", "-out", out, "-tests=false",
-		"-M", "app/v1/app.proto="+modulePath+"/internal/compat/testdata/user/gen/app/v1;appv1")
-	runGo(t, "run", "../../cmd/hearsay-gen", "-protos", protos)
-	if _, err := os.Stat(filepath.Join(protos, "hearsay", "v1", "options.proto")); err != nil {
-		t.Error(err)
-	}
-	generated := overlay(t, filepath.Join(out, "app", "v1"))
-	runGo(t, "test", "-vet=off", "-overlay", generated, userTests)
-	today, err := API("-overlay", generated, userPackage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, problem := range broken(released, today) {
-		t.Error(problem)
-	}
+	eachRelease(t, func(t *testing.T, r release) {
+		released, err := API(r.userPackage())
+		if err != nil {
+			t.Fatal(err)
+		}
+		out := t.TempDir()
+		r.generate(t, out, "-tests=false")
+		generated := overlay(t, r.userPackage(), filepath.Join(out, "app", "v1"))
+		run(t, "go", "test", "-vet=off", "-overlay", generated, r.userTests())
+		today, err := API("-overlay", generated, r.userPackage())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, problem := range broken(released, today) {
+			t.Error(problem)
+		}
+	})
 }
 
-// overlay returns a file that makes go read the code in a folder instead of userPackage.
-func overlay(t *testing.T, folder string) string {
+// generate runs the present generator on the schema of the release.
+func (r release) generate(t *testing.T, out string, flags ...string) {
 	t.Helper()
-	target, err := filepath.Abs(userPackage)
+	run(t, "go", append([]string{"run", "../../cmd/hearsay-gen", "-schema", r.path(userFolder, "schema"), "-out", out}, flags...)...)
+}
+
+// overlay returns a file that makes go read the code in a folder instead of a package.
+func overlay(t *testing.T, replaced, folder string) string {
+	t.Helper()
+	target, err := filepath.Abs(replaced)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,14 +72,8 @@ func overlay(t *testing.T, folder string) string {
 	for _, file := range goFiles(t, folder) {
 		replace[filepath.Join(target, filepath.Base(file))] = file
 	}
-	content, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		t.Fatal(err)
-	}
 	name := filepath.Join(t.TempDir(), "overlay.json")
-	if err := os.WriteFile(name, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeJSON(t, name, map[string]any{"Replace": replace})
 	return name
 }
 
@@ -99,9 +100,10 @@ func readFolders(t *testing.T) {
 	}
 }
 
-func runGo(t *testing.T, args ...string) {
+// run runs a command that must succeed.
+func run(t *testing.T, command string, args ...string) {
 	t.Helper()
-	if output, err := exec.Command("go", args...).CombinedOutput(); err != nil {
-		t.Errorf("go %v: %v\n%s", args, err, output)
+	if output, err := exec.CommandContext(t.Context(), command, args...).CombinedOutput(); err != nil {
+		t.Fatalf("%s %s: %v\n%s", command, strings.Join(args, " "), err, output)
 	}
 }

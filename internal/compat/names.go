@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -20,51 +19,56 @@ import (
 // within which the present value must stay.
 type Names map[string]string
 
-// file has the released names of the package under test, one in each line.
-const file = "testdata/released.names"
+// namesFile returns the file with the names that a release has added or changed, one in each line.
+func namesFile(release string) string {
+	return filepath.Join("testdata", "released."+release+".names")
+}
 
-// recordVariable is the environment variable that makes Check add new names to the file.
+// recordVariable is the environment variable with the commit that is being recorded as a release.
 const recordVariable = "COMPAT_RECORD"
 
-// Check fails if a name of the released version is missing today, or has another text. The
-// released names are in testdata/released.names of the package under test.
+// Check fails if a name of a release is missing today, or has another text. The released names are
+// in testdata/released.*.names of the package under test.
 func Check(t testing.TB, today Names) {
 	t.Helper()
-	content, err := os.ReadFile(file)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		t.Fatal(err)
+	recording := os.Getenv(recordVariable)
+	files, err := filepath.Glob(namesFile("*"))
+	if err != nil || len(files) == 0 && recording == "" {
+		t.Fatalf("there is no file %s: run make compat-record", namesFile("*"))
 	}
-	released, err := parse(string(content))
-	if err != nil {
-		t.Fatalf("%s: %v", file, err)
+	added := maps.Clone(today)
+	for _, file := range files {
+		if file == namesFile(recording) {
+			continue
+		}
+		released := readNames(t, file)
+		for _, problem := range broken(released, today) {
+			t.Errorf("%s: %s", file, problem)
+		}
+		maps.DeleteFunc(added, func(name, text string) bool { return released[name] == text })
 	}
-	for _, problem := range broken(released, today) {
-		t.Error(problem)
-	}
-	if t.Failed() {
+	switch {
+	case t.Failed():
 		t.Logf("programs of users depend on these names; CONTRIBUTING.md explains how to replace one")
-		return
-	}
-	if os.Getenv(recordVariable) != "" {
-		record(t, released, today)
-		return
-	}
-	if len(released) == 0 {
-		t.Errorf("%s contains no names: run make compat-record", file)
+	case recording != "" && len(added) > 0:
+		err := errors.Join(os.MkdirAll("testdata", 0o777), os.WriteFile(namesFile(recording), []byte(added.String()), 0o666))
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
-// record adds the names of today to the file. It changes no released one.
-func record(t testing.TB, released, today Names) {
+func readNames(t testing.TB, file string) Names {
 	t.Helper()
-	all := maps.Clone(today)
-	maps.Copy(all, released)
-	if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
+	content, err := os.ReadFile(file)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(file, []byte(all.String()), 0o666); err != nil {
-		t.Fatal(err)
+	names, err := parse(string(content))
+	if err != nil || len(names) == 0 {
+		t.Fatalf("%s has %d names: %v", file, len(names), err)
 	}
+	return names
 }
 
 // String returns the content of a file with the names.

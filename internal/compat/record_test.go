@@ -1,137 +1,115 @@
 package compat
 
 import (
+	"bytes"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"io/fs"
 	"os"
-	"slices"
+	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/dynamicpb"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
-	"github.com/hearsay-gossip/hearsay/wire/wirejson"
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 )
 
-// TestReleasedMessagesAreRecorded adds a message for each new field of an envelope to
-// recordFile. It does so only for a release.
-func TestReleasedMessagesAreRecorded(t *testing.T) {
-	if os.Getenv(recordVariable) == "" {
-		t.Skip("make compat-record records messages")
+// TestRecordRelease writes the folder of a new release with the present code.
+func TestRecordRelease(t *testing.T) {
+	testenv.Long(t)
+	r := release(os.Getenv(recordVariable))
+	if r == "" {
+		testenv.NotApplicable(t, "make compat-record records a release")
 	}
-	var all messages
-	if _, err := os.Stat(recordFile); !errors.Is(err, fs.ErrNotExist) {
-		all = readMessages(t)
+	if err := os.Mkdir(r.path(), 0o777); err != nil {
+		t.Fatalf("%v: to record a release again, remove its folder", err)
 	}
-	configs := udpConfigs(t)
-	plain, sealed := openUDP(t, "b", configs["plain"]), openUDP(t, "b", configs["sealed"])
-	fields := wiretest.Descriptor[hearsayv1.Envelope](t).Fields()
-	for i := range fields.Len() {
-		part := string(fields.Get(i).Name())
-		if !slices.ContainsFunc(all.Envelopes, func(r recordedEnvelope) bool { return r.Part == part }) {
-			e := new(hearsayv1.Envelope)
-			fill(t, e, fields.Get(i))
-			e.Sender = wire.Key("b")
-			all.Envelopes = append(all.Envelopes, recordedEnvelope{part, json.RawMessage(jsonOf(t, e)), plain.capture(e), sealed.capture(e)})
+	r.recordFiles(t)
+	r.recordUser(t)
+	synctest.Test(t, func(t *testing.T) { r.recordState(t) })
+	synctest.Test(t, func(t *testing.T) { r.recordMessages(t) })
+	synctest.Test(t, func(t *testing.T) { writeJSON(t, r.path(shardsFile), shardExchanges(t)) })
+}
+
+// recordFiles lets the command create keys and certificates. Users write the configuration, so it
+// is that of the first release. Package config checks all settings.
+func (r release) recordFiles(t *testing.T) {
+	must(t, os.Mkdir(r.path(filesFolder), 0o777))
+	for _, network := range networks {
+		must(t, os.WriteFile(r.path(filesFolder, network+".yaml"), readFile(t, firstRelease.path(filesFolder, network+".yaml")), 0o666))
+	}
+	keys, certs := r.path(filesFolder, "keys"), r.path(filesFolder, "certs")
+	for _, args := range [][]string{
+		{"keygen", "-file", keys},
+		{"keygen", "add", "-file", keys},
+		{"cert", "ca", "-cluster", clusterName, "-dir", certs},
+		{"cert", "node", "-cluster", clusterName, "-dir", certs, "-id", "n1"},
+	} {
+		run(t, "go", append([]string{"run", "../../cmd/hearsay"}, args...)...)
+	}
+}
+
+// recordState lets n1 write the state file that filesFolder describes.
+func (r release) recordState(t *testing.T) {
+	h := newHost(t, r, "udp")
+	h.start("n2")
+	seed := "seeds=" + addresses["n2"]
+	crashing := h.start("n3", seed)
+	for start := 1; start <= 3; start++ {
+		node := h.start("n1", seed)
+		must(t, node.WaitMembers(testenv.Context(t), 3, nil))
+		if start == 3 {
+			must(t, crashing.Close())
+			time.Sleep(testenv.Hung)
 		}
+		must(t, node.Leave(testenv.Context(t)))
+	}
+	must(t, os.WriteFile(r.path(filesFolder, "n1.state"), readFile(t, h.stateFile()), 0o666))
+}
+
+// recordUser copies the program in testdata/user, and generates its code. Its tests record the
+// state that it publishes.
+func (r release) recordUser(t *testing.T) {
+	const template = "testdata/" + userFolder
+	must(t, fs.WalkDir(os.DirFS(template), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.IsDir() {
+			return os.Mkdir(r.path(userFolder, name), 0o777)
+		}
+		content := bytes.ReplaceAll(readFile(t, filepath.Join(template, name)), []byte(template), []byte(r.path(userFolder)))
+		return os.WriteFile(r.path(userFolder, name), content, 0o666)
+	}))
+	r.generate(t, r.path(userFolder, "gen"))
+	run(t, "go", "test", "-vet=off", r.userTests())
+}
+
+// recordMessages writes a datagram for each field of an envelope, and each of encodedMessages.
+func (r release) recordMessages(t *testing.T) {
+	var all messages
+	plain, sealed := r.openUDP(t, "b")
+	for _, field := range fieldsOf(wiretest.Descriptor[hearsayv1.Envelope](t)) {
+		e := new(hearsayv1.Envelope)
+		fill(t, e, field)
+		e.Sender = wire.Key("b")
+		all.Envelopes = append(all.Envelopes, recordedEnvelope{string(field.Name()), json.RawMessage(jsonOf(t, e)), plain.capture(e), sealed.capture(e)})
 	}
 	for _, kind := range encodedMessages {
-		if !slices.ContainsFunc(all.Encoded, func(r recordedMessage) bool { return r.Name == kind.name }) {
-			m, fields := kind.create(), kind.descriptor(t).Fields()
-			var list []protoreflect.FieldDescriptor
-			for i := range fields.Len() {
-				list = append(list, fields.Get(i))
-			}
-			fill(t, m, list...)
-			all.Encoded = append(all.Encoded, recordedMessage{kind.name, json.RawMessage(jsonOf(t, m)), m.AppendTo(nil)})
-		}
+		m := kind.create()
+		fill(t, m, fieldsOf(kind.descriptor(t))...)
+		all.Encoded = append(all.Encoded, recordedMessage{kind.name, json.RawMessage(jsonOf(t, m)), m.AppendTo(nil)})
 	}
-	content, err := json.MarshalIndent(all, "", "  ")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(recordFile, append(content, '\n'), 0o666); err != nil {
-		t.Fatal(err)
-	}
+	writeJSON(t, r.path(messagesFile), all)
 }
 
-// fill sets fields of a message and all fields below them, each number to another value.
-func fill(t *testing.T, m wirejson.Message, fields ...protoreflect.FieldDescriptor) {
-	t.Helper()
-	var f filler
-	dynamic := dynamicpb.NewMessage(fields[0].ContainingMessage())
-	for _, field := range fields {
-		f.set(dynamic, field)
+func fieldsOf(m protoreflect.MessageDescriptor) (list []protoreflect.FieldDescriptor) {
+	for i := range m.Fields().Len() {
+		list = append(list, m.Fields().Get(i))
 	}
-	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(dynamic)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := m.UnmarshalLimits(encoded, wire.Unlimited); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// filler is the last number that was used.
-type filler uint64
-
-func (f *filler) set(m protoreflect.Message, field protoreflect.FieldDescriptor) {
-	switch {
-	case field.IsMap():
-		entries := m.Mutable(field).Map()
-		value := entries.NewValue()
-		if field.MapValue().Message() != nil {
-			f.setAll(value.Message())
-		} else {
-			value = f.scalar(field.MapValue())
-		}
-		entries.Set(f.scalar(field.MapKey()).MapKey(), value)
-	case field.IsList():
-		list := m.Mutable(field).List()
-		for range 2 {
-			if field.Message() != nil {
-				f.setAll(list.AppendMutable().Message())
-			} else {
-				list.Append(f.scalar(field))
-			}
-		}
-	case field.Message() != nil:
-		f.setAll(m.Mutable(field).Message())
-	default:
-		m.Set(field, f.scalar(field))
-	}
-}
-
-// setAll sets all fields. Of a oneof, the last one remains.
-func (f *filler) setAll(m protoreflect.Message) {
-	fields := m.Descriptor().Fields()
-	for i := range fields.Len() {
-		f.set(m, fields.Get(i))
-	}
-}
-
-func (f *filler) scalar(field protoreflect.FieldDescriptor) protoreflect.Value {
-	*f++
-	switch field.Kind() {
-	case protoreflect.BoolKind:
-		return protoreflect.ValueOfBool(true)
-	case protoreflect.EnumKind:
-		values := field.Enum().Values()
-		return protoreflect.ValueOfEnum(values.Get(values.Len() - 1).Number())
-	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
-		return protoreflect.ValueOfUint32(uint32(*f))
-	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
-		return protoreflect.ValueOfUint64(uint64(*f) << 32)
-	case protoreflect.StringKind:
-		return protoreflect.ValueOfString(fmt.Sprintf("text %d", *f))
-	case protoreflect.BytesKind:
-		return protoreflect.ValueOfBytes([]byte{byte(*f), 0xff})
-	}
-	panic(fmt.Sprintf("BUG: no value for the kind %v of %s: add one", field.Kind(), field.FullName()))
+	return list
 }

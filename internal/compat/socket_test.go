@@ -1,94 +1,70 @@
 package compat
 
 import (
-	"net"
 	"net/netip"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/memnet"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-const (
-	clusterName = "released"
-	keyFile     = "testdata/files/keys"
-	// timeout is the time for one step, also on a busy machine.
-	timeout = time.Minute
-)
+// anyPort lets the system choose a port.
+const anyPort = "127.0.0.1:0"
 
-// udpConfigs returns the configuration of each format of datagrams.
-func udpConfigs(t *testing.T) map[string]udp.Config {
+// listen returns a socket in memory.
+func listen(t *testing.T, network *memnet.Network, address string) *memnet.PacketConn {
 	t.Helper()
-	listen := netip.MustParseAddrPort("127.0.0.1:0")
-	return map[string]udp.Config{
-		"plain":  {Listen: listen, Insecure: true},
-		"sealed": {Listen: listen, KeyFile: keyFile},
-	}
+	socket, err := network.ListenPacket(netip.MustParseAddrPort(address))
+	must(t, err)
+	t.Cleanup(func() { _ = socket.Close() })
+	return socket
 }
 
-// node is a transport with a plain socket that sends to it and receives from it.
-type node struct {
+// link is a transport in a bubble, with a plain socket that sends to it and receives from it.
+type link struct {
 	t         *testing.T
 	transport transport.Transport
-	socket    *net.UDPConn
+	socket    *memnet.PacketConn
 }
 
-func openUDP(t *testing.T, id string, config udp.Config) *node {
+// openUDP opens a transport for each format of datagrams, with the key of the release.
+func (r release) openUDP(t *testing.T, id string) (plain, sealed *link) {
 	t.Helper()
-	opened, err := config.Open(transport.LocalNode{NodeID: id, Cluster: clusterName}.WithDefaults())
-	if err != nil {
-		t.Fatal(err)
+	network := new(memnet.Network)
+	open := func(config udp.Config) *link {
+		config.Conn = listen(t, network, anyPort)
+		opened, err := config.Open(transport.LocalNode{NodeID: id, Cluster: clusterName}.WithDefaults())
+		must(t, err)
+		t.Cleanup(func() { _ = opened.Close() })
+		return &link{t, opened, listen(t, network, anyPort)}
 	}
-	t.Cleanup(func() { _ = opened.Close() })
-	socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(config.Listen))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = socket.Close() })
-	return &node{t, opened, socket}
+	return open(udp.Config{Insecure: true}), open(udp.Config{KeyFile: r.path(filesFolder, "keys")})
 }
 
-// deliver sends a datagram to the transport and calls check with the envelope that arrives.
-func (n *node) deliver(datagram []byte, check func(*hearsayv1.Envelope)) {
-	n.t.Helper()
-	if _, err := n.socket.WriteToUDPAddrPort(datagram, n.transport.Info().LocalAddr); err != nil {
-		n.t.Fatal(err)
+// deliver sends a datagram to the transport, and returns the envelope that arrives.
+func (l *link) deliver(datagram []byte) *hearsayv1.Envelope {
+	l.t.Helper()
+	_, err := l.socket.WriteToUDPAddrPort(datagram, l.transport.Info().LocalAddr)
+	must(l.t, err)
+	synctest.Wait()
+	var in [1]transport.Inbound
+	if count, err := l.transport.Poll(in[:]); count != 1 || in[0].Envelope == nil {
+		l.t.Fatalf("%x was not received: %v, %+v", datagram, err, l.transport.Info().Stats)
 	}
-	deadline := time.After(timeout)
-	for {
-		var in [1]transport.Inbound
-		count, err := n.transport.Poll(in[:])
-		if err != nil {
-			n.t.Fatal(err)
-		}
-		if count == 1 && in[0].Envelope != nil {
-			check(in[0].Envelope)
-			return
-		}
-		select {
-		case <-n.transport.Ready():
-		case <-deadline:
-			n.t.Fatalf("%x was not received: %+v", datagram, n.transport.Info().Stats)
-		}
-	}
+	return in[0].Envelope
 }
 
 // capture returns the datagram with which the transport sends an envelope.
-func (n *node) capture(e *hearsayv1.Envelope) []byte {
-	n.t.Helper()
-	target := n.socket.LocalAddr().(*net.UDPAddr).AddrPort()
-	if err := n.transport.Send(transport.Outbound{Target: target, Envelope: e}); err != nil {
-		n.t.Fatal(err)
-	}
+func (l *link) capture(e *hearsayv1.Envelope) []byte {
+	l.t.Helper()
+	must(l.t, l.transport.Send(transport.Outbound{Target: l.socket.AddrPort(), Envelope: e}))
+	must(l.t, l.socket.SetReadDeadline(testenv.Deadline()))
 	datagram := make([]byte, 64<<10)
-	if err := n.socket.SetReadDeadline(time.Now().Add(timeout)); err != nil {
-		n.t.Fatal(err)
-	}
-	size, _, err := n.socket.ReadFromUDPAddrPort(datagram)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	size, _, err := l.socket.ReadFromUDPAddrPort(datagram)
+	must(l.t, err)
 	return datagram[:size]
 }

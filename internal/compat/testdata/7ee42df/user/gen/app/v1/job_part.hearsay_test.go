@@ -5,7 +5,7 @@ package appv1_test
 import (
 	"testing"
 
-	appv1 "github.com/hearsay-gossip/hearsay/internal/compat/testdata/user/gen/app/v1"
+	appv1 "github.com/hearsay-gossip/hearsay/internal/compat/testdata/7ee42df/user/gen/app/v1"
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 )
 

@@ -5,7 +5,7 @@ package appv1_test
 import (
 	"testing"
 
-	appv1 "github.com/hearsay-gossip/hearsay/internal/compat/testdata/user/gen/app/v1"
+	appv1 "github.com/hearsay-gossip/hearsay/internal/compat/testdata/a4d55d8/user/gen/app/v1"
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 )
 

@@ -41,7 +41,7 @@ const fileDescriptorSet = "" +
 	"\x12\x1b\n\x17NODE_HEALTH_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEA" +
 	"LTHY\x10\x01\x12\x18\n\x14NODE_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_" +
 	"UNHEALTHY\x10\x03B>\xe2\xa6\x19:github.com/hearsay-gossip/hears" +
-	"ay/gen/hearsay/v1;hearsayv1b\x06proto3\n\x92\x13\n\x10app/v1/a" +
+	"ay/gen/hearsay/v1;hearsayv1b\x06proto3\n\x9a\x13\n\x10app/v1/a" +
 	"pp.proto\x12\x06app.v1\x1a\x19google/protobuf/any.proto\x1a\x1egoo" +
 	"gle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/str" +
 	"uct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoog" +
@@ -90,6 +90,6 @@ const fileDescriptorSet = "" +
 	"e:\x028\x01\x1aM\n\rByNumberEntry\x12\x10\n\x03key\x18\x01 \x01(\x05R\x03key\x12&\n\x05valu" +
 	"e\x18\x02 \x01(\v2\x10.app.v1.Job.PartR\x05value:\x028\x01:\x04\xe0\xa6\x19\x01B\b\n\x06ch" +
 	"oiceB\b\n\x06_limit*J\n\x06Colour\x12\x16\n\x12COLOUR_UNSPECIFIED\x10\x00" +
-	"\x12\x0e\n\nCOLOUR_RED\x10\x01\x12\x18\n\vCOLOUR_BLUE\x10\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01BT\xe2\xa6\x19P" +
+	"\x12\x0e\n\nCOLOUR_RED\x10\x01\x12\x18\n\vCOLOUR_BLUE\x10\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01B\\\xe2\xa6\x19X" +
 	"github.com/hearsay-gossip/hearsay/internal/compa" +
-	"t/testdata/user/gen/app/v1;appv1b\x06proto3"
+	"t/testdata/a4d55d8/user/gen/app/v1;appv1b\x06proto3"

@@ -1,0 +1,19 @@
+package main
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/compat"
+)
+
+// TestReleasedOptions fails if an option that the help of a release lists is no longer accepted.
+func TestReleasedOptions(t *testing.T) {
+	names := make(compat.Names)
+	for _, match := range regexp.MustCompile(`(?m)^  ([\w.]+=\S+)`).FindAllStringSubmatch(help, -1) {
+		if _, err := parseParameter(match[1]); err == nil {
+			names["option "+match[1]] = "accepted"
+		}
+	}
+	compat.Check(t, names)
+}
