@@ -8,15 +8,15 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
-	"net"
-	"net/netip"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -136,31 +136,29 @@ func TestWirePageDescribesEncryption(t *testing.T) {
 }
 
 // datagram returns the datagram in which a node of cluster demo sends an envelope.
-func datagram(t *testing.T, cfg udp.Config, node string, envelope *hearsayv1.Envelope) []byte {
+func datagram(t *testing.T, cfg udp.Config, node string, envelope *hearsayv1.Envelope) (sent []byte) {
 	t.Helper()
-	loopback := netip.MustParseAddrPort("127.0.0.1:0")
-	listener, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(loopback))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	cfg.Listen = loopback
-	sender, err := cfg.Open(transport.LocalNode{NodeID: node, Cluster: "demo"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sender.Close()
-	target := listener.LocalAddr().(*net.UDPAddr).AddrPort()
-	if err := sender.Send(transport.Outbound{Target: target, Envelope: envelope}); err != nil {
-		t.Fatal(err)
-	}
-	if err := listener.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	buffer := make([]byte, 2048)
-	n, err := listener.Read(buffer)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return buffer[:n]
+	synctest.Test(t, func(t *testing.T) {
+		listener := testnode.Socket(t)
+		defer listener.Close()
+		cfg.Conn = testnode.Socket(t)
+		sender, err := cfg.Open(transport.LocalNode{NodeID: node, Cluster: "demo"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sender.Close()
+		if err := sender.Send(transport.Outbound{Target: listener.AddrPort(), Envelope: envelope}); err != nil {
+			t.Fatal(err)
+		}
+		if err := listener.SetReadDeadline(testenv.Deadline()); err != nil {
+			t.Fatal(err)
+		}
+		buffer := make([]byte, 2048)
+		n, _, err := listener.ReadFrom(buffer)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent = buffer[:n]
+	})
+	return sent
 }

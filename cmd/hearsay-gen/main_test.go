@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 const service = `syntax = "proto3";
@@ -143,9 +145,7 @@ func TestState(t *testing.T) {
 // TestGeneratorWorksInNewModule follows the documentation: it creates a module with a
 // schema and a tool line, and runs go generate, go mod tidy and go test.
 func TestGeneratorWorksInNewModule(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds another module, which takes seconds and may need the module proxy")
-	}
+	testenv.Long(t)
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -187,7 +187,7 @@ func (m userModule) run(t *testing.T, args ...string) string {
 	t.Helper()
 	command := exec.Command("go", args...)
 	command.Dir = string(m)
-	command.Env = append(os.Environ(), "GOFLAGS=-mod=mod", "GOWORK=off")
+	command.Env = append(os.Environ(), "GOFLAGS=-mod=mod -buildvcs=false", "GOWORK=off")
 	output, err := command.CombinedOutput()
 	if err != nil {
 		t.Fatalf("go %s: %v\n%s", strings.Join(args, " "), err, output)

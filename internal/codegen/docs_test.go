@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/schema"
 )
 
@@ -55,8 +56,9 @@ func TestSchemaDocumentationIsCorrect(t *testing.T) {
 
 // TestBufWorksAsDocumented runs the commands with the files of docs/schema.md, if buf is installed.
 func TestBufWorksAsDocumented(t *testing.T) {
+	testenv.Long(t)
 	if _, err := exec.LookPath("buf"); err != nil {
-		t.Skip("no buf in PATH")
+		testenv.Unavailable(t, "no buf in PATH")
 	}
 	text, err := os.ReadFile("../../docs/schema.md")
 	if err != nil {

@@ -19,6 +19,8 @@ import (
 	"testing/fstest"
 
 	"golang.org/x/tools/txtar"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -218,7 +220,7 @@ func TestOneofCanHaveMoreThan255Cases(t *testing.T) {
 // TestProblemsHavePositions removes, repeats and swaps words of a schema. Each problem of
 // the result must have a position.
 func TestProblemsHavePositions(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed(1)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	valid := readGolden(t, "testdata/proto3.txtar").schema

@@ -19,6 +19,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/pluginpb"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // moduleFolder is set by .ci/generated, which runs other commands in the module.
@@ -30,9 +32,7 @@ var moduleFolder = flag.String("module", "", "write the module of TestGeneratedC
 // of the golden files. The tests run without the race detector, which would triple
 // their time: generated code has no concurrency of its own.
 func TestGeneratedCode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles and tests a module for a minute")
-	}
+	testenv.Long(t)
 	if *moduleFolder != "" {
 		writeModule(t, *moduleFolder)
 		return
@@ -50,11 +50,13 @@ func TestGeneratedCode(t *testing.T) {
 	runGo(t, module, "test", "-vet=off", "-shuffle=on", "./everything/...", "./conformance/...", "./cluster")
 }
 
+// runGo runs the go command in a module. With -trimpath, the build cache does not depend on the
+// temporary folder.
 func runGo(t *testing.T, module string, args ...string) {
 	t.Helper()
 	command := exec.Command("go", args...)
 	command.Dir = module
-	command.Env = append(os.Environ(), "GOWORK=off")
+	command.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-trimpath -buildvcs=false")
 	if output, err := command.CombinedOutput(); err != nil {
 		t.Errorf("%v: %v\n%s", command.Args, err, output)
 	}

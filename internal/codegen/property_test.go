@@ -17,6 +17,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
 )
 
@@ -123,6 +124,7 @@ func compiled(t *testing.T, dir string) importer.Lookup {
 // also checks that the memory that decoders charge for a message is the size of its
 // struct.
 func TestAnySchemaGivesCodeThatCompiles(t *testing.T) {
+	testenv.Long(t)
 	fset := token.NewFileSet()
 	imports := importer.ForCompiler(fset, "gc", compiled(t, "../../wire"))
 	property.Check(t, func(t *rapid.T) {

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/pluginpb"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/schema"
 )
 
@@ -111,14 +112,15 @@ func sameFiles(t *testing.T, got, want []File) {
 
 // TestProtocGeneratesSameFiles runs protoc with the plugin if protoc is installed.
 func TestProtocGeneratesSameFiles(t *testing.T) {
+	testenv.Long(t)
 	protoc, err := exec.LookPath("protoc")
 	if err != nil {
-		t.Skip("no protoc in PATH: TestRequestsGenerateSameFiles makes the requests itself")
+		testenv.Unavailable(t, "no protoc in PATH: TestRequestsGenerateSameFiles makes the requests itself")
 	}
 	var major int
 	version, _ := exec.Command(protoc, "--version").Output()
 	if _, err := fmt.Sscanf(string(version), "libprotoc %d", &major); err != nil || major < 27 {
-		t.Skipf("%s has no editions, and encodes options in another way", version)
+		testenv.Unavailable(t, "%s has no editions, and encodes options in another way", version)
 	}
 	bin := t.TempDir()
 	plugin := filepath.Join(bin, "protoc-gen-hearsay")
@@ -291,7 +293,7 @@ func TestWriteProtosWritesSchema(t *testing.T) {
 // TestCorruptedRequestsNeverCauseBugs flips bits in a request. The generator must reject it, or
 // generate code that Go can parse. Emit reports other code as a bug.
 func TestCorruptedRequestsNeverCauseBugs(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed(1)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	request := requestOf(t, readGolden(t, "testdata/proto3.txtar").schema)
@@ -302,8 +304,10 @@ func TestCorruptedRequestsNeverCauseBugs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The test needs requests that are accepted, whatever the seed is.
+	const least, most = 60, 1000
 	accepted := 0
-	for range 60 {
+	for i := 0; i < least || accepted == 0 && i < most; i++ {
 		flipped := bytes.Clone(raw)
 		for range 1 + rng.IntN(3) {
 			flipped[rng.IntN(len(flipped))] ^= 1 << rng.IntN(8)

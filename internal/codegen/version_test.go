@@ -7,14 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // TestCodeOfAnotherVersionDoesNotCompile compiles generated code with the next version of
 // the packages wire and replica. The compiler must name the constant with the remedy.
 func TestCodeOfAnotherVersionDoesNotCompile(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs the compiler")
-	}
+	testenv.Long(t)
 	for _, dir := range []string{"wire", "state/replica"} {
 		t.Run(dir, func(t *testing.T) {
 			file, err := filepath.Abs("../../" + dir + "/version.go")

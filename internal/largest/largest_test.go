@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -16,6 +17,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unsafe"
 
@@ -24,7 +26,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/discovery"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/rusage"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
@@ -79,7 +83,14 @@ func start(cfg hearsay.Config) error {
 	return node.Close()
 }
 
-var loopback = netip.MustParseAddrPort("127.0.0.1:0")
+// socket returns a socket in a network of its own.
+func socket() net.PacketConn {
+	conn, err := new(memnet.Network).ListenPacket(netip.MustParseAddrPort("127.0.0.1:0"))
+	if err != nil {
+		panic(err)
+	}
+	return conn
+}
 
 var inputs = []input{
 	{"configuration, a list", 1 << 20, repeat("seeds: [", "1,"), load, 10 * time.Second, 600},
@@ -88,7 +99,7 @@ var inputs = []input{
 	{"certificate authorities", 1 << 20, authorities, readAuthorities, 10 * time.Second, 200},
 	{"state file", 256 << 10, repeat(`{"version":1,"cluster":"test","node_id":"a","peers":["192.0.2.1:7"`, `,"192.0.2.1:7"`), func(file string) error {
 		var log strings.Builder
-		err := start(hearsay.Config{StateFile: file, Transport: udp.Config{Listen: loopback, Insecure: true}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		err := start(hearsay.Config{StateFile: file, Transport: udp.Config{Conn: socket(), Insecure: true}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		if strings.Contains(log.String(), "renamed_to") {
 			err = errors.Join(err, errors.New(log.String()))
 		}
@@ -148,7 +159,7 @@ func postFile(path, file string) error {
 	if err != nil {
 		return err
 	}
-	node, err := hearsay.Start(context.Background(), hearsay.Config{NodeID: "a", Cluster: "test", Transport: udp.Config{Listen: loopback, Insecure: true}})
+	node, err := hearsay.Start(context.Background(), hearsay.Config{NodeID: "a", Cluster: "test", Transport: udp.Config{Conn: socket(), Insecure: true}})
 	if err != nil {
 		return err
 	}
@@ -210,21 +221,45 @@ func readAuthorities(file string) error {
 	if err := errors.Join(err, pair.Write(dir, true)); err != nil {
 		return err
 	}
-	return start(hearsay.Config{Transport: quic.Config{Listen: loopback, CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: file}})
+	return start(hearsay.Config{Transport: quic.Config{Conn: socket(), CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: file}})
 }
 
-// TestLargestInputs reads each input in a process of its own, with a limit on the memory, and checks
-// that a larger one is refused. Its log is the table in docs/limits.md.
+// write returns a file with the input.
+func (in input) write(t *testing.T) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "input")
+	if err := os.WriteFile(file, in.content(in.size), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+func TestLargerInputsAreRefused(t *testing.T) {
+	for _, in := range inputs {
+		t.Run(in.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				file := in.write(t)
+				if err := os.Truncate(file, int64(in.size)+1); err != nil {
+					t.Fatal(err)
+				}
+				if err := in.read(file); err == nil || !strings.Contains(err.Error(), "larger than") {
+					t.Errorf("a larger file: %v", err)
+				}
+			})
+		})
+	}
+}
+
+// TestLargestInputs reads each input in a process of its own, with a limit on the memory. Its times
+// are those of the CPU. Its log is the table in docs/limits.md.
 func TestLargestInputs(t *testing.T) {
+	testenv.Long(t)
 	if runtime.GOOS != "linux" {
-		t.Skip("the memory is measured in /proc")
+		testenv.NotApplicable(t, "the memory is measured in /proc")
 	}
 	for _, in := range inputs {
 		t.Run(in.name, func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), "input")
-			if err := os.WriteFile(file, in.content(in.size), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			file := in.write(t)
 			child := exec.Command(os.Args[0], "-test.run=^TestReadInput$", "-test.v", "-input="+in.name)
 			child.Env = append(os.Environ(), "GOMEMLIMIT=64MiB", "INPUT_FILE="+file)
 			output, err := child.CombinedOutput()
@@ -238,13 +273,6 @@ func TestLargestInputs(t *testing.T) {
 			t.Logf("| %s | %d | %v | %d MiB |", in.name, in.size, elapsed, memory)
 			if elapsed > in.maxTime || memory > in.maxMemory {
 				t.Errorf("want at most %v and %d MiB", in.maxTime, in.maxMemory)
-			}
-
-			if err := os.Truncate(file, int64(in.size)+1); err != nil {
-				t.Fatal(err)
-			}
-			if err := in.read(file); err == nil || !strings.Contains(err.Error(), "larger than") {
-				t.Errorf("a larger file: %v", err)
 			}
 		})
 	}
@@ -264,6 +292,7 @@ func peak(t *testing.T) int {
 
 // TestReadInput runs in the process of one input.
 func TestReadInput(t *testing.T) {
+	testenv.Long(t)
 	for _, in := range inputs {
 		if in.name != *childFlag {
 			continue

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestReadBoundsDevices(t *testing.T) {
@@ -22,7 +23,7 @@ func TestReadBoundsDevices(t *testing.T) {
 func TestReadDoesNotWaitForWriterOfPipe(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(name, 0o600); err != nil {
-		t.Skip(err)
+		testenv.Unavailable(t, "no named pipes: %v", err)
 	}
 	requireError(t, name, 100, "no program writes to it")
 }
@@ -36,7 +37,7 @@ func TestReadWaitsForOutputOfAnotherProgram(t *testing.T) {
 	defer reader.Close()
 	name := fmt.Sprintf("/dev/fd/%d", reader.Fd())
 	if _, err := os.Stat(name); err != nil {
-		t.Skip(err)
+		testenv.Unavailable(t, "no names for open files: %v", err)
 	}
 	read := make(chan string)
 	go func() {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestReadLimitsTheSize(t *testing.T) {
@@ -22,7 +23,7 @@ func TestReadLimitsTheSize(t *testing.T) {
 	requireError(t, name, 7, "is larger than 7 bytes")
 	// The file has no blocks on the disk, and reading it would take minutes.
 	if err := os.Truncate(name, 1<<40); err != nil {
-		t.Skip(err)
+		testenv.Unavailable(t, "no sparse files: %v", err)
 	}
 	requireError(t, name, 1<<20, "is larger than 1 MiB")
 }

@@ -15,13 +15,14 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 
 	everythingv1 "golden.test/everything/v1"
+	"golden.test/seed"
 )
 
 // These tests run generated replicas in clusters on a simulated network.
 
 func newNetwork(t *testing.T) *memory.Network {
 	t.Helper()
-	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: 1, Link: memory.Link{Latency: time.Millisecond}})
+	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: seed.Shifted(t, 1), Link: memory.Link{Latency: time.Millisecond}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +37,7 @@ func startNodes(t *testing.T, network *memory.Network, ids ...string) []*hearsay
 	var seeds []string
 	for i, id := range ids {
 		node, err := hearsay.Start(t.Context(), hearsay.Config{
-			NodeID: id, Cluster: "state", Seeds: seeds, Transport: memory.Config{Network: network}, Seed: [2]uint64{uint64(i), 7},
+			NodeID: id, Cluster: "state", Seeds: seeds, Transport: memory.Config{Network: network}, Seed: [2]uint64{uint64(i), seed.Shifted(t, 7)},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -137,7 +138,7 @@ func TestStateIsRelayedByNodesWithoutItsType(t *testing.T) {
 		network.Cut(right, left)
 		observer, err := hearsay.Start(t.Context(), hearsay.Config{
 			NodeID: "observer", Cluster: "state", Transport: memory.Config{Network: network}, Observer: true,
-			Seeds: []string{nodes[0].LocalAddr().String()}, Seed: [2]uint64{9, 9},
+			Seeds: []string{nodes[0].LocalAddr().String()}, Seed: [2]uint64{9, seed.Shifted(t, 9)},
 		})
 		if err != nil {
 			t.Fatal(err)

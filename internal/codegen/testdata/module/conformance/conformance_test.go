@@ -2,6 +2,9 @@ package conformance
 
 import (
 	"bytes"
+	"flag"
+	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -13,6 +16,7 @@ import (
 
 	"golden.test/conformance/google"
 	conformancev1 "golden.test/conformance/v1"
+	"golden.test/seed"
 )
 
 // googleMessage is the type that protoc-gen-go generates for a message.
@@ -104,6 +108,12 @@ func sameSchema(t *testing.T, ours, theirs protoreflect.MessageDescriptor) {
 }
 
 func TestCodecsAgreeWithProtobufGo(t *testing.T) {
+	// rapid counts up from its seed, so near shifts must give distant seeds. 0 would mean "random".
+	if given := flag.Lookup("rapid.seed").Value; given.String() == "0" {
+		if err := given.Set(fmt.Sprint(rand.NewPCG(seed.Shifted(t, 0), 0).Uint64() | 1)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	t.Run("AllTypes", agree[conformancev1.AllTypes, *conformancev1.AllTypes, google.AllTypes])
 	t.Run("Presence", agree[conformancev1.Presence, *conformancev1.Presence, google.Presence])
 	t.Run("Nothing", agree[conformancev1.Nothing, *conformancev1.Nothing, google.Nothing])
@@ -111,7 +121,7 @@ func TestCodecsAgreeWithProtobufGo(t *testing.T) {
 
 // FuzzAllTypes compares hearsay, protobuf-go and dynamicpb.
 func FuzzAllTypes(f *testing.F) {
-	corpus := newCorpus(f, 1, 64)
+	corpus := newCorpus(f, seed.Shifted(f, 1), 64)
 	for _, b := range corpus.inputs {
 		f.Add(b)
 		f.Add(corpus.next())

@@ -18,19 +18,16 @@ import (
 
 	"golden.test/conformance/google"
 	conformancev1 "golden.test/conformance/v1"
+	"golden.test/seed"
 )
 
-var (
-	inputs = flag.Int("inputs", 10_000, "number of inputs of TestCorruptedInputs")
-	seed   = flag.Uint64("seed", rand.Uint64(), "seed of TestCorruptedInputs, to repeat a run")
-)
+var inputs = flag.Int("inputs", 10_000, "number of inputs of TestCorruptedInputs")
 
 // TestCorruptedInputs compares the decoders on corrupted messages, and checks that
 // hearsay's decoder allocates no more than its limits allow. make fuzz-long runs
 // it with ten million inputs.
 func TestCorruptedInputs(t *testing.T) {
-	t.Logf("repeat with -seed=%d", *seed)
-	corpus := newCorpus(t, *seed, 2048)
+	corpus := newCorpus(t, seed.Shifted(t, 1), 2048)
 	var accepted, limited, refused int
 	fresh, reused := new(conformancev1.AllTypes), new(conformancev1.AllTypes)
 	for i := range *inputs {
