@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
@@ -37,7 +38,7 @@ func TestNodeWithoutRouteLearnsItsAddressFromASeed(t *testing.T) {
 			NodeID: "b", Cluster: cluster, Transport: unspecifiedOpener{opener}, Resolver: resolver, Services: map[string]string{"http": "[::]:8401"},
 		})
 		resolver.set(nil, seed.LocalAddr())
-		if err := n.WaitJoined(deadline(t)); err != nil {
+		if err := n.WaitJoined(testenv.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 		want := opener.opened.Info().LocalAddr
@@ -65,19 +66,20 @@ func TestStartWaitsAtMostThreeSecondsForARoute(t *testing.T) {
 
 // The addresses exist on every host, also without a network.
 func TestNodesJoinOnLoopbackAndUnspecifiedAddresses(t *testing.T) {
+	testenv.Kernel(t)
 	for _, listen := range []string{"127.0.0.1:0", "[::1]:0", "0.0.0.0:0", "[::]:0"} {
 		t.Run(listen, func(t *testing.T) {
 			address := netip.MustParseAddrPort(listen)
 			probe, err := udp.Config{Listen: address, Insecure: true}.Open(transport.LocalNode{NodeID: "x", Cluster: cluster})
 			if err != nil {
-				t.Skipf("the address is not available: %v", err)
+				testenv.Unavailable(t, "the address is not available: %v", err)
 			}
 			_ = probe.Close()
 			open := func(string) transport.Opener { return udp.Config{Listen: address, Insecure: true} }
 			first := start(t, quick(hearsay.Config{NodeID: "a", Transport: open("a")}))
 			seed := netip.AddrPortFrom(loopbackOf(address.Addr()), first.LocalAddr().Port())
 			second := start(t, quick(hearsay.Config{NodeID: "b", Transport: open("b"), Seeds: []string{seed.String()}}))
-			if err := second.WaitJoined(deadline(t)); err != nil {
+			if err := second.WaitJoined(testenv.Context(t)); err != nil {
 				t.Fatal(err)
 			}
 			awaitAll(t, first, second)

@@ -15,7 +15,7 @@ import (
 // until all nodes have equal views of all n members, without the creation of
 // certificates.
 func BenchmarkJoin(b *testing.B) {
-	for _, m := range transports[1:] {
+	for _, m := range kernelTransports {
 		for _, n := range []int{16, 64, 128, 256} {
 			b.Run(fmt.Sprintf("%s/n=%d", m.name, n), func(b *testing.B) { benchmarkJoin(b, m, n) })
 		}

@@ -7,12 +7,13 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // BenchmarkCall makes one call after the other between two nodes. The response equals the request.
 func BenchmarkCall(b *testing.B) {
-	for _, m := range transports[1:] {
+	for _, m := range kernelTransports {
 		for _, size := range []int{100, 10_000, 250_000} {
 			b.Run(fmt.Sprintf("%s/%dB", m.name, size), func(b *testing.B) {
 				nodes, request := startCallees(b, m.open(b), 2), &wire.BytesValue{Value: make([]byte, size)}
@@ -28,7 +29,7 @@ func BenchmarkCall(b *testing.B) {
 
 // BenchmarkCallBurst starts 48,000 deliveries of 100 bytes at once, from all nodes to all.
 func BenchmarkCallBurst(b *testing.B) {
-	for _, m := range transports[1:] {
+	for _, m := range kernelTransports {
 		for _, n := range []int{16, 64, 128} {
 			b.Run(fmt.Sprintf("%s/n%d", m.name, n), func(b *testing.B) {
 				nodes, request := startCallees(b, m.open(b), n), &wire.BytesValue{Value: make([]byte, 100)}
@@ -37,7 +38,7 @@ func BenchmarkCallBurst(b *testing.B) {
 					var callers sync.WaitGroup
 					for i := range 48_000 / n {
 						callers.Go(func() {
-							answers, err := echo.CallAll(deadline(b), nodes[i%n], request)
+							answers, err := echo.CallAll(testenv.Context(b), nodes[i%n], request)
 							if err != nil || len(answers) < n {
 								b.Logf("%d answers: %v", len(answers), err)
 							}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -65,7 +66,7 @@ func wantCallError(t *testing.T, err error, text string, cause error, isNotCalle
 
 func testCalls(t *testing.T, open func(string) transport.Opener) {
 	nodes := startCallees(t, open, 3)
-	answers, err := greet.CallAll(deadline(t), nodes[1], &wire.StringValue{Value: "hello"})
+	answers, err := greet.CallAll(testenv.Context(t), nodes[1], &wire.StringValue{Value: "hello"})
 	must(t, err)
 	var got []string
 	for _, a := range answers {
@@ -74,11 +75,13 @@ func testCalls(t *testing.T, open func(string) transport.Opener) {
 	if want := []string{"n0: hello n1, from n0", "n1: hello n1, from n1", "n2: hello n1, from n2"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	random := rand.NewChaCha8([32]byte{})
+	random := rand.New(rand.NewPCG(testenv.Seed(1), 0))
 	for _, size := range []int{0, 1068, 1069, 1070, 4096, 10_000, hearsay.MaxCallBytes - 4} {
 		request := &wire.BytesValue{Value: make([]byte, size)}
-		_, _ = random.Read(request.Value)
-		response, err := echo.Call(deadline(t), nodes[0], "n2", request)
+		for i := range request.Value {
+			request.Value[i] = byte(random.Uint32())
+		}
+		response, err := echo.Call(testenv.Context(t), nodes[0], "n2", request)
 		if err != nil || !bytes.Equal(response.Value, request.Value) {
 			t.Fatalf("%d bytes: the response differs, error %v", size, err)
 		}
@@ -93,7 +96,7 @@ func testCallBurst(t *testing.T, open func(string) transport.Opener) {
 	for _, n := range nodes {
 		onAct(t, n, func(context.Context) error { handled.Add(1); return nil })
 	}
-	ctx := deadline(t)
+	ctx := testenv.Context(t)
 	var callers sync.WaitGroup
 	for i := range callsEach * len(nodes) {
 		callers.Go(func() {
@@ -112,7 +115,7 @@ func testCallBurst(t *testing.T, open func(string) transport.Opener) {
 func testCrashDuringCalls(t *testing.T, open func(string) transport.Opener) {
 	nodes := startCallees(t, open, 3)
 	must(t, nodes[2].Close())
-	ctx := deadline(t)
+	ctx := testenv.Context(t)
 	var callers sync.WaitGroup
 	for i := range 200 {
 		callers.Go(func() {
@@ -136,7 +139,7 @@ func withCallees(t *testing.T, run func(t *testing.T, nodes []*hearsay.Node)) {
 
 func TestCallsThatReachNoHandler(t *testing.T) {
 	withCallees(t, func(t *testing.T, nodes []*hearsay.Node) {
-		n, ctx := nodes[0], deadline(t)
+		n, ctx := nodes[0], testenv.Context(t)
 		answers, err := act.CallAll(ctx, n, nil)
 		wantCallError(t, err, "n0, n1, n2: the member does not handle this method", hearsay.ErrNoHandler, true)
 		if len(answers) != 3 {
@@ -175,7 +178,7 @@ func TestCallsThatReachNoHandler(t *testing.T) {
 
 func TestCallEachAnswersOnceForEachMemberInTheirOrder(t *testing.T) {
 	withCallees(t, func(t *testing.T, nodes []*hearsay.Node) {
-		answers, err := greet.CallEach(deadline(t), nodes[0], []string{"n2", "n9", "n2", "n1"}, nil)
+		answers, err := greet.CallEach(testenv.Context(t), nodes[0], []string{"n2", "n9", "n2", "n1"}, nil)
 		wantCallError(t, err, "n9: no member", hearsay.ErrGone, false) // the others were called
 		wantCallError(t, answers[1].Err, "no member", hearsay.ErrGone, true)
 		var got []string
@@ -185,7 +188,7 @@ func TestCallEachAnswersOnceForEachMemberInTheirOrder(t *testing.T) {
 		if want := []string{"n2 true true", "n9 false false", "n1 true true"}; !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if answers, err := greet.CallEach(deadline(t), nodes[0], nil, nil); err != nil || len(answers) != 0 {
+		if answers, err := greet.CallEach(testenv.Context(t), nodes[0], nil, nil); err != nil || len(answers) != 0 {
 			t.Errorf("no members: %v, %v", answers, err)
 		}
 	})
@@ -212,7 +215,7 @@ func TestFailedHandlersGiveAnErrorAndKeepTheNode(t *testing.T) {
 		must(t, greet.Handle(n0, func(_ context.Context, r *wire.StringValue) (*wire.StringValue, error) { return r, failures[r.Value]() }))
 		for text := range failures {
 			for _, caller := range []*hearsay.Node{n0, n1} {
-				_, err := greet.Call(deadline(t), caller, "n0", &wire.StringValue{Value: text})
+				_, err := greet.Call(testenv.Context(t), caller, "n0", &wire.StringValue{Value: text})
 				wantCallError(t, err, "n0: ", nil, false)
 				if failed, ok := errors.AsType[*hearsay.HandlerError](err); !ok || !strings.Contains(failed.Text+"\x00", text) {
 					t.Errorf("got %.80q, want %.80q", err, text)
@@ -235,11 +238,11 @@ func TestMessagesThatDoNotFitTheMethod(t *testing.T) {
 			}
 			return []byte{0xff}, nil
 		}))
-		_, err := act.Call(deadline(t), nodes[0], "n1", nil)
+		_, err := act.Call(testenv.Context(t), nodes[0], "n1", nil)
 		wantCallError(t, err, "n1: cannot decode the response", nil, false)
-		_, err = nodes[0].Call(deadline(t), act.Name(), []byte{1}, "n1")
+		_, err = nodes[0].Call(testenv.Context(t), act.Name(), []byte{1}, "n1")
 		wantCallError(t, err, "the response has 262145 bytes, and the limit is 262144", nil, false)
-		_, err = nodes[0].Call(deadline(t), greet.Name(), []byte{0xff}, "n1")
+		_, err = nodes[0].Call(testenv.Context(t), greet.Name(), []byte{0xff}, "n1")
 		wantCallError(t, err, "n1: the member cannot decode the request", nil, false)
 	})
 }
@@ -260,7 +263,7 @@ func TestHandleRefusesWhatCannotWork(t *testing.T) {
 		} {
 			wantCallError(t, err, text, nil, false)
 		}
-		_, err := greet.CallAll(deadline(t), observer, nil)
+		_, err := greet.CallAll(testenv.Context(t), observer, nil)
 		wantCallError(t, err, "take no part in calls", hearsay.ErrObserver, true)
 	})
 }
@@ -327,7 +330,7 @@ func TestHandlersCanCallAndEndTheirNode(t *testing.T) {
 		var all sync.WaitGroup
 		for range callers {
 			all.Go(func() {
-				if _, err := act.Call(deadline(t), nodes[0], "n1", nil); err != nil {
+				if _, err := act.Call(testenv.Context(t), nodes[0], "n1", nil); err != nil {
 					t.Error(err)
 				}
 			})
@@ -335,7 +338,7 @@ func TestHandlersCanCallAndEndTheirNode(t *testing.T) {
 		all.Wait()
 
 		onAct(t, nodes[2], nodes[2].Leave)
-		_, err := act.Call(deadline(t), nodes[0], "n2", nil)
+		_, err := act.Call(testenv.Context(t), nodes[0], "n2", nil)
 		wantCallError(t, err, "n2: the member has died, left or restarted", hearsay.ErrGone, false)
 		if <-nodes[2].Done(); !errors.Is(nodes[2].Err(), hearsay.ErrLeft) {
 			t.Error(nodes[2].Err())
@@ -371,12 +374,12 @@ func TestNewNodeWaitsForItsJoinAndItsHandlers(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
 		nodes := startCallees(t, open, 2)
 		late := start(t, quick(hearsay.Config{NodeID: "n2", Transport: open("n2"), Seeds: []string{nodes[0].LocalAddr().String()}}))
-		answers, _ := greet.CallAll(deadline(t), late, nil)
+		answers, _ := greet.CallAll(testenv.Context(t), late, nil)
 		if len(answers) != 3 || answers[0].Err != nil || answers[1].Err != nil {
 			t.Errorf("a call right after Start has the answers %v", answers)
 		}
 		time.AfterFunc(300*time.Millisecond, func() { onAct(t, late, func(context.Context) error { return nil }) })
-		if _, err := act.Call(deadline(t), nodes[1], "n2", nil); err != nil {
+		if _, err := act.Call(testenv.Context(t), nodes[1], "n2", nil); err != nil {
 			t.Error(err)
 		}
 	})
@@ -384,12 +387,12 @@ func TestNewNodeWaitsForItsJoinAndItsHandlers(t *testing.T) {
 
 func TestDescribeMethods(t *testing.T) {
 	withCallees(t, func(t *testing.T, nodes []*hearsay.Node) {
-		list, err := hearsay.DescribeMethods.Call(deadline(t), nodes[0], "n1", nil)
+		list, err := hearsay.DescribeMethods.Call(testenv.Context(t), nodes[0], "n1", nil)
 		must(t, err)
 		if m := list.Methods; len(m) != 2 || m[0].Name != "test/echo" || m[1].RequestType != "google.protobuf.StringValue" || m[1].RequestSchema != nil {
 			t.Errorf("all methods: %v", m)
 		}
-		list, err = hearsay.DescribeMethods.Call(deadline(t), nodes[0], "n1", &wire.StringValue{Value: "test/greet"})
+		list, err = hearsay.DescribeMethods.Call(testenv.Context(t), nodes[0], "n1", &wire.StringValue{Value: "test/greet"})
 		must(t, err)
 		schema, _ := new(wire.StringValue).ProtoDescriptor()
 		if m := list.Methods; len(m) != 1 || string(m[0].RequestSchema) != schema || m[0].ResponseSchema != nil {

@@ -4,29 +4,28 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
-// clusterTests run on every transport.
-var clusterTests = []struct {
+// clusterTest is a test that runs on every transport.
+type clusterTest struct {
 	name string
 	run  func(t *testing.T, open func(id string) transport.Opener)
-}{
+}
+
+// eventTests only wait for events, so they also run in real time.
+var eventTests = []clusterTest{
 	{"five nodes join through one seed", testJoin},
-	{"all members see a leave, and not a death", testLeave},
+	{"the announcement of a leave arrives", testAnnouncement},
 	{"all members detect a closed node as dead", testCrash},
 	{"a restart has a greater generation", testRestart},
-	{"a second process with the same node ID is refused", testSecondProcess},
-	{"views built from events equal the snapshots", testEvents},
-	{"all members forget a member", testForget},
-	{"an observer sees all members and is not seen", testObserver},
-	{"a member in quarantine is hidden until its release", testQuarantine},
-	{"WaitConverged returns when all members have seen a change", testConverged},
 	{"all members read the state of a member", testState},
 	{"an unhealthy member stays up", testHealth},
 	{"false state of a member is replaced by its owner", testFalseState},
@@ -35,16 +34,32 @@ var clusterTests = []struct {
 	{"calls to a crashed member end with its death", testCrashDuringCalls},
 }
 
+// timedTests need answers in time: a leave is confirmed, and nobody suspects a running member.
+var timedTests = []clusterTest{
+	{"all members see a leave, and no suspicion", testLeave},
+	{"a second process with the same node ID is refused", testSecondProcess},
+	{"views built from events equal the snapshots", testEvents},
+	{"all members forget a member", testForget},
+	{"an observer sees all members and is not seen", testObserver},
+	{"a member in quarantine is hidden until its release", testQuarantine},
+	{"WaitConverged returns when all members have seen a change", testConverged},
+}
+
 func TestClusterOnEveryTransport(t *testing.T) {
-	for _, m := range transports {
-		t.Run(m.name, func(t *testing.T) {
-			for _, test := range clusterTests {
-				t.Run(test.name, func(t *testing.T) {
-					t.Parallel()
-					test.run(t, m.open(t))
-				})
-			}
-		})
+	for _, test := range slices.Concat(eventTests, timedTests) {
+		t.Run(test.name, func(t *testing.T) { onEveryTransport(t, test.run) })
+	}
+}
+
+func TestClusterOnSocketsOfTheKernel(t *testing.T) {
+	testenv.Long(t)
+	for _, test := range eventTests {
+		for _, m := range kernelTransports {
+			t.Run(test.name+"/"+m.name, func(t *testing.T) {
+				t.Parallel()
+				test.run(t, m.open(t))
+			})
+		}
 	}
 }
 
@@ -64,6 +79,24 @@ func testJoin(t *testing.T, open func(string) transport.Opener) {
 	}
 }
 
+func testAnnouncement(t *testing.T, open func(string) transport.Opener) {
+	nodes := startAll(t, open, "a", "b", "c")
+	awaitAll(t, nodes...)
+	leaveInAnyTime(t, nodes[2])
+	for _, n := range nodes[:2] {
+		await(t, n, "the leave", hasStatus("c", hearsay.StatusRemoved))
+	}
+}
+
+// leaveInAnyTime lets a node leave, and accepts a confirmation that comes too late. It is for tests
+// in real time.
+func leaveInAnyTime(t *testing.T, n *hearsay.Node) {
+	t.Helper()
+	if err := n.Leave(testenv.Context(t)); err != nil && !errors.Is(err, hearsay.ErrLeaveUnconfirmed) {
+		t.Errorf("Leave: %v", err)
+	}
+}
+
 func testLeave(t *testing.T, open func(string) transport.Opener) {
 	// The leaving node does not send the announcement to this many members itself.
 	nodes := startAll(t, open, "a", "b", "c", "d", "e", "f", "g", "h", "i")
@@ -75,7 +108,7 @@ func testLeave(t *testing.T, open func(string) transport.Opener) {
 		watchers.Go(func() { watchLeave(t, n, leaver.ID(), watching.Done) })
 	}
 	watching.Wait()
-	if err := leaver.Leave(deadline(t)); err != nil {
+	if err := leaver.Leave(testenv.Context(t)); err != nil {
 		t.Errorf("Leave: %v", err)
 	}
 	if err := leaver.Err(); !errors.Is(err, hearsay.ErrLeft) || !errors.Is(err, hearsay.ErrClosed) {
@@ -92,14 +125,14 @@ func testLeave(t *testing.T, open func(string) transport.Opener) {
 // the first event.
 func watchLeave(t *testing.T, n *hearsay.Node, leaver string, started func()) {
 	begin := sync.OnceFunc(started)
-	for event := range n.Events(deadline(t), 0) {
+	for event := range n.Events(testenv.Context(t), 0) {
 		begin()
 		e, ok := event.(hearsay.MemberStatusChanged)
 		switch {
 		case !ok || e.Member.ID != leaver:
 		case e.Member.Status == hearsay.StatusRemoved:
 			return
-		case e.Member.Status == hearsay.StatusDead:
+		case e.Member.Status == hearsay.StatusSuspect || e.Member.Status == hearsay.StatusDead:
 			t.Errorf("%s: the leaving member is %v", n.ID(), e.Member.Status)
 		}
 	}
@@ -129,7 +162,7 @@ func testRestart(t *testing.T, open func(string) transport.Opener) {
 	again := start(t, quick(hearsay.Config{
 		NodeID: "c", Transport: open("c"), Seeds: []string{nodes[0].LocalAddr().String()},
 	}))
-	if err := again.WaitJoined(deadline(t)); err != nil {
+	if err := again.WaitJoined(testenv.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	awaitAll(t, nodes[0], nodes[1], again)
@@ -161,11 +194,11 @@ func testSecondProcess(t *testing.T, open func(string) transport.Opener) {
 	first := nodes[2]
 	cfg := quick(hearsay.Config{NodeID: "c", Transport: open("c"), Seeds: []string{nodes[0].LocalAddr().String()}})
 	second := start(t, cfg)
-	err := second.WaitJoined(deadline(t))
+	err := second.WaitJoined(testenv.Context(t))
 	if !errors.Is(err, hearsay.ErrNodeIDInUse) || !errors.Is(err, hearsay.ErrClosed) || !strings.Contains(err.Error(), first.LocalAddr().String()) {
 		t.Errorf("WaitJoined returns %v", err)
 	}
-	if err := second.Leave(deadline(t)); !errors.Is(err, hearsay.ErrNodeIDInUse) {
+	if err := second.Leave(testenv.Context(t)); !errors.Is(err, hearsay.ErrNodeIDInUse) {
 		t.Errorf("Leave returns %v", err)
 	}
 	awaitAll(t, nodes...)
@@ -173,9 +206,9 @@ func testSecondProcess(t *testing.T, open func(string) transport.Opener) {
 		t.Errorf("the first process has ended with %v", err)
 	}
 
-	cfg.Takeover = true
+	cfg.Transport, cfg.Takeover = open("c"), true
 	third := start(t, cfg)
-	<-first.Done()
+	testenv.Receive(t, "the end of the first process", first.Done())
 	if err := first.Err(); !errors.Is(err, hearsay.ErrSuperseded) {
 		t.Errorf("the first process has ended with %v", err)
 	}
@@ -199,7 +232,7 @@ func testEvents(t *testing.T, open func(string) transport.Opener) {
 		followers.Go(func() { follow(ctx, t, n) })
 	}
 	awaitAll(t, nodes...)
-	if err := nodes[4].Leave(deadline(t)); err != nil {
+	if err := nodes[4].Leave(testenv.Context(t)); err != nil {
 		t.Error(err)
 	}
 	_ = nodes[3].Close()

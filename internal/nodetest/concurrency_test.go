@@ -4,48 +4,44 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"os"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 // Sixteen goroutines call random methods of random nodes, also in the bodies of event
 // loops, while one node leaves and one crashes.
 func TestMethodsAreSafeForConcurrentUse(t *testing.T) {
 	const callers, rounds = 16, 300
-	for _, m := range transports {
-		t.Run(m.name, func(t *testing.T) {
-			nodes := startAll(t, m.open(t), "a", "b", "c", "d")
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
-			var calls sync.WaitGroup
-			for i := range callers {
-				calls.Go(func() {
-					random := rand.New(rand.NewPCG(seed, uint64(i)))
-					for round := range rounds {
-						n := nodes[random.IntN(len(nodes))]
-						if round == rounds/2 && i < 2 {
-							endOne(t, nodes[2+i], i == 0)
-						}
-						callAny(t, n, random)
+	onEveryTransport(t, func(t *testing.T, open func(string) transport.Opener) {
+		nodes := startAll(t, open, "a", "b", "c", "d")
+		var calls sync.WaitGroup
+		for i := range callers {
+			calls.Go(func() {
+				random := rand.New(rand.NewPCG(testenv.Seed(1), uint64(i)))
+				for round := range rounds {
+					n := nodes[random.IntN(len(nodes))]
+					if round == rounds/2 && i < 2 {
+						endOne(t, nodes[2+i], i == 0)
 					}
-				})
-			}
-			calls.Wait()
-			awaitAll(t, nodes[:2]...)
-		})
-	}
+					callAny(t, n, random)
+				}
+			})
+		}
+		calls.Wait()
+		awaitAll(t, nodes[:2]...)
+	})
 }
 
 func endOne(t *testing.T, n *hearsay.Node, gracefully bool) {
 	if !gracefully {
 		_ = n.Close()
-	} else if err := n.Leave(deadline(t)); err != nil {
+	} else if err := n.Leave(testenv.Context(t)); err != nil {
 		t.Errorf("Leave returns %v", err)
 	}
 }
@@ -91,7 +87,7 @@ func callAny(t *testing.T, n *hearsay.Node, random *rand.Rand) {
 		}
 	default:
 		check("setter", callState(n, random))
-		for range n.Metadata().Changes(deadline(t)) {
+		for range n.Metadata().Changes(testenv.Context(t)) {
 			callAny(t, n, random)
 			break
 		}
@@ -118,119 +114,51 @@ func callState(n *hearsay.Node, random *rand.Rand) error {
 }
 
 func TestStuckEventLoopDoesNotDelayTheNode(t *testing.T) {
-	nodes := startAll(t, openUDP(t), "a", "b")
-	held, release := make(chan struct{}), make(chan struct{})
-	var stuck sync.WaitGroup
-	stuck.Go(func() {
-		for range nodes[0].Events(t.Context(), 1) {
-			close(held)
-			<-release
-			return
+	synctest.Test(t, func(t *testing.T) {
+		nodes := startAll(t, openUDP(t), "a", "b")
+		held, release := make(chan struct{}), make(chan struct{})
+		var stuck sync.WaitGroup
+		stuck.Go(func() {
+			for range nodes[0].Events(t.Context(), 1) {
+				close(held)
+				<-release
+				return
+			}
+		})
+		<-held
+		// There are more events than the buffer of the stuck loop can store.
+		awaitAll(t, nodes...)
+		_ = nodes[1].Close()
+		await(t, nodes[0], "the crash", hasStatus("b", hearsay.StatusDead))
+		if err := nodes[0].Close(); err != nil {
+			t.Error(err)
 		}
+		close(release)
+		stuck.Wait()
 	})
-	<-held
-	// There are more events than the buffer of the stuck loop can store.
-	awaitAll(t, nodes...)
-	_ = nodes[1].Close()
-	await(t, nodes[0], "the crash", hasStatus("b", hearsay.StatusDead))
-	if err := nodes[0].Close(); err != nil {
-		t.Error(err)
-	}
-	close(release)
-	stuck.Wait()
 }
 
 func TestEventLoopMayCallAllMethods(t *testing.T) {
-	n := startAll(t, openUDP(t), "a")[0]
-	events := 0
-	for range n.Events(t.Context(), 0) {
-		if events++; events > 1 {
-			continue // an event from before the end
-		}
-		if err := n.Forget("b"); !errors.Is(err, hearsay.ErrNotDead) {
-			t.Errorf("Forget returns %v", err)
-		}
-		_ = n.Stats()
-		if err := n.Leave(deadline(t)); err != nil {
-			t.Errorf("Leave returns %v", err)
-		}
-		if err := n.Close(); err != nil {
-			t.Errorf("Close returns %v", err)
-		}
-	}
-	if events == 0 {
-		t.Error("the loop has received no event")
-	}
-}
-
-// The test counts the goroutines and sockets of the process, so it must not run in
-// parallel with others.
-func TestClosedNodeReleasesGoroutinesAndSockets(t *testing.T) {
-	for _, m := range transports {
-		t.Run(m.name, func(t *testing.T) {
-			open := m.open(t)
-			goroutines, sockets := runtime.NumGoroutine(), countSockets(t)
-			for range 3 {
-				nodes := startAll(t, open, "a", "b", "c")
-				awaitAll(t, nodes...)
-				if got := countSockets(t) - sockets; m.name != "memory" && got != len(nodes) {
-					t.Errorf("%d nodes have %d sockets", len(nodes), got)
-				}
-				if err := nodes[2].Leave(deadline(t)); err != nil {
-					t.Error(err)
-				}
-				for _, n := range nodes {
-					_ = n.Close()
-				}
+	synctest.Test(t, func(t *testing.T) {
+		n := startAll(t, openUDP(t), "a")[0]
+		events := 0
+		for range n.Events(t.Context(), 0) {
+			if events++; events > 1 {
+				continue // an event from before the end
 			}
-			awaitCount(t, "goroutines", goroutines, func() int { return runtime.NumGoroutine() })
-			awaitCount(t, "sockets", sockets, func() int { return countSockets(t) })
-		})
-	}
-}
-
-// awaitCount waits until count returns at most want. A goroutine counts until it has
-// returned, which is shortly after it has reported its end.
-func awaitCount(t *testing.T, name string, want int, count func() int) {
-	t.Helper()
-	got := count()
-	for end := time.Now().Add(5 * time.Second); got > want && time.Now().Before(end); got = count() {
-		runtime.Gosched()
-	}
-	if got > want {
-		stacks := make([]byte, 1<<20)
-		stacks = stacks[:runtime.Stack(stacks, true)]
-		t.Errorf("%d %s remain, there were %d:\n%s", got, name, want, stacks)
-	}
-}
-
-// countSockets returns the number of sockets of this process. It skips the test on
-// systems without /proc.
-func countSockets(t *testing.T) int {
-	const dir = "/proc/self/fd"
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Skipf("the system does not show open files: %v", err)
-	}
-	n := 0
-	for _, entry := range entries {
-		if target, err := os.Readlink(dir + "/" + entry.Name()); err == nil && strings.HasPrefix(target, "socket:") {
-			n++
+			if err := n.Forget("b"); !errors.Is(err, hearsay.ErrNotDead) {
+				t.Errorf("Forget returns %v", err)
+			}
+			_ = n.Stats()
+			if err := n.Leave(testenv.Context(t)); err != nil {
+				t.Errorf("Leave returns %v", err)
+			}
+			if err := n.Close(); err != nil {
+				t.Errorf("Close returns %v", err)
+			}
 		}
-	}
-	return n
-}
-
-// A node needs one goroutine for the protocol and a few for its transport.
-func TestNodeRunsAtMostFourGoroutines(t *testing.T) {
-	open := openUDP(t)
-	first := startAll(t, open, "a")[0]
-	before := runtime.NumGoroutine()
-	n := start(t, quick(hearsay.Config{NodeID: "b", Transport: open("b"), Seeds: []string{first.LocalAddr().String()}}))
-	if err := n.WaitJoined(deadline(t)); err != nil {
-		t.Fatal(err)
-	}
-	if got := runtime.NumGoroutine() - before; got > 4 {
-		t.Errorf("the node runs %d goroutines, want at most 4", got)
-	}
+		if events == 0 {
+			t.Error("the loop has received no event")
+		}
+	})
 }

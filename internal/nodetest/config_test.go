@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -90,9 +91,11 @@ func TestErrorsNameTheInvalidField(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("Validate returns %v, want %s", err, test.want)
 			}
-			if _, started := hearsay.Start(t.Context(), cfg); started == nil || started.Error() != err.Error() {
-				t.Errorf("Start returns %v, Validate %v", started, err)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				if _, started := hearsay.Start(t.Context(), cfg); started == nil || started.Error() != err.Error() {
+					t.Errorf("Start returns %v, Validate %v", started, err)
+				}
+			})
 		})
 		test.change(&all)
 	}
@@ -125,13 +128,15 @@ func TestLimitsOfEachFieldAreValid(t *testing.T) {
 }
 
 func TestStartReturnsTheErrorOfTheTransport(t *testing.T) {
-	cause := errors.New("no such interface")
-	_, err := hearsay.Start(t.Context(), hearsay.Config{
-		NodeID: "a", Cluster: "test", Transport: failingOpener{cause},
+	synctest.Test(t, func(t *testing.T) {
+		cause := errors.New("no such interface")
+		_, err := hearsay.Start(t.Context(), hearsay.Config{
+			NodeID: "a", Cluster: "test", Transport: failingOpener{cause},
+		})
+		if !errors.Is(err, cause) || !strings.Contains(err.Error(), "Transport") {
+			t.Errorf("Start returns %v", err)
+		}
 	})
-	if !errors.Is(err, cause) || !strings.Contains(err.Error(), "Transport") {
-		t.Errorf("Start returns %v", err)
-	}
 }
 
 type failingOpener struct{ err error }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -25,7 +26,7 @@ func TestStateFileRemembersDeadMembers(t *testing.T) {
 		with = config("c", "")
 		with.Seeds = []string{a.LocalAddr().String()}
 		c := start(t, with)
-		if err := a.WaitMembers(deadline(t), 3, hearsay.Member.Available); err != nil {
+		if err := a.WaitMembers(testenv.Context(t), 3, hearsay.Member.Available); err != nil {
 			t.Fatal(err)
 		}
 		_ = c.Close()
@@ -40,7 +41,7 @@ func TestStateFileRemembersDeadMembers(t *testing.T) {
 		}
 		_, _ = b.Close(), a.Close()
 		again := start(t, config("a", file))
-		if err := again.WaitJoined(deadline(t)); err != nil {
+		if err := again.WaitJoined(testenv.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 		awaitStatus(t, again, "c", hearsay.StatusDead)
@@ -58,7 +59,7 @@ func TestStateFileKeepsMembersThatLeftJustBefore(t *testing.T) {
 		awaitAll(t, a, b, join("c"))
 		after(time.Second)
 		for _, n := range []*hearsay.Node{b, a} {
-			if err := n.Leave(deadline(t)); err != nil {
+			if err := n.Leave(testenv.Context(t)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -71,7 +72,7 @@ func TestStateFileKeepsMembersThatLeftJustBefore(t *testing.T) {
 // awaitStatus waits until a node shows a member with a status.
 func awaitStatus(t *testing.T, n *hearsay.Node, id string, status hearsay.Status) {
 	t.Helper()
-	for range n.Events(deadline(t), 0) {
+	for range n.Events(testenv.Context(t), 0) {
 		if m, _ := n.View().Get(id); m.Status == status {
 			return
 		}

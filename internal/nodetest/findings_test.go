@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
@@ -69,7 +70,7 @@ func (p *patients) knows(i int, want ...string) {
 
 func (p *patients) diagnoses(i int, want ...string) {
 	p.Helper()
-	d, err := p.nodes[i].Diagnose(deadline(p))
+	d, err := p.nodes[i].Diagnose(testenv.Context(p))
 	p.wantLines(d.Findings, err, want)
 }
 
@@ -187,7 +188,7 @@ func TestLargeClusterLogsLeavesTogether(t *testing.T) {
 		}
 		after(10 * time.Second)
 		for _, n := range p.nodes[30:] {
-			if err := n.Leave(deadline(p)); err != nil {
+			if err := n.Leave(testenv.Context(p)); err != nil {
 				p.Fatal(err)
 			}
 		}

@@ -5,9 +5,12 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
@@ -21,21 +24,42 @@ const cluster = "test"
 type transportCase struct {
 	name string
 	// open prepares a network for one test. It returns a function that makes the
-	// transport of a node, with an address that the system chooses.
+	// transport of a node, with an address that the system chooses. A transport serves one start.
 	open func(tb testing.TB) func(id string) transport.Opener
 }
 
 var loopback = netip.MustParseAddrPort("127.0.0.1:0")
 
+// transports are for tests in virtual time. Open them inside the bubble.
 var transports = []transportCase{
 	{"memory", func(tb testing.TB) func(string) transport.Opener { return openMemory(tb, time.Millisecond) }},
 	{"udp", openUDP},
 	{"quic", openQUIC},
 }
 
+// kernelTransports use the sockets of the kernel, and so run in real time.
+var kernelTransports = []transportCase{{"udp", openKernelUDP}, {"quic", openKernelQUIC}}
+
+// inVirtualTime runs a test with testing/synctest on a memory network.
+func inVirtualTime(t *testing.T, run func(t *testing.T, open func(string) transport.Opener)) {
+	synctest.Test(t, func(t *testing.T) { run(t, openMemory(t, time.Millisecond)) })
+}
+
+// onEveryTransport runs a test with testing/synctest, once on each of the transports.
+func onEveryTransport(t *testing.T, run func(t *testing.T, open func(string) transport.Opener)) {
+	for _, m := range transports {
+		t.Run(m.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { run(t, m.open(t)) })
+		})
+	}
+}
+
+// after waits in virtual time.
+func after(d time.Duration) { <-time.After(d) }
+
 // openMemory creates a network in memory. Its clock advances every interval.
 func openMemory(tb testing.TB, interval time.Duration) func(string) transport.Opener {
-	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: 1, ReportUnreachable: true})
+	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1), ReportUnreachable: true})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -49,14 +73,38 @@ func openMemory(tb testing.TB, interval time.Duration) func(string) transport.Op
 	return func(string) transport.Opener { return memory.Config{Network: network} }
 }
 
-func openUDP(testing.TB) func(string) transport.Opener {
+func openUDP(tb testing.TB) func(string) transport.Opener {
+	return func(string) transport.Opener { return udp.Config{Conn: testnode.Socket(tb), Insecure: true} }
+}
+
+func openKernelUDP(testing.TB) func(string) transport.Opener {
 	return func(string) transport.Opener { return udp.Config{Listen: loopback, Insecure: true} }
 }
 
 func openQUIC(tb testing.TB) func(string) transport.Opener { return openQUICOf(tb, cluster) }
 
-// openQUICOf creates an authority for the certificates of a cluster.
+// openQUICOf is openQUIC for a cluster with another name.
 func openQUICOf(tb testing.TB, cluster string) func(string) transport.Opener {
+	issue := newAuthority(tb, cluster)
+	return func(id string) transport.Opener {
+		cfg := issue(id)
+		cfg.Conn = testnode.Socket(tb)
+		return cfg
+	}
+}
+
+func openKernelQUIC(tb testing.TB) func(string) transport.Opener {
+	issue := newAuthority(tb, cluster)
+	return func(id string) transport.Opener {
+		cfg := issue(id)
+		cfg.Listen = loopback
+		return cfg
+	}
+}
+
+// newAuthority returns a function that issues the certificate of a node. The certificates are valid
+// by the clock of the caller, so a bubble needs an authority of its own.
+func newAuthority(tb testing.TB, cluster string) func(id string) quic.Config {
 	ca, err := devca.New(cluster, devca.Options{})
 	if err != nil {
 		tb.Fatal(err)
@@ -65,7 +113,7 @@ func openQUICOf(tb testing.TB, cluster string) func(string) transport.Opener {
 	if err := ca.Write(dir, false); err != nil {
 		tb.Fatal(err)
 	}
-	return func(id string) transport.Opener {
+	return func(id string) quic.Config {
 		pair, err := ca.Issue(id, devca.Options{})
 		if err != nil {
 			tb.Fatal(err)
@@ -74,7 +122,6 @@ func openQUICOf(tb testing.TB, cluster string) func(string) transport.Opener {
 			tb.Fatal(err)
 		}
 		return quic.Config{
-			Listen:   loopback,
 			CertFile: pair.CertFile(dir),
 			KeyFile:  pair.KeyFile(dir),
 			CAFile:   ca.Pair.CertFile(dir),
@@ -82,9 +129,8 @@ func openQUICOf(tb testing.TB, cluster string) func(string) transport.Opener {
 	}
 }
 
-// quick sets the timing for tests in real time. Nodes probe twice as often as by
-// default, and tolerate the default pause, because the machine may be busy with other
-// tests.
+// quick sets the cluster and the timing of most tests. Nodes probe twice as often as by default,
+// and tolerate the default pause.
 func quick(cfg hearsay.Config) hearsay.Config {
 	cfg.Cluster = cluster
 	cfg.ProbeInterval = 500 * time.Millisecond
@@ -92,9 +138,10 @@ func quick(cfg hearsay.Config) hearsay.Config {
 	return cfg
 }
 
-// start starts a node and closes it with the test.
+// start starts a node with the next seed of the test, and closes it with the test.
 func start(tb testing.TB, cfg hearsay.Config) *hearsay.Node {
 	tb.Helper()
+	cfg.Seed = testnode.Seed(tb)
 	n, err := hearsay.Start(tb.Context(), cfg)
 	if err != nil {
 		tb.Fatal(err)
@@ -116,25 +163,18 @@ func startAll(tb testing.TB, open func(string) transport.Opener, ids ...string) 
 		nodes = append(nodes, start(tb, cfg))
 	}
 	for _, n := range nodes {
-		if err := n.WaitJoined(deadline(tb)); err != nil {
+		if err := n.WaitJoined(testenv.Context(tb)); err != nil {
 			tb.Fatalf("%s: %v", n.ID(), err)
 		}
 	}
 	return nodes
 }
 
-// deadline returns a context that ends after a minute, so that a test cannot hang.
-func deadline(tb testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(tb.Context(), time.Minute)
-	tb.Cleanup(cancel)
-	return ctx
-}
-
 // await waits until isSo returns true for the view of a node. want describes this for
 // the error.
 func await(tb testing.TB, n *hearsay.Node, want string, isSo func(*hearsay.View) bool) {
 	tb.Helper()
-	for event := range n.Events(deadline(tb), 0) {
+	for event := range n.Events(testenv.Context(tb), 0) {
 		if _, ok := event.(hearsay.TopologyUpdated); ok && isSo(n.View()) {
 			return
 		}
@@ -149,17 +189,16 @@ func awaitAll(tb testing.TB, nodes ...*hearsay.Node) {
 	for _, n := range nodes {
 		await(tb, n, "all nodes", func(v *hearsay.View) bool { return sees(v, nodes...) })
 	}
-	look, ctx := time.NewTicker(5*time.Millisecond), deadline(tb)
-	defer look.Stop()
-	for _, n := range nodes[1:] {
-		for n.View().Hash != nodes[0].View().Hash {
-			select {
-			case <-look.C:
-			case <-ctx.Done():
-				tb.Fatalf("the views stay different:\n%s%s", dump(n.View()), dump(nodes[0].View()))
-			}
+	var differs *hearsay.Node
+	defer func() {
+		if differs != nil {
+			tb.Logf("the views stay different:\n%s\n%s", dump(differs.View()), dump(nodes[0].View()))
 		}
+	}()
+	for _, differs = range nodes[1:] {
+		testenv.Eventually(tb, "equal views", func() bool { return differs.View().Hash == nodes[0].View().Hash })
 	}
+	differs = nil
 }
 
 // sees reports whether exactly these nodes are live in a view, all up and with their

@@ -28,7 +28,7 @@ func BenchmarkIdle(b *testing.B) {
 			return udp.Config{Listen: loopback, Keys: keys}
 		}
 	}}
-	for _, m := range []transportCase{transports[1], sealed, transports[2]} {
+	for _, m := range []transportCase{kernelTransports[0], sealed, kernelTransports[1]} {
 		for _, n := range []int{16, 128, 256, 512} {
 			if m.name == "quic" && n > 256 {
 				continue // 131,000 connections, each with both ends in this process

@@ -3,6 +3,7 @@ package nodetest_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -45,15 +47,13 @@ func (j *journal) lines(containing ...string) (found []string) {
 // await waits for a line that contains all texts.
 func (j *journal) await(t *testing.T, containing ...string) {
 	t.Helper()
-	retry := time.NewTicker(10 * time.Millisecond)
-	defer retry.Stop()
-	for end := deadline(t).Done(); len(j.lines(containing...)) == 0; {
-		select {
-		case <-retry.C:
-		case <-end:
-			t.Fatalf("no line with %q in %q", containing, j.lines())
+	hasLine := func() bool { return len(j.lines(containing...)) > 0 }
+	defer func() {
+		if !hasLine() {
+			t.Logf("the log is %q", j.lines())
 		}
-	}
+	}()
+	testenv.Eventually(t, fmt.Sprintf("a line with %q", containing), hasLine)
 }
 
 func TestLogHasOneLineForEachChange(t *testing.T) {

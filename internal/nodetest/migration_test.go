@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -41,7 +42,7 @@ func newMigration(t *testing.T, link memory.Link) *migration {
 		at   **memory.Network
 	}{{"udp", &m.udp}, {"quic", &m.quic}} {
 		made, err := memory.NewNetwork(memory.NetworkConfig{
-			Name: network.name, Seed: 1, ReportUnreachable: true, VerifyIdentities: network.name == "quic", Link: link,
+			Name: network.name, Seed: testenv.Seed(1), ReportUnreachable: true, VerifyIdentities: network.name == "quic", Link: link,
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -67,7 +68,7 @@ func (m *migration) address(network *memory.Network, i int) netip.AddrPort {
 func (m *migration) restart(i int, seeds *memory.Network, networks ...*memory.Network) *hearsay.Node {
 	m.t.Helper()
 	if old := m.nodes[i]; old != nil {
-		if err := old.Leave(deadline(m.t)); err != nil {
+		if err := old.Leave(testenv.Context(m.t)); err != nil {
 			m.t.Fatal(err)
 		}
 	}
@@ -84,7 +85,7 @@ func (m *migration) restart(i int, seeds *memory.Network, networks ...*memory.Ne
 	m.nodes[i] = n
 	m.watchers.Go(func() { m.watch(n) })
 	if i > 0 || seeds != m.udp {
-		if err := n.WaitJoined(deadline(m.t)); err != nil {
+		if err := n.WaitJoined(testenv.Context(m.t)); err != nil {
 			m.t.Fatalf("%s: %v", n.ID(), err)
 		}
 	}
@@ -226,7 +227,7 @@ func TestBlockedPortIsReportedAndCausesNoDeath(t *testing.T) {
 // awaitShard waits until a node sees the value of another node's label "shard".
 func awaitShard(t *testing.T, n *hearsay.Node, id, shard string) {
 	t.Helper()
-	for range n.Metadata().Changes(deadline(t)) {
+	for range n.Metadata().Changes(testenv.Context(t)) {
 		if metadata, ok := n.Metadata().Of(id); ok && metadata.Labels["shard"] == shard {
 			return
 		}
@@ -235,27 +236,29 @@ func awaitShard(t *testing.T, n *hearsay.Node, id, shard string) {
 }
 
 func TestStartOpensAllTransportsOrNone(t *testing.T) {
-	network, err := memory.NewNetwork(memory.NetworkConfig{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := memory.Config{Network: network, Address: netip.MustParseAddrPort("10.0.0.1:7946")}
-	cfg := hearsay.Config{
-		NodeID: "a", Cluster: cluster, Transport: address, AdditionalTransports: []transport.Opener{memory.Config{Network: network}},
-	}
-	if _, err := hearsay.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), `Transport and AdditionalTransports: multi: Transports[1] has the network "memory"`) {
-		t.Errorf("two transports of one kind: %v", err)
-	}
-	cfg.AdditionalTransports, cfg.AdvertiseBy = nil, map[string]netip.AddrPort{"udp": netip.MustParseAddrPort("10.0.0.1:1")}
-	if _, err := hearsay.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), `AdvertiseBy has an address for "udp"`) {
-		t.Errorf("address for another network: %v", err)
-	}
-	cfg.AdvertiseBy = nil
-	n := start(t, cfg) // the errors above have released the address
-	if at, ok := n.LocalAddrOf("memory"); !ok || at != address.Address {
-		t.Errorf("LocalAddrOf(memory) is %v, %v", at, ok)
-	}
-	if at, ok := n.LocalAddrOf("udp"); ok {
-		t.Errorf("LocalAddrOf(udp) is %v", at)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		network, err := memory.NewNetwork(memory.NetworkConfig{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		address := memory.Config{Network: network, Address: netip.MustParseAddrPort("10.0.0.1:7946")}
+		cfg := hearsay.Config{
+			NodeID: "a", Cluster: cluster, Transport: address, AdditionalTransports: []transport.Opener{memory.Config{Network: network}},
+		}
+		if _, err := hearsay.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), `Transport and AdditionalTransports: multi: Transports[1] has the network "memory"`) {
+			t.Errorf("two transports of one kind: %v", err)
+		}
+		cfg.AdditionalTransports, cfg.AdvertiseBy = nil, map[string]netip.AddrPort{"udp": netip.MustParseAddrPort("10.0.0.1:1")}
+		if _, err := hearsay.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), `AdvertiseBy has an address for "udp"`) {
+			t.Errorf("address for another network: %v", err)
+		}
+		cfg.AdvertiseBy = nil
+		n := start(t, cfg) // the errors above have released the address
+		if at, ok := n.LocalAddrOf("memory"); !ok || at != address.Address {
+			t.Errorf("LocalAddrOf(memory) is %v, %v", at, ok)
+		}
+		if at, ok := n.LocalAddrOf("udp"); ok {
+			t.Errorf("LocalAddrOf(udp) is %v", at)
+		}
+	})
 }

@@ -17,17 +17,12 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/discovery"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
-
-// inVirtualTime runs a test with testing/synctest on a memory network.
-func inVirtualTime(t *testing.T, run func(t *testing.T, open func(string) transport.Opener)) {
-	synctest.Test(t, func(t *testing.T) { run(t, openMemory(t, time.Millisecond)) })
-}
-
-func after(d time.Duration) { <-time.After(d) }
 
 func TestNodeWithoutSeedsStartsACluster(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
@@ -105,7 +100,7 @@ func TestWaitJoinedEndsWithTheNode(t *testing.T) {
 func TestContextOfStartDoesNotEndTheNode(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
 		ctx, cancel := context.WithCancel(t.Context())
-		cfg := hearsay.Config{NodeID: "a", Cluster: cluster, Transport: open("a")}
+		cfg := hearsay.Config{NodeID: "a", Cluster: cluster, Transport: open("a"), Seed: testnode.Seed(t)}
 		n, err := hearsay.Start(ctx, cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -180,7 +175,7 @@ func TestSeparateClustersMergeWhenTheResolverFindsBoth(t *testing.T) {
 			NodeID: "a", Cluster: cluster, Transport: open("a"), Resolver: resolver, SeedInterval: 5 * time.Second,
 		})
 		resolver.set(nil, a.LocalAddr())
-		if err := a.WaitJoined(deadline(t)); err != nil {
+		if err := a.WaitJoined(testenv.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 		b := start(t, hearsay.Config{NodeID: "b", Cluster: cluster, Transport: open("b")})
@@ -326,7 +321,7 @@ func TestLeaveWorksBeforeJoining(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
 				n := start(t, hearsay.Config{NodeID: "a", Cluster: cluster, Transport: open("a"), Resolver: resolver})
 				after(time.Minute)
-				if err := n.Leave(deadline(t)); err != nil {
+				if err := n.Leave(testenv.Context(t)); err != nil {
 					t.Errorf("Leave returns %v", err)
 				}
 			})
@@ -372,13 +367,14 @@ func TestNodeEndsWithItsTransport(t *testing.T) {
 }
 
 func TestFailedSocketEndsNodeWithCause(t *testing.T) {
+	testenv.Kernel(t)
 	conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	n := start(t, hearsay.Config{NodeID: "a", Cluster: cluster, Transport: udp.Config{Conn: conn, Insecure: true}})
 	_ = conn.Close() // not by the node
-	<-n.Done()
+	testenv.Receive(t, "the end of the node", n.Done())
 	if err := n.Err(); !errors.Is(err, hearsay.ErrClosed) || !strings.Contains(err.Error(), "read udp") {
 		t.Errorf("Err is %v, want the error of the socket", err)
 	}
@@ -429,7 +425,7 @@ func TestStateFileRaisesTheGenerationAtEachStart(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
 		for starts := range uint32(3) {
 			n := start(t, hearsay.Config{NodeID: "a", Cluster: cluster, Transport: open("a"), StateFile: path})
-			if err := n.WaitJoined(deadline(t)); err != nil {
+			if err := n.WaitJoined(testenv.Context(t)); err != nil {
 				t.Fatal(err)
 			}
 			if counter := n.Generation().Counter(); counter != starts+1 {
@@ -438,7 +434,7 @@ func TestStateFileRaisesTheGenerationAtEachStart(t *testing.T) {
 			_ = n.Close()
 		}
 		n := start(t, hearsay.Config{NodeID: "a", Cluster: cluster, Transport: open("a"), MinCounter: 41})
-		if err := n.WaitJoined(deadline(t)); err != nil {
+		if err := n.WaitJoined(testenv.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 		if counter := n.Generation().Counter(); counter != 42 {
@@ -457,7 +453,7 @@ func TestConfiguredAddressIsAdvertised(t *testing.T) {
 			NodeID: "a", Cluster: cluster, Transport: open("a"), Zone: "here",
 			Advertise: netip.MustParseAddrPort("203.0.113.5:0"),
 		})
-		if err := n.WaitJoined(deadline(t)); err != nil {
+		if err := n.WaitJoined(testenv.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 		await(t, n, "that it is up", hasStatus("a", hearsay.StatusUp))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -18,12 +19,12 @@ func testObserver(t *testing.T, open func(string) transport.Opener) {
 	o := start(t, quick(hearsay.Config{
 		NodeID: "dashboard", Transport: open("dashboard"), Observer: true, Seeds: []string{nodes[0].LocalAddr().String()},
 	}))
-	if err := o.WaitJoined(deadline(t)); err != nil {
+	if err := o.WaitJoined(testenv.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	awaitAll(t, nodes...)
 	await(t, o, "all members", func(v *hearsay.View) bool { return sees(v, nodes...) && v.Hash == nodes[0].View().Hash })
-	if err := nodes[2].Leave(deadline(t)); err != nil {
+	if err := nodes[2].Leave(testenv.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	await(t, o, "the leave", hasStatus("c", hearsay.StatusRemoved))
@@ -31,7 +32,7 @@ func testObserver(t *testing.T, open func(string) transport.Opener) {
 	if err := o.Metadata().SetVersion("1"); !errors.Is(err, hearsay.ErrObserver) {
 		t.Errorf("setter of an observer: %v", err)
 	}
-	if err := o.Leave(deadline(t)); err != nil {
+	if err := o.Leave(testenv.Context(t)); err != nil {
 		t.Errorf("Leave: %v", err)
 	}
 	awaitAll(t, nodes[:2]...)
@@ -47,7 +48,7 @@ func testQuarantine(t *testing.T, open func(string) transport.Opener) {
 	if list := nodes[0].View().Quarantines; len(list) != 1 || list[0].QuarantineTarget != target || time.Until(list[0].Until) < 50*time.Minute {
 		t.Errorf("the view lists %v", list)
 	}
-	for event := range nodes[0].Events(deadline(t), 0) {
+	for event := range nodes[0].Events(testenv.Context(t), 0) {
 		update, ok := event.(hearsay.TopologyUpdated)
 		if ok && sees(update.View, nodes[:2]...) && slices.Equal(update.Quarantined, []string{target.String(), "c"}) {
 			break
@@ -72,7 +73,7 @@ func testConverged(t *testing.T, open func(string) transport.Opener) {
 	nodes := startAll(t, open, "a", "b", "c", "d")
 	awaitAll(t, nodes...)
 	for range 2 { // the second time without a change
-		converged, err := nodes[0].WaitConverged(deadline(t))
+		converged, err := nodes[0].WaitConverged(testenv.Context(t))
 		if err != nil || converged.Members != 4 {
 			t.Fatalf("%+v, %v", converged, err)
 		}
@@ -130,7 +131,7 @@ func TestWaitConvergedEndsWithItsContextAndWithTheNode(t *testing.T) {
 }
 
 func TestObserverNeedsSeedsAndNoMetadata(t *testing.T) {
-	cfg := hearsay.Config{NodeID: "o", Cluster: cluster, Transport: openUDP(t)("o"), Observer: true, AppVersion: "1"}
+	cfg := hearsay.Config{NodeID: "o", Cluster: cluster, Transport: unopened{t}, Observer: true, AppVersion: "1"}
 	err := cfg.Validate()
 	if err == nil || !strings.Contains(err.Error(), "Seeds and Resolver") || !strings.Contains(err.Error(), "AppVersion") {
 		t.Errorf("Validate: %v", err)

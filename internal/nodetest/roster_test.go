@@ -15,6 +15,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -45,7 +46,7 @@ func TestRosterFollowsMembersAndState(t *testing.T) {
 			{"a:available", nil},
 		}
 		next := 0
-		for members := range rosterOf(deadline(t), t, nodes[0]) {
+		for members := range rosterOf(testenv.Context(t), t, nodes[0]) {
 			var got []string
 			for _, m := range members {
 				text := m.ID
@@ -99,7 +100,7 @@ func TestRosterNeverCombinesGenerations(t *testing.T) {
 			}
 		})
 		withState := 0
-		for members := range rosterOf(deadline(t), t, a) {
+		for members := range rosterOf(testenv.Context(t), t, a) {
 			complete := 0
 			for _, m := range members {
 				life := m.State.Labels["life"]
@@ -241,10 +242,10 @@ func TestObserverHasARosterOfAllMembers(t *testing.T) {
 		if err := a.Metadata().SetRoles([]string{"web"}); err != nil {
 			t.Fatal(err)
 		}
-		if err := observer.WaitMembers(deadline(t), 1, hearsay.Member.Available); err != nil {
+		if err := observer.WaitMembers(testenv.Context(t), 1, hearsay.Member.Available); err != nil {
 			t.Fatal(err)
 		}
-		for members := range rosterOf(deadline(t), t, observer) {
+		for members := range rosterOf(testenv.Context(t), t, observer) {
 			if len(members) == 1 && members[0].ID == "a" && len(members[0].State.Roles) == 1 {
 				return
 			}

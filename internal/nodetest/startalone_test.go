@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // gone is the address of a host without a node. The memory network has no such address.
@@ -30,7 +31,7 @@ func TestStaleNameDelaysJoinBySeconds(t *testing.T) {
 		after(500 * time.Millisecond)
 		names.set(nil, seed.LocalAddr())
 		begin := time.Now()
-		if err := n.WaitJoined(deadline(t)); err != nil {
+		if err := n.WaitJoined(testenv.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 		if waited := time.Since(begin); waited > 3*time.Second {
@@ -62,7 +63,7 @@ func TestLogExplainsHowToStartCluster(t *testing.T) {
 					t.Fatalf("joined: %v, %v; the log has %q", a.Joined(), b.Joined(), lines)
 				}
 				address := regexp.MustCompile(`hearsay join ([^" ]+)`).FindStringSubmatch(lines[0])[1]
-				if err := a.Join(deadline(t), address); err != nil || !a.Joined() {
+				if err := a.Join(testenv.Context(t), address); err != nil || !a.Joined() {
 					t.Fatalf("after the command, joined is %v, %v", a.Joined(), err)
 				}
 				names.set(nil, a.LocalAddr()) // it is ready now
@@ -84,7 +85,7 @@ func TestLastNodeStartsAloneAfterItsLimit(t *testing.T) {
 		a := start(t, quick(hearsay.Config{NodeID: "a", Transport: open("a"), Resolver: names, StartAloneAfter: 20 * time.Second, Logger: logTo(&j)}))
 		b := start(t, quick(hearsay.Config{NodeID: "b", Transport: open("b"), Seeds: []string{gone.String()}, StartAloneAfter: 20 * time.Second}))
 		for _, n := range []*hearsay.Node{a, b} {
-			if err := n.WaitJoined(deadline(t)); err != nil {
+			if err := n.WaitJoined(testenv.Context(t)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -108,7 +109,7 @@ func TestNodeMissesMembersOfLastRun(t *testing.T) {
 			return start(t, quick(hearsay.Config{NodeID: "a", Transport: open("a"), StateFile: file, Logger: logTo(&j)}))
 		}
 		a := run()
-		if err := a.WaitJoined(deadline(t)); err != nil {
+		if err := a.WaitJoined(testenv.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 		after(5 * time.Second)
@@ -124,7 +125,7 @@ func TestNodeMissesMembersOfLastRun(t *testing.T) {
 		if lines := j.lines("last run"); len(lines) > 0 {
 			t.Errorf("the first run logs %q", lines)
 		}
-		if err := run().WaitJoined(deadline(t)); err != nil {
+		if err := run().WaitJoined(testenv.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 		j.await(t, "level=WARN", "no member of the last run answers", b.LocalAddr().String())

@@ -12,17 +12,17 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/state/replica"
 	"github.com/hearsay-gossip/hearsay/transport"
-	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // awaitState waits until isSo returns true for the metadata of a member. want describes
 // this for the error.
 func awaitState(t *testing.T, n *hearsay.Node, member, want string, isSo func(*hearsay.Metadata) bool) {
 	t.Helper()
-	for range n.Metadata().Changes(deadline(t)) {
+	for range n.Metadata().Changes(testenv.Context(t)) {
 		if m, ok := n.Metadata().Of(member); ok && isSo(m) {
 			return
 		}
@@ -78,7 +78,7 @@ func testState(t *testing.T, open func(string) transport.Opener) {
 // awaitHealth waits for the event of a member's new health. It calls started after the
 // first event.
 func awaitHealth(t *testing.T, n *hearsay.Node, member string, want hearsay.Health, started func()) {
-	for event := range n.Events(deadline(t), 0) {
+	for event := range n.Events(testenv.Context(t), 0) {
 		if started != nil {
 			started()
 			started = nil
@@ -270,44 +270,41 @@ func TestReplicaAboveTheBudgetIsClosed(t *testing.T) {
 }
 
 func TestStateOfReturnsEncodedMessages(t *testing.T) {
-	var nodes []*hearsay.Node
-	for _, id := range []string{"a", "b"} {
-		cfg := hearsay.Config{NodeID: id, Cluster: cluster, Transport: udp.Config{Listen: loopback, Insecure: true},
-			Roles: []string{"db", id}, Labels: map[string]string{"shard": "7", "rack": "1"}}
-		if len(nodes) > 0 {
-			cfg.Seeds = []string{nodes[0].LocalAddr().String()}
+	synctest.Test(t, func(t *testing.T) {
+		var nodes []*hearsay.Node
+		for _, id := range []string{"a", "b"} {
+			cfg := hearsay.Config{NodeID: id, Cluster: cluster, Transport: openUDP(t)(id),
+				Roles: []string{"db", id}, Labels: map[string]string{"shard": "7", "rack": "1"}}
+			if len(nodes) > 0 {
+				cfg.Seeds = []string{nodes[0].LocalAddr().String()}
+			}
+			nodes = append(nodes, start(t, cfg))
 		}
-		node, err := hearsay.Start(t.Context(), cfg)
-		if err != nil {
+		if err := errors.Join(nodes[1].WaitJoined(t.Context()), nodes[1].SetHealth(hearsay.HealthDegraded)); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = node.Close() })
-		nodes = append(nodes, node)
-	}
-	if err := errors.Join(nodes[1].WaitJoined(t.Context()), nodes[1].SetHealth(hearsay.HealthDegraded)); err != nil {
-		t.Fatal(err)
-	}
-	if err := nodes[1].Metadata().RemoveLabelsEntry("rack"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := nodes[1].WaitConverged(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	for _, node := range nodes {
-		states, err := node.StateOf("b")
-		if err != nil || len(states) != 1 || states[0].TypeID != state.TypeID("hearsay.v1.Metadata") || states[0].Slots != 3 {
-			t.Fatalf("%s has %+v, %v", node.ID(), states, err)
+		if err := nodes[1].Metadata().RemoveLabelsEntry("rack"); err != nil {
+			t.Fatal(err)
 		}
-		var metadata hearsay.Metadata
-		if err := metadata.Unmarshal(states[0].Message); err != nil || !metadata.Equal(nodes[1].Metadata().Own()) {
-			t.Errorf("%s has %+v, %v", node.ID(), metadata, err)
+		if _, err := nodes[1].WaitConverged(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if states, err := nodes[0].StateOf("x"); states != nil || err != nil {
-		t.Errorf("unknown member: %+v, %v", states, err)
-	}
-	_ = nodes[0].Close()
-	if _, err := nodes[0].StateOf("a"); !errors.Is(err, hearsay.ErrClosed) {
-		t.Errorf("StateOf after the end: %v", err)
-	}
+		for _, node := range nodes {
+			states, err := node.StateOf("b")
+			if err != nil || len(states) != 1 || states[0].TypeID != state.TypeID("hearsay.v1.Metadata") || states[0].Slots != 3 {
+				t.Fatalf("%s has %+v, %v", node.ID(), states, err)
+			}
+			var metadata hearsay.Metadata
+			if err := metadata.Unmarshal(states[0].Message); err != nil || !metadata.Equal(nodes[1].Metadata().Own()) {
+				t.Errorf("%s has %+v, %v", node.ID(), metadata, err)
+			}
+		}
+		if states, err := nodes[0].StateOf("x"); states != nil || err != nil {
+			t.Errorf("unknown member: %+v, %v", states, err)
+		}
+		_ = nodes[0].Close()
+		if _, err := nodes[0].StateOf("a"); !errors.Is(err, hearsay.ErrClosed) {
+			t.Errorf("StateOf after the end: %v", err)
+		}
+	})
 }

@@ -3,10 +3,10 @@ package nodetest_test
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -36,17 +36,12 @@ func testFalseState(t *testing.T, open func(string) transport.Opener) {
 			Owner: wire.Key("b"), Generation: uint64(b.Generation()), To: 1000, GCVersion: 1000, Latest: 1000,
 		}},
 	}}
-	again, ctx := time.NewTicker(100*time.Millisecond), deadline(t)
-	defer again.Stop()
-	for b.Stats().Membership.StateReplaced == 0 {
+	testenv.Eventually(t, "b to replace the false state", func() bool {
+		// The datagram may be lost, so it is sent at each look.
 		if err := liar.Send(claim); err != nil && !errors.Is(err, transport.ErrBackoff) {
 			t.Fatal(err)
 		}
-		select {
-		case <-again.C: // the datagram may be lost
-		case <-ctx.Done():
-			t.Fatal("b has not replaced the false state")
-		}
-	}
+		return b.Stats().Membership.StateReplaced > 0
+	})
 	awaitLabel()
 }
