@@ -57,7 +57,7 @@ func onEveryTransport(t *testing.T, run func(t *testing.T, open func(string) tra
 // after waits in virtual time.
 func after(d time.Duration) { <-time.After(d) }
 
-// openMemory creates a network in memory. Its clock advances every interval.
+// openMemory creates a network in memory. It delivers every interval.
 func openMemory(tb testing.TB, interval time.Duration) func(string) transport.Opener {
 	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1), ReportUnreachable: true})
 	if err != nil {
@@ -65,12 +65,33 @@ func openMemory(tb testing.TB, interval time.Duration) func(string) transport.Op
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var driver sync.WaitGroup
-	driver.Go(func() { _ = memory.Drive(ctx, network, interval) })
+	sent := make(chan struct{}, 1)
+	network.Tap(func(_, _ netip.AddrPort, _ []byte) {
+		select {
+		case sent <- struct{}{}:
+		default:
+		}
+	})
+	driver.Go(func() { deliver(ctx, network, interval, sent) })
 	tb.Cleanup(func() {
 		cancel()
 		driver.Wait()
 	})
 	return func(string) transport.Opener { return memory.Config{Network: network} }
+}
+
+// deliver is memory.Drive for links without latency. While the network is empty, it waits for sent:
+// idle ticks would take most of the time of a test.
+func deliver(ctx context.Context, network *memory.Network, interval time.Duration, sent <-chan struct{}) {
+	for began := time.Now(); ctx.Err() == nil; network.Advance(time.Since(began)) {
+		if _, isBusy := network.Next(); !isBusy {
+			select {
+			case <-sent:
+			case <-ctx.Done():
+			}
+		}
+		after(interval - time.Since(began)%interval)
+	}
 }
 
 func openUDP(tb testing.TB) func(string) transport.Opener {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestLargeClusterLogsDrainsTogether(t *testing.T) {
@@ -27,6 +28,7 @@ func TestLargeClusterLogsDrainsTogether(t *testing.T) {
 
 // n0 is on the smaller side, so that it has few live members when the others return.
 func TestLargeClusterLogsASplitInFewLines(t *testing.T) {
+	testenv.Long(t)
 	withPatients(t, 60, func(p *patients) {
 		after(10 * time.Second)
 		p.split(10)
