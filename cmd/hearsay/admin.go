@@ -42,6 +42,7 @@ func adminAddress(flag string, create bool) (string, error) {
 
 // nodeFlags are the flags of a command that uses the admin API of a running node.
 type nodeFlags struct {
+	host    host
 	address string
 	timeout time.Duration
 }
@@ -60,22 +61,23 @@ func (f *nodeFlags) connect() (*admin.Client, error) {
 	if f.address, err = adminAddress(f.address, false); err != nil {
 		return nil, err
 	}
-	return newClient(f.address)
+	return f.host.newClient(f.address)
 }
 
 // newClient returns a client for an address in -admin.
-func newClient(address string) (*admin.Client, error) {
+func (h host) newClient(address string) (*admin.Client, error) {
 	client, err := admin.NewClient(address)
 	if err != nil {
 		return nil, usagef("-admin: %v", err)
 	}
+	client.Dial = h.dial
 	return client, nil
 }
 
 // nodeCommand adds to a command the flags and the client for the admin API of a running
 // node. ctx ends after -timeout.
-func nodeCommand(c *cobra.Command, run func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error) *cobra.Command {
-	var f nodeFlags
+func nodeCommand(h host, c *cobra.Command, run func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error) *cobra.Command {
+	f := nodeFlags{host: h}
 	f.register(c.Flags())
 	c.RunE = func(c *cobra.Command, operands []string) error {
 		node, err := f.connect()

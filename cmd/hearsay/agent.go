@@ -9,12 +9,10 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -27,8 +25,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
-// agent contains the flags of "hearsay agent".
+// agent contains the host and the flags of "hearsay agent".
 type agent struct {
+	host host
 	file string
 	// settings override the file, in the order of the command line.
 	settings []string
@@ -44,8 +43,8 @@ type agent struct {
 	isCheck      bool
 }
 
-func agentCommand() *cobra.Command {
-	var a agent
+func agentCommand(h host) *cobra.Command {
+	a := agent{host: h}
 	c := &cobra.Command{
 		Use:   "agent",
 		Short: "Run a node as a process",
@@ -238,7 +237,7 @@ func (a *agent) start(c *cobra.Command) (err error) {
 		return err
 	}
 	defer servers.close()
-	node, err := hearsay.Start(ctx, cfg)
+	node, err := a.host.start(ctx, cfg)
 	if errors.Is(err, hearsay.ErrWrongStateFile) {
 		return invalidConfig(err)
 	}
@@ -251,9 +250,8 @@ func (a *agent) start(c *cobra.Command) (err error) {
 
 // run serves the node until it has ended.
 func (a *agent) run(ctx context.Context, node *hearsay.Node, servers servers, log *slog.Logger) error {
-	hangUps := make(chan os.Signal, 1)
-	signal.Notify(hangUps, syscall.SIGHUP)
-	defer signal.Stop(hangUps)
+	hangUps, release := a.host.catchHangUps()
+	defer release()
 
 	version, commit := buildVersion()
 	log.Info("agent started", "node", node.ID(), "address", node.LocalAddr(), "admin", admin.Address(servers.admin),

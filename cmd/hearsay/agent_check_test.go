@@ -6,9 +6,12 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
+	testenv.Kernel(t)
 	t.Chdir(t.TempDir())
 	inUse, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -46,7 +49,7 @@ func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		args := strings.Fields("agent -check -id n1 -admin tcp://127.0.0.1:0 -listen " + inUse.LocalAddr().String() + " " + test.flags)
-		if code := run(t.Context(), args, &out, &out); code != test.code || !strings.Contains(out.String(), test.want) {
+		if code := run(t.Context(), thisHost(), args, &out, &out); code != test.code || !strings.Contains(out.String(), test.want) {
 			t.Errorf("%s: exit code %d, want %d and %q in:\n%s", test.flags, code, test.code, test.want, &out)
 		}
 	}

@@ -41,8 +41,8 @@ type call struct {
 	node    *admin.Client
 }
 
-func callCommand() *cobra.Command {
-	var c call
+func callCommand(h host) *cobra.Command {
+	c := call{nodeFlags: nodeFlags{host: h}}
 	c.command = &cobra.Command{
 		Use:   "call [METHOD] [JSON|-]",
 		Short: "Call a method of the members, or list the methods",

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -62,8 +62,14 @@ func startCallees(t *testing.T) *callees {
 }
 
 func TestCall(t *testing.T) {
-	c := startCallees(t)
-	t.Setenv(adminVariable, c.address)
+	// withCallees runs a subtest with a cluster of its own.
+	withCallees := func(name string, test func(*testing.T, host, *callees)) {
+		runInBubble(t, name, func(t *testing.T, h host) {
+			c := startCallees(t)
+			t.Setenv(adminVariable, c.address)
+			test(t, h, c)
+		})
+	}
 	const endpoint = `{"transport":"udp","ip":"","port":0,"scope":""}`
 	for _, test := range []struct {
 		name           string
@@ -85,113 +91,126 @@ func TestCall(t *testing.T) {
 		{"list of none", []string{"-member", "a"}, 0, "these members handle no method\n", ""},
 		{"list with request", []string{"-list", "text", "{}"}, 2, "", "-list calls nothing"},
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			code, stdout, stderr := invoke(t, append([]string{"call"}, test.args...)...)
+		withCallees(test.name, func(t *testing.T, h host, _ *callees) {
+			code, stdout, stderr := h.invoke(t, append([]string{"call"}, test.args...)...)
 			if code != test.code || stdout != test.stdout || !strings.Contains(stderr, test.stderr) {
 				t.Errorf("exit code %d\n%s%s", code, stdout, stderr)
 			}
 		})
 	}
-	t.Run("list", func(t *testing.T) {
-		requireAll(t, strings.Join(strings.Fields(mustRun(t, "call")), " "), "net/echo hearsay.v1.Endpoint hearsay.v1.Endpoint b c",
+	withCallees("list", func(t *testing.T, h host, _ *callees) {
+		requireAll(t, strings.Join(strings.Fields(h.mustRun(t, "call")), " "), "net/echo hearsay.v1.Endpoint hearsay.v1.Endpoint b c",
 			"plain bytes bytes b", "changed google.protobuf.StringValue google.protobuf.StringValue c", `"a\x1b[2J\u009b\u202e\nb" bytes`)
 	})
-	t.Run("JSON", func(t *testing.T) {
-		_, stdout, _ := invoke(t, "call", "text", `"x"`, "-json")
+	withCallees("JSON", func(t *testing.T, h host, _ *callees) {
+		_, stdout, _ := h.invoke(t, "call", "text", `"x"`, "-json")
 		var answers []answer
 		if err := json.Unmarshal([]byte(stdout), &answers); err != nil || len(answers) != 2 || string(answers[0].Response) != `"x"` ||
 			answers[1].Error != hostileText || answers[1].Failure != admin.FailureHandler || strings.ContainsAny(stdout, "\u009b\u202e") {
 			t.Errorf("%q, %v", stdout, err)
 		}
 	})
-	t.Run("largest request on standard input", func(t *testing.T) {
-		command, request := exec.CommandContext(testContext(t), "hearsay", "call", "plain", "-"), strings.Repeat("x", gossip.MaxCallBytes)
-		command.Stdin = strings.NewReader(request)
-		if out, err := command.Output(); err != nil || string(out) != `b  "`+request+"\"\n" {
-			t.Errorf("%.50q, %v", out, err)
+	withCallees("largest request on standard input", func(t *testing.T, h host, _ *callees) {
+		request := strings.Repeat("x", gossip.MaxCallBytes)
+		h.stdin = strings.NewReader(request)
+		if code, out, errs := h.invoke(t, "call", "plain", "-"); code != exitDone || out != `b  "`+request+"\"\n" {
+			t.Errorf("exit code %d, %.50q, %s", code, out, errs)
 		}
 	})
-	t.Run("completion", func(t *testing.T) {
-		_, methods, _ := invoke(t, "__complete", "call", "")
-		_, members, _ := invoke(t, "__complete", "call", "-member", "")
+	withCallees("completion", func(t *testing.T, h host, _ *callees) {
+		_, methods, _ := h.invoke(t, "__complete", "call", "")
+		_, members, _ := h.invoke(t, "__complete", "call", "-member", "")
 		if methods != "changed\nhang\nmixed\nnet/echo\nplain\ntext\n:4\n" || members != "a\nb\nc\n:4\n" {
 			t.Errorf("%q, %q", methods, members)
 		}
 	})
-	t.Run("status", func(t *testing.T) {
-		mustRun(t, "call")
-		requireAll(t, mustRun(t, "status"), "\ncalls ", " made, ")
+	withCallees("status", func(t *testing.T, h host, _ *callees) {
+		h.mustRun(t, "call")
+		requireAll(t, h.mustRun(t, "status"), "\ncalls ", " made, ")
 	})
-	t.Run("crashed member", func(t *testing.T) {
+	withCallees("crashed member", func(t *testing.T, h host, c *callees) {
 		_ = c.nodes[2].Close()
-		if code, stdout, _ := invoke(t, "call", "plain", "x", "-timeout", "1s"); code != 1 || !strings.HasPrefix(stdout, "b  \"x\"\nc  error: ") {
+		if code, stdout, _ := h.invoke(t, "call", "plain", "x", "-timeout", "1s"); code != 1 || !strings.HasPrefix(stdout, "b  \"x\"\nc  error: ") {
 			t.Errorf("exit code %d\n%s", code, stdout)
 		}
 	})
 }
 
-// TestRemediesOfCallWork passes the last line of each error to a shell.
+// TestRemediesOfCallWork passes the last line of each error to a shell, and runs the command
+// with the words that the shell has found.
 func TestRemediesOfCallWork(t *testing.T) {
+	testenv.Long(t)
 	if _, err := exec.LookPath("sh"); err != nil {
-		t.Skip(err)
+		testenv.Unavailable(t, "no shell: %v", err)
 	}
-	c := startCallees(t)
-	for _, test := range []struct {
-		args          []string
-		cause, output string
-	}{
-		{[]string{"net/ehco", `{"port":7}`}, "no member handles net/ehco, did you mean net/echo?", `"port":7`},
-		{[]string{"ECHO"}, "did you mean net/echo?", `"port":0`},
-		{[]string{"net/echo", ""}, "the request is empty", `"port":0`},
-		{[]string{"unheard-of"}, "to list the methods", "METHOD"},
-		{[]string{"plain", "-member", "c", "--", "-it's"}, "plain is handled by b, not by c", `b  "-it's"`},
-		{[]string{"net/echo", `{"prot": 7}`}, `unknown field "prot"`, `"port":7`},
-		{[]string{"net/echo", `{"colour":7}`}, "put your values into this one", `"port":0`},
-		{[]string{"text", "it's", "-member", "b"}, "the request is no google.protobuf.StringValue", `b  "it's"`},
-		{[]string{"changed", `{"port":7}`}, "does not fit that of c", `"port":7`},
-	} {
-		c.echoes.Store(0)
-		code, stdout, stderr := invoke(t, append([]string{"call", "-admin", c.address}, test.args...)...)
-		if code == 0 || stdout != "" || !strings.Contains(stderr, test.cause) || c.echoes.Load() > 0 {
-			t.Errorf("%q: exit code %d, %d calls\n%s%s", test.args, code, c.echoes.Load(), stdout, stderr)
-			continue
+	inBubble(t, func(t *testing.T, h host) {
+		c := startCallees(t)
+		for _, test := range []struct {
+			args          []string
+			cause, output string
+		}{
+			{[]string{"net/ehco", `{"port":7}`}, "no member handles net/ehco, did you mean net/echo?", `"port":7`},
+			{[]string{"ECHO"}, "did you mean net/echo?", `"port":0`},
+			{[]string{"net/echo", ""}, "the request is empty", `"port":0`},
+			{[]string{"unheard-of"}, "to list the methods", "METHOD"},
+			{[]string{"plain", "-member", "c", "--", "-it's"}, "plain is handled by b, not by c", `b  "-it's"`},
+			{[]string{"net/echo", `{"prot": 7}`}, `unknown field "prot"`, `"port":7`},
+			{[]string{"net/echo", `{"colour":7}`}, "put your values into this one", `"port":0`},
+			{[]string{"text", "it's", "-member", "b"}, "the request is no google.protobuf.StringValue", `b  "it's"`},
+			{[]string{"changed", `{"port":7}`}, "does not fit that of c", `"port":7`},
+		} {
+			c.echoes.Store(0)
+			code, stdout, stderr := h.invoke(t, append([]string{"call", "-admin", c.address}, test.args...)...)
+			if code == 0 || stdout != "" || !strings.Contains(stderr, test.cause) || c.echoes.Load() > 0 {
+				t.Errorf("%q: exit code %d, %d calls\n%s%s", test.args, code, c.echoes.Load(), stdout, stderr)
+				continue
+			}
+			t.Log(stderr)
+			lines := strings.Split(strings.TrimSpace(stderr), "\n")
+			words, err := exec.Command("sh", "-c", `hearsay() { printf '%s\n' "$@"; }; `+lines[len(lines)-1]).Output()
+			if err != nil {
+				t.Fatalf("%s: %v", stderr, err)
+			}
+			if code, out, errs := h.invoke(t, strings.Split(strings.TrimSuffix(string(words), "\n"), "\n")...); code != exitDone || !strings.Contains(out, test.output) {
+				t.Errorf("%s: exit code %d\n%s%s", stderr, code, out, errs)
+			}
 		}
-		t.Log(stderr)
-		lines := strings.Split(strings.TrimSpace(stderr), "\n")
-		if out, err := exec.CommandContext(testContext(t), "sh", "-c", lines[len(lines)-1]).CombinedOutput(); err != nil || !strings.Contains(string(out), test.output) {
-			t.Errorf("%s: %v\n%s", stderr, err, out)
-		}
-	}
+	})
 }
 
 func TestObserverCannotCall(t *testing.T) {
-	seed := cluster(t, plain, "a")[0].LocalAddr().String()
-	observer, err := gossip.Start(testContext(t), gossip.Config{NodeID: "o", Cluster: "test", Transport: plain("o"), Seeds: []string{seed}, Observer: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = observer.Close() })
-	requireFailure(t, exitFailure, "only members can call: give the address", "call", "text", "-admin", serveAdmin(t, observer))
+	inBubble(t, func(t *testing.T, h host) {
+		seed := cluster(t, plain, "a")[0].LocalAddr().String()
+		observer, err := h.start(testenv.Context(t), gossip.Config{NodeID: "o", Cluster: "test", Transport: plain("o"), Seeds: []string{seed}, Observer: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = observer.Close() })
+		h.requireFailure(t, exitFailure, "only members can call: give the address", "call", "text", "-admin", serveAdmin(t, observer))
+	})
 }
 
 func TestPageShowsOpenCalls(t *testing.T) {
-	c := startCallees(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	go func() { _, _ = c.nodes[0].Call(ctx, "hang", nil, "b", "c") }()
-	<-c.hanging
-	awaitFrame(t, servedPage(t, "ui", "-admin", c.address, "-web", "127.0.0.1:0"), func(f *frame.Frame) bool {
-		return len(f.Calls) == 1 && f.Calls[0].Method == "hang" && strings.Join(f.Calls[0].Awaited, ",") == "c" && f.Traffic.CallsStarted == 2
+	inBubble(t, func(t *testing.T, h host) {
+		c := startCallees(t)
+		ctx := testenv.Context(t)
+		go func() { _, _ = c.nodes[0].Call(ctx, "hang", nil, "b", "c") }()
+		<-c.hanging
+		awaitFrame(t, h.servedPage(t, "ui", "-admin", c.address, "-web", "127.0.0.1:0"), func(f *frame.Frame) bool {
+			return len(f.Calls) == 1 && f.Calls[0].Method == "hang" && strings.Join(f.Calls[0].Awaited, ",") == "c" && f.Traffic.CallsStarted == 2
+		})
 	})
 }
 
 func TestDevNodesHandleMethod(t *testing.T) {
-	d := devNodes{open: func(id string) (transport.Opener, error) { return plain(id), nil }, nodes: make([]*gossip.Node, 1)}
-	defer d.close()
-	if err := d.start(testContext(t), 0); err != nil {
-		t.Fatal(err)
-	}
-	if out := mustRun(t, "call", "dev/wait", `"0.001s"`, "-admin", serveAdmin(t, d.nodes[0])); out != "n1  \"0.001s\"\n" {
-		t.Errorf("call prints %q", out)
-	}
+	inBubble(t, func(t *testing.T, h host) {
+		d := devNodes{host: h, open: func(id string) (transport.Opener, error) { return plain(id), nil }, nodes: make([]*gossip.Node, 1)}
+		defer d.close()
+		if err := d.start(testenv.Context(t), 0); err != nil {
+			t.Fatal(err)
+		}
+		if out := h.mustRun(t, "call", "dev/wait", `"0.001s"`, "-admin", serveAdmin(t, d.nodes[0])); out != "n1  \"0.001s\"\n" {
+			t.Errorf("call prints %q", out)
+		}
+	})
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"crypto/tls"
 	"io/fs"
 	"os"
@@ -12,20 +11,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
 
-// invoke runs a command line.
-func invoke(t *testing.T, args ...string) (code int, stdout, stderr string) {
-	t.Helper()
-	var out, errs bytes.Buffer
-	code = run(t.Context(), args, &out, &errs)
-	return code, out.String(), errs.String()
-}
-
 func TestCertCreatesValidPairs(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
-	if code, out, errs := invoke(t, "cert", "ca", "-cluster", "prod", "-dir", dir); code != 0 || errs != "" || !strings.Contains(out, "ca.pem") {
+	if code, out, errs := thisHost().invoke(t, "cert", "ca", "-cluster", "prod", "-dir", dir); code != 0 || errs != "" || !strings.Contains(out, "ca.pem") {
 		t.Fatalf("cert ca: %d, %q, %q", code, out, errs)
 	}
-	if code, _, errs := invoke(t, "cert", "node", "-cluster", "prod", "-id", "eu/1", "-id", "eu/2", "-dir", dir); code != 0 {
+	if code, _, errs := thisHost().invoke(t, "cert", "node", "-cluster", "prod", "-id", "eu/1", "-id", "eu/2", "-dir", dir); code != 0 {
 		t.Fatalf("cert node: %d, %q", code, errs)
 	}
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "eu%2F1.pem"), filepath.Join(dir, "eu%2F1.key"))

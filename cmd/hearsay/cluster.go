@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -29,6 +28,7 @@ import (
 // as an observer, with the configuration file of a node, or uses the admin API
 // of a running node.
 type clusterFlags struct {
+	host              host
 	file, id          string
 	certFile, keyFile string
 	seeds             []string
@@ -114,7 +114,7 @@ func (c *clusterFlags) makeObserver(s *config.Settings, networks []string) {
 	node.NodeID, node.Observer, node.StateFile = c.id, true, ""
 	node.Roles, node.Labels, node.AppVersion = nil, nil, ""
 	node.Advertise, node.AdvertiseBy = netip.AddrPort{}, nil // they are the addresses of the node
-	s.UDP.Listen, s.QUIC.Listen = observerAddress(s.UDP.Listen), observerAddress(s.QUIC.Listen)
+	s.UDP.Listen, s.QUIC.Listen = c.host.observerAddress(s.UDP.Listen), c.host.observerAddress(s.QUIC.Listen)
 	if c.certFile != "" {
 		s.QUIC.CertFile = c.certFile
 	}
@@ -165,12 +165,10 @@ func nodeAddresses(s *config.Settings, networks []string) []string {
 // observerAddress returns the address on which the observer listens: the node's
 // IP address if this host has it, else all addresses. The system chooses the
 // port.
-func observerAddress(listen netip.AddrPort) netip.AddrPort {
+func (h host) observerAddress(listen netip.AddrPort) netip.AddrPort {
 	ip := listen.Addr()
-	socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
 	switch {
-	case err == nil:
-		_ = socket.Close()
+	case h.canBind(ip):
 	case ip.Is4():
 		ip = netip.IPv4Unspecified()
 	default:
@@ -193,7 +191,7 @@ func (c *clusterFlags) join(ctx context.Context) (*hearsay.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	node, err := hearsay.Start(ctx, cfg)
+	node, err := c.host.start(ctx, cfg)
 	if _, ok := errors.AsType[*quic.CertificateError](err); ok {
 		return nil, fmt.Errorf("%w\nan observer needs its own certificate: run hearsay cert node -cluster %q -id %q "+
 			"where the authority's key is, and then give -id %s; give -cert and -key too if quic.cert_file does not contain {node_id}",
@@ -269,7 +267,7 @@ func (o observer) Close() { _ = o.Node.Close() }
 // cluster before ctx ends. The caller closes the source.
 func (c *clusterFlags) connect(ctx context.Context) (source, error) {
 	if c.admin != "" {
-		client, err := newClient(c.admin)
+		client, err := c.host.newClient(c.admin)
 		if err != nil {
 			return nil, err
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"os"
@@ -12,24 +11,24 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// cluster starts nodes and waits until they have the same view.
+// cluster starts nodes in a bubble and waits until they have the same view.
 func cluster(t *testing.T, open func(id string) transport.Opener, ids ...string) []*gossip.Node {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := testenv.Context(t)
 	var nodes []*gossip.Node
 	for _, id := range ids {
 		cfg := gossip.Config{NodeID: id, Cluster: "test", Transport: open(id), Zone: "eu"}
 		if len(nodes) > 0 {
 			cfg.Seeds = []string{nodes[0].LocalAddr().String()}
 		}
-		node, err := gossip.Start(ctx, cfg)
+		node, err := startInMemory(ctx, t, cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +71,7 @@ udp:
   listen: 127.0.0.1:7946
   insecure: true
 `)
-	o := clusterFlags{file: file, seeds: []string{"192.0.2.2:1"}}
+	o := clusterFlags{host: host{canBind: netip.Addr.IsLoopback}, file: file, seeds: []string{"192.0.2.2:1"}}
 	cfg, err := o.configuration(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -88,7 +87,7 @@ udp:
 	if !slices.Equal(cfg.Seeds, want) {
 		t.Errorf("seeds %v, want %v", cfg.Seeds, want)
 	}
-	again := clusterFlags{file: file}
+	again := clusterFlags{host: host{canBind: netip.Addr.IsLoopback}, file: file}
 	if other, err := again.configuration(nil); err != nil || other.NodeID == cfg.NodeID {
 		t.Errorf("two observers have the id %s (%v)", cfg.NodeID, err)
 	}
@@ -110,7 +109,7 @@ func TestObserverUsesConfiguredNodeAsSeed(t *testing.T) {
 			[]string{"127.0.0.1:7946", "127.0.0.1:7947", "192.0.2.1:80", "192.0.2.3:7947"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			o := clusterFlags{file: configure(t, "%s\n", test.config), id: "ops"}
+			o := clusterFlags{host: host{canBind: netip.Addr.IsLoopback}, file: configure(t, "%s\n", test.config), id: "ops"}
 			cfg, err := o.configuration(nil)
 			if err != nil || !slices.Equal(cfg.Seeds, test.want) {
 				t.Errorf("seeds %v, want %v (%v)", cfg.Seeds, test.want, err)
@@ -122,6 +121,7 @@ func TestObserverUsesConfiguredNodeAsSeed(t *testing.T) {
 // The file may come from another host. An observer on this host cannot bind
 // that host's address.
 func TestObserverAddress(t *testing.T) {
+	testenv.Kernel(t)
 	for listen, want := range map[string]string{
 		"127.0.0.1:7946":      "127.0.0.1:0",
 		"192.0.2.1:7946":      "0.0.0.0:0",
@@ -129,7 +129,7 @@ func TestObserverAddress(t *testing.T) {
 		"0.0.0.0:7946":        "0.0.0.0:0",
 		"198.51.100.254:7946": "0.0.0.0:0",
 	} {
-		if got := observerAddress(netip.MustParseAddrPort(listen)); got.String() != want {
+		if got := thisHost().observerAddress(netip.MustParseAddrPort(listen)); got.String() != want {
 			t.Errorf("for %s: %v, want %s", listen, got, want)
 		}
 	}
@@ -157,9 +157,9 @@ func TestJoinHints(t *testing.T) {
 
 // authorized creates certificates in dir. It returns a function that opens the
 // transport of a node.
-func authorized(t *testing.T, dir string) func(id string) transport.Opener {
+func (h host) authorized(t *testing.T, dir string) func(id string) transport.Opener {
 	t.Helper()
-	if code, _, errs := invoke(t, "cert", "ca", "-cluster", "test", "-dir", dir); code != exitDone {
+	if code, _, errs := h.invoke(t, "cert", "ca", "-cluster", "test", "-dir", dir); code != exitDone {
 		t.Fatal(errs)
 	}
 	ca, err := devca.Read("test", dir)
@@ -167,7 +167,7 @@ func authorized(t *testing.T, dir string) func(id string) transport.Opener {
 		t.Fatal(err)
 	}
 	return func(id string) transport.Opener {
-		if code, _, errs := invoke(t, "cert", "node", "-cluster", "test", "-id", id, "-dir", dir); code != exitDone {
+		if code, _, errs := h.invoke(t, "cert", "node", "-cluster", "test", "-id", id, "-dir", dir); code != exitDone {
 			t.Fatal(errs)
 		}
 		return quic.Config{Listen: loopback, CAFile: ca.Pair.CertFile(dir),

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// newRoot returns the command hearsay with all commands.
-func newRoot() *cobra.Command {
+// rootCommand returns the command hearsay with all commands.
+func rootCommand(h host) *cobra.Command {
 	root := newParent(&cobra.Command{
 		Use:   "hearsay COMMAND",
 		Short: "Run and operate nodes of a hearsay cluster",
@@ -32,9 +32,9 @@ member of the cluster, like a node within a program.
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Run a node:", []*cobra.Command{agentCommand(), devCommand(), leaveCommand(), logLevelCommand()}},
-		{"Inspect the cluster:", []*cobra.Command{doctorCommand(), statusCommand(), membersCommand(), watchCommand(), topCommand(), uiCommand(), waitCommand(), keysCommand(), shardsCommand()}},
-		{"Change the cluster:", []*cobra.Command{joinCommand(), healthCommand(), stateCommand(), callCommand(), forgetCommand(), quarantineCommand(), releaseCommand()}},
+		{"Run a node:", []*cobra.Command{agentCommand(h), devCommand(h), leaveCommand(h), logLevelCommand(h)}},
+		{"Inspect the cluster:", []*cobra.Command{doctorCommand(h), statusCommand(h), membersCommand(h), watchCommand(h), topCommand(h), uiCommand(h), waitCommand(h), keysCommand(h), shardsCommand(h)}},
+		{"Change the cluster:", []*cobra.Command{joinCommand(h), healthCommand(h), stateCommand(h), callCommand(h), forgetCommand(h), quarantineCommand(h), releaseCommand(h)}},
 		{"Create keys and certificates:", []*cobra.Command{keygenCommand(), certCommand()}},
 		{"Other commands:", []*cobra.Command{simCommand(), versionCommand(), help, completionCommand(), manCommand()}},
 	} {

@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// newRoot returns the commands for a test that runs none of them.
+func newRoot() *cobra.Command { return rootCommand(host{}) }
+
 // visit calls f with a command and all commands below it.
 func visit(c *cobra.Command, f func(*cobra.Command)) {
 	f(c)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -17,7 +18,7 @@ import (
 // The link of n0 has been down for 6 s. It is not isolated yet, and all members have once confirmed its view.
 func TestCommandsDoNotTrustANodeThatIsCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		network, err := memory.NewNetwork(memory.NetworkConfig{})
+		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(0)})
 		if err != nil {
 			t.Fatal(err)
 		}

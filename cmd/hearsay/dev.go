@@ -39,8 +39,9 @@ var loopback = netip.MustParseAddrPort("127.0.0.1:0")
 // devZones are the zones of the nodes.
 var devZones = []string{"east", "north", "west"}
 
-// dev contains the flags of "hearsay dev".
+// dev contains the host and the flags of "hearsay dev".
 type dev struct {
+	host      host
 	nodes     int
 	transport string
 	address   string
@@ -50,8 +51,8 @@ type dev struct {
 	simulator string
 }
 
-func devCommand() *cobra.Command {
-	var d dev
+func devCommand(h host) *cobra.Command {
+	d := dev{host: h}
 	c := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a cluster in this process, with the live page",
@@ -92,7 +93,7 @@ func (d *dev) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if d.shards < 0 || d.shards > placement.MaxShards {
 		return usagef("-shards %d: give 0 to %d", d.shards, placement.MaxShards)
 	}
-	listener, err := listenPage(ctx, d.address)
+	listener, err := d.host.listenPage(ctx, d.address)
 	if err != nil {
 		return err
 	}
@@ -111,7 +112,7 @@ func (d *dev) run(ctx context.Context, stdout, stderr io.Writer) error {
 	}
 	defer remove()
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelError}))
-	cluster := devNodes{open: open, log: log, nodes: make([]*hearsay.Node, d.nodes), shards: d.shards}
+	cluster := devNodes{host: d.host, open: open, log: log, nodes: make([]*hearsay.Node, d.nodes), shards: d.shards}
 	defer cluster.close()
 	for i := range d.nodes {
 		if err := cluster.start(ctx, i); err != nil {
@@ -124,6 +125,7 @@ func (d *dev) run(ctx context.Context, stdout, stderr io.Writer) error {
 
 // devNodes are the nodes of "hearsay dev".
 type devNodes struct {
+	host host
 	open func(id string) (transport.Opener, error)
 	log  *slog.Logger
 	// shards is the number of shards, or 0.
@@ -152,7 +154,7 @@ func (d *devNodes) start(ctx context.Context, i int) error {
 			seeds = append(seeds, node.LocalAddr().String())
 		}
 	}
-	d.nodes[i], err = hearsay.Start(ctx, hearsay.Config{
+	d.nodes[i], err = d.host.start(ctx, hearsay.Config{
 		NodeID: devID(i), Cluster: devCluster, Zone: devZone(i), Seeds: seeds, Transport: opener, Logger: d.log,
 	})
 	if err != nil {

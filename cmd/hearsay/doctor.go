@@ -17,8 +17,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 )
 
-func doctorCommand() *cobra.Command {
-	f := clusterFlags{timeout: 3 * defaultTimeout}
+func doctorCommand(h host) *cobra.Command {
+	f := clusterFlags{host: h, timeout: 3 * defaultTimeout}
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "doctor",

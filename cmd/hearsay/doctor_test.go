@@ -2,34 +2,29 @@ package main
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestCommandsNameAQuarantineOnAnotherHost(t *testing.T) {
-	nodes := cluster(t, plain, "a", "b", "c")
-	if err := nodes[1].Quarantine(gossip.QuarantineTarget{ID: "c"}, time.Hour); err != nil {
-		t.Fatal(err)
-	}
-	for range nodes[1].Events(t.Context(), 0) {
-		if nodes[1].View().Len() == 2 {
-			break
-		}
-	}
-	file := configure(t, "transport: udp\nudp: {listen: '%v', insecure: true}\n", nodes[0].LocalAddr())
 	for _, name := range []string{"doctor", "members", "wait"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var result string
-			for timeout := time.Second; timeout < time.Minute && !strings.Contains(result, "in quarantine"); timeout *= 2 { // the machine may be busy
-				code, out, errs := invoke(t, name, "-config", file, "-timeout", timeout.String())
-				result = fmt.Sprint("code ", code, out, errs)
+		runInBubble(t, name, func(t *testing.T, h host) {
+			nodes := cluster(t, plain, "a", "b", "c")
+			if err := nodes[1].Quarantine(gossip.QuarantineTarget{ID: "c"}, time.Hour); err != nil {
+				t.Fatal(err)
 			}
-			requireAll(t, result, "code 4", "b: has c in quarantine", "hearsay release -id c")
+			for range nodes[1].Events(testenv.Context(t), 0) {
+				if nodes[1].View().Len() == 2 {
+					break
+				}
+			}
+			file := configure(t, "transport: udp\nudp: {listen: '%v', insecure: true}\n", nodes[0].LocalAddr())
+			code, out, errs := h.invoke(t, name, "-config", file, "-timeout", "1s")
+			requireAll(t, fmt.Sprint("code ", code, out, errs), "code 4", "b: has c in quarantine", "hearsay release -id c")
 		})
 	}
 }

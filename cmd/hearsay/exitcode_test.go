@@ -1,9 +1,7 @@
 package main
 
 import (
-	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -24,7 +22,6 @@ func TestInvalidConfigurationEndsAgentWithItsOwnCode(t *testing.T) {
 	}
 	const id = "node_id: a\nudp: {listen: '127.0.0.1:0'}\n"
 	write("other.state", `{"version":1,"cluster":"hearsay","node_id":"b","counter":1}`)
-	admin := socketIn(t, "a")
 	for _, test := range []struct {
 		name string
 		args []string
@@ -42,13 +39,8 @@ func TestInvalidConfigurationEndsAgentWithItsOwnCode(t *testing.T) {
 		{"unknown flag", []string{"-confg", "x"}, exitUsage, "-config"},
 		{"remote seed without a key", []string{"-join", "192.0.2.1"}, exitUsage, "give -key FILE"},
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			args := append([]string{"agent", "-admin", admin}, test.args...)
-			output, err := exec.CommandContext(testContext(t), "hearsay", args...).CombinedOutput()
-			exit, ok := errors.AsType[*exec.ExitError](err)
-			if !ok || exit.ExitCode() != test.code || !strings.Contains(string(output), test.text) {
-				t.Errorf("%v, want code %d and %q:\n%s", err, test.code, test.text, output)
-			}
+		runInBubble(t, test.name, func(t *testing.T, h host) {
+			h.requireFailure(t, test.code, test.text, append([]string{"agent", "-admin", anyPort}, test.args...)...)
 		})
 	}
 }
@@ -73,7 +65,7 @@ func TestUnitHelpAndDocumentationHaveTheSameExitCodes(t *testing.T) {
 			final = append(final, row[1])
 		}
 	}
-	_, help, _ := strings.Cut(agentCommand().Long, "Exit codes:\n")
+	_, help, _ := strings.Cut(agentCommand(host{}).Long, "Exit codes:\n")
 	help, _, _ = strings.Cut(help, "\n\n")
 	var helped []string
 	for line := range strings.Lines(help) {

@@ -9,8 +9,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 )
 
-func forgetCommand() *cobra.Command {
-	return nodeCommand(&cobra.Command{
+func forgetCommand(h host) *cobra.Command {
+	return nodeCommand(h, &cobra.Command{
 		Use:   "forget ID",
 		Short: "Remove a dead member on all nodes",
 		Long: `forget removes a dead member from the views of all nodes. Use it if the host of

@@ -10,8 +10,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 )
 
-func healthCommand() *cobra.Command {
-	return nodeCommand(&cobra.Command{
+func healthCommand(h host) *cobra.Command {
+	return nodeCommand(h, &cobra.Command{
 		Use:   "health unreported|healthy|degraded|unhealthy",
 		Short: "Report the health of a running node, for example to drain it",
 		Long: `health reports the health of the application on a node to all members. The node

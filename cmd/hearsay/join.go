@@ -11,8 +11,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 )
 
-func joinCommand() *cobra.Command {
-	return nodeCommand(&cobra.Command{
+func joinCommand(h host) *cobra.Command {
+	return nodeCommand(h, &cobra.Command{
 		Use:   "join ADDRESS...",
 		Short: "Merge the cluster of a running node with another one",
 		Long: `join merges the cluster of this node with the clusters of the nodes at the addresses. All

@@ -12,8 +12,8 @@ import (
 )
 
 func TestKeygenPrintsKey(t *testing.T) {
-	_, first, _ := invoke(t, "keygen")
-	code, second, errs := invoke(t, "keygen")
+	_, first, _ := thisHost().invoke(t, "keygen")
+	code, second, errs := thisHost().invoke(t, "keygen")
 	if code != exitDone || errs != "" || first == second {
 		t.Fatalf("keygen: %d, %q; equal keys: %v", code, errs, first == second)
 	}
@@ -35,7 +35,7 @@ func TestKeygenRotates(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "keys")
 	step := func(want string, args ...string) []udp.Key {
 		t.Helper()
-		code, out, errs := invoke(t, append(args, "-file", file)...)
+		code, out, errs := thisHost().invoke(t, append(args, "-file", file)...)
 		if code != exitDone || errs != "" || !strings.Contains(out, want) {
 			t.Fatalf("%v: %d, %q, %q; want %q", args, code, out, errs, want)
 		}

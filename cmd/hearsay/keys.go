@@ -17,9 +17,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
-func keysCommand() *cobra.Command {
+func keysCommand(h host) *cobra.Command {
 	var asJSON, isAll bool
-	c := nodeCommand(&cobra.Command{
+	c := nodeCommand(h, &cobra.Command{
 		Use:   "keys",
 		Short: "List the keys and certificates that a running node knows",
 		Long: `keys lists the keys of a node and the end of each certificate, without any secret. With

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func leaveCommand() *cobra.Command {
-	var f nodeFlags
+func leaveCommand(h host) *cobra.Command {
+	f := nodeFlags{host: h}
 	c := &cobra.Command{
 		Use:   "leave",
 		Short: "Make a running node leave its cluster and end",

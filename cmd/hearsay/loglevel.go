@@ -13,8 +13,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 )
 
-func logLevelCommand() *cobra.Command {
-	return nodeCommand(&cobra.Command{
+func logLevelCommand(h host) *cobra.Command {
+	return nodeCommand(h, &cobra.Command{
 		Use:       "log-level debug|info|warn|error",
 		Short:     "Change the log level of a running node",
 		Long:      `log-level changes which lines an agent logs, until it restarts. "hearsay agent -log-level" sets the first level.`,

@@ -12,8 +12,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -64,18 +62,17 @@ func invalidConfig(err error) error {
 	return &codeError{exitConfig, err.Error()}
 }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// After the delay, another signal ends the process at once.
-	context.AfterFunc(ctx, func() { time.AfterFunc(secondSignalDelay, stop) })
-	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
-	stop()
-	os.Exit(code)
-}
+func main() { os.Exit(run(context.Background(), thisHost(), os.Args[1:], os.Stdout, os.Stderr)) }
 
 // run executes a command line and returns the exit code.
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	root := newRoot()
+func run(ctx context.Context, h host, args []string, stdout, stderr io.Writer) int {
+	ctx, release := h.catchInterrupts(ctx)
+	defer release()
+	// After the delay, another signal ends the process at once.
+	cancelDelay := context.AfterFunc(ctx, func() { time.AfterFunc(secondSignalDelay, release) })
+	defer cancelDelay()
+	root := rootCommand(h)
+	root.SetIn(h.stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	setArgs(root, args)

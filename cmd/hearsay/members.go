@@ -27,8 +27,8 @@ Use -config in scripts: each live member must then answer this command. With -ad
 earlier answers to that node also count, so a crash within the last few seconds may not be
 noticed. After -timeout, the command takes up to 4 seconds to name the cause.`
 
-func membersCommand() *cobra.Command {
-	var f clusterFlags
+func membersCommand(h host) *cobra.Command {
+	f := clusterFlags{host: h}
 	var asJSON bool
 	var statuses []hearsay.Status
 	c := &cobra.Command{

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
 )
 
 // sampleView returns a view with members of several kinds. Some names contain
@@ -79,81 +79,76 @@ func TestQuarantinesAreExcludedFromAgreement(t *testing.T) {
 }
 
 func TestMembersOfCluster(t *testing.T) {
-	nodes := cluster(t, plain, "a", "b", "c")
-	if err := nodes[1].SetHealth(gossip.HealthDegraded); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := nodes[1].WaitConverged(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	// The file contains no seeds, so the command joins through the node itself.
-	file := configure(t, "transport: udp\nudp: {listen: '%v', insecure: true}\n", nodes[0].LocalAddr())
-	code, out, errs := invoke(t, "members", "-config", file, "-timeout", "1m")
-	for _, want := range []string{`a +up +- +eu +udp/127`, `b +up +degraded +eu +udp/127`, `c +up +- +eu +udp/127`,
-		`\n3 live, 0 gone; view [0-9a-f]{16}, the same on all members\n$`} {
-		if !regexp.MustCompile(want).MatchString(out) {
-			t.Errorf("exit code %d, %s: no %s in\n%s", code, errs, want, out)
+	inBubble(t, func(t *testing.T, h host) {
+		nodes := cluster(t, plain, "a", "b", "c")
+		if err := nodes[1].SetHealth(gossip.HealthDegraded); err != nil {
+			t.Fatal(err)
 		}
-	}
-	code, out, errs = invoke(t, "members", "-config", file, "-json", "-timeout", "1m")
-	var found observation
-	if err := json.Unmarshal([]byte(out), &found); err != nil || code != exitDone {
-		t.Fatalf("exit code %d, %s, %v", code, errs, err)
-	}
-	if !found.Converged || found.View.Len() != 3 || found.View.Hash != nodes[0].View().Hash {
-		t.Errorf("%s", out)
-	}
-	for _, node := range nodes {
-		if node.View().Len() != 3 {
-			t.Errorf("the view of %s is\n%v", node.ID(), node.View())
+		if _, err := nodes[1].WaitConverged(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-	}
+		// The file contains no seeds, so the command joins through the node itself.
+		file := configure(t, "transport: udp\nudp: {listen: '%v', insecure: true}\n", nodes[0].LocalAddr())
+		code, out, errs := h.invoke(t, "members", "-config", file, "-timeout", "1m")
+		for _, want := range []string{`a +up +- +eu +udp/127`, `b +up +degraded +eu +udp/127`, `c +up +- +eu +udp/127`,
+			`\n3 live, 0 gone; view [0-9a-f]{16}, the same on all members\n$`} {
+			if !regexp.MustCompile(want).MatchString(out) {
+				t.Errorf("exit code %d, %s: no %s in\n%s", code, errs, want, out)
+			}
+		}
+		code, out, errs = h.invoke(t, "members", "-config", file, "-json", "-timeout", "1m")
+		var found observation
+		if err := json.Unmarshal([]byte(out), &found); err != nil || code != exitDone {
+			t.Fatalf("exit code %d, %s, %v", code, errs, err)
+		}
+		if !found.Converged || found.View.Len() != 3 || found.View.Hash != nodes[0].View().Hash {
+			t.Errorf("%s", out)
+		}
+		for _, node := range nodes {
+			if node.View().Len() != 3 {
+				t.Errorf("the view of %s is\n%v", node.ID(), node.View())
+			}
+		}
+	})
 }
 
 func TestMembersOfClusterOverQUIC(t *testing.T) {
-	dir := t.TempDir()
-	open := authorized(t, dir)
-	nodes := cluster(t, open, "a", "b")
-	open("ops") // creates the certificate
-	file := configure(t, "transport: quic\nquic: {listen: '%v', cert_file: '%[2]s/{node_id}.pem', key_file: '%[2]s/{node_id}.key', ca_file: '%[2]s/ca.pem'}\n",
-		nodes[0].LocalAddr(), dir)
-	pair := []string{"-cert", filepath.Join(dir, "ops.pem"), "-key", filepath.Join(dir, "ops.key")}
-	for _, args := range [][]string{{"-id", "ops"}, append(pair, "-id", "ops")} {
-		code, out, errs := invoke(t, append([]string{"members", "-config", file, "-timeout", "1m"}, args...)...)
-		if code != exitDone || !strings.Contains(out, "2 live, 0 gone") {
-			t.Errorf("%v: exit code %d, %s\n%s", args, code, errs, out)
+	inBubble(t, func(t *testing.T, h host) {
+		dir := t.TempDir()
+		open := h.authorized(t, dir)
+		nodes := cluster(t, open, "a", "b")
+		open("ops") // creates the certificate
+		file := configure(t, "transport: quic\nquic: {listen: '%v', cert_file: '%[2]s/{node_id}.pem', key_file: '%[2]s/{node_id}.key', ca_file: '%[2]s/ca.pem'}\n",
+			nodes[0].LocalAddr(), dir)
+		pair := []string{"-cert", filepath.Join(dir, "ops.pem"), "-key", filepath.Join(dir, "ops.key")}
+		for _, args := range [][]string{{"-id", "ops"}, append(pair, "-id", "ops")} {
+			code, out, errs := h.invoke(t, append([]string{"members", "-config", file, "-timeout", "1m"}, args...)...)
+			if code != exitDone || !strings.Contains(out, "2 live, 0 gone") {
+				t.Errorf("%v: exit code %d, %s\n%s", args, code, errs, out)
+			}
 		}
-	}
-	code, _, errs := invoke(t, append([]string{"members", "-config", file, "-id", "other"}, pair...)...)
-	if code != exitFailure || !strings.Contains(errs, `certificate is for node "ops"`) || !strings.Contains(errs, "hearsay cert node") {
-		t.Errorf("with the certificate of another node: exit code %d, %s", code, errs)
-	}
+		code, _, errs := h.invoke(t, append([]string{"members", "-config", file, "-id", "other"}, pair...)...)
+		if code != exitFailure || !strings.Contains(errs, `certificate is for node "ops"`) || !strings.Contains(errs, "hearsay cert node") {
+			t.Errorf("with the certificate of another node: exit code %d, %s", code, errs)
+		}
+	})
 }
 
 func TestMembersWithSilentSeed(t *testing.T) {
-	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	address := silent.LocalAddr().String()
-	file := configure(t, "transport: udp\nseeds: ['%s']\nudp: {listen: '127.0.0.1:0', insecure: true}\n", address)
-	for _, name := range []string{"members", "watch"} {
-		var code int
-		var out, errs, timeout string
-		for _, timeout = range []string{"50ms", "500ms", "5s"} { // on a busy machine, the time can end before the start
-			if code, out, errs = invoke(t, name, "-config", file, "-timeout", timeout); !strings.Contains(errs, "hearsay: start:") {
-				break
+	inBubble(t, func(t *testing.T, h host) {
+		address := testnode.Socket(t).LocalAddr().String()
+		file := configure(t, "transport: udp\nseeds: ['%s']\nudp: {listen: '127.0.0.1:0', insecure: true}\n", address)
+		for _, name := range []string{"members", "watch"} {
+			code, out, errs := h.invoke(t, name, "-config", file, "-timeout", "50ms")
+			if code != exitFailure || out != "" || !strings.Contains(errs, "no answer within 50ms; contacted "+address) {
+				t.Errorf("%s: exit code %d, %q, %q", name, code, out, errs)
 			}
 		}
-		if code != exitFailure || out != "" || !strings.Contains(errs, "no answer within "+timeout+"; contacted "+address) {
-			t.Errorf("%s: exit code %d, %q, %q", name, code, out, errs)
+		ctx, cancel := context.WithCancelCause(t.Context())
+		cancel(errors.New("interrupted"))
+		var out, errs strings.Builder
+		if code := run(ctx, h, []string{"members", "-config", file}, &out, &errs); code != exitFailure || !strings.Contains(errs.String(), "interrupted") {
+			t.Errorf("exit code %d, %s", code, &errs)
 		}
-	}
-	ctx, cancel := context.WithCancelCause(t.Context())
-	cancel(errors.New("interrupted"))
-	var out, errs strings.Builder
-	if code := run(ctx, []string{"members", "-config", file}, &out, &errs); code != exitFailure || !strings.Contains(errs.String(), "interrupted") {
-		t.Errorf("exit code %d, %s", code, &errs)
-	}
+	})
 }

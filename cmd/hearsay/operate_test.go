@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -11,6 +10,7 @@ import (
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/testnode"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -24,61 +24,60 @@ func startAdmin(t *testing.T) (*gossip.Node, string) {
 // serveAdmin serves the admin API of a node and returns the address.
 func serveAdmin(t *testing.T, node *gossip.Node) string {
 	t.Helper()
-	address := socketIn(t, "a")
-	listener, err := admin.Listen(t.Context(), address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- admin.Serve(ctx, listener, admin.Handler(node, admin.Config{})) }()
-	t.Cleanup(func() {
-		stop()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	})
-	return address
+	return "tcp://" + testnode.Serve(t, admin.Serve, admin.Handler(node, admin.Config{}))
 }
 
 func TestJoinCommandMergesClusters(t *testing.T) {
-	_, address := startAdmin(t)
-	other := cluster(t, plain, "b")[0]
-	if out := mustRun(t, "join", "-admin", address, other.LocalAddr().String()); out != "joined; confirmed by all 2 members\n" {
-		t.Errorf("join prints %q", out)
-	}
+	inBubble(t, func(t *testing.T, h host) {
+		_, address := startAdmin(t)
+		other := cluster(t, plain, "b")[0]
+		if out := h.mustRun(t, "join", "-admin", address, other.LocalAddr().String()); out != "joined; confirmed by all 2 members\n" {
+			t.Errorf("join prints %q", out)
+		}
+	})
+}
+
+func TestJoinCommandNamesSilentAddress(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		_, address := startAdmin(t)
+		if out := h.requireFailure(t, exitFailure, "no node answers at 127.0.0.1:1", "join", "-admin", address, "-timeout", "200ms", "127.0.0.1:1"); out != "" {
+			t.Errorf("join prints %q", out)
+		}
+	})
 }
 
 func TestStateCommands(t *testing.T) {
-	node, address := startAdmin(t)
-	t.Setenv(adminVariable, address)
-	out := mustRun(t, "state", "set", "version=1.2", "roles=db, web", "labels.shard=7", "labels.note=a b")
-	if out != `changed {"roles":["db","web"],"labels":{"note":"a b","shard":"7"},"version":"1.2"}; confirmed by the only member`+"\n" {
-		t.Errorf("set prints %q", out)
-	}
-	if out, want := mustRun(t, "state", "get"), "ID  HEALTH  VERSION  ROLES   LABELS\na   -       1.2      db web  \"note=a b\" shard=7\n"; out != want {
-		t.Errorf("get prints\n%s, want\n%s", out, want)
-	}
-	if out := mustRun(t, "state", "dump", "a"); !regexp.MustCompile(`^TYPE +SLOTS  BYTES  NAME\n[0-9a-f]{8}  4      \d+     hearsay.v1.Metadata\n$`).MatchString(out) {
-		t.Errorf("dump prints\n%s", out)
-	}
-	var said gossip.Metadata
-	if err := said.Unmarshal([]byte(mustRun(t, "state", "dump", "a", "-type", "hearsay.v1.Metadata"))); err != nil || !said.Equal(node.Metadata().Own()) {
-		t.Errorf("dump writes %+v, %v", said, err)
-	}
-	mustRun(t, "state", "unset", "labels.shard", "roles", "version")
-	var all []admin.Metadata
-	if err := json.Unmarshal([]byte(mustRun(t, "state", "get", "a", "-json")), &all); err != nil {
-		t.Fatal(err)
-	}
-	if len(all) != 1 || all[0].Version != "" || len(all[0].Roles) != 0 || len(all[0].Labels) != 1 {
-		t.Errorf("%+v", all)
-	}
-	mustRun(t, "quarantine", "-for", "1h", "-prefix", "10.0.0.0/8")
-	mustRun(t, "release", "-prefix", "10.0.0.0/8")
-	if out := mustRun(t, "leave"); out != "left the cluster\n" || node.Err() == nil {
-		t.Errorf("%q, %v", out, node.Err())
-	}
+	inBubble(t, func(t *testing.T, h host) {
+		node, address := startAdmin(t)
+		t.Setenv(adminVariable, address)
+		out := h.mustRun(t, "state", "set", "version=1.2", "roles=db, web", "labels.shard=7", "labels.note=a b")
+		if out != `changed {"roles":["db","web"],"labels":{"note":"a b","shard":"7"},"version":"1.2"}; confirmed by the only member`+"\n" {
+			t.Errorf("set prints %q", out)
+		}
+		if out, want := h.mustRun(t, "state", "get"), "ID  HEALTH  VERSION  ROLES   LABELS\na   -       1.2      db web  \"note=a b\" shard=7\n"; out != want {
+			t.Errorf("get prints\n%s, want\n%s", out, want)
+		}
+		if out := h.mustRun(t, "state", "dump", "a"); !regexp.MustCompile(`^TYPE +SLOTS  BYTES  NAME\n[0-9a-f]{8}  4      \d+     hearsay.v1.Metadata\n$`).MatchString(out) {
+			t.Errorf("dump prints\n%s", out)
+		}
+		var said gossip.Metadata
+		if err := said.Unmarshal([]byte(h.mustRun(t, "state", "dump", "a", "-type", "hearsay.v1.Metadata"))); err != nil || !said.Equal(node.Metadata().Own()) {
+			t.Errorf("dump writes %+v, %v", said, err)
+		}
+		h.mustRun(t, "state", "unset", "labels.shard", "roles", "version")
+		var all []admin.Metadata
+		if err := json.Unmarshal([]byte(h.mustRun(t, "state", "get", "a", "-json")), &all); err != nil {
+			t.Fatal(err)
+		}
+		if len(all) != 1 || all[0].Version != "" || len(all[0].Roles) != 0 || len(all[0].Labels) != 1 {
+			t.Errorf("%+v", all)
+		}
+		h.mustRun(t, "quarantine", "-for", "1h", "-prefix", "10.0.0.0/8")
+		h.mustRun(t, "release", "-prefix", "10.0.0.0/8")
+		if out := h.mustRun(t, "leave"); out != "left the cluster\n" || node.Err() == nil {
+			t.Errorf("%q, %v", out, node.Err())
+		}
+	})
 }
 
 func TestPrintStatus(t *testing.T) {
@@ -130,31 +129,33 @@ view      none yet
 }
 
 func TestShardsCommandShowsOwners(t *testing.T) {
-	node, address := startAdmin(t)
-	t.Setenv(adminVariable, address)
-	if out := mustRun(t, "shards"); out != "no member has opened a placement\n" {
-		t.Errorf("without a placement, shards prints %q", out)
-	}
-	replica, err := gossip.Open(node, placement.NewReplica())
-	if err != nil {
-		t.Fatal(err)
-	}
-	var shards *placement.Shards
-	for _, name := range []string{"", "orders by day"} {
-		if shards, err = placement.Open(node, replica, placement.Config{Name: name, Shards: 16}); err != nil {
+	inBubble(t, func(t *testing.T, h host) {
+		node, address := startAdmin(t)
+		t.Setenv(adminVariable, address)
+		if out := h.mustRun(t, "shards"); out != "no member has opened a placement\n" {
+			t.Errorf("without a placement, shards prints %q", out)
+		}
+		replica, err := gossip.Open(node, placement.NewReplica())
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	table := fmt.Sprintf("16 shards, epoch %016x\nMEMBER  FIRST  ALL\na       16     16\n", shards.Epoch())
-	if out, want := mustRun(t, "shards"), table+`placement "orders by day", `+table; out != want {
-		t.Errorf("shards prints\n%s, want\n%s", out, want)
-	}
-	line := fmt.Sprintf("shard %d of 16: a\n", placement.ShardOf([]byte("user-17"), 16))
-	if out, want := mustRun(t, "shards", "user-17"), line+`placement "orders by day", `+line; out != want {
-		t.Errorf("shards of a key prints\n%s, want\n%s", out, want)
-	}
-	var all []admin.Placement
-	if err := json.Unmarshal([]byte(mustRun(t, "shards", "-json")), &all); err != nil || len(all) != 2 || len(all[1].Owners) != 16 {
-		t.Errorf("JSON of %d placements, %v", len(all), err)
-	}
+		var shards *placement.Shards
+		for _, name := range []string{"", "orders by day"} {
+			if shards, err = placement.Open(node, replica, placement.Config{Name: name, Shards: 16}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		table := fmt.Sprintf("16 shards, epoch %016x\nMEMBER  FIRST  ALL\na       16     16\n", shards.Epoch())
+		if out, want := h.mustRun(t, "shards"), table+`placement "orders by day", `+table; out != want {
+			t.Errorf("shards prints\n%s, want\n%s", out, want)
+		}
+		line := fmt.Sprintf("shard %d of 16: a\n", placement.ShardOf([]byte("user-17"), 16))
+		if out, want := h.mustRun(t, "shards", "user-17"), line+`placement "orders by day", `+line; out != want {
+			t.Errorf("shards of a key prints\n%s, want\n%s", out, want)
+		}
+		var all []admin.Placement
+		if err := json.Unmarshal([]byte(h.mustRun(t, "shards", "-json")), &all); err != nil || len(all) != 2 || len(all[1].Owners) != 16 {
+			t.Errorf("JSON of %d placements, %v", len(all), err)
+		}
+	})
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/config"
 )
 
-func quarantineCommand() *cobra.Command {
+func quarantineCommand(h host) *cobra.Command {
 	var target hearsay.QuarantineTarget
 	var d time.Duration
-	c := nodeCommand(&cobra.Command{
+	c := nodeCommand(h, &cobra.Command{
 		Use:   "quarantine",
 		Short: "Make one node ignore a member or addresses for a time",
 		Long: `quarantine makes a node ignore a member, an address or a range of addresses. Other
@@ -45,9 +45,9 @@ nodes still see the member. Repeat the command on each node that you want to pro
 	return c
 }
 
-func releaseCommand() *cobra.Command {
+func releaseCommand(h host) *cobra.Command {
 	var target hearsay.QuarantineTarget
-	c := nodeCommand(&cobra.Command{
+	c := nodeCommand(h, &cobra.Command{
 		Use:     "release",
 		Short:   "End a quarantine early",
 		Long:    "release ends a quarantine of a node. Give the same target as for quarantine.",

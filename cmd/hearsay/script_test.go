@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // TestScripts runs the scripts in testdata. They test the help, the exit codes and the
@@ -21,8 +23,9 @@ import (
 //	                            an error that matches TEXT, and nothing else
 //
 // HEARSAY_ADMIN is the address of a socket for the script. At $silent, a socket receives
-// UDP and a listener accepts TCP, and neither answers.
+// UDP and a listener accepts TCP, and neither answers. $hung is a timeout that does not end.
 func TestScripts(t *testing.T) {
+	testenv.Long(t)
 	testscript.Run(t, testscript.Params{
 		Dir:                "testdata",
 		Setup:              setUp,
@@ -42,6 +45,7 @@ func setUp(env *testscript.Env) error {
 		return err
 	}
 	env.Defer(func() { _ = errors.Join(listener.Close(), packets.Close()) })
+	env.Setenv("hung", hung)
 	env.Setenv("silent", listener.Addr().String())
 	env.Setenv(adminVariable, "unix://"+filepath.Join(folder, "a"))
 	return nil

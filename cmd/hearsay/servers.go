@@ -29,18 +29,18 @@ func (a *agent) listen(ctx context.Context) (s servers, err error) {
 			s.close()
 		}
 	}()
-	if s.admin, err = admin.Listen(ctx, a.address); errors.Is(err, admin.ErrInUse) {
+	if s.admin, err = a.host.listenLocal(ctx, a.address); errors.Is(err, admin.ErrInUse) {
 		return s, fmt.Errorf("an agent is running on this host: to start a second one, give other values for -id, -listen and -admin\n%w", err)
 	} else if err != nil {
 		return s, fmt.Errorf("-admin: %w", err)
 	}
 	if a.metrics != "" {
-		if s.metrics, err = new(net.ListenConfig).Listen(ctx, "tcp", a.metrics); err != nil {
+		if s.metrics, err = a.host.listenPublic(ctx, "tcp", a.metrics); err != nil {
 			return s, fmt.Errorf("-metrics: %w: give an address of this host with a free port", err)
 		}
 	}
 	if a.web != "" {
-		s.web, err = listenPage(ctx, a.web)
+		s.web, err = a.host.listenPage(ctx, a.web)
 	}
 	return s, err
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
-func shardsCommand() *cobra.Command {
+func shardsCommand(h host) *cobra.Command {
 	var asJSON bool
-	c := nodeCommand(&cobra.Command{
+	c := nodeCommand(h, &cobra.Command{
 		Use:   "shards [KEY]",
 		Short: "Show which members are responsible for the shards, or for a key",
 		Long: `shards lists the placements that the members of the cluster have opened, and how many shards

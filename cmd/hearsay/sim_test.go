@@ -11,38 +11,44 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim/scenario"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // simulate runs "hearsay sim" with arguments.
 func simulate(args ...string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
-	code = run(context.Background(), append([]string{"sim"}, args...), &out, &errs)
+	code = run(context.Background(), thisHost(), append([]string{"sim"}, args...), &out, &errs)
 	return code, out.String(), errs.String()
 }
 
+// seedRange returns the value of -seeds for the shifted seeds from first to last.
+func seedRange(first, last uint64) string {
+	return fmt.Sprintf("%d-%d", testenv.Seed(first), testenv.Seed(last))
+}
+
 func TestSimPrintsResultsInOrderOfSeeds(t *testing.T) {
-	code, stdout, stderr := simulate("-scenario", "crash:times=1", "-nodes", "4", "-seeds", "3-6", "-parallel", "3")
+	code, stdout, stderr := simulate("-scenario", "crash:times=1", "-nodes", "4", "-seeds", seedRange(3, 6), "-parallel", "3")
 	if code != exitDone {
-		t.Fatalf("exit code %d: %s", code, stderr)
+		t.Fatalf("exit code %d: %s%s", code, stdout, stderr)
 	}
 	lines := strings.Split(strings.TrimSpace(stdout), "\n")
 	if len(lines) != 4 {
 		t.Fatalf("%d lines:\n%s", len(lines), stdout)
 	}
 	for i, line := range lines {
-		if want := fmt.Sprintf("ok     crash:times=1 seed %d: 4 nodes", i+3); !strings.HasPrefix(line, want) {
+		if want := fmt.Sprintf("ok     crash:times=1 seed %d: 4 nodes", testenv.Seed(3)+uint64(i)); !strings.HasPrefix(line, want) {
 			t.Errorf("line %d is %q", i, line)
 		}
 	}
 }
 
 func TestSimPrintsJSON(t *testing.T) {
-	code, stdout, stderr := simulate("-scenario", "crash:times=1", "-nodes", "4", "-seeds", "1-2", "-json")
+	code, stdout, stderr := simulate("-scenario", "crash:times=1", "-nodes", "4", "-seeds", seedRange(1, 2), "-json")
 	if code != exitDone {
-		t.Fatalf("exit code %d: %s", code, stderr)
+		t.Fatalf("exit code %d: %s%s", code, stdout, stderr)
 	}
 	decoder := json.NewDecoder(strings.NewReader(stdout))
-	for seed := uint64(1); seed <= 2; seed++ {
+	for seed := testenv.Seed(1); seed <= testenv.Seed(2); seed++ {
 		var r scenario.Result
 		if err := decoder.Decode(&r); err != nil {
 			t.Fatal(err)
@@ -54,11 +60,12 @@ func TestSimPrintsJSON(t *testing.T) {
 }
 
 func TestSimPrintsFailureAndCommand(t *testing.T) {
-	code, stdout, _ := simulate("-scenario", "must-fail", "-nodes", "6")
+	seed := fmt.Sprint(testenv.Seed(1))
+	code, stdout, _ := simulate("-scenario", "must-fail", "-nodes", "6", "-seeds", seed)
 	if code != exitDone {
 		t.Fatalf("exit code %d", code)
 	}
-	for _, text := range []string{"converged failed at the cluster", "repeat with: hearsay sim -scenario must-fail -nodes 6 -seeds 1"} {
+	for _, text := range []string{"converged failed at the cluster", "repeat with: hearsay sim -scenario must-fail -nodes 6 -seeds " + seed} {
 		if !strings.Contains(stdout, text) {
 			t.Errorf("no %q in %s", text, stdout)
 		}
@@ -68,7 +75,7 @@ func TestSimPrintsFailureAndCommand(t *testing.T) {
 // The log has the datagrams also of a cluster that is too large for a check of each one.
 func TestSimWritesEventLog(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "log")
-	code, _, stderr := simulate("-scenario", "quiet:for=1s", "-nodes", "33", "-log", name, "-packets")
+	code, _, stderr := simulate("-scenario", "quiet:for=1s", "-nodes", "33", "-seeds", seedRange(1, 1), "-log", name, "-packets")
 	if code != exitDone {
 		t.Fatalf("exit code %d: %s", code, stderr)
 	}

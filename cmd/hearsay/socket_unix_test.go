@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestDefaultAddressDependsOnOwner(t *testing.T) {
@@ -44,7 +46,7 @@ func TestDefaultAddressDependsOnOwner(t *testing.T) {
 func TestDefaultAddressRefusesFolderOfOtherUser(t *testing.T) {
 	user := os.Getuid()
 	if user == 0 {
-		t.Skip("root may use the folders of all users")
+		testenv.NotApplicable(t, "root may use the folders of all users")
 	}
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)

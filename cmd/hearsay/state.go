@@ -21,20 +21,20 @@ import (
 const metadataNames = `A NAME is version, roles (a list with commas), or the name of a label after "labels.", such
 as labels.shard. A restarted process publishes the metadata in its configuration again.`
 
-func stateCommand() *cobra.Command {
+func stateCommand(h host) *cobra.Command {
 	return newParent(&cobra.Command{
 		Use:     "state COMMAND",
 		Short:   "Read and change the metadata and replicated state of members",
 		Long:    "state reads the state that members publish, and changes the metadata of a node.",
 		Example: "  hearsay state get",
-	}, stateGetCommand(), stateDumpCommand(),
-		stateChangeCommand(&cobra.Command{
+	}, stateGetCommand(h), stateDumpCommand(h),
+		stateChangeCommand(h, &cobra.Command{
 			Use:     "set NAME=VALUE...",
 			Short:   "Change the metadata of a node",
 			Long:    "set changes the metadata that a node publishes.\n\n" + metadataNames,
 			Example: "  hearsay state set labels.shard=7 version=1.4.2",
 		}, addSet),
-		stateChangeCommand(&cobra.Command{
+		stateChangeCommand(h, &cobra.Command{
 			Use:     "unset NAME...",
 			Short:   "Remove metadata of a node",
 			Long:    "unset removes metadata that a node publishes.\n\n" + metadataNames,
@@ -42,9 +42,9 @@ func stateCommand() *cobra.Command {
 		}, addUnset))
 }
 
-func stateGetCommand() *cobra.Command {
+func stateGetCommand(h host) *cobra.Command {
 	var asJSON bool
-	c := nodeCommand(&cobra.Command{
+	c := nodeCommand(h, &cobra.Command{
 		Use:     "get [ID]",
 		Short:   "Print the metadata of all members, or of one",
 		Long:    "get prints the health, the version, the roles and the labels of members.",
@@ -85,8 +85,8 @@ func printMetadata(w io.Writer, all []admin.Metadata) error {
 
 // stateChangeCommand returns a command that changes metadata. add adds an operand to
 // the change.
-func stateChangeCommand(c *cobra.Command, add func(change *admin.MetadataChange, operand string) error) *cobra.Command {
-	return nodeCommand(c, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
+func stateChangeCommand(h host, c *cobra.Command, add func(change *admin.MetadataChange, operand string) error) *cobra.Command {
+	return nodeCommand(h, c, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		change := admin.MetadataChange{Labels: map[string]*string{}}
 		for _, operand := range operands {
 			if err := add(&change, operand); err != nil {
@@ -154,9 +154,9 @@ func unknownName(name string) error {
 // metadataType is the only type whose name every node knows.
 const metadataType = "hearsay.v1.Metadata"
 
-func stateDumpCommand() *cobra.Command {
+func stateDumpCommand(h host) *cobra.Command {
 	var name string
-	c := nodeCommand(&cobra.Command{
+	c := nodeCommand(h, &cobra.Command{
 		Use:   "dump ID",
 		Short: "Print the replicated state of a member",
 		Long: `dump lists the types of state that a member publishes. A node stores the state of all

@@ -18,9 +18,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 )
 
-func statusCommand() *cobra.Command {
+func statusCommand(h host) *cobra.Command {
 	var asJSON, metrics bool
-	c := nodeCommand(&cobra.Command{
+	c := nodeCommand(h, &cobra.Command{
 		Use:   "status",
 		Short: "Print the status of a running node and its view of the cluster",
 		Long: `status prints whether a node has joined, its addresses, and the members that it sees.

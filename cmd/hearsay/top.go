@@ -30,8 +30,8 @@ const (
 	endFrame    = "\x1b[J"
 )
 
-func topCommand() *cobra.Command {
-	var f clusterFlags
+func topCommand(h host) *cobra.Command {
+	f := clusterFlags{host: h}
 	c := &cobra.Command{
 		Use:   "top",
 		Short: "Show the members and their last changes in the terminal, live",

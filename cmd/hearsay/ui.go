@@ -19,8 +19,8 @@ import (
 // pageAddress is the usual address of the live page.
 const pageAddress = "127.0.0.1:9747"
 
-func uiCommand() *cobra.Command {
-	var f clusterFlags
+func uiCommand(h host) *cobra.Command {
+	f := clusterFlags{host: h}
 	var address string
 	c := &cobra.Command{
 		Use:   "ui",
@@ -33,7 +33,7 @@ they happen. The page changes nothing. Only browsers on this host can open it.` 
 			if err := f.check(); err != nil {
 				return err
 			}
-			listener, err := listenPage(c.Context(), address)
+			listener, err := h.listenPage(c.Context(), address)
 			if err != nil {
 				return err
 			}
@@ -53,11 +53,11 @@ they happen. The page changes nothing. Only browsers on this host can open it.` 
 }
 
 // listenPage opens the listener of the live page. Its address must be a loopback one.
-func listenPage(ctx context.Context, address string) (net.Listener, error) {
+func (h host) listenPage(ctx context.Context, address string) (net.Listener, error) {
 	if err := checkPageAddress(address); err != nil {
 		return nil, err
 	}
-	listener, err := admin.Listen(ctx, "tcp://"+address)
+	listener, err := h.listenLocal(ctx, "tcp://"+address)
 	if err != nil {
 		return nil, fmt.Errorf("-web: %w", err)
 	}
@@ -87,7 +87,7 @@ func (c *clusterFlags) pageSource(ctx context.Context) (source livepage.Source, 
 		}
 		return livepage.NodeSource(node), func() { _ = node.Close() }, nil
 	}
-	client, err := newClient(c.admin)
+	client, err := c.host.newClient(c.admin)
 	if err != nil {
 		return nil, nil, err
 	}

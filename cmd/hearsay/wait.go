@@ -28,8 +28,8 @@ type waitCondition struct {
 	up      []string
 }
 
-func waitCommand() *cobra.Command {
-	w := waitCondition{clusterFlags: clusterFlags{timeout: defaultWaitTimeout}}
+func waitCommand(h host) *cobra.Command {
+	w := waitCondition{clusterFlags: clusterFlags{host: h, timeout: defaultWaitTimeout}}
 	c := &cobra.Command{
 		Use:   "wait",
 		Short: "Wait until a number of members are up and have the same view",

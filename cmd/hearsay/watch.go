@@ -17,8 +17,8 @@ import (
 // watchBuffer is the number of events that can wait for the output.
 const watchBuffer = 4096
 
-func watchCommand() *cobra.Command {
-	var f clusterFlags
+func watchCommand(h host) *cobra.Command {
+	f := clusterFlags{host: h}
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "watch",
@@ -71,7 +71,7 @@ func (c *clusterFlags) watch(ctx context.Context, printEvent func(source, admin.
 
 // watchNode is watch for a node with an admin API.
 func (c *clusterFlags) watchNode(ctx context.Context, printEvent func(source, admin.Event) error) error {
-	client, err := newClient(c.admin)
+	client, err := c.host.newClient(c.admin)
 	if err != nil {
 		return err
 	}

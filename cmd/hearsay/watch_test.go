@@ -1,14 +1,11 @@
 package main
 
 import (
-	"bufio"
-	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/netip"
-	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -90,72 +87,35 @@ func TestWatchPrintsOneLinePerChange(t *testing.T) {
 	}
 }
 
-// watching is a running "hearsay watch".
-type watching struct {
-	lines *bufio.Scanner
-	stop  context.CancelFunc
-	ended chan int
-	errs  strings.Builder
-}
-
-func startWatch(t *testing.T, args ...string) *watching {
-	t.Helper()
-	ctx, stop := context.WithCancel(t.Context())
-	reader, writer := io.Pipe()
-	w := &watching{lines: bufio.NewScanner(reader), stop: stop, ended: make(chan int, 1)}
-	w.lines.Buffer(nil, 1<<20)
-	go func() {
-		code := run(ctx, append([]string{"watch"}, args...), writer, &w.errs)
-		_ = writer.Close()
-		w.ended <- code
-	}()
-	t.Cleanup(func() { stop(); _ = reader.Close() })
-	return w
-}
-
-// await reads lines until one matches.
-func (w *watching) await(t *testing.T, want string) string {
-	t.Helper()
-	form := regexp.MustCompile(want)
-	var seen []string
-	for w.lines.Scan() {
-		if seen = append(seen, w.lines.Text()); form.MatchString(w.lines.Text()) {
-			return w.lines.Text()
-		}
-	}
-	t.Fatalf("no %s among\n%s\n%s", want, strings.Join(seen, "\n"), &w.errs)
-	return ""
-}
-
 func TestWatchPrintsEventsUntilInterrupted(t *testing.T) {
-	nodes := cluster(t, plain, "a", "b", "c")
-	file := configure(t, "transport: udp\nudp: {listen: '%v', insecure: true}\n", nodes[0].LocalAddr())
-	text, object := startWatch(t, "-config", file, "-timeout", "1m"), startWatch(t, "-config", file, "-timeout", "1m", "-json")
-	text.await(t, `^\d\d:\d\d:\d\d\.\d{3}  live members: a b c$`)
-	var first struct {
-		Event   string
-		Full    bool
-		At      time.Time
-		Changed []gossip.Member
-	}
-	// Before it has joined, the observer can print an empty view.
-	if err := json.Unmarshal([]byte(object.await(t, `"topology_updated".*"id":"a"`)), &first); err != nil {
-		t.Fatal(err)
-	}
-	if !first.Full || first.At.IsZero() || len(first.Changed) != 3 || first.Changed[0].ID != "a" {
-		t.Errorf("%+v", first)
-	}
-	if err := nodes[2].Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	text.await(t, `  member c: status removed, was `)
-	object.await(t, `"event":"member_status_changed","member":\{"id":"c",.*"status":"removed".*"from":"[a-z]+"`)
-	for _, w := range []*watching{text, object} {
-		w.stop()
-		for w.lines.Scan() {
+	inBubble(t, func(t *testing.T, h host) {
+		nodes := cluster(t, plain, "a", "b", "c")
+		file := configure(t, "transport: udp\nudp: {listen: '%v', insecure: true}\n", nodes[0].LocalAddr())
+		text, object := h.begin(t, "watch", "-config", file, "-timeout", "1m"), h.begin(t, "watch", "-config", file, "-timeout", "1m", "-json")
+		text.await(t, `^\d\d:\d\d:\d\d\.\d{3}  live members: a b c$`)
+		var first struct {
+			Event   string
+			Full    bool
+			At      time.Time
+			Changed []gossip.Member
 		}
-		if code := <-w.ended; code != exitDone || w.errs.String() != "" {
-			t.Errorf("exit code %d, %s", code, &w.errs)
+		// Before it has joined, the observer can print an empty view.
+		if err := json.Unmarshal([]byte(object.await(t, `"topology_updated".*"id":"a"`)), &first); err != nil {
+			t.Fatal(err)
 		}
-	}
+		if !first.Full || first.At.IsZero() || len(first.Changed) != 3 || first.Changed[0].ID != "a" {
+			t.Errorf("%+v", first)
+		}
+		if err := nodes[2].Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		text.await(t, `  member c: status removed, was `)
+		object.await(t, `"event":"member_status_changed","member":\{"id":"c",.*"status":"removed".*"from":"[a-z]+"`)
+		for _, w := range []*running{text, object} {
+			w.signal(syscall.SIGTERM)
+			if w.requireEnd(t, exitDone); w.errs.String() != "" {
+				t.Errorf("watch prints the error %s", &w.errs)
+			}
+		}
+	})
 }

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
+)
+
+// host is what the commands use of the machine: its network, and the input and the signals of
+// the process.
+type host struct {
+	stdin io.Reader
+	// start starts a node, which opens the sockets of its transports.
+	start func(context.Context, hearsay.Config) (*hearsay.Node, error)
+	// listenLocal listens for this host only, at an address in the form of -admin.
+	listenLocal func(ctx context.Context, address string) (net.Listener, error)
+	// listenPublic listens for all hosts.
+	listenPublic func(ctx context.Context, network, address string) (net.Listener, error)
+	// dial connects to an admin API.
+	dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// canBind reports whether a node can listen on an IP address.
+	canBind func(netip.Addr) bool
+	// catchInterrupts returns a context that ends with an interrupt or SIGTERM. After release,
+	// these signals end the process again.
+	catchInterrupts func(context.Context) (interrupted context.Context, release context.CancelFunc)
+	// catchHangUps returns a channel that receives SIGHUP until release.
+	catchHangUps func() (hangUps <-chan os.Signal, release func())
+}
+
+// thisHost returns the host on which the process runs.
+func thisHost() host {
+	return host{
+		stdin:        os.Stdin,
+		start:        hearsay.Start,
+		listenLocal:  admin.Listen,
+		listenPublic: new(net.ListenConfig).Listen,
+		dial:         new(net.Dialer).DialContext,
+		canBind: func(ip netip.Addr) bool {
+			socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+			if err == nil {
+				_ = socket.Close()
+			}
+			return err == nil
+		},
+		catchInterrupts: func(ctx context.Context) (context.Context, context.CancelFunc) {
+			return signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+		},
+		catchHangUps: func() (<-chan os.Signal, func()) {
+			hangUps := make(chan os.Signal, 1)
+			signal.Notify(hangUps, syscall.SIGHUP)
+			return hangUps, func() { signal.Stop(hangUps) }
+		},
+	}
+}
