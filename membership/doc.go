@@ -48,7 +48,7 @@
 //	lease         whether the node is in contact with a majority
 //	visibility    turns the table into views and events
 //	lifecycle     joins, reconnects and leaves
-//	ownrecord     refutes, and returns from the dead
+//	ownrecord     refutes, and returns from the dead; inquiry checks a verdict first
 //	agreement     asks members until enough of them have this node's table
 //	staterelay    replicated state
 //	detector      accuses, declares deaths, and watches members

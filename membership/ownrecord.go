@@ -37,8 +37,12 @@ type ownRecord struct {
 	duplicate    duplicate
 	delay        returnDelay
 	absence      absence
-	inquiry      inquiry
-	reach        reach
+	// explainedAt is the start of the last silence that has explained a death.
+	explainedAt Instant
+	inquiry     inquiry
+	// Until acquittedUntil, a verdict that nothing confirms needs no inquiry (acquit).
+	acquittedUntil Instant
+	reach          reach
 }
 
 // ownerPartOf returns the owner part of the node's record under a status.
@@ -150,6 +154,8 @@ func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 	self := o.table.Self()
 	outranked := records.LastOutranked(records.Incarnation(rec.Incarnation), rec.Verdict)
 	switch isDead := rec.Verdict != hearsayv1.VerdictNone && outranked >= self.Incarnation(); {
+	case isDead && o.isUnconfirmed(rec) && o.now < o.acquittedUntil:
+		o.refuteWhenReached(outranked)
 	case isDead && o.isUnconfirmed(rec):
 		o.inquire(outranked)
 	case isDead && !o.isReached():
@@ -205,14 +211,19 @@ func (o *ownRecord) handleAccusation(a *hearsayv1.Accusation) {
 
 // accused handles an accusation of the present incarnation.
 func (o *ownRecord) accused(incarnation records.Incarnation) {
-	if !o.isReached() {
-		o.hold(incarnation, false)
-		return
-	}
-	if o.delay.isOut() {
+	if o.isReached() && o.delay.isOut() && !o.delay.isShortest() {
 		o.delay.restart(o.now)
 	}
-	o.refute(incarnation)
+	o.refuteWhenReached(incarnation)
+}
+
+// refuteWhenReached refutes at once if a member has lately reached this node, and otherwise when one does.
+func (o *ownRecord) refuteWhenReached(charged records.Incarnation) {
+	if o.isReached() {
+		o.refute(charged)
+	} else {
+		o.hold(charged, false)
+	}
 }
 
 // absence is the time in which this node is or was dead for the others.
@@ -223,6 +234,17 @@ type absence struct {
 	seen records.Incarnation
 }
 
+// silenceFor returns the recent silence, if it can explain a verdict. One that has explained a death explains a
+// further one only after the return, and only if users have seen it. Otherwise each false verdict would double
+// the delay.
+func (o *ownRecord) silenceFor(verdict *hearsayv1.NodeRecord) silence {
+	s := o.silences.recent(o.now)
+	if s.beganAt() == o.explainedAt && (o.delay.isOut() || verdict.GoneSeconds == 0) {
+		return silence{}
+	}
+	return s
+}
+
 // died handles a verdict of death against this node. The caller refutes it.
 //
 // If users of other members have seen this node as dead, these may have taken over its work, and its own
@@ -231,8 +253,8 @@ func (o *ownRecord) died(verdict *hearsayv1.NodeRecord) {
 	if o.stage != stageUp {
 		return
 	}
-	wasOut, s := o.delay.isOut(), o.silences.recent(o.now)
-	last := absence{since: s.endedAt.Add(-s.length), reason: AbsenceSilence, seen: o.absence.seen}
+	wasOut, s := o.delay.isOut(), o.silenceFor(verdict)
+	last := absence{since: s.beganAt(), reason: AbsenceSilence, seen: o.absence.seen}
 	switch {
 	case s.length > 0 && s.isPause:
 		last.reason = AbsencePause
@@ -240,6 +262,9 @@ func (o *ownRecord) died(verdict *hearsayv1.NodeRecord) {
 		return
 	case s.length == 0:
 		last.since, last.reason = o.now.Add(-time.Duration(verdict.GoneSeconds)*time.Second), AbsenceUnnoticed
+	}
+	if s.length > 0 {
+		o.explainedAt = s.beganAt()
 	}
 	if s.length == 0 || o.isExcused() || verdict.Verdict == hearsayv1.VerdictRemoved {
 		o.delay.beginShortest(o.now)
@@ -249,54 +274,6 @@ func (o *ownRecord) died(verdict *hearsayv1.NodeRecord) {
 	if !wasOut {
 		o.absence = last
 		o.publishStatus()
-	}
-}
-
-// inquiry is a verdict of death that may be wrong. The node asks whether others have shown it as dead, and
-// refutes the verdict at endsAt if none says so. Until then, users see no difference (watch.pendingUntil).
-type inquiry struct {
-	charged records.Incarnation
-	endsAt  Instant // 0: there is no inquiry
-}
-
-// inquired is the number of live members, and of dead ones, that are asked. After a split, the dead ones know
-// the answer.
-const inquired = 3
-
-// isUnconfirmed reports whether nothing confirms a verdict against this node.
-func (o *ownRecord) isUnconfirmed(verdict *hearsayv1.NodeRecord) bool {
-	return o.stage == stageUp && !o.delay.isOut() && !o.isExcluded && verdict.GoneSeconds == 0 && o.silences.recent(o.now).length == 0
-}
-
-// inquire asks others for their verdict against this node.
-func (o *ownRecord) inquire(charged records.Incarnation) {
-	o.inquiry.charged = max(o.inquiry.charged, charged)
-	if o.inquiry.endsAt != 0 {
-		return
-	}
-	o.inquiry.endsAt = o.now.Add(min(max(o.patience(), o.rtt.Timeout()), o.cfg.ProbeInterval/2))
-	if !o.isReached() {
-		o.checkReach()
-	}
-	asked := slices.Clone(o.pickPeers(inquired, nil))
-	gone := o.table.Gone()
-	for i := range min(inquired, len(gone)) {
-		asked = append(asked, gone[len(gone)-1-i]) // the last ones died last
-	}
-	for _, e := range asked {
-		if to, ok := o.route(e); ok && e.Verdict() != hearsayv1.VerdictRemoved {
-			o.updates.sendProbe(to, o.random.sequence())
-		}
-	}
-}
-
-// endInquiry refutes a verdict that no member has confirmed, unless none has reached this node either.
-func (o *ownRecord) endInquiry() {
-	charged := o.inquiry.charged
-	if o.inquiry = (inquiry{}); o.isReached() {
-		o.refute(charged)
-	} else {
-		o.hold(charged, true)
 	}
 }
 
@@ -342,6 +319,7 @@ func (o *ownRecord) step(wall time.Time) Instant {
 	}
 	if hasEnded {
 		o.absence.seen = o.table.Self().Incarnation()
+		o.acquit()
 		o.stats.Returns++
 		o.emit(Returned{Out: o.now.Sub(o.absence.since), Reason: o.absence.reason})
 		o.publishStatus()
@@ -406,6 +384,9 @@ func (d *returnDelay) isOut() bool { return d.liveAt != 0 }
 
 // catchUpTime is the least duration of each delay.
 func (d *returnDelay) catchUpTime() time.Duration { return d.period / 2 }
+
+// isShortest reports whether the delay is only for catching up.
+func (d *returnDelay) isShortest() bool { return d.length <= d.catchUpTime() }
 
 // begin starts a delay after a death that a silence explains. A node returns after its first pause as
 // soon as it has caught up.
@@ -480,7 +461,7 @@ func (d *returnDelay) step(now, agreedAt Instant, isSilent, isJoint bool) (next 
 // announce returns the end of the delay, and reports whether users must learn it: the delay is
 // new, or it did not end when they expected it.
 func (d *returnDelay) announce(now Instant) (until Instant, isNew bool) {
-	if !d.isOut() || now < d.announced || now >= d.liveAt || d.length <= d.catchUpTime() {
+	if !d.isOut() || now < d.announced || now >= d.liveAt || d.isShortest() {
 		return 0, false
 	}
 	d.announced = d.liveAt
@@ -511,6 +492,9 @@ type silence struct {
 	// isPause: the process did not run, and its links may be good.
 	isPause bool
 }
+
+// beganAt returns the time of the last answer before the silence.
+func (s silence) beganAt() Instant { return s.endedAt.Add(-s.length) }
 
 // idle records the time between two inputs. A process that runs has an input in each period.
 func (k *silences) idle(d time.Duration) {
