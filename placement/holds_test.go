@@ -331,18 +331,26 @@ func TestPausedMemberWithOldTableClaimsItsShardsAgain(t *testing.T) {
 	h.await(10*time.Second, "after the update", func() bool { return h.areAllHeld() && h.held("n0") > 0 })
 }
 
-// Members that start together first see only each other.
+// Members that start together first see only each other. They must meet the others within Contact.Lag, or they
+// are a cluster of their own. So the seeds restart without a leave: the others then keep probing them.
 func TestNewMembersWaitUntilTheyKnowAll(t *testing.T) {
-	h := startHolders(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)}, placement.Config{Shards: 16}, nil)
+	h := startHolders(t, sim.Options{Nodes: 5, SeedNodes: 2, Seed: testenv.Seed(1)}, placement.Config{Shards: 16}, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
-	for _, n := range h.Nodes()[:3] {
-		n.Leave()
-		h.run(10 * time.Second)
+	h.run(10 * time.Second)
+	seeds := h.Nodes()[:2]
+	h.Split(seeds)
+	for _, n := range seeds {
+		n.Restart()
 	}
-	for _, n := range h.Nodes()[:3] {
-		n.Start()
+	h.run(seeds[0].Contact().Lag / 3)
+	for _, n := range seeds {
+		if n.View().Len() != len(seeds) || !n.Contact().Majority {
+			t.Fatalf("%v sees %d members, and has %+v: want a majority of the seeds alone", n, n.View().Len(), n.Contact())
+		}
 	}
+	h.Heal()
 	h.run(20 * time.Second)
+	h.await(5*time.Second, "end", h.areAllHeld)
 }
 
 // On a slow network, two members can both see themselves as the first owner, and claim a shard.
