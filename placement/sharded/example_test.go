@@ -3,12 +3,13 @@ package sharded_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/netip"
-	"strings"
+	"os"
+	"os/signal"
 	"sync"
 	"time"
 
@@ -51,76 +52,54 @@ func (n *notes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func nameOf(r *http.Request) string { return r.PathValue("name") }
 
-// startNotes starts a member, and returns the address of its HTTP server.
-func startNotes(ctx context.Context, id string, seeds ...string) (node *hearsay.Node, address string, stop func() error, err error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, "", nil, err
-	}
-	address = listener.Addr().String()
-	node, err = hearsay.Start(ctx, hearsay.Config{
-		NodeID: id, Cluster: "notes", Seeds: seeds, Services: map[string]string{"http": address},
-		Transport:     udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
-		ProbeInterval: 100 * time.Millisecond, // so that the example ends soon
-	})
-	if err != nil {
-		return nil, "", nil, err
-	}
+// serveNotes runs the service on a node until stop is called. client sends the requests to other members, and may
+// be nil.
+func serveNotes(node *hearsay.Node, listener net.Listener, client *http.Client) (stop func(context.Context) error, err error) {
 	replica, err := hearsay.Open(node, placement.NewReplica())
 	if err != nil {
-		return nil, "", nil, err
+		return nil, err
 	}
 	store := &notes{}
 	service, err := sharded.Open(node, replica, sharded.Config{
-		Placement: placement.Config{Shards: 64, Copies: 2}, Service: "http",
+		Placement: placement.Config{Shards: 64, Copies: 2}, Service: "http", Client: client,
 	}, store)
 	if err != nil {
-		return nil, "", nil, err
+		return nil, err
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/notes/{name}", service.Handler(nameOf, store))
 	mux.Handle(sharded.Path, service)
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: time.Second}
 	go server.Serve(listener) // until Shutdown
-	return node, address, func() error {
+	return func(ctx context.Context) error {
 		return errors.Join(service.Stop(ctx), server.Shutdown(ctx), node.Leave(ctx))
 	}, nil
 }
 
-// A note that was stored at the first member is still there after that member has stopped.
+// This is one member of a service. A note that was stored at any member is still there after that member has stopped.
 func Example() {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		log.Fatal(err)
+	}
+	node, err := hearsay.Start(context.Background(), hearsay.Config{
+		NodeID: "notes-2", Cluster: "notes", Seeds: []string{"127.0.0.1:7946"},
+		Services:  map[string]string{"http": listener.Addr().String()},
+		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:7947"), Insecure: true},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	stop, err := serveNotes(node, listener, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	interrupts := make(chan os.Signal, 1)
+	signal.Notify(interrupts, os.Interrupt)
+	<-interrupts
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	first, address, stop, err := startNotes(ctx, "notes-1")
-	if err != nil {
-		fmt.Println(err)
-		return
+	if err := stop(ctx); err != nil {
+		log.Print(err)
 	}
-	_, other, stopOther, err := startNotes(ctx, "notes-2", first.LocalAddr().String())
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+address+"/notes/greeting", strings.NewReader("hello"))
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	if response, err := http.DefaultClient.Do(request); err != nil || response.StatusCode != http.StatusOK {
-		fmt.Println("not stored:", err)
-	}
-	if err := stop(); err != nil {
-		fmt.Println(err)
-	}
-	response, err := http.Get("http://" + other + "/notes/greeting")
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	text, _ := io.ReadAll(response.Body)
-	fmt.Println(string(text))
-	if err := stopOther(); err != nil {
-		fmt.Println(err)
-	}
-	// Output: hello
 }

@@ -1,0 +1,91 @@
+package sharded_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/memnet"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
+)
+
+// notesMember is a real node with the service of the example, on sockets in memory.
+type notesMember struct {
+	*hearsay.Node
+	url    string
+	client *http.Client
+	stop   func(context.Context) error
+}
+
+func startNotes(t *testing.T, network *memnet.Network, id string, seeds ...string) *notesMember {
+	t.Helper()
+	anyPort := netip.MustParseAddrPort("127.0.0.1:0")
+	listener, err := network.Listen(anyPort)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn, err := network.ListenPacket(anyPort)
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := listener.Addr().String()
+	m := &notesMember{url: "http://" + address, client: &http.Client{Transport: &http.Transport{DialContext: network.DialContext}}}
+	m.Node, err = hearsay.Start(t.Context(), hearsay.Config{
+		NodeID: id, Cluster: "notes", Seeds: seeds, Services: map[string]string{"http": address},
+		Transport: udp.Config{Conn: conn, Insecure: true},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_, _ = m.Close(), listener.Close()
+		m.client.CloseIdleConnections()
+	})
+	if m.stop, err = serveNotes(m.Node, listener, m.client); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+// request sends a request for a note to the member, and returns the answer.
+func (m *notesMember) request(t *testing.T, method, text string) string {
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), method, m.url+"/notes/greeting", strings.NewReader(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	response, err := m.client.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %s %s, %v", method, response.Status, body, err)
+	}
+	return string(body)
+}
+
+func TestNoteOfTheExampleOutlivesItsMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, network := testenv.Context(t), &memnet.Network{}
+		first := startNotes(t, network, "notes-1")
+		second := startNotes(t, network, "notes-2", first.LocalAddr().String())
+		first.request(t, http.MethodPut, "hello")
+		if err := first.stop(ctx); err != nil {
+			t.Error(err)
+		}
+		if text := second.request(t, http.MethodGet, ""); text != "hello" {
+			t.Errorf("the note is %q, want hello", text)
+		}
+		if err := second.stop(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}
