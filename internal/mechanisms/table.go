@@ -1,0 +1,83 @@
+package main
+
+// mechanism is a part of the protocol, and the change that switches it off: code is inserted at
+// the start of the function that begins with at. test is the test to try first, or "".
+//
+// No change may let a simulation reach the real network: the addresses of its nodes may be real hosts.
+type mechanism struct{ name, file, at, code, test string }
+
+// suite is a package, with the mechanisms without which one of its tests must fail.
+type suite struct {
+	folder     string
+	mechanisms []mechanism
+}
+
+var suites = []suite{
+	{"membership", []mechanism{
+		{"indirect probes", "membership/prober.go", "func (p *prober) requestProbes(", "return", ""},
+		{"probes of successors", "membership/prober.go", "func (p *prober) successorToProbe(", "return nil", ""},
+		{"updates to successors", "membership/broadcaster.go", "func (c *broadcaster) nextSuccessor(", "return nil", ""},
+		{"eager push", "membership/broadcaster.go", "func (c *broadcaster) step(", "c.eager.isPending = false", ""},
+		{"gossip rounds", "membership/broadcaster.go", "func (c *broadcaster) gossipRound(", "return", ""},
+		{"anti-entropy", "membership/reconciler.go", "func (c *reconciler) noteDifference(", "return", ""},
+		{"settling after new members", "membership/agreement.go", "func (a *agreement) settle(", "return", ""},
+		{"merging with requested seeds", "membership/agreement.go", "func (a *agreement) wantSender(", "return", ""},
+		{"polls of an observer", "membership/lifecycle.go", "func (l *lifecycle) poll(", "return", ""},
+		{"reminders of accusations", "membership/detector.go", "func (d *detector) remind(", "return", ""},
+		{"confirmers", "internal/suspicion/evidence.go", "func IsConfirmer(", "return false", ""},
+		{"confirmation by helpers", "internal/suspicion/evidence.go", "func (o *Outcome) IsConfirmedFailure(", "return !o.Acked", ""},
+		{"quorum of accusers", "internal/suspicion/evidence.go", "func AccusersNeeded(", "return 1", ""},
+		{"pending deaths", "membership/detector.go", "func (d *detector) isUnexpected(", "return false", ""},
+		{"flap suppression", "membership/detector.go", "func (d *detector) keepSuspect(", "return", ""},
+		{"return delay", "membership/ownrecord.go", "func (d *returnDelay) begin(", "return", ""},
+		{"verdict over earlier refutations", "internal/records/merge.go", "func LastOutranked(", "return i", ""},
+		{"reconnect attempts", "membership/lifecycle.go", "func (l *lifecycle) reconnect(", "return", ""},
+		{"isolation", "membership/detector.go", "func (d *detector) stepIsolation(", "return false", ""},
+		{"addresses that answered before", "membership/lifecycle.go", "func (l *seedList) discover(", "return", ""},
+		{"doubt about the own address", "membership/ownrecord.go", "func (o *ownRecord) isReached(", "return true", ""},
+		{"survey of a survivor", "membership/detector.go", "func (d *detector) survey(", "return true", ""},
+		{"dead members for joining nodes", "membership/lifecycle.go", "func (l *lifecycle) sendDead(", "return", ""},
+		{"duplicate node IDs", "membership/ownrecord.go", "func (o *ownRecord) checkDuplicate(", "return", ""},
+		{"doubt about unheard members", "internal/records/heard.go", "func (t *Table) BeginDoubt(", "return", ""},
+		{"partners", "membership/peers.go", "func (c *core) keepsToPartners(", "return false", ""},
+		{"greetings of partners", "membership/prober.go", "func (p *prober) greet(", "return Never", ""},
+		{"patience in a crowd", "membership/crowd.go", "func (c *core) noteStarts(", "return", ""},
+		{"patience in a growing cluster", "membership/crowd.go", "func (c *core) isGrowing(", "return false", ""},
+		{"rest in a crowd", "membership/crowd.go", "func (c *core) isResting(", "return false", ""},
+		{"deputies of a busy seed", "membership/crowd.go", "func (c *core) deputy(", "return netip.AddrPort{}", ""},
+		{"proof of address", "membership/core.go", "func (m *tokenMint) valid(", "return true", ""},
+		{"room for new members", "internal/records/heard.go", "func (t *Table) makeRoom(", "return false", ""},
+		{"requests of missing state", "membership/staterelay.go", "func (s *stateRelay) requestState(", "return", ""},
+		{"state of the next generation", "internal/records/generationstate.go", "func usable(", "return 0", ""},
+		{"greeting of the successor", "membership/prober.go", "func (p *prober) greetSuccessor(", "return", ""},
+		{"notices about calls", "membership/callrelay.go", "func (r *callRelay) explains(", "return false", "TestExpiredCallsVoidNoProbe"},
+		{"calls end with the verdict", "internal/calls/caller.go", "func (c *Caller) Check(", "return", "TestCallEndsWithTheVerdict"},
+		{"calls end with the generation", "internal/calls/caller.go", "func (c *Caller) Renewed(", "return", "TestCallIsNotRepeatedUnderANewGeneration"},
+		{"limit of generations", "internal/records/generation.go", "func CounterLimit(", "return MaxCounter", ""},
+		{"calls for one generation", "membership/callrelay.go", "func (r *callRelay) receive(", "for i := range from.envelope.App { from.envelope.App[i].Receiver = r.nonce }", "TestAnswerGoesToTheRecordAndReplaysRunNoHandler"},
+		{"majority of the last run", "membership/lease.go", "func (l *lease) isRemnant(", "return false", "TestRestartedNodesNeedAMajorityOfTheirLastRun"},
+	}},
+	{"internal/calls", []mechanism{
+		{"calls run at most once", "internal/calls/receiver.go", "func (r *Receiver) begin(", "caller.numbers = nil", "TestEachReceiverRunsACallAtMostOnce"},
+		{"smaller window after a loss", "internal/calls/window.go", "func (w *window) congested(", "return", "TestSlowLinkKeepsItsQueueShort"},
+	}},
+	{"placement", []mechanism{
+		{"polls after a sign of a split", "membership/lease.go", "func (l *lease) isDoubtful(", "return l.now >= staleAt", "TestTimeWithoutHolder"},
+		{"dead members in the electorate", "membership/lease.go", "func (v *electorate) statusChanged(", "return", "TestHoldWithoutMajority"},
+		{"claims of other members", "placement/review.go", "func (s *Shards) othersClaims(", "return newBitset(s.config.Shards)", "TestMemberWithOldTableKeepsItsShards"},
+		{"wait of a new member", "placement/review.go", "func (r *reviewer) waitAfter(", "if r.view == nil { return 0 }", "TestNewMembersWaitUntilTheyKnowAll"},
+		{"wait after a death", "placement/review.go", "func (r *reviewer) waitAfter(", "if r.view != nil { return 0 }", "TestShardsOfDeadMemberWait"},
+		{"new claims after a lapse", "placement/custody.go", "func (c *custody) restart(", "return", "TestPausedMemberWithOldTableClaimsItsShardsAgain"},
+	}},
+	{"placement/placementtest", []mechanism{
+		{"lapse after a suspension", "membership/lease.go", "func (l *lease) hasSlept(", "l.epochAt = 0", "TestTokenRisesWhenAMemberReturns"},
+		{"tokens above all known ones", "placement/custody.go", "func (c *custody) nextFence(", "return uint64(now.UnixMilli())", "TestTokenRisesWhenAMemberReturns"},
+	}},
+	{"placement/sharded", []mechanism{
+		{"virtual timeout of a client", "placement/sharded/client.go", "func (c *client) limit(", "return ctx, func() {}", "TestTimeoutOfClientIsVirtual"},
+		{"replies prove only their copy", "placement/sharded/push.go", "func (sh *shard) noteReply(", "if sh.peer(from).copy == reply.Copy { m.ReceiverCopy = reply.Copy }", "TestOverlappingFirstPushesFillTheCopy"},
+		{"confirmation by all followers", "placement/sharded/hold.go", "func (sh *shard) isFollowed(", "return true", "TestLateFollowerDoesNotConfirmAChange"},
+		{"keys that fail alone", "placement/sharded/push.go", "func (s *Service) merge(", "m.MayRefuse = false", "TestKeyThatCannotBeCopiedFailsAlone"},
+		{"copies end with their process", "placement/sharded/move.go", "func (s *Service) forgetRestarted(", "return", "TestCopiesOfAnEarlierProcessDoNotCount"},
+	}},
+}
