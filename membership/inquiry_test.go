@@ -148,6 +148,6 @@ func TestHostileReportsOfADeathCostOnlyTheShortestDelay(t *testing.T) {
 		rec := falseVerdict(victim)
 		rec.GoneSeconds = 1000
 		c.hearsay(victim, liar, rec)
-		c.within(time.Second, "the victim is back", func() bool { return victim.Stats().Returns > i && c.allSee(4, StatusUp) })
+		c.within(returnTime, "the victim is back", func() bool { return victim.Stats().Returns > i && c.allSee(4, StatusUp) })
 	}
 }
