@@ -2,7 +2,7 @@ package examples_test
 
 import (
 	"bufio"
-	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,7 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // buildFlags are the flags with which the test itself was built.
@@ -20,27 +21,15 @@ var buildFlags []string
 // build compiles an example and returns the path of the program.
 func build(t *testing.T, name string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds and runs a program for several seconds")
-	}
 	program := filepath.Join(t.TempDir(), name)
 	if runtime.GOOS == "windows" {
 		program += ".exe"
 	}
-	arguments := slices.Concat([]string{"build", "-o", program}, buildFlags, []string{"./" + name})
+	arguments := slices.Concat([]string{"build", "-ldflags=-s -w", "-o", program}, buildFlags, []string{"./" + name})
 	if output, err := exec.Command("go", arguments...).CombinedOutput(); err != nil {
 		t.Fatalf("go %v: %v\n%s", arguments, err, output)
 	}
 	return program
-}
-
-// limited returns a context that ends before the test times out. A program that
-// hangs is then killed, and the test can show its output.
-func limited(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	t.Cleanup(cancel)
-	return ctx
 }
 
 // Each line starts with the time since the start.
@@ -60,10 +49,13 @@ Try next, in this folder:
 )+$`)
 
 func TestNodesAgreeOverEveryTransport(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
 	for _, name := range []string{"udp", "quic", "memory"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			output, err := exec.CommandContext(limited(t), build(t, name)).CombinedOutput()
+			program := build(t, name)
+			output, err := exec.CommandContext(testenv.Context(t), program).CombinedOutput()
 			if err != nil || !demoOutput.Match(output) {
 				t.Errorf("%v, output:\n%s", err, output)
 			}
@@ -82,11 +74,13 @@ reload: n3 has failed: the old configuration stays: unexpected end of JSON input
 `
 
 func TestMembersCallEachOtherOverEveryTransport(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
 	program := build(t, "calls")
 	for _, name := range []string{"udp", "quic", "memory"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			output, err := exec.CommandContext(limited(t), program, "-transport", name).CombinedOutput()
+			output, err := exec.CommandContext(testenv.Context(t), program, "-transport", name).CombinedOutput()
 			if err != nil || string(output) != callsOutput {
 				t.Errorf("%v, output:\n%s", err, output)
 			}
@@ -97,19 +91,19 @@ func TestMembersCallEachOtherOverEveryTransport(t *testing.T) {
 // The test of the example fails in a way that the README describes. Its output has a command that
 // repeats the failure.
 func TestSimulationFindsBugOfExample(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds and runs a test")
-	}
+	testenv.Long(t)
+	t.Parallel()
 	run := func(arguments ...string) string {
-		output, err := exec.CommandContext(limited(t), "go", arguments...).CombinedOutput()
+		output, err := exec.Command("go", arguments...).CombinedOutput()
 		if err == nil {
 			t.Errorf("go %v succeeds", arguments)
 		}
 		return string(output)
 	}
-	found := regexp.MustCompile(`seed 1: .* follows .*`)
+	seed := testenv.Seed(1)
+	found := regexp.MustCompile(fmt.Sprintf(`seed %d: .* follows .*`, seed))
 	first := run("test", "./testdata/leader")
-	repeat := regexp.MustCompile(`repeat with: go (test \S+ -run) '(\S+/seed1\$)'`).FindStringSubmatch(first)
+	repeat := regexp.MustCompile(fmt.Sprintf(`repeat with: (?:\S+ )?go (test \S+ -run) '(\S+/seed%d\$)'`, seed)).FindStringSubmatch(first)
 	if repeat == nil || !found.MatchString(first) {
 		t.Fatalf("output:\n%s", first)
 	}
@@ -120,8 +114,10 @@ func TestSimulationFindsBugOfExample(t *testing.T) {
 }
 
 func TestHelloShowsJoinAndLeaveOfAnotherProcess(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
 	if runtime.GOOS == "windows" {
-		t.Skip("Windows cannot interrupt a process")
+		testenv.NotApplicable(t, "Windows cannot interrupt a process")
 	}
 	program := build(t, "hello")
 	first := start(t, program, "-id", "n1")
@@ -143,7 +139,7 @@ type process struct {
 
 func start(t *testing.T, program string, arguments ...string) *process {
 	t.Helper()
-	command := exec.CommandContext(limited(t), program, arguments...)
+	command := exec.CommandContext(testenv.Context(t), program, arguments...)
 	output, err := command.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -9,20 +9,23 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // The test follows the steps of docs/getting-started.md in a new module with the go.mod
 // of the example.
 func TestStateOfOneNodeIsPrintedByAnother(t *testing.T) {
-	if testing.Short() || runtime.GOOS == "windows" {
-		t.Skip("builds, runs and interrupts programs")
+	testenv.Long(t)
+	t.Parallel()
+	if runtime.GOOS == "windows" {
+		testenv.NotApplicable(t, "Windows cannot interrupt a process")
 	}
 	here, err := filepath.Abs("..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	module := t.TempDir()
-	page := readFile(t, "../docs/getting-started.md")
 	write := func(name, content string) {
 		name = filepath.Join(module, filepath.FromSlash(name))
 		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
@@ -34,18 +37,19 @@ func TestStateOfOneNodeIsPrintedByAnother(t *testing.T) {
 	}
 	write("go.mod", strings.Replace(readFile(t, "state/go.mod"), "=> ../..", "=> "+here, 1))
 	write("go.sum", readFile(t, "state/go.sum"))
-	write("schema/app/v1/service.proto", block(t, page, "in a folder `schema`:", "proto"))
-	write("main.go", block(t, page, "`main.go`:", "go"))
-	write("main_test.go", block(t, page, "`main_test.go`:", "go"))
+	files, generate := steps(t)
+	for name, content := range files {
+		write(name, content)
+	}
 	run := func(arguments ...string) {
 		t.Helper()
-		command := exec.CommandContext(limited(t), "go", arguments...)
+		command := exec.Command("go", arguments...)
 		command.Dir = module
 		if output, err := command.CombinedOutput(); err != nil {
 			t.Fatalf("go %v: %v\n%s", arguments, err, output)
 		}
 	}
-	run(strings.Fields(regexp.MustCompile(`(?m)^    go (tool hearsay-gen .*)$`).FindStringSubmatch(page)[1])...)
+	run(generate...)
 	run(slices.Concat([]string{"test"}, buildFlags, []string{"."})...)
 	run(slices.Concat([]string{"build", "-o", "services"}, buildFlags, []string{"."})...)
 	program := filepath.Join(module, "services")
@@ -57,6 +61,23 @@ func TestStateOfOneNodeIsPrintedByAnother(t *testing.T) {
 	second.await(t, regexp.MustCompile(`n1 version 1\.0`))
 	second.interrupt(t)
 	first.interrupt(t)
+}
+
+func TestGettingStartedHasItsSteps(t *testing.T) { steps(t) }
+
+// steps returns the files of docs/getting-started.md, and the arguments of go that generate code.
+func steps(t *testing.T) (files map[string]string, generate []string) {
+	t.Helper()
+	page := readFile(t, "../docs/getting-started.md")
+	command := regexp.MustCompile(`(?m)^    go (tool hearsay-gen .*)$`).FindStringSubmatch(page)
+	if command == nil {
+		t.Fatal("getting-started.md does not run go tool hearsay-gen")
+	}
+	return map[string]string{
+		"schema/app/v1/service.proto": block(t, page, "in a folder `schema`:", "proto"),
+		"main.go":                     block(t, page, "`main.go`:", "go"),
+		"main_test.go":                block(t, page, "`main_test.go`:", "go"),
+	}, strings.Fields(command[1])
 }
 
 // block returns the first code block in the given language after a text in a page.

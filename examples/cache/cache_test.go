@@ -1,27 +1,42 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/examples/internal/processes"
-	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestMain(m *testing.M) { processes.Run(m, main) }
 
 // startMembers starts three members.
-func startMembers(t *testing.T) *members { return &members{processes.Start(t, "cache", "/ready")} }
+func startMembers(t *testing.T) *members {
+	return &members{Cluster: processes.Start(t, "cache", "/ready", shardsConfig), t: t}
+}
 
-type members struct{ *processes.Cluster }
+type members struct {
+	*processes.Cluster
+	t *testing.T
+	// ended and failed count the requests of the load.
+	ended, failed atomic.Int64
+}
+
+// awaitRequests waits until the load has used most keys of all clients again.
+func (p *members) awaitRequests() {
+	p.t.Helper()
+	enough := p.ended.Load() + 1000
+	testenv.Eventually(p.t, "more requests", func() bool { return p.ended.Load() >= enough })
+}
 
 // failure is a request without the expected answer.
 type failure struct {
@@ -35,16 +50,13 @@ func (p *members) load(excluded string) (stop func() []failure) {
 	var mu sync.Mutex
 	var failures []failure
 	var clients sync.WaitGroup
-	done := make(chan struct{})
+	ctx, cancel := context.WithCancel(p.t.Context())
+	seed := testenv.Seed(0)
+	p.t.Log("seed", seed)
 	for client := range 4 {
 		clients.Go(func() {
-			values, random := map[string]string{}, rand.New(rand.NewPCG(0, uint64(client)))
-			for i := 0; ; i++ {
-				select {
-				case <-done:
-					return
-				default:
-				}
+			values, random := map[string]string{}, rand.New(rand.NewPCG(seed, uint64(client)))
+			for i := 0; ctx.Err() == nil; i++ {
 				key := fmt.Sprintf("%d-%d", client, random.IntN(100))
 				available := slices.DeleteFunc(p.Available(), func(id string) bool { return id == excluded })
 				member := available[random.IntN(len(available))]
@@ -54,7 +66,9 @@ func (p *members) load(excluded string) (stop func() []failure) {
 				}
 				begin := time.Now()
 				answer := p.Request(method, member, "/keys/"+key, value)
+				p.ended.Add(1)
 				if answer != want {
+					p.failed.Add(1)
 					delete(values, key)
 					mu.Lock()
 					failures = append(failures, failure{key, method + " at " + member + ": " + answer + ", want " + want, begin})
@@ -66,16 +80,18 @@ func (p *members) load(excluded string) (stop func() []failure) {
 		})
 	}
 	return func() []failure {
-		close(done)
+		cancel()
 		clients.Wait()
 		return failures
 	}
 }
 
 func TestRollingRestartLosesNothing(t *testing.T) {
+	testenv.Long(t)
 	p := startMembers(t)
 	stop := p.load("")
 	for i, member := range p.Members {
+		p.awaitRequests()
 		if err := member.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
@@ -84,54 +100,37 @@ func TestRollingRestartLosesNothing(t *testing.T) {
 		}
 		p.StartMember(i)
 	}
+	p.awaitRequests()
 	for _, f := range stop() {
 		t.Errorf("%s: %s", f.key, f.answer)
 	}
 }
 
+// The newest member crashes: the others may have no vote yet, and then no majority without an older member.
 func TestCrashAffectsOnlyShardsOfMemberUntilDetection(t *testing.T) {
+	testenv.Long(t)
 	p := startMembers(t)
-	observer := p.StartNode(hearsay.Config{NodeID: "observer", Observer: true, Seeds: []string{p.Node.LocalAddr().String()}})
-	replica, err := hearsay.Open(observer, placement.NewReplica())
-	if err != nil {
+	stop, before := p.load("cache-2"), p.Shards.Table()
+	p.awaitRequests()
+	if err := p.Members[2].Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	shards, err := placement.Open(observer, replica, shardsConfig)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := shards.WaitSettled(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	stop, before := p.load("cache-0"), shards.Table()
-	<-time.After(time.Second)
-	if err := p.Members[0].Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	for change := range shards.Changes(t.Context()) {
-		if len(change.To) > 0 && change.To[0] != "cache-0" && change.From != nil {
-			break // the observer detects the crash after the members
-		}
-	}
+	p.AwaitOwners(0, 1) // the observer detects the crash after the members
 	detectedAt := time.Now()
-	<-time.After(time.Second)
-	failures := stop()
-	for _, f := range failures {
+	p.awaitRequests()
+	testenv.Eventually(t, "a request for a lost key", func() bool { return p.failed.Load() > 0 })
+	for _, f := range stop() {
 		owner := before.Owner([]byte(f.key))
-		if isLost := strings.Contains(f.answer, ": 404 "); owner != "cache-0" || f.begin.After(detectedAt) && !isLost {
+		if isLost := strings.Contains(f.answer, ": 404 "); owner != "cache-2" || f.begin.After(detectedAt) && !isLost {
 			t.Errorf("%s of %s: %s, %v after the detection", f.key, owner, f.answer, f.begin.Sub(detectedAt))
 		}
-	}
-	if len(failures) == 0 {
-		t.Error("no request has failed")
 	}
 }
 
 func TestAllMembersStopAtOnce(t *testing.T) {
+	testenv.Long(t)
 	p := startMembers(t)
 	p.Change(http.MethodPut, "cache-1", "/keys/greeting", "hello")
-	begin := time.Now()
-	defer func() { t.Logf("all members have ended after %v", time.Since(begin)) }()
 	for _, member := range p.Members {
 		if err := member.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)

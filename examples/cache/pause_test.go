@@ -5,14 +5,18 @@ package main
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
-// A paused member must not bring back old values.
+// A paused member must not bring back old values. It is the newest one: the others may have no vote yet, and
+// then no majority without an older member.
 func TestPauseLosesNoNewValue(t *testing.T) {
+	testenv.Long(t)
 	p := startMembers(t)
 	const keys = 30
 	put := func(value string) {
@@ -25,21 +29,25 @@ func TestPauseLosesNoNewValue(t *testing.T) {
 		requests.Wait()
 	}
 	put("old")
-	if err := p.Members[0].Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := p.Members[2].Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	resume := time.After(8 * time.Second)
-	put("new") // it waits until the others have taken over
-	<-resume
-	if err := p.Members[0].Process.Signal(syscall.SIGCONT); err != nil {
+	p.AwaitOwners(0, 1)
+	put("new")
+	if err := p.Members[2].Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); {
+	testenv.Eventually(t, "the return of cache-2", func() bool {
+		hasReturned := p.HasOwners(0, 1, 2) // so the last reads follow the return
 		for key := range keys {
 			member := fmt.Sprint("cache-", key%3)
-			if answer := p.Request(http.MethodGet, member, fmt.Sprint("/keys/", key), ""); answer != "200 new" {
+			switch answer := p.Request(http.MethodGet, member, fmt.Sprint("/keys/", key), ""); {
+			case strings.HasPrefix(answer, "503 "): // the return and the new lease can take longer than a request waits
+				hasReturned = false
+			case answer != "200 new":
 				t.Fatalf("%d at %s: %s", key, member, answer)
 			}
 		}
-	}
+		return hasReturned
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -26,7 +27,9 @@ func TestCallsReachAllLiveMembersAndNameTheCrashedOne(t *testing.T) {
 		servers[n.ID()], err = newServer(n, shards, "")
 		return err
 	}
-	c, err := sim.New(sim.Options{Nodes: 5, Seed: 1, Converged: true, Link: sim.Link{Latency: time.Millisecond, Loss: 0.1}, Main: start})
+	seed := testenv.Seed(1)
+	t.Log("seed", seed)
+	c, err := sim.New(sim.Options{Nodes: 5, Seed: seed, Converged: true, Link: sim.Link{Latency: time.Millisecond, Loss: 0.1}, Main: start})
 	if err != nil {
 		t.Fatal(err)
 	}

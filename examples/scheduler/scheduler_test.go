@@ -2,9 +2,10 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
-	"strconv"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/examples/internal/processes"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 func TestMain(m *testing.M) { processes.Run(m, main) }
@@ -20,14 +22,12 @@ func TestMain(m *testing.M) { processes.Run(m, main) }
 type target struct {
 	*httptest.Server
 	mu      sync.Mutex
-	last    map[string]int // the number of the latest run, by job
-	at      map[string]time.Time
-	gap     time.Duration // the longest time between two runs of a job
+	runs    map[string][]string // the numbers of the runs, by job
 	doubles []string
 }
 
 func startTarget(t *testing.T) *target {
-	s := &target{last: map[string]int{}, at: map[string]time.Time{}}
+	s := &target{runs: map[string][]string{}}
 	s.Server = httptest.NewServer(s)
 	t.Cleanup(s.Close)
 	return s
@@ -37,45 +37,41 @@ func startTarget(t *testing.T) *target {
 func (s *target) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	job, now := r.URL.Path[1:], time.Now()
-	run, _ := strconv.Atoi(r.Header.Get(runHeader))
-	if run <= s.last[job] {
-		s.doubles = append(s.doubles, fmt.Sprintf("%s: run %d after %d", job, run, s.last[job]))
+	job, run := r.URL.Path[1:], r.Header.Get(runHeader)
+	if slices.Contains(s.runs[job], run) {
+		s.doubles = append(s.doubles, job+": run "+run)
 	}
-	if before, ok := s.at[job]; ok {
-		s.gap = max(s.gap, now.Sub(before))
-	}
-	s.last[job], s.at[job] = run, now
+	s.runs[job] = append(s.runs[job], run)
 }
 
-// wait waits until each job runs again, and returns the longest gap so far.
-func (s *target) wait(t *testing.T, count int) time.Duration {
+// wait waits until a number of jobs have run again.
+func (s *target) wait(t *testing.T, count int) {
 	t.Helper()
-	begin := time.Now()
-	for tick := time.Tick(10 * time.Millisecond); ; <-tick {
+	s.mu.Lock()
+	before := maps.Clone(s.runs)
+	s.mu.Unlock()
+	testenv.Eventually(t, "a run of each job", func() bool {
 		s.mu.Lock()
-		running, gap, doubles := 0, s.gap, s.doubles
-		for _, at := range s.at {
-			if at.After(begin) {
+		defer s.mu.Unlock()
+		if len(s.doubles) > 0 {
+			t.Fatalf("double runs: %q", s.doubles)
+		}
+		running := 0
+		for job, runs := range s.runs {
+			if len(runs) > len(before[job]) {
 				running++
 			}
 		}
-		s.mu.Unlock()
-		if len(doubles) > 0 {
-			t.Fatalf("double runs: %q", doubles)
-		}
-		if running == count {
-			return gap
-		}
-		if time.Since(begin) > time.Minute {
-			t.Fatalf("%d of %d jobs run", running, count)
-		}
-	}
+		return running == count
+	})
 }
 
 func TestJobsRunOnceAndAgainAfterCrash(t *testing.T) {
+	testenv.Long(t)
 	const jobs = 20
-	members, calls := processes.Start(t, "scheduler", "/jobs"), startTarget(t)
+	shards := shardsConfig
+	shards.Handover = time.Minute // the default of package sharded
+	members, calls := processes.Start(t, "scheduler", "/jobs", shards), startTarget(t)
 	for i := range jobs {
 		path := fmt.Sprintf("/jobs/job-%d?every=500ms&url=%s/job-%d", i, calls.URL, i)
 		members.Change(http.MethodPut, fmt.Sprint("scheduler-", i%3), path, "")
@@ -88,11 +84,13 @@ func TestJobsRunOnceAndAgainAfterCrash(t *testing.T) {
 		t.Error(err)
 	}
 	members.StartMember(0)
-	t.Logf("longest gap in a restart: %v", calls.wait(t, jobs))
+	members.AwaitOwners(0, 1, 2)
+	calls.wait(t, jobs)
 	if err := members.Members[1].Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("longest gap after a crash: %v", calls.wait(t, jobs))
+	members.AwaitOwners(0, 2)
+	calls.wait(t, jobs)
 	for _, c := range []struct{ method, path, want string }{
 		{http.MethodPut, "/jobs/a?every=often&url=http://localhost/", `400 every is "often": give a duration of 100ms or more, such as every=1s` + "\n"},
 		{http.MethodPut, "/jobs/a?every=1s&url=localhost", `400 url is "localhost": give the address that the job calls, such as url=http://localhost:8080/work` + "\n"},
@@ -102,7 +100,12 @@ func TestJobsRunOnceAndAgainAfterCrash(t *testing.T) {
 		}
 	}
 	members.Change(http.MethodDelete, "scheduler-2", "/jobs/job-0", "")
-	if list := members.Request(http.MethodGet, "scheduler-0", "/jobs", ""); strings.Contains(list, "job-0 ") || !strings.Contains(list, "job-1 every 500ms "+calls.URL+"/job-1, ") {
-		t.Errorf("the jobs are %s", list)
-	}
+	// A member lists no jobs while it cannot rely on its view, as after a stall.
+	testenv.Eventually(t, "job-1 in the list", func() bool {
+		list := members.Request(http.MethodGet, "scheduler-0", "/jobs", "")
+		if strings.Contains(list, "job-0 ") {
+			t.Fatalf("the jobs are %s", list)
+		}
+		return strings.Contains(list, "job-1 every 500ms "+calls.URL+"/job-1, ")
+	})
 }

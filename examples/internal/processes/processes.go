@@ -2,7 +2,6 @@
 package processes
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -12,16 +11,23 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // variable is an environment variable of the members.
 const variable = "HEARSAY_EXAMPLE_MEMBER"
+
+// pauseTolerance equals the time for which a request waits for its key. So a shorter stall of the
+// machine causes neither a death nor a failed request.
+const pauseTolerance = 10 * time.Second
 
 // Run is TestMain of an example. It calls program instead of the tests in the processes of the members.
 func Run(m *testing.M, program func()) {
@@ -40,27 +46,52 @@ type Cluster struct {
 	Node *hearsay.Node
 	// Members has the running processes. Their node IDs are the name of the cluster and their index.
 	Members []*exec.Cmd
+	// Shards is the placement of the members, as an observer sees it.
+	Shards *placement.Shards
 }
 
-// Start starts three members. name is the name of the cluster, and of its configuration file without
+// Start starts three members, and waits until they have their shards. name is the name of the cluster, and of its configuration file without
 // ".yaml". A member is ready when it answers a GET of path with status 200. The test runs in parallel with
 // others, because it mostly waits.
-func Start(t *testing.T, name, path string) *Cluster {
-	if testing.Short() || runtime.GOOS == "windows" {
-		t.Skip("runs and interrupts processes for several seconds")
+func Start(t *testing.T, name, path string, shards placement.Config) *Cluster {
+	if runtime.GOOS == "windows" {
+		testenv.NotApplicable(t, "Windows cannot interrupt a process")
 	}
 	t.Parallel()
 	c := &Cluster{t: t, name: name, path: path, Members: make([]*exec.Cmd, 3)}
-	c.Node = c.StartNode(hearsay.Config{NodeID: "client"})
+	c.Node = c.startNode(hearsay.Config{NodeID: "client"})
 	for i := range c.Members {
 		c.StartMember(i)
 	}
+	observer := c.startNode(hearsay.Config{NodeID: "observer", Observer: true, Seeds: []string{c.Node.LocalAddr().String()}})
+	replica, err := hearsay.Open(observer, placement.NewReplica())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.Shards, err = placement.Open(observer, replica, shards); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitOwners(0, 1, 2)
 	return c
 }
 
-// StartNode starts a node in the test.
-func (c *Cluster) StartNode(cfg hearsay.Config) *hearsay.Node {
-	cfg.Cluster = c.name
+// HasOwners reports whether exactly the members with these indexes own the shards, and none is moving.
+func (c *Cluster) HasOwners(indexes ...int) bool {
+	table := c.Shards.Table()
+	return table.Settled() && slices.EqualFunc(table.Members(), indexes, func(m placement.Member, i int) bool { return m.ID == c.id(i) })
+}
+
+// AwaitOwners waits for HasOwners.
+func (c *Cluster) AwaitOwners(indexes ...int) {
+	c.t.Helper()
+	testenv.Eventually(c.t, fmt.Sprint("the owners ", indexes), func() bool { return c.HasOwners(indexes...) })
+}
+
+func (c *Cluster) id(i int) string { return fmt.Sprint(c.name, "-", i) }
+
+// startNode starts a node in the test.
+func (c *Cluster) startNode(cfg hearsay.Config) *hearsay.Node {
+	cfg.Cluster, cfg.PauseTolerance = c.name, pauseTolerance
 	cfg.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
 	node, err := hearsay.Start(c.t.Context(), cfg)
 	if err != nil {
@@ -77,10 +108,8 @@ func (c *Cluster) StartMember(i int) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
-	c.t.Cleanup(cancel)
-	id := fmt.Sprint(c.name, "-", i)
-	member := exec.CommandContext(ctx, program, "-config", c.name+".yaml", "node_id="+id,
+	id := c.id(i)
+	member := exec.Command(program, "-config", c.name+".yaml", "node_id="+id, "pause_tolerance="+pauseTolerance.String(),
 		"seeds="+c.Node.LocalAddr().String(), "udp.listen=127.0.0.1:0", "services=http="+freeAddress(c.t))
 	member.Env = append(os.Environ(), variable+"=1")
 	log, err := os.Create(filepath.Join(c.t.TempDir(), "log"))
@@ -99,12 +128,7 @@ func (c *Cluster) StartMember(i int) {
 			c.t.Logf("%s:\n%s", id, output)
 		}
 	})
-	for !strings.HasPrefix(c.Request(http.MethodGet, id, c.path, ""), "200 ") {
-		if ctx.Err() != nil {
-			c.t.Fatalf("%s is not ready", id)
-		}
-		<-time.After(10 * time.Millisecond)
-	}
+	testenv.Eventually(c.t, "the start of "+id, func() bool { return strings.HasPrefix(c.Request(http.MethodGet, id, c.path, ""), "200 ") })
 }
 
 // freeAddress returns an address on which the next process can listen.
@@ -128,7 +152,7 @@ func (c *Cluster) Request(method, member, path, body string) string {
 	if err != nil {
 		return err.Error()
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := (&http.Client{Timeout: testenv.Hung}).Do(request)
 	if err != nil {
 		return err.Error()
 	}
@@ -137,17 +161,12 @@ func (c *Cluster) Request(method, member, path, body string) string {
 	return fmt.Sprint(response.StatusCode, " ", string(result))
 }
 
-// Change is Request for a change that the members must make, also on a busy machine. It repeats the request
-// while no member answers for its key.
+// Change is Request for a change that the members must make.
 func (c *Cluster) Change(method, member, path, body string) {
 	c.t.Helper()
-	answer := ""
-	for range 10 { // each attempt waits for up to 10 s
-		if answer = c.Request(method, member, path, body); answer == "204 " {
-			return
-		}
+	if answer := c.Request(method, member, path, body); answer != "204 " {
+		c.t.Errorf("%s %s at %s: %s", method, path, member, answer)
 	}
-	c.t.Errorf("%s %s at %s: %s", method, path, member, answer)
 }
 
 // Available returns the members that may receive requests.
