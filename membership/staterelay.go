@@ -296,6 +296,7 @@ func (s *stateRelay) noteHealth(id string, changes []state.Change) {
 		}
 		if e := s.table.LookupID(id); e != nil {
 			s.review(e)
+			s.hasNewHealth = s.hasNewHealth || e.Live()
 		}
 		return
 	}
