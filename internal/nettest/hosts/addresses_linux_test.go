@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // advertise returns the flag for the address at which other nodes reach an agent.
@@ -19,6 +20,7 @@ func (c *cluster) advertise(ip netip.Addr) string {
 // Docker publishes the port of each agent at the address of its host. This address is all that
 // the agents need to know.
 func TestContainersAdvertiseTheirHosts(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 3, []nic{lan4}, func(c *cluster) {
 		var all []*agent
@@ -34,6 +36,7 @@ func TestContainersAdvertiseTheirHosts(t *testing.T) {
 
 // One agent runs in a container without a configured address. It finds the published one.
 func TestContainerFindsItsAddress(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 4, []nic{lan4}, func(c *cluster) {
 		hosts := c.lab.hosts
@@ -48,6 +51,7 @@ func TestContainerFindsItsAddress(t *testing.T) {
 // All agents run in containers with the same private address, so each one takes the addresses of the
 // others for its own.
 func TestContainersWithOneAddress(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 3, []nic{lan4}, func(c *cluster) {
 		var all []*agent
@@ -63,6 +67,7 @@ func TestContainersWithOneAddress(t *testing.T) {
 
 // An agent advertises an address that no host has.
 func TestWrongAdvertise(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
 		hosts := c.lab.hosts
@@ -76,14 +81,14 @@ func TestWrongAdvertise(t *testing.T) {
 // Two hosts have the same address by mistake, and the packets to it reach the second one. The
 // other members are not affected, and their logs name both hosts.
 func TestTwoHostsWithOneAddress(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
 		hosts := c.lab.hosts
 		healthy := c.startAll(hosts[:3]...)
 		first := c.start(hosts[3], c.join(hosts[0]))
 		first.await("that it has joined", first.hasJoined)
-		hosts[4].takeOver(hosts[3])
-		c.start(hosts[4], c.join(hosts[0]))
+		hosts[4].takeOver(hosts[3], func() *agent { return c.start(hosts[4], c.join(hosts[0])) })
 		awaitAny(c.t, "the address of n4 and n5", healthy, func(a *agent) bool {
 			return a.logCount("n4", "n5", hosts[3].addresses[0].String()) > 0
 		})
@@ -114,10 +119,8 @@ func wantOneDeath(t *testing.T, defective *agent, healthy ...*agent) {
 	}
 	<-time.After(3 * quiet)
 	for _, a := range healthy {
-		changes := slices.DeleteFunc(a.statusChanges(0, hearsay.StatusDead, hearsay.StatusUp), func(change string) bool {
-			return !strings.HasPrefix(change, defective.id+" ")
-		})
-		if first := slices.Index(changes, defective.id+" dead"); first != len(changes)-1 {
+		changes := slices.DeleteFunc(a.statusChanges(0, hearsay.StatusDead, hearsay.StatusUp), func(c change) bool { return c.Member.ID != defective.id })
+		if first := slices.IndexFunc(changes, func(c change) bool { return c.Member.Status == hearsay.StatusDead }); first != len(changes)-1 {
 			t.Errorf("%s has reported %v, want one death that lasts\n%s", a.id, changes, a.lastLines())
 		}
 	}
@@ -129,11 +132,9 @@ func wantOneDeath(t *testing.T, defective *agent, healthy ...*agent) {
 func wantNoSuspicion(t *testing.T, all []*agent) {
 	t.Helper()
 	for _, a := range all {
-		for _, change := range a.statusChanges(0, hearsay.StatusDead, hearsay.StatusSuspect) {
-			for _, other := range all {
-				if strings.HasPrefix(change, other.id+" ") {
-					t.Errorf("%s has reported %s", a.id, change)
-				}
+		for _, c := range a.doubts(0, hearsay.StatusDead, hearsay.StatusSuspect) {
+			if slices.ContainsFunc(all, func(other *agent) bool { return other.id == c.Member.ID }) {
+				t.Errorf("%s has reported %v", a.id, c)
 			}
 		}
 	}

@@ -19,38 +19,9 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
-
-// timeout is the maximum time of every wait.
-const timeout = 40 * time.Second
-
-// programs is the folder of the command hearsay, which is built once for all tests.
-var programs string
-
-func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
-
-// buildAndRun builds the command if the tests need it, and runs all tests.
-func buildAndRun(m *testing.M) int {
-	if os.Getenv(enableVariable) == "" {
-		return m.Run()
-	}
-	var err error
-	if programs, err = os.MkdirTemp("", "hearsay-net-test"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(programs)
-	if err := os.Chmod(programs, 0o755); err != nil { // for the user of a service
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	if output, err := exec.Command("go", "build", "-o", filepath.Join(programs, "hearsay"), "../../../cmd/hearsay").CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build the command hearsay: %v\n%s", err, output)
-		return 1
-	}
-	return m.Run()
-}
 
 // agent is a "hearsay agent" that runs on a host.
 type agent struct {
@@ -64,9 +35,17 @@ type agent struct {
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced at each line of the log and each event
 	log     []string      // the lines
-	changes []hearsay.MemberStatusChanged
+	changes []change
 	view    *hearsay.View
 }
+
+// change is an event of an agent, with the time at which the test has received it.
+type change struct {
+	hearsay.MemberStatusChanged
+	at time.Time
+}
+
+func (c change) String() string { return fmt.Sprint(c.Member.ID, " ", c.Member.Status) }
 
 // agent starts "hearsay agent" with flags that are separated by spaces. Its node ID is
 // the name of the host.
@@ -138,7 +117,7 @@ func (a *agent) readEvents() {
 			case hearsay.TopologyUpdated:
 				a.view = e.View
 			case hearsay.MemberStatusChanged:
-				a.changes = append(a.changes, e)
+				a.changes = append(a.changes, change{e, time.Now()})
 			}
 		})
 	}
@@ -170,7 +149,7 @@ func (a *agent) awaitEnd() {
 	a.t.Helper()
 	select {
 	case <-a.ended:
-	case <-time.After(timeout):
+	case <-time.After(testenv.Hung):
 		a.t.Fatalf("%s has not ended\n%s", a.id, a.lastLines())
 	}
 }
@@ -180,9 +159,16 @@ func (a *agent) awaitEnd() {
 // reported …".
 func (a *agent) await(description string, condition func() bool) {
 	a.t.Helper()
-	if err := a.wait(description, condition, time.After(timeout)); err != nil {
+	if err := a.wait(description, condition, time.After(testenv.Hung)); err != nil {
 		a.t.Fatal(err)
 	}
+}
+
+// holds returns the result of a condition such as those of await.
+func (a *agent) holds(condition func() bool) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return condition()
 }
 
 func (a *agent) wait(description string, condition func() bool, deadline <-chan time.Time) error {
@@ -226,6 +212,13 @@ func (a *agent) logCount(texts ...string) int {
 	return count
 }
 
+// logged is logCount outside of await.
+func (a *agent) logged(texts ...string) int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.logCount(texts...)
+}
+
 // hasJoined reports whether the agent has joined a cluster. Call it within await.
 func (a *agent) hasJoined() bool { return a.logCount("agent joined") > 0 }
 
@@ -251,16 +244,21 @@ func (a *agent) sees(ids ...string) bool {
 
 // statusChanges returns the changes of members to one of the statuses, without the first
 // changes.
-func (a *agent) statusChanges(skipped int, statuses ...hearsay.Status) []string {
+func (a *agent) statusChanges(skipped int, statuses ...hearsay.Status) []change {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var changes []string
-	for _, e := range a.changes[skipped:] {
-		if slices.Contains(statuses, e.Member.Status) {
-			changes = append(changes, fmt.Sprint(e.Member.ID, " ", e.Member.Status))
+	return slices.DeleteFunc(slices.Clone(a.changes[skipped:]), func(c change) bool { return !slices.Contains(statuses, c.Member.Status) })
+}
+
+// doubts is statusChanges for suspicions and deaths, without those that a stall of the machine explains.
+func (a *agent) doubts(skipped int, statuses ...hearsay.Status) []change {
+	return slices.DeleteFunc(a.statusChanges(skipped, statuses...), func(c change) bool {
+		isExplained := a.host.lab.stalls.explain(c.Member.Status, c.at)
+		if isExplained {
+			a.t.Logf("%s has reported %v after a stall of this machine", a.id, c)
 		}
-	}
-	return changes
+		return isExplained
+	})
 }
 
 func (a *agent) changeCount() int {
@@ -320,7 +318,7 @@ func agentsAgree(t *testing.T, all ...*agent) {
 	for _, a := range all {
 		ids = append(ids, a.id)
 	}
-	deadline := time.After(timeout)
+	deadline := time.After(testenv.Hung)
 	for _, a := range all {
 		if err := a.wait(strings.Join(ids, " ")+" as up", func() bool { return a.sees(ids...) }, deadline); err != nil {
 			t.Fatal(err)
@@ -342,7 +340,7 @@ func agentsAgree(t *testing.T, all ...*agent) {
 // each of them after each change, with the agent's mu held.
 func awaitAny(t *testing.T, description string, all []*agent, condition func(*agent) bool) {
 	t.Helper()
-	for deadline := time.After(timeout); ; {
+	for deadline := time.After(testenv.Hung); ; {
 		var changed []chan struct{}
 		for _, a := range all {
 			a.mu.Lock()

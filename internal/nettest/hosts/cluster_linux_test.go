@@ -15,8 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// The failure detector is fast, but tolerates a machine that runs several clusters at the
-// same time.
+// The failure detector is fast. If the machine is too slow for it, [stalls] has the evidence.
 const (
 	probeInterval  = 300 * time.Millisecond
 	pauseTolerance = 2 * time.Second
@@ -31,7 +30,6 @@ var (
 
 // onEachTransport runs a scenario with each transport.
 func onEachTransport(t *testing.T, hosts int, interfaces []nic, scenario func(*cluster)) {
-	needLab(t)
 	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
 			t.Parallel()
@@ -46,18 +44,20 @@ type cluster struct {
 	lab *lab
 	// transport and additional are the transports of the next nodes. seedTransport
 	// selects the addresses of their seeds.
-	transport     string
-	additional    []string
-	seedTransport string
-	udpKeys       string // the settings of the UDP transport for keys and plaintext
-	name          string
-	dir           string
-	ca            *devca.Authority
+	transport      string
+	additional     []string
+	seedTransport  string
+	udpKeys        string // the settings of the UDP transport for keys and plaintext
+	pauseTolerance time.Duration
+	name           string
+	dir            string
+	ca             *devca.Authority
 }
 
 func newCluster(t *testing.T, transport, name string, l *lab) *cluster {
 	t.Helper()
-	c := &cluster{t: t, lab: l, transport: transport, seedTransport: transport, udpKeys: "key_file: keys", name: name, dir: t.TempDir()}
+	c := &cluster{t: t, lab: l, transport: transport, seedTransport: transport, udpKeys: "key_file: keys",
+		pauseTolerance: pauseTolerance, name: name, dir: t.TempDir()}
 	c.must(udp.WriteKeyFile(c.keyFile(), udp.NewKey()))
 	c.ca = c.newAuthority()
 	c.trust(c.ca)
@@ -139,7 +139,7 @@ func (c *cluster) start(h *host, flags ...string) *agent {
 	}
 	c.issue(h.name, c.ca)
 	file := filepath.Join(c.dir, h.name+".yaml")
-	c.must(os.WriteFile(file, fmt.Appendf(nil, nodeFile, c.name, c.transport, strings.Join(c.additional, ", "), probeInterval, pauseTolerance, h.name,
+	c.must(os.WriteFile(file, fmt.Appendf(nil, nodeFile, c.name, c.transport, strings.Join(c.additional, ", "), probeInterval, c.pauseTolerance, h.name,
 		netip.AddrPortFrom(wildcard, ports["udp"]), c.udpKeys, netip.AddrPortFrom(wildcard, ports["quic"])), 0o600))
 	return h.agent("-config " + file + " " + strings.Join(flags, " "))
 }
@@ -194,7 +194,7 @@ func wantNoStatusFor(t *testing.T, all []*agent, duration time.Duration, statuse
 // a member has changed to one of the statuses.
 func wantNoStatusSince(t *testing.T, a *agent, skipped int, statuses ...hearsay.Status) {
 	t.Helper()
-	if changes := a.statusChanges(skipped, statuses...); len(changes) > 0 {
+	if changes := a.doubts(skipped, statuses...); len(changes) > 0 {
 		t.Errorf("%s has reported %v\n%s", a.id, changes, a.lastLines())
 	}
 }

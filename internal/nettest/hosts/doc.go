@@ -4,6 +4,9 @@
 //
 // Each host is a Linux network namespace with folders of its own. The tests run the command
 // hearsay on them, unplug network cables, kill and stop processes, and drop datagrams. `make
-// net-test` runs them. They need Linux, root and the command ip, and are skipped otherwise.
-// They change nothing outside of the namespaces and temporary folders that they create.
+// net-test` runs them. They need Linux, root and the commands ip and iptables. They change
+// nothing outside of the namespaces and temporary folders that they create.
+//
+// The tests wait for events. Those that expect no suspicion or death accept one only if the
+// machine has stalled for long enough just before it, and then log it.
 package hosts

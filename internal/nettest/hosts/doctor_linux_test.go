@@ -8,18 +8,34 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // In each situation, three members are healthy, and something happens to the host n4.
 func TestDoctorNamesTheCause(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
-	needLab(t)
+	runSituations(t, situations)
+}
+
+func TestDoctorNamesOtherPrograms(t *testing.T) {
+	testenv.Long(t)
+	if *variants == "" {
+		testenv.NotApplicable(t, "it needs other programs: run it with make doctor-test")
+	}
+	t.Parallel()
+	runSituations(t, otherPrograms)
+}
+
+// runSituations runs each situation in a lab of its own. Those whose names end in QUIC use that transport.
+func runSituations(t *testing.T, situations map[string]func(*ward)) {
 	for name, situation := range situations {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -56,12 +72,7 @@ func (w *ward) with(a *agent) []*agent { return append(slices.Clone(w.healthy), 
 var variants = flag.String("variants", "", "the folder with the programs that make doctor-test builds")
 
 // variant returns the path of one of these programs.
-func (w *ward) variant(name string) string {
-	if *variants == "" {
-		w.t.Skip(`runs by "make doctor-test"`)
-	}
-	return filepath.Join(*variants, name)
-}
+func variant(name string) string { return filepath.Join(*variants, name) }
 
 var situations = map[string]func(*ward){
 	"nothing over QUIC": func(w *ward) { w.want("", "nothing is wrong: examined all 4 members", w.with(w.admit())...) },
@@ -74,8 +85,8 @@ var situations = map[string]func(*ward){
 		w.want("unreachable[n4-app]", "address translation", w.with(a)...)
 	},
 	"two hosts with one address": func(w *ward) {
-		w.n4.takeOver(w.lab.hosts[2])
-		w.want("shared_address[n3]", "same address as n4", w.healthy[0], w.healthy[1], w.try())
+		a := w.n4.takeOver(w.lab.hosts[2], func() *agent { return w.try() })
+		w.want("shared_address[n3]", "same address as n4", w.healthy[0], w.healthy[1], a)
 		w.want("cut_off[n3]", "address", w.healthy[2])
 	},
 	"duplicate ID": func(w *ward) {
@@ -166,12 +177,19 @@ var situations = map[string]func(*ward){
 		w.healthy[2].kill() // a death is written at once
 		w.want("dead[n3] state_file[n4]", "read-only", w.healthy[0], w.healthy[1], a)
 	},
+	"different settings": func(w *ward) {
+		w.want("settings_differ[n4]", "pause_tolerance is 9s, but 2s on n1, n2, n3", w.with(w.admit("-set pause_tolerance=9s"))...)
+	},
+}
+
+// otherPrograms has the situations in which n4 does not run the command hearsay of today.
+var otherPrograms = map[string]func(*ward){
 	"wrong clock": func(w *ward) {
-		w.n4.program = w.variant("ahead")
+		w.n4.program = variant("ahead")
 		w.want("clock[n4]", "1h0m0s ahead", w.with(w.admit())...)
 	},
 	"mixed versions": func(w *ward) {
-		w.n4.program = w.variant("released")
+		w.n4.program = variant("released")
 		w.admit()
 		w.want("settings_differ[n4]", "another version", w.healthy...)
 		if out := w.n4.run("hearsay doctor"); !strings.Contains(out, "runs an earlier version") {
@@ -179,16 +197,13 @@ var situations = map[string]func(*ward){
 		}
 	},
 	"different placements": func(w *ward) {
-		w.n4.program = w.variant("placer")
+		w.n4.program = variant("placer")
 		for i, a := range w.healthy[1:] {
 			a.leave()
 			a.host.program = w.n4.program
 			w.healthy[1+i] = w.start(a.host, "-shards 64", w.join(w.lab.hosts[0]))
 		}
 		w.want("settings_differ[n4]", "{Shards: 128", w.with(w.admit("-shards 128"))...)
-	},
-	"different settings": func(w *ward) {
-		w.want("settings_differ[n4]", "pause_tolerance is 9s, but 2s on n1, n2, n3", w.with(w.admit("-set pause_tolerance=9s"))...)
 	},
 }
 
@@ -200,32 +215,43 @@ func linkDown(w *ward) {
 }
 
 // want waits until each agent has exactly these findings, and "hearsay doctor" on its host prints the text.
+// It asks all at once, because findings about past events end after 60 probe intervals.
 func (w *ward) want(findings, text string, agents ...*agent) {
 	w.t.Helper()
+	var all sync.WaitGroup
+	for _, a := range agents {
+		all.Go(func() { w.examine(a, findings, text) })
+	}
+	if all.Wait(); w.t.Failed() {
+		w.t.FailNow()
+	}
+}
+
+// examine is want for one agent.
+func (w *ward) examine(a *agent, findings, text string) {
 	again := time.NewTicker(probeInterval)
 	defer again.Stop()
-	for _, a := range agents {
-		for deadline := time.After(timeout); ; {
-			d, err := a.admin.Diagnose(w.t.Context())
-			var got []string
-			for _, f := range d.Findings {
-				// The machine that runs all these hosts can be overloaded itself.
-				if f.Kind == "overloaded" || f.Kind == "paused" {
-					if !strings.HasPrefix(findings, f.Kind) || !slices.Contains(f.Nodes, "n4") {
-						continue
-					}
-					f.Nodes = []string{"n4"}
+	for deadline := time.After(testenv.Hung); ; {
+		d, err := a.admin.Diagnose(w.t.Context())
+		var got []string
+		for _, f := range d.Findings {
+			// The machine that runs all these hosts can be overloaded itself.
+			if f.Kind == "overloaded" || f.Kind == "paused" {
+				if !strings.HasPrefix(findings, f.Kind) || !slices.Contains(f.Nodes, "n4") {
+					continue
 				}
-				got = append(got, fmt.Sprintf("%s%v", f.Kind, f.Nodes))
+				f.Nodes = []string{"n4"}
 			}
-			if err == nil && strings.Join(got, " ") == findings && (findings == "" && len(d.Findings) > 0 || strings.Contains(a.host.run("hearsay doctor"), text)) {
-				break
-			}
-			select {
-			case <-again.C:
-			case <-deadline:
-				w.t.Fatalf("%s finds %v, want %s with %q:\n%s", a.id, got, findings, text, a.host.run("hearsay doctor"))
-			}
+			got = append(got, fmt.Sprintf("%s%v", f.Kind, f.Nodes))
+		}
+		if err == nil && strings.Join(got, " ") == findings && (findings == "" && len(d.Findings) > 0 || strings.Contains(a.host.run("hearsay doctor"), text)) {
+			return
+		}
+		select {
+		case <-again.C:
+		case <-deadline:
+			w.t.Errorf("%s finds %v, want %s with %q:\n%s", a.id, got, findings, text, a.host.run("hearsay doctor"))
+			return
 		}
 	}
 }

@@ -3,7 +3,6 @@ package hosts
 import (
 	"fmt"
 	"net/netip"
-	"os/exec"
 	"strings"
 )
 
@@ -49,15 +48,21 @@ func (h *host) move(to netip.Addr) {
 	h.addresses = []netip.Addr{to}
 }
 
-// takeOver gives h the address of other, too. All other hosts then send packets for it to h.
-func (h *host) takeOver(other *host) {
+// takeOver gives h the address of other, too, and starts an agent on it. All other hosts then send
+// packets for that address to h. They do so only when the agent runs, so none finds a closed port.
+func (h *host) takeOver(other *host, start func() *agent) *agent {
+	h.unplug()
 	h.move(other.addresses[0])
 	h.ip("link set eth0 address 02:00:00:00:00:01")
+	a := start()
+	a.await("its start", func() bool { return a.logCount("agent started") > 0 })
+	h.plug()
 	for _, sender := range h.lab.hosts {
 		if sender != h && sender != other {
 			sender.ip("neigh replace " + h.addresses[0].String() + " lladdr 02:00:00:00:00:01 dev eth0 nud permanent")
 		}
 	}
+	return a
 }
 
 // limitPath makes the switch lose packets from and to the host that are larger than mtu,
@@ -85,13 +90,10 @@ func (l *lab) loseRandomly(percent int) {
 	}
 }
 
-// iptables adds rules to the firewall of the host. It skips the test if the command is not
-// installed.
+// iptables adds rules to the firewall of the host.
 func (h *host) iptables(rules ...string) {
 	h.lab.t.Helper()
-	if _, err := exec.LookPath("iptables"); err != nil {
-		h.lab.t.Skip("a firewall, address translation and random loss need the command iptables")
-	}
+	needCommand(h.lab.t, "iptables", "iptables")
 	for _, rule := range rules {
 		h.must(append([]string{"iptables", "--wait"}, strings.Fields(rule)...)...)
 	}

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 var (
@@ -22,8 +24,7 @@ var (
 )
 
 const (
-	fleetSeeds   = 3
-	fleetTimeout = time.Minute
+	fleetSeeds = 3
 	// An idle fleet is measured for idleTime, after calmTime.
 	calmTime, idleTime = 10 * time.Second, 10 * time.Second
 )
@@ -51,10 +52,10 @@ type fleetAgent struct {
 
 // TestFleet is a measurement: "make fleet" runs it, and prints a table.
 func TestFleet(t *testing.T) {
+	testenv.Long(t)
 	if *fleetSize == 0 {
-		t.Skip(`runs by "make fleet"`)
+		testenv.NotApplicable(t, "a measurement: run it with make fleet")
 	}
-	needLab(t)
 	l := newLab(t, *fleetSize, lan4)
 	header, rule, labels, cells := fmt.Sprintf("| %d agents |", *fleetSize), "|---|", []string(nil), map[string]string{}
 	for _, transport := range transports {
@@ -200,8 +201,8 @@ func (f *fleet) await(status string, count int) time.Time {
 		if behind == "" {
 			return time.Now()
 		}
-		if time.Since(begin) > fleetTimeout {
-			f.t.Fatalf("after %v, %s", fleetTimeout, behind)
+		if time.Since(begin) > testenv.Hung {
+			f.t.Fatalf("after %v, %s", testenv.Hung, behind)
 		}
 	}
 }

@@ -10,13 +10,14 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // Three agents form a cluster, whatever their hosts look like. Each one advertises an address
 // at which the others reach it.
 func TestClusterForms(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
-	needLab(t)
 	secondJoinsFirst := func(c *cluster, n int) string { return []string{"", c.join(c.lab.hosts[0]), c.join(c.lab.hosts[0])}[n] }
 	allSeeds := func(c *cluster, _ int) string { return c.joinByName(c.lab.hosts...) }
 	for _, situation := range []struct {
@@ -52,9 +53,9 @@ func TestClusterForms(t *testing.T) {
 				agentsStayUp(c.t, all...)
 				for _, a := range all {
 					wantAddress(c.t, a, all...)
-					deaths := len(a.statusChanges(0, hearsay.StatusDead))
-					if deaths > 1 || deaths == 1 && !situation.firstMayDie {
-						c.t.Errorf("%s has reported %v", a.id, a.statusChanges(0, hearsay.StatusDead))
+					deaths := a.doubts(0, hearsay.StatusDead)
+					if len(deaths) > 1 || len(deaths) == 1 && !situation.firstMayDie {
+						c.t.Errorf("%s has reported %v", a.id, deaths)
 					}
 				}
 			})
@@ -64,6 +65,7 @@ func TestClusterForms(t *testing.T) {
 
 // An agent starts before its interface has an address.
 func TestAddressComesLate(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 3, []nic{lanLater}, func(c *cluster) {
 		hosts := c.lab.hosts
@@ -80,6 +82,7 @@ func TestAddressComesLate(t *testing.T) {
 
 // The address of a running agent changes.
 func TestAddressChanges(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 4, []nic{lan4}, func(c *cluster) {
 		all := c.startAll(c.lab.hosts...)
@@ -97,7 +100,7 @@ const quiet = 20 * probeInterval
 // change.
 func agentsStayUp(t *testing.T, all ...*agent) {
 	t.Helper()
-	deadline := time.Now().Add(timeout)
+	deadline := testenv.Deadline()
 	for {
 		agentsAgree(t, all...)
 		var before []int
@@ -151,6 +154,7 @@ func wantAddress(t *testing.T, a *agent, members ...*agent) {
 // pod with a limited bandwidth. Replicated state of 200 KB, which needs several seconds, arrives, and
 // no member dies. Over QUIC, the host sends it to both members, and little of it twice.
 func TestLimitedRate(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 3, []nic{lan4}, func(c *cluster) {
 		c.lab.hosts[0].limitRate("1mbit")

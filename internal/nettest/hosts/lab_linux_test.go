@@ -10,28 +10,31 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
-// Environment variables that "make net-test" sets.
-const (
-	// enableVariable enables the tests that need network namespaces.
-	enableVariable = "HEARSAY_NET_TEST"
-	// prefixVariable is the prefix of the names of all namespaces. With it, .ci/net-test
-	// removes the namespaces of a test that was killed.
-	prefixVariable = "HEARSAY_NET_TEST_PREFIX"
-)
+// prefixVariable is the environment variable with the prefix of the names of all namespaces. With it,
+// .ci/net-test removes the namespaces of a test that was killed.
+const prefixVariable = "HEARSAY_NET_TEST_PREFIX"
 
-// needLab skips the test unless it is enabled and has the rights to create namespaces.
+// needLab ends the test unless this machine can create a lab.
 func needLab(t *testing.T) {
 	t.Helper()
-	switch {
-	case os.Getenv(enableVariable) == "":
-		t.Skip("runs by \"make net-test\"")
-	case os.Geteuid() != 0:
-		t.Skip("network namespaces need root")
+	if os.Geteuid() != 0 {
+		testenv.Unavailable(t, "network namespaces need root")
 	}
-	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skip("the command ip is not installed (package iproute2)")
+	needCommand(t, "ip", "iproute2")
+	if err := buildAgent(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// needCommand ends the test unless a command is installed.
+func needCommand(t *testing.T, command, debianPackage string) {
+	t.Helper()
+	if _, err := exec.LookPath(command); err != nil {
+		testenv.Unavailable(t, "the command %s is not installed: install the package %s", command, debianPackage)
 	}
 }
 
@@ -42,6 +45,7 @@ type lab struct {
 	t      *testing.T
 	prefix string
 	hosts  []*host
+	stalls *stalls
 	// service has the addresses of the name "hearsay", such as those of a service of Kubernetes.
 	service []netip.Addr
 }
@@ -84,13 +88,14 @@ var (
 // so on. The lab is removed when the test ends.
 func newLab(t *testing.T, count int, interfaces ...nic) *lab {
 	t.Helper()
+	needLab(t)
 	prefix := os.Getenv(prefixVariable)
 	if prefix == "" {
 		prefix = fmt.Sprintf("hs%d", os.Getpid())
 	}
-	l := &lab{t: t, prefix: fmt.Sprintf("%s-%d", prefix, labs.Add(1))}
+	l := &lab{t: t, prefix: fmt.Sprintf("%s-%d", prefix, labs.Add(1)), stalls: watchStalls(t)}
 	if output, err := exec.Command("ip", "netns", "add", l.switchName()).CombinedOutput(); err != nil {
-		t.Skipf("cannot create a network namespace: %s", output)
+		testenv.Unavailable(t, "cannot create a network namespace: %s", output)
 	}
 	t.Cleanup(func() { l.ip("netns", "del", l.switchName()) })
 	// The second bridge is for the hosts on the other side of a split.
@@ -273,7 +278,7 @@ func (h *host) container(port uint16) *host {
 	c.ip("addr add 172.17.0.2/16 dev eth0", "link set eth0 up", "route add default via 172.17.0.1")
 	h.iptables(fmt.Sprintf("-t nat -A PREROUTING -i eth0 -p udp --dport %d -j DNAT --to-destination 172.17.0.2", port),
 		"-t nat -A POSTROUTING -s 172.17.0.0/16 -o eth0 -j MASQUERADE")
-	h.must("sysctl", "-qw", "net.ipv4.ip_forward=1")
+	h.setKernel("net/ipv4/ip_forward", 1)
 	return c
 }
 
@@ -292,6 +297,12 @@ func (h *host) must(command ...string) {
 	if err := h.try(command...); err != nil {
 		h.lab.t.Fatal(err)
 	}
+}
+
+// setKernel changes a setting of the kernel for the host's network.
+func (h *host) setKernel(name string, value int) {
+	h.lab.t.Helper()
+	h.must("sh", "-c", fmt.Sprintf("echo %d >/proc/sys/%s", value, name))
 }
 
 // without returns all elements except one.

@@ -7,14 +7,15 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 // The cluster changes its transport in three rolling restarts, as docs/moving.md describes.
 // No member becomes suspect, and the replicated state is kept.
 func TestClusterMovesFromUDPToQUIC(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
-	needLab(t)
 	c := newCluster(t, "udp", "lab", newLab(t, 4, lan4))
 	all := c.startAll(c.lab.hosts...)
 	for _, step := range []struct {
@@ -37,8 +38,8 @@ func TestClusterMovesFromUDPToQUIC(t *testing.T) {
 // A plaintext cluster begins to encrypt in three rolling restarts, as docs/moving.md
 // describes.
 func TestClusterMovesFromPlaintextToEncryptedUDP(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
-	needLab(t)
 	c := newCluster(t, "udp", "lab", newLab(t, 4, lan4))
 	c.udpKeys = "insecure: true"
 	all := c.startAll(c.lab.hosts...)
@@ -68,8 +69,8 @@ func (c *cluster) restartEach(all []*agent) {
 // The nodes prefer QUIC, but a firewall drops its packets at one host. All members stay up
 // by UDP, and every node logs a warning.
 func TestClosedPortOfPreferredTransport(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
-	needLab(t)
 	c := newCluster(t, "quic", "lab", newLab(t, 4, lan4))
 	c.additional, c.seedTransport = []string{"udp"}, "udp"
 	c.lab.hosts[3].closePort(ports["quic"])
@@ -102,7 +103,7 @@ func (a *agent) awaitNames(all []*agent) {
 // event reports a change of it, so awaitMetadata asks for it repeatedly.
 func (a *agent) awaitMetadata(description string, condition func([]admin.Metadata) bool) {
 	a.t.Helper()
-	deadline, retry := time.After(timeout), time.NewTicker(20*time.Millisecond)
+	deadline, retry := time.After(testenv.Hung), time.NewTicker(20*time.Millisecond)
 	defer retry.Stop()
 	for {
 		all, err := a.admin.Metadata(a.t.Context())

@@ -8,11 +8,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // Most agents crash. The others contact them for some time, and the hosts answer that the port
 // is closed. Then the agents start again.
 func TestMostAgentsCrashAndReturn(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	for _, size := range []struct{ all, killed int }{{2, 1}, {3, 2}, {10, 8}} {
 		t.Run(fmt.Sprintf("%d of %d", size.killed, size.all), func(t *testing.T) {
@@ -43,6 +46,7 @@ func TestMostAgentsCrashAndReturn(t *testing.T) {
 
 // An agent starts long before its seeds.
 func TestSeedsStartLater(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 6, []nic{lan4}, func(c *cluster) {
 		seeds := c.join(c.lab.hosts...)
@@ -58,6 +62,7 @@ func TestSeedsStartLater(t *testing.T) {
 // All agents stop. They know the others only from their state files, and one of them starts
 // long before the others.
 func TestStateFilesAreEnough(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 24, []nic{lan4}, func(c *cluster) {
 		stateFile := "-set state_file=/var/lib/hearsay.state "
@@ -83,12 +88,13 @@ func TestStateFilesAreEnough(t *testing.T) {
 
 // The switch fails, so that no host reaches another one.
 func TestSwitchFails(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 3, []nic{lan4}, func(c *cluster) {
 		all := c.startAll(c.lab.hosts...)
 		for _, h := range c.lab.hosts {
 			// An unanswered ARP request is an ICMP error after 0.15 s instead of 3 s.
-			h.must("sysctl", "-qw", "net.ipv4.neigh.eth0.retrans_time_ms=50")
+			h.setKernel("net/ipv4/neigh/eth0/retrans_time_ms", 50)
 			h.unplug()
 		}
 		all[0].awaitErrors(60)
@@ -104,7 +110,7 @@ func TestSwitchFails(t *testing.T) {
 func (a *agent) awaitErrors(count int) {
 	a.t.Helper()
 	a.await("its start", func() bool { return a.logCount("agent started") > 0 })
-	first, deadline, retry := a.errorCount(), time.After(timeout), time.NewTicker(20*time.Millisecond)
+	first, deadline, retry := a.errorCount(), time.After(testenv.Hung), time.NewTicker(20*time.Millisecond)
 	defer retry.Stop()
 	for a.errorCount() < first+count {
 		select {

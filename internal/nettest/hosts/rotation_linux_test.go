@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
@@ -13,16 +14,14 @@ import (
 // updates. It returns when condition reports true for every agent.
 func (c *cluster) churnUntil(h *host, all []*agent, condition func(int, *agent) bool) {
 	c.t.Helper()
-	deadline := time.Now().Add(timeout)
+	deadline := testenv.Deadline()
 	for isPending := true; isPending; {
 		a := c.start(h)
 		a.await("that it has joined", a.hasJoined)
 		a.leave()
 		isPending = false
 		for i, member := range all {
-			member.mu.Lock()
-			isPending = isPending || !condition(i, member)
-			member.mu.Unlock()
+			isPending = isPending || !member.holds(func() bool { return condition(i, member) })
 		}
 		if isPending && time.Now().After(deadline) {
 			c.t.Fatalf("not all nodes have reloaded their files\n%s", all[0].lastLines())
@@ -33,8 +32,8 @@ func (c *cluster) churnUntil(h *host, all []*agent, condition func(int, *agent) 
 // The key changes twice while a node joins and leaves repeatedly. No member becomes
 // suspect, and no datagram of a member is dropped.
 func TestKeyRotationUnderLoad(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
-	needLab(t)
 	c := newCluster(t, "udp", "lab", newLab(t, 5, lan4))
 	hosts := c.lab.hosts
 	all := c.startAll(hosts[:4]...)
@@ -65,8 +64,8 @@ func TestKeyRotationUnderLoad(t *testing.T) {
 // The certificates and their authority are replaced while a node joins and leaves
 // repeatedly.
 func TestCertificateRotationUnderLoad(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
-	needLab(t)
 	c := newCluster(t, "quic", "lab", newLab(t, 5, lan4))
 	hosts := c.lab.hosts
 	all := c.startAll(hosts[:4]...)
@@ -76,7 +75,7 @@ func TestCertificateRotationUnderLoad(t *testing.T) {
 		t.Helper()
 		var before []int
 		for _, a := range all {
-			before = append(before, a.logCount(reloaded))
+			before = append(before, a.logged(reloaded))
 		}
 		next()
 		c.churnUntil(hosts[4], all, func(i int, a *agent) bool { return a.logCount(reloaded) > before[i] })
@@ -96,8 +95,11 @@ func TestCertificateRotationUnderLoad(t *testing.T) {
 	// A node with a certificate of the old authority cannot join.
 	c.ca = oldCA
 	old := c.start(hosts[4])
+	awaitAny(t, "a refused handshake", append(all, old), func(a *agent) bool { return a.logCount("handshake", "refused") > 0 })
 	wantNoStatusFor(t, append(all, old), pauseTolerance, hearsay.StatusDead, hearsay.StatusSuspect)
-	if old.sees("n1", "n2", "n3", "n4", "n5") || all[0].sees("n1", "n2", "n3", "n4", "n5") {
-		t.Error("a node with a certificate of the old authority has joined")
+	for _, a := range []*agent{old, all[0]} {
+		if a.holds(func() bool { return a.sees("n1", "n2", "n3", "n4", "n5") }) {
+			t.Errorf("%s sees a node with a certificate of the old authority as a member", a.id)
+		}
 	}
 }

@@ -7,10 +7,13 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 func TestLeaveIsSeenByAllMembers(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
 		all := c.startAll(c.lab.hosts...)
@@ -25,6 +28,7 @@ func TestLeaveIsSeenByAllMembers(t *testing.T) {
 
 // A firewall drops all packets except those to one UDP port.
 func TestNodeNeedsOneSocketAndOnePort(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
 		c.lab.allowOnly(ports[c.transport])
@@ -42,6 +46,7 @@ func TestNodeNeedsOneSocketAndOnePort(t *testing.T) {
 }
 
 func TestCrashIsDetected(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
 		all := c.startAll(c.lab.hosts...)
@@ -55,6 +60,7 @@ func TestCrashIsDetected(t *testing.T) {
 
 // One host is unplugged, and the interface of another one is down. Both notice it themselves.
 func TestDisconnectedHostsAreDetectedAndReturn(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
 		all := c.startAll(c.lab.hosts...)
@@ -70,13 +76,20 @@ func TestDisconnectedHostsAreDetectedAndReturn(t *testing.T) {
 	})
 }
 
+// The pause lasts until all others suspect the member, and then for longer than the default
+// tolerance. The configured one is the longest possible, so that a late end of the pause is within it.
 func TestPauseWithinToleranceIsNotReported(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
+		c.pauseTolerance = membership.MaxPauseIntervals * probeInterval
 		all := c.startAll(c.lab.hosts...)
 		stopped := all[1]
 		stopped.signal(syscall.SIGSTOP)
-		wantNoStatusFor(c.t, without(all, 1), pauseTolerance/2, hearsay.StatusDead)
+		for _, a := range without(all, 1) {
+			a.await("n2 as suspect", func() bool { return a.lastStatus("n2") == hearsay.StatusSuspect })
+		}
+		<-time.After(pauseTolerance)
 		stopped.signal(syscall.SIGCONT)
 		agentsAgree(c.t, all...)
 		for _, a := range all {
@@ -86,6 +99,7 @@ func TestPauseWithinToleranceIsNotReported(t *testing.T) {
 }
 
 func TestNodeReturnsAfterLongPause(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
 		all := c.startAll(c.lab.hosts...)
@@ -100,6 +114,7 @@ func TestNodeReturnsAfterLongPause(t *testing.T) {
 }
 
 func TestCrashIsDetectedDespitePacketLoss(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
 		c.lab.loseRandomly(15)
@@ -111,6 +126,7 @@ func TestCrashIsDetectedDespitePacketLoss(t *testing.T) {
 
 // One node cannot reach another one. Indirect probes show that both are alive.
 func TestOneWayLossBetweenTwoNodesIsTolerated(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
 		all := c.startAll(c.lab.hosts...)
@@ -122,6 +138,7 @@ func TestOneWayLossBetweenTwoNodesIsTolerated(t *testing.T) {
 }
 
 func TestClusterMergesAfterSplit(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
 		all := c.startAll(c.lab.hosts...)
@@ -134,6 +151,7 @@ func TestClusterMergesAfterSplit(t *testing.T) {
 }
 
 func TestNodeRestartsAtAnotherAddress(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 4, []nic{lan4}, func(c *cluster) {
 		all := c.startAll(c.lab.hosts...)
@@ -146,6 +164,7 @@ func TestNodeRestartsAtAnotherAddress(t *testing.T) {
 }
 
 func TestIPv6IsEnough(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 4, []nic{lan6}, func(c *cluster) {
 		all := c.startAll(c.lab.hosts...)
@@ -156,6 +175,7 @@ func TestIPv6IsEnough(t *testing.T) {
 
 // Each node of one cluster has a seed in the other cluster.
 func TestTwoClustersOnOneNetworkStaySeparate(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 6, []nic{lan4}, func(c *cluster) {
 		hosts := c.lab.hosts
@@ -173,13 +193,14 @@ func TestTwoClustersOnOneNetworkStaySeparate(t *testing.T) {
 		wantNoStatusFor(c.t, append(first, second...), 2*time.Second, hearsay.StatusDead, hearsay.StatusSuspect)
 		agentsAgree(c.t, first...)
 		agentsAgree(c.t, second...)
-		if c.transport == "udp" && first[0].dropped(transport.DropWrongCluster) == 0 {
-			c.t.Error("no datagram of the other cluster was counted")
+		if c.transport == "udp" {
+			testenv.Eventually(c.t, "a counted datagram of the other cluster", func() bool { return first[0].dropped(transport.DropWrongCluster) > 0 })
 		}
 	})
 }
 
 func TestRollingRestartReportsNoDeath(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 4, []nic{lan4}, func(c *cluster) {
 		all := c.startAll(c.lab.hosts...)
