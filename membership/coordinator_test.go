@@ -47,7 +47,7 @@ func TestMassJoinIsCheap(t *testing.T) {
 		}
 		return true
 	})
-	c.within(showTime, "all are Up everywhere", func() bool { return c.allSee(128, StatusUp) })
+	c.within(joinTime, "all are Up everywhere", func() bool { return c.allSee(128, StatusUp) })
 	bytes := 0
 	for _, n := range c.nodes {
 		bytes += n.bytes

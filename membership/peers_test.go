@@ -378,7 +378,8 @@ func TestUnansweredNetworkFallsBackToTheNext(t *testing.T) {
 		t.Fatalf("reached by %s to begin with", got)
 	}
 	s.closed[addressBy("quic", 3)] = true
-	s.run(20 * time.Second)
+	// A round through the three peers takes six periods, and the first one has begun already.
+	s.run((reportedAnswers+1)*6*period + period)
 	for from := range 3 {
 		if got := s.byWhich(from, 3); got != "udp" {
 			t.Errorf("n%d reaches n3 by %s, which is closed", from, got)
