@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
 // root returns the folder with the module's go.mod.
@@ -39,7 +41,25 @@ func TestModuleFollowsEveryRule(t *testing.T) {
 	if len(m.Packages) < 8 {
 		t.Fatalf("found only %d packages", len(m.Packages))
 	}
-	for _, rule := range Rules {
+	follow(t, m, slices.Concat(Rules, RulesForTests))
+}
+
+func TestOtherModulesFollowTheRulesForTests(t *testing.T) {
+	files, err := filepath.Glob(filepath.Join(root(t), "*", "go.mod"))
+	if err != nil || len(files) < 4 {
+		t.Fatalf("found the modules %v, %v", files, err)
+	}
+	for _, file := range files {
+		m, err := Load(os.DirFS(filepath.Dir(file)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) { follow(t, m, RulesForTests) })
+	}
+}
+
+func follow(t *testing.T, m *Module, rules []Rule) {
+	for _, rule := range rules {
 		t.Run(rule.Name, func(t *testing.T) {
 			for _, problem := range rule.Check(m) {
 				t.Error(problem)
@@ -91,9 +111,7 @@ type listed struct {
 }
 
 func TestProgramsContainOnlyTheModulesTheyNeed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("lists every dependency with the go command")
-	}
+	testenv.Long(t)
 	packages := list(t)
 	for _, set := range linked {
 		for _, suffix := range set.packages {

@@ -1,5 +1,10 @@
 package archtest
 
+// testFile is the first two lines of a test file.
+const testFile = `package x
+import ("context"; "math/rand/v2"; "net"; "os/exec"; "testing"; "testing/synctest"; "time"; "pgregory.net/rapid"; "` +
+	ModulePath + `"; "` + ModulePath + "/internal/testenv\")\n"
+
 // cases contains a module of one file for each violation of a rule.
 var cases = []struct {
 	name  string
@@ -88,16 +93,44 @@ var cases = []struct {
 		"package x\n// I does.\ntype I interface { M() }\ntype i interface { L(); M() }"},
 	{"an alias without its fields", Aliases, "x.go", "package x\ntype T = s\ntype s struct { A int }", "x.go:2: T: list these fields in the comment, in this order: A int",
 		"package x\n//\ttype T struct { A int }\ntype T = s\ntype s struct { A int }"},
-	{"a sleep in a test", NoSleep, "x_test.go", "package x\nimport \"time\"\nfunc f() { time.Sleep(1) }", "wait for an event",
-		"package x\nimport \"time\"\nvar d = time.Second"},
+	{"a sleep in a test", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { time.Sleep(1) }", "TestX uses x_test.go:3: time.Sleep: real time",
+		testFile + "func TestX(t *testing.T) { synctest.Test(t, func(*testing.T) { time.Sleep(1) }) }"},
+	{"a timer in a method that a test calls", RealTime, "x_test.go",
+		testFile + "type c struct{}\nfunc (*c) wait() { <-time.After(1) }\nfunc newC() *c\nfunc TestX(t *testing.T) { newC().wait() }", "time.After: real time",
+		testFile + "type c struct{}\nfunc (*c) wait() { <-time.After(1) }\nfunc TestX(t *testing.T) { other.wait() }"},
+	{"a timeout in a table", RealTime, "x_test.go",
+		testFile + "var table = []func(){func() { context.WithTimeout(nil, 1) }}\nfunc TestX(t *testing.T) { table[0]() }", "context.WithTimeout: real time",
+		testFile + "var table = []func(){func() { context.WithTimeout(nil, 1) }}\nfunc BenchmarkX(b *testing.B) { table[0]() }"},
+	{"a timer beside a bubble", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { synctest.Test(t, f); time.Since(began) }", "time.Since: real time",
+		testFile + "func f(*testing.T) { time.Since(began) }\nfunc TestX(t *testing.T) { synctest.Test(t, f) }"},
+	{"a deadline of a real socket", RealTime, "x_test.go",
+		testFile + "func TestX(t *testing.T) { testenv.Kernel(t); c.SetReadDeadline(time.Now().Add(1)) }", "SetDeadline: real time",
+		testFile + "func TestX(t *testing.T) { testenv.Kernel(t); c.SetReadDeadline(testenv.Deadline()) }"},
+	{"a timer in a long test", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { testenv.Long(t); time.NewTicker(1) }", "time.NewTicker: real time",
+		testFile + "func TestX(t *testing.T) { testenv.Long(t); synctest.Test(t, func(*testing.T) { time.NewTicker(1) }) }"},
+	{"a timeout in an example that runs", RealTime, "x_test.go", testFile + "func Example() {\ncontext.WithTimeout(nil, 1)\n// Output:\n}", "Example uses",
+		testFile + "func Example() { context.WithTimeout(nil, 1) }"},
+	{"a node in real time", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { hearsay.Start() }", "a node runs by the clock",
+		testFile + "func TestX(t *testing.T) { synctest.Test(t, func(*testing.T) { hearsay.Start() }) }"},
+	{"a socket in a test without a mark", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { net.ListenUDP() }", "use package memnet",
+		testFile + "func TestX(t *testing.T) { var l net.Listener }\nfunc TestY(t *testing.T) { testenv.Kernel(t); net.ListenUDP() }"},
+	{"a process in a quick test", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { testenv.Kernel(t); exec.Command() }", "with testenv.Long(t)",
+		testFile + "func TestX(t *testing.T) { testenv.Long(t); exec.Command() }"},
+	{"a mark that make test-long does not find", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { t.Parallel(); testenv.Long(t) }", "the first statement",
+		testFile + "func TestX(t *testing.T) { testenv.Long(t); t.Parallel() }"},
+	{"a silent skip", NoSilentSkips, "x_test.go", testFile + "func f() { c.t.Skipf(\"no IPv6\") }", "Skipf: skip with", testFile + "var p = func(t *rapid.T) { t.Skip() }\nfunc f() { decoder.Skip() }"},
+	{"a test that is shorter with -short", NoSilentSkips, "x_test.go", testFile + "var isShort = testing.Short()", "Short: skip with", ""},
+	{"a fixed seed", ShiftedSeeds, "x_test.go", testFile + "var o = Options{Seed: 3}", "use testenv.Seed(3)", testFile + "var o = Options{Seed: testenv.Seed(3)}"},
+	{"a fixed seed of a generator", ShiftedSeeds, "x_test.go", testFile + "var r = rand.NewPCG(1, 2)", "use testenv.Seed(1)", testFile + "var r = rand.NewPCG(seed, 2)"},
+	{"a property with a seed of its own", ShiftedSeeds, "x_test.go", testFile + "func f() { rapid.Check(t, p) }", "use property.Check", ""},
 	{"a fixed port in a test", NoFixedPorts, "x_test.go",
 		"package x\nvar c = Config{Listen: netip.MustParseAddrPort(\"127.0.0.1:7946\")}", "fixed port",
 		"package x\nvar c = Config{Listen: netip.MustParseAddrPort(\"127.0.0.1:0\"), Seed: \"127.0.0.1:7946\"}"},
 	{"a fixed port as an argument", NoFixedPorts, "x_test.go", "package x\nvar l = net.ListenPacket(\"udp\", \":7946\")", "fixed port",
 		"package x\nvar l = net.ListenPacket(\"udp\", \"[::1]:0\")"},
 	{"a fixed port in an example that runs", NoFixedPorts, "x_test.go",
-		"package x\nfunc ExampleOpen() { Config{Listen: netip.MustParseAddrPort(\"0.0.0.0:7946\")}.Open() }", "fixed port",
-		"package x\nfunc ExampleConfig() { Config{Listen: netip.MustParseAddrPort(\"0.0.0.0:7946\")}.Validate() }"},
+		"package x\nfunc ExampleOpen() { Config{Listen: netip.MustParseAddrPort(\"0.0.0.0:7946\")}.Open()\n// Output:\n}", "fixed port",
+		"package x\nfunc ExampleConfig() { Config{Listen: netip.MustParseAddrPort(\"0.0.0.0:7946\")}.Validate()\n// Output:\n}"},
 	{"a hand-written file in gen", OnlyGenerated, "gen/hearsay/v1/x.go", "package hearsayv1", "move hand-written files elsewhere",
 		"// Code generated by hearsay-gen. DO NOT EDIT.\n\npackage hearsayv1"},
 }

@@ -1,5 +1,6 @@
 // Package archtest tests the structure of the module: imports between packages,
-// determinism, comments on exported names, and tests that sleep or use fixed ports.
+// determinism, comments on exported names, and what tests may do with time, sockets, seeds
+// and skips.
 //
 // A [Rule] is a function from a parsed [Module] to a list of [Problem] values. One test
 // runs every rule on this module. Another runs each rule on a small module with a

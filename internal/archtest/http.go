@@ -3,8 +3,11 @@ package archtest
 import "slices"
 
 // serving lists the packages that may import net/http. Programs that do not import them
-// are smaller. Only tests import sim.
-var serving = []string{"admin", "examples/cache", "examples/internal/processes", "examples/scheduler", "internal/livepage", "placement/sharded", "sim", "status"}
+// are smaller. Only tests import sim and testnode.
+var serving = []string{
+	"admin", "examples/cache", "examples/internal/processes", "examples/scheduler", "internal/livepage", "internal/testnode",
+	"placement/sharded", "sim", "status",
+}
 
 // HTTP checks that only packages that serve HTTP import net/http.
 func HTTP(m *Module) []Problem {

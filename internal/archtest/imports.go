@@ -161,7 +161,7 @@ var importRules = []importRule{
 		because: "the generator reads a schema and never runs a node"},
 	{from: "examples/...", own: []string{".", "config", "discovery", "membership", "placement", "placement/sharded", "sim", "transport", "transport/...", "wire", "examples/..."},
 		because: "examples import only packages that users can import"},
-	{from: "examples/internal/processes", own: []string{"internal/testenv"}, because: "only tests use it"},
+	{from: "examples/internal/processes", own: []string{".", "placement", "transport/udp", "internal/testenv"}, because: "only tests use it"},
 	{from: "examples/cache/gen/...", own: []string{"state", "state/replica", "wire", gen},
 		because: "it is generated like the code of a user"},
 	{from: "examples/calls/gen/...", own: []string{".", "wire"},

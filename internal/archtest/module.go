@@ -46,6 +46,8 @@ type File struct {
 	Generated bool
 	// AST is the syntax tree with comments.
 	AST *ast.File
+	// imported has the imports by their local names. Method qualified fills it.
+	imported map[string]string
 }
 
 // Package is a folder with Go files.

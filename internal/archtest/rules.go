@@ -6,7 +6,7 @@ type Rule struct {
 	Check func(*Module) []Problem
 }
 
-// Rules contains every rule of this package.
+// Rules contains the rules for the structure of this module.
 var Rules = []Rule{
 	{"programs import only the packages in the table", Imports},
 	{"tests import only the libraries in the table", TestImports},
@@ -17,7 +17,14 @@ var Rules = []Rule{
 	{"packages have a package comment", PackageDocs},
 	{"exported names have comments", Exported},
 	{"aliases have complete documentation", Aliases},
-	{"tests do not sleep", NoSleep},
-	{"tests use no fixed ports", NoFixedPorts},
 	{"gen contains only generated code", OnlyGenerated},
+}
+
+// RulesForTests contains the rules for tests. They also apply to the modules that users fetch
+// besides this one.
+var RulesForTests = []Rule{
+	{"real time decides nothing", RealTime},
+	{"one variable shifts all seeds", ShiftedSeeds},
+	{"tests are not skipped silently", NoSilentSkips},
+	{"tests use no fixed ports", NoFixedPorts},
 }

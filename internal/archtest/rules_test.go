@@ -38,13 +38,13 @@ func TestEveryRuleCanFail(t *testing.T) {
 				t.Errorf("found %v in a module without a problem", problems)
 			}
 		})
-		for _, rule := range Rules {
+		for _, rule := range slices.Concat(Rules, RulesForTests) {
 			if slices.ContainsFunc(rule.Check(bad), func(p Problem) bool { return strings.Contains(p.String(), test.want) }) {
 				covered[rule.Name] = true
 			}
 		}
 	}
-	for _, rule := range Rules {
+	for _, rule := range slices.Concat(Rules, RulesForTests) {
 		if !covered[rule.Name] {
 			t.Errorf("no case shows that the rule %q can fail", rule.Name)
 		}

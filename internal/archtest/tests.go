@@ -5,16 +5,81 @@ import (
 	"go/token"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// NoSleep checks that tests wait for events instead of sleeping.
-func NoSleep(m *Module) []Problem {
+// NoSilentSkips checks that tests are skipped only through package testenv, which knows when a skip
+// is a failure, and which command runs a test that another one leaves out.
+func NoSilentSkips(m *Module) []Problem {
 	var problems []Problem
 	for _, f := range m.files(func(f *File) bool { return f.Test && !f.Generated }) {
-		problems = append(problems, uses(m, f, "time", func(name string) bool { return name != "Sleep" },
-			"wait for an event: a channel, a deadline on a receive, testing/synctest")...)
+		ast.Inspect(f.AST, func(node ast.Node) bool {
+			if literal, ok := node.(*ast.FuncLit); ok && isProperty(f, literal) {
+				return false
+			}
+			call, ok := node.(*ast.CallExpr)
+			if !ok {
+				return true
+			}
+			if selector, ok := call.Fun.(*ast.SelectorExpr); ok && isSkip(selector) || f.qualified(call.Fun) == "testing.Short" {
+				problems = append(problems, m.at(f, call, "%s: skip with Long, Unavailable or NotApplicable of package testenv", called(call)))
+			}
+			return true
+		})
+	}
+	return sorted(problems)
+}
+
+// isProperty reports whether a function takes a *rapid.T, whose Skip only rejects an input.
+func isProperty(f *File, function *ast.FuncLit) bool {
+	return slices.ContainsFunc(function.Type.Params.List, func(parameter *ast.Field) bool {
+		pointer, ok := parameter.Type.(*ast.StarExpr)
+		return ok && f.qualified(pointer.X) == "pgregory.net/rapid.T"
+	})
+}
+
+// isSkip reports whether an expression is a method that skips the test t.
+func isSkip(selector *ast.SelectorExpr) bool {
+	receiver, _ := selector.X.(*ast.Ident)
+	if field, ok := selector.X.(*ast.SelectorExpr); ok {
+		receiver = field.Sel
+	}
+	return receiver != nil && (receiver.Name == "t" || receiver.Name == "tb") && strings.HasPrefix(selector.Sel.Name, "Skip")
+}
+
+// ShiftedSeeds checks that tests give no literal number as a seed, where testenv.Seed could not shift
+// it. A test that compares with a recorded run names its seed as a constant. Examples may use
+// literals.
+func ShiftedSeeds(m *Module) []Problem {
+	var problems []Problem
+	for _, f := range m.files(func(f *File) bool { return f.Test && !f.Generated }) {
+		ast.Inspect(f.AST, func(node ast.Node) bool {
+			var seed ast.Expr
+			switch node := node.(type) {
+			case *ast.FuncDecl:
+				return !strings.HasPrefix(node.Name.Name, "Example") && !strings.HasPrefix(node.Name.Name, "Benchmark")
+			case *ast.KeyValueExpr:
+				if key, ok := node.Key.(*ast.Ident); ok && key.Name == "Seed" {
+					seed = node.Value
+				}
+			case *ast.CallExpr:
+				switch f.qualified(node.Fun) {
+				case "math/rand/v2.NewPCG", "math/rand.NewSource":
+					seed = node.Args[0]
+				case "pgregory.net/rapid.Check":
+					problems = append(problems, m.at(f, node, "rapid.Check draws a seed of its own: use property.Check"))
+				}
+			}
+			if pair, ok := seed.(*ast.CompositeLit); ok && len(pair.Elts) > 0 {
+				seed = pair.Elts[0]
+			}
+			if literal, ok := seed.(*ast.BasicLit); ok && literal.Kind == token.INT {
+				problems = append(problems, m.at(f, literal, "the seed is fixed: use testenv.Seed(%s)", literal.Value))
+			}
+			return true
+		})
 	}
 	return sorted(problems)
 }
@@ -27,7 +92,7 @@ func NoFixedPorts(m *Module) []Problem {
 	var problems []Problem
 	for _, f := range m.files(func(f *File) bool { return f.Test && !f.Generated }) {
 		ast.Inspect(f.AST, func(node ast.Node) bool {
-			if function, ok := node.(*ast.FuncDecl); ok && opensNothing(function) {
+			if function, ok := node.(*ast.FuncDecl); ok && opensNothing(f, function) {
 				return false
 			}
 			for _, expr := range listened(node) {
@@ -44,10 +109,13 @@ func NoFixedPorts(m *Module) []Problem {
 	return sorted(problems)
 }
 
-// opensNothing reports whether a function is an example that opens no socket.
-func opensNothing(function *ast.FuncDecl) bool {
+// opensNothing reports whether a function is an example that is only compiled, or opens no socket.
+func opensNothing(f *File, function *ast.FuncDecl) bool {
 	if !strings.HasPrefix(function.Name.Name, "Example") {
 		return false
+	}
+	if !isRun(f, function) {
+		return true
 	}
 	opens := false
 	ast.Inspect(function, func(node ast.Node) bool {
