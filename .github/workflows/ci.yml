@@ -5,16 +5,38 @@ on:
   pull_request:
 permissions:
   contents: read
+env:
+  TEST_NO_SKIP: "1"
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0
-      - uses: actions/setup-go@v6
+      - uses: ./.github/actions/setup
+      - run: sudo env "PATH=$PATH" make ci
+  doctor-test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
         with:
-          go-version: "1.26"
-      - run: make ci
-      - run: make modules
+          fetch-depth: 0
+      - uses: ./.github/actions/setup
+      - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false make doctor-test
+  others:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        # The tests of make test also run here without root.
+        target: [test, compat, page-test, protoactor-upstream, deploy-check, go-get]
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+      - uses: ./.github/actions/setup
+      - run: make ${{ matrix.target }}

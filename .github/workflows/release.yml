@@ -16,12 +16,10 @@ jobs:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.26"
+      - uses: ./.github/actions/setup
       - name: Check that make tag has made the tag
         run: grep -F "hearsay $GITHUB_REF_NAME" otel/go.mod
-      - run: make ci
+      - run: sudo env "PATH=$PATH" make ci
       - run: make release-archives
       - name: Check that the programs have the version of the tag
         run: test -f "dist/hearsay_${GITHUB_REF_NAME}_linux_amd64.tar.gz"
