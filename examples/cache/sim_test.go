@@ -12,13 +12,14 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var seeds = flag.Int("seeds", 1, "number of seeds of each simulation")
+var seeds = flag.Int("seeds", 3, "number of seeds of each long simulation")
 
 const simulatedShards = 64
 
@@ -121,16 +122,16 @@ func (s *simulation) sendRequests() {
 
 // request sends a request to a random available member. The status is 0 without an answer.
 func (s *simulation) request(method, key, value string) (status int, result string) {
-	var members []string
+	var ids []string
 	for m := range s.client.Members() {
 		if m.ID != "client" && m.Available() {
-			members = append(members, m.ID)
+			ids = append(ids, m.ID)
 		}
 	}
-	if len(members) == 0 {
+	if len(ids) == 0 {
 		return 0, ""
 	}
-	url := fmt.Sprintf("http://%s/keys/%s", members[s.Rand().IntN(len(members))], key)
+	url := fmt.Sprintf("http://%s/keys/%s", ids[s.Rand().IntN(len(ids))], key)
 	ctx, cancel := s.client.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(value))
@@ -203,100 +204,112 @@ func (s *simulation) restart(n *sim.Node) {
 	s.until(n.Joined)
 }
 
-func TestSimulatedRollingRestartLosesNothing(t *testing.T) {
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
-		s := simulate(t, seed)
-		for _, n := range s.Nodes()[:5] {
-			s.restart(n)
-		}
-		s.until(s.isSettled)
-		s.run(time.Second)
-		if len(s.misses) > 0 || s.slowest > time.Second {
-			t.Errorf("lost keys: %v, slowest request: %v", s.misses, s.slowest)
-		}
-	})
+func TestSimulatedRollingRestartLosesNothing(t *testing.T) { sim.Seeds(t, 1, rollingRestart) }
+
+func rollingRestart(t *testing.T, seed uint64) {
+	s := simulate(t, seed)
+	for _, n := range s.Nodes()[:5] {
+		s.restart(n)
+	}
+	s.until(s.isSettled)
+	s.run(time.Second)
+	if len(s.misses) > 0 || s.slowest > time.Second {
+		t.Errorf("lost keys: %v, slowest request: %v", s.misses, s.slowest)
+	}
 }
 
-func TestSimulatedCrashLosesOnlyShardsOfMember(t *testing.T) {
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
-		s := simulate(t, seed)
-		crashed := s.Nodes()[2]
-		owned := s.owned(crashed)
-		crashed.Crash()
-		s.run(20 * time.Second)
-		for key := range s.misses {
-			if !slices.Contains(owned, key) {
-				s.t.Errorf("%s is lost, but another member had it", key)
-			}
+func TestSimulatedCrashLosesOnlyShardsOfMember(t *testing.T) { sim.Seeds(t, 1, crash) }
+
+func crash(t *testing.T, seed uint64) {
+	s := simulate(t, seed)
+	crashed := s.Nodes()[2]
+	owned := s.owned(crashed)
+	crashed.Crash()
+	s.run(20 * time.Second)
+	for key := range s.misses {
+		if !slices.Contains(owned, key) {
+			s.t.Errorf("%s is lost, but another member had it", key)
 		}
-		if len(s.misses) == 0 || s.slowest > 10*time.Second {
-			s.t.Errorf("%d lost keys, slowest request: %v", len(s.misses), s.slowest)
-		}
-	})
+	}
+	if len(s.misses) == 0 || s.slowest > 10*time.Second {
+		s.t.Errorf("%d lost keys, slowest request: %v", len(s.misses), s.slowest)
+	}
 }
 
 // While a member is paused, the others store new values for its keys. It must not bring back the old ones.
 func TestSimulatedPauseLosesNoNewValue(t *testing.T) {
-	sim.Seeds(t, 2**seeds, func(t *testing.T, seed uint64) {
-		s := simulate(t, seed)
-		paused := s.Nodes()[seed%5]
-		before := s.owned(paused)
-		paused.Pause(time.Duration(6+14*(seed%2)) * time.Second)
-		s.run(40 * time.Second)
-		s.until(s.isSettled)
-		clear(s.misses)
-		s.run(10 * time.Second) // sendRequests compares all values
-		if len(before) == 0 || len(s.misses) > 0 {
-			t.Errorf("of %d keys of the paused member, %v are lost", len(before), s.misses)
-		}
-	})
+	sim.Seeds(t, 2, func(t *testing.T, seed uint64) { pause(t, seed, time.Duration(6+14*(seed%2))*time.Second) })
+}
+
+func pause(t *testing.T, seed uint64, d time.Duration) {
+	s := simulate(t, seed)
+	paused := s.Nodes()[seed%5]
+	before := s.owned(paused)
+	paused.Pause(d)
+	s.run(40 * time.Second)
+	s.until(s.isSettled)
+	clear(s.misses)
+	s.run(10 * time.Second) // sendRequests compares all values
+	if len(before) == 0 || len(s.misses) > 0 {
+		t.Errorf("of %d keys of the paused member, %v are lost", len(before), s.misses)
+	}
 }
 
 // Random pauses and cuts overlap, and a rolling restart follows. Most keys are written only a few times, so
 // that few losses are hidden by a later write.
-func TestSimulatedFaultsLoseNoAcknowledgedWrite(t *testing.T) {
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
-		s := simulateIdle(t, seed)
-		var writes placementtest.Writes
-		isWriting, writers, acknowledged := true, 0, 0
-		for i := range 5 {
-			writers++
-			s.client.Go(func() {
-				for n := 0; isWriting; n++ {
-					key, value := fmt.Sprintf("key-%d-%d", i, s.Rand().IntN(20)), fmt.Sprint(n)
-					end := writes.Begin(key, value)
-					status, _ := s.request(http.MethodPut, key, value)
-					if end(status == http.StatusNoContent); status == http.StatusNoContent {
-						acknowledged++
-					}
-					_ = s.client.Await(s.client.Context(time.Second), func() bool { return false })
-				}
-				writers--
-			})
-		}
-		s.Disturb(time.Minute, s.ofMember((*sim.Node).Pause), s.ofMember((*sim.Node).CutOff))
-		s.run(70 * time.Second)
-		s.until(func() bool { return s.Agreed() && s.isSettled() })
-		for _, n := range s.Nodes()[:5] {
-			s.restart(n)
-		}
-		isWriting = false
-		s.until(func() bool { return writers == 0 && s.isSettled() })
-		isRead := false
+func TestSimulatedFaultsLoseNoAcknowledgedWrite(t *testing.T) { sim.Seeds(t, 1, randomFaults) }
+
+func randomFaults(t *testing.T, seed uint64) {
+	s := simulateIdle(t, seed)
+	var writes placementtest.Writes
+	isWriting, writers, acknowledged := true, 0, 0
+	for i := range 5 {
+		writers++
 		s.client.Go(func() {
-			for _, key := range writes.Keys() {
-				_, value := s.request(http.MethodGet, key, "")
-				if err := writes.Read(key, value); err != nil {
-					t.Error(err)
+			for n := 0; isWriting; n++ {
+				key, value := fmt.Sprintf("key-%d-%d", i, s.Rand().IntN(20)), fmt.Sprint(n)
+				end := writes.Begin(key, value)
+				status, _ := s.request(http.MethodPut, key, value)
+				if end(status == http.StatusNoContent); status == http.StatusNoContent {
+					acknowledged++
 				}
+				_ = s.client.Await(s.client.Context(time.Second), func() bool { return false })
 			}
-			isRead = true
+			writers--
 		})
-		s.until(func() bool { return isRead })
-		if acknowledged == 0 {
-			t.Error("no write was acknowledged")
+	}
+	s.Disturb(time.Minute, s.ofMember((*sim.Node).Pause), s.ofMember((*sim.Node).CutOff))
+	s.run(70 * time.Second)
+	s.until(func() bool { return s.Agreed() && s.isSettled() })
+	for _, n := range s.Nodes()[:5] {
+		s.restart(n)
+	}
+	isWriting = false
+	s.until(func() bool { return writers == 0 && s.isSettled() })
+	isRead := false
+	s.client.Go(func() {
+		for _, key := range writes.Keys() {
+			_, value := s.request(http.MethodGet, key, "")
+			if err := writes.Read(key, value); err != nil {
+				t.Error(err)
+			}
 		}
+		isRead = true
 	})
+	s.until(func() bool { return isRead })
+	if acknowledged == 0 {
+		t.Error("no write was acknowledged")
+	}
+}
+
+func TestSimulationsWithManySeeds(t *testing.T) {
+	testenv.Long(t)
+	t.Run("rolling restart", func(t *testing.T) { sim.Seeds(t, *seeds, rollingRestart) })
+	t.Run("crash", func(t *testing.T) { sim.Seeds(t, *seeds, crash) })
+	t.Run("pause", func(t *testing.T) {
+		sim.Seeds(t, max(5, *seeds), func(t *testing.T, seed uint64) { pause(t, seed, time.Duration(5+4*(seed%5))*time.Second) })
+	})
+	t.Run("random faults", func(t *testing.T) { sim.Seeds(t, *seeds, randomFaults) })
 }
 
 // ofMember makes a fault spare the client.

@@ -12,17 +12,19 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var seeds = flag.Int("seeds", 1, "number of seeds of each simulation")
+var seeds = flag.Int("seeds", 2, "number of seeds of each long simulation")
 
 const (
 	members = 4
-	jobs    = 10
+	// fewJobs is the number of jobs that are enough for most tests.
+	fewJobs = 10
 )
 
 // begun is a run of a job that a member has begun.
@@ -44,7 +46,7 @@ type simulation struct {
 }
 
 // simulate starts a cluster with jobs that run once a second.
-func simulate(t *testing.T, seed uint64) *simulation {
+func simulate(t *testing.T, seed uint64, jobs int) *simulation {
 	s := &simulation{t: t, schedulers: map[string]*scheduler{}, runs: map[string][]begun{}}
 	var err error
 	s.Cluster, err = sim.New(sim.Options{Nodes: members, Seed: seed, Main: s.start, Config: func(int) hearsay.Config {
@@ -154,8 +156,10 @@ func (s *simulation) run(d time.Duration) {
 	}
 }
 
-// Each fault concerns one member. recorder finds double runs.
-func TestSimulatedFaultsCauseNoDoubleRun(t *testing.T) {
+func TestSimulatedFaultsCauseNoDoubleRun(t *testing.T) { singleFaults(t, 1, fewJobs, 70*time.Second) }
+
+// singleFaults watches the jobs for a time after a fault of one member. recorder finds double runs.
+func singleFaults(t *testing.T, seeds, jobs int, d time.Duration) {
 	for _, c := range []struct {
 		name   string
 		fault  func(*simulation, *sim.Node)
@@ -167,11 +171,11 @@ func TestSimulatedFaultsCauseNoDoubleRun(t *testing.T) {
 		{"crash", func(_ *simulation, n *sim.Node) { n.Crash() }, 8 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
-				s := simulate(t, seed)
+			sim.Seeds(t, seeds, func(t *testing.T, seed uint64) {
+				s := simulate(t, seed, jobs)
 				begin := s.Now()
 				c.fault(s, s.Nodes()[seed%members])
-				s.run(70 * time.Second)
+				s.run(d)
 				gap := s.longestGap(begin)
 				t.Logf("longest gap: %v", gap)
 				if gap > c.maxGap {
@@ -198,37 +202,43 @@ func (s *simulation) rollingRestart(*sim.Node) {
 
 // A client changes jobs while random pauses and cuts overlap, and during a rolling restart. recorder finds
 // double runs.
-func TestSimulatedFaultsLoseNoAcknowledgedJob(t *testing.T) {
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
-		s := simulate(t, seed)
-		var writes placementtest.Writes
-		isWriting, hasEnded := true, false
-		s.client.Go(func() {
-			for n := 0; isWriting; n++ {
-				name, target := fmt.Sprint("rare-", s.Rand().IntN(30)), fmt.Sprint("http://client/", n)
-				end := writes.Begin(name, target)
-				end(s.put(name, "1h", target))
-				_ = s.client.Await(s.client.Context(time.Second), func() bool { return false })
-			}
-			hasEnded = true
-		})
-		s.Disturb(time.Minute, s.ofMember((*sim.Node).Pause), s.ofMember((*sim.Node).CutOff))
-		s.run(70 * time.Second)
-		s.until(func() bool { return s.Agreed() && len(s.held()) >= jobs })
-		s.rollingRestart(nil)
-		isWriting = false
-		s.until(func() bool { return hasEnded })
-		s.run(10 * time.Second)
-		held := s.held()
-		for _, name := range writes.Keys() {
-			if err := writes.Read(name, held[name].URL); err != nil {
-				t.Error(err)
-			}
+func TestSimulatedFaultsLoseNoAcknowledgedJob(t *testing.T) { sim.Seeds(t, 1, randomFaults) }
+
+func randomFaults(t *testing.T, seed uint64) {
+	s := simulate(t, seed, fewJobs)
+	var writes placementtest.Writes
+	isWriting, hasEnded := true, false
+	s.client.Go(func() {
+		for n := 0; isWriting; n++ {
+			name, target := fmt.Sprint("rare-", s.Rand().IntN(30)), fmt.Sprint("http://client/", n)
+			end := writes.Begin(name, target)
+			end(s.put(name, "1h", target))
+			_ = s.client.Await(s.client.Context(time.Second), func() bool { return false })
 		}
-		if len(held) <= jobs {
-			t.Errorf("the members hold %d jobs", len(held))
-		}
+		hasEnded = true
 	})
+	s.Disturb(time.Minute, s.ofMember((*sim.Node).Pause), s.ofMember((*sim.Node).CutOff))
+	s.run(70 * time.Second)
+	s.until(func() bool { return s.Agreed() && len(s.held()) >= fewJobs })
+	s.rollingRestart(nil)
+	isWriting = false
+	s.until(func() bool { return hasEnded })
+	s.run(10 * time.Second)
+	held := s.held()
+	for _, name := range writes.Keys() {
+		if err := writes.Read(name, held[name].URL); err != nil {
+			t.Error(err)
+		}
+	}
+	if len(held) <= fewJobs {
+		t.Errorf("the members hold %d jobs", len(held))
+	}
+}
+
+func TestSimulationsWithManySeeds(t *testing.T) {
+	testenv.Long(t)
+	t.Run("single faults", func(t *testing.T) { singleFaults(t, *seeds, 2*fewJobs, 90*time.Second) })
+	t.Run("random faults", func(t *testing.T) { sim.Seeds(t, *seeds, randomFaults) })
 }
 
 // held returns the jobs that the members hold.
