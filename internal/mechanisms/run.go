@@ -70,7 +70,7 @@ func (s selection) run(folder string, flags ...string) (finding, error) {
 	if s.test != "" {
 		command.Args = append(command.Args, "-run=^"+s.test+"$")
 	}
-	command.Env = append(os.Environ(), "TEST_LONG=0")
+	command.Env = append(os.Environ(), "TEST_LONG=0", "RAPID_NOFAILFILE=1") // a failed property leaves no file
 	if s.withLong {
 		command.Env = append(command.Env, "TEST_LONG=1")
 	}

@@ -54,6 +54,7 @@ var suites = []suite{
 		{"calls end with the verdict", "internal/calls/caller.go", "func (c *Caller) Check(", "return", "TestCallEndsWithTheVerdict"},
 		{"calls end with the generation", "internal/calls/caller.go", "func (c *Caller) Renewed(", "return", "TestCallIsNotRepeatedUnderANewGeneration"},
 		{"limit of generations", "internal/records/generation.go", "func CounterLimit(", "return MaxCounter", ""},
+		{"no inquiry for each false verdict", "membership/inquiry.go", "func (o *ownRecord) acquit(", "return", "TestHostileVerdictsAreNeverShown"},
 		{"calls for one generation", "membership/callrelay.go", "func (r *callRelay) receive(", "for i := range from.envelope.App { from.envelope.App[i].Receiver = r.nonce }", "TestAnswerGoesToTheRecordAndReplaysRunNoHandler"},
 		{"majority of the last run", "membership/lease.go", "func (l *lease) isRemnant(", "return false", "TestRestartedNodesNeedAMajorityOfTheirLastRun"},
 	}},
