@@ -12,22 +12,18 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 )
 
-var (
-	isEnabled   = flag.Bool("browser", false, "run the tests in Chromium")
-	screenshots = flag.String("screenshots", "", "write screenshots to this `folder`")
-)
-
-// timeout bounds each wait for the page.
-const timeout = 30 * time.Second
+var screenshots = flag.String("screenshots", "", "write screenshots to this `folder`")
 
 // browser is a page in a headless Chromium. It uses the Chrome DevTools Protocol over two
 // pipes: JSON messages that end with a zero byte.
 type browser struct {
 	t       *testing.T
 	input   io.Writer
+	pipe    *os.File // output reads from it
 	output  *bufio.Reader
 	session string
 	calls   int
@@ -42,15 +38,12 @@ type message struct {
 	Error  *struct{ Message string }
 }
 
-// open opens a page of a size. It skips the test if there is no Chromium.
+// open opens a page of a size.
 func open(t *testing.T, url string, width, height int, isDark bool) *browser {
 	t.Helper()
-	if !*isEnabled {
-		t.Skip("run it with make page-test")
-	}
 	program, err := exec.LookPath("chromium")
 	if err != nil {
-		t.Skip("there is no Chromium:", err)
+		testenv.Unavailable(t, "the command chromium is not installed: install the package chromium")
 	}
 	args := []string{"--headless", "--remote-debugging-pipe", "--user-data-dir=" + t.TempDir(), "--disable-gpu", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic", "--force-color-profile=srgb"}
@@ -67,14 +60,15 @@ func open(t *testing.T, url string, width, height int, isDark bool) *browser {
 	check(t, errors.Join(inputReader.Close(), outputWriter.Close()))
 	t.Cleanup(func() {
 		_, _ = input.Write([]byte(`{"id":0,"method":"Browser.close"}` + "\x00")) // ends all its processes
-		defer time.AfterFunc(timeout, func() { _ = command.Process.Kill() }).Stop()
-		_, _ = io.Copy(io.Discard, output)
+		_ = output.SetReadDeadline(testenv.Deadline())
+		if _, err := io.Copy(io.Discard, output); err != nil {
+			_ = command.Process.Kill()
+		}
 		_ = command.Wait()
 		_ = errors.Join(input.Close(), output.Close())
 	})
-	check(t, output.SetReadDeadline(time.Now().Add(3*timeout)))
 
-	b := &browser{t: t, input: input, output: bufio.NewReader(output)}
+	b := &browser{t: t, input: input, pipe: output, output: bufio.NewReader(output)}
 	var target struct{ TargetID, SessionID string }
 	b.call("Target.createTarget", map[string]any{"url": "about:blank"}, &target)
 	b.call("Target.attachToTarget", map[string]any{"targetId": target.TargetID, "flatten": true}, &target)
@@ -102,6 +96,7 @@ func check(t *testing.T, err error) {
 func (b *browser) call(method string, parameters, result any) {
 	b.t.Helper()
 	b.calls++
+	check(b.t, b.pipe.SetReadDeadline(testenv.Deadline().Add(testenv.Hung))) // await ends first, and says more
 	request := map[string]any{"id": b.calls, "method": method}
 	if parameters != nil {
 		request["params"] = parameters
@@ -154,10 +149,10 @@ func (b *browser) await(condition string) {
 		const end = performance.now() + %d;
 		const look = () => (%s) ? done(true) : performance.now() > end ? done(false) : requestAnimationFrame(look);
 		look();
-	})`, timeout.Milliseconds(), condition))
+	})`, testenv.Hung.Milliseconds(), condition))
 	if isTrue != true {
 		b.screenshot("failure")
-		b.t.Fatalf("not true within %v: %s", timeout, condition)
+		b.t.Fatalf("hung: waited %v for %s", testenv.Hung, condition)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/livepage"
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
+	"github.com/hearsay-gossip/hearsay/internal/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
@@ -34,6 +35,7 @@ func startNodes(t *testing.T, count int) []*hearsay.Node {
 
 // TestPageShowsCrash opens the page of a running cluster, and kills a node.
 func TestPageShowsCrash(t *testing.T) {
+	testenv.Long(t)
 	nodes := startNodes(t, 12)
 	check(t, nodes[3].SetHealth(hearsay.HealthDegraded))
 	source := func(context.Context) (frame.Sample, error) {
@@ -68,6 +70,7 @@ func TestPageShowsCrash(t *testing.T) {
 
 // TestPageShowsMovesOfShards kills an owner of shards.
 func TestPageShowsMovesOfShards(t *testing.T) {
+	testenv.Long(t)
 	nodes := startNodes(t, 9)
 	for _, node := range nodes {
 		replica, err := hearsay.Open(node, placement.NewReplica())
@@ -91,6 +94,7 @@ func TestPageShowsMovesOfShards(t *testing.T) {
 
 // TestPageShowsCalls makes a call to all members, of which two are slow.
 func TestPageShowsCalls(t *testing.T) {
+	testenv.Long(t)
 	nodes, release := startNodes(t, 9), make(chan struct{})
 	for i, node := range nodes {
 		check(t, node.HandleCalls(hearsay.Signature{Name: "config/reload"}, func(ctx context.Context, _ []byte) ([]byte, error) {
