@@ -6,21 +6,17 @@ import (
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// View.Hash omits health. The second change finds views that have just been refreshed, and wait for a
-// gossip interval.
+// View.Hash omits health, and the view of one member has just been refreshed.
 func TestConvergedMeansThatAllViewsShowHealth(t *testing.T) {
 	c := formed(t, 62, 8, nil)
-	n := c.nodes[0]
-	report := func(n *testNode, health Health) {
-		if err := n.WriteState(c.now, []state.Change{healthChange(health)}); err != nil {
-			t.Fatal(err)
-		}
-		c.step(n)
-	}
 	c.run(period, nil)
-	report(c.nodes[1], HealthHealthy)
+	n := c.nodes[0]
+	c.nodes[1].views.refreshAt = c.now.Add(gossipInterval)
+	if err := n.WriteState(c.now, []state.Change{healthChange(HealthDegraded)}); err != nil {
+		t.Fatal(err)
+	}
+	c.step(n)
 	c.run(spreadTime, nil)
-	report(n, HealthDegraded)
 	n.events = nil
 	n.AwaitConverged(c.now, true)
 	c.step(n)
