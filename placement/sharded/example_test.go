@@ -85,7 +85,7 @@ func Example() {
 	node, err := hearsay.Start(context.Background(), hearsay.Config{
 		NodeID: "notes-2", Cluster: "notes", Seeds: []string{"127.0.0.1:7946"},
 		Services:  map[string]string{"http": listener.Addr().String()},
-		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:7947"), Insecure: true},
+		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
 	})
 	if err != nil {
 		log.Fatal(err)
