@@ -85,7 +85,7 @@ func hasDeafNode(c *sim.Cluster, except *sim.Node) bool {
 
 // Node implements sim.NodeChecker.
 func (h *hosts) Node(c *sim.Cluster, n *sim.Node) error {
-	if !c.Network().HasHosts() || c.Monitor().Disturbed || n.Impaired() || !n.Joined() {
+	if !c.Network().HasHosts() || c.Monitor().Disturbed || n.Impaired() || !showsJoin(n) {
 		return nil
 	}
 	for _, subject := range c.Nodes() {
@@ -98,4 +98,17 @@ func (h *hosts) Node(c *sim.Cluster, n *sim.Node) error {
 		}
 	}
 	return nil
+}
+
+// showsJoin reports whether a node has joined for its users, too. The view that has the members follows
+// the table within a gossip interval.
+func showsJoin(n *sim.Node) bool {
+	if !n.Joined() {
+		return false
+	}
+	if n.Observer() {
+		return n.View().Len() > 0
+	}
+	self, ok := n.View().Get(n.ID())
+	return ok && self.Status != membership.StatusJoining
 }

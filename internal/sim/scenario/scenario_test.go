@@ -281,7 +281,8 @@ func TestEveryScenarioIsDocumented(t *testing.T) {
 // With these seeds, a rule or a fault of the simulator did not expect what the swarm drew.
 func TestRareSwarmsBreakNoRule(t *testing.T) {
 	const sharedAddressInQuarantine, newAddressDuringSleep = 2192, 2306
-	for _, seed := range []uint64{sharedAddressInQuarantine, newAddressDuringSleep} {
+	const joinBeforeItsView = 3035
+	for _, seed := range []uint64{sharedAddressInQuarantine, newAddressDuringSleep, joinBeforeItsView} {
 		mustRun(t, Request{Scenario: "swarm", Nodes: 12, Seed: seed})
 	}
 }
