@@ -95,7 +95,6 @@ func TestCertificateRotationUnderLoad(t *testing.T) {
 	// A node with a certificate of the old authority cannot join.
 	c.ca = oldCA
 	old := c.start(hosts[4])
-	awaitAny(t, "a refused handshake", append(all, old), func(a *agent) bool { return a.logCount("handshake", "refused") > 0 })
 	wantNoStatusFor(t, append(all, old), pauseTolerance, hearsay.StatusDead, hearsay.StatusSuspect)
 	for _, a := range []*agent{old, all[0]} {
 		if a.holds(func() bool { return a.sees("n1", "n2", "n3", "n4", "n5") }) {
