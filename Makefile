@@ -213,7 +213,7 @@ large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; 
 	cd internal/compare && $(GO) run ./cluster -n 1000 -only hearsay -one-by-one=false
 
 fleet: ## measure AGENTS (200) agents that start GAP (0s) apart in network namespaces; needs Linux and root
-	@GO=$(GO) .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS) -gap=$(GAP)
+	@GO=$(GO) TARGET=fleet .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS) -gap=$(GAP)
 
 quic-peers: ## measure memory, goroutines and CPU of PEERS (1,000) idle QUIC connections
 	$(GO) test ./transport/quic -run='^$$' -bench='^BenchmarkIdleConnection$$' -benchtime=1x -args -peers=$(PEERS)
