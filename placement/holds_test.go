@@ -353,6 +353,22 @@ func TestNewMembersWaitUntilTheyKnowAll(t *testing.T) {
 	h.await(5*time.Second, "end", h.areAllHeld)
 }
 
+// In a large cluster, some members happen to probe only their own side of a split. They must learn of it from the
+// suspicions of the others.
+func TestLuckyProbesDoNotHideASplit(t *testing.T) {
+	h := startHolders(t, sim.Options{Nodes: 41, Seed: testenv.Seed(1), Converged: true}, placement.Config{Shards: 4}, nil)
+	h.await(10*time.Second, "start", h.areAllHeld)
+	h.run(5 * time.Second)
+	smaller := h.Nodes()[:20]
+	h.Split(smaller)
+	h.run(smaller[0].Contact().Lag)
+	for _, n := range smaller {
+		if n.Contact().Majority {
+			t.Errorf("seed %d: %v has the majority on the smaller side", testenv.Seed(1), n)
+		}
+	}
+}
+
 // On a slow network, two members can both see themselves as the first owner, and claim a shard.
 func TestConcurrentClaims(t *testing.T) {
 	for seed := range uint64(3) {
