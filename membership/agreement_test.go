@@ -158,12 +158,15 @@ func TestAgreementIsTheShareOfMembersWithEqualTables(t *testing.T) {
 	c.run(20*time.Second, nil)
 	n := c.nodes[0]
 	// The regular probes of ten periods reach only some of the members.
-	for _, other := range c.nodes[1:] {
-		n.begin(c.now)
-		n.detector.probe(n.member(other.key))
-		c.step(n)
+	probeAll := func() {
+		for _, other := range c.nodes[1:] {
+			n.begin(c.now)
+			n.detector.probe(n.member(other.key))
+			c.step(n)
+		}
+		c.run(exchangeTime, nil)
 	}
-	c.run(exchangeTime, nil)
+	probeAll()
 	if a := n.Agreement(c.now); a != (Agreement{Members: 9, Ratio: 1}) {
 		t.Errorf("without a change: %+v", a)
 	}
@@ -178,6 +181,7 @@ func TestAgreementIsTheShareOfMembersWithEqualTables(t *testing.T) {
 	}
 	n.AwaitConverged(c.now, true)
 	c.run(5*time.Second, nil)
+	probeAll() // the last datagram of a member may be one that another has overtaken
 	if a := n.Agreement(c.now); a != (Agreement{Members: 9, Ratio: 8.0 / 9}) {
 		t.Errorf("with one member that hides another: %+v", a)
 	}

@@ -571,8 +571,8 @@ func TestMembersOnAnotherNetworkDoNotDelayDetection(t *testing.T) {
 			}
 			slices.Sort(times)
 			t.Logf("detected after %v", times)
-			if median := times[len(times)/2]; median > 4500*time.Millisecond {
-				t.Errorf("the median is %v", median)
+			if mean := meanOf(times); mean > meanDetectTime {
+				t.Errorf("the mean is %v", mean)
 			}
 		})
 	}

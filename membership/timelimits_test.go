@@ -8,7 +8,8 @@ import (
 
 // The time limits of the tests. Each holds for every seed, and follows from the constants of the
 // protocol unless it says otherwise. Where the protocol draws lots, the limit is the time after
-// which bad luck has a chance of about one in a million. Tests of the usual speed assert a median.
+// which bad luck has a chance of about one in a million. Tests of the usual speed assert a mean
+// or a median.
 
 // The default configuration, and the default network of a cluster.
 const (
@@ -79,6 +80,9 @@ const (
 	verdictTime = period + pauseTolerance + showTime
 	// detectTime leads from a crash to the death in all views.
 	detectTime = accuseTime + verdictTime
+	// meanDetectTime bounds the mean of detectTime: a probe comes after a period, and the
+	// accusation in the middle of one.
+	meanDetectTime = period + failedProbeTime + period/2 + pauseTolerance
 	// pendingTime shows a verdict that no accusation has announced. After pendingPeriods, a node
 	// asks others for a gossip interval.
 	pendingTime = pendingPeriods*period + gossipInterval + showTime
@@ -97,6 +101,14 @@ var (
 	// accusation waits until the predecessor is accused, and the lone accuser probes once more.
 	massDetectTime = 2*accuseTime + isolationTime + accuseTime + pendingTime
 )
+
+// meanOf returns the mean of some times.
+func meanOf(times []time.Duration) (mean time.Duration) {
+	for _, d := range times {
+		mean += d / time.Duration(len(times))
+	}
+	return mean
+}
 
 // probeRoundTime is the time in which a node probes each of its peers. Every second probe follows
 // the shuffled list, which leaves a member out for 2n−1 probes at most.
