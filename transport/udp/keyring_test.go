@@ -184,18 +184,25 @@ func TestInfoListsKeys(t *testing.T) {
 // One goroutine changes the keyring while others seal and one opens. Run it with the
 // race detector.
 func TestKeyringChangesWhileDatagramsAreSealed(t *testing.T) {
-	const senders, each = 4, 500
+	// A sender that is not scheduled is overtaken by the datagrams of its round. These fit the replay window of 960.
+	const senders, rounds, each = 4, 5, 100
 	keys := keyringOf(testKey(1), testKey(2))
 	sender, receiver := formatOf(transporttest.LocalNode("a"), keys), formatOf(transporttest.LocalNode("b"), keys)
 	datagrams := make(chan []byte, 64)
-	var sending sync.WaitGroup
-	for range senders {
-		sending.Go(func() {
-			for range each {
-				datagrams <- sender.Finish(append(sender.Begin(nil, 1), "envelope"...))
+	go func() {
+		defer close(datagrams)
+		for range rounds {
+			var sending sync.WaitGroup
+			for range senders {
+				sending.Go(func() {
+					for range each {
+						datagrams <- sender.Finish(append(sender.Begin(nil, 1), "envelope"...))
+					}
+				})
 			}
-		})
-	}
+			sending.Wait()
+		}
+	}()
 	stop := make(chan struct{})
 	var changing sync.WaitGroup
 	changing.Go(func() {
@@ -212,7 +219,6 @@ func TestKeyringChangesWhileDatagramsAreSealed(t *testing.T) {
 			}
 		}
 	})
-	go func() { sending.Wait(); close(datagrams) }()
 	nonces := map[string]bool{}
 	for datagram := range datagrams {
 		nonces[string(datagram[5:22])] = true // with the key and the session (docs/wire.md)
@@ -222,7 +228,7 @@ func TestKeyringChangesWhileDatagramsAreSealed(t *testing.T) {
 	}
 	close(stop)
 	changing.Wait()
-	if len(nonces) != senders*each {
-		t.Errorf("%d different nonces for %d datagrams", len(nonces), senders*each)
+	if len(nonces) != senders*rounds*each {
+		t.Errorf("%d different nonces for %d datagrams", len(nonces), senders*rounds*each)
 	}
 }
