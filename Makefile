@@ -12,11 +12,11 @@ BENCH      ?= .
 BENCHCOUNT ?= 6
 SIZES      ?= 16,128
 TESTFLAGS  ?=
-TOOL        = $(GO) tool -modfile=$(CURDIR)/internal/tools/tools.mod
+TOOL        = $(GO) tool -modfile="$(CURDIR)/internal/tools/tools.mod"
 STATICCHECK = $(TOOL) staticcheck
 TEST        = $(GO) test -vet=off -shuffle=on $(TESTFLAGS)
 LONG        = GO=$(GO) .ci/long $(TESTFLAGS)
-MODULE      = GO=$(GO) STATICCHECK="$(STATICCHECK)" .ci/module
+MODULE      = GO=$(GO) .ci/module
 
 # Every test adds this number to its seeds.
 export TEST_SEED_SHIFT ?= 0
@@ -27,7 +27,7 @@ RACE     := $(if $(and $(CC_FOUND),$(filter 1,$(shell $(GO) env CGO_ENABLED))),-
 
 # These tests simulate in virtual time, or check code, files and the use of memory. The race detector takes
 # ten times as long, and finds nothing: other tests run the same code in several goroutines.
-SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./examples ./gen/... ./internal/archtest ./internal/calls \
+SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./internal/archtest ./internal/calls \
     ./internal/codegen ./internal/compat ./internal/largest ./internal/mechanisms ./internal/records ./internal/sim/... \
     ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./sim ./state
 # These have tests of both kinds. The simulations are those with this pattern.
@@ -70,6 +70,7 @@ test-long: ## run the long tests: processes, compilers, released versions, large
 	@$(LONG) $(SEQUENTIAL)
 	@$(LONG) $(RACE) -skip='$(SIMULATIONS)' $(CONCURRENT)
 	@TEST_LONG=1 $(TEST) -run='$(SIMULATIONS)' $(MIXED)
+	@TEST_LONG=1 $(TEST) -run='^TestSuiteDetectsFaults$$/allocates' ./transport/transporttest
 
 check: fresh fmt vet lint tidy cross ## check the code without running it: generated files, format, vet, linter
 
@@ -79,7 +80,7 @@ generate: ## generate gen/ from the schema and the interfaces
 build: ## build the commands into bin/
 	$(GO) build -trimpath -o bin/ ./cmd/...
 
-ci: ## run all that a change must pass; needs Linux and root
+ci: ## run test, test-race, test-long, net-test, check and modules; needs Linux and root
 	@.ci/run
 
 help: ## list the everyday targets
@@ -102,7 +103,7 @@ doctor-test: ## test hearsay doctor in network namespaces, also with a wrong clo
 	@GO=$(GO) RELEASED="$(RELEASED)" .ci/doctor-test
 
 page-test: sim-page ## test the live page in Chromium; SCREENSHOTS=docs/images updates the pictures
-	TEST_LONG=1 TEST_NO_SKIP=1 $(GO) test ./internal/livepage/pagetest -count=1 -v -args -simulator=$(CURDIR)/dist/simulator $(if $(SCREENSHOTS),-screenshots=$(CURDIR)/$(SCREENSHOTS))
+	TEST_LONG=1 TEST_NO_SKIP=1 $(GO) test ./internal/livepage/pagetest -count=1 -v -args -simulator="$(CURDIR)/dist/simulator" $(if $(SCREENSHOTS),-screenshots="$(CURDIR)/$(SCREENSHOTS)")
 
 protoactor-upstream: ## run the tests of protoactor-go that take a provider with that of hearsay; takes 2 minutes
 	@GO=$(GO) .ci/protoactor-upstream
@@ -174,7 +175,7 @@ fuzz: ## fuzz every target for FUZZTIME (5s), except those in generated files
 
 fuzz-long: ## fuzz for an hour: also generated decoders, with FUZZINPUTS (10,000,000) corrupted inputs
 	@GO=$(GO) FUZZTIME=2m GENFUZZTIME=1m .ci/fuzz
-	@GO=$(GO) FUZZTIME=1m GENFUZZTIME=1m .ci/generated $(CURDIR)/.ci/fuzz
+	@GO=$(GO) FUZZTIME=1m GENFUZZTIME=1m .ci/generated "$(CURDIR)/.ci/fuzz"
 	@GO=$(GO) .ci/generated $(GO) test ./conformance -run='^TestCorruptedInputs$$' -inputs=$(FUZZINPUTS) -timeout=0 -v
 
 vuln: ## look for known vulnerabilities in the code and its dependencies; needs the internet

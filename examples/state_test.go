@@ -50,7 +50,7 @@ func TestStateOfOneNodeIsPrintedByAnother(t *testing.T) {
 		}
 	}
 	run(generate...)
-	run(slices.Concat([]string{"test"}, buildFlags, []string{"."})...)
+	run(slices.Concat([]string{"test"}, buildFlags, []string{"./..."})...)
 	run(slices.Concat([]string{"build", "-o", "services"}, buildFlags, []string{"."})...)
 	program := filepath.Join(module, "services")
 

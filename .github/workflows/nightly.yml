@@ -16,7 +16,9 @@ jobs:
         with:
           fetch-depth: 0
       - uses: ./.github/actions/setup
-      - run: sudo env "PATH=$(.ci/install)" TEST_NO_SKIP=1 GOFLAGS=-buildvcs=false make soak
+      - run: |
+          path=$(.ci/install)
+          sudo env "PATH=$path" TEST_NO_SKIP=1 GOFLAGS=-buildvcs=false make soak
   others:
     runs-on: ubuntu-latest
     timeout-minutes: 180
