@@ -278,7 +278,7 @@ func TestMemberAtThisNodesAddressIsAccused(t *testing.T) {
 	cfg.Endpoints = a.cfg.Endpoints
 	cfg.Takeover = true // do not wait for an answer from its old address
 	moved := c.start(cfg, addressOf(0))
-	c.within(exchangeTime+nextProbeTime, "accused", func() bool {
+	c.within(probeRoundTime(4), "accused", func() bool {
 		e := moved.table.Lookup(a.key)
 		if e == nil {
 			return false
