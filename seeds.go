@@ -77,7 +77,7 @@ func (w *seedWatch) begin(ctx context.Context) error {
 			return w.node.join(ctx, found.usable)
 		}
 	}
-	w.node.helpers.Go(func() { w.run(w.node.running) })
+	w.node.goWhileRunning(func() { w.run(w.node.running) })
 	return nil
 }
 

@@ -196,9 +196,19 @@ func (n *Node) begin(ctx context.Context) error {
 		return err
 	}
 	if !n.cfg.Observer && (len(n.cfg.Seeds) > 0 || n.cfg.Resolver != nil) {
-		n.helpers.Go(n.watchJoin)
+		n.goWhileRunning(n.watchJoin)
 	}
 	return nil
+}
+
+// goWhileRunning starts a helper after the loop has begun. The node may have ended by then, for example because
+// its ID is in use. It then starts none: end may already be waiting for the helpers.
+func (n *Node) goWhileRunning(helper func()) {
+	n.starting.Lock()
+	defer n.starting.Unlock()
+	if n.running.Err() == nil {
+		n.helpers.Go(helper)
+	}
 }
 
 // configuredAddress returns the address to advertise for a network that is bound to
@@ -406,7 +416,9 @@ func (n *Node) end() {
 		cause = ErrLeaveUnconfirmed
 	}
 	n.lease.Store(&membership.Lease{})
+	n.starting.Lock()
 	n.stopRunning()
+	n.starting.Unlock()
 	closing := n.transport.Close()
 	n.events.Close()
 	n.views.Close()
