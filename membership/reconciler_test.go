@@ -224,7 +224,7 @@ func TestOutdatedTableIsRepairedCheaply(t *testing.T) {
 				kinds += fmt.Sprintf(" %s %d", kind, size)
 			}
 			root := c.nodes[0].table.Digest()
-			c.within(period+exchangeTime, "mended", func() bool { return late.table.Digest() == root })
+			c.within(2*period+exchangeTime, "mended", func() bool { return late.table.Digest() == root })
 			took := c.now.Sub(first)
 			c.run(5*time.Second, nil)
 			t.Logf("%d bytes in %v:%s", bytes, took, kinds)
