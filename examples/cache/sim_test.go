@@ -302,7 +302,7 @@ func randomFaults(t *testing.T, seed uint64) {
 	}
 }
 
-func TestSimulationsWithManySeeds(t *testing.T) {
+func TestSimulatedWithManySeeds(t *testing.T) {
 	testenv.Long(t)
 	t.Run("rolling restart", func(t *testing.T) { sim.Seeds(t, *seeds, rollingRestart) })
 	t.Run("crash", func(t *testing.T) { sim.Seeds(t, *seeds, crash) })

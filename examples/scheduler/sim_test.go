@@ -235,7 +235,7 @@ func randomFaults(t *testing.T, seed uint64) {
 	}
 }
 
-func TestSimulationsWithManySeeds(t *testing.T) {
+func TestSimulatedWithManySeeds(t *testing.T) {
 	testenv.Long(t)
 	t.Run("single faults", func(t *testing.T) { singleFaults(t, *seeds, 2*fewJobs, 90*time.Second) })
 	t.Run("random faults", func(t *testing.T) { sim.Seeds(t, *seeds, randomFaults) })
