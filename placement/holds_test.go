@@ -113,44 +113,69 @@ func (h *holders) run(d time.Duration) {
 	}
 }
 
-// The limits are those of the table in docs/placement.md.
+// The longest times without a holder, for the default probe interval of a second.
+const (
+	// plannedTime has two views, of the old holder and the new one, and joinTime also Contact.Lag.
+	plannedTime = 500 * time.Millisecond
+	joinTime    = 3*time.Second + plannedTime
+	// crashTime has three periods until an accusation, four until the death, and Contact.DeathLag.
+	crashTime = (3+4+1)*time.Second + plannedTime
+	// splitTime is crashTime if the accuser is lost, too. The next member takes its place after three periods, and
+	// the members that are left can need as long for a second accusation.
+	splitTime = crashTime + (3+3)*time.Second
+)
+
+// The usual times are those of the table in docs/placement.md.
 func TestTimeWithoutHolder(t *testing.T) {
 	for _, c := range []struct {
-		name  string
-		fault func(h *holders)
-		limit time.Duration
+		name           string
+		fault          func(h *holders)
+		usual, longest time.Duration
 	}{
-		{"join", func(h *holders) { h.Add("new").Start() }, 3500 * time.Millisecond},
-		{"close", func(h *holders) { h.shards["n1"].Close() }, 500 * time.Millisecond},
-		{"unhealthy", func(h *holders) { _ = h.Node("n1").SetHealth(hearsay.HealthUnhealthy) }, 500 * time.Millisecond},
-		{"leave", func(h *holders) { h.Node("n1").Leave() }, 500 * time.Millisecond},
-		{"crash", func(h *holders) { h.Node("n1").Crash() }, 7 * time.Second},
-		{"pause", func(h *holders) { h.Node("n1").Pause(time.Minute) }, 7 * time.Second},
-		{"split", func(h *holders) { h.Split(h.Nodes()[:2]) }, 8 * time.Second},
+		{"join", func(h *holders) { h.Add("new").Start() }, joinTime, joinTime},
+		{"close", func(h *holders) { h.shards["n1"].Close() }, plannedTime, plannedTime},
+		{"unhealthy", func(h *holders) { _ = h.Node("n1").SetHealth(hearsay.HealthUnhealthy) }, plannedTime, plannedTime},
+		{"leave", func(h *holders) { h.Node("n1").Leave() }, plannedTime, plannedTime},
+		{"crash", func(h *holders) { h.Node("n1").Crash() }, 7 * time.Second, crashTime},
+		{"pause", func(h *holders) { h.Node("n1").Pause(time.Minute) }, 7 * time.Second, crashTime},
+		{"split", func(h *holders) { h.Split(h.Nodes()[:2]) }, 8 * time.Second, splitTime},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			h := startHolders(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)}, placement.Config{Shards: 16}, nil)
-			h.await(5*time.Second, "start", h.areAllHeld)
-			h.run(10 * time.Second)
-			before := slices.Clone(h.last)
-			c.fault(h)
-			longest, since := time.Duration(0), h.Now()
-			h.await(10*time.Second, "another holder", func() bool {
-				if h.areAllHeld() {
-					since = h.Now()
-				}
-				longest = max(longest, h.Now()-since)
-				return h.areAllHeld() && !slices.Equal(h.last, before)
-			})
-			t.Logf("without a holder for %v", longest)
-			if longest > c.limit {
-				t.Errorf("without a holder for %v, want at most %v", longest, c.limit)
+			times := []time.Duration{timeWithoutHolder(t, testenv.Seed(1), c.fault, c.longest)}
+			for seed := uint64(2); seed <= 7 && c.usual < c.longest; seed++ {
+				times = append(times, timeWithoutHolder(t, testenv.Seed(seed), c.fault, c.longest))
 			}
-			h.Heal()
-			h.run(70 * time.Second)
-			h.await(5*time.Second, "end", h.areAllHeld)
+			t.Logf("without a holder for %v", times)
+			mean := time.Duration(0)
+			for _, d := range times {
+				mean += d / time.Duration(len(times))
+			}
+			if mean > c.usual || slices.Max(times) > c.longest {
+				t.Errorf("without a holder for %v, want a mean of %v at most, and never more than %v", times, c.usual, c.longest)
+			}
 		})
 	}
+}
+
+// timeWithoutHolder returns for how long a fault leaves a shard without a holder.
+func timeWithoutHolder(t *testing.T, seed uint64, fault func(h *holders), limit time.Duration) (longest time.Duration) {
+	t.Helper()
+	h := startHolders(t, sim.Options{Nodes: 5, Seed: seed}, placement.Config{Shards: 16}, nil)
+	h.await(5*time.Second, "start", h.areAllHeld)
+	h.run(10 * time.Second)
+	before, since := slices.Clone(h.last), h.Now()
+	fault(h)
+	h.await(limit+2*time.Second, "another holder", func() bool {
+		if h.areAllHeld() {
+			since = h.Now()
+		}
+		longest = max(longest, h.Now()-since)
+		return h.areAllHeld() && !slices.Equal(h.last, before)
+	})
+	h.Heal()
+	h.run(70 * time.Second)
+	h.await(5*time.Second, "end", h.areAllHeld)
+	return longest
 }
 
 // custody moves shards as a service does: a new owner loads a shard, and gets it from the previous holder.
@@ -382,7 +407,7 @@ func TestConcurrentClaims(t *testing.T) {
 	}
 }
 
-// lateNode has Majority for as long as Contact allows: until DeathLag after the others see it as dead.
+// lateNode has Majority for as long as Contact allows: until DeathLag after the first of the others sees it as dead.
 type lateNode struct {
 	*sim.Node
 	isDead func() bool
@@ -398,8 +423,10 @@ func TestShardsOfDeadMemberWait(t *testing.T) {
 	h := &holders{t: t, shards: map[string]*placement.Shards{}, last: make([]holder, 16)}
 	diedAt := time.Duration(0)
 	isDead := func() bool {
-		if m, _ := h.Node("n1").View().Get("n0"); m.Status == hearsay.StatusDead && diedAt == 0 {
-			diedAt = h.Now()
+		for _, other := range h.Nodes()[1:] {
+			if m, _ := other.View().Get("n0"); m.Status == hearsay.StatusDead && diedAt == 0 {
+				diedAt = h.Now()
+			}
 		}
 		return diedAt > 0 && h.Now()-diedAt >= h.Node("n1").Contact().DeathLag
 	}
@@ -425,7 +452,7 @@ func TestShardsOfDeadMemberWait(t *testing.T) {
 	h.Always("one holder", h.check)
 	h.await(10*time.Second, "start", h.areAllHeld)
 	h.Split(h.Nodes()[:1])
-	h.await(10*time.Second, "split", func() bool { return h.held("n1", "n2") == 16 })
+	h.await(crashTime, "split", func() bool { return h.held("n1", "n2") == 16 })
 }
 
 func TestCloseAndOpenAgain(t *testing.T) {
