@@ -27,17 +27,17 @@ RACE     := $(if $(and $(CC_FOUND),$(filter 1,$(shell $(GO) env CGO_ENABLED))),-
 
 # These tests simulate in virtual time, or check code, files and the use of memory. The race detector takes
 # ten times as long, and finds nothing: other tests run the same code in several goroutines.
-SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./internal/archtest ./internal/calls \
-    ./internal/codegen ./internal/compat ./internal/largest ./internal/mechanisms ./internal/records ./internal/sim/... \
+SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./internal/test/archtest ./internal/calls \
+    ./internal/codegen ./internal/test/compat ./internal/test/largest ./internal/tools/mechanisms ./internal/records ./internal/sim/... \
     ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./sim ./state
 # These have tests of both kinds. The simulations are those with this pattern.
 MIXED       := ./examples/cache ./examples/scheduler
 SIMULATIONS := ^TestSimulated
 # These need root or a browser, and have targets of their own.
-SEPARATE    := ./internal/nettest/hosts ./internal/livepage/pagetest
+SEPARATE    := ./internal/test/nettest/hosts ./internal/livepage/pagetest
 CONCURRENT   = $(filter-out $(shell $(GO) list $(SEQUENTIAL) $(SEPARATE)),$(shell $(GO) list ./...))
 # The tests with hostile members and outsiders.
-HOSTILE     := membership/hostile_test.go membership/inquiry_test.go transport/quic/identity_test.go ./internal/nettest
+HOSTILE     := membership/hostile_test.go membership/inquiry_test.go transport/quic/identity_test.go ./internal/test/nettest
 
 # Users fetch these modules, which require hearsay.
 MODULES := otel hearsaygrpc hearsayprom protoactor
@@ -109,7 +109,7 @@ protoactor-upstream: ## run the tests of protoactor-go that take a provider with
 	@GO=$(GO) .ci/protoactor-upstream
 
 deploy-check: ## test the files in deploy/ with the types of Kubernetes, Prometheus and systemd
-	@$(MODULE) internal/deploytest
+	@$(MODULE) internal/test/deploytest
 
 go-get: ## fetch each module from a bare clone of the last commit, with and without tags; needs the history of git
 	@GO=$(GO) MODULES="$(MODULES)" .ci/go-get
@@ -135,7 +135,7 @@ tidy: ## fail if go.mod is not tidy
 	$(GO) mod verify
 
 cross: ## type-check the module for other systems, without cgo
-	$(GO) run ./internal/crosscheck darwin/arm64 windows/amd64 linux/arm64 freebsd/amd64
+	$(GO) run ./internal/tools/crosscheck darwin/arm64 windows/amd64 linux/arm64 freebsd/amd64
 
 otel: ## check the module that exports metrics to OpenTelemetry
 	@$(MODULE) otel
@@ -168,7 +168,7 @@ holders: ## look for two holders of a shard and for lost writes in long simulati
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run='Holder/n(64|300)' -holder-nodes=300
 
 mechanisms: ## switch off each mechanism of protocol, lease, placement and calls, and name a test that fails
-	TEST_SEED_SHIFT=0 $(GO) run ./internal/mechanisms
+	TEST_SEED_SHIFT=0 $(GO) run ./internal/tools/mechanisms
 
 fuzz: ## fuzz every target for FUZZTIME (5s), except those in generated files
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) .ci/fuzz
@@ -182,9 +182,9 @@ vuln: ## look for known vulnerabilities in the code and its dependencies; needs 
 	@.ci/vuln $(TOOL) govulncheck
 
 compare-check: ## check the modules that compare hearsay with others
-	@$(MODULE) internal/compare
-	@$(MODULE) internal/compare/ring
-	@$(MODULE) internal/compare/providers
+	@$(MODULE) internal/tools/compare
+	@$(MODULE) internal/tools/compare/ring
+	@$(MODULE) internal/tools/compare/providers
 
 schemas: ## generate and compile all schemas below the folder SCHEMAS, and test every SAMPLE-th (8) package
 	@GO=$(GO) .ci/schemas "$(SCHEMAS)"
@@ -196,23 +196,23 @@ bench: ## run benchmarks: BENCH=regexp, BENCHCOUNT=6; compare two outputs with b
 	$(TOOL) benchstat bench.out
 
 compare: ## compare the codecs with other implementations; fails if they are too slow
-	cd internal/compare && $(GO) test ./... && $(GO) test ./codec -run='^TestHearsayReachesMinimumSpeeds$$' -bars -v
+	cd internal/tools/compare && $(GO) test ./... && $(GO) test ./codec -run='^TestHearsayReachesMinimumSpeeds$$' -bars -v
 
 compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; takes 9 minutes
-	cd internal/compare && $(GO) run ./cluster -n $(SIZES)
+	cd internal/tools/compare && $(GO) run ./cluster -n $(SIZES)
 
 compare-calls: ## compare calls with the events and queries of serf, and with memberlist; takes 4 minutes
-	cd internal/compare && $(GO) run ./cluster -calls
+	cd internal/tools/compare && $(GO) run ./cluster -calls
 
 compare-ring: ## compare the traffic of package placement with the hash ring of Mimir and Loki; takes 5 minutes
-	cd internal/compare/ring && $(GO) run .
+	cd internal/tools/compare/ring && $(GO) run .
 
 compare-providers: ## compare the provider for protoactor-go with automanaged and etcd; takes 2 minutes
-	cd internal/compare/providers && $(GO) run .
+	cd internal/tools/compare/providers && $(GO) run .
 
 large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; takes 2 minutes
-	cd internal/compare && $(GO) run ./cluster -n 256 -only 'hearsay, QUIC' -one-by-one=false
-	cd internal/compare && $(GO) run ./cluster -n 1000 -only hearsay -one-by-one=false
+	cd internal/tools/compare && $(GO) run ./cluster -n 256 -only 'hearsay, QUIC' -one-by-one=false
+	cd internal/tools/compare && $(GO) run ./cluster -n 1000 -only hearsay -one-by-one=false
 
 fleet: ## measure AGENTS (200) agents that start GAP (0s) apart in network namespaces; needs Linux and root
 	@GO=$(GO) TARGET=fleet .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS) -gap=$(GAP)
@@ -221,7 +221,7 @@ quic-peers: ## measure memory, goroutines and CPU of PEERS (1,000) idle QUIC con
 	$(GO) test ./transport/quic -run='^$$' -bench='^BenchmarkIdleConnection$$' -benchtime=1x -args -peers=$(PEERS)
 
 largest: ## measure the time and the memory for the largest files and messages that a node accepts
-	TEST_LONG=1 $(GO) test -count=1 -v -run='^TestLargestInputs$$' ./internal/largest
+	TEST_LONG=1 $(GO) test -count=1 -v -run='^TestLargestInputs$$' ./internal/test/largest
 
 sim-report: ## write docs/protocol-results.md; runs simulations without a result in .sim-rows, hours for all
 	$(GO) run ./cmd/hearsay sim -rows .sim-rows -report docs/protocol-results.md -parallel 1

@@ -7,8 +7,8 @@ package hearsay
 //go:generate go run ./internal/codegen/internal/wellknown wire
 //go:generate go run ./cmd/hearsay-gen -schema schema -out gen
 
-// Codecs that internal/compare, a separate module, compares with other implementations.
-//go:generate go run ./cmd/hearsay-gen -schema internal/compare/codec/schema -out internal/compare/codec/hearsay -M delta.proto=github.com/hearsay-gossip/hearsay/internal/compare/codec/hearsay;hearsaydelta
+// Codecs that internal/tools/compare, a separate module, compares with other implementations.
+//go:generate go run ./cmd/hearsay-gen -schema internal/tools/compare/codec/schema -out internal/tools/compare/codec/hearsay -M delta.proto=github.com/hearsay-gossip/hearsay/internal/tools/compare/codec/hearsay;hearsaydelta
 
 // These examples have a schema. The first one is a separate module.
 //go:generate go run ./cmd/hearsay-gen -schema examples/state/schema -out examples/state/gen

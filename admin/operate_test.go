@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestStatusDescribesNode(t *testing.T) {

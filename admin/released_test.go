@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/compat"
+	"github.com/hearsay-gossip/hearsay/internal/test/compat"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 

@@ -15,7 +15,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	hearsayotel "github.com/hearsay-gossip/hearsay/otel"
 	"github.com/hearsay-gossip/hearsay/status"
 	"github.com/hearsay-gossip/hearsay/transport/memory"

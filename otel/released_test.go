@@ -3,8 +3,8 @@ package otel_test
 import (
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/compat"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/compat"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // TestReleasedAPI fails if a program that uses an exported name may no longer compile.

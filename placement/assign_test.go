@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // randomMembers returns members with random IDs, weights up to a limit and one of some

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // spread measures a placement with random members.

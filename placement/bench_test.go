@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/rusage"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 var found string

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	limiterv1 "github.com/hearsay-gossip/hearsay/examples/limiter/gen/limiter/v1"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/state"
 )

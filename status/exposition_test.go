@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
 	"pgregory.net/rapid"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/compat"
+	"github.com/hearsay-gossip/hearsay/internal/test/compat"
 )
 
 // helpOfFlag matches a flag in the help, the name of its value, and its default.

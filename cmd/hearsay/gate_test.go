@@ -4,7 +4,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/testnode"
+	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
 
 // startAgents starts the agents a, b and c. It returns them and the configuration

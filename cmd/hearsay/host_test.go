@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 
 	gossip "github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/testnode"
+	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )

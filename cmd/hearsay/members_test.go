@@ -12,7 +12,7 @@ import (
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/testnode"
+	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
 
 // sampleView returns a view with members of several kinds. Some names contain

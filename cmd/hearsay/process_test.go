@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // socketIn returns the address of a socket in a directory with a short name.

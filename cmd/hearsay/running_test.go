@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 
 	gossip "github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // exitSignaled is the exit code of a process that a signal has ended.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim/scenario"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // simulate runs "hearsay sim" with arguments.

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/compat"
+	"github.com/hearsay-gossip/hearsay/internal/test/compat"
 )
 
 // TestReleasedOptions fails if an option that the help of a release lists is no longer accepted.

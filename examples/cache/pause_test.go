@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // A paused member must not bring back old values. It is the newest one: the others may have no vote yet, and

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/examples/internal/processes"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestMain(m *testing.M) { processes.Run(m, main) }

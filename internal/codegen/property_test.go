@@ -17,8 +17,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
-	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
 )
 
 // TestAnyCommentStaysComment checks that gofmt and the parser treat the text of any schema

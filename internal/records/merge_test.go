@@ -6,7 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/testenv/property"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
 )
 
 func TestJoinIsASemilattice(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestReadBoundsDevices(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestReadLimitsTheSize(t *testing.T) {

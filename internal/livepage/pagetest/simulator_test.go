@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/livepage"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 var simulator = flag.String("simulator", "", "the `folder` that make sim-page writes")

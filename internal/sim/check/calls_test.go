@@ -5,7 +5,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/calls"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
-	"github.com/hearsay-gossip/hearsay/internal/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 

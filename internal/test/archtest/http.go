@@ -1,0 +1,31 @@
+package archtest
+
+import "slices"
+
+// serving lists the packages that may import net/http. Programs that do not import them
+// are smaller. Only tests import sim and testnode.
+var serving = []string{
+	"admin", "examples/cache", "examples/internal/processes", "examples/scheduler", "internal/livepage", "internal/test/testnode",
+	"placement/sharded", "sim", "status",
+}
+
+// HTTP checks that only packages that serve HTTP import net/http.
+func HTTP(m *Module) []Problem {
+	var problems []Problem
+	for _, p := range m.Packages {
+		if slices.Contains(serving, p.Dir) {
+			continue
+		}
+		for _, f := range p.Files {
+			if f.Test {
+				continue
+			}
+			for i, importPath := range f.imports() {
+				if importPath == "net/http" {
+					problems = append(problems, m.at(f, f.AST.Imports[i], "%s may not import net/http: only packages that serve HTTP may", p.Dir))
+				}
+			}
+		}
+	}
+	return sorted(problems)
+}

@@ -1,0 +1,285 @@
+package archtest
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// importRule lists the packages that a package may import besides the standard library.
+// Tests may import more.
+type importRule struct {
+	// from is the folder of the package. "transport/..." also covers all folders below
+	// it.
+	from string
+	// own contains folders of this module, and third import paths of other modules.
+	// Both may end in "/...".
+	own, third []string
+	// because is the reason for the limit. Errors contain it.
+	because string
+}
+
+const (
+	protobuf = "google.golang.org/protobuf/..."
+	gen      = "gen/hearsay/v1"
+)
+
+// importRules defines the layers of the module. The most specific row applies to a
+// package. Every package needs a row.
+var importRules = []importRule{
+	{from: "schema", because: "it only embeds the schema files"},
+	{from: "wire",
+		because: "every generated package of users imports it"},
+	{from: "wire/...", own: []string{"wire", "wire/..."}, third: []string{protobuf},
+		because: "only generated tests and JSON need reflection"},
+	{from: "wire/wiretest", own: []string{"wire", "wire/...", "internal/test/testenv"}, third: []string{protobuf},
+		because: "it compares codecs with those of protobuf, and shifts its seeds with all others"},
+	{from: "state", own: []string{"wire"},
+		because: "it merges and relays state without the schema"},
+	{from: "state/replica", own: []string{"state", "wire"},
+		because: "it adds types and a lock to state"},
+	{from: "state/replica/replicatest", own: []string{"state", "state/replica", "wire", "wire/wiretest"},
+		because: "its tests apply to every generated replica"},
+	{from: "gen/hearsay/v1", own: []string{"wire", "state", "state/replica"},
+		because: "generated types are plain values, and all other packages may import them"},
+	{from: "gen/mocks/...", own: []string{"transport", "transport/...", "gossiper", "membership", "eventstream", gen},
+		third: []string{"github.com/golang/mock/gomock"}, because: "a mock imports the interface that it implements"},
+	{from: "internal/codegen", own: []string{"schema", "internal/codegen/..."},
+		third:   []string{"github.com/dave/jennifer/jen", "github.com/bufbuild/protocompile/...", "golang.org/x/mod/...", protobuf},
+		because: "only the generator may import a compiler and an emitter"},
+	{from: "docs", because: "it contains texts and their tests"},
+	{from: "internal/codegen/internal/wellknown", own: []string{"internal/codegen"},
+		because: "it runs the generator for the well-known types of protobuf"},
+	{from: "internal/test/archtest", because: "its tests must run even if another package does not compile"},
+	{from: "internal/test/compat", because: "tests of all packages use it"},
+	{from: "internal/tools/crosscheck", third: []string{"golang.org/x/tools/go/packages"},
+		because: "it only reads source files"},
+	{from: "internal/smallfile", because: "it only reads files"},
+	{from: "internal/notation", because: "it only parses values"},
+	{from: "internal/errortext", because: "it only formats errors"},
+	{from: "internal/test/nodetest", because: "it contains only tests"},
+	{from: "internal/test/largest", because: "it contains only tests"},
+	{from: "internal/test/testenv", because: "tests of all packages and modules use it"},
+	{from: "internal/test/testenv/property", own: []string{"internal/test/testenv"}, third: []string{"pgregory.net/rapid"},
+		because: "it only gives rapid its seed"},
+	{from: "internal/test/memnet", because: "tests of all transports and servers use it"},
+	{from: "internal/test/testnode", own: []string{"internal/test/memnet", "internal/test/testenv"},
+		because: "tests of the root package use it, too"},
+	{from: "internal/rusage", because: "it only makes a system call"},
+	{from: "internal/records", own: []string{gen, "wire", "state"},
+		because: "the record table is independent of the protocol"},
+	{from: "internal/suspicion", own: []string{gen, "internal/records"},
+		because: "the rules of evidence only read the table"},
+	{from: "internal/sendqueue", because: "it orders updates without their content"},
+	{from: "internal/sortedlist", because: "it has elements of any type"},
+	{from: "internal/rtt", because: "it only computes"},
+	{from: "internal/coroutine", because: "it only switches between functions"},
+	{from: "internal/calls", own: []string{gen, "internal/records", "internal/rtt"},
+		because: "it knows members only as processes, and is independent of the protocol"},
+	{from: "membership", own: []string{gen, "wire", "state", "internal/calls", "internal/records", "internal/rtt", "internal/sendqueue", "internal/sortedlist", "internal/suspicion"},
+		because: "the protocol is deterministic and has no I/O"},
+	{from: "internal/address", own: []string{"membership"},
+		because: "real and simulated nodes share it"},
+	{from: "eventstream", because: "it works with events of any type"},
+	{from: "discovery", own: []string{"internal/notation", "internal/errortext", "internal/smallfile"},
+		because: "it resolves names and is independent of gossip"},
+	{from: "transport", own: []string{"transport/internal/...", gen, "wire"},
+		because: "it transfers envelopes and does not interpret them"},
+	{from: "transport/transporttest", own: []string{"transport", gen, "wire", "internal/test/testenv"},
+		because: "its tests apply to every transport"},
+	{from: "transport/internal/...", own: []string{"wire", gen},
+		because: "the transports share these packages"},
+	{from: "transport/internal/mismatch", own: []string{"transport"}, because: "it only remembers problems"},
+	{from: "transport/internal/sockaddr", third: []string{"golang.org/x/sys/unix"},
+		because: "it converts addresses to their form in system calls"},
+	{from: "transport/internal/icmp", own: []string{"transport/internal/sockaddr"}, third: []string{"golang.org/x/sys/unix"},
+		because: "it reads the error queue of a Linux socket"},
+	{from: "transport/memory", own: []string{"transport", "transport/internal/...", gen, "wire"},
+		because: "a simulated network implements only the interface"},
+	{from: "transport/udp", own: []string{"internal/notation", "internal/errortext", "internal/smallfile", "transport", "transport/internal/bind", "transport/internal/known", "transport/internal/mismatch", "transport/internal/rate", "transport/internal/secretfile", "transport/internal/spare", "transport/udp/internal/..."},
+		because: "it connects keys, queue, format and socket; system calls and encryption are in packages of their own"},
+	{from: "transport/udp/internal/frame", own: []string{"transport", "transport/internal/rate"},
+		because: "encryption must be readable without sockets, files and configuration"},
+	{from: "transport/udp/internal/socket", own: []string{"transport/internal/icmp", "transport/internal/sockaddr"},
+		third: []string{"golang.org/x/sys/unix"}, because: "batches and ICMP errors need system calls; the content of datagrams does not matter"},
+	{from: "transport/quic", own: []string{"internal/smallfile", "transport", "transport/internal/...", "transport/quic/...", gen, "wire"},
+		third: []string{"github.com/quic-go/quic-go", "github.com/quic-go/quic-go/qlog", "github.com/quic-go/quic-go/qlogwriter",
+			"golang.org/x/net/ipv4"},
+		because: "no other package may depend on quic-go"},
+	{from: "transport/quic/...", own: []string{"internal/smallfile", "transport", "transport/quic/...", "wire"},
+		because: "creating certificates needs no connection"},
+	{from: "transport/multi", own: []string{"transport"},
+		because: "it combines any transports"},
+	{from: "gossiper", own: []string{"membership", "transport", "eventstream", gen},
+		because: "it works with every transport"},
+	{from: "internal/replicas", own: []string{"membership", "internal/records", "state", "state/replica"},
+		because: "real and simulated nodes share it"},
+	{from: "internal/methods", own: []string{gen, "wire", "state", "membership", "internal/calls"},
+		because: "real and simulated nodes share it"},
+	{from: "internal/diagnosis", own: []string{gen, "membership", "transport"}, because: "it only turns facts into texts"},
+	{from: ".", own: []string{"internal/methods", "internal/diagnosis", "internal/address", "internal/replicas", "internal/smallfile", "gossiper", "membership", "transport", "transport/multi", "eventstream", "discovery", "state", "state/replica", "wire", gen},
+		because: "importing hearsay adds no transport and no file format to a program"},
+	{from: "config", own: []string{"internal/notation", ".", "internal/errortext", "internal/smallfile", "discovery", "gossiper", "membership", "transport", "transport/memory", "transport/udp", "transport/quic", "transport/quic/devca"},
+		third:   []string{"go.yaml.in/yaml/v3"},
+		because: "a configuration can select every transport"},
+	{from: "status", own: []string{".", "internal/diagnosis", "membership", "transport"},
+		because: "it reads a node through its public methods"},
+	{from: "admin", own: []string{".", gen, "placement", "status", "transport", "wire"},
+		because: "it controls a node through its public methods"},
+	{from: "internal/livepage", own: []string{".", "placement", "internal/livepage/frame"},
+		because: "it reads nodes through their public methods"},
+	{from: "internal/livepage/simulation", own: []string{".", "internal/livepage/frame", "internal/sim", "internal/sim/fault"},
+		because: "it must stay small, because browsers download it"},
+	{from: "internal/livepage/simulation/wasm", own: []string{"internal/livepage/frame", "internal/livepage/simulation"},
+		because: "it only connects a simulation to the browser"},
+	{from: "internal/livepage/pagetest", because: "it contains only tests"},
+	{from: "internal/livepage/frame", own: []string{"."},
+		because: "the simulator in the browser uses it, too"},
+	{from: "placement", own: []string{".", gen, "state", "wire"},
+		because: "it reads a node through its public methods"},
+	{from: "placement/placementtest", own: []string{".", gen, "placement", "sim"},
+		because: "it connects a placement to a simulated node"},
+	{from: "placement/sharded/internal/gen/...", own: []string{"wire"},
+		because: "generated types are plain values"},
+	{from: "placement/sharded", own: []string{".", "placement", "placement/sharded/internal/gen/...", "wire"},
+		because: "it works with real and simulated nodes"},
+	{from: "sim", own: []string{".", "internal/methods", "internal/coroutine", "internal/sim", "internal/sim/check", "internal/test/testenv", "gossiper", "state/replica", "transport/memory", gen},
+		because: "it is the public interface of the simulator"},
+	{from: "internal/sim", own: []string{"internal/calls", "internal/methods", "internal/address", "internal/replicas", "internal/records", "membership", "gossiper", "transport", "transport/memory", "eventstream", "discovery", gen, "wire", "state", "."},
+		because: "the simulator runs the real protocol over the simulated network"},
+	{from: "internal/sim/...", own: []string{"internal/calls", "internal/methods", "internal/records", "membership", "gossiper", "transport", "transport/memory", "eventstream", "discovery", gen, "wire", "state", "internal/rusage", "internal/sim", "internal/sim/...", "."},
+		because: "they are scenarios and checks of the simulator"},
+	{from: "internal/tools/mechanisms", because: "it changes source files and runs their tests"},
+	{from: "internal/test/nettest/...", because: "it contains only tests"},
+	{from: "cmd/hearsay", own: []string{"internal/diagnosis", "internal/notation", ".", "admin", "config", "discovery", "membership", "placement", "state", "status", "transport/...", "internal/livepage", "internal/livepage/frame", "internal/sim", "internal/sim/...", "wire", "wire/wirejson"},
+		third:   []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix", protobuf},
+		because: "it has a command for every feature"},
+	{from: "cmd/hearsay-gen", own: []string{"internal/errortext", "internal/smallfile", "internal/codegen", "internal/codegen/...", "schema"},
+		because: "the generator reads a schema and never runs a node"},
+	{from: "cmd/protoc-gen-hearsay", own: []string{"internal/codegen", "internal/codegen/...", "schema"}, third: []string{protobuf},
+		because: "the generator reads a schema and never runs a node"},
+	{from: "examples/...", own: []string{".", "config", "discovery", "membership", "placement", "placement/sharded", "sim", "transport", "transport/...", "wire", "examples/..."},
+		because: "examples import only packages that users can import"},
+	{from: "examples/internal/processes", own: []string{".", "placement", "transport/udp", "internal/test/testenv"}, because: "only tests use it"},
+	{from: "examples/cache/gen/...", own: []string{"state", "state/replica", "wire", gen},
+		because: "it is generated like the code of a user"},
+	{from: "examples/calls/gen/...", own: []string{".", "wire"},
+		because: "it is generated like the code of a user"},
+	{from: "examples/limiter/gen/...", own: []string{"state", "state/replica", "wire", gen},
+		because: "it is generated like the code of a user"},
+}
+
+// testThird lists modules that tests may import, each with the folders of these tests.
+// nil means all folders.
+var testThird = map[string][]string{
+	"pgregory.net/rapid":            nil,
+	"github.com/golang/mock/gomock": nil,
+	"google.golang.org/protobuf":    nil,
+	"github.com/dave/jennifer":      {"internal/codegen"},
+	"github.com/bufbuild":           {"internal/codegen"},
+	"github.com/quic-go/quic-go":    {"transport/quic", "internal/test/nettest"}, // attackers that ignore the protocol
+	"go.yaml.in/yaml/v3":            {"config"},
+	"golang.org/x/mod":              nil,
+	"golang.org/x/sys":              nil,
+	"golang.org/x/tools":            {"internal/codegen"},
+	"github.com/rogpeppe":           {"cmd/hearsay"},
+}
+
+// Imports checks the imports of all files but tests against the table.
+func Imports(m *Module) []Problem {
+	var problems []Problem
+	for _, p := range m.Packages {
+		row, ok := rowFor(importRules, p.Dir)
+		if !ok {
+			problems = append(problems, Problem{File: p.Dir, Message: "the package has no row in internal/test/archtest/imports.go: add one with a reason"})
+			continue
+		}
+		for _, f := range p.Files {
+			if f.Test {
+				continue
+			}
+			for i, importPath := range f.imports() {
+				if !row.allows(importPath) {
+					problems = append(problems, m.at(f, f.AST.Imports[i], "%s may not import %s: %s", p.Dir, importPath, row.because))
+				}
+			}
+		}
+	}
+	return sorted(problems)
+}
+
+// TestImports checks the imports of tests: libraries are limited to some folders, and
+// only external test packages import mocks.
+func TestImports(m *Module) []Problem {
+	var problems []Problem
+	for _, p := range m.Packages {
+		row, _ := rowFor(importRules, p.Dir)
+		for _, f := range p.Files {
+			if !f.Test {
+				continue
+			}
+			for i, importPath := range f.imports() {
+				if message := testImport(f, row, p.Dir, importPath); message != "" {
+					problems = append(problems, m.at(f, f.AST.Imports[i], "%s", message))
+				}
+			}
+		}
+	}
+	return sorted(problems)
+}
+
+// testImport returns the reason why a test may not import a package, or "".
+func testImport(f *File, row importRule, dir, importPath string) string {
+	if folder, ok := own(importPath); ok {
+		if matches("gen/mocks/...", folder) && !f.External {
+			return "mocks import the package that they replace: only external test packages may import them"
+		}
+		if matches("internal/codegen/...", folder) && !matches("internal/codegen/...", dir) && !strings.HasPrefix(dir, "cmd/") {
+			return "only tests of the generator may import " + importPath
+		}
+		return ""
+	}
+	if standard(importPath) || row.allows(importPath) {
+		return ""
+	}
+	for prefix, folders := range testThird {
+		if importPath == prefix || strings.HasPrefix(importPath, prefix+"/") {
+			if len(folders) > 0 && !slices.ContainsFunc(folders, func(folder string) bool { return matches(folder+"/...", dir) }) {
+				return fmt.Sprintf("only tests of %[2]s may import %[1]s", importPath, strings.Join(folders, " and "))
+			}
+			return ""
+		}
+	}
+	return fmt.Sprintf("tests may not import %s: add it to internal/test/archtest/imports.go, or do without", importPath)
+}
+
+// rowFor returns the most specific row for a folder.
+func rowFor(table []importRule, dir string) (importRule, bool) {
+	var best importRule
+	found := false
+	for _, row := range table {
+		if matches(row.from, dir) && (!found || len(strings.TrimSuffix(row.from, "/...")) > len(strings.TrimSuffix(best.from, "/...")) || row.from == dir) {
+			best, found = row, true
+		}
+	}
+	return best, found
+}
+
+// allows reports whether the package may import importPath.
+func (r importRule) allows(importPath string) bool {
+	if folder, ok := own(importPath); ok {
+		return slices.ContainsFunc(r.own, func(pattern string) bool { return matches(pattern, folder) })
+	}
+	return standard(importPath) || slices.ContainsFunc(r.third, func(pattern string) bool { return matches(pattern, importPath) })
+}
+
+// matches reports whether name equals pattern. If pattern ends in "/...", names below
+// it match, too.
+func matches(pattern, name string) bool {
+	root, tree := strings.CutSuffix(pattern, "/...")
+	if !tree {
+		return name == pattern
+	}
+	return name == root || strings.HasPrefix(name, path.Clean(root)+"/")
+}

@@ -1,0 +1,138 @@
+//go:build unix
+
+package compat
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// callSizes are those of the first call of a member, of a later one, and of one in pieces.
+var callSizes = []int{0, 100, 10_000}
+
+// testCalls lets an agent of each version call a member of each version, which runs testdata/echo.
+func testCalls(c *cluster, released, today version) {
+	callers := []*agent{c.start("n1", released, today, anyPort), c.start("n2", today, released, anyPort)}
+	receivers := map[string]version{"n3": released, "n4": today}
+	for id, v := range receivers {
+		v.start(c.t, id, "echo", append([]string{c.file()}, settingsOf(id, "seeds="+callers[0].bound(c.network))...)...)
+	}
+	for _, a := range callers {
+		a.operate("wait", "-members", "4")
+		for id := range receivers {
+			testenv.Eventually(c.t, "the handlers of "+id, func() bool {
+				m, _ := a.client.MetadataOf(c.t.Context(), id) // it fails until the state has arrived
+				return m.Version == "ready"
+			})
+			a.checkCalls(id)
+		}
+		a.checkContact(c.network)
+	}
+}
+
+// checkCalls lets the agent make calls with each outcome.
+func (a *agent) checkCalls(member string) {
+	call := func(method, text string) admin.Answer {
+		request := (&wire.StringValue{Value: text}).AppendTo(nil)
+		answers, err := a.client.Call(testenv.Context(a.t), method, request, admin.Receivers{Members: []string{member}})
+		if err != nil || len(answers) != 1 {
+			a.t.Fatalf("%v calls %s of %s: %v, %v", a, method, member, answers, err)
+		}
+		return answers[0]
+	}
+	for _, size := range callSizes {
+		var text strings.Builder // with pieces that differ
+		for text.Len() < size {
+			fmt.Fprint(&text, text.Len(), " ")
+		}
+		var response wire.StringValue
+		if answer := call("compat/echo", text.String()); response.Unmarshal(answer.Response) != nil || response.Value != member+": "+text.String() {
+			a.t.Errorf("%v calls %s with %d bytes, and gets %.100q with the error %q", a, member, size, answer.Response, answer.Error)
+		}
+	}
+	if answer := call("compat/fail", "the reason"); answer.Failure != admin.FailureHandler || !strings.Contains(answer.Error, "the reason") {
+		a.t.Errorf("%v calls a handler of %s that fails: %+v", a, member, answer)
+	}
+	if answer := call("compat/unknown", ""); answer.Failure != admin.FailureNoHandler || !answer.NotCalled {
+		a.t.Errorf("%v calls a method that %s lacks: %+v", a, member, answer)
+	}
+	// The command first asks the member for the schema of the method.
+	var answers []struct{ Response string }
+	must(a.t, json.Unmarshal(a.operate("call", "compat/echo", `"text"`, "-member", member, "-json"), &answers))
+	if len(answers) != 1 || answers[0].Response != member+": text" {
+		a.t.Errorf("%v calls %s with JSON: %+v", a, member, answers)
+	}
+}
+
+var whoAreYou = hearsay.NewMethod[wire.BytesValue, wire.StringValue]("compat/who")
+
+// testCallsOfFirstRelease calls a cluster in which n1 is an agent that skips calls. The caller must
+// learn that from the agent: a call that waits until its time is over has another error.
+func testCallsOfFirstRelease(c *cluster, released, today version) {
+	t := c.t
+	old := c.start("n1", released, today, anyPort)
+	address := old.bound(c.network)
+	caller := c.startNode("n2", address)
+	c.startNode("n3", address)
+	old.operate("wait", "-members", "3")
+	must(t, caller.WaitMembers(testenv.Context(t), 3, nil))
+
+	for _, size := range callSizes {
+		answers := callAll(t, caller, size)
+		err := answers[0].Err
+		if !errors.Is(err, hearsay.ErrNoHandler) || !errors.Is(err, hearsay.ErrNotCalled) || !strings.Contains(err.Error(), "upgrade") {
+			t.Errorf("%d bytes: the released agent gives the error %v", size, err)
+		}
+		wantResponses(t, answers[1:])
+	}
+	old.operate("wait", "-members", "3")
+	old.checkContact(c.network)
+
+	old.leave()
+	upgraded := c.startNode("n1", caller.LocalAddr().String())
+	must(t, upgraded.WaitMembers(testenv.Context(t), 3, nil))
+	self, _ := upgraded.View().Get("n1")
+	must(t, caller.WaitMembers(testenv.Context(t), 1, func(m hearsay.Member) bool { return m.ID == "n1" && m.Generation == self.Generation }))
+	wantResponses(t, callAll(t, caller, 100))
+}
+
+// startNode starts a node of today in this process, with the files of the cluster. It handles whoAreYou.
+func (c *cluster) startNode(id, seed string) *hearsay.Node {
+	c.t.Helper()
+	cfg := loadConfig(c.t, c.file(), settingsOf(id, "seeds="+seed))
+	n, err := hearsay.Start(c.t.Context(), cfg)
+	must(c.t, err)
+	c.t.Cleanup(func() { _ = n.Close() })
+	must(c.t, whoAreYou.Handle(n, func(context.Context, *wire.BytesValue) (*wire.StringValue, error) {
+		return &wire.StringValue{Value: id}, nil
+	}))
+	return n
+}
+
+// callAll returns the answers of n1, n2 and n3 to a request of a size.
+func callAll(t *testing.T, caller *hearsay.Node, size int) []hearsay.Answer[*wire.StringValue] {
+	t.Helper()
+	answers, err := whoAreYou.CallAll(testenv.Context(t), caller, &wire.BytesValue{Value: make([]byte, size)})
+	if len(answers) != 3 {
+		t.Fatalf("%d answers with the error %v, want 3", len(answers), err)
+	}
+	return answers
+}
+
+func wantResponses(t *testing.T, answers []hearsay.Answer[*wire.StringValue]) {
+	t.Helper()
+	for _, a := range answers {
+		if a.Err != nil || a.Response.Value != a.Member {
+			t.Errorf("%s answers %v, error %v", a.Member, a.Response, a.Err)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package compat
+
+import (
+	"io/fs"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// userFolder has the program of a user: a schema, the code that the generator of the release wrote
+// for it, and tests that use this code.
+const userFolder = "user"
+
+func (r release) userPackage() string { return "./" + r.path(userFolder, "gen/app/v1") }
+
+func (r release) userTests() string { return "./" + r.path(userFolder, "...") }
+
+// TestReleasedGeneratedCode builds and tests generated code of each release with the present
+// packages. After an upgrade of the module, users need not generate it again.
+func TestReleasedGeneratedCode(t *testing.T) {
+	testenv.Long(t)
+	readFolders(t)
+	eachRelease(t, func(t *testing.T, r release) {
+		run(t, "go", "test", "-vet=off", r.userTests())
+	})
+}
+
+// TestReleasedGeneratedNames fails if a program that uses generated code no longer compiles
+// with the code of the present generator, or cannot exchange state with a released member.
+func TestReleasedGeneratedNames(t *testing.T) {
+	testenv.Long(t)
+	readFolders(t)
+	eachRelease(t, func(t *testing.T, r release) {
+		released, err := API(r.userPackage())
+		if err != nil {
+			t.Fatal(err)
+		}
+		out := t.TempDir()
+		r.generate(t, out, "-tests=false")
+		generated := overlay(t, r.userPackage(), filepath.Join(out, "app", "v1"))
+		run(t, "go", "test", "-vet=off", "-overlay", generated, r.userTests())
+		today, err := API("-overlay", generated, r.userPackage())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, problem := range broken(released, today) {
+			t.Error(problem)
+		}
+	})
+}
+
+// generate runs the present generator on the schema of the release.
+func (r release) generate(t *testing.T, out string, flags ...string) {
+	t.Helper()
+	run(t, "go", append([]string{"run", "../../../cmd/hearsay-gen", "-schema", r.path(userFolder, "schema"), "-out", out}, flags...)...)
+}
+
+// overlay returns a file that makes go read the code in a folder instead of a package.
+func overlay(t *testing.T, replaced, folder string) string {
+	t.Helper()
+	target, err := filepath.Abs(replaced)
+	if err != nil {
+		t.Fatal(err)
+	}
+	replace := make(map[string]string)
+	for _, file := range goFiles(t, target) {
+		replace[file] = "" // go ignores it
+	}
+	for _, file := range goFiles(t, folder) {
+		replace[filepath.Join(target, filepath.Base(file))] = file
+	}
+	name := filepath.Join(t.TempDir(), "overlay.json")
+	writeJSON(t, name, map[string]any{"Replace": replace})
+	return name
+}
+
+func goFiles(t *testing.T, folder string) []string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(folder, "*.go"))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no Go files in %s: %v", folder, err)
+	}
+	return files
+}
+
+// readFolders reads all folders of the module. "go test" repeats a test if a folder that it has
+// read changes. It does not know the files that other commands read for the test.
+func readFolders(t *testing.T) {
+	t.Helper()
+	if err := filepath.WalkDir("../../..", func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && strings.HasPrefix(entry.Name(), ".git") {
+			return filepath.SkipDir
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// run runs a command that must succeed.
+func run(t *testing.T, command string, args ...string) {
+	t.Helper()
+	if output, err := exec.CommandContext(t.Context(), command, args...).CombinedOutput(); err != nil {
+		t.Fatalf("%s %s: %v\n%s", command, strings.Join(args, " "), err, output)
+	}
+}

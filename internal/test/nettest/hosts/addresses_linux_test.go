@@ -1,0 +1,141 @@
+package hosts
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// advertise returns the flag for the address at which other nodes reach an agent.
+func (c *cluster) advertise(ip netip.Addr) string {
+	return fmt.Sprintf(" -set advertise=%v ", netip.AddrPortFrom(ip, ports[c.transport]))
+}
+
+// Docker publishes the port of each agent at the address of its host. This address is all that
+// the agents need to know.
+func TestContainersAdvertiseTheirHosts(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	onEachTransport(t, 3, []nic{lan4}, func(c *cluster) {
+		var all []*agent
+		for _, h := range c.lab.hosts {
+			all = append(all, c.start(h.container(ports[c.transport]), c.advertise(h.addresses[0]), c.join(c.lab.hosts...)))
+		}
+		agentsStayUp(c.t, all...)
+		for _, a := range all {
+			wantNoStatusSince(c.t, a, 0, hearsay.StatusDead, hearsay.StatusSuspect)
+		}
+	})
+}
+
+// One agent runs in a container without a configured address. It finds the published one.
+func TestContainerFindsItsAddress(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	onEachTransport(t, 4, []nic{lan4}, func(c *cluster) {
+		hosts := c.lab.hosts
+		all := c.startAll(hosts[:3]...)
+		all = append(all, c.start(hosts[3].container(ports[c.transport]), c.join(hosts[0])))
+		agentsStayUp(c.t, all...)
+		wantAddress(c.t, all[0], all...)
+		wantNoSuspicion(c.t, all[:3])
+	})
+}
+
+// All agents run in containers with the same private address, so each one takes the addresses of the
+// others for its own.
+func TestContainersWithOneAddress(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	onEachTransport(t, 3, []nic{lan4}, func(c *cluster) {
+		var all []*agent
+		for _, h := range c.lab.hosts {
+			all = append(all, c.start(h.container(ports[c.transport]), c.join(c.lab.hosts...)))
+		}
+		agentsStayUp(c.t, all...)
+		for _, a := range all {
+			wantAddress(c.t, a, all...)
+		}
+	})
+}
+
+// An agent advertises an address that no host has.
+func TestWrongAdvertise(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
+		hosts := c.lab.hosts
+		healthy := c.startAll(hosts[:4]...)
+		wrong := c.start(hosts[4], c.advertise(netip.MustParseAddr("10.77.0.200")), c.join(hosts[0]))
+		wrong.wantAdvice("10.77.0.200", hosts[4].addresses[0].String())
+		wantOneDeath(c.t, wrong, healthy...)
+	})
+}
+
+// Two hosts have the same address by mistake, and the packets to it reach the second one. The
+// other members are not affected, and their logs name both hosts.
+func TestTwoHostsWithOneAddress(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
+		hosts := c.lab.hosts
+		healthy := c.startAll(hosts[:3]...)
+		first := c.start(hosts[3], c.join(hosts[0]))
+		first.await("that it has joined", first.hasJoined)
+		hosts[4].takeOver(hosts[3], func() *agent { return c.start(hosts[4], c.join(hosts[0])) })
+		awaitAny(c.t, "the address of n4 and n5", healthy, func(a *agent) bool {
+			return a.logCount("n4", "n5", hosts[3].addresses[0].String()) > 0
+		})
+		<-time.After(quiet)
+		wantNoSuspicion(c.t, healthy)
+	})
+}
+
+// wantAdvice waits until the agent reports in its log, in "hearsay status" and in its metrics
+// that others do not reach it at the advertised address, and see the observed one.
+func (a *agent) wantAdvice(advertised, observed string) {
+	a.t.Helper()
+	a.await("the wrong address, the right one and what to set", func() bool { return a.logCount(advertised, observed, "advertise") > 0 })
+	if status := a.host.run("hearsay status"); !strings.Contains(status, advertised) || !strings.Contains(status, observed) || !strings.Contains(status, "advertise") {
+		a.t.Errorf("hearsay status does not say that members see %s at %s, and what to set:\n%s", a.id, observed, status)
+	}
+	if metrics := a.host.run("hearsay status -metrics"); !strings.Contains(metrics, "hearsay_address_unreachable 1") {
+		a.t.Errorf("no metric says that members do not reach %s", a.id)
+	}
+}
+
+// wantOneDeath waits until the healthy members see a defective one as dead. After that, it
+// stays dead, and no healthy member is ever suspect.
+func wantOneDeath(t *testing.T, defective *agent, healthy ...*agent) {
+	t.Helper()
+	for _, a := range healthy {
+		a.await(defective.id+" as dead", func() bool { return a.lastStatus(defective.id) == hearsay.StatusDead })
+	}
+	<-time.After(3 * quiet)
+	for _, a := range healthy {
+		changes := slices.DeleteFunc(a.statusChanges(0, hearsay.StatusDead, hearsay.StatusUp), func(c change) bool { return c.Member.ID != defective.id })
+		if first := slices.IndexFunc(changes, func(c change) bool { return c.Member.Status == hearsay.StatusDead }); first != len(changes)-1 {
+			t.Errorf("%s has reported %v, want one death that lasts\n%s", a.id, changes, a.lastLines())
+		}
+	}
+	wantNoSuspicion(t, healthy)
+}
+
+// wantNoSuspicion fails the test if one of these agents has reported another one as suspect or
+// dead.
+func wantNoSuspicion(t *testing.T, all []*agent) {
+	t.Helper()
+	for _, a := range all {
+		for _, c := range a.doubts(0, hearsay.StatusDead, hearsay.StatusSuspect) {
+			if slices.ContainsFunc(all, func(other *agent) bool { return other.id == c.Member.ID }) {
+				t.Errorf("%s has reported %v", a.id, c)
+			}
+		}
+	}
+}

@@ -1,0 +1,257 @@
+package hosts
+
+import (
+	"flag"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
+)
+
+// In each situation, three members are healthy, and something happens to the host n4.
+func TestDoctorNamesTheCause(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	runSituations(t, situations)
+}
+
+func TestDoctorNamesOtherPrograms(t *testing.T) {
+	testenv.Long(t)
+	if *variants == "" {
+		testenv.NotApplicable(t, "it needs other programs: run it with make doctor-test")
+	}
+	t.Parallel()
+	runSituations(t, otherPrograms)
+}
+
+// runSituations runs each situation in a lab of its own. Those whose names end in QUIC use that transport.
+func runSituations(t *testing.T, situations map[string]func(*ward)) {
+	for name, situation := range situations {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			transport := "udp"
+			if strings.HasSuffix(name, "QUIC") {
+				transport = "quic"
+			}
+			c := newCluster(t, transport, "lab", newLab(t, 4, lan4))
+			situation(&ward{c, c.startAll(c.lab.hosts[:3]...), c.lab.hosts[3]})
+		})
+	}
+}
+
+type ward struct {
+	*cluster
+	healthy []*agent
+	n4      *host
+}
+
+// try starts n4 with n1 as its seed.
+func (w *ward) try(flags ...string) *agent {
+	return w.start(w.n4, append(flags, w.join(w.lab.hosts[0]))...)
+}
+
+// admit starts n4, and waits until it is a member.
+func (w *ward) admit(flags ...string) *agent {
+	a := w.try(flags...)
+	agentsAgree(w.t, w.with(a)...)
+	return a
+}
+
+func (w *ward) with(a *agent) []*agent { return append(slices.Clone(w.healthy), a) }
+
+var variants = flag.String("variants", "", "the folder with the programs that make doctor-test builds")
+
+// variant returns the path of one of these programs.
+func variant(name string) string { return filepath.Join(*variants, name) }
+
+var situations = map[string]func(*ward){
+	"nothing over QUIC": func(w *ward) { w.want("", "nothing is wrong: examined all 4 members", w.with(w.admit())...) },
+	"wrong address": func(w *ward) {
+		a := w.try(w.advertise(netip.MustParseAddr("10.77.0.200")))
+		w.want("unreachable[n4]", "at 10.77.0.200:7946, and see it at 10.77.0.4:7946", w.with(a)...)
+	},
+	"address translation": func(w *ward) {
+		a := w.start(w.n4.container(1), w.advertise(netip.MustParseAddr("172.17.0.2")), w.join(w.lab.hosts[0]))
+		w.want("unreachable[n4-app]", "address translation", w.with(a)...)
+	},
+	"two hosts with one address": func(w *ward) {
+		a := w.n4.takeOver(w.lab.hosts[2], func() *agent { return w.try() })
+		w.want("shared_address[n3]", "same address as n4", w.healthy[0], w.healthy[1], a)
+		w.want("cut_off[n3]", "address", w.healthy[2])
+	},
+	"duplicate ID": func(w *ward) {
+		w.try("-id n2").awaitEnd()
+		w.want("duplicate_id[n2]", "10.77.0.4:7946", w.healthy...)
+	},
+	"one-way firewall": func(w *ward) {
+		a := w.admit()
+		w.n4.iptables("-A INPUT -p udp -j DROP")
+		w.want("unreachable[n4]", "firewall", w.healthy...)
+		w.want("cut_off[n4]", "firewall", a)
+	},
+	"small MTU": func(w *ward) {
+		a := w.admit()
+		w.n4.limitPath(900)
+		w.want("small_mtu[n4]", "MTU", w.healthy...)
+		w.want("small_mtu[n1 n2 n3]", "MTU", a)
+	},
+	"link down":           linkDown,
+	"link down over QUIC": linkDown,
+	"split in halves": func(w *ward) {
+		a := w.admit()
+		w.lab.split(w.lab.hosts[2:]...)
+		w.want("split[n3 n4]", "do not forget", w.healthy[:2]...)
+		w.want("split[n1 n2]", "do not forget", w.healthy[2], a)
+	},
+	"crashed process": func(w *ward) {
+		w.admit().kill()
+		w.want("dead[n4]", "the process does not run", w.healthy...)
+	},
+	"crashed host": func(w *ward) {
+		a := w.admit()
+		w.n4.setLink("down") // so no member finds a closed port
+		a.kill()
+		w.want("dead[n4]", "check its host", w.healthy...)
+	},
+	"paused process": func(w *ward) {
+		a := w.admit()
+		a.signal(syscall.SIGSTOP)
+		w.want("dead[n4]", "process", w.healthy[0])
+		a.signal(syscall.SIGCONT)
+		w.want("paused[n4]", "did not run for", w.with(a)...)
+	},
+	"overloaded host": func(w *ward) {
+		a := w.admit()
+		for range 5 { // as under a quota of CPU time
+			a.signal(syscall.SIGSTOP)
+			<-time.After(2 * probeInterval)
+			a.signal(syscall.SIGCONT)
+			a.transportStats() // its loop has run
+		}
+		w.want("overloaded[n4]", "more CPU", w.with(a)...)
+	},
+	"quarantine": func(w *ward) {
+		a := w.admit()
+		w.n4.run("hearsay quarantine -id n3 -for 1h")
+		w.want("quarantine[n4]", "hearsay release -id n3", w.healthy[0], w.healthy[1], a)
+		w.want("no_answer[n4]", "quarantine", w.healthy[2])
+	},
+	"wrong key": func(w *ward) {
+		w.must(udp.WriteKeyFile(filepath.Join(w.dir, "other"), udp.NewKey()))
+		w.want("not_joined[n4]", "hearsay doctor on a seed", w.try("-set udp.key_file=other"))
+		w.want("peer_refused[n1]", "key that this node does not have (10.77.0.4:7946)", w.healthy...)
+	},
+	"wrong cluster name": func(w *ward) {
+		w.want("not_joined[n4]", "hearsay doctor on a seed", w.try("-set cluster=other"))
+		w.want("peer_refused[n1]", "another cluster or program (10.77.0.4:7946)", w.healthy...)
+	},
+	"expired certificate over QUIC": func(w *ward) {
+		a := w.admit()
+		pair, err := w.ca.Issue("n4", devca.Options{Validity: 10 * time.Second})
+		w.must(err)
+		w.must(pair.Write(w.dir, true))
+		w.want("certificate[n4]", "its certificate has expired", w.with(a)...)
+	},
+	"missing key file": func(w *ward) {
+		own := filepath.Join(w.dir, "own")
+		w.must(os.Link(w.keyFile(), own))
+		a := w.admit("-set udp.key_file=own")
+		w.must(os.Remove(own))
+		w.want("reload_failed[n4]", "copy the file from another node", w.with(a)...)
+		w.must(os.Link(w.keyFile(), own))
+		w.want("", "nothing is wrong", a)
+	},
+	"read-only state file": func(w *ward) {
+		a := w.admit("-set state_file=/var/lib/state")
+		w.n4.must("nsenter", "--mount", "--target", fmt.Sprint(a.cmd.Process.Pid), "mount", "--bind", "-o", "ro", "/var/lib", "/var/lib")
+		w.healthy[2].kill() // a death is written at once
+		w.want("dead[n3] state_file[n4]", "read-only", w.healthy[0], w.healthy[1], a)
+	},
+	"different settings": func(w *ward) {
+		w.want("settings_differ[n4]", "pause_tolerance is 9s, but 2s on n1, n2, n3", w.with(w.admit("-set pause_tolerance=9s"))...)
+	},
+}
+
+// otherPrograms has the situations in which n4 does not run the command hearsay of today.
+var otherPrograms = map[string]func(*ward){
+	"wrong clock": func(w *ward) {
+		w.n4.program = variant("ahead")
+		w.want("clock[n4]", "1h0m0s ahead", w.with(w.admit())...)
+	},
+	"mixed versions": func(w *ward) {
+		w.n4.program = variant("released")
+		w.admit()
+		w.want("settings_differ[n4]", "another version", w.healthy...)
+		if out := w.n4.run("hearsay doctor"); !strings.Contains(out, "runs an earlier version") {
+			w.t.Error(out)
+		}
+	},
+	"different placements": func(w *ward) {
+		w.n4.program = variant("placer")
+		for i, a := range w.healthy[1:] {
+			a.leave()
+			a.host.program = w.n4.program
+			w.healthy[1+i] = w.start(a.host, "-shards 64", w.join(w.lab.hosts[0]))
+		}
+		w.want("settings_differ[n4]", "{Shards: 128", w.with(w.admit("-shards 128"))...)
+	},
+}
+
+func linkDown(w *ward) {
+	a := w.admit()
+	w.n4.setLink("down")
+	w.want("cut_off[n4]", "check the link", a)
+	w.want("dead[n4]", "check its host", w.healthy...)
+}
+
+// want waits until each agent has exactly these findings, and "hearsay doctor" on its host prints the text.
+// It asks all at once, because findings about past events end after 60 probe intervals.
+func (w *ward) want(findings, text string, agents ...*agent) {
+	w.t.Helper()
+	var all sync.WaitGroup
+	for _, a := range agents {
+		all.Go(func() { w.examine(a, findings, text) })
+	}
+	if all.Wait(); w.t.Failed() {
+		w.t.FailNow()
+	}
+}
+
+// examine is want for one agent.
+func (w *ward) examine(a *agent, findings, text string) {
+	again := time.NewTicker(probeInterval)
+	defer again.Stop()
+	for deadline := time.After(testenv.Hung); ; {
+		d, err := a.admin.Diagnose(w.t.Context())
+		var got []string
+		for _, f := range d.Findings {
+			// The machine that runs all these hosts can be overloaded itself.
+			if f.Kind == "overloaded" || f.Kind == "paused" {
+				if !strings.HasPrefix(findings, f.Kind) || !slices.Contains(f.Nodes, "n4") {
+					continue
+				}
+				f.Nodes = []string{"n4"}
+			}
+			got = append(got, fmt.Sprintf("%s%v", f.Kind, f.Nodes))
+		}
+		if err == nil && strings.Join(got, " ") == findings && (findings == "" && len(d.Findings) > 0 || strings.Contains(a.host.run("hearsay doctor"), text)) {
+			return
+		}
+		select {
+		case <-again.C:
+		case <-deadline:
+			w.t.Errorf("%s finds %v, want %s with %q:\n%s", a.id, got, findings, text, a.host.run("hearsay doctor"))
+			return
+		}
+	}
+}

@@ -1,0 +1,41 @@
+// Command mechanisms checks that the tests depend on the protocol. It switches off one mechanism
+// after the other, and runs the tests of a package each time. One of them must fail. Run it with
+// make mechanisms. Arguments are regular expressions that select mechanisms by name.
+package main
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+)
+
+func main() {
+	selected, err := regexp.Compile(strings.Join(os.Args[1:], "|"))
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "mechanisms:", err)
+		os.Exit(2)
+	}
+	count, problems := 0, 0
+	for _, s := range suites {
+		for _, m := range s.mechanisms {
+			if !selected.MatchString(m.name) {
+				continue
+			}
+			count++
+			found, err := m.findTest(s.folder)
+			if err != nil {
+				problems++
+				fmt.Printf("%-34s ERROR: %v\n", m.name, err)
+				continue
+			}
+			fmt.Printf("%-34s %s: %v\n", m.name, s.folder, found)
+		}
+	}
+	if count == 0 {
+		fmt.Fprintf(os.Stderr, "mechanisms: no name matches %q: see internal/tools/mechanisms/table.go\n", selected)
+	}
+	if count == 0 || problems > 0 {
+		os.Exit(1)
+	}
+}
