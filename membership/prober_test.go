@@ -329,3 +329,18 @@ func TestLateAckGivesARoundTripTime(t *testing.T) {
 		}
 	}
 }
+
+// A node sends no probe to its own address. If that counted as a silence, a node with the address of another member
+// would take the silence for the cause of its death, and would return and die without end.
+func TestUnsentProbeIsNoSilence(t *testing.T) {
+	c := formed(t, 93, 3, nil)
+	n, other := c.nodes[0], c.nodes[1]
+	if err := n.SetEndpoints(c.now, other.cfg.Endpoints); err != nil {
+		t.Fatal(err)
+	}
+	n.begin(c.now.Add(pauseTolerance - hopTime - period))
+	n.prober.start(n.table.Lookup(other.key))
+	if n.silences.isSilent(n.now.Add(2 * period)) {
+		t.Error("the node takes a probe that it has not sent for a silence")
+	}
+}
