@@ -71,6 +71,11 @@ func (t *handshakeTable) needsProof(now time.Time) bool {
 	return false
 }
 
+// bucketOf returns the token bucket for the origin of a client.
+func (t *handshakeTable) bucketOf(client netip.Addr) *rate.Bucket {
+	return &t.originRates[maphash.Comparable(t.seed, originOf(client))%originBuckets]
+}
+
 // add adds a handshake of a client, or returns nil if the client must try again later.
 // displaced is another handshake that gave way, or nil. The caller must end it.
 func (t *handshakeTable) add(client netip.Addr, isProven, isMember bool, now time.Time) (added, displaced *handshake) {
@@ -82,7 +87,7 @@ func (t *handshakeTable) add(client netip.Addr, isProven, isMember bool, now tim
 	case isMember:
 		h.places = &t.members
 	default:
-		bucket, at := &t.originRates[maphash.Comparable(t.seed, h.origin)%originBuckets], now.Sub(t.startedAt)
+		bucket, at := t.bucketOf(client), now.Sub(t.startedAt)
 		if !bucket.Has(provenRate, at) {
 			return nil, nil
 		}

@@ -142,7 +142,11 @@ func TestHandshakesOfProvenAddressAreLimited(t *testing.T) {
 			t.Errorf("%d handshakes after %v, want %d", got, step.after, step.want)
 		}
 	}
-	if h, _ := table.add(netip.MustParseAddr("192.0.2.2"), true, false, now); h == nil {
-		t.Error("another address is refused")
+	other := netip.MustParseAddr("192.0.2.2")
+	for table.bucketOf(other) == table.bucketOf(netip.MustParseAddr("192.0.2.1")) {
+		other = other.Next() // the hash has a random seed
+	}
+	if h, _ := table.add(other, true, false, now); h == nil {
+		t.Error("an address with another bucket is refused")
 	}
 }

@@ -200,6 +200,9 @@ func TestFalseDeathBreaksRuleOnlyWithoutDisturbance(t *testing.T) {
 	if rule.Event(c, c.Nodes()[0], death) == nil {
 		t.Error("a false death was accepted")
 	}
+	if rule.Event(c, c.Nodes()[0], membership.MemberStatusChanged{Member: m, From: membership.StatusUnknown}) == nil {
+		t.Error("a false first report was accepted without a split")
+	}
 	c.Monitor().Disturbed = true
 	if err := rule.Event(c, c.Nodes()[0], death); err != nil {
 		t.Errorf("after packet loss: %v", err)

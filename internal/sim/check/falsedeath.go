@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -11,7 +12,8 @@ import (
 // node shows a running member as dead. Faults of hosts affect only the nodes on them, and all others
 // must stay live.
 //
-// Reports across a split and reports of isolated nodes do not count. An isolated node
+// Reports across a split and reports of isolated nodes do not count. Neither does the first report of a node that has
+// just joined, because it may have it from the other side of a split. An isolated node
 // shows all other nodes as dead, even nodes on its own side of a split. A node that delays its
 // return knows that it was dead. Others may learn a moment too late that the delay has ended.
 type NoFalseDeath struct{}
@@ -27,6 +29,10 @@ func (NoFalseDeath) Event(c *sim.Cluster, n *sim.Node, event membership.Event) e
 	}
 	subject := c.NodeOf(e.Member)
 	if subject == nil || subject == n || subject.Impaired() || n.Isolated() || c.Network().RecentlySplit(n, subject) {
+		return nil
+	}
+	isSplitFromSubject := func(other *sim.Node) bool { return c.Network().RecentlySplit(other, subject) }
+	if e.From == membership.StatusUnknown && slices.ContainsFunc(c.Nodes(), isSplitFromSubject) {
 		return nil
 	}
 	if subject.KnowsReturning(subject.ID()) || n.KnowsReturning(subject.ID()) {
