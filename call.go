@@ -93,7 +93,7 @@ func (n *Node) HandleCalls(method Signature, handler Handler) error {
 	if n.cfg.Observer {
 		return fmt.Errorf("hearsay: handle %q: %w", method.Name, ErrObserver)
 	}
-	return n.do(func(membership.Instant) error { return n.methods.Handle(method, handler) })
+	return n.do(func(membership.Instant) error { return n.core.Methods.Handle(method, handler) })
 }
 
 // Call is [Method.CallEach] for encoded messages. The request must not change until it returns.
@@ -119,7 +119,7 @@ func (n *Node) call(ctx context.Context, method string, request []byte, members 
 		if at, ok := ctx.Deadline(); ok && time.Until(at) < maxCallTimeout {
 			deadline = n.gossiper.At(at)
 		}
-		if call, refusal = n.methods.Start(now, method, request, deadline, receivers, func() { close(isOver) }); refusal != nil {
+		if call, refusal = n.core.Methods.Start(now, method, request, deadline, receivers, func() { close(isOver) }); refusal != nil {
 			close(isOver)
 		}
 	}); err != nil && ctx.Err() != nil {
@@ -133,7 +133,7 @@ func (n *Node) call(ctx context.Context, method string, request []byte, members 
 			canceled = nil
 			_ = n.gossiper.Post(context.Background(), func(now membership.Instant) { // it fails if the node has ended
 				if call != nil {
-					n.coordinator.CancelCall(now, call)
+					n.core.Coordinator.CancelCall(now, call)
 				}
 			})
 			continue
@@ -160,8 +160,9 @@ func (n *Node) waitCallable(ctx context.Context) error {
 	return n.WaitJoined(ctx)
 }
 
-// startHandler runs the handler of a call. The end of the node does not wait for it, so that it can call Leave.
-func (n *Node) startHandler(job *methods.Job) {
+// StartHandler runs the handler of a call. The end of the node does not wait for it, so that it can call Leave.
+func (d *driver) StartHandler(job *methods.Job) {
+	n := (*Node)(d)
 	go func() {
 		ctx := n.running
 		if timeout, ok := job.Timeout(); ok {
@@ -171,7 +172,7 @@ func (n *Node) startHandler(job *methods.Job) {
 		}
 		job.Run(ctx, func(problem error) {
 			// Post fails if the node has ended. The caller learns that from the cluster.
-			_ = n.gossiper.Post(context.Background(), func(now membership.Instant) { n.methods.Answer(now, job) })
+			_ = n.gossiper.Post(context.Background(), func(now membership.Instant) { n.core.Methods.Answer(now, job) })
 			if problem != nil {
 				n.Logger().Error("handler panicked", "error", problem)
 			}
@@ -183,6 +184,6 @@ func (n *Node) startHandler(job *methods.Job) {
 // oldest first. The error matches [ErrClosed] after the end of the node.
 func (n *Node) OpenCalls() ([]OpenCall, error) {
 	var open []OpenCall
-	err := n.do(func(now membership.Instant) error { open = n.methods.Open(now, n.ID()); return nil })
+	err := n.do(func(now membership.Instant) error { open = n.core.Methods.Open(now, n.ID()); return nil })
 	return open, err
 }

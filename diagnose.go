@@ -2,19 +2,10 @@ package hearsay
 
 import (
 	"context"
-	"fmt"
-	"log/slog"
-	"math"
-	"reflect"
-	"runtime/debug"
-	"slices"
-	"sync"
-	"time"
 
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
-	"github.com/hearsay-gossip/hearsay/state"
 )
 
 // Finding is a problem of some nodes, with its remedy. Its method String returns it as one line.
@@ -36,28 +27,26 @@ type Finding = diagnosis.Finding
 //	}
 type Diagnosis = diagnosis.Diagnosis
 
-// examination is the state of a node for its findings. Only the goroutine of the protocol uses it.
-type examination struct {
-	period, tolerance time.Duration
-	// dueAt is when the loop must run again.
-	dueAt  membership.Instant
-	delays diagnosis.Delays
-	// connectivity is the last one that the log has.
-	connectivity membership.Connectivity
-	// report is the last answer to another node, which is used until reportUntil.
-	report      []byte
-	reportUntil membership.Instant
-	// checkup runs, and isDone is closed at its end.
-	checkup   *membership.Checkup
-	startedAt membership.Instant
-	isDone    chan struct{}
-}
+// Report is what a library tells the operators of a node, with [Node.Report].
+//
+//	type Report struct {
+//		Findings []Finding          // the present problems; one without Nodes is about this node
+//		Settings map[string]string  // values that must be equal on all members, by a name that no other library uses
+//		Gauges   map[string]float64 // the metric hearsay_library_value, by name
+//		Counters map[string]float64 // the metric hearsay_library_events_total, by name
+//	}
+type Report = nodecore.Report
+
+// Report replaces what a library has reported, and does not wait. An empty report removes it. The findings appear in
+// [Node.Findings], [Node.Diagnose] compares the settings, and [Node.Stats] has the metrics. A metric is left out if
+// it is not a finite number, or if its name is not UTF-8.
+func (n *Node) Report(library string, report Report) { n.core.Report(library, report) }
 
 // Findings returns the problems that this node knows, its own and those of other members. It sends nothing.
 // The error matches [ErrClosed] after the end of the node.
 func (n *Node) Findings() ([]Finding, error) {
 	var facts diagnosis.Facts
-	if err := n.do(func(now membership.Instant) error { facts = n.facts(now); return nil }); err != nil {
+	if err := n.do(func(now membership.Instant) error { facts = n.core.Facts(now); return nil }); err != nil {
 		return nil, err
 	}
 	return diagnosis.Find(facts), nil
@@ -67,130 +56,4 @@ func (n *Node) Findings() ([]Finding, error) {
 // datagrams for each member, and takes about three probe intervals if one does not answer.
 //
 // It returns the cause of ctx if ctx ends first, and [Node.Err] if the node ends.
-func (n *Node) Diagnose(ctx context.Context) (Diagnosis, error) {
-	var started examination
-	if err := n.do(func(now membership.Instant) error {
-		if x := &n.examination; x.checkup == nil {
-			x.checkup, x.startedAt, x.isDone = n.coordinator.StartCheckup(now), now, make(chan struct{})
-		}
-		started = n.examination
-		return nil
-	}); err != nil {
-		return Diagnosis{}, err
-	}
-	select {
-	case <-started.isDone:
-	case <-n.done:
-		return Diagnosis{}, n.err
-	case <-ctx.Done():
-		return Diagnosis{}, fmt.Errorf("hearsay: not all members have answered yet: %w", context.Cause(ctx))
-	}
-	answers := slices.Clone(started.checkup.Answers)
-	var facts diagnosis.Facts
-	var took time.Duration
-	if err := n.do(func(now membership.Instant) error {
-		if facts, took = n.facts(now), now.Sub(started.startedAt); !n.cfg.Observer {
-			answers = append(answers, membership.Answer{ID: n.ID(), Report: diagnosis.Report(facts, n.sharedSettings(), math.MaxInt)})
-		}
-		return nil
-	}); err != nil {
-		return Diagnosis{}, err
-	}
-	return diagnosis.Combine(facts, answers, took), nil
-}
-
-// beginExamination prepares a new node for questions.
-func (n *Node) beginExamination() {
-	condition := n.coordinator.Condition(0)
-	x := &n.examination
-	x.period, x.tolerance, x.dueAt = condition.ProbeInterval, condition.PauseTolerance, membership.Never
-	n.coordinator.AnswerCheckups(func(now membership.Instant, maxBytes int) []byte {
-		if now >= x.reportUntil { // so a flood of questions costs little
-			x.report, x.reportUntil = diagnosis.Report(n.facts(now), n.sharedSettings(), maxBytes), now.Add(x.period/10)
-		}
-		return x.report
-	})
-}
-
-// examine runs after each tick. next is the time of the following one.
-func (n *Node) examine(now, next membership.Instant, wall time.Time) {
-	x := &n.examination
-	if now > x.dueAt {
-		x.delays.Note(wall, now.Sub(x.dueAt), x.period, x.tolerance)
-	}
-	x.dueAt = next
-	if x.checkup != nil && x.checkup.IsDone {
-		close(x.isDone)
-		x.checkup = nil
-	}
-	if latest := n.coordinator.Connectivity(); latest != x.connectivity && n.cfg.Logger != nil {
-		x.connectivity = latest
-		for _, f := range diagnosis.Find(n.facts(now)) {
-			if f.Kind == diagnosis.CutOff || f.Kind == diagnosis.Split {
-				n.logAside(slog.LevelWarn, f.String(), "finding", f.Kind)
-			}
-		}
-	}
-}
-
-// facts runs on the goroutine of the protocol.
-func (n *Node) facts(now membership.Instant) diagnosis.Facts {
-	f := diagnosis.Facts{
-		Condition: n.coordinator.Condition(now), View: n.coordinator.View(), Now: time.Now(), Delays: n.examination.delays,
-		IsJoining: !n.hasJoined, Seeds: n.latestSeeds, SeedError: n.SeedError(),
-	}
-	if n.knownPeers == 0 && !n.cfg.Observer {
-		f.LastPeers = n.file.Peers
-	}
-	if p, ok := n.AddressProblem(); ok {
-		f.Unreachable = &diagnosis.Address{Advertised: p.Advertised, Observed: p.Observed, SharedWith: p.SharedWith}
-	}
-	if err := n.file.failure.Load(); err != nil {
-		f.StateFileError = *err
-	}
-	for _, part := range n.transport.Info().ByNetwork() {
-		f.Problems = append(f.Problems, part.Problems...)
-		for _, key := range part.Keys {
-			if key.NodeID == "" || key.NodeID == n.ID() {
-				f.Keys = append(f.Keys, key)
-			}
-		}
-	}
-	return f
-}
-
-// sharedSettings returns the values that should be equal on all members. It runs on the goroutine of the protocol.
-func (n *Node) sharedSettings() map[string]string {
-	settings := map[string]string{"probe_interval": n.examination.period.String(), "pause_tolerance": n.examination.tolerance.String()}
-	if version := moduleVersion(); version != "" && version != "(devel)" {
-		settings[diagnosis.SettingVersion] = version
-	}
-	own, typeID := n.coordinator.OwnState(), state.TypeID("hearsay.v1.PlacementState")
-	if own == nil {
-		return settings
-	}
-	for change := range own.All() {
-		var entry hearsayv1.PlacementState
-		if change.Type != typeID || entry.Unmarshal(change.Value) != nil {
-			continue
-		}
-		for name, p := range entry.Placements {
-			if p != nil {
-				settings[fmt.Sprintf("placement %q", name)] = fmt.Sprintf("{Shards: %d, Copies: %d, Filter: %q, rule %d}", p.Shards, p.Copies, p.Filter, p.Rule)
-			}
-		}
-	}
-	return settings
-}
-
-// moduleVersion returns the version of hearsay in this program, if the build has recorded one.
-var moduleVersion = sync.OnceValue(func() string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, module := range append(info.Deps, &info.Main) {
-			if module.Path == reflect.TypeFor[Stats]().PkgPath() && module.Replace == nil {
-				return module.Version
-			}
-		}
-	}
-	return ""
-})
+func (n *Node) Diagnose(ctx context.Context) (Diagnosis, error) { return n.core.Diagnose(ctx) }

@@ -2,12 +2,10 @@ package hearsay
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -154,7 +152,7 @@ func (w *seedWatch) report(problem *seedProblem, resolverErr error) {
 // logLeftOut logs the addresses that the node does not contact, if they differ from logged. It
 // returns them as text.
 func (w *seedWatch) logLeftOut(leftOut []netip.AddrPort, logged string) string {
-	text := sample(leftOut)
+	text := address.Sample(leftOut)
 	if text != logged && text != "" {
 		w.node.log.Info("addresses of seeds left out: this node cannot send to them", "node", w.node.cfg.NodeID, "addresses", text)
 	}
@@ -176,25 +174,7 @@ func (w *seedWatch) jitter(d time.Duration) time.Duration {
 
 // join passes the addresses of seeds to the protocol. The first call starts joining.
 func (n *Node) join(ctx context.Context, seeds []netip.AddrPort) error {
-	var err error
-	stopped := n.gossiper.Do(ctx, func(now membership.Instant) { err = n.setSeeds(now, seeds) })
-	return errors.Join(stopped, err)
-}
-
-func (n *Node) setSeeds(now membership.Instant, seeds []netip.AddrPort) error {
-	n.latestSeeds = seeds
-	if !n.isStartingAlone {
-		n.coordinator.SetSeeds(now, seeds)
-	}
-	if n.hasBegun {
-		return nil
-	}
-	n.hasBegun = true
-	n.coordinator.RememberDead(now, n.file.dead(time.Now()))
-	if len(n.file.Peers) > 0 {
-		n.coordinator.Rejoin(now, n.file.Peers)
-	}
-	return n.coordinator.Join(now)
+	return n.driver().Do(ctx, func(now membership.Instant) error { return n.core.SetSeeds(now, seeds) })
 }
 
 // watchJoin waits until the node has joined. After hintDelay it logs how to start a cluster, and
@@ -207,7 +187,7 @@ func (n *Node) watchJoin() {
 	log := n.log.With("node", n.cfg.NodeID)
 	for {
 		select {
-		case <-n.joined:
+		case <-n.core.Joined():
 			return
 		case <-n.running.Done():
 			return
@@ -216,34 +196,11 @@ func (n *Node) watchJoin() {
 				"addresses of nodes that are ready, start the cluster on one node: hearsay join %v", hintDelay, n.LocalAddr()))
 		case <-alone:
 			log.Warn("no seed has answered in time, starting a cluster alone", "start_alone_after", n.cfg.StartAloneAfter)
-			if err := n.startCluster(n.running); err != nil && n.running.Err() == nil {
+			if err := n.core.StartCluster(n.running); err != nil && n.running.Err() == nil {
 				log.Warn("cluster not started", "error", err)
 			}
 		}
 	}
-}
-
-// startCluster makes a node that has not joined start a cluster although it has seeds. When it has
-// joined, it contacts them again, so that it finds their cluster if there is one.
-func (n *Node) startCluster(ctx context.Context) error {
-	err := n.do(func(now membership.Instant) error {
-		n.isStartingAlone = true
-		if !n.hasBegun { // the names of the seeds are still unknown
-			return n.setSeeds(now, nil)
-		}
-		// Without seeds, the end of a request makes the node a cluster.
-		n.coordinator.SetSeeds(now, nil)
-		n.coordinator.EndJoin(now, n.coordinator.RequestJoin(now, nil))
-		return nil
-	})
-	if err == nil {
-		err = n.WaitJoined(ctx)
-	}
-	return errors.Join(err, n.do(func(now membership.Instant) error {
-		n.isStartingAlone = false
-		n.coordinator.SetSeeds(now, n.latestSeeds)
-		return nil
-	}))
 }
 
 // seedProblem is a reason why a node cannot contact some of its seeds.
@@ -338,7 +295,7 @@ func withRoutes(ctx context.Context, h router, r reachableSeeds) reachableSeeds 
 		r.problem = &seedProblem{
 			message:   "no route to some seeds, retrying; check the network of this host",
 			ended:     "routes to all seeds again",
-			err:       fmt.Errorf("this host has no route to %s: check its network", sample(waiting)),
+			err:       fmt.Errorf("this host has no route to %s: check its network", address.Sample(waiting)),
 			addresses: waiting,
 		}
 	}
@@ -386,18 +343,4 @@ func familyError(info transport.Info, seeds []netip.AddrPort) error {
 	}
 	return fmt.Errorf("the node listens on %v and has only %s, but the seeds have only %s, such as %s: set %s.listen to %v",
 		bound, has, needs, seeds[0], info.Networks[0], netip.AddrPortFrom(other, bound.Port()))
-}
-
-// sample returns the first addresses of a list as text, in an order that does not depend on the
-// answers of a name server.
-func sample(addresses []netip.AddrPort) string {
-	const most = 3
-	var texts []string
-	for _, address := range slices.SortedFunc(slices.Values(addresses), netip.AddrPort.Compare) {
-		texts = append(texts, address.String())
-	}
-	if len(texts) > most {
-		texts = append(texts[:most], fmt.Sprintf("%d more", len(texts)-most))
-	}
-	return strings.Join(texts, ", ")
 }

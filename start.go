@@ -15,12 +15,9 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
-	"github.com/hearsay-gossip/hearsay/eventstream"
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/address"
-	"github.com/hearsay-gossip/hearsay/internal/methods"
-	"github.com/hearsay-gossip/hearsay/internal/replicas"
-	"github.com/hearsay-gossip/hearsay/membership"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -54,7 +51,6 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.MinCounter = max(cfg.MinCounter, file.Counter)
 	resolver, err := cfg.resolver()
 	if err != nil {
 		return nil, err
@@ -131,10 +127,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 		transport: t,
 		file:      file,
 		log:       log,
-		announced: make(chan struct{}),
-		joined:    make(chan struct{}),
 		done:      make(chan struct{}),
-		joins:     make(map[*membership.JoinRequest]chan struct{}),
 		seeds: seedWatch{
 			resolver: resolver,
 			interval: cfg.SeedInterval,
@@ -152,22 +145,19 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 	if slices.ContainsFunc(networks, address.Network.IsGuess) {
 		seeds = n.seeds.resolveFirst(ctx, routeTimeout)
 	}
-	n.addresses = address.New(address.System{}, networks, seeds)
-	if n.coordinator, err = membership.New(cfg.coordinator(info, n.addresses.Endpoints())); err != nil {
+	addresses := address.New(address.System{}, networks, seeds)
+	core := nodecore.Config{Config: cfg.coordinator(info, addresses.Endpoints()), File: file.atStart(), LogsFindings: cfg.Logger != nil}
+	if n.core, err = nodecore.New(core, n.driver()); err != nil {
 		return nil, fmt.Errorf("hearsay: %w", err)
 	}
-	n.lease.Store(n.coordinator.Lease())
-	n.beginExamination()
-	n.replicas, n.methods = replicas.New(n.coordinator), methods.New(n.coordinator)
+	n.core.Addresses = addresses
 	if n.metadata, err = cfg.metadata(); err != nil {
 		return nil, fmt.Errorf("hearsay: Roles, Labels and AppVersion: %w", err)
 	}
-	n.events = gossiper.NewStream(n.coordinator.View())
-	n.views = eventstream.New(eventstream.Config[*View]{Retain: func(*View) bool { return true }})
-	n.views.Publish(n.coordinator.View())
+	n.events = gossiper.NewStream(n.core.Coordinator.View())
 	n.gossiper, err = gossiper.New(gossiper.Config{
 		Transport:    t,
-		Coordinator:  addressLearner{n.coordinator, n},
+		Coordinator:  n.core.Ticker(),
 		Publisher:    (*publisher)(n),
 		TickInterval: cfg.TickInterval,
 		OnEnd:        n.end,
@@ -189,7 +179,7 @@ func (n *Node) begin(ctx context.Context) error {
 	if err := n.gossiper.Start(); err != nil {
 		return err
 	}
-	if err := n.attach(n.metadata); err != nil {
+	if _, err := n.AttachReplica(n.metadata); err != nil {
 		return err
 	}
 	if err := n.seeds.begin(ctx); err != nil {
@@ -253,180 +243,15 @@ func isAdvertisable(a netip.AddrPort) bool {
 //
 // The usual causes are a firewall, a wrong Config.Advertise, and an address translation, such as that
 // of a container, without Config.Advertise.
-type AddressUnreachable struct {
-	// Advertised has the addresses that the node advertises.
-	Advertised []Endpoint
-	// Observed is the address from which members receive the node's messages. It is the zero value
-	// if none has answered yet.
-	Observed netip.AddrPort
-	// SharedWith is the ID of another member that advertises the same address, or empty.
-	SharedWith string
-	// Recovered reports whether the addresses are right again.
-	Recovered bool
-}
-
-// GossipEvent implements Event.
-func (AddressUnreachable) GossipEvent() {}
+//
+//	type AddressUnreachable struct {
+//		Advertised []Endpoint     // the addresses that the node advertises
+//		Observed   netip.AddrPort // the address from which members receive its messages; zero if none has answered
+//		SharedWith string         // ID of another member that advertises the same address, or empty
+//		Recovered  bool           // the addresses are right again
+//	}
+type AddressUnreachable = nodecore.AddressUnreachable
 
 // AddressProblem returns the last [AddressUnreachable] event until the node has recovered from it. ok
 // is false if there is none.
-func (n *Node) AddressProblem() (problem AddressUnreachable, ok bool) {
-	if p := n.unreachable.Load(); p != nil {
-		return *p, true
-	}
-	return AddressUnreachable{}, false
-}
-
-// learnAddress advertises another address if there is a reason. It runs on the goroutine of the
-// protocol.
-func (n *Node) learnAddress(now membership.Instant) {
-	reach, before := n.coordinator.Reach(), n.addresses.Endpoints()
-	if n.addresses.Step(now, reach) {
-		after := n.addresses.Endpoints()
-		if err := n.coordinator.SetEndpoints(now, after); err != nil {
-			n.logAside(slog.LevelWarn, "new address not advertised", "advertised", before, "new", after, "error", err)
-			return
-		}
-		n.logAside(slog.LevelInfo, "advertised address changed", "old", before, "new", after)
-	}
-	known := n.unreachable.Load()
-	if n.addresses.Stuck() == (known != nil) {
-		return
-	}
-	event := AddressUnreachable{Advertised: n.addresses.Endpoints(), Observed: reach.Observed.Address, Recovered: known != nil}
-	if event.Recovered {
-		n.unreachable.Store(nil)
-	} else {
-		event.SharedWith = n.View().SharesAddress(Member{ID: n.ID(), Endpoints: event.Advertised})
-		n.unreachable.Store(&event)
-	}
-	n.events.Publish(event)
-}
-
-// addressLearner adds learnAddress to each tick of the coordinator. A learned address
-// is then in the next record that the node sends.
-type addressLearner struct {
-	*membership.Coordinator
-	node *Node
-}
-
-// Tick replaces a guessed address, and then advances the coordinator.
-func (l addressLearner) Tick(now membership.Instant, wall time.Time) membership.Instant {
-	l.node.tickedAt = now
-	l.node.learnAddress(now)
-	if l.node.wantsLease.Load() {
-		l.WatchContact()
-	}
-	next := l.Coordinator.Tick(now, wall)
-	l.node.examine(now, next, wall)
-	return next
-}
-
-// publisher is the gossiper.Publisher of a node.
-type publisher Node
-
-// Publish passes the result of a step to the users of the node. The new view is stored
-// before, and the replicas are updated first. A caller of WaitJoined therefore finds the
-// members in both, and so does the receiver of an event.
-func (p *publisher) Publish(events ...Event) {
-	n := (*Node)(p)
-	n.publishCounters()
-	if hasNewState := n.replicas.Feed(events...); hasNewState || n.View() != n.published {
-		n.published = n.View()
-		n.views.Publish(n.published)
-		if peers := min(n.published.Len()-1, earlyPeers); peers > n.knownPeers {
-			n.knownPeers = peers
-			n.file.changed()
-		}
-	}
-	if lease := n.coordinator.Lease(); lease != n.lease.Load() {
-		n.lease.Store(lease)
-	}
-	if !n.hasJoined && n.coordinator.Joined() && n.isInView() {
-		n.hasJoined = true
-		close(n.joined)
-		n.file.changed()
-		if last := n.file.Peers; len(last) > 0 && n.published.Len() <= 1 && !n.cfg.Observer {
-			n.logAside(slog.LevelWarn, "no member of the last run answers, so this node has started a cluster alone; "+
-				"if the others run, merge the clusters with \"hearsay join HOST\"", "last_members", sample(last))
-		}
-	}
-	if !n.hasAnnounced && n.coordinator.LeaveAnnounced() {
-		n.hasAnnounced = true
-		close(n.announced)
-	}
-	n.isLeaveConfirmed.Store(n.coordinator.LeaveConfirmed())
-	for request, merged := range n.joins {
-		if request.Done() {
-			delete(n.joins, request)
-			close(merged)
-		}
-	}
-	for _, event := range events {
-		switch e := event.(type) {
-		case Superseded:
-			n.superseded = &e
-		case Isolated:
-			n.isolated.Store(!e.Recovered)
-		case TopologyUpdated:
-			if len(e.Dead) > 0 {
-				n.file.changed()
-			}
-		}
-	}
-	n.events.Publish(events...)
-	n.methods.Step(n.tickedAt, n.startHandler)
-}
-
-// publishCounters copies the generation and counters of the coordinator for other
-// goroutines.
-func (n *Node) publishCounters() {
-	if generation := n.coordinator.Generation(); generation != n.Generation() {
-		n.generation.Store(uint64(generation))
-		n.file.changed()
-	}
-	n.missesLastRun.Store(n.coordinator.MissesLastRun())
-	stats := n.coordinator.Stats()
-	n.mu.Lock()
-	n.stats = stats
-	n.mu.Unlock()
-}
-
-// isInView reports whether the view shows that the node has joined.
-func (n *Node) isInView() bool {
-	if n.cfg.Observer {
-		return n.View().Len() > 0
-	}
-	self, ok := n.View().Get(n.ID())
-	return ok && self.Status != StatusJoining
-}
-
-// end releases everything that the node uses. It runs once, on the goroutine of the
-// protocol after its last step.
-func (n *Node) end() {
-	cause := n.gossiper.Err()
-	switch {
-	case n.superseded != nil && n.Generation() == 0:
-		cause = fmt.Errorf("%w: it answers at %v; stop it, choose another NodeID, or set Takeover", ErrNodeIDInUse, n.superseded.Address)
-	case n.superseded != nil:
-		cause = fmt.Errorf("%w: generation %v at %v", ErrSuperseded, n.superseded.Generation, n.superseded.Address)
-	case errors.Is(cause, gossiper.ErrCoordinatorStopped) && n.coordinator.LeaveConfirmed():
-		cause = ErrLeft
-	case errors.Is(cause, gossiper.ErrCoordinatorStopped):
-		cause = ErrLeaveUnconfirmed
-	}
-	n.lease.Store(&membership.Lease{})
-	n.starting.Lock()
-	n.stopRunning()
-	n.starting.Unlock()
-	closing := n.transport.Close()
-	n.events.Close()
-	n.views.Close()
-	n.replicas.Close()
-	n.helpers.Wait()
-	if closing != nil {
-		n.log.Warn("transport closed with an error", "node", n.cfg.NodeID, "error", closing)
-	}
-	n.err = &endError{cause: cause}
-	close(n.done)
-}
+func (n *Node) AddressProblem() (problem AddressUnreachable, ok bool) { return n.core.AddressProblem() }

@@ -135,7 +135,7 @@ func TestLogHasEveryEventAfterStartLog(t *testing.T) {
 	n.startLog()
 	n.events.Publish(Isolated{})
 	n.events.Close()
-	n.logAside(slog.LevelInfo, "beside")
+	n.driver().Log(slog.LevelInfo, "beside")
 	n.helpers.Wait()
 	for _, line := range []string{"node isolated", "beside"} {
 		if got := written.String(); strings.Count(got, line) != 1 || strings.Count(got, "node=a") != 2 {

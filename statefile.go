@@ -1,7 +1,7 @@
 package hearsay
 
 import (
-	"context"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,21 +11,16 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
-	"github.com/hearsay-gossip/hearsay/membership"
 )
 
-// peersInterval is how often a node writes the addresses of other members if they change.
-const peersInterval = time.Minute
-
-// earlyPeers is the number of other members up to which the node writes the file for each new one.
-// A node that ends within its first minute then finds them again.
-const earlyPeers = 32
+// retryInterval is the time after which the node tries again to write the file.
+const retryInterval = time.Minute
 
 // maxCounter is the greatest value of Config.MinCounter.
 const maxCounter = 1<<32 - 2
@@ -36,7 +31,8 @@ type stateFile struct {
 	path string
 	// stateContent is the content of the file when the node started.
 	stateContent
-	// signal has a capacity of 1 and requests an early write.
+	// wanted is the latest content that the node wants to save. signal has a capacity of 1, and reports a new one.
+	wanted atomic.Pointer[nodecore.StateFile]
 	signal chan struct{}
 	// failure points to the result of the last write.
 	failure atomic.Pointer[error]
@@ -59,26 +55,16 @@ type stateContent struct {
 	SavedAt time.Time `json:"saved_at,omitzero"`
 }
 
-// maxDead is the number of dead members in the file, the first by ID.
-const maxDead = 128
-
-// setDead stores the dead members.
-func (s *stateContent) setDead(dead []hearsayv1.NodeRecord, now time.Time) {
-	slices.SortFunc(dead, func(a, b hearsayv1.NodeRecord) int { return strings.Compare(a.ID, b.ID) })
-	delta := hearsayv1.MembershipDelta{Records: dead[:min(len(dead), maxDead)]}
-	s.Dead, s.SavedAt = delta.AppendTo(nil), now
-}
-
-// dead returns the stored members with their present age. Damaged ones are missing.
-func (s *stateContent) dead(now time.Time) []hearsayv1.NodeRecord {
-	var delta hearsayv1.MembershipDelta
-	if delta.Unmarshal(s.Dead) != nil {
+// atStart returns the content for the machine, or nil without a file. Damaged dead members are missing.
+func (f *stateFile) atStart() *nodecore.StateFile {
+	if f.path == "" {
 		return nil
 	}
-	for i := range delta.Records {
-		delta.Records[i].GoneSeconds += uint32(max(now.Sub(s.SavedAt), 0) / time.Second)
+	var dead hearsayv1.MembershipDelta
+	if dead.Unmarshal(f.Dead) != nil {
+		dead.Records = nil
 	}
-	return delta.Records
+	return &nodecore.StateFile{Counter: f.Counter, Addresses: f.Peers, Dead: dead.Records, SavedAt: f.SavedAt}
 }
 
 // maxStateBytes is the largest size of the file: several times the size with the longest names, the
@@ -167,8 +153,9 @@ func (f *stateFile) setAside(log *slog.Logger, cause error) {
 	log.Warn("state file not readable, renamed: "+effect, "renamed_to", name)
 }
 
-// changed requests an early write. It never blocks.
-func (f *stateFile) changed() {
+// want requests a write. It never blocks.
+func (f *stateFile) want(content nodecore.StateFile) {
+	f.wanted.Store(&content)
 	select {
 	case f.signal <- struct{}{}:
 	default:
@@ -184,35 +171,24 @@ func (f *stateFile) write(state stateContent) error {
 	return smallfile.Replace(f.path, append(content, '\n'))
 }
 
-// keepState writes the file until the node ends: at once after a new generation, after joining and
-// for each of the first members, and every peersInterval if other members have changed.
+// keepState writes the file whenever the machine has changed it, until the node ends.
 func (n *Node) keepState() {
-	ticker := time.NewTicker(peersInterval)
+	ticker := time.NewTicker(retryInterval)
 	defer ticker.Stop()
 	written := n.file.stateContent
-	hasDead := ""
 	for isRunning := true; isRunning; {
-		isDue := false
 		select {
 		case <-n.file.signal:
 		case <-ticker.C:
-			isDue = true
 		case <-n.running.Done():
 			isRunning = false
 		}
 		latest := written
-		latest.Counter = max(written.Counter, n.Generation().Counter())
-		// When a whole cluster stops, a node remembers those that have left just before it.
-		mayShrink := isDue && !n.missesLastRun.Load()
-		if peers := membership.RejoinAddresses(n.View()); len(peers) > 0 && (mayShrink || len(peers) >= len(written.Peers)) {
-			latest.Peers = peers
+		if w := n.file.wanted.Load(); w != nil {
+			dead := hearsayv1.MembershipDelta{Records: w.Dead}
+			latest.Counter, latest.Peers, latest.Dead, latest.SavedAt = w.Counter, w.Peers(), dead.AppendTo(nil), w.SavedAt
 		}
-		knownDead := deadIn(n.View())
-		if knownDead != hasDead {
-			// After the end of the protocol, the earlier ones stay in the file.
-			_ = n.gossiper.Do(context.Background(), func(now membership.Instant) { latest.setDead(n.coordinator.Dead(now), time.Now()) })
-		}
-		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && knownDead == hasDead {
+		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && bytes.Equal(latest.Dead, written.Dead) {
 			n.file.failure.Store(nil) // the file has what it should
 			continue
 		}
@@ -221,17 +197,6 @@ func (n *Node) keepState() {
 			n.log.Warn("state file not written, a restart relies on the memory of the other members", "node", n.cfg.NodeID, "error", err)
 			continue
 		}
-		written, hasDead = latest, knownDead
+		written = latest
 	}
-}
-
-// deadIn returns the IDs of the dead members in a view.
-func deadIn(v *View) string {
-	var ids strings.Builder
-	for m := range v.Gone() {
-		if m.Status == StatusDead {
-			ids.WriteString(m.ID + "\n")
-		}
-	}
-	return ids.String()
 }

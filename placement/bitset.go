@@ -57,3 +57,11 @@ func (b bitset) fill() {
 		b[at] = ^uint64(0)
 	}
 }
+
+// count returns the number of shards in the set.
+func (b bitset) count() (count int) {
+	for _, word := range b {
+		count += bits.OnesCount64(word)
+	}
+	return count
+}

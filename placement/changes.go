@@ -2,8 +2,11 @@ package placement
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
+
+	"github.com/hearsay-gossip/hearsay"
 )
 
 // Change is a change of the owners of one shard.
@@ -35,12 +38,8 @@ func (s *Shards) Changes(ctx context.Context) iter.Seq[Change] {
 				}
 				continue
 			}
-			if f.compared.isLast {
+			if !s.awaitNext(ctx, f.compared) {
 				return
-			}
-			select {
-			case <-f.compared.replaced:
-			case <-ctx.Done():
 			}
 		}
 	}
@@ -52,20 +51,25 @@ func (s *Shards) Tables(ctx context.Context) iter.Seq[*Table] {
 	return func(yield func(*Table) bool) {
 		for ctx.Err() == nil {
 			current := s.current.Load()
-			if !yield(current.Table) || current.isLast {
+			if !yield(current.Table) || !s.awaitNext(ctx, current) {
 				return
-			}
-			select {
-			case <-current.replaced:
-			case <-ctx.Done():
 			}
 		}
 	}
 }
 
-// Follow is Changes without blocking, for callers that must not wait, such as simulated nodes.
-// next returns the next change, or false if there is none yet. Call it from one goroutine.
-func (s *Shards) Follow() (next func() (Change, bool)) { return s.follow().next }
+// awaitNext waits until a snapshot is replaced, and reports whether there is a newer one.
+func (s *Shards) awaitNext(ctx context.Context, current *snapshot) bool {
+	if current.isLast {
+		return false
+	}
+	err := s.node.WaitSignal(ctx, current.replaced)
+	if errors.Is(err, hearsay.ErrClosed) && ctx.Err() == nil {
+		s.Close() // so the loop gets the last table, which has no owners
+		return true
+	}
+	return err == nil
+}
 
 func (s *Shards) follow() *follower {
 	return &follower{shards: s, delivered: make([][]string, s.config.Shards)}

@@ -7,11 +7,7 @@
 //
 // The keys are distributed over a fixed number of shards, and the shards over the members:
 //
-//	replica, err := hearsay.Open(node, placement.NewReplica()) // once for each node
-//	if err != nil {
-//		return err
-//	}
-//	shards, err := placement.Open(node, replica, placement.Config{Shards: 4096, Copies: 3})
+//	shards, err := placement.Start(node, placement.Config{Shards: 4096, Copies: 3})
 //	if err != nil {
 //		return err
 //	}
@@ -85,7 +81,7 @@
 //
 // A placement with one shard selects a leader:
 //
-//	leader, err := placement.Open(node, replica, placement.Config{
+//	leader, err := placement.Start(node, placement.Config{
 //		Name: "scheduler", Shards: 1, Filter: placement.Role("scheduler"),
 //	})
 //	…
@@ -100,6 +96,6 @@
 //
 // # Testing
 //
-// Package placementtest opens a placement on a simulated node. It also has checks that detect
+// [Start] also accepts a node of package sim. Package placementtest has checks for such tests: they detect
 // two owners of a shard in one epoch, two holders, and the loss of an acknowledged write.
 package placement

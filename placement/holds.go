@@ -1,24 +1,6 @@
 package placement
 
-import (
-	"time"
-
-	"github.com/hearsay-gossip/hearsay"
-)
-
-// contactNode is a Node that knows whether it can rely on its view. *hearsay.Node and *sim.Node implement
-// it. On another Node, no shard is ever held.
-type contactNode interface{ Contact() hearsay.Contact }
-
-// clockNode is a Node with a clock of its own. *sim.Node implements it.
-type clockNode interface{ Now() time.Time }
-
-func (s *Shards) now() time.Time {
-	if node, ok := s.node.(clockNode); ok {
-		return node.Now()
-	}
-	return time.Now()
-}
+import "github.com/hearsay-gossip/hearsay"
 
 // maxFence is above all valid fencing tokens. Databases store them as signed numbers.
 const maxFence = 1 << 62
@@ -56,9 +38,6 @@ func (s *Shards) Fence(shard int) uint64 {
 }
 
 func (s *Shards) fence(t *Table, shard int) uint64 {
-	if s.contact == nil {
-		return 0
-	}
 	c := s.custody.Load()
 	if c == nil {
 		s.startHolding()
@@ -76,7 +55,7 @@ func (s *Shards) fence(t *Table, shard int) uint64 {
 
 // isValid reports whether no other member can have taken the shards of a custody.
 func (s *Shards) isValid(c *custody) bool {
-	contact := s.contact.Contact()
+	contact := s.node.Contact()
 	return s.isInContact(contact) && contact.Lapses == c.lapses.Load()
 }
 
@@ -86,13 +65,16 @@ func (s *Shards) isInContact(c hearsay.Contact) bool {
 
 // startHolding makes this node take shards from now on.
 func (s *Shards) startHolding() {
+	if s.node.Observer() {
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.custody.Load() != nil || s.isClosed {
 		return
 	}
 	c := newCustody(s.config.Shards, s.handover != nil)
-	c.greatest = uint64(max(s.now().UnixMilli(), 1))
+	c.greatest = uint64(max(s.node.Now().UnixMilli(), 1))
 	s.custody.Store(c)
 	s.reviewer = &reviewer{custody: c}
 	if err := s.publish(); err != nil { // the size of the state does not change later
@@ -132,7 +114,7 @@ func (s *Shards) Release(shard int, to string) (fence uint64) {
 // gave up the shard. Call it within a second of Release. Later, Take does nothing, because other members may
 // have held the shard since.
 func (s *Shards) Take(shard int, fence uint64) {
-	if s.contact == nil || shard < 0 || shard >= s.config.Shards || fence == 0 || fence >= maxFence {
+	if shard < 0 || shard >= s.config.Shards || fence == 0 || fence >= maxFence {
 		return
 	}
 	if s.custody.Load() == nil {

@@ -47,7 +47,7 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 				continue
 			}
 			work += cost
-			s := &Shards{node: realNode{node}, config: config, stateOf: func(m hearsay.Member) *hearsayv1.PlacementState { return states[m.ID] }}
+			s := &Shards{node: node, config: config, stateOf: func(m hearsay.Member) *hearsayv1.PlacementState { return states[m.ID] }}
 			members, _ := s.read()
 			tables[name] = newTable(config.Shards, config.Copies, members, nil)
 		}
@@ -60,7 +60,7 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 const maxInspectWork = 1 << 26
 
 // stateType identifies the replicated state of placements.
-var stateType = state.TypeID(NewReplica().TypeName())
+var stateType = state.TypeID(hearsayv1.NewPlacementStateReplica().TypeName())
 
 // configOf returns the configuration of a placement whose settings a member has published. It
 // returns false if this program cannot compute the owners.

@@ -35,7 +35,7 @@ func (s *Shards) review() {
 	if r == nil || s.isClosed {
 		return
 	}
-	contact, view, now := s.contact.Contact(), s.node.View(), s.now()
+	contact, view, now := s.node.Contact(), s.node.View(), s.node.Now()
 	isInContact := s.isInContact(contact)
 	r.reviews++
 	r.hasMoved, r.wasInContact = false, isInContact
@@ -77,6 +77,7 @@ func (s *Shards) review() {
 	if r.hasMoved {
 		s.replace(s.Table()) // wakes loops over Tables
 	}
+	s.report()
 }
 
 // watchContact begins a review when the node has contact again. No event reports that: after a short pause,
@@ -88,7 +89,7 @@ func (s *Shards) watchContact() {
 		if s.isClosed {
 			return
 		}
-		r, contact := s.reviewer, s.contact.Contact()
+		r, contact := s.reviewer, s.node.Contact()
 		if s.isInContact(contact) != r.wasInContact || r.wasInContact && contact.Lapses != r.lapses.Load() {
 			s.review()
 		}
@@ -98,19 +99,13 @@ func (s *Shards) watchContact() {
 
 // confirm waits until all members know the present claims, for up to a time.
 func (s *Shards) confirm(limit time.Duration) {
-	node, canWait := s.node.(interface {
-		WaitConverged(context.Context) (hearsay.Converged, error)
-	})
-	if !canWait {
-		return
-	}
 	r := s.reviewer
 	r.isConfirming = true
 	review := r.reviews
 	ctx, cancel := context.WithCancel(context.Background())
 	stop := s.node.After(limit, cancel)
-	s.start(func() {
-		_, err := node.WaitConverged(ctx)
+	s.node.Go(func() {
+		_, err := s.node.WaitConverged(ctx)
 		stop()
 		cancel()
 		s.mu.Lock()

@@ -2,23 +2,11 @@ package placement
 
 import (
 	"fmt"
-	"log/slog"
 	"strconv"
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
-
-// Replica has the settings of the placements that each member has opened. Create it with
-// NewReplica and open it once on each node. All placements of the node share it.
-//
-//	type Replica struct {
-//		*replica.Replica[hearsayv1.PlacementState, hearsayv1.PlacementStateField]
-//	}
-type Replica = hearsayv1.PlacementStateReplica
-
-// NewReplica returns a replica for hearsay.Open.
-func NewReplica() *Replica { return hearsayv1.NewPlacementStateReplica() }
 
 // settings are the settings that a member has published for a placement.
 type settings struct {
@@ -77,8 +65,8 @@ func (m Mismatch) String() string {
 	return fmt.Sprintf("placement %q: %s has %s %s, and this node has %s", m.Placement, m.Member, m.Field, m.There, m.Here)
 }
 
-// report passes a mismatch to Config.OnMismatch, or to the log of the node.
-func (s *Shards) report(m Mismatch) {
+// reportMismatch passes a mismatch to Config.OnMismatch, or to the log of the node.
+func (s *Shards) reportMismatch(m Mismatch) {
 	if s.config.OnMismatch != nil {
 		s.config.OnMismatch(m)
 		return
@@ -89,9 +77,7 @@ func (s *Shards) report(m Mismatch) {
 
 // warn logs a warning without waiting for the logger.
 func (s *Shards) warn(message string, args ...any) {
-	if node, ok := s.node.(interface{ Logger() *slog.Logger }); ok {
-		go node.Logger().Warn(message, args...)
-	}
+	s.node.Go(func() { s.node.Logger().Warn(message, args...) })
 }
 
 // mismatches returns the differences to the settings of another member.

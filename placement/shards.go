@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -22,15 +21,14 @@ var ErrOpen = errors.New("placement: a placement with this name is open on the n
 // There are no owners before the node has joined, and none after Close and after the end of
 // the node.
 type Shards struct {
-	node    Node
+	node    hearsay.AnyNode
 	self    string
-	replica *Replica
+	replica *hearsayv1.PlacementStateReplica
 	stateOf stateOf
 	config  Config
 	own     settings
-	stop    context.CancelFunc // nil without goroutines
-	// contact is the node, or nil if it holds no shards.
-	contact contactNode
+	// stop ends the functions that follow the node.
+	stop context.CancelFunc
 
 	current atomic.Pointer[snapshot]
 	// custody is nil until the first call of Holds.
@@ -48,6 +46,7 @@ type Shards struct {
 	// isUnpublished: the shards for which this node is ready have changed since publish.
 	isUnpublished bool
 	reviewer      *reviewer // nil until the first call of Holds
+	reported      reported
 }
 
 // snapshot is a table that is or was current.
@@ -59,94 +58,61 @@ type snapshot struct {
 	replaced chan struct{}
 }
 
-// Open opens a placement on a node:
+// Start opens a placement on a real or simulated node:
 //
-//	replica, err := hearsay.Open(node, placement.NewReplica())
-//	…
-//	shards, err := placement.Open(node, replica, placement.Config{Shards: 4096, Copies: 3})
+//	shards, err := placement.Start(node, placement.Config{Shards: 4096, Copies: 3})
 //
 // The node then takes its share of the shards, unless it is an observer. The placement
 // follows all changes until Close or the end of the node.
 //
-// The error names each invalid field. It matches ErrOpen, hearsay.ErrNotOpen if the replica is
-// not open on the node, or hearsay.ErrClosed if the node has ended.
-func Open(node *hearsay.Node, replica *Replica, config Config) (*Shards, error) {
+// The error names each invalid field. It matches ErrOpen if the node has a placement with this
+// name, and hearsay.ErrClosed if the node has ended.
+func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
+	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
+	if replica == nil { // all placements of a node share the first one
+		return nil, fmt.Errorf("placement: %w", err)
+	}
 	ctx, stop := context.WithCancel(context.Background())
-	members, err := hearsay.Roster(ctx, node, replica)
+	rosters, err := hearsay.Rosters(ctx, node, replica)
 	if err != nil {
 		stop()
 		return nil, fmt.Errorf("placement: %w", err)
 	}
-	s, err := New(realNode{node}, replica, config)
+	s, err := newShards(node, replica, config, stop)
 	if err != nil {
 		stop()
 		return nil, err
 	}
-	s.stop = stop
-	go func() {
-		for range members {
+	node.Go(func() {
+		defer s.Close() // the node has ended
+		for range rosters {
 			s.Update()
 		}
-		s.Close() // the node has ended
-	}()
+	})
 	if config.Filter.Accept != nil {
-		go func() {
-			for range node.Metadata().Changes(ctx) {
+		metadata := node.Metadata()
+		node.Go(func() {
+			for range metadata.Changes(ctx) {
 				s.Update()
 			}
-		}()
+		})
 	}
 	return s, nil
 }
 
-// Node is the part of a node that a placement uses. *sim.Node implements it, and so does a struct that embeds one.
-// Any other wrapper of a simulated node must also pass on Now, Go and Await, or the placement uses the real clock
-// and goroutines.
-type Node interface {
-	// ID returns the node ID.
-	ID() string
-	// Observer reports whether the node is an observer.
-	Observer() bool
-	// View returns the latest view of the cluster.
-	View() *hearsay.View
-	// Metadata returns the replica with the roles and labels of all members.
-	Metadata() *hearsay.MetadataReplica
-	// After calls do once after a time, unless stop is called first.
-	After(d time.Duration, do func()) (stop func())
-}
-
-// realNode is a Node outside of a simulation.
-type realNode struct{ *hearsay.Node }
-
-func (realNode) After(d time.Duration, do func()) (stop func()) {
-	timer := time.AfterFunc(d, do)
-	return func() { timer.Stop() }
-}
-
-// start runs a function that may wait.
-func (s *Shards) start(f func()) {
-	if simulated, ok := s.node.(interface{ Go(f func()) }); ok {
-		simulated.Go(f)
-	} else {
-		go f()
-	}
-}
-
-// New opens a placement that changes only when the caller calls Update. It starts no
-// goroutine. Programs use Open, and simulated nodes placementtest.Open.
-func New(node Node, replica *Replica, config Config) (*Shards, error) {
+// newShards opens a placement that changes only with Update.
+func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config, stop context.CancelFunc) (*Shards, error) {
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, own: settings{
+	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, stop: stop, own: settings{
 		ruleVersion, uint32(config.Shards), uint32(config.Copies), uint32(config.Weight), config.Filter.Name,
 	}}
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
 	s.current.Store(&snapshot{replaced: make(chan struct{})})
 	s.setMembers(nil)
 	if !node.Observer() {
-		s.contact, _ = node.(contactNode)
 		if config.Handover > 0 {
 			s.handover = newHandover(config.Shards)
 		}
@@ -171,15 +137,14 @@ func (s *Shards) Close() {
 	}
 	s.isClosed = true
 	s.setMembers(nil) // so the node holds no shard
-	if s.stop != nil {
-		s.stop()
-	}
+	s.stop()
+	s.node.Report(s.library(), hearsay.Report{})
 	// An error means that the node has ended or is an observer. It has no settings then.
 	_ = s.replica.RemovePlacementsEntry(s.config.Name)
 }
 
 // Update reads the view and the state of the node, and computes the owners again if an input
-// has changed. Users of Open need not call it.
+// has changed. A placement of Start does that by itself, a moment after each change.
 func (s *Shards) Update() {
 	s.updating.Lock()
 	defer s.updating.Unlock()
@@ -192,9 +157,10 @@ func (s *Shards) Update() {
 	if s.isUnpublished {
 		_ = s.publish() // fails only after the end of the node
 	}
+	s.report()
 	s.mu.Unlock()
 	for _, m := range mismatches {
-		s.report(m)
+		s.reportMismatch(m)
 	}
 }
 

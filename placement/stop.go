@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/legacy"
 )
 
 // Stop ends the node without a gap for its shards. It reports hearsay.HealthUnhealthy, so that the other
@@ -24,36 +25,24 @@ import (
 // If the node has several placements, report hearsay.HealthUnhealthy and call WaitDrained of the others
 // first.
 func (s *Shards) Stop(ctx context.Context) error {
-	node, ok := s.node.(leaver)
-	if !ok {
-		return errors.New("placement: this Node cannot leave: it lacks SetHealth, WaitConverged or LeaveAndWait")
+	if err := legacy.CheckLeave(s.node); err != nil {
+		return fmt.Errorf("placement: %w", err)
 	}
-	err := s.drain(ctx, node)
-	if left := node.LeaveAndWait(ctx); left != nil {
+	err := s.drain(ctx)
+	if left := s.node.LeaveAndWait(ctx); left != nil {
 		err = errors.Join(err, fmt.Errorf("placement: %w", left))
 	}
 	return err
 }
 
-// leaver is a Node that can leave its cluster. *sim.Node implements it.
-type leaver interface {
-	SetHealth(health hearsay.Health) error
-	WaitConverged(ctx context.Context) (hearsay.Converged, error)
-	// LeaveAndWait is hearsay.Node.Leave.
-	LeaveAndWait(ctx context.Context) error
-}
-
-// LeaveAndWait leaves the cluster.
-func (n realNode) LeaveAndWait(ctx context.Context) error { return n.Leave(ctx) }
-
 // drain gives the shards of this node to other members. It returns nil if the node has ended.
-func (s *Shards) drain(ctx context.Context, node leaver) error {
-	if err := node.SetHealth(hearsay.HealthUnhealthy); err != nil {
+func (s *Shards) drain(ctx context.Context) error {
+	if err := s.node.SetHealth(hearsay.HealthUnhealthy); err != nil {
 		return nil // the node has ended, or is an observer, which owns nothing
 	}
 	err := s.WaitDrained(ctx)
 	if err == nil {
-		err = s.waitKnown(ctx, node)
+		err = s.waitKnown(ctx)
 	}
 	if errors.Is(err, hearsay.ErrClosed) {
 		return nil
@@ -66,15 +55,15 @@ var errAlone = errors.New("no other member can take a shard")
 
 // waitKnown waits until the other members know the owners, or none of them can own a shard any more. An
 // isolated node never converges.
-func (s *Shards) waitKnown(ctx context.Context, node leaver) error {
+func (s *Shards) waitKnown(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	s.start(func() {
+	s.node.Go(func() {
 		if s.wait(ctx, "", func(t *Table) bool { return !s.hasSuccessor(t) }) == nil {
 			cancel(errAlone)
 		}
 	})
-	if _, err := node.WaitConverged(ctx); err != nil && !errors.Is(err, errAlone) {
+	if _, err := s.node.WaitConverged(ctx); err != nil && !errors.Is(err, errAlone) {
 		return fmt.Errorf("placement: not all members know the new owners: %w", err)
 	}
 	return nil

@@ -39,16 +39,8 @@ func (s *Shards) WaitSettled(ctx context.Context) error {
 	return s.wait(ctx, "shards are moving", (*Table).Settled)
 }
 
-// awaiter is a Node that has its own way to wait, such as a simulated one in virtual time.
-type awaiter interface {
-	Await(ctx context.Context, condition func() bool) error
-}
-
 // wait waits until the current table meets a condition.
 func (s *Shards) wait(ctx context.Context, problem string, isMet func(*Table) bool) error {
-	if node, ok := s.node.(awaiter); ok {
-		return s.waitAt(ctx, node, problem, isMet)
-	}
 	for table := range s.Tables(ctx) {
 		if isMet(table) {
 			return nil
@@ -58,23 +50,4 @@ func (s *Shards) wait(ctx context.Context, problem string, isMet func(*Table) bo
 		return fmt.Errorf("placement: %s: %w", problem, context.Cause(ctx))
 	}
 	return fmt.Errorf("placement: %w", hearsay.ErrClosed)
-}
-
-// waitAt is wait at a node that waits in its own way.
-func (s *Shards) waitAt(ctx context.Context, node awaiter, problem string, isMet func(*Table) bool) error {
-	var checked *snapshot
-	hasMet := false
-	err := node.Await(ctx, func() bool {
-		if current := s.current.Load(); current != checked { // each table once
-			checked, hasMet = current, isMet(current.Table)
-		}
-		return hasMet || checked.isLast
-	})
-	switch {
-	case err != nil:
-		return fmt.Errorf("placement: %s: %w", problem, err)
-	case !hasMet:
-		return fmt.Errorf("placement: %w", hearsay.ErrClosed)
-	}
-	return nil
 }

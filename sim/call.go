@@ -70,7 +70,7 @@ func (n *Node) call(ctx context.Context, method string, request []byte, members 
 		return nil, failure
 	}
 	if !hasReturned {
-		return nil, fmt.Errorf("sim: %v: call %q: %w", n, method, p.err)
+		return nil, fmt.Errorf("sim: %v: call %q: %w", n, method, p.machine.Err())
 	}
 	return answers, err
 }
@@ -83,7 +83,7 @@ func (n *Node) callAndWait(ctx context.Context, method string, request []byte, m
 	case n.Observer():
 		err = hearsay.ErrObserver
 	case f.process.hasEnded:
-		err = f.process.err
+		err = f.process.machine.Err()
 	default:
 		err = cmp.Or(context.Cause(ctx), n.WaitJoined(ctx))
 	}

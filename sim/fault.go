@@ -162,8 +162,8 @@ func (n *Node) kill() {
 }
 
 // Start starts a new process on the node, which runs Options.Main. The process knows
-// nothing of earlier ones, except for the generation counter if the node has a
-// StateFile. Start does nothing if the node runs.
+// nothing of earlier ones, except for the content of its Config.StateFile, if it has
+// one. Start does nothing if the node runs.
 func (n *Node) Start() {
 	if n.Running() {
 		return

@@ -23,9 +23,9 @@ type function struct {
 }
 
 // Go runs code that waits, like a go statement in a program. f begins at this instant, or with the
-// next Run, and can call the methods that wait: Await, WaitJoined, WaitConverged, LeaveAndWait and
-// the requests of Client. Time passes only there. Only one function runs at a time, so they need no
-// locks, and the run stays repeatable.
+// next Run, and can wait: in the methods that take a context, in loops over events and changes, and
+// in the requests of Client. Time passes only there. Only one function runs at a time, so the run stays
+// repeatable.
 //
 //	n.Go(func() {
 //		if err := n.WaitJoined(context.Background()); err != nil {
@@ -73,10 +73,14 @@ func (n *Node) Await(ctx context.Context, condition func() bool) error {
 	if err != nil {
 		return err
 	}
+	return f.await(ctx, condition)
+}
+
+func (f *function) await(ctx context.Context, condition func() bool) error {
 	for f.isMet = condition(); !f.isMet; f.Wait() {
 		switch {
 		case f.process.hasEnded:
-			return f.process.err
+			return f.process.machine.Err()
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		}

@@ -2,25 +2,32 @@ package sim
 
 import (
 	"iter"
+	"log/slog"
 	"math/rand/v2"
 	"net/netip"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
+	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 // Node is a place for a process: an ID and an address. At most one process runs there
-// at a time. A service can accept both Node and hearsay.Node through an interface,
-// because methods with the same name have the same meaning.
+// at a time. It implements hearsay.AnyNode for that process. The other methods are for
+// the test: they cause faults, and let it watch.
 type Node struct {
 	cluster *Cluster
 	node    *sim.Node
 	config  hearsay.Config
-	// process is nil while the node does not run. metadata belongs to the latest process.
+	// process is nil while the node does not run. machine and metadata belong to the latest process.
 	process  *process
+	machine  *nodecore.Machine
 	metadata *hearsay.MetadataReplica
 }
+
+var _ hearsay.AnyNode = (*Node)(nil)
 
 func newNode(c *Cluster, node *sim.Node, cfg hearsay.Config) *Node {
 	n := &Node{cluster: c, node: node, config: cfg}
@@ -61,7 +68,7 @@ func (n *Node) address() netip.AddrPort {
 func (n *Node) Running() bool { return n.node.Running() }
 
 // Joined reports whether the node runs and has joined.
-func (n *Node) Joined() bool { return n.node.Joined() }
+func (n *Node) Joined() bool { return n.Running() && n.machine.HasJoined() }
 
 // Observer reports whether the node is an observer. An observer sees the members, but is
 // not a member.
@@ -87,6 +94,39 @@ func (n *Node) View() *hearsay.View {
 // Members returns the live members in the node's view, sorted by ID. It includes the
 // node itself.
 func (n *Node) Members() iter.Seq[hearsay.Member] { return n.View().Members() }
+
+// Contact reports whether the node is in contact with the cluster at this instant. As in a real process, the
+// first call starts this, and the result is empty until the node knows more. A paused process keeps its contact
+// until the time at which it must have asked again.
+func (n *Node) Contact() hearsay.Contact { return n.node.Contact() }
+
+// Err returns nil while the node runs, and else the reason for the end of its last process, as the method of
+// hearsay.Node does.
+func (n *Node) Err() error {
+	if n.machine == nil {
+		return hearsay.ErrClosed
+	}
+	return n.machine.Err()
+}
+
+// Logger returns a logger whose lines are part of the event log. See Options.Log.
+func (n *Node) Logger() *slog.Logger { return n.node.Logger() }
+
+// Report replaces what a library has reported, as the method of hearsay.Node does.
+func (n *Node) Report(library string, report hearsay.Report) {
+	if n.Running() {
+		n.machine.Report(library, report)
+	}
+}
+
+// Findings returns the problems that the node knows, as the method of hearsay.Node does. The error matches
+// hearsay.ErrClosed if the node does not run.
+func (n *Node) Findings() ([]hearsay.Finding, error) {
+	if !n.Running() {
+		return nil, n.Err()
+	}
+	return diagnosis.Find(n.machine.Facts(membership.Instant(n.node.Clock()))), nil
+}
 
 // Sent returns the number of envelopes that all processes of the node have sent, and
 // their total size in bytes.

@@ -60,8 +60,8 @@ type Options struct {
 	// No node is reached at the address in Advertise, so it is a mistake in the
 	// configuration, as in 192.0.2.1:7946. Leave it empty for all other nodes.
 	//
-	// The simulator writes no files. If StateFile is not empty, the node keeps its
-	// generation counter and the addresses of other members across restarts.
+	// The simulator writes no files. If StateFile is not empty, the node keeps the
+	// content of that file across restarts, by the rules of a real node. So after a crash, it can be a minute old.
 	Config func(node int) hearsay.Config
 	// Main runs at every start of a node, once the node has begun to join. It corresponds
 	// to the code after hearsay.Start in a program: it opens replicas, creates the service

@@ -1,29 +1,31 @@
 package sim
 
 import (
+	"errors"
+	"fmt"
+
 	"github.com/hearsay-gossip/hearsay"
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 )
 
-// Open attaches a generated replica to the running process of a node, and returns it.
-// It corresponds to hearsay.Open. The replica then publishes its values to all members,
-// and shows the values of the others.
-//
-//	services, err := sim.Open(n, appv1.NewServiceStateReplica())
-//
-// A process can open each type of state once. A second call returns hearsay.ErrOpen. If
-// the node does not run, the error is hearsay.ErrClosed. After the end of the process,
-// setters return hearsay.ErrClosed, and the last values stay readable. The next process
-// starts without state, so open the replica in Options.Main.
-//
-// Do not loop over the replica's Changes, because the loop blocks the only goroutine.
-// Use OnChange.
-func Open[R hearsay.Replica](n *Node, r R) (R, error) {
-	if err := n.node.Open(r); err != nil {
-		var none R
-		return none, err
+// AttachReplica attaches a replica to the running process. Use it through hearsay.Attach, in Options.Main: the next
+// process starts without state. The error matches hearsay.ErrClosed if the node does not run.
+func (n *Node) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
+	if !n.Running() {
+		return nil, fmt.Errorf("sim: %v does not run: %w", n, hearsay.ErrClosed)
 	}
-	return r, nil
+	return n.machine.Attach(r)
+}
+
+// Open is hearsay.Attach for a simulated node, but returns no replica with an error.
+//
+// Deprecated: Use hearsay.Attach, which also accepts a real node.
+func Open[R hearsay.Replica](n *Node, r R) (R, error) {
+	attached, err := hearsay.Attach(n, r)
+	if err != nil {
+		attached = *new(R)
+	}
+	return attached, err
 }
 
 // Metadata returns the replica with the roles, labels, health and application version of
@@ -33,19 +35,26 @@ func (n *Node) Metadata() *hearsay.MetadataReplica { return n.metadata }
 
 // newMetadata returns a replica with the configured roles, labels and version.
 func (n *Node) newMetadata() *hearsay.MetadataReplica {
-	r := hearsayv1.NewMetadataReplica()
-	_ = r.Update(func(m *hearsay.Metadata) { // validateConfig has checked the values
-		m.Roles, m.Labels, m.Version = n.config.Roles, n.config.Labels, n.config.AppVersion
-	})
+	r, _ := nodecore.NewMetadata(n.config.Roles, n.config.Labels, n.config.AppVersion) // validateConfig has checked them
 	return r
 }
 
 // SetHealth publishes the health of the application. The other nodes see it as
-// Member.Health and get a MemberHealthChanged event. SetHealth returns hearsay.ErrClosed
+// Member.Health and get a MemberHealthChanged event. The error matches hearsay.ErrClosed
 // if the node does not run, and hearsay.ErrObserver on an observer.
-func (n *Node) SetHealth(health hearsay.Health) error {
-	if health > hearsay.HealthUnhealthy {
-		health = hearsay.HealthUnreported
+func (n *Node) SetHealth(health hearsay.Health) error { return nodecore.SetHealth(n.metadata, health) }
+
+// BackUpStateFile copies the state file of the node. restore puts the copy back, as the restore of a disk does. Call it
+// while the node does not run. If the node has a Config.StateFile, its next process then starts with that stale file.
+func (n *Node) BackUpStateFile() (restore func()) {
+	backup := n.node.File
+	return func() {
+		n.cluster.apply("restore the state file of "+n.ID(), func() error {
+			if n.Running() {
+				return errors.New("the node runs, and would overwrite the file: call Crash first")
+			}
+			n.node.File = backup
+			return nil
+		})
 	}
-	return n.metadata.SetHealth(hearsayv1.NodeHealth(health))
 }

@@ -2,19 +2,19 @@ package sim
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 )
 
 // WaitJoined waits until the node has joined and its view shows all members, as the method of
 // hearsay.Node does. It returns the cause of ctx if ctx ends first, and the reason if the process ends.
 func (n *Node) WaitJoined(ctx context.Context) error {
-	return n.await(ctx, "not joined yet", func() bool {
-		self, isMember := n.View().Get(n.ID())
-		return n.Joined() && (isMember && self.Status != hearsay.StatusJoining || n.Observer() && n.View().Len() > 0)
-	})
+	f, err := n.waiting(ctx)
+	if err != nil {
+		return err
+	}
+	return f.process.machine.WaitJoined(ctx)
 }
 
 // WaitConverged waits until all live members have received every change that this node has seen, as
@@ -25,19 +25,7 @@ func (n *Node) WaitConverged(ctx context.Context) (hearsay.Converged, error) {
 	if err != nil {
 		return hearsay.Converged{}, err
 	}
-	p := f.process
-	before := p.convergedCount
-	p.convergedWaits++
-	n.node.AwaitConverged(true)
-	defer func() {
-		if p.convergedWaits--; p.convergedWaits == 0 && !p.hasEnded {
-			n.node.AwaitConverged(false)
-		}
-	}()
-	if err := n.await(ctx, "not converged yet", func() bool { return p.convergedCount > before }); err != nil {
-		return hearsay.Converged{}, err
-	}
-	return p.converged, nil
+	return f.process.machine.WaitConverged(ctx)
 }
 
 // LeaveAndWait announces to the other members that the node leaves, and ends its process, as the method
@@ -50,35 +38,30 @@ func (n *Node) LeaveAndWait(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p := f.process
-	if p.hasEnded {
-		return p.err
+	if err := f.process.machine.Err(); err != nil {
+		return err
 	}
 	n.Leave()
-	isOver := func() bool { return ctx.Err() != nil && n.node.Coordinator().LeaveAnnounced() }
-	_ = n.Await(context.Background(), func() bool { return p.hasEnded || isOver() })
-	if !p.hasEnded && !n.node.Coordinator().LeaveConfirmed() {
-		n.node.StopLeaving()
-		return fmt.Errorf("%w: %w", hearsay.ErrLeaveUnconfirmed, context.Cause(ctx))
-	}
-	_ = n.Await(context.Background(), func() bool { return p.hasEnded })
-	if errors.Is(p.err, hearsay.ErrLeft) {
-		return nil
-	}
-	return p.err
+	return f.process.machine.WaitLeft(ctx, n.node.StopLeaving)
 }
 
-// await is Await with a text for the errors of ctx.
-func (n *Node) await(ctx context.Context, problem string, condition func() bool) error {
-	err := n.Await(ctx, condition)
-	if err != nil && ctx.Err() != nil && !errors.Is(err, hearsay.ErrClosed) {
-		return fmt.Errorf("sim: %v: %s: %w", n, problem, err)
-	}
-	return err
+// WaitSignal waits until it receives from a channel, as the method of hearsay.Node does. The sender must not block: it
+// closes the channel, or sends to its buffer. If the caller cannot wait, the run ends with the error.
+func (n *Node) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
+	return n.awaitInLoop(ctx, func() bool { return nodecore.Receives(signal) })
 }
 
-// endError is the reason for the end of a process. It matches hearsay.ErrClosed for every cause.
-type endError struct{ error }
+// WaitSignal implements sim.Service.
+func (p *process) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
+	return p.node.WaitSignal(ctx, signal)
+}
 
-// Unwrap returns the cause, and hearsay.ErrClosed.
-func (e endError) Unwrap() []error { return []error{e.error, hearsay.ErrClosed} }
+// awaitInLoop is Await for iterators, which cannot return an error. It ends the run if the caller cannot wait.
+func (n *Node) awaitInLoop(ctx context.Context, condition func() bool) error {
+	f, err := n.waiting(ctx)
+	if err != nil {
+		n.cluster.end(err)
+		return err
+	}
+	return f.await(ctx, condition)
+}

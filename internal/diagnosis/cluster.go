@@ -47,7 +47,9 @@ func Report(f Facts, settings map[string]string, maxBytes int) []byte {
 	}
 	isCut := false
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		if r.Settings[name] = settings[name]; r.Size() > maxBytes || len(r.Settings) > maxSettings {
+		value := text(settings[name])
+		name = text(name)
+		if r.Settings[name] = value; r.Size() > maxBytes || len(r.Settings) > maxSettings {
 			delete(r.Settings, name)
 			isCut = true
 		}
@@ -58,7 +60,7 @@ func Report(f Facts, settings map[string]string, maxBytes int) []byte {
 			continue
 		}
 		r.Findings = append(r.Findings, hearsayv1.ReportFinding{
-			Kind: found.Kind, Node: found.Nodes[0], Problem: strings.ToValidUTF8(found.Problem, "?"), Remedy: strings.ToValidUTF8(found.Remedy, "?"),
+			Kind: text(found.Kind), Node: found.Nodes[0], Problem: text(found.Problem), Remedy: text(found.Remedy),
 		})
 		if r.Size() > maxBytes || len(r.Findings) > maxFindings {
 			r.Findings, isCut = r.Findings[:len(r.Findings)-1], true
@@ -67,6 +69,9 @@ func Report(f Facts, settings map[string]string, maxBytes int) []byte {
 	r.IsCut = isCut
 	return r.AppendTo(nil)
 }
+
+// text makes a string valid for the decoder of the node that asks.
+func text(s string) string { return strings.ToValidUTF8(s, "?") }
 
 // minProbeAnswers tells a path that loses only large datagrams from one that loses any.
 const minProbeAnswers = 5

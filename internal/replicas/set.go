@@ -85,11 +85,8 @@ func (s *Set) Open(now membership.Instant, r Replica, host replica.Host) error {
 	return nil
 }
 
-// Has reports whether r is open.
-func (s *Set) Has(r Replica) bool { return s.open[r.TypeID()] == r }
-
-// Len returns the number of open replicas.
-func (s *Set) Len() int { return len(s.open) }
+// Get returns the open replica of a type of state, or nil.
+func (s *Set) Get(typeID uint32) Replica { return s.open[typeID] }
 
 // knownState returns the status of all members in the view, and the state of one
 // type that the node holds.

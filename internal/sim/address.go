@@ -53,19 +53,12 @@ func (n *Node) chooseAddress() *address.Chooser {
 	}}, n.cluster.seedAddresses(n))
 }
 
-// learnAddress advertises another address if there is a reason, as hearsay.Node does.
-func (p *process) learnAddress() error {
-	n, c := p.node, p.node.cluster
-	if p.addresses == nil || !p.addresses.Step(n.local(), p.coordinator.Reach()) {
-		return nil
+// advertised returns the address that the process has chosen, or the zero value on the usual host.
+func (p *process) advertised() netip.AddrPort {
+	if p.machine.Addresses == nil {
+		return netip.AddrPort{}
 	}
-	chosen := p.addresses.Endpoints()
-	c.log.begin(c.now, n.id).word("advertises").word(chosen[0].Address.String()).end()
-	if err := p.coordinator.SetEndpoints(n.local(), chosen); err != nil {
-		return n.wrap(err)
-	}
-	c.monitor.updated(p)
-	return nil
+	return p.machine.Addresses.Endpoints()[0].Address
 }
 
 // endpoints returns the addresses in the record of a process that starts now.

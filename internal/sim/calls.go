@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/calls"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -26,9 +26,9 @@ const Method = "sim/call"
 // HandleCalls adds the handler of a method to the running process.
 func (n *Node) HandleCalls(method methods.Signature, handler methods.Handler) error {
 	if n.process == nil {
-		return hearsay.ErrClosed
+		return nodecore.ErrClosed
 	}
-	return n.process.methods.Handle(method, handler)
+	return n.process.machine.Methods.Handle(method, handler)
 }
 
 // NoTimeout is the timeout of a call without a deadline.
@@ -39,14 +39,14 @@ const NoTimeout = time.Duration(-1)
 func (n *Node) Call(method string, request []byte, timeout time.Duration, members []string, done func()) (call *membership.Call, cancel func(), err error) {
 	c, p := n.cluster, n.process
 	if p == nil {
-		return nil, nil, hearsay.ErrClosed
+		return nil, nil, nodecore.ErrClosed
 	}
 	deadline := membership.Never
 	if timeout != NoTimeout {
 		deadline = n.local().Add(timeout)
 	}
 	c.wake(n)
-	call, err = p.methods.Start(n.local(), method, request, deadline, members, func() {
+	call, err = p.machine.Methods.Start(n.local(), method, request, deadline, members, func() {
 		check(c, n, c.checkers.call, func(r CallChecker) error { return r.CallOver(c, n, call) })
 		done()
 	})
@@ -67,18 +67,18 @@ func (n *Node) OpenCalls() []methods.OpenCall {
 	if n.process == nil {
 		return nil
 	}
-	return n.process.methods.Open(n.local(), n.id)
+	return n.process.machine.Methods.Open(n.local(), n.id)
 }
 
-// startHandler passes a call to the service. Without one, the handler runs at once, and its answer is sent after
+// StartHandler passes a call to the service. Without one, the handler runs at once, and its answer is sent after
 // the node's HandlerTime.
-func (p *process) startHandler(job *methods.Job) {
+func (p *process) StartHandler(job *methods.Job) {
 	n, c := p.node, p.node.cluster
 	check(c, n, c.checkers.call, func(r CallChecker) error { return r.CallHandled(c, n, job.Request()) })
 	answer := func() error {
 		if n.process == p {
 			c.wake(n)
-			p.methods.Answer(n.local(), job)
+			p.machine.Methods.Answer(n.local(), job)
 		}
 		return nil
 	}

@@ -183,7 +183,7 @@ func (c *Cluster) seedMoved() {
 		if n.Running() {
 			c.After(time.Duration(c.resolver.Int64N(int64(resolverInterval))), Fault{"resolve seeds for " + n.id, func(c *Cluster) error {
 				if n.Running() {
-					n.process.coordinator.SetSeeds(n.local(), c.seedAddresses(n))
+					_ = n.process.machine.SetSeeds(n.local(), c.seedAddresses(n)) // only the first call can fail
 					c.wake(n)
 				}
 				return nil

@@ -7,17 +7,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
-// Publish implements gossiper.Publisher. It updates the replicas first, as
-// hearsay.Node does.
+// Publish implements nodecore.Driver.
 func (p *process) Publish(events ...membership.Event) {
-	if p.replicas.Len() > 0 {
-		p.replicas.Feed(events...)
-		p.replicasUpdated()
-	}
+	p.replicasUpdated()
 	for _, event := range events {
 		p.publish(event)
 	}
-	p.methods.Step(p.node.local(), p.startHandler)
 }
 
 // publish logs an event, and passes it to the monitor, the checkers and the service.
@@ -28,7 +23,6 @@ func (p *process) publish(event membership.Event) {
 	case membership.TopologyUpdated:
 		line.word("topology").number("version", e.View.Version).number("live", uint64(e.View.Len())).
 			hex("hash", e.View.Hash).number("changed", uint64(len(e.Changed)))
-		n.file.note(p, e.View)
 		c.monitor.published(p, e)
 	case membership.MemberStatusChanged:
 		line.word("status").word(e.Member.ID).word(e.From.String()).word(e.Member.Status.String()).
@@ -42,7 +36,6 @@ func (p *process) publish(event membership.Event) {
 		line.word("evicted").hex("old", uint64(e.Old)).hex("new", uint64(e.New))
 		c.monitor.Evicted++
 	case membership.Isolated:
-		p.isolated = !e.Recovered
 		if e.Recovered {
 			line.word("reconnected")
 		} else {

@@ -135,7 +135,7 @@ func (n *Node) Move() error {
 		return nil
 	}
 	p.transport.connections = connections{handshakes: p.transport.connections.handshakes}
-	p.addresses = nil
+	p.machine.Addresses = nil
 	if err := p.open(); err != nil {
 		return err
 	}

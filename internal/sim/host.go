@@ -110,8 +110,8 @@ func (n *Node) SetHost(h Host) error {
 	}
 	if p != nil {
 		p.transport.connections.closeAll()
-		if p.addresses == nil { // the process has the address of its usual host
-			p.addresses = n.chooseAddress()
+		if p.machine.Addresses == nil { // the process has the address of its usual host
+			p.machine.Addresses = n.chooseAddress()
 		}
 	}
 	isConfigured, before := h.Advertise != n.host.Advertise, n.isReachable()

@@ -5,8 +5,10 @@ import (
 	"encoding/hex"
 	"hash"
 	"io"
+	"log/slog"
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -121,4 +123,23 @@ func sum64(b []byte) uint64 {
 		hash = (hash ^ uint64(x)) * 0x100000001b3
 	}
 	return hash
+}
+
+// Logger returns a logger whose lines are part of the event log.
+func (n *Node) Logger() *slog.Logger {
+	return slog.New(slog.NewTextHandler(logWriter{n}, &slog.HandlerOptions{ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey && len(groups) == 0 {
+			return slog.Attr{} // it is real time
+		}
+		return a
+	}}))
+}
+
+// logWriter adds the lines of a node to the event log.
+type logWriter struct{ *Node }
+
+// Write adds one line.
+func (w logWriter) Write(line []byte) (int, error) {
+	w.cluster.log.begin(w.cluster.now, w.id).word("logs").word(strings.TrimSpace(string(line))).end()
+	return len(line), nil
 }

@@ -227,7 +227,7 @@ func (m *Monitor) statusChanged(p *process, event membership.MemberStatusChanged
 			crash.remove(n, now, !n.impaired)
 		}
 	}
-	if member.Status != membership.StatusDead || p.isolated {
+	if member.Status != membership.StatusDead || p.machine.Isolated() {
 		return // an isolated node shows all others as dead
 	}
 	m.Deaths = append(m.Deaths, Death{At: now, By: n.id, About: member.ID})

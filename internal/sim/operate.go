@@ -109,7 +109,7 @@ func (n *Node) Write(changes ...state.Change) error {
 		return nil
 	}
 	n.cluster.wake(n)
-	err := attachedCoordinator{n.process.coordinator, n.process}.WriteState(n.local(), changes)
+	err := n.process.machine.WriteState(n.local(), changes)
 	if errors.Is(err, state.ErrBudget) {
 		return nil
 	}
@@ -130,6 +130,5 @@ func (n *Node) Contact() membership.Contact {
 	if !n.Running() {
 		return membership.Contact{}
 	}
-	n.process.coordinator.WatchContact()
-	return n.process.coordinator.Lease().At(n.local(), n.Wall())
+	return n.process.machine.Lease().At(n.local(), n.Wall())
 }

@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"context"
 	"errors"
-	"fmt"
+	"log/slog"
+	"time"
 
-	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
-	"github.com/hearsay-gossip/hearsay/internal/replicas"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
 )
@@ -24,8 +26,10 @@ type Service interface {
 	// Called is called during a step for each call of the node. The service runs the job after the step,
 	// and then calls answer.
 	Called(job *methods.Job, answer func())
-	// Ended is called at the end of the process. reason is the error that hearsay.Node.Err has then.
-	Ended(how Ending, reason error)
+	// WaitSignal is that of hearsay.AnyNode.
+	WaitSignal(ctx context.Context, signal <-chan struct{}) error
+	// Ended is called at the end of the process.
+	Ended(how Ending)
 }
 
 func (p *process) startService() error {
@@ -41,34 +45,43 @@ func (p *process) replicasUpdated() {
 	}
 }
 
-// endError returns the reason for the end of the process, as hearsay.Node.Err does.
-func (p *process) endError(how Ending) error {
-	switch {
-	case how == EndingSuperseded && p.coordinator.Generation() == 0:
-		return hearsay.ErrNodeIDInUse
-	case how == EndingSuperseded:
-		return hearsay.ErrSuperseded
-	case how == EndingLeft && p.coordinator.LeaveConfirmed():
-		return hearsay.ErrLeft
-	case how == EndingLeft:
-		return hearsay.ErrLeaveUnconfirmed
-	}
-	return errors.New("the process has crashed")
-}
+// The methods from here on make a process a nodecore.Driver. Those for events and calls have files of their own.
 
-// attachedCoordinator is a coordinator that records the state which its process
-// writes.
-type attachedCoordinator struct {
-	*membership.Coordinator
-	process *process
-}
-
-// WriteState changes the node's state and records the changes for the checkers.
-func (a attachedCoordinator) WriteState(now membership.Instant, changes []state.Change) error {
-	if err := a.Coordinator.WriteState(now, changes); err != nil || len(changes) == 0 {
+// Do calls f at once, and wakes the node.
+func (p *process) Do(_ context.Context, f func(now membership.Instant) error) error {
+	if err := p.machine.Err(); err != nil {
 		return err
 	}
-	p, c := a.process, a.process.node.cluster
+	p.node.cluster.wake(p.node)
+	err := f(p.node.local())
+	p.replicasUpdated()
+	if errors.Is(err, membership.ErrStopped) { // the process ends with its next step
+		return nodecore.ErrClosed
+	}
+	return err
+}
+
+// WaitSignal lets a function of the service wait. Only such functions call it.
+func (p *process) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
+	return p.service.WaitSignal(ctx, signal)
+}
+
+// Now reads the wall clock of the node.
+func (p *process) Now() time.Time { return p.node.Wall() }
+
+// Save writes the state file at once, and without a fault.
+func (p *process) Save(file nodecore.StateFile) { p.node.File = file }
+
+// Log adds a line to the event log.
+func (p *process) Log(level slog.Level, message string, args ...any) {
+	p.node.Logger().Log(context.Background(), level, message, args...)
+}
+
+// AddFacts adds nothing, because a simulated node has no names, keys or disk.
+func (p *process) AddFacts(*diagnosis.Facts) {}
+
+// noteWrite records a change of the node's state for the checkers.
+func (p *process) noteWrite(changes []state.Change) {
 	if p.written == nil {
 		p.written = make(map[state.Slot]string)
 	}
@@ -79,42 +92,7 @@ func (a attachedCoordinator) WriteState(now membership.Instant, changes []state.
 			p.written[ch.Slot] = string(ch.Value)
 		}
 	}
+	c := p.node.cluster
 	c.log.begin(c.now, p.node.id).word("writes").number("slots", uint64(len(changes))).
 		number("version", p.coordinator.OwnState().LatestVersion()).end()
-	return nil
-}
-
-// Open opens a replica on the running process.
-func (n *Node) Open(r replicas.Replica) error {
-	p := n.process
-	if p == nil {
-		return fmt.Errorf("sim: %s does not run: %w", n.id, hearsay.ErrClosed)
-	}
-	n.cluster.wake(n)
-	err := p.replicas.Open(n.local(), r, replicaHost{p})
-	p.replicasUpdated()
-	return err
-}
-
-// replicaHost implements replica.Host for one process.
-type replicaHost struct{ process *process }
-
-// Self returns the node ID.
-func (h replicaHost) Self() string { return h.process.node.id }
-
-// Write changes the node's own state. It returns hearsay.ErrClosed once the process
-// has ended.
-func (h replicaHost) Write(changes []state.Change) error {
-	p, n := h.process, h.process.node
-	if n.process != p {
-		return hearsay.ErrClosed
-	}
-	n.cluster.wake(n)
-	err := attachedCoordinator{p.coordinator, p}.WriteState(n.local(), changes)
-	p.replicas.Feed()
-	p.replicasUpdated()
-	if errors.Is(err, membership.ErrStopped) {
-		return hearsay.ErrClosed
-	}
-	return err
 }

@@ -54,8 +54,7 @@ func (c *Cluster) startConverged() error {
 		if err != nil {
 			return err
 		}
-		p.coordinator.SetSeeds(0, c.seedAddresses(n))
-		if err := p.coordinator.Import(0, snapshot); err != nil {
+		if err := p.machine.Import(0, c.seedAddresses(n), snapshot); err != nil {
 			return n.wrap(err)
 		}
 		if p.service != nil {

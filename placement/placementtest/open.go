@@ -7,9 +7,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// Open opens a placement on the running process of a simulated node. It corresponds to
-// placement.Open. It calls onChange for each change of the owners, like a loop over
-// Shards.Changes. onChange may be nil.
+// Open opens a placement on the running process of a simulated node. It calls onChange, unless that is nil, for each
+// change of the owners.
+//
+// Deprecated: Use placement.Start, and range over Shards.Changes in a function of sim.Node.Go.
 func Open(n *sim.Node, replica *placement.Replica, config placement.Config, onChange func(placement.Change)) (*placement.Shards, error) {
 	shards, err := placement.New(n, replica, config)
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay"
 )
 
 // dialTimeout is short, because the request is repeated.
@@ -15,43 +17,44 @@ const dialTimeout = time.Second
 // simulated addresses, such as 10.0.0.1, may be real hosts.
 type client struct {
 	http.Client
-	node        Node
+	node        hearsay.AnyNode
 	isSimulated bool
-	// timeout replaces http.Client.Timeout on a simulated node.
+	// timeout replaces http.Client.Timeout, which is always real time.
 	timeout time.Duration
 }
 
 // newClient returns the client for a node and Config.Client, which may be nil.
-func newClient(node Node, given *http.Client) (*client, error) {
+func newClient(node hearsay.AnyNode, given *http.Client) (*client, error) {
 	c := &client{node: node, isSimulated: isSimulated(node)}
-	if given != nil {
+	switch {
+	case c.isSimulated && opensSockets(given):
+		return nil, errors.New("sharded: the node is simulated, but Config.Client would open real sockets: set Config.Client to the result of sim.Node.Client")
+	case given != nil:
 		c.Client = *given
+	default:
+		c.Transport = &http.Transport{
+			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+			MaxIdleConnsPerHost: 64,
+			IdleConnTimeout:     time.Minute,
+		}
 	}
 	c.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	if !c.isSimulated {
-		if given == nil {
-			c.Transport = &http.Transport{
-				DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
-				MaxIdleConnsPerHost: 64,
-				IdleConnTimeout:     time.Minute,
-			}
-		}
-		return c, nil
-	}
 	c.timeout, c.Timeout = c.Timeout, 0
-	if _, isReal := c.Transport.(*http.Transport); isReal || c.Transport == nil {
-		simulated, ok := node.(interface{ Client() *http.Client })
-		if !ok {
-			return nil, errors.New("sharded: the node is simulated, but hides its method Client: set Config.Client to the result of sim.Node.Client")
-		}
-		c.Transport = simulated.Client().Transport
-	}
 	return c, nil
 }
 
-// isSimulated reports whether the timeouts of a node are not in real time. Unlike its type, this also shows
-// through a wrapper.
-func isSimulated(node Node) bool {
+// opensSockets reports whether a client, which may be nil, has the transport of package http.
+func opensSockets(c *http.Client) bool {
+	if c == nil || c.Transport == nil {
+		return true
+	}
+	_, ok := c.Transport.(*http.Transport)
+	return ok
+}
+
+// isSimulated reports whether the timeouts of a node are not in real time. It only guards against real sockets: the
+// service does the same on both kinds of nodes.
+func isSimulated(node hearsay.AnyNode) bool {
 	ctx, cancel := node.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_, isReal := ctx.Deadline()

@@ -4,7 +4,7 @@
 //
 // A service implements [Store], two methods, and handles its requests as on a single machine:
 //
-//	service, err := sharded.Open(node, replica, sharded.Config{
+//	service, err := sharded.Start(node, sharded.Config{
 //		Placement: placement.Config{Shards: 1024, Copies: 2},
 //		Service:   "http", // the name of the address in hearsay.Config.Services
 //	}, store)
@@ -12,7 +12,7 @@
 //	mux.Handle("/notes/{name}", service.Handler(nameOf, notes)) // runs on the member that holds the key
 //	mux.Handle(sharded.Path, service)                           // for the other members
 //	…
-//	err = errors.Join(service.Stop(ctx), server.Shutdown(ctx), node.Leave(ctx))
+//	err = errors.Join(service.Stop(ctx), server.Shutdown(ctx), node.LeaveAndWait(ctx))
 //
 // The example of the package is a complete program. The programs examples/cache and examples/scheduler are
 // larger ones.
@@ -44,6 +44,6 @@
 //
 // # Testing
 //
-// [New] works on simulated nodes. So a service can be tested in package sim, with its HTTP requests, through
-// pauses, splits and crashes. Its requests then take the simulated network, and it opens no socket.
+// [Start] also accepts a node of package sim, with sim.Node.Client as Config.Client. So a service can be tested with
+// its HTTP requests, through pauses, splits and crashes. It then opens no socket.
 package sharded

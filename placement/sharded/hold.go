@@ -30,7 +30,7 @@ func (s *Service) use(ctx context.Context, key string, isChange bool, do func(fe
 	}
 	// The other keys of the shard are free meanwhile.
 	isLost := func() bool { return s.shards.Fence(sh.number) != fence }
-	err := s.node.Await(ctx, func() bool { return isLost() || s.hasCopies(sh) && sh.isCopied(key) })
+	err := s.await(ctx, func() bool { return isLost() || s.hasCopies(sh) && sh.isCopied(key) })
 	switch {
 	case err == nil && !isLost():
 		return nil
@@ -54,7 +54,7 @@ func (sh *shard) isCopied(key string) bool {
 func (s *Service) useShard(ctx context.Context, sh *shard, key string, isChange bool, do func(fence uint64)) error {
 	if isChange && s.holds(sh) && !s.hasCopies(sh) { // others can read while a new copy is filled
 		s.tend(sh)
-		if err := s.node.Await(ctx, func() bool { return !s.holds(sh) || s.hasCopies(sh) }); err != nil {
+		if err := s.await(ctx, func() bool { return !s.holds(sh) || s.hasCopies(sh) }); err != nil {
 			return ErrMoved
 		}
 	}

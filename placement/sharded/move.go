@@ -1,7 +1,6 @@
 package sharded
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -160,6 +159,7 @@ func (s *Service) doSteps(sh *shard) {
 			}
 		case s.do(sh, step, member):
 			wait = retryInterval
+			s.wake() // a request may wait for this copy, or Stop for the end of the move
 		default:
 			if s.pause(s.ctx, wait, func() bool { return s.shards.Table() != table }) != nil {
 				return // the node has ended
@@ -273,16 +273,3 @@ func (s *Service) drop(sh *shard, holder string) bool {
 	sh.mu.Unlock()
 	return true
 }
-
-// pause waits until a condition is true, but not longer than d. The error means that ctx or the node has
-// ended.
-func (s *Service) pause(ctx context.Context, d time.Duration, condition func() bool) error {
-	limited, cancel := s.node.WithTimeout(ctx, d)
-	defer cancel()
-	if err := s.node.Await(limited, condition); err != nil && limited.Err() == nil {
-		return err
-	}
-	return ctx.Err()
-}
-
-func never() bool { return false }

@@ -50,16 +50,27 @@ func (r *Replica[M, F]) Changes(ctx context.Context) iter.Seq[Change[M, F]] {
 			}
 			r.mu.RLock()
 			isDone := r.isClosed && s.isEmpty()
+			host, canWait := r.host.(waiter)
 			r.mu.RUnlock()
 			if isDone {
 				return
 			}
-			select {
-			case <-s.signal:
-			case <-ctx.Done():
+			if !canWait {
+				select {
+				case <-s.signal:
+				case <-ctx.Done():
+				}
+			} else if host.WaitSignal(ctx, s.signal) != nil {
+				return // at the end of the node, Close has sent a last signal before
 			}
 		}
 	}
+}
+
+// waiter is the Host of every node, real or simulated. The method is not part of Host, which other
+// programs implement.
+type waiter interface {
+	WaitSignal(ctx context.Context, signal <-chan struct{}) error
 }
 
 // Follow is Changes without blocking, for callers that must not wait, such as a

@@ -12,10 +12,13 @@ var deterministic = []string{"membership", "internal/calls", "internal/records",
 
 // clockless lists the packages that may not read a clock, and their files that may.
 var clockless = map[string][]string{
-	"membership":     nil,
-	"internal/calls": nil,
-	"state":          nil,
-	"sim":            nil,
+	"membership":        nil,
+	"internal/calls":    nil,
+	"state":             nil,
+	"sim":               nil,
+	"internal/nodecore": nil,
+	"placement":         nil,
+	"placement/sharded": nil,
 	// drive.go runs a simulated network in real time.
 	"transport/memory": {"drive.go"},
 	"eventstream":      nil,
@@ -29,9 +32,9 @@ var ambient = []string{
 	"crypto/rand", "hash/maphash", "math/rand", "context",
 }
 
-// contexts lists the deterministic packages that may import context, because the services that they
-// run use it.
-var contexts = []string{"sim"}
+// hosts lists the deterministic packages that run services. They may name what the methods of hearsay.AnyNode take and
+// return: contexts, loggers and the type of a channel.
+var hosts = []string{"sim"}
 
 // clock lists the functions of package time that read the clock or wait.
 var clock = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTicker", "NewTimer"}
@@ -53,7 +56,7 @@ func Determinism(m *Module) []Problem {
 				continue
 			}
 			for i, importPath := range f.imports() {
-				if slices.Contains(ambient, importPath) && !(importPath == "context" && slices.Contains(contexts, p.Dir)) {
+				if slices.Contains(ambient, importPath) && !((importPath == "context" || importPath == "log/slog") && slices.Contains(hosts, p.Dir)) {
 					problems = append(problems, m.at(f, f.AST.Imports[i], "%s is deterministic and may not import %s", p.Dir, importPath))
 				}
 			}
@@ -69,6 +72,9 @@ func concurrency(m *Module, dir string, f *File) []Problem {
 	ast.Inspect(f.AST, func(node ast.Node) bool {
 		switch node.(type) {
 		case *ast.GoStmt, *ast.SelectStmt, *ast.ChanType, *ast.SendStmt:
+			if _, isType := node.(*ast.ChanType); isType && slices.Contains(hosts, dir) {
+				break
+			}
 			problems = append(problems, m.at(f, node, "%s is deterministic and may not use goroutines and channels", dir))
 		}
 		return true

@@ -1,0 +1,155 @@
+package hearsay
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"log/slog"
+	"time"
+)
+
+// AnyNode is a real node, [*Node], or a simulated one of package sim. A service or a library that accepts an AnyNode
+// is written once, and its tests run the same code in virtual time, with crashes and splits.
+//
+// Node has the full description of each method. A simulation runs one function at a time, so code for both kinds follows
+// four rules:
+//
+//   - It takes the time from Now, After, Every and WithTimeout, and starts goroutines with Go.
+//   - It waits only in a function of Go, or in a handler of a call or an HTTP request.
+//   - It waits only through the node: with WaitSignal, the other methods that take a context, and loops over events,
+//     changes and rosters. It holds no mutex while it waits.
+//   - It gets an HTTP client from its caller, and gives its http.Handler to the caller.
+//
+// Later versions may add methods. To wrap a node, embed this interface.
+type AnyNode interface {
+	// ID returns the node ID.
+	ID() string
+	// Observer reports whether the node sees the members without being one.
+	Observer() bool
+	// Generation returns the number of this run of the node.
+	Generation() Generation
+	// Joined reports whether the node has joined.
+	Joined() bool
+	// View returns the latest view of the cluster.
+	View() *View
+	// Members returns the live members of the latest view.
+	Members() iter.Seq[Member]
+	// Views yields the view after each change of a member or of replicated state.
+	Views(ctx context.Context) iter.Seq[*View]
+	// Events yields the events of the node.
+	Events(ctx context.Context, buffer int) iter.Seq[Event]
+	// Contact reports whether the node can rely on its view.
+	Contact() Contact
+	// WaitJoined waits until the node has joined.
+	WaitJoined(ctx context.Context) error
+	// WaitConverged waits until all live members have every change that this node has seen.
+	WaitConverged(ctx context.Context) (Converged, error)
+
+	// AttachReplica is for [Attach].
+	AttachReplica(r Replica) (Replica, error)
+	// Metadata returns the replica with the roles, labels and health of all members.
+	Metadata() *MetadataReplica
+	// SetHealth publishes the health of the application.
+	SetHealth(health Health) error
+	// Caller is for [Method].
+	Caller
+
+	// Now reads the wall clock.
+	Now() time.Time
+	// After calls do once after a time. do must not wait.
+	After(d time.Duration, do func()) (stop func())
+	// Every calls do at an interval. do must not wait.
+	Every(interval time.Duration, do func()) (stop func())
+	// WithTimeout returns a context that ends after a time.
+	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
+	// Go starts a function that can wait.
+	Go(f func())
+	// WaitSignal waits until it receives from a channel, or ctx or the node ends.
+	WaitSignal(ctx context.Context, signal <-chan struct{}) error
+
+	// Logger returns the logger of the node.
+	Logger() *slog.Logger
+	// Report replaces the findings, settings and metrics of a library.
+	Report(library string, report Report)
+
+	// LeaveAndWait announces that the node leaves, and ends it.
+	LeaveAndWait(ctx context.Context) error
+	// Err returns the reason for the end of the node, or nil while it runs.
+	Err() error
+}
+
+// Views returns an iterator over the views of the node. It yields the present view at once, and the latest one after
+// each change of a member or of any replicated state. The replicas already have these changes. A slow loop delays
+// nothing: it skips views. The loop ends with ctx or with the node.
+func (n *Node) Views(ctx context.Context) iter.Seq[*View] { return n.core.Views(ctx) }
+
+// Now is time.Now.
+func (*Node) Now() time.Time { return time.Now() }
+
+// After calls do once after a time, unless stop is called first or the node has ended. do must not wait: it can start
+// a function that does with Go.
+func (n *Node) After(d time.Duration, do func()) (stop func()) {
+	timer := time.AfterFunc(d, func() {
+		if n.running.Err() == nil {
+			do()
+		}
+	})
+	return func() { timer.Stop() }
+}
+
+// Every calls do at an interval, until stop is called or the node ends. The first call is one interval from now, and
+// calls never overlap. As with After, do must not wait. Every panics if the interval is 0 or less.
+func (n *Node) Every(interval time.Duration, do func()) (stop func()) {
+	if interval <= 0 {
+		panic(fmt.Sprintf("hearsay: Every(%v): give an interval above 0", interval))
+	}
+	ctx, stop := context.WithCancel(n.running)
+	ticker := time.NewTicker(interval)
+	go func() {
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ticker.C:
+			case <-ctx.Done():
+			}
+			if ctx.Err() != nil {
+				return
+			}
+			do()
+		}
+	}()
+	return stop
+}
+
+// WithTimeout is context.WithTimeout.
+func (*Node) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, d)
+}
+
+// Go runs a function on a goroutine of its own. The end of the node does not wait for it.
+func (*Node) Go(f func()) { go f() }
+
+// WaitSignal waits until it receives from a channel, and returns nil. If the node ends first it returns [Node.Err],
+// and if ctx ends first its cause. With a nil channel, it waits only for these two.
+//
+// The sender closes the channel, or sends to its buffer. In a simulation, a send that blocks would stop the whole run.
+func (n *Node) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
+	select {
+	case <-signal:
+		return nil
+	case <-n.done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-signal: // of several reasons, the result does not depend on chance
+		return nil
+	default:
+	}
+	if err := n.Err(); err != nil {
+		return err
+	}
+	return context.Cause(ctx)
+}
+
+// LeaveAndWait is [Node.Leave], under its name in [AnyNode].
+func (n *Node) LeaveAndWait(ctx context.Context) error { return n.Leave(ctx) }

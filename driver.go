@@ -1,0 +1,103 @@
+package hearsay
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/gossiper"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// driver is a node as its nodecore.Driver: it adds goroutines, the real clock and files to the machine.
+type driver Node
+
+func (n *Node) driver() *driver { return (*driver)(n) }
+
+// Do calls f on the goroutine of the protocol. f must not block.
+func (d *driver) Do(ctx context.Context, f func(now membership.Instant) error) error {
+	var failed error
+	err := d.gossiper.Do(ctx, func(now membership.Instant) { failed = f(now) })
+	if errors.Is(err, gossiper.ErrStopped) || errors.Is(failed, membership.ErrStopped) {
+		<-d.done
+		return d.err
+	}
+	if err != nil {
+		return err
+	}
+	return failed
+}
+
+// do is driver.Do without a time limit.
+func (n *Node) do(f func(now membership.Instant) error) error {
+	return n.driver().Do(context.Background(), f)
+}
+
+// WaitSignal implements nodecore.Driver.
+func (d *driver) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
+	return (*Node)(d).WaitSignal(ctx, signal)
+}
+
+// Now implements nodecore.Driver.
+func (*driver) Now() time.Time { return time.Now() }
+
+// Publish implements nodecore.Driver.
+func (d *driver) Publish(events ...Event) { d.events.Publish(events...) }
+
+// Save leaves the writing to keepState.
+func (d *driver) Save(file nodecore.StateFile) { d.file.want(file) }
+
+// Log does not wait for the logger.
+func (d *driver) Log(level slog.Level, message string, args ...any) {
+	d.helpers.Go(func() { (*Node)(d).Logger().Log(context.Background(), level, message, args...) })
+}
+
+// AddFacts implements nodecore.Driver.
+func (d *driver) AddFacts(f *diagnosis.Facts) {
+	f.SeedError = (*Node)(d).SeedError()
+	if err := d.file.failure.Load(); err != nil {
+		f.StateFileError = *err
+	}
+	for _, part := range d.transport.Info().ByNetwork() {
+		f.Problems = append(f.Problems, part.Problems...)
+		for _, key := range part.Keys {
+			if key.NodeID == "" || key.NodeID == d.cfg.NodeID {
+				f.Keys = append(f.Keys, key)
+			}
+		}
+	}
+}
+
+// publisher is the gossiper.Publisher of a node.
+type publisher Node
+
+// Publish copies the generation and the counters for other goroutines, before the machine wakes them.
+func (p *publisher) Publish(events ...Event) {
+	p.generation.Store(uint64(p.core.Coordinator.Generation()))
+	stats := p.core.Coordinator.Stats()
+	p.mu.Lock()
+	p.stats = stats
+	p.mu.Unlock()
+	p.core.Publish(events...)
+}
+
+// end releases everything that the node uses. It runs once, on the goroutine of the
+// protocol after its last step.
+func (n *Node) end() {
+	n.core.SaveAtEnd()
+	reason := n.core.End(n.gossiper.Err())
+	n.starting.Lock()
+	n.stopRunning()
+	n.starting.Unlock()
+	closing := n.transport.Close()
+	n.events.Close()
+	n.helpers.Wait()
+	if closing != nil {
+		n.log.Warn("transport closed with an error", "node", n.cfg.NodeID, "error", closing)
+	}
+	n.err = reason
+	close(n.done)
+}

@@ -1,0 +1,109 @@
+package nodecore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/replicas"
+	"github.com/hearsay-gossip/hearsay/membership"
+	"github.com/hearsay-gossip/hearsay/state"
+)
+
+// viewVersion is a view whose changes all replicas have received.
+type viewVersion struct {
+	view *membership.View
+	// replaced is closed when the view or any replicated state has changed.
+	replaced chan struct{}
+}
+
+// feed updates the replicas, and then wakes the loops over Views if anything has changed.
+func (m *Machine) feed(view *membership.View, events []membership.Event) {
+	if last := m.view.Load(); m.Replicas.Feed(events...) || view != last.view {
+		m.view.Store(&viewVersion{view, make(chan struct{})})
+		close(last.replaced)
+	}
+}
+
+// Views is that of hearsay.AnyNode.
+func (m *Machine) Views(ctx context.Context) iter.Seq[*membership.View] {
+	return func(yield func(*membership.View) bool) {
+		for isRunning := m.Err() == nil; isRunning && ctx.Err() == nil; {
+			latest := m.view.Load()
+			isRunning = yield(latest.view) && m.driver.WaitSignal(ctx, latest.replaced) == nil
+		}
+	}
+}
+
+// Attach connects a replica to the node. It returns the one that the node has for the type, also with replicas.ErrOpen.
+func (m *Machine) Attach(r replicas.Replica) (attached replicas.Replica, err error) {
+	err = m.driver.Do(context.Background(), func(now membership.Instant) error {
+		err := m.Replicas.Open(now, r, host{m.Coordinator, m})
+		attached = m.Replicas.Get(r.TypeID())
+		return err
+	})
+	return attached, err
+}
+
+// host is the coordinator for replicas.Set, and the node for each replica.
+type host struct {
+	*membership.Coordinator
+	machine *Machine
+}
+
+// WriteState changes the node's own state.
+func (h host) WriteState(now membership.Instant, changes []state.Change) error {
+	return h.machine.WriteState(now, changes)
+}
+
+// WriteState changes the node's own state.
+func (m *Machine) WriteState(now membership.Instant, changes []state.Change) error {
+	err := m.Coordinator.WriteState(now, changes)
+	if err == nil && len(changes) > 0 && m.cfg.OnWrite != nil {
+		m.cfg.OnWrite(changes)
+	}
+	return err
+}
+
+// Self returns the node ID.
+func (h host) Self() string { return h.machine.cfg.ID }
+
+// Write changes the node's own state, and returns when the replica shows that.
+func (h host) Write(changes []state.Change) error {
+	m := h.machine
+	return m.driver.Do(context.Background(), func(now membership.Instant) error {
+		err := m.WriteState(now, changes)
+		m.feed(m.view.Load().view, nil)
+		return err
+	})
+}
+
+// WaitSignal lets a loop over the changes of a replica wait.
+func (h host) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
+	return h.machine.driver.WaitSignal(ctx, signal)
+}
+
+// NewMetadata returns a replica with the built-in state of a node at its start. It joins all errors.
+func NewMetadata(roles []string, labels map[string]string, version string) (*hearsayv1.MetadataReplica, error) {
+	r := hearsayv1.NewMetadataReplica()
+	var problems []error
+	check := func(field string, err error) {
+		if err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", field, err))
+		}
+	}
+	check("Roles", r.SetRoles(roles))
+	check("Labels", r.Update(func(m *hearsayv1.Metadata) { m.Labels = labels }))
+	check("AppVersion", r.SetVersion(version))
+	return r, errors.Join(problems...)
+}
+
+// SetHealth writes the health to the built-in state. An invalid value counts as unreported.
+func SetHealth(metadata *hearsayv1.MetadataReplica, health membership.Health) error {
+	if health > membership.HealthUnhealthy {
+		health = membership.HealthUnreported
+	}
+	return metadata.SetHealth(hearsayv1.NodeHealth(health))
+}

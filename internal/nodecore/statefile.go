@@ -1,0 +1,138 @@
+package nodecore
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// peersInterval is how often a node saves the addresses of other members if they change.
+const peersInterval = time.Minute
+
+// maxPeers is the number of addresses that membership.RejoinAddresses returns at most. Up to this number, the
+// node saves each new member at once. So a node that ends within its first minute finds them again.
+const maxPeers = 32
+
+// maxDead is the number of dead members in the file, the first by ID.
+const maxDead = 128
+
+// StateFile is what a node keeps across restarts. The lease of the next process depends on all of it, and with the
+// lease who holds shards. The slices never change.
+type StateFile struct {
+	// Counter is that of the last generation.
+	Counter uint32
+	// Addresses are those of other members, unless view replaces them. The simulator saves many views that no
+	// process reads, so Peers selects their addresses only when it is called.
+	Addresses []netip.AddrPort
+	view      *membership.View
+	// Dead has the members that were dead at SavedAt.
+	Dead    []hearsayv1.NodeRecord
+	SavedAt time.Time
+}
+
+// Peers returns the addresses at which the node looks for its cluster after a restart.
+func (f StateFile) Peers() []netip.AddrPort {
+	if f.view != nil {
+		return membership.RejoinAddresses(f.view)
+	}
+	return f.Addresses
+}
+
+func (f StateFile) peerCount() int {
+	if f.view != nil {
+		return peersIn(f.view)
+	}
+	return len(f.Addresses)
+}
+
+// deadAt returns the dead members with their age at a time.
+func (f StateFile) deadAt(now time.Time) []hearsayv1.NodeRecord {
+	dead := slices.Clone(f.Dead)
+	for i := range dead {
+		dead[i].GoneSeconds += uint32(max(now.Sub(f.SavedAt), 0) / time.Second)
+	}
+	return dead
+}
+
+// peersIn returns the number of other live members, up to maxPeers.
+func peersIn(v *membership.View) int {
+	if self, _ := v.Get(v.Self); self.Status.Live() {
+		return min(v.Len()-1, maxPeers)
+	}
+	return min(v.Len(), maxPeers)
+}
+
+// keeper decides when the state file changes.
+type keeper struct {
+	file StateFile
+	// lastPeers are the addresses in the file at the start, and deadIDs the dead members that this process has saved.
+	lastPeers []netip.AddrPort
+	deadIDs   []string
+	// mostPeers is the greatest result of peersIn so far, and counted the last view that it has counted.
+	mostPeers int
+	counted   *membership.View
+	// isDue: something has happened that must not wait until reviewAt.
+	isDue    bool
+	reviewAt membership.Instant
+}
+
+// stepStateFile saves the file at once after a new generation, the join, a death, and each of the first members. All
+// other changes wait for the end of peersInterval.
+func (m *Machine) stepStateFile() {
+	k, c := &m.keeper, m.Coordinator
+	if view := c.View(); view != k.counted && k.mostPeers < maxPeers {
+		peers := peersIn(view)
+		k.counted, k.mostPeers, k.isDue = view, max(k.mostPeers, peers), k.isDue || peers > k.mostPeers
+	}
+	switch {
+	case m.tickedAt >= k.reviewAt:
+		k.reviewAt = m.tickedAt.Add(peersInterval)
+		// With only the present members, the next process would take them for the whole cluster.
+		m.save(!c.MissesLastRun())
+	case k.isDue || c.Generation().Counter() > k.file.Counter:
+		m.save(false)
+	}
+}
+
+// SaveAtEnd saves the file for the last time. A process that crashes does not.
+func (m *Machine) SaveAtEnd() { m.save(false) }
+
+// save passes the file to the driver if it has changed. Unless mayShrink is true, it keeps the earlier peers if they
+// were more: when a whole cluster stops, a node remembers those that have left just before it.
+func (m *Machine) save(mayShrink bool) {
+	k, view := &m.keeper, m.Coordinator.View()
+	if k.isDue = false; m.cfg.File == nil {
+		return
+	}
+	last := k.file
+	k.file.Counter = max(last.Counter, m.Coordinator.Generation().Counter())
+	if peers := peersIn(view); peers > 0 && (mayShrink || peers >= last.peerCount()) {
+		k.file.view = view
+	}
+	ids := deadIn(view)
+	hasNewDead := !slices.Equal(ids, k.deadIDs)
+	if hasNewDead {
+		dead := m.Coordinator.Dead(m.tickedAt)
+		slices.SortFunc(dead, func(a, b hearsayv1.NodeRecord) int { return strings.Compare(a.ID, b.ID) })
+		k.deadIDs, k.file.Dead, k.file.SavedAt = ids, slices.Clone(dead[:min(len(dead), maxDead)]), m.driver.Now()
+	}
+	if hasNewDead || k.file.Counter != last.Counter || k.file.view != last.view {
+		m.driver.Save(k.file)
+	}
+}
+
+// deadIn returns the IDs of the first maxDead dead members in a view.
+func deadIn(v *membership.View) (ids []string) {
+	for m := range v.Gone() {
+		if m.Status == membership.StatusDead {
+			if ids = append(ids, m.ID); len(ids) == maxDead {
+				break
+			}
+		}
+	}
+	return ids
+}

@@ -1,0 +1,41 @@
+package placement
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// reported is what the latest report to the node was made of.
+type reported struct {
+	table *Table
+	held  int
+}
+
+// library is the name under which the placement reports to its node.
+func (s *Shards) library() string { return strings.TrimSuffix("placement/"+s.config.Name, "/") }
+
+// report gives the node the settings, which hearsay doctor compares, and the metrics if they may have changed. The
+// caller holds mu.
+func (s *Shards) report() {
+	now := reported{table: s.Table()}
+	if r := s.reviewer; r != nil && r.wasInContact {
+		now.held = r.held.count()
+	}
+	if s.isClosed || now == s.reported {
+		return
+	}
+	s.reported = now
+	owned := 0
+	for _, owners := range now.table.owners {
+		if len(owners) > 0 && owners[0] == s.self {
+			owned++
+		}
+	}
+	settings := fmt.Sprintf("{Shards: %d, Copies: %d, Filter: %q, rule %d}", s.own.shards, s.own.copies, s.own.filter, s.own.rule)
+	s.node.Report(s.library(), hearsay.Report{
+		Settings: map[string]string{fmt.Sprintf("placement %q", s.config.Name): settings},
+		Gauges:   map[string]float64{"shards_owned": float64(owned), "shards_held": float64(now.held)},
+	})
+}
