@@ -103,9 +103,7 @@ func ExampleMethod() {
 	fmt.Println(countOnline(ctx, node))
 	fmt.Println(reloadAll(ctx, node))
 
-	replica, err := hearsay.Open(node, placement.NewReplica())
-	check(err)
-	shards, err := placement.Open(node, replica, placement.Config{Shards: 64})
+	shards, err := placement.Start(node, placement.Config{Shards: 64})
 	check(err)
 	check(shards.WaitSettled(ctx))
 	value, err := askOwner(ctx, node, shards, "ada")

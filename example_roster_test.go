@@ -9,8 +9,8 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-func followBackends(ctx context.Context, node *hearsay.Node, use func([]netip.AddrPort)) error {
-	roster, err := hearsay.Roster(ctx, node, node.Metadata())
+func followBackends(ctx context.Context, node hearsay.AnyNode, use func([]netip.AddrPort)) error {
+	roster, err := hearsay.Rosters(ctx, node, node.Metadata())
 	if err != nil {
 		return err
 	}

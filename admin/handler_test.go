@@ -151,11 +151,7 @@ func TestInvalidValuesInBodies(t *testing.T) {
 func TestGetEndpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a/b c", Roles: []string{"db"}})
-		replica, err := hearsay.Open(node, placement.NewReplica())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := placement.Open(node, replica, placement.Config{Shards: 2}); err != nil {
+		if _, err := placement.Start(node, placement.Config{Shards: 2}); err != nil {
 			t.Fatal(err)
 		}
 		handler := Handler(node, Config{})

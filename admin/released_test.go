@@ -50,11 +50,7 @@ func TestReleasedEndpoints(t *testing.T) {
 func addAnswers(t *testing.T, names compat.Names) {
 	t.Helper()
 	node := start(t, hearsay.Config{NodeID: "a", Roles: []string{"db"}, Labels: map[string]string{"shard": "7"}, AppVersion: "1.2"})
-	replica, err := hearsay.Open(node, placement.NewReplica())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := placement.Open(node, replica, placement.Config{Shards: 1}); err != nil {
+	if _, err := placement.Start(node, placement.Config{Shards: 1}); err != nil {
 		t.Fatal(err)
 	}
 	handler := Handler(node, Config{})

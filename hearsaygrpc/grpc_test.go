@@ -134,11 +134,7 @@ func start(t *testing.T, config placement.Config) (members []*member, observer *
 
 func (m *member) open(t *testing.T, config placement.Config) {
 	t.Helper()
-	replica, err := hearsay.Open(m.Node, placement.NewReplica())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if m.shards, err = placement.Open(m.Node, replica, config); err != nil {
+	if m.shards, err = placement.Start(m.Node, config); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -56,7 +56,7 @@ func (b *builder) Build(target resolver.Target, client resolver.ClientConn, _ re
 		return nil, errors.New("hearsaygrpc: the target has no service: write it like hearsay:///users")
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	roster, err := hearsay.Roster(ctx, b.node, b.node.Metadata())
+	roster, err := hearsay.Rosters(ctx, b.node, b.node.Metadata())
 	if err != nil {
 		stop()
 		return nil, fmt.Errorf("hearsaygrpc: %w", err)

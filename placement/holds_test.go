@@ -1,6 +1,7 @@
 package placement_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -9,7 +10,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
-	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -18,9 +18,8 @@ import (
 type holders struct {
 	*sim.Cluster
 	t *testing.T
-	// shards and replicas are those of the latest process, by node ID.
-	shards   map[string]*placement.Shards
-	replicas map[string]*placement.Replica
+	// shards are those of the latest process, by node ID.
+	shards map[string]*placement.Shards
 	// last has the latest holder of each shard, with its fencing token.
 	last []holder
 }
@@ -33,14 +32,9 @@ type holder struct {
 // startHolders starts a cluster, and opens a placement on each node. changed may be nil.
 func startHolders(t *testing.T, options sim.Options, config placement.Config, changed func(*sim.Node, placement.Change)) *holders {
 	t.Helper()
-	h := &holders{t: t, shards: map[string]*placement.Shards{}, replicas: map[string]*placement.Replica{}, last: make([]holder, config.Shards)}
-	options.Main = func(n *sim.Node) error {
-		replica, err := sim.Open(n, placement.NewReplica())
-		if err != nil {
-			return err
-		}
-		h.replicas[n.ID()] = replica
-		h.shards[n.ID()], err = placementtest.Open(n, replica, config, func(c placement.Change) {
+	h := &holders{t: t, shards: map[string]*placement.Shards{}, last: make([]holder, config.Shards)}
+	options.Main = func(n *sim.Node) (err error) {
+		h.shards[n.ID()], err = follow(n, config, func(c placement.Change) {
 			if changed != nil {
 				changed(n, c)
 			}
@@ -309,7 +303,7 @@ func startSlow(t *testing.T) (h *holders, isSlow *bool) {
 	h = &holders{t: t, shards: map[string]*placement.Shards{}, last: make([]holder, 16)}
 	var err error
 	h.Cluster, err = sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
-		replica, err := sim.Open(n, placement.NewReplica())
+		replica, err := hearsay.Attach(n, placement.NewReplica())
 		if err != nil {
 			return err
 		}
@@ -432,17 +426,12 @@ func TestShardsOfDeadMemberWait(t *testing.T) {
 	}
 	var err error
 	h.Cluster, err = sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
-		replica, err := sim.Open(n, placement.NewReplica())
-		if err != nil {
-			return err
-		}
-		node := placement.Node(n)
+		node := hearsay.AnyNode(n)
 		if n.ID() == "n0" {
 			node = lateNode{n, isDead}
 		}
-		shards, err := placement.New(node, replica, placement.Config{Shards: 16})
+		shards, err := placement.Start(node, placement.Config{Shards: 16})
 		h.shards[n.ID()] = shards
-		n.Every(10*time.Millisecond, shards.Update)
 		return err
 	}})
 	if err != nil {
@@ -466,7 +455,7 @@ func TestCloseAndOpenAgain(t *testing.T) {
 		t.Error("the node holds shards after Close")
 	}
 	var err error
-	if h.shards["n0"], err = placementtest.Open(h.Node("n0"), h.replicas["n0"], config, nil); err != nil {
+	if h.shards["n0"], err = placement.Start(h.Node("n0"), config); err != nil {
 		t.Fatal(err)
 	}
 	h.await(10*time.Second, "open again", func() bool { return h.areAllHeld() && h.held("n0") > 0 })
@@ -481,7 +470,7 @@ func TestMemberWithOtherSettingsHoldsNothing(t *testing.T) {
 		h.run(10 * time.Second)
 		h.shards["n0"].Close()
 		h.await(10*time.Second, "two members", h.areAllHeld)
-		shards, err := placementtest.Open(h.Node("n0"), h.replicas["n0"], other, nil)
+		shards, err := placement.Start(h.Node("n0"), other)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -525,11 +514,7 @@ func BenchmarkHolds(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer node.Close()
-	replica, err := hearsay.Open(node, placement.NewReplica())
-	if err != nil {
-		b.Fatal(err)
-	}
-	shards, err := placement.Open(node, replica, placement.Config{Shards: 4096})
+	shards, err := placement.Start(node, placement.Config{Shards: 4096})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -543,4 +528,19 @@ func BenchmarkHolds(b *testing.B) {
 	for b.Loop() {
 		shards.Holds(key)
 	}
+}
+
+// follow opens a placement, and calls changed for each change of its owners while the node runs.
+func follow(n *sim.Node, config placement.Config, changed func(placement.Change)) (*placement.Shards, error) {
+	shards, err := placement.Start(n, config)
+	if err == nil {
+		n.Go(func() {
+			for change := range shards.Changes(context.Background()) {
+				if n.Running() { // the last changes remove all owners
+					changed(change)
+				}
+			}
+		})
+	}
+	return shards, err
 }

@@ -84,7 +84,7 @@ func withMembers(t *testing.T, ids string, run func(t *testing.T, members []memb
 				t.Fatal(err)
 			}
 			defer n.Close()
-			replica, err := hearsay.Open(n, placement.NewReplica())
+			replica, err := hearsay.Attach(n, placement.NewReplica())
 			if err != nil {
 				t.Fatal(err)
 			}

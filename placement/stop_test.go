@@ -12,7 +12,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
-	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -32,14 +31,10 @@ func startStopping(t *testing.T, options sim.Options, config placement.Config) *
 		t: t, shards: map[string]*placement.Shards{}, data: map[string]map[int]bool{},
 		took: map[string]time.Duration{}, errs: map[string]error{},
 	}
-	options.Main = func(n *sim.Node) error {
-		replica, err := sim.Open(n, placement.NewReplica())
-		if err != nil {
-			return err
-		}
+	options.Main = func(n *sim.Node) (err error) {
 		data := map[int]bool{}
 		s.data[n.ID()] = data
-		s.shards[n.ID()], err = placementtest.Open(n, replica, config, func(change placement.Change) {
+		s.shards[n.ID()], err = follow(n, config, func(change placement.Change) {
 			if !slices.Contains(change.To, n.ID()) {
 				delete(data, change.Shard)
 			} else if !slices.Contains(change.From, n.ID()) {

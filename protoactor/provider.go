@@ -69,7 +69,7 @@ func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
 		withdraw = func() error { return system.Withdraw(p.node) }
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	roster, err := hearsay.Roster(ctx, p.node, p.node.Metadata())
+	roster, err := hearsay.Rosters(ctx, p.node, p.node.Metadata())
 	if err != nil {
 		cancel()
 		return fmt.Errorf("protoactor: %w", errors.Join(err, withdraw()))

@@ -74,7 +74,7 @@ func TestReturnThatTheRosterHasSkippedStopsTheActors(t *testing.T) {
 	w := newWorld(t)
 	p := w.members(1)[0]
 	before := w.awaitActors(1, p)
-	roster, err := hearsay.Roster(t.Context(), p.node, p.node.Metadata())
+	roster, err := hearsay.Rosters(t.Context(), p.node, p.node.Metadata())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,10 +11,12 @@
 //		sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 //			leaders := map[string]string{} // the leader that each node follows, by node ID
 //			serve := func(n *sim.Node) error {
-//				n.OnEvent(func(hearsay.Event) {
-//					for m := range n.Members() { // sorted by ID
-//						leaders[n.ID()] = m.ID
-//						break
+//				n.Go(func() {
+//					for range n.Views(t.Context()) {
+//						for m := range n.Members() { // sorted by ID
+//							leaders[n.ID()] = m.ID
+//							break
+//						}
 //					}
 //				})
 //				return nil
@@ -23,6 +25,7 @@
 //			if err != nil {
 //				t.Fatal(err)
 //			}
+//			defer c.Close()
 //			allFollow := func(leader string) func() bool {
 //				return func() bool {
 //					for _, n := range c.Nodes() {
@@ -45,19 +48,17 @@
 //
 // # The service
 //
-// [Options].Main runs at every start of a node, in place of the code that follows
-// hearsay.Start in a program. It creates the service and connects it to the [Node]:
+// Write the service for a hearsay.AnyNode, which a [Node] is. [Options].Main runs at every start of a node, in place
+// of the code that follows hearsay.Start in a program. So both call the same function:
 //
-//   - [Open] opens a replica of your own schema, and [OnChange] handles its changes.
-//   - [Node.OnEvent] handles the events of the node.
-//   - [Node.After] and [Node.Every] are the timers, [Node.Now] is the clock, and
-//     [Node.Rand] is the source of random numbers.
-//   - [Node.Handle] serves HTTP requests, and [Node.Client] sends them.
-//   - A hearsay.Method takes a Node, to handle calls and to make them. See [Node.Call].
+//	Main: func(n *sim.Node) error {
+//		service, err := start(n, n.Client()) // in the program: start(node, http.DefaultClient)
+//		n.Handle(service)                    // in the program: http.Serve(listener, service)
+//		return err
+//	}
 //
-// Node and hearsay.Node have these methods in common: ID, Generation, Joined, Isolated,
-// Observer, View, Members, Metadata, SetHealth, WaitJoined, WaitConverged, OpenCalls and those of
-// hearsay.Caller. A service that needs only these can accept both types through an interface.
+// Replicas, rosters, methods and packages placement and sharded accept a Node. [Node.Client] sends HTTP requests over
+// the simulated network, [Node.Handle] serves them, and [Node.Rand] is a source of random numbers.
 //
 // # Code that waits
 //
@@ -67,15 +68,14 @@
 //		if err := n.WaitJoined(ctx); err != nil {
 //			return
 //		}
-//		…
-//		err := n.Await(n.Context(5*time.Second), func() bool { return service.isIdle() })
-//		…
-//		err = n.LeaveAndWait(ctx)
+//		for change := range replica.Changes(ctx) {
+//			…
+//		}
 //	})
 //
-// [Node.Await] waits for any condition. Only one function runs at a time, and a pause or crash of the
-// process also concerns its functions. Channels, locks and time.Sleep would block the whole run: wait
-// with Await instead, and create contexts with [Node.Context] or [Node.WithTimeout]. Call
+// Only one function runs at a time, and a pause or crash of the process also concerns its functions. A function that
+// blocks on a channel, a mutex or time.Sleep would block the whole run. So receive with [Node.WaitSignal], and create
+// contexts with [Node.WithTimeout]. Functions of the test can also wait for any condition, with [Node.Await]. Call
 // [Cluster.Close] at the end of the test.
 //
 // # Time and faults
@@ -84,7 +84,7 @@
 // the state of its service and cause faults. [Cluster.At] schedules a fault for later.
 //
 //   - Faults of a node: [Node.Crash], [Node.Restart], [Node.Leave], [Node.Pause], [Node.Block].
-//   - Faults of its host: [Node.Sleep], [Node.ChangeAddress].
+//   - Faults of its host: [Node.Sleep], [Node.ChangeAddress], a stale file with [Node.BackUpStateFile].
 //   - Faults of the network: [Cluster.Split], [Cluster.Cut], [Cluster.SetLink].
 //     [Cluster.Heal] ends them all.
 //   - Random faults, for as long as the test wants: [Cluster.Disturb].
@@ -119,7 +119,7 @@
 //
 // A run is repeatable only if the service and the test are deterministic:
 //
-//   - They start no goroutines.
+//   - They start goroutines only with [Node.Go].
 //   - They use [Node.Now] or [Cluster.Now], not time.Now.
 //   - They take random numbers only from [Node.Rand] and [Cluster.Rand].
 //   - They do not depend on the order of a map.
@@ -132,7 +132,7 @@
 //     requests have one link and no connection, and their bodies arrive at once.
 //   - A cluster and its nodes belong to one goroutine. Tests with different clusters can run
 //     in parallel.
-//   - A service that starts goroutines itself, or waits for channels, cannot run here. Test it with
+//   - A service that starts goroutines itself, or blocks on channels, cannot run here. Test it with
 //     hearsay.Start and a memory.Network in a testing/synctest bubble. Time is virtual there,
 //     too, but the order of the goroutines is not repeatable. The tests of examples/limiter
 //     show both ways.

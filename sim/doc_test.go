@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -32,10 +31,12 @@ func TestNodesFollowNewLeaderAfterCrash(t *testing.T) {
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		leaders := map[string]string{} // the leader that each node follows, by node ID
 		serve := func(n *sim.Node) error {
-			n.OnEvent(func(hearsay.Event) {
-				for m := range n.Members() { // sorted by ID
-					leaders[n.ID()] = m.ID
-					break
+			n.Go(func() {
+				for range n.Views(t.Context()) {
+					for m := range n.Members() { // sorted by ID
+						leaders[n.ID()] = m.ID
+						break
+					}
 				}
 			})
 			return nil
@@ -44,6 +45,7 @@ func TestNodesFollowNewLeaderAfterCrash(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		defer c.Close()
 		allFollow := func(leader string) func() bool {
 			return func() bool {
 				for _, n := range c.Nodes() {

@@ -52,7 +52,7 @@ func Example() {
 func ExampleOpen() {
 	demands := map[string]*limiterv1.DemandReplica{}
 	c, err := sim.New(sim.Options{Nodes: 3, Seed: 1, Main: func(n *sim.Node) error {
-		r, err := sim.Open(n, limiterv1.NewDemandReplica())
+		r, err := hearsay.Attach(n, limiterv1.NewDemandReplica())
 		if err != nil {
 			return err
 		}
@@ -115,16 +115,19 @@ func ExampleCluster_Always() {
 }
 
 // A service handles events and uses timers.
-func ExampleNode_OnEvent() {
+func ExampleNode_Events() {
 	c, err := sim.New(sim.Options{Nodes: 2, Seed: 2, Converged: true})
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
 	n := c.Node("n0")
-	n.OnEvent(func(event hearsay.Event) {
-		if e, ok := event.(hearsay.MemberStatusChanged); ok {
-			fmt.Println(e.Member.ID, "is", e.Member.Status)
+	defer c.Close()
+	n.Go(func() {
+		for event := range n.Events(context.Background(), 0) {
+			if e, ok := event.(hearsay.MemberStatusChanged); ok {
+				fmt.Println(e.Member.ID, "is", e.Member.Status)
+			}
 		}
 	})
 	n.After(time.Minute, func() { fmt.Println("the time is", n.Now().Format(time.TimeOnly)) })

@@ -17,7 +17,7 @@ var (
 	ErrConditionNotMet = errors.New("condition not met")
 	// ErrReentered: Run, Until or Check was called during a run, by a Main, a timer,
 	// an event handler or a rule. The run has ended.
-	ErrReentered = errors.New("sim: Run, Until or Check was called during a run: call them only from the test, and use After or OnEvent in a service")
+	ErrReentered = errors.New("sim: Run, Until or Check was called during a run: call them only from the test, and use After or Go in a service")
 )
 
 // Failure is the error of a run in which a rule was broken or code panicked. If the

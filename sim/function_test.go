@@ -236,3 +236,26 @@ func TestFailedTestEndsInFunction(t *testing.T) {
 	}
 	run(t, c, time.Second)
 }
+
+// A loop cannot return an error, and would otherwise end silently.
+func TestLoopOutsideAFunctionEndsTheRun(t *testing.T) {
+	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	views := slices.Collect(c.Node("n0").Views(t.Context()))
+	if err := c.Run(0); len(views) != 1 || err == nil || !strings.Contains(err.Error(), "Node.Go") {
+		t.Errorf("%d views, and the error %v", len(views), err)
+	}
+}
+
+func TestLoggerWritesToTheEventLog(t *testing.T) {
+	var log strings.Builder
+	_, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1), Log: &log, Main: func(n *sim.Node) error {
+		n.Logger().Warn("two\nlines", "shard", 7)
+		return nil
+	}})
+	if want := `0.000000000 n0 logs level=WARN msg="two\nlines" shard=7`; err != nil || !strings.Contains(log.String(), want) {
+		t.Errorf("no %s in %s: %v", want, &log, err)
+	}
+}

@@ -92,7 +92,7 @@ func TestRandomFaultsBreakNoRule(t *testing.T) {
 		demands := map[*sim.Node]*limiterv1.DemandReplica{}
 		o := randomOptions(rng)
 		o.Main = func(n *sim.Node) (err error) {
-			demands[n], err = sim.Open(n, limiterv1.NewDemandReplica())
+			demands[n], err = hearsay.Attach(n, limiterv1.NewDemandReplica())
 			return err
 		}
 		c, err := sim.New(o)

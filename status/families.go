@@ -1,6 +1,7 @@
 package status
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -57,6 +58,10 @@ var nodeFamilies = []family{
 			}
 		}},
 	{"findings", gauge, "Number of nodes for which this node knows a problem, by kind. hearsay doctor prints the remedy.", addFindings},
+	{"library_value", gauge, "A value that a library on the node reports, such as shards_held of placement.",
+		addReported(func(r hearsay.Report) map[string]float64 { return r.Gauges })},
+	{"library_events", counter, "Number of events that a library on the node has counted.",
+		addReported(func(r hearsay.Report) map[string]float64 { return r.Counters })},
 	newGauge("quarantines", "Number of quarantines in force on this node.",
 		func(s *snapshot) float64 { return float64(len(s.view.Quarantines)) }),
 }
@@ -126,5 +131,21 @@ func addFindings(s *snapshot, add func(float64, ...Label)) {
 	}
 	for _, kind := range diagnosis.LocalKinds {
 		add(float64(counts[kind]), Label{"kind", kind})
+		delete(counts, kind)
+	}
+	for _, kind := range slices.Sorted(maps.Keys(counts)) { // those of libraries
+		add(float64(counts[kind]), Label{"kind", kind})
+	}
+}
+
+// addReported returns the function of a family with some metrics of all libraries.
+func addReported(metricsOf func(hearsay.Report) map[string]float64) func(*snapshot, func(float64, ...Label)) {
+	return func(s *snapshot, add func(float64, ...Label)) {
+		for _, library := range slices.Sorted(maps.Keys(s.stats.Libraries)) {
+			metrics := metricsOf(s.stats.Libraries[library])
+			for _, name := range slices.Sorted(maps.Keys(metrics)) {
+				add(metrics[name], Label{"library", library}, Label{"name", name})
+			}
+		}
 	}
 }

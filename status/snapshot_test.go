@@ -84,9 +84,13 @@ func number(stats *hearsay.Stats) int64 {
 		stats.Transport = stats.Transport.Plus(part)
 	}
 	for field, value := range reflect.ValueOf(stats).Elem().Fields() {
-		if field.Name != "Transport" && field.Name != "Networks" {
+		if field.Name != "Transport" && field.Name != "Networks" && field.Name != "Libraries" {
 			next = numberFields(value, next)
 		}
+	}
+	stats.Libraries = map[string]hearsay.Report{
+		"placement": {Gauges: map[string]float64{"shards_owned": 16, "shards_held": 15}},
+		"limiter":   {Counters: map[string]float64{"refused": 3}},
 	}
 	return next
 }

@@ -163,11 +163,7 @@ func (d *devNodes) start(ctx context.Context, i int) error {
 	if err := d.handleWait(i); err != nil || d.shards == 0 {
 		return err
 	}
-	replica, err := hearsay.Open(d.nodes[i], placement.NewReplica())
-	if err != nil {
-		return err
-	}
-	_, err = placement.Open(d.nodes[i], replica, placement.Config{Shards: d.shards}) // ends with the node
+	_, err = placement.Start(d.nodes[i], placement.Config{Shards: d.shards}) // ends with the node
 	return err
 }
 

@@ -135,13 +135,10 @@ func TestShardsCommandShowsOwners(t *testing.T) {
 		if out := h.mustRun(t, "shards"); out != "no member has opened a placement\n" {
 			t.Errorf("without a placement, shards prints %q", out)
 		}
-		replica, err := gossip.Open(node, placement.NewReplica())
-		if err != nil {
-			t.Fatal(err)
-		}
 		var shards *placement.Shards
 		for _, name := range []string{"", "orders by day"} {
-			if shards, err = placement.Open(node, replica, placement.Config{Name: name, Shards: 16}); err != nil {
+			var err error
+			if shards, err = placement.Start(node, placement.Config{Name: name, Shards: 16}); err != nil {
 				t.Fatal(err)
 			}
 		}

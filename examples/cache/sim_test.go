@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
@@ -51,9 +50,7 @@ func simulate(t *testing.T, seed uint64) *simulation {
 func simulateIdle(t *testing.T, seed uint64) *simulation {
 	s := &simulation{t: t, services: map[string]*sharded.Service{}, values: map[string]string{}, misses: map[string]bool{}}
 	var err error
-	s.Cluster, err = sim.New(sim.Options{Nodes: 5, Seed: seed, Main: s.start, Config: func(int) hearsay.Config {
-		return hearsay.Config{Services: map[string]string{"http": ":80"}}
-	}})
+	s.Cluster, err = sim.New(sim.Options{Nodes: 5, Seed: seed, Main: s.start, Config: withHTTP})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,28 +62,18 @@ func simulateIdle(t *testing.T, seed uint64) *simulation {
 	return s
 }
 
-// start corresponds to the function run of the program.
+// start starts a member as the program does, and adds it to the rules.
 func (s *simulation) start(n *sim.Node) error {
 	if n.ID() == "client" {
 		return nil
 	}
-	replica, err := sim.Open(n, placement.NewReplica())
+	member, err := start(n, n.Client(), placement.Config{Shards: simulatedShards})
 	if err != nil {
 		return err
 	}
-	config := sharded.Config{Placement: shardsConfig, Service: "http", Client: n.Client()}
-	config.Placement.Shards = simulatedShards
-	shards, err := placementtest.Open(n, replica, config.Placement, nil)
-	if err != nil {
-		return err
-	}
-	c := &cache{values: map[string][]byte{}}
-	service, err := sharded.New(n, shards, config, c)
-	if err != nil {
-		return err
-	}
-	n.Handle(handler(service, c))
-	s.services[n.ID()] = service
+	n.Handle(member)
+	s.services[n.ID()] = member.service
+	shards := member.service.Shards()
 	s.owners.Add(shards)
 	s.holders.Add(n, shards)
 	return nil

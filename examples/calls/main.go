@@ -18,13 +18,9 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/placement"
 )
 
 const cluster = "chat"
-
-// shardsConfig must be equal on all members.
-var shardsConfig = placement.Config{Shards: 64}
 
 // members has the ID and the configuration of each member. That of n3 is broken.
 var members = []struct{ id, config string }{
@@ -66,7 +62,7 @@ func run(kind string) error {
 			return err
 		}
 		defer node.Close()
-		s, err := open(node, filepath.Join(dir, m.id+".json"))
+		s, err := start(node, filepath.Join(dir, m.id+".json"))
 		if err != nil {
 			return err
 		}
@@ -83,18 +79,6 @@ func run(kind string) error {
 		}
 	}
 	return show(ctx, servers[0], servers[1], servers[2])
-}
-
-func open(node *hearsay.Node, configFile string) (*server, error) {
-	replica, err := hearsay.Open(node, placement.NewReplica())
-	if err != nil {
-		return nil, err
-	}
-	shards, err := placement.Open(node, replica, shardsConfig)
-	if err != nil {
-		return nil, err
-	}
-	return newServer(node, shards, configFile)
 }
 
 // show does the four jobs, and prints their results.

@@ -14,9 +14,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
+// shardsConfig must be equal on all members.
+var shardsConfig = placement.Config{Shards: 64}
+
 // server is one member of a chat. Each job has two methods: one calls other members, and one handles that call.
 type server struct {
-	node       hearsay.Caller // a *hearsay.Node, or a *sim.Node in a test
+	node       hearsay.AnyNode
 	shards     *placement.Shards
 	configFile string
 
@@ -29,8 +32,12 @@ type server struct {
 
 type config struct{ Greeting string }
 
-// newServer makes a node handle the calls of the chat. Call it right after the start of the node.
-func newServer(node hearsay.Caller, shards *placement.Shards, configFile string) (*server, error) {
+// start makes a real or simulated node handle the calls of the chat. Call it right after the start of the node.
+func start(node hearsay.AnyNode, configFile string) (*server, error) {
+	shards, err := placement.Start(node, shardsConfig)
+	if err != nil {
+		return nil, err
+	}
 	s := &server{node: node, shards: shards, configFile: configFile, profiles: map[string]string{}, visits: map[string]uint32{}}
 	return s, errors.Join(
 		chatv1.ChatForget.Handle(node, s.handleForget),

@@ -7,29 +7,17 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
-	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 // The servers of the program run unchanged in virtual time, which passes while the test waits for a call.
 func TestCallsReachAllLiveMembersAndNameTheCrashedOne(t *testing.T) {
 	servers := map[string]*server{}
-	start := func(n *sim.Node) error {
-		replica, err := sim.Open(n, placement.NewReplica())
-		if err != nil {
-			return err
-		}
-		shards, err := placementtest.Open(n, replica, shardsConfig, nil)
-		if err != nil {
-			return err
-		}
-		servers[n.ID()], err = newServer(n, shards, "")
+	lossy := sim.Link{Latency: time.Millisecond, Loss: 0.1}
+	c, err := sim.New(sim.Options{Nodes: 5, Seed: testenv.Seed(1), Converged: true, Link: lossy, Main: func(n *sim.Node) (err error) {
+		servers[n.ID()], err = start(n, "")
 		return err
-	}
-	seed := testenv.Seed(1)
-	t.Log("seed", seed)
-	c, err := sim.New(sim.Options{Nodes: 5, Seed: seed, Converged: true, Link: sim.Link{Latency: time.Millisecond, Loss: 0.1}, Main: start})
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/examples/limiter"
-	limiterv1 "github.com/hearsay-gossip/hearsay/examples/limiter/gen/limiter/v1"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
@@ -35,12 +34,10 @@ func TestLimitIsSharedByRealNodes(t *testing.T) {
 			}
 			defer node.Close()
 			seeds = []string{address(0).String()}
-			demands, err := hearsay.Open(node, limiterv1.NewDemandReplica())
+			l, err := limiter.Start(node, limit)
 			if err != nil {
 				t.Fatal(err)
 			}
-			l := limiter.New(node.ID(), limit, demands)
-			go l.Run(t.Context())
 			if err := l.SetDemand(10); err != nil {
 				t.Fatal(err)
 			}

@@ -5,10 +5,9 @@
 // proportional to its part of the total demand. A member computes the share from
 // the state that it holds, so it serves a request without asking another member.
 //
-// The service depends on its replica only, and not on a node. The same code
-// therefore runs in three environments:
+// The service takes a hearsay.AnyNode, so the same code runs in three environments:
 //
-//   - In production, hearsay.Open opens the replica on a node of hearsay.Start.
+//   - In production, on a node of hearsay.Start.
 //   - In a simulated cluster (limiter_test.go), everything runs on one goroutine in
 //     virtual time. A split, a crash or a pause is one line, and a seed repeats a run
 //     exactly.

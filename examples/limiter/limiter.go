@@ -5,6 +5,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/hearsay-gossip/hearsay"
 	limiterv1 "github.com/hearsay-gossip/hearsay/examples/limiter/gen/limiter/v1"
 )
 
@@ -16,11 +17,20 @@ type Limiter struct {
 	share   atomic.Uint64 // the bits of a float64
 }
 
-// New returns the limiter of the member self. The limit is in requests per second, for
-// the whole cluster. The caller must start Run, or call Update after each change of the
-// demands.
-func New(self string, limit uint32, demands *limiterv1.DemandReplica) *Limiter {
-	return &Limiter{limit: float64(limit), self: self, demands: demands}
+// Start starts the limiter of a real or simulated node. The limit is in requests per second, for the whole cluster.
+// The limiter ends with the node.
+func Start(node hearsay.AnyNode, limit uint32) (*Limiter, error) {
+	demands, err := hearsay.Attach(node, limiterv1.NewDemandReplica())
+	if err != nil {
+		return nil, err
+	}
+	l := &Limiter{limit: float64(limit), self: node.ID(), demands: demands}
+	node.Go(func() {
+		for range demands.Changes(context.Background()) {
+			l.update()
+		}
+	})
+	return l, nil
 }
 
 // SetDemand publishes how many requests per second this member has to serve.
@@ -30,8 +40,8 @@ func (l *Limiter) SetDemand(rate uint32) error { return l.demands.SetRate(rate) 
 // concurrent use and cheap enough to be called for each request.
 func (l *Limiter) Share() float64 { return math.Float64frombits(l.share.Load()) }
 
-// Update computes the share from the demands of all live members.
-func (l *Limiter) Update() {
+// update computes the share from the demands of all live members.
+func (l *Limiter) update() {
 	var own, total float64
 	for id, demand := range l.demands.All() { // live members only
 		total += float64(demand.Rate)
@@ -44,11 +54,4 @@ func (l *Limiter) Update() {
 		share = l.limit * own / total
 	}
 	l.share.Store(math.Float64bits(share))
-}
-
-// Run calls Update after each change of the demands. It returns when ctx or the node ends.
-func (l *Limiter) Run(ctx context.Context) {
-	for range l.demands.Changes(ctx) {
-		l.Update()
-	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/examples/limiter"
-	limiterv1 "github.com/hearsay-gossip/hearsay/examples/limiter/gen/limiter/v1"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -20,16 +19,13 @@ type simulation struct {
 	limiters map[*sim.Node]*limiter.Limiter
 }
 
-// start does what the main function of a service does: it opens the state, creates the
-// limiter and publishes the demand.
+// start does what the main function of a service does.
 func (s *simulation) start(n *sim.Node) error {
-	demands, err := sim.Open(n, limiterv1.NewDemandReplica())
+	l, err := limiter.Start(n, limit)
 	if err != nil {
 		return err
 	}
-	l := limiter.New(n.ID(), limit, demands)
 	s.limiters[n] = l
-	sim.OnChange(n, demands.Replica, func(limiterv1.DemandChange) { l.Update() }) // as Run does
 	return l.SetDemand(uint32(10 * (n.Index() + 1)))
 }
 
@@ -70,6 +66,7 @@ func testEachSeed(t *testing.T, limits int, test func(t *testing.T, s *simulatio
 		if s.Cluster, err = sim.New(sim.Options{Nodes: 5, Seed: seed, Main: s.start}); err != nil {
 			t.Fatal(err)
 		}
+		t.Cleanup(s.Close)
 		s.runUntilShared(t, 10*time.Second, s.Nodes())
 		s.Always(fmt.Sprintf("at most %d times the limit", limits), func() error {
 			if sum := s.total(s.Nodes()); sum > float64(limits)*limit+1e-6 {

@@ -18,17 +18,10 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/config"
-	"github.com/hearsay-gossip/hearsay/placement"
-	"github.com/hearsay-gossip/hearsay/placement/sharded"
 )
 
-const (
-	stopTimeout  = 25 * time.Second // to give all jobs to other members
-	tickInterval = 50 * time.Millisecond
-)
-
-// shardsConfig must be equal on all members.
-var shardsConfig = placement.Config{Shards: 256, Copies: 2}
+// stopTimeout limits the time to give all jobs to other members.
+const stopTimeout = 25 * time.Second
 
 func main() {
 	file := flag.String("config", "scheduler.yaml", "configuration file")
@@ -65,21 +58,12 @@ func run(ctx context.Context, file string, flags []string) error {
 		return err
 	}
 	defer node.Close()
-	replica, err := hearsay.Open(node, placement.NewReplica())
+	s, err := start(node, nil, &http.Client{Timeout: callTimeout}, shardsConfig)
 	if err != nil {
 		return err
 	}
-	s := newScheduler(&http.Client{Timeout: callTimeout}, time.Now)
-	if s.service, err = sharded.Open(node, replica, sharded.Config{Placement: shardsConfig, Service: "http"}, s); err != nil {
-		return err
-	}
-	web := &http.Server{Handler: s.handler(), ReadHeaderTimeout: callTimeout}
+	web := &http.Server{Handler: s.routes, ReadHeaderTimeout: callTimeout}
 	go web.Serve(listener) // until Shutdown
-	go func() {
-		for range time.Tick(tickInterval) {
-			s.startDue(func(run func()) { go run() })
-		}
-	}()
 	select {
 	case <-ctx.Done():
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
@@ -88,12 +72,4 @@ func run(ctx context.Context, file string, flags []string) error {
 	case <-node.Done():
 		return node.Err()
 	}
-}
-
-func (s *scheduler) handler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("/jobs/{name}", s.service.Handler(nameOf, s))
-	mux.Handle("GET /jobs", s.service.All(http.HandlerFunc(s.list)))
-	mux.Handle(sharded.Path, s.service) // for the other members
-	return mux
 }

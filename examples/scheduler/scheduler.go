@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"maps"
 	"net/http"
 	"net/url"
@@ -14,13 +13,19 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 )
 
 const (
-	minInterval = 100 * time.Millisecond
-	callTimeout = 10 * time.Second
+	minInterval  = 100 * time.Millisecond
+	tickInterval = 50 * time.Millisecond
+	callTimeout  = 10 * time.Second
 )
+
+// shardsConfig must be equal on all members.
+var shardsConfig = placement.Config{Shards: 256, Copies: 2}
 
 // Headers of the calls.
 const (
@@ -38,17 +43,29 @@ type job struct {
 
 // scheduler runs the jobs that this member holds. It implements sharded.Store.
 type scheduler struct {
+	node    hearsay.AnyNode
 	service *sharded.Service
+	routes  *http.ServeMux
 	client  *http.Client
-	now     func() time.Time
 
 	mu      sync.Mutex
 	jobs    map[string]job  // also the copies of jobs that other members run
 	running map[string]bool // the jobs with a run that has not ended
 }
 
-func newScheduler(client *http.Client, now func() time.Time) *scheduler {
-	return &scheduler{client: client, now: now, jobs: map[string]job{}, running: map[string]bool{}}
+// start starts a member on a real or simulated node. jobs calls the URLs of the jobs. members sends the requests to
+// other members, and may be nil on a real node.
+func start(node hearsay.AnyNode, members, jobs *http.Client, shards placement.Config) (*scheduler, error) {
+	s := &scheduler{node: node, routes: http.NewServeMux(), client: jobs, jobs: map[string]job{}, running: map[string]bool{}}
+	var err error
+	if s.service, err = sharded.Start(node, sharded.Config{Placement: shards, Service: "http", Client: members}, s); err != nil {
+		return nil, err
+	}
+	s.routes.Handle("/jobs/{name}", s.service.Handler(nameOf, s))
+	s.routes.Handle("GET /jobs", s.service.All(http.HandlerFunc(s.list)))
+	s.routes.Handle(sharded.Path, s.service) // for the other members
+	node.Every(tickInterval, s.startDue)
+	return s, nil
 }
 
 // Save returns a job for another member, or nil.
@@ -95,7 +112,7 @@ func (s *scheduler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, fmt.Sprintf("url is %q: give the address that the job calls, such as url=http://localhost:8080/work", r.FormValue("url")), http.StatusBadRequest)
 			return
 		}
-		s.jobs[nameOf(r)] = job{target.String(), every, s.now().Add(every), s.jobs[nameOf(r)].Runs}
+		s.jobs[nameOf(r)] = job{target.String(), every, s.node.Now().Add(every), s.jobs[nameOf(r)].Runs}
 	case http.MethodDelete:
 		delete(s.jobs, nameOf(r))
 	default:
@@ -122,14 +139,14 @@ func (s *scheduler) list(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// startDue starts the runs that are due. It passes each one to start, which is a go statement.
-func (s *scheduler) startDue(start func(run func())) {
+// startDue starts the runs that are due.
+func (s *scheduler) startDue() {
 	held := s.held()
 	for _, name := range slices.Sorted(maps.Keys(held)) {
-		if held[name].Next.After(s.now()) || !s.setRunning(name, true) {
+		if held[name].Next.After(s.node.Now()) || !s.setRunning(name, true) {
 			continue
 		}
-		start(func() {
+		s.node.Go(func() {
 			defer s.setRunning(name, false)
 			s.run(context.Background(), name)
 		})
@@ -159,7 +176,7 @@ func (s *scheduler) run(ctx context.Context, name string) {
 	err := s.service.Do(ctx, name, func(fence uint64) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		j, now := s.jobs[name], s.now()
+		j, now := s.jobs[name], s.node.Now()
 		if j.URL == "" || j.Next.After(now) {
 			return // it was changed, or has begun
 		}
@@ -174,7 +191,7 @@ func (s *scheduler) run(ctx context.Context, name string) {
 		return // another member runs it
 	}
 	if err := s.call(ctx, current, token); err != nil {
-		slog.Warn("a run has failed", "job", name, "run", current.Runs, "error", err)
+		s.node.Logger().Warn("a run has failed", "job", name, "run", current.Runs, "error", err)
 	}
 }
 

@@ -11,11 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
-	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -49,9 +47,7 @@ type simulation struct {
 func simulate(t *testing.T, seed uint64, jobs int) *simulation {
 	s := &simulation{t: t, schedulers: map[string]*scheduler{}, runs: map[string][]begun{}}
 	var err error
-	s.Cluster, err = sim.New(sim.Options{Nodes: members, Seed: seed, Main: s.start, Config: func(int) hearsay.Config {
-		return hearsay.Config{Services: map[string]string{"http": ":80"}}
-	}})
+	s.Cluster, err = sim.New(sim.Options{Nodes: members, Seed: seed, Main: s.start, Config: withHTTP})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,30 +76,19 @@ func (s *simulation) put(name, every, target string) bool {
 	return err == nil && response.StatusCode == http.StatusNoContent
 }
 
-// start corresponds to the function run of the program.
+// start starts a member as the program does, and adds it to the rule.
 func (s *simulation) start(n *sim.Node) error {
 	if n.ID() == "client" {
 		n.Handle(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		return nil
 	}
-	replica, err := sim.Open(n, placement.NewReplica())
+	sch, err := start(n, n.Client(), &http.Client{Transport: recorder{s, n}}, placement.Config{Shards: 64, Copies: shardsConfig.Copies})
 	if err != nil {
-		return err
-	}
-	config := sharded.Config{Placement: shardsConfig, Service: "http", Client: n.Client()}
-	config.Placement.Shards, config.Placement.Handover = 64, time.Minute
-	shards, err := placementtest.Open(n, replica, config.Placement, nil)
-	if err != nil {
-		return err
-	}
-	sch := newScheduler(&http.Client{Transport: recorder{s, n}}, n.Now)
-	if sch.service, err = sharded.New(n, shards, config, sch); err != nil {
 		return err
 	}
 	s.schedulers[n.ID()] = sch
-	s.holders.Add(n, shards)
-	n.Handle(sch.handler())
-	n.Every(tickInterval, func() { sch.startDue(n.Go) })
+	s.holders.Add(n, sch.service.Shards())
+	n.Handle(sch.routes)
 	return nil
 }
 

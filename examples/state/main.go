@@ -26,7 +26,7 @@ func main() {
 		log.Fatal(err)
 	}
 	fmt.Println("listening at", node.LocalAddr())
-	services, err := hearsay.Open(node, appv1.NewServiceStateReplica())
+	services, err := hearsay.Attach(node, appv1.NewServiceStateReplica())
 	if err != nil {
 		log.Fatal(err)
 	}

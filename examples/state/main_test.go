@@ -5,13 +5,14 @@ import (
 	"time"
 
 	appv1 "example.test/services/gen/app/v1"
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 func TestVersionArrivesAfterASplit(t *testing.T) {
 	services := map[string]*appv1.ServiceStateReplica{} // by node ID
 	start := func(n *sim.Node) error {
-		service, err := sim.Open(n, appv1.NewServiceStateReplica())
+		service, err := hearsay.Attach(n, appv1.NewServiceStateReplica())
 		services[n.ID()] = service
 		return err
 	}

@@ -76,7 +76,7 @@ func emitReplicaType(file *j.File, m *Message) {
 	// func NewServiceStateReplica() *ServiceStateReplica {
 	// 	return &ServiceStateReplica{replica.New[ServiceState, ServiceStateField](&serviceStateType)}
 	// }
-	file.Commentf("// %s returns a new replica. hearsay.Open attaches it to a node.", r.New)
+	file.Commentf("// %s returns a new replica. hearsay.Attach attaches it to a node.", r.New)
 	file.Func().Id(r.New).Params().Op("*").Id(r.Name).Block(
 		j.Return(j.Op("&").Id(r.Name).Values(types("New").Call(j.Op("&").Id(r.Type)))),
 	)

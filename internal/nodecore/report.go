@@ -30,6 +30,9 @@ type reports struct {
 // Report is that of hearsay.AnyNode.
 func (m *Machine) Report(library string, r Report) {
 	r = Report{slices.Clone(r.Findings), maps.Clone(r.Settings), encodable(r.Gauges), encodable(r.Counters)}
+	for i := range r.Findings {
+		r.Findings[i].Kind = strings.ToValidUTF8(r.Findings[i].Kind, "?") // it is a label
+	}
 	library = strings.ToValidUTF8(library, "?")
 	m.reports.mu.Lock()
 	defer m.reports.mu.Unlock()

@@ -1,6 +1,7 @@
 package placementtest_test
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -14,21 +15,20 @@ func Example() {
 	var rule placementtest.OneOwner
 	owned := map[string]int{} // the number of shards for which each node is the first owner
 	serve := func(n *sim.Node) error {
-		replica, err := sim.Open(n, placement.NewReplica())
+		shards, err := placement.Start(n, placement.Config{Shards: 64})
 		if err != nil {
 			return err
 		}
-		shards, err := placementtest.Open(n, replica, placement.Config{Shards: 64}, func(c placement.Change) {
-			if len(c.From) > 0 && c.From[0] == n.ID() {
-				owned[n.ID()]--
-			}
-			if len(c.To) > 0 && c.To[0] == n.ID() {
-				owned[n.ID()]++
+		n.Go(func() {
+			for c := range shards.Changes(context.Background()) {
+				if len(c.From) > 0 && c.From[0] == n.ID() {
+					owned[n.ID()]--
+				}
+				if len(c.To) > 0 && c.To[0] == n.ID() {
+					owned[n.ID()]++
+				}
 			}
 		})
-		if err != nil {
-			return err
-		}
 		rule.Add(shards)
 		return nil
 	}
@@ -37,6 +37,7 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
+	defer cluster.Close()
 	cluster.Always("one owner in each epoch", rule.Check)
 	cluster.At(10*time.Second, func() { cluster.Split(cluster.Nodes()[:1]) })
 	cluster.At(60*time.Second, func() {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
@@ -22,16 +23,11 @@ func (n skewed) Now() time.Time { return n.Node.Now().Add(n.ahead) }
 
 // startSkewed starts a cluster in which n0 has a clock that is ahead, and runs it until all shards are held.
 func startSkewed(t *testing.T, nodes int, seed uint64, ahead time.Duration) *holders {
-	return openHolders(t, nodes, seed, func(n *sim.Node, replica *placement.Replica, config placement.Config) (*placement.Shards, error) {
-		node := skewed{Node: n}
+	return openHolders(t, nodes, seed, func(n *sim.Node) hearsay.AnyNode {
 		if n.Index() == 0 {
-			node.ahead = ahead
+			return skewed{n, ahead}
 		}
-		shards, err := placement.New(node, replica, config)
-		if err == nil {
-			n.Every(50*time.Millisecond, shards.Update)
-		}
-		return shards, err
+		return n
 	})
 }
 
@@ -68,16 +64,11 @@ func TestOneHolderFindsATokenThatFalls(t *testing.T) {
 	var rule placementtest.OneHolder
 	ahead := time.Hour
 	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
-		replica, err := sim.Open(n, placement.NewReplica())
-		if err != nil {
-			return err
-		}
-		shards, err := placement.New(skewed{n, ahead}, replica, placement.Config{Shards: 1})
+		shards, err := placement.Start(skewed{n, ahead}, placement.Config{Shards: 1})
 		if err != nil {
 			return err
 		}
 		rule.Add(n, shards)
-		n.Every(time.Second, shards.Update)
 		return nil
 	}})
 	if err != nil {

@@ -40,21 +40,15 @@ func forSizes(t *testing.T, least int, test func(h *holders)) {
 }
 
 func startHolders(t *testing.T, nodes int, seed uint64) *holders {
-	return openHolders(t, nodes, seed, func(n *sim.Node, replica *placement.Replica, config placement.Config) (*placement.Shards, error) {
-		return placementtest.Open(n, replica, config, nil)
-	})
+	return openHolders(t, nodes, seed, func(n *sim.Node) hearsay.AnyNode { return n })
 }
 
-// openHolders is startHolders with a function that opens each placement.
-func openHolders(t *testing.T, nodes int, seed uint64, open func(*sim.Node, *placement.Replica, placement.Config) (*placement.Shards, error)) *holders {
+// openHolders is startHolders with a function that wraps each node.
+func openHolders(t *testing.T, nodes int, seed uint64, wrap func(*sim.Node) hearsay.AnyNode) *holders {
 	h := &holders{t: t, shards: map[*sim.Node]*placement.Shards{}}
 	var err error
-	h.Cluster, err = sim.New(sim.Options{Nodes: nodes, Seed: seed, Main: func(n *sim.Node) error {
-		replica, err := sim.Open(n, placement.NewReplica())
-		if err != nil {
-			return err
-		}
-		h.shards[n], err = open(n, replica, placement.Config{Shards: heldShards})
+	h.Cluster, err = sim.New(sim.Options{Nodes: nodes, Seed: seed, Main: func(n *sim.Node) (err error) {
+		h.shards[n], err = placement.Start(wrap(n), placement.Config{Shards: heldShards})
 		h.rule.Add(n, h.shards[n])
 		return err
 	}})

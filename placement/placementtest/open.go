@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 the file is deprecated itself
+
 package placementtest
 
 import (

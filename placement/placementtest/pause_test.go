@@ -8,7 +8,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
-	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -23,12 +22,8 @@ type store struct {
 func newStore(t *testing.T, nodes int, seed uint64) *store {
 	t.Helper()
 	s := &store{data: map[string]string{}, open: map[string]*placement.Shards{}}
-	c, err := sim.New(sim.Options{Nodes: nodes, Seed: seed, Main: func(n *sim.Node) error {
-		r, err := sim.Open(n, placement.NewReplica())
-		if err != nil {
-			return err
-		}
-		s.open[n.ID()], err = placementtest.Open(n, r, placement.Config{Shards: 1, Handover: time.Minute}, func(c placement.Change) {
+	c, err := sim.New(sim.Options{Nodes: nodes, Seed: seed, Main: func(n *sim.Node) (err error) {
+		s.open[n.ID()], err = follow(n, placement.Config{Shards: 1, Handover: time.Minute}, func(c placement.Change) {
 			switch {
 			case !slices.Contains(c.To, n.ID()):
 				delete(s.data, n.ID())
@@ -42,6 +37,7 @@ func newStore(t *testing.T, nodes int, seed uint64) *store {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(c.Close)
 	s.Cluster = c
 	return s
 }

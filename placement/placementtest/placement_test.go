@@ -1,6 +1,7 @@
 package placementtest_test
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"slices"
@@ -36,15 +37,16 @@ func start(t *testing.T, options sim.Options, config placement.Config, changed f
 	t.Helper()
 	c := &cluster{t: t, shards: map[string]*placement.Shards{}}
 	options.Main = func(n *sim.Node) error {
-		replica, err := sim.Open(n, placement.NewReplica())
-		if err != nil {
-			return err
-		}
 		if i := n.Index(); i > maxFollowers && i < options.Nodes {
-			_, err := placement.New(n, replica, config)
+			//lint:ignore SA1019 only New opens a placement that does not follow the node
+			replica, err := hearsay.Attach(n, placement.NewReplica())
+			if err == nil {
+				//lint:ignore SA1019 as above
+				_, err = placement.New(n, replica, config)
+			}
 			return err
 		}
-		shards, err := placementtest.Open(n, replica, config, func(change placement.Change) {
+		shards, err := follow(n, config, func(change placement.Change) {
 			if changed != nil {
 				changed(n, change)
 			}
@@ -272,4 +274,19 @@ func TestHandoverEndsAfterTimeLimit(t *testing.T) {
 	if first, total := owned(); first != total || total == 0 {
 		t.Errorf("after the limit, the new node is the first owner of %d shards, want %d", first, total)
 	}
+}
+
+// follow opens a placement, and calls changed for each change of its owners while the node runs.
+func follow(n *sim.Node, config placement.Config, changed func(placement.Change)) (*placement.Shards, error) {
+	shards, err := placement.Start(n, config)
+	if err == nil {
+		n.Go(func() {
+			for change := range shards.Changes(context.Background()) {
+				if n.Running() { // the last changes remove all owners
+					changed(change)
+				}
+			}
+		})
+	}
+	return shards, err
 }

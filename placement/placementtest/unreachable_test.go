@@ -8,7 +8,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
-	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -24,17 +23,14 @@ func TestMemberWithWrongAddressMovesNoShards(t *testing.T) {
 			return cfg
 		},
 		Main: func(n *sim.Node) error {
-			replica, err := sim.Open(n, placement.NewReplica())
-			if err != nil {
-				return err
-			}
-			_, err = placementtest.Open(n, replica, placement.Config{Shards: 64}, func(placement.Change) { moves++ })
+			_, err := follow(n, placement.Config{Shards: 64}, func(placement.Change) { moves++ })
 			return err
 		},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer c.Close()
 	if err := c.Run(20 * time.Second); err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -78,5 +79,24 @@ func TestHiddenRealTransportEndsTheSimulation(t *testing.T) {
 	}
 	if err == nil || !strings.Contains(err.Error(), "wants a real connection") || dials.Load() > 0 {
 		t.Errorf("got %v after %d dials", err, dials.Load())
+	}
+}
+
+func TestStartRefusesAClientWithSocketsOnASimulatedNode(t *testing.T) {
+	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	n := c.Node("n0")
+	config := Config{Placement: placement.Config{Shards: 1}, Service: "http"}
+	for _, config.Client = range []*http.Client{nil, {}, {Transport: &http.Transport{}}} {
+		if _, err := Start(n, config, store{}); err == nil || !strings.Contains(err.Error(), "sim.Node.Client") {
+			t.Errorf("with the client %+v: %v", config.Client, err)
+		}
+	}
+	config.Client = n.Client()
+	if _, err := Start(n, config, store{}); err != nil { // the failed calls have closed their placement
+		t.Error(err)
 	}
 }

@@ -104,13 +104,22 @@ func simulate(t *testing.T, s setup) *cluster {
 	return c
 }
 
+// open uses Start. A test that changes the node or the configuration gets the deprecated New.
+func (c *cluster) open(n *sim.Node, config Config, store Store) (*Service, error) {
+	if c.change == nil {
+		return Start(n, config, store)
+	}
+	node := c.change(n, &config)
+	shards, err := placement.Start(n, config.Placement)
+	if err != nil {
+		return nil, err
+	}
+	return New(node, shards, config, store)
+}
+
 func (c *cluster) start(n *sim.Node) error {
 	if n.ID() == clientID {
 		return nil
-	}
-	replica, err := sim.Open(n, placement.NewReplica())
-	if err != nil {
-		return err
 	}
 	// With the client of the node, the tests send no packet even if New does not find it.
 	config := Config{
@@ -118,22 +127,15 @@ func (c *cluster) start(n *sim.Node) error {
 		Logger: slog.New(slog.NewTextHandler(&c.log, nil)),
 	}
 	data := store{}
-	node, wrapped := Node(n), Store(data)
-	if c.change != nil {
-		node = c.change(n, &config)
-	}
+	wrapped := Store(data)
 	if c.wrap != nil {
 		wrapped = c.wrap(n, data)
 	}
-	shards, err := placementtest.Open(n, replica, config.Placement, nil)
+	s, err := c.open(n, config, wrapped)
 	if err != nil {
 		return err
 	}
-	s, err := New(node, shards, config, wrapped)
-	if err != nil {
-		return err
-	}
-	c.rule.Add(n, shards)
+	c.rule.Add(n, s.Shards())
 	c.services[n.ID()], c.stores[n.ID()] = s, data
 	mux := http.NewServeMux()
 	mux.Handle("/keys/{key}", s.Handler(func(r *http.Request) string { return r.PathValue("key") }, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -55,12 +55,8 @@ func nameOf(r *http.Request) string { return r.PathValue("name") }
 // serveNotes runs the service on a node until stop is called. client sends the requests to other members, and may
 // be nil.
 func serveNotes(node *hearsay.Node, listener net.Listener, client *http.Client) (stop func(context.Context) error, err error) {
-	replica, err := hearsay.Open(node, placement.NewReplica())
-	if err != nil {
-		return nil, err
-	}
 	store := &notes{}
-	service, err := sharded.Open(node, replica, sharded.Config{
+	service, err := sharded.Start(node, sharded.Config{
 		Placement: placement.Config{Shards: 64, Copies: 2}, Service: "http", Client: client,
 	}, store)
 	if err != nil {

@@ -94,7 +94,7 @@ func start(state *State, cfg Config) (*Gateway, error) {
 		return nil, errors.Join(err, listener.Close())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	roster, err := hearsay.Roster(ctx, node, node.Metadata())
+	roster, err := hearsay.Rosters(ctx, node, node.Metadata())
 	if err != nil { // the node has ended, and its label with it
 		cancel()
 		return nil, errors.Join(err, listener.Close())

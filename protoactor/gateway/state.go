@@ -46,11 +46,11 @@ func Open(node *hearsay.Node) (*State, error) {
 	if node == nil {
 		return nil, errors.New("gateway: no node: pass the result of hearsay.Start to gateway.Open")
 	}
-	published, err := hearsay.Open(node, protoactorv1.NewPublishedReplica())
+	published, err := hearsay.Attach(node, protoactorv1.NewPublishedReplica())
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	mirror, err := hearsay.Open(node, protoactorv1.NewMirrorReplica())
+	mirror, err := hearsay.Attach(node, protoactorv1.NewMirrorReplica())
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
@@ -128,7 +128,7 @@ func (s *State) Get(key string) map[string]*anypb.Any {
 // the latest values. It must not change them. The loop ends with ctx or with the node.
 func (s *State) Watch(ctx context.Context, key string) iter.Seq[map[string]*anypb.Any] {
 	return func(yield func(map[string]*anypb.Any) bool) {
-		changes, err := hearsay.Roster(ctx, s.node, s.mirror)
+		changes, err := hearsay.Rosters(ctx, s.node, s.mirror)
 		if err != nil {
 			return // the node has ended
 		}

@@ -5,7 +5,7 @@
 // replica for it:
 //
 //	services := appv1.NewServiceStateReplica()
-//	if _, err := hearsay.Open(node, services); err != nil { … }
+//	if _, err := hearsay.Attach(node, services); err != nil { … }
 //
 //	services.SetVersion("1.4.2")                  // writes one field of this node's state
 //	services.SetLabelsEntry("shard", "7")         // writes one entry of a map

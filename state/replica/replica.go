@@ -130,7 +130,7 @@ func (r *Replica[M, F]) View(member string, read func(*M)) bool {
 
 // Shared returns the message of a live member without copying it. The caller must not
 // modify it, and later changes of the member do not affect it. Shared returns nil if the
-// replica has no state of this generation of the member. hearsay.Roster calls it.
+// replica has no state of this generation of the member. hearsay.Rosters calls it.
 func (r *Replica[M, F]) Shared(member string, generation uint64) *M {
 	r.mu.Lock()
 	defer r.mu.Unlock()

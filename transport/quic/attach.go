@@ -13,7 +13,8 @@ func (m *mesh) attach(c *connection, now time.Time) {
 	m.handshakes.made.Add(1)
 	m.connections[c] = struct{}{}
 	c.isAttached = true
-	c.closeTimer = time.AfterFunc(time.Until(c.certificate.ExpiresAt), func() { c.close(codeExpired, "certificate expired") })
+	// At ExpiresAt the certificate is still valid, so a new handshake would succeed.
+	c.closeTimer = time.AfterFunc(time.Until(c.certificate.ExpiresAt.Add(time.Nanosecond)), func() { c.close(codeExpired, "certificate expired") })
 	key := linkKey{identity: c.identity}
 	if c.identity == m.local.NodeID {
 		key.address = c.address

@@ -64,11 +64,8 @@ func Start(t *testing.T, name, path string, shards placement.Config) *Cluster {
 		c.StartMember(i)
 	}
 	observer := c.startNode(hearsay.Config{NodeID: "observer", Observer: true, Seeds: []string{c.Node.LocalAddr().String()}})
-	replica, err := hearsay.Open(observer, placement.NewReplica())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if c.Shards, err = placement.Open(observer, replica, shards); err != nil {
+	var err error
+	if c.Shards, err = placement.Start(observer, shards); err != nil {
 		t.Fatal(err)
 	}
 	c.AwaitOwners(0, 1, 2)

@@ -57,7 +57,7 @@ type MetadataReplica struct {
 	*replica.Replica[Metadata, MetadataField]
 }
 
-// NewMetadataReplica returns a new replica. hearsay.Open attaches it to a node.
+// NewMetadataReplica returns a new replica. hearsay.Attach attaches it to a node.
 func NewMetadataReplica() *MetadataReplica {
 	return &MetadataReplica{replica.New[Metadata, MetadataField](&metadataType)}
 }

@@ -45,7 +45,7 @@ type PlacementStateReplica struct {
 	*replica.Replica[PlacementState, PlacementStateField]
 }
 
-// NewPlacementStateReplica returns a new replica. hearsay.Open attaches it to a node.
+// NewPlacementStateReplica returns a new replica. hearsay.Attach attaches it to a node.
 func NewPlacementStateReplica() *PlacementStateReplica {
 	return &PlacementStateReplica{replica.New[PlacementState, PlacementStateField](&placementStateType)}
 }

@@ -73,9 +73,7 @@ func TestPageShowsMovesOfShards(t *testing.T) {
 	testenv.Long(t)
 	nodes := startNodes(t, 9)
 	for _, node := range nodes {
-		replica, err := hearsay.Open(node, placement.NewReplica())
-		check(t, err)
-		_, err = placement.Open(node, replica, placement.Config{Shards: 512})
+		_, err := placement.Start(node, placement.Config{Shards: 512})
 		check(t, err)
 	}
 	server := httptest.NewServer(livepage.Handler(livepage.NodeSource(nodes[0]), nil))

@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 the member is a program for the released version
+
 package compat
 
 import (

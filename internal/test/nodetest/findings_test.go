@@ -153,11 +153,7 @@ func TestQuarantineIsNamedOnOtherHosts(t *testing.T) {
 func TestDiagnoseComparesPlacements(t *testing.T) {
 	withPatients(t, 4, func(p *patients) {
 		for i, shards := range []int{64, 64, 128} {
-			replica, err := hearsay.Open(p.nodes[i], placement.NewReplica())
-			if err == nil {
-				_, err = placement.Open(p.nodes[i], replica, placement.Config{Name: "jobs", Shards: shards})
-			}
-			if err != nil {
+			if _, err := placement.Start(p.nodes[i], placement.Config{Name: "jobs", Shards: shards}); err != nil {
 				p.Fatal(err)
 			}
 		}

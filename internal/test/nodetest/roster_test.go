@@ -24,7 +24,7 @@ type rosterMember = hearsay.RosterMember[hearsay.Metadata]
 // rosterOf returns the roster of a node over its metadata.
 func rosterOf(ctx context.Context, t *testing.T, n *hearsay.Node) iter.Seq[[]rosterMember] {
 	t.Helper()
-	roster, err := hearsay.Roster(ctx, n, n.Metadata())
+	roster, err := hearsay.Rosters(ctx, n, n.Metadata())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,11 +128,13 @@ func TestRosterRefusesReplicaOfAnotherNode(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
 		nodes := startAll(t, open, "a", "b")
 		for name, r := range map[string]*hearsay.MetadataReplica{"another node": nodes[1].Metadata(), "no node": hearsayv1.NewMetadataReplica()} {
+			//lint:ignore SA1019 TestAnyNodeHasOneReplicaOfEachType tests Rosters
 			if _, err := hearsay.Roster(t.Context(), nodes[0], r); !errors.Is(err, hearsay.ErrNotOpen) {
 				t.Errorf("with a replica of %s: %v", name, err)
 			}
 		}
 		_ = nodes[0].Close()
+		//lint:ignore SA1019 TestAnyNodeHasOneReplicaOfEachType tests Rosters
 		if _, err := hearsay.Roster(t.Context(), nodes[0], nodes[0].Metadata()); !errors.Is(err, hearsay.ErrClosed) {
 			t.Errorf("after the end of the node: %v", err)
 		}

@@ -263,7 +263,7 @@ func TestReplicaAboveTheBudgetIsClosed(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
 		n := start(t, hearsay.Config{NodeID: "a", Cluster: cluster, Transport: open("a"), StateBudget: 4096})
 		r := new(largeReplica)
-		if _, err := hearsay.Open(n, r); !errors.Is(err, state.ErrBudget) || !r.closed {
+		if _, err := hearsay.Attach(n, r); !errors.Is(err, state.ErrBudget) || !r.closed {
 			t.Errorf("closed: %v, error: %v", r.closed, err)
 		}
 	})

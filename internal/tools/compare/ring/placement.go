@@ -29,11 +29,7 @@ func startPlacement(ctx context.Context, n int) (cluster, error) {
 		}
 		nodes = append(nodes, node)
 		seeds = []string{nodes[0].LocalAddr().String()}
-		replica, err := hearsay.Open(node, placement.NewReplica())
-		if err != nil {
-			return nil, err
-		}
-		if _, err := placement.Open(node, replica, placement.Config{Shards: 4096}); err != nil {
+		if _, err := placement.Start(node, placement.Config{Shards: 4096}); err != nil {
 			return nil, err
 		}
 	}

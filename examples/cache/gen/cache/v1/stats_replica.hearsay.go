@@ -45,7 +45,7 @@ type StatsReplica struct {
 	*replica.Replica[Stats, StatsField]
 }
 
-// NewStatsReplica returns a new replica. hearsay.Open attaches it to a node.
+// NewStatsReplica returns a new replica. hearsay.Attach attaches it to a node.
 func NewStatsReplica() *StatsReplica {
 	return &StatsReplica{replica.New[Stats, StatsField](&statsType)}
 }

@@ -45,7 +45,7 @@ type DemandReplica struct {
 	*replica.Replica[Demand, DemandField]
 }
 
-// NewDemandReplica returns a new replica. hearsay.Open attaches it to a node.
+// NewDemandReplica returns a new replica. hearsay.Attach attaches it to a node.
 func NewDemandReplica() *DemandReplica {
 	return &DemandReplica{replica.New[Demand, DemandField](&demandType)}
 }

@@ -47,7 +47,7 @@ type ServiceStateReplica struct {
 	*replica.Replica[ServiceState, ServiceStateField]
 }
 
-// NewServiceStateReplica returns a new replica. hearsay.Open attaches it to a node.
+// NewServiceStateReplica returns a new replica. hearsay.Attach attaches it to a node.
 func NewServiceStateReplica() *ServiceStateReplica {
 	return &ServiceStateReplica{replica.New[ServiceState, ServiceStateField](&serviceStateType)}
 }

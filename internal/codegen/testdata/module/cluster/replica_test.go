@@ -56,7 +56,7 @@ func startNodes(t *testing.T, network *memory.Network, ids ...string) []*hearsay
 
 func open(t *testing.T, node *hearsay.Node) *everythingv1.StateReplica {
 	t.Helper()
-	r, err := hearsay.Open(node, everythingv1.NewStateReplica())
+	r, err := hearsay.Attach(node, everythingv1.NewStateReplica())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,12 +86,12 @@ func TestWritesAreSeenByOtherMembers(t *testing.T) {
 		if err := preset.SetName("before"); err != nil {
 			t.Fatal(err)
 		}
-		first, err := hearsay.Open(nodes[0], preset)
+		first, err := hearsay.Attach(nodes[0], preset)
 		if err != nil {
 			t.Fatal(err)
 		}
 		third := open(t, nodes[2])
-		if _, err := hearsay.Open(nodes[2], everythingv1.NewStateReplica()); !errors.Is(err, hearsay.ErrOpen) {
+		if _, err := hearsay.Attach(nodes[2], everythingv1.NewStateReplica()); !errors.Is(err, hearsay.ErrOpen) {
 			t.Errorf("opened twice: %v", err)
 		}
 		await(t, third, func(c everythingv1.StateChange) bool { return c.Member == "n1" && c.Value.Name == "before" })

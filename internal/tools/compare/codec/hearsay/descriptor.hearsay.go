@@ -12,7 +12,7 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\x88\x04\n\vdelta.proto\x12\x0fhearsay.compare\"^\n\x05Delta\x12\x12\n\x04fr" +
+	"\n\x8e\x04\n\vdelta.proto\x12\x0fhearsay.compare\"^\n\x05Delta\x12\x12\n\x04fr" +
 	"om\x18\x01 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x02 \x01(\x04R\x02to\x121\n\arecords\x18\x03 \x03(\v2" +
 	"\x17.hearsay.compare.RecordR\arecords\"\xd7\x01\n\x06Record\x12\x0e\n\x02" +
 	"id\x18\x01 \x01(\tR\x02id\x12\x1c\n\tauthority\x18\x02 \x01(\tR\tauthority\x12/\n\x06st" +
@@ -21,5 +21,6 @@ const fileDescriptorSet = "" +
 	"R\vincarnation\x12\x18\n\aversion\x18\x06 \x01(\x04R\aversion\x12\x12\n\x04meta\x18" +
 	"\a \x01(\fR\x04meta*W\n\x06Status\x12\x16\n\x12STATUS_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTATUS_ALIVE\x10\x01\x12\x12\n\x0eSTATUS_SUSPECT\x10\x02\x12\x0f\n\vSTATUS_DE" +
-	"AD\x10\x03BMZKgithub.com/hearsay-gossip/hearsay/intern" +
-	"al/compare/codec/google;googledeltab\x06proto3"
+	"AD\x10\x03BSZQgithub.com/hearsay-gossip/hearsay/intern" +
+	"al/tools/compare/codec/google;googledeltab\x06proto" +
+	"3"

@@ -25,7 +25,7 @@ func main() {
 	must(0, flag.CommandLine.Parse(os.Args[2:]))
 	ctx := context.Background()
 	node := must(hearsay.Start(ctx, must(must(config.Load(*file, nil, []string{"seeds=" + *seed})).Config())))
-	must(placement.Open(node, must(hearsay.Open(node, placement.NewReplica())), placement.Config{Shards: *shards}))
+	must(placement.Start(node, placement.Config{Shards: *shards}))
 	must(0, os.MkdirAll("/run/hearsay", 0o755))
 	listener := must(admin.Listen(ctx, "unix:///run/hearsay/admin.sock"))
 	log.Print("agent started")

@@ -45,7 +45,7 @@ type MirrorReplica struct {
 	*replica.Replica[Mirror, MirrorField]
 }
 
-// NewMirrorReplica returns a new replica. hearsay.Open attaches it to a node.
+// NewMirrorReplica returns a new replica. hearsay.Attach attaches it to a node.
 func NewMirrorReplica() *MirrorReplica {
 	return &MirrorReplica{replica.New[Mirror, MirrorField](&mirrorType)}
 }

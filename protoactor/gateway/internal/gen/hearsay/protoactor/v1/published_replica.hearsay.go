@@ -45,7 +45,7 @@ type PublishedReplica struct {
 	*replica.Replica[Published, PublishedField]
 }
 
-// NewPublishedReplica returns a new replica. hearsay.Open attaches it to a node.
+// NewPublishedReplica returns a new replica. hearsay.Attach attaches it to a node.
 func NewPublishedReplica() *PublishedReplica {
 	return &PublishedReplica{replica.New[Published, PublishedField](&publishedType)}
 }

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	cachev1 "github.com/hearsay-gossip/hearsay/examples/cache/gen/cache/v1"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/placement/sharded"
+)
+
+const statsInterval = 5 * time.Second
+
+// shardsConfig must be equal on all members.
+var shardsConfig = placement.Config{Shards: 1024}
+
+// server is the HTTP API of a member. Any member accepts requests for any key.
+type server struct {
+	http.ServeMux
+	node                  hearsay.AnyNode
+	service               *sharded.Service
+	stats                 *cachev1.StatsReplica
+	isSettled, isStopping atomic.Bool
+}
+
+// start starts a member on a real or simulated node. client sends the requests to other members. On a real node it
+// may be nil.
+func start(node hearsay.AnyNode, client *http.Client, shards placement.Config) (*server, error) {
+	stats, err := hearsay.Attach(node, cachev1.NewStatsReplica())
+	if err != nil {
+		return nil, err
+	}
+	data := &cache{values: map[string][]byte{}}
+	service, err := sharded.Start(node, sharded.Config{Placement: shards, Service: "http", Client: client}, data)
+	if err != nil {
+		return nil, err
+	}
+	s := &server{node: node, service: service, stats: stats}
+	s.Handle("/keys/{key}", service.Handler(keyOf, data))
+	s.Handle("/own/{key}", service.Handler(keyOf, data)) // for members of the first version
+	s.Handle(sharded.Path, service)                      // for the other members
+	s.HandleFunc("GET /members", s.handleMembers)
+	s.HandleFunc("GET /ready", s.handleReady)
+	node.Go(func() { s.isSettled.Store(service.Shards().WaitSettled(context.Background()) == nil) })
+	node.Every(statsInterval, func() { _ = stats.SetEntries(uint32(data.count())) }) // fails only after the end of the node
+	return s, nil
+}
+
+// stop gives all data to the other members. The member still passes requests on, until it leaves.
+func (s *server) stop(ctx context.Context) error {
+	s.isStopping.Store(true)
+	return s.service.Stop(ctx)
+}
+
+// handleMembers lists the live members with their number of entries.
+func (s *server) handleMembers(w http.ResponseWriter, _ *http.Request) {
+	for m := range s.node.Members() {
+		s.stats.View(m.ID, func(stats *cachev1.Stats) { fmt.Fprintln(w, m.ID, m.Status, stats.Entries, "entries") })
+	}
+}
+
+// handleReady is for load balancers. A member that stops is not ready, but still answers.
+func (s *server) handleReady(w http.ResponseWriter, _ *http.Request) {
+	if !s.isSettled.Load() || s.isStopping.Load() {
+		http.Error(w, "the member is starting or stopping", http.StatusServiceUnavailable)
+	}
+}

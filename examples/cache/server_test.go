@@ -1,0 +1,48 @@
+package main
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+// withHTTP is the configuration of each simulated node.
+func withHTTP(int) hearsay.Config { return hearsay.Config{Services: map[string]string{"http": ":80"}} }
+
+// The function start of the program runs unchanged in virtual time. Copy this test to begin your own.
+func TestSimulatedValueOutlivesAMemberThatStops(t *testing.T) {
+	servers := map[string]*server{}
+	c, err := sim.New(sim.Options{Nodes: 2, Seed: testenv.Seed(1), Config: withHTTP, Main: func(n *sim.Node) (err error) {
+		servers[n.ID()], err = start(n, n.Client(), placement.Config{Shards: 16})
+		n.Handle(servers[n.ID()])
+		return err
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if err := c.Until(func() bool { return c.Agreed() && servers["n0"].isSettled.Load() }, time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	put, get := httptest.NewRecorder(), httptest.NewRecorder()
+	owner := c.Node(servers["n0"].service.Shards().Owner([]byte("color")))
+	other := c.Nodes()[1-owner.Index()]
+	owner.Go(func() {
+		servers[owner.ID()].ServeHTTP(put, httptest.NewRequest(http.MethodPut, "/keys/color", strings.NewReader("green")))
+		if err := errors.Join(servers[owner.ID()].stop(t.Context()), owner.LeaveAndWait(t.Context())); err != nil {
+			t.Error(err)
+		}
+		other.Go(func() { servers[other.ID()].ServeHTTP(get, httptest.NewRequest(http.MethodGet, "/keys/color", nil)) })
+	})
+	if err := c.Run(time.Minute); err != nil || owner.Running() || put.Code != http.StatusNoContent || get.Body.String() != "green" {
+		t.Errorf("PUT has the status %d, and GET returns %q: %v", put.Code, get.Body, err)
+	}
+}
