@@ -2,9 +2,9 @@ package calls
 
 import "time"
 
-// Call is a call of some members. Only its Caller changes it, and no longer when it is over.
+// Call is one RPC to any number of members. Only its Caller modifies it, and never after IsOver is true.
 type Call struct {
-	// Number rises with each call of a process.
+	// Number is the sequence number of the call. It increases with each call of a Caller.
 	Number    uint64
 	Method    uint32
 	StartedAt Instant
@@ -14,18 +14,18 @@ type Call struct {
 	request    []byte
 	deadline   Instant
 	deliveries []delivery
-	open       int
+	pending    int
 }
 
 // IsOver reports whether all results are final.
-func (c *Call) IsOver() bool { return c.open == 0 }
+func (c *Call) IsOver() bool { return c.pending == 0 }
 
-// Result is the end of a call at one receiver.
+// Result is the result of a call at one receiver.
 type Result struct {
 	// Member is the ID of the receiver.
 	Member  string
 	Outcome Outcome
-	// Payload is the response with Done, and the text of the error with Failed.
+	// Payload is the response if Outcome is Done, and the error text if it is Failed.
 	Payload []byte
 	// MayHaveRun is false if it is certain that no handler has run, or will.
 	MayHaveRun bool
@@ -43,7 +43,7 @@ const (
 	Failed
 	// NoHandler means that the receiver does not handle the method.
 	NoHandler
-	// Unsupported means that the receiver has a version without calls.
+	// Unsupported means that the receiver runs a version of hearsay that does not support calls.
 	Unsupported
 	// NoMember means that the caller knows no member with the ID.
 	NoMember
@@ -51,33 +51,33 @@ const (
 	Gone
 	// NoRoute means that the caller cannot send to the receiver.
 	NoRoute
-	// Canceled means that the caller has given up.
+	// Canceled means that the call was canceled, or that its deadline has expired.
 	Canceled
-	// Silent means that the receiver has given no sign for silencePeriods.
+	// Silent means that a call without a deadline has timed out: no reply came for 10 probe intervals.
 	Silent
-	// Lost means that the answer can no longer arrive.
+	// Lost means that the receiver has discarded the call or sent an invalid reply, or the caller's generation changed.
 	Lost
 )
 
 // Target is a receiver of a call.
 type Target struct {
-	// Member is its ID.
+	// Member is the node ID of the receiver.
 	Member  string
 	Process Process
-	// IsSelf reports whether it is the caller.
+	// IsSelf reports whether the node is calling itself.
 	IsSelf bool
-	// Refusal ends the call at once, unless it is Open.
+	// Refusal, unless it is Open, becomes the outcome at once, and nothing is sent.
 	Refusal Outcome
 }
 
-// Reach tells whether messages can go to a process.
+// Reach tells whether messages can be sent to a process.
 type Reach uint8
 
 const (
-	// Reachable processes get calls.
+	// Reachable processes can be called.
 	Reachable Reach = iota
-	// Unheard processes may not exist. They get only greetings, so that invented members cannot direct large
-	// datagrams at other hosts.
+	// Unheard processes are known only through gossip, and may not exist. They get only small probes, so that a
+	// forged member record cannot direct large datagrams at another host.
 	Unheard
 	// Unroutable processes are in quarantine, or share no network with the caller.
 	Unroutable
@@ -85,7 +85,7 @@ const (
 	Ended
 )
 
-// delivery is a call at one receiver.
+// delivery is the caller's state of one call at one receiver.
 type delivery struct {
 	call   *Call
 	result *Result
@@ -94,63 +94,64 @@ type delivery struct {
 	slot    uint32
 	hasSlot bool
 	phase   phase
-	// The exchanges for the pieces from next to below end have not begun. open are those that have.
+	// The fragments in [next, end) have no exchange yet. exchanges holds the unfinished exchanges.
 	next, end uint32
-	open      []*exchange
-	// serial is that of the next message, and begunAt the time of the first one.
-	serial   uint32
-	begunAt  Instant
-	response assembly
+	exchanges []*exchange
+	// serial is the sequence number of the next message, and startedAt the time at which the call got its slot.
+	serial    uint32
+	startedAt Instant
+	response  reassembly
 }
 
 func (d *delivery) isOver() bool { return d.result.Outcome != Open }
 
-// begin opens the exchange for a piece.
-func (d *delivery) begin(piece uint32) *exchange {
-	x := &exchange{delivery: d, piece: piece}
-	d.open = append(d.open, x)
+// startExchange adds the exchange for a fragment. It sends nothing.
+func (d *delivery) startExchange(fragment uint32) *exchange {
+	x := &exchange{delivery: d, fragment: fragment}
+	d.exchanges = append(d.exchanges, x)
 	return x
 }
 
-// find returns the open exchange for a piece, or nil.
-func (d *delivery) find(piece uint32) *exchange {
-	for _, x := range d.open {
-		if x.piece == piece {
+// findExchange returns the unfinished exchange for a fragment, or nil.
+func (d *delivery) findExchange(fragment uint32) *exchange {
+	for _, x := range d.exchanges {
+		if x.fragment == fragment {
 			return x
 		}
 	}
 	return nil
 }
 
-// phase is the progress of a delivery. It only rises, and small calls skip all but the first.
+// phase is the progress of a delivery. It only advances. A small call with a fast handler ends in the first phase.
 type phase uint8
 
 const (
-	offering phase = iota // the first piece of the request
-	sending               // its other pieces
-	polling               // the first piece of the response, while the handler runs
-	fetching              // its other pieces
+	sendingFirst phase = iota // sending the first request fragment
+	sendingRest               // sending the other request fragments
+	polling                   // asking for the first response fragment while the handler runs
+	fetchingRest              // asking for the other response fragments
 )
 
-// exchange is a message that the caller repeats until it is answered.
+// exchange sends one request fragment, or asks for one response fragment. It is retransmitted until a reply arrives.
 type exchange struct {
 	delivery *delivery
-	piece    uint32
+	fragment uint32
 	state    exchangeState
-	// tries counts the sends since the last answer. first and last are two of them.
-	tries       int
-	first, last send
-	// order is the number of the last send in the window. isCounted: it takes a place there. isGreeting: a greeting
-	// was sent instead of the message. isAlone: few others were in flight.
-	order                          uint64
-	isCounted, isGreeting, isAlone bool
-	timeout                        time.Duration
-	// dueAt is the end of the flight or rest, and index the place in the timers.
-	dueAt Instant
-	index int
+	// attempts counts the transmissions since the last reply. first and last are the earliest and latest of them.
+	attempts    int
+	first, last transmission
+	// sendOrder is the value of window.sent at the last transmission. The flags describe that transmission: it counts
+	// against the congestion window; a probe was sent instead of the message; fewer than minWindow were in flight.
+	sendOrder                         uint64
+	isInWindow, isGreeting, isLowLoad bool
+	timeout                           time.Duration
+	// dueAt is when the retransmission timeout or the pause expires. heapIndex is the position in the timerHeap.
+	dueAt     Instant
+	heapIndex int
 }
 
-type send struct {
+// transmission is the sequence number and time of a sent message. Replies echo the number, which gives RTT samples.
+type transmission struct {
 	serial uint32
 	at     Instant
 }
@@ -158,37 +159,32 @@ type send struct {
 type exchangeState uint8
 
 const (
-	due     exchangeState = iota // it waits for its turn
-	flying                       // it waits for its answer
-	resting                      // the receiver has asked for patience
+	queued   exchangeState = iota // waiting to be sent
+	inFlight                      // sent, and waiting for a reply
+	paused                        // waiting to retry: the receiver is busy, or the handler is still running
 	closed
 )
 
-// timers is a heap of the flying and resting exchanges, the next one first.
-type timers []*exchange
+// timerHeap implements heap.Interface for the in-flight and paused exchanges, with the earliest dueAt first.
+type timerHeap []*exchange
 
-// Len implements heap.Interface.
-func (t timers) Len() int { return len(t) }
+func (t timerHeap) Len() int { return len(t) }
 
-// Less implements heap.Interface.
-func (t timers) Less(i, j int) bool {
-	return t[i].dueAt < t[j].dueAt || t[i].dueAt == t[j].dueAt && t[i].order < t[j].order
+func (t timerHeap) Less(i, j int) bool {
+	return t[i].dueAt < t[j].dueAt || t[i].dueAt == t[j].dueAt && t[i].sendOrder < t[j].sendOrder
 }
 
-// Swap implements heap.Interface.
-func (t timers) Swap(i, j int) {
+func (t timerHeap) Swap(i, j int) {
 	t[i], t[j] = t[j], t[i]
-	t[i].index, t[j].index = i, j
+	t[i].heapIndex, t[j].heapIndex = i, j
 }
 
-// Push implements heap.Interface.
-func (t *timers) Push(x any) {
-	x.(*exchange).index = len(*t)
+func (t *timerHeap) Push(x any) {
+	x.(*exchange).heapIndex = len(*t)
 	*t = append(*t, x.(*exchange))
 }
 
-// Pop implements heap.Interface.
-func (t *timers) Pop() any {
+func (t *timerHeap) Pop() any {
 	last := len(*t) - 1
 	x := (*t)[last]
 	(*t)[last], *t = nil, (*t)[:last]

@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	// greetAfter is the number of timeouts in a row after which a member gets greetings instead of messages.
-	// They are small, and a member without calls answers them, too.
-	greetAfter = 4
-	// maxDoublings limits the backoff.
+	// greetAfterTimeouts is the number of consecutive timeouts after which a member gets probes instead of messages.
+	// Probes are small, and even a version that does not support calls acknowledges them.
+	greetAfterTimeouts = 4
+	// maxDoublings limits the exponential backoff of the retransmission timeout.
 	maxDoublings = 6
-	// messageBytes is about the size of a message without its payload.
-	messageBytes = 24
+	// messageOverhead is the approximate size in bytes of a message without its payload.
+	messageOverhead = 24
 )
 
 // CallerConfig configures a Caller.
@@ -25,38 +25,38 @@ type CallerConfig struct {
 	ID string
 	// Period is the probe interval.
 	Period time.Duration
-	// PieceBytes is the size of the pieces of a request.
+	// PieceBytes is the maximum size of a request fragment.
 	PieceBytes int
-	// Reach reports whether messages can go to a process.
+	// Reach reports whether messages can be sent to a process.
 	Reach func(Process) Reach
-	// RoundTrip returns the usual round-trip time to members.
+	// RoundTrip returns the mean round-trip time (RTT) to members, or 0 if it is unknown.
 	RoundTrip func() time.Duration
 }
 
-// CallerStats are the counters of a Caller, for each receiver of a call. Open is its present state.
+// CallerStats are the counters of a Caller. A call counts once for each receiver. Open is the number in progress.
 type CallerStats struct {
-	// Started counts the calls, Failed those that have ended without a response, and Repeated the timeouts.
+	// Started counts calls, Failed those that ended without a response, and Repeated retransmission timeouts.
 	Started, Failed, Repeated uint64
 	Open                      int
 }
 
-// Caller sends calls, and repeats their messages until each receiver has a result.
+// Caller is the client side of the RPC protocol. It retransmits until a call has a result for each receiver.
 type Caller struct {
 	cfg CallerConfig
-	// Out has the messages to send, Requests the node's calls of itself, and Over the calls whose results have
-	// become final. The owner empties them.
+	// Out holds the messages to send, Requests the node's calls to itself, and Over the finished calls.
+	// The code that drives the Caller must drain all three.
 	Out      []Outgoing
 	Requests []*Request
 	Over     []*Call
 	Stats    CallerStats
 
 	lastNumber uint64
-	// peers has the processes that were called recently, by key and in a fixed order. turns has those with
-	// something to send.
-	peers       map[uint64]*peer
-	list, turns []*peer
-	window      window
-	timers      timers
+	// peers holds the recently called processes by key, and peerList holds them in a deterministic order.
+	// sendQueue is the round-robin queue of those that may have something to send.
+	peers               map[uint64]*peer
+	peerList, sendQueue []*peer
+	window              window
+	timers              timerHeap
 }
 
 // NewCaller returns a caller without calls.
@@ -64,18 +64,18 @@ func NewCaller(cfg CallerConfig) *Caller {
 	return &Caller{cfg: cfg, peers: make(map[uint64]*peer)}
 }
 
-// Start begins a call of distinct targets. It keeps the request, which has at most MaxBytes.
+// Start begins a call to the targets, which must be distinct. It retains the request, which must not exceed MaxBytes.
 //
-// The deadline is passed on to the receivers. Call Cancel when it has come: otherwise the call ends up to
-// a period later.
+// The deadline is sent to the receivers. Call Cancel when it expires: otherwise the call ends up to one
+// probe interval late.
 func (c *Caller) Start(now Instant, method uint32, request []byte, deadline Instant, targets []Target) *Call {
-	if len(c.list) == 0 { // the network may have changed since the last call
+	if len(c.peerList) == 0 { // the network may have changed since the last call
 		c.window = newWindow(c.cfg.Period, c.cfg.RoundTrip())
 	}
 	c.lastNumber++
 	call := &Call{
 		Method: method, StartedAt: now, Results: make([]Result, len(targets)),
-		Number: c.lastNumber, request: request, deadline: deadline, deliveries: make([]delivery, len(targets)), open: len(targets),
+		Number: c.lastNumber, request: request, deadline: deadline, deliveries: make([]delivery, len(targets)), pending: len(targets),
 	}
 	if len(targets) == 0 {
 		c.Over = append(c.Over, call)
@@ -89,9 +89,9 @@ func (c *Caller) Start(now Instant, method uint32, request []byte, deadline Inst
 		switch {
 		case t.Refusal != Open:
 			c.end(d, t.Refusal, nil)
-		case t.IsSelf: // it needs no slot and no place among the handlers, so that handlers can call their own node
+		case t.IsSelf: // exempt from slots and MaxRunning, so that a handler can call its own node without deadlock
 			d.result.MayHaveRun = true
-			c.Requests = append(c.Requests, &Request{Caller: c.cfg.ID, Method: method, Payload: slices.Clone(request), Deadline: deadline, Number: call.Number, own: d})
+			c.Requests = append(c.Requests, &Request{Caller: c.cfg.ID, Method: method, Payload: slices.Clone(request), Deadline: deadline, Number: call.Number, local: d})
 		default:
 			c.enqueue(now, d, t.Process)
 		}
@@ -105,18 +105,18 @@ func (c *Caller) enqueue(now Instant, d *delivery, to Process) {
 		if p != nil {
 			c.endAll(p, Gone)
 		}
-		usual := c.cfg.RoundTrip()
-		p = &peer{Process: to, silentSince: never, latest: usual, fastest: usual}
-		c.peers[to.Key], c.list = p, append(c.list, p)
+		meanRTT := c.cfg.RoundTrip()
+		p = &peer{Process: to, silentSince: never, latestRTT: meanRTT, minRTT: meanRTT}
+		c.peers[to.Key], c.peerList = p, append(c.peerList, p)
 	}
 	d.peer, p.usedAt = p, now
-	p.open++
+	p.pending++
 	if p.isUnsupported {
 		c.end(d, Unsupported, nil)
 		return
 	}
 	p.waiting = append(p.waiting, d)
-	c.giveTurn(p)
+	c.schedule(p)
 }
 
 // Cancel ends a call at the receivers that have not answered.
@@ -126,26 +126,26 @@ func (c *Caller) Cancel(call *Call) {
 	}
 }
 
-// AnswerOwn is Receiver.Answer for a request of the node to itself.
+// AnswerOwn is the equivalent of Receiver.Answer for a node's call to itself.
 func (c *Caller) AnswerOwn(request *Request, response []byte, hasFailed bool) {
 	if hasFailed {
-		c.end(request.own, Failed, response)
+		c.end(request.local, Failed, response)
 	} else {
-		c.end(request.own, Done, response)
+		c.end(request.local, Done, response)
 	}
 }
 
-// Check ends the calls of a member if it is gone. Call it when the member's record has changed.
+// Check ends the calls to a member if it is gone or unroutable. Call it when the member's record has changed.
 func (c *Caller) Check(key uint64) {
-	if p := c.peers[key]; p != nil && p.open > 0 {
-		c.reach(p)
+	if p := c.peers[key]; p != nil && p.pending > 0 {
+		c.checkReach(p)
 	}
 }
 
-// Renewed ends the calls that have begun. Call it when the caller has a new generation: receivers would take
-// a repetition for a new call.
+// Renewed ends as Lost all calls whose request was sent, even in part. Call it when the node's generation changes:
+// receivers suppress duplicates per generation, so a retransmission could run a handler twice.
 func (c *Caller) Renewed() {
-	for _, p := range c.list {
+	for _, p := range c.peerList {
 		for _, d := range p.slots {
 			if d != nil && d.result.MayHaveRun {
 				c.end(d, Lost, nil)
@@ -154,8 +154,8 @@ func (c *Caller) Renewed() {
 	}
 }
 
-// reach returns whether messages can go to a peer, and ends its calls if they never will.
-func (c *Caller) reach(p *peer) Reach {
+// checkReach returns whether messages can be sent to a peer, and ends its calls if it is gone or unroutable.
+func (c *Caller) checkReach(p *peer) Reach {
 	reach := c.cfg.Reach(p.Process)
 	switch reach {
 	case Ended:
@@ -170,10 +170,10 @@ func (c *Caller) endAll(p *peer, outcome Outcome) {
 	for d := range p.deliveries {
 		c.end(d, outcome, nil)
 	}
-	p.repeats, p.transfers, p.waiting = nil, nil, nil
+	p.retransmits, p.transfers, p.waiting = nil, nil, nil
 }
 
-// end gives a delivery its result, unless it has one.
+// end sets the result of a delivery and frees its slot, unless it has already ended.
 func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 	if d.isOver() {
 		return
@@ -183,47 +183,47 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 		d.result.MayHaveRun = false
 	}
 	if p := d.peer; p != nil {
-		p.open--
-		if d.phase == sending || d.phase == fetching {
+		p.pending--
+		if d.phase == sendingRest || d.phase == fetchingRest {
 			m := hearsayv1.AppMessage{Number: d.call.Number, Receiver: p.Nonce, Slot: d.slot, IsOver: true}
 			c.Out = append(c.Out, Outgoing{To: p.Process, Message: m})
 		}
 		if d.hasSlot {
-			c.enter(d, d.phase, 0, 0)
-			p.slots[d.slot], d.response = nil, assembly{}
-			c.giveTurn(p)
+			c.enterPhase(d, d.phase, 0, 0)
+			p.slots[d.slot], d.response = nil, reassembly{}
+			c.schedule(p)
 		}
 	}
 	if c.Stats.Open--; outcome != Done {
 		c.Stats.Failed++
 	}
-	if d.call.open--; d.call.open == 0 {
+	if d.call.pending--; d.call.pending == 0 {
 		d.call.request = nil
 		c.Over = append(c.Over, d.call)
 	}
 }
 
-// enter closes the exchanges of a delivery, and begins a phase with those for the pieces from next to below end.
-func (c *Caller) enter(d *delivery, phase phase, next, end uint32) {
-	for len(d.open) > 0 {
-		c.close(d.open[0])
+// enterPhase closes all exchanges of a delivery, and starts a phase that transfers the fragments in [next, end).
+func (c *Caller) enterPhase(d *delivery, phase phase, next, end uint32) {
+	for len(d.exchanges) > 0 {
+		c.close(d.exchanges[0])
 	}
 	d.phase, d.next, d.end = phase, next, end
 	if next < end {
 		d.peer.transfers = append(d.peer.transfers, d)
-		c.giveTurn(d.peer)
+		c.schedule(d.peer)
 	}
 }
 
-// Step repeats what is overdue, sends what the windows allow, and returns the time of the next call.
+// Step handles expired timers, sends what the windows allow, and returns when Step must be called again.
 func (c *Caller) Step(now Instant) Instant {
 	for len(c.timers) > 0 && c.timers[0].dueAt <= now {
 		c.expire(now, c.timers[0])
 	}
-	for len(c.turns) > 0 && c.window.hasRoom() {
-		p := pop(&c.turns)
-		p.hasTurn = false
-		c.serve(now, p)
+	for len(c.sendQueue) > 0 && c.window.hasRoom() {
+		p := pop(&c.sendQueue)
+		p.isScheduled = false
+		c.sendBatch(now, p)
 	}
 	if len(c.timers) == 0 {
 		return never
@@ -231,33 +231,33 @@ func (c *Caller) Step(now Instant) Instant {
 	return c.timers[0].dueAt
 }
 
-// giveTurn lets a peer take a turn if it may have something to send.
-func (c *Caller) giveTurn(p *peer) {
-	if !p.hasTurn && len(p.repeats)+len(p.transfers)+len(p.waiting) > 0 {
-		p.hasTurn, c.turns = true, append(c.turns, p)
+// schedule adds a peer to the send queue if it may have something to send and is not queued yet.
+func (c *Caller) schedule(p *peer) {
+	if !p.isScheduled && len(p.retransmits)+len(p.transfers)+len(p.waiting) > 0 {
+		p.isScheduled, c.sendQueue = true, append(c.sendQueue, p)
 	}
 }
 
-// serve sends about one datagram to a peer. One that is silent has a single exchange in flight.
-func (c *Caller) serve(now Instant, p *peer) {
-	greets, limit := c.reach(p) == Unheard || p.timeouts >= greetAfter, peerWindow
+// sendBatch sends about one datagram of messages to a peer. An unresponsive or never-heard peer gets one at a time.
+func (c *Caller) sendBatch(now Instant, p *peer) {
+	greets, limit := c.checkReach(p) == Unheard || p.timeouts >= greetAfterTimeouts, peerWindow
 	if greets || p.timeouts > 0 {
 		limit = 1
 	}
-	for sent := 0; p.flying < limit; {
-		if !c.window.hasRoom() || sent > 0 && sent+p.nextBytes() > c.cfg.PieceBytes {
-			c.giveTurn(p)
+	for sent := 0; p.inFlight < limit; {
+		if !c.window.hasRoom() || sent > 0 && sent+p.nextRequestBytes() > c.cfg.PieceBytes {
+			c.schedule(p)
 			return
 		}
 		x := p.next(now, c.cfg.PieceBytes)
 		if x == nil {
 			return
 		}
-		sent += c.send(now, x, greets) + messageBytes
+		sent += c.send(now, x, greets) + messageOverhead
 	}
 }
 
-// send sends the message of an exchange, or a greeting instead. It returns the size of the payload.
+// send transmits the message of an exchange, or a probe instead if greets is true. It returns the payload size.
 func (c *Caller) send(now Instant, x *exchange, greets bool) int {
 	d := x.delivery
 	p, call := d.peer, d.call
@@ -265,40 +265,41 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) int {
 		c.end(d, Canceled, nil)
 		return 0
 	}
-	m := hearsayv1.AppMessage{Number: call.Number, Receiver: p.Nonce, Slot: d.slot, Piece: x.piece, Serial: d.serial}
+	m := hearsayv1.AppMessage{Number: call.Number, Receiver: p.Nonce, Slot: d.slot, Piece: x.fragment, Serial: d.serial}
 	if !greets && d.phase < polling {
 		m.Channel, d.result.MayHaveRun = call.Method, true
-		cut(&m, call.request, x.piece, c.cfg.PieceBytes)
-		if call.deadline != never && x.piece == 0 {
+		putFragment(&m, call.request, x.fragment, c.cfg.PieceBytes)
+		if call.deadline != never && x.fragment == 0 {
 			m.TimeoutMillis = uint32(min(call.deadline.Sub(now).Milliseconds()+1, math.MaxUint32))
 		}
 	}
 	c.Out = append(c.Out, Outgoing{To: p.Process, Message: m, IsGreeting: greets})
-	if x.last = (send{d.serial, now}); x.tries == 0 {
+	if x.last = (transmission{d.serial, now}); x.attempts == 0 {
 		x.first = x.last
 	}
 	d.serial++
 	c.window.sent++
-	// Members that are silent do not count, so that dead ones cannot block the calls of others.
-	x.state, x.order, x.isCounted, x.isGreeting = flying, c.window.sent, p.timeouts == 0, greets
-	x.isAlone = c.window.flying < minWindow
-	if p.flying++; x.isCounted {
-		c.window.flying++
+	// Messages to unresponsive peers do not count against the window, so that dead members cannot block other calls.
+	x.state, x.sendOrder, x.isInWindow, x.isGreeting = inFlight, c.window.sent, p.timeouts == 0, greets
+	x.isLowLoad = c.window.inFlight < minWindow
+	if p.inFlight++; x.isInWindow {
+		c.window.inFlight++
 	}
 	p.silentSince = min(p.silentSince, now)
-	x.timeout = c.backOff(p, max(x.tries, p.timeouts))
-	x.tries++
+	x.timeout = c.backOff(p, max(x.attempts, p.timeouts))
+	x.attempts++
 	x.dueAt = now.Add(x.timeout)
 	heap.Push(&c.timers, x)
 	return len(m.Payload)
 }
 
-// timeout returns the time within which a peer normally answers.
+// timeout returns the retransmission timeout for a peer, before backoff.
 func (c *Caller) timeout(p *peer) time.Duration {
-	return max(c.window.rtt.Timeout(), 2*p.latest, 2*signAfter)
+	return max(c.window.rtt.Timeout(), 2*p.latestRTT, 2*ackDelay)
 }
 
-// backOff returns the timeout after some timeouts in a row. It stays short for as long as packet loss explains them.
+// backOff returns the retransmission timeout after consecutive timeouts, at most one probe interval. It stays short
+// for the first few, which packet loss can explain.
 func (c *Caller) backOff(p *peer, timeouts int) time.Duration {
 	if p.timeouts > maxDoublings {
 		return c.cfg.Period
@@ -308,62 +309,62 @@ func (c *Caller) backOff(p *peer, timeouts int) time.Duration {
 	return min(timeout<<doublings, max(4*timeout, c.cfg.Period/4), c.cfg.Period)
 }
 
-// expire handles an exchange whose flight or rest is over.
+// expire queues an exchange for retransmission when its timer has expired, unless lossDeadline extends the timer.
 func (c *Caller) expire(now Instant, x *exchange) {
 	p := x.delivery.peer
-	if x.state == flying {
-		if x.dueAt = max(p.progress.patientUntil(x), c.window.progress.patientUntil(x)); x.dueAt > now {
-			heap.Fix(&c.timers, x.index)
+	if x.state == inFlight {
+		if x.dueAt = max(p.progress.lossDeadline(x), c.window.progress.lossDeadline(x)); x.dueAt > now {
+			heap.Fix(&c.timers, x.heapIndex)
 			return
 		}
 		c.Stats.Repeated++
-		if x.isCounted {
+		if x.isInWindow {
 			c.window.congested(x)
 		}
-		if p.progress.at <= x.last.at && x.order > p.timedOutAt {
-			p.timeouts, p.timedOutAt = p.timeouts+1, c.window.sent
+		if p.progress.at <= x.last.at && x.sendOrder > p.timeoutOrder {
+			p.timeouts, p.timeoutOrder = p.timeouts+1, c.window.sent
 		}
 	}
-	c.repeat(x)
+	c.requeue(x)
 }
 
-// repeat makes an exchange due again.
-func (c *Caller) repeat(x *exchange) {
+// requeue queues an exchange for retransmission.
+func (c *Caller) requeue(x *exchange) {
 	p := x.delivery.peer
-	p.repeats = append(p.repeats, x)
-	c.land(x, due)
-	c.giveTurn(p)
+	p.retransmits = append(p.retransmits, x)
+	c.setState(x, queued)
+	c.schedule(p)
 }
 
-// rest lets an exchange wait, the longer the older its call is.
-func (c *Caller) rest(now Instant, x *exchange, longest time.Duration) {
+// pause delays the next transmission by half the call's age or the retransmission timeout if longer, at most longest.
+func (c *Caller) pause(now Instant, x *exchange, longest time.Duration) {
 	d := x.delivery
-	c.land(x, resting)
-	x.tries, x.dueAt = 0, now.Add(min(max(c.timeout(d.peer), now.Sub(d.begunAt)/2), longest))
+	c.setState(x, paused)
+	x.attempts, x.dueAt = 0, now.Add(min(max(c.timeout(d.peer), now.Sub(d.startedAt)/2), longest))
 	heap.Push(&c.timers, x)
 }
 
 func (c *Caller) close(x *exchange) {
 	d := x.delivery
-	c.land(x, closed)
-	d.open = slices.DeleteFunc(d.open, func(other *exchange) bool { return other == x })
+	c.setState(x, closed)
+	d.exchanges = slices.DeleteFunc(d.exchanges, func(other *exchange) bool { return other == x })
 }
 
-// land ends the flight or rest of an exchange.
-func (c *Caller) land(x *exchange, next exchangeState) {
-	if x.state == flying || x.state == resting {
-		heap.Remove(&c.timers, x.index)
+// setState changes the state of an exchange. It stops its timer, and no longer counts it as in flight.
+func (c *Caller) setState(x *exchange, next exchangeState) {
+	if x.state == inFlight || x.state == paused {
+		heap.Remove(&c.timers, x.heapIndex)
 	}
-	if p := x.delivery.peer; x.state == flying {
-		if p.flying--; x.isCounted {
-			c.window.flying--
+	if p := x.delivery.peer; x.state == inFlight {
+		if p.inFlight--; x.isInWindow {
+			c.window.inFlight--
 		}
-		c.giveTurn(p)
+		c.schedule(p)
 	}
 	x.state = next
 }
 
-// Greeted handles the ack of a greeting.
+// Greeted handles the ack of a probe sent for Outgoing.IsGreeting. knowsCalls is whether the peer supports calls.
 func (c *Caller) Greeted(from Process, knowsCalls bool) {
 	p := c.peers[from.Key]
 	if p == nil || p.Process != from {
@@ -379,24 +380,24 @@ func (c *Caller) Greeted(from Process, knowsCalls bool) {
 		if d == nil {
 			continue
 		}
-		for _, x := range d.open {
-			if x.state == flying && x.isGreeting {
-				c.window.answered()
-				c.repeat(x)
+		for _, x := range d.exchanges {
+			if x.state == inFlight && x.isGreeting {
+				c.window.grow()
+				c.requeue(x)
 			}
 		}
 	}
-	c.giveTurn(p)
+	c.schedule(p)
 }
 
-// Answered handles an answer. It keeps no part of the message.
+// Answered handles a reply from a receiver. It does not retain m or its payload.
 func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 	p := c.peers[from.Key]
 	if p == nil || p.Process != from {
 		return
 	}
 	p.timeouts, p.silentSince, p.progress.at = 0, never, now
-	c.giveTurn(p)
+	c.schedule(p)
 	if m.Slot >= uint32(len(p.slots)) {
 		return
 	}
@@ -404,20 +405,20 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 	if d == nil || d.call.Number != m.Number {
 		return
 	}
-	c.measure(now, d, m.Serial)
+	c.sampleRTT(now, d, m.Serial)
 	switch m.Outcome {
 	case hearsayv1.CallOutcomeBusy:
-		if d.phase == offering {
-			c.rest(now, d.open[0], c.cfg.Period/4)
+		if d.phase == sendingFirst {
+			c.pause(now, d.exchanges[0], c.cfg.Period/4)
 		}
 	case hearsayv1.CallOutcomeReceived:
-		c.received(now, d, m.Piece)
+		c.fragmentAcked(now, d, m.Piece)
 	case hearsayv1.CallOutcomeRunning:
-		c.poll(now, d)
+		c.schedulePoll(now, d)
 	case hearsayv1.CallOutcomeDone:
-		c.collect(d, m, Done)
+		c.addResponseFragment(d, m, Done)
 	case hearsayv1.CallOutcomeFailed:
-		c.collect(d, m, Failed)
+		c.addResponseFragment(d, m, Failed)
 	case hearsayv1.CallOutcomeUnimplemented:
 		c.end(d, NoHandler, nil)
 	default:
@@ -425,62 +426,62 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 	}
 }
 
-// measure takes the round-trip time from an answer, and adapts the window.
-func (c *Caller) measure(now Instant, d *delivery, serial uint32) {
-	at := slices.IndexFunc(d.open, func(x *exchange) bool {
-		return x.tries > 0 && (x.first.serial == serial || x.last.serial == serial)
+// sampleRTT measures the round-trip time of the message that a reply acknowledges, and adjusts the congestion window.
+func (c *Caller) sampleRTT(now Instant, d *delivery, serial uint32) {
+	at := slices.IndexFunc(d.exchanges, func(x *exchange) bool {
+		return x.attempts > 0 && (x.first.serial == serial || x.last.serial == serial)
 	})
 	if at < 0 {
 		return
 	}
-	x, p := d.open[at], d.peer
-	took := now.Sub(x.first.at)
+	x, p := d.exchanges[at], d.peer
+	sample := now.Sub(x.first.at)
 	if x.last.serial == serial {
-		took = now.Sub(x.last.at)
-		p.progress.note(now, x.order)
-		c.window.progress.note(now, x.order)
+		sample = now.Sub(x.last.at)
+		p.progress.note(now, x.sendOrder)
+		c.window.progress.note(now, x.sendOrder)
 	}
 	c.window.progress.at = now
-	c.window.rtt.Observe(took)
-	if took > p.fastest+c.cfg.Period/queueFraction {
+	c.window.rtt.Observe(sample)
+	if sample > p.minRTT+c.cfg.Period/queueDelayDivisor {
 		c.window.congested(x)
 	} else {
-		c.window.answered()
+		c.window.grow()
 	}
-	if p.latest = took; took < p.fastest || !p.hasFastest && x.isAlone {
-		p.fastest, p.hasFastest = took, true
+	if p.latestRTT = sample; sample < p.minRTT || !p.hasMinRTT && x.isLowLoad {
+		p.minRTT, p.hasMinRTT = sample, true
 	}
 }
 
-// received handles the answer that a piece of the request has arrived, and that others are missing.
-func (c *Caller) received(now Instant, d *delivery, piece uint32) {
-	switch x := d.find(piece); {
-	case x == nil || d.phase > sending:
+// fragmentAcked handles the acknowledgement of a request fragment. The receiver still lacks other fragments.
+func (c *Caller) fragmentAcked(now Instant, d *delivery, fragment uint32) {
+	switch x := d.findExchange(fragment); {
+	case x == nil || d.phase > sendingRest:
 		return
-	case d.phase == offering:
-		c.enter(d, sending, 1, lastPiece(d.call.request, c.cfg.PieceBytes)+1)
+	case d.phase == sendingFirst:
+		c.enterPhase(d, sendingRest, 1, lastFragment(d.call.request, c.cfg.PieceBytes)+1)
 	default:
 		c.close(x)
 	}
-	if len(d.open) == 0 && d.next >= d.end { // a correct receiver has another answer to the last piece
-		c.poll(now, d)
+	if len(d.exchanges) == 0 && d.next >= d.end { // only a faulty receiver acknowledges every fragment as incomplete
+		c.schedulePoll(now, d)
 	}
 }
 
-// poll lets a delivery wait for its response, and ask for it from time to time in case that it is lost.
-func (c *Caller) poll(now Instant, d *delivery) {
+// schedulePoll schedules the next poll for the response. The receiver sends it unasked, but that message may be lost.
+func (c *Caller) schedulePoll(now Instant, d *delivery) {
 	if d.phase < polling {
-		c.enter(d, polling, 0, 0)
-		d.begin(0)
+		c.enterPhase(d, polling, 0, 0)
+		d.startExchange(0)
 	}
 	if d.phase == polling {
-		c.rest(now, d.open[0], c.cfg.Period)
+		c.pause(now, d.exchanges[0], c.cfg.Period)
 	}
 }
 
-// collect handles a piece of the response.
-func (c *Caller) collect(d *delivery, m *hearsayv1.AppMessage, outcome Outcome) {
-	if d.phase < fetching && m.Piece != 0 {
+// addResponseFragment adds a fragment to the response, and ends the delivery if the response is complete or invalid.
+func (c *Caller) addResponseFragment(d *delivery, m *hearsayv1.AppMessage, outcome Outcome) {
+	if d.phase < fetchingRest && m.Piece != 0 {
 		return
 	}
 	response, isComplete, isValid := d.response.add(m)
@@ -489,37 +490,37 @@ func (c *Caller) collect(d *delivery, m *hearsayv1.AppMessage, outcome Outcome) 
 		c.end(d, Lost, nil)
 	case isComplete:
 		c.end(d, outcome, response)
-	case d.phase < fetching:
-		c.enter(d, fetching, 1, m.LastPiece+1)
+	case d.phase < fetchingRest:
+		c.enterPhase(d, fetchingRest, 1, m.LastPiece+1)
 	default:
-		if x := d.find(m.Piece); x != nil {
+		if x := d.findExchange(m.Piece); x != nil {
 			c.close(x)
 		}
 	}
 }
 
-// Sweep ends the calls that have waited too long, and forgets idle members. Call it once per period.
+// Sweep ends the calls that have timed out, and removes idle peers. Call it once per probe interval.
 func (c *Caller) Sweep(now Instant) {
-	longAgo := now.Add(-silencePeriods * c.cfg.Period)
-	isUnanswered := func(x *exchange) bool { return x.tries > 0 && x.first.at <= longAgo }
-	c.list = slices.DeleteFunc(c.list, func(p *peer) bool {
-		if p.open == 0 {
+	idleCutoff := now.Add(-idleTimeoutPeriods * c.cfg.Period)
+	isUnanswered := func(x *exchange) bool { return x.attempts > 0 && x.first.at <= idleCutoff }
+	c.peerList = slices.DeleteFunc(c.peerList, func(p *peer) bool {
+		if p.pending == 0 {
 			p.silentSince = never
 		} else {
 			p.usedAt = now
-			c.reach(p)
+			c.checkReach(p)
 		}
 		for d := range p.deliveries {
 			switch call := d.call; {
 			case now >= call.deadline:
 				c.end(d, Canceled, nil)
-			case call.deadline == never && (max(p.silentSince, call.StartedAt) <= longAgo || slices.ContainsFunc(d.open, isUnanswered)):
+			case call.deadline == never && (max(p.silentSince, call.StartedAt) <= idleCutoff || slices.ContainsFunc(d.exchanges, isUnanswered)):
 				c.end(d, Silent, nil)
 			}
 		}
 		p.waiting = slices.DeleteFunc(p.waiting, (*delivery).isOver)
-		p.repeats = slices.DeleteFunc(p.repeats, func(x *exchange) bool { return x.state == closed })
-		if p.usedAt > longAgo {
+		p.retransmits = slices.DeleteFunc(p.retransmits, func(x *exchange) bool { return x.state == closed })
+		if p.usedAt > idleCutoff {
 			return false
 		}
 		if c.peers[p.Key] == p {
@@ -527,7 +528,7 @@ func (c *Caller) Sweep(now Instant) {
 		}
 		return true
 	})
-	if len(c.list) == 0 {
-		c.list, c.turns, c.timers = nil, nil, nil
+	if len(c.peerList) == 0 {
+		c.peerList, c.sendQueue, c.timers = nil, nil, nil
 	}
 }

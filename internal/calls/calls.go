@@ -10,82 +10,82 @@ import (
 const (
 	// MaxBytes is the size of the largest request and of the largest response.
 	MaxBytes = 256 << 10
-	// Overhead is the most that an envelope with one message needs besides the payload.
+	// Overhead is the maximum size of an envelope with one message, not counting the payload.
 	Overhead = 88
-	// maxPieces is enough for MaxBytes in the smallest datagrams.
-	maxPieces = 2048
-	// maxSlots is the number of calls that a caller can have open at one receiver.
+	// maxFragments limits the fragments of one payload. It is enough for MaxBytes in the smallest datagrams.
+	maxFragments = 2048
+	// maxSlots limits the concurrent calls of one caller at one receiver.
 	maxSlots = 256
-	// silencePeriods is how long a caller without a deadline waits for a sign of the receiver, and how long
-	// a receiver keeps a call for which nobody asks, at least.
-	silencePeriods = 10
+	// idleTimeoutPeriods is the number of probe intervals that a call without a deadline waits for a reply.
+	// A receiver keeps an idle call for at least as long.
+	idleTimeoutPeriods = 10
 )
 
-// Instant is a moment of protocol time.
+// Instant is a point in time on the protocol's clock.
 type Instant = records.Instant
 
 const never = records.Never
 
-// Process is one generation of a member.
+// Process identifies one generation of a member. Key is the hash of its node ID, and Nonce changes at each restart.
 type Process struct {
 	Key   uint64
 	Nonce uint32
 }
 
-// Outgoing is a message for a process. Its payload stays unchanged.
+// Outgoing is a message to send. Its payload is never modified, so it need not be copied.
 type Outgoing struct {
 	To      Process
 	Message hearsayv1.AppMessage
-	// IsGreeting asks for a probe instead of Message. Pass its ack to Caller.Greeted.
+	// IsGreeting means: send a probe (a "greeting") instead of Message, and pass its ack to Caller.Greeted.
 	IsGreeting bool
 }
 
-// lastPiece returns the index of the last piece of a payload.
-func lastPiece(payload []byte, pieceBytes int) uint32 {
-	return uint32(max(len(payload)-1, 0) / pieceBytes)
+// lastFragment returns the index of the last fragment of a payload.
+func lastFragment(payload []byte, fragmentBytes int) uint32 {
+	return uint32(max(len(payload)-1, 0) / fragmentBytes)
 }
 
-// cut puts a piece of a payload into a message. The index is at most lastPiece.
-func cut(m *hearsayv1.AppMessage, payload []byte, index uint32, pieceBytes int) {
-	rest := payload[int(index)*pieceBytes:]
-	m.Payload, m.Piece, m.LastPiece = rest[:min(len(rest), pieceBytes)], index, lastPiece(payload, pieceBytes)
+// putFragment puts one fragment of a payload into a message. The index must not exceed lastFragment.
+func putFragment(m *hearsayv1.AppMessage, payload []byte, index uint32, fragmentBytes int) {
+	rest := payload[int(index)*fragmentBytes:]
+	m.Payload, m.Piece, m.LastPiece = rest[:min(len(rest), fragmentBytes)], index, lastFragment(payload, fragmentBytes)
 }
 
-// assembly collects the pieces of a payload. It has memory only for those that have arrived.
-type assembly struct {
-	pieces map[uint32][]byte
-	last   uint32
-	size   int
+// reassembly rebuilds a payload from its fragments. It allocates memory only for those that have arrived.
+type reassembly struct {
+	fragments map[uint32][]byte
+	last      uint32
+	size      int
 }
 
-// add copies the piece of a message, and returns the payload if this completes it. The first piece that
-// is added decides their number. isValid is false for a piece that no correct node sends.
-func (a *assembly) add(m *hearsayv1.AppMessage) (payload []byte, isComplete, isValid bool) {
-	if a.pieces == nil {
+// add copies the fragment in m, and returns the payload once it is complete. Duplicates are ignored. isValid is
+// false if the fragment exceeds a limit, or disagrees with the fragment count of the first one added.
+func (a *reassembly) add(m *hearsayv1.AppMessage) (payload []byte, isComplete, isValid bool) {
+	if a.fragments == nil {
 		a.last = m.LastPiece
 	}
-	if _, isKnown := a.pieces[m.Piece]; isKnown {
+	if _, isDuplicate := a.fragments[m.Piece]; isDuplicate {
 		return nil, false, true
 	}
-	if m.LastPiece != a.last || m.Piece > a.last || a.last >= maxPieces || a.size+len(m.Payload) > MaxBytes {
+	if m.LastPiece != a.last || m.Piece > a.last || a.last >= maxFragments || a.size+len(m.Payload) > MaxBytes {
 		return nil, false, false
 	}
 	if a.last == 0 {
 		return bytes.Clone(m.Payload), true, true
 	}
-	if a.pieces == nil {
-		a.pieces = make(map[uint32][]byte)
+	if a.fragments == nil {
+		a.fragments = make(map[uint32][]byte)
 	}
-	a.pieces[m.Piece] = bytes.Clone(m.Payload)
+	a.fragments[m.Piece] = bytes.Clone(m.Payload)
 	a.size += len(m.Payload)
-	if len(a.pieces) <= int(a.last) {
+	if len(a.fragments) <= int(a.last) {
 		return nil, false, true
 	}
 	payload = make([]byte, 0, a.size)
 	for i := range a.last + 1 {
-		payload = append(payload, a.pieces[i]...)
+		payload = append(payload, a.fragments[i]...)
 	}
-	*a = assembly{}
+	*a = reassembly{}
 	return payload, true, true
 }
 
@@ -95,7 +95,7 @@ func pop[T any](queue *[]T) T {
 	first := (*queue)[0]
 	(*queue)[0] = zero
 	if len(*queue) == 1 {
-		*queue = (*queue)[:0] // keeps the place for the next element
+		*queue = (*queue)[:0] // keeps the capacity, so that the next append does not allocate
 	} else {
 		*queue = (*queue)[1:]
 	}

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	period     = time.Second
-	pieceBytes = 1000
+	period        = time.Second
+	fragmentBytes = 1000
 	// method has a handler.
 	method = 7
 )
@@ -56,7 +56,7 @@ func newWorld(receivers int) *world {
 	w.travel = func(*message) (time.Duration, bool) { return time.Millisecond, true }
 	w.handle = func(key uint64, r *Request) { w.receivers[key].Answer(w.now, r, r.Payload, false) }
 	w.caller = NewCaller(CallerConfig{
-		Period: period, PieceBytes: pieceBytes, Reach: func(p Process) Reach { return w.reach[p.Key] },
+		Period: period, PieceBytes: fragmentBytes, Reach: func(p Process) Reach { return w.reach[p.Key] },
 		RoundTrip: func() time.Duration { return 2 * time.Millisecond },
 	})
 	for range receivers {
@@ -67,7 +67,7 @@ func newWorld(receivers int) *world {
 
 func newReceiver() *Receiver {
 	return NewReceiver(ReceiverConfig{
-		Period: period, PieceBytes: pieceBytes, IsKnown: func(Process) bool { return true },
+		Period: period, PieceBytes: fragmentBytes, IsKnown: func(Process) bool { return true },
 		Admit: func(m uint32) Admission {
 			if m == method {
 				return Implemented
@@ -246,12 +246,12 @@ func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 				}
 			}
 		}
-		if c := w.caller; c.Stats.Open+c.window.flying+len(c.timers)+len(c.peers) != 0 {
-			t.Fatalf("the caller keeps %d calls, %d flights, %d timers and %d members", c.Stats.Open, c.window.flying, len(c.timers), len(c.peers))
+		if c := w.caller; c.Stats.Open+c.window.inFlight+len(c.timers)+len(c.peers) != 0 {
+			t.Fatalf("the caller keeps %d calls, %d messages in flight, %d timers and %d members", c.Stats.Open, c.window.inFlight, len(c.timers), len(c.peers))
 		}
 		for _, r := range w.receivers {
-			if r.stored != 0 || r.collecting != 0 || r.Stats.Running != 0 {
-				t.Fatalf("a receiver keeps %d bytes, %d incomplete requests and %d handlers", r.stored, r.collecting, r.Stats.Running)
+			if r.storedBytes != 0 || r.reassembling != 0 || r.Stats.Running != 0 {
+				t.Fatalf("a receiver keeps %d bytes, %d incomplete requests and %d handlers", r.storedBytes, r.reassembling, r.Stats.Running)
 			}
 		}
 	})
@@ -269,7 +269,7 @@ func TestCallSurvivesThousandsOfLaterOnes(t *testing.T) {
 	}
 	w.run(5*period, first.IsOver)
 	wantOutcomes(t, first, Done)
-	if slots := len(w.receivers[0].callers[self.Key].slots); slots > peerWindow+1 {
+	if slots := len(w.receivers[0].sessions[self.Key].slots); slots > peerWindow+1 {
 		t.Errorf("the receiver keeps %d answers", slots)
 	}
 }
@@ -360,7 +360,7 @@ func TestDeadMembersDelayNoOthersAndGetLittle(t *testing.T) {
 
 // The link of the caller takes 1 Mbit/s. Probes would wait in the same queue.
 func TestSlowLinkKeepsItsQueueShort(t *testing.T) {
-	for _, test := range []struct{ receivers, size int }{{1, MaxBytes}, {40, 30_000}, {1000, pieceBytes}} {
+	for _, test := range []struct{ receivers, size int }{{1, MaxBytes}, {40, 30_000}, {1000, fragmentBytes}} {
 		w := newWorld(test.receivers)
 		var freeAt Instant
 		var longest time.Duration
@@ -416,8 +416,8 @@ func TestReceiverReleasesLargeResponsesWhenTheCallIsOver(t *testing.T) {
 		w.call(MaxBytes, never)
 	}
 	w.run(period, nil)
-	if r := w.receivers[0]; len(w.caller.Over) != 8 || r.stored > 8*slotBytes {
-		t.Errorf("%d calls are over, and the receiver keeps %d bytes", len(w.caller.Over), r.stored)
+	if r := w.receivers[0]; len(w.caller.Over) != 8 || r.storedBytes > 8*slotOverhead {
+		t.Errorf("%d calls are over, and the receiver keeps %d bytes", len(w.caller.Over), r.storedBytes)
 	}
 }
 
@@ -471,7 +471,7 @@ func TestCallsThatAreNeverAnsweredBlockNoOthers(t *testing.T) {
 	wantOutcomes(t, small, Done)
 }
 
-func TestCallerWithoutAPlaceGetsOneOfAFullReceiver(t *testing.T) {
+func TestFullReceiverAcceptsOneCallOfANewCaller(t *testing.T) {
 	r := newReceiver()
 	for i := range uint32(MaxRunning) {
 		r.Receive(0, self, "", &hearsayv1.AppMessage{Channel: method, Number: 1 + uint64(i), Slot: i})
@@ -493,8 +493,8 @@ func TestActiveCallerKeepsNoOldAnswers(t *testing.T) {
 		w.run(period, nil)
 		w.call(10, never)
 	}
-	if stored := w.receivers[0].stored; stored > slotBytes+10 {
-		t.Errorf("the receiver keeps %d bytes", stored)
+	if storedBytes := w.receivers[0].storedBytes; storedBytes > slotOverhead+10 {
+		t.Errorf("the receiver keeps %d bytes", storedBytes)
 	}
 }
 
@@ -506,30 +506,30 @@ func TestReceiverLimitsItsMemory(t *testing.T) {
 			r.Answer(0, pop(&r.Requests), response, false)
 		}
 	}
-	if last := r.Out[len(r.Out)-1].Message; r.stored > maxStoredBytes+MaxBytes+slotBytes || last.Outcome != hearsayv1.CallOutcomeBusy {
-		t.Errorf("%d bytes are stored, and the last answer is %v", r.stored, last.Outcome)
+	if last := r.Out[len(r.Out)-1].Message; r.storedBytes > maxStoredBytes+MaxBytes+slotOverhead || last.Outcome != hearsayv1.CallOutcomeBusy {
+		t.Errorf("%d bytes are stored, and the last answer is %v", r.storedBytes, last.Outcome)
 	}
 	r.Sweep(Instant(11 * period))
 	for key := range uint64(1000) { // callers that never complete their requests
 		r.Receive(0, Process{Key: key}, "", &hearsayv1.AppMessage{Channel: method, Number: 2, LastPiece: 1})
 	}
-	if r.collecting != 2*MaxRunning {
-		t.Errorf("%d requests are incomplete", r.collecting)
+	if r.reassembling != 2*MaxRunning {
+		t.Errorf("%d requests are incomplete", r.reassembling)
 	}
 }
 
-func TestAssemblyRefusesFalsePieces(t *testing.T) {
+func TestReassemblyRejectsInvalidFragments(t *testing.T) {
 	half := payloadOf(MaxBytes/2 + 1)
-	for name, pieces := range map[string][]hearsayv1.AppMessage{
-		"too many":       {{LastPiece: maxPieces}},
+	for name, fragments := range map[string][]hearsayv1.AppMessage{
+		"too many":       {{LastPiece: maxFragments}},
 		"after the last": {{Piece: 2, LastPiece: 1}},
 		"another number": {{LastPiece: 2}, {Piece: 1, LastPiece: 1}},
 		"too large":      {{LastPiece: 1, Payload: half}, {Piece: 1, LastPiece: 1, Payload: half}},
 	} {
-		var a assembly
-		for i := range pieces {
-			if _, isComplete, isValid := a.add(&pieces[i]); isComplete || isValid != (i < len(pieces)-1) {
-				t.Errorf("%s: piece %d is valid: %v", name, i, isValid)
+		var a reassembly
+		for i := range fragments {
+			if _, isComplete, isValid := a.add(&fragments[i]); isComplete || isValid != (i < len(fragments)-1) {
+				t.Errorf("%s: fragment %d is valid: %v", name, i, isValid)
 			}
 		}
 	}
@@ -541,34 +541,34 @@ func TestAnyMessagesEndWell(t *testing.T) {
 		w := newWorld(1)
 		w.travel = func(*message) (time.Duration, bool) { return 0, false }
 		calls := []*Call{w.call(10, never), w.call(2500, never)}
-		small := rapid.SampledFrom([]uint32{0, 0, 0, 1, 1, 2, 3, maxSlots, maxPieces, 1<<32 - 1})
+		small := rapid.SampledFrom([]uint32{0, 0, 0, 1, 1, 2, 3, maxSlots, maxFragments, 1<<32 - 1})
 		for range rapid.IntRange(1, 30).Draw(t, "count") {
 			w.run(time.Duration(small.Draw(t, "wait")%50)*time.Millisecond, nil)
 			m := hearsayv1.AppMessage{
 				Channel: small.Draw(t, "channel") * method, Payload: payloadOf(int(small.Draw(t, "size") % 3000)), Number: uint64(small.Draw(t, "number")),
-				Outcome: hearsayv1.CallOutcome(rapid.IntRange(-1, 8).Draw(t, "outcome")), Slot: small.Draw(t, "slot"), Piece: small.Draw(t, "piece"),
+				Outcome: hearsayv1.CallOutcome(rapid.IntRange(-1, 8).Draw(t, "outcome")), Slot: small.Draw(t, "slot"), Piece: small.Draw(t, "fragment"),
 				LastPiece: small.Draw(t, "last"), Serial: small.Draw(t, "serial"), TimeoutMillis: small.Draw(t, "timeout"), IsOver: rapid.IntRange(0, 9).Draw(t, "over") == 9,
 			}
 			w.deliver(message{Outgoing: Outgoing{Message: m}})
 			w.deliver(message{Outgoing: Outgoing{Message: m}, isAnswer: true})
 		}
 		w.run(125*period, nil)
-		if r := w.receivers[0]; !calls[0].IsOver() || !calls[1].IsOver() || r.stored != 0 || r.collecting != 0 {
-			t.Fatalf("results %+v and %+v, %d bytes and %d requests at the receiver", calls[0].Results, calls[1].Results, r.stored, r.collecting)
+		if r := w.receivers[0]; !calls[0].IsOver() || !calls[1].IsOver() || r.storedBytes != 0 || r.reassembling != 0 {
+			t.Fatalf("results %+v and %+v, %d bytes and %d requests at the receiver", calls[0].Results, calls[1].Results, r.storedBytes, r.reassembling)
 		}
 	})
 }
 
-func TestOverheadAndPiecesCoverAllMessages(t *testing.T) {
+func TestOverheadAndFragmentsCoverAllMessages(t *testing.T) {
 	const most = 1<<32 - 1
 	e := hearsayv1.Envelope{Sender: 1, Generation: 1, Incarnation: 1, Digest: 1, Flags: 127, App: []hearsayv1.AppMessage{{
 		Channel: most, Payload: make([]byte, 65_000-Overhead), Number: 1<<64 - 1, Receiver: 1, TimeoutMillis: most,
-		Slot: maxSlots - 1, Piece: maxPieces - 1, LastPiece: maxPieces - 1, Serial: most, Outcome: 1,
+		Slot: maxSlots - 1, Piece: maxFragments - 1, LastPiece: maxFragments - 1, Serial: most, Outcome: 1,
 	}}}
 	if e.Size() > 65_000 {
 		t.Errorf("the overhead is %d bytes", e.Size()-len(e.App[0].Payload))
 	}
-	if last := lastPiece(payloadOf(MaxBytes), 320-Overhead); last >= maxPieces {
-		t.Errorf("the smallest datagrams need %d pieces", last+1)
+	if last := lastFragment(payloadOf(MaxBytes), 320-Overhead); last >= maxFragments {
+		t.Errorf("the smallest datagrams need %d fragments", last+1)
 	}
 }

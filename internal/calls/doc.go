@@ -1,15 +1,13 @@
-// Package calls delivers calls between members, at most once and with one result for each receiver
-// (Birrell and Nelson, Implementing Remote Procedure Calls, 1984).
+// Package calls implements at-most-once RPC between members, with one result for each receiver (Birrell and
+// Nelson, Implementing Remote Procedure Calls, 1984). [Caller] and [Receiver] are state machines without a clock
+// or socket: their methods take the current time, and append outgoing messages to a slice.
 //
-// [Caller] and [Receiver] are value machines without clock or socket. They know members only as
-// processes, and send by appending to a list.
+// Requests and responses are split into fragments that fit a datagram ("pieces" in the wire format). Each message
+// of the caller carries a request fragment, or asks for a response fragment. The receiver's reply acknowledges it.
+// Only the caller retransmits. While the handler runs, the caller polls by asking for the first response fragment.
 //
-// The caller does all repeating. Each of its messages is an exchange, which the receiver answers: a piece
-// of the request, or a question for a piece of the response. While the handler runs, the question for
-// the first piece is a poll.
-//
-// A call occupies one of the caller's slots at the receiver, as in the sessions of NFS (RFC 8881, section
-// 2.10.6). The receiver keeps the latest call of each slot with its answer. A higher number replaces it,
-// an equal one is answered again, and a lower one is ignored. So the receiver recognises every duplicate,
-// and a caller that makes one call after the other costs it one answer.
+// Duplicate suppression uses slots, as in NFS sessions (RFC 8881, section 2.10.6). Each call has a sequence number,
+// and occupies one of its caller's slots at the receiver, which caches the latest call of each slot with its
+// response. A higher number replaces that call, an equal one is served from the cache, and a lower one is ignored.
+// So no duplicate runs a handler, and a caller that makes one call at a time needs only one cached response.
 package calls

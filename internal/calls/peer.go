@@ -5,32 +5,34 @@ import (
 	"time"
 )
 
-// peer is what a caller knows of a receiver.
+// peer is the caller's state for one receiver.
 type peer struct {
 	Process
-	// slots has the deliveries that have begun, and nil in free places.
+	// slots holds the started deliveries by slot index. Free slots are nil.
 	slots []*delivery
-	// The peer gets exchanges that are due again, further pieces, and new calls. All three queues can have
-	// elements that are over.
-	repeats             []*exchange
-	transfers, waiting  []*delivery
-	open, flying        int
-	hasTurn, isCallNext bool
-	isUnsupported       bool
+	// The send queues are retransmits, transfers (calls with fragments left) and waiting (calls without a slot).
+	// Finished entries are removed lazily. pending counts the unfinished calls, and inFlight the unacknowledged
+	// messages. isScheduled is true while the peer is in Caller.sendQueue.
+	retransmits             []*exchange
+	transfers, waiting      []*delivery
+	pending, inFlight       int
+	isScheduled, isCallNext bool
+	isUnsupported           bool
 
-	progress progress
-	// timeouts counts those in a row, of which the last was noticed after the send timedOutAt.
-	timeouts   int
-	timedOutAt uint64
-	// silentSince is the time of the first send after the last answer, or never.
+	progress ackProgress
+	// timeouts counts the timeouts since the last reply. timeoutOrder is window.sent at the latest one, so that
+	// messages that were in flight together count as one timeout.
+	timeouts     int
+	timeoutOrder uint64
+	// silentSince is the time of the first transmission after the last reply, or never.
 	silentSince, usedAt Instant
-	// latest is the last round-trip time, and fastest the shortest one without a queue of this caller. At first,
-	// both are the usual one.
-	latest, fastest time.Duration
-	hasFastest      bool
+	// latestRTT is the last round-trip time, and minRTT estimates it without queueing delay. Both start at the mean of
+	// all members. The first sample that is lower or taken under low load replaces that guess, and sets hasMinRTT.
+	latestRTT, minRTT time.Duration
+	hasMinRTT         bool
 }
 
-// deliveries iterates over the open deliveries of a peer.
+// deliveries iterates over the unfinished deliveries of a peer.
 func (p *peer) deliveries(yield func(*delivery) bool) {
 	for _, list := range [...][]*delivery{p.slots, p.waiting} {
 		for _, d := range list {
@@ -41,17 +43,18 @@ func (p *peer) deliveries(yield func(*delivery) bool) {
 	}
 }
 
-// nextBytes returns the size of the next new request.
-func (p *peer) nextBytes() int {
+// nextRequestBytes returns the request size of the first waiting call, or 0.
+func (p *peer) nextRequestBytes() int {
 	if len(p.waiting) == 0 {
 		return 0
 	}
 	return len(p.waiting[0].call.request)
 }
 
-// next returns the exchange to send, or nil. Repetitions come first, unless the peer is silent: then they may be what
-// it does not answer. Small new calls alternate with the pieces of large ones. Large new calls wait for these.
-func (p *peer) next(now Instant, pieceBytes int) *exchange {
+// next returns the exchange to send, or nil. Retransmissions come first, except after a timeout: then new calls do,
+// because the path may drop only the retransmitted messages, such as large ones. New single-fragment calls alternate
+// with the fragments of transfers in progress. Larger new calls wait until all those fragments have been sent.
+func (p *peer) next(now Instant, fragmentBytes int) *exchange {
 	for len(p.waiting) > 0 && p.waiting[0].isOver() {
 		pop(&p.waiting)
 	}
@@ -60,29 +63,29 @@ func (p *peer) next(now Instant, pieceBytes int) *exchange {
 			return x
 		}
 	}
-	for len(p.repeats) > 0 {
-		if x := pop(&p.repeats); x.state == due {
+	for len(p.retransmits) > 0 {
+		if x := pop(&p.retransmits); x.state == queued {
 			return x
 		}
 	}
-	if p.isCallNext = !p.isCallNext; p.isCallNext && p.nextBytes() <= pieceBytes {
+	if p.isCallNext = !p.isCallNext; p.isCallNext && p.nextRequestBytes() <= fragmentBytes {
 		if x := p.nextCall(now); x != nil {
 			return x
 		}
 	}
-	for len(p.transfers) > 0 { // in turn, because the receiver removes a call for which nobody asks
+	for len(p.transfers) > 0 { // round-robin, because the receiver discards idle calls
 		if d := pop(&p.transfers); d.next < d.end {
 			if d.next++; d.next < d.end {
 				p.transfers = append(p.transfers, d)
 			}
-			return d.begin(d.next - 1)
+			return d.startExchange(d.next - 1)
 		}
 	}
 	return p.nextCall(now)
 }
 
-// nextCall puts the first waiting delivery into a slot, and returns its first exchange. It returns nil without one
-// of the two.
+// nextCall assigns a slot to the first waiting delivery, and returns its first exchange. It returns nil if no
+// delivery is waiting or no slot is free.
 func (p *peer) nextCall(now Instant) *exchange {
 	if len(p.waiting) == 0 {
 		return nil
@@ -94,7 +97,7 @@ func (p *peer) nextCall(now Instant) *exchange {
 		}
 		p.slots = append(p.slots, nil)
 	}
-	d := pop(&p.waiting) // in the order of their numbers, so that those in a slot rise
-	d.slot, d.hasSlot, d.begunAt, p.slots[free] = uint32(free), true, now, d
-	return d.begin(0)
+	d := pop(&p.waiting) // FIFO, so that the call numbers in each slot increase
+	d.slot, d.hasSlot, d.startedAt, p.slots[free] = uint32(free), true, now, d
+	return d.startExchange(0)
 }

@@ -7,20 +7,20 @@ import (
 )
 
 const (
-	// MaxRunning is the number of calls that a receiver handles, or collects the pieces of, at the same time,
-	// besides the reserve of hasPlace.
+	// MaxRunning limits the calls that a receiver is handling or reassembling at the same time. Callers with no
+	// such call can use a reserve of the same size.
 	MaxRunning = 256
-	// maxStoredBytes is the memory for answers from which on a receiver takes no call. Each slot counts
-	// as slotBytes besides its response.
+	// maxStoredBytes is the size of the response cache at which a receiver defers new calls. Each occupied slot
+	// counts as slotOverhead bytes plus its response.
 	maxStoredBytes = 32 << 20
-	slotBytes      = 192
-	// maxKeptPeriods limits the time for which an answer waits for a caller with a deadline.
-	maxKeptPeriods = 120
-	// signAfter is how long a handler may run before the caller learns that it does.
-	signAfter = 10 * time.Millisecond
+	slotOverhead   = 192
+	// maxRetentionPeriods limits how many probe intervals an idle call with a deadline keeps its cached response.
+	maxRetentionPeriods = 120
+	// ackDelay is how long a handler may run before the request is acknowledged. A faster response serves as the ack.
+	ackDelay = 10 * time.Millisecond
 )
 
-// Request is a call that the application must handle and answer, once.
+// Request is an incoming call. The application must answer it exactly once.
 type Request struct {
 	// Caller is the ID of the calling member.
 	Caller  string
@@ -28,25 +28,25 @@ type Request struct {
 	Payload []byte
 	// Deadline is the time at which the caller gives up, or Never.
 	Deadline Instant
-	// From is the calling process, and Number the number of its call. From is empty if the node calls itself.
+	// From is the calling process (zero if the node calls itself), and Number the sequence number of its call.
 	From   Process
 	Number uint64
 
-	// Either slot is set, or own if the node calls itself.
-	slot *slot
-	own  *delivery
+	// slot is set for a call from another node, and local for the node's call to itself.
+	slot  *slot
+	local *delivery
 }
 
-// IsOwn reports whether the node has called itself. Caller.AnswerOwn takes the answer then.
-func (r *Request) IsOwn() bool { return r.own != nil }
+// IsOwn reports whether the node has called itself. If so, answer the request with Caller.AnswerOwn.
+func (r *Request) IsOwn() bool { return r.local != nil }
 
-// Admission is what a receiver does with a call of a method.
+// Admission tells whether a receiver accepts calls to a method.
 type Admission uint8
 
 const (
 	// Unimplemented means that the method has no handler.
 	Unimplemented Admission = iota
-	// NotYet means that it may get one soon. The caller tries again.
+	// NotYet means that a handler may be registered soon. The caller retries.
 	NotYet
 	// Implemented means that the application handles the method.
 	Implemented
@@ -56,62 +56,62 @@ const (
 type ReceiverConfig struct {
 	// Period is the probe interval.
 	Period time.Duration
-	// PieceBytes is the size of the pieces of a response.
+	// PieceBytes is the maximum size of a response fragment.
 	PieceBytes int
 	// Admit reports whether a method has a handler.
 	Admit func(method uint32) Admission
-	// IsKnown reports whether messages of a process can still reach the receiver, now or after a return
-	// from the dead.
+	// IsKnown reports whether a process may still send messages, even if it is now considered dead. If not,
+	// the receiver discards its state for that process, including what it needs to detect duplicates.
 	IsKnown func(Process) bool
 }
 
-// ReceiverStats are the counters of a Receiver. Running is its present state.
+// ReceiverStats are the counters of a Receiver. Running is the number of requests that await their answer.
 type ReceiverStats struct {
-	// Handled counts the requests, and Deferred the answers that a caller must try again.
+	// Handled counts the requests passed to the application, and Deferred the replies that tell a caller to retry.
 	Handled, Deferred uint64
 	Running           int
 }
 
-// Receiver passes each call to the application once, and answers all messages of callers.
+// Receiver is the server side of the RPC protocol. It passes each call to the application at most once.
 type Receiver struct {
 	cfg ReceiverConfig
-	// Out has the messages to send, and Requests the calls to handle. The owner empties both.
+	// Out holds the messages to send, and Requests the calls to handle. The code that drives the Receiver drains both.
 	Out      []Outgoing
 	Requests []*Request
 	Stats    ReceiverStats
 
-	callers map[uint64]*session
-	// collecting is the number of incomplete requests, and stored the memory of all slots.
-	collecting, stored int
-	// signs has the requests whose caller may need a sign, oldest first.
-	signs []sign
+	sessions map[uint64]*session
+	// reassembling is the number of incomplete requests, and storedBytes the size of the response cache.
+	reassembling, storedBytes int
+	// delayedAcks holds the requests to acknowledge after ackDelay if their handler is still running, oldest first.
+	delayedAcks []delayedAck
 }
 
-// session is what a receiver remembers of a caller.
+// session is the receiver's state for one calling process.
 type session struct {
 	nonce uint32
-	// numbers has that of the latest call in each slot, and slots the call itself until it is removed.
-	numbers []uint64
-	slots   map[uint32]*slot
-	// places is the number of the caller's incomplete requests and running handlers.
-	places int
+	// lastNumbers holds each slot's latest call number, to suppress duplicates after the call is removed from slots.
+	lastNumbers []uint64
+	slots       map[uint32]*slot
+	// active is the number of this caller's incomplete requests and running handlers.
+	active int
 }
 
-// slot is the latest call in one of the slots of a caller.
+// slot holds the latest call in one slot of a session, with its cached response.
 type slot struct {
 	session       *session
 	index, serial uint32
 	number        uint64
 	// outcome is Received while the request is incomplete.
-	outcome  hearsayv1.CallOutcome
-	method   uint32
-	deadline Instant
-	request  assembly
-	response []byte
-	askedAt  Instant
+	outcome      hearsayv1.CallOutcome
+	method       uint32
+	deadline     Instant
+	request      reassembly
+	response     []byte
+	lastActiveAt Instant
 }
 
-type sign struct {
+type delayedAck struct {
 	from  Process
 	slot  *slot
 	dueAt Instant
@@ -119,10 +119,10 @@ type sign struct {
 
 // NewReceiver returns a receiver without calls.
 func NewReceiver(cfg ReceiverConfig) *Receiver {
-	return &Receiver{cfg: cfg, callers: make(map[uint64]*session)}
+	return &Receiver{cfg: cfg, sessions: make(map[uint64]*session)}
 }
 
-// Receive handles a message of a caller with an ID. It keeps no part of the message.
+// Receive handles a message from the caller with the node ID id. It does not retain m or its payload.
 func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.AppMessage) {
 	if m.Slot >= maxSlots || m.Number == 0 {
 		return
@@ -130,7 +130,7 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	caller := r.sessionOf(from)
 	s := caller.slots[m.Slot]
 	if s != nil && (s.number < m.Number || s.number == m.Number && m.IsOver) {
-		r.remove(s) // the caller has ended that call
+		r.remove(s) // the caller has finished or abandoned that call
 		s = nil
 	}
 	if m.IsOver || s != nil && s.number > m.Number {
@@ -138,15 +138,15 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	}
 	if s == nil {
 		var refusal hearsayv1.CallOutcome
-		if s, refusal = r.begin(now, caller, m); s == nil {
+		if s, refusal = r.accept(now, caller, m); s == nil {
 			r.reply(from, &slot{index: m.Slot, serial: m.Serial, number: m.Number, outcome: refusal}, 0)
 			return
 		}
 	}
-	s.askedAt, s.serial = now, m.Serial
+	s.lastActiveAt, s.serial = now, m.Serial
 	switch {
 	case s.outcome == hearsayv1.CallOutcomeReceived && m.Channel != 0:
-		r.collect(now, from, id, s, m)
+		r.addRequestFragment(now, from, id, s, m)
 	case m.Channel != 0:
 		r.reply(from, s, 0)
 	default:
@@ -155,7 +155,7 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 }
 
 func (r *Receiver) sessionOf(from Process) *session {
-	caller := r.callers[from.Key]
+	caller := r.sessions[from.Key]
 	if caller != nil && caller.nonce == from.Nonce {
 		return caller
 	}
@@ -163,50 +163,50 @@ func (r *Receiver) sessionOf(from Process) *session {
 		r.forget(from.Key)
 	}
 	caller = &session{nonce: from.Nonce}
-	r.callers[from.Key] = caller
+	r.sessions[from.Key] = caller
 	return caller
 }
 
-// begin puts a call into its empty slot, or returns nil and the reason.
-func (r *Receiver) begin(now Instant, caller *session, m *hearsayv1.AppMessage) (*slot, hearsayv1.CallOutcome) {
-	if m.Channel == 0 || m.Piece != 0 || int(m.Slot) < len(caller.numbers) && m.Number <= caller.numbers[m.Slot] {
+// accept stores a new call in its slot, which must be empty. If it refuses, it returns nil and the outcome to send.
+func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage) (*slot, hearsayv1.CallOutcome) {
+	if m.Channel == 0 || m.Piece != 0 || int(m.Slot) < len(caller.lastNumbers) && m.Number <= caller.lastNumbers[m.Slot] {
 		return nil, hearsayv1.CallOutcomeForgotten
 	}
 	admission := r.cfg.Admit(m.Channel)
-	if admission == NotYet || r.stored >= maxStoredBytes || admission == Implemented && !r.hasPlace(caller) {
+	if admission == NotYet || r.storedBytes >= maxStoredBytes || admission == Implemented && !r.hasCapacity(caller) {
 		r.Stats.Deferred++
 		return nil, hearsayv1.CallOutcomeBusy
 	}
-	// A duplicate must not run a handler that is added later, so Unimplemented is stored, too.
+	// Unimplemented is cached too, so that a duplicate cannot run a handler that is registered later.
 	s := &slot{session: caller, index: m.Slot, number: m.Number, outcome: hearsayv1.CallOutcomeUnimplemented, method: m.Channel, deadline: never}
 	if m.TimeoutMillis > 0 {
 		s.deadline = now.Add(time.Duration(m.TimeoutMillis) * time.Millisecond)
 	}
 	if admission == Implemented {
 		s.outcome = hearsayv1.CallOutcomeReceived
-		r.collecting++
-		caller.places++
+		r.reassembling++
+		caller.active++
 	}
 	if caller.slots == nil {
 		caller.slots = make(map[uint32]*slot)
 	}
-	for len(caller.numbers) <= int(m.Slot) {
-		caller.numbers = append(caller.numbers, 0)
+	for len(caller.lastNumbers) <= int(m.Slot) {
+		caller.lastNumbers = append(caller.lastNumbers, 0)
 	}
-	caller.slots[m.Slot], caller.numbers[m.Slot] = s, m.Number
-	r.stored += slotBytes
+	caller.slots[m.Slot], caller.lastNumbers[m.Slot] = s, m.Number
+	r.storedBytes += slotOverhead
 	return s, 0
 }
 
-// hasPlace reports whether the receiver can handle one more call of a caller. As many places again are reserved for
-// callers that have none, so that no caller can keep the others waiting.
-func (r *Receiver) hasPlace(caller *session) bool {
-	taken := r.Stats.Running + r.collecting
-	return taken < MaxRunning || caller.places == 0 && taken < 2*MaxRunning
+// hasCapacity reports whether the receiver can accept another call from a caller. Above MaxRunning, only callers
+// without an active call are accepted, so that one caller cannot starve the others.
+func (r *Receiver) hasCapacity(caller *session) bool {
+	taken := r.Stats.Running + r.reassembling
+	return taken < MaxRunning || caller.active == 0 && taken < 2*MaxRunning
 }
 
-// collect adds a piece to a request, and passes on the request when it is complete.
-func (r *Receiver) collect(now Instant, from Process, id string, s *slot, m *hearsayv1.AppMessage) {
+// addRequestFragment acknowledges a request fragment, or passes the request to the application if it is now complete.
+func (r *Receiver) addRequestFragment(now Instant, from Process, id string, s *slot, m *hearsayv1.AppMessage) {
 	payload, isComplete, isValid := s.request.add(m)
 	if !isValid {
 		r.remove(s)
@@ -216,81 +216,81 @@ func (r *Receiver) collect(now Instant, from Process, id string, s *slot, m *hea
 		return
 	}
 	s.outcome = hearsayv1.CallOutcomeRunning
-	r.collecting--
+	r.reassembling--
 	r.Stats.Running++
 	r.Stats.Handled++
-	r.signs = append(r.signs, sign{from, s, now.Add(signAfter)})
+	r.delayedAcks = append(r.delayedAcks, delayedAck{from, s, now.Add(ackDelay)})
 	r.Requests = append(r.Requests, &Request{
 		Caller: id, Method: s.method, Payload: payload, Deadline: s.deadline, From: from, Number: s.number, slot: s,
 	})
 }
 
-// Answer ends a request with a response of at most MaxBytes, or with the text of an error. It keeps the response.
+// Answer completes a request with a response of at most MaxBytes, or an error text if hasFailed. It retains the slice.
 func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFailed bool) {
 	r.Stats.Running--
 	s := request.slot
-	s.session.places--
+	s.session.active--
 	if s.outcome != hearsayv1.CallOutcomeRunning {
-		return // the caller has given up
+		return // the call was removed while its handler ran
 	}
-	s.outcome, s.response, s.askedAt = hearsayv1.CallOutcomeDone, response, now
+	s.outcome, s.response, s.lastActiveAt = hearsayv1.CallOutcomeDone, response, now
 	if hasFailed {
 		s.outcome = hearsayv1.CallOutcomeFailed
 	}
-	r.stored += len(response)
+	r.storedBytes += len(response)
 	r.reply(request.From, s, 0)
 }
 
-// reply sends the state of a call, with a piece of the response if there is one.
-func (r *Receiver) reply(to Process, s *slot, piece uint32) {
+// reply sends the state of a call. It acknowledges a request fragment, or carries a response fragment if there is one.
+func (r *Receiver) reply(to Process, s *slot, fragment uint32) {
 	m := hearsayv1.AppMessage{Number: s.number, Receiver: to.Nonce, Outcome: s.outcome, Slot: s.index, Serial: s.serial}
 	switch {
 	case s.outcome == hearsayv1.CallOutcomeReceived:
-		m.Piece = piece
-	case piece <= lastPiece(s.response, r.cfg.PieceBytes):
-		cut(&m, s.response, piece, r.cfg.PieceBytes)
+		m.Piece = fragment
+	case fragment <= lastFragment(s.response, r.cfg.PieceBytes):
+		putFragment(&m, s.response, fragment, r.cfg.PieceBytes)
 	default:
 		m.Outcome = hearsayv1.CallOutcomeForgotten
 	}
 	r.Out = append(r.Out, Outgoing{To: to, Message: m})
 }
 
-// remove removes a call. Its number stays in the session, so that duplicates run no handler.
+// remove frees a slot. The call number stays in the session, so that a duplicate cannot run the handler.
 func (r *Receiver) remove(s *slot) {
 	if s.outcome == hearsayv1.CallOutcomeReceived {
-		r.collecting--
-		s.session.places--
+		r.reassembling--
+		s.session.active--
 	}
-	r.stored -= slotBytes + len(s.response)
+	r.storedBytes -= slotOverhead + len(s.response)
 	delete(s.session.slots, s.index)
-	s.outcome, s.request, s.response = hearsayv1.CallOutcomeForgotten, assembly{}, nil
+	s.outcome, s.request, s.response = hearsayv1.CallOutcomeForgotten, reassembly{}, nil
 }
 
-// Step tells callers that a handler takes long, and returns the time of the next call.
+// Step acknowledges the requests whose handler has run for ackDelay, and returns when Step must be called again.
 func (r *Receiver) Step(now Instant) Instant {
-	for len(r.signs) > 0 {
-		next := r.signs[0]
+	for len(r.delayedAcks) > 0 {
+		next := r.delayedAcks[0]
 		if s := next.slot; s.outcome == hearsayv1.CallOutcomeRunning {
 			if now < next.dueAt {
 				return next.dueAt
 			}
 			r.reply(next.from, s, 0)
 		}
-		pop(&r.signs)
+		pop(&r.delayedAcks)
 	}
 	return never
 }
 
-// Sweep removes the calls for which their callers no longer ask, except their numbers. Call it once per period.
+// Sweep removes idle calls, and the sessions of processes that are no longer known. Call it once per probe interval.
 func (r *Receiver) Sweep(now Instant) {
-	isCrowded := r.stored > maxStoredBytes/2
-	for key, caller := range r.callers { // the order leaves no trace
+	isMemoryLow := r.storedBytes > maxStoredBytes/2
+	for key, caller := range r.sessions { // the map order does not affect the result
 		if !r.cfg.IsKnown(Process{key, caller.nonce}) {
 			r.forget(key)
 			continue
 		}
 		for _, s := range caller.slots {
-			if !r.isWanted(now, s, isCrowded) {
+			if !r.shouldKeep(now, s, isMemoryLow) {
 				r.remove(s)
 			}
 		}
@@ -300,23 +300,23 @@ func (r *Receiver) Sweep(now Instant) {
 	}
 }
 
-// isWanted reports whether a caller may still ask for a call. One with a deadline can be silent until then, for example
-// on a busy host. Its answer stays as long as that keeps no other calls waiting.
-func (r *Receiver) isWanted(now Instant, s *slot, isCrowded bool) bool {
-	switch idle := now.Sub(s.askedAt); {
-	case s.outcome == hearsayv1.CallOutcomeRunning, idle <= silencePeriods*r.cfg.Period:
+// shouldKeep reports whether the caller may still need a call. A caller with a deadline may stall until then, say on
+// a busy host, so its response is kept beyond the idle timeout unless memory is low.
+func (r *Receiver) shouldKeep(now Instant, s *slot, isMemoryLow bool) bool {
+	switch idle := now.Sub(s.lastActiveAt); {
+	case s.outcome == hearsayv1.CallOutcomeRunning, idle <= idleTimeoutPeriods*r.cfg.Period:
 		return true
 	case s.outcome == hearsayv1.CallOutcomeReceived, s.deadline == never:
 		return false
 	default:
-		return now < s.deadline && idle <= maxKeptPeriods*r.cfg.Period && !isCrowded
+		return now < s.deadline && idle <= maxRetentionPeriods*r.cfg.Period && !isMemoryLow
 	}
 }
 
 // forget removes the session of a process that has ended.
 func (r *Receiver) forget(key uint64) {
-	for _, s := range r.callers[key].slots {
+	for _, s := range r.sessions[key].slots {
 		r.remove(s)
 	}
-	delete(r.callers, key)
+	delete(r.sessions, key)
 }

@@ -7,67 +7,68 @@ import (
 )
 
 const (
-	// The number of exchanges in flight starts at firstWindow. Their answers must fit the inbox of the caller.
-	minWindow   = 8
-	firstWindow = 64
-	maxWindow   = 256
-	// peerWindow limits those to one member. They and its answers must leave room for probes in the queue
-	// of a connection.
+	// The congestion window, in messages. It is capped because all replies must fit the caller's receive queue.
+	minWindow     = 8
+	initialWindow = 64
+	maxWindow     = 256
+	// peerWindow is the flow-control window: the most messages in flight to one member. They and their replies must
+	// leave room for probes in the queue of a connection.
 	peerWindow = 24
-	// queueFraction: exchanges may wait for this fraction of the probe interval in queues, which probes share.
-	queueFraction = 8
+	// A queueing delay above the probe interval divided by queueDelayDivisor is congestion: probes share the queues.
+	queueDelayDivisor = 8
 )
 
-// window limits the exchanges in flight to all members, so that they overload neither the link nor the CPU of
-// the caller. It grows by one with each answer, and is halved after a loss (RFC 5681) or when answers are late
-// (RFC 6817).
+// window is the congestion window. It limits the messages in flight to all members together, to protect the caller's
+// link and CPU. It grows by one with each timely reply, and is halved after a loss (RFC 5681) or when the queueing
+// delay is high (RFC 6817).
 type window struct {
-	size, flying int
-	// sent numbers the exchanges in the order of their sends. Those up to reducedAt were sent before the last
-	// reduction.
-	sent, reducedAt uint64
-	progress        progress
-	rtt             rtt.Estimator
+	size, inFlight int
+	// sent counts all transmissions, and so gives each its sendOrder. reductionOrder is its value when the window
+	// was last halved.
+	sent, reductionOrder uint64
+	progress             ackProgress
+	rtt                  rtt.Estimator
 }
 
-// newWindow returns the window for the first calls. roundTrip is that of probes, or 0.
+// newWindow returns the initial window. roundTrip is the mean round-trip time of probes, or 0 if it is unknown.
 func newWindow(period, roundTrip time.Duration) window {
-	w := window{size: firstWindow, rtt: rtt.New(4 * period)} // its timeout is at most a period
+	w := window{size: initialWindow, rtt: rtt.New(4 * period)} // caps the timeout at one probe interval
 	for i := 0; i < rtt.MinSamples && roundTrip > 0; i++ {
 		w.rtt.Observe(roundTrip)
 	}
 	return w
 }
 
-func (w *window) hasRoom() bool { return w.flying < w.size }
+func (w *window) hasRoom() bool { return w.inFlight < w.size }
 
-// answered notes an answer that came in time. A window that is not used does not grow (RFC 7661).
-func (w *window) answered() {
-	if 4*w.flying >= w.size {
+// grow enlarges the window after a timely reply, but only if at least a quarter of it is in use (RFC 7661).
+func (w *window) grow() {
+	if 4*w.inFlight >= w.size {
 		w.size = min(w.size+1, maxWindow)
 	}
 }
 
-// congested notes that an exchange was lost or late. All that were in flight together count once.
+// congested halves the window after a loss or a late reply, once for all messages that were in flight together.
 func (w *window) congested(x *exchange) {
-	if x.order > w.reducedAt {
-		w.size, w.reducedAt = max(w.size/2, minWindow), w.sent
+	if x.sendOrder > w.reductionOrder {
+		w.size, w.reductionOrder = max(w.size/2, minWindow), w.sent
 	}
 }
 
-// progress is the latest exchange that was answered, of all or of those to one member, and the time of the
-// last answer.
-type progress struct {
-	order uint64
-	at    Instant
+// ackProgress holds the highest acknowledged sendOrder and the time of the last reply, for one peer or for all.
+type ackProgress struct {
+	sendOrder uint64
+	at        Instant
 }
 
-func (p *progress) note(now Instant, order uint64) { p.order, p.at = max(p.order, order), now }
+func (p *ackProgress) note(now Instant, sendOrder uint64) {
+	p.sendOrder, p.at = max(p.sendOrder, sendOrder), now
+}
 
-// patientUntil returns until when an exchange is not lost yet. While only earlier ones are answered, it may
-// wait in a queue behind them (RFC 6298, section 5.3, and RFC 8985).
-func (p *progress) patientUntil(x *exchange) Instant {
-	if p.order > x.order {
+// lossDeadline returns the earliest time at which an exchange may count as lost: 0 if a later message was acknowledged.
+// Otherwise each reply restarts its timeout, as it may be queued behind others (RFC 6298, section 5.3, and RFC 8985).
+func (p *ackProgress) lossDeadline(x *exchange) Instant {
+	if p.sendOrder > x.sendOrder {
 		return 0
 	}
 	return p.at.Add(x.timeout)

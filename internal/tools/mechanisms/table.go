@@ -60,7 +60,7 @@ var suites = []suite{
 		{"majority of the last run", "membership/lease.go", "func (l *lease) isRemnant(", "return false", "TestRestartedNodesNeedAMajorityOfTheirLastRun"},
 	}},
 	{"internal/calls", []mechanism{
-		{"calls run at most once", "internal/calls/receiver.go", "func (r *Receiver) begin(", "caller.numbers = nil", "TestEachReceiverRunsACallAtMostOnce"},
+		{"calls run at most once", "internal/calls/receiver.go", "func (r *Receiver) accept(", "caller.lastNumbers = nil", "TestEachReceiverRunsACallAtMostOnce"},
 		{"smaller window after a loss", "internal/calls/window.go", "func (w *window) congested(", "return", "TestSlowLinkKeepsItsQueueShort"},
 	}},
 	{"placement", []mechanism{
