@@ -1,0 +1,107 @@
+package membership
+
+import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+
+// duplicate is a generation of this node's ID, which another node reported. It is either
+// from before a restart of this node, or of another process with the same ID. The node
+// probes its address to find out.
+//
+// If another process answers, the process that was first to join keeps the ID, unless the
+// other one had Config.Takeover. Two processes can also join on both sides of a split, or
+// through seeds that do not know the ID. Then the greater generation keeps the ID.
+type duplicate struct {
+	// generation is 0 if there is no duplicate.
+	generation Generation
+	to         destination
+	// sequence is the sequence of all probes, and attempts their number.
+	sequence uint32
+	attempts int
+	// answers is the number of answers without a verified identity.
+	answers int
+}
+
+// duplicatePeers is the number of members whose records a duplicate receives.
+const duplicatePeers = 3
+
+// duplicateAnswers is the number of answers after which this node stops, if the transport does
+// not verify identities. Any holder of the cluster's key can then forge an answer. If the answers
+// end earlier, this node keeps the ID.
+const duplicateAnswers = 3
+
+// maxDuplicateProbes returns the number of probes without an answer after which the
+// duplicate is from before a restart. They take as long as the pause tolerance.
+func (o *ownRecord) maxDuplicateProbes() int {
+	return int(o.cfg.PauseTolerance/o.cfg.ProbeInterval) + 1
+}
+
+// checkDuplicate handles a record of this node's ID with a greater generation. If the
+// record is dead or has this node's address, it is from before a restart, and the node
+// starts a greater generation. Otherwise the node probes the address.
+func (o *ownRecord) checkDuplicate(rec *hearsayv1.NodeRecord) {
+	g := Generation(rec.Generation)
+	if g == o.duplicate.generation {
+		return
+	}
+	candidate, err := o.table.Candidate(rec)
+	if err != nil {
+		return
+	}
+	if rec.Verdict != hearsayv1.VerdictNone {
+		o.renew(g.Counter())
+		return
+	}
+	to, ok := o.route(candidate)
+	if !ok || o.cfg.ownAddress(to.address) {
+		o.renew(g.Counter())
+		return
+	}
+	o.probeDuplicate(g, to)
+}
+
+// probeDuplicate probes the process of a generation.
+func (o *ownRecord) probeDuplicate(g Generation, to destination) {
+	d := &o.duplicate
+	if d.generation != g {
+		*d = duplicate{generation: g, to: to, sequence: o.random.sequence()}
+	}
+	d.attempts++
+	probe := o.open(d.to)
+	probe.envelope.Probe, probe.envelope.Sequence = o.key, d.sequence
+	// If this node stops, the duplicate may know no other member.
+	probe.measure(o.cfg.DatagramBudget)
+	for _, e := range o.pickPeers(duplicatePeers, nil) {
+		rec := e.Record()
+		probe.addRecord(&rec)
+	}
+	o.post(probe)
+}
+
+// stepDuplicate probes a duplicate again, once per period. After the last probe without
+// an answer the node starts a greater generation. Before the node has a record, the
+// lifecycle probes.
+func (o *ownRecord) stepDuplicate() {
+	d := &o.duplicate
+	switch {
+	case d.generation == 0 || !o.hasRecord():
+	case d.attempts > o.maxDuplicateProbes():
+		above := d.generation.Counter()
+		*d = duplicate{}
+		o.renew(above)
+	default:
+		o.probeDuplicate(d.generation, d.to)
+	}
+}
+
+// handleDuplicateAck stops this node if the envelope is the answer of a duplicate.
+func (o *ownRecord) handleDuplicateAck(from *sender) {
+	d, env := &o.duplicate, from.envelope
+	if d.generation == 0 || env.Sender != o.key || env.Ack != d.sequence || env.Generation != d.generation.Nonce() {
+		return
+	}
+	if d.answers++; from.in.Identity == "" && d.answers < duplicateAnswers && o.hasRecord() {
+		d.attempts = 0
+		return
+	}
+	o.emit(Superseded{Generation: d.generation, Address: from.in.Source})
+	o.stage = stageStopped
+}

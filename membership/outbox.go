@@ -1,0 +1,203 @@
+package membership
+
+import (
+	"net/netip"
+	"slices"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+// The cost of an element in an envelope besides its own encoded size: a tag and a
+// length. The delta around the records costs the same once, with a longer length.
+const (
+	elementOverhead = 3
+	deltaOverhead   = 4
+)
+
+// destination is the receiver of an envelope.
+type destination struct {
+	address netip.AddrPort
+	network string
+	// key and id are 0 and empty if the node at the address is not known.
+	key     uint64
+	id      string
+	version uint8
+}
+
+// draft is an envelope that is being filled, with memory for its parts. All of it is
+// reused.
+type draft struct {
+	to       destination
+	envelope hearsayv1.Envelope
+	// room is the number of bytes that still fit. measure sets it.
+	room int
+	// shownDeadFor goes with the verdict against the receiver (shownDeadFor).
+	shownDeadFor uint32
+
+	delta        hearsayv1.MembershipDelta
+	records      []hearsayv1.NodeRecord
+	accusations  []hearsayv1.Accusation
+	probeRequest hearsayv1.ProbeRequest
+	probeReply   hearsayv1.ProbeReply
+	buckets      hearsayv1.BucketFingerprints
+	fingerprints hearsayv1.RecordFingerprints
+	syncRequest  hearsayv1.SyncRequest
+	join         hearsayv1.Join
+	joinAck      hearsayv1.JoinAck
+	stateDeltas  []hearsayv1.StateDelta
+	messages     []hearsayv1.AppMessage
+	token        []byte
+}
+
+// reset empties the draft and keeps its memory.
+func (d *draft) reset(to destination) {
+	d.to, d.room = to, 0
+	clear(d.records)
+	d.records, d.accusations, d.stateDeltas = d.records[:0], d.accusations[:0], d.stateDeltas[:0]
+	clear(d.messages)
+	d.token, d.messages = d.token[:0], d.messages[:0]
+	d.envelope = hearsayv1.Envelope{}
+}
+
+// measure sets the room to the budget minus the fixed parts, which must be complete.
+func (d *draft) measure(budget int) { d.room = budget - d.envelope.Size() }
+
+// addRecord appends a record if it fits. It shares the record's strings and owner
+// bytes.
+func (d *draft) addRecord(rec *hearsayv1.NodeRecord) bool {
+	if d.shownDeadFor > 0 && rec.ID == d.to.id {
+		about := *rec
+		about.GoneSeconds = d.shownDeadFor
+		rec = &about
+	}
+	cost := rec.Size() + elementOverhead
+	if d.envelope.Delta == nil {
+		cost += deltaOverhead
+	}
+	if cost > d.room {
+		return false
+	}
+	d.room -= cost
+	d.records = append(d.records, *rec)
+	d.delta = hearsayv1.MembershipDelta{Records: d.records}
+	d.envelope.Delta = &d.delta
+	return true
+}
+
+// addAccusation appends an accusation if it fits.
+func (d *draft) addAccusation(a *hearsayv1.Accusation) bool {
+	cost := a.Size() + elementOverhead
+	if cost > d.room {
+		return false
+	}
+	d.room -= cost
+	d.accusations = append(d.accusations, *a)
+	d.envelope.Accusations = d.accusations
+	return true
+}
+
+// messageOverhead is the tag and the length of a message of a call.
+const messageOverhead = 5
+
+// addMessage appends a message of a call if it fits. It shares the payload.
+func (d *draft) addMessage(m *hearsayv1.AppMessage) bool {
+	cost := m.Size() + messageOverhead
+	if cost > d.room {
+		return false
+	}
+	d.room -= cost
+	d.messages = append(d.messages, *m)
+	d.envelope.App = d.messages
+	return true
+}
+
+// empty reports whether nothing was added.
+func (d *draft) empty() bool {
+	return len(d.records) == 0 && len(d.accusations) == 0 && len(d.stateDeltas) == 0
+}
+
+// Limits of the outbox: the envelopes that the driver has not taken, and the drafts of
+// up to 3 KB each that are kept for reuse. These are enough for a step with a few
+// updates.
+const (
+	maxOutbox  = 8192
+	keptDrafts = 8
+)
+
+// outbox holds envelopes until the driver takes them.
+type outbox struct {
+	drafts []*draft
+	used   int
+	out    []Outbound
+	// isTaken: the driver has the envelopes in out. Their drafts are free again at the
+	// next input.
+	isTaken bool
+	// isOversized: the drafts are not used again.
+	isOversized bool
+	dropped     uint64
+}
+
+// begin frees the drafts that the driver has taken.
+func (b *outbox) begin() {
+	if !b.isTaken {
+		return
+	}
+	b.isTaken, b.used, b.out = false, 0, b.out[:0]
+	if b.isOversized {
+		b.drafts, b.out, b.isOversized = nil, nil, false
+	}
+	if len(b.drafts) > keptDrafts {
+		b.drafts, b.out = slices.Clone(b.drafts[:keptDrafts]), nil
+	}
+}
+
+// open returns an empty draft. The next open reuses it, unless send comes first.
+func (b *outbox) open(to destination) *draft {
+	if b.used == len(b.drafts) {
+		b.drafts = append(b.drafts, &draft{})
+	}
+	d := b.drafts[b.used]
+	d.reset(to)
+	return d
+}
+
+// send adds the draft that was opened last to the envelopes for the driver.
+func (b *outbox) send(d *draft) {
+	if len(b.out) >= maxOutbox {
+		b.dropped++
+		return
+	}
+	b.used++
+	b.out = append(b.out, Outbound{
+		Target: d.to.address, Network: d.to.network, ExpectedID: d.to.id, Version: d.to.version, Envelope: &d.envelope,
+	})
+}
+
+// take returns the envelopes for the driver.
+func (b *outbox) take() []Outbound {
+	b.isTaken = true
+	return b.out
+}
+
+// share is one kind of content that competes for the room of an envelope.
+type share interface {
+	// fill adds content that fits the room of the draft.
+	fill(d *draft)
+}
+
+// pack divides the room of a draft among shares. Each first gets an equal part, so that
+// none starves another. Then they fill the rest in order.
+func pack(d *draft, shares ...share) {
+	each := d.room / max(len(shares), 1)
+	if len(shares) > 1 {
+		for _, s := range shares {
+			rest := d.room - each
+			d.room = each
+			s.fill(d)
+			d.room += rest
+		}
+	}
+	for _, s := range shares {
+		s.fill(d)
+	}
+}
