@@ -83,7 +83,8 @@ func (o *ownRecord) isReached() bool {
 func (o *ownRecord) hold(charged records.Incarnation, isDead bool) {
 	o.reach.isCharged, o.reach.charged = true, max(o.reach.charged, charged)
 	if isDead && !o.isExcluded {
-		o.isExcluded = true
+		o.isExcluded, o.delay.liveAt, o.delay.announced = true, 0, 0
+		o.reach.charged, o.inquiry = max(o.reach.charged, o.inquiry.charged), inquiry{}
 		o.absence.since, o.absence.reason = o.now, AbsenceUnreachable
 		o.publishStatus()
 	}
@@ -122,7 +123,8 @@ func (o *ownRecord) handleProbeReply(reply *hearsayv1.ProbeReply) {
 func (o *ownRecord) reached() {
 	r := o.reach
 	o.reach = reach{setAt: r.setAt, hasMoved: r.hasMoved, reachedAt: o.now, unprobedSince: o.now, nextAt: Never}
-	if !r.isCharged {
+	o.reach.isCharged, o.reach.charged = r.isCharged, r.charged
+	if !r.isCharged || o.inquiry.endsAt != 0 {
 		return
 	}
 	wasExcluded := o.isExcluded

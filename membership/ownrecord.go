@@ -71,6 +71,7 @@ func (o *ownRecord) begin(above uint32, status hearsayv1.NodeStatus) bool {
 		return false
 	}
 	o.duplicate, o.absence.seen, o.inquiry = duplicate{}, 0, inquiry{}
+	o.reach.isCharged, o.reach.charged = o.isExcluded, 0
 	o.reach.setAt = o.now
 	o.state.bindOwn()
 	o.changed(false)
@@ -180,7 +181,8 @@ func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 // (SWIM §4.2).
 func (o *ownRecord) refute(accused records.Incarnation) {
 	o.stats.Refutations++
-	accused, o.inquiry = max(accused, o.inquiry.charged), inquiry{}
+	accused, o.inquiry = max(accused, o.inquiry.charged, o.reach.charged), inquiry{}
+	o.reach.isCharged, o.reach.charged = o.isExcluded, 0
 	o.health.Worsen() // it was slow to answer
 	if o.table.Refute(o.now, accused) != nil {
 		o.renew(0)
@@ -249,7 +251,7 @@ func (o *ownRecord) silenceFor(verdict *hearsayv1.NodeRecord) silence {
 // If users of other members have seen this node as dead, these may have taken over its work, and its own
 // users must see the death too. The sender says so (shownDeadFor), or a silence explains the death.
 func (o *ownRecord) died(verdict *hearsayv1.NodeRecord) {
-	if o.stage != stageUp {
+	if o.stage != stageUp || o.isExcluded {
 		return
 	}
 	wasOut, s := o.delay.isOut(), o.silenceFor(verdict)
@@ -281,7 +283,15 @@ func (o *ownRecord) died(verdict *hearsayv1.NodeRecord) {
 func (o *ownRecord) handleOldVerdict(rec *hearsayv1.NodeRecord) {
 	if rec.Verdict == hearsayv1.VerdictDead && rec.GoneSeconds > 0 && !o.delay.isOut() && !o.isExcluded &&
 		Generation(rec.Generation) == o.table.Self().Generation() && records.Incarnation(rec.Incarnation) >= o.absence.seen {
-		o.died(rec)
+		switch {
+		case o.inquiry.endsAt == 0:
+			o.died(rec)
+		case o.isReached():
+			o.died(rec)
+			o.refute(0)
+		default:
+			o.hold(0, true)
+		}
 	}
 }
 
