@@ -7,34 +7,27 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/records"
 )
 
-// reach finds out whether other members reach this node at its endpoints. A probe of any member
+// addressCheck finds out whether other members reach this node at its endpoints. A probe of any member
 // proves it. Answers to the node's own messages do not: they go to the source of these messages.
 //
-// An accusation says that the node does not answer at its endpoints. If no probe has arrived lately,
-// this may be true, so the node asks members to probe it, and refutes when one has done so. A node
-// with a wrong address is therefore dead once, and stays dead until a member reaches it. Otherwise it
-// would refute each verdict, and return and die without end.
-type reach struct {
+// If the node is accused or has new endpoints, or no probe has arrived for long, it asks members to probe it.
+type addressCheck struct {
+	*core
 	// setAt is the time at which the generation began or the endpoints were set. hasMoved: there were others before.
 	setAt    Instant
 	hasMoved bool
 	// reachedAt is the time of the last proof that a member reaches the endpoints, or 0. unprobedSince
 	// is since when there was none although there are other members.
 	reachedAt, unprobedSince Instant
-	// attempts is the number of requests in the current check, and sequence the sequence of all of
-	// them. nextAt is the time of the next one, or Never if the node has no doubt.
-	attempts int
-	sequence uint32
-	nextAt   Instant
-	// beganAt is when the check began.
-	beganAt Instant
+	// attempts is the number of requests in the check that began at beganAt, and sequence the sequence of all of
+	// them. nextAt is the time of the next one, or Never if no check runs.
+	attempts        int
+	sequence        uint32
+	beganAt, nextAt Instant
 	// isAnswered: a member has replied to a request of this check, so it did not reach the endpoints.
 	isAnswered bool
-	// isUnreached: a check has ended without a probe.
-	isUnreached bool
-	// isCharged: the node must refute charged when it is reached.
-	isCharged bool
-	charged   records.Incarnation
+	// hasFailed: a check has ended without a probe.
+	hasFailed bool
 }
 
 const (
@@ -42,7 +35,7 @@ const (
 	knownPeriods = 2
 	// A death is explained by new endpoints if they were set within movedPeriods before.
 	movedPeriods = 5
-	// A node that is not accused has a doubt after unprobedPeriods without a probe.
+	// A node that is not accused begins a check after unprobedPeriods without a probe.
 	unprobedPeriods = 10
 	// A check takes half a period for each of reachAttempts. The next one begins recheckPeriods later.
 	reachAttempts  = 3
@@ -66,169 +59,129 @@ type Reach struct {
 // Reach returns how other members reach this node. If they do not, the driver can look for other
 // endpoints and call SetEndpoints.
 func (c *Coordinator) Reach() Reach {
-	return Reach{Peer: c.heard.address, Observed: c.lifecycle.joining.observed, Reached: c.own.reach.reachedAt != 0, Unreached: c.own.reach.isUnreached}
+	return Reach{Peer: c.heard.address, Observed: c.Observed(), Reached: c.address.reachedAt != 0, Unreached: c.address.hasFailed}
 }
 
-// isReached reports whether the node may refute a charge at once. Nobody dies within the pause
-// tolerance after the last probe that arrived, so an earlier verdict is wrong. After a silence, the node
-// cannot know whether members reach it, and the return delay applies.
-func (o *ownRecord) isReached() bool {
-	r := &o.reach
-	return o.stage != stageUp || o.silences.recent(o.now).length > 0 ||
-		r.reachedAt != 0 && o.now.Sub(r.reachedAt) < o.cfg.PauseTolerance
+// isReachable reports whether a probe has arrived within the pause tolerance. No member dies faster, so an earlier
+// verdict is wrong. A node that joins, or had a silence, cannot know whether members reach it, and assumes so.
+func (a *addressCheck) isReachable() bool {
+	return a.reachedAt != 0 && a.now.Sub(a.reachedAt) < a.cfg.PauseTolerance || a.stage != stageUp || a.silences.recent(a.now).length > 0
 }
 
-// hold keeps a charge until a member reaches the node. After a verdict of death, the node is
-// excluded until then.
-func (o *ownRecord) hold(charged records.Incarnation, isDead bool) {
-	o.reach.isCharged, o.reach.charged = true, max(o.reach.charged, charged)
-	if isDead && !o.isExcluded {
-		o.isExcluded, o.delay.liveAt, o.delay.announced = true, 0, 0
-		o.reach.charged, o.inquiry = max(o.reach.charged, o.inquiry.charged), inquiry{}
-		o.absence.since, o.absence.reason = o.now, AbsenceUnreachable
-		o.publishStatus()
-	}
-	o.checkReach()
+// isUndecided reports whether a check that began at a time may still succeed.
+func (a *addressCheck) isUndecided(beganAt Instant) bool {
+	return !a.hasFailed && a.now < beganAt.Add(reachAttempts*a.cfg.ProbeInterval/2)
 }
 
-// checkReach begins a check, unless there is one.
-func (o *ownRecord) checkReach() {
-	if o.reach.nextAt == Never && o.hasRecord() && o.stage == stageUp {
-		o.reach.attempts, o.reach.nextAt, o.reach.sequence = 0, o.now, o.random.sequence()
-		o.reach.beganAt, o.reach.isAnswered = o.now, false
+// isNew reports whether the endpoints have changed so recently that this explains a death.
+func (a *addressCheck) isNew() bool {
+	return a.hasMoved && a.now.Sub(a.setAt) < movedPeriods*a.cfg.ProbeInterval
+}
+
+// start begins a check, unless there is one.
+func (a *addressCheck) start() {
+	if a.nextAt == Never && a.hasRecord() && a.stage == stageUp {
+		a.attempts, a.nextAt, a.sequence = 0, a.now, a.random.sequence()
+		a.beganAt, a.isAnswered = a.now, false
 	}
 }
 
-// probed handles a probe of another member, which proves that it reaches this node. It may have been
-// sent to earlier endpoints.
-func (o *ownRecord) probed() {
-	if o.now.Sub(o.reach.setAt) >= knownPeriods*o.cfg.ProbeInterval {
-		o.reached()
+// startIfUnprobed begins a check if no member has probed this node for long.
+func (a *addressCheck) startIfUnprobed() {
+	if a.stage != stageUp || len(a.table.Peers()) == 0 {
+		a.unprobedSince = a.now
+	}
+	if a.now.Sub(a.unprobedSince) >= unprobedPeriods*a.cfg.ProbeInterval {
+		a.start()
 	}
 }
 
-// handleProbeReply handles the reply of a member that was asked to probe this node.
-func (o *ownRecord) handleProbeReply(reply *hearsayv1.ProbeReply) {
-	if reply.Target != o.key || reply.Sequence == 0 || reply.Sequence != o.reach.sequence {
-		return
-	}
-	o.reach.isAnswered = true
-	if reply.Result == hearsayv1.ProbeResultAck && reply.Generation == o.nonce {
-		o.reached()
-	}
+// noteGeneration notes that a generation begins. Members do not know its endpoints yet.
+func (a *addressCheck) noteGeneration() { a.setAt = a.now }
+
+// noteEndpoints begins a check of new endpoints.
+func (a *addressCheck) noteEndpoints() {
+	*a = addressCheck{core: a.core, setAt: a.now, hasMoved: true, unprobedSince: a.now, nextAt: Never}
+	a.start()
 }
 
-// reached ends the doubt, and the node answers the charges against it. It returns soon after its
-// first death and at a new address, and otherwise later.
-func (o *ownRecord) reached() {
-	r := o.reach
-	o.reach = reach{setAt: r.setAt, hasMoved: r.hasMoved, reachedAt: o.now, unprobedSince: o.now, nextAt: Never}
-	o.reach.isCharged, o.reach.charged = r.isCharged, r.charged
-	if !r.isCharged || o.inquiry.endsAt != 0 {
-		return
-	}
-	wasExcluded := o.isExcluded
-	o.isExcluded = false
-	if wasExcluded && o.isExcused() {
-		o.delay.beginShortest(o.now)
-	} else if wasExcluded {
-		o.delay.begin(o.now, silence{length: o.cfg.PauseTolerance, endedAt: o.now, isPause: true})
-	}
-	o.refute(r.charged)
+// handleProbe reports whether a member's probe proves the endpoints. It may have been sent to earlier ones.
+func (a *addressCheck) handleProbe() bool {
+	return a.now.Sub(a.setAt) >= knownPeriods*a.cfg.ProbeInterval && a.succeed()
 }
 
-// isExcused reports whether new endpoints explain a death, or the load of many joining nodes. Neither is a
-// reason to stay out.
-func (o *ownRecord) isExcused() bool {
-	return o.reach.hasMoved && o.now.Sub(o.reach.setAt) < movedPeriods*o.cfg.ProbeInterval || o.now < o.load.busyUntil
+// handleProbeReply reports whether the reply of a member that was asked to probe this node proves the endpoints.
+func (a *addressCheck) handleProbeReply(reply *hearsayv1.ProbeReply) bool {
+	if reply.Target != a.key || reply.Sequence == 0 || reply.Sequence != a.sequence {
+		return false
+	}
+	a.isAnswered = true
+	return reply.Result == hearsayv1.ProbeResultAck && reply.Generation == a.nonce && a.succeed()
 }
 
-// moved begins a check of new endpoints.
-func (o *ownRecord) moved() {
-	o.reach = reach{
-		setAt: o.now, hasMoved: true, unprobedSince: o.now, nextAt: Never, isCharged: o.reach.isCharged, charged: o.reach.charged,
-	}
-	if o.delay.isOut() {
-		o.delay.beginShortest(o.now)
-	}
-	o.checkReach()
+// succeed ends the check, because a member has reached the endpoints. It returns true.
+func (a *addressCheck) succeed() bool {
+	a.reachedAt, a.unprobedSince, a.nextAt, a.sequence, a.hasFailed = a.now, a.now, Never, 0, false
+	return true
 }
 
-// stepReach does the due work of a check. It returns the time of the next call, and whether the
+// step does the due work of a check. It returns the time of the next call, and whether the
 // check has ended without a probe.
-func (o *ownRecord) stepReach() (next Instant, isUnreached bool) {
-	r := &o.reach
+func (a *addressCheck) step() (next Instant, hasFailed bool) {
 	switch {
-	case o.now < r.nextAt:
-	case len(o.table.Peers()) == 0: // nobody is left that could reach the node
-		r.attempts, r.nextAt = 0, Never
-	case o.silences.isSilent(o.now) && !r.isAnswered || r.attempts == reachAttempts && o.heardAt < r.beganAt:
+	case a.now < a.nextAt:
+	case len(a.table.Peers()) == 0: // no member is left that could reach the node
+		a.attempts, a.nextAt = 0, Never
+	case a.silences.isSilent(a.now) && !a.isAnswered || a.attempts == reachAttempts && a.heardAt < a.beganAt:
 		// There is no answer either, which proves nothing. But members must learn a new address, and
 		// if all members have the same wrong one, they answer nothing but these requests.
-		r.attempts, r.nextAt, r.beganAt = 0, o.now.Add(o.cfg.ProbeInterval), o.now
-		if r.reachedAt == 0 {
-			o.requestProbes()
+		a.attempts, a.nextAt, a.beganAt = 0, a.afterPeriods(1), a.now
+		if a.reachedAt == 0 {
+			a.requestProbes()
 		}
-	case r.attempts < reachAttempts:
-		r.attempts++
-		r.nextAt = o.now.Add(o.cfg.ProbeInterval / 2)
-		o.requestProbes()
+	case a.attempts < reachAttempts:
+		a.attempts++
+		a.nextAt = a.now.Add(a.cfg.ProbeInterval / 2)
+		a.requestProbes()
 	default:
-		r.attempts, r.nextAt = 0, o.afterPeriods(recheckPeriods)
-		r.beganAt, r.isAnswered = r.nextAt, false
-		r.isUnreached, r.reachedAt = true, 0
-		return r.nextAt, true
+		a.attempts, a.nextAt = 0, a.afterPeriods(recheckPeriods)
+		a.beganAt, a.isAnswered = a.nextAt, false
+		a.hasFailed, a.reachedAt = true, 0
+		return a.nextAt, true
 	}
-	return r.nextAt, false
+	return a.nextAt, false
 }
 
 // requestProbes asks members to probe this node. The request is that for an indirect probe of
 // another member. It contains the node's record, so that the members know its endpoints.
-func (o *ownRecord) requestProbes() {
-	self := o.table.Self()
-	for _, to := range o.helpers() {
-		d := o.open(to)
-		d.probeRequest = hearsayv1.ProbeRequest{
-			Target: o.key, Generation: uint64(self.Generation()), Incarnation: uint32(self.Incarnation()),
-			Sequence: o.reach.sequence, TimeoutMicros: uint32(o.rtt.Timeout().Microseconds()),
-		}
-		d.envelope.ProbeRequest = &d.probeRequest
-		d.measure(o.cfg.DatagramBudget)
-		rec := self.Record()
-		d.addRecord(&rec)
-		o.post(d)
+func (a *addressCheck) requestProbes() {
+	for _, to := range a.helpers() {
+		d := a.open(to)
+		d.setProbeRequest(a.table.Self().Subject(), a.sequence, a.rtt.Timeout())
+		a.addRecords(d, a.table.Self())
+		a.post(d)
 	}
 }
 
 // helpers returns the member that this node heard last, at the source of its envelope, and random
 // others at their endpoints.
-func (c *core) helpers() []destination {
+func (a *addressCheck) helpers() []destination {
 	found := make([]destination, 0, reachHelpers)
-	if c.heard.address.IsValid() {
-		found = append(found, c.heard)
+	if a.heard.address.IsValid() {
+		found = append(found, a.heard)
 	}
-	for _, e := range c.pickPeers(reachHelpers, func(e *records.Entry) bool { return !e.Live() || e.Accused() || e.Key() == c.heard.key }) {
-		if to, ok := c.route(e); ok && len(found) < reachHelpers {
+	for _, e := range a.pickPeers(reachHelpers, func(e *records.Entry) bool { return !e.Live() || e.Accused() || e.Key() == a.heard.key }) {
+		if to, ok := a.route(e); ok && len(found) < reachHelpers {
 			found = append(found, to)
 		}
 	}
 	return found
 }
 
-// checkUnprobed begins a check if no member has probed this node for long.
-func (o *ownRecord) checkUnprobed() {
-	if o.stage != stageUp || len(o.table.Peers()) == 0 {
-		o.reach.unprobedSince = o.now
-	}
-	if o.now.Sub(o.reach.unprobedSince) >= unprobedPeriods*o.cfg.ProbeInterval {
-		o.checkReach()
-	}
-}
-
-// observe asks members for the address from which they receive this node's messages.
-func (c *Coordinator) observe() {
+// askForOwnAddress asks members for the address from which they receive this node's messages.
+func (c *Coordinator) askForOwnAddress() {
 	addresses := make([]netip.AddrPort, 0, reachHelpers)
-	for _, to := range c.helpers() {
+	for _, to := range c.address.helpers() {
 		addresses = append(addresses, to.address)
 	}
 	c.Rejoin(c.now, addresses)

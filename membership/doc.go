@@ -48,7 +48,8 @@
 //	lease         whether the node is in contact with a majority
 //	visibility    turns the table into views and events
 //	lifecycle     joins, reconnects and leaves
-//	ownrecord     refutes, and returns from the dead; inquiry checks a verdict first
+//	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead
+//	addresscheck  whether members reach the node's endpoints
 //	agreement     asks members until enough of them have this node's table
 //	staterelay    replicated state
 //	detector      accuses, declares deaths, and watches members
@@ -64,7 +65,7 @@
 //     visibility.publish finds it in the table.
 //   - A join: lifecycle.join, handleJoinAck, agreement.ask, handleDigest, lifecycle.finishJoining.
 //   - A call: StartCall, callRelay.step and send; at the receiver, receive, TakeCalls and AnswerCall.
-//   - The return of a dead member: see ownRecord.
+//   - The return of a dead member: standing.go.
 //
 // The files in testdata are transcripts of small clusters.
 package membership

@@ -68,11 +68,7 @@ func (o *ownRecord) probeDuplicate(g Generation, to destination) {
 	probe := o.open(d.to)
 	probe.envelope.Probe, probe.envelope.Sequence = o.key, d.sequence
 	// If this node stops, the duplicate may know no other member.
-	probe.measure(o.cfg.DatagramBudget)
-	for _, e := range o.pickPeers(duplicatePeers, nil) {
-		rec := e.Record()
-		probe.addRecord(&rec)
-	}
+	o.addRecords(probe, o.pickPeers(duplicatePeers, nil)...)
 	o.post(probe)
 }
 

@@ -87,7 +87,10 @@ func (c *Coordinator) Condition(now Instant) Condition {
 	c.begin(now)
 	found := Condition{
 		Connectivity: c.Connectivity(), ProbeInterval: c.cfg.ProbeInterval, PauseTolerance: c.cfg.PauseTolerance,
-		ReturnIn: max(0, c.own.delay.liveAt.Sub(c.now)), Unreached: make(map[string]netip.AddrPort),
+		Unreached: make(map[string]netip.AddrPort),
+	}
+	if c.standing == standingOut {
+		found.ReturnIn = max(0, c.own.delay.liveAt.Sub(c.now))
 	}
 	for m := range c.view.Gone() {
 		if e := c.table.LookupID(m.ID); e != nil && e.Live() && e.OwnStatus() == StatusDead {

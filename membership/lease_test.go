@@ -25,7 +25,7 @@ func TestVerdictsCauseOnePollPerGossipInterval(t *testing.T) {
 	for range 20 {
 		c.hearsay(n, c.nodes[2], verdict)
 	}
-	if probes < 5 || probes > 5+inquired {
+	if probes < 5 || probes > 5+askedMembers {
 		t.Errorf("%d probes for 5 members", probes)
 	}
 }

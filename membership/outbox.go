@@ -3,8 +3,10 @@ package membership
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/records"
 )
 
 // The cost of an element in an envelope besides its own encoded size: a tag and a
@@ -82,6 +84,21 @@ func (d *draft) addRecord(rec *hearsayv1.NodeRecord) bool {
 	d.delta = hearsayv1.MembershipDelta{Records: d.records}
 	d.envelope.Delta = &d.delta
 	return true
+}
+
+// addEntry appends the record of an entry if it fits.
+func (d *draft) addEntry(e *records.Entry) bool {
+	rec := e.Record()
+	return d.addRecord(&rec)
+}
+
+// setProbeRequest makes the envelope a request for an indirect probe.
+func (d *draft) setProbeRequest(target records.Subject, sequence uint32, timeout time.Duration) {
+	d.probeRequest = hearsayv1.ProbeRequest{
+		Target: target.Key, Generation: uint64(target.Generation), Incarnation: uint32(target.Incarnation),
+		Sequence: sequence, TimeoutMicros: uint32(timeout.Microseconds()),
+	}
+	d.envelope.ProbeRequest = &d.probeRequest
 }
 
 // addAccusation appends an accusation if it fits.

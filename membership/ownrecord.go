@@ -13,35 +13,34 @@ import (
 // ownRecord publishes the node's own record. Other nodes can only add a verdict to it.
 // If they hold a wrong verdict, an accusation or a false copy, the node publishes a
 // newer record. It starts a new generation if its record was removed or a counter is
-// exhausted.
-//
-// A node that others have declared dead returns in these steps:
-//
-//  1. It receives the verdict (handleRecord, override). Each envelope to a dead member has it, and members
-//     contact the dead from time to time (lifecycle.reconnect).
-//  2. If the verdict may be wrong, it asks others (inquire). One that no user has seen is only refuted. If no
-//     member reaches its endpoints, it waits until one does (hold, reached).
-//  3. It begins a returnDelay (died, or reached), and refutes. It is out now: its record is live again, with the
-//     status Returning, which all views show as Dead.
-//  4. At the end of the delay, it settles (agreement). With the first member that agrees, it publishes Up (step).
+// exhausted. The standing decides when the node refutes, and when it returns from the dead.
 type ownRecord struct {
 	*core
 	updates   *broadcaster
 	state     *stateRelay
 	agreement *agreement
+	address   *addressCheck
 
 	// knownCounter is the greatest generation counter of this node's ID that other
 	// nodes reported before the node had a record.
 	knownCounter uint32
 	duplicate    duplicate
-	delay        returnDelay
-	absence      absence
+	// neededIncarnation refutes all accusations and verdicts that have arrived since the last refutation, or is 0.
+	neededIncarnation uint64
+	// returnedIn is the incarnation of the last return. The node has been out for all deaths in earlier ones.
+	returnedIn records.Incarnation
 	// explainedAt is the start of the last silence that has explained a death.
 	explainedAt Instant
-	inquiry     inquiry
-	// Until acquittedUntil, a verdict that nothing confirms needs no inquiry (acquit).
-	acquittedUntil Instant
-	reach          reach
+	// surelyLiveUntil is the end of facts.wasJustLive.
+	surelyLiveUntil Instant
+
+	// While the node is asking, it has done so since askedAt, and decides at answersDueAt.
+	askedAt, answersDueAt Instant
+	// While it is unreachable or out, it has been dead for the others since absentSince.
+	absentSince Instant
+	absence     Absence
+	// The delay runs only while it is out.
+	delay returnDelay
 }
 
 // ownerPartOf returns the owner part of the node's record under a status.
@@ -70,9 +69,9 @@ func (o *ownRecord) begin(above uint32, status hearsayv1.NodeStatus) bool {
 	if o.table.BeginGeneration(o.now, records.NewGeneration(counter+1, o.nonce), ownerPartOf(&o.cfg, status)) != nil {
 		return false
 	}
-	o.duplicate, o.absence.seen, o.inquiry = duplicate{}, 0, inquiry{}
-	o.reach.isCharged, o.reach.charged = o.isExcluded, 0
-	o.reach.setAt = o.now
+	o.duplicate, o.returnedIn, o.neededIncarnation = duplicate{}, 0, 0
+	o.address.noteGeneration()
+	o.apply(onNewGeneration, nil)
 	o.state.bindOwn()
 	o.changed(false)
 	return true
@@ -99,7 +98,7 @@ func (o *ownRecord) renew(above uint32) bool {
 // status returns the status that the node publishes.
 func (o *ownRecord) status() hearsayv1.NodeStatus {
 	switch {
-	case o.delay.isOut(), o.isExcluded && o.stage == stageUp:
+	case o.standing == standingOut, o.standing == standingUnreachable && o.stage == stageUp:
 		return hearsayv1.NodeStatusReturning
 	case o.stage == stageUp:
 		return hearsayv1.NodeStatusUp
@@ -140,7 +139,9 @@ func (o *ownRecord) handleRecord(rec *hearsayv1.NodeRecord) {
 		old := self.Generation()
 		if o.renew(0) {
 			o.emit(Evicted{Old: old, New: o.table.Self().Generation()})
-			o.died(rec)
+			if o.stage == stageUp {
+				o.apply(onRemoval, rec)
+			}
 		}
 	default:
 		o.override(rec)
@@ -153,18 +154,11 @@ func (o *ownRecord) handleRecord(rec *hearsayv1.NodeRecord) {
 func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 	self := o.table.Self()
 	outranked := records.LastOutranked(records.Incarnation(rec.Incarnation), rec.Verdict)
-	switch isDead := rec.Verdict != hearsayv1.VerdictNone && outranked >= self.Incarnation(); {
-	case isDead && o.isUnconfirmed(rec) && o.now < o.acquittedUntil:
-		o.refuteWhenReached(outranked)
-	case isDead && o.isUnconfirmed(rec):
-		o.inquire(outranked)
-	case isDead && !o.isReached():
-		o.hold(outranked, true)
-	case isDead:
-		o.died(rec)
-		o.refute(outranked)
-	case outranked > self.Incarnation():
-		o.refute(outranked)
+	isDead := rec.Verdict != hearsayv1.VerdictNone && outranked >= self.Incarnation()
+	if isDead && o.stage == stageUp {
+		o.oppose(outranked, onVerdict, rec)
+	} else if isDead || outranked > self.Incarnation() {
+		o.oppose(outranked, onFalseRecord, nil)
 	}
 	self = o.table.Self()
 	if rec.Version > self.Version() || rec.Version == self.Version() && string(rec.Owner) != string(self.Owner()) {
@@ -177,14 +171,18 @@ func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 	o.state.checkClaim(rec.StateVersion, 0)
 }
 
-// refute answers an accusation or verdict with an incarnation above the accused one
-// (SWIM §4.2).
-func (o *ownRecord) refute(accused records.Incarnation) {
+// oppose notes that the next refutation must be above an incarnation, and applies a trigger.
+func (o *ownRecord) oppose(accused records.Incarnation, on trigger, verdict *hearsayv1.NodeRecord) {
+	o.neededIncarnation = max(o.neededIncarnation, uint64(accused)+1)
+	o.apply(on, verdict)
+}
+
+// refute answers all accusations and verdicts with a greater incarnation (SWIM §4.2).
+func (o *ownRecord) refute() {
 	o.stats.Refutations++
-	accused, o.inquiry = max(accused, o.inquiry.charged, o.reach.charged), inquiry{}
-	o.reach.isCharged, o.reach.charged = o.isExcluded, 0
 	o.health.Worsen() // it was slow to answer
-	if o.table.Refute(o.now, accused) != nil {
+	accused := records.Incarnation(max(o.neededIncarnation, 1) - 1)
+	if o.neededIncarnation = 0; o.table.Refute(o.now, accused) != nil {
 		o.renew(0)
 		return
 	}
@@ -203,36 +201,11 @@ func (o *ownRecord) handleAccusation(a *hearsayv1.Accusation) {
 		return
 	}
 	if g == self.Generation() && i >= self.Incarnation() {
-		o.accused(i)
+		o.oppose(i, onAccusation, nil)
 	}
 	if (g < self.Generation() || i < self.Incarnation()) && !slices.Contains(o.stale, o.cfg.ID) {
 		o.stale = append(o.stale, o.cfg.ID)
 	}
-}
-
-// accused handles an accusation of the present incarnation.
-func (o *ownRecord) accused(incarnation records.Incarnation) {
-	if o.isReached() && o.delay.isOut() && !o.delay.isShortest() {
-		o.delay.restart(o.now)
-	}
-	o.refuteWhenReached(incarnation)
-}
-
-// refuteWhenReached refutes at once if a member has lately reached this node, and otherwise when one does.
-func (o *ownRecord) refuteWhenReached(charged records.Incarnation) {
-	if o.isReached() {
-		o.refute(charged)
-	} else {
-		o.hold(charged, false)
-	}
-}
-
-// absence is the time in which this node is or was dead for the others.
-type absence struct {
-	since  Instant
-	reason Absence
-	// seen is the incarnation of the last return. The node has been out for all deaths in earlier ones.
-	seen records.Incarnation
 }
 
 // silenceFor returns the recent silence, if it can explain a verdict. One that has explained a death explains a
@@ -240,58 +213,64 @@ type absence struct {
 // the delay.
 func (o *ownRecord) silenceFor(verdict *hearsayv1.NodeRecord) silence {
 	s := o.silences.recent(o.now)
-	if s.beganAt() == o.explainedAt && (o.delay.isOut() || verdict.GoneSeconds == 0) {
+	if s.beganAt() == o.explainedAt && (o.standing == standingOut || verdict.GoneSeconds == 0) {
 		return silence{}
 	}
 	return s
 }
 
-// died handles a verdict of death against this node. The caller refutes it.
-//
-// If users of other members have seen this node as dead, these may have taken over its work, and its own
-// users must see the death too. The sender says so (shownDeadFor), or a silence explains the death.
-func (o *ownRecord) died(verdict *hearsayv1.NodeRecord) {
-	if o.stage != stageUp || o.isExcluded {
-		return
+// isBlameless reports whether new endpoints explain a death, or the load of many joining nodes. Neither is a
+// reason for a long delay.
+func (o *ownRecord) isBlameless() bool { return o.address.isNew() || o.now < o.load.busyUntil }
+
+// askedMembers is the number of live members, and of dead ones, that are asked about a verdict. After a split, the
+// dead ones know the answer.
+const askedMembers = 3
+
+// askMembers probes some members. The ack of one that holds a verdict against this node has that verdict.
+func (o *ownRecord) askMembers() {
+	o.askedAt = o.now
+	asked, gone := slices.Clone(o.pickPeers(askedMembers, nil)), o.table.Gone()
+	for i := range min(askedMembers, len(gone)) {
+		asked = append(asked, gone[len(gone)-1-i]) // the last ones died last
 	}
-	wasOut, s := o.delay.isOut(), o.silenceFor(verdict)
-	last := absence{since: s.beganAt(), reason: AbsenceSilence, seen: o.absence.seen}
+	for _, e := range asked {
+		if e.Verdict() != hearsayv1.VerdictRemoved {
+			o.updates.greet(e)
+		}
+	}
+}
+
+// beginAbsence publishes that the node is dead for its users, and notes since when and why.
+func (o *ownRecord) beginAbsence(cause silence, verdict *hearsayv1.NodeRecord) {
 	switch {
-	case s.length > 0 && s.isPause:
-		last.reason = AbsencePause
-	case s.length == 0 && (verdict.GoneSeconds == 0 || wasOut):
-		return
-	case s.length == 0:
-		last.since, last.reason = o.now.Add(-time.Duration(verdict.GoneSeconds)*time.Second), AbsenceUnnoticed
+	case o.standing == standingUnreachable:
+		o.absentSince, o.absence = o.now, AbsenceUnreachable
+	case cause.length == 0:
+		o.absentSince, o.absence = o.now.Add(-time.Duration(verdict.GoneSeconds)*time.Second), AbsenceUnnoticed
+	case cause.isPause:
+		o.absentSince, o.absence = cause.beganAt(), AbsencePause
+	default:
+		o.absentSince, o.absence = cause.beganAt(), AbsenceSilence
 	}
-	if s.length > 0 {
-		o.explainedAt = s.beganAt()
-	}
-	if s.length == 0 || o.isExcused() || verdict.Verdict == hearsayv1.VerdictRemoved {
-		o.delay.beginShortest(o.now)
-	} else {
-		o.delay.begin(o.now, s)
-	}
-	if !wasOut {
-		o.absence = last
-		o.publishStatus()
-	}
+	o.delay.announced = 0
+	o.publishStatus()
+}
+
+// endAbsence publishes that the node has returned.
+func (o *ownRecord) endAbsence() {
+	o.returnedIn = o.table.Self().Incarnation()
+	o.stats.Returns++
+	o.emit(Returned{Out: o.now.Sub(o.absentSince), Reason: o.absence})
+	o.publishStatus()
 }
 
 // handleOldVerdict handles a verdict of death that this node has already refuted. The node may have
 // refuted it at once, because the first member that sent it did not show this node as dead.
 func (o *ownRecord) handleOldVerdict(rec *hearsayv1.NodeRecord) {
-	if rec.Verdict == hearsayv1.VerdictDead && rec.GoneSeconds > 0 && !o.delay.isOut() && !o.isExcluded &&
-		Generation(rec.Generation) == o.table.Self().Generation() && records.Incarnation(rec.Incarnation) >= o.absence.seen {
-		switch {
-		case o.inquiry.endsAt == 0:
-			o.died(rec)
-		case o.isReached():
-			o.died(rec)
-			o.refute(0)
-		default:
-			o.hold(0, true)
-		}
+	if o.stage == stageUp && rec.Verdict == hearsayv1.VerdictDead && Generation(rec.Generation) == o.table.Self().Generation() &&
+		records.Incarnation(rec.Incarnation) >= o.returnedIn {
+		o.apply(onRefutedVerdict, rec)
 	}
 }
 
@@ -312,31 +291,7 @@ func (o *ownRecord) step(wall time.Time) Instant {
 	if needsGeneration {
 		o.renew(0)
 	}
-	if o.inquiry.endsAt != 0 && o.now >= o.inquiry.endsAt {
-		o.endInquiry()
-	}
-	if o.inquiry.endsAt != 0 {
-		replaceAt = min(replaceAt, o.inquiry.endsAt)
-	}
-	if o.stage != stageUp || !o.delay.isOut() {
-		return replaceAt
-	}
-	next, hasEnded := o.delay.step(o.now, o.agreement.agreedAt, o.silences.isSilent(o.now), o.isJointReturn())
-	if o.delay.mustCatchUp(o.now, o.agreement.agreedAt) && !o.agreement.isAsking() {
-		o.agreement.want(settlingMatches, 0)
-		o.agreement.preferred = o.heard // others may have been paused together with this node
-	}
-	if hasEnded {
-		o.absence.seen = o.table.Self().Incarnation()
-		o.acquit()
-		o.stats.Returns++
-		o.emit(Returned{Out: o.now.Sub(o.absence.since), Reason: o.absence.reason})
-		o.publishStatus()
-	}
-	if until, isNew := o.delay.announce(o.now); isNew {
-		o.emit(ReturnDelayed{Until: wall.Add(until.Sub(o.now))})
-	}
-	return min(next, replaceAt)
+	return min(replaceAt, o.stepStanding(wall))
 }
 
 // isJointReturn reports whether more than a sixteenth of all members, this node included, died and

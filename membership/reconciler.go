@@ -200,11 +200,7 @@ func (c *reconciler) sendRecords(to destination, ack uint32, entries []*records.
 		d := c.open(to)
 		d.envelope.Ack = ack
 		d.measure(c.bulkBytes())
-		for len(entries) > 0 {
-			rec := entries[0].Record()
-			if !d.addRecord(&rec) {
-				break
-			}
+		for len(entries) > 0 && d.addEntry(entries[0]) {
 			entries = entries[1:]
 		}
 		if d.empty() {

@@ -24,12 +24,9 @@ const (
 //
 // In the last half period of each delay, the node catches up, so that it knows which members have taken over its
 // work. It stays out until a member has the same table and replicated state, or the agreement gives up.
-//
-// A wrong verdict, which no member has shown to its users, causes no delay.
 type returnDelay struct {
 	period time.Duration
-	// diedAt is the time of the last death that counts. liveAt is the end of the delay, or 0
-	// if the node is not out.
+	// diedAt is the time of the last death that counts. liveAt is the end of the delay.
 	diedAt, liveAt Instant
 	length         time.Duration
 	// count is the number of deaths. It is void after countUntil.
@@ -38,9 +35,6 @@ type returnDelay struct {
 	// announced is the end of the delay that users know.
 	announced Instant
 }
-
-// isOut reports whether the node is out.
-func (d *returnDelay) isOut() bool { return d.liveAt != 0 }
 
 // catchUpTime is the least duration of each delay.
 func (d *returnDelay) catchUpTime() time.Duration { return d.period / 2 }
@@ -90,16 +84,14 @@ func (d *returnDelay) beginShortest(now Instant) {
 // mustCatchUp reports whether the last part of the delay has begun, and no member has agreed with this node in it.
 func (d *returnDelay) mustCatchUp(now, agreedAt Instant) bool {
 	from := d.liveAt.Add(-d.catchUpTime())
-	return d.isOut() && now >= from && agreedAt <= from
+	return now >= from && agreedAt <= from
 }
 
-// step ends the delay when it is due and the node has caught up, and reports whether it did. isSilent:
+// step reports whether the delay is over and the node has caught up. isSilent:
 // no other member answers this node, so the delay starts again. isJoint: many members
 // return together. It returns the time of the next call.
 func (d *returnDelay) step(now, agreedAt Instant, isSilent, isJoint bool) (next Instant, hasEnded bool) {
 	switch {
-	case !d.isOut():
-		return Never, false
 	case isSilent:
 		d.diedAt = now
 		d.restart(now)
@@ -111,17 +103,14 @@ func (d *returnDelay) step(now, agreedAt Instant, isSilent, isJoint bool) (next 
 		return d.liveAt.Add(-d.catchUpTime()), false
 	case now < d.liveAt:
 		return d.liveAt, false
-	case d.mustCatchUp(now, agreedAt):
-		return Never, false
 	}
-	d.liveAt, d.announced = 0, 0
-	return Never, true
+	return Never, !d.mustCatchUp(now, agreedAt)
 }
 
 // announce returns the end of the delay, and reports whether users must learn it: the delay is
 // new, or it did not end when they expected it.
 func (d *returnDelay) announce(now Instant) (until Instant, isNew bool) {
-	if !d.isOut() || now < d.announced || now >= d.liveAt || d.isShortest() {
+	if now < d.announced || now >= d.liveAt || d.isShortest() {
 		return 0, false
 	}
 	d.announced = d.liveAt
