@@ -1,6 +1,10 @@
 package membership
 
-import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+import (
+	"net/netip"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
 
 // duplicate is a generation of this node's ID, which another node reported. It is either
 // from before a restart of this node, or of another process with the same ID. The node
@@ -8,7 +12,7 @@ import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 //
 // If another process answers, the process that was first to join keeps the ID, unless the
 // other one had Config.Takeover. Two processes can also join on both sides of a split, or
-// through seeds that do not know the ID. Then the greater generation keeps the ID.
+// be members of two clusters that meet. Then the greater generation keeps the ID.
 type duplicate struct {
 	// generation is 0 if there is no duplicate.
 	generation Generation
@@ -16,6 +20,9 @@ type duplicate struct {
 	// sequence is the sequence of all probes, and attempts their number.
 	sequence uint32
 	attempts int
+	// isFirst: a seed has named the other process as a member, while this node tries to join. isMutual: that
+	// process tries to join this one too.
+	isFirst, isMutual bool
 	// answers is the number of answers without a verified identity.
 	answers int
 }
@@ -55,17 +62,20 @@ func (o *ownRecord) checkDuplicate(rec *hearsayv1.NodeRecord) {
 		o.renew(g.Counter())
 		return
 	}
-	o.probeDuplicate(g, to)
+	o.probeDuplicate(g, to, false)
 }
 
 // probeDuplicate probes the process of a generation.
-func (o *ownRecord) probeDuplicate(g Generation, to destination) {
+func (o *ownRecord) probeDuplicate(g Generation, to destination, isFirst bool) {
 	d := &o.duplicate
 	if d.generation != g {
 		*d = duplicate{generation: g, to: to, sequence: o.random.sequence()}
 	}
 	d.attempts++
 	probe := o.open(d.to)
+	if d.isFirst = isFirst; isFirst && o.hasRecord() {
+		probe.hideRecord()
+	}
 	probe.envelope.Probe, probe.envelope.Sequence = o.key, d.sequence
 	// If this node stops, the duplicate may know no other member.
 	o.addRecords(probe, o.pickPeers(duplicatePeers, nil)...)
@@ -73,31 +83,74 @@ func (o *ownRecord) probeDuplicate(g Generation, to destination) {
 }
 
 // stepDuplicate probes a duplicate again, once per period. After the last probe without
-// an answer the node starts a greater generation. Before the node has a record, the
-// lifecycle probes.
+// an answer the node starts a greater generation. While the node tries to join,
+// repeatDuplicateProbe probes instead.
 func (o *ownRecord) stepDuplicate() {
 	d := &o.duplicate
 	switch {
-	case d.generation == 0 || !o.hasRecord():
+	case d.generation == 0 || d.isFirst:
 	case d.attempts > o.maxDuplicateProbes():
 		above := d.generation.Counter()
 		*d = duplicate{}
 		o.renew(above)
 	default:
-		o.probeDuplicate(d.generation, d.to)
+		o.probeDuplicate(d.generation, d.to, false)
 	}
 }
 
 // handleDuplicateAck stops this node if the envelope is the answer of a duplicate.
 func (o *ownRecord) handleDuplicateAck(from *sender) {
 	d, env := &o.duplicate, from.envelope
-	if d.generation == 0 || env.Sender != o.key || env.Ack != d.sequence || env.Generation != d.generation.Nonce() {
+	if d.generation == 0 || d.isMutual || env.Sender != o.key || env.Ack != d.sequence || env.Generation != d.generation.Nonce() {
 		return
 	}
-	if d.answers++; from.in.Identity == "" && d.answers < duplicateAnswers && o.hasRecord() {
+	if d.answers++; from.in.Identity == "" && d.answers < duplicateAnswers && !d.isFirst {
 		d.attempts = 0
 		return
 	}
-	o.emit(Superseded{Generation: d.generation, Address: from.in.Source})
+	o.emit(Superseded{Generation: d.generation, Address: from.in.Source, IDInUse: d.isFirst})
 	o.stage = stageStopped
+}
+
+// mayBeDuplicate reports whether the live member with this node's ID at an address can be
+// another process that must keep the ID. An observer has no record, so it replaces no
+// member.
+func (l *lifecycle) mayBeDuplicate(member netip.AddrPort) bool {
+	return !l.cfg.Takeover && !l.cfg.Observer && !l.cfg.ownAddress(member) && member != l.joining.observed.Address
+}
+
+// repeatDuplicateProbe probes the member with this node's ID again while the node waits for its answer. A
+// few lost datagrams must not make the node replace a running process. It returns the time of the next call.
+func (l *lifecycle) repeatDuplicateProbe() Instant {
+	d, j := &l.own.duplicate, &l.joining
+	if !d.isFirst || j.fallbackAt == Never {
+		return Never
+	}
+	if l.now >= j.probeAt {
+		j.probeAt = l.now.Add(l.patience())
+		l.own.probeDuplicate(d.generation, d.to, true)
+	}
+	return min(j.probeAt, j.fallbackAt)
+}
+
+// isAnonymous reports whether this node hides its record in Joins: it has started alone, has never heard a member, and
+// does not know yet whether another process uses its ID. The record could replace that process.
+func (l *lifecycle) isAnonymous() bool {
+	return l.stage == stageUp && (l.own.duplicate.isFirst || !l.joining.hasClaimedID && l.heardAt == 0 && len(l.table.Peers()) == 0)
+}
+
+// claimID ends isAnonymous, because no other process runs with the ID, or this one takes over. The node takes a
+// generation above all known ones, and repeats the Joins that were answered, now with its record.
+func (l *lifecycle) claimID() {
+	l.joining.hasClaimedID, l.joining.fallbackAt, l.own.duplicate = true, Never, duplicate{}
+	if l.own.knownCounter >= l.table.Self().Generation().Counter() {
+		l.own.renew(l.own.knownCounter)
+	}
+	for seeds := range l.seedLists {
+		for i := range seeds.list {
+			if s := &seeds.list[i]; s.isAnonymous && s.key != 0 {
+				l.contactSeed(s)
+			}
+		}
+	}
 }

@@ -61,6 +61,11 @@ func (d *draft) reset(to destination) {
 	d.envelope = hearsayv1.Envelope{}
 }
 
+// hideRecord makes the header that of a node without a record. The receiver then requests none.
+func (d *draft) hideRecord() {
+	d.envelope.Incarnation, d.envelope.Flags = 0, uint32(hearsayv1.EnvelopeFlagNoRecord)
+}
+
 // measure sets the room to the budget minus the fixed parts, which must be complete.
 func (d *draft) measure(budget int) { d.room = budget - d.envelope.Size() }
 

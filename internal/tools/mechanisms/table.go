@@ -39,6 +39,7 @@ var suites = []suite{
 		{"survey of a survivor", "membership/detector.go", "func (d *detector) survey(", "return true", ""},
 		{"dead members for joining nodes", "membership/lifecycle.go", "func (l *lifecycle) sendDead(", "return", ""},
 		{"duplicate node IDs", "membership/duplicate.go", "func (o *ownRecord) checkDuplicate(", "return", ""},
+		{"first Join without a record", "membership/duplicate.go", "func (l *lifecycle) isAnonymous(", "return false", "TestLoneProcessWithAUsedIDIsRefused"},
 		{"doubt about unheard members", "internal/records/heard.go", "func (t *Table) BeginDoubt(", "return", ""},
 		{"partners", "membership/peers.go", "func (c *core) keepsToPartners(", "return false", ""},
 		{"greetings of partners", "membership/prober.go", "func (p *prober) greet(", "return Never", ""},
