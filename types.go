@@ -285,6 +285,7 @@ type (
 	//	type Superseded struct {
 	//		Generation Generation     // generation of the other process
 	//		Address    netip.AddrPort // address of the other process
+	//		IDInUse    bool           // the other process was a member first
 	//	}
 	Superseded = membership.Superseded
 
