@@ -6,73 +6,114 @@ import (
 	"time"
 )
 
-// custody has the shards that this member holds, and the steps that lead there. Shards.mu protects it,
-// except for taken. review.go drives it.
+// custody decides which shards this member holds. Shards.mu protects it, except for taken and lapses. Shards.review
+// calls its methods in one pass, a review, after each change of the members, their state or the node's contact.
 //
-// A member claims a shard, by publishing that, if it is the first owner and sees no claim of another
-// member. When all members know its claim, it takes the shard, if it still sees no other claim. Of two members
-// that claim a shard, at least one then sees the claim of the other. This does not depend on their tables, so an old
-// table delays a takeover, but never causes a second holder.
+// # Why two members never hold one shard
+//
+// A member claims a shard by setting its bit in the state that it publishes to all members. It holds the shard while
+// Shards.Holds is true. The argument does not use the table of owners, so a member with an old table delays a
+// takeover, but never becomes a second holder.
+//
+// It assumes what the node's lease promises through hearsay.Contact. membership/lease.go gives the reasons, and
+// docs/placement.md the limits, such as the drift of clocks. A node is in contact while Contact.Majority is true.
+//
+//   - A1. A node in contact has seen every start and every published claim that is older than Contact.Lag.
+//   - A2. When a node in contact shows a member as dead, that member loses its contact within Contact.DeathLag.
+//   - A3. If it gets its contact back after others may have taken over, its Contact.Lapses has risen.
+//   - A4. A member that has announced its leave has no contact.
+//
+// Each member follows these rules:
+//
+//  1. It publishes a claim before it takes the shard, and stops holding before it withdraws the claim (claimFree,
+//     giveUp). It claims only shards that no other live member claims.
+//  2. A claim is confirmed when all live members have acknowledged it, or when it is older than Lag (confirmUpTo).
+//  3. It takes a shard only in contact, if its claim is confirmed, and if it sees no claim of another live member (take).
+//  4. It takes nothing for Lag after its first contact, and for DeathLag after it has seen a member die (Shards.review).
+//  5. Each call of Holds checks the contact, and that Lapses is the same as at the taking (Shards.isValid). After a
+//     lapse, all claims must be confirmed again (restart).
+//
+// Suppose that A holds a shard when B takes it. At that instant, B's view shows A in one of four ways:
+//
+//   - Live. A's claim was confirmed before A took the shard, so B has it (rule 2, A1). Then B does not take (rule 3).
+//   - Dead. B has waited for DeathLag (rule 4), so A has lost its contact (A2), and with it the shard (rule 5, A3).
+//   - Left. Then A has no contact (A4), and holds nothing (rule 5).
+//   - Not at all. Then A has started less than Lag ago (A1), and has taken nothing yet (rule 4).
+//
+// Each case contradicts the supposition. For a holder that is cut off, with the default settings:
+//
+//	time  0 s   A is cut off    2 s   A's lease ends    5 s   B shows A as dead, and claims    6 s   B takes
+//	A     holds ................|
+//	B                                                   waits for DeathLag ....................| holds
+//
+// A handover skips the waits of rules 2 and 4. That is safe, because the holder A stops first, and names a single
+// successor B (release). B takes the shard when it has its own claim, and sees none of another member. A third member
+// C can claim only after A has withdrawn its claim. If all members acknowledge C's claim, B and C have seen each
+// other's, and the later one does not take. Otherwise C waits for Lag, and by then B's offer has expired (expire).
+//
+// With Config.HoldWithoutMajority, the assumptions hold only within each side of a split.
+// placementtest.OneHolder checks the result at every instant of a simulation.
 type custody struct {
-	// taken has the fencing token of each shard that this member has taken, or 0.
+	// taken has the fencing token of each shard that this member holds, or 0. held has the same shards as a set.
 	taken []atomic.Uint64
-	// held has the same shards. claimed has those that the member publishes, and ripe the claims that all
-	// members know.
-	held, claimed, ripe bitset
-	// first has the shards of which this member is the first owner, by table. released are those of parting
-	// that it has released while it was.
-	table           *Table
-	first, released bitset
-	// kept has the shards of parting that this member still claims, so that the service has time to release
-	// them. It is empty if keeps is false.
-	kept  bitset
-	keeps bool
-	// claims has the claimed shards that this member has not taken since.
+	held  bitset
+	// claimed has the claims that this member publishes, and confirmed those that all members know.
+	claimed, confirmed bitset
+	// claims has the details of each claim, until it is confirmed and the shard is held.
 	claims map[int]claim
-	// parting has the shards that this member held until a moment ago, and arriving those that their
-	// previous holder has released to it.
-	parting  map[int]parting
-	arriving map[int]arriving
-	// greatest is the greatest fencing token that this member knows.
-	greatest uint64
-	// lapses is the Contact.Lapses to which taken applies.
+	// owned has the shards whose first owner in table is this member.
+	table *Table
+	owned bitset
+	// outgoing has the shards that this member has stopped holding within the last Lag. Of these, it has released some
+	// to a successor although it still owns them (released). It still claims others, so that the service has time to
+	// name a successor (reserved). It reserves shards only with Config.Handover (hasHandover).
+	outgoing           map[int]outgoing
+	released, reserved bitset
+	hasHandover        bool
+	// incoming has the shards that their holders have released to this member within the last Lag.
+	incoming map[int]incoming
+	// greatestFence is the greatest fencing token that this member knows.
+	greatestFence uint64
+	// lapses is the Contact.Lapses under which the shards were taken.
 	lapses atomic.Uint32
-	// reviews counts the reviews.
+	// reviews is the number of the current review. It serves as a logical clock.
 	reviews int
-	// hasBegun: something that endLag ends has begun since the last review. hasMoved: held has changed.
-	hasBegun, hasMoved bool
+	// needsExpiry: there is a new entry in claims, outgoing or incoming, so expire must run after Lag.
+	needsExpiry bool
+	// hasHeldChanged: the current review has changed held.
+	hasHeldChanged bool
 }
 
-// claim is the claim of a shard.
+// claim is a claim of this member.
 type claim struct {
-	// beganIn is the review that made the claim, or 0 if it is ripe.
-	beganIn int
-	// fence is the fencing token for the shard. Others have received it before this member takes the
-	// shard. It is 0 if another member has claimed the shard, too: then this member needs a greater one.
+	// madeIn is the review that made the claim, or 0 if it is confirmed.
+	madeIn int
+	// fence is the fencing token for the shard. It is published with the claim, so the next holder knows it. It is 0
+	// if another member has claimed the shard, too: then this member needs a greater one.
 	fence uint64
 }
 
-// parting is a shard that this member held. Until it is forgotten, no other member takes it by time.
-type parting struct {
+// outgoing is a shard that this member has stopped holding.
+type outgoing struct {
 	fence uint64
-	// to is the member that gets the shard, or empty if the service has not named it yet.
+	// to is the successor, or empty if the service has not named one yet.
 	to string
 	// endedIn is the first review in which this member does not hold the shard.
 	endedIn int
 }
 
-// arriving is a shard that its previous holder has released to this member.
-type arriving struct {
-	fence     uint64
-	arrivedIn int
+// incoming is a shard that its holder has released to this member, with that holder's fencing token.
+type incoming struct {
+	fence      uint64
+	receivedIn int
 }
 
-func newCustody(shards int, keeps bool) *custody {
+func newCustody(shards int, hasHandover bool) *custody {
 	return &custody{
-		taken: make([]atomic.Uint64, shards), kept: newBitset(shards), keeps: keeps,
-		held: newBitset(shards), claimed: newBitset(shards), ripe: newBitset(shards),
-		first: newBitset(shards), released: newBitset(shards),
-		claims: map[int]claim{}, parting: map[int]parting{}, arriving: map[int]arriving{},
+		taken: make([]atomic.Uint64, shards), reserved: newBitset(shards), hasHandover: hasHandover,
+		held: newBitset(shards), claimed: newBitset(shards), confirmed: newBitset(shards),
+		owned: newBitset(shards), released: newBitset(shards),
+		claims: map[int]claim{}, outgoing: map[int]outgoing{}, incoming: map[int]incoming{},
 	}
 }
 
@@ -82,45 +123,46 @@ func (c *custody) setTable(t *Table, self string) {
 		return
 	}
 	c.table = t
-	clear(c.first)
+	clear(c.owned)
 	for shard, owners := range t.owners {
 		if len(owners) > 0 && owners[0] == self {
-			c.first.add(shard)
+			c.owned.add(shard)
 		}
 	}
 }
 
-// wanted returns the shards of a word that this member is to hold.
-func (c *custody) wanted(at int) uint64 { return c.first[at] &^ c.released[at] }
+// wanted returns the shards that this member should hold, of the 64 in one word of the sets.
+func (c *custody) wanted(at int) uint64 { return c.owned[at] &^ c.released[at] }
 
-// end gives up the shards of which this member is not the first owner any more, and stops holding those
-// that another member claims. It reports whether the claims have changed.
-func (c *custody) end(others bitset) (hasChanged bool) {
+// giveUp stops holding the shards that this member no longer owns, or that another member claims. It withdraws the
+// claims of the former, unless they are reserved, and reports whether it has withdrawn any.
+func (c *custody) giveUp(others bitset) (hasChanged bool) {
 	for at := range c.claimed {
 		moved := c.claimed[at] &^ c.wanted(at)
 		for shard := range shardsIn(at, c.held[at]&(moved|others[at])) {
-			c.parting[shard] = parting{fence: c.taken[shard].Swap(0), endedIn: c.reviews}
-			if c.keeps {
-				c.kept.add(shard)
+			c.outgoing[shard] = outgoing{fence: c.taken[shard].Swap(0), endedIn: c.reviews}
+			if c.hasHandover {
+				c.reserved.add(shard)
 			}
 			c.held.remove(shard)
-			c.hasBegun, c.hasMoved = true, true
+			c.needsExpiry, c.hasHeldChanged = true, true
 		}
-		lost := moved &^ c.kept[at]
+		lost := moved &^ c.reserved[at]
 		for shard := range shardsIn(at, lost) {
 			delete(c.claims, shard)
 		}
 		for shard := range shardsIn(at, c.claimed[at]&^lost&others[at]) {
-			c.claims[shard] = claim{beganIn: c.claims[shard].beganIn}
+			c.claims[shard] = claim{madeIn: c.claims[shard].madeIn}
 		}
 		c.claimed[at] &^= lost
-		c.ripe[at] &^= lost
+		c.confirmed[at] &^= lost
 		hasChanged = hasChanged || lost != 0
 	}
 	return hasChanged
 }
 
-// restart ends all holds, because other members may have taken the shards, and makes all claims new.
+// restart stops holding all shards after a lapse, because other members may have taken them. The claims stay, with a
+// new fencing token, and must be confirmed again.
 func (c *custody) restart(now time.Time) {
 	fence := c.nextFence(now)
 	for at := range c.claimed {
@@ -132,23 +174,23 @@ func (c *custody) restart(now time.Time) {
 		}
 	}
 	clear(c.held)
-	clear(c.ripe)
-	clear(c.parting)
-	clear(c.arriving)
+	clear(c.confirmed)
+	clear(c.outgoing)
+	clear(c.incoming)
 	clear(c.released)
-	clear(c.kept)
-	c.greatest, c.hasBegun, c.hasMoved = fence, true, true
+	clear(c.reserved)
+	c.greatestFence, c.needsExpiry, c.hasHeldChanged = fence, true, true
 }
 
-// begin claims the shards of which this member is the first owner, and that no other member claims. It
+// claimFree claims the shards of which this member is the first owner, and that no other member claims. It
 // reports whether there are new ones.
-func (c *custody) begin(others bitset, now time.Time) (hasChanged bool) {
+func (c *custody) claimFree(others bitset, now time.Time) (hasChanged bool) {
 	fence := c.nextFence(now)
 	for at := range c.claimed {
 		found := c.wanted(at) &^ c.claimed[at] &^ others[at]
 		for shard := range shardsIn(at, found) {
 			c.claims[shard] = claim{c.reviews, fence}
-			c.greatest, c.hasBegun, hasChanged = fence, true, true
+			c.greatestFence, c.needsExpiry, hasChanged = fence, true, true
 		}
 		c.claimed[at] |= found
 	}
@@ -157,23 +199,24 @@ func (c *custody) begin(others bitset, now time.Time) (hasChanged bool) {
 
 // nextFence returns a token that is greater than all that this member knows.
 func (c *custody) nextFence(now time.Time) uint64 {
-	return max(uint64(max(now.UnixMilli(), 1)), c.greatest+1)
+	return max(uint64(max(now.UnixMilli(), 1)), c.greatestFence+1)
 }
 
 // take takes the claimed shards that no other member claims, if their previous holder has released them to
-// this member, or if they are ripe and canTakeByTime.
-func (c *custody) take(others bitset, canTakeByTime bool, now time.Time) {
-	for shard, from := range c.arriving {
-		if c.claimed.has(shard) && c.first.has(shard) && !others.has(shard) {
+// this member, or if the claim is confirmed. The latter also needs mayTakeUnreleased, which is false during the
+// waits of rule 4.
+func (c *custody) take(others bitset, mayTakeUnreleased bool, now time.Time) {
+	for shard, from := range c.incoming {
+		if c.claimed.has(shard) && c.owned.has(shard) && !others.has(shard) {
 			c.hold(shard, from.fence, now)
-			delete(c.arriving, shard)
+			delete(c.incoming, shard)
 		}
 	}
-	if !canTakeByTime {
+	if !mayTakeUnreleased {
 		return
 	}
 	for at := range c.claimed {
-		for shard := range shardsIn(at, c.ripe[at]&c.wanted(at)&^c.held[at]&^others[at]) {
+		for shard := range shardsIn(at, c.confirmed[at]&c.wanted(at)&^c.held[at]&^others[at]) {
 			c.hold(shard, 0, now)
 		}
 	}
@@ -184,81 +227,82 @@ func (c *custody) hold(shard int, previous uint64, now time.Time) {
 	fence := c.claims[shard].fence
 	if fence <= previous {
 		fence = c.nextFence(now)
-		c.greatest = fence
+		c.greatestFence = fence
 	}
-	if c.claims[shard].beganIn == 0 {
+	if c.claims[shard].madeIn == 0 {
 		delete(c.claims, shard)
 	}
-	delete(c.parting, shard)
-	c.kept.remove(shard)
+	delete(c.outgoing, shard)
+	c.reserved.remove(shard)
 	c.released.remove(shard)
 	c.taken[shard].Store(fence)
 	c.held.add(shard)
-	c.hasMoved = true
+	c.hasHeldChanged = true
 }
 
-// ripen notes that all members know the claims up to a review.
-func (c *custody) ripen(review int) {
+// confirmUpTo notes that all members know the claims up to a review.
+func (c *custody) confirmUpTo(review int) {
 	for shard, claimed := range c.claims {
-		if claimed.beganIn == 0 || claimed.beganIn > review {
+		if claimed.madeIn == 0 || claimed.madeIn > review {
 			continue
 		}
-		c.ripe.add(shard)
+		c.confirmed.add(shard)
 		if c.claims[shard] = (claim{fence: claimed.fence}); c.held.has(shard) {
 			delete(c.claims, shard)
 		}
 	}
 }
 
-// hasUnripe reports whether there are claims that other members may not know.
-func (c *custody) hasUnripe() bool {
+// hasUnconfirmed reports whether there are claims that other members may not know.
+func (c *custody) hasUnconfirmed() bool {
 	for at := range c.claimed {
-		if c.claimed[at]&^c.ripe[at] != 0 {
+		if c.claimed[at]&^c.confirmed[at] != 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// endLag is called when Contact.Lag has passed since a review.
-func (c *custody) endLag(review int) {
-	c.ripen(review)
-	maps.DeleteFunc(c.parting, func(shard int, p parting) bool {
+// expire is called when Contact.Lag has passed since a review. Its claims are confirmed now, and its handovers that
+// are not complete end.
+func (c *custody) expire(review int) {
+	c.confirmUpTo(review)
+	maps.DeleteFunc(c.outgoing, func(shard int, p outgoing) bool {
 		if p.endedIn == review {
-			c.kept.remove(shard)
+			c.reserved.remove(shard)
 			c.released.remove(shard) // if this member is still the first owner, the other one has not taken it
 		}
 		return p.endedIn == review
 	})
-	maps.DeleteFunc(c.arriving, func(_ int, a arriving) bool { return a.arrivedIn == review })
+	maps.DeleteFunc(c.incoming, func(_ int, a incoming) bool { return a.receivedIn == review })
 }
 
 // release ends the hold of a shard in favour of another owner, and returns the fencing token.
 func (c *custody) release(shard int, to string) uint64 {
 	if c.held.has(shard) {
-		c.parting[shard] = parting{fence: c.taken[shard].Swap(0), to: to, endedIn: c.reviews + 1}
-		c.hasBegun = true
+		c.outgoing[shard] = outgoing{fence: c.taken[shard].Swap(0), to: to, endedIn: c.reviews + 1}
+		c.needsExpiry = true
 		c.held.remove(shard)
 		c.released.add(shard)
-		return c.parting[shard].fence
+		return c.outgoing[shard].fence
 	}
-	p := c.parting[shard]
+	p := c.outgoing[shard]
 	if p.to != "" && p.to != to {
 		return 0
 	}
 	if p.fence != 0 {
 		p.to = to
-		c.parting[shard] = p
-		c.kept.remove(shard)
+		c.outgoing[shard] = p
+		c.reserved.remove(shard)
 	}
 	return p.fence
 }
 
-// arrive notes that the previous holder has released a shard to this member.
-func (c *custody) arrive(shard int, fence uint64) {
-	if fence > max(c.taken[shard].Load(), c.parting[shard].fence) { // else it is an old message
-		c.arriving[shard] = arriving{fence, c.reviews + 1}
-		c.hasBegun = true
-		c.greatest = max(c.greatest, fence)
+// noteRelease notes that the previous holder has released a shard to this member.
+func (c *custody) noteRelease(shard int, fence uint64) {
+	if fence > max(c.taken[shard].Load(), c.outgoing[shard].fence) { // else it is an old message
+		c.incoming[shard] = incoming{fence, c.reviews + 1}
+		c.needsExpiry = true
+		c.greatestFence = max(c.greatestFence, fence)
 	}
 }

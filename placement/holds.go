@@ -53,7 +53,7 @@ func (s *Shards) fence(t *Table, shard int) uint64 {
 	return fence
 }
 
-// isValid reports whether no other member can have taken the shards of a custody.
+// isValid reports whether the node is in contact, and has had no lapse since it took its shards.
 func (s *Shards) isValid(c *custody) bool {
 	contact := s.node.Contact()
 	return s.isInContact(contact) && contact.Lapses == c.lapses.Load()
@@ -74,7 +74,7 @@ func (s *Shards) startHolding() {
 		return
 	}
 	c := newCustody(s.config.Shards, s.handover != nil)
-	c.greatest = uint64(max(s.node.Now().UnixMilli(), 1))
+	c.greatestFence = uint64(max(s.node.Now().UnixMilli(), 1))
 	s.custody.Store(c)
 	s.reviewer = &reviewer{custody: c}
 	if err := s.publish(); err != nil { // the size of the state does not change later
@@ -123,7 +123,7 @@ func (s *Shards) Take(shard int, fence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.reviewer != nil && !s.isClosed {
-		s.reviewer.arrive(shard, fence)
+		s.reviewer.noteRelease(shard, fence)
 		s.review()
 	}
 }

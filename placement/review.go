@@ -7,13 +7,14 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-// reviewer decides when the custody changes. Shards.mu protects it.
+// reviewer drives a custody: it has the timers and waits, which custody.go explains. Shards.mu protects it.
 type reviewer struct {
 	*custody
-	// view is the view of the latest review in contact. While waits is above 0, members that this node does not
-	// reach may hold shards.
-	view  *hearsay.View
-	waits int
+	// view is the view of the latest review in contact.
+	view *hearsay.View
+	// openWaits counts the waits that run after the start or a death. During them, members that this node does
+	// not reach may still hold shards.
+	openWaits int
 	// wasInContact: the node had contact in the latest review.
 	wasInContact bool
 	// isReviewDue: a review is due because the service has released shards.
@@ -29,7 +30,8 @@ const (
 	releaseDelay = time.Millisecond
 )
 
-// review updates the claims of this member, and takes the shards for which the time has come.
+// review updates the claims of this member, and takes the shards that the rules in custody.go allow. The caller
+// holds mu.
 func (s *Shards) review() {
 	r := s.reviewer
 	if r == nil || s.isClosed {
@@ -38,12 +40,12 @@ func (s *Shards) review() {
 	contact, view, now := s.node.Contact(), s.node.View(), s.node.Now()
 	isInContact := s.isInContact(contact)
 	r.reviews++
-	r.hasMoved, r.wasInContact = false, isInContact
+	r.hasHeldChanged, r.wasInContact = false, isInContact
 	review := r.reviews
 	if isInContact {
 		if wait := r.waitAfter(contact, view); wait > 0 {
-			r.waits++
-			s.reviewAfter(wait, func() { r.waits-- })
+			r.openWaits++
+			s.reviewAfter(wait, func() { r.openWaits-- })
 		}
 		r.view = view
 	}
@@ -54,27 +56,27 @@ func (s *Shards) review() {
 		s.isUnpublished = true
 	}
 	r.setTable(s.Table(), s.self)
-	hasChanged := r.end(others)
+	hasChanged := r.giveUp(others)
 	if isInContact {
-		hasChanged = r.begin(others, now) || hasChanged
+		hasChanged = r.claimFree(others, now) || hasChanged
 	}
 	if (hasChanged || s.isUnpublished) && s.publish() != nil {
 		return // the node has ended
 	}
 	if isInContact {
-		published := r.greatest
-		if r.take(others, r.waits == 0, now); r.greatest != published && s.publish() != nil {
+		published := r.greatestFence
+		if r.take(others, r.openWaits == 0, now); r.greatestFence != published && s.publish() != nil {
 			return
 		}
 	}
-	if r.hasBegun {
-		r.hasBegun = false
-		s.reviewAfter(contact.Lag, func() { r.endLag(review) })
+	if r.needsExpiry {
+		r.needsExpiry = false
+		s.reviewAfter(contact.Lag, func() { r.expire(review) })
 	}
-	if isInContact && !r.isConfirming && r.hasUnripe() {
+	if isInContact && !r.isConfirming && r.hasUnconfirmed() {
 		s.confirm(contact.Lag)
 	}
-	if r.hasMoved {
+	if r.hasHeldChanged {
 		s.replace(s.Table()) // wakes loops over Tables
 	}
 	s.report()
@@ -112,7 +114,7 @@ func (s *Shards) confirm(limit time.Duration) {
 		defer s.mu.Unlock()
 		r.isConfirming = false
 		if err == nil {
-			r.ripen(review)
+			r.confirmUpTo(review)
 			s.review()
 		}
 	})
@@ -159,7 +161,7 @@ func (s *Shards) othersClaims(view *hearsay.View) bitset {
 		}
 		p := state.Placements[s.config.Name]
 		if p.Fence < maxFence {
-			r.greatest = max(r.greatest, p.Fence)
+			r.greatestFence = max(r.greatestFence, p.Fence)
 		}
 		if p.Rule == s.own.rule && p.Shards == s.own.shards {
 			all.union(p.Claims)

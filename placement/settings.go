@@ -42,7 +42,7 @@ func (s *Shards) publish() error {
 		p.Ready = s.handover.ready
 	}
 	if r := s.reviewer; r != nil {
-		p.Claims, p.Fence = r.claimed.encode(s.config.Shards), r.greatest
+		p.Claims, p.Fence = r.claimed.encode(s.config.Shards), r.greatestFence
 	}
 	return s.replica.SetPlacementsEntry(s.config.Name, p)
 }

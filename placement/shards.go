@@ -43,7 +43,7 @@ type Shards struct {
 	mu       sync.Mutex
 	isClosed bool
 	handover *handover // nil without Config.Handover
-	// isUnpublished: the shards for which this node is ready have changed since publish.
+	// isUnpublished: the claims have a new fencing token since the last call of publish.
 	isUnpublished bool
 	reviewer      *reviewer // nil until the first call of Holds
 	reported      reported

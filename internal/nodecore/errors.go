@@ -32,7 +32,7 @@ func (e endError) Unwrap() error        { return e.error }
 // reason returns the reason for the end of the node, given that of its loop.
 func (m *Machine) reason(loop error) error {
 	switch s := m.superseded; {
-	case s != nil && m.Coordinator.Generation() == 0:
+	case s != nil && s.IDInUse:
 		return fmt.Errorf("%w: it answers at %v; stop it, choose another NodeID, or set Takeover", ErrNodeIDInUse, s.Address)
 	case s != nil:
 		return fmt.Errorf("%w: generation %v at %v", ErrSuperseded, s.Generation, s.Address)

@@ -73,8 +73,8 @@ type waiter interface {
 	WaitSignal(ctx context.Context, signal <-chan struct{}) error
 }
 
-// Follow is Changes without blocking, for callers that must not wait, such as a
-// service in a simulated cluster. next returns the next change, or false if
+// Follow is Changes without blocking, for callers that have a loop of their own. Services use
+// Changes, also in a simulation. next returns the next change, or false if
 // there is none yet. stop ends the subscription. Call both from one goroutine.
 func (r *Replica[M, F]) Follow() (next func() (Change[M, F], bool), stop func()) {
 	s := r.subscribe()
