@@ -1,10 +1,7 @@
 package hearsay
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -90,94 +87,17 @@ func CallerID(ctx context.Context) string { return methods.CallerID(ctx) }
 
 // HandleCalls is [Method.Handle] for encoded messages.
 func (n *Node) HandleCalls(method Signature, handler Handler) error {
-	if n.cfg.Observer {
-		return fmt.Errorf("hearsay: handle %q: %w", method.Name, ErrObserver)
-	}
-	return n.do(func(membership.Instant) error { return n.core.Methods.Handle(method, handler) })
+	return n.core.HandleCalls(method, handler)
 }
 
 // Call is [Method.CallEach] for encoded messages. The request must not change until it returns.
 func (n *Node) Call(ctx context.Context, method string, request []byte, members ...string) ([]Answer[[]byte], error) {
-	return n.call(ctx, method, request, func() []string { return members })
+	return n.core.Call(ctx, method, request, func(*View) []string { return members })
 }
 
 // CallAll is [Method.CallAll] for encoded messages. The request must not change until it returns.
 func (n *Node) CallAll(ctx context.Context, method string, request []byte) ([]Answer[[]byte], error) {
-	return n.call(ctx, method, request, func() []string { return methods.Everybody(n.View()) })
-}
-
-// call asks for the members when the node has joined.
-func (n *Node) call(ctx context.Context, method string, request []byte, members func() []string) ([]Answer[[]byte], error) {
-	if err := n.waitCallable(ctx); err != nil {
-		return nil, methods.NotCalled(method, err)
-	}
-	var call *membership.Call
-	var refusal error
-	receivers, isOver := members(), make(chan struct{})
-	if err := n.gossiper.Post(ctx, func(now membership.Instant) {
-		deadline := membership.Never
-		if at, ok := ctx.Deadline(); ok && time.Until(at) < maxCallTimeout {
-			deadline = n.gossiper.At(at)
-		}
-		if call, refusal = n.core.Methods.Start(now, method, request, deadline, receivers, func() { close(isOver) }); refusal != nil {
-			close(isOver)
-		}
-	}); err != nil && ctx.Err() != nil {
-		return nil, methods.NotCalled(method, err)
-	}
-	for canceled := ctx.Done(); ; {
-		select {
-		case <-isOver:
-		case <-n.done:
-		case <-canceled:
-			canceled = nil
-			_ = n.gossiper.Post(context.Background(), func(now membership.Instant) { // it fails if the node has ended
-				if call != nil {
-					n.core.Coordinator.CancelCall(now, call)
-				}
-			})
-			continue
-		}
-		if call == nil {
-			return nil, methods.NotCalled(method, cmp.Or(n.Err(), refusal))
-		}
-		// The protocol may see the deadline a moment before ctx does.
-		return methods.Answers(call, cmp.Or(n.Err(), context.Cause(ctx), context.DeadlineExceeded))
-	}
-}
-
-// maxCallTimeout is the time from which on a deadline counts as none. It fits into a message.
-const maxCallTimeout = 40 * 24 * time.Hour
-
-// waitCallable waits until the node has joined, so that its view has the members.
-func (n *Node) waitCallable(ctx context.Context) error {
-	switch {
-	case n.cfg.Observer:
-		return ErrObserver
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	}
-	return n.WaitJoined(ctx)
-}
-
-// StartHandler runs the handler of a call. The end of the node does not wait for it, so that it can call Leave.
-func (d *driver) StartHandler(job *methods.Job) {
-	n := (*Node)(d)
-	go func() {
-		ctx := n.running
-		if timeout, ok := job.Timeout(); ok {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, timeout)
-			defer cancel()
-		}
-		job.Run(ctx, func(problem error) {
-			// Post fails if the node has ended. The caller learns that from the cluster.
-			_ = n.gossiper.Post(context.Background(), func(now membership.Instant) { n.core.Methods.Answer(now, job) })
-			if problem != nil {
-				n.Logger().Error("handler panicked", "error", problem)
-			}
-		})
-	}()
+	return n.core.Call(ctx, method, request, methods.Everybody)
 }
 
 // OpenCalls returns the calls for whose answers the node waits, and those of other members that it handles, the

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -36,6 +37,22 @@ func (n *Node) do(f func(now membership.Instant) error) error {
 	return n.driver().Do(context.Background(), f)
 }
 
+// Post implements nodecore.Driver.
+func (d *driver) Post(ctx context.Context, f func(now membership.Instant)) error {
+	return d.gossiper.Post(ctx, f)
+}
+
+// maxCallTimeout is the time from which on a deadline counts as none. It fits into a message.
+const maxCallTimeout = 40 * 24 * time.Hour
+
+// Deadline implements nodecore.Driver.
+func (d *driver) Deadline(ctx context.Context) membership.Instant {
+	if at, ok := ctx.Deadline(); ok && time.Until(at) < maxCallTimeout {
+		return d.gossiper.At(at)
+	}
+	return membership.Never
+}
+
 // WaitSignal implements nodecore.Driver.
 func (d *driver) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
 	return (*Node)(d).WaitSignal(ctx, signal)
@@ -46,6 +63,26 @@ func (*driver) Now() time.Time { return time.Now() }
 
 // Publish implements nodecore.Driver.
 func (d *driver) Publish(events ...Event) { d.events.Publish(events...) }
+
+// StartHandler runs the handler of a call. The end of the node does not wait for it, so that it can call Leave.
+func (d *driver) StartHandler(job *methods.Job) {
+	n := (*Node)(d)
+	go func() {
+		ctx := n.running
+		if timeout, ok := job.Timeout(); ok {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, timeout)
+			defer cancel()
+		}
+		job.Run(ctx, func(problem error) {
+			// Post fails if the node has ended. The caller learns that from the cluster.
+			_ = n.gossiper.Post(context.Background(), func(now membership.Instant) { n.core.Methods.Answer(now, job) })
+			if problem != nil {
+				n.Logger().Error("handler panicked", "error", problem)
+			}
+		})
+	}()
+}
 
 // Save leaves the writing to keepState.
 func (d *driver) Save(file nodecore.StateFile) { d.file.want(file) }

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -15,10 +14,10 @@ import (
 // hearsay.Method.Handle, in Options.Main. Each call runs as a function of Node.Go, so the handler can wait, and a
 // panic ends the run.
 func (n *Node) HandleCalls(method hearsay.Signature, handler hearsay.Handler) error {
-	if n.Observer() {
-		return fmt.Errorf("sim: %v: handle %q: %w", n, method.Name, hearsay.ErrObserver)
+	if n.machine == nil {
+		return hearsay.ErrClosed
 	}
-	return n.node.HandleCalls(method, handler)
+	return n.machine.HandleCalls(method, handler)
 }
 
 // Called runs the handler of a call.
@@ -41,18 +40,18 @@ func (p *process) Called(job *methods.Job, answer func()) {
 // call it like any function, between two calls of Run. A service calls it in a function of Node.Go, or in a handler
 // of a call or request.
 func (n *Node) Call(ctx context.Context, method string, request []byte, members ...string) ([]hearsay.Answer[[]byte], error) {
-	return n.call(ctx, method, request, func() []string { return members })
+	return n.call(ctx, method, request, func(*hearsay.View) []string { return members })
 }
 
 // CallAll is Call for the live members in the node's view.
 func (n *Node) CallAll(ctx context.Context, method string, request []byte) ([]hearsay.Answer[[]byte], error) {
-	return n.call(ctx, method, request, func() []string { return methods.Everybody(n.View()) })
+	return n.call(ctx, method, request, methods.Everybody)
 }
 
 // longestCall ends a call of the test that would wait for ever.
 const longestCall = time.Hour
 
-func (n *Node) call(ctx context.Context, method string, request []byte, members func() []string) (answers []hearsay.Answer[[]byte], err error) {
+func (n *Node) call(ctx context.Context, method string, request []byte, members func(*hearsay.View) []string) (answers []hearsay.Answer[[]byte], err error) {
 	c := n.cluster
 	if c.isRunning || c.isInMain {
 		return n.callAndWait(ctx, method, request, members)
@@ -76,31 +75,20 @@ func (n *Node) call(ctx context.Context, method string, request []byte, members 
 }
 
 // callAndWait makes a call in the running function.
-func (n *Node) callAndWait(ctx context.Context, method string, request []byte, members func() []string) ([]hearsay.Answer[[]byte], error) {
+func (n *Node) callAndWait(ctx context.Context, method string, request []byte, members func(*hearsay.View) []string) ([]hearsay.Answer[[]byte], error) {
 	f, err := n.waiting(ctx)
-	switch {
-	case err != nil:
-	case n.Observer():
-		err = hearsay.ErrObserver
-	case f.process.hasEnded:
-		err = f.process.machine.Err()
-	default:
-		err = cmp.Or(context.Cause(ctx), n.WaitJoined(ctx))
-	}
 	if err != nil {
 		return nil, methods.NotCalled(method, err)
 	}
-	timeout := sim.NoTimeout
+	return f.process.machine.Call(ctx, method, request, members)
+}
+
+// Timeout implements sim.Service.
+func (p *process) Timeout(ctx context.Context) time.Duration {
 	if deadline, ok := deadlineOf(ctx); ok {
-		timeout = deadline - n.cluster.Now()
+		return deadline - p.node.cluster.Now()
 	}
-	call, cancel, err := n.node.Call(method, request, timeout, members(), func() {})
-	if err != nil {
-		return nil, methods.NotCalled(method, err)
-	}
-	cause := n.Await(ctx, call.IsOver)
-	cancel()
-	return methods.Answers(call, cmp.Or(cause, context.Cause(ctx), context.DeadlineExceeded))
+	return sim.NoTimeout
 }
 
 // OpenCalls returns the calls for whose answers the node waits, and those of other members that it handles. The

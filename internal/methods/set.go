@@ -35,6 +35,9 @@ type Signature struct {
 
 // Set has the handlers and the open calls of a node. Only the goroutine of the protocol may use it.
 type Set struct {
+	// OnCall, unless nil, is called when a call of this node has started, and when it is over.
+	OnCall func(call *membership.Call, isOver bool)
+
 	coordinator *membership.Coordinator
 	// The maps are nil before the first use.
 	handlers map[uint32]handler
@@ -126,6 +129,9 @@ func (s *Set) Start(now membership.Instant, method string, request []byte, deadl
 		s.open = make(map[*membership.Call]openCall)
 	}
 	s.open[call] = openCall{method, done}
+	if s.OnCall != nil {
+		s.OnCall(call, false)
+	}
 	return call, nil
 }
 
@@ -156,6 +162,9 @@ func Everybody(view *membership.View) []string {
 func (s *Set) Step(now membership.Instant, start func(*Job)) {
 	over, requests := s.coordinator.TakeCalls()
 	for _, call := range over {
+		if s.OnCall != nil {
+			s.OnCall(call, true)
+		}
 		s.open[call].done()
 		delete(s.open, call)
 	}

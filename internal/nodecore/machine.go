@@ -12,17 +12,20 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/membership"
-	"github.com/hearsay-gossip/hearsay/state"
 )
 
 // Driver runs a Machine. The machine calls the methods from Publish on in its loop, so they must not block.
 type Driver interface {
 	// Do calls f in the loop, and returns its error. If the node or ctx has ended, it returns the reason instead.
 	Do(ctx context.Context, f func(now membership.Instant) error) error
+	// Post is Do without the wait for f. After an error, or if the node ends first, f is not called.
+	Post(ctx context.Context, f func(now membership.Instant)) error
 	// WaitSignal is that of hearsay.AnyNode.
 	WaitSignal(ctx context.Context, signal <-chan struct{}) error
 	// Now reads the wall clock.
 	Now() time.Time
+	// Deadline returns the time at which ctx ends, or membership.Never.
+	Deadline(ctx context.Context) membership.Instant
 
 	// Publish gets the events of each step, when the view and the replicas have them.
 	Publish(events ...membership.Event)
@@ -44,8 +47,6 @@ type Config struct {
 	File *StateFile
 	// LogsFindings: a split is logged when it begins. That takes time in large clusters.
 	LogsFindings bool
-	// OnWrite, unless nil, is called after each change of the node's own state.
-	OnWrite func([]state.Change)
 }
 
 // Machine is one process of a node.
@@ -92,7 +93,7 @@ func New(cfg Config, driver Driver) (*Machine, error) {
 	if m.Coordinator, err = membership.New(cfg.Config); err != nil {
 		return nil, err
 	}
-	m.Replicas, m.Methods = replicas.New(host{m.Coordinator, m}), methods.New(m.Coordinator)
+	m.Replicas, m.Methods = replicas.New(m.Coordinator), methods.New(m.Coordinator)
 	m.view.Store(&viewVersion{m.Coordinator.View(), make(chan struct{})})
 	m.lease.Store(m.Coordinator.Lease())
 	m.beginExamination()

@@ -40,49 +40,31 @@ func (m *Machine) Views(ctx context.Context) iter.Seq[*membership.View] {
 // Attach connects a replica to the node. It returns the one that the node has for the type, also with replicas.ErrOpen.
 func (m *Machine) Attach(r replicas.Replica) (attached replicas.Replica, err error) {
 	err = m.driver.Do(context.Background(), func(now membership.Instant) error {
-		err := m.Replicas.Open(now, r, host{m.Coordinator, m})
+		err := m.Replicas.Open(now, r, host{m})
 		attached = m.Replicas.Get(r.TypeID())
 		return err
 	})
 	return attached, err
 }
 
-// host is the coordinator for replicas.Set, and the node for each replica.
-type host struct {
-	*membership.Coordinator
-	machine *Machine
-}
-
-// WriteState changes the node's own state.
-func (h host) WriteState(now membership.Instant, changes []state.Change) error {
-	return h.machine.WriteState(now, changes)
-}
-
-// WriteState changes the node's own state.
-func (m *Machine) WriteState(now membership.Instant, changes []state.Change) error {
-	err := m.Coordinator.WriteState(now, changes)
-	if err == nil && len(changes) > 0 && m.cfg.OnWrite != nil {
-		m.cfg.OnWrite(changes)
-	}
-	return err
-}
+// host is the replica.Host of a node.
+type host struct{ *Machine }
 
 // Self returns the node ID.
-func (h host) Self() string { return h.machine.cfg.ID }
+func (h host) Self() string { return h.cfg.ID }
 
 // Write changes the node's own state, and returns when the replica shows that.
 func (h host) Write(changes []state.Change) error {
-	m := h.machine
-	return m.driver.Do(context.Background(), func(now membership.Instant) error {
-		err := m.WriteState(now, changes)
-		m.feed(m.view.Load().view, nil)
+	return h.driver.Do(context.Background(), func(now membership.Instant) error {
+		err := h.Replicas.Write(now, changes)
+		h.feed(h.view.Load().view, nil)
 		return err
 	})
 }
 
 // WaitSignal lets a loop over the changes of a replica wait.
 func (h host) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
-	return h.machine.driver.WaitSignal(ctx, signal)
+	return h.driver.WaitSignal(ctx, signal)
 }
 
 // NewMetadata returns a replica with the built-in state of a node at its start. It joins all errors.

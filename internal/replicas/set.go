@@ -29,26 +29,13 @@ type Replica interface {
 	Close()
 }
 
-// Coordinator is the part of the protocol that replicas use.
-// *membership.Coordinator implements it.
-type Coordinator interface {
-	// WriteState changes the node's own state.
-	WriteState(now membership.Instant, changes []state.Change) error
-	// StateChanges returns the changes of all members' state since the last
-	// call.
-	StateChanges() []membership.StateChange
-	// OwnState returns the node's own state.
-	OwnState() *state.Store
-	// View returns the current view.
-	View() *membership.View
-	// Table returns all records, with the members' state.
-	Table() *records.Table
-}
-
 // Set holds the open replicas of one node. It is not safe for concurrent use:
 // only the driver of the node's coordinator may use it.
 type Set struct {
-	coordinator Coordinator
+	// OnWrite, unless nil, is called after each change of the node's own state.
+	OnWrite func([]state.Change)
+
+	coordinator *membership.Coordinator
 	open        map[uint32]Replica // by type of state
 	updates     []replica.Update   // reused
 	// hasNewState: state has changed since the last call of Feed.
@@ -57,7 +44,7 @@ type Set struct {
 
 // New returns an empty set. Create at most one set for a coordinator, because
 // the coordinator returns each change only once.
-func New(coordinator Coordinator) *Set { return &Set{coordinator: coordinator} }
+func New(coordinator *membership.Coordinator) *Set { return &Set{coordinator: coordinator} }
 
 // Open attaches r to host and feeds it the known state of its type. It also
 // publishes the values that were written to r before. An error is ErrOpen, or
@@ -77,12 +64,21 @@ func (s *Set) Open(now membership.Instant, r Replica, host replica.Host) error {
 		s.open = map[uint32]Replica{}
 	}
 	s.open[r.TypeID()] = r
-	if err := s.coordinator.WriteState(now, written); err != nil {
+	if err := s.Write(now, written); err != nil {
 		delete(s.open, r.TypeID())
 		r.Close() // ends the loops over its changes, which the node no longer closes
 		return fmt.Errorf("hearsay: %s: %w", r.TypeName(), err)
 	}
 	return nil
+}
+
+// Write changes the node's own state.
+func (s *Set) Write(now membership.Instant, changes []state.Change) error {
+	err := s.coordinator.WriteState(now, changes)
+	if err == nil && len(changes) > 0 && s.OnWrite != nil {
+		s.OnWrite(changes)
+	}
+	return err
 }
 
 // Get returns the open replica of a type of state, or nil.

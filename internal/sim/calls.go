@@ -23,14 +23,6 @@ type CallChecker interface {
 // Method is the name of the method that Options.Handler handles.
 const Method = "sim/call"
 
-// HandleCalls adds the handler of a method to the running process.
-func (n *Node) HandleCalls(method methods.Signature, handler methods.Handler) error {
-	if n.process == nil {
-		return nodecore.ErrClosed
-	}
-	return n.process.machine.Methods.Handle(method, handler)
-}
-
 // NoTimeout is the timeout of a call without a deadline.
 const NoTimeout = time.Duration(-1)
 
@@ -41,25 +33,39 @@ func (n *Node) Call(method string, request []byte, timeout time.Duration, member
 	if p == nil {
 		return nil, nil, nodecore.ErrClosed
 	}
-	deadline := membership.Never
-	if timeout != NoTimeout {
-		deadline = n.local().Add(timeout)
-	}
 	c.wake(n)
-	call, err = p.machine.Methods.Start(n.local(), method, request, deadline, members, func() {
-		check(c, n, c.checkers.call, func(r CallChecker) error { return r.CallOver(c, n, call) })
-		done()
-	})
-	if err != nil {
+	if call, err = p.machine.Methods.Start(n.local(), method, request, n.deadlineAfter(timeout), members, done); err != nil {
 		return nil, nil, err
 	}
-	check(c, n, c.checkers.call, func(r CallChecker) error { return r.CallStarted(c, n, call) })
 	return call, func() {
 		if n.process == p {
 			c.wake(n)
 			p.coordinator.CancelCall(n.local(), call)
 		}
 	}, nil
+}
+
+func (n *Node) deadlineAfter(timeout time.Duration) membership.Instant {
+	if timeout == NoTimeout {
+		return membership.Never
+	}
+	return n.local().Add(timeout)
+}
+
+// Deadline implements nodecore.Driver.
+func (p *process) Deadline(ctx context.Context) membership.Instant {
+	return p.node.deadlineAfter(p.service.Timeout(ctx))
+}
+
+// checkCall passes a call of the process to the checkers.
+func (p *process) checkCall(call *membership.Call, isOver bool) {
+	n, c := p.node, p.node.cluster
+	check(c, n, c.checkers.call, func(r CallChecker) error {
+		if isOver {
+			return r.CallOver(c, n, call)
+		}
+		return r.CallStarted(c, n, call)
+	})
 }
 
 // OpenCalls returns the calls for which the running process waits, and those that it handles.
@@ -75,20 +81,16 @@ func (n *Node) OpenCalls() []methods.OpenCall {
 func (p *process) StartHandler(job *methods.Job) {
 	n, c := p.node, p.node.cluster
 	check(c, n, c.checkers.call, func(r CallChecker) error { return r.CallHandled(c, n, job.Request()) })
-	answer := func() error {
-		if n.process == p {
-			c.wake(n)
-			p.machine.Methods.Answer(n.local(), job)
-		}
-		return nil
+	answer := func() {
+		_ = p.Post(context.Background(), func(now membership.Instant) { p.machine.Methods.Answer(now, job) })
 	}
 	if p.service != nil {
-		p.service.Called(job, func() { _ = answer() })
+		p.service.Called(job, answer)
 		return
 	}
 	job.Run(context.Background(), func(problem error) {
 		c.Fail("handler", n, problem)
-		c.AfterFunc(n.HandlerTime, answer)
+		c.AfterFunc(n.HandlerTime, func() error { answer(); return nil })
 	})
 }
 

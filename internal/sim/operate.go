@@ -109,7 +109,7 @@ func (n *Node) Write(changes ...state.Change) error {
 		return nil
 	}
 	n.cluster.wake(n)
-	err := n.process.machine.WriteState(n.local(), changes)
+	err := n.process.machine.Replicas.Write(n.local(), changes)
 	if errors.Is(err, state.ErrBudget) {
 		return nil
 	}

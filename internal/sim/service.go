@@ -28,6 +28,8 @@ type Service interface {
 	Called(job *methods.Job, answer func())
 	// WaitSignal is that of hearsay.AnyNode.
 	WaitSignal(ctx context.Context, signal <-chan struct{}) error
+	// Timeout returns the virtual time that is left of a context, or NoTimeout.
+	Timeout(ctx context.Context) time.Duration
 	// Ended is called at the end of the process.
 	Ended(how Ending)
 }
@@ -59,6 +61,11 @@ func (p *process) Do(_ context.Context, f func(now membership.Instant) error) er
 		return nodecore.ErrClosed
 	}
 	return err
+}
+
+// Post is Do, which never waits.
+func (p *process) Post(ctx context.Context, f func(now membership.Instant)) error {
+	return p.Do(ctx, func(now membership.Instant) error { f(now); return nil })
 }
 
 // WaitSignal lets a function of the service wait. Only such functions call it.

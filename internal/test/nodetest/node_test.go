@@ -469,3 +469,22 @@ func TestConfiguredAddressIsAdvertised(t *testing.T) {
 }
 
 var _ io.Closer = (*hearsay.Node)(nil)
+
+func TestJoinUnderAUsedIDEndsTheNewcomer(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
+		nodes := startAll(t, open, "a", "b", "c")
+		awaitAll(t, nodes...)
+		again := start(t, quick(hearsay.Config{NodeID: "c", Transport: open("c"), MinCounter: 9})) // its generation is the greater one
+		if err := again.WaitJoined(testenv.Context(t)); err != nil {
+			t.Fatal(err)
+		}
+		if err := again.Join(testenv.Context(t), nodes[0].LocalAddr().String()); !errors.Is(err, hearsay.ErrNodeIDInUse) {
+			t.Errorf("Join returns %v, want ErrNodeIDInUse", err)
+		}
+		time.Sleep(time.Minute)
+		if err := nodes[2].Err(); err != nil {
+			t.Errorf("the established member has ended: %v", err)
+		}
+		awaitAll(t, nodes...)
+	})
+}

@@ -1,0 +1,59 @@
+package nodecore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// HandleCalls is that of hearsay.Node.
+func (m *Machine) HandleCalls(method methods.Signature, handler methods.Handler) error {
+	if m.cfg.Observer {
+		return fmt.Errorf("hearsay: handle %q: %w", method.Name, membership.ErrObserver)
+	}
+	return m.driver.Do(context.Background(), func(membership.Instant) error { return m.Methods.Handle(method, handler) })
+}
+
+// Call is that of hearsay.Node. members selects the receivers when the node has joined.
+func (m *Machine) Call(ctx context.Context, method string, request []byte, members func(*membership.View) []string) ([]methods.Answer[[]byte], error) {
+	if err := m.waitCallable(ctx); err != nil {
+		return nil, methods.NotCalled(method, err)
+	}
+	var call *membership.Call
+	var refusal error
+	receivers, isOver := members(m.view.Load().view), make(chan struct{})
+	if err := m.driver.Post(ctx, func(now membership.Instant) {
+		if call, refusal = m.Methods.Start(now, method, request, m.driver.Deadline(ctx), receivers, func() { close(isOver) }); refusal != nil {
+			close(isOver)
+		}
+	}); err != nil && ctx.Err() != nil {
+		return nil, methods.NotCalled(method, err)
+	}
+	if m.driver.WaitSignal(ctx, isOver) != nil {
+		_ = m.driver.Post(context.Background(), func(now membership.Instant) { // it fails if the node has ended
+			if call != nil {
+				m.Coordinator.CancelCall(now, call)
+			}
+		})
+		_ = m.driver.WaitSignal(context.Background(), isOver)
+	}
+	if call == nil {
+		return nil, methods.NotCalled(method, cmp.Or(m.Err(), refusal))
+	}
+	// The protocol may see the deadline a moment before ctx does.
+	return methods.Answers(call, cmp.Or(m.Err(), context.Cause(ctx), context.DeadlineExceeded))
+}
+
+// waitCallable waits until the node has joined, so that its view has the members.
+func (m *Machine) waitCallable(ctx context.Context) error {
+	switch {
+	case m.cfg.Observer:
+		return membership.ErrObserver
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	}
+	return m.WaitJoined(ctx)
+}
