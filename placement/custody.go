@@ -46,10 +46,16 @@ import (
 //	A     holds ................|
 //	B                                                   waits for DeathLag ....................| holds
 //
-// A handover skips the waits of rules 2 and 4. That is safe, because the holder A stops first, and names a single
-// successor B (release). B takes the shard when it has its own claim, and sees none of another member. A third member
-// C can claim only after A has withdrawn its claim. If all members acknowledge C's claim, B and C have seen each
-// other's, and the later one does not take. Otherwise C waits for Lag, and by then B's offer has expired (expire).
+// A handover skips the waits of rules 2 and 4. The holder A stops, and offers the shard to a single successor B
+// (release). B takes it when it has published its own claim, and sees none of another member. An offer can remain
+// unused for a while, because it arrives within a second, and expires after Lag. Meanwhile:
+//
+//   - A third member C, or A itself, may take the shard by rule 3. If B has acknowledged C's claim, the later of the two
+//     sees the claim of the other. If C's claim is confirmed by its age, that needs one more assumption: a claim
+//     travels from C to B, and one from B to C, in less than Lag together.
+//   - C must not offer the shard to D, because B and D would both take it without waiting. C cannot see offers. But
+//     each one follows a withdrawn claim, so C makes none until an offer after the last withdrawal that it has seen would
+//     have expired (vacated), unless it has used that offer itself. Its successor then follows rule 3.
 //
 // With Config.HoldWithoutMajority, the assumptions hold only within each side of a split.
 // placementtest.OneHolder checks the result at every instant of a simulation.
@@ -72,13 +78,18 @@ type custody struct {
 	hasHandover        bool
 	// incoming has the shards that their holders have released to this member within the last Lag.
 	incoming map[int]incoming
-	// greatestFence is the greatest fencing token that this member knows.
-	greatestFence uint64
+	// vacated has the shards for which another member may have an unused offer, each with the review that saw a claim
+	// disappear. lastOthers has the claims of the other members in the last review.
+	vacated    map[int]int
+	lastOthers bitset
+	// greatestFence is the greatest fencing token that this member knows, and othersFence the greatest one that
+	// another member has published.
+	greatestFence, othersFence uint64
 	// lapses is the Contact.Lapses under which the shards were taken.
 	lapses atomic.Uint32
 	// reviews is the number of the current review. It serves as a logical clock.
 	reviews int
-	// needsExpiry: there is a new entry in claims, outgoing or incoming, so expire must run after Lag.
+	// needsExpiry: there is a new entry in claims, outgoing, incoming or vacated, so expire and allowOffers must run.
 	needsExpiry bool
 	// hasHeldChanged: the current review has changed held.
 	hasHeldChanged bool
@@ -100,6 +111,8 @@ type outgoing struct {
 	to string
 	// endedIn is the first review in which this member does not hold the shard.
 	endedIn int
+	// mayOffer: no earlier offer for the shard can be unused.
+	mayOffer bool
 }
 
 // incoming is a shard that its holder has released to this member, with that holder's fencing token.
@@ -114,6 +127,7 @@ func newCustody(shards int, hasHandover bool) *custody {
 		held: newBitset(shards), claimed: newBitset(shards), confirmed: newBitset(shards),
 		owned: newBitset(shards), released: newBitset(shards),
 		claims: map[int]claim{}, outgoing: map[int]outgoing{}, incoming: map[int]incoming{},
+		vacated: map[int]int{}, lastOthers: newBitset(shards),
 	}
 }
 
@@ -140,7 +154,7 @@ func (c *custody) giveUp(others bitset) (hasChanged bool) {
 	for at := range c.claimed {
 		moved := c.claimed[at] &^ c.wanted(at)
 		for shard := range shardsIn(at, c.held[at]&(moved|others[at])) {
-			c.outgoing[shard] = outgoing{fence: c.taken[shard].Swap(0), endedIn: c.reviews}
+			c.outgoing[shard] = outgoing{fence: c.taken[shard].Swap(0), endedIn: c.reviews, mayOffer: c.vacated[shard] == 0}
 			if c.hasHandover {
 				c.reserved.add(shard)
 			}
@@ -151,6 +165,10 @@ func (c *custody) giveUp(others bitset) (hasChanged bool) {
 		for shard := range shardsIn(at, lost) {
 			delete(c.claims, shard)
 		}
+		for shard := range shardsIn(at, lost|c.lastOthers[at]&^others[at]) {
+			c.vacated[shard], c.needsExpiry = c.reviews, true
+		}
+		c.lastOthers[at] = others[at]
 		for shard := range shardsIn(at, c.claimed[at]&^lost&others[at]) {
 			c.claims[shard] = claim{madeIn: c.claims[shard].madeIn}
 		}
@@ -199,8 +217,11 @@ func (c *custody) claimFree(others bitset, now time.Time) (hasChanged bool) {
 
 // nextFence returns a token that is greater than all that this member knows.
 func (c *custody) nextFence(now time.Time) uint64 {
-	return max(uint64(max(now.UnixMilli(), 1)), c.greatestFence+1)
+	return max(clockFence(now), c.greatestFence+1)
 }
+
+// clockFence returns the least token at a time. So tokens also rise if all members that knew the last one have crashed.
+func clockFence(now time.Time) uint64 { return uint64(max(now.UnixMilli(), 1)) }
 
 // take takes the claimed shards that no other member claims, if their previous holder has released them to
 // this member, or if the claim is confirmed. The latter also needs mayTakeUnreleased, which is false during the
@@ -208,16 +229,23 @@ func (c *custody) nextFence(now time.Time) uint64 {
 func (c *custody) take(others bitset, mayTakeUnreleased bool, now time.Time) {
 	for shard, from := range c.incoming {
 		if c.claimed.has(shard) && c.owned.has(shard) && !others.has(shard) {
-			c.hold(shard, from.fence, now)
+			c.hold(shard, max(from.fence, c.othersFence), now)
 			delete(c.incoming, shard)
+			delete(c.vacated, shard)
 		}
 	}
 	if !mayTakeUnreleased {
 		return
 	}
+	// Since the claim, another member can have got the shard by a handover and given it up again, so quickly that this
+	// member has received only its token.
+	previous := uint64(0)
+	if c.hasHandover {
+		previous = c.othersFence
+	}
 	for at := range c.claimed {
 		for shard := range shardsIn(at, c.confirmed[at]&c.wanted(at)&^c.held[at]&^others[at]) {
-			c.hold(shard, 0, now)
+			c.hold(shard, previous, now)
 		}
 	}
 }
@@ -226,7 +254,7 @@ func (c *custody) take(others bitset, mayTakeUnreleased bool, now time.Time) {
 func (c *custody) hold(shard int, previous uint64, now time.Time) {
 	fence := c.claims[shard].fence
 	if fence <= previous {
-		fence = c.nextFence(now)
+		fence = max(clockFence(now), c.greatestFence, previous+1) // one token for all shards of a review
 		c.greatestFence = fence
 	}
 	if c.claims[shard].madeIn == 0 {
@@ -277,25 +305,31 @@ func (c *custody) expire(review int) {
 	maps.DeleteFunc(c.incoming, func(_ int, a incoming) bool { return a.receivedIn == review })
 }
 
-// release ends the hold of a shard in favour of another owner, and returns the fencing token.
-func (c *custody) release(shard int, to string) uint64 {
+// allowOffers is called when all offers have expired that are older than a review.
+func (c *custody) allowOffers(review int) {
+	maps.DeleteFunc(c.vacated, func(_, seenIn int) bool { return seenIn == review })
+}
+
+// release ends the hold of a shard in favour of another owner. It returns the fencing token, which is the offer, or 0
+// if it may make none. hasChanged reports whether a review must publish the result.
+func (c *custody) release(shard int, to string) (fence uint64, hasChanged bool) {
 	if c.held.has(shard) {
-		c.outgoing[shard] = outgoing{fence: c.taken[shard].Swap(0), to: to, endedIn: c.reviews + 1}
+		c.outgoing[shard] = outgoing{fence: c.taken[shard].Swap(0), endedIn: c.reviews + 1, mayOffer: c.vacated[shard] == 0}
 		c.needsExpiry = true
 		c.held.remove(shard)
 		c.released.add(shard)
-		return c.outgoing[shard].fence
 	}
 	p := c.outgoing[shard]
-	if p.to != "" && p.to != to {
-		return 0
+	if p.fence == 0 || p.to != "" && p.to != to {
+		return 0, false
 	}
-	if p.fence != 0 {
-		p.to = to
-		c.outgoing[shard] = p
-		c.reserved.remove(shard)
+	p.to = to
+	c.outgoing[shard] = p
+	c.reserved.remove(shard)
+	if !p.mayOffer {
+		return 0, true
 	}
-	return p.fence
+	return p.fence, true
 }
 
 // noteRelease notes that the previous holder has released a shard to this member.

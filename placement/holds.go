@@ -74,7 +74,7 @@ func (s *Shards) startHolding() {
 		return
 	}
 	c := newCustody(s.config.Shards, s.handover != nil)
-	c.greatestFence = uint64(max(s.node.Now().UnixMilli(), 1))
+	c.greatestFence = clockFence(s.node.Now())
 	s.custody.Store(c)
 	s.reviewer = &reviewer{custody: c}
 	if err := s.publish(); err != nil { // the size of the state does not change later
@@ -94,6 +94,9 @@ func (s *Shards) startHolding() {
 // the first owner, Release still returns the token. So a service can follow the owners, and then release
 // their shards. It can also repeat a call for the same owner. If this node is still the first owner after
 // these seconds, it takes the shard again.
+//
+// The result is also 0 if the shard has had another holder within the last 5 seconds, and this node has got it
+// without Take. The hold ends nevertheless, and the other owner takes the shard by itself, within 3 seconds.
 func (s *Shards) Release(shard int, to string) (fence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,8 +104,8 @@ func (s *Shards) Release(shard int, to string) (fence uint64) {
 	if r == nil || s.isClosed || shard < 0 || shard >= s.config.Shards || to == "" || to == s.self || !s.isValid(r.custody) {
 		return 0
 	}
-	fence = r.release(shard, to)
-	if fence > 0 && !r.isReviewDue { // one review for many calls
+	fence, hasChanged := r.release(shard, to)
+	if hasChanged && !r.isReviewDue { // one review for many calls
 		r.isReviewDue = true
 		s.reviewAfter(releaseDelay, func() { r.isReviewDue = false })
 	}
@@ -111,8 +114,8 @@ func (s *Shards) Release(shard int, to string) (fence uint64) {
 
 // Take makes this node hold a shard that its previous holder has released to it, with the result of
 // Release. It does so as soon as this node is the first owner and has received that the previous holder
-// gave up the shard. Call it within a second of Release. Later, Take does nothing, because other members may
-// have held the shard since.
+// gave up the shard. Call it within a second of Release, or not at all: later, other members may have held
+// the shard since.
 func (s *Shards) Take(shard int, fence uint64) {
 	if shard < 0 || shard >= s.config.Shards || fence == 0 || fence >= maxFence {
 		return

@@ -544,3 +544,24 @@ func follow(n *sim.Node, config placement.Config, changed func(placement.Change)
 	}
 	return shards, err
 }
+
+// A releases a shard to B, which does not use the offer, and takes the shard back. If it could now offer the shard to C,
+// both B and C might take it without waiting.
+func TestNoSecondOfferWhileTheFirstMayBeOpen(t *testing.T) {
+	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 1}, nil)
+	h.await(5*time.Second, "start", h.areAllHeld)
+	h.run(10 * time.Second)
+	a := h.last[0].id
+	others := slices.DeleteFunc([]string{"n0", "n1", "n2"}, func(id string) bool { return id == a })
+	offer := h.shards[a].Release(0, others[0])
+	h.run(900 * time.Millisecond)
+	h.shards[others[0]].Take(0, offer)
+	h.await(5*time.Second, "the first owner takes the shard back", h.areAllHeld)
+	if second := h.shards[a].Release(0, others[1]); offer == 0 || second != 0 || h.held() > 0 {
+		t.Errorf("the offers are %d and %d, and %d members hold the shard", offer, second, h.held())
+	}
+	h.await(5*time.Second, "the first owner takes the shard back again", h.areAllHeld)
+	if h.run(5 * time.Second); h.shards[a].Release(0, others[1]) == 0 {
+		t.Error("there is no offer after all earlier ones have expired")
+	}
+}

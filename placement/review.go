@@ -26,6 +26,8 @@ type reviewer struct {
 const (
 	// watchInterval is the time between two looks at the contact of the node.
 	watchInterval = 250 * time.Millisecond
+	// takeLimit is the time after Release within which the successor must call Take.
+	takeLimit = time.Second
 	// releaseDelay is the time from a call of Release to the review that publishes it.
 	releaseDelay = time.Millisecond
 )
@@ -72,6 +74,11 @@ func (s *Shards) review() {
 	if r.needsExpiry {
 		r.needsExpiry = false
 		s.reviewAfter(contact.Lag, func() { r.expire(review) })
+		s.node.After(takeLimit+contact.Lag*5/4, func() { // a quarter more, because clocks drift
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			r.allowOffers(review)
+		})
 	}
 	if isInContact && !r.isConfirming && r.hasUnconfirmed() {
 		s.confirm(contact.Lag)
@@ -161,7 +168,7 @@ func (s *Shards) othersClaims(view *hearsay.View) bitset {
 		}
 		p := state.Placements[s.config.Name]
 		if p.Fence < maxFence {
-			r.greatestFence = max(r.greatestFence, p.Fence)
+			r.greatestFence, r.othersFence = max(r.greatestFence, p.Fence), max(r.othersFence, p.Fence)
 		}
 		if p.Rule == s.own.rule && p.Shards == s.own.shards {
 			all.union(p.Claims)

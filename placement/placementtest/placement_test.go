@@ -178,7 +178,10 @@ func TestNoShardHasTwoOwnersInOneEpoch(t *testing.T) {
 			for _, n := range c.Nodes() {
 				n.Start()
 			}
-			c.until(c.agrees)
+			// The last change can be the return of a member, which waits for up to 8 minutes after several deaths.
+			if err := c.Until(func() bool { return c.Agreed() && c.agrees() }, 10*time.Minute); err != nil {
+				t.Fatal(err)
+			}
 			c.run(10 * time.Second)
 			if !c.agrees() {
 				t.Error("the nodes disagree 10 s after the last change")

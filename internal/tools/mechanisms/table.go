@@ -70,6 +70,7 @@ var suites = []suite{
 		{"claims of other members", "placement/review.go", "func (s *Shards) othersClaims(", "return newBitset(s.config.Shards)", "TestMemberWithOldTableKeepsItsShards"},
 		{"wait of a new member", "placement/review.go", "func (r *reviewer) waitAfter(", "if r.view == nil { return 0 }", "TestNewMembersWaitUntilTheyKnowAll"},
 		{"wait after a death", "placement/review.go", "func (r *reviewer) waitAfter(", "if r.view != nil { return 0 }", "TestShardsOfDeadMemberWait"},
+		{"one offer at a time", "placement/custody.go", "func (c *custody) release(", "clear(c.vacated)", "TestNoSecondOfferWhileTheFirstMayBeOpen"},
 		{"new claims after a lapse", "placement/custody.go", "func (c *custody) restart(", "return", "TestPausedMemberWithOldTableClaimsItsShardsAgain"},
 	}},
 	{"placement/placementtest", []mechanism{
