@@ -14,11 +14,12 @@ import (
 // Report is hearsay.Report.
 type Report struct {
 	// Findings are the present problems.
-	Findings []diagnosis.Finding `json:",omitempty"`
+	Findings []diagnosis.Finding `json:"findings,omitempty"`
 	// Settings has the values that must be equal on all members, by name.
-	Settings map[string]string `json:",omitempty"`
+	Settings map[string]string `json:"settings,omitempty"`
 	// Gauges and Counters are metrics, by name.
-	Gauges, Counters map[string]float64 `json:",omitempty"`
+	Gauges   map[string]float64 `json:"gauges,omitempty"`
+	Counters map[string]float64 `json:"counters,omitempty"`
 }
 
 // reports has the latest report of each library.
