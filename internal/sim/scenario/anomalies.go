@@ -21,12 +21,12 @@ func anomalies() []Scenario {
 		{
 			Name: "blocked", Summary: "the input and output of C nodes block for D, again and again, while their timers run (Lifeguard)",
 			Nodes: 128, MinNodes: 2, Params: lifeguard,
-			Plan: func(a Args) Plan { return anomaly(a, fault.Block("impaired", a.Duration("d"))) },
+			Plan: func(p *Plan, a Args) { anomaly(p, a, fault.Block("impaired", a.Duration("d"))) },
 		},
 		{
 			Name: "paused", Summary: "the processes of C nodes pause for D, again and again",
 			Nodes: 128, MinNodes: 2, Params: lifeguard,
-			Plan: func(a Args) Plan { return anomaly(a, fault.Pause("impaired", a.Duration("d"))) },
+			Plan: func(p *Plan, a Args) { anomaly(p, a, fault.Pause("impaired", a.Duration("d"))) },
 		},
 		{
 			Name: "pause", Summary: "one process pauses once; one second later, all nodes show the same live members",
@@ -55,8 +55,7 @@ func anomalies() []Scenario {
 }
 
 // anomaly repeats a fault of the group "impaired".
-func anomaly(a Args, f sim.Fault) Plan {
-	var p Plan
+func anomaly(p *Plan, a Args, f sim.Fault) {
 	p.Options.Groups = []sim.Group{{Name: "impaired", Count: min(a.Int("c"), a.Nodes-1)}}
 	if a.Bool("crash") {
 		p.Options.Groups = append(p.Options.Groups, sim.Group{Name: "victim", Count: 1})
@@ -71,13 +70,11 @@ func anomaly(a Args, f sim.Fault) Plan {
 	p.at(until+a.Duration("d"), fault.Mark("healed"))
 	p.Length = until + a.Duration("d") + 20*time.Second
 	p.Expect = append(p.Expect, agreed("healed"))
-	return p
 }
 
 // onePause checks the views again and again, from one second after the pause. The paused member
 // must be live again within 5 s.
-func onePause(a Args) Plan {
-	var p Plan
+func onePause(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "paused", Count: 1}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.Pause("paused", a.Duration("for")))
@@ -87,22 +84,18 @@ func onePause(a Args) Plan {
 	p.at(end+time.Second, fault.Every(50*time.Millisecond, p.Length, expect(equalViews())))
 	p.at(end+5*time.Second, expect(converged()))
 	p.Expect = []Expectation{noFalseDeaths()}
-	return p
 }
 
-func slowNodes(a Args) Plan {
-	var p Plan
+func slowNodes(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "slow", Count: min(a.Int("c"), a.Nodes-1)}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.Slow("slow", a.Duration("cost")))
 	p.at(at+2*time.Minute, fault.Slow("slow", 0), fault.Mark("healed"))
 	p.Length = at + 2*time.Minute + 30*time.Second
 	p.Expect = []Expectation{agreed("healed"), noFalseDeathsByHealthy()}
-	return p
 }
 
-func wrongClocks(a Args) Plan {
-	var p Plan
+func wrongClocks(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "jumping", Count: 1}, {Name: "fast", Count: 1}, {Name: "slow", Count: 1}}
 	at := p.start(a.Nodes)
 	for i, jump := range []time.Duration{time.Second, 10 * time.Second, time.Hour, 30 * 24 * time.Hour} {
@@ -113,15 +106,12 @@ func wrongClocks(a Args) Plan {
 	p.Length = at + time.Minute
 	p.Expect = []Expectation{noFalseDeaths(), noDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func frequentTicks(a Args) Plan {
-	var p Plan
+func frequentTicks(p *Plan, a Args) {
 	at := p.start(a.Nodes)
 	p.at(0, fault.Every(3*time.Millisecond, at+20*time.Second, fault.Wake(sim.GroupAll)))
 	p.Length = at + 20*time.Second
 	p.Expect = []Expectation{noFalseDeaths(), noDeaths()}
 	p.endQuiet(5 * time.Second)
-	return p
 }

@@ -35,8 +35,7 @@ func calls() []Scenario {
 	}
 }
 
-func callAll(a Args) Plan {
-	var p Plan
+func callAll(p *Plan, a Args) {
 	p.Options.Handler, p.Options.Converged = fault.Echo, true
 	p.Options.Link = lossy(a.Float("loss"))
 	at, d := 5*time.Second, time.Duration(a.Int("count"))*time.Second
@@ -48,11 +47,9 @@ func callAll(a Args) Plan {
 		}
 		return nil
 	}}}
-	return p
 }
 
-func callsWithFaults(a Args) Plan {
-	var p Plan
+func callsWithFaults(p *Plan, a Args) {
 	p.Options.Handler = fault.Echo
 	p.Options.Groups = []sim.Group{
 		{Name: "crashing", Share: 0.1}, {Name: "restarting", Share: 0.1}, {Name: "pausing", Share: 0.1}, {Name: "leaving", Count: 1}, {Name: "away", Share: 0.3},
@@ -78,11 +75,9 @@ func callsWithFaults(a Args) Plan {
 		return nil
 	}}}
 	p.endQuiet(5 * time.Second)
-	return p
 }
 
-func crashDuringCalls(a Args) Plan {
-	var p Plan
+func crashDuringCalls(p *Plan, a Args) {
 	p.Options.Handler, p.Options.Converged = fault.Echo, true
 	p.Options.Groups = []sim.Group{{Name: "victim", Count: 1}}
 	at := 5 * time.Second
@@ -93,7 +88,6 @@ func crashDuringCalls(a Args) Plan {
 	p.Length = at + 15*time.Second
 	p.Expect = []Expectation{detected(), noFalseDeaths(), callsOver()}
 	p.endQuiet(time.Second)
-	return p
 }
 
 // callsOver: no running node waits for an answer, or handles a call.

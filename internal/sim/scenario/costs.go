@@ -64,17 +64,14 @@ func costs() []Scenario {
 	}
 }
 
-func quietCluster(a Args) Plan {
-	var p Plan
+func quietCluster(p *Plan, a Args) {
 	at := p.start(a.Nodes)
 	p.at(at, fault.Measure(quietWindow, a.Duration("for")))
 	p.Length = at + a.Duration("for")
 	p.Expect = []Expectation{converged(), noFalseDeaths(), noDeaths(), quiet()}
-	return p
 }
 
-func updates(a Args) Plan {
-	var p Plan
+func updates(p *Plan, a Args) {
 	at := p.start(a.Nodes)
 	rng := a.Rand(3)
 	for range a.Int("times") {
@@ -83,14 +80,12 @@ func updates(a Args) Plan {
 	}
 	p.Length = at + 10*time.Second
 	p.Expect = []Expectation{updatesSpread(), noFalseDeaths(), noDeaths(), converged()}
-	return p
 }
 
 // writesWindow is the traffic window of the scenario "write".
 const writesWindow = "writes"
 
-func writes(a Args) Plan {
-	var p Plan
+func writes(p *Plan, a Args) {
 	latency, gap := a.Duration("latency"), a.Duration("gap")
 	link := memory.Link{Latency: latency, Spread: latency}
 	p.Options.Link = link
@@ -108,11 +103,9 @@ func writes(a Args) Plan {
 	}
 	p.Length = at + 10*time.Second
 	p.Expect = []Expectation{updatesSpread(), equalState(), noFalseDeaths(), noDeaths(), converged()}
-	return p
 }
 
-func antiEntropy(a Args) Plan {
-	var p Plan
+func antiEntropy(p *Plan, a Args) {
 	p.Options.Converged, p.Options.Outdated = true, min(a.Int("d"), a.Nodes-1)
 	// With equal latencies, the number of round trips follows from the time.
 	p.Options.Link = memory.Link{Latency: sim.DefaultLatency}
@@ -120,15 +113,13 @@ func antiEntropy(a Args) Plan {
 	p.Length = 10 * time.Second
 	p.Expect = []Expectation{agreed("started"), noFalseDeaths(), noDeaths()}
 	p.endQuiet(5 * time.Second)
-	return p
 }
 
 // uncheckedSize is the size from which clusters run without rules. The rules need as
 // much memory as the tables.
 const uncheckedSize = 5000
 
-func large(a Args) Plan {
-	var p Plan
+func large(p *Plan, a Args) {
 	p.Options.Converged = true
 	if a.Nodes >= uncheckedSize {
 		p.Options.Checking = sim.CheckNever
@@ -149,15 +140,12 @@ func large(a Args) Plan {
 	}
 	p.Length = at + 15*time.Second
 	p.Expect = []Expectation{quiet(), updatesSpread(), detected(), noFalseDeaths(), converged()}
-	return p
 }
 
-func idle(a Args) Plan {
-	var p Plan
+func idle(p *Plan, a Args) {
 	p.Options.Converged = true
 	p.Options.Checking = sim.CheckNever
 	p.at(a.Duration("for")/2, fault.Measure(quietWindow, a.Duration("for")/2))
 	p.Length = a.Duration("for")
 	p.Expect = []Expectation{converged(), quiet()}
-	return p
 }

@@ -43,8 +43,7 @@ func crashes() []Scenario {
 
 // crashOneByOne kills a random node after each gap, at a random instant of the probe
 // interval.
-func crashOneByOne(a Args) Plan {
-	var p Plan
+func crashOneByOne(p *Plan, a Args) {
 	gap := a.Duration("gap")
 	at := p.start(a.Nodes)
 	rng := a.Rand(1)
@@ -67,11 +66,9 @@ func crashOneByOne(a Args) Plan {
 		p.Length += 20 * time.Second // for the detection of the last crash
 	}
 	p.Expect = []Expectation{detected(), noFalseDeaths(), converged()}
-	return p
 }
 
-func crashMany(a Args) Plan {
-	var p Plan
+func crashMany(p *Plan, a Args) {
 	victims := sim.Group{Name: "victims", Share: a.Float("share")}
 	if count := a.Int("count"); count > 0 {
 		victims = sim.Group{Name: "victims", Count: min(count, a.Nodes-1)}
@@ -83,11 +80,9 @@ func crashMany(a Args) Plan {
 	p.Length = at + 60*time.Second
 	p.Expect = []Expectation{detected(), noFalseDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func leaveAndCrash(a Args) Plan {
-	var p Plan
+func leaveAndCrash(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "leavers", Count: 2}, {Name: "interrupted", Count: 1}, {Name: "victims", Count: 1}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.All(fault.Leave("leavers"), fault.Crash("victims")))
@@ -97,16 +92,13 @@ func leaveAndCrash(a Args) Plan {
 	p.Length = at + 40*time.Second
 	p.Expect = []Expectation{detected(), noFalseDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func leaves(a Args) Plan {
-	var p Plan
+func leaves(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "leavers", Share: 0.25}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.Leave("leavers"))
 	p.Length = at + 10*time.Second
 	p.Expect = []Expectation{noFalseDeaths(), noDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }

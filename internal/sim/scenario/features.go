@@ -41,8 +41,7 @@ func features() []Scenario {
 	}
 }
 
-func observers(a Args) Plan {
-	var p Plan
+func observers(p *Plan, a Args) {
 	p.Options.Observers = min(a.Int("count"), a.Nodes-3)
 	observer := nodeID(a.Nodes-1, a.Nodes)
 	member := func(i int) string { return nodeID(1+i%(a.Nodes-p.Options.Observers-1), a.Nodes) }
@@ -57,11 +56,9 @@ func observers(a Args) Plan {
 	p.Length = at + 2*time.Minute
 	p.Expect = []Expectation{agreed("healed"), detected(), noFalseDeaths(), converged()}
 	p.endQuiet(5 * time.Second)
-	return p
 }
 
-func quarantine(a Args) Plan {
-	var p Plan
+func quarantine(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "operators", Count: 2}, {Name: "targets", Count: 2}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.Quarantine("operators", "targets", a.Duration("for")))
@@ -70,14 +67,12 @@ func quarantine(a Args) Plan {
 	p.Length = at + a.Duration("for") + 15*time.Second
 	p.Expect = []Expectation{agreed("released"), noFalseDeaths(), noDeaths(), converged()}
 	p.endQuiet(5 * time.Second)
-	return p
 }
 
 // convergedWithin is the time after a change in which nodes must report convergence.
 const convergedWithin = 5 * time.Second
 
-func awaitConverged(a Args) Plan {
-	var p Plan
+func awaitConverged(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "waiting", Count: 2}, {Name: "victim", Count: 1}}
 	at, changing := p.start(a.Nodes), nodeID(0, a.Nodes)
 	p.at(at, fault.All(fault.Update(changing), fault.AwaitConverged("waiting")))
@@ -89,11 +84,9 @@ func awaitConverged(a Args) Plan {
 	p.at(at+2*time.Minute, fault.All(fault.Update(changing), fault.AwaitConverged("waiting")))
 	p.Length = at + 2*time.Minute + convergedWithin
 	p.Expect = []Expectation{agreed("healed"), detected(), noFalseDeaths(), convergedReported(), converged()}
-	return p
 }
 
-func writeState(a Args) Plan {
-	var p Plan
+func writeState(p *Plan, a Args) {
 	p.Options.Observers = 1
 	p.Options.Groups = []sim.Group{{Name: "writers", Share: 0.4}, {Name: "away", Share: 0.2}, {Name: "restarting", Share: 0.1}}
 	at, rng, d := p.join(), a.Rand(6), a.Duration("for")
@@ -111,5 +104,4 @@ func writeState(a Args) Plan {
 	p.Length = until + time.Minute
 	p.Expect = []Expectation{agreed("healed"), equalState(), stateWritten(), converged()}
 	p.endQuiet(5 * time.Second)
-	return p
 }

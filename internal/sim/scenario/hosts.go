@@ -64,8 +64,7 @@ func hosts() []Scenario {
 	}
 }
 
-func wrongAddress(a Args) Plan {
-	var p Plan
+func wrongAddress(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "affected", Count: 1}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.Misconfigure("affected", a.Bool("taken")))
@@ -73,11 +72,9 @@ func wrongAddress(a Args) Plan {
 	p.Length = at + a.Duration("for") + time.Minute
 	p.Expect = []Expectation{agreed("healed")}
 	p.endQuiet(5 * time.Second)
-	return p
 }
 
-func translated(a Args) Plan {
-	var p Plan
+func translated(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "affected", Count: min(a.Int("c"), a.Nodes-2)}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.Crash("affected"))
@@ -89,11 +86,9 @@ func translated(a Args) Plan {
 		p.Length += 2 * time.Minute
 	}
 	p.endQuiet(5 * time.Second)
-	return p
 }
 
-func newAddress(a Args) Plan {
-	var p Plan
+func newAddress(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "affected", Count: 1}}
 	at := p.start(a.Nodes)
 	for range a.Int("times") {
@@ -107,11 +102,9 @@ func newAddress(a Args) Plan {
 	p.Length = at
 	p.Expect = []Expectation{agreed("healed")}
 	p.endQuiet(5 * time.Second)
-	return p
 }
 
-func sharedAddress(a Args) Plan {
-	var p Plan
+func sharedAddress(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "owner", Count: 1}, {Name: "other", Count: 1}}
 	at := p.start(a.Nodes)
 	until, alternate := at+a.Duration("for"), a.Duration("alternate")
@@ -128,20 +121,16 @@ func sharedAddress(a Args) Plan {
 		p.Expect = append(p.Expect, steady(3))
 	}
 	p.endQuiet(5 * time.Second)
-	return p
 }
 
-func firstInterface(a Args) Plan {
-	var p Plan
+func firstInterface(p *Plan, a Args) {
 	p.at(0, fault.AddInterface(sim.GroupAll))
 	at := p.join()
 	p.Length = at + 15*time.Second
 	p.endQuiet(5 * time.Second)
-	return p
 }
 
-func sleepingHosts(a Args) Plan {
-	var p Plan
+func sleepingHosts(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "affected", Count: min(a.Int("c"), a.Nodes-1)}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.Sleep("affected", a.Duration("for")))
@@ -150,5 +139,4 @@ func sleepingHosts(a Args) Plan {
 	p.Length = at + time.Minute
 	p.Expect = []Expectation{agreed("healed"), noFalseDeathsByHealthy()}
 	p.endQuiet(5 * time.Second)
-	return p
 }

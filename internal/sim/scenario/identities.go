@@ -41,8 +41,7 @@ func identities() []Scenario {
 	}
 }
 
-func nomad(a Args) Plan {
-	var p Plan
+func nomad(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "nomad", Count: 1}}
 	at := p.start(a.Nodes)
 	change := fault.Move("nomad")
@@ -55,22 +54,18 @@ func nomad(a Args) Plan {
 	p.Length = until + 20*time.Second
 	p.Expect = []Expectation{agreed("settled"), noFalseDeaths(), noneReplaced(), tablesWithin(2)}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func duplicateID(a Args) Plan {
-	var p Plan
+func duplicateID(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "duplicate", Count: 1}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.Duplicate("duplicate", a.Bool("takeover")))
 	p.Length = at + 40*time.Second
 	p.Expect = []Expectation{uniqueIDs()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func addressSwap(a Args) Plan {
-	var p Plan
+func addressSwap(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "a", Count: 1}, {Name: "b", Count: 1}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.Crash("a,b"))
@@ -79,13 +74,11 @@ func addressSwap(a Args) Plan {
 	p.Length = at + 30*time.Second
 	p.Expect = []Expectation{agreed("restarted"), noFalseDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
 // mixedVersions runs a cluster of two versions. The older nodes must pass the
 // unknown field on unchanged, or the tables never agree.
-func mixedVersions(a Args) Plan {
-	var p Plan
+func mixedVersions(p *Plan, a Args) {
 	p.Options.Converged, p.Options.NewerShare, p.Options.NewerWire = true, 0.5, true
 	p.Options.Groups = []sim.Group{{Name: "victims", Count: 1}, {Name: "restarting", Count: 1}, {Name: "away", Count: 2}, {Name: "changing", Count: 1}}
 	p.at(5*time.Second, fault.Update("changing"))
@@ -96,13 +89,11 @@ func mixedVersions(a Args) Plan {
 	p.Length = 70*time.Second + maxHealTime(a.Nodes)
 	p.Expect = []Expectation{agreed("healed"), detected(), noFalseDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
 // maxCounters makes nodes refute and change their records without room in the
 // counters. They must start new generations.
-func maxCounters(Args) Plan {
-	var p Plan
+func maxCounters(p *Plan, _ Args) {
 	p.Options.Converged, p.Options.MaxCounters = true, true
 	p.Options.Groups = []sim.Group{{Name: "blocked", Count: 2}, {Name: "changing", Count: 2}}
 	p.at(5*time.Second, fault.Update("changing"))
@@ -111,5 +102,4 @@ func maxCounters(Args) Plan {
 	p.Length = 60 * time.Second
 	p.Expect = []Expectation{agreed("healed")}
 	p.endQuiet(10 * time.Second)
-	return p
 }

@@ -48,11 +48,11 @@ func links() []Scenario {
 		},
 		{
 			Name: "star", Summary: "only the links of one node work, and later all",
-			Nodes: 16, MinNodes: 4, Plan: func(a Args) Plan { return fewLinks(a, fault.CutToStar()) },
+			Nodes: 16, MinNodes: 4, Plan: func(p *Plan, a Args) { fewLinks(p, a, fault.CutToStar()) },
 		},
 		{
 			Name: "ring", Summary: "each node reaches only the nodes before and after it, and later all",
-			Nodes: 16, MinNodes: 4, Plan: func(a Args) Plan { return fewLinks(a, fault.CutToRing()) },
+			Nodes: 16, MinNodes: 4, Plan: func(p *Plan, a Args) { fewLinks(p, a, fault.CutToRing()) },
 		},
 		{
 			Name: "jitter", Summary: "datagrams are delayed, duplicated and reordered, but not lost",
@@ -80,8 +80,7 @@ func links() []Scenario {
 // quietBefore is the length of a quiet window before a fault.
 const quietBefore = 20 * time.Second
 
-func lossEverywhere(a Args) Plan {
-	var p Plan
+func lossEverywhere(p *Plan, a Args) {
 	at := p.start(a.Nodes)
 	p.at(at, fault.Measure("before", quietBefore))
 	at += quietBefore
@@ -90,22 +89,18 @@ func lossEverywhere(a Args) Plan {
 	p.at(at+a.Duration("for"), fault.All(fault.SetLink(lan()), fault.Mark("healed")))
 	p.Length = at + a.Duration("for") + 30*time.Second
 	p.Expect = []Expectation{agreed("healed")}
-	return p
 }
 
-func badLinks(a Args) Plan {
-	var p Plan
+func badLinks(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "affected", Share: a.Float("members")}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.SetNodeLinks("affected", fault.Direction{In: a.Bool("in"), Out: a.Bool("out")}, lossy(a.Float("share"))))
 	p.at(at+a.Duration("for"), fault.All(fault.ResetNodeLinks("affected"), fault.Mark("healed")))
 	p.Length = at + a.Duration("for") + time.Minute
 	p.Expect = []Expectation{agreed("healed")}
-	return p
 }
 
-func flipFlop(a Args) Plan {
-	var p Plan
+func flipFlop(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "affected", Share: a.Float("members")}}
 	at := p.start(a.Nodes)
 	until, half := at+a.Duration("for"), a.Duration("half")
@@ -114,11 +109,9 @@ func flipFlop(a Args) Plan {
 	p.at(until+half, fault.All(fault.ResetNodeLinks("affected"), fault.Mark("healed")))
 	p.Length = until + half + time.Minute
 	p.Expect = []Expectation{agreed("healed")}
-	return p
 }
 
-func oneWay(a Args) Plan {
-	var p Plan
+func oneWay(p *Plan, a Args) {
 	at := p.start(a.Nodes)
 	rng := a.Rand(2)
 	for range a.Nodes * a.Nodes / 10 {
@@ -131,22 +124,18 @@ func oneWay(a Args) Plan {
 	p.Length = at + 3*time.Minute
 	p.Expect = []Expectation{agreed("healed")}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func fewLinks(a Args, cut sim.Fault) Plan {
-	var p Plan
+func fewLinks(p *Plan, a Args, cut sim.Fault) {
 	at := p.start(a.Nodes)
 	p.at(at, cut)
 	p.at(at+2*time.Minute, heal())
 	p.Length = at + 4*time.Minute
 	p.Expect = []Expectation{agreed("healed")}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func jitter(a Args) Plan {
-	var p Plan
+func jitter(p *Plan, a Args) {
 	at := p.start(a.Nodes)
 	p.Options.Link = memory.Link{
 		Latency: 2 * time.Millisecond, Spread: 20 * time.Millisecond,
@@ -157,13 +146,11 @@ func jitter(a Args) Plan {
 	p.Length = at + time.Minute
 	p.Expect = []Expectation{detected()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
 // replayed records datagrams while nodes join, change, leave and crash, and sends
 // them again much later.
-func replayed(a Args) Plan {
-	var p Plan
+func replayed(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "leavers", Count: 1}, {Name: "victims", Count: 1}, {Name: "restarting", Count: 1}}
 	at := p.start(a.Nodes)
 	p.at(0, fault.Record())
@@ -175,14 +162,12 @@ func replayed(a Args) Plan {
 	p.Length = late + 40*time.Second
 	p.Expect = []Expectation{detected(), noFalseDeaths()}
 	p.endQuiet(20 * time.Second)
-	return p
 }
 
 // defective checks no rules, because they do not expect false data. After 30 s without such
 // datagrams, all nodes must have the members and the state that their owners wrote, also what they
 // wrote after it.
-func defective(a Args) Plan {
-	var p Plan
+func defective(p *Plan, a Args) {
 	p.Options.Checking = sim.CheckNever
 	at, rng := p.start(a.Nodes), a.Rand(11)
 	p.at(0, fault.Record())
@@ -192,11 +177,9 @@ func defective(a Args) Plan {
 	p.at(end+10*time.Second, fault.Every(500*time.Millisecond, end+15*time.Second, fault.WriteState(sim.GroupAll, rng)))
 	p.Length = end + 30*time.Second
 	p.Expect = []Expectation{converged(), stateWritten(), equalContents()}
-	return p
 }
 
-func held(a Args) Plan {
-	var p Plan
+func held(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "affected", Count: 2}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.Every(15*time.Second, at+time.Minute, fault.Hold("affected")))
@@ -206,5 +189,4 @@ func held(a Args) Plan {
 	p.Length = at + 6*time.Minute
 	p.Expect = []Expectation{agreed("healed")}
 	p.endQuiet(5 * time.Second)
-	return p
 }

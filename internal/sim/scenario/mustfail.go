@@ -14,24 +14,20 @@ func mustFail() []Scenario {
 		{
 			Name: "must-fail", Summary: "proves that expectations can fail: a split never heals, and convergence is expected",
 			Nodes: 8, MinNodes: 2, MustFail: true,
-			Plan: func(a Args) Plan {
-				var p Plan
+			Plan: func(p *Plan, a Args) {
 				p.Options.Groups = []sim.Group{{Name: "away", Share: 0.5}}
 				at := p.start(a.Nodes)
 				p.at(at, fault.Split("away"))
 				p.Length = at + 30*time.Second
 				p.Expect = []Expectation{converged()}
-				return p
 			},
 		},
 		{
 			Name: "must-fail-rule", Summary: "proves that rules can fail: a rule forbids normal traffic",
 			Nodes: 4, MinNodes: 2, MustFail: true,
-			Plan: func(Args) Plan {
-				var p Plan
+			Plan: func(p *Plan, _ Args) {
 				p.Options.Checkers = func() []sim.Checker { return []sim.Checker{silence{}} }
 				p.Length = 30 * time.Second
-				return p
 			},
 		},
 	}

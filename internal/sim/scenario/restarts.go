@@ -65,8 +65,7 @@ func restarts() []Scenario {
 	}
 }
 
-func massJoin(a Args) Plan {
-	var p Plan
+func massJoin(p *Plan, a Args) {
 	p.Options.StartSpread, p.Options.CPU = a.Duration("spread"), a.Duration("cpu")
 	p.Options.Handshake.Duration = a.Duration("handshake")
 	if a.Duration("cpu") > 0 {
@@ -76,11 +75,9 @@ func massJoin(a Args) Plan {
 	p.Length = a.Duration("spread") + a.Duration("for")
 	p.Expect = []Expectation{agreed("started"), noFalseDeaths(), noDeaths()}
 	p.endQuiet(20 * time.Second)
-	return p
 }
 
-func rollingRestart(a Args) Plan {
-	var p Plan
+func rollingRestart(p *Plan, a Args) {
 	p.Options.SeedNodes = min(3, a.Nodes)
 	at := p.start(a.Nodes)
 	for i := range a.Nodes {
@@ -92,11 +89,9 @@ func rollingRestart(a Args) Plan {
 	p.Length = at + 30*time.Second
 	p.Expect = []Expectation{agreed("restarted"), noFalseDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func seedCrash(a Args) Plan {
-	var p Plan
+func seedCrash(p *Plan, a Args) {
 	p.Options.SeedNodes = 2
 	p.Options.Groups = []sim.Group{{Name: "late", Count: 2}}
 	at := p.start(a.Nodes)
@@ -109,11 +104,9 @@ func seedCrash(a Args) Plan {
 	p.Length = at + 3*time.Minute
 	p.Expect = []Expectation{agreed("restarted"), noFalseDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func lateSeeds(a Args) Plan {
-	var p Plan
+func lateSeeds(p *Plan, a Args) {
 	p.Options.SeedNodes = 2
 	seeds := nodeID(0, a.Nodes) + "," + nodeID(1, a.Nodes)
 	p.at(0, fault.Crash(seeds))
@@ -121,13 +114,11 @@ func lateSeeds(a Args) Plan {
 	p.Length = 4 * time.Minute
 	p.Expect = []Expectation{agreed("started"), noFalseDeaths(), noDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
 // staleSeeds moves the only seed and restarts another node, which cannot find the
 // seed. The cluster still sends reconnect attempts to the restarted node.
-func staleSeeds(a Args) Plan {
-	var p Plan
+func staleSeeds(p *Plan, a Args) {
 	p.Options.StaleSeeds = true
 	p.Options.Groups = []sim.Group{{Name: "restarting", Count: 1}}
 	at := p.start(a.Nodes)
@@ -136,11 +127,9 @@ func staleSeeds(a Args) Plan {
 	p.at(at+30*time.Second, fault.All(fault.Start("restarting", fault.StartOptions{}), fault.Mark("restarted")))
 	p.Length = at + 2*time.Minute
 	p.Expect = []Expectation{agreed("restarted"), noFalseDeaths(), converged()}
-	return p
 }
 
-func blackout(a Args) Plan {
-	var p Plan
+func blackout(p *Plan, a Args) {
 	p.Options.SeedNodes = min(3, a.Nodes)
 	at := p.start(a.Nodes)
 	p.at(at, fault.Restart(sim.GroupAll, 5*time.Second, fault.StartOptions{Persisted: a.Bool("persisted")}))
@@ -148,11 +137,9 @@ func blackout(a Args) Plan {
 	p.Length = at + time.Minute
 	p.Expect = []Expectation{agreed("restarted"), noFalseDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func rejoin(a Args) Plan {
-	var p Plan
+func rejoin(p *Plan, a Args) {
 	p.Options.SeedsOnce = true
 	rng := a.Rand(9)
 	at, spread := p.start(a.Nodes), a.Duration("spread")
@@ -164,11 +151,9 @@ func rejoin(a Args) Plan {
 	p.Length = at + spread + 20*time.Second
 	p.Expect = []Expectation{agreed("restarted"), noFalseDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func lateReturn(a Args) Plan {
-	var p Plan
+func lateReturn(p *Plan, a Args) {
 	p.Options.Groups = []sim.Group{{Name: "stopped", Count: 1}, {Name: "separated", Count: 1}}
 	at := p.start(a.Nodes)
 	p.at(at, fault.Crash("stopped"))
@@ -178,5 +163,4 @@ func lateReturn(a Args) Plan {
 	p.Length = at + a.Duration("for") + 2*time.Minute
 	p.Expect = []Expectation{agreed("healed"), noFalseDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }

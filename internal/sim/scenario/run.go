@@ -55,7 +55,8 @@ func (r Request) plan() (Scenario, Plan, error) {
 	if err := errors.Join(problems...); err != nil {
 		return s, Plan{}, err
 	}
-	p := s.Plan(Args{Nodes: nodes, Seed: r.Seed, values: values})
+	var p Plan
+	s.Plan(&p, Args{Nodes: nodes, Seed: r.Seed, values: values})
 	o := &p.Options
 	if o.Nodes == 0 {
 		o.Nodes = nodes

@@ -18,7 +18,8 @@ type Scenario struct {
 	Params          []Param
 	// MustFail inverts the verdict: a run that fails is correct.
 	MustFail bool
-	Plan     func(a Args) Plan
+	// Plan fills in an empty plan.
+	Plan func(p *Plan, a Args)
 }
 
 // Plan describes one run.

@@ -46,8 +46,7 @@ func maxHealTime(nodes int) time.Duration {
 // longSplit is the duration from which a split is checked only once per period.
 const longSplit = 12 * time.Hour
 
-func splitInTwo(a Args) Plan {
-	var p Plan
+func splitInTwo(p *Plan, a Args) {
 	if a.Duration("for") > longSplit {
 		p.Options.Checking = sim.CheckEveryPeriod
 	}
@@ -72,11 +71,9 @@ func splitInTwo(a Args) Plan {
 	p.Length = healed + maxHealTime(a.Nodes)
 	p.Expect = []Expectation{agreed("healed"), noFalseDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func splitInFour(a Args) Plan {
-	var p Plan
+func splitInFour(p *Plan, a Args) {
 	for _, name := range []string{"east", "south", "west", "victims"} {
 		p.Options.Groups = append(p.Options.Groups, sim.Group{Name: name, Share: 0.125})
 	}
@@ -88,11 +85,9 @@ func splitInFour(a Args) Plan {
 	p.Length = at + 2*time.Minute + maxHealTime(a.Nodes)
 	p.Expect = []Expectation{agreed("healed"), noFalseDeaths()}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
-func isolateAll(a Args) Plan {
-	var p Plan
+func isolateAll(p *Plan, a Args) {
 	at := p.start(a.Nodes)
 	sides := make([]string, a.Nodes)
 	for i := range sides {
@@ -103,14 +98,12 @@ func isolateAll(a Args) Plan {
 	p.Length = at + a.Duration("for") + maxHealTime(a.Nodes) + time.Minute
 	p.Expect = []Expectation{agreed("healed")}
 	p.endQuiet(10 * time.Second)
-	return p
 }
 
 // meetTime is the time in which two clusters must have become one.
 const meetTime = 10 * time.Second
 
-func meet(a Args) Plan {
-	var p Plan
+func meet(p *Plan, a Args) {
 	p.Options.Clusters = 2 // the nodes with even and with odd numbers
 	rng := a.Rand(8)
 	at := p.join() + time.Duration(rng.Int64N(int64(time.Second)))
@@ -119,5 +112,4 @@ func meet(a Args) Plan {
 	p.Length = at + meetTime
 	p.Expect = []Expectation{agreed("met"), noFalseDeaths(), noDeaths()}
 	p.endQuiet(5 * time.Second)
-	return p
 }

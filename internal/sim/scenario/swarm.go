@@ -38,9 +38,8 @@ type swarmBuilder struct {
 	settling time.Duration
 }
 
-func swarm(a Args) Plan {
-	var p Plan
-	b := swarmBuilder{Rand: a.Rand(4), plan: &p, nodes: a.Nodes}
+func swarm(p *Plan, a Args) {
+	b := swarmBuilder{Rand: a.Rand(4), plan: p, nodes: a.Nodes}
 	if a.Bool("small") {
 		b.nodes = 2 + b.IntN(a.Nodes-1)
 		p.Options.Nodes = b.nodes
@@ -61,7 +60,6 @@ func swarm(a Args) Plan {
 	b.Rand = a.Rand(17)
 	b.calls()
 	b.repair()
-	return p
 }
 
 // poisson draws from a Poisson distribution.
