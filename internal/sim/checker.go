@@ -151,8 +151,8 @@ func (c *Cluster) checkNode(n *Node) {
 
 // Check checks every running node now. It returns the failure, if there is one.
 func (c *Cluster) Check() error {
-	for _, n := range c.nodes {
-		if n.Running() && c.failure == nil {
+	for n := range c.RunningNodes() {
+		if c.failure == nil {
 			c.checkNode(n)
 		}
 	}

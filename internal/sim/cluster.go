@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"net/netip"
 	"strconv"
@@ -127,6 +128,17 @@ func (c *Cluster) Log() *Log { return c.log }
 // slice.
 func (c *Cluster) Nodes() []*Node { return c.nodes }
 
+// RunningNodes yields the running nodes by index.
+func (c *Cluster) RunningNodes() iter.Seq[*Node] {
+	return func(yield func(*Node) bool) {
+		for _, n := range c.nodes {
+			if n.Running() && !yield(n) {
+				return
+			}
+		}
+	}
+}
+
 // Running returns the number of running nodes.
 func (c *Cluster) Running() int { return c.running }
 
@@ -179,15 +191,13 @@ func (c *Cluster) seedMoved() {
 	if c.options.StaleSeeds {
 		return
 	}
-	for _, n := range c.nodes {
-		if n.Running() {
-			c.After(time.Duration(c.resolver.Int64N(int64(resolverInterval))), Fault{"resolve seeds for " + n.id, func(c *Cluster) error {
-				if n.Running() {
-					_ = n.process.machine.SetSeeds(n.local(), c.seedAddresses(n)) // only the first call can fail
-					c.wake(n)
-				}
-				return nil
-			}})
-		}
+	for n := range c.RunningNodes() {
+		c.After(time.Duration(c.resolver.Int64N(int64(resolverInterval))), Fault{"resolve seeds for " + n.id, func(c *Cluster) error {
+			if n.Running() {
+				_ = n.process.machine.SetSeeds(n.local(), c.seedAddresses(n)) // only the first call can fail
+				c.wake(n)
+			}
+			return nil
+		}})
 	}
 }

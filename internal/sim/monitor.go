@@ -188,8 +188,8 @@ func (m *Monitor) ended(p *process, how Ending) {
 // others returns the indices of the other running nodes.
 func (m *Monitor) others(than *Node) map[int]struct{} {
 	others := make(map[int]struct{}, m.cluster.running)
-	for _, n := range m.cluster.nodes {
-		if n != than && n.Running() {
+	for n := range m.cluster.RunningNodes() {
+		if n != than {
 			others[n.index] = struct{}{}
 		}
 	}

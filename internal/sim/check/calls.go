@@ -53,10 +53,8 @@ func (h *handledOnce) CallStarted(_ *sim.Cluster, n *sim.Node, call *membership.
 // CallHandled implements sim.CallChecker.
 func (h *handledOnce) CallHandled(c *sim.Cluster, n *sim.Node, r *membership.CallRequest) error {
 	if _, isKnown := h.starts[r.From]; !isKnown && !r.IsOwn() { // the caller has a new generation
-		for _, other := range c.Nodes() {
-			if other.Running() {
-				h.note(other)
-			}
+		for other := range c.RunningNodes() {
+			h.note(other)
 		}
 	}
 	d := delivery{h.starts[r.From], r.Number, n.ID()}

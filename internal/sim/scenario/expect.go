@@ -19,10 +19,7 @@ func converged() Expectation {
 			return disagreement(c)
 		}
 		checked := make(map[uint64]bool)
-		for _, n := range c.Nodes() {
-			if !n.Running() {
-				continue
-			}
+		for n := range c.RunningNodes() {
 			if !n.Joined() {
 				return fmt.Errorf("%s has not joined", n.ID())
 			}
@@ -58,10 +55,7 @@ func viewComplete(c *sim.Cluster, n *sim.Node, checked map[uint64]bool) error {
 func equalViews() Expectation {
 	return Expectation{"equal views", func(c *sim.Cluster) error {
 		var first *sim.Node
-		for _, n := range c.Nodes() {
-			if !n.Running() {
-				continue
-			}
+		for n := range c.RunningNodes() {
 			if first == nil {
 				first = n
 			}
@@ -84,10 +78,7 @@ func expect(e Expectation) sim.Fault {
 func disagreement(c *sim.Cluster) error {
 	digests := make(map[uint64]bool)
 	example := ""
-	for _, n := range c.Nodes() {
-		if !n.Running() {
-			continue
-		}
+	for n := range c.RunningNodes() {
 		table := n.Coordinator().Table()
 		digests[table.Digest()] = true
 		if example == "" && table.LiveCount() != c.Members() {
@@ -174,16 +165,14 @@ func quiet() Expectation {
 // that plus 5.
 func maxReconnectAttempts(c *sim.Cluster, d time.Duration) uint64 {
 	unreachable := 0
-	for _, n := range c.Nodes() {
-		if n.Running() {
-			dead := 0
-			for m := range n.Coordinator().View().Gone() {
-				if m.Status == membership.StatusDead {
-					dead++
-				}
+	for n := range c.RunningNodes() {
+		dead := 0
+		for m := range n.Coordinator().View().Gone() {
+			if m.Status == membership.StatusDead {
+				dead++
 			}
-			unreachable = max(unreachable, dead)
 		}
+		unreachable = max(unreachable, dead)
 	}
 	for _, n := range c.Nodes()[:c.Options().SeedNodes] {
 		if !n.Running() {
@@ -212,11 +201,11 @@ func updatesSpread() Expectation {
 func uniqueIDs() Expectation {
 	return Expectation{"unique IDs", func(c *sim.Cluster) error {
 		running := make(map[string]bool)
-		for _, n := range c.Nodes() {
-			if n.Running() && running[n.ID()] {
+		for n := range c.RunningNodes() {
+			if running[n.ID()] {
 				return fmt.Errorf("two processes run as %s", n.ID())
 			}
-			running[n.ID()] = running[n.ID()] || n.Running()
+			running[n.ID()] = true
 		}
 		return nil
 	}}
@@ -267,13 +256,13 @@ func equalContents() Expectation {
 
 func compareState(name string, isEqual func(held, own *state.Store) bool) Expectation {
 	return Expectation{name, func(c *sim.Cluster) error {
-		for _, owner := range c.Nodes() {
-			if !owner.Running() || owner.Observer() {
+		for owner := range c.RunningNodes() {
+			if owner.Observer() {
 				continue
 			}
 			own := owner.Coordinator().OwnState()
-			for _, n := range c.Nodes() {
-				if !n.Running() || n == owner || own.LatestVersion() == 0 {
+			for n := range c.RunningNodes() {
+				if n == owner || own.LatestVersion() == 0 {
 					continue
 				}
 				switch held := n.Coordinator().StateOf(owner.ID()); {
