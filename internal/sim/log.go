@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"hash"
+	"hash/fnv"
 	"io"
 	"log/slog"
 	"net/netip"
@@ -118,11 +119,9 @@ func (l *Log) packet(now membership.Instant, node string, target netip.AddrPort,
 
 // sum64 returns the FNV-1a hash of b.
 func sum64(b []byte) uint64 {
-	hash := uint64(0xcbf29ce484222325)
-	for _, x := range b {
-		hash = (hash ^ uint64(x)) * 0x100000001b3
-	}
-	return hash
+	h := fnv.New64a()
+	h.Write(b)
+	return h.Sum64()
 }
 
 // Logger returns a logger whose lines are part of the event log.

@@ -86,13 +86,13 @@ func (n *Node) Quarantines(other *Node, since time.Duration) bool {
 // HasQuarantines reports whether the process has had any quarantine.
 func (n *Node) HasQuarantines() bool { return n.Running() && len(n.process.quarantines) > 0 }
 
-// AwaitConverged sets whether the node actively finds out when all live members have its view, and
-// reports it.
-func (n *Node) AwaitConverged(on bool) {
+// AwaitConverged makes the node actively find out when all live members have its view, and
+// report it.
+func (n *Node) AwaitConverged() {
 	if n.Running() {
 		n.cluster.wake(n)
-		n.process.awaitsConverged, n.process.convergedAt = on, 0
-		n.process.coordinator.AwaitConverged(n.local(), on)
+		n.process.awaitsConverged, n.process.convergedAt = true, 0
+		n.process.coordinator.AwaitConverged(n.local(), true)
 	}
 }
 

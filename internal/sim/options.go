@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -106,10 +107,9 @@ type Options struct {
 	// Converged starts all nodes at once, with complete tables.
 	Converged bool
 	// NewerShare is the share of nodes, 0 to 1, whose records have a field that
-	// the other nodes do not know. It requires Converged.
+	// the other nodes do not know. Those nodes support one more wire version. It
+	// requires Converged.
 	NewerShare float64
-	// NewerWire makes those nodes support one more wire version.
-	NewerWire bool
 	// Observers is the number of observers. They are the last nodes.
 	Observers int
 	// Outdated is the number of records that the last node has in an older
@@ -233,27 +233,13 @@ func (o Options) validateProtocol() error {
 }
 
 func (o Options) withDefaults() Options {
-	if o.Link == (memory.Link{}) {
-		o.Link = memory.Link{Latency: DefaultLatency, Spread: DefaultLatency}
-	}
-	if o.Period == 0 {
-		o.Period = time.Second
-	}
-	if o.PauseTolerance == 0 {
-		o.PauseTolerance = 3 * o.Period
-	}
-	if o.GossipInterval == 0 {
-		o.GossipInterval = o.Period / 5
-	}
-	if o.DatagramBudget == 0 {
-		o.DatagramBudget = memory.DefaultDatagramBudget
-	}
-	if o.SeedNodes == 0 {
-		o.SeedNodes = 1
-	}
-	if o.Clusters == 0 {
-		o.Clusters = 1
-	}
+	o.Link = cmp.Or(o.Link, memory.Link{Latency: DefaultLatency, Spread: DefaultLatency})
+	o.Period = cmp.Or(o.Period, time.Second)
+	o.PauseTolerance = cmp.Or(o.PauseTolerance, 3*o.Period)
+	o.GossipInterval = cmp.Or(o.GossipInterval, o.Period/5)
+	o.DatagramBudget = cmp.Or(o.DatagramBudget, memory.DefaultDatagramBudget)
+	o.SeedNodes = cmp.Or(o.SeedNodes, 1)
+	o.Clusters = cmp.Or(o.Clusters, 1)
 	if o.Checking == CheckBySize {
 		o.Checking = CheckEveryPeriod
 		if o.Nodes <= maxNodesEveryStep {

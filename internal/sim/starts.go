@@ -79,7 +79,7 @@ func (n *Node) newer() bool {
 
 // wireMax returns the highest wire version that the node supports.
 func (n *Node) wireMax() uint8 {
-	if n.newer() && n.cluster.options.NewerWire {
+	if n.newer() {
 		return wireVersion + 1
 	}
 	return wireVersion

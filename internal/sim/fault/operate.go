@@ -32,7 +32,7 @@ func Join(nodes, other string) sim.Fault {
 
 // AwaitConverged makes nodes report when all members have the same view.
 func AwaitConverged(nodes string) sim.Fault {
-	return each("await convergence at "+nodes, nodes, func(_ *sim.Cluster, n *sim.Node) { n.AwaitConverged(true) })
+	return each("await convergence at "+nodes, nodes, func(_ *sim.Cluster, n *sim.Node) { n.AwaitConverged() })
 }
 
 // Update changes the record of nodes: each gets a new zone.

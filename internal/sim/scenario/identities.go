@@ -79,7 +79,7 @@ func addressSwap(p *Plan, a Args) {
 // mixedVersions runs a cluster of two versions. The older nodes must pass the
 // unknown field on unchanged, or the tables never agree.
 func mixedVersions(p *Plan, a Args) {
-	p.Options.Converged, p.Options.NewerShare, p.Options.NewerWire = true, 0.5, true
+	p.Options.Converged, p.Options.NewerShare = true, 0.5
 	p.Options.Groups = []sim.Group{{Name: "victims", Count: 1}, {Name: "restarting", Count: 1}, {Name: "away", Count: 2}, {Name: "changing", Count: 1}}
 	p.at(5*time.Second, fault.Update("changing"))
 	p.at(10*time.Second, fault.Crash("victims"))
