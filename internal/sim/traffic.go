@@ -90,33 +90,26 @@ func (m *TrafficMeter) Total() Traffic { return m.total }
 // the first message of anti-entropy. It returns 0 if there was none.
 func (m *TrafficMeter) FirstComparison() time.Duration { return time.Duration(m.firstComparison) }
 
-// Open opens a window.
-func (m *TrafficMeter) Open(name string) {
-	m.windows = append(m.windows, &Window{Name: name, From: m.now, Traffic: m.total, open: true})
-}
-
-// Close closes the open windows of a name.
-func (m *TrafficMeter) Close(name string) {
-	for _, w := range m.windows {
-		if w.Name == name && w.open {
-			m.close(w)
-		}
-	}
+// Open opens a window, and returns the function that closes it.
+func (m *TrafficMeter) Open(name string) (end func()) {
+	w := &Window{Name: name, From: m.now, Traffic: m.total, open: true}
+	m.windows = append(m.windows, w)
+	return func() { m.close(w) }
 }
 
 // Windows closes all windows and returns them.
 func (m *TrafficMeter) Windows() []*Window {
 	for _, w := range m.windows {
-		if w.open {
-			m.close(w)
-		}
+		m.close(w)
 	}
 	return m.windows
 }
 
 func (m *TrafficMeter) close(w *Window) {
-	w.open, w.To = false, m.now
-	w.Traffic = m.total.since(w.Traffic)
+	if w.open {
+		w.open, w.To = false, m.now
+		w.Traffic = m.total.since(w.Traffic)
+	}
 }
 
 func (m *TrafficMeter) advance(d time.Duration, running int) {

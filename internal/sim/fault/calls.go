@@ -42,11 +42,7 @@ func CallAll(nodes string, call Call) sim.Fault {
 
 // RandomCall makes one random node call all members. Most calls are small, have a deadline, and are handled at once.
 func RandomCall(nodes string, rng *rand.Rand) sim.Fault {
-	return sim.Fault{Name: "call all at one of " + nodes, Apply: func(c *sim.Cluster) error {
-		selected, err := c.Group(nodes)
-		if err != nil {
-			return err
-		}
+	return withNodes("call all at one of "+nodes, nodes, func(c *sim.Cluster, selected []*sim.Node) error {
 		call := Call{Bytes: 1 + rng.IntN(400), HasResponse: rng.IntN(2) == 0}
 		if rng.IntN(16) == 0 {
 			call.Bytes *= 12
@@ -55,7 +51,7 @@ func RandomCall(nodes string, rng *rand.Rand) sim.Fault {
 		n := selected[rng.IntN(len(selected))]
 		n.HandlerTime = []time.Duration{0, 0, 0, 15 * time.Millisecond, 2 * time.Second}[rng.IntN(5)]
 		return call.start(c, n)
-	}}
+	})
 }
 
 func (call Call) start(c *sim.Cluster, n *sim.Node) error {

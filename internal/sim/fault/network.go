@@ -30,7 +30,7 @@ func Split(sides ...string) sim.Fault {
 
 // Heal ends splits and cuts.
 func Heal() sim.Fault {
-	return sim.Fault{Name: "heal", Apply: func(c *sim.Cluster) error { c.Network().Heal(); return nil }}
+	return action("heal", func(c *sim.Cluster) { c.Network().Heal() })
 }
 
 // SetLink replaces the link between any two nodes.
@@ -98,7 +98,7 @@ func CutToStar() sim.Fault {
 }
 
 func cutExcept(name string, kept func(i, j, nodes int) bool) sim.Fault {
-	return sim.Fault{Name: name, Apply: func(c *sim.Cluster) error {
+	return action(name, func(c *sim.Cluster) {
 		for i, a := range c.Nodes() {
 			a.Impair()
 			for j, b := range c.Nodes() {
@@ -107,8 +107,7 @@ func cutExcept(name string, kept func(i, j, nodes int) bool) sim.Fault {
 				}
 			}
 		}
-		return nil
-	}}
+	})
 }
 
 // Hold delays all datagrams that the selected nodes send until Release.
@@ -126,21 +125,15 @@ func release(c *sim.Cluster, n *sim.Node) { c.Network().Release(n.Address(), any
 
 // Record starts to keep datagrams for Replay.
 func Record() sim.Fault {
-	return sim.Fault{Name: "record datagrams", Apply: func(c *sim.Cluster) error { c.Network().Record(); return nil }}
+	return action("record datagrams", func(c *sim.Cluster) { c.Network().Record() })
 }
 
 // Replay sends recorded datagrams again.
 func Replay(count int) sim.Fault {
-	return sim.Fault{Name: fmt.Sprintf("replay %d datagrams", count), Apply: func(c *sim.Cluster) error {
-		c.Network().Replay(count)
-		return nil
-	}}
+	return action(fmt.Sprintf("replay %d datagrams", count), func(c *sim.Cluster) { c.Network().Replay(count) })
 }
 
 // ReplayChanged sends recorded datagrams again, with random changes.
 func ReplayChanged(count int) sim.Fault {
-	return sim.Fault{Name: fmt.Sprintf("replay %d changed datagrams", count), Apply: func(c *sim.Cluster) error {
-		c.Network().ReplayChanged(count)
-		return nil
-	}}
+	return action(fmt.Sprintf("replay %d changed datagrams", count), func(c *sim.Cluster) { c.Network().ReplayChanged(count) })
 }

@@ -45,11 +45,7 @@ func Update(nodes string) sim.Fault {
 // WriteState makes one random node write one to three random changes of its
 // replicated state.
 func WriteState(nodes string, rng *rand.Rand) sim.Fault {
-	return sim.Fault{Name: "write state at one of " + nodes, Apply: func(c *sim.Cluster) error {
-		selected, err := c.Group(nodes)
-		if err != nil {
-			return err
-		}
+	return withNodes("write state at one of "+nodes, nodes, func(_ *sim.Cluster, selected []*sim.Node) error {
 		n := selected[rng.IntN(len(selected))]
 		for range 1 + rng.IntN(3) {
 			if err := n.Write(randomChange(rng)); err != nil {
@@ -57,7 +53,7 @@ func WriteState(nodes string, rng *rand.Rand) sim.Fault {
 			}
 		}
 		return nil
-	}}
+	})
 }
 
 // WriteValue makes nodes write the same field of their replicated state: a value of a

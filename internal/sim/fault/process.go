@@ -7,20 +7,32 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 )
 
-// try returns a fault that applies do to every selected node, until an error.
-func try(name, nodes string, do func(*sim.Cluster, *sim.Node) error) sim.Fault {
+// action returns a fault that cannot fail.
+func action(name string, do func(*sim.Cluster)) sim.Fault {
+	return sim.Fault{Name: name, Apply: func(c *sim.Cluster) error { do(c); return nil }}
+}
+
+// withNodes returns a fault that calls do with the selected nodes.
+func withNodes(name, nodes string, do func(*sim.Cluster, []*sim.Node) error) sim.Fault {
 	return sim.Fault{Name: name, Apply: func(c *sim.Cluster) error {
 		selected, err := c.Group(nodes)
 		if err != nil {
 			return err
 		}
+		return do(c, selected)
+	}}
+}
+
+// try returns a fault that applies do to every selected node, until an error.
+func try(name, nodes string, do func(*sim.Cluster, *sim.Node) error) sim.Fault {
+	return withNodes(name, nodes, func(c *sim.Cluster, selected []*sim.Node) error {
 		for _, n := range selected {
 			if err := do(c, n); err != nil {
 				return err
 			}
 		}
 		return nil
-	}}
+	})
 }
 
 // each is try for actions that cannot fail.
@@ -123,16 +135,12 @@ func Wake(nodes string) sim.Fault {
 // Move gives nodes new addresses. Their processes continue there.
 func Move(nodes string) sim.Fault {
 	name := "move " + nodes
-	return sim.Fault{Name: name, Apply: func(c *sim.Cluster) error {
-		selected, err := c.Group(nodes)
-		if err != nil {
-			return err
-		}
+	return withNodes(name, nodes, func(c *sim.Cluster, selected []*sim.Node) error {
 		if len(selected) > 1 {
 			c.Monitor().Disturbed = true // nodes that move at once cannot find each other
 		}
 		return try(name, nodes, func(_ *sim.Cluster, n *sim.Node) error { return n.Move() }).Apply(c)
-	}}
+	})
 }
 
 // SwapAddresses exchanges the addresses of two nodes. Neither of them may run.

@@ -42,17 +42,13 @@ func All(faults ...sim.Fault) sim.Fault {
 
 // Mark starts to measure the time until all running nodes agree.
 func Mark(name string) sim.Fault {
-	return sim.Fault{Name: "mark " + name, Apply: func(c *sim.Cluster) error { c.Monitor().Mark(name); return nil }}
+	return action("mark "+name, func(c *sim.Cluster) { c.Monitor().Mark(name) })
 }
 
 // Measure counts the traffic of a period.
 func Measure(name string, d time.Duration) sim.Fault {
-	return sim.Fault{Name: fmt.Sprintf("measure %s for %v", name, d), Apply: func(c *sim.Cluster) error {
-		c.Traffic().Open(name)
-		c.After(d, sim.Fault{Name: "end measure " + name, Apply: func(c *sim.Cluster) error {
-			c.Traffic().Close(name)
-			return nil
-		}})
-		return nil
-	}}
+	return action(fmt.Sprintf("measure %s for %v", name, d), func(c *sim.Cluster) {
+		end := c.Traffic().Open(name)
+		c.After(d, action("end measure "+name, func(*sim.Cluster) { end() }))
+	})
 }
