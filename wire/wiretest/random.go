@@ -140,13 +140,12 @@ func unknownField(rng *rand.Rand, d protoreflect.MessageDescriptor) []byte {
 // clearUnknown removes all unknown fields of m and of its messages.
 func clearUnknown(m protoreflect.Message) {
 	m.SetUnknown(nil)
-	m.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+	for field, v := range m.Range {
 		switch {
 		case field.IsMap() && field.MapValue().Message() != nil:
-			v.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool {
+			for _, v := range v.Map().Range {
 				clearUnknown(v.Message())
-				return true
-			})
+			}
 		case field.IsList() && field.Message() != nil:
 			for i := range v.List().Len() {
 				clearUnknown(v.List().Get(i).Message())
@@ -154,8 +153,7 @@ func clearUnknown(m protoreflect.Message) {
 		case field.Message() != nil && !field.IsMap():
 			clearUnknown(v.Message())
 		}
-		return true
-	})
+	}
 }
 
 // appendField appends a field of a random wire type.

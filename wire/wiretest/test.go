@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -49,9 +50,7 @@ func (s *suite[T, M]) roundTrip(t testing.TB) {
 		b := randomEncoded(t, rng, s.d)
 		judge(t, s.d, M(new(T)), b)
 		judge(t, s.d, reused, b)
-		if err := reused.UnmarshalLimits(b, wire.Unlimited); err != nil {
-			t.Fatalf("%x: %v", b, err)
-		}
+		s.decode(t, reused, b)
 		sameEncoding(t, reused, b, b)
 	}
 }
@@ -98,9 +97,7 @@ func (s *suite[T, M]) corrupted(t testing.TB) {
 	reused := M(new(T))
 	for range rounds * 4 {
 		b := randomEncoded(t, rng, s.d)
-		if len(b) > 512 {
-			b = b[:512]
-		}
+		b = b[:min(len(b), 512)]
 		for range 1 + rng.IntN(4) {
 			b = corrupt(rng, b)
 		}
@@ -120,12 +117,12 @@ func corrupt(rng *rand.Rand, b []byte) []byte {
 	case 1:
 		b[at] = byte(rng.Uint32())
 	case 2:
-		b = append(b[:at], b[at+1:]...)
+		b = slices.Delete(b, at, at+1)
 	case 3:
-		b = append(b[:at:at], append([]byte{byte(rng.Uint32())}, b[at:]...)...)
+		b = slices.Insert(b, at, byte(rng.Uint32()))
 	default:
 		// This may make a length very large.
-		b = append(b[:at:at], append([]byte{0xff, 0xff, 0xff, 0xff, 0x07}, b[at:]...)...)
+		b = slices.Insert(b, at, 0xff, 0xff, 0xff, 0xff, 0x07)
 	}
 	return b
 }
