@@ -12,6 +12,22 @@ import (
 // envelope or a notice may be lost.
 const resendInterval = 100 * time.Millisecond
 
+// resendUntil sends out repeatedly until a condition is true.
+func (n *node) resendUntil(out transport.Outbound, condition string, done func() bool) {
+	n.t.Helper()
+	var sent time.Time
+	n.s.eventually(n.t, condition, func() bool {
+		if done() {
+			return true
+		}
+		if time.Since(sent) > resendInterval {
+			_ = n.Send(out) // may return ErrBackoff, or fail while an old connection exists
+			sent = time.Now()
+		}
+		return false
+	})
+}
+
 func (s *suite) testClosedPort(t *testing.T) {
 	if s.ClosedPort == nil {
 		t.Skip("the harness has no ClosedPort")
@@ -38,8 +54,7 @@ func (s *suite) testClosedPort(t *testing.T) {
 // awaitNotice sends out repeatedly until Poll returns the notice.
 func (n *node) awaitNotice(want transport.Notice, out transport.Outbound) (notice transport.Inbound) {
 	n.t.Helper()
-	var sent time.Time
-	n.s.eventually(n.t, "notice "+want.String(), func() bool {
+	n.resendUntil(out, "notice "+want.String(), func() bool {
 		for _, in := range n.drain() {
 			if in.Notice == want {
 				notice = in
@@ -49,10 +64,6 @@ func (n *node) awaitNotice(want transport.Notice, out transport.Outbound) (notic
 				n.t.Fatalf("an envelope arrived instead of a notice: %+v", in)
 			}
 		}
-		if time.Since(sent) > resendInterval {
-			_ = n.Send(out) // may return ErrBackoff
-			sent = time.Now()
-		}
 		return false
 	})
 	return notice
@@ -60,17 +71,15 @@ func (n *node) awaitNotice(want transport.Notice, out transport.Outbound) (notic
 
 func (s *suite) testWrongIdentity(t *testing.T) {
 	a, b := s.open(t, "a"), s.open(t, "b")
+	out := a.to(b, a.probe(1))
+	out.ExpectedID = "another"
 	if !a.Info().HasIdentities {
-		out := a.to(b, a.probe(1))
-		out.ExpectedID = "another"
 		if err := a.Send(out); err != nil {
 			t.Fatalf("a transport without identities must ignore ExpectedID, and Send returns %v", err)
 		}
 		b.awaitOne()
 		return
 	}
-	out := a.to(b, a.probe(1))
-	out.ExpectedID = "another"
 	got := a.awaitNotice(transport.NoticeWrongIdentity, out)
 	if got.Identity != "b" || got.Source != b.Info().LocalAddr {
 		t.Errorf("the notice names %q at %v, want %q at %v", got.Identity, got.Source, "b", b.Info().LocalAddr)
@@ -108,21 +117,11 @@ func (s *suite) testRestart(t *testing.T) {
 	if got := restarted.Info().LocalAddr; got != address {
 		t.Fatalf("the harness opened %v, want %v", got, address)
 	}
-	var sent time.Time
-	s.eventually(t, "an envelope reaches the restarted node", func() bool {
-		if time.Since(sent) > resendInterval {
-			_ = a.Send(a.to(restarted, a.probe(2))) // may fail while the old connection exists
-			sent = time.Now()
-		}
+	a.resendUntil(a.to(restarted, a.probe(2)), "an envelope reaches the restarted node", func() bool {
 		return len(restarted.drain()) > 0
 	})
 	a.drain() // notices about the closed transport
-	sent = time.Time{}
-	s.eventually(t, "the restarted node reaches its peer", func() bool {
-		if time.Since(sent) > resendInterval {
-			_ = restarted.Send(restarted.to(a, restarted.probe(3)))
-			sent = time.Now()
-		}
+	restarted.resendUntil(restarted.to(a, restarted.probe(3)), "the restarted node reaches its peer", func() bool {
 		for _, in := range a.drain() {
 			if in.Envelope != nil && in.Envelope.Sequence == 3 {
 				return true

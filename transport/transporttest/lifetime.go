@@ -151,9 +151,7 @@ func (s *suite) testCloseSendsQueue(t *testing.T) {
 		if isConnected {
 			a.checkReaches(b, 1000)
 		}
-		for i := range uint32(burst) {
-			a.send(b, a.probe(i))
-		}
+		a.sendProbes(b, burst)
 		if err := a.Close(); err != nil {
 			t.Errorf("close: %v", err)
 		}

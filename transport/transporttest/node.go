@@ -57,6 +57,14 @@ func (n *node) send(other *node, envelope *hearsayv1.Envelope) {
 	}
 }
 
+// sendProbes sends count probes, with the sequence numbers from 0.
+func (n *node) sendProbes(other *node, count uint32) {
+	n.t.Helper()
+	for i := range count {
+		n.send(other, n.probe(i))
+	}
+}
+
 // probe returns an envelope of n.
 func (n *node) probe(sequence uint32) *hearsayv1.Envelope {
 	return ProbeEnvelope(n.local.NodeID, sequence)

@@ -28,9 +28,7 @@ func (s *suite) testEmptyPoll(t *testing.T) {
 func (s *suite) testOrder(t *testing.T) {
 	a, b := s.open(t, "a"), s.open(t, "b")
 	a.checkReaches(b, 1000) // establishes the connections
-	for i := range uint32(burst) {
-		a.send(b, a.probe(i))
-	}
+	a.sendProbes(b, burst)
 	for i, got := range b.await(burst) {
 		if got.Envelope.Sequence != uint32(i) {
 			t.Fatalf("envelope %d arrived at position %d", got.Envelope.Sequence, i)
@@ -42,9 +40,7 @@ func (s *suite) testBoundedPoll(t *testing.T) {
 	const limit = 3
 	a, b := s.open(t, "a"), s.open(t, "b")
 	a.checkReaches(b, 1000)
-	for i := range uint32(burst) {
-		a.send(b, a.probe(i))
-	}
+	a.sendProbes(b, burst)
 	s.eventually(t, "all envelopes are received", func() bool { return b.Info().Stats.Received >= burst+1 })
 	if got := b.poll(nil); len(got) != 0 {
 		t.Fatalf("a poll of 0 items returned %d", len(got))
@@ -73,9 +69,7 @@ func (s *suite) testReady(t *testing.T) {
 		t.Errorf("Ready has capacity %d, want 1", cap(b.Ready()))
 	}
 	a.checkReaches(b, 1000)
-	for i := range uint32(4) {
-		a.send(b, a.probe(i))
-	}
+	a.sendProbes(b, 4)
 	s.eventually(t, "all envelopes are received", func() bool { return b.Info().Stats.Received >= 5 })
 	for i := range 4 {
 		select {
@@ -134,9 +128,7 @@ func (s *suite) testOwnership(t *testing.T) {
 		return len(polled) == 1
 	})
 	kept := polled[0].Envelope.Join.ID
-	for i := range uint32(burst) {
-		a.send(b, a.probe(i))
-	}
+	a.sendProbes(b, burst)
 	s.eventually(t, "the other envelopes are received", func() bool { return b.Info().Stats.Received >= burst+1 })
 	if !polled[0].Envelope.Equal(want) {
 		t.Errorf("a polled envelope changed before the next poll")
