@@ -41,22 +41,14 @@ func (b *builder) fields(m *Message, d protoreflect.MessageDescriptor) {
 	b.replica(m, d)
 }
 
-// wireOrder returns the fields and oneofs in the order of protobuf-go's deterministic
+// wireOrder returns the fields outside of oneofs in the order of protobuf-go's deterministic
 // encoding.
-func wireOrder(m *Message) []Part {
-	var parts []Part
-	byNumber := slices.Clone(m.Fields)
-	slices.SortFunc(byNumber, func(a, b *Field) int { return cmp.Compare(a.Number, b.Number) })
-	for _, f := range byNumber {
-		if f.Shape != Case {
-			parts = append(parts, Part{Field: f})
-		}
-	}
-	for _, o := range m.Oneofs {
-		parts = append(parts, Part{Oneof: o})
-	}
-	return parts
+func wireOrder(m *Message) []*Field {
+	sorted := slices.SortedFunc(slices.Values(m.Fields), byNumber)
+	return slices.DeleteFunc(sorted, func(f *Field) bool { return f.Shape == Case })
 }
+
+func byNumber(a, b *Field) int { return cmp.Compare(a.Number, b.Number) }
 
 func (b *builder) oneof(m *Message, d protoreflect.OneofDescriptor, byName map[protoreflect.Name]*Field, fieldNames scope) *Oneof {
 	pkg := b.names[m.Package]
@@ -77,7 +69,7 @@ func (b *builder) oneof(m *Message, d protoreflect.OneofDescriptor, byName map[p
 		f.Const = pkg.take(m.Name + name + f.Text)
 		o.Cases = append(o.Cases, f)
 	}
-	slices.SortFunc(o.Cases, func(a, b *Field) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortFunc(o.Cases, byNumber)
 	return o
 }
 

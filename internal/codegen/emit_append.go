@@ -20,12 +20,11 @@ func emitAppend(file *j.File, m *Message) {
 	file.Comment("// messages have equal encodings. It allocates only if b has too little capacity.")
 	method(file, m, "AppendTo").Params(j.Id("b").Index().Byte()).Index().Byte().BlockFunc(func(g *j.Group) {
 		g.Add(failed(j.Id("m").Op("==").Nil(), j.Id("b")))
-		for _, part := range m.Wire {
-			if part.Field != nil {
-				appendField(g, part.Field)
-			} else {
-				appendOneof(g, part.Oneof)
-			}
+		for _, f := range m.Wire {
+			appendField(g, f)
+		}
+		for _, o := range m.Oneofs {
+			switchOneof(g, o, func(g *j.Group, f *Field) { appendValue(g, f.Type, f.Tag, sel(f.Name)) })
 		}
 		g.If(j.Len(sel("unknown")).Op(">").Lit(0)).Block(
 			j.Id("b").Op("=").Append(j.Id("b"), sel("unknown").Op("...")),
@@ -35,14 +34,15 @@ func emitAppend(file *j.File, m *Message) {
 	file.Line()
 }
 
-func appendOneof(g *j.Group, o *Oneof) {
+// switchOneof writes a switch with a case for each field of a oneof.
+func switchOneof(g *j.Group, o *Oneof, body func(g *j.Group, f *Field)) {
 	// switch m.ContentKind {
 	// case ChangeContentValue:
 	// 	…
 	// }
 	g.Switch(sel(o.Name)).BlockFunc(func(g *j.Group) {
 		for _, f := range o.Cases {
-			g.Case(j.Id(f.Const)).BlockFunc(func(g *j.Group) { appendValue(g, f.Type, f.Tag, sel(f.Name)) })
+			g.Case(j.Id(f.Const)).BlockFunc(func(g *j.Group) { body(g, f) })
 		}
 	})
 }

@@ -21,12 +21,11 @@ func emitEqual(file *j.File, m *Message) {
 		g.If(j.Id("m").Op("==").Nil().Op("||").Id("o").Op("==").Nil()).Block(
 			j.Return(j.Id("m").Dot("Size").Call().Op("==").Lit(0).Op("&&").Id("o").Dot("Size").Call().Op("==").Lit(0)),
 		)
-		for _, part := range m.Wire {
-			if part.Field != nil {
-				equalField(g, part.Field)
-			} else {
-				equalOneof(g, part.Oneof)
-			}
+		for _, f := range m.Wire {
+			equalField(g, f)
+		}
+		for _, o := range m.Oneofs {
+			equalOneof(g, o)
 		}
 		g.Return(j.Qual("bytes", "Equal").Call(sel("unknown"), other("unknown")))
 	})
@@ -45,10 +44,8 @@ func equalOneof(g *j.Group, o *Oneof) {
 	// 	…
 	// }
 	g.Add(failed(sel(o.Name).Op("!=").Add(other(o.Name)), j.False()))
-	g.Switch(sel(o.Name)).BlockFunc(func(g *j.Group) {
-		for _, f := range o.Cases {
-			g.Case(j.Id(f.Const)).Block(failed(different(f.Type, sel(f.Name), other(f.Name)), j.False()))
-		}
+	switchOneof(g, o, func(g *j.Group, f *Field) {
+		g.Add(failed(different(f.Type, sel(f.Name), other(f.Name)), j.False()))
 	})
 }
 

@@ -13,14 +13,13 @@ func emitReset(file *j.File, m *Message) {
 	// }
 	file.Comment("// Reset empties m. It keeps the memory of slices and decoded messages for reuse.")
 	method(file, m, "Reset").Params().BlockFunc(func(g *j.Group) {
-		for _, part := range m.Wire {
-			if part.Oneof != nil {
-				g.Id("m").Dot(part.Oneof.Clear).Call()
-				continue
-			}
-			for _, code := range emptyField(part.Field) {
+		for _, f := range m.Wire {
+			for _, code := range emptyField(f) {
 				g.Add(code)
 			}
+		}
+		for _, o := range m.Oneofs {
+			g.Id("m").Dot(o.Clear).Call()
 		}
 		g.Add(sel("unknown")).Op("=").Add(sel("unknown")).Index(j.Empty(), j.Lit(0))
 	})

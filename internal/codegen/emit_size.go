@@ -18,17 +18,12 @@ func emitSize(file *j.File, m *Message) {
 	method(file, m, "Size").Params().Int().BlockFunc(func(g *j.Group) {
 		g.Add(failed(j.Id("m").Op("==").Nil(), j.Lit(0)))
 		g.Id("n").Op(":=").Len(sel("unknown"))
-		for _, part := range m.Wire {
-			if part.Field != nil {
-				sizeField(g, part.Field)
-				continue
-			}
+		for _, f := range m.Wire {
+			sizeField(g, f)
+		}
+		for _, o := range m.Oneofs {
 			// switch m.ContentKind { case ChangeContentValue: … }
-			g.Switch(sel(part.Oneof.Name)).BlockFunc(func(g *j.Group) {
-				for _, f := range part.Oneof.Cases {
-					g.Case(j.Id(f.Const)).Block(addSize(f.Type, f.Tag, sel(f.Name)))
-				}
-			})
+			switchOneof(g, o, func(g *j.Group, f *Field) { g.Add(addSize(f.Type, f.Tag, sel(f.Name))) })
 		}
 		g.Return(j.Id("n"))
 	})

@@ -66,14 +66,13 @@ func emitUnmarshalWithin(file *j.File, m *Message) {
 	file.Comment("// the rest of b from the first field out of order.")
 	method(file, m, "UnmarshalWithin").Params(decoderParams()...).Error().BlockFunc(func(g *j.Group) {
 		g.Id("i").Op(":=").Lit(0)
-		for _, part := range m.Wire {
-			if part.Field != nil {
-				g.Commentf("// %s", part.Field.ProtoName)
-				freshField(g, part.Field)
-			} else {
-				g.Commentf("// oneof %s", part.Oneof.FullName)
-				freshOneof(g, part.Oneof)
-			}
+		for _, f := range m.Wire {
+			g.Commentf("// %s", f.ProtoName)
+			freshField(g, f)
+		}
+		for _, o := range m.Oneofs {
+			g.Commentf("// oneof %s", o.FullName)
+			freshOneof(g, o)
 		}
 		g.Id("m").Dot("unknown").Op("=").Add(sel("unknown")).Index(j.Empty(), j.Lit(0))
 		g.If(j.Id("i").Op("<").Len(j.Id("b"))).Block(

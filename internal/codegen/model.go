@@ -73,9 +73,9 @@ type Message struct {
 	Memory int
 	// Fields has the fields in the order of their declaration.
 	Fields []*Field
-	// Wire has the fields and oneofs in the order of encoding: fields by number, then
-	// the oneofs.
-	Wire   []Part
+	// Wire has the fields outside of oneofs in the order of encoding, which is by number.
+	// The oneofs are encoded after them.
+	Wire   []*Field
 	Oneofs []*Oneof
 	// Replica is nil for messages without the option state.
 	Replica *Replica
@@ -112,12 +112,6 @@ type ReplicaOneof struct {
 	*Oneof
 	Clear string // method name
 	Const string // the field number of the first case
-}
-
-// Part is either a field outside of oneofs or a oneof.
-type Part struct {
-	Field *Field
-	Oneof *Oneof
 }
 
 // Oneof is a set of fields of which at most one is set.
