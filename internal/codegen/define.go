@@ -69,6 +69,7 @@ func (b *builder) oneof(m *Message, d protoreflect.OneofDescriptor, byName map[p
 		f.Const = pkg.take(m.Name + name + f.Text)
 		o.Cases = append(o.Cases, f)
 	}
+	o.First = o.Cases[0]
 	slices.SortFunc(o.Cases, byNumber)
 	return o
 }

@@ -40,10 +40,8 @@ func emitCopy(file *j.File, m *Message) {
 	method(file, m, "CopyFrom").Params(j.Id("o").Op("*").Id(m.Name)).BlockFunc(func(g *j.Group) {
 		g.If(j.Id("m").Op("==").Id("o")).Block(j.Return())
 		g.If(j.Id("o").Op("==").Nil()).Block(j.Id("m").Dot("Reset").Call(), j.Return())
-		placed := map[*Oneof]bool{}
 		for _, f := range m.Fields {
-			if f.Oneof != nil && !placed[f.Oneof] {
-				placed[f.Oneof] = true
+			if f.Oneof != nil && f == f.Oneof.First {
 				g.Add(sel(f.Oneof.Name)).Op("=").Add(other(f.Oneof.Name))
 			}
 			copyField(g, f)

@@ -17,10 +17,8 @@ func emitStruct(file *j.File, m *Message) {
 	// 	unknown []byte
 	// }
 	file.Add(doc(m.Name, m.Doc).Type().Id(m.Name).StructFunc(func(g *j.Group) {
-		placed := map[*Oneof]bool{}
 		for _, f := range m.Fields {
-			if f.Oneof != nil && !placed[f.Oneof] {
-				placed[f.Oneof] = true
+			if f.Oneof != nil && f == f.Oneof.First {
 				structOneof(g, f.Oneof)
 			}
 			structField(g, f)

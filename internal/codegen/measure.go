@@ -19,10 +19,8 @@ func structSize(m *Message) int {
 	place := func(size, align int) {
 		offset = (offset+align-1)/align*align + size
 	}
-	placed := map[*Oneof]bool{}
 	for _, f := range m.Fields {
-		if f.Oneof != nil && !placed[f.Oneof] {
-			placed[f.Oneof] = true
+		if f.Oneof != nil && f == f.Oneof.First {
 			if f.Oneof.Base == "uint16" {
 				place(2, 2)
 			} else {

@@ -124,6 +124,7 @@ type Oneof struct {
 	FullName string
 	Doc      []string
 	Cases    []*Field // sorted by number
+	First    *Field   // the case that is declared first; in the struct, Name is before it
 }
 
 // Shape is the cardinality and the kind of presence of a field.
