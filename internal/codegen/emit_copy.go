@@ -122,7 +122,7 @@ func copyMap(g *j.Group, f *Field) {
 	case KindBytes:
 		value = j.Qual("bytes", "Clone").Call(value)
 	}
-	g.Add(emptyField(f)[0])
+	g.Add(emptyField(f))
 	g.If(j.Len(other(f.Name)).Op(">").Lit(0).Op("&&").Add(sel(f.Name)).Op("==").Nil()).Block(
 		sel(f.Name).Op("=").Make(fieldType(f), j.Len(other(f.Name))),
 	)

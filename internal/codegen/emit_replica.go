@@ -287,9 +287,7 @@ func clearSlot(g *j.Group, m *Message, f *ReplicaField) {
 	case Case:
 		g.Id("m").Dot(f.Oneof.Clear).Call()
 	default:
-		for _, code := range emptyField(f.Field) {
-			g.Add(code)
-		}
+		g.Add(emptyField(f.Field))
 	}
 }
 

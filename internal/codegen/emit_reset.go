@@ -14,14 +14,12 @@ func emitReset(file *j.File, m *Message) {
 	file.Comment("// Reset empties m. It keeps the memory of slices and decoded messages for reuse.")
 	method(file, m, "Reset").Params().BlockFunc(func(g *j.Group) {
 		for _, f := range m.Wire {
-			for _, code := range emptyField(f) {
-				g.Add(code)
-			}
+			g.Add(emptyField(f))
 		}
 		for _, o := range m.Oneofs {
 			g.Id("m").Dot(o.Clear).Call()
 		}
-		g.Add(sel("unknown")).Op("=").Add(sel("unknown")).Index(j.Empty(), j.Lit(0))
+		g.Add(truncate(sel("unknown")))
 	})
 	file.Line()
 	for _, o := range m.Oneofs {
@@ -33,7 +31,7 @@ func emitReset(file *j.File, m *Message) {
 		method(file, m, o.Clear).Params().BlockFunc(func(g *j.Group) {
 			g.Add(sel(o.Name)).Op("=").Id(o.None)
 			for _, f := range o.Cases {
-				g.Add(emptyField(f)[0])
+				g.Add(emptyField(f))
 			}
 		})
 		file.Line()

@@ -74,7 +74,7 @@ func emitUnmarshalWithin(file *j.File, m *Message) {
 			g.Commentf("// oneof %s", o.FullName)
 			freshOneof(g, o)
 		}
-		g.Id("m").Dot("unknown").Op("=").Add(sel("unknown")).Index(j.Empty(), j.Lit(0))
+		g.Add(truncate(sel("unknown")))
 		g.If(j.Id("i").Op("<").Len(j.Id("b"))).Block(
 			j.Return(j.Id("m").Dot("MergeWithin").Call(j.Id("b").Index(j.Id("i"), j.Empty()), j.Id("budget"))),
 		)
@@ -96,7 +96,7 @@ func freshField(g *j.Group, f *Field) {
 		if f.IsPacked {
 			tag = f.PackedTag
 		}
-		g.Add(emptyField(f)[0])
+		g.Add(emptyField(f))
 		g.For(next(f.Type, tag, f.IsPacked)).BlockFunc(func(g *j.Group) {
 			if !f.IsPacked {
 				g.Id("start").Op(":=").Id("i")
@@ -116,7 +116,7 @@ func freshField(g *j.Group, f *Field) {
 	case Map:
 		// clear(m.Labels)
 		// for i+1 < len(b) && b[i] == 0x0a { … }
-		g.Add(emptyField(f)[0])
+		g.Add(emptyField(f))
 		g.For(next(f.Type, f.Tag, true)).BlockFunc(func(g *j.Group) {
 			freshLength(g, f.Tag)
 			mapEntry(g, f)
@@ -125,7 +125,7 @@ func freshField(g *j.Group, f *Field) {
 		// if i+1 < len(b) && b[i] == 0x18 { … } else { … }
 		g.If(next(f.Type, f.Tag, false)).BlockFunc(func(g *j.Group) {
 			freshValue(g, f)
-		}).Else().Block(emptyField(f)...)
+		}).Else().Block(emptyField(f))
 	}
 }
 
@@ -149,7 +149,7 @@ func freshOneof(g *j.Group, o *Oneof) {
 		}
 	})
 	for _, f := range o.Cases {
-		g.If(sel(o.Name).Op("!=").Id(f.Const)).Block(emptyField(f)...)
+		g.If(sel(o.Name).Op("!=").Id(f.Const)).Block(emptyField(f))
 	}
 }
 

@@ -98,18 +98,15 @@ func fromRaw(t Type, x *j.Statement) *j.Statement {
 
 // zero sets x to the zero value of its type. Byte slices keep their memory.
 func zero(t Type, x *j.Statement) *j.Statement {
-	switch t.Kind {
-	case KindBool:
-		return x.Clone().Op("=").False()
-	case KindString:
-		return x.Clone().Op("=").Lit("")
-	case KindBytes:
-		return x.Clone().Op("=").Add(x.Clone()).Index(j.Empty(), j.Lit(0))
-	case KindMessage:
-		return x.Clone().Op("=").Nil()
-	default:
-		return x.Clone().Op("=").Lit(0)
+	if t.Kind == KindBytes {
+		return truncate(x)
 	}
+	return x.Clone().Op("=").Add(zeroValue(t))
+}
+
+// truncate is: x = x[:0].
+func truncate(x *j.Statement) *j.Statement {
+	return x.Clone().Op("=").Add(x.Clone()).Index(j.Empty(), j.Lit(0))
 }
 
 // zeroValue is the zero value of the type. For messages it is nil.
@@ -127,16 +124,16 @@ func zeroValue(t Type) *j.Statement {
 }
 
 // emptyField sets a field to its value in an empty message.
-func emptyField(f *Field) []j.Code {
+func emptyField(f *Field) *j.Statement {
 	switch f.Shape {
 	case Repeated:
 		// m.Records = m.Records[:0]
-		return []j.Code{sel(f.Name).Op("=").Add(sel(f.Name)).Index(j.Empty(), j.Lit(0))}
+		return truncate(sel(f.Name))
 	case Map:
-		return []j.Code{j.Clear(sel(f.Name))}
+		return j.Clear(sel(f.Name))
 	case Optional:
-		return []j.Code{zero(f.Type, sel(f.Name)), sel(f.Has).Op("=").False()}
+		return zero(f.Type, sel(f.Name)).Line().Add(sel(f.Has)).Op("=").False()
 	default:
-		return []j.Code{zero(f.Type, sel(f.Name))}
+		return zero(f.Type, sel(f.Name))
 	}
 }
