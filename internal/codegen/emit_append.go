@@ -68,15 +68,11 @@ func appendSingular(g *j.Group, f *Field) {
 		g.If(j.Id("n").Op(":=").Len(sel(f.Name)), j.Id("n").Op(">").Lit(0)).BlockFunc(func(g *j.Group) {
 			appendBytes(g, f.Tag, sel(f.Name))
 		})
-	case KindBool, KindMessage:
+	case KindBool:
 		// if m.Deleted { b = append(b, 0x28, 1) }
-		g.If(present(f.Type, sel(f.Name))).BlockFunc(func(g *j.Group) {
-			if f.Type.Kind == KindBool {
-				g.Id("b").Op("=").Append(j.Id("b"), j.List(tagBytes(f.Tag)...), j.Lit(1))
-				return
-			}
-			appendValue(g, f.Type, f.Tag, sel(f.Name))
-		})
+		g.If(sel(f.Name)).Block(j.Id("b").Op("=").Append(j.Id("b"), tagBytes(f.Tag), j.Lit(1)))
+	case KindMessage:
+		g.If(present(f.Type, sel(f.Name))).BlockFunc(func(g *j.Group) { appendValue(g, f.Type, f.Tag, sel(f.Name)) })
 	default:
 		// if v := uint64(m.Version); v != 0 { … }
 		g.If(j.Id("v").Op(":=").Add(raw(f.Type, sel(f.Name))), j.Id("v").Op("!=").Lit(0)).BlockFunc(func(g *j.Group) {
@@ -103,6 +99,9 @@ func appendRepeated(g *j.Group, f *Field) {
 }
 
 func appendPacked(g *j.Group, f *Field) {
+	elements := j.For(j.List(j.Id("_"), j.Id("x")).Op(":=").Range().Add(sel(f.Name))).Block(
+		j.Id("b").Op("=").Add(appender(f.Type)).Call(j.Id("b"), raw(f.Type, j.Id("x"))),
+	)
 	if width := fixedWidth(f.Type); width > 0 {
 		// if n := len(m.Tags); n > 0 {
 		// 	b = wire.AppendVarint(append(b, 0x1a), uint64(n*4))
@@ -112,10 +111,8 @@ func appendPacked(g *j.Group, f *Field) {
 		// }
 		g.If(j.Id("n").Op(":=").Len(sel(f.Name)), j.Id("n").Op(">").Lit(0)).Block(
 			j.Id("b").Op("=").Add(wireFunc("AppendVarint")).Call(
-				j.Append(j.Id("b"), j.List(tagBytes(f.PackedTag)...)), j.Uint64().Call(timesWidth(j.Id("n"), width))),
-			j.For(j.List(j.Id("_"), j.Id("x")).Op(":=").Range().Add(sel(f.Name))).Block(
-				j.Id("b").Op("=").Add(packedElement(f.Type)),
-			),
+				j.Append(j.Id("b"), tagBytes(f.PackedTag)), j.Uint64().Call(timesWidth(j.Id("n"), width))),
+			elements,
 		)
 		return
 	}
@@ -128,23 +125,21 @@ func appendPacked(g *j.Group, f *Field) {
 	// 	b = wire.EndLength(b, start)
 	// }
 	g.If(j.Len(sel(f.Name)).Op(">").Lit(0)).BlockFunc(func(g *j.Group) {
-		delimited(g, f.PackedTag, j.For(j.List(j.Id("_"), j.Id("x")).Op(":=").Range().Add(sel(f.Name))).Block(
-			j.Id("b").Op("=").Add(packedElement(f.Type)),
-		))
+		delimited(g, f.PackedTag, elements)
 	})
 }
 
-// packedElement appends x to b without a tag.
-func packedElement(t Type) *j.Statement {
+// appender is the function that appends a bool or a raw number.
+func appender(t Type) *j.Statement {
 	switch {
 	case t.Kind == KindBool:
-		return wireFunc("AppendBool").Call(j.Id("b"), j.Id("x"))
+		return wireFunc("AppendBool")
 	case t.Kind.Wire() == WireFixed32:
-		return littleEndian("AppendUint32").Call(j.Id("b"), raw(t, j.Id("x")))
+		return littleEndian("AppendUint32")
 	case t.Kind.Wire() == WireFixed64:
-		return littleEndian("AppendUint64").Call(j.Id("b"), raw(t, j.Id("x")))
+		return littleEndian("AppendUint64")
 	default:
-		return wireFunc("AppendVarint").Call(j.Id("b"), raw(t, j.Id("x")))
+		return wireFunc("AppendVarint")
 	}
 }
 
@@ -156,7 +151,7 @@ func littleEndian(name string) *j.Statement {
 // delimited appends a tag, a length and the bytes that body appends. It reserves one
 // byte for the length and writes the length last.
 func delimited(g *j.Group, tag Tag, body ...j.Code) {
-	g.Id("b").Op("=").Append(j.Id("b"), j.List(tagBytes(tag)...), j.Lit(0))
+	g.Id("b").Op("=").Append(j.Id("b"), tagBytes(tag), j.Lit(0))
 	g.Id("start").Op(":=").Len(j.Id("b"))
 	for _, code := range body {
 		g.Add(code)
@@ -217,7 +212,7 @@ func appendValue(g *j.Group, t Type, tag Tag, x *j.Statement) {
 		delimited(g, tag, j.Id("b").Op("=").Add(x).Dot("AppendTo").Call(j.Id("b")))
 	case KindBool:
 		// b = wire.AppendBool(append(b, 0x28), x)
-		g.Id("b").Op("=").Add(wireFunc("AppendBool")).Call(j.Append(j.Id("b"), j.List(tagBytes(tag)...)), x)
+		g.Id("b").Op("=").Add(wireFunc("AppendBool")).Call(j.Append(j.Id("b"), tagBytes(tag)), x)
 	default:
 		// v := uint64(x)
 		g.Id("v").Op(":=").Add(raw(t, x))
@@ -227,15 +222,12 @@ func appendValue(g *j.Group, t Type, tag Tag, x *j.Statement) {
 
 // appendRaw appends a tag and v, a raw number.
 func appendRaw(g *j.Group, t Type, tag Tag) {
-	switch t.Kind.Wire() {
-	case WireFixed32:
-		// b = binary.LittleEndian.AppendUint32(append(b, 0x25), v)
-		g.Id("b").Op("=").Add(littleEndian("AppendUint32")).Call(j.Append(j.Id("b"), j.List(tagBytes(tag)...)), j.Id("v"))
-	case WireFixed64:
-		g.Id("b").Op("=").Add(littleEndian("AppendUint64")).Call(j.Append(j.Id("b"), j.List(tagBytes(tag)...)), j.Id("v"))
-	default:
+	if t.Kind.Wire() == WireVarint {
 		appendShort(g, tag, "v")
+		return
 	}
+	// b = binary.LittleEndian.AppendUint32(append(b, 0x25), v)
+	g.Id("b").Op("=").Add(appender(t)).Call(j.Append(j.Id("b"), tagBytes(tag)), j.Id("v"))
 }
 
 // appendShort appends a tag and a varint, with a fast path for one byte. The varint is
@@ -251,9 +243,9 @@ func appendShort(g *j.Group, tag Tag, name string) {
 		wide = j.Uint64().Call(wide)
 	}
 	g.If(j.Id(name).Op("<").Add(hex(0x80))).Block(
-		j.Id("b").Op("=").Append(j.Id("b"), j.List(tagBytes(tag)...), j.Byte().Call(j.Id(name))),
+		j.Id("b").Op("=").Append(j.Id("b"), tagBytes(tag), j.Byte().Call(j.Id(name))),
 	).Else().Block(
-		j.Id("b").Op("=").Add(wireFunc("AppendVarint")).Call(j.Append(j.Id("b"), j.List(tagBytes(tag)...)), wide),
+		j.Id("b").Op("=").Add(wireFunc("AppendVarint")).Call(j.Append(j.Id("b"), tagBytes(tag)), wide),
 	)
 }
 

@@ -63,7 +63,7 @@ func storeScalar(g *j.Group, t Type, x *j.Statement) {
 		)
 	case KindBytes:
 		// x = append(x[:0], s...)
-		g.Add(x.Clone()).Op("=").Append(x.Clone().Index(j.Empty(), j.Lit(0)), j.Id("s").Op("..."))
+		g.Add(copyBytes(x, j.Id("s")))
 	default:
 		// x = uint32(v)
 		g.Add(x.Clone()).Op("=").Add(fromRaw(t, j.Id("v")))
@@ -147,9 +147,8 @@ func packedElements(g *j.Group, f *Field) {
 		// for ; len(s) > 0; s = s[4:] {
 		// 	m.Tags = append(m.Tags, binary.LittleEndian.Uint32(s))
 		// }
-		name := map[int]string{4: "Uint32", 8: "Uint64"}[width]
 		g.For(j.Empty(), j.Len(j.Id("s")).Op(">").Lit(0), j.Id("s").Op("=").Id("s").Index(j.Lit(width), j.Empty())).Block(
-			sel(f.Name).Op("=").Append(sel(f.Name), fromRaw(f.Type, littleEndian(name).Call(j.Id("s")))),
+			sel(f.Name).Op("=").Append(sel(f.Name), fromRaw(f.Type, fixedReader(f.Type).Call(j.Id("s")))),
 		)
 		return
 	}

@@ -92,26 +92,18 @@ func freshField(g *j.Group, f *Field) {
 	case Repeated:
 		// m.Records = m.Records[:0]
 		// for i+1 < len(b) && b[i] == 0x1a { … }
-		tag := f.Tag
-		if f.IsPacked {
-			tag = f.PackedTag
-		}
 		g.Add(emptyField(f))
-		g.For(next(f.Type, tag, f.IsPacked)).BlockFunc(func(g *j.Group) {
-			if !f.IsPacked {
-				g.Id("start").Op(":=").Id("i")
-			}
-			switch {
-			case f.IsPacked:
-				freshLength(g, tag)
+		if f.IsPacked {
+			g.For(next(f.Type, f.PackedTag, true)).BlockFunc(func(g *j.Group) {
+				freshLength(g, f.PackedTag)
 				packedElements(g, f)
-			case f.Type.Kind.Wire() == WireBytes:
-				freshLength(g, tag)
-				element(g, f)
-			default:
-				freshNumber(g, f.Type, tag)
-				element(g, f)
-			}
+			})
+			return
+		}
+		g.For(next(f.Type, f.Tag, false)).BlockFunc(func(g *j.Group) {
+			g.Id("start").Op(":=").Id("i")
+			freshRead(g, f.Type, f.Tag)
+			element(g, f)
 		})
 	case Map:
 		// clear(m.Labels)
@@ -155,11 +147,7 @@ func freshOneof(g *j.Group, o *Oneof) {
 
 // freshValue decodes the field at i, which is not merged with an earlier value.
 func freshValue(g *j.Group, f *Field) {
-	if f.Type.Kind.Wire() == WireBytes {
-		freshLength(g, f.Tag)
-	} else {
-		freshNumber(g, f.Type, f.Tag)
-	}
+	freshRead(g, f.Type, f.Tag)
 	storeFresh(g, f)
 	if f.Shape == Optional {
 		g.Add(sel(f.Has)).Op("=").True()
@@ -221,18 +209,16 @@ func readAt(target, name string, at j.Code) *j.Statement {
 	).Block(j.Return(wireFunc("Err").Call(j.Id("i"))))
 }
 
-// freshNumber reads the tag at i, and the number after it into v.
-func freshNumber(g *j.Group, t Type, tag Tag) {
+// freshRead reads the tag at i, and the value after it into v or s.
+func freshRead(g *j.Group, t Type, tag Tag) {
 	size := len(tag.Bytes)
 	switch t.Kind.Wire() {
+	case WireBytes:
+		freshLength(g, tag)
 	case WireFixed32, WireFixed64:
 		// v := binary.LittleEndian.Uint64(b[i+1:])
 		// i += 9
-		name := "Uint32"
-		if fixedWidth(t) == 8 {
-			name = "Uint64"
-		}
-		g.Id("v").Op(":=").Add(littleEndian(name)).Call(j.Id("b").Index(offset(size), j.Empty()))
+		g.Id("v").Op(":=").Add(fixedReader(t)).Call(j.Id("b").Index(offset(size), j.Empty()))
 		g.Id("i").Op("+=").Lit(size + fixedWidth(t))
 	default:
 		// v := uint64(b[i+1])

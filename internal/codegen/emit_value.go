@@ -12,16 +12,19 @@ func sel(name string) *j.Statement { return j.Id("m").Dot(name) }
 // wireFunc is wire.name.
 func wireFunc(name string) *j.Statement { return j.Qual(wirePath, name) }
 
+// fixedReader is the function that reads a number of 32 or 64 bits.
+func fixedReader(t Type) *j.Statement { return littleEndian(fmt.Sprintf("Uint%d", 8*fixedWidth(t))) }
+
 // hex is a byte as a hexadecimal literal.
 func hex(b byte) *j.Statement { return j.Op(fmt.Sprintf("0x%02x", b)) }
 
 // tagBytes are the bytes of a tag, as arguments.
-func tagBytes(t Tag) []j.Code {
-	var list []j.Code
-	for _, b := range t.Bytes {
-		list = append(list, hex(b))
-	}
-	return list
+func tagBytes(t Tag) *j.Statement {
+	return j.ListFunc(func(g *j.Group) {
+		for _, b := range t.Bytes {
+			g.Add(hex(b))
+		}
+	})
 }
 
 // tagValue is a tag as a hexadecimal literal.
