@@ -128,29 +128,9 @@ func (b *builder) maxItems(f *Field, d protoreflect.FieldDescriptor) {
 	f.MaxItems = int(value.Uint())
 }
 
-var kinds = map[protoreflect.Kind]Kind{
-	protoreflect.BoolKind:     KindBool,
-	protoreflect.Int32Kind:    KindInt32,
-	protoreflect.Int64Kind:    KindInt64,
-	protoreflect.Uint32Kind:   KindUint32,
-	protoreflect.Uint64Kind:   KindUint64,
-	protoreflect.Sint32Kind:   KindSint32,
-	protoreflect.Sint64Kind:   KindSint64,
-	protoreflect.EnumKind:     KindEnum,
-	protoreflect.Fixed32Kind:  KindFixed32,
-	protoreflect.Sfixed32Kind: KindSfixed32,
-	protoreflect.FloatKind:    KindFloat,
-	protoreflect.Fixed64Kind:  KindFixed64,
-	protoreflect.Sfixed64Kind: KindSfixed64,
-	protoreflect.DoubleKind:   KindDouble,
-	protoreflect.StringKind:   KindString,
-	protoreflect.BytesKind:    KindBytes,
-	protoreflect.MessageKind:  KindMessage,
-}
-
 // typeOf returns the type of a field. It is incomplete if checkFeatures refuses the field.
 func (b *builder) typeOf(d protoreflect.FieldDescriptor) Type {
-	t := Type{Kind: kinds[d.Kind()]}
+	t := Type{Kind: Kind(d.Kind())}
 	switch t.Kind {
 	case KindEnum:
 		t.Enum = b.enums[d.Enum().FullName()]

@@ -1,5 +1,11 @@
 package codegen
 
+import (
+	"encoding/binary"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
 // Model is the input of Emit. All names, tags and sizes are computed, and it has no types
 // of the protobuf compiler.
 type Model struct {
@@ -190,23 +196,23 @@ type Kind int
 
 // The kinds of values, by protobuf's names.
 const (
-	KindBool Kind = iota
-	KindInt32
-	KindInt64
-	KindUint32
-	KindUint64
-	KindSint32
-	KindSint64
-	KindEnum
-	KindFixed32
-	KindSfixed32
-	KindFloat
-	KindFixed64
-	KindSfixed64
-	KindDouble
-	KindString
-	KindBytes
-	KindMessage
+	KindBool     = Kind(protoreflect.BoolKind)
+	KindInt32    = Kind(protoreflect.Int32Kind)
+	KindInt64    = Kind(protoreflect.Int64Kind)
+	KindUint32   = Kind(protoreflect.Uint32Kind)
+	KindUint64   = Kind(protoreflect.Uint64Kind)
+	KindSint32   = Kind(protoreflect.Sint32Kind)
+	KindSint64   = Kind(protoreflect.Sint64Kind)
+	KindEnum     = Kind(protoreflect.EnumKind)
+	KindFixed32  = Kind(protoreflect.Fixed32Kind)
+	KindSfixed32 = Kind(protoreflect.Sfixed32Kind)
+	KindFloat    = Kind(protoreflect.FloatKind)
+	KindFixed64  = Kind(protoreflect.Fixed64Kind)
+	KindSfixed64 = Kind(protoreflect.Sfixed64Kind)
+	KindDouble   = Kind(protoreflect.DoubleKind)
+	KindString   = Kind(protoreflect.StringKind)
+	KindBytes    = Kind(protoreflect.BytesKind)
+	KindMessage  = Kind(protoreflect.MessageKind)
 )
 
 // WireType is the form of an encoded value.
@@ -277,11 +283,5 @@ func (t Type) Memory() (size, align int) {
 
 func makeTag(number int, wire WireType) Tag {
 	v := uint64(number)<<3 | uint64(wire)
-	t := Tag{Value: v}
-	for v >= 0x80 {
-		t.Bytes = append(t.Bytes, byte(v)|0x80)
-		v >>= 7
-	}
-	t.Bytes = append(t.Bytes, byte(v))
-	return t
+	return Tag{Value: v, Bytes: binary.AppendUvarint(nil, v)}
 }
