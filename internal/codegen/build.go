@@ -3,6 +3,7 @@ package codegen
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -204,11 +205,7 @@ func (b *builder) imported(file protoreflect.FileDescriptor) []*Package {
 
 // result returns the packages to write, with their descriptors.
 func (b *builder) result(files []protoreflect.FileDescriptor) []*Package {
-	var list []*Package
-	for _, pkg := range b.byDir {
-		list = append(list, pkg)
-	}
-	slices.SortFunc(list, func(a, b *Package) int { return strings.Compare(a.Dir, b.Dir) })
+	list := slices.SortedFunc(maps.Values(b.byDir), func(a, b *Package) int { return strings.Compare(a.Dir, b.Dir) })
 	for _, pkg := range list {
 		slices.Sort(pkg.Sources)
 		pkg.Descriptor = descriptorSet(files, pkg.Sources)

@@ -1,26 +1,22 @@
 package codegen
 
 import (
+	"regexp"
 	"strings"
 	"unicode"
 )
+
+var lineEnd = regexp.MustCompile("\r\n|[\n\r\v\f\u0085\u2028\u2029]")
 
 // docLines converts a comment of the schema to lines of a Go comment, without "// ". The
 // text cannot become code: the function splits it at every character that a tool may take
 // for the end of a line, and replaces characters that cannot be printed.
 func docLines(comment string) []string {
 	comment = strings.ToValidUTF8(comment, "\uFFFD")
-	comment = strings.ReplaceAll(comment, "\r\n", "\n")
-	split := func(r rune) bool { return strings.ContainsRune("\n\r\v\f\u0085\u2028\u2029", r) }
 	var lines []string
-	start := 0
-	for i, r := range comment {
-		if split(r) {
-			lines = append(lines, docLine(comment[start:i]))
-			start = i + len(string(r))
-		}
+	for _, line := range lineEnd.Split(comment, -1) {
+		lines = append(lines, docLine(line))
 	}
-	lines = append(lines, docLine(comment[start:]))
 	for len(lines) > 0 && lines[0] == "" {
 		lines = lines[1:]
 	}

@@ -30,12 +30,7 @@ func ParseImportPath(s string) (ImportPath, error) {
 		return ImportPath{}, fmt.Errorf("%q is not a Go import path", p)
 	}
 	if !named {
-		name = strings.Map(func(r rune) rune {
-			if r == '-' || r == '.' || r == '~' {
-				return '_'
-			}
-			return r
-		}, path.Base(p))
+		name = strings.NewReplacer("-", "_", ".", "_", "~", "_").Replace(path.Base(p))
 	}
 	if !token.IsIdentifier(name) || name == "_" {
 		return ImportPath{}, fmt.Errorf("%q is not a Go package name: add a name after a semicolon, as in %q", name, p+";name")

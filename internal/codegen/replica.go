@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"math"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -64,13 +65,9 @@ func (b *builder) replica(m *Message, d protoreflect.MessageDescriptor) {
 		r.Fields = append(r.Fields, rf)
 	}
 	for _, o := range m.Oneofs {
-		first := ReplicaOneof{Oneof: o, Clear: methods.take("Clear" + cmp.Or(strings.TrimSuffix(o.Name, "Kind"), o.Name))}
-		for _, rf := range r.Fields {
-			if rf.Number == o.Cases[0].Number {
-				first.Const = rf.Const
-			}
-		}
-		r.Oneofs = append(r.Oneofs, first)
+		clearName := methods.take("Clear" + cmp.Or(strings.TrimSuffix(o.Name, "Kind"), o.Name))
+		first := r.Fields[slices.Index(m.Fields, o.Cases[0])]
+		r.Oneofs = append(r.Oneofs, ReplicaOneof{Oneof: o, Clear: clearName, Const: first.Const})
 	}
 }
 

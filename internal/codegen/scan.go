@@ -74,7 +74,8 @@ func (s *scan) imported(fsys fs.FS, tree *ast.FileNode, node *ast.ImportNode) bo
 	} else if exists(fsys, target) {
 		return true
 	}
-	s.add(tree, node, message)
+	at := tree.NodeInfo(node).Start()
+	s.problems = append(s.problems, Problem{File: tree.Name(), Line: at.Line, Column: at.Col, Message: message})
 	return false
 }
 
@@ -93,13 +94,6 @@ func exists(fsys fs.FS, file string) bool {
 		source.Close()
 	}
 	return !errors.Is(err, fs.ErrNotExist)
-}
-
-func (s *scan) add(tree *ast.FileNode, node ast.Node, message string) {
-	at := tree.NodeInfo(node).Start()
-	s.problems = append(s.problems, Problem{
-		File: tree.Name(), Line: at.Line, Column: at.Col, Message: message,
-	})
 }
 
 // withoutMissing removes the compiler's problems about imports that the scan also

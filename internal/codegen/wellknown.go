@@ -1,6 +1,10 @@
 package codegen
 
-import "io/fs"
+import (
+	"io/fs"
+	"maps"
+	"slices"
+)
 
 // wellKnown are protobuf's files whose Go types are in package wire. This generator wrote
 // them there with GenerateWellKnown.
@@ -16,11 +20,7 @@ var wellKnown = map[string]bool{
 
 // GenerateWellKnown returns the files of package wire for the well-known files in fsys.
 func GenerateWellKnown(fsys fs.FS) ([]File, error) {
-	var names []string
-	for name := range wellKnown {
-		names = append(names, name)
-	}
-	schema, err := Parse(fsys, names...)
+	schema, err := Parse(fsys, slices.Collect(maps.Keys(wellKnown))...)
 	if err != nil {
 		return nil, err
 	}
