@@ -231,17 +231,9 @@ type openCallList struct {
 	Calls []hearsay.OpenCall `json:"calls"`
 }
 
-func (h *handler) serveOpenCalls(w http.ResponseWriter, r *http.Request) error {
-	found := make(chan []hearsay.OpenCall, 1) // buffered, because the call may end after the timeout
-	if err := h.runOnLoop(r.Context(), func() error {
-		open, err := h.node.OpenCalls()
-		found <- open
-		return err
-	}); err != nil {
-		return err
-	}
-	h.write(w, http.StatusOK, openCallList{<-found})
-	return nil
+func (h *handler) openCalls(r *http.Request) (any, error) {
+	open, err := askLoop(r.Context(), h, h.node.OpenCalls)
+	return openCallList{open}, err
 }
 
 // OpenCalls returns the calls that the node waits for or handles; see Node.OpenCalls.

@@ -31,11 +31,11 @@ type quarantineRequest struct {
 }
 
 func (h *handler) quarantine(ctx context.Context, body *quarantineRequest) (any, error) {
-	return empty{}, h.runOnLoop(ctx, func() error { return h.node.Quarantine(body.QuarantineTarget, time.Duration(body.For)) })
+	return h.runOnLoop(ctx, func() error { return h.node.Quarantine(body.QuarantineTarget, time.Duration(body.For)) })
 }
 
 func (h *handler) release(ctx context.Context, body *hearsay.QuarantineTarget) (any, error) {
-	return empty{}, h.runOnLoop(ctx, func() error { return h.node.Release(*body) })
+	return h.runOnLoop(ctx, func() error { return h.node.Release(*body) })
 }
 
 // MetadataChange changes the metadata of a node. Fields that are nil stay
@@ -52,7 +52,7 @@ type MetadataChange struct {
 
 // setMetadata applies all of a change, or none.
 func (h *handler) setMetadata(ctx context.Context, body *MetadataChange) (any, error) {
-	return empty{}, h.runOnLoop(ctx, func() error {
+	return h.runOnLoop(ctx, func() error {
 		return h.node.Metadata().Update(func(m *hearsay.Metadata) {
 			if body.Roles != nil {
 				m.Roles = body.Roles

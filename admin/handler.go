@@ -52,13 +52,13 @@ type endpoint struct {
 // endpoints contains all endpoints by path and method. HEAD is served as GET.
 var endpoints = map[string]map[string]endpoint{
 	"/v1/status":     {http.MethodGet: {[]string{"member"}, (*handler).serveStatus}},
-	"/v1/members":    {http.MethodGet: {nil, (*handler).serveMembers}},
+	"/v1/members":    {http.MethodGet: get((*handler).members)},
 	"/v1/metrics":    {http.MethodGet: {nil, (*handler).serveMetrics}},
 	"/v1/events":     {http.MethodGet: {nil, (*handler).serveEvents}},
-	"/v1/metadata":   {http.MethodGet: {[]string{"member"}, (*handler).serveMetadata}, http.MethodPost: post("metadata", (*handler).setMetadata)},
-	"/v1/state":      {http.MethodGet: {[]string{"member"}, (*handler).serveState}},
-	"/v1/placements": {http.MethodGet: {nil, (*handler).servePlacements}},
-	"/v1/open-calls": {http.MethodGet: {nil, (*handler).serveOpenCalls}},
+	"/v1/metadata":   {http.MethodGet: get((*handler).metadata, "member"), http.MethodPost: post("metadata", (*handler).setMetadata)},
+	"/v1/state":      {http.MethodGet: get((*handler).state, "member")},
+	"/v1/placements": {http.MethodGet: get((*handler).placements)},
+	"/v1/open-calls": {http.MethodGet: get((*handler).openCalls)},
 	"/v1/call":       {http.MethodPost: postUpTo(MaxCallBodyBytes, "", (*handler).call)},
 	"/v1/methods":    {http.MethodPost: postUpTo(MaxCallBodyBytes, "", (*handler).methods)},
 	"/v1/health":     {http.MethodPost: post("health", (*handler).setHealth)},
@@ -134,27 +134,35 @@ func write(w http.ResponseWriter, code int, document any) {
 	_, _ = w.Write(body)
 }
 
-// runOnLoop calls a function that waits for the node's loop, for RequestTimeout
+// runOnLoop is askLoop for a call without a result.
+func (h *handler) runOnLoop(ctx context.Context, call func() error) (empty, error) {
+	return askLoop(ctx, h, func() (empty, error) { return empty{}, call() })
+}
+
+// askLoop calls a function that waits for the node's loop, for RequestTimeout
 // at most. After a timeout the loop may still complete the call.
-func (h *handler) runOnLoop(ctx context.Context, call func() error) error {
+func askLoop[T any](ctx context.Context, h *handler, call func() (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, h.RequestTimeout)
 	defer cancel()
-	timeout := func() error {
-		return newError(CodeTimeout, "the node's loop has not answered within %v; the change may still be made", h.RequestTimeout)
+	timeout := func() (none T, _ error) {
+		return none, newError(CodeTimeout, "the node's loop has not answered within %v; the change may still be made", h.RequestTimeout)
 	}
 	select {
 	case h.loopWaiter <- struct{}{}:
 	case <-ctx.Done():
 		return timeout()
 	}
-	answer := make(chan error, 1)
+	var result T
+	done := make(chan error, 1) // buffered, because the call may end after the timeout
 	go func() {
 		defer func() { <-h.loopWaiter }()
-		answer <- call()
+		var err error
+		result, err = call()
+		done <- err
 	}()
 	select {
-	case err := <-answer:
-		return err
+	case err := <-done:
+		return result, err
 	case <-ctx.Done():
 		return timeout()
 	}

@@ -24,17 +24,12 @@ type placementList struct {
 	Placements []Placement `json:"placements"`
 }
 
-func (h *handler) servePlacements(w http.ResponseWriter, r *http.Request) error {
-	found := make(chan map[string]*placement.Table, 1) // buffered, because the call may end after the timeout
-	if err := h.runOnLoop(r.Context(), func() error {
-		tables, err := placement.Inspect(h.node)
-		found <- tables
-		return err
-	}); err != nil {
-		return err
+func (h *handler) placements(r *http.Request) (any, error) {
+	tables, err := askLoop(r.Context(), h, func() (map[string]*placement.Table, error) { return placement.Inspect(h.node) })
+	if err != nil {
+		return nil, err
 	}
 	list := placementList{Placements: []Placement{}}
-	tables := <-found
 	for _, name := range slices.Sorted(maps.Keys(tables)) {
 		p := Placement{Name: name, Epoch: fmt.Sprintf("%016x", tables[name].Epoch())}
 		for shard := range tables[name].Shards() {
@@ -42,8 +37,7 @@ func (h *handler) servePlacements(w http.ResponseWriter, r *http.Request) error 
 		}
 		list.Placements = append(list.Placements, p)
 	}
-	h.write(w, http.StatusOK, list)
-	return nil
+	return list, nil
 }
 
 // Placements returns the owners of the shards of all placements in the cluster; see

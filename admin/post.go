@@ -97,7 +97,7 @@ func (h *handler) forget(ctx context.Context, body *memberRequest) (any, error) 
 	if body.ID == "" {
 		return nil, newError(CodeBadRequest, "id is missing: give the node ID of the dead member")
 	}
-	return empty{}, h.runOnLoop(ctx, func() error { return h.node.Forget(body.ID) })
+	return h.runOnLoop(ctx, func() error { return h.node.Forget(body.ID) })
 }
 
 // healthRequest is the body of /v1/health.
@@ -109,7 +109,7 @@ func (h *handler) setHealth(ctx context.Context, body *healthRequest) (any, erro
 	if body.Health == nil {
 		return nil, newError(CodeBadRequest, "health is missing: give unreported, healthy, degraded or unhealthy")
 	}
-	return empty{}, h.runOnLoop(ctx, func() error { return h.node.SetHealth(*body.Health) })
+	return h.runOnLoop(ctx, func() error { return h.node.SetHealth(*body.Health) })
 }
 
 // convergeAnswer is the answer of /v1/converge.

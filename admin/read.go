@@ -6,6 +6,18 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
+// get returns the endpoint for a function that returns a JSON document.
+func get(read func(h *handler, r *http.Request) (any, error), parameters ...string) endpoint {
+	return endpoint{parameters, func(h *handler, w http.ResponseWriter, r *http.Request) error {
+		document, err := read(h, r)
+		if err != nil {
+			return err
+		}
+		h.write(w, http.StatusOK, document)
+		return nil
+	}}
+}
+
 func (h *handler) serveStatus(w http.ResponseWriter, r *http.Request) error {
 	if query := r.URL.Query(); query.Has("member") {
 		if id := query.Get("member"); !h.isKnown(id) {
@@ -29,10 +41,7 @@ func (h *handler) serveMetrics(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (h *handler) serveMembers(w http.ResponseWriter, _ *http.Request) error {
-	h.write(w, http.StatusOK, h.node.View())
-	return nil
-}
+func (h *handler) members(*http.Request) (any, error) { return h.node.View(), nil }
 
 // Metadata is the metadata that a member publishes, with its health.
 type Metadata struct {
@@ -48,15 +57,14 @@ type metadataList struct {
 	Members []Metadata `json:"members"`
 }
 
-func (h *handler) serveMetadata(w http.ResponseWriter, r *http.Request) error {
+func (h *handler) metadata(r *http.Request) (any, error) {
 	view, query := h.node.View(), r.URL.Query()
 	if query.Has("member") {
 		m, known := view.Get(query.Get("member"))
 		if !known {
-			return unknownMember(query.Get("member"))
+			return nil, unknownMember(query.Get("member"))
 		}
-		h.write(w, http.StatusOK, h.metadataOf(m))
-		return nil
+		return h.metadataOf(m), nil
 	}
 	list := metadataList{Members: []Metadata{}}
 	for m := range view.Members() {
@@ -65,8 +73,7 @@ func (h *handler) serveMetadata(w http.ResponseWriter, r *http.Request) error {
 	for m := range view.Gone() {
 		list.Members = append(list.Members, h.metadataOf(m))
 	}
-	h.write(w, http.StatusOK, list)
-	return nil
+	return list, nil
 }
 
 // metadataOf returns the metadata of a member. Empty lists are not nil, so that
@@ -93,20 +100,11 @@ type memberState struct {
 	Types []hearsay.EncodedState `json:"types"`
 }
 
-func (h *handler) serveState(w http.ResponseWriter, r *http.Request) error {
-	document := memberState{ID: r.URL.Query().Get("member"), Types: []hearsay.EncodedState{}}
-	if !h.isKnown(document.ID) {
-		return unknownMember(document.ID)
+func (h *handler) state(r *http.Request) (any, error) {
+	id := r.URL.Query().Get("member")
+	if !h.isKnown(id) {
+		return nil, unknownMember(id)
 	}
-	types := make(chan []hearsay.EncodedState, 1) // buffered, because the call may end after the timeout
-	if err := h.runOnLoop(r.Context(), func() error {
-		all, err := h.node.StateOf(document.ID)
-		types <- all
-		return err
-	}); err != nil {
-		return err
-	}
-	document.Types = append(document.Types, <-types...)
-	h.write(w, http.StatusOK, document)
-	return nil
+	types, err := askLoop(r.Context(), h, func() ([]hearsay.EncodedState, error) { return h.node.StateOf(id) })
+	return memberState{ID: id, Types: append([]hearsay.EncodedState{}, types...)}, err
 }
