@@ -128,18 +128,24 @@ func (c *Client) post(ctx context.Context, path string, body, document any) erro
 	return c.call(ctx, http.MethodPost, path, nil, body, document)
 }
 
-func (c *Client) call(ctx context.Context, method, path string, query url.Values, body, document any) error {
+// read sends a request and returns the whole body of the answer.
+func (c *Client) read(ctx context.Context, method, path string, query url.Values, body any) ([]byte, error) {
 	answer, err := c.send(ctx, method, path, query, body)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer answer.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswerBytes))
 	if err != nil {
-		return c.connectionError(ctx, err)
+		return nil, c.connectionError(ctx, err)
 	}
-	if document == nil {
-		return nil
+	return text, nil
+}
+
+func (c *Client) call(ctx context.Context, method, path string, query url.Values, body, document any) error {
+	text, err := c.read(ctx, method, path, query, body)
+	if err != nil || document == nil {
+		return err
 	}
 	if err := json.Unmarshal(text, document); err != nil {
 		return fmt.Errorf("admin: invalid answer of %s to %s: %w", c.address, path, err)
@@ -170,16 +176,7 @@ func (c *Client) Members(ctx context.Context) (*hearsay.View, error) {
 
 // Metrics returns the node's metrics in the text format of Prometheus.
 func (c *Client) Metrics(ctx context.Context) ([]byte, error) {
-	answer, err := c.send(ctx, http.MethodGet, "/v1/metrics", nil, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswerBytes))
-	if err != nil {
-		return nil, c.connectionError(ctx, err)
-	}
-	return text, nil
+	return c.read(ctx, http.MethodGet, "/v1/metrics", nil, nil)
 }
 
 // Metadata returns the metadata of all known members, the live ones first.

@@ -32,9 +32,6 @@ func (c *Client) Events(ctx context.Context) iter.Seq2[Event, error] {
 	}
 }
 
-// errStopped is the result of a stream whose reader has left the loop.
-var errStopped = errors.New("stopped")
-
 func (c *Client) readStream(ctx context.Context, yield func(Event, error) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -43,11 +40,7 @@ func (c *Client) readStream(ctx context.Context, yield func(Event, error) bool) 
 		return err
 	}
 	defer answer.Body.Close()
-	err = readEvents(answer.Body, func(e Event) bool { return yield(e, nil) })
-	if errors.Is(err, errStopped) {
-		return nil
-	}
-	return err
+	return readEvents(answer.Body, func(e Event) bool { return yield(e, nil) })
 }
 
 // readEvents calls yield with each event of a stream. It completes the views.
@@ -67,7 +60,7 @@ func readEvents(stream io.Reader, yield func(Event) bool) error {
 			e.Event = update
 		}
 		if !yield(e) {
-			return errStopped
+			return nil
 		}
 		if _, isEnd := e.Event.(Ended); isEnd {
 			return nil
