@@ -32,7 +32,7 @@ func (r *reader) suggestion(section, field string) string {
 		}
 	}
 	if section == "" {
-		siblings = append(siblings, r.sections()...)
+		siblings = append(siblings, transportNames...)
 	}
 	isTypo := slices.ContainsFunc(siblings, func(sibling string) bool { return editDistance(name, sibling) == 1 })
 	if len(elsewhere) > 0 && !isTypo {
