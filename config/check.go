@@ -62,7 +62,7 @@ func (r *reader) reportPackage(name, section string, err error) {
 		text := problem.Error()
 		row, message, found := r.settingOf(section, text)
 		if !found {
-			r.report.add(Problem{Source: name, Field: section, Message: text})
+			r.report(Problem{Source: name, Field: section}, text)
 			continue
 		}
 		at, isSet := r.places[row.key]

@@ -59,15 +59,14 @@ const (
 	sourceFlag        = "flag"
 )
 
-// report collects problems.
-type report struct {
-	problems []Problem
+// report adds a problem at a place.
+func (r *reader) report(at Problem, message string) {
+	at.Message = message
+	r.problems = append(r.problems, at)
 }
 
-func (r *report) add(p Problem) { r.problems = append(r.problems, p) }
-
 // err returns the problems as an *Error, or nil if there are none.
-func (r *report) err() error {
+func (r *reader) err() error {
 	if len(r.problems) == 0 {
 		return nil
 	}

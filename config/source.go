@@ -16,7 +16,7 @@ type reader struct {
 	settings *Settings
 	table    []setting
 	byKey    map[string]setting
-	report   report
+	problems []Problem
 	// places contains the settings that a source has set. The last source counts.
 	places map[string]place
 }
@@ -65,9 +65,8 @@ func (r *reader) apply(s setting, values []string, at Problem) {
 // reportSetting reports a problem of a setting. Later checks then skip the
 // setting.
 func (r *reader) reportSetting(key string, at Problem, message string) {
-	at.Message = message
 	r.places[key] = place{Problem: at, isReported: true}
-	r.report.add(at)
+	r.report(at, message)
 }
 
 // variablePrefix is the prefix of all environment variables of hearsay.
@@ -97,8 +96,7 @@ func (r *reader) readEnvironment(environ []string) {
 		}
 		for i, candidate := range names {
 			if editDistance(strings.ToLower(name), candidate) <= 2 {
-				at.Message = "is not a setting, did you mean " + r.table[i].variable() + "?"
-				r.report.add(at)
+				r.report(at, "is not a setting, did you mean "+r.table[i].variable()+"?")
 				break
 			}
 		}
@@ -113,11 +111,9 @@ func (r *reader) readFlags(pairs []string) {
 		s, known := r.find(key)
 		switch {
 		case !ok:
-			at.Message = "has no value: write it like cluster=demo"
-			r.report.add(at)
+			r.report(at, "has no value: write it like cluster=demo")
 		case !known:
-			at.Message = "is not a setting" + suggest(key, r.keys())
-			r.report.add(at)
+			r.report(at, "is not a setting"+suggest(key, r.keys()))
 		default:
 			r.apply(s, s.split(value), at)
 		}

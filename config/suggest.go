@@ -17,7 +17,7 @@ const maxSuggestions = 100
 //  2. settings of that name in other sections: udp.listen for listen
 //  3. the closest setting of the same section
 func (r *reader) suggestion(section, field string) string {
-	if len(r.report.problems) >= maxSuggestions {
+	if len(r.problems) >= maxSuggestions {
 		return ""
 	}
 	name := strings.TrimPrefix(field, section+".")
