@@ -89,19 +89,22 @@ func setOne[T any](field func(*Settings) *T, parse func(string) (T, error)) func
 	}
 }
 
-// setList returns a set function that parses each value of a list.
-func setList[T any](field func(*Settings) *[]T, parse func(string) (T, error)) func(*Settings, []string) error {
-	return func(s *Settings, values []string) error {
-		all := make([]T, 0, len(values))
-		for i, text := range values {
-			value, err := parse(text)
-			if err != nil {
-				return fmt.Errorf("entry %d: %w", i+1, err)
+// list is a list of values. parse returns an entry, or its problem.
+func list[T any](key, typeName string, parse func(string) (T, error), field func(*Settings) *[]T, description string) setting {
+	return setting{
+		key: key, typeName: typeName, isList: true, description: description,
+		set: func(s *Settings, values []string) error {
+			all := make([]T, 0, len(values))
+			for i, text := range values {
+				value, err := parse(text)
+				if err != nil {
+					return fmt.Errorf("entry %d: %w", i+1, err)
+				}
+				all = append(all, value)
 			}
-			all = append(all, value)
-		}
-		*field(s) = all
-		return nil
+			*field(s) = all
+			return nil
+		},
 	}
 }
 
@@ -139,10 +142,7 @@ func choice[T ~string](key string, words []string, field func(*Settings) *T, des
 
 // choices is a list of words out of several.
 func choices(key string, words []string, field func(*Settings) *[]string, description string) setting {
-	return setting{
-		key: key, typeName: "list of " + strings.Join(words, ", "), isList: true, description: description,
-		set: setList(field, parseChoice[string](words)),
-	}
+	return list(key, "list of "+strings.Join(words, ", "), parseChoice[string](words), field, description)
 }
 
 // file is the name of a file. A relative name is resolved against the directory
@@ -285,15 +285,7 @@ func address(key string, allowPortZero bool, field func(*Settings) *netip.AddrPo
 	}
 }
 
-// textList is a list of strings. parse returns an entry, or its problem.
-func textList(key, typeName string, parse func(string) (string, error), field func(*Settings) *[]string, description string) setting {
-	return setting{
-		key: key, typeName: typeName, isList: true, description: description,
-		set: setList(field, parse),
-	}
-}
-
-// acceptAny is a parse function for textList that accepts every text.
+// acceptAny is a parse function for list that accepts every text.
 func acceptAny(text string) (string, error) { return text, nil }
 
 // namedTexts is a mapping of names to texts.
@@ -325,22 +317,17 @@ func namedAddresses(key string, field func(*Settings) *map[string]string, descri
 	return s
 }
 
-// prefixes is a list of address prefixes.
-func prefixes(key string, field func(*Settings) *[]netip.Prefix, description string) setting {
-	return setting{
-		key: key, typeName: "list of prefixes", isList: true, description: description,
-		set: setList(field, func(value string) (netip.Prefix, error) {
-			if a, err := netip.ParseAddr(strings.Trim(value, "[]")); err == nil {
-				return a.Prefix(a.BitLen())
-			}
-			p, err := netip.ParsePrefix(value)
-			if err != nil {
-				return p, fmt.Errorf("%q is not an address prefix: write it like 10.0.0.0/8 or 2001:db8::/32", notation.Abridge(value))
-			}
-			if p.Masked() != p {
-				return p, fmt.Errorf("%q has bits set beyond its length: write %s", value, p.Masked())
-			}
-			return p, nil
-		}),
+// parsePrefix is a parse function for a list of address prefixes.
+func parsePrefix(value string) (netip.Prefix, error) {
+	if a, err := netip.ParseAddr(strings.Trim(value, "[]")); err == nil {
+		return a.Prefix(a.BitLen())
 	}
+	p, err := netip.ParsePrefix(value)
+	if err != nil {
+		return p, fmt.Errorf("%q is not an address prefix: write it like 10.0.0.0/8 or 2001:db8::/32", notation.Abridge(value))
+	}
+	if p.Masked() != p {
+		return p, fmt.Errorf("%q has bits set beyond its length: write %s", value, p.Masked())
+	}
+	return p, nil
 }

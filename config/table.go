@@ -36,7 +36,7 @@ func nodeSettings() []setting {
 			"The transport for gossip. The section of the same name configures it. Sections of other transports are checked and have no effect.").withValue("udp"),
 		choices("additional_transports", additionalTransportNames, func(s *Settings) *[]string { return &s.AdditionalTransports },
 			"Further transports on which the node listens, while you migrate the cluster to another transport ([steps](moving.md)). The node uses them for members that do not listen on `transport`. Their sections configure them."),
-		textList("seeds", "list of host:port", parseSeed, func(s *Settings) *[]string { return &s.Node.Seeds },
+		list("seeds", "list of host:port", parseSeed, func(s *Settings) *[]string { return &s.Node.Seeds },
 			"The nodes that this node contacts to join the cluster: IP addresses, or DNS names for service discovery. One running seed is enough. Without a port, it is 7946. The node's own address may be in the list. Without any other seed, the node starts a new cluster."),
 		file("seeds_file", func(s *Settings) *string { return &s.SeedsFile },
 			"A file with further seeds, one per line. To update it, rename a new file over it.").withDefault("none"),
@@ -59,7 +59,7 @@ func nodeSettings() []setting {
 // limits.
 func stateSettings() []setting {
 	return []setting{
-		textList("roles", "list of text", acceptAny, func(s *Settings) *[]string { return &s.Node.Roles },
+		list("roles", "list of text", acceptAny, func(s *Settings) *[]string { return &s.Node.Roles },
 			"The roles of the node. All members see them, and the application can change them.").asText(),
 		namedTexts("labels", func(s *Settings) *map[string]string { return &s.Node.Labels },
 			"Further properties of the node, each with a name. All members see them, and the application can change them."),

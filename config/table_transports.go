@@ -51,9 +51,9 @@ func inboxSlots(section string, field func(*Settings) *int) setting {
 // filter returns the settings allow and deny, which every transport has.
 func filter(section string, field func(*Settings) *transport.Filter) []setting {
 	return []setting{
-		prefixes(section+".allow", func(s *Settings) *[]netip.Prefix { return &field(s).Allow },
+		list(section+".allow", "list of prefixes", parsePrefix, func(s *Settings) *[]netip.Prefix { return &field(s).Allow },
 			"The addresses with which the node communicates. An empty list allows all addresses that `deny` does not contain."),
-		prefixes(section+".deny", func(s *Settings) *[]netip.Prefix { return &field(s).Deny },
+		list(section+".deny", "list of prefixes", parsePrefix, func(s *Settings) *[]netip.Prefix { return &field(s).Deny },
 			"The addresses with which the node never communicates. It has precedence over `allow`."),
 	}
 }
