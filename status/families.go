@@ -45,13 +45,13 @@ var nodeFamilies = []family{
 	newFlag("address_unreachable", "1 while members answer this node, but do not reach it at the address that it advertises.",
 		func(s *snapshot) bool { return s.unreachable != nil }),
 	{"key", info, "The keys and the certificate of the node, by fingerprint.", func(s *snapshot, add func(float64, ...Label)) {
-		for key := range s.ownKeys() {
+		for _, key := range s.ownKeys() {
 			add(1, Label{"fingerprint", key.Fingerprint}, Label{"network", key.Network}, Label{"use", string(key.Use)})
 		}
 	}},
 	{"certificate_expiry_timestamp_seconds", gauge, "Unix time at which the node's certificate ends.",
 		func(s *snapshot, add func(float64, ...Label)) {
-			for key := range s.ownKeys() {
+			for _, key := range s.ownKeys() {
 				if !key.ExpiresAt.IsZero() {
 					add(float64(key.ExpiresAt.Unix()), Label{"network", key.Network})
 				}
