@@ -156,8 +156,7 @@ func (c *call) list(ctx context.Context) error {
 
 // printMethods prints one line for each method, with the types of its messages or with their fields.
 func printMethods(w io.Writer, methods []admin.Method, withFields bool) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "METHOD\tREQUEST\tRESPONSE\tMEMBERS")
+	table := newTable(w, "METHOD\tREQUEST\tRESPONSE\tMEMBERS")
 	for _, m := range methods {
 		request, response := requestOf(m).String(), responseOf(m).String()
 		if withFields {

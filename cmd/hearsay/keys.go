@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -55,7 +54,7 @@ of the SHA-256 fingerprint of a certificate.`,
 // unexamined returns an error if a member has given no report. A dead one can return, and needs the keys too.
 func unexamined(view *hearsay.View, d hearsay.Diagnosis) error {
 	var missing []string
-	for _, m := range slices.AppendSeq(slices.Collect(view.Members()), view.Gone()) {
+	for _, m := range knownMembers(view) {
 		if _, ok := slices.BinarySearch(d.Examined, m.ID); !ok && m.Status != hearsay.StatusRemoved {
 			missing = append(missing, word(m.ID))
 		}
@@ -72,8 +71,7 @@ func printKeys(w io.Writer, s *admin.Status) error {
 		_, err := fmt.Fprintf(w, "%s has no keys: it sends plaintext\n", word(s.Node.ID))
 		return err
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "MEMBER\tNETWORK\tKEY\tUSE\tEXPIRES")
+	table := newTable(w, "MEMBER\tNETWORK\tKEY\tUSE\tEXPIRES")
 	for _, key := range s.Keys {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", word(cmp.Or(key.NodeID, s.Node.ID)), word(key.Network), word(key.Fingerprint), word(string(key.Use)), expiry(key))
 	}

@@ -9,7 +9,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -171,9 +170,8 @@ func (o *observation) problem() error {
 // printMembers prints one line for each member, the live ones first, and a
 // summary.
 func printMembers(w io.Writer, found observation) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "ID\tSTATUS\tHEALTH\tZONE\tADDRESS\tGENERATION\tINCARNATION")
-	all := slices.AppendSeq(slices.Collect(found.View.Members()), found.View.Gone())
+	table := newTable(w, "ID\tSTATUS\tHEALTH\tZONE\tADDRESS\tGENERATION\tINCARNATION")
+	all := knownMembers(found.View)
 	gone := len(all) - found.View.Len()
 	for _, m := range all {
 		if len(found.statuses) == 0 || slices.Contains(found.statuses, m.Status) {

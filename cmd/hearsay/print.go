@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"text/tabwriter"
 	"unicode"
 	"unicode/utf16"
 
@@ -17,6 +19,18 @@ func printJSON(w io.Writer, v any) error {
 	encoder := json.NewEncoder(w)
 	encoder.SetIndent("", "  ")
 	return encoder.Encode(v)
+}
+
+// newTable returns a table with a line of titles. Tabs separate the columns. The caller flushes it.
+func newTable(w io.Writer, titles string) *tabwriter.Writer {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, titles)
+	return table
+}
+
+// knownMembers returns all members of a view, the live ones first.
+func knownMembers(view *hearsay.View) []hearsay.Member {
+	return slices.AppendSeq(slices.Collect(view.Members()), view.Gone())
 }
 
 // healthColumn returns the health in a table, where "-" stands for none.

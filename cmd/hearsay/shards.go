@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -73,8 +72,7 @@ func printPlacement(w io.Writer, p admin.Placement) error {
 		}
 	}
 	fmt.Fprintf(w, "%s%d shards, epoch %s\n", placementName(p), len(p.Owners), p.Epoch)
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "MEMBER\tFIRST\tALL")
+	table := newTable(w, "MEMBER\tFIRST\tALL")
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		fmt.Fprintf(table, "%s\t%d\t%d\n", word(id), first[id], all[id])
 	}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -71,8 +70,7 @@ func stateGetCommand(h host) *cobra.Command {
 
 // printMetadata prints one line for each member.
 func printMetadata(w io.Writer, all []admin.Metadata) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "ID\tHEALTH\tVERSION\tROLES\tLABELS")
+	table := newTable(w, "ID\tHEALTH\tVERSION\tROLES\tLABELS")
 	for _, m := range all {
 		var labels []string
 		for _, name := range slices.Sorted(maps.Keys(m.Labels)) {
@@ -186,8 +184,7 @@ entries that are set. With -type, dump writes the state of one type as an encode
 
 // printTypes prints one line for each type of state.
 func printTypes(w io.Writer, types []hearsay.EncodedState) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "TYPE\tSLOTS\tBYTES\tNAME")
+	table := newTable(w, "TYPE\tSLOTS\tBYTES\tNAME")
 	for _, t := range types {
 		name := "-"
 		if t.TypeID == state.TypeID(metadataType) {

@@ -160,10 +160,7 @@ func nodeStatus(n *admin.Identity) string {
 // countByStatus returns the number of members by status.
 func countByStatus(v *hearsay.View) string {
 	counts := make(map[hearsay.Status]int)
-	for m := range v.Members() {
-		counts[m.Status]++
-	}
-	for m := range v.Gone() {
+	for _, m := range knownMembers(v) {
 		counts[m.Status]++
 	}
 	parts := []string{}

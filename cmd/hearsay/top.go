@@ -206,7 +206,7 @@ func (s *topScreen) wrap(indent, text string) (lines []string) {
 
 // table returns the members in a number of lines.
 func (s *topScreen) table(now time.Time, height int) []string {
-	all := slices.AppendSeq(slices.Collect(s.view.Members()), s.view.Gone())
+	all := knownMembers(s.view)
 	slices.SortStableFunc(all, func(a, b hearsay.Member) int { return urgency(b) - urgency(a) })
 	shown := all
 	if len(all) >= height {

@@ -157,11 +157,8 @@ func (c *waitCondition) missing(view *hearsay.View) string {
 		text = "the members are up, but not all have confirmed the same view"
 	}
 	ids := slices.Clone(c.up)
-	for m := range view.Members() {
-		ids = append(ids, m.ID)
-	}
-	for m := range view.Gone() {
-		if m.Status == hearsay.StatusDead {
+	for _, m := range knownMembers(view) {
+		if m.Status != hearsay.StatusRemoved {
 			ids = append(ids, m.ID)
 		}
 	}
