@@ -20,7 +20,7 @@
 // A schema may import hearsay's options and messages, and protobuf's files. The generator contains them. The flag
 // -protos writes hearsay's files to a folder, for editors, and for protoc and buf with the plugin protoc-gen-hearsay.
 //
-// All of proto3 is supported, and as much of edition 2023. Services and custom options are ignored. The types of the
+// All of proto3 is supported, and as much of edition 2023. Custom options are ignored, and so are services without the option calls. The types of the
 // well-known files are in package wire. If a schema has errors, hearsay-gen reports the first 20 as
 // file:line:col: message, and writes nothing.
 //
