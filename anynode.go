@@ -20,6 +20,9 @@ import (
 //     changes and rosters. It holds no mutex while it waits.
 //   - It gets an HTTP client from its caller, and gives its http.Handler to the caller.
 //
+// A simulated node differs in a few details. Its contexts have no Deadline. A panic in a handler ends the simulation. And
+// when its process has ended, Go does nothing, Joined is false, and Generation is 0.
+//
 // Later versions may add methods. To wrap a node, embed this interface.
 type AnyNode interface {
 	// ID returns the node ID.

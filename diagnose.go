@@ -11,7 +11,7 @@ import (
 // Finding is a problem of some nodes, with its remedy. Its method String returns it as one line.
 //
 //	type Finding struct {
-//		Kind    string   // such as "split"; docs/troubleshooting.md lists all kinds
+//		Kind    string   // such as "split"; docs/troubleshooting.md lists all but those of libraries
 //		Nodes   []string // the IDs of the nodes that have the problem
 //		Problem string   // for people; the text may change between versions
 //		Remedy  string
@@ -38,8 +38,9 @@ type Diagnosis = diagnosis.Diagnosis
 type Report = nodecore.Report
 
 // Report replaces what a library has reported, and does not wait. An empty report removes it. The findings appear in
-// [Node.Findings], [Node.Diagnose] compares the settings, and [Node.Stats] has the metrics. A metric is left out if
-// it is not a finite number, or if its name is not UTF-8.
+// [Node.Findings], [Node.Diagnose] compares each setting between the members that report it, and [Node.Stats] has the
+// metrics. Other members receive as many settings and findings as fit one datagram. A metric is left out if it is not a
+// finite number, or if its name is not UTF-8.
 func (n *Node) Report(library string, report Report) { n.core.Report(library, report) }
 
 // Findings returns the problems that this node knows, its own and those of other members. It sends nothing.

@@ -42,7 +42,7 @@ type RosterReplica[M any] interface {
 func Rosters[M any](ctx context.Context, node AnyNode, replica RosterReplica[M]) (iter.Seq[[]RosterMember[M]], error) {
 	if attached, err := node.AttachReplica(replica); errors.Is(err, ErrClosed) {
 		return nil, err
-	} else if attached != replica {
+	} else if attached == nil || attached != replica {
 		return nil, fmt.Errorf("%w: %w", ErrNotOpen, err)
 	}
 	return func(yield func([]RosterMember[M]) bool) {

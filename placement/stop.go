@@ -13,7 +13,7 @@ import (
 // members take them over. It waits until they have done so and all members know it, and leaves the
 // cluster. The service must answer and give its data to the others until Stop returns:
 //
-//	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+//	ctx, cancel := node.WithTimeout(context.Background(), 20*time.Second)
 //	defer cancel()
 //	err := shards.Stop(ctx)
 //

@@ -16,7 +16,7 @@ func (n *Node) Context(timeout time.Duration) context.Context {
 }
 
 // WithTimeout is context.WithTimeout in virtual time. The methods that wait refuse the original,
-// because it ends in real time. Contexts that are derived from the result end with context.Canceled.
+// because it ends in real time. The result has no Deadline, which would be a real time. Contexts that are derived from the result end with context.Canceled.
 // Their context.Cause is context.DeadlineExceeded.
 func (n *Node) WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)

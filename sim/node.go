@@ -15,8 +15,9 @@ import (
 )
 
 // Node is a place for a process: an ID and an address. At most one process runs there
-// at a time. It implements hearsay.AnyNode for that process. The other methods are for
-// the test: they cause faults, and let it watch.
+// at a time. It implements hearsay.AnyNode for that process, so after a restart the test
+// must not use the service of the earlier one. The other methods are for the test: they cause faults,
+// and let it watch.
 type Node struct {
 	cluster *Cluster
 	node    *sim.Node

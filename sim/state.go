@@ -12,7 +12,7 @@ import (
 // process starts without state. The error matches hearsay.ErrClosed if the node does not run.
 func (n *Node) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 	if !n.Running() {
-		return nil, fmt.Errorf("sim: %v does not run: %w", n, hearsay.ErrClosed)
+		return nil, fmt.Errorf("sim: %v does not run: %w", n, n.Err())
 	}
 	return n.machine.Attach(r)
 }
@@ -44,8 +44,9 @@ func (n *Node) newMetadata() *hearsay.MetadataReplica {
 // if the node does not run, and hearsay.ErrObserver on an observer.
 func (n *Node) SetHealth(health hearsay.Health) error { return nodecore.SetHealth(n.metadata, health) }
 
-// BackUpStateFile copies the state file of the node. restore puts the copy back, as the restore of a disk does. Call it
-// while the node does not run. If the node has a Config.StateFile, its next process then starts with that stale file.
+// BackUpStateFile copies the state file of the node. restore puts the copy back, as the restore of a disk does. Call restore
+// while the node does not run. Its next process then starts with that stale file. Only a node with a Config.StateFile
+// reads one.
 func (n *Node) BackUpStateFile() (restore func()) {
 	backup := n.node.File
 	return func() {

@@ -122,12 +122,13 @@ func (m *Machine) Facts(now membership.Instant) diagnosis.Facts {
 
 // sharedSettings returns the values that should be equal on all members.
 func (m *Machine) sharedSettings() map[string]string {
-	settings := map[string]string{"probe_interval": m.examination.period.String(), "pause_tolerance": m.examination.tolerance.String()}
-	if version := moduleVersion(); version != "" && version != "(devel)" {
-		settings[diagnosis.SettingVersion] = version
-	}
+	settings := map[string]string{}
 	for _, report := range m.Reports() { // libraries use different names
 		maps.Copy(settings, report.Settings)
+	}
+	settings["probe_interval"], settings["pause_tolerance"] = m.examination.period.String(), m.examination.tolerance.String()
+	if version := moduleVersion(); version != "" && version != "(devel)" {
+		settings[diagnosis.SettingVersion] = version
 	}
 	return settings
 }

@@ -39,12 +39,22 @@ func (m *Machine) Views(ctx context.Context) iter.Seq[*membership.View] {
 
 // Attach connects a replica to the node. It returns the one that the node has for the type, also with replicas.ErrOpen.
 func (m *Machine) Attach(r replicas.Replica) (attached replicas.Replica, err error) {
+	if !isUsable(r) {
+		return nil, fmt.Errorf("hearsay: the replica (%T) is nil or a zero value: create it with the generated function New…Replica", r)
+	}
 	err = m.driver.Do(context.Background(), func(now membership.Instant) error {
 		err := m.Replicas.Open(now, r, host{m})
 		attached = m.Replicas.Get(r.TypeID())
 		return err
 	})
 	return attached, err
+}
+
+// isUsable reports whether the methods of a replica work. In the loop, their panic would end the process.
+func isUsable(r replicas.Replica) (ok bool) {
+	defer func() { ok = recover() == nil }()
+	r.TypeID()
+	return true
 }
 
 // host is the replica.Host of a node.

@@ -95,7 +95,11 @@ func TestStartRefusesAClientWithSocketsOnASimulatedNode(t *testing.T) {
 			t.Errorf("with the client %+v: %v", config.Client, err)
 		}
 	}
-	config.Client = n.Client()
+	config.Client, config.Timeout = n.Client(), -1
+	if _, err := Start(n, config, store{}); err == nil || !strings.Contains(err.Error(), "Config.Timeout") {
+		t.Errorf("with a negative timeout: %v", err)
+	}
+	config.Timeout = 0
 	if _, err := Start(n, config, store{}); err != nil { // the failed calls have closed their placement
 		t.Error(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -207,8 +208,8 @@ func TestAnyNodeEndsItsLoopsAndWaits(t *testing.T) {
 		_, attachErr := hearsay.Attach(b, limiterv1.NewDemandReplica())
 		_, startErr := placement.Start(b, placement.Config{Name: "late", Shards: 1})
 		for _, err := range []error{b.Err(), b.SetHealth(hearsay.HealthDegraded), attachErr, startErr} {
-			if !errors.Is(err, hearsay.ErrClosed) {
-				t.Errorf("after the end: %v, want ErrClosed", err)
+			if !errors.Is(err, hearsay.ErrClosed) || !errors.Is(err, hearsay.ErrLeft) {
+				t.Errorf("after the end: %v, want ErrClosed and ErrLeft", err)
 			}
 		}
 	})
@@ -231,6 +232,18 @@ func TestAnyNodeHasOneReplicaOfEachType(t *testing.T) {
 		for _, name := range []string{"one", "two"} { // they share their replica
 			if _, err := placement.Start(a, placement.Config{Name: name, Shards: 1}); err != nil {
 				t.Error(err)
+			}
+		}
+	})
+}
+
+func TestAnyNodeRefusesAReplicaThatWasNotCreated(t *testing.T) {
+	onBothKinds(t, func(t *testing.T, a, _ hearsay.AnyNode) {
+		for _, r := range []hearsay.RosterReplica[limiterv1.Demand]{nil, (*limiterv1.DemandReplica)(nil), &limiterv1.DemandReplica{}} {
+			_, ofAttach := hearsay.Attach(a, r)
+			_, ofRosters := hearsay.Rosters(t.Context(), a, r)
+			if text := fmt.Sprint(ofAttach, ofRosters); strings.Count(text, "create it with") != 2 || a.Err() != nil {
+				t.Errorf("%#v: %s", r, text)
 			}
 		}
 	})
