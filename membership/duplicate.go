@@ -98,20 +98,6 @@ func (o *ownRecord) stepDuplicate() {
 	}
 }
 
-// handleDuplicateAck stops this node if the envelope is the answer of a duplicate.
-func (o *ownRecord) handleDuplicateAck(from *sender) {
-	d, env := &o.duplicate, from.envelope
-	if d.generation == 0 || d.isMutual || env.Sender != o.key || env.Ack != d.sequence || env.Generation != d.generation.Nonce() {
-		return
-	}
-	if d.answers++; from.in.Identity == "" && d.answers < duplicateAnswers && !d.isFirst {
-		d.attempts = 0
-		return
-	}
-	o.emit(Superseded{Generation: d.generation, Address: from.in.Source, IDInUse: d.isFirst})
-	o.stage = stageStopped
-}
-
 // mayBeDuplicate reports whether the live member with this node's ID at an address can be
 // another process that must keep the ID. An observer has no record, so it replaces no
 // member.
@@ -153,4 +139,18 @@ func (l *lifecycle) claimID() {
 			}
 		}
 	}
+}
+
+// handleDuplicateAck stops this node if the envelope is the answer of a duplicate.
+func (l *lifecycle) handleDuplicateAck(from *sender) {
+	d, env := &l.own.duplicate, from.envelope
+	if d.generation == 0 || d.isMutual || env.Sender != l.key || env.Ack != d.sequence || env.Generation != d.generation.Nonce() {
+		return
+	}
+	if d.answers++; from.in.Identity == "" && d.answers < duplicateAnswers && !d.isFirst {
+		d.attempts = 0
+		return
+	}
+	l.emit(Superseded{Generation: d.generation, Address: from.in.Source, IDInUse: d.isFirst})
+	l.stage = stageStopped
 }

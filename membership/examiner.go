@@ -108,7 +108,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 			found.Unreached[e.ID()] = s.source
 		}
 	}
-	_, found.Differing = c.agreement.census.log.compare(c.now, c.table, c.cfg.ProbeInterval)
+	_, found.Differing = c.agreement.compareDigests(c.now)
 	return found
 }
 

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -119,7 +118,7 @@ func (o *ownRecord) publishStatus() {
 
 // changed broadcasts a change of the node's record.
 func (o *ownRecord) changed(urgent bool) {
-	o.isDirty = true
+	o.backlog.add(false)
 	o.changedAt = o.now
 	o.updates.broadcast(sendqueue.ID{Subject: o.key}, 0, urgent)
 }
@@ -272,16 +271,6 @@ func (o *ownRecord) handleOldVerdict(rec *hearsayv1.NodeRecord) {
 		records.Incarnation(rec.Incarnation) >= o.returnedIn {
 		o.apply(onRefutedVerdict, rec)
 	}
-}
-
-// shownDeadFor returns for how many seconds the users of this node have seen a member as dead, or 0. A node
-// that may be on the smaller side of a split, or that is out itself, does not claim that.
-func (c *core) shownDeadFor(key uint64) uint32 {
-	e := c.table.Lookup(key)
-	if e == nil || e.Live() || c.isMinor || c.isolation.isOn || c.watched(key).pendingUntil != 0 || !c.hasRecord() || !c.table.Self().Status().Live() {
-		return 0
-	}
-	return uint32(min(max(c.now.Sub(e.VerdictChangedAt())/time.Second, 1), math.MaxUint32))
 }
 
 // step replaces false copies of the node's state, and ends the return delay, when they are

@@ -231,7 +231,7 @@ func (o *ownRecord) stepStanding(wall time.Time) Instant {
 	if o.standing != standingOut || o.stage != stageUp {
 		return Never
 	}
-	agreedAt := o.agreement.agreedAt
+	agreedAt := o.agreement.lastAgreedAt()
 	next, hasEnded := o.delay.step(o.now, agreedAt, o.silences.isSilent(o.now), o.isJointReturn())
 	if hasEnded {
 		o.apply(onCaughtUp, nil)

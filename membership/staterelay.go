@@ -92,9 +92,9 @@ type stateRelay struct {
 	doubted uint64
 	askedAt Instant
 
-	// changes are recorded since the first call of takeChanges (getsProbes). previous
+	// changes are recorded since the first call of takeChanges (isRecording). previous
 	// has the changes that the last call returned.
-	getsProbes        bool
+	isRecording       bool
 	changes, previous []StateChange
 
 	// selected, delta and scratch are reused.
@@ -151,7 +151,7 @@ func (s *stateRelay) bindOwn() {
 
 // takeChanges returns the recorded changes and starts a new list.
 func (s *stateRelay) takeChanges() []StateChange {
-	s.getsProbes = true
+	s.isRecording = true
 	s.noteDropped()
 	clear(s.previous)
 	taken := s.changes
@@ -162,7 +162,7 @@ func (s *stateRelay) takeChanges() []StateChange {
 // noteChanges records changes of a member's state, and updates its health in the view.
 func (s *stateRelay) noteChanges(id string, g Generation, changes []state.Change) {
 	s.noteHealth(id, changes)
-	if !s.getsProbes {
+	if !s.isRecording {
 		return
 	}
 	s.noteDropped()
@@ -174,7 +174,7 @@ func (s *stateRelay) noteChanges(id string, g Generation, changes []state.Change
 // noteDropped records the members whose state the table has dropped.
 func (s *stateRelay) noteDropped() {
 	for _, dropped := range s.table.TakeDroppedState() {
-		if !s.getsProbes || dropped.ID == s.cfg.ID {
+		if !s.isRecording || dropped.ID == s.cfg.ID {
 			continue
 		}
 		if dropped.Next != 0 && dropped.IsUnchanged {
@@ -296,7 +296,7 @@ func (s *stateRelay) noteHealth(id string, changes []state.Change) {
 		}
 		if e := s.table.LookupID(id); e != nil {
 			s.review(e)
-			s.hasNewHealth = s.hasNewHealth || e.Live()
+			s.backlog.addHealth(e.Live())
 		}
 		return
 	}

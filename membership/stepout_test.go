@@ -17,7 +17,7 @@ func TestMemberThatStepsOutShowsItFirst(t *testing.T) {
 		if n.table.Self().OwnStatus() == StatusDead {
 			return true
 		}
-		if !n.isDirty {
+		if !n.backlog.hasChange {
 			health = HealthHealthy + HealthDegraded - health
 			if err := n.WriteState(c.now, []state.Change{healthChange(health)}); err != nil {
 				t.Fatal(err)

@@ -93,7 +93,7 @@ func (n *testNode) accusedBy(t *testing.T, subject, accuser *testNode) {
 	if err != nil || !outcome.Has(records.Changed) {
 		t.Fatalf("outcome %v, %v", outcome, err)
 	}
-	n.isDirty = true
+	n.backlog.add(false)
 	n.detector.noteAccusation(e, false)
 }
 
