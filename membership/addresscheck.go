@@ -12,7 +12,7 @@ import (
 //
 // If the node is accused or has new endpoints, or no probe has arrived for long, it asks members to probe it.
 type addressCheck struct {
-	*core
+	base
 	// setAt is the time at which the generation began or the endpoints were set. hasMoved: there were others before.
 	setAt    Instant
 	hasMoved bool
@@ -101,7 +101,7 @@ func (a *addressCheck) noteGeneration() { a.setAt = a.now }
 
 // noteEndpoints begins a check of new endpoints.
 func (a *addressCheck) noteEndpoints() {
-	*a = addressCheck{core: a.core, setAt: a.now, hasMoved: true, unprobedSince: a.now, nextAt: Never}
+	*a = addressCheck{base: a.base, setAt: a.now, hasMoved: true, unprobedSince: a.now, nextAt: Never}
 	a.start()
 }
 
@@ -170,8 +170,8 @@ func (a *addressCheck) helpers() []destination {
 	if a.heard.address.IsValid() {
 		found = append(found, a.heard)
 	}
-	for _, e := range a.pickPeers(reachHelpers, func(e *records.Entry) bool { return !e.Live() || e.Accused() || e.Key() == a.heard.key }) {
-		if to, ok := a.route(e); ok && len(found) < reachHelpers {
+	for _, e := range a.peers.pickPeers(reachHelpers, func(e *records.Entry) bool { return !e.Live() || e.Accused() || e.Key() == a.heard.key }) {
+		if to, ok := a.peers.route(e); ok && len(found) < reachHelpers {
 			found = append(found, to)
 		}
 	}

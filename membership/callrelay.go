@@ -15,7 +15,7 @@ import (
 // callRelay connects the calls of the application (package internal/calls) to records, routes and the outbox.
 // It needs no memory and sends nothing before the first call.
 type callRelay struct {
-	*core
+	base
 	updates  *broadcaster
 	caller   *calls.Caller
 	receiver *calls.Receiver
@@ -163,7 +163,7 @@ func (r *callRelay) reach(p calls.Process) calls.Reach {
 	if e == nil || !e.HasNonce(p.Nonce) {
 		return calls.Ended
 	}
-	if _, ok := r.route(e); !ok {
+	if _, ok := r.peers.route(e); !ok {
 		return calls.Unroutable
 	}
 	if r.table.IsDoubted(e) {
@@ -268,7 +268,7 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 	if e == nil || !e.HasNonce(first.To.Nonce) {
 		return 1
 	}
-	to, ok := r.route(e)
+	to, ok := r.peers.route(e)
 	if !ok {
 		return 1
 	}

@@ -115,7 +115,7 @@ func TestInventedMemberGetsNoPayload(t *testing.T) {
 	c.serve(15*time.Second, nil)
 	invented := recordOf("invented", 200)
 	c.hearsay(c.nodes[0], c.nodes[1], invented)
-	to, _ := c.nodes[0].route(c.nodes[0].table.LookupID(invented.ID))
+	to, _ := c.nodes[0].peers.route(c.nodes[0].table.LookupID(invented.ID))
 	greetings := 0
 	c.spy = func(_ *testNode, out Outbound, size int) {
 		if out.Target == to.address && len(out.Envelope.App) > 0 {

@@ -57,7 +57,7 @@ func (o *ownRecord) checkDuplicate(rec *hearsayv1.NodeRecord) {
 		o.renew(g.Counter())
 		return
 	}
-	to, ok := o.route(candidate)
+	to, ok := o.peers.route(candidate)
 	if !ok || o.cfg.ownAddress(to.address) {
 		o.renew(g.Counter())
 		return
@@ -78,7 +78,7 @@ func (o *ownRecord) probeDuplicate(g Generation, to destination, isFirst bool) {
 	}
 	probe.envelope.Probe, probe.envelope.Sequence = o.key, d.sequence
 	// If this node stops, the duplicate may know no other member.
-	o.addRecords(probe, o.pickPeers(duplicatePeers, nil)...)
+	o.addRecords(probe, o.peers.pickPeers(duplicatePeers, nil)...)
 	o.post(probe)
 }
 

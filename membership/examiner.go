@@ -12,7 +12,7 @@ import (
 // examiner collects what an operator needs to know about a node, and asks other members for the same. No other part
 // depends on it, and it sends nothing before a call of StartCheckup.
 type examiner struct {
-	*core
+	base
 	// report returns the answer to a checkup of another node. It may be nil.
 	report func(now Instant, maxBytes int) []byte
 	// checkup is the one that runs, or nil.
@@ -60,7 +60,7 @@ type Connectivity struct {
 func (c *Coordinator) Connectivity() Connectivity {
 	s := &c.isolation
 	return Connectivity{
-		IsCutOff: s.isOn || !s.hasReceived && s.silentPeriods >= c.cfg.tolerancePeriods() && !c.isInCrowd(),
+		IsCutOff: s.isOn || !s.hasReceived && s.silentPeriods >= c.cfg.tolerancePeriods() && !c.pace.isInCrowd(),
 		IsHalved: c.views.majority.halvedBy > 0,
 	}
 }
@@ -162,7 +162,7 @@ func (c *Coordinator) StartCheckup(now Instant) *Checkup {
 	}
 	k := &Checkup{firstSequence: c.random.sequence()>>1 + 1}
 	for _, e := range c.table.Peers() {
-		if _, ok := c.route(e); ok {
+		if _, ok := c.peers.route(e); ok {
 			k.Answers = append(k.Answers, Answer{ID: e.ID()})
 		}
 	}
@@ -209,7 +209,7 @@ func (x *examiner) ask(i int, padding []byte, isRepeated bool) {
 	if e == nil {
 		return
 	}
-	to, ok := x.route(e)
+	to, ok := x.peers.route(e)
 	if !ok {
 		return
 	}

@@ -14,7 +14,7 @@ import (
 // newer record. It starts a new generation if its record was removed or a counter is
 // exhausted. The standing decides when the node refutes, and when it returns from the dead.
 type ownRecord struct {
-	*core
+	base
 	updates   *broadcaster
 	state     *stateRelay
 	agreement *agreement
@@ -220,7 +220,7 @@ func (o *ownRecord) silenceFor(verdict *hearsayv1.NodeRecord) silence {
 
 // isBlameless reports whether new endpoints explain a death, or the load of many joining nodes. Neither is a
 // reason for a long delay.
-func (o *ownRecord) isBlameless() bool { return o.address.isNew() || o.now < o.load.busyUntil }
+func (o *ownRecord) isBlameless() bool { return o.address.isNew() || o.now < o.pace.load.busyUntil }
 
 // askedMembers is the number of live members, and of dead ones, that are asked about a verdict. After a split, the
 // dead ones know the answer.
@@ -229,7 +229,7 @@ const askedMembers = 3
 // askMembers probes some members. The ack of one that holds a verdict against this node has that verdict.
 func (o *ownRecord) askMembers() {
 	o.askedAt = o.now
-	asked, gone := slices.Clone(o.pickPeers(askedMembers, nil)), o.table.Gone()
+	asked, gone := slices.Clone(o.peers.pickPeers(askedMembers, nil)), o.table.Gone()
 	for i := range min(askedMembers, len(gone)) {
 		asked = append(asked, gone[len(gone)-1-i]) // the last ones died last
 	}

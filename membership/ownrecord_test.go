@@ -181,7 +181,7 @@ func TestReturningMemberKnowsThatItWasDead(t *testing.T) {
 			c.run(14*time.Second, nil)
 			// Reconnect attempts bring the verdict, but at random times.
 			teller := c.nodes[0]
-			to, _ := teller.route(teller.table.Lookup(member.key))
+			to, _ := teller.peers.route(teller.table.Lookup(member.key))
 			teller.begin(c.now)
 			teller.updates.sendProbe(to, teller.random.sequence())
 			c.step(teller)

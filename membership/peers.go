@@ -1,63 +1,73 @@
 package membership
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/records"
 )
 
+// peers selects the members to send to, and their addresses.
+type peers struct {
+	*core
+	pace       *pace
+	neighbours neighbours
+	// picks is reused by pickPeers.
+	picks []*records.Entry
+}
+
 // pickPeers is pickAny for work that any peer can do. It returns partners, unless none of them fits.
-func (c *core) pickPeers(count int, skip func(*records.Entry) bool) []*records.Entry {
-	if !c.keepsToPartners() {
-		return c.pickAny(count, skip)
+func (p *peers) pickPeers(count int, skip func(*records.Entry) bool) []*records.Entry {
+	if !p.keepsToPartners() {
+		return p.pickAny(count, skip)
 	}
-	c.picks = c.picks[:0]
-	if c.pickFrom(c.partnerList(), 0, count, skip); len(c.picks) == 0 {
-		c.pickFrom(c.table.Heard(), 0, count, skip)
+	p.picks = p.picks[:0]
+	if p.pickFrom(p.partnerList(), 0, count, skip); len(p.picks) == 0 {
+		p.pickFrom(p.table.Heard(), 0, count, skip)
 	}
-	return c.picks
+	return p.picks
 }
 
 // pickAny returns at most count distinct random peers that this node can send to, and
 // for which skip is false. skip may be nil. The slice is valid until the next call.
 //
 // Members with a pending death are among them. It picks members that may not exist only if there are too few others.
-func (c *core) pickAny(count int, skip func(*records.Entry) bool) []*records.Entry {
-	c.picks = c.picks[:0]
-	c.pickFrom(c.table.Trusted(), c.watches.Len(), count, skip)
-	c.pickFrom(c.table.Doubted(), 0, count, skip)
-	return c.picks
+func (p *peers) pickAny(count int, skip func(*records.Entry) bool) []*records.Entry {
+	p.picks = p.picks[:0]
+	p.pickFrom(p.table.Trusted(), p.watches.Len(), count, skip)
+	p.pickFrom(p.table.Doubted(), 0, count, skip)
+	return p.picks
 }
 
 // pickFrom fills picks up to count from some peers, and from the pending deaths among the first watches.
-func (c *core) pickFrom(peers []*records.Entry, watches, count int, skip func(*records.Entry) bool) {
+func (p *peers) pickFrom(peers []*records.Entry, watches, count int, skip func(*records.Entry) bool) {
 	total := len(peers) + watches
-	if total == 0 || len(c.picks) >= count {
+	if total == 0 || len(p.picks) >= count {
 		return
 	}
 	// A walk from a random place, by a random step that is coprime to the total, visits
 	// each peer once in a different order each time, without a copy of the list.
-	at, step := c.random.peers.IntN(total), 1
+	at, step := p.random.peers.IntN(total), 1
 	if total > 2 {
-		for step = 1 + c.random.peers.IntN(total-1); gcd(step, total) != 1; step = step%(total-1) + 1 {
+		for step = 1 + p.random.peers.IntN(total-1); gcd(step, total) != 1; step = step%(total-1) + 1 {
 		}
 	}
-	for i := 0; i < total && len(c.picks) < count; i, at = i+1, (at+step)%total {
-		if e := c.peerAt(peers, at); e != nil && (skip == nil || !skip(e)) {
-			if _, ok := c.route(e); ok {
-				c.picks = append(c.picks, e)
+	for i := 0; i < total && len(p.picks) < count; i, at = i+1, (at+step)%total {
+		if e := p.peerAt(peers, at); e != nil && (skip == nil || !skip(e)) {
+			if _, ok := p.route(e); ok {
+				p.picks = append(p.picks, e)
 			}
 		}
 	}
 }
 
 // peerAt numbers the peers, and behind them the watches. It returns nil for a watch without a pending death.
-func (c *core) peerAt(peers []*records.Entry, i int) *records.Entry {
+func (p *peers) peerAt(peers []*records.Entry, i int) *records.Entry {
 	if i < len(peers) {
 		return peers[i]
 	}
-	if w := c.watches.At(i - len(peers)); w.pendingUntil != 0 {
-		if e := c.table.Lookup(w.Key); e != nil && !c.table.IsDoubted(e) {
+	if w := p.watches.At(i - len(peers)); w.pendingUntil != 0 {
+		if e := p.table.Lookup(w.Key); e != nil && !p.table.IsDoubted(e) {
 			return e
 		}
 	}
@@ -89,47 +99,50 @@ type neighbours struct {
 }
 
 // updateNeighbours reads the changes of the table. If a neighbour is lost, it reads all members again.
-func (c *core) updateNeighbours() {
-	n := &c.neighbours
-	if n.version == c.table.Version() {
+func (p *peers) updateNeighbours() {
+	n := &p.neighbours
+	if n.version == p.table.Version() {
 		return
 	}
-	isLost := n.version == 0 || n.forgets != c.table.ForgottenCount()
+	isLost := n.version == 0 || n.forgets != p.table.ForgottenCount()
 	if !isLost {
-		for e := range c.table.ChangedSince(n.version) {
-			if isLost = c.placeNeighbour(e); isLost {
+		for e := range p.table.ChangedSince(n.version) {
+			if isLost = p.placeNeighbour(e); isLost {
 				break
 			}
 		}
 	}
 	if isLost {
 		n.successors, n.following, n.known, n.heard = n.successors[:0], n.following[:0], ringPlaces{}, ringPlaces{}
-		for _, e := range c.table.Peers() {
-			c.placeNeighbour(e)
+		for _, e := range p.table.Peers() {
+			p.placeNeighbour(e)
 		}
 	}
-	n.version, n.forgets = c.table.Version(), c.table.ForgottenCount()
+	n.version, n.forgets = p.table.Version(), p.table.ForgottenCount()
 }
 
+// resetNeighbours makes the next update read all members.
+func (p *peers) resetNeighbours() { p.neighbours.version = 0 }
+
 // placeNeighbour gives a member the places that it may have. It reports whether it has another one.
-func (c *core) placeNeighbour(e *records.Entry) (isLost bool) {
-	n, key := &c.neighbours, e.Key()
-	isKnown := key != c.key && e.Live() && c.isDirect(e)
-	isTrusted := isKnown && !c.table.IsDoubted(e)
-	isHeard := isTrusted && (e.IsHeard() || !c.cfg.Partners)
+func (p *peers) placeNeighbour(e *records.Entry) (isLost bool) {
+	n, key := &p.neighbours, e.Key()
+	isKnown := key != p.key && e.Live() && p.isDirect(e)
+	isTrusted := isKnown && !p.table.IsDoubted(e)
+	isHeard := isTrusted && (e.IsHeard() || !p.cfg.Partners)
 	isSuccessor := slices.Contains(n.successors, key)
 	if isTrusted && !isSuccessor {
-		n.successors = addSuccessor(n.successors, c.key, key)
+		n.successors = addSuccessor(n.successors, p.key, key)
 	}
 	isFollowing := slices.Contains(n.following, key)
 	if isKnown && !isFollowing {
-		n.following = addSuccessor(n.following, c.key, key)
+		n.following = addSuccessor(n.following, p.key, key)
 	}
 	if n.hasPartners && isKnown {
-		n.known.offer(c.key, key)
+		n.known.offer(p.key, key)
 	}
 	if n.hasPartners && isHeard {
-		n.heard.offer(c.key, key)
+		n.heard.offer(p.key, key)
 	}
 	return !isTrusted && isSuccessor || !isKnown && (isFollowing || n.known.has(key)) || !isHeard && n.heard.has(key)
 }
@@ -151,15 +164,15 @@ const maxSuccessors = 3
 // Probes have the same problem: if each of n members probes a random one per period, a
 // fraction e⁻ᵏ is not probed for k periods. A member that its predecessor probes in
 // every second period waits two periods at most.
-func (c *core) successorKeys() []uint64 {
-	n := &c.neighbours
-	if !c.keepsToPartners() {
-		c.updateNeighbours()
+func (p *peers) successorKeys() []uint64 {
+	n := &p.neighbours
+	if !p.keepsToPartners() {
+		p.updateNeighbours()
 		return n.successors
 	}
 	n.keys = n.keys[:0]
-	for _, e := range c.partnerList() {
-		n.keys = addSuccessor(n.keys, c.key, e.Key())
+	for _, e := range p.partnerList() {
+		n.keys = addSuccessor(n.keys, p.key, e.Key())
 	}
 	return n.keys
 }
@@ -234,41 +247,41 @@ func ringPosition(ring int, key uint64) uint64 {
 
 // keepsToPartners reports whether this node limits itself to its partners now. It does not if all of them seem
 // to be gone.
-func (c *core) keepsToPartners() bool {
-	if !c.cfg.Partners && !c.isInCrowd() && !c.isGrowing() || !c.hasRecord() {
+func (p *peers) keepsToPartners() bool {
+	if !p.cfg.Partners && !p.pace.isInCrowd() && !p.pace.isGrowing() || !p.hasRecord() {
 		return false
 	}
-	if !c.isInCrowd() && (c.table.LiveCount() < minForPartners || c.isolation.silentPeriods >= partnerSilence) {
+	if !p.pace.isInCrowd() && (p.table.LiveCount() < minForPartners || p.isolation.silentPeriods >= partnerSilence) {
 		return false
 	}
-	if n := &c.neighbours; !n.hasPartners {
+	if n := &p.neighbours; !n.hasPartners {
 		n.hasPartners, n.version = true, 0
 	}
-	c.updateNeighbours()
+	p.updateNeighbours()
 	return true
 }
 
 // isPartner reports whether this node sends to a member without a special reason.
-func (c *core) isPartner(e *records.Entry) bool {
-	return !c.keepsToPartners() || c.neighbours.heard.has(e.Key())
+func (p *peers) isPartner(e *records.Entry) bool {
+	return !p.keepsToPartners() || p.neighbours.heard.has(e.Key())
 }
 
 // getsProbes reports whether a member gets regular probes. A neighbour that answers no greeting does, so that
 // it is accused.
-func (c *core) getsProbes(e *records.Entry) bool {
-	return c.isPartner(e) || c.table.IsDoubted(e) && c.neighbours.known.has(e.Key())
+func (p *peers) getsProbes(e *records.Entry) bool {
+	return p.isPartner(e) || p.table.IsDoubted(e) && p.neighbours.known.has(e.Key())
 }
 
 // partnerList returns the partners. The slice is valid until the next call.
-func (c *core) partnerList() []*records.Entry {
-	p := &c.neighbours
-	p.list = p.list[:0]
-	for _, place := range p.heard {
-		if e := c.member(place.key); e != nil && !slices.Contains(p.list, e) {
-			p.list = append(p.list, e)
+func (p *peers) partnerList() []*records.Entry {
+	n := &p.neighbours
+	n.list = n.list[:0]
+	for _, place := range n.heard {
+		if e := p.member(place.key); e != nil && !slices.Contains(n.list, e) {
+			n.list = append(n.list, e)
 		}
 	}
-	return p.list
+	return n.list
 }
 
 // fallbackRoute is the network of a member that does not answer through the preferred one. This happens while a
@@ -286,25 +299,25 @@ const reportedAnswers = 3
 // route returns the address at which a member is reached: that of its fallback route,
 // or of the preferred one. There is none for a quarantined member, or if the address is
 // this node's own.
-func (c *core) route(e *records.Entry) (destination, bool) {
-	if len(c.cfg.Endpoints) > 1 {
-		if d := c.watched(e.Key()).fallback; d.times > 0 && !c.quarantine.has(e) {
-			if to, ok := c.routeVia(d.network, e); ok {
+func (p *peers) route(e *records.Entry) (destination, bool) {
+	if len(p.cfg.Endpoints) > 1 {
+		if d := p.watched(e.Key()).fallback; d.times > 0 && !p.quarantine.has(e) {
+			if to, ok := p.routeVia(d.network, e); ok {
 				return to, true
 			}
 		}
 	}
-	return c.preferredRoute(e)
+	return p.preferredRoute(e)
 }
 
 // preferredRoute returns the address of a member on the first of this node's networks
 // at which it listens. Probes always try it first.
-func (c *core) preferredRoute(e *records.Entry) (destination, bool) {
-	if c.quarantine.has(e) {
+func (p *peers) preferredRoute(e *records.Entry) (destination, bool) {
+	if p.quarantine.has(e) {
 		return destination{}, false
 	}
-	for i := range c.cfg.Endpoints {
-		if to, ok := c.routeVia(c.cfg.Endpoints[i].Network, e); ok {
+	for i := range p.cfg.Endpoints {
+		if to, ok := p.routeVia(p.cfg.Endpoints[i].Network, e); ok {
 			return to, true
 		}
 	}
@@ -313,14 +326,14 @@ func (c *core) preferredRoute(e *records.Entry) (destination, bool) {
 
 // alternateRoute returns the address of a member on the next network after the
 // preferred one, or the preferred address if there is no other.
-func (c *core) alternateRoute(e *records.Entry) (destination, bool) {
-	first, ok := c.preferredRoute(e)
+func (p *peers) alternateRoute(e *records.Entry) (destination, bool) {
+	first, ok := p.preferredRoute(e)
 	if !ok {
 		return first, false
 	}
-	for i := range c.cfg.Endpoints {
-		if network := c.cfg.Endpoints[i].Network; network != first.network {
-			if to, ok := c.routeVia(network, e); ok {
+	for i := range p.cfg.Endpoints {
+		if network := p.cfg.Endpoints[i].Network; network != first.network {
+			if to, ok := p.routeVia(network, e); ok {
 				return to, true
 			}
 		}
@@ -329,74 +342,99 @@ func (c *core) alternateRoute(e *records.Entry) (destination, bool) {
 }
 
 // isDirect reports whether this node shares a network with a member.
-func (c *core) isDirect(e *records.Entry) bool {
-	return records.ShareNetwork(c.cfg.Endpoints, e.Endpoints())
+func (p *peers) isDirect(e *records.Entry) bool {
+	return records.ShareNetwork(p.cfg.Endpoints, e.Endpoints())
 }
 
 // canHelp reports whether a helper that this node reaches shares a network with a
 // member.
-func (c *core) canHelp(helper, e *records.Entry) bool {
-	return helper != e && c.isDirect(helper) && records.ShareNetwork(helper.Endpoints(), e.Endpoints())
+func (p *peers) canHelp(helper, e *records.Entry) bool {
+	return helper != e && p.isDirect(helper) && records.ShareNetwork(helper.Endpoints(), e.Endpoints())
 }
 
 // isReachable reports whether this node can probe a live member, directly or through a
 // helper.
-func (c *core) isReachable(e *records.Entry) bool {
-	return c.isDirect(e) || slices.ContainsFunc(c.table.Peers(), func(helper *records.Entry) bool { return c.canHelp(helper, e) })
+func (p *peers) isReachable(e *records.Entry) bool {
+	return p.isDirect(e) || slices.ContainsFunc(p.table.Peers(), func(helper *records.Entry) bool { return p.canHelp(helper, e) })
 }
 
 // routeVia returns the address of a member on one network.
-func (c *core) routeVia(network string, e *records.Entry) (destination, bool) {
+func (p *peers) routeVia(network string, e *records.Entry) (destination, bool) {
 	endpoint, ok := e.Endpoint(network)
-	if !ok || c.cfg.ownAddress(endpoint.Address) {
+	if !ok || p.cfg.ownAddress(endpoint.Address) {
 		return destination{}, false
 	}
 	return destination{
-		address: endpoint.Address, network: network, key: e.Key(), id: e.ID(), version: c.versionFor(e),
+		address: endpoint.Address, network: network, key: e.Key(), id: e.ID(), version: p.versionFor(e),
 	}, true
 }
 
 // noteAnswerVia records the network through which a member answered a probe.
-func (c *core) noteAnswerVia(e *records.Entry, network string) {
-	if len(c.cfg.Endpoints) == 1 {
+func (p *peers) noteAnswerVia(e *records.Entry, network string) {
+	if len(p.cfg.Endpoints) == 1 {
 		return
 	}
-	d := c.watched(e.Key()).fallback
-	to, ok := c.preferredRoute(e)
+	d := p.watched(e.Key()).fallback
+	to, ok := p.preferredRoute(e)
 	if !ok || to.network == network {
 		if d.times > 0 {
-			c.watch(e).fallback = fallbackRoute{}
+			p.watch(e).fallback = fallbackRoute{}
 		}
 		if d.times >= reportedAnswers {
-			c.emit(FallbackRouteUsed{Member: e.ID(), Network: to.network, Recovered: true})
+			p.emit(FallbackRouteUsed{Member: e.ID(), Network: to.network, Recovered: true})
 		}
 		return
 	}
-	c.stats.FallbackAnswers++
-	c.watch(e).fallback = fallbackRoute{network, d.times + 1}
+	p.stats.FallbackAnswers++
+	p.watch(e).fallback = fallbackRoute{network, d.times + 1}
 	if d.times+1 == reportedAnswers {
-		c.emit(FallbackRouteUsed{Member: e.ID(), Network: to.network, Fallback: network})
+		p.emit(FallbackRouteUsed{Member: e.ID(), Network: to.network, Fallback: network})
 	}
 }
 
 // claimsOwnAddress reports whether a member publishes only addresses that are this
 // node's own.
-func (c *core) claimsOwnAddress(e *records.Entry) bool {
-	if c.quarantine.has(e) {
+func (p *peers) claimsOwnAddress(e *records.Entry) bool {
+	if p.quarantine.has(e) {
 		return false
 	}
-	if _, elsewhere := c.route(e); elsewhere {
+	if _, elsewhere := p.route(e); elsewhere {
 		return false
 	}
-	return slices.ContainsFunc(c.cfg.Endpoints, func(own Endpoint) bool { return e.ListensAt(own.Network, own.Address) })
+	return slices.ContainsFunc(p.cfg.Endpoints, func(own Endpoint) bool { return e.ListensAt(own.Network, own.Address) })
 }
 
 // versionFor returns the highest wire version that both sides support, or 0 if there is
 // none.
-func (c *core) versionFor(e *records.Entry) uint8 {
+func (p *peers) versionFor(e *records.Entry) uint8 {
 	lowest, highest := e.WireRange()
-	if common := min(highest, c.cfg.WireMax); common >= max(lowest, c.cfg.WireMin) {
+	if common := min(highest, p.cfg.WireMax); common >= max(lowest, p.cfg.WireMin) {
 		return common
 	}
 	return 0
+}
+
+// countJoining returns the number of other members that are joining.
+func (p *peers) countJoining() (count int) {
+	for _, e := range p.table.Peers() {
+		if e.Status() == StatusJoining {
+			count++
+		}
+	}
+	return count
+}
+
+// deputyDraws limits the search for a deputy.
+const deputyDraws = 8
+
+// deputy returns the address of a member from which a joining node can get the table, or the zero value.
+func (p *peers) deputy(joining *sender) netip.AddrPort {
+	peers := p.table.Peers()
+	for range min(deputyDraws, len(peers)) {
+		e := peers[p.random.peers.IntN(len(peers))]
+		if to, ok := p.routeVia(joining.in.Network, e); ok && e.IsHeard() && e.Status() == StatusUp && e != joining.entry && !p.quarantine.has(e) {
+			return to.address
+		}
+	}
+	return netip.AddrPort{}
 }

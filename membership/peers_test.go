@@ -110,7 +110,7 @@ func TestEachMemberIsProbedWithinTwoPeriods(t *testing.T) {
 func TestPredecessorSkipsAccusedMembers(t *testing.T) {
 	c := formed(t, 18, 8, nil)
 	n := c.nodes[0]
-	followers := n.updates.successorKeys()
+	followers := n.updates.peers.successorKeys()
 	for i, key := range followers {
 		if e := n.prober.successorToProbe(); e == nil || e.Key() != key {
 			t.Fatalf("after %d accusations %v is watched, not follower %d", i, e, i)
@@ -137,7 +137,7 @@ func TestMemberBehindADeadSuccessorIsTheNextSuccessor(t *testing.T) {
 		}
 		c.crash(victim)
 		c.within(detectTime, "the verdict", func() bool { return !n.table.Lookup(victim.key).Live() })
-		if n.successorKeys()[0] != behind.key {
+		if n.peers.successorKeys()[0] != behind.key {
 			t.Errorf("%s skips %s after the death of %s", n.cfg.ID, behind.cfg.ID, victim.cfg.ID)
 		}
 		crashes, i = crashes+1, i+2
@@ -225,7 +225,7 @@ func TestNodeOutlivesAllItsPartners(t *testing.T) {
 	c := partnered(t, 3, 48)
 	survivor := c.nodes[20]
 	for _, n := range c.nodes {
-		if n != survivor && survivor.isPartner(survivor.member(n.key)) {
+		if n != survivor && survivor.peers.isPartner(survivor.member(n.key)) {
 			c.crash(n)
 		}
 	}
@@ -365,7 +365,7 @@ func (s *multiNetwork) byWhich(from, to int) string {
 	if e == nil || !e.Live() {
 		s.t.Fatalf("n%d does not know n%d for live", from, to)
 	}
-	where, ok := s.nodes[from].route(e)
+	where, ok := s.nodes[from].peers.route(e)
 	if !ok || where.address != addressBy(where.network, to) {
 		s.t.Fatalf("n%d reaches n%d at %v", from, to, where)
 	}
@@ -443,7 +443,7 @@ func TestMembersAreReachedByTheFirstCommonNetwork(t *testing.T) {
 		}
 		e := n.table.Lookup(wire.Key(rec.ID))
 		var got []string
-		for _, way := range []func(*records.Entry) (destination, bool){n.preferredRoute, n.alternateRoute} {
+		for _, way := range []func(*records.Entry) (destination, bool){n.peers.preferredRoute, n.peers.alternateRoute} {
 			if to, ok := way(e); ok {
 				got = append(got, to.network)
 			}

@@ -30,7 +30,7 @@ const (
 // reconciliation, with two levels). Each step merges or sends and nothing else, so
 // lost, repeated and late messages do no harm.
 type reconciler struct {
-	*core
+	base
 	updates *broadcaster
 	// differsSince is when another digest was first seen, and differedAt when it was
 	// last seen.
@@ -48,7 +48,7 @@ type reconciler struct {
 // noteDifference handles another digest in a member's header. It starts a comparison of the tables if
 // the digests have differed for longer than updates need.
 func (c *reconciler) noteDifference(from *sender) {
-	if from.inExchange(&c.questions) || c.isResting() {
+	if from.inExchange(&c.questions) || c.pace.isResting() {
 		return
 	}
 	if c.differsSince == Never || c.now.Sub(c.differedAt) > 2*c.cfg.ProbeInterval {
@@ -251,8 +251,8 @@ func (c *reconciler) requestRecords(keys []uint64) {
 	room := (c.cfg.DatagramBudget - headerBytes - records.SyncRequestOverhead) / 8
 	keys = keys[:min(len(keys), room)]
 	isUnfit := func(e *records.Entry) bool { return !e.Live() || e.Accused() }
-	for _, e := range c.pickPeers(refutationQueries, isUnfit) {
-		if to, ok := c.route(e); ok {
+	for _, e := range c.peers.pickPeers(refutationQueries, isUnfit) {
+		if to, ok := c.peers.route(e); ok {
 			d := c.newSyncRequest(to, keys[0], nil)
 			d.syncRequest.Keys = append(d.syncRequest.Keys, keys[1:]...)
 			c.post(d)

@@ -77,7 +77,7 @@ func heldState(e *records.Entry) *state.Store {
 // stateRelay writes the node's own replicated state, and merges, requests and sends the
 // state of all members. The broadcaster sends the updates.
 type stateRelay struct {
-	*core
+	base
 	updates *broadcaster
 	// own is the node's own state. It exists before the node has a record.
 	own           *state.Store
@@ -103,10 +103,10 @@ type stateRelay struct {
 	scratch  []state.Change
 }
 
-func newStateRelay(base *core, updates *broadcaster) stateRelay {
+func newStateRelay(b base, updates *broadcaster) stateRelay {
 	return stateRelay{
-		core: base, updates: updates, gaps: gapQueue{byOwner: make(map[uint64]*stateGap)},
-		own: state.NewStore(state.Config{Owner: base.key, Limit: base.cfg.StateBudget}),
+		base: b, updates: updates, gaps: gapQueue{byOwner: make(map[uint64]*stateGap)},
+		own: state.NewStore(state.Config{Owner: b.key, Limit: b.cfg.StateBudget}),
 	}
 }
 
@@ -493,7 +493,7 @@ func (s *stateRelay) step() Instant {
 		e := s.member(source)
 		isReachable := e != nil
 		if isReachable {
-			to, isReachable = s.route(e)
+			to, isReachable = s.peers.route(e)
 		}
 		if !isReachable {
 			s.postpone(gap)
@@ -533,7 +533,7 @@ func (gap *stateGap) nextSource(random uint64) uint64 {
 
 // randomPeer returns the key of a random peer, or 0.
 func (s *stateRelay) randomPeer() uint64 {
-	for _, e := range s.pickPeers(1, nil) {
+	for _, e := range s.peers.pickPeers(1, nil) {
 		return e.Key()
 	}
 	return 0
@@ -877,7 +877,7 @@ func (s *stateRelay) checkDoubted(from *sender) {
 
 // askOwner sends the hash of a member's state to that member.
 func (s *stateRelay) askOwner(e *records.Entry) {
-	to, isReachable := s.route(e)
+	to, isReachable := s.peers.route(e)
 	if !isReachable {
 		return
 	}

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"net/netip"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -29,6 +28,14 @@ const (
 	busyPeriods = 60
 )
 
+// pace tells the other parts how long to wait and how much to send. It slows them down while many nodes start. The
+// coordinator and the joining report what they see, and only the pace writes its fields.
+type pace struct {
+	*core
+	crowd crowd
+	load  seedLoad
+}
+
 // crowd detects that many nodes start at the same time. Seeds, shared hosts and the network are then
 // overloaded for some seconds. Answers are late, and each repetition, indirect probe and accusation adds load. So
 // in a crowd, a node waits longer, keeps to its partners, and takes silence for no evidence. It passes on
@@ -47,100 +54,90 @@ type crowd struct {
 	busy destination
 }
 
-func (c *core) isInCrowd() bool { return c.now < c.crowd.until }
+func (p *pace) isInCrowd() bool { return p.now < p.crowd.until }
 
 // isGrowing reports whether nodes start in quick succession, which can go on for any time. A node then keeps
 // to its partners, waits longer for answers, and leaves the starts to the gossip rounds.
-func (c *core) isGrowing() bool { return c.now < c.crowd.growsUntil }
+func (p *pace) isGrowing() bool { return p.now < p.crowd.growsUntil }
 
 // firstWait returns how long a member has to answer a probe before helpers are asked.
-func (c *core) firstWait(e *records.Entry, timeout time.Duration) time.Duration {
-	if !c.isGrowing() || e.Accused() {
+func (p *pace) firstWait(e *records.Entry, timeout time.Duration) time.Duration {
+	if !p.isGrowing() || e.Accused() {
 		return timeout
 	}
-	return min(growthPatience*timeout, growthPeriods*c.cfg.ProbeInterval)
+	return min(growthPatience*timeout, growthPeriods*p.cfg.ProbeInterval)
 }
 
 // roundInterval returns the time between two gossip rounds.
-func (c *core) roundInterval() time.Duration {
-	if c.cfg.Partners && c.isGrowing() {
-		return max(c.cfg.GossipInterval, c.cfg.ProbeInterval/2)
+func (p *pace) roundInterval() time.Duration {
+	if p.cfg.Partners && p.isGrowing() {
+		return max(p.cfg.GossipInterval, p.cfg.ProbeInterval/2)
 	}
-	return c.cfg.GossipInterval
+	return p.cfg.GossipInterval
 }
 
 // noteStarts notes that some nodes have started.
-func (c *core) noteStarts(count int) {
-	w, period := &c.crowd, c.cfg.ProbeInterval
-	if c.now.Sub(w.countedAt) > period {
-		w.starts, w.countedAt = 0, c.now
+func (p *pace) noteStarts(count int) {
+	w, period := &p.crowd, p.cfg.ProbeInterval
+	if p.now.Sub(w.countedAt) > period {
+		w.starts, w.countedAt = 0, p.now
 	}
 	limit := growthWork
-	if c.cfg.Partners {
+	if p.cfg.Partners {
 		limit = growthWorkWithPartners
 	}
-	if w.starts += count; w.starts > 1 && w.starts*c.table.LiveCount() >= limit {
-		w.growsUntil = c.now.Add(calmPeriods * period)
+	if w.starts += count; w.starts > 1 && w.starts*p.table.LiveCount() >= limit {
+		w.growsUntil = p.now.Add(calmPeriods * period)
 	}
 	if w.starts < calmSize {
 		return
 	}
-	if !c.isInCrowd() {
-		if w.starts < crowdSize || c.now.Sub(w.until) < w.until.Sub(w.since) {
+	if !p.isInCrowd() {
+		if w.starts < crowdSize || p.now.Sub(w.until) < w.until.Sub(w.since) {
 			return
 		}
-		w.since, w.busy, w.slowest = c.now, destination{}, 0
+		w.since, w.busy, w.slowest = p.now, destination{}, 0
 	}
-	w.until = min(c.now.Add(calmPeriods*period), w.since.Add(maxCrowdPeriods*period))
-}
-
-// countJoining returns the number of other members that are joining.
-func (c *core) countJoining() (count int) {
-	for _, e := range c.table.Peers() {
-		if e.Status() == StatusJoining {
-			count++
-		}
-	}
-	return count
+	w.until = min(p.now.Add(calmPeriods*period), w.since.Add(maxCrowdPeriods*period))
 }
 
 // answerWait returns how long the node waits for an answer before it asks another member.
-func (c *core) answerWait() time.Duration {
+func (p *pace) answerWait() time.Duration {
 	switch {
-	case !c.isInCrowd():
-		return c.cfg.GossipInterval
-	case c.cfg.Partners:
-		return c.cfg.ProbeInterval
+	case !p.isInCrowd():
+		return p.cfg.GossipInterval
+	case p.cfg.Partners:
+		return p.cfg.ProbeInterval
 	}
-	return min(c.cfg.GossipInterval+c.crowd.slowest, c.cfg.ProbeInterval)
+	return min(p.cfg.GossipInterval+p.crowd.slowest, p.cfg.ProbeInterval)
 }
 
 // crowdPause returns the time from an answer to the next question for a digest, or between two pushes. The
 // slower the answer and the longer the crowd lasts, the more starts one exchange covers.
-func (c *core) crowdPause(answerTook time.Duration) time.Duration {
-	least := min(max(c.now.Sub(c.crowd.since)/4, c.cfg.GossipInterval/8), c.cfg.GossipInterval*3/4)
-	return min(least+2*answerTook, c.cfg.ProbeInterval)
+func (p *pace) crowdPause(answerTook time.Duration) time.Duration {
+	least := min(max(p.now.Sub(p.crowd.since)/4, p.cfg.GossipInterval/8), p.cfg.GossipInterval*3/4)
+	return min(least+2*answerTook, p.cfg.ProbeInterval)
 }
 
 // isBusy reports whether a crowd is joining through this node. Its envelopes say so.
-func (c *core) isBusy() bool {
-	return c.isInCrowd() && c.load.joinAt != 0 && c.now.Sub(c.load.joinAt) < c.cfg.ProbeInterval/2
+func (p *pace) isBusy() bool {
+	return p.isInCrowd() && p.load.joinAt != 0 && p.now.Sub(p.load.joinAt) < p.cfg.ProbeInterval/2
 }
 
 // noteBusy notes whether the sender of an envelope is busy.
-func (c *core) noteBusy(from *sender) {
+func (p *pace) noteBusy(from *sender) {
 	if hasFlag(from, hearsayv1.EnvelopeFlagBusy) {
-		c.noteStarts(crowdSize)
-		c.crowd.busy = c.replyTo(from)
-	} else if from.envelope.Sender == c.crowd.busy.key {
-		c.crowd.busy = destination{}
+		p.noteStarts(crowdSize)
+		p.crowd.busy = p.replyTo(from)
+	} else if from.envelope.Sender == p.crowd.busy.key {
+		p.crowd.busy = destination{}
 	}
 }
 
 // isResting reports whether this node waits until a seed has let the crowd in. Handshakes take the seed long,
 // and longer if the others use the same processors. Each new member would also change the partners again.
-func (c *core) isResting() bool {
-	return c.cfg.Partners && c.crowd.busy.key != 0 && c.isInCrowd() && !c.isBusy()
+func (p *pace) isResting() bool {
+	return p.cfg.Partners && p.crowd.busy.key != 0 && p.isInCrowd() && !p.isBusy()
 }
 
 // seedLoad counts the nodes that are joining through this one.
@@ -160,70 +157,65 @@ type seedLoad struct {
 
 // noteProgress notes a changed record, and reports whether it is a step of a start in a crowd. The members
 // that a joining node finds Up have started earlier.
-func (c *core) noteProgress(e *records.Entry, outcome records.Outcome) bool {
+func (p *pace) noteProgress(e *records.Entry, outcome records.Outcome) bool {
 	isUp := e.Status() == StatusUp
 	if !isUp && e.Status() != StatusJoining || e.Incarnation() > 0 || outcome.Has(records.StateVersionOnly) {
 		return false
 	}
 	if isUp {
-		c.load.open = max(c.load.open-1, 0)
+		p.load.open = max(p.load.open-1, 0)
 	}
-	if !isUp || c.isInCrowd() || c.isJoined && outcome.Has(records.Started) {
-		c.noteStarts(1)
+	if !isUp || p.isInCrowd() || p.isJoined && outcome.Has(records.Started) {
+		p.noteStarts(1)
 	}
-	return c.isInCrowd()
+	return p.isInCrowd()
 }
 
 // isOneOfManyStarts reports whether a record can wait for the gossip round, which passes on several starts in one
 // datagram. In a crowd, the pushes do that.
-func (c *core) isOneOfManyStarts(e *records.Entry) bool {
-	return c.isGrowing() && !c.isInCrowd() && e.Status() == StatusUp && e.Incarnation() == 0
+func (p *pace) isOneOfManyStarts(e *records.Entry) bool {
+	return p.isGrowing() && !p.isInCrowd() && e.Status() == StatusUp && e.Incarnation() == 0
 }
 
 // noteJoin counts a Join, and reports whether it is one too many.
 //
 // Over connections, a crowd waits in handshakes, and its Joins arrive slowly. But a node that had to wait has
 // repeated its Join by then, so a few such nodes count as a crowd.
-func (c *core) noteJoin(key uint64) bool {
-	s := &c.load
-	if c.now.Sub(s.countedAt) > c.cfg.ProbeInterval { // observers never become Up
-		s.open, s.last, s.countedAt = 0, 0, c.now
+func (p *pace) noteJoin(key uint64) bool {
+	s := &p.load
+	if p.now.Sub(s.countedAt) > p.cfg.ProbeInterval { // observers never become Up
+		s.open, s.last, s.countedAt = 0, 0, p.now
 	}
 	if key != s.last {
 		s.open++
-	} else if c.cfg.Partners && key != s.repeated {
+	} else if p.cfg.Partners && key != s.repeated {
 		s.repeated = key
-		c.noteStarts(crowdSize / calmSize)
+		p.noteStarts(crowdSize / calmSize)
 	}
-	s.last, s.joinAt = key, c.now
+	s.last, s.joinAt = key, p.now
 	if s.open > maxOpenJoins {
-		c.noteStarts(crowdSize)
+		p.noteStarts(crowdSize)
 	}
-	if c.isBusy() {
-		if c.now >= s.busyUntil {
-			c.emit(SeedBusy{})
+	if p.isBusy() {
+		if p.now >= s.busyUntil {
+			p.emit(SeedBusy{})
 		}
-		s.busyUntil, s.owesDead = c.afterPeriods(busyPeriods), c.cfg.Partners
+		s.busyUntil, s.owesDead = p.afterPeriods(busyPeriods), p.cfg.Partners
 	}
 	return s.open > maxOpenJoins
 }
 
-// isJoiningHere reports whether a member is the last one that joins through this node, outside a crowd.
-func (c *core) isJoiningHere(e *records.Entry) bool {
-	return e.Key() == c.load.last && e.Status() == StatusJoining && !c.isInCrowd()
+// noteAnswerTime notes how long a member took to answer this node while it joins.
+func (p *pace) noteAnswerTime(d time.Duration) { p.crowd.slowest = max(p.crowd.slowest, d) }
+
+// takeOwedDead reports, once, that a crowd has ended which has not received the dead members.
+func (p *pace) takeOwedDead() bool {
+	isDue := p.load.owesDead && !p.isInCrowd()
+	p.load.owesDead = p.load.owesDead && !isDue
+	return isDue
 }
 
-// deputyDraws limits the search for a deputy.
-const deputyDraws = 8
-
-// deputy returns the address of a member from which a joining node can get the table, or the zero value.
-func (c *core) deputy(joining *sender) netip.AddrPort {
-	peers := c.table.Peers()
-	for range min(deputyDraws, len(peers)) {
-		e := peers[c.random.peers.IntN(len(peers))]
-		if to, ok := c.routeVia(joining.in.Network, e); ok && e.IsHeard() && e.Status() == StatusUp && e != joining.entry && !c.quarantine.has(e) {
-			return to.address
-		}
-	}
-	return netip.AddrPort{}
+// isJoiningHere reports whether a member is the last one that joins through this node, outside a crowd.
+func (p *pace) isJoiningHere(e *records.Entry) bool {
+	return e.Key() == p.load.last && e.Status() == StatusJoining && !p.isInCrowd()
 }
