@@ -1,7 +1,9 @@
 package membership
 
 import (
+	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -58,4 +60,69 @@ func TestRestartedNodesNeedAMajorityOfTheirLastRun(t *testing.T) {
 	c.within(period+joinTime, "three of four have the majority", hasMajority(first))
 	c.run(10*time.Second, nil)
 	c.within(joinTime, "a cluster that has shrunk meanwhile vouches for a node", hasMajority(restart(3, 20)))
+}
+
+// leased returns a cluster in which each of n members has the majority, and is no newcomer.
+func leased(t *testing.T, seed uint64, n int) *cluster {
+	c := formed(t, seed, n, nil)
+	for _, node := range c.nodes {
+		node.WatchContact()
+	}
+	c.run((catchUpPeriods+lagPeriods+1)*period, nil)
+	if !slices.Equal(c.withMajority(), c.nodes) {
+		t.Fatal("a member has no majority")
+	}
+	return c
+}
+
+func (c *cluster) contact(n *testNode) Contact { return n.Lease().At(c.now, c.wall()) }
+
+func (c *cluster) withMajority() []*testNode {
+	return slices.DeleteFunc(c.up(), func(n *testNode) bool { return !c.contact(n).Majority })
+}
+
+// After a split into equal halves, the event reports nothing on either side, so its deaths expire. Those of
+// the lease must not.
+func TestLeaseForgetsNoDeathInTheMinority(t *testing.T) {
+	c := leased(t, 4715, 4)
+	larger, smaller := slices.Clone(c.nodes[:2]), slices.Clone(c.nodes[2:])
+	c.isolate(smaller...)
+	c.run(massDetectTime, nil)
+	isWrong := func() bool { return c.contact(smaller[0]).Majority || c.contact(smaller[1]).Majority }
+	for i := range 3 { // each new view lets deaths expire
+		if c.run(recentPeriods*period/2, isWrong) {
+			t.Fatal("the half without the smallest ID has the majority")
+		}
+		if err := smaller[0].SetZone(c.now, fmt.Sprint("zone", i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if c.run(time.Minute, isWrong) || !slices.Equal(c.withMajority(), larger) || !c.contact(smaller[0]).Live {
+		t.Errorf("%d members have the majority; a member of the other half has %+v", len(c.withMajority()), c.contact(smaller[0]))
+	}
+	for _, n := range c.nodes {
+		if lost := eventsOf[MajorityLost](n); len(lost) > 0 {
+			t.Errorf("%s: %+v", n.cfg.ID, lost)
+		}
+	}
+	c.cut = nil
+	c.within(healTime+catchUpPeriods*period, "all have the majority", func() bool { return len(c.withMajority()) == 4 })
+	if got, other := c.contact(smaller[0]).Lapses, c.contact(smaller[1]).Lapses; got == 0 || other == 0 {
+		t.Errorf("%d and %d lapses", got, other)
+	}
+}
+
+// A member that is cut off or paused has lost the majority before another one shows it as dead.
+func TestLeaseExpiresBeforeTheDeathIsShown(t *testing.T) {
+	for seed := range uint64(20) {
+		c := leased(t, 4800+seed, 5)
+		n, began := c.nodes[seed%5], c.now
+		if c.isolate(n); seed%2 == 0 {
+			c.pause(n, Never)
+		}
+		c.run(leasePeriods*period, nil)
+		if c.contact(n).Majority || slices.ContainsFunc(c.nodes, func(other *testNode) bool { return other.deathsShown(n.cfg.ID) > 0 }) {
+			t.Fatalf("%v after the cut: %+v, or the death is shown", c.now.Sub(began), c.contact(n))
+		}
+	}
 }

@@ -176,7 +176,7 @@ func TestMajorityIsLostWithMoreDeathsThanLiveMembers(t *testing.T) {
 			{5, "c", up, dead}, {6, "d", StatusUnknown, up}, {7, "d", up, dead}, {8, "e", StatusUnknown, up}, {9, "e", up, dead}}, nil},
 		{"they were dead when the node learned of them", 1, []change{{1, "a", StatusUnknown, dead}, {2, "b", StatusUnknown, dead}}, nil},
 	} {
-		var m majority
+		m := majority{deaths: deathList{}}
 		var got []MajorityLost
 		live := test.live
 		m.step(0, live)
@@ -186,7 +186,7 @@ func TestMajorityIsLostWithMoreDeathsThanLiveMembers(t *testing.T) {
 			} else if !c.from.Live() && c.to.Live() {
 				live++
 			}
-			m.statusChanged(c.at, c.id, c.from, c.to)
+			m.statusChanged(c.id, c.from, c.to, c.at, c.at)
 			if m.step(c.at-10, live) {
 				got = append(got, m.event(live))
 			}

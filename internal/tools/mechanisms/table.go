@@ -66,7 +66,7 @@ var suites = []suite{
 	}},
 	{"placement", []mechanism{
 		{"polls after a sign of a split", "membership/lease.go", "func (l *lease) isDoubtful(", "return l.now >= staleAt", "TestLuckyProbesDoNotHideASplit"},
-		{"dead members in the electorate", "membership/lease.go", "func (v *electorate) statusChanged(", "return", "TestHoldWithoutMajority"},
+		{"dead members in the electorate", "membership/majority.go", "func (v *electorate) isWon(", "v.deaths = nil", "TestHoldWithoutMajority"},
 		{"claims of other members", "placement/review.go", "func (s *Shards) othersClaims(", "return newBitset(s.config.Shards)", "TestMemberWithOldTableKeepsItsShards"},
 		{"wait of a new member", "placement/review.go", "func (r *reviewer) waitAfter(", "if r.view == nil { return 0 }", "TestNewMembersWaitUntilTheyKnowAll"},
 		{"wait after a death", "placement/review.go", "func (r *reviewer) waitAfter(", "if r.view != nil { return 0 }", "TestShardsOfDeadMemberWait"},

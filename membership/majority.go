@@ -1,0 +1,166 @@
+package membership
+
+// A node counts two majorities. Both compare the live members with those that died in the last recentPeriods, and
+// neither forgets a death while the node is in the minority. They differ in the error that they must avoid:
+//
+//	                                majority, for MajorityLost      electorate, for the lease
+//	must not                        raise a false alarm             let both sides of a split win
+//	counts for the node             the members that it shows       the members that answer it
+//	two equal halves                neither is lost                 the one without the smallest ID loses
+//	dead before the node knew them  do not count                    count: they may run behind a split
+//	replaced by new members         do not count                    count
+//
+// So after a split into equal halves, one side has no Contact.Majority, and no node emits MajorityLost.
+const (
+	forEvent = iota
+	forLease
+)
+
+// recentPeriods is how long a dead member counts, in periods. After a split, 10 of 512 members
+// need 110 periods to notice all deaths. Later deaths have another cause, such as a cluster that
+// replaces its members.
+const recentPeriods = 600
+
+// deathList has the members that the view shows as dead, with the time of the death forEvent and forLease. A time is
+// Never if the death does not count for that majority. Members that left are missing: their absence has a known reason.
+type deathList map[string][2]Instant
+
+// note records a change of the view at now. The verdict against a dead member is from declaredAt.
+func (l deathList) note(id string, from, to Status, now, declaredAt Instant) {
+	switch {
+	case to != StatusDead || from == StatusLeaving:
+		delete(l, id)
+	case from.Live():
+		l[id] = [2]Instant{forEvent: now, forLease: declaredAt}
+	case from != StatusDead:
+		l[id] = [2]Instant{forEvent: Never, forLease: declaredAt}
+	}
+}
+
+// expire makes one majority forget the deaths before a time, and reports whether there were any.
+func (l deathList) expire(purpose int, before Instant) (hasChanged bool) {
+	for id, at := range l {
+		if at[purpose] < before {
+			at[purpose], hasChanged = Never, true
+			if l[id] = at; at[1-purpose] == Never {
+				delete(l, id)
+			}
+		}
+	}
+	return hasChanged
+}
+
+// count returns the number of deaths that count for one majority, and the smallest of their IDs.
+func (l deathList) count(purpose int) (count int, smallest string) {
+	for id, at := range l {
+		if at[purpose] == Never {
+			continue
+		}
+		if count++; count == 1 || id < smallest {
+			smallest = id
+		}
+	}
+	return count, smallest
+}
+
+// majority detects that this node sees fewer than half of the members that it knew recently.
+// It depends only on the changes of the view.
+type majority struct {
+	deaths deathList
+	// peak is the greatest number of live members since the first death that counts. lost is the number of
+	// dead members that no new member has replaced.
+	peak, lost int
+	isLost     bool
+	// halvedBy is the number of lost members, as long as no more than that are live. Otherwise it is 0.
+	halvedBy int
+}
+
+// statusChanged records a change of the view.
+func (m *majority) statusChanged(id string, from, to Status, now, declaredAt Instant) {
+	m.deaths.note(id, from, to, now, declaredAt)
+	if from.Live() && (to == StatusRemoved || to == StatusUnknown) {
+		m.peak--
+	}
+}
+
+// step compares the number of live members with the deaths since a time, and reports whether
+// the majority was lost or is back.
+func (m *majority) step(since Instant, live int) (hasChanged bool) {
+	wasLost := m.isLost
+	if !wasLost {
+		m.deaths.expire(forEvent, since)
+	}
+	dead, _ := m.deaths.count(forEvent)
+	if m.peak = max(m.peak, live); dead == 0 {
+		m.peak = live
+	}
+	m.lost = min(dead, m.peak-live)
+	if m.halvedBy = max(m.halvedBy, m.lost); live > m.halvedBy {
+		m.halvedBy = 0
+	}
+	m.isLost = live < m.lost
+	return m.isLost != wasLost
+}
+
+// isSmallerSide reports whether fewer than half of the members are live in a view, or half of them without the
+// one with the smallest ID.
+func (m *majority) isSmallerSide(v *View) bool {
+	dead, smallest := m.deaths.count(forEvent)
+	if lost := min(dead, m.peak-v.Len()); v.Len() != lost {
+		return v.Len() < lost
+	}
+	for first := range v.live.All() { // in the order of their IDs
+		return smallest < first.ID()
+	}
+	return false
+}
+
+// event returns the event for the present state.
+func (m *majority) event(live int) MajorityLost {
+	return MajorityLost{Live: live, Known: live + m.lost, Recovered: !m.isLost}
+}
+
+// electorate is the set of members of which a lease needs a majority. The zero value has only the live ones.
+type electorate struct {
+	deaths deathList
+	// newcomers are live members that say so in their envelopes. The other side of a split may not know them.
+	newcomers map[string]bool
+	// changes counts the changes of the two, apart from those of the view.
+	changes int
+}
+
+// noteNewcomer records whether a member is a newcomer.
+func (v *electorate) noteNewcomer(id string, isNewcomer bool) {
+	if v.newcomers[id] == isNewcomer {
+		return
+	}
+	v.changes++
+	if v.newcomers[id] = true; !isNewcomer {
+		delete(v.newcomers, id)
+	}
+}
+
+// isWon reports whether the members that vote are a majority of all members, and of those that are no newcomers.
+// At most count members vote.
+func (v *electorate) isWon(view *View, count int, votes func(id string) bool) bool {
+	return 2*count >= view.Len() && v.isMajority(view, votes, nil) && (len(v.newcomers) == 0 || v.isMajority(view, votes, v.newcomers))
+}
+
+// isMajority reports whether the members that vote are more than half, or half with the smallest ID.
+func (v *electorate) isMajority(view *View, votes func(id string) bool, without map[string]bool) bool {
+	all, smallest := v.deaths.count(forLease)
+	count, hasSmallest := 0, false
+	for m := range view.live.All() {
+		if without[m.ID()] {
+			continue
+		}
+		isVote := votes(m.ID())
+		if all++; isVote {
+			count++
+		}
+		if smallest == "" || m.ID() < smallest {
+			smallest, hasSmallest = m.ID(), isVote
+		}
+	}
+	return 2*count > all || 2*count == all && hasSmallest || all == 0
+}
