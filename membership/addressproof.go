@@ -8,6 +8,7 @@ import (
 	"hash"
 	"math"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -170,17 +171,11 @@ func (r *questionLog) holdToken(now Instant, address netip.AddrPort, token []byt
 	if len(token) != tokenBytes {
 		return
 	}
-	slot := &r.tokens[r.tokenAt]
-	for i := range r.tokens {
-		if r.tokens[i].address == address {
-			slot = &r.tokens[i]
-		}
+	i := slices.IndexFunc(r.tokens[:], func(t heldToken) bool { return t.address == address })
+	if i < 0 || i == r.tokenAt {
+		i, r.tokenAt = r.tokenAt, (r.tokenAt+1)%maxTokens
 	}
-	if slot == &r.tokens[r.tokenAt] {
-		r.tokenAt = (r.tokenAt + 1) % maxTokens
-	}
-	*slot = heldToken{address: address, since: now}
-	copy(slot.bytes[:], token)
+	r.tokens[i] = heldToken{address, [tokenBytes]byte(token), now}
 }
 
 // tokenFor returns a token for an address that is probably still valid, or nil.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -265,11 +266,8 @@ func (r *callRelay) step() Instant {
 func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 	first := &messages[0]
 	e := r.member(first.To.Key)
-	if e == nil || !e.HasNonce(first.To.Nonce) {
-		return 1
-	}
-	to, ok := r.peers.route(e)
-	if !ok {
+	to, ok := r.peers.routeTo(first.To.Key)
+	if !ok || !e.HasNonce(first.To.Nonce) {
 		return 1
 	}
 	d := r.open(to)
@@ -290,8 +288,7 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 		hasCall = hasCall || m.Channel != 0
 	}
 	if hasCall && !r.table.HasDoubt() { // this node is new, and the receiver may not have its record yet
-		record := r.table.Self().Record()
-		d.addRecord(&record)
+		d.addEntry(r.table.Self())
 	}
 	r.updates.postFilled(d, e)
 	return max(count, 1)
@@ -302,14 +299,9 @@ func (r *callRelay) sweep() {
 	if r.receiver != nil {
 		r.receiver.Sweep(r.now)
 	}
-	if r.caller == nil {
-		return
-	}
-	r.caller.Sweep(r.now)
-	for address, at := range r.greeted { // the order leaves no trace
-		if at < r.afterPeriods(-2) {
-			delete(r.greeted, address)
-		}
+	if r.caller != nil {
+		r.caller.Sweep(r.now)
+		maps.DeleteFunc(r.greeted, func(_ netip.AddrPort, at Instant) bool { return at < r.afterPeriods(-2) })
 	}
 }
 

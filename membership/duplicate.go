@@ -53,12 +53,8 @@ func (o *ownRecord) checkDuplicate(rec *hearsayv1.NodeRecord) {
 	if err != nil {
 		return
 	}
-	if rec.Verdict != hearsayv1.VerdictNone {
-		o.renew(g.Counter())
-		return
-	}
 	to, ok := o.peers.route(candidate)
-	if !ok || o.cfg.ownAddress(to.address) {
+	if !ok || rec.Verdict != hearsayv1.VerdictNone {
 		o.renew(g.Counter())
 		return
 	}
@@ -72,11 +68,10 @@ func (o *ownRecord) probeDuplicate(g Generation, to destination, isFirst bool) {
 		*d = duplicate{generation: g, to: to, sequence: o.random.sequence()}
 	}
 	d.attempts++
-	probe := o.open(d.to)
+	probe := o.openProbe(d.to, d.sequence)
 	if d.isFirst = isFirst; isFirst && o.hasRecord() {
 		probe.hideRecord()
 	}
-	probe.envelope.Probe, probe.envelope.Sequence = o.key, d.sequence
 	// If this node stops, the duplicate may know no other member.
 	o.addRecords(probe, o.peers.pickPeers(duplicatePeers, nil)...)
 	o.post(probe)
@@ -132,11 +127,9 @@ func (l *lifecycle) claimID() {
 	if l.own.knownCounter >= l.table.Self().Generation().Counter() {
 		l.own.renew(l.own.knownCounter)
 	}
-	for seeds := range l.seedLists {
-		for i := range seeds.list {
-			if s := &seeds.list[i]; s.isAnonymous && s.key != 0 {
-				l.contactSeed(s)
-			}
+	for s := range l.allSeeds {
+		if s.isAnonymous && s.key != 0 {
+			l.contactSeed(s)
 		}
 	}
 }

@@ -214,14 +214,11 @@ func (x *examiner) ask(i int, padding []byte, isRepeated bool) {
 		return
 	}
 	sequence := x.checkup.firstSequence + 2*uint32(i)
-	d := x.open(to)
-	d.envelope.Probe, d.envelope.Sequence = to.key, sequence
+	d := x.openProbe(to, sequence)
 	d.envelope.Checkup = padding[d.envelope.Size()+checkupOverhead:]
 	x.post(d)
 	if isRepeated {
-		d = x.open(to)
-		d.envelope.Probe, d.envelope.Sequence = to.key, sequence+1
-		x.post(d)
+		x.post(x.openProbe(to, sequence+1))
 	}
 }
 

@@ -69,6 +69,15 @@ func (d *draft) hideRecord() {
 // measure sets the room to the budget minus the fixed parts, which must be complete.
 func (d *draft) measure(budget int) { d.room = budget - d.envelope.Size() }
 
+// reserve takes bytes from the room if it has them, and reports whether it did.
+func (d *draft) reserve(bytes int) bool {
+	if bytes > d.room {
+		return false
+	}
+	d.room -= bytes
+	return true
+}
+
 // addRecord appends a record if it fits. It shares the record's strings and owner
 // bytes.
 func (d *draft) addRecord(rec *hearsayv1.NodeRecord) bool {
@@ -81,10 +90,9 @@ func (d *draft) addRecord(rec *hearsayv1.NodeRecord) bool {
 	if d.envelope.Delta == nil {
 		cost += deltaOverhead
 	}
-	if cost > d.room {
+	if !d.reserve(cost) {
 		return false
 	}
-	d.room -= cost
 	d.records = append(d.records, *rec)
 	d.delta = hearsayv1.MembershipDelta{Records: d.records}
 	d.envelope.Delta = &d.delta
@@ -108,11 +116,9 @@ func (d *draft) setProbeRequest(target records.Subject, sequence uint32, timeout
 
 // addAccusation appends an accusation if it fits.
 func (d *draft) addAccusation(a *hearsayv1.Accusation) bool {
-	cost := a.Size() + elementOverhead
-	if cost > d.room {
+	if !d.reserve(a.Size() + elementOverhead) {
 		return false
 	}
-	d.room -= cost
 	d.accusations = append(d.accusations, *a)
 	d.envelope.Accusations = d.accusations
 	return true
@@ -123,11 +129,9 @@ const messageOverhead = 5
 
 // addMessage appends a message of a call if it fits. It shares the payload.
 func (d *draft) addMessage(m *hearsayv1.AppMessage) bool {
-	cost := m.Size() + messageOverhead
-	if cost > d.room {
+	if !d.reserve(m.Size() + messageOverhead) {
 		return false
 	}
-	d.room -= cost
 	d.messages = append(d.messages, *m)
 	d.envelope.App = d.messages
 	return true
@@ -201,25 +205,16 @@ func (b *outbox) take() []Outbound {
 	return b.out
 }
 
-// share is one kind of content that competes for the room of an envelope.
-type share interface {
-	// fill adds content that fits the room of the draft.
-	fill(d *draft)
-}
-
-// pack divides the room of a draft among shares. Each first gets an equal part, so that
-// none starves another. Then they fill the rest in order.
-func pack(d *draft, shares ...share) {
-	each := d.room / max(len(shares), 1)
-	if len(shares) > 1 {
-		for _, s := range shares {
-			rest := d.room - each
-			d.room = each
-			s.fill(d)
-			d.room += rest
-		}
+// pack divides the room of a draft between two kinds of content. Each first gets half of it, so that
+// none starves the other. Then they fill the rest in order.
+func pack(d *draft, first, second func(*draft)) {
+	half := d.room / 2
+	for _, fill := range [...]func(*draft){first, second} {
+		rest := d.room - half
+		d.room = half
+		fill(d)
+		d.room += rest
 	}
-	for _, s := range shares {
-		s.fill(d)
-	}
+	first(d)
+	second(d)
 }

@@ -107,10 +107,10 @@ func (o *ownRecord) status() hearsayv1.NodeStatus {
 	return hearsayv1.NodeStatusJoining
 }
 
-// publishStatus publishes the node's new status.
+// publishStatus publishes the node's owner part with its present status.
 func (o *ownRecord) publishStatus() {
 	if o.table.SetOwner(o.now, ownerPartOf(&o.cfg, o.status())) != nil {
-		o.renew(0) // the version is exhausted
+		o.renew(0) // the version is exhausted; Config.Validate has checked the size
 		return
 	}
 	o.changed(o.stage == stageLeaving)

@@ -188,12 +188,7 @@ func addSuccessor(dst []uint64, key, candidate uint64) []uint64 {
 	if at == maxSuccessors {
 		return dst
 	}
-	if len(dst) < maxSuccessors {
-		dst = append(dst, 0)
-	}
-	copy(dst[at+1:], dst[at:])
-	dst[at] = candidate
-	return dst
+	return slices.Insert(dst[:min(len(dst), maxSuccessors-1)], at, candidate)
 }
 
 // Partners are the few members to which a node sends its probes and updates if each peer needs a
@@ -312,33 +307,40 @@ func (p *peers) route(e *records.Entry) (destination, bool) {
 
 // preferredRoute returns the address of a member on the first of this node's networks
 // at which it listens. Probes always try it first.
-func (p *peers) preferredRoute(e *records.Entry) (destination, bool) {
-	if p.quarantine.has(e) {
-		return destination{}, false
+func (p *peers) preferredRoute(e *records.Entry) (destination, bool) { return p.routeExcept("", e) }
+
+// alternateRoute returns the address of a member on the next network after the
+// preferred one, or the preferred address if there is no other.
+func (p *peers) alternateRoute(e *records.Entry) (destination, bool) {
+	first, hasFirst := p.preferredRoute(e)
+	if to, ok := p.routeExcept(first.network, e); ok {
+		return to, true
 	}
+	return first, hasFirst
+}
+
+// routeExcept returns the first address of a member that is not on one network.
+func (p *peers) routeExcept(network string, e *records.Entry) (destination, bool) {
 	for i := range p.cfg.Endpoints {
-		if to, ok := p.routeVia(p.cfg.Endpoints[i].Network, e); ok {
+		if to, ok := p.routeVia(p.cfg.Endpoints[i].Network, e); ok && to.network != network && !p.quarantine.has(e) {
 			return to, true
 		}
 	}
 	return destination{}, false
 }
 
-// alternateRoute returns the address of a member on the next network after the
-// preferred one, or the preferred address if there is no other.
-func (p *peers) alternateRoute(e *records.Entry) (destination, bool) {
-	first, ok := p.preferredRoute(e)
-	if !ok {
-		return first, false
+// routeTo is route for the key of a live member.
+func (p *peers) routeTo(key uint64) (destination, bool) {
+	if e := p.member(key); e != nil {
+		return p.route(e)
 	}
-	for i := range p.cfg.Endpoints {
-		if network := p.cfg.Endpoints[i].Network; network != first.network {
-			if to, ok := p.routeVia(network, e); ok {
-				return to, true
-			}
-		}
-	}
-	return first, true
+	return destination{}, false
+}
+
+// addressOf is route for a member that was picked, and so has one.
+func (p *peers) addressOf(e *records.Entry) destination {
+	to, _ := p.route(e)
+	return to
 }
 
 // isDirect reports whether this node shares a network with a member.
@@ -395,10 +397,7 @@ func (p *peers) noteAnswerVia(e *records.Entry, network string) {
 // claimsOwnAddress reports whether a member publishes only addresses that are this
 // node's own.
 func (p *peers) claimsOwnAddress(e *records.Entry) bool {
-	if p.quarantine.has(e) {
-		return false
-	}
-	if _, elsewhere := p.route(e); elsewhere {
+	if _, elsewhere := p.route(e); elsewhere || p.quarantine.has(e) {
 		return false
 	}
 	return slices.ContainsFunc(p.cfg.Endpoints, func(own Endpoint) bool { return e.ListensAt(own.Network, own.Address) })
@@ -415,13 +414,8 @@ func (p *peers) versionFor(e *records.Entry) uint8 {
 }
 
 // countJoining returns the number of other members that are joining.
-func (p *peers) countJoining() (count int) {
-	for _, e := range p.table.Peers() {
-		if e.Status() == StatusJoining {
-			count++
-		}
-	}
-	return count
+func (p *peers) countJoining() int {
+	return countFunc(p.table.Peers(), func(e *records.Entry) bool { return e.Status() == StatusJoining })
 }
 
 // deputyDraws limits the search for a deputy.

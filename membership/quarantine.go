@@ -52,12 +52,7 @@ func (t QuarantineTarget) String() string {
 // normal returns the target in a form that is equal for equal targets. IPv4 addresses
 // in IPv6 form become IPv4 addresses, and a prefix loses the bits after its length.
 func (t QuarantineTarget) normal() (QuarantineTarget, error) {
-	fields := 0
-	for _, isSet := range []bool{t.ID != "", t.Address != netip.AddrPort{}, t.Prefix != netip.Prefix{}} {
-		if isSet {
-			fields++
-		}
-	}
+	fields := countFunc([]bool{t.ID != "", t.Address != netip.AddrPort{}, t.Prefix != netip.Prefix{}}, func(isSet bool) bool { return isSet })
 	switch {
 	case fields != 1:
 		return t, fmt.Errorf("%w: set one of ID, Address and Prefix", ErrInvalidQuarantine)
@@ -190,22 +185,12 @@ func (q *quarantineList) step(now Instant) bool {
 
 // hasAddress reports whether a quarantine includes an address.
 func (q *quarantineList) hasAddress(address netip.AddrPort) bool {
-	for i := range q.entries {
-		if q.entries[i].covers(address) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(q.entries, func(e quarantineEntry) bool { return e.covers(address) })
 }
 
 // hasKey reports whether the node ID of a key is in quarantine.
 func (q *quarantineList) hasKey(key uint64) bool {
-	for i := range q.entries {
-		if q.entries[i].key == key && key != 0 {
-			return true
-		}
-	}
-	return false
+	return key != 0 && slices.ContainsFunc(q.entries, func(e quarantineEntry) bool { return e.key == key })
 }
 
 // has reports whether the ID or an address of a member is in quarantine.

@@ -82,27 +82,26 @@ func (c *reconciler) startComparison(to destination) {
 	c.post(d)
 }
 
-// challenge asks the sender of a question to prove its address. It is shorter than the
-// shortest question.
-func (c *reconciler) challenge(from *sender) {
+// admit reports whether a question may get a large answer. A sender that has not proven its address gets a
+// challenge instead, which is shorter than the shortest question.
+func (c *reconciler) admit(from *sender) bool {
+	if from.envelope.Sequence == 0 || c.hasProvenAddress(from) {
+		return from.envelope.Sequence != 0
+	}
 	c.stats.Challenges++
-	d := c.open(c.replyTo(from))
+	d := c.openAnswer(c.replyTo(from), from.envelope.Sequence)
 	d.envelope.Digest, d.envelope.Incarnation = 0, 0
-	d.envelope.Ack = from.envelope.Sequence
 	d.token = c.tokens.appendToken(d.token, c.now, from.in.Source)
 	d.envelope.Challenge = d.token
 	c.postTo(from, d)
+	return false
 }
 
 // answerBucketFingerprints compares the sender's buckets with this table's. It answers
 // also if there is no difference, because a joining node waits for it.
 func (c *reconciler) answerBucketFingerprints(from *sender) {
 	env := from.envelope
-	if env.Sequence == 0 {
-		return
-	}
-	if !c.hasProvenAddress(from) {
-		c.challenge(from)
+	if !c.admit(from) {
 		return
 	}
 	c.stats.ComparisonsAnswered++
@@ -114,8 +113,7 @@ func (c *reconciler) answerBucketFingerprints(from *sender) {
 	}
 	to := c.replyTo(from)
 	for i := range answer.Fingerprints {
-		d := c.open(to)
-		d.envelope.Ack = env.Sequence
+		d := c.openAnswer(to, env.Sequence)
 		d.envelope.Sequence = c.questions.expect(&c.random, questionRecords, 0, to.address)
 		d.fingerprints = hearsayv1.RecordFingerprints{
 			Salt: answer.Fingerprints[i].Salt, Buckets: answer.Fingerprints[i].Buckets,
@@ -126,9 +124,7 @@ func (c *reconciler) answerBucketFingerprints(from *sender) {
 		c.post(d)
 	}
 	if len(answer.Fingerprints) == 0 && len(answer.Records) == 0 {
-		d := c.open(to)
-		d.envelope.Ack = env.Sequence
-		c.post(d)
+		c.post(c.openAnswer(to, env.Sequence))
 		return
 	}
 	c.sendRecords(to, env.Sequence, answer.Records)
@@ -152,8 +148,7 @@ func (c *reconciler) handleRecordFingerprints(from *sender) {
 	}
 	to := c.replyTo(from)
 	if len(answer.Missing) > 0 {
-		d := c.open(to)
-		d.envelope.Ack = env.Sequence
+		d := c.openAnswer(to, env.Sequence)
 		d.envelope.Sequence = c.questions.expect(&c.random, questionRecords, 0, to.address)
 		d.syncRequest = hearsayv1.SyncRequest{Keys: d.syncRequest.Keys[:0], Salt: env.RecordFingerprints.Salt, Fingerprints: append(d.syncRequest.Fingerprints[:0], answer.Missing...)}
 		d.envelope.SyncRequest = &d.syncRequest
@@ -166,11 +161,7 @@ func (c *reconciler) handleRecordFingerprints(from *sender) {
 // proven its address, so that it may receive state too.
 func (c *reconciler) answerSyncRequest(from *sender) bool {
 	env := from.envelope
-	if env.Sequence == 0 {
-		return false
-	}
-	if !c.hasProvenAddress(from) {
-		c.challenge(from)
+	if !c.admit(from) {
 		return false
 	}
 	room := c.cfg.AnswerDatagrams * (c.bulkBytes() - headerBytes)
@@ -197,8 +188,7 @@ const headerBytes = 64
 // AnswerDatagrams.
 func (c *reconciler) sendRecords(to destination, ack uint32, entries []*records.Entry) {
 	for sent := 0; len(entries) > 0 && sent < c.cfg.AnswerDatagrams; sent++ {
-		d := c.open(to)
-		d.envelope.Ack = ack
+		d := c.openAnswer(to, ack)
 		d.measure(c.bulkBytes())
 		for len(entries) > 0 && d.addEntry(entries[0]) {
 			entries = entries[1:]
@@ -252,11 +242,9 @@ func (c *reconciler) requestRecords(keys []uint64) {
 	keys = keys[:min(len(keys), room)]
 	isUnfit := func(e *records.Entry) bool { return !e.Live() || e.Accused() }
 	for _, e := range c.peers.pickPeers(refutationQueries, isUnfit) {
-		if to, ok := c.peers.route(e); ok {
-			d := c.newSyncRequest(to, keys[0], nil)
-			d.syncRequest.Keys = append(d.syncRequest.Keys, keys[1:]...)
-			c.post(d)
-		}
+		d := c.newSyncRequest(c.peers.addressOf(e), keys[0], nil)
+		d.syncRequest.Keys = append(d.syncRequest.Keys, keys[1:]...)
+		c.post(d)
 	}
 }
 
@@ -326,43 +314,18 @@ type requestedKey struct {
 
 func (a *requestedKeys) clear() { a.ofMembers, a.ofStrangers = a.ofMembers[:0], a.ofStrangers[:0] }
 
-// note reports whether a key may be requested at an address, and records the request.
-func (a *requestedKeys) note(key uint64, at netip.Addr, isMember bool) bool {
-	if isRequested(a.ofMembers, key) || isRequested(a.ofStrangers, key) {
-		return false
+// mayRequest reports whether a key may be requested from the sender in this period, and
+// records the request.
+func (c *reconciler) mayRequest(from *sender, key uint64) bool {
+	a, at := &c.requested, from.in.Source.Addr()
+	isKey := func(k requestedKey) bool { return k.key == key }
+	of, isFull := &a.ofMembers, false
+	if from.entry == nil || !from.entry.Live() || !c.hasProvenAddress(from) {
+		of, isFull = &a.ofStrangers, countFunc(a.ofStrangers, func(k requestedKey) bool { return k.at == at }) == maxRequestedAt
 	}
-	of := &a.ofMembers
-	if !isMember {
-		of = &a.ofStrangers
-		if a.strangersAt(at) == maxRequestedAt {
-			return false
-		}
-	}
-	if len(*of) == maxRequested {
+	if isFull || len(*of) == maxRequested || slices.ContainsFunc(a.ofMembers, isKey) || slices.ContainsFunc(a.ofStrangers, isKey) {
 		return false
 	}
 	*of = append(*of, requestedKey{key, at})
 	return true
-}
-
-func isRequested(keys []requestedKey, key uint64) bool {
-	return slices.ContainsFunc(keys, func(k requestedKey) bool { return k.key == key })
-}
-
-// strangersAt returns the number of keys that were requested from non-members at an
-// address.
-func (a *requestedKeys) strangersAt(at netip.Addr) (count int) {
-	for i := range a.ofStrangers {
-		if a.ofStrangers[i].at == at {
-			count++
-		}
-	}
-	return count
-}
-
-// mayRequest reports whether a key may be requested from the sender in this period, and
-// records the request.
-func (c *reconciler) mayRequest(from *sender, key uint64) bool {
-	isMember := from.entry != nil && from.entry.Live() && c.hasProvenAddress(from)
-	return c.requested.note(key, from.in.Source.Addr(), isMember)
 }

@@ -17,13 +17,9 @@ const (
 	returnMemory = 600
 )
 
-// returnDelay delays the return of this node after other members declared it dead. During the
-// delay the node is out: it takes part in the protocol and publishes the status Returning,
-// which all nodes show as Dead. Otherwise a node with a bad link would appear and disappear
-// again and again.
-//
-// In the last half period of each delay, the node catches up, so that it knows which members have taken over its
-// work. It stays out until a member has the same table and replicated state, or the agreement gives up.
+// returnDelay is the time for which this node stays out after other members have declared it dead. It grows with each
+// death. Otherwise a node with a bad link would appear and disappear again and again. In the last half period of each
+// delay, the node catches up, so that it knows which members have taken over its work.
 type returnDelay struct {
 	period time.Duration
 	// diedAt is the time of the last death that counts. liveAt is the end of the delay.

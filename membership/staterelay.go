@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"errors"
+	"slices"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -290,15 +291,12 @@ func (s *stateRelay) mergeDelta(from *sender, delta *hearsayv1.StateDelta, isAns
 
 // noteHealth marks a member as changed if its health is among the changes of its state.
 func (s *stateRelay) noteHealth(id string, changes []state.Change) {
-	for i := range changes {
-		if changes[i].Slot != healthSlot {
-			continue
-		}
-		if e := s.table.LookupID(id); e != nil {
-			s.review(e)
-			s.backlog.addHealth(e.Live())
-		}
+	if !slices.ContainsFunc(changes, func(ch state.Change) bool { return ch.Slot == healthSlot }) {
 		return
+	}
+	if e := s.table.LookupID(id); e != nil {
+		s.review(e)
+		s.backlog.addHealth(e.Live())
 	}
 }
 
@@ -352,7 +350,7 @@ func (s *stateRelay) noteGap(e *records.Entry, holder uint64, wait time.Duration
 	gap := s.gaps.byOwner[e.Key()]
 	if gap == nil {
 		gap = &stateGap{owner: e.Key(), holder: holder, nextAt: s.now.Add(wait), since: e.ContiguousVersion()}
-		s.gaps.add(gap)
+		heap.Push(&s.gaps, gap)
 		return gap
 	}
 	if !gap.isAnswering {
@@ -377,26 +375,18 @@ func (s *stateRelay) requestNow(gap *stateGap) {
 // holds. In the answer to a comparison, the difference is certain to remain, so the
 // state is requested at once.
 func (s *stateRelay) recordMerged(e *records.Entry, source uint64, isAnswer bool) {
-	if e.Live() && e.VerdictChangedAt() == s.now {
-		s.memberRevived(e)
+	if e.Live() && e.VerdictChangedAt() == s.now { // a member that seemed dead may have lost expired fields
+		if e.State() != nil && e.State().Revive() {
+			s.table.UpdateStateVersion(e, 0)
+		}
+		if e != s.table.Self() && e.HasStateGap() {
+			s.noteGap(e, e.Key(), s.cfg.GossipInterval)
+		}
 	}
-	if !e.HasStateGap() {
-		return
-	}
-	if !isAnswer {
+	if e.HasStateGap() && isAnswer {
+		s.requestNow(s.noteGap(e, source, 0))
+	} else if e.HasStateGap() {
 		s.noteGap(e, source, s.cfg.GossipInterval)
-		return
-	}
-	s.requestNow(s.noteGap(e, source, 0))
-}
-
-// memberRevived notes a gap if a member that seemed dead has lost expired fields.
-func (s *stateRelay) memberRevived(e *records.Entry) {
-	if e.State() != nil && e.State().Revive() {
-		s.table.UpdateStateVersion(e, 0)
-	}
-	if e != s.table.Self() && e.HasStateGap() {
-		s.noteGap(e, e.Key(), s.cfg.GossipInterval)
 	}
 }
 
@@ -437,7 +427,7 @@ func (s *stateRelay) closeGap(e *records.Entry, source uint64) {
 	if gap == nil {
 		return
 	}
-	s.gaps.remove(gap)
+	heap.Remove(&s.gaps, gap.index)
 	if gap.isLarge {
 		s.updates.broadcastState(e.Key(), gap.since, source)
 	}
@@ -489,13 +479,8 @@ func (s *stateRelay) step() Instant {
 			random = s.randomPeer()
 		}
 		source := gap.nextSource(random)
-		var to destination
-		e := s.member(source)
-		isReachable := e != nil
-		if isReachable {
-			to, isReachable = s.peers.route(e)
-		}
-		if !isReachable {
+		to, ok := s.peers.routeTo(source)
+		if !ok {
 			s.postpone(gap)
 			continue
 		}
@@ -506,16 +491,14 @@ func (s *stateRelay) step() Instant {
 // nextGap returns the gap with the earliest next request, or nil. If that is due, it first
 // removes gaps that are closed, and those whose state no member seems to have.
 func (s *stateRelay) nextGap() *stateGap {
-	for {
-		gap := s.gaps.first()
-		if gap == nil || gap.nextAt > s.now {
+	for s.gaps.Len() > 0 {
+		gap := s.gaps.heap[0]
+		if e := s.table.Lookup(gap.owner); gap.nextAt > s.now || e != nil && e.HasStateGap() && gap.attempts < maxAttempts {
 			return gap
 		}
-		if e := s.table.Lookup(gap.owner); e != nil && e.HasStateGap() && gap.attempts < maxAttempts {
-			return gap
-		}
-		s.gaps.remove(gap)
+		heap.Pop(&s.gaps)
 	}
+	return nil
 }
 
 // nextSource returns the key of the next peer to ask: the holder twice, because a
@@ -576,7 +559,7 @@ func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) boo
 	d := s.openRequest(to)
 	d.measure(s.cfg.DatagramBudget - elementOverhead)
 	s.selected = s.selected[:0]
-	for _, gap := range s.gaps.heap[:min(s.gaps.len(), maxExaminedGaps)] {
+	for _, gap := range s.gaps.heap[:min(s.gaps.Len(), maxExaminedGaps)] {
 		if isSelected(gap) && len(s.selected) < maxRequestedOwners {
 			s.selected = append(s.selected, gap)
 		}
@@ -591,11 +574,9 @@ func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) boo
 			Owner: e.Key(), Generation: uint64(e.Generation()), From: held.From, GCVersion: held.GCVersion, Until: held.Until,
 			PartVersion: held.PartVersion, PartOffset: held.PartOffset, Continuing: gap.isAnswering, Latest: e.StateVersion(),
 		}
-		cost := request.Size() + elementOverhead
-		if cost > d.room {
+		if !d.reserve(request.Size() + elementOverhead) {
 			break
 		}
-		d.room -= cost
 		d.syncRequest.States = append(d.syncRequest.States, request)
 		gap.requestedFrom, gap.requestedAt, gap.cutAt = to.key, s.now, state.Position{}
 		s.postpone(gap)
@@ -606,68 +587,44 @@ func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) boo
 	}
 }
 
-// gapQueue has the members with incomplete state, in the order of their next requests.
+// gapQueue has the members with incomplete state. It is a heap, in the order of their next requests. Owners decide
+// between equal times, so that the order is deterministic.
 type gapQueue struct {
 	byOwner map[uint64]*stateGap
-	heap    gapHeap
-}
-
-// len returns the number of gaps.
-func (q *gapQueue) len() int { return len(q.heap) }
-
-// first returns the gap with the earliest next request, or nil.
-func (q *gapQueue) first() *stateGap {
-	if len(q.heap) == 0 {
-		return nil
-	}
-	return q.heap[0]
-}
-
-func (q *gapQueue) add(gap *stateGap) {
-	q.byOwner[gap.owner] = gap
-	heap.Push(&q.heap, gap)
-}
-
-func (q *gapQueue) remove(gap *stateGap) {
-	delete(q.byOwner, gap.owner)
-	heap.Remove(&q.heap, gap.index)
+	heap    []*stateGap
 }
 
 // schedule sets the time of the next request.
 func (q *gapQueue) schedule(gap *stateGap, at Instant) {
 	gap.nextAt = at
-	heap.Fix(&q.heap, gap.index)
+	heap.Fix(q, gap.index)
 }
 
-// gapHeap implements heap.Interface. Owners decide between equal times, so that the order is
-// deterministic.
-type gapHeap []*stateGap
+func (q *gapQueue) Len() int { return len(q.heap) }
 
-func (h gapHeap) Len() int { return len(h) }
-
-func (h gapHeap) Less(i, j int) bool {
-	return cmp.Or(cmp.Compare(h[i].nextAt, h[j].nextAt), cmp.Compare(h[i].owner, h[j].owner)) < 0
+func (q *gapQueue) Less(i, j int) bool {
+	return cmp.Or(cmp.Compare(q.heap[i].nextAt, q.heap[j].nextAt), cmp.Compare(q.heap[i].owner, q.heap[j].owner)) < 0
 }
 
-func (h gapHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
+func (q *gapQueue) Swap(i, j int) {
+	q.heap[i], q.heap[j] = q.heap[j], q.heap[i]
+	q.heap[i].index, q.heap[j].index = i, j
 }
 
 // Push adds a gap to the end.
-func (h *gapHeap) Push(gap any) {
-	g := gap.(*stateGap)
-	g.index = len(*h)
-	*h = append(*h, g)
+func (q *gapQueue) Push(value any) {
+	gap := value.(*stateGap)
+	gap.index, q.byOwner[gap.owner] = len(q.heap), gap
+	q.heap = append(q.heap, gap)
 }
 
 // Pop removes the last gap.
-func (h *gapHeap) Pop() any {
-	last := len(*h) - 1
-	g := (*h)[last]
-	(*h)[last] = nil
-	*h = (*h)[:last]
-	return g
+func (q *gapQueue) Pop() any {
+	last := len(q.heap) - 1
+	gap := q.heap[last]
+	q.heap = slices.Delete(q.heap, last, last+1)
+	delete(q.byOwner, gap.owner)
+	return gap
 }
 
 // stateAnswerFactor multiplies Config.AnswerDatagrams for answers with state.
@@ -757,8 +714,7 @@ func (a *stateAnswer) open() bool {
 		return false
 	}
 	a.remaining--
-	a.draft = a.relay.open(a.to)
-	a.draft.envelope.Ack = a.ack
+	a.draft = a.relay.openAnswer(a.to, a.ack)
 	a.draft.measure(a.relay.bulkBytes())
 	return true
 }
@@ -864,19 +820,15 @@ func (s *stateRelay) stateDiffers(e *records.Entry, peer uint64) {
 	}
 }
 
-// checkDoubted asks a member whether its state is right here, if the peer's table still
+// checkDoubted sends a member the hash of its state here, if the peer's table still
 // differs after its envelope was merged. It asks one member per probe interval.
 func (s *stateRelay) checkDoubted(from *sender) {
 	e := s.table.Lookup(s.doubted)
 	s.doubted = 0
-	if e != nil && from.envelope.Digest != s.table.Digest() && s.now >= s.askedAt.Add(s.cfg.ProbeInterval) {
-		s.askedAt = s.now
-		s.askOwner(e)
+	if e == nil || from.envelope.Digest == s.table.Digest() || s.now < s.askedAt.Add(s.cfg.ProbeInterval) {
+		return
 	}
-}
-
-// askOwner sends the hash of a member's state to that member.
-func (s *stateRelay) askOwner(e *records.Entry) {
+	s.askedAt = s.now
 	to, isReachable := s.peers.route(e)
 	if !isReachable {
 		return
@@ -898,11 +850,7 @@ const stateEndBytes = 2
 func (d *draft) addState(delta *state.Delta) {
 	d.room -= delta.Size() + stateEndBytes
 	k := len(d.stateDeltas)
-	if k < cap(d.stateDeltas) {
-		d.stateDeltas = d.stateDeltas[:k+1]
-	} else {
-		d.stateDeltas = append(d.stateDeltas, hearsayv1.StateDelta{})
-	}
+	d.stateDeltas = slices.Grow(d.stateDeltas, 1)[:k+1] // with the memory of an earlier delta
 	encodeState(&d.stateDeltas[k], delta)
 	d.envelope.State = d.stateDeltas
 }
@@ -913,23 +861,18 @@ func encodeState(dst *hearsayv1.StateDelta, delta *state.Delta) {
 	changes := dst.Changes[:0]
 	for i := range delta.Changes {
 		ch := &delta.Changes[i]
-		k := len(changes)
-		if k < cap(changes) {
-			changes = changes[:k+1]
-		} else {
-			changes = append(changes, hearsayv1.Change{})
-		}
-		key := append(changes[k].Key[:0], ch.Key...)
-		changes[k] = hearsayv1.Change{
+		changes = slices.Grow(changes, 1)[:i+1]
+		key := append(changes[i].Key[:0], ch.Key...)
+		changes[i] = hearsayv1.Change{
 			Field: ch.Field, Key: key, Version: ch.Version,
 			ContentKind: hearsayv1.ChangeContentValue, Value: ch.Value,
 			Priority: uint32(ch.Priority), DropAfter: ch.DropAfter, Offset: ch.Offset, TotalSize: ch.TotalSize,
 		}
 		if ch.Deleted {
-			changes[k].ContentKind, changes[k].Value, changes[k].Deleted = hearsayv1.ChangeContentDeleted, nil, true
+			changes[i].ContentKind, changes[i].Value, changes[i].Deleted = hearsayv1.ChangeContentDeleted, nil, true
 		}
 		if ch.Type != kind {
-			changes[k].Type = ch.Type
+			changes[i].Type = ch.Type
 		}
 	}
 	*dst = hearsayv1.StateDelta{
