@@ -31,17 +31,17 @@ type addressCheck struct {
 }
 
 const (
-	// Members may still probe earlier endpoints for knownPeriods after new ones were set.
-	knownPeriods = 2
+	// Members may still probe earlier endpoints for oldEndpointPeriods after new ones were set.
+	oldEndpointPeriods = 2
 	// A death is explained by new endpoints if they were set within movedPeriods before.
 	movedPeriods = 5
 	// A node that is not accused begins a check after unprobedPeriods without a probe.
 	unprobedPeriods = 10
-	// A check takes half a period for each of reachAttempts. The next one begins recheckPeriods later.
-	reachAttempts  = 3
+	// A check takes half a period for each of checkAttempts. The next one begins recheckPeriods later.
+	checkAttempts  = 3
 	recheckPeriods = 60
-	// reachHelpers members are asked in each attempt.
-	reachHelpers = 3
+	// checkHelpers members are asked in each attempt.
+	checkHelpers = 3
 )
 
 // Reach describes how other members reach a node.
@@ -70,7 +70,7 @@ func (a *addressCheck) isReachable() bool {
 
 // isUndecided reports whether a check that began at a time may still succeed.
 func (a *addressCheck) isUndecided(beganAt Instant) bool {
-	return !a.hasFailed && a.now < beganAt.Add(reachAttempts*a.cfg.ProbeInterval/2)
+	return !a.hasFailed && a.now < beganAt.Add(checkAttempts*a.cfg.ProbeInterval/2)
 }
 
 // isNew reports whether the endpoints have changed so recently that this explains a death.
@@ -107,7 +107,7 @@ func (a *addressCheck) noteEndpoints() {
 
 // handleProbe reports whether a member's probe proves the endpoints. It may have been sent to earlier ones.
 func (a *addressCheck) handleProbe() bool {
-	return a.now.Sub(a.setAt) >= knownPeriods*a.cfg.ProbeInterval && a.succeed()
+	return a.now.Sub(a.setAt) >= oldEndpointPeriods*a.cfg.ProbeInterval && a.succeed()
 }
 
 // handleProbeReply reports whether the reply of a member that was asked to probe this node proves the endpoints.
@@ -132,14 +132,14 @@ func (a *addressCheck) step() (next Instant, hasFailed bool) {
 	case a.now < a.nextAt:
 	case len(a.table.Peers()) == 0: // no member is left that could reach the node
 		a.attempts, a.nextAt = 0, Never
-	case a.silences.isSilent(a.now) && !a.isAnswered || a.attempts == reachAttempts && a.heardAt < a.beganAt:
+	case a.silences.isSilent(a.now) && !a.isAnswered || a.attempts == checkAttempts && a.heardAt < a.beganAt:
 		// There is no answer either, which proves nothing. But members must learn a new address, and
 		// if all members have the same wrong one, they answer nothing but these requests.
 		a.attempts, a.nextAt, a.beganAt = 0, a.afterPeriods(1), a.now
 		if a.reachedAt == 0 {
 			a.requestProbes()
 		}
-	case a.attempts < reachAttempts:
+	case a.attempts < checkAttempts:
 		a.attempts++
 		a.nextAt = a.now.Add(a.cfg.ProbeInterval / 2)
 		a.requestProbes()
@@ -166,12 +166,12 @@ func (a *addressCheck) requestProbes() {
 // helpers returns the member that this node heard last, at the source of its envelope, and random
 // others at their endpoints.
 func (a *addressCheck) helpers() []destination {
-	found := make([]destination, 0, reachHelpers)
+	found := make([]destination, 0, checkHelpers)
 	if a.heard.address.IsValid() {
 		found = append(found, a.heard)
 	}
-	for _, e := range a.peers.pickPeers(reachHelpers, func(e *records.Entry) bool { return !e.Live() || e.Accused() || e.Key() == a.heard.key }) {
-		if to, ok := a.peers.route(e); ok && len(found) < reachHelpers {
+	for _, e := range a.peers.pickPeers(checkHelpers, func(e *records.Entry) bool { return !e.Live() || e.Accused() || e.Key() == a.heard.key }) {
+		if to, ok := a.peers.route(e); ok && len(found) < checkHelpers {
 			found = append(found, to)
 		}
 	}
@@ -180,7 +180,7 @@ func (a *addressCheck) helpers() []destination {
 
 // askForOwnAddress asks members for the address from which they receive this node's messages.
 func (c *Coordinator) askForOwnAddress() {
-	addresses := make([]netip.AddrPort, 0, reachHelpers)
+	addresses := make([]netip.AddrPort, 0, checkHelpers)
 	for _, to := range c.address.helpers() {
 		addresses = append(addresses, to.address)
 	}

@@ -151,7 +151,7 @@ func TestLatePeriodIsWhole(t *testing.T) {
 
 func TestQuietNodeKeepsNoBuffersOfItsJoin(t *testing.T) {
 	for _, n := range formed(t, 1, 40, nil).nodes {
-		kept := cap(n.sync.sumAnswer.Records) + cap(n.views.changed)
+		kept := cap(n.sync.bucketAnswer.Records) + cap(n.views.changed)
 		for _, d := range n.outbox.drafts {
 			kept += cap(d.records)
 		}

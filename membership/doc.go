@@ -45,18 +45,22 @@
 //	coordinator   routes each input to the parts: Handle, Tick
 //	examiner      what an operator needs to know; no other part depends on it
 //	callrelay     calls of the application; no other part depends on it
-//	lease         whether the node is in contact with a majority
-//	visibility    turns the table into views and events
-//	lifecycle     joins, reconnects and leaves
+//	lease         whether the node is in contact with a majority, and why that is safe
+//	visibility    turns the table into views and events; majority counts the living and the dead
+//	lifecycle     joins, reconnects and leaves; duplicate finds other processes with the node's ID
 //	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead
 //	addresscheck  whether members reach the node's endpoints
 //	agreement     asks members until enough of them have this node's table
 //	staterelay    replicated state
-//	detector      accuses, declares deaths, and watches members
+//	detector      accuses members and declares deaths
 //	reconciler    compares two tables
 //	prober        direct and indirect probes
 //	broadcaster   passes updates on
-//	core          time, table and outbox; with peers, crowd and quarantine: whom to send to
+//	peers         whom to send to, and at which address; quarantine: whom not
+//	pace          how long to wait and how much to send while many nodes start
+//	core          time and table, the outbox, and the proof of a sender's address
+//
+// The one call upwards is for the header of an envelope, which Coordinator.writeHeader writes.
 //
 // Data flows from envelopes into the record table (package internal/records), and from there to its readers:
 //

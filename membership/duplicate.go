@@ -20,8 +20,8 @@ type duplicate struct {
 	// sequence is the sequence of all probes, and attempts their number.
 	sequence uint32
 	attempts int
-	// isFirst: a seed has named the other process as a member, while this node tries to join. isMutual: that
-	// process tries to join this one too.
+	// isFirst: the other process was a member first: a seed has named it while this node tries to join.
+	// isMutual: that process tries to join this one too.
 	isFirst, isMutual bool
 	// answers is the number of answers without a verified identity.
 	answers int
@@ -108,7 +108,7 @@ func (l *lifecycle) repeatDuplicateProbe() Instant {
 		return Never
 	}
 	if l.now >= j.probeAt {
-		j.probeAt = l.now.Add(l.patience())
+		j.probeAt = l.now.Add(l.retryDelay())
 		l.own.probeDuplicate(d.generation, d.to, true)
 	}
 	return min(j.probeAt, j.fallbackAt)
@@ -120,7 +120,7 @@ func (l *lifecycle) isAnonymous() bool {
 	return l.stage == stageUp && (l.own.duplicate.isFirst || !l.joining.hasClaimedID && l.heardAt == 0 && len(l.table.Peers()) == 0)
 }
 
-// claimID ends isAnonymous, because no other process runs with the ID, or this one takes over. The node takes a
+// claimID is called when no other process runs with the ID, or this one takes over. The node takes a
 // generation above all known ones, and repeats the Joins that were answered, now with its record.
 func (l *lifecycle) claimID() {
 	l.joining.hasClaimedID, l.joining.fallbackAt, l.own.duplicate = true, Never, duplicate{}

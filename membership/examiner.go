@@ -17,34 +17,34 @@ type examiner struct {
 	report func(now Instant, maxBytes int) []byte
 	// checkup is the one that runs, or nil.
 	checkup *Checkup
-	// strays are processes that send to this node and are no live members, the latest one last.
-	strays []stray
+	// nonMembers are processes that send to this node and are no live members, the latest one last.
+	nonMembers []nonMember
 }
 
-type stray struct {
+type nonMember struct {
 	key             uint64
 	source          netip.AddrPort
 	firstAt, lastAt Instant
 }
 
 const (
-	maxStrays = 16
-	// A dead member counts as running for strayPeriods after an envelope. A second process with this node's ID ends
+	maxNonMembers = 16
+	// A dead member counts as running for runningPeriods after an envelope. A second process with this node's ID ends
 	// at once, and is reported for claimantPeriods.
-	strayPeriods    = 10
+	runningPeriods  = 10
 	claimantPeriods = 60
 )
 
-// noteStray records an envelope of a dead member, or of another process with this node's ID.
-func (x *examiner) noteStray(from *sender) {
-	latest := stray{from.envelope.Sender, from.in.Source, x.now, x.now}
-	x.strays = slices.DeleteFunc(x.strays, func(s stray) bool {
-		if s.key == latest.key && s.lastAt > x.afterPeriods(-strayPeriods) {
+// noteNonMember records an envelope of a dead member, or of another process with this node's ID.
+func (x *examiner) noteNonMember(from *sender) {
+	latest := nonMember{from.envelope.Sender, from.in.Source, x.now, x.now}
+	x.nonMembers = slices.DeleteFunc(x.nonMembers, func(s nonMember) bool {
+		if s.key == latest.key && s.lastAt > x.afterPeriods(-runningPeriods) {
 			latest.firstAt = s.firstAt
 		}
 		return s.key == latest.key
 	})
-	x.strays = append(x.strays[max(0, len(x.strays)-maxStrays+1):], latest)
+	x.nonMembers = append(x.nonMembers[max(0, len(x.nonMembers)-maxNonMembers+1):], latest)
 }
 
 // Connectivity tells how much of its cluster a node reaches.
@@ -97,13 +97,13 @@ func (c *Coordinator) Condition(now Instant) Condition {
 			found.Returning = append(found.Returning, m.ID)
 		}
 	}
-	for _, s := range c.examiner.strays {
+	for _, s := range c.examiner.nonMembers {
 		switch e := c.table.Lookup(s.key); {
 		case s.key == c.key:
 			if s.lastAt > c.afterPeriods(-claimantPeriods) {
 				found.Claimant = s.source
 			}
-		case e == nil || e.Live() || e.Status() != StatusDead || s.lastAt <= c.afterPeriods(-strayPeriods):
+		case e == nil || e.Live() || e.Status() != StatusDead || s.lastAt <= c.afterPeriods(-runningPeriods):
 		case s.lastAt.Sub(max(s.firstAt, e.VerdictChangedAt())) >= pendingPeriods*c.cfg.ProbeInterval: // it had time to refute
 			found.Unreached[e.ID()] = s.source
 		}

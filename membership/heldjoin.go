@@ -2,9 +2,9 @@ package membership
 
 import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 
-// heldJoin is the last Join that an isolated node could not answer, because its survey was not over.
-// A joining node that has waited for long sends a Join only every ten periods. No survey is valid
-// for that long, so each of these Joins would begin another one.
+// heldJoin is the last Join that an isolated node could not answer, because it was still probing all members.
+// A joining node that has waited for long sends a Join only every ten periods. The result of those probes is
+// not valid for that long, so each of these Joins would begin them again.
 type heldJoin struct {
 	in Inbound
 	// spent is sender.spent.
@@ -22,15 +22,15 @@ func (c *Coordinator) holdJoin(from *sender) {
 	from.spent = from.envelope.Size()
 }
 
-// stepHeldJoin answers the held Join if the survey or the isolation is over. It returns the time of
+// stepHeldJoin answers the held Join if the probes or the isolation are over. It returns the time of
 // the next call.
 func (c *Coordinator) stepHeldJoin() Instant {
 	held := c.heldJoin
 	if held == nil {
 		return Never
 	}
-	if !c.detector.survey(held.in.Source.Addr()) {
-		return c.isolation.surveyedAt
+	if !c.detector.verifyMembers(held.in.Source.Addr()) {
+		return c.isolation.verifiedAt
 	}
 	c.heldJoin = nil
 	env := held.in.Envelope

@@ -569,7 +569,7 @@ func TestJoiningNodeLearnsThatItIsUnreached(t *testing.T) {
 	for _, size := range []int{1, 2, 8, 40} {
 		c := formed(t, uint64(4500+size), size, nil)
 		n := c.startAt(size, addressOf(901), addressOf(900))
-		took := c.within(reachAttempts*period/2+exchangeTime, "the node knows it", func() bool { return n.Reach().Unreached })
+		took := c.within(checkAttempts*period/2+exchangeTime, "the node knows it", func() bool { return n.Reach().Unreached })
 		observed := n.Reach().Observed
 		if observed.Address != n.at {
 			t.Fatalf("%v is observed, want %v", observed, n.at)
@@ -603,7 +603,7 @@ func TestNodesWithOnePrivateAddressFindTheirOwn(t *testing.T) {
 				c.startAt(i, addressOf(900), addressOf(i))
 				c.run(200*time.Millisecond, drive)
 			}
-			took := c.within(2*(reachAttempts*period/2+joinTime), "all have their own address and are live", func() bool {
+			took := c.within(2*(checkAttempts*period/2+joinTime), "all have their own address and are live", func() bool {
 				drive()
 				for _, n := range c.nodes {
 					if !n.Reach().Reached || n.View().Len() < size || n.table.Digest() != c.nodes[0].table.Digest() {

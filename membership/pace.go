@@ -19,8 +19,8 @@ const (
 	// reach growthWork.
 	growthWork             = 600
 	growthWorkWithPartners = 200
-	// Meanwhile, the first answer to a probe may take growthPatience times the timeout, but growthPeriods at most.
-	growthPatience = 40
+	// Meanwhile, the first answer to a probe may take growthTimeouts times the timeout, but growthPeriods at most.
+	growthTimeouts = 40
 	growthPeriods  = 4
 	// maxOpenJoins is the number of nodes that a seed serves at the same time. More are a crowd.
 	maxOpenJoins = 16
@@ -36,7 +36,8 @@ type pace struct {
 	load  seedLoad
 }
 
-// crowd detects that many nodes start at the same time. Seeds, shared hosts and the network are then
+// crowd detects that many nodes start at the same time (a thundering herd).
+// Seeds, shared hosts and the network are then
 // overloaded for some seconds. Answers are late, and each repetition, indirect probe and accusation adds load. So
 // in a crowd, a node waits longer, keeps to its partners, and takes silence for no evidence. It passes on
 // the starts in batches. Over connections, where a datagram costs most, it only compares tables.
@@ -65,7 +66,7 @@ func (p *pace) firstWait(e *records.Entry, timeout time.Duration) time.Duration 
 	if !p.isGrowing() || e.Accused() {
 		return timeout
 	}
-	return min(growthPatience*timeout, growthPeriods*p.cfg.ProbeInterval)
+	return min(growthTimeouts*timeout, growthPeriods*p.cfg.ProbeInterval)
 }
 
 // roundInterval returns the time between two gossip rounds.
@@ -134,9 +135,9 @@ func (p *pace) noteBusy(from *sender) {
 	}
 }
 
-// isResting reports whether this node waits until a seed has let the crowd in. Handshakes take the seed long,
+// isBackingOff reports whether this node waits until a seed has let the crowd in. Handshakes take the seed long,
 // and longer if the others use the same processors. Each new member would also change the partners again.
-func (p *pace) isResting() bool {
+func (p *pace) isBackingOff() bool {
 	return p.cfg.Partners && p.crowd.busy.key != 0 && p.isInCrowd() && !p.isBusy()
 }
 
@@ -149,8 +150,8 @@ type seedLoad struct {
 	countedAt, joinAt Instant
 	// repeated is the key of the last node that has repeated its Join.
 	repeated uint64
-	// owesDead: the crowd has not received the dead members yet.
-	owesDead bool
+	// mustSendDead: the crowd has not received the dead members yet.
+	mustSendDead bool
 	// busyUntil is busyPeriods after the last Join that found this node busy.
 	busyUntil Instant
 }
@@ -200,7 +201,7 @@ func (p *pace) noteJoin(key uint64) bool {
 		if p.now >= s.busyUntil {
 			p.emit(SeedBusy{})
 		}
-		s.busyUntil, s.owesDead = p.afterPeriods(busyPeriods), p.cfg.Partners
+		s.busyUntil, s.mustSendDead = p.afterPeriods(busyPeriods), p.cfg.Partners
 	}
 	return s.open > maxOpenJoins
 }
@@ -208,10 +209,10 @@ func (p *pace) noteJoin(key uint64) bool {
 // noteAnswerTime notes how long a member took to answer this node while it joins.
 func (p *pace) noteAnswerTime(d time.Duration) { p.crowd.slowest = max(p.crowd.slowest, d) }
 
-// takeOwedDead reports, once, that a crowd has ended which has not received the dead members.
-func (p *pace) takeOwedDead() bool {
-	isDue := p.load.owesDead && !p.isInCrowd()
-	p.load.owesDead = p.load.owesDead && !isDue
+// takeMustSendDead reports, once, that a crowd has ended which has not received the dead members.
+func (p *pace) takeMustSendDead() bool {
+	isDue := p.load.mustSendDead && !p.isInCrowd()
+	p.load.mustSendDead = p.load.mustSendDead && !isDue
 	return isDue
 }
 

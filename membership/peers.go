@@ -81,16 +81,18 @@ func gcd(a, b int) int {
 	return a
 }
 
-// neighbours are the successors and the partners of this node. They follow from the table, which they
+// neighbours are the members next to this node on the rings of keys: its successors and partners.
+// They follow from the table, which they
 // have read up to version and forgets.
 type neighbours struct {
 	version, forgets uint64
 	// successors has keys, the next one first.
 	successors []uint64
-	// following are the members that would be the successors if none were doubted.
+	// following are the members that would be the successors if all were known to exist.
 	following []uint64
 	// known are the nearest of all live members, and heard the nearest of those that have sent an envelope.
-	// Without connections, it is enough that there is no doubt about them. Both are empty until hasPartners.
+	// Without connections, it is enough that the table does not doubt that they exist.
+	// Both are empty until hasPartners.
 	known, heard ringPlaces
 	hasPartners  bool
 	// list and keys are reused by partnerList and successorKeys.
@@ -418,13 +420,13 @@ func (p *peers) countJoining() int {
 	return countFunc(p.table.Peers(), func(e *records.Entry) bool { return e.Status() == StatusJoining })
 }
 
-// deputyDraws limits the search for a deputy.
-const deputyDraws = 8
+// redirectDraws limits the search of redirect.
+const redirectDraws = 8
 
-// deputy returns the address of a member from which a joining node can get the table, or the zero value.
-func (p *peers) deputy(joining *sender) netip.AddrPort {
+// redirect returns the address of a member to which a busy seed sends a joining node for the table, or the zero value.
+func (p *peers) redirect(joining *sender) netip.AddrPort {
 	peers := p.table.Peers()
-	for range min(deputyDraws, len(peers)) {
+	for range min(redirectDraws, len(peers)) {
 		e := peers[p.random.peers.IntN(len(peers))]
 		if to, ok := p.routeVia(joining.in.Network, e); ok && e.IsHeard() && e.Status() == StatusUp && e != joining.entry && !p.quarantine.has(e) {
 			return to.address

@@ -127,7 +127,7 @@ func TestPredecessorSkipsAccusedMembers(t *testing.T) {
 // dies, or no node sends the verdict to that member for certain.
 func TestMemberBehindADeadSuccessorIsTheNextSuccessor(t *testing.T) {
 	c := formed(t, 19, 64, nil)
-	c.run((inventedAfter+2)*time.Second, nil)
+	c.run((trustPeriods+2)*time.Second, nil)
 	ring := slices.SortedFunc(slices.Values(c.nodes), func(a, b *testNode) int { return cmp.Compare(a.key, b.key) })
 	crashes := 0
 	for i := 0; i+2 < len(ring) && crashes < 3; i++ {
@@ -149,7 +149,7 @@ func TestMemberBehindADeadSuccessorIsTheNextSuccessor(t *testing.T) {
 
 func TestInventedSuccessorIsGreetedOnce(t *testing.T) {
 	c := formed(t, 20, 3, nil)
-	c.run((inventedAfter+2)*time.Second, nil)
+	c.run((trustPeriods+2)*time.Second, nil)
 	c.addInvented("udp", 100)
 	n := c.nodes[0]
 	n.Outbound()
@@ -169,7 +169,7 @@ func partnered(t *testing.T, seed uint64, n int) *cluster {
 	c.configure = withPartners
 	c.grow(n)
 	c.within(restTime, "all are Up", func() bool { return c.allSee(n, StatusUp) })
-	c.run(2*inventedAfter*time.Second, nil)
+	c.run(2*trustPeriods*time.Second, nil)
 	return c
 }
 

@@ -11,12 +11,12 @@ import (
 
 // When tables are compared.
 const (
-	// settleIntervals is how many gossip intervals a table must be unchanged, without
+	// quietIntervals is how many gossip intervals a table must be unchanged, without
 	// waiting updates, before another digest counts as a difference.
-	settleIntervals = 2
-	// patiencePeriods is how many periods digests may differ while updates are under
+	quietIntervals = 2
+	// maxSyncPeriods is how many periods digests may differ while updates are on their
 	// way.
-	patiencePeriods = 5
+	maxSyncPeriods = 5
 	// maxQuestions is how many of its latest questions a node remembers, and maxTokens
 	// how many tokens.
 	maxQuestions = 64
@@ -40,23 +40,23 @@ type reconciler struct {
 	// requested are the keys that were requested in this period.
 	requested requestedKeys
 
-	sumAnswer  records.BucketAnswer
-	tagsAnswer records.RecordAnswer
-	entries    []*records.Entry
+	bucketAnswer records.BucketAnswer
+	recordAnswer records.RecordAnswer
+	entries      []*records.Entry
 }
 
 // noteDifference handles another digest in a member's header. It starts a comparison of the tables if
 // the digests have differed for longer than updates need.
 func (c *reconciler) noteDifference(from *sender) {
-	if from.inExchange(&c.questions) || c.pace.isResting() {
+	if from.inExchange(&c.questions) || c.pace.isBackingOff() {
 		return
 	}
 	if c.differsSince == Never || c.now.Sub(c.differedAt) > 2*c.cfg.ProbeInterval {
 		c.differsSince = c.now
 	}
 	c.differedAt = c.now
-	still := c.updates.waiting() == 0 && c.now >= c.changedAt.Add(settleIntervals*c.cfg.GossipInterval)
-	if c.now >= c.nextAt && (still || c.now >= c.differsSince.Add(patiencePeriods*c.cfg.ProbeInterval)) {
+	still := c.updates.waiting() == 0 && c.now >= c.changedAt.Add(quietIntervals*c.cfg.GossipInterval)
+	if c.now >= c.nextAt && (still || c.now >= c.differsSince.Add(maxSyncPeriods*c.cfg.ProbeInterval)) {
 		c.startComparison(c.replyTo(from))
 	}
 }
@@ -105,7 +105,7 @@ func (c *reconciler) answerBucketFingerprints(from *sender) {
 		return
 	}
 	c.stats.ComparisonsAnswered++
-	answer := &c.sumAnswer
+	answer := &c.bucketAnswer
 	size := c.bulkBytes() - headerBytes
 	if err := c.table.AnswerBucketFingerprints(env.BucketFingerprints, size, c.cfg.AnswerDatagrams, answer); err != nil {
 		c.stats.EnvelopesRefused++
@@ -139,7 +139,7 @@ func (c *reconciler) handleRecordFingerprints(from *sender) {
 		return
 	}
 	from.proof = proofGiven
-	answer := &c.tagsAnswer
+	answer := &c.recordAnswer
 	size := c.cfg.DatagramBudget - headerBytes
 	room := (c.bulkBytes() - headerBytes) * c.cfg.AnswerDatagrams
 	if err := c.table.AnswerRecordFingerprints(env.RecordFingerprints, size, room, answer); err != nil {
@@ -210,7 +210,7 @@ func (c *reconciler) sendVerdict(from *sender) {
 	}
 	d := c.open(c.replyTo(from))
 	d.measure(c.cfg.DatagramBudget)
-	c.addCharges(d, from.entry)
+	c.addAccusationsAndVerdict(d, from.entry)
 	c.post(d)
 }
 

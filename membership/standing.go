@@ -15,13 +15,14 @@ import (
 //  1. It receives the verdict. Each envelope to a dead member has it, and members probe the dead from time to time.
 //  2. If nothing confirms the verdict, it is asking. Without a confirmation it refutes, and no user has seen a death.
 //  3. If no member reaches its endpoints, it is unreachable until a probe arrives. Otherwise a node with a wrong
-//     address would return and die without end.
+//     address would return and die without end. Meanwhile it asks members to probe it (addressCheck).
 //  4. It refutes, and is out for the returnDelay: half a period, or up to 480 periods after repeated deaths.
 //  5. In the last half period, it compares its table and replicated state with those of other members. When one has
-//     the same, or after patiencePeriods, it publishes Up, emits Returned, and is live.
+//     the same, or after five periods, it publishes Up, emits Returned, and is live.
 //
 // Any member can forge a verdict. That costs a refutation, and the shortest delay if the member also claims that its
-// users have seen the death. Only what the node has observed itself causes a longer delay: a silence, or missing probes.
+// users have seen the death. Only what the node has observed itself causes a longer delay: no answers, or no probes.
+// An accusation restarts a delay that is longer than the shortest, within its limit.
 type standing uint8
 
 const (
@@ -185,7 +186,7 @@ func (o *ownRecord) apply(on trigger, verdict *hearsayv1.NodeRecord) {
 		o.explainedAt = cause.beganAt()
 	}
 	switch {
-	case do&doStartShortestDelay != 0, do&doStartDelay != 0 && o.isBlameless():
+	case do&doStartShortestDelay != 0, do&doStartDelay != 0 && o.isDeathExcusable():
 		o.delay.beginShortest(o.now)
 	case do&doStartDelay != 0 && was == standingUnreachable: // as after a pause, the first delay is the shortest
 		o.delay.begin(o.now, silence{length: o.cfg.PauseTolerance, isPause: true})
@@ -204,7 +205,7 @@ func (o *ownRecord) apply(on trigger, verdict *hearsayv1.NodeRecord) {
 		o.askMembers()
 	}
 	if do&doAwaitAnswers != 0 {
-		o.answersDueAt = o.now.Add(min(max(o.patience(), o.rtt.Timeout()), o.cfg.ProbeInterval/2))
+		o.answersDueAt = o.now.Add(min(max(o.retryDelay(), o.rtt.Timeout()), o.cfg.ProbeInterval/2))
 	}
 	if do&doNoteLive != 0 {
 		o.surelyLiveUntil = o.now.Add(o.cfg.PauseTolerance)

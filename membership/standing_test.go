@@ -279,9 +279,9 @@ func TestHostileMemberCannotKeepAReturningMemberOut(t *testing.T) {
 			victim, liar := c.nodes[0], c.nodes[n-1]
 			test.vanish(c, victim)
 			c.within(maxReturnDelay*time.Second, "the victim learns of its death", victim.isOut)
-			// Tables that change all the time are rarely equal, so it may catch up for patiencePeriods. Then it
+			// Tables that change all the time are rarely equal, so it may catch up for maxSyncPeriods. Then it
 			// must stay for longer than it refutes verdicts without asking.
-			end := victim.own.delay.liveAt.Add(patiencePeriods*time.Second + 2*victim.Coordinator.cfg.PauseTolerance)
+			end := victim.own.delay.liveAt.Add(maxSyncPeriods*time.Second + 2*victim.Coordinator.cfg.PauseTolerance)
 			for c.now < end {
 				test.lie(c, victim, liar)
 				c.run(gap, nil)

@@ -88,10 +88,10 @@ type stateRelay struct {
 	gaps      gapQueue
 	// refusedAt is the last time at which the memory for state was too small, or 0.
 	refusedAt Instant
-	// doubted is a member whose state may be false here, or 0. askedAt is the last time at
+	// unverified is a member whose state may be false here, or 0. askedAt is the last time at
 	// which an owner was asked.
-	doubted uint64
-	askedAt Instant
+	unverified uint64
+	askedAt    Instant
 
 	// changes are recorded since the first call of takeChanges (isRecording). previous
 	// has the changes that the last call returned.
@@ -295,7 +295,7 @@ func (s *stateRelay) noteHealth(id string, changes []state.Change) {
 		return
 	}
 	if e := s.table.LookupID(id); e != nil {
-		s.review(e)
+		s.recompute(e)
 		s.backlog.addHealth(e.Live())
 	}
 }
@@ -365,7 +365,7 @@ func (s *stateRelay) noteGap(e *records.Entry, holder uint64, wait time.Duration
 // requestNow lets the holder be asked in this step, in spite of the backoff. It has no
 // effect while a peer is answering or was just asked.
 func (s *stateRelay) requestNow(gap *stateGap) {
-	if !gap.isAnswering && (gap.requestedAt == 0 || s.now.Sub(gap.requestedAt) >= s.patience()) {
+	if !gap.isAnswering && (gap.requestedAt == 0 || s.now.Sub(gap.requestedAt) >= s.retryDelay()) {
 		gap.attempts = 0
 		s.gaps.schedule(gap, s.now)
 	}
@@ -396,7 +396,7 @@ func (s *stateRelay) recordMerged(e *records.Entry, source uint64, isAnswer bool
 // too, and says so to its peers. So a large write spreads from peer to peer, and not
 // from the owner to all.
 func (s *stateRelay) gapUpdated(e *records.Entry, source uint64, hasRest bool) {
-	gap := s.noteGap(e, source, s.patience())
+	gap := s.noteGap(e, source, s.retryDelay())
 	if hasRest {
 		gap.isLarge = true
 		s.requestNow(gap)
@@ -526,7 +526,7 @@ func (s *stateRelay) randomPeer() uint64 {
 func (s *stateRelay) postpone(gap *stateGap) {
 	wait := s.rtt.Timeout()
 	if gap.attempts > 0 {
-		wait = max(wait, s.patience()<<min(max(gap.attempts-steadyAttempts, 0), maxGapDoublings))
+		wait = max(wait, s.retryDelay()<<min(max(gap.attempts-steadyAttempts, 0), maxGapDoublings))
 	}
 	gap.attempts, gap.isAnswering = gap.attempts+1, false
 	s.gaps.schedule(gap, s.now.Add(wait))
@@ -816,15 +816,15 @@ func (s *stateRelay) stateDiffers(e *records.Entry, peer uint64) {
 	case e.HasStateGap():
 		s.requestNow(s.noteGap(e, peer, 0))
 	case e.State() != nil:
-		s.doubted = e.Key()
+		s.unverified = e.Key()
 	}
 }
 
-// checkDoubted sends a member the hash of its state here, if the peer's table still
+// verifyWithOwner sends a member the hash of its state here, if the peer's table still
 // differs after its envelope was merged. It asks one member per probe interval.
-func (s *stateRelay) checkDoubted(from *sender) {
-	e := s.table.Lookup(s.doubted)
-	s.doubted = 0
+func (s *stateRelay) verifyWithOwner(from *sender) {
+	e := s.table.Lookup(s.unverified)
+	s.unverified = 0
 	if e == nil || from.envelope.Digest == s.table.Digest() || s.now < s.askedAt.Add(s.cfg.ProbeInterval) {
 		return
 	}

@@ -35,9 +35,9 @@ const (
 	// fetchTime gets announced state. A node waits a gossip interval for it, and has asked the
 	// owner before its requests slow down.
 	fetchTime = gossipInterval + steadyAttempts*answerPatience + showTime
-	// repairTime is for updates that miss a member. Digests may differ for patiencePeriods,
+	// repairTime is for updates that miss a member. Digests may differ for maxSyncPeriods,
 	// and the member exchanges one with its neighbour in every second period.
-	repairTime = (patiencePeriods+2)*period + fetchTime
+	repairTime = (maxSyncPeriods+2)*period + fetchTime
 )
 
 // transferTime brings state to all members of a small cluster. An answer has 16 datagrams. They
