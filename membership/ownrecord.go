@@ -207,6 +207,13 @@ func (o *ownRecord) handleAccusation(a *hearsayv1.Accusation) {
 	}
 }
 
+// probed handles the proof that a member reaches this node. Nearly each probe finds it live and not accused.
+func (o *ownRecord) probed() {
+	if o.standing != standingLive || o.neededIncarnation > 0 {
+		o.apply(onProbe, nil)
+	}
+}
+
 // silenceFor returns the recent silence, if it can explain a verdict. One that has explained a death explains a
 // further one only after the return, and only if users have seen it. Otherwise each false verdict would double
 // the delay.

@@ -37,8 +37,8 @@ type pace struct {
 }
 
 // crowd detects that many nodes start at the same time (a thundering herd).
-// Seeds, shared hosts and the network are then
-// overloaded for some seconds. Answers are late, and each repetition, indirect probe and accusation adds load. So
+// Seeds, shared hosts and the network are then overloaded for some seconds.
+// Answers are late, and each repetition, indirect probe and accusation adds load. So
 // in a crowd, a node waits longer, keeps to its partners, and takes silence for no evidence. It passes on
 // the starts in batches. Over connections, where a datagram costs most, it only compares tables.
 type crowd struct {

@@ -82,8 +82,7 @@ func gcd(a, b int) int {
 }
 
 // neighbours are the members next to this node on the rings of keys: its successors and partners.
-// They follow from the table, which they
-// have read up to version and forgets.
+// They follow from the table, which they have read up to version and forgets.
 type neighbours struct {
 	version, forgets uint64
 	// successors has keys, the next one first.
