@@ -16,6 +16,7 @@ var suites = []suite{
 	{"membership", []mechanism{
 		{"indirect probes", "membership/prober.go", "func (p *prober) requestProbes(", "return", ""},
 		{"probes of successors", "membership/prober.go", "func (p *prober) successorToProbe(", "return nil", ""},
+		{"merging after a cold start", "membership/lifecycle.go", "func (l *lifecycle) reconnect(", "l.joining.coldUntil = 0", "TestClustersOfAColdStartMergeWithinTheLag"},
 		{"acks at the endpoint", "membership/prober.go", "func (p *prober) answerAtEndpoint(", "return", "TestCopiesThatArriveFirstCauseNoAccusation"},
 		{"updates to successors", "membership/broadcaster.go", "func (c *broadcaster) nextSuccessor(", "return nil", ""},
 		{"eager push", "membership/broadcaster.go", "func (c *broadcaster) step(", "c.eager.isPending = false", ""},
