@@ -59,6 +59,7 @@ var suites = []suite{
 		{"limit of generations", "internal/records/generation.go", "func CounterLimit(", "return MaxCounter", ""},
 		{"no question for each forged verdict", "membership/standing.go", "func (s standing) next(", "f.wasJustLive = false", "TestHostileVerdictsAreNeverShown"},
 		{"calls for one generation", "membership/callrelay.go", "func (r *callRelay) receive(", "for i := range from.envelope.App { from.envelope.App[i].Receiver = r.nonce }", "TestAnswerGoesToTheRecordAndReplaysRunNoHandler"},
+		{"deaths that outlast a minority", "membership/lease.go", "func (l *lease) renew(", "l.majority.electorate.deaths.expire(forLease, l.afterPeriods(-recentPeriods)); l.majority.counted = nil", "TestLeaseForgetsNoDeathInTheMinority"},
 		{"majority of the last run", "membership/lease.go", "func (l *lease) isMinorityOfLastRun(", "return false", "TestRestartedNodesNeedAMajorityOfTheirLastRun"},
 	}},
 	{"internal/calls", []mechanism{
