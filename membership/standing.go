@@ -10,10 +10,12 @@ import (
 // and it refutes that with a greater incarnation (SWIM §4.2). If their users have seen the death, they may have taken
 // over its work. So its own users must see the death too, and the node must catch up before it is live again.
 //
-// A dead member returns in these steps:
+// An accusation says that a probe has failed. Enough of them become a verdict after the pause tolerance, 3 periods
+// by default. A period is the probe interval. A dead member returns in these steps:
 //
-//  1. It receives the verdict. Each envelope to a dead member has it, and members probe the dead from time to time.
-//  2. If nothing confirms the verdict, it is asking. Without a confirmation it refutes, and no user has seen a death.
+//  1. It receives the verdict. Each datagram to a dead member has it, and members probe the dead from time to time.
+//  2. If nothing confirms the verdict, it asks some members, unless it knew a moment ago that it was live. Without a
+//     confirmation, and if members reach it, it refutes at once. No user has seen a death then.
 //  3. If no member reaches its endpoints, it is unreachable until a probe arrives. Otherwise a node with a wrong
 //     address would return and die without end. Meanwhile it asks members to probe it (addressCheck).
 //  4. It refutes, and is out for the returnDelay: half a period, or up to 480 periods after repeated deaths.
@@ -21,8 +23,9 @@ import (
 //     the same, or after five periods, it publishes Up, emits Returned, and is live.
 //
 // Any member can forge a verdict. That costs a refutation, and the shortest delay if the member also claims that its
-// users have seen the death. Only what the node has observed itself causes a longer delay: no answers, or no probes.
-// An accusation restarts a delay that is longer than the shortest, within its limit.
+// users have seen the death. It can repeat that after each return (SECURITY.md). Only what the node has observed itself
+// causes a longer delay: no answers, or no probes. An accusation restarts such a delay, up to 480 periods after the
+// death, and new endpoints shorten it.
 type standing uint8
 
 const (
@@ -52,7 +55,7 @@ const (
 	onNewEndpoints
 	onNewGeneration
 	onDelayEnding // the last half period of the delay has begun, and no member has agreed in it
-	onCaughtUp    // the delay is over, and a member has agreed
+	onCaughtUp    // the delay is over, and a member has agreed or five periods have passed
 	triggerCount
 )
 

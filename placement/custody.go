@@ -16,9 +16,11 @@ import (
 // takeover, but never becomes a second holder.
 //
 // It assumes what the node's lease promises through hearsay.Contact. membership/lease.go gives the reasons, and
-// docs/placement.md the limits, such as the drift of clocks. A node is in contact while Contact.Majority is true.
+// docs/placement.md the limits, such as the drift of clocks. A node is in contact while Contact.Majority is true. By
+// default, Lag is 3 s and DeathLag 1 s.
 //
-//   - A1. A node in contact has seen every start and every published claim that is older than Contact.Lag.
+//   - A1. A node in contact knows every process that started, and every claim that was published, more than
+//     Contact.Lag ago.
 //   - A2. When a node in contact shows a member as dead, that member loses its contact within Contact.DeathLag.
 //   - A3. If it gets its contact back after others may have taken over, its Contact.Lapses has risen.
 //   - A4. A member that has announced its leave has no contact.
@@ -28,7 +30,8 @@ import (
 //  1. It publishes a claim before it takes the shard, and stops holding before it withdraws the claim (claimFree,
 //     giveUp). It claims only shards that no other live member claims.
 //  2. A claim is confirmed when all live members have acknowledged it, or when it is older than Lag (confirmUpTo).
-//  3. It takes a shard only in contact, if its claim is confirmed, and if it sees no claim of another live member (take).
+//  3. It takes a shard only in contact, if its claim is confirmed, and if it sees no claim of another live member
+//     (Shards.review checks the contact, and take the rest).
 //  4. It takes nothing for Lag after its first contact, and for DeathLag after it has seen a member die (Shards.review).
 //  5. Each call of Holds checks the contact, and that Lapses is the same as at the taking (Shards.isValid). After a
 //     lapse, all claims must be confirmed again (restart).
@@ -36,6 +39,7 @@ import (
 // Suppose that A holds a shard when B takes it. At that instant, B's view shows A in one of four ways:
 //
 //   - Live. A's claim was confirmed before A took the shard, so B has it (rule 2, A1). Then B does not take (rule 3).
+//     If A did not ask B, it showed B as dead or did not know it. Then B has waited and caught up since (rules 4 and 5).
 //   - Dead. B has waited for DeathLag (rule 4), so A has lost its contact (A2), and with it the shard (rule 5, A3).
 //   - Left. Then A has no contact (A4), and holds nothing (rule 5).
 //   - Not at all. Then A has started less than Lag ago (A1), and has taken nothing yet (rule 4).
@@ -46,16 +50,21 @@ import (
 //	A     holds ................|
 //	B                                                   waits for DeathLag ....................| holds
 //
+// # Handovers
+//
 // A handover skips the waits of rules 2 and 4. The holder A stops, and offers the shard to a single successor B
 // (release). B takes it when it has published its own claim, and sees none of another member. An offer can remain
-// unused for a while, because it arrives within a second, and expires after Lag. Meanwhile:
+// unused for a while: the application must deliver it within a second, and it expires Lag later. Meanwhile a third
+// member C, or A itself, can take the shard by rule 3.
 //
-//   - A third member C, or A itself, may take the shard by rule 3. If B has acknowledged C's claim, the later of the two
-//     sees the claim of the other. If C's claim is confirmed by its age, that needs one more assumption: a claim
-//     travels from C to B, and one from B to C, in less than Lag together.
-//   - C must not offer the shard to D, because B and D would both take it without waiting. C cannot see offers. But
-//     each one follows a withdrawn claim, so C makes none until an offer after the last withdrawal that it has seen would
-//     have expired (vacated), unless it has used that offer itself. Its successor then follows rule 3.
+//   - B and C do not both hold it. If B has acknowledged C's claim, the later of the two sees the claim of the other.
+//     If C's claim is confirmed by its age, that needs one more assumption: a claim travels from C to B, and one from
+//     B to C, in less than Lag together.
+//   - C must not offer the shard to D, because B and D would both take it without waiting. C cannot see offers, but
+//     each offer follows a withdrawn claim. So after C has seen a claim disappear, it makes no offer for the lifetime
+//     of one (vacated), unless it has used that offer itself. Its successor then follows rule 3.
+//
+// Not covered are an offer that the application delivers late, and one from the last second before C's start.
 //
 // With Config.HoldWithoutMajority, the assumptions hold only within each side of a split.
 // placementtest.OneHolder checks the result at every instant of a simulation.
