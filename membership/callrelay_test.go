@@ -202,3 +202,22 @@ func TestExpiredCallsVoidNoProbe(t *testing.T) {
 		t.Error("the crash is not detected after 6 s")
 	}
 }
+
+// A greeting from another address than the caller's is answered at the caller's endpoint too. Without the flag in
+// that ack, the caller would take the member for one of a version without calls.
+func TestEachAckOfAGreetingSaysThatCallsAreSupported(t *testing.T) {
+	c := formed(t, 1, 3, nil)
+	caller, n := c.nodes[0], c.nodes[1]
+	n.Handle(c.now, Inbound{Source: addressOf(99), Network: "udp", Version: 1, Envelope: &hearsayv1.Envelope{
+		Sender: caller.key, Generation: caller.nonce, Digest: caller.table.Digest(), Probe: n.key, Sequence: 7, App: []hearsayv1.AppMessage{{}},
+	}})
+	acks := n.Outbound()
+	if len(acks) != 2 {
+		t.Fatalf("%d acks, want one to the source and one to the endpoint", len(acks))
+	}
+	for _, ack := range acks {
+		if ack.Envelope.Flags&uint32(hearsayv1.EnvelopeFlagCalls) == 0 {
+			t.Errorf("the ack to %v lacks the flag", ack.Target)
+		}
+	}
+}
