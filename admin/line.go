@@ -114,6 +114,7 @@ type supersededLine struct {
 	header
 	Generation hearsay.Generation `json:"generation"`
 	Address    netip.AddrPort     `json:"address"`
+	IDInUse    bool               `json:"id_in_use,omitempty"`
 }
 
 type evictedLine struct {
@@ -168,7 +169,7 @@ func lineOf(at time.Time, event hearsay.Event) any {
 	case hearsay.SendFailed:
 		return sendFailedLine{named("send_failed"), e.Target, e.Err.Error()}
 	case hearsay.Superseded:
-		return supersededLine{named("superseded"), e.Generation, e.Address}
+		return supersededLine{named("superseded"), e.Generation, e.Address, e.IDInUse}
 	case hearsay.Evicted:
 		return evictedLine{named("evicted"), e.Old, e.New}
 	case hearsay.Lagged:
@@ -277,7 +278,7 @@ func (l sendFailedLine) event() (hearsay.Event, error) {
 }
 
 func (l supersededLine) event() (hearsay.Event, error) {
-	return hearsay.Superseded{Generation: l.Generation, Address: l.Address}, nil
+	return hearsay.Superseded{Generation: l.Generation, Address: l.Address, IDInUse: l.IDInUse}, nil
 }
 
 func (l evictedLine) event() (hearsay.Event, error) {
