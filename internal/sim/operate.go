@@ -83,6 +83,13 @@ func (n *Node) Quarantines(other *Node, since time.Duration) bool {
 	return ok && q.from.Add(since) <= n.local() && n.local() < q.until
 }
 
+// Ignores reports whether the node drops the envelopes of another one in this step. A quarantine that has expired
+// during a pause lasts until the next tick, which follows the envelopes that have waited.
+func (n *Node) Ignores(other *Node) bool {
+	q, ok := n.process.quarantines[other]
+	return ok && n.process.steppedAt < q.until
+}
+
 // HasQuarantines reports whether the process has had any quarantine.
 func (n *Node) HasQuarantines() bool { return n.Running() && len(n.process.quarantines) > 0 }
 

@@ -27,7 +27,7 @@ func (d *delivered) Received(c *sim.Cluster, n *sim.Node, in transport.Inbound) 
 		return nil
 	}
 	for _, other := range c.Nodes() {
-		if in.Envelope.Sender == other.Key() && n.Quarantines(other, 0) {
+		if in.Envelope.Sender == other.Key() && n.Ignores(other) {
 			return nil // the node ignores the sender
 		}
 	}
