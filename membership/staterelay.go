@@ -537,7 +537,13 @@ func (s *stateRelay) requestRest(from *sender) {
 	if from.entry == nil {
 		from.entry = s.table.Lookup(from.envelope.Sender)
 	}
-	s.requestState(s.replyTo(from), func(gap *stateGap) bool { return gap.requestedFrom == from.envelope.Sender })
+	s.requestState(s.replyTo(from), func(gap *stateGap) bool {
+		if gap.requestedFrom != from.envelope.Sender {
+			return false
+		}
+		gap.attempts = min(gap.attempts, steadyAttempts) // it may only wait behind other gaps, which is no reason for a backoff
+		return true
+	})
 }
 
 // openRequest opens an envelope with an empty request for state.
