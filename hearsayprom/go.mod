@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261226011947-775a052b91de
+	github.com/hearsay-gossip/hearsay v0.0.0-20261226043244-e099d30a8231
 	github.com/prometheus/client_golang v1.25.0
 )
 
