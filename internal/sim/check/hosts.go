@@ -85,7 +85,8 @@ func hasDeafNode(c *sim.Cluster, except *sim.Node) bool {
 
 // Node implements sim.NodeChecker.
 func (h *hosts) Node(c *sim.Cluster, n *sim.Node) error {
-	if !c.Network().HasHosts() || c.Monitor().Disturbed || n.Impaired() || !showsJoin(n) {
+	// A new process gets the same time: it can have joined through another new one, which knew no member yet.
+	if !c.Network().HasHosts() || c.Monitor().Disturbed || n.Impaired() || !showsJoin(n) || n.Clock() < foundWithin {
 		return nil
 	}
 	for _, subject := range c.Nodes() {
