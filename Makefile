@@ -37,7 +37,7 @@ SIMULATIONS := ^TestSimulated
 SEPARATE    := ./internal/test/nettest/hosts ./internal/livepage/pagetest
 CONCURRENT   = $(filter-out $(shell $(GO) list $(SEQUENTIAL) $(SEPARATE)),$(shell $(GO) list ./...))
 # The tests with hostile members and outsiders.
-HOSTILE     := membership/hostile_test.go membership/inquiry_test.go transport/quic/identity_test.go ./internal/test/nettest
+HOSTILE     := membership/hostile_test.go membership/standing_test.go transport/quic/identity_test.go ./internal/test/nettest
 
 # Users fetch these modules, which require hearsay.
 MODULES := otel hearsaygrpc hearsayprom protoactor

@@ -134,6 +134,7 @@ func start(t *testing.T, config placement.Config) (members []*member, observer *
 
 func (m *member) open(t *testing.T, config placement.Config) {
 	t.Helper()
+	var err error
 	if m.shards, err = placement.Start(m.Node, config); err != nil {
 		t.Fatal(err)
 	}
