@@ -24,8 +24,9 @@ func (m *Machine) Call(ctx context.Context, method string, request []byte, membe
 	}
 	var call *membership.Call
 	var refusal error
-	receivers, isOver := members(m.view.Load().view), make(chan struct{})
+	isOver := make(chan struct{})
 	if err := m.driver.Post(ctx, func(now membership.Instant) {
+		receivers := members(m.Coordinator.View()) // not older than any view that the caller has seen
 		if call, refusal = m.Methods.Start(now, method, request, m.driver.Deadline(ctx), receivers, func() { close(isOver) }); refusal != nil {
 			close(isOver)
 		}
