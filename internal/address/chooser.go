@@ -1,6 +1,7 @@
 package address
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -134,10 +135,7 @@ func (c *Chooser) candidates(i int, r membership.Reach) []netip.AddrPort {
 	port := n.Bound.Port()
 	switch {
 	case n.Configured.IsValid():
-		if n.Configured.Port() != 0 {
-			port = n.Configured.Port()
-		}
-		return []netip.AddrPort{netip.AddrPortFrom(n.Configured.Addr().Unmap(), port)}
+		return []netip.AddrPort{netip.AddrPortFrom(n.Configured.Addr().Unmap(), cmp.Or(n.Configured.Port(), port))}
 	case !n.Bound.Addr().IsUnspecified():
 		return []netip.AddrPort{netip.AddrPortFrom(n.Bound.Addr().Unmap().WithZone(""), port)}
 	}

@@ -1,6 +1,7 @@
 package udp
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -217,29 +218,15 @@ func (c Config) validateKeys() error {
 }
 
 func (c Config) withDefaults() Config {
-	if c.ReloadInterval == 0 {
-		c.ReloadInterval = DefaultReloadInterval
-	}
-	if c.Plaintext == "" {
-		c.Plaintext = PlaintextRefuse
-	}
-	defaults := []struct {
-		field *int
-		value int
-	}{
-		{&c.MaxDatagramBytes, DefaultMaxDatagramBytes},
-		{&c.ReceiveMaxBytes, DefaultReceiveMaxBytes},
-		{&c.SendQueue, DefaultSendQueue},
-		{&c.InboxSlots, transport.DefaultInboxSlots},
-		{&c.Senders, DefaultSenders},
-		{&c.UnknownSourceRate, DefaultUnknownSourceRate},
-		{&c.ReadBufferBytes, DefaultBufferBytes},
-		{&c.WriteBufferBytes, DefaultBufferBytes},
-	}
-	for _, d := range defaults {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
+	c.ReloadInterval = cmp.Or(c.ReloadInterval, DefaultReloadInterval)
+	c.Plaintext = cmp.Or(c.Plaintext, PlaintextRefuse)
+	c.MaxDatagramBytes = cmp.Or(c.MaxDatagramBytes, DefaultMaxDatagramBytes)
+	c.ReceiveMaxBytes = cmp.Or(c.ReceiveMaxBytes, DefaultReceiveMaxBytes)
+	c.SendQueue = cmp.Or(c.SendQueue, DefaultSendQueue)
+	c.InboxSlots = cmp.Or(c.InboxSlots, transport.DefaultInboxSlots)
+	c.Senders = cmp.Or(c.Senders, DefaultSenders)
+	c.UnknownSourceRate = cmp.Or(c.UnknownSourceRate, DefaultUnknownSourceRate)
+	c.ReadBufferBytes = cmp.Or(c.ReadBufferBytes, DefaultBufferBytes)
+	c.WriteBufferBytes = cmp.Or(c.WriteBufferBytes, DefaultBufferBytes)
 	return c
 }

@@ -1,6 +1,7 @@
 package udp
 
 import (
+	"cmp"
 	"crypto/fips140"
 	"errors"
 	"fmt"
@@ -35,11 +36,7 @@ type newSocket func(net.PacketConn, socket.Options) (socket.Socket, error)
 
 // open opens a transport with a valid configuration that has no missing values.
 func (c Config) open(local transport.LocalNode, newSocket newSocket) (*Transport, error) {
-	logger := local.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
-	logger = logger.With("transport", NetworkName)
+	logger := cmp.Or(local.Logger, slog.New(slog.DiscardHandler)).With("transport", NetworkName)
 	format, file, err := c.format(local, logger)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package devca
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -38,9 +39,7 @@ type Options struct {
 }
 
 func (o Options) period(validity time.Duration) (notBefore, notAfter time.Time) {
-	if o.Validity != 0 {
-		validity = o.Validity
-	}
+	validity = cmp.Or(o.Validity, validity)
 	if o.NotBefore.IsZero() {
 		now := time.Now()
 		return now.Add(-clockSkew), now.Add(validity)
