@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -51,10 +50,13 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("quic: %w", err)
 	}
-	conn, bound, err := c.openSocket()
-	if err != nil {
-		return nil, fmt.Errorf("quic: %w", err)
+	conn := c.Conn
+	if conn == nil {
+		if conn, err = listenUDP(c.Listen); err != nil {
+			return nil, fmt.Errorf("quic: %w", err)
+		}
 	}
+	bound := addrPort(conn.LocalAddr()) // Validate has checked that of Conn
 	m := &mesh{
 		config: c, local: local, log: log, inbox: inbox, mismatches: mismatch.NewLog(log),
 		credentials: store, localAddress: bound, quicConfig: newQUICConfig(c),
@@ -84,20 +86,6 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 	}
 	store.start()
 	return m, nil
-}
-
-// openSocket returns Conn, or a new socket that is bound to Listen, with its
-// address.
-func (c Config) openSocket() (net.PacketConn, netip.AddrPort, error) {
-	if c.Conn != nil {
-		bound, err := localAddress(c.Conn)
-		return c.Conn, bound, err
-	}
-	conn, err := listenUDP(c.Listen)
-	if err != nil {
-		return nil, netip.AddrPort{}, err
-	}
-	return conn, addrPort(conn.LocalAddr()), nil
 }
 
 // start listens on the socket and accepts connections.

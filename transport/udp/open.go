@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"syscall"
 
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -47,10 +46,11 @@ func (c Config) open(local transport.LocalNode, newSocket newSocket) (*Transport
 	if err != nil {
 		return nil, err
 	}
-	conn, bound, err := c.connection()
+	conn, err := c.connection()
 	if err != nil {
 		return nil, err
 	}
+	bound, _ := socket.LocalAddress(conn) // Validate has checked that of Conn
 	logger = logger.With("local", bound.String())
 	if system, ok := conn.(*net.UDPConn); ok {
 		c.setBuffers(system, logger)
@@ -112,23 +112,11 @@ func (c Config) formatWithKeys(local transport.LocalNode, keys *Keyring) frame.F
 	return frame.NewMixed(sealed, frame.NewPlain(local), c.Plaintext == PlaintextSend)
 }
 
-// connection returns Conn, or a new socket that is bound to Listen, and the address
-// to which it is bound.
-func (c Config) connection() (net.PacketConn, netip.AddrPort, error) {
-	conn := c.Conn
-	if conn == nil {
-		system, err := c.bind()
-		if err != nil {
-			return nil, netip.AddrPort{}, err
-		}
-		conn = system
+// connection returns Conn, or a new socket that is bound to Listen.
+func (c Config) connection() (net.PacketConn, error) {
+	if c.Conn != nil {
+		return c.Conn, nil
 	}
-	bound, _ := socket.LocalAddress(conn)
-	return conn, bound, nil
-}
-
-// bind opens a socket that is bound to Listen.
-func (c Config) bind() (*net.UDPConn, error) {
 	conn, err := bind.UDP(c.Listen)
 	switch {
 	case err == nil:
