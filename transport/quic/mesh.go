@@ -2,7 +2,6 @@ package quic
 
 import (
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -55,7 +54,6 @@ type mesh struct {
 	connections map[*connection]struct{}
 	dialQueue   []*peer // peers to dial, in order
 	dialWindow  dialWindow
-	random      *rand.Rand
 }
 
 var _ transport.Transport = (*mesh)(nil)
