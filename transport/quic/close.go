@@ -79,11 +79,7 @@ func (m *mesh) sendCloseRequests(now time.Time) (pending bool) {
 	// Older datagrams have arrived, or are lost.
 	recently := now.Add(-m.config.QueueExpiry).UnixNano()
 	for c := range m.connections {
-		if c.hasSentCloseRequest {
-			pending = true
-			continue
-		}
-		if c.isStreaming {
+		if c.hasSentCloseRequest || c.isStreaming {
 			pending = true
 			continue
 		}

@@ -25,10 +25,10 @@ func (m *mesh) requestDial(p *peer, now time.Time) {
 	m.startDials(now)
 }
 
-// startDials starts queued dials while the dial window has room. The caller must
-// hold the lock.
+// startDials starts queued dials while the mesh is open and the dial window has room.
+// The caller must hold the lock.
 func (m *mesh) startDials(now time.Time) {
-	for m.dialWindow.hasRoom(now) && len(m.dialQueue) > 0 {
+	for !m.isClosed.Load() && m.dialWindow.hasRoom(now) && len(m.dialQueue) > 0 {
 		p := m.dialQueue[0]
 		m.dialQueue[0] = nil
 		m.dialQueue = m.dialQueue[1:]
@@ -82,9 +82,7 @@ func (m *mesh) dial(ctx context.Context, p *peer, a *dialAttempt) {
 		m.attach(c, now)
 		m.processQueue(p, now)
 	}
-	if !m.isClosed.Load() {
-		m.startDials(now)
-	}
+	m.startDials(now)
 	m.mu.Unlock()
 	if unwanted != nil {
 		unwanted.close(codeForgotten, "forgotten")

@@ -115,9 +115,7 @@ func (m *mesh) finishAttempt(a *dialAttempt, succeeded bool, now time.Time) {
 		time.AfterFunc(delay, func() {
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			if !m.isClosed.Load() {
-				m.startDials(time.Now())
-			}
+			m.startDials(time.Now())
 		})
 	}
 }

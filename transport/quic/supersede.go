@@ -40,21 +40,18 @@ func (c *connection) diallerID(self string) string {
 // simultaneous dials, the nodes exchange end markers; the package documentation lists
 // the steps. The caller must hold the lock.
 func (m *mesh) supersede(loser, winner *connection) {
-	if loser.isSilent() {
-		loser.link = nil
-		m.closeAfter(loser, 0) // a goroutine may be waiting to send over it
-		return
-	}
-	simultaneous := m.areSimultaneous(loser, winner) && m.areSimultaneous(winner, loser)
 	loser.link = nil
-	if !simultaneous {
+	switch {
+	case loser.isSilent():
+		m.closeAfter(loser, 0) // a goroutine may be waiting to send over it
+	case !m.areSimultaneous(loser, winner) || !m.areSimultaneous(winner, loser):
 		m.closeAfter(loser, replacedCloseDelay)
-		return
-	}
-	m.closeAfter(loser, endMarkerTimeout)
-	loser.isSuperseded = true
-	if loser.isOutgoing || loser.hasReceivedEndMarker {
-		m.sendEndMarker(loser)
+	default:
+		m.closeAfter(loser, endMarkerTimeout)
+		loser.isSuperseded = true
+		if loser.isOutgoing || loser.hasReceivedEndMarker {
+			m.sendEndMarker(loser)
+		}
 	}
 }
 
