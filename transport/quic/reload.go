@@ -134,9 +134,7 @@ func (s *credentialStore) reload(now time.Time) {
 	}
 	s.stamps = stamps
 	s.install(loaded)
-	if s.onReload != nil {
-		s.onReload(loaded.authorities)
-	}
+	s.onReload(loaded.authorities)
 	s.log.Info("certificate files reloaded", "not_after", loaded.certificate.Leaf.NotAfter, "authorities", loaded.fingerprints)
 }
 

@@ -2,7 +2,6 @@ package quic
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"strconv"
 	"strings"
@@ -64,16 +63,8 @@ func (c *credentials) tlsConfigs(local transport.LocalNode, postQuantum bool) (s
 
 // peerIdentity returns the node ID in the peer's certificate.
 func peerIdentity(state tls.ConnectionState, cluster string) (string, error) {
-	leaf, err := peerLeaf(state)
-	if err != nil {
-		return "", err
-	}
-	return identity.NodeID(leaf, cluster)
-}
-
-func peerLeaf(state tls.ConnectionState) (*x509.Certificate, error) {
 	if len(state.PeerCertificates) == 0 {
-		return nil, identity.ErrNoIdentity
+		return "", identity.ErrNoIdentity
 	}
-	return state.PeerCertificates[0], nil
+	return identity.NodeID(state.PeerCertificates[0], cluster)
 }
