@@ -16,31 +16,16 @@ type keyFile struct {
 	name  string
 	keys  *Keyring
 	log   *slog.Logger
-	stamp fileStamp // of the content in keys
+	stamp fs.FileInfo // of the content in keys, or nil if it is unknown
 	// problem is nil while the file has the content of keys.
 	problem atomic.Pointer[transport.Problem]
 }
 
-// fileStamp identifies one state of a file.
-type fileStamp struct {
-	modifiedAt time.Time
-	size       int64
-	mode       fs.FileMode
-	// info identifies the file itself. A rotation replaces the file by one of the
-	// same size, and the file system's clock may be too coarse to show it.
-	info fs.FileInfo
-}
-
-func (s fileStamp) equals(other fileStamp) bool {
-	return s.modifiedAt.Equal(other.modifiedAt) && s.size == other.size && s.mode == other.mode && os.SameFile(s.info, other.info)
-}
-
-func stampOf(name string) (fileStamp, error) {
-	info, err := os.Stat(name)
-	if err != nil {
-		return fileStamp{}, err
-	}
-	return fileStamp{modifiedAt: info.ModTime(), size: info.Size(), mode: info.Mode(), info: info}, nil
+// isUnchanged reports whether two stamps describe one state of one file. It also compares the
+// files themselves: a rotation replaces the file by one of the same size, and the file
+// system's clock may be too coarse to show it.
+func isUnchanged(a, b fs.FileInfo) bool {
+	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode()
 }
 
 // openKeyFile reads a key file for the first time.
@@ -48,11 +33,13 @@ func openKeyFile(name string, log *slog.Logger) (*keyFile, error) {
 	f := &keyFile{name: name, keys: new(Keyring), log: log}
 	// The stamp is taken before the content is read. If the file changes in
 	// between, it is read once more.
-	f.stamp, _ = stampOf(name)
+	f.stamp, _ = os.Stat(name)
 	if err := f.keys.Load(name); err != nil {
 		return nil, err
 	}
-	secretfile.WarnIfOpen(log, name, f.stamp.mode)
+	if f.stamp != nil {
+		secretfile.WarnIfOpen(log, name, f.stamp.Mode())
+	}
 	return f, nil
 }
 
@@ -73,8 +60,8 @@ func (f *keyFile) watch(interval time.Duration, stop <-chan struct{}) {
 // refresh loads the keys if the file has changed. If they cannot be loaded, it keeps
 // the old keys, logs one warning, and tries again at the next call.
 func (f *keyFile) refresh() {
-	stamp, err := stampOf(f.name)
-	if err == nil && stamp.equals(f.stamp) {
+	stamp, err := os.Stat(f.name)
+	if err == nil && isUnchanged(stamp, f.stamp) {
 		f.problem.Store(nil)
 		return
 	}
@@ -92,6 +79,6 @@ func (f *keyFile) refresh() {
 	}
 	f.stamp = stamp
 	f.problem.Store(nil)
-	secretfile.WarnIfOpen(f.log, f.name, stamp.mode)
+	secretfile.WarnIfOpen(f.log, f.name, stamp.Mode())
 	f.log.Info("keys reloaded", "primary", f.keys.Primary().String(), "keys", f.keys.String())
 }
