@@ -166,9 +166,7 @@ func (c Config) Validate() error {
 	} else if c.Listen.Addr().Unmap().IsMulticast() {
 		problems = append(problems, fmt.Errorf("Listen = %v is a multicast address: give an address of this host", c.Listen))
 	}
-	if err := c.validateKeys(); err != nil {
-		problems = append(problems, err)
-	}
+	problems = append(problems, c.validateKeys())
 	if d := filled.ReloadInterval; d < MinReloadInterval || d > MaxReloadInterval {
 		problems = append(problems, fmt.Errorf("ReloadInterval = %v: give %v to %v, or 0 for %v", d, MinReloadInterval, MaxReloadInterval, DefaultReloadInterval))
 	}

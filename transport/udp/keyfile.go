@@ -25,7 +25,10 @@ var ErrNoKey = errors.New("no key")
 // a line after a #. The error names every invalid line by its number and never
 // contains a key.
 func ReadKeyFile(name string) ([]Key, error) {
-	content, err := readSecret(name)
+	content, err := smallfile.ReadText(name, maxKeyFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, adviseKeygen(err, name)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -49,19 +52,16 @@ func ReadKeyFile(name string) ([]Key, error) {
 	case len(problems) > 0:
 		return nil, errortext.Join(problems...)
 	case len(keys) == 0:
-		return nil, fmt.Errorf("%s: %w: copy the file from another node of the cluster; for a new cluster, create it with \"hearsay keygen -file %s\"", name, ErrNoKey, name)
+		return nil, fmt.Errorf("%s: %w", name, adviseKeygen(ErrNoKey, name))
 	case len(keys) > MaxKeys:
 		return nil, fmt.Errorf("%s: has %d keys: keep at most %d, the primary key first", name, len(keys), MaxKeys)
 	}
 	return keys, nil
 }
 
-func readSecret(name string) ([]byte, error) {
-	content, err := smallfile.ReadText(name, maxKeyFileBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: copy the file from another node of the cluster; for a new cluster, create it with \"hearsay keygen -file %s\"", err, name)
-	}
-	return content, err
+// adviseKeygen adds the remedy to the error about a key file that is missing or empty.
+func adviseKeygen(err error, name string) error {
+	return fmt.Errorf("%w: copy the file from another node of the cluster; for a new cluster, create it with \"hearsay keygen -file %s\"", err, name)
 }
 
 // WriteKeyFile writes keys to a file with mode 0600, the primary key first. It
@@ -91,9 +91,5 @@ func (c Config) CheckFiles(transport.LocalNode) error {
 	if c.KeyFile == "" {
 		return nil
 	}
-	keys, err := ReadKeyFile(c.KeyFile)
-	if err == nil {
-		_, err = NewKeyring(keys[0], keys[1:]...)
-	}
-	return err
+	return new(Keyring).Load(c.KeyFile)
 }
