@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -57,7 +58,7 @@ func Seeds(seeds ...string) (Resolver, error) {
 	case isStatic:
 		return Static(addresses...), nil
 	}
-	return DNS{Names: append([]string(nil), seeds...)}, nil
+	return DNS{Names: slices.Clone(seeds)}, nil
 }
 
 // WithPort returns the address of a node with a port, in the format of DNS.Names. An address that
@@ -85,12 +86,7 @@ func IsStatic(r Resolver) bool {
 	case static:
 		return true
 	case joined:
-		for _, part := range r {
-			if !IsStatic(part) {
-				return false
-			}
-		}
-		return true
+		return !slices.ContainsFunc(r, func(part Resolver) bool { return !IsStatic(part) })
 	}
 	return false
 }

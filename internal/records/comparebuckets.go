@@ -133,12 +133,8 @@ func (w *bucketAnswerWriter) beginMessage() bool {
 		w.room, w.isOpen, w.left = 0, false, 0
 		return false
 	}
-	messages := w.answer.Fingerprints
-	if len(messages) < cap(messages) {
-		messages = messages[:len(messages)+1] // reuses the memory of a previous answer
-	} else {
-		messages = append(messages, hearsayv1.RecordFingerprints{})
-	}
+	messages := slices.Grow(w.answer.Fingerprints, 1)
+	messages = messages[:len(messages)+1] // reuses the memory of a previous answer
 	message := &messages[len(messages)-1]
 	covered := slices.Grow(message.Covered[:0], (w.buckets+7)/8)[:(w.buckets+7)/8]
 	clear(covered)

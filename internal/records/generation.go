@@ -90,8 +90,5 @@ type Subject struct {
 
 // compare orders two subjects with the same key.
 func (s Subject) compare(o Subject) int {
-	if c := cmp.Compare(s.Generation, o.Generation); c != 0 {
-		return c
-	}
-	return cmp.Compare(s.Incarnation, o.Incarnation)
+	return cmp.Or(cmp.Compare(s.Generation, o.Generation), cmp.Compare(s.Incarnation, o.Incarnation))
 }

@@ -107,9 +107,7 @@ func (l *List[T]) With(changed []T, belongs func(T) bool) List[T] {
 		}
 		end := len(changed) // of the changes that concern this chunk
 		if i+1 < len(l.chunks) {
-			end, _ = slices.BinarySearchFunc(changed, l.chunks[i+1][0].ID(), func(e T, id string) int {
-				return strings.Compare(e.ID(), id)
-			})
+			end, _ = searchChunk(changed, l.chunks[i+1][0].ID())
 		}
 		if merged, differs := mergeChunk(chunk, changed[:end], belongs); differs {
 			next.split(merged)

@@ -2,6 +2,8 @@ package quic
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -28,10 +30,7 @@ func (m *mesh) Close() error {
 
 	m.mu.Lock()
 	m.isClosed.Store(true)
-	var open []*connection
-	for c := range m.connections {
-		open = append(open, c)
-	}
+	open := slices.Collect(maps.Keys(m.connections))
 	m.dialQueue = nil
 	for _, p := range m.peers {
 		m.removePeer(p)

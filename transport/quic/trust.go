@@ -3,6 +3,8 @@ package quic
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"maps"
+	"slices"
 	"time"
 )
 
@@ -11,10 +13,7 @@ import (
 func (m *mesh) closeUntrusted(authorities *x509.CertPool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var open []*connection
-	for c := range m.connections {
-		open = append(open, c)
-	}
+	open := slices.Collect(maps.Keys(m.connections))
 	m.spawn(func() {
 		for _, c := range open {
 			if isTrusted(c.conn.ConnectionState().TLS, authorities) {

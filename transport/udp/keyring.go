@@ -101,13 +101,8 @@ func (k *Keyring) Use(id KeyID) error {
 	if primary == nil {
 		return fmt.Errorf("%w: %v", ErrUnknownKey, id)
 	}
-	next := &frame.Ring{Keys: []*frame.Key{primary}}
-	for _, other := range ring.Keys {
-		if other != primary {
-			next.Keys = append(next.Keys, other)
-		}
-	}
-	k.current.Store(next)
+	others := slices.DeleteFunc(slices.Clone(ring.Keys), func(key *frame.Key) bool { return key == primary })
+	k.current.Store(&frame.Ring{Keys: slices.Insert(others, 0, primary)})
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package icmp
 
 import (
+	"cmp"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -41,10 +42,7 @@ func Enable(conn syscall.RawConn, v4, v6 bool) error {
 			optionErr = unix.SetsockoptInt(int(fd), unix.SOL_IPV6, unix.IPV6_RECVERR, 1)
 		}
 	})
-	if err == nil {
-		err = optionErr
-	}
-	return err
+	return cmp.Or(err, optionErr)
 }
 
 // Queue reads the ICMP errors that the kernel has queued for one socket. The

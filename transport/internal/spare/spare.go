@@ -1,6 +1,8 @@
 // Package spare reuses memory and releases what stays unused.
 package spare
 
+import "slices"
+
 // List holds spare items for reuse and releases items that stay unused.
 //
 // The list is a stack, so the items at the bottom are used least. The list
@@ -50,9 +52,7 @@ func (l *List[T]) Age() {
 	}
 	idle := min(l.fewest, len(l.items)-l.MinItems)
 	if idle > 0 {
-		kept := copy(l.items, l.items[idle:])
-		clear(l.items[kept:])
-		l.items = l.items[:kept]
+		l.items = slices.Delete(l.items, 0, idle)
 	}
 	l.calls, l.fewest = 0, len(l.items)
 }
