@@ -77,10 +77,7 @@ func (t *Table) remove(e *Entry) {
 	if e.Live() {
 		t.removeFromDigest(e)
 	}
-	if e.verdict == hearsayv1.VerdictRemoved {
-		t.removedCount--
-	}
-	t.removeFromList(e, e.Live())
+	t.removeFromList(e, e.verdict)
 	t.byAge.remove(e.number)
 	t.removeFromIndexes(e)
 	t.forgottenCount++

@@ -45,10 +45,7 @@ func (t *Table) moveToList(now Instant, e *Entry, isNew bool, verdictBefore hear
 		return
 	}
 	if !isNew {
-		t.removeFromList(e, verdictBefore == hearsayv1.VerdictNone)
-		if verdictBefore == hearsayv1.VerdictRemoved {
-			t.removedCount--
-		}
+		t.removeFromList(e, verdictBefore)
 	}
 	list := t.listOf(e.Live())
 	e.index = int32(len(*list))
@@ -64,9 +61,13 @@ func (t *Table) moveToList(now Instant, e *Entry, isNew bool, verdictBefore hear
 	}
 }
 
-// removeFromList removes e from the list of live or of gone members. The last member of
-// the list takes its index.
-func (t *Table) removeFromList(e *Entry, isLive bool) {
+// removeFromList removes e from the list for a verdict: that of live or of gone members. The
+// last member of the list takes its index.
+func (t *Table) removeFromList(e *Entry, verdict hearsayv1.Verdict) {
+	isLive := verdict == hearsayv1.VerdictNone
+	if verdict == hearsayv1.VerdictRemoved {
+		t.removedCount--
+	}
 	if isLive && e.isHeard {
 		t.heardCount--
 		t.swapPeers(e.index, int32(t.heardCount))

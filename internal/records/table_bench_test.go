@@ -82,7 +82,7 @@ func BenchmarkMergeNewRecord(b *testing.B) {
 // removeLive removes a live member without a certificate.
 func (t *Table) removeLive(e *Entry) {
 	t.removeFromDigest(e)
-	t.removeFromList(e, true)
+	t.removeFromList(e, e.verdict)
 	t.byAge.remove(e.number)
 	t.removeFromIndexes(e)
 	t.release(e)
