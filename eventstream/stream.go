@@ -105,13 +105,17 @@ func (s *Stream[E]) Subscribe(ctx context.Context, buffer int) iter.Seq[E] {
 		}
 		defer s.remove(sub)
 		for ctx.Err() == nil {
-			e, progress := s.next(sub)
-			switch {
-			case progress == delivered:
+			switch e, progress := s.next(sub); progress {
+			case delivered:
 				if !yield(e) {
 					return
 				}
-			case progress == ended || progress == idle && !sub.wait(ctx):
+			case idle:
+				select {
+				case <-sub.signal:
+				case <-ctx.Done():
+				}
+			case ended:
 				return
 			}
 		}
