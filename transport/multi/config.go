@@ -27,7 +27,7 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 	if len(c.Transports) == 1 && c.Transports[0] != nil {
 		return c.Transports[0].Open(local)
 	}
-	all := newTransport()
+	all := &Transport{ready: make(chan struct{}, 1), ended: make(chan struct{})}
 	onReady := local.OnReady
 	local.OnReady = func() {
 		all.updateReady()

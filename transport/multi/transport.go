@@ -36,12 +36,6 @@ type part struct {
 
 var _ transport.Transport = (*Transport)(nil)
 
-// newTransport returns a transport without parts. The parts must be opened with
-// an OnReady that calls updateReady.
-func newTransport() *Transport {
-	return &Transport{ready: make(chan struct{}, 1), ended: make(chan struct{})}
-}
-
 // add adds a part. If another part has one of its networks, add returns the
 // name of that network and false.
 func (t *Transport) add(opened transport.Transport) (network string, ok bool) {
