@@ -71,23 +71,13 @@ func NewTable(shards, copies int, members []Member) (*Table, error) {
 	return newTable(shards, copies, members, nil), nil
 }
 
-func checkShards(shards int) error {
-	if shards < 1 || shards > MaxShards {
-		return fmt.Errorf("Shards is %d: use 1 to %d", shards, MaxShards)
-	}
-	return nil
-}
+func checkShards(shards int) error { return checkRange("Shards", shards, MaxShards) }
+func checkCopies(copies int) error { return checkRange("Copies", copies, MaxCopies) }
+func checkWeight(weight int) error { return checkRange("Weight", weight, MaxWeight) }
 
-func checkCopies(copies int) error {
-	if copies < 1 || copies > MaxCopies {
-		return fmt.Errorf("Copies is %d: use 1 to %d", copies, MaxCopies)
-	}
-	return nil
-}
-
-func checkWeight(weight int) error {
-	if weight < 1 || weight > MaxWeight {
-		return fmt.Errorf("Weight is %d: use 1 to %d", weight, MaxWeight)
+func checkRange(field string, value, most int) error {
+	if value < 1 || value > most {
+		return fmt.Errorf("%s is %d: use 1 to %d", field, value, most)
 	}
 	return nil
 }
