@@ -55,8 +55,8 @@ func (n *Node) SeedError() error {
 func (w *seedWatch) resolveFirst(ctx context.Context, limit time.Duration) []netip.AddrPort {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	found, _ := w.resolver.Resolve(ctx) // run resolves again and logs errors
-	w.resolved = reachable(ctx, seedRoutes, w.node.transport.Info(), found).usable
+	found, _ := w.resolve(ctx) // run resolves again and logs errors
+	w.resolved = found.usable
 	byFamily := slices.Clone(w.resolved)
 	slices.SortStableFunc(byFamily, func(a, b netip.AddrPort) int { return a.Addr().BitLen() - b.Addr().BitLen() })
 	return byFamily
@@ -140,7 +140,7 @@ func (w *seedWatch) report(problem *seedProblem, resolverErr error) {
 		problem = &unresolved
 	}
 	last := w.problem.Swap(problem)
-	log := w.node.log.With("node", w.node.cfg.NodeID)
+	log := w.node.Logger()
 	switch {
 	case problem == nil && last != nil:
 		log.Info(last.ended)
@@ -184,7 +184,7 @@ func (n *Node) watchJoin() {
 	if limit := n.cfg.StartAloneAfter; limit > 0 {
 		alone = time.After(limit)
 	}
-	log := n.log.With("node", n.cfg.NodeID)
+	log := n.Logger()
 	for {
 		select {
 		case <-n.core.Joined():
