@@ -164,7 +164,7 @@ func (t declaredType) methods() []string {
 	for _, f := range t.pkg.Files {
 		for _, decl := range f.AST.Decls {
 			function, ok := decl.(*ast.FuncDecl)
-			if ok && function.Recv != nil && receiverName(function) == t.Name.Name {
+			if ok && receiverName(function) == t.Name.Name {
 				signature := strings.TrimPrefix(types.ExprString(function.Type), "func")
 				methods = append(methods, function.Name.Name+signature)
 			}

@@ -3,8 +3,10 @@ package archtest
 import (
 	"go/ast"
 	"go/token"
+	"go/types"
 	"path"
 	"slices"
+	"strings"
 )
 
 // PackageDocs checks that every package has a package comment in doc.go. Commands and
@@ -36,7 +38,7 @@ func Exported(m *Module) []Problem {
 		for i, decl := range f.AST.Decls {
 			switch decl := decl.(type) {
 			case *ast.FuncDecl:
-				if decl.Name.IsExported() && receiverExported(decl) && !commented(m, f, i) {
+				if decl.Name.IsExported() && (decl.Recv == nil || ast.IsExported(receiverName(decl))) && !commented(m, f, i) {
 					problems = append(problems, m.at(f, decl, "%s has no comment", decl.Name.Name))
 				}
 			case *ast.GenDecl:
@@ -110,27 +112,11 @@ func undocumentedMethods(m *Module, f *File, typeName string, methods *ast.Inter
 	return problems
 }
 
-// receiverExported reports whether a function is a method of an exported type, or no
-// method.
-func receiverExported(function *ast.FuncDecl) bool {
-	return function.Recv == nil || ast.IsExported(receiverName(function))
-}
-
-// receiverName returns the name of the type that a method belongs to.
-func receiverName(method *ast.FuncDecl) string {
-	expr := method.Recv.List[0].Type
-	for {
-		switch of := expr.(type) {
-		case *ast.StarExpr:
-			expr = of.X
-		case *ast.IndexExpr:
-			expr = of.X
-		case *ast.IndexListExpr:
-			expr = of.X
-		case *ast.Ident:
-			return of.Name
-		default:
-			return ""
-		}
+// receiverName returns the name of the type that a method belongs to, and "" for a function.
+func receiverName(function *ast.FuncDecl) string {
+	if function.Recv == nil {
+		return ""
 	}
+	name, _, _ := strings.Cut(types.ExprString(function.Recv.List[0].Type), "[")
+	return strings.Trim(name, "(*)")
 }

@@ -26,7 +26,7 @@ func testCodeOf(p *Package) testCode {
 		ast.Inspect(f.AST, func(node ast.Node) bool {
 			switch node := node.(type) {
 			case *ast.FuncDecl:
-				add(node.Name, declaration{f, node, receiverType(node)})
+				add(node.Name, declaration{f, node, receiverName(node)})
 			case *ast.TypeSpec:
 				add(node.Name, declaration{file: f, node: node})
 			case *ast.ValueSpec:
@@ -40,20 +40,6 @@ func testCodeOf(p *Package) testCode {
 		})
 	}
 	return code
-}
-
-// receiverType returns the name of the type of a method, and "" for a function.
-func receiverType(function *ast.FuncDecl) (name string) {
-	if function.Recv == nil {
-		return ""
-	}
-	ast.Inspect(function.Recv.List[0].Type, func(node ast.Node) bool {
-		if ident, ok := node.(*ast.Ident); ok && name == "" {
-			name = ident.Name
-		}
-		return true
-	})
-	return name
 }
 
 // reach returns a declaration and all that it may use. It goes by names, not by types: a method
