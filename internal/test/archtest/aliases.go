@@ -124,10 +124,9 @@ func (m *Module) resolve(t declaredType) (declaredType, bool) {
 // ownImports returns the folders of the imported packages of this module, by name.
 func (f *File) ownImports() map[string]string {
 	folders := make(map[string]string)
-	for _, importPath := range f.imports() {
-		if folder, ok := own(importPath); ok {
-			name, _ := f.local(importPath)
-			folders[name] = folder
+	for _, i := range f.imports {
+		if folder, ok := own(i.path); ok {
+			folders[i.name] = folder
 		}
 	}
 	return folders

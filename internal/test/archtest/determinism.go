@@ -55,9 +55,9 @@ func Determinism(m *Module) []Problem {
 			if f.Test {
 				continue
 			}
-			for i, importPath := range f.imports() {
-				if slices.Contains(ambient, importPath) && !((importPath == "context" || importPath == "log/slog") && slices.Contains(hosts, p.Dir)) {
-					problems = append(problems, m.at(f, f.AST.Imports[i], "%s is deterministic and may not import %s", p.Dir, importPath))
+			for _, i := range f.imports {
+				if slices.Contains(ambient, i.path) && !((i.path == "context" || i.path == "log/slog") && slices.Contains(hosts, p.Dir)) {
+					problems = append(problems, m.at(f, i, "%s is deterministic and may not import %s", p.Dir, i.path))
 				}
 			}
 			problems = append(problems, concurrency(m, p.Dir, f)...)

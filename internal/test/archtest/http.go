@@ -20,9 +20,9 @@ func HTTP(m *Module) []Problem {
 			if f.Test {
 				continue
 			}
-			for i, importPath := range f.imports() {
-				if importPath == "net/http" {
-					problems = append(problems, m.at(f, f.AST.Imports[i], "%s may not import net/http: only packages that serve HTTP may", p.Dir))
+			for _, i := range f.imports {
+				if i.path == "net/http" {
+					problems = append(problems, m.at(f, i, "%s may not import net/http: only packages that serve HTTP may", p.Dir))
 				}
 			}
 		}

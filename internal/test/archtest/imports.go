@@ -202,9 +202,9 @@ func Imports(m *Module) []Problem {
 			if f.Test {
 				continue
 			}
-			for i, importPath := range f.imports() {
-				if !row.allows(importPath) {
-					problems = append(problems, m.at(f, f.AST.Imports[i], "%s may not import %s: %s", p.Dir, importPath, row.because))
+			for _, i := range f.imports {
+				if !row.allows(i.path) {
+					problems = append(problems, m.at(f, i, "%s may not import %s: %s", p.Dir, i.path, row.because))
 				}
 			}
 		}
@@ -222,9 +222,9 @@ func TestImports(m *Module) []Problem {
 			if !f.Test {
 				continue
 			}
-			for i, importPath := range f.imports() {
-				if message := testImport(f, row, p.Dir, importPath); message != "" {
-					problems = append(problems, m.at(f, f.AST.Imports[i], "%s", message))
+			for _, i := range f.imports {
+				if message := testImport(f, row, p.Dir, i.path); message != "" {
+					problems = append(problems, m.at(f, i, "%s", message))
 				}
 			}
 		}

@@ -46,8 +46,15 @@ type File struct {
 	Generated bool
 	// AST is the syntax tree with comments.
 	AST *ast.File
-	// imported has the imports by their local names. Method qualified fills it.
-	imported map[string]string
+	// imports has an element for each of AST.Imports.
+	imports []imported
+}
+
+// imported is an import of a file.
+type imported struct {
+	*ast.ImportSpec
+	// name is the name of the package in the file.
+	path, name string
 }
 
 // Package is a folder with Go files.
@@ -114,6 +121,7 @@ func (m *Module) parse(name string, source []byte) error {
 		External:  isTest && strings.HasSuffix(syntax.Name.Name, "_test"),
 		Generated: generatedHeader.Match(source),
 		AST:       syntax,
+		imports:   importsOf(syntax),
 	})
 	return nil
 }
@@ -139,37 +147,35 @@ func (m *Module) files(keep func(*File) bool) []*File {
 // handwritten reports whether a file was written by hand.
 func handwritten(f *File) bool { return !f.Generated }
 
-// imports returns the import paths of a file, in the order of AST.Imports.
-func (f *File) imports() []string {
-	paths := make([]string, 0, len(f.AST.Imports))
-	for _, spec := range f.AST.Imports {
+// importsOf returns the imports of a file.
+func importsOf(syntax *ast.File) []imported {
+	var imports []imported
+	for _, spec := range syntax.Imports {
 		importPath, _ := strconv.Unquote(spec.Path.Value) // the parser has checked it
-		paths = append(paths, importPath)
+		name := path.Base(importPath)
+		if spec.Name != nil {
+			name = spec.Name.Name
+		} else if len(name) > 1 && name[0] == 'v' && name[1] >= '0' && name[1] <= '9' {
+			name = path.Base(path.Dir(importPath))
+		}
+		imports = append(imports, imported{spec, importPath, name})
 	}
-	return paths
+	return imports
 }
 
 // local returns the name of an imported package in a file, and false if the file does
 // not import it.
 func (f *File) local(importPath string) (string, bool) {
-	for _, spec := range f.AST.Imports {
-		if spec.Path.Value != strconv.Quote(importPath) {
-			continue
+	for _, i := range f.imports {
+		if i.path == importPath {
+			return i.name, true
 		}
-		if spec.Name != nil {
-			return spec.Name.Name, true
-		}
-		base := path.Base(importPath)
-		if len(base) > 1 && base[0] == 'v' && base[1] >= '0' && base[1] <= '9' {
-			base = path.Base(path.Dir(importPath))
-		}
-		return base, true
 	}
 	return "", false
 }
 
-// own returns the folder of a package of this module, and false for another module's
-// package.
+// own returns the folder of a package of this module, and the import path and false
+// for another module's package.
 func own(importPath string) (string, bool) {
 	if importPath == ModulePath {
 		return ".", true

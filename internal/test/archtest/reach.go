@@ -3,6 +3,7 @@ package archtest
 import (
 	"go/ast"
 	"path"
+	"slices"
 )
 
 // declaration is a function, a method, a variable or a type in a test file.
@@ -102,21 +103,13 @@ func (f *File) qualified(node ast.Node) string {
 	if !ok {
 		return ""
 	}
-	if f.imported == nil {
-		f.imported = make(map[string]string)
-		for _, importPath := range f.imports() {
-			name, _ := f.local(importPath)
-			if folder, ok := own(importPath); ok {
-				importPath = folder
-			}
-			if importPath == "." {
-				importPath = path.Base(ModulePath)
-			}
-			f.imported[name] = importPath
-		}
+	i := slices.IndexFunc(f.imports, func(i imported) bool { return i.name == base.Name })
+	if i < 0 {
+		return ""
 	}
-	if importPath, ok := f.imported[base.Name]; ok {
-		return importPath + "." + selector.Sel.Name
+	folder, _ := own(f.imports[i].path)
+	if folder == "." {
+		folder = path.Base(ModulePath)
 	}
-	return ""
+	return folder + "." + selector.Sel.Name
 }

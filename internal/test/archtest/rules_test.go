@@ -83,18 +83,18 @@ func TestTableHasNoUnusedModules(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	imports := make(map[string][]string) // by row
+	imports := make(map[string][]imported) // by row
 	for _, p := range m.Packages {
 		row, _ := rowFor(importRules, p.Dir)
 		for _, f := range p.Files {
 			if !f.Test {
-				imports[row.from] = append(imports[row.from], f.imports()...)
+				imports[row.from] = append(imports[row.from], f.imports...)
 			}
 		}
 	}
 	for _, row := range importRules {
 		for _, pattern := range row.third {
-			if !slices.ContainsFunc(imports[row.from], func(path string) bool { return matches(pattern, path) }) {
+			if !slices.ContainsFunc(imports[row.from], func(i imported) bool { return matches(pattern, i.path) }) {
 				t.Errorf("%s does not import %s: remove it from the row", row.from, pattern)
 			}
 		}
