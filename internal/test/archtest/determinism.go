@@ -47,53 +47,33 @@ var randomness = []string{"Rand", "Source", "PCG", "ChaCha8", "Zipf", "New", "Ne
 // or global randomness.
 func Determinism(m *Module) []Problem {
 	var problems []Problem
-	for _, p := range m.Packages {
-		if !slices.Contains(deterministic, p.Dir) {
+	for _, f := range m.files(isProgram) {
+		if !slices.Contains(deterministic, f.Dir) {
 			continue
 		}
-		for _, f := range p.Files {
-			if f.Test {
-				continue
+		isHost := slices.Contains(hosts, f.Dir)
+		for _, i := range f.imports {
+			if slices.Contains(ambient, i.path) && !(isHost && (i.path == "context" || i.path == "log/slog")) {
+				problems = append(problems, m.at(f, i, "%s is deterministic and may not import %s", f.Dir, i.path))
 			}
-			for _, i := range f.imports {
-				if slices.Contains(ambient, i.path) && !((i.path == "context" || i.path == "log/slog") && slices.Contains(hosts, p.Dir)) {
-					problems = append(problems, m.at(f, i, "%s is deterministic and may not import %s", p.Dir, i.path))
+		}
+		for node := range ast.Preorder(f.AST) {
+			switch node.(type) {
+			case *ast.GoStmt, *ast.SelectStmt, *ast.ChanType, *ast.SendStmt:
+				if _, isType := node.(*ast.ChanType); !(isHost && isType) {
+					problems = append(problems, m.at(f, node, "%s is deterministic and may not use goroutines and channels", f.Dir))
 				}
 			}
-			problems = append(problems, concurrency(m, p.Dir, f)...)
 		}
 	}
 	return sorted(problems)
 }
 
-// concurrency returns a problem for each use of a goroutine or channel.
-func concurrency(m *Module, dir string, f *File) []Problem {
-	var problems []Problem
-	ast.Inspect(f.AST, func(node ast.Node) bool {
-		switch node.(type) {
-		case *ast.GoStmt, *ast.SelectStmt, *ast.ChanType, *ast.SendStmt:
-			if _, isType := node.(*ast.ChanType); isType && slices.Contains(hosts, dir) {
-				break
-			}
-			problems = append(problems, m.at(f, node, "%s is deterministic and may not use goroutines and channels", dir))
-		}
-		return true
-	})
-	return problems
-}
-
 // Clocks checks that packages that receive the time as an argument do not read a clock.
 func Clocks(m *Module) []Problem {
 	var problems []Problem
-	for _, p := range m.Packages {
-		excepted, listed := clockless[p.Dir]
-		if !listed {
-			continue
-		}
-		for _, f := range p.Files {
-			if f.Test || slices.Contains(excepted, path.Base(f.Name)) {
-				continue
-			}
+	for _, f := range m.files(isProgram) {
+		if excepted, listed := clockless[f.Dir]; listed && !slices.Contains(excepted, path.Base(f.Name)) {
 			problems = append(problems, uses(m, f, "time", func(name string) bool { return !slices.Contains(clock, name) },
 				"use the time that the caller passes")...)
 		}
@@ -106,7 +86,7 @@ func Clocks(m *Module) []Problem {
 func Randomness(m *Module) []Problem {
 	var problems []Problem
 	for _, f := range m.files(handwritten) {
-		testing := f.Test || strings.HasSuffix(path.Dir(f.Name), "test")
+		testing := f.Test || strings.HasSuffix(f.Dir, "test")
 		allowed := func(name string) bool {
 			return slices.Contains(randomness, name) || testing && name == "Uint64"
 		}

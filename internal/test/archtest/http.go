@@ -12,18 +12,10 @@ var serving = []string{
 // HTTP checks that only packages that serve HTTP import net/http.
 func HTTP(m *Module) []Problem {
 	var problems []Problem
-	for _, p := range m.Packages {
-		if slices.Contains(serving, p.Dir) {
-			continue
-		}
-		for _, f := range p.Files {
-			if f.Test {
-				continue
-			}
-			for _, i := range f.imports {
-				if i.path == "net/http" {
-					problems = append(problems, m.at(f, i, "%s may not import net/http: only packages that serve HTTP may", p.Dir))
-				}
+	for _, f := range m.files(isProgram) {
+		for _, i := range f.imports {
+			if i.path == "net/http" && !slices.Contains(serving, f.Dir) {
+				problems = append(problems, m.at(f, i, "%s may not import net/http: only packages that serve HTTP may", f.Dir))
 			}
 		}
 	}

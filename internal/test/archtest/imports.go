@@ -199,11 +199,8 @@ func Imports(m *Module) []Problem {
 			continue
 		}
 		for _, f := range p.Files {
-			if f.Test {
-				continue
-			}
 			for _, i := range f.imports {
-				if !row.allows(i.path) {
+				if !f.Test && !row.allows(i.path) {
 					problems = append(problems, m.at(f, i, "%s may not import %s: %s", p.Dir, i.path, row.because))
 				}
 			}
@@ -216,16 +213,11 @@ func Imports(m *Module) []Problem {
 // only external test packages import mocks.
 func TestImports(m *Module) []Problem {
 	var problems []Problem
-	for _, p := range m.Packages {
-		row, _ := rowFor(importRules, p.Dir)
-		for _, f := range p.Files {
-			if !f.Test {
-				continue
-			}
-			for _, i := range f.imports {
-				if message := testImport(f, row, p.Dir, i.path); message != "" {
-					problems = append(problems, m.at(f, i, "%s", message))
-				}
+	for _, f := range m.files(func(f *File) bool { return f.Test }) {
+		row, _ := rowFor(importRules, f.Dir)
+		for _, i := range f.imports {
+			if message := testImport(f, row, i.path); message != "" {
+				problems = append(problems, m.at(f, i, "%s", message))
 			}
 		}
 	}
@@ -233,12 +225,12 @@ func TestImports(m *Module) []Problem {
 }
 
 // testImport returns the reason why a test may not import a package, or "".
-func testImport(f *File, row importRule, dir, importPath string) string {
+func testImport(f *File, row importRule, importPath string) string {
 	if folder, ok := own(importPath); ok {
 		if matches("gen/mocks/...", folder) && !f.External {
 			return "mocks import the package that they replace: only external test packages may import them"
 		}
-		if matches("internal/codegen/...", folder) && !matches("internal/codegen/...", dir) && !strings.HasPrefix(dir, "cmd/") {
+		if matches("internal/codegen/...", folder) && !matches("internal/codegen/...", f.Dir) && !strings.HasPrefix(f.Dir, "cmd/") {
 			return "only tests of the generator may import " + importPath
 		}
 		return ""
@@ -248,7 +240,7 @@ func testImport(f *File, row importRule, dir, importPath string) string {
 	}
 	for prefix, folders := range testThird {
 		if importPath == prefix || strings.HasPrefix(importPath, prefix+"/") {
-			if len(folders) > 0 && !slices.ContainsFunc(folders, func(folder string) bool { return matches(folder+"/...", dir) }) {
+			if len(folders) > 0 && !slices.ContainsFunc(folders, func(folder string) bool { return matches(folder+"/...", f.Dir) }) {
 				return fmt.Sprintf("only tests of %[2]s may import %[1]s", importPath, strings.Join(folders, " and "))
 			}
 			return ""

@@ -39,6 +39,8 @@ func (p Problem) String() string {
 type File struct {
 	// Name is the path relative to the module's root, with slashes.
 	Name string
+	// Dir is the folder of its package.
+	Dir string
 	// Test is true for _test.go files. External is true if their package name ends in
 	// _test.
 	Test, External bool
@@ -117,6 +119,7 @@ func (m *Module) parse(name string, source []byte) error {
 	isTest := strings.HasSuffix(name, "_test.go")
 	m.Packages[i].Files = append(m.Packages[i].Files, &File{
 		Name:      name,
+		Dir:       dir,
 		Test:      isTest,
 		External:  isTest && strings.HasSuffix(syntax.Name.Name, "_test"),
 		Generated: generatedHeader.Match(source),
@@ -146,6 +149,12 @@ func (m *Module) files(keep func(*File) bool) []*File {
 
 // handwritten reports whether a file was written by hand.
 func handwritten(f *File) bool { return !f.Generated }
+
+// isProgram reports whether a file is no test.
+func isProgram(f *File) bool { return !f.Test }
+
+// isHandwrittenTest reports whether a file is a test that was written by hand.
+func isHandwrittenTest(f *File) bool { return f.Test && !f.Generated }
 
 // importsOf returns the imports of a file.
 func importsOf(syntax *ast.File) []imported {

@@ -21,7 +21,7 @@ func testCodeOf(p *Package) testCode {
 	code := make(testCode)
 	add := func(name *ast.Ident, d declaration) { code[name.Name] = append(code[name.Name], d) }
 	for _, f := range p.Files {
-		if !f.Test || f.Generated {
+		if !isHandwrittenTest(f) {
 			continue
 		}
 		ast.Inspect(f.AST, func(node ast.Node) bool {

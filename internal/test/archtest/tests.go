@@ -14,7 +14,7 @@ import (
 // is a failure, and which command runs a test that another one leaves out.
 func NoSilentSkips(m *Module) []Problem {
 	var problems []Problem
-	for _, f := range m.files(func(f *File) bool { return f.Test && !f.Generated }) {
+	for _, f := range m.files(isHandwrittenTest) {
 		ast.Inspect(f.AST, func(node ast.Node) bool {
 			if literal, ok := node.(*ast.FuncLit); ok && isProperty(f, literal) {
 				return false
@@ -54,7 +54,7 @@ func isSkip(selector *ast.SelectorExpr) bool {
 // literals.
 func ShiftedSeeds(m *Module) []Problem {
 	var problems []Problem
-	for _, f := range m.files(func(f *File) bool { return f.Test && !f.Generated }) {
+	for _, f := range m.files(isHandwrittenTest) {
 		ast.Inspect(f.AST, func(node ast.Node) bool {
 			var seed ast.Expr
 			switch node := node.(type) {
@@ -90,7 +90,7 @@ func ShiftedSeeds(m *Module) []Problem {
 // socket may contain a port.
 func NoFixedPorts(m *Module) []Problem {
 	var problems []Problem
-	for _, f := range m.files(func(f *File) bool { return f.Test && !f.Generated }) {
+	for _, f := range m.files(isHandwrittenTest) {
 		ast.Inspect(f.AST, func(node ast.Node) bool {
 			if function, ok := node.(*ast.FuncDecl); ok && opensNothing(f, function) {
 				return false
