@@ -52,24 +52,13 @@ func Exported(m *Module) []Problem {
 // commented reports whether the declaration at index i, a function, has a comment.
 // Methods with the same name on consecutive lines share one comment.
 func commented(m *Module, f *File, i int) bool {
-	for ; i >= 0; i-- {
-		function, ok := f.AST.Decls[i].(*ast.FuncDecl)
-		if !ok {
-			return false
-		}
-		if function.Doc != nil {
-			return true
-		}
-		if i == 0 {
-			return false
-		}
-		above, ok := f.AST.Decls[i-1].(*ast.FuncDecl)
-		line := m.FileSet.Position(function.Pos()).Line
-		if !ok || above.Name.Name != function.Name.Name || m.FileSet.Position(above.End()).Line != line-1 {
-			return false
-		}
+	function := f.AST.Decls[i].(*ast.FuncDecl)
+	if function.Doc != nil || i == 0 {
+		return function.Doc != nil
 	}
-	return false
+	above, ok := f.AST.Decls[i-1].(*ast.FuncDecl)
+	line := m.FileSet.Position(function.Pos()).Line
+	return ok && above.Name.Name == function.Name.Name && m.FileSet.Position(above.End()).Line == line-1 && commented(m, f, i-1)
 }
 
 // undocumented returns a problem for each exported name in decl that has no comment. A

@@ -108,15 +108,10 @@ func uses(m *Module, f *File, importPath string, allowed func(string) bool, beca
 		return []Problem{{File: f.Name, Message: "import " + importPath + " without a dot"}}
 	}
 	var problems []Problem
-	ast.Inspect(f.AST, func(node ast.Node) bool {
-		selector, ok := node.(*ast.SelectorExpr)
-		if !ok {
-			return true
-		}
+	for selector := range nodes[*ast.SelectorExpr](f.AST) {
 		if base, ok := selector.X.(*ast.Ident); ok && base.Name == name && !allowed(selector.Sel.Name) {
 			problems = append(problems, m.at(f, selector, "%s.%s: %s", name, selector.Sel.Name, because))
 		}
-		return true
-	})
+	}
 	return problems
 }

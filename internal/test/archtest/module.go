@@ -7,6 +7,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"iter"
 	"path"
 	"regexp"
 	"slices"
@@ -145,6 +146,17 @@ func (m *Module) files(keep func(*File) bool) []*File {
 		}
 	}
 	return kept
+}
+
+// nodes yields the nodes of one type in a syntax tree.
+func nodes[N ast.Node](root ast.Node) iter.Seq[N] {
+	return func(yield func(N) bool) {
+		for node := range ast.Preorder(root) {
+			if n, ok := node.(N); ok && !yield(n) {
+				return
+			}
+		}
+	}
 }
 
 // handwritten reports whether a file was written by hand.

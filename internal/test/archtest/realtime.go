@@ -162,12 +162,11 @@ func eachUse(f *File, node ast.Node, entersLiterals bool, use func(name string, 
 			use(name, node)
 		}
 		if call, ok := node.(*ast.CallExpr); ok && strings.HasPrefix(called(call), "Set") && strings.HasSuffix(called(call), "Deadline") {
-			ast.Inspect(call, func(inner ast.Node) bool {
+			for inner := range ast.Preorder(call) {
 				if f.qualified(inner) == "time.Now" {
 					use(socketDeadline, call)
 				}
-				return true
-			})
+			}
 		}
 		_, isLiteral := node.(*ast.FuncLit)
 		return entersLiterals || !isLiteral

@@ -96,12 +96,11 @@ func NoFixedPorts(m *Module) []Problem {
 				return false
 			}
 			for _, expr := range listened(node) {
-				ast.Inspect(expr, func(inner ast.Node) bool {
-					if literal, ok := inner.(*ast.BasicLit); ok && literal.Kind == token.STRING && fixedPort(literal) {
+				for literal := range nodes[*ast.BasicLit](expr) {
+					if literal.Kind == token.STRING && fixedPort(literal) {
 						problems = append(problems, m.at(f, literal, "%s has a fixed port: use port 0", literal.Value))
 					}
-					return true
-				})
+				}
 			}
 			return true
 		})
@@ -117,15 +116,12 @@ func opensNothing(f *File, function *ast.FuncDecl) bool {
 	if !isRun(f, function) {
 		return true
 	}
-	opens := false
-	ast.Inspect(function, func(node ast.Node) bool {
-		if call, ok := node.(*ast.CallExpr); ok {
-			name := called(call)
-			opens = opens || name == "Open" || name == "Start" || strings.HasPrefix(name, "Listen")
+	for call := range nodes[*ast.CallExpr](function) {
+		if name := called(call); name == "Open" || name == "Start" || strings.HasPrefix(name, "Listen") {
+			return false
 		}
-		return true
-	})
-	return !opens
+	}
+	return true
 }
 
 // called returns the name of the function or method in a call.
