@@ -16,8 +16,7 @@ import (
 // exported fields of a struct as Go code. It may also list methods, with their
 // signature. The constants of an enumeration must be declared beside the alias, with
 // its type.
-func Aliases(m *Module) []Problem {
-	var problems []Problem
+func Aliases(m *Pass) {
 	for _, p := range m.Packages {
 		if slices.Contains(strings.Split(p.Dir, "/"), "internal") {
 			continue
@@ -28,11 +27,10 @@ func Aliases(m *Module) []Problem {
 				continue
 			}
 			for _, message := range differences(alias, original) {
-				problems = append(problems, m.at(alias.file, alias, "%s: %s", alias.Name.Name, message))
+				m.report(alias.file, alias, "%s: %s", alias.Name.Name, message)
 			}
 		}
 	}
-	return sorted(problems)
 }
 
 // differences describes the errors in the documentation of an alias.

@@ -51,7 +51,7 @@ const (
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			sources["x.go"] = "package x\nimport \"" + ModulePath + "/middle\"\nimport \"example.com/other\"\n" + test.declaration
-			problems := Aliases(module(t, sources))
+			problems := module(t, sources).Problems(Aliases)
 			if test.want == "" && len(problems) > 0 || test.want != "" && (len(problems) != 1 || !strings.Contains(problems[0].String(), test.want)) {
 				t.Errorf("found %q, want %q", problems, test.want)
 			}

@@ -61,7 +61,7 @@ func TestOtherModulesFollowTheRulesForTests(t *testing.T) {
 func follow(t *testing.T, m *Module, rules []Rule) {
 	for _, rule := range rules {
 		t.Run(rule.Name, func(t *testing.T) {
-			for _, problem := range rule.Check(m) {
+			for _, problem := range m.Problems(rule.Check) {
 				t.Error(problem)
 			}
 		})

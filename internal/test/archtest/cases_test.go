@@ -8,7 +8,7 @@ import ("context"; "math/rand/v2"; "net"; "os/exec"; "testing"; "testing/synctes
 // cases contains a module of one file for each violation of a rule.
 var cases = []struct {
 	name  string
-	check func(*Module) []Problem
+	check func(*Pass)
 	file  string
 	// bad is the content of file with one problem. The problem contains want. good is a
 	// similar content without a problem.

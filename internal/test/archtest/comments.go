@@ -11,8 +11,7 @@ import (
 
 // PackageDocs checks that every package has a package comment in doc.go. Commands and
 // packages with a single file may have it in another file.
-func PackageDocs(m *Module) []Problem {
-	var problems []Problem
+func PackageDocs(m *Pass) {
 	for _, p := range m.Packages {
 		programs := slices.DeleteFunc(slices.Clone(p.Files), func(f *File) bool { return f.Test })
 		if len(programs) == 0 || !slices.ContainsFunc(programs, handwritten) {
@@ -22,15 +21,13 @@ func PackageDocs(m *Module) []Problem {
 			return f.AST.Doc != nil && (path.Base(f.Name) == "doc.go" || len(programs) == 1 || f.AST.Name.Name == "main")
 		}
 		if !slices.ContainsFunc(programs, documented) {
-			problems = append(problems, Problem{File: p.Dir, Message: "no package comment in doc.go"})
+			m.reportWhole(p.Dir, "no package comment in doc.go")
 		}
 	}
-	return sorted(problems)
 }
 
 // Exported checks that every exported declaration of a library has a comment.
-func Exported(m *Module) []Problem {
-	var problems []Problem
+func Exported(m *Pass) {
 	for _, f := range m.files(handwritten) {
 		if f.Test || f.AST.Name.Name == "main" {
 			continue
@@ -39,19 +36,18 @@ func Exported(m *Module) []Problem {
 			switch decl := decl.(type) {
 			case *ast.FuncDecl:
 				if decl.Name.IsExported() && (decl.Recv == nil || ast.IsExported(receiverName(decl))) && !commented(m, f, i) {
-					problems = append(problems, m.at(f, decl, "%s has no comment", decl.Name.Name))
+					m.report(f, decl, "%s has no comment", decl.Name.Name)
 				}
 			case *ast.GenDecl:
-				problems = append(problems, undocumented(m, f, decl)...)
+				undocumented(m, f, decl)
 			}
 		}
 	}
-	return sorted(problems)
 }
 
 // commented reports whether the declaration at index i, a function, has a comment.
 // Methods with the same name on consecutive lines share one comment.
-func commented(m *Module, f *File, i int) bool {
+func commented(m *Pass, f *File, i int) bool {
 	function := f.AST.Decls[i].(*ast.FuncDecl)
 	if function.Doc != nil || i == 0 {
 		return function.Doc != nil
@@ -61,19 +57,18 @@ func commented(m *Module, f *File, i int) bool {
 	return ok && above.Name.Name == function.Name.Name && m.FileSet.Position(above.End()).Line == line-1 && commented(m, f, i-1)
 }
 
-// undocumented returns a problem for each exported name in decl that has no comment. A
+// undocumented reports a problem for each exported name in decl that has no comment. A
 // comment on a group of constants or variables covers all of them.
-func undocumented(m *Module, f *File, decl *ast.GenDecl) []Problem {
-	var problems []Problem
+func undocumented(m *Pass, f *File, decl *ast.GenDecl) {
 	for _, spec := range decl.Specs {
 		switch spec := spec.(type) {
 		case *ast.TypeSpec:
 			if spec.Name.IsExported() && spec.Doc == nil && (decl.Doc == nil || decl.Lparen != token.NoPos) {
-				problems = append(problems, m.at(f, spec, "%s has no comment", spec.Name.Name))
+				m.report(f, spec, "%s has no comment", spec.Name.Name)
 			}
 			// The comment of an interface with a single method describes that method.
 			if methods, ok := spec.Type.(*ast.InterfaceType); ok && spec.Name.IsExported() && len(methods.Methods.List) > 1 {
-				problems = append(problems, undocumentedMethods(m, f, spec.Name.Name, methods)...)
+				undocumentedMethods(m, f, spec.Name.Name, methods)
 			}
 		case *ast.ValueSpec:
 			if decl.Doc != nil || spec.Doc != nil || spec.Comment != nil {
@@ -81,24 +76,21 @@ func undocumented(m *Module, f *File, decl *ast.GenDecl) []Problem {
 			}
 			for _, name := range spec.Names {
 				if name.IsExported() {
-					problems = append(problems, m.at(f, spec, "%s has no comment", name.Name))
+					m.report(f, spec, "%s has no comment", name.Name)
 				}
 			}
 		}
 	}
-	return problems
 }
 
-func undocumentedMethods(m *Module, f *File, typeName string, methods *ast.InterfaceType) []Problem {
-	var problems []Problem
+func undocumentedMethods(m *Pass, f *File, typeName string, methods *ast.InterfaceType) {
 	for _, method := range methods.Methods.List {
 		for _, name := range method.Names {
 			if name.IsExported() && method.Doc == nil && method.Comment == nil {
-				problems = append(problems, m.at(f, method, "%s.%s has no comment", typeName, name.Name))
+				m.report(f, method, "%s.%s has no comment", typeName, name.Name)
 			}
 		}
 	}
-	return problems
 }
 
 // receiverName returns the name of the type that a method belongs to, and "" for a function.

@@ -45,8 +45,7 @@ var randomness = []string{"Rand", "Source", "PCG", "ChaCha8", "Zipf", "New", "Ne
 
 // Determinism checks that deterministic packages use no goroutine, lock, socket, logger
 // or global randomness.
-func Determinism(m *Module) []Problem {
-	var problems []Problem
+func Determinism(m *Pass) {
 	for _, f := range m.files(isProgram) {
 		if !slices.Contains(deterministic, f.Dir) {
 			continue
@@ -54,64 +53,58 @@ func Determinism(m *Module) []Problem {
 		isHost := slices.Contains(hosts, f.Dir)
 		for _, i := range f.imports {
 			if slices.Contains(ambient, i.path) && !(isHost && (i.path == "context" || i.path == "log/slog")) {
-				problems = append(problems, m.at(f, i, "%s is deterministic and may not import %s", f.Dir, i.path))
+				m.report(f, i, "%s is deterministic and may not import %s", f.Dir, i.path)
 			}
 		}
 		for node := range ast.Preorder(f.AST) {
 			switch node.(type) {
 			case *ast.GoStmt, *ast.SelectStmt, *ast.ChanType, *ast.SendStmt:
 				if _, isType := node.(*ast.ChanType); !(isHost && isType) {
-					problems = append(problems, m.at(f, node, "%s is deterministic and may not use goroutines and channels", f.Dir))
+					m.report(f, node, "%s is deterministic and may not use goroutines and channels", f.Dir)
 				}
 			}
 		}
 	}
-	return sorted(problems)
 }
 
 // Clocks checks that packages that receive the time as an argument do not read a clock.
-func Clocks(m *Module) []Problem {
-	var problems []Problem
+func Clocks(m *Pass) {
 	for _, f := range m.files(isProgram) {
 		if excepted, listed := clockless[f.Dir]; listed && !slices.Contains(excepted, path.Base(f.Name)) {
-			problems = append(problems, uses(m, f, "time", func(name string) bool { return !slices.Contains(clock, name) },
-				"use the time that the caller passes")...)
+			uses(m, f, "time", func(name string) bool { return !slices.Contains(clock, name) },
+				"use the time that the caller passes")
 		}
 	}
-	return sorted(problems)
 }
 
 // Randomness checks that programs and tests use no global source of randomness, because
 // a run could not be repeated. Tests may call rand.Uint64 for a seed that they print.
-func Randomness(m *Module) []Problem {
-	var problems []Problem
+func Randomness(m *Pass) {
 	for _, f := range m.files(handwritten) {
 		testing := f.Test || strings.HasSuffix(f.Dir, "test")
 		allowed := func(name string) bool {
 			return slices.Contains(randomness, name) || testing && name == "Uint64"
 		}
-		problems = append(problems, uses(m, f, "math/rand/v2", allowed, "use a rand.Rand with a seed from the caller")...)
+		uses(m, f, "math/rand/v2", allowed, "use a rand.Rand with a seed from the caller")
 		if _, old := f.local("math/rand"); old {
-			problems = append(problems, Problem{File: f.Name, Message: "imports math/rand: use math/rand/v2 with a seeded source"})
+			m.reportWhole(f.Name, "imports math/rand: use math/rand/v2 with a seeded source")
 		}
 	}
-	return sorted(problems)
 }
 
-// uses returns a problem for each name of an imported package that is not allowed.
-func uses(m *Module, f *File, importPath string, allowed func(string) bool, because string) []Problem {
+// uses reports a problem for each name of an imported package that is not allowed.
+func uses(m *Pass, f *File, importPath string, allowed func(string) bool, because string) {
 	name, imported := f.local(importPath)
 	if !imported {
-		return nil
+		return
 	}
 	if name == "." {
-		return []Problem{{File: f.Name, Message: "import " + importPath + " without a dot"}}
+		m.reportWhole(f.Name, "import "+importPath+" without a dot")
+		return
 	}
-	var problems []Problem
 	for selector := range nodes[*ast.SelectorExpr](f.AST) {
 		if base, ok := selector.X.(*ast.Ident); ok && base.Name == name && !allowed(selector.Sel.Name) {
-			problems = append(problems, m.at(f, selector, "%s.%s: %s", name, selector.Sel.Name, because))
+			m.report(f, selector, "%s.%s: %s", name, selector.Sel.Name, because)
 		}
 	}
-	return problems
 }

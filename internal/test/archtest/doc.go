@@ -2,7 +2,7 @@
 // determinism, comments on exported names, and what tests may do with time, sockets, seeds
 // and skips.
 //
-// A [Rule] is a function from a parsed [Module] to a list of [Problem] values. One test
+// A [Rule] is a function that reports each [Problem] of a parsed [Module]. One test
 // runs every rule on this module. Another runs each rule on a small module with a
 // violation, which proves that the rule can fail.
 //

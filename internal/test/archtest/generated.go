@@ -4,12 +4,10 @@ import "strings"
 
 // OnlyGenerated checks that gen/ contains only generated files. `make fresh` deletes
 // the folder and generates it again.
-func OnlyGenerated(m *Module) []Problem {
-	var problems []Problem
+func OnlyGenerated(m *Pass) {
 	for _, f := range m.files(handwritten) {
 		if strings.HasPrefix(f.Name, "gen/") {
-			problems = append(problems, Problem{File: f.Name, Message: "gen/ is deleted and generated again: move hand-written files elsewhere"})
+			m.reportWhole(f.Name, "gen/ is deleted and generated again: move hand-written files elsewhere")
 		}
 	}
-	return sorted(problems)
 }

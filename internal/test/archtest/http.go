@@ -10,14 +10,12 @@ var serving = []string{
 }
 
 // HTTP checks that only packages that serve HTTP import net/http.
-func HTTP(m *Module) []Problem {
-	var problems []Problem
+func HTTP(m *Pass) {
 	for _, f := range m.files(isProgram) {
 		for _, i := range f.imports {
 			if i.path == "net/http" && !slices.Contains(serving, f.Dir) {
-				problems = append(problems, m.at(f, i, "%s may not import net/http: only packages that serve HTTP may", f.Dir))
+				m.report(f, i, "%s may not import net/http: only packages that serve HTTP may", f.Dir)
 			}
 		}
 	}
-	return sorted(problems)
 }

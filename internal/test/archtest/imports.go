@@ -190,38 +190,34 @@ var testThird = map[string][]string{
 }
 
 // Imports checks the imports of all files but tests against the table.
-func Imports(m *Module) []Problem {
-	var problems []Problem
+func Imports(m *Pass) {
 	for _, p := range m.Packages {
 		row, ok := rowFor(importRules, p.Dir)
 		if !ok {
-			problems = append(problems, Problem{File: p.Dir, Message: "the package has no row in internal/test/archtest/imports.go: add one with a reason"})
+			m.reportWhole(p.Dir, "the package has no row in internal/test/archtest/imports.go: add one with a reason")
 			continue
 		}
 		for _, f := range p.Files {
 			for _, i := range f.imports {
 				if !f.Test && !row.allows(i.path) {
-					problems = append(problems, m.at(f, i, "%s may not import %s: %s", p.Dir, i.path, row.because))
+					m.report(f, i, "%s may not import %s: %s", p.Dir, i.path, row.because)
 				}
 			}
 		}
 	}
-	return sorted(problems)
 }
 
 // TestImports checks the imports of tests: libraries are limited to some folders, and
 // only external test packages import mocks.
-func TestImports(m *Module) []Problem {
-	var problems []Problem
+func TestImports(m *Pass) {
 	for _, f := range m.files(func(f *File) bool { return f.Test }) {
 		row, _ := rowFor(importRules, f.Dir)
 		for _, i := range f.imports {
 			if message := testImport(f, row, i.path); message != "" {
-				problems = append(problems, m.at(f, i, "%s", message))
+				m.report(f, i, "%s", message)
 			}
 		}
 	}
-	return sorted(problems)
 }
 
 // testImport returns the reason why a test may not import a package, or "".

@@ -76,19 +76,17 @@ func (r resource) has(name string) bool {
 // RealTime checks that each test keeps to its kind, also in the functions that it calls: only a
 // test in virtual time has timers, only a marked one opens a socket, and only a long one starts a
 // process. Benchmarks may use everything.
-func RealTime(m *Module) []Problem {
-	var problems []Problem
+func RealTime(m *Pass) {
 	for _, p := range m.Packages {
 		code := testCodeOf(p)
 		for _, name := range slices.Sorted(maps.Keys(code)) {
 			for _, d := range code[name] {
 				if function, ok := d.node.(*ast.FuncDecl); ok && isRun(d.file, function) {
-					problems = append(problems, checkTest(m, p, code, d)...)
+					checkTest(m, p, code, d)
 				}
 			}
 		}
 	}
-	return sorted(problems)
 }
 
 // isRun reports whether go test runs a function by default.
@@ -102,8 +100,8 @@ func isRun(f *File, function *ast.FuncDecl) bool {
 	return function.Recv == nil && name != "TestMain" && (strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz"))
 }
 
-// checkTest returns one problem for each resource that a test must not use.
-func checkTest(m *Module, p *Package, code testCode, test declaration) []Problem {
+// checkTest reports one problem for each resource that a test must not use.
+func checkTest(m *Pass, p *Package, code testCode, test declaration) {
 	function := test.node.(*ast.FuncDecl)
 	used := make(map[string]Problem) // by name, with the place of one use
 	for _, d := range code.reach(test) {
@@ -120,10 +118,9 @@ func checkTest(m *Module, p *Package, code testCode, test declaration) []Problem
 		eachUse(test.file, function, false, func(name string, at ast.Node) { used[name] = m.at(test.file, at, "%s", name) })
 	}
 
-	var problems []Problem
 	for mark, marked := range marks {
 		if use, ok := used[mark]; ok && kind != marked {
-			problems = append(problems, m.at(test.file, function, "%s uses %s: make it the first statement of the test", function.Name.Name, use))
+			m.report(test.file, function, "%s uses %s: make it the first statement of the test", function.Name.Name, use)
 		}
 	}
 	forbidden := slices.DeleteFunc(slices.Clone(resources), func(r resource) bool { return slices.Contains(r.kinds, kind) })
@@ -133,10 +130,9 @@ func checkTest(m *Module, p *Package, code testCode, test declaration) []Problem
 	names := slices.Sorted(maps.Keys(used))
 	for _, r := range forbidden {
 		if i := slices.IndexFunc(names, r.has); i >= 0 {
-			problems = append(problems, m.at(test.file, function, "%s uses %s: %s", function.Name.Name, used[names[i]], r.remedy))
+			m.report(test.file, function, "%s uses %s: %s", function.Name.Name, used[names[i]], r.remedy)
 		}
 	}
-	return problems
 }
 
 // markedKind returns the kind that the first statement of a test declares.

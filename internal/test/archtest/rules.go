@@ -1,9 +1,41 @@
 package archtest
 
-// Rule is a check of the whole module. Check returns one Problem for each violation.
+import (
+	"cmp"
+	"go/ast"
+	"slices"
+)
+
+// Rule is a check of the whole module. Check reports one Problem for each violation.
 type Rule struct {
 	Name  string
-	Check func(*Module) []Problem
+	Check func(*Pass)
+}
+
+// Pass is one run of a rule on a module.
+type Pass struct {
+	*Module
+	problems []Problem
+}
+
+// Problems runs a check, and returns its problems by position, without duplicates.
+func (m *Module) Problems(check func(*Pass)) []Problem {
+	pass := &Pass{Module: m}
+	check(pass)
+	slices.SortFunc(pass.problems, func(a, b Problem) int {
+		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Message, b.Message))
+	})
+	return slices.Compact(pass.problems)
+}
+
+// report adds a problem at the position of node in file.
+func (m *Pass) report(file *File, node ast.Node, format string, args ...any) {
+	m.problems = append(m.problems, m.at(file, node, format, args...))
+}
+
+// reportWhole adds a problem that concerns all of a file or folder.
+func (m *Pass) reportWhole(name, message string) {
+	m.problems = append(m.problems, Problem{File: name, Message: message})
 }
 
 // Rules contains the rules for the structure of this module.

@@ -27,19 +27,19 @@ func TestEveryRuleCanFail(t *testing.T) {
 	for _, test := range cases {
 		bad := module(t, map[string]string{test.file: test.bad})
 		t.Run(test.name, func(t *testing.T) {
-			problems := test.check(bad)
+			problems := bad.Problems(test.check)
 			if len(problems) != 1 || !strings.Contains(problems[0].String(), test.want) {
 				t.Fatalf("found %v, want one problem with %q", problems, test.want)
 			}
 			if test.good == "" {
 				return
 			}
-			if problems := test.check(module(t, map[string]string{test.file: test.good})); len(problems) != 0 {
+			if problems := module(t, map[string]string{test.file: test.good}).Problems(test.check); len(problems) != 0 {
 				t.Errorf("found %v in a module without a problem", problems)
 			}
 		})
 		for _, rule := range slices.Concat(Rules, RulesForTests) {
-			if slices.ContainsFunc(rule.Check(bad), func(p Problem) bool { return strings.Contains(p.String(), test.want) }) {
+			if slices.ContainsFunc(bad.Problems(rule.Check), func(p Problem) bool { return strings.Contains(p.String(), test.want) }) {
 				covered[rule.Name] = true
 			}
 		}

@@ -12,8 +12,7 @@ import (
 
 // NoSilentSkips checks that tests are skipped only through package testenv, which knows when a skip
 // is a failure, and which command runs a test that another one leaves out.
-func NoSilentSkips(m *Module) []Problem {
-	var problems []Problem
+func NoSilentSkips(m *Pass) {
 	for _, f := range m.files(isHandwrittenTest) {
 		ast.Inspect(f.AST, func(node ast.Node) bool {
 			if literal, ok := node.(*ast.FuncLit); ok && isProperty(f, literal) {
@@ -24,12 +23,11 @@ func NoSilentSkips(m *Module) []Problem {
 				return true
 			}
 			if selector, ok := call.Fun.(*ast.SelectorExpr); ok && isSkip(selector) || f.qualified(call.Fun) == "testing.Short" {
-				problems = append(problems, m.at(f, call, "%s: skip with Long, Unavailable or NotApplicable of package testenv", called(call)))
+				m.report(f, call, "%s: skip with Long, Unavailable or NotApplicable of package testenv", called(call))
 			}
 			return true
 		})
 	}
-	return sorted(problems)
 }
 
 // isProperty reports whether a function takes a *rapid.T, whose Skip only rejects an input.
@@ -52,8 +50,7 @@ func isSkip(selector *ast.SelectorExpr) bool {
 // ShiftedSeeds checks that tests give no literal number as a seed, where testenv.Seed could not shift
 // it. A test that compares with a recorded run names its seed as a constant. Examples may use
 // literals.
-func ShiftedSeeds(m *Module) []Problem {
-	var problems []Problem
+func ShiftedSeeds(m *Pass) {
 	for _, f := range m.files(isHandwrittenTest) {
 		ast.Inspect(f.AST, func(node ast.Node) bool {
 			var seed ast.Expr
@@ -69,27 +66,25 @@ func ShiftedSeeds(m *Module) []Problem {
 				case "math/rand/v2.NewPCG", "math/rand.NewSource":
 					seed = node.Args[0]
 				case "pgregory.net/rapid.Check":
-					problems = append(problems, m.at(f, node, "rapid.Check draws a seed of its own: use property.Check"))
+					m.report(f, node, "rapid.Check draws a seed of its own: use property.Check")
 				}
 			}
 			if pair, ok := seed.(*ast.CompositeLit); ok && len(pair.Elts) > 0 {
 				seed = pair.Elts[0]
 			}
 			if literal, ok := seed.(*ast.BasicLit); ok && literal.Kind == token.INT {
-				problems = append(problems, m.at(f, literal, "the seed is fixed: use testenv.Seed(%s)", literal.Value))
+				m.report(f, literal, "the seed is fixed: use testenv.Seed(%s)", literal.Value)
 			}
 			return true
 		})
 	}
-	return sorted(problems)
 }
 
 // NoFixedPorts checks that tests listen on ports that the system chooses. A test with a
 // fixed port fails if another program uses it. The check covers functions and fields
 // with names that begin with Listen: their arguments and values. Examples that open no
 // socket may contain a port.
-func NoFixedPorts(m *Module) []Problem {
-	var problems []Problem
+func NoFixedPorts(m *Pass) {
 	for _, f := range m.files(isHandwrittenTest) {
 		ast.Inspect(f.AST, func(node ast.Node) bool {
 			if function, ok := node.(*ast.FuncDecl); ok && opensNothing(f, function) {
@@ -98,14 +93,13 @@ func NoFixedPorts(m *Module) []Problem {
 			for _, expr := range listened(node) {
 				for literal := range nodes[*ast.BasicLit](expr) {
 					if literal.Kind == token.STRING && fixedPort(literal) {
-						problems = append(problems, m.at(f, literal, "%s has a fixed port: use port 0", literal.Value))
+						m.report(f, literal, "%s has a fixed port: use port 0", literal.Value)
 					}
 				}
 			}
 			return true
 		})
 	}
-	return sorted(problems)
 }
 
 // opensNothing reports whether a function is an example that is only compiled, or opens no socket.
