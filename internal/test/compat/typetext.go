@@ -3,6 +3,7 @@ package compat
 import (
 	"fmt"
 	"go/types"
+	"iter"
 	"slices"
 	"strings"
 )
@@ -42,6 +43,14 @@ func (d *describer) text(t types.Type) string {
 	panic(fmt.Sprintf("BUG: no text for the type %T", t))
 }
 
+// texts returns the text of each element.
+func texts[E any](elements iter.Seq[E], text func(E) string) (all []string) {
+	for e := range elements {
+		all = append(all, text(e))
+	}
+	return all
+}
+
 // name returns the name by which users know a type.
 func (d *describer) name(object *types.TypeName) string {
 	if object.Pkg() == nil {
@@ -57,34 +66,22 @@ func (d *describer) arguments(list *types.TypeList) string {
 	if list.Len() == 0 {
 		return ""
 	}
-	var texts []string
-	for t := range list.Types() {
-		texts = append(texts, d.text(t))
-	}
-	return "[" + strings.Join(texts, ", ") + "]"
+	return "[" + strings.Join(texts(list.Types(), d.text), ", ") + "]"
 }
 
 func (d *describer) parameters(list *types.TypeParamList) string {
 	if list.Len() == 0 {
 		return ""
 	}
-	var texts []string
-	for t := range list.TypeParams() {
-		texts = append(texts, d.text(t)+" "+d.text(t.Constraint()))
-	}
-	return "[" + strings.Join(texts, ", ") + "]"
+	constrained := func(t *types.TypeParam) string { return d.text(t) + " " + d.text(t.Constraint()) }
+	return "[" + strings.Join(texts(list.TypeParams(), constrained), ", ") + "]"
 }
 
 func (d *describer) signature(s *types.Signature) string {
-	var in, out []string
-	for v := range s.Params().Variables() {
-		in = append(in, d.text(v.Type()))
-	}
+	typeOf := func(v *types.Var) string { return d.text(v.Type()) }
+	in, out := texts(s.Params().Variables(), typeOf), texts(s.Results().Variables(), typeOf)
 	if s.Variadic() {
 		in[len(in)-1] = "..." + strings.TrimPrefix(in[len(in)-1], "[]")
-	}
-	for v := range s.Results().Variables() {
-		out = append(out, d.text(v.Type()))
 	}
 	text := "(" + strings.Join(in, ", ") + ")"
 	switch len(out) {
@@ -97,22 +94,16 @@ func (d *describer) signature(s *types.Signature) string {
 }
 
 func (d *describer) structText(t *types.Struct) string {
-	var fields []string
-	for field := range t.Fields() {
-		fields = append(fields, field.Name()+" "+d.text(field.Type()))
-	}
+	fields := texts(t.Fields(), func(f *types.Var) string { return f.Name() + " " + d.text(f.Type()) })
 	return "struct{" + strings.Join(fields, "; ") + "}"
 }
 
 // interfaceText lists all methods, also those of embedded interfaces, and the types that a
 // constraint permits.
 func (d *describer) interfaceText(t *types.Interface) string {
-	var parts []string
+	parts := texts(t.Methods(), func(m *types.Func) string { return m.Name() + d.signature(m.Signature()) })
 	if t.IsComparable() {
 		parts = append(parts, "comparable")
-	}
-	for method := range t.Methods() {
-		parts = append(parts, method.Name()+d.signature(method.Signature()))
 	}
 	for embedded := range t.EmbeddedTypes() {
 		if !types.IsInterface(embedded) {
