@@ -8,12 +8,13 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
-// Checker is a rule that must hold throughout a run. It belongs to one run, and
-// implements one or more of the interfaces below. Their methods return an error if
-// the rule is broken.
-type Checker interface {
+// Checker is a rule that must hold throughout a run. It belongs to one run.
+type Checker struct {
 	// Name identifies the rule in a Failure.
-	Name() string
+	Name string
+	// Rule implements one or more of the interfaces below. Their methods return an error if
+	// the rule is broken.
+	Rule any
 }
 
 // A NodeChecker checks a running node after its steps, as Options.Checking selects.
@@ -119,8 +120,8 @@ func sortCheckers(all []Checker) checkers {
 func implementing[T any](all []Checker) []named[T] {
 	var found []named[T]
 	for _, checker := range all {
-		if t, ok := checker.(T); ok {
-			found = append(found, named[T]{checker.Name(), t})
+		if t, ok := checker.Rule.(T); ok {
+			found = append(found, named[T]{checker.Name, t})
 		}
 	}
 	return found

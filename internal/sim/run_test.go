@@ -166,8 +166,6 @@ type lateRule struct{ brokenAt time.Duration }
 
 var errLate = errors.New("too late")
 
-func (lateRule) Name() string { return "late" }
-
 func (r lateRule) Node(c *Cluster, _ *Node) error {
 	if c.Now() >= r.brokenAt {
 		return errLate
@@ -176,7 +174,7 @@ func (r lateRule) Node(c *Cluster, _ *Node) error {
 }
 
 func TestBrokenRuleEndsRun(t *testing.T) {
-	o := Options{Nodes: 3, Seed: testenv.Seed(1), Checkers: func() []Checker { return []Checker{lateRule{3 * time.Second}} }}
+	o := Options{Nodes: 3, Seed: testenv.Seed(1), Checkers: func() []Checker { return []Checker{{"late", lateRule{3 * time.Second}}} }}
 	c, log, err := run(t, o, 10*time.Second, nil)
 	var failure *Failure
 	if !errors.As(err, &failure) || !errors.Is(err, errLate) {

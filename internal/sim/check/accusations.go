@@ -33,9 +33,6 @@ type accusations struct {
 	scratch  []hearsayv1.Accusation
 }
 
-// Name implements sim.Checker.
-func (*accusations) Name() string { return "accusations" }
-
 func newAccusations() *accusations {
 	return &accusations{suspects: make(map[suspect]struct{}), isolated: make(map[uint64]bool)}
 }
@@ -87,9 +84,6 @@ type deaths struct {
 	accusations *accusations
 	versions    perProcess[uint64]
 }
-
-// Name implements sim.Checker.
-func (*deaths) Name() string { return "no death without an accusation" }
 
 // Node implements sim.NodeChecker.
 func (d *deaths) Node(_ *sim.Cluster, n *sim.Node) error {

@@ -11,9 +11,6 @@ import (
 // Bounds: the memory of a node is bounded by the number of members.
 type Bounds struct{}
 
-// Name implements sim.Checker.
-func (Bounds) Name() string { return "bounds" }
-
 // Node implements sim.NodeChecker.
 func (Bounds) Node(c *sim.Cluster, n *sim.Node) error {
 	table := n.Coordinator().Table()

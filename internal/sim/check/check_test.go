@@ -77,11 +77,11 @@ func pair(t *testing.T) *sim.Cluster {
 }
 
 // rule returns the rule with a name.
-func rule(t *testing.T, name string) sim.Checker {
+func rule(t *testing.T, name string) any {
 	t.Helper()
 	for _, r := range check.All() {
-		if r.Name() == name {
-			return r
+		if r.Name == name {
+			return r.Rule
 		}
 	}
 	t.Fatalf("no rule %q", name)

@@ -18,9 +18,6 @@ type datagrams struct {
 	again   []byte
 }
 
-// Name implements sim.Checker.
-func (*datagrams) Name() string { return "datagrams" }
-
 // Sent implements sim.SendChecker.
 func (d *datagrams) Sent(c *sim.Cluster, n *sim.Node, out transport.Outbound, encoded []byte) error {
 	e := out.Envelope

@@ -17,9 +17,6 @@ type delivered struct {
 
 func newDelivered() *delivered { return &delivered{owners: make(interner)} }
 
-// Name implements sim.Checker.
-func (*delivered) Name() string { return "delivered records" }
-
 // Received implements sim.ReceiveChecker. It keeps the records until the end of the
 // step.
 func (d *delivered) Received(c *sim.Cluster, n *sim.Node, in transport.Inbound) error {

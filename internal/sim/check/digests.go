@@ -6,9 +6,6 @@ import "github.com/hearsay-gossip/hearsay/internal/sim"
 // computed from all records.
 type Digests struct{}
 
-// Name implements sim.Checker.
-func (Digests) Name() string { return "digests" }
-
 // Node implements sim.NodeChecker.
 func (Digests) Node(_ *sim.Cluster, n *sim.Node) error {
 	if !n.TableChanged() {

@@ -34,9 +34,6 @@ func statusOf(m membership.Member) publishedStatus {
 
 func newEventOrder() *eventOrder { return &eventOrder{members: make(memberIndex)} }
 
-// Name implements sim.Checker.
-func (*eventOrder) Name() string { return "event order" }
-
 // Event implements sim.EventChecker.
 func (o *eventOrder) Event(_ *sim.Cluster, n *sim.Node, event membership.Event) error {
 	published := o.published.of(n)
@@ -114,9 +111,6 @@ type builtView struct {
 	builder membership.ViewBuilder
 	version uint64
 }
-
-// Name implements sim.Checker.
-func (*views) Name() string { return "views from events" }
 
 // Event implements sim.EventChecker.
 func (v *views) Event(c *sim.Cluster, n *sim.Node, event membership.Event) error {

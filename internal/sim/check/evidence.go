@@ -41,9 +41,6 @@ func minAnsweredPeriods(o sim.Options) int {
 	return (tolerance + 1) / 2
 }
 
-// Name implements sim.Checker.
-func (*evidence) Name() string { return "no verdict without answers" }
-
 // Received implements sim.ReceiveChecker. It records the answers.
 func (e *evidence) Received(c *sim.Cluster, n *sim.Node, in transport.Inbound) error {
 	if in.Envelope == nil || in.Envelope.Ack == 0 && in.Envelope.ProbeReply == nil {

@@ -16,8 +16,8 @@ type unanswered struct{ *evidence }
 func (unanswered) Received(*sim.Cluster, *sim.Node, transport.Inbound) error { return nil }
 
 func TestVerdictWithoutAnswersBreaksRule(t *testing.T) {
-	for breaks, rule := range map[bool]sim.Checker{false: &evidence{}, true: unanswered{&evidence{}}} {
-		c, err := sim.New(sim.Options{Nodes: 5, Seed: testenv.Seed(1), Checkers: func() []sim.Checker { return []sim.Checker{rule} }})
+	for breaks, rule := range map[bool]any{false: &evidence{}, true: unanswered{&evidence{}}} {
+		c, err := sim.New(sim.Options{Nodes: 5, Seed: testenv.Seed(1), Checkers: only("evidence", rule)})
 		if err != nil {
 			t.Fatal(err)
 		}

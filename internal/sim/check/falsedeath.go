@@ -18,9 +18,6 @@ import (
 // return knows that it was dead. Others may learn a moment too late that the delay has ended.
 type NoFalseDeath struct{}
 
-// Name implements sim.Checker.
-func (NoFalseDeath) Name() string { return "no false death" }
-
 // Event implements sim.EventChecker.
 func (NoFalseDeath) Event(c *sim.Cluster, n *sim.Node, event membership.Event) error {
 	e, ok := event.(membership.MemberStatusChanged)

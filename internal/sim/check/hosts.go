@@ -34,9 +34,6 @@ type hostStatuses struct {
 	times      []time.Duration
 }
 
-// Name implements sim.Checker.
-func (*hosts) Name() string { return "hosts" }
-
 // Event implements sim.EventChecker.
 func (h *hosts) Event(c *sim.Cluster, n *sim.Node, event membership.Event) error {
 	e, ok := event.(membership.MemberStatusChanged)

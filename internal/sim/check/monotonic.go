@@ -24,9 +24,6 @@ func newMonotonic() *monotonic {
 	return &monotonic{members: make(memberIndex), owners: make(interner)}
 }
 
-// Name implements sim.Checker.
-func (*monotonic) Name() string { return "monotonic records" }
-
 // Node implements sim.NodeChecker.
 func (m *monotonic) Node(_ *sim.Cluster, n *sim.Node) error {
 	table, last := n.Coordinator().Table(), m.tables.of(n)

@@ -14,9 +14,6 @@ import (
 // Observers: no table has a record of an observer.
 type Observers struct{}
 
-// Name implements sim.Checker.
-func (Observers) Name() string { return "observers" }
-
 // Node implements sim.NodeChecker.
 func (Observers) Node(c *sim.Cluster, n *sim.Node) error {
 	if c.Members() == c.Running() || !n.TableChanged() {
@@ -36,9 +33,6 @@ const quarantineDelay = time.Second
 
 // Quarantine: a node does not show a quarantined member, and sends it nothing.
 type Quarantine struct{}
-
-// Name implements sim.Checker.
-func (Quarantine) Name() string { return "quarantine" }
 
 // Node implements sim.NodeChecker.
 func (Quarantine) Node(c *sim.Cluster, n *sim.Node) error {
@@ -98,9 +92,6 @@ func isShared(c *sim.Cluster, n, quarantined *sim.Node) bool {
 type convergence struct {
 	views perProcess[map[uint64]struct{}]
 }
-
-// Name implements sim.Checker.
-func (*convergence) Name() string { return "convergence" }
 
 // Node implements sim.NodeChecker.
 func (k *convergence) Node(c *sim.Cluster, n *sim.Node) error {

@@ -22,9 +22,6 @@ type authorship struct {
 	version    uint32
 }
 
-// Name implements sim.Checker.
-func (*ownerParts) Name() string { return "owner parts" }
-
 // Sent implements sim.SendChecker. An owner may write two versions in one step, and
 // then its table has only the last one.
 func (o *ownerParts) Sent(_ *sim.Cluster, n *sim.Node, out transport.Outbound, _ []byte) error {

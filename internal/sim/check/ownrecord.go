@@ -12,9 +12,6 @@ import (
 // verdict and accusation against it.
 type OwnRecord struct{}
 
-// Name implements sim.Checker.
-func (OwnRecord) Name() string { return "own record" }
-
 // Node implements sim.NodeChecker.
 func (OwnRecord) Node(_ *sim.Cluster, n *sim.Node) error {
 	self := n.Coordinator().Table().Self()

@@ -35,6 +35,11 @@ func formedCluster(t *testing.T, o sim.Options) *sim.Cluster {
 	return c
 }
 
+// only returns the Options.Checkers of a run with one rule.
+func only(name string, rule any) func() []sim.Checker {
+	return func() []sim.Checker { return []sim.Checker{{Name: name, Rule: rule}} }
+}
+
 // wantBroken fails the test unless before is nil, and now is an error that contains
 // text.
 func wantBroken(t *testing.T, before, now error, text string) {
@@ -129,7 +134,7 @@ func TestWrongAccusationBreaksRule(t *testing.T) {
 }
 
 func TestRecordOfObserverBreaksRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 4, Observers: 1, Seed: testenv.Seed(1), Checkers: func() []sim.Checker { return []sim.Checker{Observers{}} }})
+	c := formedCluster(t, sim.Options{Nodes: 4, Observers: 1, Seed: testenv.Seed(1), Checkers: only("observers", Observers{})})
 	from, to, observer := c.Nodes()[1], c.Nodes()[2], c.Nodes()[3]
 	record := from.Coordinator().Table().Self().Record()
 	record.ID = observer.ID()
@@ -139,13 +144,13 @@ func TestRecordOfObserverBreaksRule(t *testing.T) {
 	}
 	c.Network().Inject(from.Address(), to.Address(), sim.ClusterName, transport.MinWireVersion, e.AppendTo(nil), 0)
 	var failure *sim.Failure
-	if err := c.Run(15 * time.Second); !errors.As(err, &failure) || failure.Checker != (Observers{}).Name() {
+	if err := c.Run(15 * time.Second); !errors.As(err, &failure) || failure.Checker != "observers" {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestIgnoredQuarantineBreaksRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Checkers: func() []sim.Checker { return []sim.Checker{Quarantine{}} }})
+	c := formedCluster(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Checkers: only("quarantine", Quarantine{})})
 	n, target := c.Nodes()[0], c.Nodes()[1]
 	if err := n.Quarantine(target, time.Hour); err != nil {
 		t.Fatal(err)
@@ -160,7 +165,7 @@ func TestIgnoredQuarantineBreaksRule(t *testing.T) {
 		t.Fatal("the node has no quarantine")
 	}
 	var failure *sim.Failure
-	if err := c.Run(30 * time.Second); !errors.As(err, &failure) || failure.Checker != (Quarantine{}).Name() {
+	if err := c.Run(30 * time.Second); !errors.As(err, &failure) || failure.Checker != "quarantine" {
 		t.Errorf("got %v", err)
 	}
 }

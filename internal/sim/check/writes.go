@@ -42,9 +42,6 @@ func newWrites() *writes {
 	return &writes{seed: maphash.MakeSeed(), contents: make(map[stateVersion]uint64)}
 }
 
-// Name implements sim.Checker.
-func (*writes) Name() string { return "replicated state" }
-
 // hash returns the hash of the slot and the value of a change.
 func (w *writes) hash(ch *state.Change) uint64 {
 	return maphash.Comparable(w.seed, struct {

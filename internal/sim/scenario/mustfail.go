@@ -26,7 +26,7 @@ func mustFail() []Scenario {
 			Name: "must-fail-rule", Summary: "proves that rules can fail: a rule forbids normal traffic",
 			Nodes: 4, MinNodes: 2, MustFail: true,
 			Plan: func(p *Plan, _ Args) {
-				p.Options.Checkers = func() []sim.Checker { return []sim.Checker{silence{}} }
+				p.Options.Checkers = func() []sim.Checker { return []sim.Checker{{Name: "silence", Rule: silence{}}} }
 				p.Length = 30 * time.Second
 			},
 		},
@@ -35,8 +35,6 @@ func mustFail() []Scenario {
 
 // silence is a rule that every cluster breaks.
 type silence struct{}
-
-func (silence) Name() string { return "silence" }
 
 func (silence) Node(c *sim.Cluster, _ *sim.Node) error {
 	if c.Traffic().Total().Packets > 20 {
