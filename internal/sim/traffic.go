@@ -155,46 +155,41 @@ func partSizes(e *hearsayv1.Envelope) (sizes [numParts]int) {
 	if e.Ack != 0 {
 		sizes[PartProbe] += fixed32Field
 	}
-	if e.ProbeRequest != nil {
-		sizes[PartProbe] += nested(e.ProbeRequest.Size())
-	}
-	if e.ProbeReply != nil {
-		sizes[PartProbe] += nested(e.ProbeReply.Size())
-	}
-	if e.Delta != nil {
-		sizes[PartRecords] += nested(e.Delta.Size())
-	}
-	for i := range e.Accusations {
-		sizes[PartAccusations] += nested(e.Accusations[i].Size())
-	}
-	if e.BucketFingerprints != nil {
-		sizes[PartAntiEntropy] += nested(e.BucketFingerprints.Size())
-	}
-	if e.RecordFingerprints != nil {
-		sizes[PartAntiEntropy] += nested(e.RecordFingerprints.Size())
-	}
-	if e.SyncRequest != nil {
-		sizes[PartAntiEntropy] += nested(e.SyncRequest.Size())
-	}
-	if e.Join != nil {
-		sizes[PartJoin] += nested(e.Join.Size())
-	}
-	if e.JoinAck != nil {
-		sizes[PartJoin] += nested(e.JoinAck.Size())
-	}
+	sizes[PartProbe] += optional(e.ProbeRequest) + optional(e.ProbeReply)
+	sizes[PartRecords] = optional(e.Delta)
+	sizes[PartAccusations] = repeated(e.Accusations)
+	sizes[PartAntiEntropy] = optional(e.BucketFingerprints) + optional(e.RecordFingerprints) + optional(e.SyncRequest)
+	sizes[PartJoin] = optional(e.Join) + optional(e.JoinAck)
 	if len(e.Challenge) > 0 {
 		sizes[PartJoin] += nested(len(e.Challenge))
 	}
 	if len(e.Token) > 0 {
 		sizes[PartJoin] += nested(len(e.Token))
 	}
-	for i := range e.State {
-		sizes[PartPayload] += nested(e.State[i].Size())
-	}
-	for i := range e.App {
-		sizes[PartPayload] += nested(e.App[i].Size())
-	}
+	sizes[PartPayload] = repeated(e.State) + repeated(e.App)
 	return sizes
+}
+
+// message is a pointer to a generated type.
+type message[M any] interface {
+	*M
+	Size() int
+}
+
+// optional returns the size of a field with a message, which may be nil.
+func optional[M any, P message[M]](m P) int {
+	if m == nil {
+		return 0
+	}
+	return nested(m.Size())
+}
+
+// repeated returns the size of a field with a list of messages.
+func repeated[M any, P message[M]](list []M) (size int) {
+	for i := range list {
+		size += nested(P(&list[i]).Size())
+	}
+	return size
 }
 
 // nested returns the size of a nested message with its length and a tag of one byte. It
