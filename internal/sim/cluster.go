@@ -5,6 +5,7 @@ import (
 	"iter"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"strconv"
 	"time"
 
@@ -185,10 +186,10 @@ var ownName = netip.AddrFrom4([4]byte{127, 0, 1, 1})
 // resolverInterval is the longest time after which a node resolves the seeds again.
 const resolverInterval = 30 * time.Second
 
-// seedMoved makes every running node resolve the seeds again, each at a random
-// time.
-func (c *Cluster) seedMoved() {
-	if c.options.StaleSeeds {
+// moved makes every running node resolve the seeds again, each at a random
+// time, if one of the nodes that have moved is a seed.
+func (c *Cluster) moved(nodes ...*Node) {
+	if c.options.StaleSeeds || !slices.ContainsFunc(nodes, func(n *Node) bool { return n.index < c.options.SeedNodes }) {
 		return
 	}
 	for n := range c.RunningNodes() {

@@ -127,9 +127,7 @@ func (n *Node) Move() error {
 	n.cluster.network.leave(n)
 	n.moves++
 	n.address = nodeAddress(n.index, n.moves)
-	if n.index < n.cluster.options.SeedNodes {
-		n.cluster.seedMoved()
-	}
+	n.cluster.moved(n)
 	p := n.process
 	if p == nil {
 		return nil
@@ -155,8 +153,6 @@ func (n *Node) SwapAddress(with *Node) error {
 	n.cluster.network.leave(n)
 	n.cluster.network.leave(with)
 	n.address, with.address = with.address, n.address
-	if min(n.index, with.index) < n.cluster.options.SeedNodes {
-		n.cluster.seedMoved()
-	}
+	n.cluster.moved(n, with)
 	return nil
 }

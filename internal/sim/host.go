@@ -121,9 +121,7 @@ func (n *Node) SetHost(h Host) error {
 	c.network.hosts.attached[n.address] = n
 	n.ClaimAddress()
 	n.host.change = HostChange{at, before, n.isReachable()}
-	if n.index < c.options.SeedNodes {
-		c.seedMoved()
-	}
+	c.moved(n)
 	if p == nil || !isConfigured {
 		return nil
 	}
