@@ -187,29 +187,28 @@ func (o Options) Validate() error {
 	if o.Detector != "" && !slices.Contains(Detectors, o.Detector) {
 		add("Detector = %q: give one of %q", o.Detector, Detectors)
 	}
-	problems = append(problems, o.validateGroups(), o.validateProtocol())
+	o.validateGroups(add)
+	o.validateProtocol(add)
 	return errors.Join(problems...)
 }
 
-func (o Options) validateGroups() error {
-	var problems []error
+func (o Options) validateGroups(add func(format string, values ...any)) {
 	total := 0
 	seen := map[string]bool{GroupAll: true, GroupOthers: true}
 	for _, g := range o.Groups {
 		if g.Name == "" || seen[g.Name] {
-			problems = append(problems, fmt.Errorf("Groups: name %q is empty, reserved or used twice: give each group a unique name", g.Name))
+			add("Groups: name %q is empty, reserved or used twice: give each group a unique name", g.Name)
 		}
 		seen[g.Name] = true
 		if g.Count < 0 || !(g.Share >= 0 && g.Share <= 1) || (g.Count == 0) == (g.Share == 0) {
-			problems = append(problems, fmt.Errorf("Groups: %q has Count = %d and Share = %v: give either a count or a share of 0 to 1", g.Name, g.Count, g.Share))
+			add("Groups: %q has Count = %d and Share = %v: give either a count or a share of 0 to 1", g.Name, g.Count, g.Share)
 			continue
 		}
 		total += g.size(o.Nodes)
 	}
 	if total > max(o.Nodes, 0) {
-		problems = append(problems, fmt.Errorf("Groups need %d nodes: reduce them, or increase Nodes", total))
+		add("Groups need %d nodes: reduce them, or increase Nodes", total)
 	}
-	return errors.Join(problems...)
 }
 
 // size returns the number of nodes in the group, in a cluster of n nodes.
@@ -221,15 +220,13 @@ func (g Group) size(n int) int {
 }
 
 // validateProtocol validates the options that membership.Config defines.
-func (o Options) validateProtocol() error {
-	filled := o.withDefaults()
-	cfg := filled.coordinatorConfig()
+func (o Options) validateProtocol(add func(format string, values ...any)) {
+	cfg := o.withDefaults().coordinatorConfig()
 	cfg.ID = "n"
 	cfg.Endpoints = []membership.Endpoint{{Network: memory.NetworkName, Address: nodeAddress(0, 0)}}
 	if _, err := membership.New(cfg); err != nil {
-		return fmt.Errorf("protocol: %w", err)
+		add("protocol: %w", err)
 	}
-	return nil
 }
 
 func (o Options) withDefaults() Options {
