@@ -10,12 +10,10 @@ import (
 )
 
 // setHost changes the hosts of nodes. change gets the usual host of each.
-func setHost(name, nodes string, change func(*sim.Cluster, *sim.Node, *sim.Host) error) sim.Fault {
+func setHost(name, nodes string, change func(*sim.Cluster, *sim.Node, *sim.Host)) sim.Fault {
 	return try(name+" of "+nodes, nodes, func(c *sim.Cluster, n *sim.Node) error {
 		h := n.UsualHost()
-		if err := change(c, n, &h); err != nil {
-			return err
-		}
+		change(c, n, &h)
 		return n.SetHost(h)
 	})
 }
@@ -26,13 +24,12 @@ var unused = netip.MustParseAddr("192.0.2.1")
 // Misconfigure sets a wrong address in the configuration of nodes, and restarts them. No host has the
 // address, or another node if isTaken is true.
 func Misconfigure(nodes string, isTaken bool) sim.Fault {
-	return setHost("wrong address in the configuration", nodes, func(c *sim.Cluster, n *sim.Node, h *sim.Host) error {
+	return setHost("wrong address in the configuration", nodes, func(c *sim.Cluster, n *sim.Node, h *sim.Host) {
 		h.Advertise = netip.AddrPortFrom(unused, n.Address().Port())
 		if isTaken {
 			other := c.Nodes()[(n.Index()+1)%len(c.Nodes())]
 			h.Advertise = other.External()
 		}
-		return nil
 	})
 }
 
@@ -50,62 +47,59 @@ type Translation struct {
 
 // Translate puts nodes behind an address translation. Their hosts know only a private address.
 func Translate(nodes string, t Translation) sim.Fault {
-	return setHost(fmt.Sprintf("address translation %+v", t), nodes, func(_ *sim.Cluster, n *sim.Node, h *sim.Host) error {
+	return setHost(fmt.Sprintf("address translation %+v", t), nodes, func(_ *sim.Cluster, n *sim.Node, h *sim.Host) {
 		h.Interfaces, h.AnswersOnly = []netip.Addr{container}, !t.Mapped
 		if t.OtherPort {
 			h.External = netip.AddrPortFrom(h.External.Addr(), 30_000+uint16(n.Index()%30_000))
 		}
-		return nil
 	})
 }
 
 // Firewall lets only answers pass to nodes.
 func Firewall(nodes string) sim.Fault {
-	return setHost("firewall", nodes, func(_ *sim.Cluster, _ *sim.Node, h *sim.Host) error {
+	return setHost("firewall", nodes, func(_ *sim.Cluster, _ *sim.Node, h *sim.Host) {
 		h.AnswersOnly = true
-		return nil
 	})
 }
 
 // AddInterface adds an interface to hosts, which is the first one and has the same private address on
 // all of them, as in virtual machines. Their own names stand for a loopback address.
 func AddInterface(nodes string) sim.Fault {
-	return setHost("additional interface", nodes, func(_ *sim.Cluster, _ *sim.Node, h *sim.Host) error {
+	return setHost("additional interface", nodes, func(_ *sim.Cluster, _ *sim.Node, h *sim.Host) {
 		h.OwnName = true
 		h.Interfaces = slices.Insert(h.Interfaces, 0, netip.AddrFrom4([4]byte{10, 0, 2, 15}))
-		return nil
 	})
 }
 
 // Disconnect takes the network and the address from hosts.
 func Disconnect(nodes string) sim.Fault {
-	return setHost("no network", nodes, func(_ *sim.Cluster, _ *sim.Node, h *sim.Host) error {
+	return setHost("no network", nodes, func(_ *sim.Cluster, _ *sim.Node, h *sim.Host) {
 		*h = sim.Host{}
-		return nil
 	})
 }
 
 // Renumber gives hosts a new address, as a DHCP server or another network does. Unlike Move, it does
 // not tell the processes.
 func Renumber(nodes string) sim.Fault {
-	return setHost("new address", nodes, func(_ *sim.Cluster, n *sim.Node, h *sim.Host) error {
+	return setHost("new address", nodes, func(_ *sim.Cluster, n *sim.Node, h *sim.Host) {
 		h.Interfaces = []netip.Addr{n.NewIP()}
 		h.External = netip.AddrPortFrom(h.Interfaces[0], h.External.Port())
-		return nil
 	})
 }
 
 // ShareAddress gives hosts the address of another node, which keeps it. The network delivers to the
 // host that claimed the address last.
 func ShareAddress(nodes, owner string) sim.Fault {
-	return setHost("address of "+owner+" also", nodes, func(c *sim.Cluster, _ *sim.Node, h *sim.Host) error {
+	return try("address of "+owner+" also of "+nodes, nodes, func(c *sim.Cluster, n *sim.Node) error {
 		owners, err := c.Group(owner)
 		if err != nil {
 			return err
 		}
-		h.External = owners[0].External()
-		h.Interfaces = []netip.Addr{h.External.Addr()}
-		return owners[0].SetHost(owners[0].UsualHost())
+		external := owners[0].External()
+		if err := owners[0].SetHost(owners[0].UsualHost()); err != nil {
+			return err
+		}
+		return n.SetHost(sim.Host{Interfaces: []netip.Addr{external.Addr()}, External: external})
 	})
 }
 
@@ -116,7 +110,7 @@ func ClaimAddress(nodes string) sim.Fault {
 
 // RepairHosts gives nodes usual hosts with their first addresses.
 func RepairHosts(nodes string) sim.Fault {
-	return setHost("usual host", nodes, func(*sim.Cluster, *sim.Node, *sim.Host) error { return nil })
+	return setHost("usual host", nodes, func(*sim.Cluster, *sim.Node, *sim.Host) {})
 }
 
 // Sleep suspends hosts for a time. Their monotonic clocks stand still.
