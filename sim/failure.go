@@ -66,14 +66,14 @@ func (c *Cluster) wrap(err error) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &inner):
-		return &Failure{Seed: c.seed, Rule: inner.Checker, Node: inner.Node, At: inner.At, Err: inner.Err, Events: c.sim.Log().Recent()}
+		return &Failure{Seed: c.options.Seed, Rule: inner.Checker, Node: inner.Node, At: inner.At, Err: inner.Err, Events: c.sim.Log().Recent()}
 	}
-	return fmt.Errorf("sim: seed %d: after %v: %w", c.seed, c.Now(), err)
+	return fmt.Errorf("sim: seed %d: after %v: %w", c.options.Seed, c.Now(), err)
 }
 
 // ruleFailure returns the Failure for a rule that is broken now.
 func (c *Cluster) ruleFailure(rule string, err error) error {
-	return &Failure{Seed: c.seed, Rule: rule, At: c.Now(), Err: err, Events: c.sim.Log().Recent()}
+	return &Failure{Seed: c.options.Seed, Rule: rule, At: c.Now(), Err: err, Events: c.sim.Log().Recent()}
 }
 
 // describeEvents returns the last lines of an event log as the end of an error message.

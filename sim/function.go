@@ -53,7 +53,7 @@ func (p *process) start(f func()) {
 		defer func() {
 			if cause := recover(); cause != nil && !p.hasCrashed {
 				c.end(&Failure{
-					Seed: c.seed, Rule: "panic", Node: p.node.ID(), At: c.Now(), Events: c.sim.Log().Recent(),
+					Seed: c.options.Seed, Rule: "panic", Node: p.node.ID(), At: c.Now(), Events: c.sim.Log().Recent(),
 					Err: fmt.Errorf("%v\n%s", cause, debug.Stack()),
 				})
 			}

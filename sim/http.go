@@ -128,9 +128,6 @@ func (e *exchange) end(response *http.Response, err error) {
 // travel draws the travel time of a message. ok is false if it does not arrive.
 func (e *exchange) travel(from, to *Node) (delay time.Duration, ok bool) {
 	c := e.from.cluster
-	if c.webRand == nil {
-		c.webRand = c.sim.Stream("web")
-	}
 	return c.sim.Network().TravelBetween(from.node, to.node, c.webRand)
 }
 

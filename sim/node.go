@@ -139,12 +139,8 @@ func (n *Node) Now() time.Time { return n.node.Wall() }
 // Rand returns a source of random numbers for the service, derived from the seed. Each
 // process gets a different one.
 func (n *Node) Rand() *rand.Rand {
-	p := n.process
-	if p == nil {
+	if n.process == nil {
 		return n.node.Stream("service")
 	}
-	if p.rand == nil {
-		p.rand = n.node.Stream("service")
-	}
-	return p.rand
+	return n.process.rand
 }
