@@ -189,12 +189,15 @@ func (n *Node) Leave() {
 // Pause stops the whole process for a time: protocol, timers and handlers. Afterwards
 // the process does all due work late, as after a long garbage collection or the
 // migration of a virtual machine.
-func (n *Node) Pause(d time.Duration) {
-	n.cluster.apply(fmt.Sprintf("pause %s for %v", n.ID(), d), func() error {
+func (n *Node) Pause(d time.Duration) { n.stopFor("pause", d, n.node.Pause) }
+
+// stopFor causes a fault that stops the process for a time.
+func (n *Node) stopFor(name string, d time.Duration, stop func(time.Duration)) {
+	n.cluster.apply(fmt.Sprintf("%s %s for %v", name, n.ID(), d), func() error {
 		if d < 0 {
 			return errors.New("give a duration of 0 or more")
 		}
-		n.node.Pause(d)
+		stop(d)
 		return nil
 	})
 }

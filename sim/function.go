@@ -112,7 +112,7 @@ func (n *Node) waiting(ctx context.Context) (*function, error) {
 func (f *function) isDue() bool {
 	p := f.process
 	switch {
-	case f.hasEnded, !p.hasEnded && p.node.isPaused():
+	case f.hasEnded, !p.hasEnded && p.node.Paused():
 		return false
 	case f.condition == nil:
 		return true

@@ -10,15 +10,7 @@ import (
 // Sleep suspends the host of the node for a time, as a laptop does. Unlike during a Pause, the
 // monotonic clock stands still, so the process does not notice the time, and datagrams to the host are
 // lost. The wall clock goes on.
-func (n *Node) Sleep(d time.Duration) {
-	n.cluster.apply(fmt.Sprintf("sleep %s for %v", n.ID(), d), func() error {
-		if d < 0 {
-			return errors.New("give a duration of 0 or more")
-		}
-		n.node.Sleep(d)
-		return nil
-	})
-}
+func (n *Node) Sleep(d time.Duration) { n.stopFor("sleep", d, n.node.Sleep) }
 
 // ChangeAddress gives the host of the node another address, as a DHCP server or another network does.
 // The process must notice it by itself. Links and cuts of the node stay.

@@ -145,7 +145,7 @@ func (e *exchange) callNow() {
 	switch {
 	case !ok:
 		e.end(nil, errNoPath)
-	case e.to.isPaused():
+	case e.to.Paused():
 		e.end(nil, errNoAnswer)
 	case p == nil || p.web == nil:
 		e.end(nil, errRefused)
@@ -160,8 +160,6 @@ func (e *exchange) callNow() {
 		e.end(response, err)
 	}
 }
-
-func (n *Node) isPaused() bool { return n.node.PausedUntil() > n.cluster.Now() }
 
 // call sends the request and waits for the answer.
 func (e *exchange) call(ctx context.Context) error {
@@ -212,7 +210,7 @@ func (e *exchange) arrive() {
 		e.answer(nil, errRefused)
 		return
 	}
-	if e.to.isPaused() {
+	if e.to.Paused() {
 		e.lose(errNoAnswer)
 	}
 	e.server = p
