@@ -54,9 +54,7 @@ func validateConfig(node int, cfg, first hearsay.Config) error {
 func cloneConfig(cfg hearsay.Config) hearsay.Config {
 	cfg.Roles, cfg.Services = slices.Clone(cfg.Roles), maps.Clone(cfg.Services)
 	labels := make(map[string]string, len(cfg.Labels))
-	for key, value := range cfg.Labels {
-		labels[key] = value
-	}
+	maps.Copy(labels, cfg.Labels)
 	cfg.Labels = labels
 	return cfg
 }

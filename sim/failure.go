@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -53,19 +54,14 @@ func (f *Failure) Error() string {
 func (f *Failure) Unwrap() error { return f.Err }
 
 // end ends the run with an error. It does nothing if err is nil or the run has ended.
-func (c *Cluster) end(err error) {
-	if c.runErr == nil && err != nil {
-		c.runErr = err
-	}
-}
+func (c *Cluster) end(err error) { c.runErr = cmp.Or(c.runErr, err) }
 
 // wrap adds the seed and the time to an error of the internal simulator.
 func (c *Cluster) wrap(err error) error {
-	var inner *sim.Failure
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case errors.As(err, &inner):
+	}
+	if inner, ok := errors.AsType[*sim.Failure](err); ok {
 		return &Failure{Seed: c.options.Seed, Rule: inner.Checker, Node: inner.Node, At: inner.At, Err: inner.Err, Events: c.sim.Log().Recent()}
 	}
 	return fmt.Errorf("sim: seed %d: after %v: %w", c.options.Seed, c.Now(), err)
@@ -103,18 +99,14 @@ func (c *Cluster) describeViews() string {
 		nodes[view] = append(nodes[view], n.ID())
 	}
 	slices.SortStableFunc(views, func(a, b string) int { return len(nodes[b]) - len(nodes[a]) })
-	var text strings.Builder
-	for i, view := range views {
-		if i == maxViews {
-			fmt.Fprintf(&text, "; and %d more views", len(views)-i)
-			break
-		}
-		if i > 0 {
-			text.WriteString("; ")
-		}
-		fmt.Fprintf(&text, "%s see %s", list(nodes[view]), view)
+	var texts []string
+	for _, view := range views[:min(len(views), maxViews)] {
+		texts = append(texts, list(nodes[view])+" see "+view)
 	}
-	return text.String()
+	if extra := len(views) - maxViews; extra > 0 {
+		texts = append(texts, fmt.Sprintf("and %d more views", extra))
+	}
+	return strings.Join(texts, "; ")
 }
 
 // listMembers returns the IDs of the live members that a node sees.

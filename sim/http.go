@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim"
@@ -93,8 +94,7 @@ func (c *Cluster) find(host, port string) *Node {
 	if err != nil {
 		return nil
 	}
-	for i := len(c.nodes) - 1; i >= 0; i-- {
-		n := c.nodes[i]
+	for _, n := range slices.Backward(c.nodes) {
 		self, _ := n.View().Get(n.ID())
 		for _, service := range self.Services {
 			if service.Address.Port() == address.Port() && n.node.External().Addr() == address.Addr() {

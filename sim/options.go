@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -81,15 +82,13 @@ func (o Options) Validate() error {
 // resolve returns the options of the internal simulator and the configuration of each
 // node, or all problems.
 func (o Options) resolve() (sim.Options, []hearsay.Config, error) {
+	seeds := cmp.Or(o.SeedNodes, min(defaultSeedNodes, max(o.Nodes, 1)))
 	inner := sim.Options{
-		Nodes: o.Nodes, Seed: o.Seed, Link: o.Link, SeedNodes: o.SeedNodes, StartSpread: o.StartSpread,
+		Nodes: o.Nodes, Seed: o.Seed, Link: o.Link, SeedNodes: seeds, StartSpread: o.StartSpread,
 		Converged: o.Converged, Log: o.Log, Streams: true, Checkers: check.All,
 	}
-	if inner.SeedNodes == 0 {
-		inner.SeedNodes = min(defaultSeedNodes, max(o.Nodes, 1))
-	}
 	configs, err := o.nodeConfigs()
-	problems := []error{err, o.validateObservers(inner.SeedNodes, configs)}
+	problems := []error{err, o.validateObservers(seeds, configs)}
 	if len(configs) > 0 && err == nil {
 		first := &configs[0]
 		inner.Period, inner.GossipInterval, inner.TopologyInterval = first.ProbeInterval, first.GossipInterval, first.TopologyInterval
