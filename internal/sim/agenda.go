@@ -2,91 +2,74 @@ package sim
 
 import "github.com/hearsay-gossip/hearsay/membership"
 
-// agenda orders nodes by the instant of their next step, and then by index. It is a
-// binary heap that knows the place of each node, so that the instant of a node can
-// change. It does not use container/heap, whose interface allocates.
-type agenda struct {
-	heap  []int32              // node indices
-	place []int32              // by node index; −1 if the node is not in the heap
-	due   []membership.Instant // by node index
-}
+// agenda orders entries by the instant at which they are due. It is a binary heap whose entries know their
+// place, so that their instant can change. It does not use container/heap, whose interface makes it
+// several times slower.
+type agenda[T any] []*entry[T]
 
-// grow adds space for all nodes with an index below n.
-func (a *agenda) grow(n int) {
-	for len(a.place) < n {
-		a.place = append(a.place, -1)
-		a.due = append(a.due, membership.Never)
-	}
+// entry is a value that is due at an instant, such as the next step of a node.
+type entry[T any] struct {
+	due membership.Instant
+	// order decides between the entries of one instant.
+	order uint64
+	// place is the index in the heap, while the entry is there.
+	place int
+	value T
 }
 
 // next returns the earliest instant, or Never.
-func (a *agenda) next() membership.Instant {
-	if len(a.heap) == 0 {
+func (a agenda[T]) next() membership.Instant {
+	if len(a) == 0 {
 		return membership.Never
 	}
-	return a.due[a.heap[0]]
+	return a[0].due
 }
 
-// pop removes and returns the earliest node.
-func (a *agenda) pop() int {
-	first := a.heap[0]
-	a.remove(int(first))
-	return int(first)
+// pop removes the earliest entry, and returns its value.
+func (a *agenda[T]) pop() T {
+	heap, last := *a, len(*a)-1
+	first := heap[0]
+	heap.swap(0, last)
+	heap[last] = nil
+	*a = heap[:last]
+	a.fix(0)
+	return first.value
 }
 
-// set schedules a node at the instant due. If due is the constant Never, the node is
-// removed.
-func (a *agenda) set(node int, due membership.Instant) {
-	if due == membership.Never {
-		a.remove(node)
-		return
+// set adds an entry, or moves it to another instant. An entry with the instant Never is never due.
+func (a *agenda[T]) set(e *entry[T], due membership.Instant) {
+	e.due = due
+	if e.place >= len(*a) || (*a)[e.place] != e {
+		e.place = len(*a)
+		*a = append(*a, e)
 	}
-	a.due[node] = due
-	if a.place[node] < 0 {
-		a.place[node] = int32(len(a.heap))
-		a.heap = append(a.heap, int32(node))
-	}
-	a.fix(int(a.place[node]))
+	a.fix(e.place)
 }
 
-func (a *agenda) remove(node int) {
-	i := int(a.place[node])
-	if i < 0 {
-		return
-	}
-	last := len(a.heap) - 1
-	a.swap(i, last)
-	a.heap = a.heap[:last]
-	a.place[node] = -1
-	if i < last {
-		a.fix(i)
-	}
+func (e *entry[T]) before(other *entry[T]) bool {
+	return e.due < other.due || e.due == other.due && e.order < other.order
 }
 
-func (a *agenda) before(x, y int32) bool {
-	return a.due[x] < a.due[y] || a.due[x] == a.due[y] && x < y
-}
-
-func (a *agenda) swap(i, j int) {
-	a.heap[i], a.heap[j] = a.heap[j], a.heap[i]
-	a.place[a.heap[i]], a.place[a.heap[j]] = int32(i), int32(j)
+func (a agenda[T]) swap(i, j int) {
+	a[i], a[j] = a[j], a[i]
+	a[i].place, a[j].place = i, j
 }
 
 // fix restores the heap order after the instant at place i has changed.
-func (a *agenda) fix(i int) {
-	for i > 0 && a.before(a.heap[i], a.heap[(i-1)/2]) {
+func (a agenda[T]) fix(i int) {
+	for i > 0 && a[i].before(a[(i-1)/2]) {
 		a.swap(i, (i-1)/2)
 		i = (i - 1) / 2
 	}
 	for {
 		child := 2*i + 1
-		if child >= len(a.heap) {
+		if child >= len(a) {
 			return
 		}
-		if right := child + 1; right < len(a.heap) && a.before(a.heap[right], a.heap[child]) {
+		if right := child + 1; right < len(a) && a[right].before(a[child]) {
 			child = right
 		}
-		if !a.before(a.heap[child], a.heap[i]) {
+		if !a[child].before(a[i]) {
 			return
 		}
 		a.swap(i, child)

@@ -12,8 +12,11 @@ import (
 func TestAgendaEqualsLinearSearch(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		nodes := rapid.IntRange(1, 20).Draw(t, "nodes")
-		var a agenda
-		a.grow(nodes)
+		var a agenda[int]
+		entries := make([]entry[int], nodes)
+		for i := range entries {
+			entries[i] = entry[int]{order: uint64(i), value: i}
+		}
 		reference := map[int]membership.Instant{}
 		for range rapid.IntRange(0, 200).Draw(t, "steps") {
 			if len(reference) > 0 && rapid.Bool().Draw(t, "pop") {
@@ -37,7 +40,7 @@ func TestAgendaEqualsLinearSearch(t *testing.T) {
 			if rapid.IntRange(0, 4).Draw(t, "never") == 0 {
 				due = membership.Never
 			}
-			a.set(node, due)
+			a.set(&entries[node], due)
 			if delete(reference, node); due != membership.Never {
 				reference[node] = due
 			}

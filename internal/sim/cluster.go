@@ -35,7 +35,7 @@ type Cluster struct {
 	running, observers int
 	resolver           *rand.Rand
 
-	agenda   agenda
+	agenda   agenda[*Node]
 	timeline timeline
 	// woken are the nodes to step at this instant. With a shared CPU core they
 	// wait for it here, in order of arrival.
@@ -101,9 +101,9 @@ func nodeAddress(node, moves int) netip.AddrPort {
 func (c *Cluster) AddNode(id string) *Node {
 	index := len(c.nodes)
 	n := &Node{cluster: c, index: index, id: id, key: wire.Key(id), address: nodeAddress(index, 0)}
+	n.nextStep = entry[*Node]{order: uint64(index), value: n}
 	c.nodes = append(c.nodes, n)
 	c.nodesByID[id] = append(c.nodesByID[id], n)
-	c.agenda.grow(len(c.nodes))
 	return n
 }
 

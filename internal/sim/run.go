@@ -41,7 +41,7 @@ func (c *Cluster) RunWhile(until time.Duration, condition func() bool) (err erro
 		}
 		c.network.Advance(time.Duration(c.now))
 		for c.agenda.next() <= c.now {
-			c.wake(c.nodes[c.agenda.pop()])
+			c.wake(c.agenda.pop())
 		}
 		if c.options.CPU > 0 {
 			c.stepOnSharedCore()

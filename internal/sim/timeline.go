@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"container/heap"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -18,51 +17,16 @@ type Fault struct {
 	Apply func(c *Cluster) error
 }
 
-// timeline is a heap of faults. Faults of one instant keep the order in which they
+// timeline is an agenda of faults. Faults of one instant keep the order in which they
 // were added.
 type timeline struct {
-	entries  entries
+	agenda[Fault]
 	sequence uint64
-}
-
-type entry struct {
-	at       membership.Instant
-	sequence uint64
-	fault    Fault
-}
-
-// next returns the instant of the next fault, or Never.
-func (t *timeline) next() membership.Instant {
-	if len(t.entries) == 0 {
-		return membership.Never
-	}
-	return t.entries[0].at
 }
 
 func (t *timeline) add(at membership.Instant, fault Fault) {
 	t.sequence++
-	heap.Push(&t.entries, entry{at, t.sequence, fault})
-}
-
-func (t *timeline) pop() Fault { return heap.Pop(&t.entries).(entry).fault }
-
-// entries implements heap.Interface.
-type entries []entry
-
-func (e entries) Len() int      { return len(e) }
-func (e entries) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e *entries) Push(x any)   { *e = append(*e, x.(entry)) }
-
-func (e entries) Less(i, j int) bool {
-	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].sequence < e[j].sequence
-}
-
-func (e *entries) Pop() any {
-	last := len(*e) - 1
-	popped := (*e)[last]
-	(*e)[last] = entry{}
-	*e = (*e)[:last]
-	return popped
+	t.set(&entry[Fault]{order: t.sequence, value: fault}, at)
 }
 
 // At schedules a fault at a time since the beginning of the run. A time in the past
