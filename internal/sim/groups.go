@@ -17,9 +17,7 @@ const (
 // drawGroups fills the groups. The first seed is drawn last.
 func (c *Cluster) drawGroups() {
 	order := stream(c.options.Seed, "groups", -1).Perm(c.options.Nodes)
-	if i := slices.Index(order, 0); i >= 0 {
-		order = append(slices.Delete(order, i, i+1), 0)
-	}
+	order = append(slices.DeleteFunc(order, func(index int) bool { return index == 0 }), 0)
 	c.groups = map[string][]*Node{GroupOthers: nil}
 	for _, g := range c.options.Groups {
 		size := g.size(c.options.Nodes)

@@ -8,7 +8,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // suspect is one incarnation of an accused member.
@@ -40,22 +39,22 @@ func newAccusations() *accusations {
 // Event implements sim.EventChecker.
 func (a *accusations) Event(_ *sim.Cluster, n *sim.Node, event membership.Event) error {
 	if _, ok := event.(membership.Isolated); ok {
-		a.isolated[wire.Key(n.ID())] = true
+		a.isolated[n.Key()] = true
 	}
 	return nil
 }
 
 // Sent implements sim.SendChecker.
-func (a *accusations) Sent(c *sim.Cluster, _ *sim.Node, out transport.Outbound, _ []byte) error {
-	return a.check(c, out.Envelope.Accusations)
+func (a *accusations) Sent(_ *sim.Cluster, _ *sim.Node, out transport.Outbound, _ []byte) error {
+	return a.check(out.Envelope.Accusations)
 }
 
 // Node implements sim.NodeChecker.
-func (a *accusations) Node(c *sim.Cluster, n *sim.Node) error {
+func (a *accusations) Node(_ *sim.Cluster, n *sim.Node) error {
 	table, version := n.Coordinator().Table(), a.versions.of(n)
 	for e := range table.ChangedSince(*version) {
 		a.scratch = e.AppendAccusations(a.scratch[:0])
-		if err := a.check(c, a.scratch); err != nil {
+		if err := a.check(a.scratch); err != nil {
 			return err
 		}
 	}
@@ -63,7 +62,7 @@ func (a *accusations) Node(c *sim.Cluster, n *sim.Node) error {
 	return nil
 }
 
-func (a *accusations) check(c *sim.Cluster, all []hearsayv1.Accusation) error {
+func (a *accusations) check(all []hearsayv1.Accusation) error {
 	for i := range all {
 		one := &all[i]
 		switch {

@@ -8,7 +8,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/transport"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // evidence: a node that declares a member dead has itself received answers since
@@ -83,7 +82,7 @@ func (e *evidence) Node(c *sim.Cluster, n *sim.Node) error {
 	if uint64(len(dead)) > declared {
 		return nil // other nodes declared some of them, and the table does not say which
 	}
-	if e.accusations != nil && e.accusations.isolated[wire.Key(n.ID())] {
+	if e.accusations != nil && e.accusations.isolated[n.Key()] {
 		return nil
 	}
 	for _, entry := range dead {

@@ -119,9 +119,8 @@ func TestUnboundedGrowthBreaksRule(t *testing.T) {
 }
 
 func TestWrongAccusationBreaksRule(t *testing.T) {
-	c := formedCluster(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
 	rule := newAccusations()
-	check := func(a hearsayv1.Accusation) error { return rule.check(c, []hearsayv1.Accusation{a}) }
+	check := func(a hearsayv1.Accusation) error { return rule.check([]hearsayv1.Accusation{a}) }
 	correct := hearsayv1.Accusation{Subject: 1, Accuser: 2, Evidence: hearsayv1.EvidenceNack}
 	self, noEvidence, unconfirmed := correct, correct, correct
 	self.Accuser, noEvidence.Evidence, unconfirmed.Evidence = 1, hearsayv1.EvidenceUnspecified, hearsayv1.EvidenceSilence
