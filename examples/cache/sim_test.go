@@ -267,6 +267,9 @@ func randomFaults(t *testing.T, seed uint64) {
 	}
 	s.Disturb(time.Minute, s.ofMember((*sim.Node).Pause), s.ofMember((*sim.Node).CutOff))
 	s.run(70 * time.Second)
+	if err := s.Until(func() bool { return s.Agreed() }, 9*time.Minute); err != nil { // a member that dies again and again stays out for up to 8 minutes
+		t.Fatal(err)
+	}
 	s.until(func() bool { return s.Agreed() && s.isSettled() })
 	for _, n := range s.Nodes()[:5] {
 		s.restart(n)
