@@ -82,13 +82,14 @@ func hasDeafNode(c *sim.Cluster, except *sim.Node) bool {
 
 // Node implements sim.NodeChecker.
 func (h *hosts) Node(c *sim.Cluster, n *sim.Node) error {
-	// A new process gets the same time: it can have joined through another new one, which knew no member yet.
+	// A new process gets the same time, to find and to be found: it can have joined through another new one, which
+	// knew no member yet.
 	if !c.Network().HasHosts() || c.Monitor().Disturbed || n.Impaired() || !showsJoin(n) || n.Clock() < foundWithin {
 		return nil
 	}
 	for _, subject := range c.Nodes() {
 		change, ok := subject.HostChange()
-		if !ok || !change.Before || !change.After || c.Now() < change.At+foundWithin || !subject.Joined() || subject.Observer() {
+		if !ok || !change.Before || !change.After || c.Now() < change.At+foundWithin || !subject.Joined() || subject.Clock() < foundWithin || subject.Observer() {
 			continue
 		}
 		if m, _ := n.View().Get(subject.ID()); !m.Status.Live() {
