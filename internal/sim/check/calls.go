@@ -33,9 +33,6 @@ func newHandledOnce() *handledOnce {
 	return &handledOnce{open: make(map[*membership.Call]bool), starts: make(map[calls.Process]start), hasRun: make(map[delivery]bool)}
 }
 
-// Name implements sim.Checker.
-func (*handledOnce) Name() string { return "calls" }
-
 // note returns the process of a running node, and remembers its generation.
 func (h *handledOnce) note(n *sim.Node) start {
 	s := start{n, n.Starts()}

@@ -9,7 +9,7 @@ import (
 
 // All returns every rule, new for one run.
 func All() []sim.Checker {
-	accused, once := newAccusations(), newHandledOnce()
+	accused := newAccusations()
 	return []sim.Checker{
 		{Name: "monotonic records", Rule: newMonotonic()},
 		{Name: "owner parts", Rule: &ownerParts{contents: make(map[authorship]string)}},
@@ -29,6 +29,6 @@ func All() []sim.Checker {
 		{Name: "quarantine", Rule: Quarantine{}},
 		{Name: "convergence", Rule: &convergence{}},
 		{Name: "replicated state", Rule: newWrites()},
-		{Name: once.Name(), Rule: once},
+		{Name: "calls", Rule: newHandledOnce()},
 	}
 }
