@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,8 +33,8 @@ type credentialStore struct {
 	// failure points to the result of the last check of the files.
 	failure atomic.Pointer[error]
 
-	mu     sync.Mutex   // held while the files are checked
-	stamps [3]fileStamp // of CertFile, KeyFile and CAFile
+	mu     sync.Mutex     // held while the files are checked
+	stamps [3]fs.FileInfo // of CertFile, KeyFile and CAFile, or nil if unknown
 	// leaf is the node's certificate. hasWarned is set after the warning about its
 	// expiry.
 	leaf      *x509.Certificate
@@ -49,13 +50,6 @@ type tlsConfigPair struct {
 	certificate transport.Key
 	// renewAt is when a tenth of its validity is left. Automatic renewal happens earlier.
 	renewAt time.Time
-}
-
-// fileStamp changes when a file changes.
-type fileStamp struct {
-	modified time.Time
-	size     int64
-	mode     fs.FileMode
 }
 
 // newCredentialStore loads the files for the first time. It also returns the
@@ -80,7 +74,9 @@ func (s *credentialStore) install(c *credentials) {
 		server: server, client: client, certificate: describe(s.leaf, s.local.NodeID),
 		renewAt: s.leaf.NotAfter.Add(-s.leaf.NotAfter.Sub(s.leaf.NotBefore) / 10),
 	})
-	secretfile.WarnIfOpen(s.log, s.config.KeyFile, s.stamps[1].mode)
+	if key := s.stamps[1]; key != nil {
+		secretfile.WarnIfOpen(s.log, s.config.KeyFile, key.Mode())
+	}
 }
 
 // tlsConfigs returns the current configurations.
@@ -117,7 +113,7 @@ func (s *credentialStore) stop() {
 func (s *credentialStore) reload(now time.Time) {
 	stamps, err := s.readStamps()
 	defer s.failure.Store(&err)
-	if err == nil && stamps == s.stamps {
+	if err == nil && slices.EqualFunc(stamps[:], s.stamps[:], secretfile.IsUnchanged) {
 		s.warnBeforeExpiry(now)
 		return
 	}
@@ -169,13 +165,11 @@ func (s *credentialStore) warnBeforeExpiry(now time.Time) {
 		"file", s.config.CertFile, "not_after", s.leaf.NotAfter)
 }
 
-func (s *credentialStore) readStamps() (stamps [3]fileStamp, err error) {
+func (s *credentialStore) readStamps() (stamps [3]fs.FileInfo, err error) {
 	for i, file := range []string{s.config.CertFile, s.config.KeyFile, s.config.CAFile} {
-		found, err := os.Stat(file)
-		if err != nil {
+		if stamps[i], err = os.Stat(file); err != nil {
 			return stamps, err
 		}
-		stamps[i] = fileStamp{modified: found.ModTime(), size: found.Size(), mode: found.Mode()}
 	}
 	return stamps, nil
 }

@@ -80,3 +80,42 @@ func TestReloadKeepsOldCertificatesIfFilesAreInvalid(t *testing.T) {
 		t.Errorf("%d warnings about the expiry, want 1: %s", got, &log)
 	}
 }
+
+// Tools that fix the times of files, and file systems with a coarse clock, make such replacements.
+func TestReloadNoticesReplacedFilesOfEqualSizeAndTime(t *testing.T) {
+	dir := t.TempDir()
+	ca, err := devca.New("prod", devca.Options{})
+	if err := errors.Join(err, ca.Write(dir, true)); err != nil {
+		t.Fatal(err)
+	}
+	issue := func() devca.Pair {
+		fresh, modified := t.TempDir(), time.Unix(1e9, 0)
+		pair, err := ca.Issue("a", devca.Options{})
+		if err := errors.Join(err, pair.Write(fresh, true)); err != nil {
+			t.Fatal(err)
+		}
+		for _, file := range []string{pair.CertFile(fresh), pair.KeyFile(fresh)} {
+			text, err := os.ReadFile(file)
+			text = append(text, bytes.Repeat([]byte("\n"), 4096-len(text))...) // signatures differ in length
+			if err := errors.Join(err, os.WriteFile(file, text, 0o600), os.Chtimes(file, modified, modified),
+				os.Rename(file, filepath.Join(dir, filepath.Base(file)))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return pair
+	}
+	pair := issue()
+	config := Config{CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: ca.Pair.CertFile(dir)}.withDefaults()
+	store, _, err := newCredentialStore(config, transport.LocalNode{NodeID: "a", Cluster: "prod"}.WithDefaults(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	store.onReload = func(*x509.CertPool) {}
+	store.reload(time.Now()) // on Windows, the first comparison reads the identity of a file
+
+	renewed := issue()
+	store.reload(time.Now())
+	if !store.leaf.Equal(renewed.Certificate) {
+		t.Fatal("the replaced files were not loaded")
+	}
+}

@@ -21,13 +21,6 @@ type keyFile struct {
 	problem atomic.Pointer[transport.Problem]
 }
 
-// isUnchanged reports whether two stamps describe one state of one file. It also compares the
-// files themselves: a rotation replaces the file by one of the same size, and the file
-// system's clock may be too coarse to show it.
-func isUnchanged(a, b fs.FileInfo) bool {
-	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode()
-}
-
 // openKeyFile reads a key file for the first time.
 func openKeyFile(name string, log *slog.Logger) (*keyFile, error) {
 	f := &keyFile{name: name, keys: new(Keyring), log: log}
@@ -61,7 +54,7 @@ func (f *keyFile) watch(interval time.Duration, stop <-chan struct{}) {
 // the old keys, logs one warning, and tries again at the next call.
 func (f *keyFile) refresh() {
 	stamp, err := os.Stat(f.name)
-	if err == nil && isUnchanged(stamp, f.stamp) {
+	if err == nil && secretfile.IsUnchanged(stamp, f.stamp) {
 		f.problem.Store(nil)
 		return
 	}

@@ -1,9 +1,10 @@
-// Package secretfile warns about files with keys that other users can read.
+// Package secretfile notices changes of files with keys, and warns if other users can read them.
 package secretfile
 
 import (
 	"io/fs"
 	"log/slog"
+	"os"
 	"runtime"
 )
 
@@ -16,4 +17,11 @@ func WarnIfOpen(log *slog.Logger, file string, mode fs.FileMode) {
 	if mode.Perm()&0o037 != 0 && HasModes {
 		log.Warn("other users can read the key file: run chmod 600 on it", "field", "KeyFile", "file", file, "mode", mode.Perm().String())
 	}
+}
+
+// IsUnchanged reports whether two results of os.Stat describe one state of one file. It also compares the
+// files themselves: a rotation replaces the file by one of the same size, and the file
+// system's clock may be too coarse to show it. nil is no state of any file.
+func IsUnchanged(a, b fs.FileInfo) bool {
+	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode()
 }
