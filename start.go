@@ -1,6 +1,7 @@
 package hearsay
 
 import (
+	"cmp"
 	"context"
 	cryptorand "crypto/rand"
 	"encoding/binary"
@@ -43,10 +44,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Seed == ([2]uint64{}) {
 		cfg.Seed = systemSeed()
 	}
-	log := cfg.Logger
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	file, err := openStateFile(cfg, log)
 	if err != nil {
 		return nil, err

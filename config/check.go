@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -125,11 +126,7 @@ func (s setting) goField() *regexp.Regexp {
 	key := strings.TrimPrefix(s.key, s.section()+".")
 	name := ""
 	for word := range strings.SplitSeq(key, "_") {
-		capital, ok := initialisms[word]
-		if !ok {
-			capital = strings.ToUpper(word[:1]) + word[1:]
-		}
-		name += capital
+		name += cmp.Or(initialisms[word], strings.ToUpper(word[:1])+word[1:])
 	}
 	return regexp.MustCompile(`\b` + name + `\b`)
 }

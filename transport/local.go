@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -66,12 +67,8 @@ func (l LocalNode) Validate() error {
 
 // WithDefaults returns l with the wire versions of this build in place of 0.
 func (l LocalNode) WithDefaults() LocalNode {
-	if l.WireMin == 0 {
-		l.WireMin = MinWireVersion
-	}
-	if l.WireMax == 0 {
-		l.WireMax = MaxWireVersion
-	}
+	l.WireMin = cmp.Or(l.WireMin, MinWireVersion)
+	l.WireMax = cmp.Or(l.WireMax, MaxWireVersion)
 	return l
 }
 

@@ -115,12 +115,8 @@ func (c *clusterFlags) makeObserver(s *config.Settings, networks []string) {
 	node.Roles, node.Labels, node.AppVersion = nil, nil, ""
 	node.Advertise, node.AdvertiseBy = netip.AddrPort{}, nil // they are the addresses of the node
 	s.UDP.Listen, s.QUIC.Listen = c.host.observerAddress(s.UDP.Listen), c.host.observerAddress(s.QUIC.Listen)
-	if c.certFile != "" {
-		s.QUIC.CertFile = c.certFile
-	}
-	if c.keyFile != "" {
-		s.QUIC.KeyFile = c.keyFile
-	}
+	s.QUIC.CertFile = cmp.Or(c.certFile, s.QUIC.CertFile)
+	s.QUIC.KeyFile = cmp.Or(c.keyFile, s.QUIC.KeyFile)
 }
 
 // nodeAddresses returns the advertised and the bound addresses of the node in

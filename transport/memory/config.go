@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -86,18 +87,10 @@ func (c NetworkConfig) Validate() error {
 }
 
 func (c NetworkConfig) withDefaults() NetworkConfig {
-	if c.Name == "" {
-		c.Name = NetworkName
-	}
-	if c.DatagramBudget == 0 {
-		c.DatagramBudget = DefaultDatagramBudget
-	}
-	if c.MaxEnvelopeBytes == 0 {
-		c.MaxEnvelopeBytes = max(DefaultMaxEnvelopeBytes, c.DatagramBudget)
-	}
-	if c.QueueEnvelopes == 0 {
-		c.QueueEnvelopes = DefaultQueueEnvelopes
-	}
+	c.Name = cmp.Or(c.Name, NetworkName)
+	c.DatagramBudget = cmp.Or(c.DatagramBudget, DefaultDatagramBudget)
+	c.MaxEnvelopeBytes = cmp.Or(c.MaxEnvelopeBytes, max(DefaultMaxEnvelopeBytes, c.DatagramBudget))
+	c.QueueEnvelopes = cmp.Or(c.QueueEnvelopes, DefaultQueueEnvelopes)
 	return c
 }
 
