@@ -96,7 +96,7 @@ func (g *Gossiper) handle(now membership.Instant, in *transport.Inbound) {
 			Target: in.Source,
 			Err:    &NoticeError{Notice: in.Notice, Identity: in.Identity},
 		})
-		if notice = coordinatorNotice(in.Notice); notice == membership.NoticeNone {
+		if notice = coordinatorNotices[in.Notice]; notice == membership.NoticeNone {
 			return
 		}
 	}
@@ -110,22 +110,13 @@ func (g *Gossiper) handle(now membership.Instant, in *transport.Inbound) {
 	})
 }
 
-// coordinatorNotice translates a notice of the transport for the coordinator.
-// It returns NoticeNone for an unknown notice, which is published as an event
-// and is no evidence.
-func coordinatorNotice(n transport.Notice) membership.Notice {
-	switch n {
-	case transport.NoticeUnreachable:
-		return membership.NoticeUnreachable
-	case transport.NoticeWrongIdentity:
-		return membership.NoticeWrongIdentity
-	case transport.NoticeRefused:
-		return membership.NoticeRefused
-	case transport.NoticeExpired:
-		return membership.NoticeExpired
-	default:
-		return membership.NoticeNone
-	}
+// coordinatorNotices translates the notices of the transport for the coordinator.
+// An unknown notice gives NoticeNone: it is published as an event and is no evidence.
+var coordinatorNotices = map[transport.Notice]membership.Notice{
+	transport.NoticeUnreachable:   membership.NoticeUnreachable,
+	transport.NoticeWrongIdentity: membership.NoticeWrongIdentity,
+	transport.NoticeRefused:       membership.NoticeRefused,
+	transport.NoticeExpired:       membership.NoticeExpired,
 }
 
 func (g *Gossiper) send() {
