@@ -13,28 +13,24 @@ func (s *Store) raiseGCVersion(version uint64) bool {
 	s.gcVersion = version
 	s.latest = max(s.latest, version)
 	if s.contiguous >= version {
-		s.dropTombstones(before)
+		s.dropAll(s.tombstones(before, version), nil) // those up to the previous GC version are already gone
 		return false
 	}
 	s.resetContiguous()
 	return true
 }
 
-// dropTombstones drops the tombstones in (before, gcVersion]. Those up to the
-// previous GC version are already gone.
-func (s *Store) dropTombstones(before uint64) {
+// tombstones returns the tombstones with versions in (from, to], in order.
+func (s *Store) tombstones(from, to uint64) (found []*register) {
 	if s.tombstoneCount == 0 {
-		return
+		return nil
 	}
-	var old []*register
-	for r := range ascending(s.indexes[:], before, s.gcVersion) {
+	for r := range ascending(s.indexes[:], from, to) {
 		if r.Deleted {
-			old = append(old, r)
+			found = append(found, r)
 		}
 	}
-	for _, r := range old {
-		s.drop(r)
-	}
+	return found
 }
 
 // resetContiguous sets the contiguous version to 0 and marks all contents up to

@@ -95,21 +95,12 @@ func (s *Store) checkLimit(changes []Change) error {
 // GC version accordingly. It counts as a write, so the other nodes drop their
 // tombstones too. It reports whether there were any tombstones.
 func (s *Store) CollectTombstones(upTo uint64) bool {
-	var old []*register
-	if s.tombstoneCount > 0 {
-		for r := range ascending(s.indexes[:], 0, upTo) {
-			if r.Deleted {
-				old = append(old, r)
-			}
-		}
-	}
+	old := s.tombstones(0, upTo)
 	if len(old) == 0 || s.latest == math.MaxUint64 {
 		return false
 	}
 	s.gcVersion = old[len(old)-1].Version
-	for _, r := range old {
-		s.drop(r)
-	}
+	s.dropAll(old, nil)
 	s.latest++
 	s.contiguous = s.latest
 	return true
