@@ -3,6 +3,8 @@ package state
 import (
 	"crypto/sha256"
 	"encoding/binary"
+
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // Hash returns the hash of all contents and tombstones with their versions. Equal stores
@@ -20,11 +22,7 @@ func (c *Change) hash() uint64 {
 	for _, n := range [...]uint32{c.Type, c.Field, uint32(c.Priority), c.DropAfter} {
 		b = binary.LittleEndian.AppendUint32(b, n)
 	}
-	if c.Deleted {
-		b = append(b, 1)
-	} else {
-		b = append(b, 0)
-	}
+	b = wire.AppendBool(b, c.Deleted)
 	sum := sha256.Sum256(append(b, c.Key...))
 	return binary.LittleEndian.Uint64(sum[:])
 }

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"sort"
 )
 
 // register is a slot with its content.
@@ -49,28 +50,12 @@ type indexPosition struct{ page, at int }
 // seek returns the position of the first entry that does not precede version
 // and slot.
 func (x *versionIndex) seek(version uint64, slot *Slot) indexPosition {
-	low, high := 0, len(x.pages)
-	for low < high {
-		middle := (low + high) / 2
-		if page := x.pages[middle]; page[len(page)-1].precedes(version, slot) {
-			low = middle + 1
-		} else {
-			high = middle
-		}
+	number := sort.Search(len(x.pages), func(i int) bool { return !x.pages[i][len(x.pages[i])-1].precedes(version, slot) })
+	if number == len(x.pages) {
+		return indexPosition{number, 0}
 	}
-	if low == len(x.pages) {
-		return indexPosition{low, 0}
-	}
-	page := x.pages[low]
-	p := indexPosition{low, 0}
-	for high = len(page) - 1; p.at < high; { // the last entry does not precede
-		if middle := (p.at + high) / 2; page[middle].precedes(version, slot) {
-			p.at = middle + 1
-		} else {
-			high = middle
-		}
-	}
-	return p
+	page := x.pages[number] // its last entry does not precede
+	return indexPosition{number, sort.Search(len(page)-1, func(i int) bool { return !page[i].precedes(version, slot) })}
 }
 
 // firstAbove returns the position of the first entry above a version.

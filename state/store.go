@@ -2,6 +2,7 @@ package state
 
 import (
 	"iter"
+	"maps"
 	"math"
 	"slices"
 	"unsafe"
@@ -122,16 +123,8 @@ func (s *Store) All() iter.Seq[Change] {
 // Equal reports whether both stores have the same contents, tombstones,
 // contiguous version and GC version.
 func (s *Store) Equal(o *Store) bool {
-	if len(s.registers) != len(o.registers) || s.contiguous != o.contiguous || s.gcVersion != o.gcVersion {
-		return false
-	}
-	for slot, r := range s.registers {
-		other := o.registers[slot]
-		if other == nil || r.compare(&other.Change) != 0 {
-			return false
-		}
-	}
-	return true
+	return s.contiguous == o.contiguous && s.gcVersion == o.gcVersion &&
+		maps.EqualFunc(s.registers, o.registers, func(a, b *register) bool { return a.compare(&b.Change) == 0 })
 }
 
 // put stores a change as the content of its slot.
