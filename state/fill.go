@@ -80,11 +80,11 @@ func (s *Store) DeltaSince(since uint64, room int, d *Delta) bool {
 	d.From, d.To = min(since, s.contiguous), min(since, s.contiguous)
 	f := filler{store: s, delta: d, room: room, maxRoom: room}
 	if s.fits(since, math.MaxUint64, room) {
-		f.addRank(since, -1)
+		f.addNewest(s.indexes[:rankCount], since)
 	} else {
 		for rank := range rankCount {
 			if s.rankCounts[rank] > 0 {
-				f.addRank(since, rank)
+				f.addNewest(s.indexes[rank:rank+1], since)
 			}
 		}
 	}
@@ -110,16 +110,6 @@ func (s *Store) previousVersion(since uint64) (version uint64) {
 // order.
 func (s *Store) above(from, to uint64) iter.Seq[*register] {
 	return ascending(s.indexes[:rankCount], from, to)
-}
-
-// newest ranges over the confirmed registers above a version, the newest first.
-// A negative rank selects all ranks.
-func (s *Store) newest(since uint64, rank int) iter.Seq[*register] {
-	of := s.indexes[:rankCount]
-	if rank >= 0 {
-		of = s.indexes[rank : rank+1]
-	}
-	return descending(of, since)
 }
 
 func (s *Store) initDelta(d *Delta) {
@@ -174,16 +164,16 @@ func (f *filler) add(r *register) bool {
 func (f *filler) addHighPriority(since uint64) {
 	reserved := f.room / 2
 	f.room -= reserved
-	f.addRank(since, PriorityHigh.rank())
+	high := PriorityHigh.rank()
+	f.addNewest(f.store.indexes[high:high+1], since)
 	f.room += reserved
 }
 
-// addRank adds changes of one rank above a version, the newest first. A
-// negative rank selects all ranks. It skips up to maxMisses changes that do not
-// fit.
-func (f *filler) addRank(since uint64, rank int) {
+// addNewest adds the changes of some indexes above a version, the newest first. It
+// skips up to maxMisses changes that do not fit.
+func (f *filler) addNewest(of []versionIndex, since uint64) {
 	misses := 0
-	for r := range f.store.newest(since, rank) {
+	for r := range descending(of, since) {
 		f.store.visitCount++
 		if r.isInDelta || f.add(r) {
 			continue
