@@ -106,13 +106,9 @@ func (r *Replica[M, F]) Own() *M {
 // Of a dead or removed member, Of returns the last state, and true. The schema
 // can hide or drop fields in that case (when_dead). To choose a live member, use
 // All.
-func (r *Replica[M, F]) Of(member string) (*M, bool) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if m := r.visible(member); m != nil {
-		return r.typ.Clone(m.message), true
-	}
-	return nil, false
+func (r *Replica[M, F]) Of(member string) (message *M, ok bool) {
+	ok = r.View(member, func(m *M) { message = r.typ.Clone(m) })
+	return message, ok
 }
 
 // View calls read with the message that Of returns, without copying it. It
@@ -121,11 +117,12 @@ func (r *Replica[M, F]) Of(member string) (*M, bool) {
 func (r *Replica[M, F]) View(member string, read func(*M)) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	m := r.visible(member)
-	if m != nil {
-		read(m.message)
+	m := r.members[member]
+	if m == nil || r.statusOf(member) == Hidden {
+		return false
 	}
-	return m != nil
+	read(m.message)
+	return true
 }
 
 // Shared returns the message of a live member without copying it. The caller must not
@@ -140,15 +137,6 @@ func (r *Replica[M, F]) Shared(member string, generation uint64) *M {
 	}
 	m.isShared = true
 	return m.message
-}
-
-// visible returns a member with known state, or nil if there is none or if the
-// view does not have the member.
-func (r *Replica[M, F]) visible(id string) *member[M] {
-	if r.statusOf(id) == Hidden {
-		return nil
-	}
-	return r.members[id]
 }
 
 // All iterates over the live members with known state, sorted by node ID, with a
