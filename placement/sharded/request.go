@@ -67,8 +67,7 @@ func (s *Service) Handler(keyOf func(*http.Request) string, handler http.Handler
 
 // refuse answers a request with a body that cannot be read.
 func refuse(w http.ResponseWriter, err error) {
-	var tooLarge *http.MaxBytesError
-	if errors.As(err, &tooLarge) {
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		http.Error(w, fmt.Sprintf("the request has more than %d bytes: divide it", tooLarge.Limit), http.StatusRequestEntityTooLarge)
 		return
 	}
@@ -242,8 +241,7 @@ func (s *Service) call(ctx context.Context, member string, r *http.Request) (*an
 	r.URL.Scheme, r.URL.Host = s.config.Scheme, address.String()
 	response, err := s.client.Do(r.WithContext(traced))
 	if err != nil {
-		var op *net.OpError
-		if errors.As(err, &op) && op.Op == "dial" {
+		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 			return nil, fmt.Errorf("%w: %w", errUnsent, err)
 		}
 		if ctx.Err() != nil {
