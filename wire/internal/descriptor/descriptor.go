@@ -61,29 +61,27 @@ func WithTypes(m Message) (protoreflect.MessageDescriptor, Types, error) {
 	if !ok {
 		return nil, nil, fmt.Errorf("descriptor of %s: not a message", name)
 	}
-	return message, types{dynamicpb.NewTypes(files), protoregistry.GlobalTypes}, nil
+	return message, types{dynamicpb.NewTypes(files)}, nil
+}
+
+// find searches with own, and with global if that finds nothing.
+func find[K, V any](key K, own, global func(K) (V, error)) (V, error) {
+	found, err := own(key)
+	if errors.Is(err, protoregistry.NotFound) {
+		return global(key)
+	}
+	return found, err
 }
 
 // types searches a schema first, and then the types that are linked into the program.
-type types struct {
-	*dynamicpb.Types
-	global *protoregistry.Types
-}
+type types struct{ *dynamicpb.Types }
 
 func (t types) FindMessageByName(name protoreflect.FullName) (protoreflect.MessageType, error) {
-	found, err := t.Types.FindMessageByName(name)
-	if errors.Is(err, protoregistry.NotFound) {
-		return t.global.FindMessageByName(name)
-	}
-	return found, err
+	return find(name, t.Types.FindMessageByName, protoregistry.GlobalTypes.FindMessageByName)
 }
 
 func (t types) FindMessageByURL(url string) (protoreflect.MessageType, error) {
-	found, err := t.Types.FindMessageByURL(url)
-	if errors.Is(err, protoregistry.NotFound) {
-		return t.global.FindMessageByURL(url)
-	}
-	return found, err
+	return find(url, t.Types.FindMessageByURL, protoregistry.GlobalTypes.FindMessageByURL)
 }
 
 func registry(set string) (*protoregistry.Files, error) {
@@ -113,17 +111,9 @@ func registry(set string) (*protoregistry.Files, error) {
 type resolver struct{ files *protoregistry.Files }
 
 func (r resolver) FindFileByPath(path string) (protoreflect.FileDescriptor, error) {
-	file, err := r.files.FindFileByPath(path)
-	if errors.Is(err, protoregistry.NotFound) {
-		return protoregistry.GlobalFiles.FindFileByPath(path)
-	}
-	return file, err
+	return find(path, r.files.FindFileByPath, protoregistry.GlobalFiles.FindFileByPath)
 }
 
 func (r resolver) FindDescriptorByName(name protoreflect.FullName) (protoreflect.Descriptor, error) {
-	found, err := r.files.FindDescriptorByName(name)
-	if errors.Is(err, protoregistry.NotFound) {
-		return protoregistry.GlobalFiles.FindDescriptorByName(name)
-	}
-	return found, err
+	return find(name, r.files.FindDescriptorByName, protoregistry.GlobalFiles.FindDescriptorByName)
 }
