@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -87,7 +88,7 @@ func sameEncoding[T any, M Message[T]](tb testing.TB, m M, want, from []byte) {
 // float values to 64 bits and back, which sets the quiet bit of NaNs. Generated code preserves
 // them.
 func withOurNaNs(d protoreflect.MessageDescriptor, theirs, ours []byte) []byte {
-	hasFloat := anyField(d, map[protoreflect.FullName]bool{}, func(field protoreflect.FieldDescriptor) bool {
+	hasFloat := anyField(d, func(field protoreflect.FieldDescriptor) bool {
 		return field.Kind() == protoreflect.FloatKind || field.IsMap() && field.MapValue().Kind() == protoreflect.FloatKind
 	})
 	if !hasFloat || len(theirs) != len(ours) {
@@ -112,37 +113,30 @@ func withOurNaNs(d protoreflect.MessageDescriptor, theirs, ours []byte) []byte {
 //   - The first element beyond the limit is malformed, so that both decoders stop there with
 //     different errors.
 func mayExceedMaxItems(d protoreflect.MessageDescriptor, m protoreflect.Message, dynamicErr error) bool {
-	if !anyMaxItems(d, map[protoreflect.FullName]bool{}) {
-		return false
-	}
-	return dynamicErr != nil || exceedsMaxItems(m) || mayReplace(d, map[protoreflect.FullName]bool{})
+	hasMaxItems := anyField(d, func(field protoreflect.FieldDescriptor) bool { return maxItems(field) > 0 })
+	return hasMaxItems && (dynamicErr != nil || exceedsMaxItems(m) || anyField(d, mayReplace))
 }
 
-// anyMaxItems reports whether the message, or a message inside it, has a field with max_items.
-func anyMaxItems(d protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool) bool {
-	return anyField(d, seen, func(field protoreflect.FieldDescriptor) bool { return maxItems(field) > 0 })
+// mayReplace reports whether a decoder may replace a decoded message in a field by a later one.
+// That is so in maps and oneofs.
+func mayReplace(field protoreflect.FieldDescriptor) bool {
+	oneof := field.ContainingOneof()
+	return field.IsMap() && field.MapValue().Message() != nil ||
+		field.Message() != nil && oneof != nil && !oneof.IsSynthetic()
 }
 
-// mayReplace reports whether a decoder may replace a decoded message by a later one. That is so
-// in maps and oneofs.
-func mayReplace(d protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool) bool {
-	return anyField(d, seen, func(field protoreflect.FieldDescriptor) bool {
-		oneof := field.ContainingOneof()
-		return field.IsMap() && field.MapValue().Message() != nil ||
-			field.Message() != nil && oneof != nil && !oneof.IsSynthetic()
-	})
-}
-
-func anyField(d protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool, has func(protoreflect.FieldDescriptor) bool) bool {
-	if seen[d.FullName()] {
-		return false
-	}
-	seen[d.FullName()] = true
-	fields := d.Fields()
-	for i := range fields.Len() {
-		field := fields.Get(i)
-		if has(field) || field.Message() != nil && anyField(field.Message(), seen, has) {
-			return true
+// anyField reports whether the message, or a message inside it, has a field that meets a condition.
+func anyField(d protoreflect.MessageDescriptor, has func(protoreflect.FieldDescriptor) bool) bool {
+	messages := []protoreflect.MessageDescriptor{d}
+	for next := 0; next < len(messages); next++ {
+		fields := messages[next].Fields()
+		for i := range fields.Len() {
+			if has(fields.Get(i)) {
+				return true
+			}
+			if inner := fields.Get(i).Message(); inner != nil && !slices.Contains(messages, inner) {
+				messages = append(messages, inner)
+			}
 		}
 	}
 	return false
