@@ -1,6 +1,7 @@
 package codegen
 
 import (
+	"iter"
 	"regexp"
 	"strings"
 
@@ -15,6 +16,20 @@ type container interface {
 	Extensions() protoreflect.ExtensionDescriptors
 }
 
+// each ranges over a list of protoreflect, such as the fields of a message.
+func each[T any](list interface {
+	Len() int
+	Get(int) T
+}) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for i := range list.Len() {
+			if !yield(list.Get(i)) {
+				return
+			}
+		}
+	}
+}
+
 // declare assigns the Go names of all types before any field refers to them. Types come
 // first, so that in a conflict an enum constant gets the underscore.
 func (b *builder) declare(files []protoreflect.FileDescriptor) {
@@ -27,9 +42,7 @@ func (b *builder) declare(files []protoreflect.FileDescriptor) {
 }
 
 func (b *builder) declareTypes(pkg *Package, in container, prefix string) {
-	enums := in.Enums()
-	for i := range enums.Len() {
-		d := enums.Get(i)
+	for d := range each(in.Enums()) {
 		name := b.names[pkg].take(prefix + typeName(string(d.Name())))
 		enum := &Enum{
 			Package: pkg, Name: name, Source: d.ParentFile().Path(), Doc: docOf(d),
@@ -38,9 +51,7 @@ func (b *builder) declareTypes(pkg *Package, in container, prefix string) {
 		b.enums[d.FullName()] = enum
 		pkg.Enums = append(pkg.Enums, enum)
 	}
-	messages := in.Messages()
-	for i := range messages.Len() {
-		d := messages.Get(i)
+	for d := range each(in.Messages()) {
 		if d.IsMapEntry() {
 			continue
 		}
@@ -58,21 +69,17 @@ func (b *builder) declareTypes(pkg *Package, in container, prefix string) {
 }
 
 func (b *builder) declareValues(in container) {
-	enums := in.Enums()
-	for i := range enums.Len() {
-		b.values(b.enums[enums.Get(i).FullName()], enums.Get(i))
+	for d := range each(in.Enums()) {
+		b.values(b.enums[d.FullName()], d)
 	}
-	messages := in.Messages()
-	for i := range messages.Len() {
-		b.declareValues(messages.Get(i))
+	for d := range each(in.Messages()) {
+		b.declareValues(d)
 	}
 }
 
 func (b *builder) values(enum *Enum, d protoreflect.EnumDescriptor) {
 	seen := map[protoreflect.EnumNumber]bool{}
-	values := d.Values()
-	for i := range values.Len() {
-		v := values.Get(i)
+	for v := range each(d.Values()) {
 		text := goName(constantSuffix(string(d.Name()), string(v.Name())))
 		// goName adds an X before a digit. It is not needed after the name of the enum.
 		suffix := text

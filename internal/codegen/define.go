@@ -19,9 +19,7 @@ func (b *builder) define() {
 func (b *builder) fields(m *Message, d protoreflect.MessageDescriptor) {
 	names := newScope(methodNames...)
 	byName := map[protoreflect.Name]*Field{}
-	fields := d.Fields()
-	for i := range fields.Len() {
-		fd := fields.Get(i)
+	for fd := range each(d.Fields()) {
 		f := b.field(fd, names.take(goName(string(fd.Name()))))
 		byName[fd.Name()] = f
 		m.Fields = append(m.Fields, f)
@@ -31,9 +29,8 @@ func (b *builder) fields(m *Message, d protoreflect.MessageDescriptor) {
 			f.Has = names.take("Has" + f.Name)
 		}
 	}
-	oneofs := d.Oneofs()
-	for i := range oneofs.Len() {
-		if od := oneofs.Get(i); !od.IsSynthetic() {
+	for od := range each(d.Oneofs()) {
+		if !od.IsSynthetic() {
 			m.Oneofs = append(m.Oneofs, b.oneof(m, od, byName, names))
 		}
 	}
@@ -59,13 +56,12 @@ func (b *builder) oneof(m *Message, d protoreflect.OneofDescriptor, byName map[p
 	}
 	o.Type = pkg.take(m.Name + kind)
 	o.None = pkg.take(m.Name + name + "None")
-	fields := d.Fields()
-	if fields.Len() > math.MaxUint8 {
+	if d.Fields().Len() > math.MaxUint8 {
 		o.Base = "uint16"
 	}
-	for i := range fields.Len() {
-		f := byName[fields.Get(i).Name()]
-		f.Oneof, f.Text = o, goName(string(fields.Get(i).Name()))
+	for fd := range each(d.Fields()) {
+		f := byName[fd.Name()]
+		f.Oneof, f.Text = o, goName(string(fd.Name()))
 		f.Const = pkg.take(m.Name + name + f.Text)
 		o.Cases = append(o.Cases, f)
 	}

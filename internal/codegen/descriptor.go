@@ -74,15 +74,14 @@ func sortUnknown(m protoreflect.Message) {
 	if len(fields) > 0 {
 		m.SetUnknown(slices.Concat(fields...))
 	}
-	m.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+	for field, v := range m.Range {
 		switch {
 		case field.IsList() && field.Message() != nil:
-			for i := range v.List().Len() {
-				sortUnknown(v.List().Get(i).Message())
+			for element := range each(v.List()) {
+				sortUnknown(element.Message())
 			}
 		case field.Message() != nil && !field.IsMap():
 			sortUnknown(v.Message())
 		}
-		return true
-	})
+	}
 }

@@ -67,8 +67,7 @@ var optionTypes = sync.OnceValue(func() map[string]*protoregistry.Types {
 func sees(file protoreflect.FileDescriptor, other string) bool { return imports(file, other, false) }
 
 func imports(file protoreflect.FileDescriptor, other string, mustBePublic bool) bool {
-	for i := range file.Imports().Len() {
-		next := file.Imports().Get(i)
+	for next := range each(file.Imports()) {
 		if (next.IsPublic || !mustBePublic) && (next.Path() == other || imports(next, other, true)) {
 			return true
 		}

@@ -27,8 +27,8 @@ func (b *builder) replica(m *Message, d protoreflect.MessageDescriptor) {
 		b.problems.at(d, "message %s: option %s = %d is unknown to this version of the generator", d.FullName(), optionState, scope.Enum())
 	}
 	if !isState {
-		for i := range d.Fields().Len() {
-			b.refuseStateOptions(d.Fields().Get(i))
+		for field := range each(d.Fields()) {
+			b.refuseStateOptions(field)
 		}
 		return
 	}

@@ -17,8 +17,8 @@ func (b *builder) selectFiles(s *Schema) []protoreflect.FileDescriptor {
 	all := closure(s.files)
 	isImported := map[string]bool{}
 	for _, file := range all {
-		for i := range file.Imports().Len() {
-			isImported[file.Imports().Get(i).Path()] = true
+		for next := range each(file.Imports()) {
+			isImported[next.Path()] = true
 		}
 	}
 	own := slices.DeleteFunc(slices.Clone(s.files), func(file protoreflect.FileDescriptor) bool {
@@ -74,8 +74,8 @@ func closure(files []protoreflect.FileDescriptor) []protoreflect.FileDescriptor 
 			return
 		}
 		seen[file.Path()] = true
-		for i := range file.Imports().Len() {
-			visit(file.Imports().Get(i).FileDescriptor)
+		for next := range each(file.Imports()) {
+			visit(next.FileDescriptor)
 		}
 		all = append(all, file)
 	}
@@ -134,8 +134,7 @@ func (b *builder) references(file protoreflect.FileDescriptor) []reference {
 		}
 	}
 	for _, service := range b.servicesIn(file) {
-		for i := range service.Methods().Len() {
-			rpc := service.Methods().Get(i)
+		for rpc := range each(service.Methods()) {
 			list = append(list, reference{rpc, rpc.Input(), "rpc"}, reference{rpc, rpc.Output(), "rpc"})
 		}
 	}
@@ -159,24 +158,19 @@ func namedType(field protoreflect.FieldDescriptor) protoreflect.Descriptor {
 func fieldsIn(in container) []protoreflect.FieldDescriptor {
 	var fields []protoreflect.FieldDescriptor
 	if message, ok := in.(protoreflect.MessageDescriptor); ok && !message.IsMapEntry() {
-		for i := range message.Fields().Len() {
-			fields = append(fields, message.Fields().Get(i))
-		}
+		fields = slices.Collect(each(message.Fields()))
 	}
-	for i := range in.Messages().Len() {
-		fields = append(fields, fieldsIn(in.Messages().Get(i))...)
+	for inner := range each(in.Messages()) {
+		fields = append(fields, fieldsIn(inner)...)
 	}
 	return fields
 }
 
 // extensionsIn returns all extensions in a file or a message, at any depth.
 func extensionsIn(in container) []protoreflect.FieldDescriptor {
-	var extensions []protoreflect.FieldDescriptor
-	for i := range in.Extensions().Len() {
-		extensions = append(extensions, in.Extensions().Get(i))
-	}
-	for i := range in.Messages().Len() {
-		extensions = append(extensions, extensionsIn(in.Messages().Get(i))...)
+	extensions := slices.Collect(each(in.Extensions()))
+	for inner := range each(in.Messages()) {
+		extensions = append(extensions, extensionsIn(inner)...)
 	}
 	return extensions
 }

@@ -13,8 +13,7 @@ func (b *builder) servicesIn(file protoreflect.FileDescriptor) []protoreflect.Se
 		return nil
 	}
 	var list []protoreflect.ServiceDescriptor
-	for i := range file.Services().Len() {
-		d := file.Services().Get(i)
+	for d := range each(file.Services()) {
 		if value, ok := b.option(d, optionCalls); ok && value.Bool() && d.Methods().Len() > 0 {
 			list = append(list, d)
 		}
@@ -34,8 +33,7 @@ func (b *builder) services(files []protoreflect.FileDescriptor) {
 		for _, d := range b.servicesIn(file) {
 			name := typeName(string(d.Name()))
 			s := &Service{Name: name, Source: file.Path(), Doc: commentOf(d), File: b.files[pkg].take(fileName(name))}
-			for i := range d.Methods().Len() {
-				rpc := d.Methods().Get(i)
+			for rpc := range each(d.Methods()) {
 				s.Methods = append(s.Methods, b.method(rpc, b.names[pkg].take(name+typeName(string(rpc.Name())))))
 			}
 			pkg.Services = append(pkg.Services, s)
