@@ -195,24 +195,21 @@ func compileWith(resolver protocompile.Resolver, files ...string) (linker.Files,
 // import is also compiled separately.
 type findings struct {
 	mu       sync.Mutex
-	isTaken  bool
 	problems Problems
 }
 
 func (f *findings) add(found reporter.ErrorWithPos) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.isTaken {
-		f.problems = append(f.problems, problemAt(found))
-	}
+	f.problems = append(f.problems, problemAt(found))
 	return nil
 }
 
+// take returns a copy, which later reports do not change.
 func (f *findings) take() Problems {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.isTaken = true
-	return f.problems
+	return slices.Clone(f.problems)
 }
 
 func problemAt(found reporter.ErrorWithPos) Problem {
