@@ -3,7 +3,6 @@ package quic
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"syscall"
@@ -204,7 +203,7 @@ func (m *mesh) backOff(p *peer, now time.Time) {
 		delay = m.config.BackoffMax
 	}
 	p.failureCount++
-	p.retryAt = now.Add(delay - rand.N(delay/4+1))
+	p.retryAt = now.Add(delay - time.Duration(m.random.Int64N(int64(delay)/4+1)))
 }
 
 // dialFailure is the reason for a failed handshake.

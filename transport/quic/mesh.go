@@ -2,6 +2,7 @@ package quic
 
 import (
 	"log/slog"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -54,6 +55,7 @@ type mesh struct {
 	connections map[*connection]struct{}
 	dialQueue   []*peer // peers to dial, in order
 	dialWindow  dialWindow
+	random      *rand.Rand
 }
 
 var _ transport.Transport = (*mesh)(nil)

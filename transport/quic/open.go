@@ -2,10 +2,13 @@ package quic
 
 import (
 	"cmp"
+	crand "crypto/rand"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -62,6 +65,7 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 		connections:   make(map[*connection]struct{}),
 		dialWindow:    newDialWindow(c.MaxDialsInFlight),
 		incoming:      newHandshakeTable(c.HandshakeRate, time.Now()),
+		random:        newRandom(),
 		flushProgress: make(chan struct{}, 1),
 		flushTimeout:  min(c.QueueExpiry, maxFlushTimeout),
 	}
@@ -118,4 +122,11 @@ func (m *mesh) selectTLSConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) 
 		m.inbox.CountDrop(transport.DropVersion) // TLS refuses the handshake with the correct alert
 	}
 	return server, nil
+}
+
+// newRandom returns the random source of the back-off.
+func newRandom() *rand.Rand {
+	var seed [16]byte
+	_, _ = crand.Read(seed[:]) // never fails
+	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(seed[:8]), binary.LittleEndian.Uint64(seed[8:])))
 }
