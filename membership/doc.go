@@ -57,7 +57,7 @@
 //	prober        direct and indirect probes
 //	broadcaster   passes updates on
 //	peers         whom to send to, and at which address; quarantine: whom not
-//	pace          how long to wait and how much to send while many nodes start
+//	pace          how long to wait and how much to send while many nodes start; the coordinator's crowd computes it
 //	core          time and table, the outbox, and the proof of a sender's address
 //
 // The one call upwards is for the header of an envelope, which Coordinator.writeHeader writes.

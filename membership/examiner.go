@@ -60,7 +60,7 @@ type Connectivity struct {
 func (c *Coordinator) Connectivity() Connectivity {
 	s := &c.isolation
 	return Connectivity{
-		IsCutOff: s.isOn || !s.hasReceived && s.silentPeriods >= c.cfg.tolerancePeriods() && !c.pace.isInCrowd(),
+		IsCutOff: s.isOn || !s.hasReceived && s.silentPeriods >= c.cfg.tolerancePeriods() && !c.pace.isInCrowd,
 		IsHalved: c.views.majority.halvedBy > 0,
 	}
 }

@@ -34,6 +34,6 @@ func (c *Coordinator) stepHeldJoin() Instant {
 	}
 	c.heldJoin = nil
 	env := held.in.Envelope
-	c.lifecycle.answerJoin(&sender{in: &held.in, envelope: env, entry: c.table.Lookup(env.Sender), spent: held.spent})
+	c.answerJoin(&sender{in: &held.in, envelope: env, entry: c.table.Lookup(env.Sender), spent: held.spent})
 	return Never
 }

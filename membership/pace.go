@@ -28,12 +28,36 @@ const (
 	busyPeriods = 60
 )
 
-// pace tells the other parts how long to wait and how much to send. It slows them down while many nodes start. The
-// coordinator and the joining report what they see, and only the pace writes its fields.
+// pace is how long the parts wait and how much they send. It slows them down while many nodes start. The coordinator
+// reports what it sees to its crowd, which alone writes the pace. The parts only read it.
 type pace struct {
-	*core
-	crowd crowd
-	load  seedLoad
+	// isInCrowd: many nodes start at the same time. The last crowd lasts until crowdUntil.
+	isInCrowd  bool
+	crowdUntil Instant
+	// isGrowing: nodes start in quick succession, which can go on for any time. A node then keeps
+	// to its partners, waits longer for answers, and leaves the starts to the gossip rounds.
+	isGrowing bool
+	// isBusy: a crowd is joining through this node. Its envelopes say so. busyUntil is busyPeriods after the last
+	// Join that found this node busy. mustSendDead: the crowd has not received the dead members yet.
+	isBusy, mustSendDead bool
+	busyUntil            Instant
+	// isBackingOff: this node waits until a seed has let the crowd in. Handshakes take the seed long,
+	// and longer if the others use the same processors. Each new member would also change the partners again.
+	isBackingOff bool
+	// busySeed is a seed that has said that it is busy, and not the opposite since.
+	busySeed destination
+	// answerWait is how long the node waits for an answer before it asks another member. roundInterval is the time
+	// between two gossip rounds.
+	answerWait, roundInterval time.Duration
+	// crowdPause is the time between two pushes in a crowd, and the least from an answer to the next question for a
+	// digest. The longer the crowd lasts, the more starts one exchange covers.
+	crowdPause time.Duration
+}
+
+// isOneOfManyStarts reports whether a record can wait for the gossip round, which passes on several starts in one
+// datagram. In a crowd, the pushes do that.
+func (p *pace) isOneOfManyStarts(e *records.Entry) bool {
+	return p.isGrowing && !p.isInCrowd && e.Status() == StatusUp && e.Incarnation() == 0
 }
 
 // crowd detects that many nodes start at the same time (a thundering herd).
@@ -42,103 +66,15 @@ type pace struct {
 // in a crowd, a node waits longer, keeps to its partners, and takes silence for no evidence. It passes on
 // the starts in batches. Over connections, where a datagram costs most, it only compares tables.
 type crowd struct {
+	*core
 	// starts counts the nodes that have started since countedAt.
 	starts    int
 	countedAt Instant
-	// growsUntil is the end of isGrowing.
-	growsUntil Instant
-	// The last crowd lasts from since to until.
-	since, until Instant
+	// since is the start of the last crowd, and growsUntil the end of pace.isGrowing.
+	since, growsUntil Instant
 	// slowest is the longest time that a member took to answer while this node joined.
 	slowest time.Duration
-	// busy is a seed that has said that it is busy, and not the opposite since.
-	busy destination
-}
-
-func (p *pace) isInCrowd() bool { return p.now < p.crowd.until }
-
-// isGrowing reports whether nodes start in quick succession, which can go on for any time. A node then keeps
-// to its partners, waits longer for answers, and leaves the starts to the gossip rounds.
-func (p *pace) isGrowing() bool { return p.now < p.crowd.growsUntil }
-
-// firstWait returns how long a member has to answer a probe before helpers are asked.
-func (p *pace) firstWait(e *records.Entry, timeout time.Duration) time.Duration {
-	if !p.isGrowing() || e.Accused() {
-		return timeout
-	}
-	return min(growthTimeouts*timeout, growthPeriods*p.cfg.ProbeInterval)
-}
-
-// roundInterval returns the time between two gossip rounds.
-func (p *pace) roundInterval() time.Duration {
-	if p.cfg.Partners && p.isGrowing() {
-		return max(p.cfg.GossipInterval, p.cfg.ProbeInterval/2)
-	}
-	return p.cfg.GossipInterval
-}
-
-// noteStarts notes that some nodes have started.
-func (p *pace) noteStarts(count int) {
-	w, period := &p.crowd, p.cfg.ProbeInterval
-	if p.now.Sub(w.countedAt) > period {
-		w.starts, w.countedAt = 0, p.now
-	}
-	limit := growthWork
-	if p.cfg.Partners {
-		limit = growthWorkWithPartners
-	}
-	if w.starts += count; w.starts > 1 && w.starts*p.table.LiveCount() >= limit {
-		w.growsUntil = p.now.Add(calmPeriods * period)
-	}
-	if w.starts < calmSize {
-		return
-	}
-	if !p.isInCrowd() {
-		if w.starts < crowdSize || p.now.Sub(w.until) < w.until.Sub(w.since) {
-			return
-		}
-		w.since, w.busy, w.slowest = p.now, destination{}, 0
-	}
-	w.until = min(p.now.Add(calmPeriods*period), w.since.Add(maxCrowdPeriods*period))
-}
-
-// answerWait returns how long the node waits for an answer before it asks another member.
-func (p *pace) answerWait() time.Duration {
-	switch {
-	case !p.isInCrowd():
-		return p.cfg.GossipInterval
-	case p.cfg.Partners:
-		return p.cfg.ProbeInterval
-	}
-	return min(p.cfg.GossipInterval+p.crowd.slowest, p.cfg.ProbeInterval)
-}
-
-// crowdPause returns the time from an answer to the next question for a digest, or between two pushes. The
-// slower the answer and the longer the crowd lasts, the more starts one exchange covers.
-func (p *pace) crowdPause(answerTook time.Duration) time.Duration {
-	least := min(max(p.now.Sub(p.crowd.since)/4, p.cfg.GossipInterval/8), p.cfg.GossipInterval*3/4)
-	return min(least+2*answerTook, p.cfg.ProbeInterval)
-}
-
-// isBusy reports whether a crowd is joining through this node. Its envelopes say so.
-func (p *pace) isBusy() bool {
-	return p.isInCrowd() && p.load.joinAt != 0 && p.now.Sub(p.load.joinAt) < p.cfg.ProbeInterval/2
-}
-
-// noteBusy notes whether the sender of an envelope is busy.
-func (p *pace) noteBusy(from *sender) {
-	if hasFlag(from, hearsayv1.EnvelopeFlagBusy) {
-		p.noteStarts(crowdSize)
-		p.crowd.busy = p.replyTo(from)
-	} else if from.envelope.Sender == p.crowd.busy.key {
-		p.crowd.busy = destination{}
-	}
-}
-
-// isBackingOff reports whether this node waits until a seed has let the crowd in. Handshakes take the seed long,
-// and longer if the others use the same processors. Each new member would also change the partners again.
-func (p *pace) isBackingOff() bool {
-	return p.cfg.Partners && p.crowd.busy.key != 0 && p.isInCrowd() && !p.isBusy()
+	load    seedLoad
 }
 
 // seedLoad counts the nodes that are joining through this one.
@@ -150,73 +86,120 @@ type seedLoad struct {
 	countedAt, joinAt Instant
 	// repeated is the key of the last node that has repeated its Join.
 	repeated uint64
-	// mustSendDead: the crowd has not received the dead members yet.
-	mustSendDead bool
-	// busyUntil is busyPeriods after the last Join that found this node busy.
-	busyUntil Instant
+}
+
+// updatePace computes the pace. That is due after each note, and at each input while the pace is slower than usual.
+func (w *crowd) updatePace() {
+	p, period, interval := &w.pace, w.cfg.ProbeInterval, w.cfg.GossipInterval
+	p.isInCrowd, p.isGrowing = w.now < p.crowdUntil, w.now < w.growsUntil
+	p.isBusy = p.isInCrowd && w.load.joinAt != 0 && w.now.Sub(w.load.joinAt) < period/2
+	p.isBackingOff = w.cfg.Partners && p.busySeed.key != 0 && p.isInCrowd && !p.isBusy
+	p.crowdPause = min(max(w.now.Sub(w.since)/4, interval/8), interval*3/4)
+	p.answerWait, p.roundInterval = interval, interval
+	if p.isInCrowd && w.cfg.Partners {
+		p.answerWait = period
+	} else if p.isInCrowd {
+		p.answerWait = min(interval+w.slowest, period)
+	}
+	if p.isGrowing && w.cfg.Partners {
+		p.roundInterval = max(interval, period/2)
+	}
+}
+
+// noteStarts notes that some nodes have started.
+func (w *crowd) noteStarts(count int) {
+	p, period := &w.pace, w.cfg.ProbeInterval
+	if w.now.Sub(w.countedAt) > period {
+		w.starts, w.countedAt = 0, w.now
+	}
+	limit := growthWork
+	if w.cfg.Partners {
+		limit = growthWorkWithPartners
+	}
+	if w.starts += count; w.starts > 1 && w.starts*w.table.LiveCount() >= limit {
+		w.growsUntil = w.afterPeriods(calmPeriods)
+	}
+	begins := !p.isInCrowd && w.starts >= crowdSize && w.now.Sub(p.crowdUntil) >= p.crowdUntil.Sub(w.since)
+	if begins {
+		w.since, w.slowest, p.busySeed = w.now, 0, destination{}
+	}
+	if begins || p.isInCrowd && w.starts >= calmSize {
+		p.crowdUntil = min(w.afterPeriods(calmPeriods), w.since.Add(maxCrowdPeriods*period))
+	}
+	w.updatePace()
+}
+
+// noteBusy notes whether the sender of an envelope is busy.
+func (w *crowd) noteBusy(from *sender) {
+	if hasFlag(from, hearsayv1.EnvelopeFlagBusy) {
+		w.noteStarts(crowdSize)
+		w.pace.busySeed = w.replyTo(from)
+		w.updatePace()
+	} else if from.envelope.Sender == w.pace.busySeed.key {
+		w.pace.busySeed = destination{}
+		w.updatePace()
+	}
 }
 
 // noteProgress notes a changed record, and reports whether it is a step of a start in a crowd. The members
 // that a joining node finds Up have started earlier.
-func (p *pace) noteProgress(e *records.Entry, outcome records.Outcome) bool {
+func (w *crowd) noteProgress(e *records.Entry, outcome records.Outcome) bool {
 	isUp := e.Status() == StatusUp
 	if !isUp && e.Status() != StatusJoining || e.Incarnation() > 0 || outcome.Has(records.StateVersionOnly) {
 		return false
 	}
 	if isUp {
-		p.load.open = max(p.load.open-1, 0)
+		w.load.open = max(w.load.open-1, 0)
 	}
-	if !isUp || p.isInCrowd() || p.isJoined && outcome.Has(records.Started) {
-		p.noteStarts(1)
+	if !isUp || w.pace.isInCrowd || w.isJoined && outcome.Has(records.Started) {
+		w.noteStarts(1)
 	}
-	return p.isInCrowd()
-}
-
-// isOneOfManyStarts reports whether a record can wait for the gossip round, which passes on several starts in one
-// datagram. In a crowd, the pushes do that.
-func (p *pace) isOneOfManyStarts(e *records.Entry) bool {
-	return p.isGrowing() && !p.isInCrowd() && e.Status() == StatusUp && e.Incarnation() == 0
+	return w.pace.isInCrowd
 }
 
 // noteJoin counts a Join, and reports whether it is one too many.
 //
 // Over connections, a crowd waits in handshakes, and its Joins arrive slowly. But a node that had to wait has
 // repeated its Join by then, so a few such nodes count as a crowd.
-func (p *pace) noteJoin(key uint64) bool {
-	s := &p.load
-	if p.now.Sub(s.countedAt) > p.cfg.ProbeInterval { // observers never become Up
-		s.open, s.last, s.countedAt = 0, 0, p.now
+func (w *crowd) noteJoin(key uint64) bool {
+	s, p := &w.load, &w.pace
+	if w.now.Sub(s.countedAt) > w.cfg.ProbeInterval { // observers never become Up
+		s.open, s.last, s.countedAt = 0, 0, w.now
 	}
 	if key != s.last {
 		s.open++
-	} else if p.cfg.Partners && key != s.repeated {
+	} else if w.cfg.Partners && key != s.repeated {
 		s.repeated = key
-		p.noteStarts(crowdSize / calmSize)
+		w.noteStarts(crowdSize / calmSize)
 	}
-	s.last, s.joinAt = key, p.now
+	s.last, s.joinAt = key, w.now
 	if s.open > maxOpenJoins {
-		p.noteStarts(crowdSize)
+		w.noteStarts(crowdSize)
 	}
-	if p.isBusy() {
-		if p.now >= s.busyUntil {
-			p.emit(SeedBusy{})
+	w.updatePace()
+	if p.isBusy {
+		if w.now >= p.busyUntil {
+			w.emit(SeedBusy{})
 		}
-		s.busyUntil, s.mustSendDead = p.afterPeriods(busyPeriods), p.cfg.Partners
+		p.busyUntil, p.mustSendDead = w.afterPeriods(busyPeriods), w.cfg.Partners
 	}
 	return s.open > maxOpenJoins
 }
 
 // noteAnswerTime notes how long a member took to answer this node while it joins.
-func (p *pace) noteAnswerTime(d time.Duration) { p.crowd.slowest = max(p.crowd.slowest, d) }
+func (w *crowd) noteAnswerTime(d time.Duration) {
+	w.slowest = max(w.slowest, d)
+	w.updatePace()
+}
 
 // takeMustSendDead reports, once, that a crowd has ended which has not received the dead members.
-func (p *pace) takeMustSendDead() bool {
-	isDue := p.load.mustSendDead && !p.isInCrowd()
-	p.load.mustSendDead = p.load.mustSendDead && !isDue
+func (w *crowd) takeMustSendDead() bool {
+	isDue := w.pace.mustSendDead && !w.pace.isInCrowd
+	w.pace.mustSendDead = w.pace.mustSendDead && !isDue
 	return isDue
 }
 
 // isJoiningHere reports whether a member is the last one that joins through this node, outside a crowd.
-func (p *pace) isJoiningHere(e *records.Entry) bool {
-	return e.Key() == p.load.last && e.Status() == StatusJoining && !p.isInCrowd()
+func (w *crowd) isJoiningHere(e *records.Entry) bool {
+	return e.Key() == w.load.last && e.Status() == StatusJoining && !w.pace.isInCrowd
 }

@@ -73,7 +73,7 @@ func TestEndlessCrowdDoesNotHideACrash(t *testing.T) {
 	c.crash(victim)
 	c.within(maxCrowdPeriods*period+detectTime, "dead", func() bool {
 		for _, n := range c.up() {
-			n.pace.noteStarts(crowdSize)
+			n.crowd.noteStarts(crowdSize)
 		}
 		return c.everywhere(victim.cfg.ID, StatusDead)
 	})

@@ -10,7 +10,6 @@ import (
 // peers selects the members to send to, and their addresses.
 type peers struct {
 	*core
-	pace       *pace
 	neighbours neighbours
 	// picks is reused by pickPeers.
 	picks []*records.Entry
@@ -244,10 +243,10 @@ func ringPosition(ring int, key uint64) uint64 {
 // keepsToPartners reports whether this node limits itself to its partners now. It does not if all of them seem
 // to be gone.
 func (p *peers) keepsToPartners() bool {
-	if !p.cfg.Partners && !p.pace.isInCrowd() && !p.pace.isGrowing() || !p.hasRecord() {
+	if !p.cfg.Partners && !p.pace.isInCrowd && !p.pace.isGrowing || !p.hasRecord() {
 		return false
 	}
-	if !p.pace.isInCrowd() && (p.table.LiveCount() < minForPartners || p.isolation.silentPeriods >= partnerSilence) {
+	if !p.pace.isInCrowd && (p.table.LiveCount() < minForPartners || p.isolation.silentPeriods >= partnerSilence) {
 		return false
 	}
 	if n := &p.neighbours; !n.hasPartners {

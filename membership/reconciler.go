@@ -48,7 +48,7 @@ type reconciler struct {
 // noteDifference handles another digest in a member's header. It starts a comparison of the tables if
 // the digests have differed for longer than updates need.
 func (c *reconciler) noteDifference(from *sender) {
-	if from.inExchange(&c.questions) || c.pace.isBackingOff() {
+	if from.inExchange(&c.questions) || c.pace.isBackingOff {
 		return
 	}
 	if c.differsSince == Never || c.now.Sub(c.differedAt) > 2*c.cfg.ProbeInterval {
