@@ -119,7 +119,7 @@ func (o *ownRecord) publishStatus() {
 // changed broadcasts a change of the node's record.
 func (o *ownRecord) changed(urgent bool) {
 	o.backlog.add(false)
-	o.changedAt = o.now
+	o.noteChange()
 	o.updates.broadcast(sendqueue.ID{Subject: o.key}, 0, urgent)
 }
 

@@ -127,7 +127,7 @@ func (s *stateRelay) write(changes []state.Change) error {
 func (s *stateRelay) broadcastOwn(above uint64) {
 	if self := s.table.Self(); self != nil && self.Live() {
 		s.table.UpdateStateVersion(self, 0)
-		s.changedAt = s.now
+		s.noteChange()
 		s.updates.broadcastState(s.key, above, 0)
 	}
 }
@@ -271,7 +271,7 @@ func (s *stateRelay) mergeDelta(from *sender, delta *hearsayv1.StateDelta, isAns
 	s.stats.StateRefused += uint64(result.Refused)
 	s.noteChanges(e.ID(), g, applied)
 	if len(applied) > 0 || e.StateVersion() > announced || e.ContiguousVersion() != before {
-		s.changedAt = s.now
+		s.noteChange()
 		if !isAnswer {
 			s.updates.broadcastState(e.Key(), min(before, e.ContiguousVersion()), source)
 		}
