@@ -8,7 +8,7 @@ import (
 
 // duplicate is a generation of this node's ID, which another node reported. It is either
 // from before a restart of this node, or of another process with the same ID. The node
-// probes its address to find out.
+// probes its address to find out. Only ownRecord writes it.
 //
 // If another process answers, the process that was first to join keeps the ID, unless the
 // other one had Config.Takeover. Two processes can also join on both sides of a split, or
@@ -34,12 +34,6 @@ const duplicatePeers = 3
 // not verify identities. Any holder of the cluster's key can then forge an answer. If the answers
 // end earlier, this node keeps the ID.
 const duplicateAnswers = 3
-
-// maxDuplicateProbes returns the number of probes without an answer after which the
-// duplicate is from before a restart. They take as long as the pause tolerance.
-func (o *ownRecord) maxDuplicateProbes() int {
-	return int(o.cfg.PauseTolerance/o.cfg.ProbeInterval) + 1
-}
 
 // checkDuplicate handles a record of this node's ID with a greater generation. If the
 // record is dead or has this node's address, it is from before a restart, and the node
@@ -77,19 +71,49 @@ func (o *ownRecord) probeDuplicate(g Generation, to destination, isFirst bool) {
 	o.post(probe)
 }
 
-// stepDuplicate probes a duplicate again, once per period. After the last probe without
-// an answer the node starts a greater generation. While the node tries to join,
+// stepDuplicate probes a duplicate again, once per period. Without an answer for the pause tolerance, it is
+// from before a restart, and the node starts a greater generation. While the node tries to join,
 // repeatDuplicateProbe probes instead.
 func (o *ownRecord) stepDuplicate() {
 	d := &o.duplicate
 	switch {
 	case d.generation == 0 || d.isFirst:
-	case d.attempts > o.maxDuplicateProbes():
+	case d.attempts > int(o.cfg.PauseTolerance/o.cfg.ProbeInterval)+1:
 		above := d.generation.Counter()
 		*d = duplicate{}
 		o.renew(above)
 	default:
 		o.probeDuplicate(d.generation, d.to, false)
+	}
+}
+
+// handleDuplicateAck reports whether the envelope is the answer of a duplicate after which this node must stop.
+func (o *ownRecord) handleDuplicateAck(from *sender) (isSuperseded bool) {
+	d, env := &o.duplicate, from.envelope
+	if d.generation == 0 || d.isMutual || env.Sender != o.key || env.Ack != d.sequence || env.Generation != d.generation.Nonce() {
+		return false
+	}
+	if d.answers++; from.in.Identity == "" && d.answers < duplicateAnswers && !d.isFirst {
+		d.attempts = 0
+		return false
+	}
+	o.emit(Superseded{Generation: d.generation, Address: from.in.Source, IDInUse: d.isFirst})
+	return true
+}
+
+// noteDuplicateProbe handles an envelope with this node's key. Two processes that started alone probe each other. The
+// answer may stop the other one, so this one must not stop too. If both go on, the greater generation keeps the ID.
+func (o *ownRecord) noteDuplicateProbe(env *hearsayv1.Envelope) {
+	if d := &o.duplicate; d.isFirst && o.hasRecord() && env.Probe != 0 && env.Generation == d.generation.Nonce() {
+		d.isMutual = true
+	}
+}
+
+// keepID forgets the duplicate, and takes a generation above all known ones.
+func (o *ownRecord) keepID() {
+	o.duplicate = duplicate{}
+	if o.knownCounter >= o.table.Self().Generation().Counter() {
+		o.renew(o.knownCounter)
 	}
 }
 
@@ -120,30 +144,14 @@ func (l *lifecycle) isAnonymous() bool {
 	return l.stage == stageUp && (l.own.duplicate.isFirst || !l.joining.hasClaimedID && l.heardAt == 0 && len(l.table.Peers()) == 0)
 }
 
-// claimID is called when no other process runs with the ID, or this one takes over. The node takes a
-// generation above all known ones, and repeats the Joins that were answered, now with its record.
+// claimID is called when no other process runs with the ID, or this one takes over. The node repeats the Joins that
+// were answered, now with its record.
 func (l *lifecycle) claimID() {
-	l.joining.hasClaimedID, l.joining.fallbackAt, l.own.duplicate = true, Never, duplicate{}
-	if l.own.knownCounter >= l.table.Self().Generation().Counter() {
-		l.own.renew(l.own.knownCounter)
-	}
+	l.joining.hasClaimedID, l.joining.fallbackAt = true, Never
+	l.own.keepID()
 	for s := range l.allSeeds {
 		if s.isAnonymous && s.key != 0 {
 			l.contactSeed(s)
 		}
 	}
-}
-
-// handleDuplicateAck stops this node if the envelope is the answer of a duplicate.
-func (l *lifecycle) handleDuplicateAck(from *sender) {
-	d, env := &l.own.duplicate, from.envelope
-	if d.generation == 0 || d.isMutual || env.Sender != l.key || env.Ack != d.sequence || env.Generation != d.generation.Nonce() {
-		return
-	}
-	if d.answers++; from.in.Identity == "" && d.answers < duplicateAnswers && !d.isFirst {
-		d.attempts = 0
-		return
-	}
-	l.emit(Superseded{Generation: d.generation, Address: from.in.Source, IDInUse: d.isFirst})
-	l.stage = stageStopped
 }

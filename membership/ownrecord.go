@@ -57,6 +57,9 @@ func ownerPartOf(cfg *Config, status hearsayv1.NodeStatus) *hearsayv1.OwnerPart 
 	return part
 }
 
+// noteKnown notes a generation of this node's ID that another node knows.
+func (o *ownRecord) noteKnown(g Generation) { o.knownCounter = max(o.knownCounter, g.Counter()) }
+
 // begin starts a generation above the given counter and every known one. It reports
 // false if the counter is exhausted.
 func (o *ownRecord) begin(above uint32, status hearsayv1.NodeStatus) bool {
@@ -129,7 +132,7 @@ func (o *ownRecord) handleRecord(rec *hearsayv1.NodeRecord) {
 	self, g := o.table.Self(), Generation(rec.Generation)
 	switch {
 	case self == nil:
-		o.knownCounter = max(o.knownCounter, g.Counter()) // from before a restart
+		o.noteKnown(g) // from before a restart
 	case g > self.Generation():
 		o.checkDuplicate(rec)
 	case !self.Live():
