@@ -22,11 +22,21 @@ func (c *core) hasProvenAddress(from *sender) bool {
 		if from.in.Identity != "" ||
 			from.entry != nil && from.isCurrent && from.entry.ListensAt(from.in.Network, from.in.Source) ||
 			len(env.Token) > 0 && c.tokens.valid(c.now, from.in.Source, env.Token) ||
-			env.Ack != 0 && c.questions.answers(env.Ack, from.in.Source) {
+			c.questionOf(from) != nil {
 			from.proof = proofGiven
 		}
 	}
 	return from.proof == proofGiven
+}
+
+// questionOf returns the question that an envelope answers, or nil. An answer proves the sender's address, even if
+// new questions replace this one while the envelope is handled.
+func (c *core) questionOf(from *sender) *question {
+	q := c.questions.find(from.envelope.Ack, from.in.Source)
+	if q != nil {
+		from.proof = proofGiven
+	}
+	return q
 }
 
 // allowance returns how many more bytes may go to the sender of an envelope. All
@@ -159,11 +169,6 @@ func (r *questionLog) find(ack uint32, address netip.AddrPort) *question {
 		}
 	}
 	return nil
-}
-
-// answers reports whether an envelope from an address answers a question.
-func (r *questionLog) answers(ack uint32, address netip.AddrPort) bool {
-	return r.find(ack, address) != nil
 }
 
 // holdToken remembers the token of an address.

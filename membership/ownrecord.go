@@ -192,22 +192,17 @@ func (o *ownRecord) refute() {
 }
 
 // handleAccusation handles an accusation of this node. It refutes one of the present
-// incarnation. The sender receives the refutation.
-func (o *ownRecord) handleAccusation(a *hearsayv1.Accusation) {
+// incarnation. It reports whether the accusation is outdated: the sender then receives the node's record.
+func (o *ownRecord) handleAccusation(a *hearsayv1.Accusation) (isStale bool) {
 	self := o.table.Self()
-	if self == nil || a.Evidence <= hearsayv1.EvidenceUnspecified {
-		return
-	}
 	g, i := Generation(a.Generation), records.Incarnation(a.Incarnation)
-	if g > self.Generation() || !self.Live() {
-		return
+	if self == nil || a.Evidence <= hearsayv1.EvidenceUnspecified || g > self.Generation() || !self.Live() {
+		return false
 	}
 	if g == self.Generation() && i >= self.Incarnation() {
 		o.oppose(i, onAccusation, nil)
 	}
-	if (g < self.Generation() || i < self.Incarnation()) && !slices.Contains(o.stale, o.cfg.ID) {
-		o.stale = append(o.stale, o.cfg.ID)
-	}
+	return g < self.Generation() || i < self.Incarnation()
 }
 
 // probed handles the proof that a member reaches this node. Nearly each probe finds it live and not accused.

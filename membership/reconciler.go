@@ -48,7 +48,7 @@ type reconciler struct {
 // noteDifference handles another digest in a member's header. It starts a comparison of the tables if
 // the digests have differed for longer than updates need.
 func (c *reconciler) noteDifference(from *sender) {
-	if from.inExchange(&c.questions) || c.pace.isBackingOff {
+	if c.isInExchange(from) || c.pace.isBackingOff {
 		return
 	}
 	if c.differsSince == Never || c.now.Sub(c.differedAt) > 2*c.cfg.ProbeInterval {
@@ -61,12 +61,12 @@ func (c *reconciler) noteDifference(from *sender) {
 	}
 }
 
-// inExchange reports whether an envelope belongs to a comparison, or asks a question.
+// isInExchange reports whether an envelope belongs to a comparison, or asks a question.
 // The answer then shows the sender the difference, so a second comparison is
 // unnecessary.
-func (from *sender) inExchange(r *questionLog) bool {
+func (c *reconciler) isInExchange(from *sender) bool {
 	env := from.envelope
-	return env.Probe != 0 || env.BucketFingerprints != nil || env.RecordFingerprints != nil || env.SyncRequest != nil || r.answers(env.Ack, from.in.Source)
+	return env.Probe != 0 || env.BucketFingerprints != nil || env.RecordFingerprints != nil || env.SyncRequest != nil || c.questionOf(from) != nil
 }
 
 // startComparison sends the fingerprints of this table's buckets to a peer.
@@ -134,11 +134,10 @@ func (c *reconciler) answerBucketFingerprints(from *sender) {
 // that the other side lacks, and requests those that this side lacks.
 func (c *reconciler) handleRecordFingerprints(from *sender) {
 	env := from.envelope
-	asked := c.questions.find(env.Ack, from.in.Source)
+	asked := c.questionOf(from)
 	if asked == nil || asked.kind != questionBuckets || env.Sequence == 0 {
 		return
 	}
-	from.proof = proofGiven
 	answer := &c.recordAnswer
 	size := c.cfg.DatagramBudget - headerBytes
 	room := (c.bulkBytes() - headerBytes) * c.cfg.AnswerDatagrams
@@ -268,7 +267,7 @@ func (c *reconciler) newSyncRequest(to destination, key uint64, token []byte) *d
 // answerStale answers outdated records with the present ones. It skips records whose
 // update is about to reach the sender anyway. A reminder always gets the refutation: in a split, the
 // update may go only to members on the other side.
-func (c *reconciler) answerStale(from *sender) {
+func (c *reconciler) answerStale(from *sender, stale []string) {
 	d := c.open(c.replyTo(from))
 	d.measure(min(c.cfg.DatagramBudget, c.allowance(from)))
 	env := from.envelope
@@ -276,7 +275,7 @@ func (c *reconciler) answerStale(from *sender) {
 		return a.Subject == c.key && a.Accuser == env.Sender
 	})
 	hears := from.isCurrent && from.entry.Live() && !isReminder
-	for _, id := range c.stale {
+	for _, id := range stale {
 		if e := c.table.LookupID(id); e != nil && hears && c.updates.records.Has(sendqueue.ID{Subject: e.Key()}) {
 			continue
 		}
@@ -284,8 +283,6 @@ func (c *reconciler) answerStale(from *sender) {
 			d.addRecord(&rec)
 		}
 	}
-	clear(c.stale)
-	c.stale = c.stale[:0]
 	if !d.empty() {
 		c.postTo(from, d)
 	}

@@ -226,35 +226,11 @@ func (s *stateRelay) collectTombstones() {
 	}
 }
 
-// mergeState merges the state in an envelope.
-func (s *stateRelay) mergeState(from *sender) {
-	env := from.envelope
-	isAnswer := s.questions.answers(env.Ack, from.in.Source)
-	if isAnswer {
-		from.proof = proofGiven
-	}
-	hasMore := false
-	for i := range env.State {
-		hasMore = s.mergeDelta(from, &env.State[i], isAnswer) || hasMore
-	}
-	if hasMore {
-		s.requestRest(from)
-	}
-}
-
-// mergeDelta merges one delta. It reports whether the delta ends an answer whose sender
-// has more.
-func (s *stateRelay) mergeDelta(from *sender, delta *hearsayv1.StateDelta, isAnswer bool) (hasMore bool) {
-	e, source := s.table.Lookup(delta.Owner), from.envelope.Sender
+// mergeDelta merges a delta of a member, from the peer source. It reports whether the delta ends an answer whose
+// sender has more.
+func (s *stateRelay) mergeDelta(e *records.Entry, delta *hearsayv1.StateDelta, source uint64, isAnswer bool) (hasMore bool) {
 	g := Generation(delta.Generation)
 	switch {
-	case e == nil || g > e.Generation():
-		// The record is missing. It must come first.
-		if delta.Owner != s.key && len(s.behind) < maxStale {
-			s.behind = append(s.behind, delta.Owner)
-		}
-		s.stats.StateIgnored++
-		return false
 	case g < e.Generation() || !e.Live():
 		s.stats.StateIgnored++
 		return false
