@@ -79,6 +79,12 @@ func (o *ownRecord) begin(above uint32, status hearsayv1.NodeStatus) bool {
 	return true
 }
 
+// adopt continues the generation that the table has for this node.
+func (o *ownRecord) adopt() {
+	o.nonce = o.table.Self().Generation().Nonce()
+	o.state.bindOwn()
+}
+
 // renew replaces the generation by one above the given counter and every known one. It
 // reports false if the counter is exhausted.
 func (o *ownRecord) renew(above uint32) bool {
