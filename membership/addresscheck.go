@@ -158,8 +158,7 @@ func (a *addressCheck) requestProbes() {
 	for _, to := range a.helpers() {
 		d := a.open(to)
 		d.setProbeRequest(a.table.Self().Subject(), a.sequence, a.rtt.Timeout())
-		a.addRecords(d, a.table.Self())
-		a.post(d)
+		a.postWith(d, a.table.Self())
 	}
 }
 

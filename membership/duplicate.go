@@ -67,8 +67,7 @@ func (o *ownRecord) probeDuplicate(g Generation, to destination, isFirst bool) {
 		probe.hideRecord()
 	}
 	// If this node stops, the duplicate may know no other member.
-	o.addRecords(probe, o.peers.pickPeers(duplicatePeers, nil)...)
-	o.post(probe)
+	o.postWith(probe, o.peers.pickPeers(duplicatePeers, nil)...)
 }
 
 // stepDuplicate probes a duplicate again, once per period. Without an answer for the pause tolerance, it is

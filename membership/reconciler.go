@@ -186,18 +186,8 @@ const headerBytes = 64
 // sendRecords sends records as an answer, in as few datagrams as possible and at most
 // AnswerDatagrams.
 func (c *reconciler) sendRecords(to destination, ack uint32, entries []*records.Entry) {
-	for sent := 0; len(entries) > 0 && sent < c.cfg.AnswerDatagrams; sent++ {
-		d := c.openAnswer(to, ack)
-		d.measure(c.bulkBytes())
-		for len(entries) > 0 && d.addEntry(entries[0]) {
-			entries = entries[1:]
-		}
-		if d.empty() {
-			return
-		}
-		c.stats.RecordsAnswered += uint64(len(d.records))
-		c.post(d)
-	}
+	sent := c.postBulk(to, ack, c.cfg.AnswerDatagrams, len(entries), func(d *draft, i int) bool { return d.addEntry(entries[i]) })
+	c.stats.RecordsAnswered += uint64(sent)
 }
 
 // sendVerdict sends a node that is dead here, and sends without a request, the verdict
