@@ -147,10 +147,9 @@ func (c *reconciler) handleRecordFingerprints(from *sender) {
 	}
 	to := c.replyTo(from)
 	if len(answer.Missing) > 0 {
-		d := c.openAnswer(to, env.Sequence)
-		d.envelope.Sequence = c.questions.expect(&c.random, questionRecords, 0, to.address)
-		d.syncRequest = hearsayv1.SyncRequest{Keys: d.syncRequest.Keys[:0], Salt: env.RecordFingerprints.Salt, Fingerprints: append(d.syncRequest.Fingerprints[:0], answer.Missing...)}
-		d.envelope.SyncRequest = &d.syncRequest
+		d := c.openRequest(to, questionRecords, 0, nil)
+		d.envelope.Ack, d.syncRequest.Salt = env.Sequence, env.RecordFingerprints.Salt
+		d.syncRequest.Fingerprints = append(d.syncRequest.Fingerprints, answer.Missing...)
 		c.post(d)
 	}
 	c.sendRecords(to, env.Sequence, answer.Records)
@@ -244,13 +243,9 @@ const recordRequestBytes = 9 + 5 + 5 + 5 + 2 + 2 + 10
 // newSyncRequest returns an envelope that requests the record of a key. token may be
 // nil. Without the digest it is shorter than the shortest probe.
 func (c *reconciler) newSyncRequest(to destination, key uint64, token []byte) *draft {
-	d := c.open(to)
+	d := c.openRequest(to, questionRequest, key, token)
 	d.envelope.Digest = 0
-	d.envelope.Sequence = c.questions.expect(&c.random, questionRequest, key, to.address)
-	d.syncRequest = hearsayv1.SyncRequest{Keys: append(d.syncRequest.Keys[:0], key), Fingerprints: d.syncRequest.Fingerprints[:0]}
-	d.envelope.SyncRequest = &d.syncRequest
-	d.token = append(d.token, token...)
-	d.envelope.Token = d.token
+	d.syncRequest.Keys = append(d.syncRequest.Keys, key)
 	return d
 }
 

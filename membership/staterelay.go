@@ -522,23 +522,10 @@ func (s *stateRelay) requestRest(from *sender) {
 	})
 }
 
-// openRequest opens an envelope with an empty request for state.
-func (s *stateRelay) openRequest(to destination) *draft {
-	d := s.open(to)
-	d.envelope.Sequence = s.questions.expect(&s.random, questionState, to.key, to.address)
-	d.token = append(d.token, s.questions.tokenFor(s.now, to.address)...)
-	d.envelope.Token = d.token
-	d.syncRequest = hearsayv1.SyncRequest{
-		Keys: d.syncRequest.Keys[:0], Fingerprints: d.syncRequest.Fingerprints[:0], States: d.syncRequest.States[:0],
-	}
-	d.envelope.SyncRequest = &d.syncRequest
-	return d
-}
-
 // requestState requests the state of the selected gaps, as many as fit into an
 // envelope.
 func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) bool) {
-	d := s.openRequest(to)
+	d := s.openRequest(to, questionState, to.key, s.questions.tokenFor(s.now, to.address))
 	d.measure(s.cfg.DatagramBudget - elementOverhead)
 	s.selected = s.selected[:0]
 	for _, gap := range s.gaps.heap[:min(s.gaps.Len(), maxExaminedGaps)] {
@@ -816,7 +803,7 @@ func (s *stateRelay) verifyWithOwner(from *sender) {
 		return
 	}
 	held := e.State()
-	d := s.openRequest(to)
+	d := s.openRequest(to, questionState, to.key, s.questions.tokenFor(s.now, to.address))
 	d.syncRequest.States = append(d.syncRequest.States, hearsayv1.StateRequest{
 		Owner: e.Key(), Generation: uint64(e.Generation()), From: held.ContiguousVersion(), GCVersion: held.GCVersion(),
 		Latest: e.StateVersion(), Hash: held.Hash(),
