@@ -93,10 +93,9 @@ type stateRelay struct {
 	unverified uint64
 	askedAt    Instant
 
-	// changes are recorded since the first call of takeChanges (isRecording). previous
-	// has the changes that the last call returned.
-	isRecording       bool
-	changes, previous []StateChange
+	// changes are recorded since the first call of takeChanges (isRecording).
+	isRecording bool
+	changes     mailbox[StateChange]
 
 	// selected, delta and scratch are reused.
 	selected []*stateGap
@@ -154,21 +153,23 @@ func (s *stateRelay) bindOwn() {
 func (s *stateRelay) takeChanges() []StateChange {
 	s.isRecording = true
 	s.noteDropped()
-	clear(s.previous)
-	taken := s.changes
-	s.changes, s.previous = s.previous[:0], taken
-	return taken
+	return s.changes.take()
 }
 
 // noteChanges records changes of a member's state, and updates its health in the view.
 func (s *stateRelay) noteChanges(id string, g Generation, changes []state.Change) {
-	s.noteHealth(id, changes)
+	if slices.ContainsFunc(changes, func(ch state.Change) bool { return ch.Slot == healthSlot }) {
+		if e := s.table.LookupID(id); e != nil {
+			s.recompute(e)
+			s.backlog.addHealth(e.Live())
+		}
+	}
 	if !s.isRecording {
 		return
 	}
 	s.noteDropped()
 	for _, ch := range changes {
-		s.changes = append(s.changes, StateChange{ID: id, Generation: g, Change: ch})
+		s.changes.add(StateChange{ID: id, Generation: g, Change: ch})
 	}
 }
 
@@ -179,13 +180,13 @@ func (s *stateRelay) noteDropped() {
 			continue
 		}
 		if dropped.Next != 0 && dropped.IsUnchanged {
-			s.changes = append(s.changes, StateChange{ID: dropped.ID, Generation: dropped.Next, Continued: true})
+			s.changes.add(StateChange{ID: dropped.ID, Generation: dropped.Next, Continued: true})
 			continue
 		}
-		s.changes = append(s.changes, StateChange{ID: dropped.ID, Reset: true})
+		s.changes.add(StateChange{ID: dropped.ID, Reset: true})
 		if e := s.table.LookupID(dropped.ID); dropped.Next != 0 && e != nil && e.State() != nil {
 			for ch := range e.State().All() {
-				s.changes = append(s.changes, StateChange{ID: dropped.ID, Generation: e.Generation(), Change: ch})
+				s.changes.add(StateChange{ID: dropped.ID, Generation: e.Generation(), Change: ch})
 			}
 		}
 	}
@@ -215,7 +216,7 @@ func (s *stateRelay) collectTombstones() {
 		if s.own.CollectTombstones(s.tombstoneAges[0].version) {
 			s.broadcastOwn(before)
 		}
-		s.tombstoneAges = append(s.tombstoneAges[:0], s.tombstoneAges[1:]...)
+		s.tombstoneAges = slices.Delete(s.tombstoneAges, 0, 1)
 	}
 	for _, e := range s.table.Gone() {
 		if e.State() != nil {
@@ -263,17 +264,6 @@ func (s *stateRelay) mergeDelta(e *records.Entry, delta *hearsayv1.StateDelta, s
 		s.gapUpdated(e, source, delta.End == hearsayv1.StateEndCut)
 	}
 	return false
-}
-
-// noteHealth marks a member as changed if its health is among the changes of its state.
-func (s *stateRelay) noteHealth(id string, changes []state.Change) {
-	if !slices.ContainsFunc(changes, func(ch state.Change) bool { return ch.Slot == healthSlot }) {
-		return
-	}
-	if e := s.table.LookupID(id); e != nil {
-		s.recompute(e)
-		s.backlog.addHealth(e.Live())
-	}
 }
 
 // Limits of state requests.
@@ -351,13 +341,9 @@ func (s *stateRelay) requestNow(gap *stateGap) {
 // holds. In the answer to a comparison, the difference is certain to remain, so the
 // state is requested at once.
 func (s *stateRelay) recordMerged(e *records.Entry, source uint64, isAnswer bool) {
-	if e.Live() && e.VerdictChangedAt() == s.now { // a member that seemed dead may have lost expired fields
-		if e.State() != nil && e.State().Revive() {
-			s.table.UpdateStateVersion(e, 0)
-		}
-		if e != s.table.Self() && e.HasStateGap() {
-			s.noteGap(e, e.Key(), s.cfg.GossipInterval)
-		}
+	// A member that seemed dead may have lost expired fields.
+	if e.Live() && e.VerdictChangedAt() == s.now && e.State() != nil && e.State().Revive() {
+		s.table.UpdateStateVersion(e, 0)
 	}
 	if e.HasStateGap() && isAnswer {
 		s.requestNow(s.noteGap(e, source, 0))
@@ -452,7 +438,9 @@ func (s *stateRelay) step() Instant {
 			return gap.nextAt
 		}
 		if random == 0 {
-			random = s.randomPeer()
+			for _, e := range s.peers.pickPeers(1, nil) {
+				random = e.Key()
+			}
 		}
 		source := gap.nextSource(random)
 		to, ok := s.peers.routeTo(source)
@@ -488,14 +476,6 @@ func (gap *stateGap) nextSource(random uint64) uint64 {
 		return gap.owner
 	}
 	return gap.holder
-}
-
-// randomPeer returns the key of a random peer, or 0.
-func (s *stateRelay) randomPeer() uint64 {
-	for _, e := range s.peers.pickPeers(1, nil) {
-		return e.Key()
-	}
-	return 0
 }
 
 // postpone sets the time of the next request, with exponential backoff.
@@ -858,12 +838,8 @@ func decodeState(dst *state.Delta, delta *hearsayv1.StateDelta) {
 	}
 	for i := range delta.Changes {
 		ch := &delta.Changes[i]
-		kind := ch.Type
-		if kind == 0 {
-			kind = delta.Type
-		}
 		dst.Changes = append(dst.Changes, state.Change{
-			Slot:    state.Slot{Type: kind, Field: ch.Field, Key: string(ch.Key)},
+			Slot:    state.Slot{Type: cmp.Or(ch.Type, delta.Type), Field: ch.Field, Key: string(ch.Key)},
 			Version: ch.Version, Value: ch.Value, Deleted: ch.ContentKind == hearsayv1.ChangeContentDeleted,
 			Priority: state.Priority(ch.Priority), DropAfter: ch.DropAfter, Offset: ch.Offset, TotalSize: ch.TotalSize,
 		})
