@@ -3,7 +3,6 @@ package membership
 import (
 	"crypto/hmac"
 	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/binary"
 	"hash"
 	"math"
@@ -94,8 +93,7 @@ func (m *tokenMint) valid(now Instant, address netip.AddrPort, token []byte) boo
 		return false
 	}
 	epoch := epochOf(now)
-	return subtle.ConstantTimeCompare(token, m.sum(epoch, address)) == 1 ||
-		subtle.ConstantTimeCompare(token, m.sum(epoch-1, address)) == 1
+	return hmac.Equal(token, m.sum(epoch, address)) || hmac.Equal(token, m.sum(epoch-1, address))
 }
 
 func epochOf(now Instant) int64 { return int64(now) / int64(tokenLife) }

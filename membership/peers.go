@@ -209,7 +209,9 @@ const (
 
 // ringPlaces has the next member on each ring, and then the previous ones. Greetings have the same order, so two
 // neighbours rarely dial each other at once. A place without a member has the key 0.
-type ringPlaces [2 * partnerRings]struct{ key, distance uint64 }
+type ringPlaces [2 * partnerRings]ringPlace
+
+type ringPlace struct{ key, distance uint64 }
 
 // offer gives a member each place for which it is nearer to self than the present one.
 func (n *ringPlaces) offer(self, key uint64) {
@@ -224,12 +226,7 @@ func (n *ringPlaces) offer(self, key uint64) {
 }
 
 func (n *ringPlaces) has(key uint64) bool {
-	for i := range n {
-		if n[i].key == key {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n[:], func(place ringPlace) bool { return place.key == key })
 }
 
 // ringPosition returns the position of a key on a ring. The first ring is that of the successors.

@@ -146,18 +146,15 @@ type quarantineEntry struct {
 
 // set sets the end of a quarantine, and reports whether its target is new.
 func (q *quarantineList) set(target QuarantineTarget, until Instant) (isNew bool, err error) {
-	i := slices.IndexFunc(q.entries, func(e quarantineEntry) bool { return e.QuarantineTarget == target })
-	if i < 0 {
-		if len(q.entries) == MaxQuarantines {
-			return false, fmt.Errorf("%w: %d quarantines are in force; release one first", ErrInvalidQuarantine, MaxQuarantines)
-		}
-		i, isNew = len(q.entries), true
-		q.entries = append(q.entries, quarantineEntry{QuarantineTarget: target})
-		if target.ID != "" {
-			q.entries[i].key = wire.Key(target.ID)
-		}
+	isNew = !q.release(target) // a known target always has room then
+	if len(q.entries) == MaxQuarantines {
+		return false, fmt.Errorf("%w: %d quarantines are in force; release one first", ErrInvalidQuarantine, MaxQuarantines)
 	}
-	q.entries[i].until = until
+	entry := quarantineEntry{QuarantineTarget: target, until: until}
+	if target.ID != "" {
+		entry.key = wire.Key(target.ID)
+	}
+	q.entries = append(q.entries, entry)
 	q.nextEnd = min(q.nextEnd, until)
 	return isNew, nil
 }
@@ -221,11 +218,9 @@ func (q *quarantineList) names(table *records.Table) []string {
 	for i := range q.entries {
 		names = append(names, q.entries[i].String())
 	}
-	for _, members := range [2][]*records.Entry{table.Peers(), table.Gone()} {
-		for _, e := range members {
-			if q.has(e) {
-				names = append(names, e.ID())
-			}
+	for _, e := range slices.Concat(table.Peers(), table.Gone()) {
+		if q.has(e) {
+			names = append(names, e.ID())
 		}
 	}
 	slices.Sort(names)
