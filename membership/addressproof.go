@@ -15,17 +15,14 @@ import (
 // of its envelope, which can be forged over UDP. Proof is an identity that the
 // transport verified, the member's own endpoint, or a repeated token.
 func (c *core) hasProvenAddress(from *sender) bool {
-	if from.proof == proofUnknown {
-		from.proof = proofNone
-		env := from.envelope
-		if from.in.Identity != "" ||
+	if env := from.envelope; !from.isChecked {
+		from.isChecked = true
+		from.isProven = from.in.Identity != "" ||
 			from.entry != nil && from.isCurrent && from.entry.ListensAt(from.in.Network, from.in.Source) ||
 			len(env.Token) > 0 && c.tokens.valid(c.now, from.in.Source, env.Token) ||
-			c.questionOf(from) != nil {
-			from.proof = proofGiven
-		}
+			c.questionOf(from) != nil
 	}
-	return from.proof == proofGiven
+	return from.isProven
 }
 
 // questionOf returns the question that an envelope answers, or nil. An answer proves the sender's address, even if
@@ -33,7 +30,7 @@ func (c *core) hasProvenAddress(from *sender) bool {
 func (c *core) questionOf(from *sender) *question {
 	q := c.questions.find(from.envelope.Ack, from.in.Source)
 	if q != nil {
-		from.proof = proofGiven
+		from.isChecked, from.isProven = true, true
 	}
 	return q
 }
@@ -114,8 +111,7 @@ func (m *tokenMint) sum(epoch int64, address netip.AddrPort) []byte {
 type questionKind uint8
 
 const (
-	questionNone questionKind = iota
-	questionBuckets
+	questionBuckets questionKind = iota + 1
 	questionRecords
 	questionRequest
 	questionState
