@@ -429,40 +429,31 @@ func (s *stateRelay) gapAnswered(e *records.Entry, source uint64, advanced bool,
 // step sends the due requests and returns the time of the next call.
 func (s *stateRelay) step() Instant {
 	var random uint64 // the same random peer for all gaps, so that they share a request
-	for requests := 0; ; requests++ {
-		gap := s.nextGap()
-		if gap == nil {
-			return Never
-		}
-		if gap.nextAt > s.now || requests == maxStateRequests {
+	for requests := 0; s.gaps.Len() > 0; {
+		gap := s.gaps.heap[0]
+		switch e := s.table.Lookup(gap.owner); {
+		case gap.nextAt > s.now:
+			return gap.nextAt
+		case e == nil || !e.HasStateGap() || gap.attempts >= maxAttempts: // it is closed, or no member seems to have the state
+			heap.Pop(&s.gaps)
+			continue
+		case requests == maxStateRequests:
 			return gap.nextAt
 		}
+		requests++
 		if random == 0 {
 			for _, e := range s.peers.pickPeers(1, nil) {
 				random = e.Key()
 			}
 		}
 		source := gap.nextSource(random)
-		to, ok := s.peers.routeTo(source)
-		if !ok {
+		if to, ok := s.peers.routeTo(source); ok {
+			s.requestState(to, func(gap *stateGap) bool { return gap.nextAt <= s.now && gap.nextSource(random) == source })
+		} else {
 			s.postpone(gap)
-			continue
 		}
-		s.requestState(to, func(gap *stateGap) bool { return gap.nextAt <= s.now && gap.nextSource(random) == source })
 	}
-}
-
-// nextGap returns the gap with the earliest next request, or nil. If that is due, it first
-// removes gaps that are closed, and those whose state no member seems to have.
-func (s *stateRelay) nextGap() *stateGap {
-	for s.gaps.Len() > 0 {
-		gap := s.gaps.heap[0]
-		if e := s.table.Lookup(gap.owner); gap.nextAt > s.now || e != nil && e.HasStateGap() && gap.attempts < maxAttempts {
-			return gap
-		}
-		heap.Pop(&s.gaps)
-	}
-	return nil
+	return Never
 }
 
 // nextSource returns the key of the next peer to ask: the holder twice, because a
