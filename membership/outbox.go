@@ -124,6 +124,18 @@ func (d *draft) addAccusation(a *hearsayv1.Accusation) bool {
 	return true
 }
 
+// addAccusationsAndVerdict adds the accusations and the verdict against a member, so that it can
+// refute.
+func (d *draft) addAccusationsAndVerdict(e *records.Entry) {
+	if !e.Live() {
+		d.addEntry(e)
+	}
+	var stand [records.MaxAccusers]hearsayv1.Accusation
+	for _, a := range e.AppendAccusations(stand[:0]) {
+		d.addAccusation(&a)
+	}
+}
+
 // messageOverhead is the tag and the length of a message of a call.
 const messageOverhead = 5
 

@@ -193,13 +193,9 @@ func (c *reconciler) sendRecords(to destination, ack uint32, entries []*records.
 // against it. Because nothing asked for it, it is sent once per period.
 func (c *reconciler) sendVerdict(from *sender) {
 	// The inverted key: its own key may be requested in addition.
-	if !c.hasProvenAddress(from) || !c.mayRequest(from, ^from.envelope.Sender) {
-		return
+	if c.hasProvenAddress(from) && c.mayRequest(from, ^from.envelope.Sender) {
+		c.postAccusationsAndVerdict(c.open(c.replyTo(from)), from.entry)
 	}
-	d := c.open(c.replyTo(from))
-	d.measure(c.cfg.DatagramBudget)
-	c.addAccusationsAndVerdict(d, from.entry)
-	c.post(d)
 }
 
 // requestRecord requests the record of a key from the sender, at most once per period.
