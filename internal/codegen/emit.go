@@ -60,8 +60,11 @@ func Emit(model *Model, tests bool) ([]File, error) {
 			emitEnum(file, enum)
 			e.add(pkg, enum.File+codeEnding, file)
 		}
-		for _, message := range pkg.Messages {
-			e.message(pkg, message)
+		for _, m := range pkg.Messages {
+			e.message(m, m.File, emitMessage, emitTest)
+			if m.Replica != nil {
+				e.message(m, m.Replica.File, emitReplica, emitReplicaTest)
+			}
 		}
 		for _, service := range pkg.Services {
 			file := newFile(pkg, service.Source)
@@ -79,28 +82,16 @@ type emitter struct {
 	err   error
 }
 
-// message adds the files of a message and of its replica.
-func (e *emitter) message(pkg *Package, m *Message) {
-	file := newFile(pkg, m.Source)
+// message adds the file that emit writes for a message or its replica, and the test of this file.
+func (e *emitter) message(m *Message, name string, emit, emitTest func(*j.File, *Message)) {
+	file := newFile(m.Package, m.Source)
 	nameImports(file, m)
-	emitMessage(file, m)
-	e.add(pkg, m.File+codeEnding, file)
+	emit(file, m)
+	e.add(m.Package, name+codeEnding, file)
 	if e.tests {
 		file := newTestFile(m)
 		emitTest(file, m)
-		e.add(pkg, m.File+testEnding, file)
-	}
-	if m.Replica == nil {
-		return
-	}
-	file = newFile(pkg, m.Source)
-	nameImports(file, m)
-	emitReplica(file, m)
-	e.add(pkg, m.Replica.File+codeEnding, file)
-	if e.tests {
-		file := newTestFile(m)
-		emitReplicaTest(file, m)
-		e.add(pkg, m.Replica.File+testEnding, file)
+		e.add(m.Package, name+testEnding, file)
 	}
 }
 
