@@ -56,10 +56,7 @@ func tagLoop(cases func(g *j.Group), start bool) *j.Statement {
 }
 
 func skipUnknown() *j.Statement {
-	return j.If(
-		j.Id("i").Op("=").Add(wireFunc("Skip")).Call(j.Id("b"), j.Id("i"), j.Id("tag"), j.Id("budget")),
-		j.Id("i").Op("<").Lit(0),
-	).Block(j.Return(wireFunc("Err").Call(j.Id("i"))))
+	return advance("i", j.Id("i").Op("=").Add(wireFunc("Skip")).Call(j.Id("b"), j.Id("i"), j.Id("tag"), j.Id("budget")))
 }
 
 // mergeField writes the case of a field. A field that can be packed has two cases.
@@ -150,11 +147,10 @@ func mergeMessage(g *j.Group, f *Field) {
 	// } else {
 	// 	…
 	// }
-	g.If(sel(f.Name).Op("!=").Nil()).Block(
-		overLimit(j.Id("budget").Dot("Enter").Call(j.Lit(0))),
-		decodeInto(sel(f.Name), "MergeWithin"),
-		j.Id("budget").Dot("Leave").Call(),
-	).Else().BlockFunc(func(g *j.Group) { storeFresh(g, f) })
+	g.If(sel(f.Name).Op("!=").Nil()).BlockFunc(func(g *j.Group) {
+		g.Add(overLimit("Enter", j.Lit(0)))
+		decodeInto(g, sel(f.Name), "MergeWithin")
+	}).Else().BlockFunc(func(g *j.Group) { storeFresh(g, f) })
 }
 
 // emitMapEntries writes, for each map, the method that decodes an entry.
@@ -216,8 +212,7 @@ func entryPart(g *j.Group, f *Field) {
 			storeScalar(g, f.Type, j.Id(f.Name))
 			return
 		}
-		g.Add(overLimit(j.Id("budget").Dot("Enter").Call(j.Lit(0))))
-		g.Add(decodeInto(j.Id(f.Name), "MergeWithin"))
-		g.Id("budget").Dot("Leave").Call()
+		g.Add(overLimit("Enter", j.Lit(0)))
+		decodeInto(g, j.Id(f.Name), "MergeWithin")
 	})
 }

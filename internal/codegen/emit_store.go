@@ -12,10 +12,9 @@ func storeFresh(g *j.Group, f *Field) {
 		// }
 		// …
 		// budget.Leave()
-		g.Add(overLimit(j.Id("budget").Dot("Enter").Call(j.Lit(f.Memory))))
+		g.Add(overLimit("Enter", j.Lit(f.Memory)))
 		newMessage(g, f)
-		g.Add(decodeInto(sel(f.Name), "UnmarshalWithin"))
-		g.Id("budget").Dot("Leave").Call()
+		decodeInto(g, sel(f.Name), "UnmarshalWithin")
 		return
 	}
 	storeScalar(g, f.Type, sel(f.Name))
@@ -34,12 +33,17 @@ func newMessage(g *j.Group, f *Field) {
 	g.Add(sel(f.Name)).Op("=").Add(sel(f.Spare))
 }
 
-// decodeInto is: if err := x.name(s, budget); err != nil { return err }.
-func decodeInto(x *j.Statement, name string) *j.Statement {
-	return j.If(
+// decodeInto decodes s with a method of x, and leaves the level of the budget that the caller has entered.
+func decodeInto(g *j.Group, x *j.Statement, name string) {
+	// if err := x.name(s, budget); err != nil {
+	// 	return err
+	// }
+	// budget.Leave()
+	g.If(
 		j.Id("err").Op(":=").Add(x).Dot(name).Call(j.Id("s"), j.Id("budget")),
 		j.Id("err").Op("!=").Nil(),
 	).Block(j.Return(j.Id("err")))
+	g.Id("budget").Dot("Leave").Call()
 }
 
 // storeScalar stores the decoded v or s into x, which is not a message.
@@ -80,18 +84,17 @@ func element(g *j.Group, f *Field) {
 	}
 	switch f.Type.Kind {
 	case KindMessage:
-		g.Add(overLimit(j.Id("budget").Dot("EnterItem").Call(j.Lit(f.Memory))))
+		g.Add(overLimit("EnterItem", j.Lit(f.Memory)))
 		slot(g, f)
-		g.Add(decodeInto(sel(f.Name).Index(j.Id("k")), "UnmarshalWithin"))
-		g.Id("budget").Dot("Leave").Call()
+		decodeInto(g, sel(f.Name).Index(j.Id("k")), "UnmarshalWithin")
 	case KindString, KindBytes:
-		g.Add(overLimit(j.Id("budget").Dot("Charge").Call(j.Lit(1), j.Lit(f.Memory))))
+		g.Add(overLimit("Charge", j.Lit(1), j.Lit(f.Memory)))
 		slot(g, f)
 		storeScalar(g, f.Type, sel(f.Name).Index(j.Id("k")))
 	default:
 		// if len(m.Tags) == cap(m.Tags) { … }
 		// m.Tags = append(m.Tags, v)
-		g.Add(overLimit(j.Id("budget").Dot("Charge").Call(j.Lit(1), j.Lit(f.Memory))))
+		g.Add(overLimit("Charge", j.Lit(1), j.Lit(f.Memory)))
 		g.Add(growIf(f, j.Len(sel(f.Name))))
 		g.Add(sel(f.Name)).Op("=").Append(sel(f.Name), fromRaw(f.Type, j.Id("v")))
 	}
@@ -141,7 +144,7 @@ func packedElements(g *j.Group, f *Field) {
 	// 	return wire.ErrLimit
 	// }
 	// m.Tags = wire.GrowBy(m.Tags, k, k, 4, budget)
-	g.Add(overLimit(j.Id("budget").Dot("Charge").Call(j.Id("k"), j.Lit(f.Memory))))
+	g.Add(overLimit("Charge", j.Id("k"), j.Lit(f.Memory)))
 	g.Add(sel(f.Name)).Op("=").Add(wireFunc("GrowBy")).Call(sel(f.Name), j.Id("k"), j.Id("k"), j.Lit(f.Memory), j.Id("budget"))
 	if width > 0 {
 		// for ; len(s) > 0; s = s[4:] {
@@ -161,10 +164,7 @@ func packedElements(g *j.Group, f *Field) {
 	// }
 	g.For(j.Id("at").Op(":=").Lit(0), j.Id("at").Op("<").Len(j.Id("s")), j.Empty()).Block(
 		j.Var().Id("v").Uint64(),
-		j.If(
-			j.List(j.Id("v"), j.Id("at")).Op("=").Add(wireFunc("Varint")).Call(j.Id("s"), j.Id("at")),
-			j.Id("at").Op("<").Lit(0),
-		).Block(j.Return(wireFunc("Err").Call(j.Id("at")))),
+		advance("at", j.List(j.Id("v"), j.Id("at")).Op("=").Add(wireFunc("Varint")).Call(j.Id("s"), j.Id("at"))),
 		sel(f.Name).Op("=").Append(sel(f.Name), fromRaw(f.Type, j.Id("v"))),
 	)
 }
@@ -178,7 +178,6 @@ func mapEntry(g *j.Group, f *Field) {
 	// 	return err
 	// }
 	// budget.Leave()
-	g.Add(overLimit(j.Id("budget").Dot("EnterItem").Call(j.Lit(f.Memory))))
-	g.Add(decodeInto(j.Id("m"), f.Merge))
-	g.Id("budget").Dot("Leave").Call()
+	g.Add(overLimit("EnterItem", j.Lit(f.Memory)))
+	decodeInto(g, j.Id("m"), f.Merge)
 }

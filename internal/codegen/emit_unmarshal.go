@@ -203,10 +203,12 @@ func freshLength(g *j.Group, tag Tag) {
 
 // readAt is: if target, i = wire.name(b, at); i < 0 { return wire.Err(i) }.
 func readAt(target, name string, at j.Code) *j.Statement {
-	return j.If(
-		j.List(j.Id(target), j.Id("i")).Op("=").Add(wireFunc(name)).Call(j.Id("b"), at),
-		j.Id("i").Op("<").Lit(0),
-	).Block(j.Return(wireFunc("Err").Call(j.Id("i"))))
+	return advance("i", j.List(j.Id(target), j.Id("i")).Op("=").Add(wireFunc(name)).Call(j.Id("b"), at))
+}
+
+// advance is: if assignment; index < 0 { return wire.Err(index) }.
+func advance(index string, assignment j.Code) *j.Statement {
+	return j.If(assignment, j.Id(index).Op("<").Lit(0)).Block(j.Return(wireFunc("Err").Call(j.Id(index))))
 }
 
 // freshRead reads the tag at i, and the value after it into v or s.

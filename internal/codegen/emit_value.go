@@ -35,9 +35,9 @@ func failed(cond j.Code, result j.Code) *j.Statement {
 	return j.If(cond).Block(j.Return(result))
 }
 
-// overLimit is: if !charge { return wire.ErrLimit }.
-func overLimit(charge j.Code) *j.Statement {
-	return failed(j.Op("!").Add(charge), wireFunc("ErrLimit"))
+// overLimit is: if !budget.name(args) { return wire.ErrLimit }.
+func overLimit(name string, args ...j.Code) *j.Statement {
+	return failed(j.Op("!").Id("budget").Dot(name).Call(args...), wireFunc("ErrLimit"))
 }
 
 // present is the condition under which a singular field is encoded: its value is not
