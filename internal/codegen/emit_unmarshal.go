@@ -94,13 +94,13 @@ func freshField(g *j.Group, f *Field) {
 		// for i+1 < len(b) && b[i] == 0x1a { … }
 		g.Add(emptyField(f))
 		if f.IsPacked {
-			g.For(next(f.Type, f.PackedTag, true)).BlockFunc(func(g *j.Group) {
+			g.For(next(f.PackedTag, 0)).BlockFunc(func(g *j.Group) {
 				freshLength(g, f.PackedTag)
 				packedElements(g, f)
 			})
 			return
 		}
-		g.For(next(f.Type, f.Tag, false)).BlockFunc(func(g *j.Group) {
+		g.For(next(f.Tag, fixedWidth(f.Type))).BlockFunc(func(g *j.Group) {
 			g.Id("start").Op(":=").Id("i")
 			freshRead(g, f.Type, f.Tag)
 			element(g, f)
@@ -109,13 +109,13 @@ func freshField(g *j.Group, f *Field) {
 		// clear(m.Labels)
 		// for i+1 < len(b) && b[i] == 0x0a { … }
 		g.Add(emptyField(f))
-		g.For(next(f.Type, f.Tag, true)).BlockFunc(func(g *j.Group) {
+		g.For(next(f.Tag, 0)).BlockFunc(func(g *j.Group) {
 			freshLength(g, f.Tag)
 			mapEntry(g, f)
 		})
 	default:
 		// if i+1 < len(b) && b[i] == 0x18 { … } else { … }
-		g.If(next(f.Type, f.Tag, false)).BlockFunc(func(g *j.Group) {
+		g.If(next(f.Tag, fixedWidth(f.Type))).BlockFunc(func(g *j.Group) {
 			freshValue(g, f)
 		}).Else().Block(emptyField(f))
 	}
@@ -134,7 +134,7 @@ func freshOneof(g *j.Group, o *Oneof) {
 	g.Add(sel(o.Name)).Op("=").Id(o.None)
 	g.Switch().BlockFunc(func(g *j.Group) {
 		for _, f := range o.Cases {
-			g.Case(next(f.Type, f.Tag, false)).BlockFunc(func(g *j.Group) {
+			g.Case(next(f.Tag, fixedWidth(f.Type))).BlockFunc(func(g *j.Group) {
 				freshValue(g, f)
 				g.Add(sel(o.Name)).Op("=").Id(f.Const)
 			})
@@ -156,13 +156,10 @@ func freshValue(g *j.Group, f *Field) {
 
 // next is the condition that the tag is at i and that the shortest possible value
 // follows it. MergeWithin decodes fields that do not meet the condition.
-func next(t Type, tag Tag, delimited bool) *j.Statement {
-	behind := 1
-	if width := fixedWidth(t); !delimited && width > 0 {
-		behind = width
-	}
+// width is 0 for a value without a fixed size.
+func next(tag Tag, width int) *j.Statement {
 	// i+8 < len(b) && b[i] == 0x11
-	cond := j.Id("i").Op("+").Lit(len(tag.Bytes) + behind - 1).Op("<").Len(j.Id("b"))
+	cond := j.Id("i").Op("+").Lit(len(tag.Bytes) + max(width, 1) - 1).Op("<").Len(j.Id("b"))
 	for k, c := range tag.Bytes {
 		cond.Op("&&").Id("b").Index(offset(k)).Op("==").Add(hex(c))
 	}
