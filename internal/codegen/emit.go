@@ -218,7 +218,11 @@ func emitMessage(file *j.File, m *Message) {
 	emitUnmarshal(file, m)
 	emitUnmarshalWithin(file, m)
 	emitMergeWithin(file, m)
-	emitMapEntries(file, m)
+	for _, f := range m.Fields {
+		if f.Shape == Map {
+			emitMapEntry(file, m, f)
+		}
+	}
 	emitReset(file, m)
 	emitEqual(file, m)
 	emitCopy(file, m)

@@ -35,10 +35,8 @@ func emitOneof(file *j.File, o *Oneof) {
 	file.Commentf("// %s selects a field of the oneof %s.", o.Type, o.FullName)
 	if len(o.Doc) > 0 {
 		file.Comment("//")
-		file.Add(doc("", o.Doc).Type().Id(o.Type).Id(o.Base))
-	} else {
-		file.Type().Id(o.Type).Id(o.Base)
 	}
+	file.Add(doc("", o.Doc).Type().Id(o.Type).Id(o.Base))
 	file.Line()
 
 	// const (

@@ -153,15 +153,7 @@ func mergeMessage(g *j.Group, f *Field) {
 	}).Else().BlockFunc(func(g *j.Group) { storeFresh(g, f) })
 }
 
-// emitMapEntries writes, for each map, the method that decodes an entry.
-func emitMapEntries(file *j.File, m *Message) {
-	for _, f := range m.Fields {
-		if f.Shape == Map {
-			emitMapEntry(file, m, f)
-		}
-	}
-}
-
+// emitMapEntry writes the method that decodes an entry of a map.
 func emitMapEntry(file *j.File, m *Message, f *Field) {
 	// func (m *Service) mergeLabels(b []byte, budget *wire.Budget) error {
 	// 	var key string

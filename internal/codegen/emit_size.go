@@ -90,12 +90,13 @@ func sizeMap(g *j.Group, f *Field) {
 		g.Id("n").Op("+=").Len(sel(f.Name)).Op("*").Lit(len(f.Tag.Bytes) + 1 + 1 + key + 1 + element)
 		return
 	}
+	size := func(f *Field) *j.Statement { return valueSize(f.Type, f.Tag, j.Id(f.Name)) }
 	// for key, value := range m.Labels {
 	// 	size := 1 + wire.SizeBytes(len(key)) + 1 + wire.SizeBytes(len(value))
 	// 	n += 1 + wire.SizeBytes(size)
 	// }
 	g.For(j.List(entryVars(f)...).Op(":=").Range().Add(sel(f.Name))).Block(
-		entrySize(f),
+		j.Id("size").Op(":=").Add(size(f.Key)).Op("+").Add(size(f.Element)),
 		j.Id("n").Op("+=").Lit(len(f.Tag.Bytes)).Op("+").Add(wireFunc("SizeBytes").Call(j.Id("size"))),
 	)
 }
@@ -111,12 +112,6 @@ func entryVars(f *Field) []j.Code {
 	default:
 		return []j.Code{j.Id("key"), j.Id("value")}
 	}
-}
-
-// entrySize is: size := …, the size of a map entry without its tag and length.
-func entrySize(f *Field) *j.Statement {
-	size := func(f *Field) *j.Statement { return valueSize(f.Type, f.Tag, j.Id(f.Name)) }
-	return j.Id("size").Op(":=").Add(size(f.Key)).Op("+").Add(size(f.Element))
 }
 
 // addSize is: n += the size of a value with its tag.

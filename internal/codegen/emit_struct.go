@@ -19,7 +19,9 @@ func emitStruct(file *j.File, m *Message) {
 	file.Add(doc(m.Name, m.Doc).Type().Id(m.Name).StructFunc(func(g *j.Group) {
 		for _, f := range m.Fields {
 			if f.Oneof != nil && f == f.Oneof.First {
-				structOneof(g, f.Oneof)
+				// ContentKind ChangeContentKind
+				g.Commentf("// %s selects the field of the oneof that is set.", f.Oneof.Name)
+				g.Id(f.Oneof.Name).Id(f.Oneof.Type)
 			}
 			structField(g, f)
 		}
@@ -58,12 +60,6 @@ func fieldDoc(f *Field) []string {
 	default:
 		return slices.Insert(slices.Clone(f.Doc), at-1, condition)
 	}
-}
-
-func structOneof(g *j.Group, o *Oneof) {
-	// ContentKind ChangeContentKind
-	g.Comment(fmt.Sprintf("// %s selects the field of the oneof that is set.", o.Name))
-	g.Id(o.Name).Id(o.Type)
 }
 
 // fieldType returns the Go type of a struct field.
