@@ -97,7 +97,11 @@ func (b *builder) field(d protoreflect.FieldDescriptor, name string) *Field {
 		f.IsPacked = d.IsPacked()
 		f.PackedTag = makeTag(f.Number, WireBytes)
 	}
-	b.maxItems(f, d)
+	if f.Shape == Repeated || f.Shape == Map {
+		f.MaxItems = b.number(d, optionMaxItems)
+	} else if value, ok := b.option(d, optionMaxItems); ok && value.Uint() != 0 {
+		b.problems.at(d, "field %s: option %s applies only to repeated fields and maps", d.FullName(), optionMaxItems)
+	}
 	return f
 }
 
@@ -106,22 +110,6 @@ func (b *builder) entry(d protoreflect.FieldDescriptor, name string) *Field {
 	f := &Field{Name: name, ProtoName: string(d.Name()), Number: int(d.Number()), Type: b.typeOf(d)}
 	f.Tag = makeTag(f.Number, f.Type.Kind.Wire())
 	return f
-}
-
-func (b *builder) maxItems(f *Field, d protoreflect.FieldDescriptor) {
-	value, ok := b.option(d, optionMaxItems)
-	if !ok || value.Uint() == 0 {
-		return
-	}
-	if f.Shape != Repeated && f.Shape != Map {
-		b.problems.at(d, "field %s: option %s applies only to repeated fields and maps", d.FullName(), optionMaxItems)
-		return
-	}
-	if value.Uint() > math.MaxInt32 {
-		b.problems.at(d, "field %s: option %s is %d, the largest value is %d", d.FullName(), optionMaxItems, value.Uint(), math.MaxInt32)
-		return
-	}
-	f.MaxItems = int(value.Uint())
 }
 
 // typeOf returns the type of a field. It is incomplete if checkFeatures refuses the field.

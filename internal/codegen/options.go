@@ -2,6 +2,7 @@ package codegen
 
 import (
 	"errors"
+	"math"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -101,4 +102,16 @@ func (b *builder) option(d protoreflect.Descriptor, name protoreflect.Name) (pro
 		}
 	}
 	return protoreflect.Value{}, false
+}
+
+// number returns the value of a numeric option of a field, or 0 if the option is not set.
+func (b *builder) number(d protoreflect.FieldDescriptor, name protoreflect.Name) int {
+	value, ok := b.option(d, name)
+	if !ok {
+		return 0
+	}
+	if value.Uint() > math.MaxInt32 {
+		b.problems.at(d, "field %s: option %s is %d, the largest value is %d", d.FullName(), name, value.Uint(), math.MaxInt32)
+	}
+	return int(value.Uint())
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
-	"math"
 	"slices"
 	"strings"
 
@@ -88,16 +87,6 @@ func (b *builder) checkTypeID(d protoreflect.MessageDescriptor) {
 
 // stateOptions reads the options for fields of replicated state.
 func (b *builder) stateOptions(f *ReplicaField, d protoreflect.FieldDescriptor) {
-	number := func(name protoreflect.Name) int {
-		value, ok := b.option(d, name)
-		if !ok {
-			return 0
-		}
-		if value.Uint() > math.MaxInt32 {
-			b.problems.at(d, "field %s: option %s is %d, the largest value is %d", d.FullName(), name, value.Uint(), math.MaxInt32)
-		}
-		return int(value.Uint())
-	}
 	choice := func(name protoreflect.Name, values int) int {
 		value, ok := b.option(d, name)
 		if ok && (value.Enum() < 0 || int(value.Enum()) >= values) {
@@ -109,7 +98,7 @@ func (b *builder) stateOptions(f *ReplicaField, d protoreflect.FieldDescriptor) 
 		return int(value.Enum())
 	}
 	f.Priority, f.WhenDead = choice(optionPriority, 3), choice(optionWhenDead, 3)
-	f.MaxBytes, f.DropAfter = number(optionMaxBytes), number(optionDropAfter)
+	f.MaxBytes, f.DropAfter = b.number(d, optionMaxBytes), b.number(d, optionDropAfter)
 	switch drops := f.WhenDead == whenDeadDrop; {
 	case drops && f.DropAfter == 0:
 		b.problems.at(d, "field %s: option %s = STATE_WHEN_DEAD_DROP requires option %s, at least 1", d.FullName(), optionWhenDead, optionDropAfter)
