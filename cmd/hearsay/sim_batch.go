@@ -18,12 +18,6 @@ import (
 
 var errRunsFailed = errors.New("failed runs")
 
-// resultOrError is the outcome of one seed.
-type resultOrError struct {
-	result scenario.Result
-	err    error
-}
-
 // runSeeds runs the scenario with each seed, and prints the results in the order of
 // the seeds. It stops after the first failure, unless -keep-going is set.
 func (f *simFlags) runSeeds(ctx context.Context, stdout, stderr io.Writer) error {
@@ -37,15 +31,15 @@ func (f *simFlags) runSeeds(ctx context.Context, stdout, stderr io.Writer) error
 		}
 	}
 	failed := 0
-	for _, got := range scenario.InOrder(seeds, f.parallel, func(seed uint64) resultOrError { return f.runSeed(seed, bar) }) {
-		if got.err != nil {
-			return got.err
-		}
-		bar.clear()
-		if err := f.print(stdout, got.result); err != nil {
+	for result, err := range scenario.InOrder(seeds, f.parallel, func(seed uint64) (scenario.Result, error) { return f.runSeed(seed, bar) }) {
+		if err != nil {
 			return err
 		}
-		if !got.result.OK {
+		bar.clear()
+		if err := f.print(stdout, result); err != nil {
+			return err
+		}
+		if !result.OK {
 			failed++
 			if !f.keepGoing {
 				break
@@ -59,12 +53,12 @@ func (f *simFlags) runSeeds(ctx context.Context, stdout, stderr io.Writer) error
 }
 
 // runSeed runs one seed. It repeats a failed run to write its event log.
-func (f *simFlags) runSeed(seed uint64, bar *progressBar) resultOrError {
+func (f *simFlags) runSeed(seed uint64, bar *progressBar) (scenario.Result, error) {
 	r := f.request(seed)
 	r.Progress = bar.progress(seed)
-	got := runLogged(r, f.log)
-	if got.err != nil || got.result.OK || got.result.Failure == "" || f.log != "" {
-		return got
+	result, err := runLogged(r, f.log)
+	if err != nil || result.OK || result.Failure == "" || f.log != "" {
+		return result, err
 	}
 	r.Progress = nil
 	name := strings.Map(func(c rune) rune {
@@ -74,26 +68,25 @@ func (f *simFlags) runSeed(seed uint64, bar *progressBar) resultOrError {
 		return c
 	}, fmt.Sprintf("hearsay-sim-%s-%d.log", r.Scenario, seed))
 	name = filepath.Join(os.TempDir(), name)
-	if again := runLogged(r, name); again.err == nil && again.result.LogHash == got.result.LogHash {
-		got.result.Failure += "\nevent log: " + name
+	if again, err := runLogged(r, name); err == nil && again.LogHash == result.LogHash {
+		result.Failure += "\nevent log: " + name
 	}
-	return got
+	return result, nil
 }
 
 // runLogged runs a request, and writes the event log to a file unless name is empty.
-func runLogged(r scenario.Request, name string) resultOrError {
+func runLogged(r scenario.Request, name string) (scenario.Result, error) {
 	if name == "" {
-		result, err := scenario.Run(r)
-		return resultOrError{result, err}
+		return scenario.Run(r)
 	}
 	file, err := os.Create(name)
 	if err != nil {
-		return resultOrError{err: fmt.Errorf("-log: %w", err)}
+		return scenario.Result{}, fmt.Errorf("-log: %w", err)
 	}
 	w := bufio.NewWriter(file)
 	r.Log = w
 	result, err := scenario.Run(r)
-	return resultOrError{result, errors.Join(err, w.Flush(), file.Close())}
+	return result, errors.Join(err, w.Flush(), file.Close())
 }
 
 // print prints a result as text or JSON.

@@ -144,13 +144,12 @@ func (r *Report) Run(ctx context.Context) error {
 	}
 	missing, done := r.missing(), 0
 	parallel := max(r.options.Parallel, 1)
-	for run, got := range scenario.InOrder(slices.Values(missing), parallel, func(run Run) rowOrError { return measure(run, parallel == 1) }) {
-		err := got.err
+	for row, err := range scenario.InOrder(slices.Values(missing), parallel, func(run Run) (Row, error) { return measure(run, parallel == 1) }) {
 		if err == nil {
-			err = r.add(got.row)
+			err = r.add(row)
 		}
 		if err := errors.Join(err, ctx.Err()); err != nil {
-			return fmt.Errorf("report: %s: %w", run.Scenario, err)
+			return fmt.Errorf("report: %s: %w", row.Scenario, err)
 		}
 		if done++; r.options.Progress != nil {
 			r.options.Progress(done, len(missing))
@@ -159,14 +158,9 @@ func (r *Report) Run(ctx context.Context) error {
 	return nil
 }
 
-type rowOrError struct {
-	row Row
-	err error
-}
-
 // measure performs a run. It measures CPU time and memory only if no other run takes
 // place.
-func measure(run Run, alone bool) rowOrError {
+func measure(run Run, alone bool) (Row, error) {
 	if run.Nodes >= LargeNodes {
 		defer debug.SetGCPercent(debug.SetGCPercent(LargeGCPercent))
 	}
@@ -176,7 +170,7 @@ func measure(run Run, alone bool) rowOrError {
 	if cpu, memory := rusage.Self(); alone {
 		row.CPU, row.Memory = (cpu - before).Seconds(), memory
 	}
-	return rowOrError{row, err}
+	return row, err
 }
 
 const (

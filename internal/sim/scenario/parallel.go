@@ -1,39 +1,34 @@
 package scenario
 
-import "iter"
+import (
+	"iter"
+	"sync"
+)
 
 // InOrder calls work for each item, for up to parallel items at once. It yields the
-// results in the order of the items.
-func InOrder[T, R any](items iter.Seq[T], parallel int, work func(T) R) iter.Seq2[T, R] {
-	type job struct {
-		item   T
-		result chan R
-	}
-	return func(yield func(T, R) bool) {
-		next, stop := iter.Pull(items)
-		defer stop()
-		var running []job
+// results and errors in the order of the items.
+func InOrder[T, R any](items iter.Seq[T], parallel int, work func(T) (R, error)) iter.Seq2[R, error] {
+	return func(yield func(R, error) bool) {
+		var running []func() (R, error) // each waits for the end of its work
 		defer func() {
-			for _, j := range running {
-				<-j.result
+			for _, wait := range running {
+				_, _ = wait()
 			}
 		}()
-		for {
-			for len(running) < parallel {
-				item, ok := next()
-				if !ok {
-					break
-				}
-				j := job{item, make(chan R, 1)}
-				go func() { j.result <- work(item) }()
-				running = append(running, j)
-			}
-			if len(running) == 0 {
+		yieldFirst := func() bool {
+			wait := running[0]
+			running = running[1:]
+			return yield(wait())
+		}
+		for item := range items {
+			job := sync.OnceValues(func() (R, error) { return work(item) })
+			go func() { _, _ = job() }()
+			if running = append(running, job); len(running) >= parallel && !yieldFirst() {
 				return
 			}
-			first := running[0]
-			running = running[1:]
-			if !yield(first.item, <-first.result) {
+		}
+		for len(running) > 0 {
+			if !yieldFirst() {
 				return
 			}
 		}
