@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -109,7 +108,7 @@ func formatResult(r scenario.Result) string {
 	}
 	if r.Crashes > 0 {
 		parts = append(parts, fmt.Sprintf("%d crashes, median detection %v, median dissemination %v",
-			r.Crashes, seconds(median(r.Detection)), seconds(median(r.Dissemination))))
+			r.Crashes, seconds(scenario.Quantile(r.Detection, 0.5)), seconds(scenario.Quantile(r.Dissemination, 0.5))))
 	}
 	if d := r.FalseDeaths; d.Healthy+d.Impaired > 0 {
 		parts = append(parts, fmt.Sprintf("%d false deaths of healthy members (%d shown by healthy nodes) and %d of impaired ones", d.Healthy, d.ByHealthy, d.Impaired))
@@ -126,12 +125,4 @@ func formatResult(r scenario.Result) string {
 
 func seconds(s float64) time.Duration {
 	return time.Duration(s * float64(time.Second)).Round(time.Millisecond)
-}
-
-// median returns the median, or 0 if there are no values.
-func median(values []float64) float64 {
-	if len(values) == 0 {
-		return 0
-	}
-	return slices.Sorted(slices.Values(values))[(len(values)-1)/2]
 }

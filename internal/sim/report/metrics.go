@@ -38,9 +38,7 @@ func quantile(values []float64, share float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()
 	}
-	sorted := slices.Sorted(slices.Values(values))
-	i := int(share*float64(len(sorted))+0.999999) - 1
-	return sorted[min(max(i, 0), len(sorted)-1)]
+	return scenario.Quantile(values, share)
 }
 
 func (v values) median(rows []Row) float64 { return v.quantile(0.5)(rows) }

@@ -168,15 +168,20 @@ func (r *Result) addUpdate(u *sim.Update) {
 	case len(u.Delays) == 0:
 		return // there was no other node
 	}
-	delays := slices.Sorted(slices.Values(u.Delays))
-	at := func(share float64) float64 {
-		i := int(share*float64(len(delays))+0.999999) - 1
-		return delays[min(max(i, 0), len(delays)-1)].Seconds()
-	}
+	at := func(share float64) float64 { return Quantile(u.Delays, share).Seconds() }
 	r.Updates = append(r.Updates, UpdateResult{at(0.5), at(0.99), at(1)})
-	if delays[len(delays)-1] > lateAfter {
+	if slices.Max(u.Delays) > lateAfter {
 		r.LateUpdates++
 	}
+}
+
+// Quantile returns the smallest value that is not exceeded by a share of the values, or 0 if there are none.
+func Quantile[T float64 | time.Duration](values []T, share float64) T {
+	if len(values) == 0 {
+		return 0
+	}
+	i := int(share*float64(len(values))+0.999999) - 1
+	return slices.Sorted(slices.Values(values))[min(max(i, 0), len(values)-1)]
 }
 
 func newTrafficResult(t sim.Traffic) TrafficResult {
