@@ -111,11 +111,7 @@ func (p Param) parse(word string) (value any, err error) {
 }
 
 func within[T int | float64 | time.Duration](value T, minimum, maximum any) bool {
-	if m, ok := minimum.(T); ok && !(value >= m) {
-		return false
-	}
-	if m, ok := maximum.(T); ok && !(value <= m) {
-		return false
-	}
-	return true
+	least, hasMin := minimum.(T)
+	most, hasMax := maximum.(T)
+	return (!hasMin || value >= least) && (!hasMax || value <= most)
 }

@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -42,10 +43,7 @@ func (r Request) plan() (Scenario, Plan, error) {
 		return s, Plan{}, err
 	}
 	problems := []error{err}
-	nodes := r.Nodes
-	if nodes == 0 {
-		nodes = s.Nodes
-	}
+	nodes := cmp.Or(r.Nodes, s.Nodes)
 	if nodes < s.MinNodes || nodes > sim.MaxNodes {
 		problems = append(problems, fmt.Errorf("scenario %s with %d nodes: give %d to %d", s.Name, nodes, s.MinNodes, sim.MaxNodes))
 	}
@@ -58,9 +56,7 @@ func (r Request) plan() (Scenario, Plan, error) {
 	var p Plan
 	s.Plan(&p, Args{Nodes: nodes, Seed: r.Seed, values: values})
 	o := &p.Options
-	if o.Nodes == 0 {
-		o.Nodes = nodes
-	}
+	o.Nodes = cmp.Or(o.Nodes, nodes)
 	o.Seed, o.Detector, o.Log, o.Packets = r.Seed, r.Detector, r.Log, r.Packets
 	if o.Checkers == nil {
 		o.Checkers = check.All

@@ -47,15 +47,11 @@ func nodeID(index, nodes int) string {
 }
 
 // lan returns the link of a local network.
-func lan() memory.Link {
-	return memory.Link{Latency: sim.DefaultLatency, Spread: sim.DefaultLatency}
-}
+func lan() memory.Link { return lossy(0) }
 
 // lossy returns the link of a local network that loses a share of the datagrams.
 func lossy(share float64) memory.Link {
-	link := lan()
-	link.Loss = share
-	return link
+	return memory.Link{Latency: sim.DefaultLatency, Spread: sim.DefaultLatency, Loss: share}
 }
 
 // heal ends splits and cuts, and starts to measure the time until all nodes agree.
