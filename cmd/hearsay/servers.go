@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
@@ -67,34 +68,26 @@ func (s servers) metricsAddress() string {
 func (s servers) serve(ctx context.Context, node *hearsay.Node, config admin.Config) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	ended := make(chan error)
+	var running sync.WaitGroup
+	var mu sync.Mutex // guards failure
+	var failure error
 	start := func(name string, serve func() error) {
-		go func() {
+		running.Go(func() {
 			defer stop() // the other servers end, too
-			ended <- describeFailure(name, serve())
-		}()
+			if err := serve(); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				failure = errors.Join(failure, fmt.Errorf("%s has failed: %w", name, err))
+			}
+		})
 	}
-	count := 1
 	start("the admin API", func() error { return admin.Serve(ctx, s.admin, admin.Handler(node, config)) })
 	if s.metrics != nil {
-		count++
 		start("the server at -metrics", func() error { return status.Serve(ctx, s.metrics, status.Handler(node)) })
 	}
 	if s.web != nil {
-		count++
 		start("the server at -web", func() error { return admin.Serve(ctx, s.web, livepage.Handler(livepage.NodeSource(node), nil)) })
 	}
-	var failure error
-	for range count {
-		failure = errors.Join(failure, <-ended)
-	}
+	running.Wait()
 	return failure
-}
-
-// describeFailure adds the name of a server to its error, which may be nil.
-func describeFailure(server string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%s has failed: %w", server, err)
 }
