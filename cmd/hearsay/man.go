@@ -1,9 +1,7 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,11 +21,7 @@ func manCommand() *cobra.Command {
 
 // writeManual writes the page of a command and those of its subcommands.
 func writeManual(c *cobra.Command, folder string) error {
-	file, err := os.Create(filepath.Join(folder, pageName(c)+".1"))
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(writePage(file, c), file.Close()); err != nil {
+	if err := os.WriteFile(filepath.Join(folder, pageName(c)+".1"), manualPage(c), 0o666); err != nil {
 		return err
 	}
 	for _, subcommand := range c.Commands() {
@@ -47,13 +41,13 @@ func pageName(c *cobra.Command) string { return strings.ReplaceAll(c.CommandPath
 // would begin a request.
 var roffEscaper = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'")
 
-// writePage writes one manual page. The lines of the help stay as they are.
-func writePage(w io.Writer, c *cobra.Command) error {
-	_, err := fmt.Fprintf(w, ".TH %s 1\n.SH NAME\n%s\n.SH SYNOPSIS\n%s\n", strings.ToUpper(pageName(c)),
+// manualPage returns one manual page. The lines of the help stay as they are.
+func manualPage(c *cobra.Command) []byte {
+	page := fmt.Appendf(nil, ".TH %s 1\n.SH NAME\n%s\n.SH SYNOPSIS\n%s\n", strings.ToUpper(pageName(c)),
 		roffEscaper.Replace(pageName(c)+" - "+c.Short), roffEscaper.Replace(c.UseLine()))
 	section := func(title, text string) {
-		if text != "" && err == nil {
-			_, err = fmt.Fprintf(w, ".SH %s\n.nf\n%s\n.fi\n", title, roffEscaper.Replace(text))
+		if text != "" {
+			page = fmt.Appendf(page, ".SH %s\n.nf\n%s\n.fi\n", title, roffEscaper.Replace(text))
 		}
 	}
 	section("DESCRIPTION", c.Long)
@@ -66,5 +60,5 @@ func writePage(w io.Writer, c *cobra.Command) error {
 		}
 	}
 	section("COMMANDS", strings.TrimSuffix(commands.String(), "\n"))
-	return err
+	return page
 }
