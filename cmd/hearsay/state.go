@@ -108,10 +108,15 @@ const labelPrefix = "labels."
 // addSet adds an operand of "state set" to a change.
 func addSet(change *admin.MetadataChange, operand string) error {
 	name, value, hasValue := strings.Cut(operand, "=")
-	label, isLabel := strings.CutPrefix(name, labelPrefix)
-	switch {
-	case !hasValue:
+	if !hasValue {
 		return usagef("%q has no value: write it like version=1.2", operand)
+	}
+	return addValue(change, name, value)
+}
+
+// addValue adds the value of a name to a change.
+func addValue(change *admin.MetadataChange, name, value string) error {
+	switch label, isLabel := strings.CutPrefix(name, labelPrefix); {
 	case name == "version":
 		change.Version = &value
 	case name == "roles":
@@ -124,29 +129,18 @@ func addSet(change *admin.MetadataChange, operand string) error {
 	case isLabel:
 		change.Labels[label] = &value
 	default:
-		return unknownName(name)
+		return usagef("unknown name %q: give version, roles or a label such as labels.shard; use \"hearsay health\" for the health", name)
 	}
 	return nil
 }
 
-// addUnset adds an operand of "state unset" to a change.
+// addUnset adds an operand of "state unset" to a change. Only for a label does that differ from an empty value.
 func addUnset(change *admin.MetadataChange, operand string) error {
-	label, isLabel := strings.CutPrefix(operand, labelPrefix)
-	switch {
-	case operand == "version":
-		change.Version = new(string)
-	case operand == "roles":
-		change.Roles = []string{}
-	case isLabel:
+	if label, isLabel := strings.CutPrefix(operand, labelPrefix); isLabel {
 		change.Labels[label] = nil
-	default:
-		return unknownName(operand)
+		return nil
 	}
-	return nil
-}
-
-func unknownName(name string) error {
-	return usagef("unknown name %q: give version, roles or a label such as labels.shard; use \"hearsay health\" for the health", name)
+	return addValue(change, operand, "")
 }
 
 // metadataType is the only type whose name every node knows.
