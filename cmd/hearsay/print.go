@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -55,10 +56,7 @@ func words(texts []string) string {
 	for i, text := range texts {
 		shown[i] = word(text)
 	}
-	if len(shown) == 0 {
-		return "-"
-	}
-	return strings.Join(shown, " ")
+	return cmp.Or(strings.Join(shown, " "), "-")
 }
 
 // word returns a text from the cluster as one word that is safe for a terminal.

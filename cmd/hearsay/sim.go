@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -188,8 +187,7 @@ func (f *simFlags) request(seed uint64) scenario.Request {
 }
 
 func listScenarios(stdout io.Writer) error {
-	w := tabwriter.NewWriter(stdout, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(w, "SCENARIO\tNODES\tDESCRIPTION")
+	w := newTable(stdout, "SCENARIO\tNODES\tDESCRIPTION")
 	for _, s := range scenario.All() {
 		fmt.Fprintf(w, "%s\t%d\t%s\n", s.Name, s.Nodes, s.Summary)
 		for _, p := range s.Params {
