@@ -129,14 +129,7 @@ func quicSettings() []setting {
 			func(s *Settings) *int { return &s.QUIC.MaxEnvelopeBytes },
 			"The largest envelope that the node sends and accepts, at least `max_datagram_bytes`."),
 		inboxSlots("quic", func(s *Settings) *int { return &s.QUIC.InboxSlots }),
-	}
-	rows = append(rows, quicQueueSettings()...)
-	rows = append(rows, quicConnectionSettings()...)
-	return append(rows, filter("quic", func(s *Settings) *transport.Filter { return &s.QUIC.Filter })...)
-}
 
-func quicQueueSettings() []setting {
-	return []setting{
 		number("quic.queue_envelopes", "envelopes", 1, quic.MaxQueueEnvelopes, quic.DefaultQueueEnvelopes,
 			func(s *Settings) *int { return &s.QUIC.QueueEnvelopes },
 			"The number of envelopes that can wait for one peer, while the node connects to it or while it is slow."),
@@ -152,11 +145,7 @@ func quicQueueSettings() []setting {
 		duration("quic.stream_timeout", quic.MinStreamTimeout, quic.MaxStreamTimeout, quic.DefaultStreamTimeout,
 			func(s *Settings) *time.Duration { return &s.QUIC.StreamTimeout },
 			"The longest time to send or receive one envelope on a stream."),
-	}
-}
 
-func quicConnectionSettings() []setting {
-	return []setting{
 		number("quic.max_connections", "connections", quic.MinMaxConnections, quic.MaxMaxConnections, quic.DefaultMaxConnections,
 			func(s *Settings) *int { return &s.QUIC.MaxConnections },
 			"The largest number of open connections. A node needs about ten all the time. A seed, and a node that waits until all members agree, has one to each member for a while."),
@@ -181,6 +170,7 @@ func quicConnectionSettings() []setting {
 			func(s *Settings) *time.Duration { return &s.QUIC.KeepAlive },
 			"The idle time after which a connection sends a packet, for firewalls that drop idle connections. It is at most half of `idle_timeout`, or 90s if that is not set.").withDefault("disabled"),
 	}
+	return append(rows, filter("quic", func(s *Settings) *transport.Filter { return &s.QUIC.Filter })...)
 }
 
 func memorySettings() []setting {
