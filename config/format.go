@@ -18,18 +18,13 @@ func formatDuration(d time.Duration) string {
 	return text
 }
 
-// byteUnits are the suffixes of a number of bytes.
-var byteUnits = []struct {
-	suffix string
-	bytes  int64
-}{{"MiB", 1 << 20}, {"KiB", 1 << 10}}
-
 // formatBytes formats a number of bytes with the largest unit that divides it.
 func formatBytes(n int) string {
-	for _, unit := range byteUnits {
-		if n != 0 && int64(n)%unit.bytes == 0 {
-			return strconv.FormatInt(int64(n)/unit.bytes, 10) + unit.suffix
-		}
+	switch {
+	case n == 0 || n%(1<<10) != 0:
+		return strconv.Itoa(n)
+	case n%(1<<20) != 0:
+		return strconv.Itoa(n>>10) + "KiB"
 	}
-	return strconv.Itoa(n)
+	return strconv.Itoa(n>>20) + "MiB"
 }
