@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"io"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -77,28 +78,22 @@ const variablePrefix = "HEARSAY_"
 // resembles the name of a setting. Schedulers also set variables such as
 // HEARSAY_PORT, for a service with the name hearsay.
 func (r *reader) readEnvironment(environ []string) {
-	byVariable := make(map[string]setting)
-	names := make([]string, 0, len(r.table))
-	for _, s := range r.table {
-		byVariable[s.variable()] = s
-		names = append(names, strings.ToLower(s.variable()))
+	variables := make([]string, len(r.table))
+	for i, s := range r.table {
+		variables[i] = s.variable()
 	}
+
 	for _, entry := range environ {
 		name, value, ok := strings.Cut(entry, "=")
 		if !ok || !strings.HasPrefix(name, variablePrefix) || value == "" {
 			continue
 		}
 		at := Problem{Source: sourceEnvironment, Field: name}
-		s, known := byVariable[name]
-		if known {
-			r.apply(s, s.split(value), at)
-			continue
-		}
-		for i, candidate := range names {
-			if editDistance(strings.ToLower(name), candidate) <= 2 {
-				r.report(at, "is not a setting, did you mean "+r.table[i].variable()+"?")
-				break
-			}
+		isSimilar := func(variable string) bool { return editDistance(strings.ToLower(name), strings.ToLower(variable)) <= 2 }
+		if i := slices.Index(variables, name); i >= 0 {
+			r.apply(r.table[i], r.table[i].split(value), at)
+		} else if i := slices.IndexFunc(variables, isSimilar); i >= 0 {
+			r.report(at, "is not a setting, did you mean "+variables[i]+"?")
 		}
 	}
 }
