@@ -122,11 +122,6 @@ func (s *suite) testRestart(t *testing.T) {
 	})
 	a.drain() // notices about the closed transport
 	restarted.resendUntil(restarted.to(a, restarted.probe(3)), "the restarted node reaches its peer", func() bool {
-		for _, in := range a.drain() {
-			if in.Envelope != nil && in.Envelope.Sequence == 3 {
-				return true
-			}
-		}
-		return false
+		return a.drainFinds(3)
 	})
 }

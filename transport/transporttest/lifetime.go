@@ -119,10 +119,8 @@ func (s *suite) testConcurrency(t *testing.T) {
 	// Close must work while they are in use.
 	a.sendRetrying(a.to(b, a.probe(5000)))
 	s.eventually(t, "an envelope arrives after the concurrent use", func() bool {
-		for _, in := range b.drain() {
-			if in.Envelope != nil && in.Envelope.Sequence == 5000 {
-				return true
-			}
+		if b.drainFinds(5000) {
+			return true
 		}
 		_ = a.Send(a.to(b, a.probe(5000)))
 		return false

@@ -3,6 +3,7 @@ package transporttest
 import (
 	"errors"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -112,6 +113,12 @@ func (n *node) drain() []transport.Inbound {
 			return all
 		}
 	}
+}
+
+// drainFinds drains n, and reports whether an envelope had a sequence number.
+func (n *node) drainFinds(sequence uint32) bool {
+	n.t.Helper()
+	return slices.ContainsFunc(n.drain(), func(in transport.Inbound) bool { return in.Envelope != nil && in.Envelope.Sequence == sequence })
 }
 
 // poll polls into dst and checks the rules for all items.
