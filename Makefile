@@ -201,7 +201,7 @@ compare: ## compare the codecs with other implementations; fails if they are too
 compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; takes 9 minutes
 	cd internal/tools/compare && $(GO) run ./cluster -n $(SIZES)
 
-compare-calls: ## compare calls with the events and queries of serf, and with memberlist; takes 4 minutes
+compare-calls: ## compare calls with the events and queries of serf, with memberlist and with gRPC; takes 5 minutes
 	cd internal/tools/compare && $(GO) run ./cluster -calls
 
 compare-ring: ## compare the traffic of package placement with the hash ring of Mimir and Loki; takes 5 minutes

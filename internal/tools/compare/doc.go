@@ -4,6 +4,6 @@
 //
 //	make compare           # codecs
 //	make compare-cluster   # clusters on real sockets
-//	make compare-calls     # calls, beside the messages of serf and memberlist
+//	make compare-calls     # calls, beside gRPC and the messages of serf and memberlist
 //	make compare-ring      # distribution of keys over members
 package compare

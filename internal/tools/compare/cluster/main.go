@@ -13,12 +13,19 @@
 //	go run ./cluster -calls
 //
 // compares the calls of hearsay with the user events and queries of hashicorp's serf, and with
-// memberlist's SendReliable. Of the other flags, only -rounds applies.
+// memberlist's SendReliable. A second table compares their CPU time and rate with those of gRPC. Of
+// the flags for clusters, only -rounds applies.
+//
+//	go run ./cluster -speed                # only the second table
+//	go run ./cluster -profile udp/large    # a CPU profile of one of its cells, in cpu.out
+//
+// The columns are grpc, udp and quic, and the rows small, large, requests and responses.
 package main
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -41,7 +48,10 @@ func main() {
 	flag.IntVar(&c.full.Crashes, "crashes", 3, "number of nodes that crash, at the same time")
 	flag.StringVar(&c.only, "only", "", `run one variant, such as "hearsay" or "hearsay, QUIC"`)
 	flag.BoolVar(&c.oneByOne, "one-by-one", true, "also let the nodes join one after the other")
-	calls := flag.Bool("calls", false, "compare calls with the messages of serf and memberlist")
+	calls := flag.Bool("calls", false, "compare calls with the messages of serf and memberlist, and with gRPC")
+	speed := flag.Bool("speed", false, "only compare calls with gRPC")
+	profile := flag.String("profile", "", "write a CPU profile of one cell of -speed: grpc, udp or quic, a slash, and small, large, requests or responses")
+	profileFile := flag.String("o", "cpu.out", "the file for -profile")
 	planned := flag.String("plan", "", "run one cluster that is described by this JSON, and print its measurements (used for child processes)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -53,8 +63,15 @@ func main() {
 		err = fmt.Errorf("-only %q: give one of %q", c.only, variants)
 	case *planned != "":
 		err = runPlan(*planned)
+	case *profile != "":
+		err = profileSpeed(ctx, *profile, *profileFile)
+	case *speed:
+		err = compareSpeed(ctx, c.rounds)
 	case *calls:
-		err = compareCalls(ctx, c.rounds)
+		if err = compareCalls(ctx, c.rounds); ctx.Err() == nil {
+			fmt.Println()
+			err = errors.Join(err, compareSpeed(ctx, c.rounds))
+		}
 	default:
 		err = c.run(ctx)
 	}

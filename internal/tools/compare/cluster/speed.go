@@ -1,0 +1,217 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/pprof"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/hearsay-gossip/hearsay/internal/rusage"
+)
+
+// speedColumn is a way to make encrypted calls.
+type speedColumn struct {
+	name, label string // for -profile, and for the table
+	open        func(response []byte) (pair, error)
+}
+
+// speedColumns begins with the reference of all ratios.
+var speedColumns = []speedColumn{
+	{"grpc", "gRPC, TLS", openGRPCPair},
+	{"udp", "hearsay, encrypted", openUDPPair},
+	{"quic", nameQUIC, openQUICPair},
+}
+
+// speedRow is a load of equal calls.
+type speedRow struct {
+	name, label       string // for -profile, and for the table
+	request, response int    // bytes
+	calls, atOnce     int
+	// isRate: the result is MB per second. Otherwise it is the CPU time of the process for each call, in µs.
+	isRate bool
+}
+
+const bulkBytes = 250_000
+
+var speedRows = []speedRow{
+	{"small", "100 bytes each way: CPU for each call, µs (bars: 0.6 ×, QUIC 1 ×)", 100, 100, 4000, 1, false},
+	{"large", "250,000 bytes each way: CPU for each call, µs (bar: 3 ×)", bulkBytes, bulkBytes, 100, 1, false},
+	{"requests", "100 MB in requests of 250,000 bytes, 8 at a time, MB/s (bar: 0.33 ×)", bulkBytes, 0, 400, 8, true},
+	{"responses", "the same in responses, MB/s (bar: 0.33 ×)", 0, bulkBytes, 400, 8, true},
+}
+
+const (
+	// warmUpShare is the number of measured calls for each call that precedes them. Those make the
+	// connection, and let windows and buffers grow.
+	warmUpShare = 8
+	// profileTime is the CPU time that a profile covers: 500 samples.
+	profileTime = 5 * time.Second
+)
+
+// speedResults has the results of all rounds, by the names of column and row.
+type speedResults map[string]samples
+
+// compareSpeed prints the table of calls beside gRPC. If it fails or is interrupted, it prints the results so far.
+func compareSpeed(ctx context.Context, rounds int) error {
+	results := speedResults{}
+	var err error
+	for round := 0; round < rounds && err == nil; round++ {
+		fmt.Fprintf(os.Stderr, "beside gRPC: round %d of %d\n", round+1, rounds)
+		err = results.addRound(ctx, speedRows)
+	}
+	fmt.Printf("%s\ngRPC %s, %s, GOMAXPROCS=%d\n", results.table(), grpc.Version, environment(), runtime.GOMAXPROCS(0))
+	return err
+}
+
+// addRound measures each cell once. The columns take turns, and each pair is alone in the process.
+func (s speedResults) addRound(ctx context.Context, rows []speedRow) error {
+	for _, r := range rows {
+		for _, c := range speedColumns {
+			p, err := r.prepare(ctx, c)
+			if err != nil {
+				return err
+			}
+			result, err := r.measure(ctx, p)
+			p.close()
+			if err != nil {
+				return fmt.Errorf("%s/%s: %w", c.name, r.name, err)
+			}
+			if s[c.name] == nil {
+				s[c.name] = samples{}
+			}
+			s[c.name].add(metric(r.name), result)
+		}
+	}
+	return nil
+}
+
+// table returns the medians. The columns × contain hearsay's value divided by that of gRPC.
+func (s speedResults) table() string {
+	var b strings.Builder
+	reference, others := speedColumns[0], speedColumns[1:]
+	fmt.Fprintf(&b, "| | %s", reference.label)
+	for _, c := range others {
+		fmt.Fprintf(&b, " | %s | ×", c.label)
+	}
+	fmt.Fprintf(&b, " |\n|---|---:|%s\n", strings.Repeat("---:|---:|", len(others)))
+	for _, r := range speedRows {
+		line := row{metric(r.name), r.label, 1}
+		base := s[reference.name][line.metric]
+		fmt.Fprintf(&b, "| %s | %s", line.label, line.cell(base))
+		for _, c := range others {
+			got := s[c.name][line.metric]
+			fmt.Fprintf(&b, " | %s | %s", line.cell(got), ratio(got.median(), base.median()))
+		}
+		b.WriteString(" |\n")
+	}
+	return b.String()
+}
+
+// profileSpeed repeats the measurement of one cell, such as "udp/large", and writes a CPU profile of it to a file.
+func profileSpeed(ctx context.Context, cell, file string) (err error) {
+	c, r, err := findCell(cell)
+	if err != nil {
+		return err
+	}
+	p, err := r.prepare(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer p.close()
+	out, err := os.Create(file)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, out.Close()) }()
+	if err := pprof.StartCPUProfile(out); err != nil {
+		return err
+	}
+	defer pprof.StopCPUProfile()
+	var results sample
+	for before := rusage.CPU(); rusage.CPU()-before < profileTime; {
+		result, err := r.measure(ctx, p)
+		if err != nil {
+			return err
+		}
+		results.Values = append(results.Values, result)
+	}
+	fmt.Printf("%s, %s: %s\n%s has the profile of %d calls\n", c.label, r.label, digits(results.median()), file, len(results.Values)*r.calls)
+	return nil
+}
+
+func findCell(cell string) (speedColumn, speedRow, error) {
+	var names []string
+	for _, c := range speedColumns {
+		for _, r := range speedRows {
+			name := c.name + "/" + r.name
+			if name == cell {
+				return c, r, nil
+			}
+			names = append(names, name)
+		}
+	}
+	return speedColumn{}, speedRow{}, fmt.Errorf("-profile %s: give one of %s", cell, strings.Join(names, ", "))
+}
+
+// prepare opens a pair that answers as r says, and warms it up.
+func (r speedRow) prepare(ctx context.Context, c speedColumn) (pair, error) {
+	p, err := c.open(randomBytes(r.response))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", c.name, err)
+	}
+	runtime.GC() // of the pair before
+	if err := r.run(ctx, p, max(r.calls/warmUpShare, 1)); err != nil {
+		p.close()
+		return nil, fmt.Errorf("%s/%s: %w", c.name, r.name, err)
+	}
+	return p, nil
+}
+
+// measure makes the calls of r, and returns its result.
+func (r speedRow) measure(ctx context.Context, p pair) (float64, error) {
+	before, begin := rusage.CPU(), time.Now()
+	err := r.run(ctx, p, r.calls)
+	if r.isRate {
+		return float64(r.calls*(r.request+r.response)) / 1e6 / time.Since(begin).Seconds(), err
+	}
+	return (rusage.CPU() - before).Seconds() / micro / float64(r.calls), err
+}
+
+// run makes a number of calls. The first one that fails ends the others.
+func (r speedRow) run(ctx context.Context, p pair, calls int) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	request := randomBytes(r.request)
+	var begun atomic.Int64
+	var callers sync.WaitGroup
+	for range r.atOnce {
+		callers.Go(func() {
+			for ctx.Err() == nil && begun.Add(1) <= int64(calls) {
+				if err := r.call(ctx, p, request); err != nil {
+					fail(err)
+				}
+			}
+		})
+	}
+	callers.Wait()
+	return context.Cause(ctx)
+}
+
+// call makes one call with a deadline, as a service does.
+func (r speedRow) call(ctx context.Context, p pair, request []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	response, err := p.call(ctx, request)
+	if err == nil && len(response) != r.response {
+		return fmt.Errorf("the response has %d bytes, want %d", len(response), r.response)
+	}
+	return err
+}
