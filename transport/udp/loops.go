@@ -63,7 +63,8 @@ func (t *Transport) writeLoop() {
 // includes errors that the reader has read in the meantime.
 //
 // The ICMP errors are also read if err is nil. In that case the system call has
-// sent a part of the batch, and the kernel has discarded the error. If they were
+// sent a part of the batch, and the kernel has discarded the error. Or a train of
+// datagrams has failed, and the socket will send them one by one. If the errors were
 // read later, they would be taken for the cause of another failure.
 func (t *Transport) write(batch []*socket.Datagram) {
 	retries := 0

@@ -106,9 +106,10 @@ type batchSocket struct {
 	control   []byte // room for a control message for each datagram
 	overflow  overflow
 
-	out    *messages
-	single singleMessage
-	icmp   icmp.Queue
+	out       *messages
+	segmenter segmenter
+	single    singleMessage
+	icmp      icmp.Queue
 }
 
 // New returns a Socket that uses conn. A *net.UDPConn is used in batches. With any
@@ -141,6 +142,7 @@ func New(conn net.PacketConn, options Options) (Socket, error) {
 	s.in.count = readBatch
 	s.in.call = s.receive
 	s.out.call = func(fd uintptr) bool { return s.out.transfer(unix.SYS_SENDMMSG, fd) }
+	s.segmenter.isSupported = canSegment(raw)
 	s.single.call = s.single.send
 	return s, nil
 }
@@ -220,23 +222,52 @@ func (s *batchSocket) resetControl() {
 }
 
 // Write implements Socket.
+//
+// A train can fail although its datagrams would not: with EIO over IPsec or on an
+// interface without checksum offload, with EINVAL on a socket without checksums. So
+// Write does not report the error of a train. Its datagrams are sent one by one in the
+// next calls, and get their own errors. Later trains are tried again, because the
+// cause may concern one route, and an attempt costs as much as two or three datagrams.
 func (s *batchSocket) Write(batch []*Datagram) (sent int, err error) {
 	batch = batch[:min(len(batch), WriteBatch)]
-	for i, d := range batch {
-		s.out.headers[i].header.Namelen = s.out.zones.Format(&s.out.addresses[i], d.Target, s.domain)
-		s.out.vectors[i].Base = &d.Bytes[0]
-		s.out.vectors[i].SetLen(len(d.Bytes))
-	}
-	s.out.count = len(batch)
+	s.prepare(batch)
 	err = s.raw.Write(s.out.call)
 	clear(s.out.vectors[:len(batch)]) // release the datagrams
 	if err != nil {
 		return 0, err
 	}
 	if s.out.errno != 0 {
+		if length := int(s.out.headers[0].header.Iovlen); length > 1 {
+			s.segmenter.refused = length
+			return 0, nil
+		}
+		s.segmenter.advance(1)
 		return 0, s.out.errno
 	}
-	return s.out.transferred, nil
+	for i := range s.out.transferred {
+		sent += int(s.out.headers[i].header.Iovlen)
+	}
+	s.segmenter.advance(sent)
+	return sent, nil
+}
+
+// prepare fills s.out with a message for each train, and for each other datagram.
+func (s *batchSocket) prepare(batch []*Datagram) {
+	for i, d := range batch {
+		s.out.vectors[i].Base = &d.Bytes[0]
+		s.out.vectors[i].SetLen(len(d.Bytes))
+	}
+	s.out.count = 0
+	for first := 0; first < len(batch); s.out.count++ {
+		header, length := &s.out.headers[s.out.count].header, s.segmenter.length(batch, first)
+		header.Namelen = s.out.zones.Format(&s.out.addresses[s.out.count], batch[first].Target, s.domain)
+		header.Iov, header.Control, header.Controllen = &s.out.vectors[first], nil, 0
+		header.SetIovlen(length)
+		if length > 1 {
+			s.segmenter.mark(header, first, len(batch[first].Bytes))
+		}
+		first += length
+	}
 }
 
 // TryWrite implements Socket. It leaves two cases to Write:
@@ -267,11 +298,12 @@ func isDualStack(conn *net.UDPConn) bool {
 	if err != nil {
 		return false
 	}
-	only := 1
-	err = raw.Control(func(fd uintptr) {
-		if value, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_V6ONLY); err == nil {
-			only = value
-		}
-	})
+	only, err := getOption(raw, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY)
 	return err == nil && only == 0
+}
+
+// getOption returns the value of an integer option of a socket.
+func getOption(raw syscall.RawConn, level, option int) (value int, err error) {
+	closed := raw.Control(func(fd uintptr) { value, err = unix.GetsockoptInt(int(fd), level, option) })
+	return value, errors.Join(closed, err)
 }

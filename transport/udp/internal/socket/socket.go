@@ -43,6 +43,8 @@ type Socket interface {
 	Read(deliver func(batch []Received)) error
 	// Write waits until the system accepts datagrams. It returns how many of
 	// batch were sent, counted from the first. An error concerns the next one.
+	// Without an error, that may still be only a part of batch, or none. The caller
+	// then calls ReadICMP, and passes the rest to Write again.
 	Write(batch []*Datagram) (sent int, err error)
 	// TryWrite sends d if the system accepts it without waiting. It reports
 	// whether d was sent. If it was not, the caller passes d to Write.
