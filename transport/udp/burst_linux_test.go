@@ -98,3 +98,31 @@ func TestTrainTooLargeForPathLosesOnlyLargeDatagrams(t *testing.T) {
 		t.Errorf("the problems are %+v, want one of size", info.Problems)
 	}
 }
+
+// Sealed bursts arrive whole and in order while the receiver begins to coalesce. It does not
+// change a socket that it was given.
+func TestBurstMakesOnlyOwnSocketCoalesce(t *testing.T) {
+	testenv.Kernel(t)
+	const bursts, each = 4, 50 // fits the smallest receive buffer that systems grant
+	keys := keyringOf(NewKey())
+	for given, want := range map[net.PacketConn]int{nil: 1, listen(t): 0} {
+		node := openLoopback(t, "a", func(c *Config) { c.Keys, c.Insecure = keys, false })
+		peer := openLoopback(t, "b", func(c *Config) {
+			if c.Keys, c.Insecure = keys, false; given != nil {
+				c.Listen, c.Conn = netip.AddrPort{}, given
+			}
+		})
+		for i := range uint32(bursts) {
+			sendTogether(t, node, pieces(peer.Info().LocalAddr, 1+i*each, each, pieceBytes))
+			awaitPieces(t, peer, 1+i*each, each)
+		}
+		var got int
+		control(t, peer.(*Transport).conn, func(fd int) (err error) {
+			got, err = unix.GetsockoptInt(fd, unix.SOL_UDP, unix.UDP_GRO)
+			return err
+		})
+		if got != want {
+			t.Errorf("with the Conn %v, UDP_GRO is %d, want %d", given, got, want)
+		}
+	}
+}

@@ -58,6 +58,8 @@ func (c Config) open(local transport.LocalNode, newSocket newSocket) (*Transport
 	s, err := newSocket(conn, socket.Options{
 		MaxBytes: c.ReceiveMaxBytes + format.Overhead(),
 		Lost:     func(datagrams uint32) { inbox.CountDrops(transport.DropKernel, uint64(datagrams)) },
+		// A service manager keeps its socket for the next process, which may be of an earlier release.
+		MayCoalesce: c.Conn == nil,
 	})
 	if err != nil {
 		if c.Conn == nil {

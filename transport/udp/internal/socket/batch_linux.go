@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"net/netip"
@@ -91,20 +92,23 @@ func (m *singleMessage) send(fd uintptr) {
 		uintptr(unsafe.Pointer(&m.address[0])), uintptr(m.addressLength))
 }
 
-// batchSocket sends and receives many datagrams per system call. It does not
-// allocate.
+// batchSocket sends and receives many datagrams per system call. It allocates
+// only for the first burst in each direction.
 type batchSocket struct {
 	families
 	raw    syscall.RawConn
 	domain int // AF_INET or AF_INET6
 
-	in        *messages
-	buffer    []byte // room for readBatch datagrams
-	slotBytes int    // the part of buffer for one datagram
-	received  [readBatch]Received
-	deliver   func(batch []Received)
-	control   []byte // room for a control message for each datagram
-	overflow  overflow
+	in           *messages
+	maxBytes     int    // Options.MaxBytes
+	buffer       []byte // slotBytes for each message
+	control      []byte // controlBytes for each message
+	slotBytes    int
+	controlBytes int
+	received     [readBatch]Received
+	deliver      func(batch []Received)
+	coalescer    coalescer
+	overflow     overflow
 
 	out       *messages
 	segmenter segmenter
@@ -124,7 +128,7 @@ func New(conn net.PacketConn, options Options) (Socket, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &batchSocket{raw: raw, domain: unix.AF_INET, slotBytes: options.MaxBytes + 1, in: newMessages(readBatch), out: newMessages(WriteBatch)}
+	s := &batchSocket{raw: raw, domain: unix.AF_INET, maxBytes: options.MaxBytes, in: newMessages(readBatch), out: newMessages(WriteBatch)}
 	bound, _ := LocalAddress(conn)
 	if s.families = familiesOf(bound.Addr(), isDualStack(system)); s.v6 {
 		s.domain = unix.AF_INET6
@@ -132,14 +136,13 @@ func New(conn net.PacketConn, options Options) (Socket, error) {
 	if err := s.setOptions(); err != nil {
 		return nil, err
 	}
-	s.buffer = make([]byte, readBatch*s.slotBytes)
-	for i := range s.in.vectors {
-		s.in.vectors[i].Base = &s.buffer[i*s.slotBytes]
-		s.in.vectors[i].SetLen(s.slotBytes)
+	if isCoalescing(raw) {
+		s.allocate(trainBatch, trainSlotBytes, trainControlBytes)
+	} else {
+		s.allocate(readBatch, s.maxBytes+1, overflowBytes)
+		s.coalescer.isWaiting = options.MayCoalesce
 	}
-	s.control = make([]byte, readBatch*overflowBytes)
 	s.overflow.report = options.Lost
-	s.in.count = readBatch
 	s.in.call = s.receive
 	s.out.call = func(fd uintptr) bool { return s.out.transfer(unix.SYS_SENDMMSG, fd) }
 	s.segmenter.isSupported = canSegment(raw)
@@ -186,38 +189,70 @@ func (s *batchSocket) Read(deliver func(batch []Received)) error {
 // It does so only within one call of RawConn.Read, so Read makes only one.
 func (s *batchSocket) receive(fd uintptr) (done bool) {
 	for {
-		s.resetControl()
+		s.resetLengths()
 		if !s.in.transfer(unix.SYS_RECVMMSG, fd) {
 			return false
 		}
 		if s.in.errno != 0 {
 			return true
 		}
-		if last := s.in.transferred - 1; last >= 0 {
-			s.overflow.update(s.control[last*overflowBytes:][:s.in.headers[last].header.Controllen])
+		s.deliverMessages()
+		isEmpty := s.in.transferred < s.in.count
+		if s.coalescer.begin(fd) {
+			s.allocate(trainBatch, trainSlotBytes, trainControlBytes)
 		}
-		for i := range s.in.transferred {
-			at := i * s.slotBytes
-			s.received[i] = Received{
-				Source: s.in.zones.Parse(&s.in.addresses[i]),
-				Bytes:  s.buffer[at : at+int(s.in.headers[i].bytes)],
-			}
-			s.in.headers[i].header.Namelen = unix.SizeofSockaddrInet6
-		}
-		s.deliver(s.received[:s.in.transferred])
-		if s.in.transferred < readBatch {
+		if isEmpty {
 			return false
 		}
 	}
 }
 
-// resetControl prepares the headers for control messages. The kernel has
+// deliverMessages delivers the datagrams that the last system call has read.
+func (s *batchSocket) deliverMessages() {
+	batch := s.received[:0]
+	for i := range s.in.transferred {
+		message := &s.in.headers[i]
+		source := s.in.zones.Parse(&s.in.addresses[i])
+		bytes := s.buffer[i*s.slotBytes:][:message.bytes]
+		control := s.control[i*s.controlBytes:][:message.header.Controllen]
+		if i == s.in.transferred-1 {
+			s.overflow.update(control)
+		}
+		s.coalescer.observe(source, len(bytes))
+		size := cmp.Or(segmentSize(control), len(bytes))
+		for isLast := false; !isLast; { // an empty message is a datagram, too
+			if len(batch) == cap(batch) {
+				s.deliver(batch)
+				batch = batch[:0]
+			}
+			size = min(size, len(bytes))
+			batch = append(batch, Received{Source: source, Bytes: bytes[:min(size, s.maxBytes+1)]})
+			bytes = bytes[size:]
+			isLast = len(bytes) == 0
+		}
+	}
+	s.deliver(batch)
+}
+
+// allocate replaces the buffers for reading by room for a number of messages.
+func (s *batchSocket) allocate(count, slotBytes, controlBytes int) {
+	s.in.count, s.slotBytes, s.controlBytes = count, slotBytes, controlBytes
+	s.buffer, s.control = make([]byte, count*slotBytes), make([]byte, count*controlBytes)
+	clear(s.in.vectors)
+	for i := range count {
+		s.in.vectors[i].Base = &s.buffer[i*slotBytes]
+		s.in.vectors[i].SetLen(slotBytes)
+		s.in.headers[i].header.Control = &s.control[i*controlBytes]
+	}
+}
+
+// resetLengths prepares the headers for addresses and control messages. The kernel has
 // overwritten their lengths in the last batch.
-func (s *batchSocket) resetControl() {
-	for i := range s.in.headers {
+func (s *batchSocket) resetLengths() {
+	for i := range s.in.count {
 		header := &s.in.headers[i].header
-		header.Control = &s.control[i*overflowBytes]
-		header.SetControllen(overflowBytes)
+		header.Namelen = unix.SizeofSockaddrInet6
+		header.SetControllen(s.controlBytes)
 	}
 }
 

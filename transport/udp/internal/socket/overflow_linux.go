@@ -1,7 +1,6 @@
 package socket
 
 import (
-	"encoding/binary"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -20,18 +19,11 @@ type overflow struct {
 	total  uint32
 }
 
-// update reads the control message of the last datagram of a batch. The kernel's
+// update reads the control messages of the last datagram of a batch. The kernel's
 // counter wraps around.
 func (o *overflow) update(control []byte) {
-	if o.report == nil || len(control) < unix.CmsgLen(0)+4 {
-		return
-	}
-	header := (*unix.Cmsghdr)(unsafe.Pointer(&control[0]))
-	if header.Level != unix.SOL_SOCKET || header.Type != unix.SO_RXQ_OVFL {
-		return
-	}
-	total := binary.NativeEndian.Uint32(control[unix.CmsgLen(0):])
-	if total != o.total {
+	total, ok := controlValue(control, unix.SOL_SOCKET, unix.SO_RXQ_OVFL)
+	if ok && o.report != nil && total != o.total {
 		o.report(total - o.total)
 		o.total = total
 	}

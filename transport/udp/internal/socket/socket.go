@@ -17,6 +17,10 @@ type Options struct {
 	// since the last call because the receive buffer was full. The goroutine in
 	// Read calls it. Only Linux reports this number. Lost may be nil.
 	Lost func(datagrams uint32)
+	// MayCoalesce lets the Socket set UDP_GRO on Linux when the first burst arrives.
+	// Leave it unset for a socket that may outlive the Socket: its next reader would take
+	// several datagrams for one. If the option is set already, the Socket uses it.
+	MayCoalesce bool
 }
 
 // Datagram is one datagram to send.
