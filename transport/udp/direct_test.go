@@ -87,6 +87,26 @@ func TestFirstSendAfterPollWritesDirectly(t *testing.T) {
 	}
 }
 
+// The first piece of a burst would take a system call of its own.
+func TestPieceIsLeftToWriter(t *testing.T) {
+	for bytes, want := range map[int]string{100: "sender", 1000: "sender", pieceBytes: "writer"} {
+		synctest.Test(t, func(t *testing.T) {
+			script := new(recordingSocket)
+			node := openWithSocket(t, &script.scriptedSocket, script)
+			if _, err := node.Poll(nil); err != nil {
+				t.Fatal(err)
+			}
+			if err := node.Send(piece(addressOf4, 1, bytes)); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			if !slices.Equal(script.order, []string{want}) {
+				t.Errorf("a payload of %d bytes is written by %q, want the %s", bytes, script.order, want)
+			}
+		})
+	}
+}
+
 // Some datagrams are written directly and some by the writer. The datagrams of one
 // goroutine still arrive in order.
 func TestDirectWritesKeepOrder(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"sync"
 
+	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/spare"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/socket"
 )
@@ -17,14 +18,50 @@ const (
 	// initialBytes is the capacity of a new datagram. It is enough for the probes
 	// and acks of a quiet cluster.
 	initialBytes = 256
+	// initialPieceBytes is the same for contentPiece. It is enough for every datagram.
+	initialPieceBytes = 1536
 	// maxSpareBytes is the largest capacity of a datagram that is kept for reuse.
 	maxSpareBytes = 2048
 )
 
+// content is what a datagram carries, as far as it matters to a sendQueue.
+type content uint8
+
+const (
+	// contentGossip is an envelope without App messages, such as a probe.
+	contentGossip content = iota
+	// contentCall is an envelope with App messages that leaves room in its datagram.
+	contentCall
+	// contentPiece is an envelope with App messages that fills its datagram. It is
+	// nearly always a part of a burst.
+	contentPiece
+)
+
+// contentOf returns the content of an envelope. maxBytes is Config.MaxDatagramBytes.
+func contentOf(out transport.Outbound, maxBytes int) content {
+	switch {
+	case len(out.Envelope.App) == 0:
+		return contentGossip
+	case out.Envelope.Size() < min(maxBytes, DefaultMaxDatagramBytes)*15/16:
+		return contentCall
+	}
+	return contentPiece
+}
+
 // datagram is a datagram in a sendQueue.
 type datagram struct {
 	socket.Datagram
-	next *datagram
+	content content
+	next    *datagram
+}
+
+// sparePieces holds the spare datagrams for contentPiece. The spare list of a queue would
+// release them during the small datagrams between two bursts. Here they stay until the
+// garbage collector finds them unused.
+var sparePieces = sync.Pool{New: func() any { return newDatagram(initialPieceBytes) }}
+
+func newDatagram(capacity int) *datagram {
+	return &datagram{Datagram: socket.Datagram{Bytes: make([]byte, 0, capacity)}}
 }
 
 // sendQueue is a bounded queue between Send and the writer goroutine. It reuses the
@@ -55,17 +92,20 @@ func newSendQueue(bound int) *sendQueue {
 
 // reserve returns an empty datagram. The caller passes it to commit, cancel or
 // release. If the queue is full or closed, reserve returns nil.
-func (q *sendQueue) reserve() (d *datagram, isClosed bool) {
+func (q *sendQueue) reserve(c content) (d *datagram, isClosed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.isClosed || q.reserved >= q.bound {
 		return nil, q.isClosed
 	}
 	q.reserved++
-	if d := q.spare.Get(); d != nil {
-		return d, false
+	if c == contentPiece {
+		d = sparePieces.Get().(*datagram)
+	} else if d = q.spare.Get(); d == nil {
+		d = newDatagram(initialBytes)
 	}
-	return &datagram{Datagram: socket.Datagram{Bytes: make([]byte, 0, initialBytes)}}, false
+	d.content = c
+	return d, false
 }
 
 // cancel returns a reserved datagram that is not sent.
@@ -224,5 +264,9 @@ func (q *sendQueue) recycle(d *datagram) {
 	if cap(d.Bytes) > maxSpareBytes {
 		d.Bytes = nil
 	}
-	q.spare.Put(d)
+	if d.content == contentPiece {
+		sparePieces.Put(d)
+	} else {
+		q.spare.Put(d)
+	}
 }

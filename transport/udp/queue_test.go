@@ -25,7 +25,7 @@ type entry struct {
 
 // reserve reserves and fills a datagram. It returns nil if the queue is full.
 func (m *queueModel) reserve(t *rapid.T) (*datagram, entry) {
-	d, isClosed := m.queue.reserve()
+	d, isClosed := m.queue.reserve(contentGossip)
 	if isClosed || (d == nil) != (len(m.want) == m.queue.bound) {
 		t.Fatalf("reserve: %v, %v with %d of %d queued", d, isClosed, len(m.want), m.queue.bound)
 	}
@@ -82,7 +82,7 @@ func (m *queueModel) sendDirectly(t *rapid.T) {
 }
 
 func (m *queueModel) cancel(*rapid.T) {
-	if d, _ := m.queue.reserve(); d != nil {
+	if d, _ := m.queue.reserve(contentGossip); d != nil {
 		d.Bytes = append(d.Bytes, "cancelled"...)
 		m.queue.cancel(d)
 	}
@@ -131,8 +131,8 @@ func TestSendQueueAgainstModel(t *testing.T) {
 
 func TestClosedQueueEndsWhenItIsEmpty(t *testing.T) {
 	queue := newSendQueue(4)
-	late, _ := queue.reserve()
-	early, _ := queue.reserve()
+	late, _ := queue.reserve(contentGossip)
+	early, _ := queue.reserve(contentGossip)
 	queue.commit(early)
 	queue.close()
 	if queue.commit(late) {
@@ -141,7 +141,7 @@ func TestClosedQueueEndsWhenItIsEmpty(t *testing.T) {
 	if got := queue.length(); got != 1 {
 		t.Errorf("length %d, want 1", got)
 	}
-	if d, isClosed := queue.reserve(); d != nil || !isClosed {
+	if d, isClosed := queue.reserve(contentGossip); d != nil || !isClosed {
 		t.Errorf("reserve on a closed queue: %v, %v", d, isClosed)
 	}
 	batch := make([]*datagram, 4)
@@ -155,7 +155,7 @@ func TestClosedQueueEndsWhenItIsEmpty(t *testing.T) {
 func TestCloseDuringClaim(t *testing.T) {
 	for _, isWritten := range []bool{false, true} {
 		queue := newSendQueue(4)
-		d, _ := queue.reserve()
+		d, _ := queue.reserve(contentGossip)
 		if !queue.claim() {
 			t.Fatal("claim failed on an empty queue")
 		}
@@ -174,7 +174,7 @@ func TestCloseDuringClaim(t *testing.T) {
 		if n, isEnd := queue.take(batch); n != want || !isEnd {
 			t.Errorf("written %v: take: %d, %v; want %d and the end", isWritten, n, isEnd, want)
 		}
-		if other, _ := queue.reserve(); other != nil || queue.claim() {
+		if other, _ := queue.reserve(contentGossip); other != nil || queue.claim() {
 			t.Error("a closed queue accepted a datagram")
 		}
 	}
@@ -182,10 +182,10 @@ func TestCloseDuringClaim(t *testing.T) {
 
 func TestLargeDatagramsAreNotReused(t *testing.T) {
 	queue := newSendQueue(1)
-	d, _ := queue.reserve()
+	d, _ := queue.reserve(contentGossip)
 	d.Bytes = make([]byte, maxSpareBytes+1)
 	queue.cancel(d)
-	again, _ := queue.reserve()
+	again, _ := queue.reserve(contentGossip)
 	if cap(again.Bytes) > maxSpareBytes {
 		t.Errorf("a new datagram has a capacity of %d bytes, want at most %d", cap(again.Bytes), maxSpareBytes)
 	}

@@ -80,7 +80,8 @@ func (t *Transport) start() {
 // waiting. In a quiet cluster a driver sends one datagram after each Poll: a probe or
 // an ack. To wake the writer for it would cost more than the system call. A busy
 // driver sends many, and the writer goroutine then makes the system calls in parallel
-// with it.
+// with it. A datagram that App messages fill is always left to the writer: more will
+// follow, and one system call sends them all.
 func (t *Transport) Send(out transport.Outbound) error {
 	if err := t.send(out); err != nil {
 		return &transport.SendError{Target: out.Target, Err: err}
@@ -99,7 +100,7 @@ func (t *Transport) send(out transport.Outbound) error {
 		}
 		return err
 	}
-	d, isClosed := t.queue.reserve()
+	d, isClosed := t.queue.reserve(contentOf(out, t.config.MaxDatagramBytes))
 	switch {
 	case isClosed:
 		return transport.ErrClosed
@@ -116,7 +117,7 @@ func (t *Transport) send(out transport.Outbound) error {
 		return transport.ErrTooLarge
 	}
 	d.Bytes = t.format.Finish(d.Bytes)
-	if t.canWriteDirectly.Load() && t.canWriteDirectly.Swap(false) && t.queue.claim() {
+	if d.content != contentPiece && t.canWriteDirectly.Load() && t.canWriteDirectly.Swap(false) && t.queue.claim() {
 		t.queue.release(d, t.socket.TryWrite(&d.Datagram))
 	} else if !t.queue.commit(d) {
 		return transport.ErrClosed

@@ -1,0 +1,28 @@
+//go:build !race
+
+package udp
+
+import "testing"
+
+// With the race detector, a sync.Pool discards items at random.
+func TestPiecesOutlastSmallDatagramsBetweenBursts(t *testing.T) {
+	queue, batch, payload := newSendQueue(256), make([]*datagram, 256), make([]byte, MaxMaxDatagramBytes)
+	write := func(c content, count, bytes int) {
+		for range count {
+			d, _ := queue.reserve(c)
+			d.Bytes = append(d.Bytes, payload[:bytes]...)
+			queue.commit(d)
+		}
+		n, _ := queue.take(batch)
+		queue.done(batch[:n])
+	}
+	allocations := testing.AllocsPerRun(100, func() {
+		write(contentPiece, 256, len(payload))
+		for range 2 * spareWindow {
+			write(contentCall, 1, 100)
+		}
+	})
+	if allocations > 0 {
+		t.Errorf("%v allocations for each burst, want 0", allocations)
+	}
+}
