@@ -336,3 +336,26 @@ func FuzzInboxDeliver(f *testing.F) {
 		}
 	})
 }
+
+func TestCallsLeaveRoomInInbox(t *testing.T) {
+	call := func(bytes int) []byte {
+		return (&hearsayv1.Envelope{App: []hearsayv1.AppMessage{{Payload: make([]byte, bytes)}}}).AppendTo(nil)
+	}
+	inbox := newInbox(t, transport.InboxConfig{MaxEnvelopeBytes: 1400})
+	for _, step := range []struct {
+		name    string
+		payload []byte
+		want    int
+	}{{"pieces", call(1100), 896}, {"small calls", call(100), 64}, {"probes", encoded(1), 64}} {
+		accepted := 0
+		for inbox.Deliver(transport.Inbound{Source: peer}, step.payload) {
+			accepted++
+		}
+		if accepted != step.want {
+			t.Errorf("%d %s entered the queue, want %d", accepted, step.name, step.want)
+		}
+	}
+	if got := inbox.Stats().Dropped[transport.DropInboxFull]; got != 3 {
+		t.Errorf("%d counted as DropInboxFull, want 3", got)
+	}
+}

@@ -133,7 +133,8 @@ type Config struct {
 	// 9,000.
 	ReceiveMaxBytes int
 	// SendQueue is the number of datagrams that can wait to be written. If the queue
-	// is full, Send returns ErrQueueFull. Default 1,024, range 1 to 65,536.
+	// is full, Send returns ErrQueueFull. Calls cannot take all of it: see "Bursts" in
+	// the package documentation. Default 1,024, range 1 to 65,536.
 	SendQueue int
 	// InboxSlots is the number of received envelopes and notices that can wait for
 	// Poll. See transport.InboxConfig for its default and range.

@@ -95,7 +95,7 @@ func newSendQueue(bound int) *sendQueue {
 func (q *sendQueue) reserve(c content) (d *datagram, isClosed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.isClosed || q.reserved >= q.bound {
+	if q.isClosed || q.reserved >= q.boundFor(c) {
 		return nil, q.isClosed
 	}
 	q.reserved++
@@ -106,6 +106,18 @@ func (q *sendQueue) reserve(c content) (d *datagram, isClosed bool) {
 	}
 	d.content = c
 	return d, false
+}
+
+// boundFor returns the length at which the queue is full for a content. So a transfer
+// leaves room for small calls, and all calls leave room for probes.
+func (q *sendQueue) boundFor(c content) int {
+	switch c {
+	case contentPiece:
+		return q.bound - q.bound/8
+	case contentCall:
+		return q.bound - q.bound/16
+	}
+	return q.bound
 }
 
 // cancel returns a reserved datagram that is not sent.

@@ -1,6 +1,7 @@
 package udp
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
+	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 // queueModel contains a sendQueue, and the datagrams that must wait in it.
@@ -189,4 +191,29 @@ func TestLargeDatagramsAreNotReused(t *testing.T) {
 	if cap(again.Bytes) > maxSpareBytes {
 		t.Errorf("a new datagram has a capacity of %d bytes, want at most %d", cap(again.Bytes), maxSpareBytes)
 	}
+}
+
+func TestCallsLeaveRoomInSendQueue(t *testing.T) {
+	inMemory(t, func(t *testing.T, network *memory) {
+		node := openLoopback(t, "a", func(c *Config) {
+			c.Listen, c.Conn = netip.AddrPort{}, &blockedConn{network.socket(t), make(chan struct{})}
+		})
+		for _, step := range []struct {
+			name string
+			out  transport.Outbound
+			want int
+		}{
+			{"pieces", piece(addressOf4, 1, pieceBytes), 896},
+			{"small calls", piece(addressOf4, 1, 100), 64},
+			{"probes", probe(addressOf4, 1), 64},
+		} {
+			accepted, err := -1, error(nil)
+			for ; err == nil; accepted++ {
+				err = node.Send(step.out)
+			}
+			if accepted != step.want || !errors.Is(err, transport.ErrQueueFull) {
+				t.Errorf("%d %s, then %v; want %d and a full queue", accepted, step.name, err, step.want)
+			}
+		}
+	})
 }

@@ -6,7 +6,7 @@ import "testing"
 
 // With the race detector, a sync.Pool discards items at random.
 func TestPiecesOutlastSmallDatagramsBetweenBursts(t *testing.T) {
-	queue, batch, payload := newSendQueue(256), make([]*datagram, 256), make([]byte, MaxMaxDatagramBytes)
+	queue, batch, payload := newSendQueue(DefaultSendQueue), make([]*datagram, 256), make([]byte, MaxMaxDatagramBytes)
 	write := func(c content, count, bytes int) {
 		for range count {
 			d, _ := queue.reserve(c)
