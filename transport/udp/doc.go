@@ -115,9 +115,27 @@
 // Send seals the envelope, appends it to a queue and returns within about 1 µs. A writer
 // goroutine writes the queue, on Linux in batches of 32 datagrams. On Linux, the first
 // Send after a Poll that returned at most one inbound writes its datagram itself, unless
-// that would have to wait. This takes 4 µs, or up to 20 µs in a process that was idle. If
-// the system refuses a datagram, it counts as transport.DropSend. Close writes the queue
-// before it closes the socket.
+// that would have to wait or the datagram is a piece of a large call. This takes 4 µs, or up
+// to 20 µs in a process that was idle. If the system refuses a datagram, it counts as
+// transport.DropSend. Close writes the queue before it closes the socket.
+//
+// # Bursts
+//
+// A large call sends bursts of pieces: envelopes with App messages that fill their datagrams.
+// Pieces leave the last eighth of Config.SendQueue and Config.InboxSlots free, and other
+// envelopes with App messages the last sixteenth. So a transfer does not displace probes or
+// small calls. These still wait behind the pieces that were sent before them.
+//
+// On Linux, 4 to 32 datagrams in a row with one target and one size pass the network stack
+// together, as a train (UDP_SEGMENT). The last one may be shorter. The datagrams on the wire are
+// the same, but a packet capture or a firewall on the sender's host sees a train as one large
+// packet. If the kernel refuses a train, as it may over IPsec, its datagrams are sent one by one.
+//
+// After the first 16 datagrams in a row with one source and one size of at least 512 bytes, the
+// transport also receives trains whole (UDP_GRO). From then on its buffers take 256 KiB, and a
+// train that the kernel discards may count as one transport.DropKernel. The transport does not
+// set this option on Config.Conn, which may pass to a process that does not expect it. It uses
+// the option if you have set it before Open.
 //
 // # Notices
 //
@@ -129,9 +147,11 @@
 //
 // A transport runs two goroutines, and a third one with a key file. An idle transport
 // takes about 50 KB of memory, and 1.3 KB for each sender. Sending and receiving do not
-// allocate. Sealing takes about a tenth of the time of the system call.
+// allocate in a steady state. The memory of a burst is kept until the garbage collector finds it
+// unused. Sealing takes about a tenth of the time of the system call for a single datagram.
 //
-// BenchmarkRoundTrip and BenchmarkPacedRoundTrip compare it with bare sockets.
+// BenchmarkRoundTrip and BenchmarkPacedRoundTrip compare it with bare sockets. BenchmarkBurst
+// measures the CPU time for each datagram of a burst.
 //
 // Config.ReadBufferBytes and Config.WriteBufferBytes set the sizes of the kernel's buffers.
 // A burst that does not fit is lost. On Linux it counts as transport.DropKernel. The
