@@ -2,9 +2,11 @@ package hearsay
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/decoding"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -23,6 +25,8 @@ import (
 // Each receiver handles a call at most once, and the caller gets exactly one answer for each: a response or an
 // error. Calls have no order and are not stored. Data that must reach all members in the end belongs in
 // replicated state.
+//
+// A decoded request or response can take 32 MiB of memory, and have 10,000 nested messages.
 //
 // A Method is immutable. Create it with [NewMethod], or generate it from a service of a schema.
 type Method[Request, Response any] struct {
@@ -76,7 +80,7 @@ func (m Method[Request, Response]) Handle(node Caller, handler func(ctx context.
 	signature := Signature{Name: m.name, Request: m.request(new(Request)), Response: m.response(new(Response))}
 	return node.HandleCalls(signature, func(ctx context.Context, encoded []byte) ([]byte, error) {
 		request := new(Request)
-		if err := m.request(request).Unmarshal(encoded); err != nil {
+		if err := unmarshal(m.request(request), encoded); err != nil {
 			return nil, fmt.Errorf("the member cannot decode the request: %w", err)
 		}
 		response, err := handler(ctx, request)
@@ -140,11 +144,21 @@ func (m Method[Request, Response]) decode(encoded []Answer[[]byte], err error) (
 			continue
 		}
 		response := new(Response)
-		if err := m.response(response).Unmarshal(a.Response); err != nil {
+		if err := unmarshal(m.response(response), a.Response); err != nil {
 			answers[i].Err = fmt.Errorf("cannot decode the response: %w", err)
 		} else {
 			answers[i].Response = response
 		}
 	}
 	return answers, methods.Join(answers)
+}
+
+// unmarshal decodes a request or a response into an empty message. Unmarshal is the only method that each Message
+// has, and it leaves a generated one empty after an error.
+func unmarshal(message encodable, encoded []byte) error {
+	err := message.Unmarshal(encoded)
+	if errors.Is(err, wire.ErrLimit) {
+		_, err = decoding.Merge(message, encoded)
+	}
+	return err
 }

@@ -1,0 +1,50 @@
+// Package decoding has the limits for the messages of applications, in calls and in replicated state.
+//
+// The default limits of package wire grow with the input, which suits the messages of the protocol. A message of
+// an application can be dense: valid, but beyond these limits. An empty element has 2 bytes, and takes a whole struct
+// in memory. Callers try the default limits first, as released versions do, and use this package after wire.ErrLimit.
+package decoding
+
+import (
+	"fmt"
+
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+const (
+	// MaxMemory is the memory for a dense request or response, and for all dense values of a member in one type of state.
+	MaxMemory = 32 << 20
+	// MaxDepth is the largest number of nested messages, as in protobuf-go.
+	MaxDepth = 10_000
+)
+
+// The errors name the limit. They match wire.ErrLimit.
+var (
+	errMemory = fmt.Errorf("%w: it needs more than %d MiB of memory; split it, or use fewer elements", wire.ErrLimit, MaxMemory>>20)
+	errDepth  = fmt.Errorf("%w: it has more than %d nested messages; use a list", wire.ErrLimit, MaxDepth)
+	errItems  = fmt.Errorf("%w: a field has more elements than its option max_items; use fewer, or raise the option", wire.ErrLimit)
+)
+
+// Merge merges b into a generated message, and returns the memory that the decoder has charged. After an error the
+// message is undefined. A message that is not generated has limits of its own, and the error is wire.ErrLimit.
+func Merge(message any, b []byte) (memory int, err error) {
+	generated, ok := message.(interface {
+		MergeWithin(b []byte, budget *wire.Budget) error
+	})
+	if !ok {
+		return 0, wire.ErrLimit
+	}
+	budget := wire.Limits{Memory: MaxMemory, Depth: MaxDepth}.Budget(len(b))
+	if !budget.Exceeded() {
+		err = generated.MergeWithin(b, &budget)
+	}
+	switch {
+	case budget.Memory() < 0:
+		return 0, errMemory
+	case budget.Exceeded():
+		return 0, errDepth
+	case err == wire.ErrLimit:
+		return 0, errItems
+	}
+	return MaxMemory - budget.Memory(), err
+}
