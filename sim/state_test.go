@@ -52,6 +52,9 @@ func TestReplicaValuesReachAllMembers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if second.Own().Rate != 9 {
+		t.Error("a replica lacks its own value right after Open")
+	}
 	if rate(second, "n0") != 7 {
 		t.Error("a replica that is opened later lacks the earlier value")
 	}

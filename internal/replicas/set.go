@@ -69,6 +69,7 @@ func (s *Set) Open(now membership.Instant, r Replica, host replica.Host) error {
 		r.Close() // ends the loops over its changes, which the node no longer closes
 		return fmt.Errorf("hearsay: %s: %w", r.TypeName(), err)
 	}
+	s.feedChanges() // the next setter of r must see what was written
 	return nil
 }
 
