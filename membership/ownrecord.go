@@ -54,6 +54,7 @@ func ownerPartOf(cfg *Config, status hearsayv1.NodeStatus) *hearsayv1.OwnerPart 
 			Port: uint32(endpoint.Address.Port()), Scope: endpoint.Scope,
 		})
 	}
+	records.AddFeatures(cfg.ID, part)
 	return part
 }
 

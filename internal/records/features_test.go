@@ -1,0 +1,18 @@
+package records
+
+import (
+	"strings"
+	"testing"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+func TestFeaturesMakeNoRecordTooLarge(t *testing.T) {
+	for room, want := range []uint64{0, 0, FeatureDenseState} {
+		part := &hearsayv1.OwnerPart{Zone: strings.Repeat("z", MaxOwnerBytes("a")-3-room)}
+		AddFeatures("a", part)
+		if _, err := EncodeOwner("a", part); err != nil || part.Features != want {
+			t.Errorf("with room for %d bytes, the features are %d, and the error is %v", room, part.Features, err)
+		}
+	}
+}
