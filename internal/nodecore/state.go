@@ -72,6 +72,18 @@ func (h host) Write(changes []state.Change) error {
 	})
 }
 
+// EarlierMember returns a live member that decodes no dense values, or "". A replica that is attaching runs in the loop.
+func (h host) EarlierMember(isAttaching bool) (id string) {
+	if isAttaching {
+		return h.Replicas.EarlierMember()
+	}
+	_ = h.driver.Do(context.Background(), func(membership.Instant) error { // after an error, Write fails too
+		id = h.Replicas.EarlierMember()
+		return nil
+	})
+	return id
+}
+
 // WaitSignal lets a loop over the changes of a replica wait.
 func (h host) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
 	return h.driver.WaitSignal(ctx, signal)

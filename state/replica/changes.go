@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"maps"
 	"slices"
@@ -101,7 +102,9 @@ func (r *Replica[M, F]) typed(id string, ch *state.Change) Change[M, F] {
 	if f := r.typ.ofSlot(ch.Field); ch.Deleted && f != nil && f.KeyTag != 0 {
 		decoded.Deleted, decoded.Value = false, AppendKey(nil, ch.Field, f.KeyTag, ch.Key)
 	}
-	_ = r.typ.Apply(typed.Value, &decoded) // the change was applied before, so it is valid
+	if errors.Is(r.typ.Apply(typed.Value, &decoded), wire.ErrLimit) {
+		_ = r.typ.applyDense(typed.Value, &decoded) // the change was applied before, so it is valid
+	}
 	return typed
 }
 
@@ -208,7 +211,7 @@ func (r *Replica[M, F]) subscribe() *subscription {
 	for _, id := range slices.Sorted(maps.Keys(r.members)) {
 		m := r.members[id]
 		for _, ch := range m.sorted() {
-			if !r.isHidden(id, ch.Field) {
+			if !r.isHidden(id, ch.Field) && !m.isWithheld(ch.Slot) {
 				s.push(id, ch, false)
 			}
 		}

@@ -34,6 +34,17 @@
 // returns when the change is queued for sending. Readers on this node see it at
 // once.
 //
+// # Limits of decoding
+//
+// A value is a field, or an entry of a map. It is dense if it exceeds the default
+// limits of package wire, such as a long list of nearly empty messages. All dense
+// values of a member in one replica can take 32 MiB of memory, and each can have
+// 10,000 nested messages. Setters refuse more with ErrInvalid.
+//
+// The versions a4d55d8 and 7ee42df decode no dense values. While such a member is
+// live, setters and Attach refuse them with an ErrInvalid that names the member.
+// docs/schema.md has the details.
+//
 // # Without a node
 //
 // A replica that is not attached to a node stores this node's state by itself.

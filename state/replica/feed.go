@@ -43,7 +43,7 @@ type Update struct {
 // Attach makes host store this node's state from now on. It returns the changes
 // that write the present state to the host. The host then feeds the status and the
 // known state of all members. Hosts call Attach once; a second call returns
-// ErrAttached.
+// ErrAttached. The error is ErrInvalid if a member could not decode the present state.
 func (r *Replica[M, F]) Attach(host Host) ([]state.Change, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,6 +51,12 @@ func (r *Replica[M, F]) Attach(host Host) ([]state.Change, error) {
 		return nil, ErrAttached
 	}
 	written := slices.Collect(r.local.All())
+	if own := r.members[r.self]; own != nil && own.dense.total > 0 {
+		first := slices.IndexFunc(written, func(ch state.Change) bool { return own.dense.shown[ch.Slot] > 0 })
+		if err := r.checkMembers(host, &written[first], true); err != nil {
+			return nil, err
+		}
+	}
 	r.forget(r.self)
 	for _, other := range slices.Sorted(maps.Keys(r.others)) {
 		r.forget(other)
@@ -116,6 +122,7 @@ func (r *Replica[M, F]) applyChange(id string, generation uint64, ch state.Chang
 		m.slots[ch.Slot] = ch
 	}
 	if !r.isHidden(id, ch.Field) {
+		defer r.settle(id, m, m.dense.total)
 		r.show(id, m, ch, hadContent)
 		if waiting := m.surplus[ch.Field]; ch.Deleted && len(waiting) > 0 {
 			r.show(id, m, m.slots[slices.MinFunc(slices.Collect(maps.Keys(waiting)), state.Slot.Compare)], false)
@@ -130,17 +137,44 @@ func (r *Replica[M, F]) show(id string, m *member[M], ch state.Change, wasVisibl
 	if m.isShared {
 		m.message, m.isShared = r.typ.Clone(m.message), false
 	}
-	wasVisible = wasVisible && !m.surplus[ch.Field][ch.Slot]
+	wasVisible = wasVisible && !m.isWithheld(ch.Slot)
 	delete(m.surplus[ch.Field], ch.Slot)
-	if err := r.typ.Apply(m.message, &ch); err != nil {
+	if err := r.decode(m, &ch); err != nil {
 		if errors.Is(err, wire.ErrLimit) && !ch.Deleted {
 			m.addSurplus(ch.Slot)
 		}
 		// The owner's replica refuses values that cannot be decoded. Clear the field.
 		ch.Deleted, ch.Value = true, nil
-		_ = r.typ.Apply(m.message, &ch)
+		if errors.Is(r.typ.Apply(m.message, &ch), wire.ErrLimit) {
+			m.isStale = true
+		}
 	}
 	r.publish(id, ch, wasVisible)
+}
+
+// settle ends a change of a member's message. denseBefore is the memory of its dense values before the change.
+func (r *Replica[M, F]) settle(id string, m *member[M], denseBefore int) {
+	if m.dense.total < denseBefore {
+		r.showWaiting(id, m)
+	}
+	if m.isStale || m.decoded > 2*m.rebuilt+rebuildSlack {
+		r.rebuild(id, m)
+	}
+}
+
+// rebuildSlack keeps small messages from being rebuilt often.
+const rebuildSlack = 4 << 20
+
+// rebuild decodes a member's message anew. A message keeps the memory of replaced values for reuse, and all that a
+// value had beside its own field, so a member could make it grow with each write.
+func (r *Replica[M, F]) rebuild(id string, m *member[M]) {
+	m.message, m.isShared, m.isStale, m.decoded = new(M), false, false, 0
+	for _, ch := range m.sorted() {
+		if !r.isHidden(id, ch.Field) && !m.isWithheld(ch.Slot) && r.decode(m, &ch) != nil {
+			_ = r.typ.Apply(m.message, &state.Change{Slot: ch.Slot, Deleted: true})
+		}
+	}
+	m.rebuilt = m.decoded
 }
 
 func (r *Replica[M, F]) publish(id string, ch state.Change, wasVisible bool) {
@@ -188,6 +222,7 @@ func (r *Replica[M, F]) setStatus(id string, status UpdateKind) {
 	if after == before || m == nil {
 		return
 	}
+	defer r.settle(id, m, m.dense.total)
 	for _, ch := range m.sorted() {
 		isHidden := r.hides(after, ch.Field)
 		if isHidden == r.hides(before, ch.Field) {
@@ -220,6 +255,11 @@ func (m *member[M]) count(field uint32, slots int) {
 	if m.counts != nil {
 		m.counts[field] += slots
 	}
+}
+
+// isWithheld reports whether a limit keeps the content of a slot out of the message.
+func (m *member[M]) isWithheld(slot state.Slot) bool {
+	return m.surplus[slot.Field][slot] || m.dense.waiting[slot] > 0
 }
 
 func (m *member[M]) addSurplus(slot state.Slot) {

@@ -27,6 +27,8 @@ type Replica[M any, F ~uint32] struct {
 
 	// writing is locked from reading this node's state to writing the difference.
 	writing sync.Mutex
+	// writingDense is locked from checking the memory of dense values to writing them.
+	writingDense sync.Mutex
 	// mu protects the fields below.
 	mu sync.RWMutex
 	// self is the key of this node in members: its node ID, or empty without a
@@ -51,11 +53,16 @@ type member[M any] struct {
 	// surplus has the entries of each map that max_items hides. An entry can arrive before the removal that made
 	// room for it.
 	surplus map[uint32]map[state.Slot]bool
+	dense   denseValues
+	// decoded is the most memory that decoders have put into message, and rebuilt its value after the last rebuild.
+	decoded, rebuilt int64
 	// slots are all contents. message has the visible ones only.
 	slots   map[state.Slot]state.Change
 	message *M
 	// isShared: Shared has returned message, so it must not change any more.
 	isShared bool
+	// isStale: message has a removed entry. Code of earlier generators cannot remove one whose struct exceeds 4 KiB.
+	isStale bool
 	// generation is the generation of the member that wrote the state.
 	generation uint64
 	// version is the greatest version received.

@@ -80,7 +80,8 @@ func (t *Type[M]) ofSlot(slot uint32) *Field {
 var (
 	// ErrAttached: the method is for replicas without a node.
 	ErrAttached = errors.New("replica: attached to a node")
-	// ErrInvalid: other nodes cannot decode the value. A string is not UTF-8, or
-	// there are more elements than the schema allows.
+	// ErrInvalid: other nodes cannot decode the value. A string is not UTF-8,
+	// there are more elements than the schema allows, or the value exceeds the
+	// limits of decoding in the documentation of this package.
 	ErrInvalid = errors.New("replica: invalid value")
 )

@@ -170,8 +170,7 @@ func (r *Replica[M, F]) isSlotSet(m *M, f *Field) bool {
 }
 
 // change creates the change of a field or entry. An empty value removes the
-// content. The error reports a value that other nodes could not decode, or that
-// exceeds a limit.
+// content. The error reports a key or a value that is too large.
 func (r *Replica[M, F]) change(number uint32, key string, value []byte) (state.Change, error) {
 	f := r.typ.field(number)
 	ch := state.Change{
@@ -183,19 +182,26 @@ func (r *Replica[M, F]) change(number uint32, key string, value []byte) (state.C
 		return ch, fmt.Errorf("%w: a key of %s.%s has %d bytes; the limit is %d", state.ErrFieldTooLarge, r.typ.Name, f.Name, len(key), state.MaxKeyBytes)
 	case f.MaxBytes > 0 && len(value) > f.MaxBytes:
 		return ch, fmt.Errorf("%w: %s.%s has %d bytes; the limit is %d", state.ErrFieldTooLarge, r.typ.Name, f.Name, len(value), f.MaxBytes)
-	case ch.Deleted:
-		return ch, nil
-	}
-	if err := r.typ.Apply(new(M), &ch); err != nil {
-		return ch, fmt.Errorf("%w: %s.%s: %w", ErrInvalid, r.typ.Name, f.Name, err)
 	}
 	return ch, nil
 }
 
-// write passes changes to the host or, without one, to the local store.
+// write passes changes to the host or, without one, to the local store. It refuses
+// values that other nodes could not decode.
 func (r *Replica[M, F]) write(changes []state.Change) error {
 	if len(changes) == 0 {
 		return nil
+	}
+	dense, err := r.measure(changes)
+	if err != nil {
+		return err
+	}
+	if len(dense) > 0 {
+		r.writingDense.Lock()
+		defer r.writingDense.Unlock()
+		if err := r.checkDense(changes, dense); err != nil {
+			return err
+		}
 	}
 	r.mu.Lock()
 	if host := r.host; host != nil {

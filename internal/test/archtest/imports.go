@@ -37,7 +37,7 @@ var importRules = []importRule{
 		because: "it compares codecs with those of protobuf, and shifts its seeds with all others"},
 	{from: "state", own: []string{"wire"},
 		because: "it merges and relays state without the schema"},
-	{from: "state/replica", own: []string{"state", "wire"},
+	{from: "state/replica", own: []string{"state", "wire", "internal/decoding"},
 		because: "it adds types and a lock to state"},
 	{from: "state/replica/replicatest", own: []string{"state", "state/replica", "wire", "wire/wiretest"},
 		because: "its tests apply to every generated replica"},

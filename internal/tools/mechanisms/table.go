@@ -66,6 +66,11 @@ var suites = []suite{
 		{"calls run at most once", "internal/calls/receiver.go", "func (r *Receiver) accept(", "caller.lastNumbers = nil", "TestEachReceiverRunsACallAtMostOnce"},
 		{"smaller window after a loss", "internal/calls/window.go", "func (w *window) congested(", "return", "TestSlowLinkKeepsItsQueueShort"},
 	}},
+	{"state/replica", []mechanism{
+		{"memory for the dense values of a member", "state/replica/dense.go", "func (d *denseValues) fits(", "return memory < neverFits", "TestHostileStateTakesBoundedMemory"},
+		{"dense values that wait", "state/replica/dense.go", "func (r *Replica[M, F]) showWaiting(", "return", "TestDenseValueWaitsForTheChangeThatMadeRoom"},
+		{"rebuilt messages", "state/replica/feed.go", "func (r *Replica[M, F]) rebuild(", "return", "TestHostileStateTakesBoundedMemory"},
+	}},
 	{"placement", []mechanism{
 		{"polls after a sign of a split", "membership/lease.go", "func (l *lease) hasSignOfSplit(", "return l.now >= staleAt", "TestLuckyProbesDoNotHideASplit"},
 		{"dead members in the electorate", "membership/majority.go", "func (v *electorate) isWon(", "v.deaths = nil", "TestHoldWithoutMajority"},
