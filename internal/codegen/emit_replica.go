@@ -266,18 +266,20 @@ func clearSlot(g *j.Group, m *Message, f *ReplicaField) {
 	case Map:
 		// if c.Deleted {
 		// 	var o ServiceState
-		// 	if err := o.Unmarshal(replica.AppendKey(nil, 2, 0x0a, c.Key)); err != nil {
+		// 	if err := o.UnmarshalLimits(replica.AppendKey(nil, 2, 0x0a, c.Key), wire.Unlimited); err != nil {
 		// 		return err
 		// 	}
 		// 	for key := range o.Labels {
 		// 		delete(m.Labels, key)
 		// 	}
 		// }
+		//
+		// The key is short, but the empty value can exceed the default limits.
 		g.If(j.Id("c").Dot("Deleted")).Block(
 			j.Var().Id("o").Id(m.Name),
 			j.If(
-				j.Id("err").Op(":=").Id("o").Dot("Unmarshal").Call(j.Qual(replicaPath, "AppendKey").Call(
-					j.Nil(), j.Lit(f.Number), hex(f.Key.Tag.Bytes[0]), j.Id("c").Dot("Key"))),
+				j.Id("err").Op(":=").Id("o").Dot("UnmarshalLimits").Call(j.Qual(replicaPath, "AppendKey").Call(
+					j.Nil(), j.Lit(f.Number), hex(f.Key.Tag.Bytes[0]), j.Id("c").Dot("Key")), wireFunc("Unlimited")),
 				j.Id("err").Op("!=").Nil(),
 			).Block(j.Return(j.Id("err"))),
 			j.For(j.Id("key").Op(":=").Range().Id("o").Dot(f.Name)).Block(

@@ -114,7 +114,7 @@ func (m *Metadata) applyState(c *state.Change) error {
 	case MetadataFieldLabels:
 		if c.Deleted {
 			var o Metadata
-			if err := o.Unmarshal(replica.AppendKey(nil, 2, 0x0a, c.Key)); err != nil {
+			if err := o.UnmarshalLimits(replica.AppendKey(nil, 2, 0x0a, c.Key), wire.Unlimited); err != nil {
 				return err
 			}
 			for key := range o.Labels {

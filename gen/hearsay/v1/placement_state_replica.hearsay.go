@@ -78,7 +78,7 @@ func (m *PlacementState) applyState(c *state.Change) error {
 	case PlacementStateFieldPlacements:
 		if c.Deleted {
 			var o PlacementState
-			if err := o.Unmarshal(replica.AppendKey(nil, 1, 0x0a, c.Key)); err != nil {
+			if err := o.UnmarshalLimits(replica.AppendKey(nil, 1, 0x0a, c.Key), wire.Unlimited); err != nil {
 				return err
 			}
 			for key := range o.Placements {

@@ -89,7 +89,7 @@ func (m *ServiceState) applyState(c *state.Change) error {
 	case ServiceStateFieldShards:
 		if c.Deleted {
 			var o ServiceState
-			if err := o.Unmarshal(replica.AppendKey(nil, 2, 0x0a, c.Key)); err != nil {
+			if err := o.UnmarshalLimits(replica.AppendKey(nil, 2, 0x0a, c.Key), wire.Unlimited); err != nil {
 				return err
 			}
 			for key := range o.Shards {

@@ -79,7 +79,7 @@ func (m *Mirror) applyState(c *state.Change) error {
 	case MirrorFieldValues:
 		if c.Deleted {
 			var o Mirror
-			if err := o.Unmarshal(replica.AppendKey(nil, 1, 0x0a, c.Key)); err != nil {
+			if err := o.UnmarshalLimits(replica.AppendKey(nil, 1, 0x0a, c.Key), wire.Unlimited); err != nil {
 				return err
 			}
 			for key := range o.Values {
