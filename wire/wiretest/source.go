@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // Source generates random messages for other tests.
@@ -28,7 +30,7 @@ func (s *Source[T, M]) Next() *T {
 	fill(s.Rand, random, 2)
 	clearUnknown(random)
 	m := M(new(T))
-	if err := m.Unmarshal(encode(s.tb, random)); err != nil {
+	if err := m.UnmarshalLimits(encode(s.tb, random), wire.Unlimited); err != nil {
 		s.tb.Fatalf("cannot decode a random message: %v", err)
 	}
 	return (*T)(m)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/state/replica"
+	"github.com/hearsay-gossip/hearsay/wire"
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 )
 
@@ -164,7 +165,7 @@ func checkChanges[M any, F ~uint32, PM wiretest.Message[M]](t *testing.T, r *rep
 	}
 	for id, want := range r.All() {
 		got := PM(new(M))
-		if err := got.Unmarshal(encoded[id]); err != nil || !got.Equal(want) {
+		if err := got.UnmarshalLimits(encoded[id], wire.Unlimited); err != nil || !got.Equal(want) {
 			t.Fatalf("the changes of %q add up to %+v (error %v), want %+v", id, got, err, want)
 		}
 	}
