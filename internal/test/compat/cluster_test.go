@@ -34,6 +34,7 @@ func TestMixedClusters(t *testing.T) {
 			// The cache of the first release has no package sharded, and loses its entries in an upgrade.
 			start("cache", "udp", testCacheUpgrade)
 		}
+		start("dense", "udp", testDenseState)
 		for _, network := range networks {
 			start("agents", network, testAgentUpgrade)
 			start("calls", network, calls)

@@ -24,13 +24,14 @@ const (
 	commandPackage = "./cmd/hearsay"
 	cachePackage   = "./examples/cache"
 	echoPackage    = "./internal/test/compat/testdata/echo"
+	densePackage   = "./internal/test/compat/testdata/dense"
 )
 
 func buildToday(t *testing.T) version {
 	t.Helper()
 	readFolders(t)
 	v := version{"today", t.TempDir()}
-	run(t, "go", "-C", "../../..", "build", "-buildvcs=false", "-o", v.folder, commandPackage, cachePackage, echoPackage)
+	run(t, "go", "-C", "../../..", "build", "-buildvcs=false", "-o", v.folder, commandPackage, cachePackage, echoPackage, densePackage)
 	return v
 }
 
@@ -46,11 +47,12 @@ func (r release) build(t *testing.T) version {
     git clone                  if this folder is no clone`, r, err, bytes.TrimSpace(output))
 	}
 	run(t, "tar", "-x", "-f", archive, "-C", source)
-	packages := []string{commandPackage}
+	for _, program := range []string{echoPackage, densePackage} {
+		must(t, os.RemoveAll(filepath.Join(source, program)))
+		must(t, os.CopyFS(filepath.Join(source, program), os.DirFS(filepath.Join("../../..", program))))
+	}
+	packages := []string{commandPackage, densePackage}
 	if r != firstRelease {
-		echo := filepath.Join(source, echoPackage)
-		must(t, os.RemoveAll(echo))
-		must(t, os.CopyFS(echo, os.DirFS(filepath.Join("../../..", echoPackage))))
 		packages = append(packages, cachePackage, echoPackage)
 	}
 	run(t, "go", append([]string{"-C", source, "build", "-trimpath", "-buildvcs=false", "-o", v.folder}, packages...)...)
