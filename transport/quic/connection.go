@@ -52,10 +52,10 @@ type connection struct {
 	link        *link // nil if the connection is only read
 	silence     silence
 	unconfirmed sentEntries
-	// streams are the envelopes that wait for a stream. The first one is being sent.
+	// streams and callStreams are the envelopes that wait for a stream, with the one that is being sent.
 	// isStreaming is set while a goroutine sends them.
-	streams     queue
-	isStreaming bool
+	streams, callStreams queue
+	isStreaming          bool
 	// isSuperseded is set when the pair has a better connection, so that
 	// this one is only read. hasReceivedEndMarker is set when the peer
 	// sends nothing more over it.

@@ -76,7 +76,7 @@ func (m *mesh) Info() transport.Info {
 		stats.Queued += p.queue.len()
 	}
 	for c := range m.connections {
-		stats.Queued += c.streams.len()
+		stats.Queued += c.streams.len() + c.callStreams.len()
 	}
 	keys := m.keys()
 	m.mu.Unlock()

@@ -1,15 +1,17 @@
 package quic
 
 import (
+	"math/bits"
 	"sync"
 	"time"
 )
 
 // entry is an encoded envelope in a queue.
 type entry struct {
-	payload *[]byte // from the pool payloads
+	payload *[]byte // from newPayload
 	queued  time.Time
 	expect  string // ID of the expected node; empty for any
+	isCall  bool   // the envelope has messages of calls
 }
 
 // queue is the bounded queue of one peer, oldest entry first.
@@ -77,23 +79,21 @@ func (q *queue) pop() entry {
 // maxRetainedEntries is the largest capacity that an empty queue keeps.
 const maxRetainedEntries = 8
 
-// payloads contains the buffers of entries. It does not keep large buffers, because
-// a small envelope would occupy them until the next garbage collection.
-var payloads = sync.Pool{New: func() any { return new([]byte) }}
+// payloads has a pool of buffers for each power of two, so that a small envelope never occupies a large buffer.
+var payloads [bits.UintSize]sync.Pool
 
-const maxRetainedPayload = 4096
+const minPayloadBytes = 256
 
+// newPayload returns an empty buffer whose capacity is the least power of two that fits size.
 func newPayload(size int) *[]byte {
-	buffer := payloads.Get().(*[]byte)
-	if cap(*buffer) < size {
-		*buffer = make([]byte, 0, max(size, 256))
+	class := bits.Len(uint(max(size, minPayloadBytes) - 1))
+	if buffer, ok := payloads[class].Get().(*[]byte); ok {
+		return buffer
 	}
-	*buffer = (*buffer)[:0]
-	return buffer
+	return new(make([]byte, 0, 1<<class))
 }
 
 func freePayload(buffer *[]byte) {
-	if cap(*buffer) <= maxRetainedPayload {
-		payloads.Put(buffer)
-	}
+	*buffer = (*buffer)[:0]
+	payloads[bits.Len(uint(cap(*buffer)))-1].Put(buffer)
 }

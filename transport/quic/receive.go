@@ -99,8 +99,9 @@ func (m *mesh) receiveStreams(c *connection) {
 
 // receiveStream reads one stream: an envelope, an end marker or a close request.
 func (m *mesh) receiveStream(c *connection, stream *quicgo.ReceiveStream) {
-	payload, err := m.readStream(stream)
-	defer m.streamMemory.release(cap(payload))
+	buffer := streamBuffer{memory: &m.streamMemory}
+	defer buffer.release()
+	payload, err := m.readStream(stream, &buffer)
 	switch {
 	case err == nil && len(payload) == 0:
 		m.deliver(c, nil)
@@ -132,33 +133,58 @@ var (
 // the received data, and never by a length that the peer announces.
 const initialStreamBuffer = 4096
 
-// readStream reads a stream to its end. The capacity of the returned buffer is
-// reserved in m.streamMemory, also if there is an error.
-func (m *mesh) readStream(stream *quicgo.ReceiveStream) (payload []byte, err error) {
+// streamBuffer has the received part of a stream. Its size is reserved in memory.
+type streamBuffer struct {
+	memory *memoryBudget
+	data   *[]byte
+	size   int
+}
+
+// grow moves the first used bytes to a buffer of a larger size, and returns that. It returns nil if memory is exhausted.
+func (b *streamBuffer) grow(used []byte, size int) []byte {
+	if !b.memory.reserve(size) {
+		return nil
+	}
+	data := newPayload(size)
+	larger := append((*data)[:0:size], used...)
+	b.release()
+	b.data, b.size = data, size
+	return larger
+}
+
+func (b *streamBuffer) release() {
+	if b.data != nil {
+		b.memory.release(b.size)
+		freePayload(b.data)
+	}
+}
+
+// readStream reads a stream to its end, into a buffer.
+func (m *mesh) readStream(stream *quicgo.ReceiveStream, buffer *streamBuffer) (payload []byte, err error) {
 	if err := stream.SetReadDeadline(time.Now().Add(m.config.StreamTimeout)); err != nil {
 		return nil, err
 	}
 	limit := m.config.MaxEnvelopeBytes
 	for {
-		if len(payload) == cap(payload) {
-			grown := min(max(initialStreamBuffer, 2*cap(payload)), limit+1)
-			if !m.streamMemory.reserve(grown) {
-				return payload, errStreamMemory
+		switch len(payload) {
+		case limit: // the end of the stream needs no room
+			var more [1]byte
+			if n, err := io.ReadFull(stream, more[:]); n > 0 {
+				return nil, errStreamTooLong
+			} else if !errors.Is(err, io.EOF) {
+				return nil, err
 			}
-			larger := make([]byte, len(payload), grown)
-			copy(larger, payload)
-			m.streamMemory.release(cap(payload))
-			payload = larger
+			return payload, nil
+		case cap(payload):
+			if payload = buffer.grow(payload, min(max(initialStreamBuffer, 2*cap(payload)), limit)); payload == nil {
+				return nil, errStreamMemory
+			}
 		}
 		n, err := stream.Read(payload[len(payload):cap(payload)])
-		payload = payload[:len(payload)+n]
-		switch {
-		case len(payload) > limit:
-			return payload, errStreamTooLong
-		case errors.Is(err, io.EOF):
+		if payload = payload[:len(payload)+n]; errors.Is(err, io.EOF) {
 			return payload, nil
-		case err != nil:
-			return payload, err
+		} else if err != nil {
+			return nil, err
 		}
 	}
 }

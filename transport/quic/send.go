@@ -37,7 +37,7 @@ func (m *mesh) send(out transport.Outbound) error {
 	}
 	payload := newPayload(size)
 	*payload = out.Envelope.AppendTo(*payload)
-	if err := m.enqueue(out.Target, entry{payload: payload, queued: time.Now(), expect: out.ExpectedID}); err != nil {
+	if err := m.enqueue(out.Target, entry{payload: payload, queued: time.Now(), expect: out.ExpectedID, isCall: len(out.Envelope.App) > 0}); err != nil {
 		freePayload(payload)
 		return err
 	}
@@ -64,16 +64,22 @@ func (m *mesh) enqueue(target netip.AddrPort, e entry) error {
 		m.removeIfEmpty(p)
 		return transport.ErrQueueFull
 	}
-	if c := p.connection(); len(*e.payload) > m.config.MaxDatagramBytes && c.matches(e.expect) && !c.hasRoomForStream(len(*e.payload), 4*m.config.MaxEnvelopeBytes, e.queued) {
+	c := p.connection()
+	isStream := len(*e.payload) > m.config.MaxDatagramBytes && c.matches(e.expect)
+	if isStream && !c.hasRoomForStream(e, streamEnvelopes*m.config.MaxEnvelopeBytes) {
 		return transport.ErrQueueFull
 	}
-	m.discardExpired(p, e.queued)
-	if !p.queue.fits(len(*e.payload), m.config.QueueEnvelopes, m.config.QueueBytes) {
+	switch m.discardExpired(p, e.queued); {
+	case isStream && e.isCall: // it would fill the queue of the peer
+		c.markUsed(e.queued)
+		(*streamSender)(m).add(c, e)
+	case p.queue.fits(len(*e.payload), m.config.QueueEnvelopes, m.config.QueueBytes):
+		p.queue.push(e)
+	default:
 		return transport.ErrQueueFull
 	}
-	p.queue.push(e)
 	m.inbox.CountSent(len(*e.payload))
-	if c := p.connection(); c != nil {
+	if c != nil {
 		if c.noteSend(e.queued); c.isSilent() && m.dialWindow.hasRoom(e.queued) {
 			m.requestDial(p, e.queued)
 		}

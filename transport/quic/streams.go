@@ -9,13 +9,30 @@ import (
 // answerDuration is the time within which a node sends all envelopes of an answer.
 const answerDuration = 10 * time.Millisecond
 
-// hasRoomForStream reports whether an envelope can be sent on a stream now. At most maxBytes wait.
+// hasRoomForStream reports whether an envelope can be sent on a stream now. At most maxBytes of its kind wait.
 // If envelopes of an earlier answer still wait, the link is slow, and a new answer would mostly
-// repeat what is on its way. The peer asks again when it has the first one. The caller must hold the
-// lock.
-func (c *connection) hasRoomForStream(size, maxBytes int, now time.Time) bool {
-	first := c.streams.first()
-	return first == nil || now.Sub(first.queued) < answerDuration && c.streams.bytes+size <= maxBytes
+// repeat what is on its way. The peer asks again when it has the first one. Calls have their own congestion
+// control. The caller must hold the lock.
+func (c *connection) hasRoomForStream(e entry, maxBytes int) bool {
+	q := c.streamsFor(e)
+	return q.len() == 0 || (e.isCall || e.queued.Sub(q.first().queued) < answerDuration) && q.bytes+len(*e.payload) <= maxBytes
+}
+
+// streamsFor returns the queue in which an envelope waits for a stream.
+func (c *connection) streamsFor(e entry) *queue {
+	if e.isCall {
+		return &c.callStreams
+	}
+	return &c.streams
+}
+
+// nextStreams returns the queue with the next envelope for a stream. Calls come last, so that a long
+// transfer does not delay the protocol.
+func (c *connection) nextStreams() *queue {
+	if c.streams.len() > 0 {
+		return &c.streams
+	}
+	return &c.callStreams
 }
 
 // streamSender is the part of a mesh that sends envelopes on streams.
@@ -24,7 +41,7 @@ type streamSender mesh
 // add adds an envelope to those that are sent on streams. Datagrams do not wait for them. The caller
 // must hold the lock.
 func (s *streamSender) add(c *connection, e entry) {
-	c.streams.push(e)
+	c.streamsFor(e).push(e)
 	if !c.isStreaming {
 		c.isStreaming = true
 		(*mesh)(s).spawn(func() { s.run(c) })
@@ -37,8 +54,8 @@ func (s *streamSender) run(c *connection) {
 	m := (*mesh)(s)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for c.streams.len() > 0 && !m.isClosed.Load() {
-		e := *c.streams.first() // it stays in the queue until it is sent
+	for q := c.nextStreams(); q.len() > 0 && !m.isClosed.Load(); q = c.nextStreams() {
+		e := *q.first() // it stays in the queue until it is sent
 		m.mu.Unlock()
 		err := c.sendStream(*e.payload, m.config.StreamTimeout)
 		m.mu.Lock()
@@ -46,7 +63,7 @@ func (s *streamSender) run(c *connection) {
 			s.returnAll(c)
 			break
 		}
-		if c.streams.pop(); err != nil {
+		if q.pop(); err != nil {
 			m.discard(e)
 		} else {
 			c.noteSent(e, m.config)
@@ -60,6 +77,9 @@ func (s *streamSender) run(c *connection) {
 // The caller must hold the lock.
 func (s *streamSender) returnAll(c *connection) {
 	m := (*mesh)(s)
+	for c.callStreams.len() > 0 { // calls are repeated, and would take the room of probes
+		m.discard(c.callStreams.pop())
+	}
 	var waiting []entry
 	for c.streams.len() > 0 {
 		waiting = append(waiting, c.streams.pop())
