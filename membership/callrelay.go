@@ -11,10 +11,11 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/calls"
+	"github.com/hearsay-gossip/hearsay/internal/records"
 )
 
 // callRelay connects the calls of the application (package internal/calls) to records, routes and the outbox.
-// It needs no memory and sends nothing before the first call.
+// It sends nothing before the first call.
 type callRelay struct {
 	base
 	updates  *broadcaster
@@ -26,10 +27,13 @@ type callRelay struct {
 	// The caller knows of the changes up to the table's version, and of the node's generation with callerNonce.
 	version     uint64
 	callerNonce uint32
-	// greeting is the sequence of all greetings. greeted has the time of the last one to each address.
-	greeting uint32
-	greeted  map[netip.AddrPort]Instant
-	// batch is reused by send.
+	// greeting is the sequence of all greetings, and witnessing that of all requests for indirect probes. greeted has
+	// the time of the last greeting to each address.
+	greeting, witnessing uint32
+	greeted              map[netip.AddrPort]Instant
+	// drainedAt is the time of the first DrainCalls, or 0, and lingerUntil its limit.
+	drainedAt, lingerUntil Instant
+	// batch has the messages of a step.
 	batch []calls.Outgoing
 }
 
@@ -74,6 +78,7 @@ func (c *Coordinator) HandleCalls(method uint32) {
 		c.calls.methods = make(map[uint32]bool)
 	}
 	c.calls.methods[method] = true
+	c.calls.openReceiver()
 }
 
 // StartCall calls a method of distinct members. It keeps the request. The deadline may be Never; otherwise call
@@ -92,9 +97,10 @@ func (c *Coordinator) StartCall(now Instant, method uint32, request []byte, dead
 	if r.caller == nil {
 		r.caller = calls.NewCaller(calls.CallerConfig{
 			ID: r.cfg.ID, Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Reach: r.reach, RoundTrip: r.rtt.Mean,
+			HasStreams: r.cfg.MaxEnvelopeBytes >= 2*r.cfg.DatagramBudget,
 		})
 		r.version, r.callerNonce = r.table.Version(), r.nonce
-		r.greeting, r.greeted = r.random.sequence(), make(map[netip.AddrPort]Instant)
+		r.greeting, r.witnessing, r.greeted = r.random.sequence(), r.random.sequence(), make(map[netip.AddrPort]Instant)
 	}
 	targets := make([]calls.Target, len(members))
 	for i, id := range members {
@@ -134,13 +140,69 @@ func (c *Coordinator) AnswerCall(now Instant, request *CallRequest, response []b
 		response, hasFailed = []byte(callTooLarge("response", response).Error()), true
 	}
 	if request.IsOwn() {
-		c.calls.caller.AnswerOwn(request, response, hasFailed)
+		c.calls.caller.AnswerOwn(c.now, request, response, hasFailed)
 	} else {
 		c.calls.receiver.Answer(c.now, request, response, hasFailed)
 	}
 }
 
+// DrainCalls makes the node refuse all further calls of other members, as a step before Leave. The callers learn that no
+// handler has run. It returns the time by which the callers will have fetched the present answers, unless they ask
+// again. Call it repeatedly, and Leave when that time has come and all requests are answered.
+//
+// After Leave, the node then stays to refuse the calls that are on their way, but not beyond limit.
+func (c *Coordinator) DrainCalls(now, limit Instant) (fetchedAt Instant) {
+	c.begin(now)
+	r := &c.calls
+	if r.receiver == nil {
+		return now
+	}
+	r.receiver.Drain()
+	if r.lingerUntil = limit; c.stage != stageLeaving {
+		r.drainedAt = now
+	}
+	if r.receiver.AnsweredAt == 0 {
+		return now
+	}
+	return r.receiver.AnsweredAt.Add(r.retryTime())
+}
+
+// retryTime is the time in which a caller repeats a lost message several times.
+func (r *callRelay) retryTime() time.Duration { return max(r.cfg.GossipInterval, 4*r.rtt.Timeout()) }
+
+// quietAt returns the time until which a node that has announced its leave answers callers (as TIME-WAIT in TCP). By
+// then they have the announcement, or have stopped repeating.
+func (r *callRelay) quietAt() Instant {
+	if r.receiver == nil {
+		return 0
+	}
+	return min(max(r.drainedAt, r.receiver.QuietSince(r.now)).Add(2*r.retryTime()), r.lingerUntil)
+}
+
 func (r *callRelay) pieceBytes() int { return r.cfg.DatagramBudget - calls.Overhead }
+
+func (r *callRelay) openReceiver() {
+	if r.receiver == nil {
+		r.receiver = calls.NewReceiver(calls.ReceiverConfig{
+			Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Admit: r.admit,
+			IsKnown: func(p calls.Process) bool { return r.entryOf(p) != nil },
+			IsLive:  func(p calls.Process) bool { return r.member(p.Key) != nil },
+		})
+	}
+}
+
+// entryOf returns the entry of a process, live or not. It is nil if the member is unknown or has another generation.
+func (r *callRelay) entryOf(p calls.Process) *records.Entry {
+	if e := r.table.Lookup(p.Key); e != nil && e.HasNonce(p.Nonce) {
+		return e
+	}
+	return nil
+}
+
+// isLingering reports whether a member has just left, and may still answer. It stays for as long as it is asked.
+func (r *callRelay) isLingering(e *records.Entry) bool {
+	return e.Verdict() == hearsayv1.VerdictRemoved && r.now.Sub(e.VerdictChangedAt()) < max(r.cfg.ProbeInterval, 2*r.retryTime())
+}
 
 // target returns the present process of a member.
 func (r *callRelay) target(id string, method uint32) calls.Target {
@@ -160,14 +222,18 @@ func (r *callRelay) target(id string, method uint32) calls.Target {
 }
 
 func (r *callRelay) reach(p calls.Process) calls.Reach {
-	e := r.member(p.Key)
-	if e == nil || !e.HasNonce(p.Nonce) {
+	e := r.entryOf(p)
+	if e == nil || !e.Live() && !r.isLingering(e) {
 		return calls.Ended
 	}
-	if _, ok := r.peers.route(e); !ok {
+	switch _, hasRoute := r.peers.route(e); {
+	case !hasRoute && e.Live():
 		return calls.Unroutable
-	}
-	if r.table.IsDoubted(e) {
+	case !hasRoute:
+		return calls.Ended
+	case !e.Live():
+		return calls.Lingering
+	case r.table.IsDoubted(e):
 		return calls.Unheard
 	}
 	return calls.Reachable
@@ -181,11 +247,6 @@ func (r *callRelay) admit(method uint32) calls.Admission {
 		return calls.NotYet
 	}
 	return calls.Unimplemented
-}
-
-func (r *callRelay) isKnown(p calls.Process) bool {
-	e := r.table.Lookup(p.Key)
-	return e != nil && e.HasNonce(p.Nonce)
 }
 
 // receive handles the messages of an envelope. They must be for this generation, and calls must come from the
@@ -204,11 +265,7 @@ func (r *callRelay) receive(from *sender) {
 		case isAnswer || !from.isCurrent || !from.entry.Live():
 			r.stats.PartsIgnored++
 		default:
-			if r.receiver == nil {
-				r.receiver = calls.NewReceiver(calls.ReceiverConfig{
-					Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Admit: r.admit, IsKnown: r.isKnown,
-				})
-			}
+			r.openReceiver()
 			r.receiver.Receive(r.now, process, from.entry.ID(), m)
 		}
 	}
@@ -218,6 +275,33 @@ func (r *callRelay) receive(from *sender) {
 func (r *callRelay) handleAck(from *sender) {
 	if env := from.envelope; env.Ack == r.greeting {
 		r.caller.Greeted(calls.Process{Key: env.Sender, Nonce: env.Generation}, hasFlag(from, hearsayv1.EnvelopeFlagCalls))
+	}
+}
+
+// handleProbeReply reports whether a reply is for an indirect probe of askOthers.
+func (r *callRelay) handleProbeReply(from *sender) bool {
+	reply := from.envelope.ProbeReply
+	if r.caller == nil || reply.Sequence != r.witnessing {
+		return false
+	}
+	if from.isCurrent && reply.Result == hearsayv1.ProbeResultAck {
+		r.caller.Witnessed(r.now, calls.Process{Key: reply.Target, Nonce: reply.Generation})
+	}
+	return true
+}
+
+// witnesses is the number of members that askOthers asks.
+const witnesses = 2
+
+// askOthers asks for indirect probes of a member that answers no greeting. The result is no evidence for the detector.
+func (r *callRelay) askOthers(e *records.Entry) {
+	if !e.Live() || e.Accused() || r.pace.isInCrowd {
+		return
+	}
+	for _, helper := range r.peers.pickPeers(witnesses, func(helper *records.Entry) bool { return !r.peers.canHelp(helper, e) }) {
+		d := r.open(r.peers.addressOf(helper))
+		d.setProbeRequest(e.Subject(), r.witnessing, r.cfg.ProbeInterval/2)
+		r.post(d)
 	}
 }
 
@@ -237,7 +321,7 @@ func (r *callRelay) step() Instant {
 	next := Never
 	if receiver := r.receiver; receiver != nil {
 		next = receiver.Step(r.now)
-		r.batch, receiver.Out = append(r.batch, receiver.Out...), emptied(receiver.Out)
+		r.collect(&receiver.Out)
 	}
 	if caller := r.caller; caller != nil {
 		if r.callerNonce != r.nonce {
@@ -251,23 +335,48 @@ func (r *callRelay) step() Instant {
 		}
 		r.version = r.table.Version()
 		next = min(next, caller.Step(r.now))
-		r.batch, caller.Out = append(r.batch, caller.Out...), emptied(caller.Out)
+		r.collect(&caller.Out)
 	}
-	slices.SortStableFunc(r.batch, func(a, b calls.Outgoing) int { return cmp.Compare(a.To.Key, b.To.Key) })
-	for rest := r.batch; len(rest) > 0; {
-		rest = rest[r.send(rest):]
-	}
-	r.batch = emptied(r.batch)
+	r.sendAll(r.batch)
+	clear(r.batch)
+	r.batch = r.batch[:0]
 	return next
+}
+
+// collect moves messages to the batch. All three slices keep their memory until the next sweep.
+func (r *callRelay) collect(messages *[]calls.Outgoing) {
+	if len(r.batch) == 0 {
+		r.batch, *messages = *messages, r.batch
+		return
+	}
+	r.batch = append(r.batch, *messages...)
+	clear(*messages)
+	*messages = (*messages)[:0]
+}
+
+// sendAll sends messages in as few envelopes as it can. It changes their order.
+func (r *callRelay) sendAll(messages []calls.Outgoing) {
+	if byReceiver := func(a, b calls.Outgoing) int { return cmp.Compare(a.To.Key, b.To.Key) }; !slices.IsSortedFunc(messages, byReceiver) {
+		slices.SortStableFunc(messages, byReceiver)
+	}
+	for len(messages) > 0 {
+		messages = messages[r.send(messages):]
+	}
 }
 
 // send sends one envelope with the first messages, and returns their number. It goes to the endpoint in the
 // member's record, because the source of a call may be forged. Updates fill the rest.
+//
+// If the transport takes large envelopes, each run has one of its own. Other messages always fit a datagram, so that
+// they do not wait behind runs.
 func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 	first := &messages[0]
-	e := r.member(first.To.Key)
-	to, ok := r.peers.routeTo(first.To.Key)
-	if !ok || !e.HasNonce(first.To.Nonce) {
+	e := r.entryOf(first.To)
+	if e == nil || !e.Live() && !r.isLingering(e) {
+		return 1
+	}
+	to, ok := r.peers.route(e)
+	if !ok {
 		return 1
 	}
 	d := r.open(to)
@@ -275,31 +384,44 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 		d.envelope.Probe, d.envelope.Sequence = to.key, r.greeting
 		d.envelope.App = append(d.messages, hearsayv1.AppMessage{})
 		r.greeted[to.address] = r.now
-		r.post(d)
+		if r.post(d); first.AsksOthers {
+			r.askOthers(e)
+		}
 		return 1
 	}
-	d.measure(r.cfg.DatagramBudget)
+	if d.measure(r.cfg.DatagramBudget); first.IsBulk {
+		d.room += r.cfg.MaxEnvelopeBytes - r.cfg.DatagramBudget
+		r.outbox.noteTransfer()
+	}
 	hasCall := false
-	for ; count < len(messages) && messages[count].To == first.To && !messages[count].IsGreeting; count++ {
-		m := &messages[count].Message
-		if !d.addMessage(m) {
-			break
-		}
-		hasCall = hasCall || m.Channel != 0
+	for ; count < len(messages) && sharesEnvelope(first, &messages[count]) && d.addMessage(&messages[count].Message); count++ {
+		hasCall = hasCall || messages[count].Message.Channel != 0
 	}
 	if hasCall && !r.table.HasDoubt() { // this node is new, and the receiver may not have its record yet
 		d.addEntry(r.table.Self())
 	}
-	r.updates.postFilled(d, e)
+	if first.IsBulk || !e.Live() {
+		r.post(d)
+	} else {
+		r.updates.postFilled(d, e)
+	}
 	return max(count, 1)
+}
+
+// sharesEnvelope reports whether a message can travel with an earlier one.
+func sharesEnvelope(first, next *calls.Outgoing) bool {
+	a, b := &first.Message, &next.Message
+	return next.To == first.To && !next.IsGreeting && next.IsBulk == first.IsBulk && (!first.IsBulk || a.Number == b.Number && a.Serial == b.Serial)
 }
 
 // sweep runs once per period.
 func (r *callRelay) sweep() {
-	if r.receiver != nil {
+	if r.batch = nil; r.receiver != nil {
+		r.receiver.Out = append([]calls.Outgoing(nil), r.receiver.Out...)
 		r.receiver.Sweep(r.now)
 	}
 	if r.caller != nil {
+		r.caller.Out = append([]calls.Outgoing(nil), r.caller.Out...)
 		r.caller.Sweep(r.now)
 		maps.DeleteFunc(r.greeted, func(_ netip.AddrPort, at Instant) bool { return at < r.afterPeriods(-2) })
 	}

@@ -172,6 +172,8 @@ type outbox struct {
 	isTaken bool
 	// isOversized: the drafts are not used again.
 	isOversized bool
+	// transferPeriods is the number of periods for which a transfer keeps all drafts.
+	transferPeriods int
 	dropped     uint64
 }
 
@@ -184,8 +186,19 @@ func (b *outbox) begin() {
 	if b.isOversized {
 		b.drafts, b.out, b.isOversized = nil, nil, false
 	}
-	if len(b.drafts) > keptDrafts {
+	if len(b.drafts) > keptDrafts && b.transferPeriods == 0 {
 		b.drafts, b.out = slices.Clone(b.drafts[:keptDrafts]), nil
+	}
+}
+
+// noteTransfer keeps the drafts for the next run of a large call, until the period after this one has ended.
+func (b *outbox) noteTransfer() { b.transferPeriods = 2 }
+
+// endPeriod releases the drafts after a transfer.
+func (b *outbox) endPeriod() {
+	if b.transferPeriods > 0 {
+		b.transferPeriods--
+		b.isOversized = b.isOversized || b.transferPeriods == 0
 	}
 }
 

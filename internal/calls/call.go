@@ -29,6 +29,8 @@ type Result struct {
 	Payload []byte
 	// MayHaveRun is false if it is certain that no handler has run, or will.
 	MayHaveRun bool
+	// HasNoLink is true if the receiver answered another member's probe while this node got no reply from it.
+	HasNoLink bool
 }
 
 // Outcome tells how a call has ended at a receiver.
@@ -53,10 +55,13 @@ const (
 	NoRoute
 	// Canceled means that the call was canceled, or that its deadline has expired.
 	Canceled
-	// Silent means that a call without a deadline has timed out: no reply came for 10 probe intervals.
+	// Silent means that there is no link to the receiver, or that a call without a deadline got no reply for
+	// 10 probe intervals.
 	Silent
 	// Lost means that the receiver has discarded the call or sent an invalid reply, or the caller's generation changed.
 	Lost
+	// Leaving means that the receiver is leaving, and has refused the call.
+	Leaving
 )
 
 // Target is a receiver of a call.
@@ -83,21 +88,26 @@ const (
 	Unroutable
 	// Ended processes have died, left or restarted.
 	Ended
+	// Lingering processes have just left. They take no new calls, but may still reply to those that were sent.
+	Lingering
 )
 
 // delivery is the caller's state of one call at one receiver.
 type delivery struct {
 	call   *Call
 	result *Result
-	// peer is nil if the node calls itself.
-	peer    *peer
-	slot    uint32
-	hasSlot bool
-	phase   phase
+	// If the node calls itself, own is the request, and peer is nil. lane is nil until the delivery has a slot.
+	own   *Request
+	peer  *peer
+	lane  *lane
+	slot  uint32
+	phase phase
+	// isSent: a fragment has been sent. isAccepted: a reply has shown that the receiver has taken the call.
+	isSent, isAccepted bool
 	// The fragments in [next, end) have no exchange yet. exchanges holds the unfinished exchanges.
 	next, end uint32
 	exchanges []*exchange
-	// serial is the sequence number of the next message, and startedAt the time at which the call got its slot.
+	// serial is the sequence number of the next transmission, and startedAt the time at which the call got its slot.
 	serial    uint32
 	startedAt Instant
 	response  reassembly
@@ -105,24 +115,18 @@ type delivery struct {
 
 func (d *delivery) isOver() bool { return d.result.Outcome != Open }
 
-// startExchange adds the exchange for a fragment. It sends nothing.
-func (d *delivery) startExchange(fragment uint32) *exchange {
-	x := &exchange{delivery: d, fragment: fragment}
+// startExchange adds the exchange for some fragments. It sends nothing.
+func (d *delivery) startExchange(fragments run) *exchange {
+	x := &exchange{delivery: d, fragments: fragments}
 	d.exchanges = append(d.exchanges, x)
 	return x
 }
 
-// findExchange returns the unfinished exchange for a fragment, or nil.
-func (d *delivery) findExchange(fragment uint32) *exchange {
-	for _, x := range d.exchanges {
-		if x.fragment == fragment {
-			return x
-		}
-	}
-	return nil
-}
+// firstFragment is the run of a small request, and of a poll.
+var firstFragment = runFrom(0, 1)
 
-// phase is the progress of a delivery. It only advances. A small call with a fast handler ends in the first phase.
+// phase is the progress of a delivery. A small call with a fast handler ends in the first phase. A large one skips it,
+// unless the receiver is busy or may have version 1.
 type phase uint8
 
 const (
@@ -132,19 +136,25 @@ const (
 	fetchingRest              // asking for the other response fragments
 )
 
-// exchange sends one request fragment, or asks for one response fragment. It is retransmitted until a reply arrives.
+// exchange sends a run of request fragments, or asks for a run of response fragments. It is retransmitted until
+// all have arrived.
 type exchange struct {
 	delivery *delivery
-	fragment uint32
-	state    exchangeState
+	// fragments are those that are not known to have arrived.
+	fragments run
+	state     exchangeState
 	// attempts counts the transmissions since the last reply. first and last are the earliest and latest of them.
 	attempts    int
 	first, last transmission
-	// sendOrder is the value of window.sent at the last transmission. The flags describe that transmission: it counts
-	// against the congestion window; a probe was sent instead of the message; fewer than minWindow were in flight.
-	sendOrder                         uint64
-	isInWindow, isGreeting, isLowLoad bool
-	timeout                           time.Duration
+	// sendOrder is the value of window.sent at the last transmission. The other fields describe that transmission.
+	sendOrder uint64
+	// isInWindow: it counts against the window of all members. isRun: it had several fragments.
+	isInWindow, isRun bool
+	// isGreeting: a probe was sent instead. isLowLoad: fewer than minWindow fragments were in flight.
+	isGreeting, isLowLoad bool
+	// isSampled: a reply has given its round-trip time.
+	isSampled bool
+	timeout   time.Duration
 	// dueAt is when the retransmission timeout or the pause expires. heapIndex is the position in the timerHeap.
 	dueAt     Instant
 	heapIndex int

@@ -17,7 +17,7 @@ import (
 const (
 	period        = time.Second
 	fragmentBytes = 1000
-	// method has a handler.
+	// method and the higher ones have a handler.
 	method = 7
 )
 
@@ -33,15 +33,17 @@ type world struct {
 	travel func(m *message) (time.Duration, bool)
 	// isOld has the receivers that ignore calls.
 	isOld map[uint64]bool
+	// isWitnessed has the receivers that other members reach.
+	isWitnessed map[uint64]bool
 	// handle is called for each request. The default answers with the request.
 	handle func(key uint64, r *Request)
 
 	flying, sent []message
-	runs         map[run]int
+	runs         map[handling]int
 	sweepAt      Instant
 }
 
-type run struct{ key, number uint64 }
+type handling struct{ key, number uint64 }
 
 // message is on its way to the receiver with a key, or from it.
 type message struct {
@@ -52,7 +54,7 @@ type message struct {
 }
 
 func newWorld(receivers int) *world {
-	w := &world{reach: map[uint64]Reach{}, isOld: map[uint64]bool{}, runs: map[run]int{}, sweepAt: Instant(period)}
+	w := &world{reach: map[uint64]Reach{}, isOld: map[uint64]bool{}, isWitnessed: map[uint64]bool{}, runs: map[handling]int{}, sweepAt: Instant(period)}
 	w.travel = func(*message) (time.Duration, bool) { return time.Millisecond, true }
 	w.handle = func(key uint64, r *Request) { w.receivers[key].Answer(w.now, r, r.Payload, false) }
 	w.caller = NewCaller(CallerConfig{
@@ -67,9 +69,9 @@ func newWorld(receivers int) *world {
 
 func newReceiver() *Receiver {
 	return NewReceiver(ReceiverConfig{
-		Period: period, PieceBytes: fragmentBytes, IsKnown: func(Process) bool { return true },
+		Period: period, PieceBytes: fragmentBytes, IsKnown: func(Process) bool { return true }, IsLive: func(Process) bool { return true },
 		Admit: func(m uint32) Admission {
-			if m == method {
+			if m >= method {
 				return Implemented
 			}
 			return Unimplemented
@@ -137,12 +139,14 @@ func (w *world) run(limit time.Duration, isDone func() bool) time.Duration {
 		next := min(w.caller.Step(w.now), w.sweepAt, began.Add(limit))
 		for len(w.caller.Out) > 0 {
 			out := pop(&w.caller.Out)
-			w.send(message{Outgoing: out, key: out.To.Key})
+			if w.send(message{Outgoing: out, key: out.To.Key}); out.AsksOthers && w.isWitnessed[out.To.Key] {
+				w.caller.Witnessed(w.now, out.To)
+			}
 		}
 		for key, r := range w.receivers {
 			for len(r.Requests) > 0 {
 				request := pop(&r.Requests)
-				w.runs[run{uint64(key), request.Number}]++
+				w.runs[handling{uint64(key), request.Number}]++
 				w.handle(uint64(key), request)
 			}
 			next = min(next, r.Step(w.now))
@@ -198,11 +202,17 @@ func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"call": func(t *rapid.T) {
-				started = append(started, w.call(rapid.SampledFrom([]int{0, 10, 1000, 1001, 4500}).Draw(t, "size"), never))
+				started = append(started, w.call(rapid.SampledFrom([]int{0, 10, 1000, 1001, 4500, 70_000}).Draw(t, "size"),
+					rapid.SampledFrom([]Instant{never, never, w.now.Add(20 * time.Millisecond), w.now.Add(time.Minute)}).Draw(t, "deadline")))
 			},
 			"cancel": func(t *rapid.T) {
 				if len(started) > 0 {
 					w.caller.Cancel(started[rapid.IntRange(0, len(started)-1).Draw(t, "call")])
+				}
+			},
+			"drain": func(t *rapid.T) {
+				if rapid.IntRange(0, 4).Draw(t, "drains") == 4 {
+					w.receivers[1].Drain()
 				}
 			},
 			"network": func(t *rapid.T) {
@@ -233,25 +243,25 @@ func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 		for _, m := range slices.Clone(w.sent) {
 			w.deliver(m)
 		}
-		w.run(25*period, nil)
+		w.run(25*period, nil) // and the last deadline has passed
 
 		if len(w.caller.Over) != len(started) {
 			t.Fatalf("%d of %d calls are over", len(w.caller.Over), len(started))
 		}
 		for _, call := range started {
 			for key, r := range call.Results {
-				runs := w.runs[run{uint64(key), call.Number}]
+				runs := w.runs[handling{uint64(key), call.Number}]
 				if runs > 1 || r.Outcome == Done && (runs == 0 || !bytes.Equal(r.Payload, payloadOf(len(r.Payload)))) || !r.MayHaveRun && runs > 0 {
 					t.Fatalf("call %d has run %d times at %d, with the result %+v", call.Number, runs, key, r)
 				}
 			}
 		}
-		if c := w.caller; c.Stats.Open+c.window.inFlight+len(c.timers)+len(c.peers) != 0 {
+		if c := w.caller; c.Stats.Open+c.window.inFlight+c.window.exchanges+len(c.timers)+len(c.peers) != 0 {
 			t.Fatalf("the caller keeps %d calls, %d messages in flight, %d timers and %d members", c.Stats.Open, c.window.inFlight, len(c.timers), len(c.peers))
 		}
 		for _, r := range w.receivers {
-			if r.storedBytes != 0 || r.reassembling != 0 || r.Stats.Running != 0 {
-				t.Fatalf("a receiver keeps %d bytes, %d incomplete requests and %d handlers", r.storedBytes, r.reassembling, r.Stats.Running)
+			if r.capacity.bytes != 0 || len(r.capacity.places) != 0 || r.Stats.Running != 0 {
+				t.Fatalf("a receiver keeps %d bytes, %d incomplete requests and %d handlers", r.capacity.bytes, r.capacity.places[method], r.Stats.Running)
 			}
 		}
 	})
@@ -416,8 +426,8 @@ func TestReceiverReleasesLargeResponsesWhenTheCallIsOver(t *testing.T) {
 		w.call(MaxBytes, never)
 	}
 	w.run(period, nil)
-	if r := w.receivers[0]; len(w.caller.Over) != 8 || r.storedBytes > 8*slotOverhead {
-		t.Errorf("%d calls are over, and the receiver keeps %d bytes", len(w.caller.Over), r.storedBytes)
+	if r := w.receivers[0]; len(w.caller.Over) != 8 || r.capacity.bytes > 8*slotOverhead {
+		t.Errorf("%d calls are over, and the receiver keeps %d bytes", len(w.caller.Over), r.capacity.bytes)
 	}
 }
 
@@ -493,7 +503,7 @@ func TestActiveCallerKeepsNoOldAnswers(t *testing.T) {
 		w.run(period, nil)
 		w.call(10, never)
 	}
-	if storedBytes := w.receivers[0].storedBytes; storedBytes > slotOverhead+10 {
+	if storedBytes := w.receivers[0].capacity.bytes; storedBytes > slotOverhead+10 {
 		t.Errorf("the receiver keeps %d bytes", storedBytes)
 	}
 }
@@ -506,15 +516,15 @@ func TestReceiverLimitsItsMemory(t *testing.T) {
 			r.Answer(0, pop(&r.Requests), response, false)
 		}
 	}
-	if last := r.Out[len(r.Out)-1].Message; r.storedBytes > maxStoredBytes+MaxBytes+slotOverhead || last.Outcome != hearsayv1.CallOutcomeBusy {
-		t.Errorf("%d bytes are stored, and the last answer is %v", r.storedBytes, last.Outcome)
+	if last := r.Out[len(r.Out)-1].Message; r.capacity.bytes > maxStoredBytes+MaxBytes+slotOverhead || last.Outcome != hearsayv1.CallOutcomeBusy {
+		t.Errorf("%d bytes are stored, and the last answer is %v", r.capacity.bytes, last.Outcome)
 	}
 	r.Sweep(Instant(11 * period))
 	for key := range uint64(1000) { // callers that never complete their requests
 		r.Receive(0, Process{Key: key}, "", &hearsayv1.AppMessage{Channel: method, Number: 2, LastPiece: 1})
 	}
-	if r.reassembling != 2*MaxRunning {
-		t.Errorf("%d requests are incomplete", r.reassembling)
+	if r.capacity.places[method] != 2*MaxRunning {
+		t.Errorf("%d requests are incomplete", r.capacity.places[method])
 	}
 }
 
@@ -548,13 +558,14 @@ func TestAnyMessagesEndWell(t *testing.T) {
 				Channel: small.Draw(t, "channel") * method, Payload: payloadOf(int(small.Draw(t, "size") % 3000)), Number: uint64(small.Draw(t, "number")),
 				Outcome: hearsayv1.CallOutcome(rapid.IntRange(-1, 8).Draw(t, "outcome")), Slot: small.Draw(t, "slot"), Piece: small.Draw(t, "fragment"),
 				LastPiece: small.Draw(t, "last"), Serial: small.Draw(t, "serial"), TimeoutMillis: small.Draw(t, "timeout"), IsOver: rapid.IntRange(0, 9).Draw(t, "over") == 9,
+				Run: rapid.SampledFrom([]uint64{0, 0, 1, 2, 6, 1 << 63, 1<<64 - 1}).Draw(t, "run"),
 			}
 			w.deliver(message{Outgoing: Outgoing{Message: m}})
 			w.deliver(message{Outgoing: Outgoing{Message: m}, isAnswer: true})
 		}
 		w.run(125*period, nil)
-		if r := w.receivers[0]; !calls[0].IsOver() || !calls[1].IsOver() || r.storedBytes != 0 || r.reassembling != 0 {
-			t.Fatalf("results %+v and %+v, %d bytes and %d requests at the receiver", calls[0].Results, calls[1].Results, r.storedBytes, r.reassembling)
+		if r := w.receivers[0]; !calls[0].IsOver() || !calls[1].IsOver() || r.capacity.bytes != 0 || len(r.capacity.places) != 0 {
+			t.Fatalf("results %+v and %+v, %d bytes and %d requests at the receiver", calls[0].Results, calls[1].Results, r.capacity.bytes, r.capacity.places[method])
 		}
 	})
 }
@@ -563,7 +574,7 @@ func TestOverheadAndFragmentsCoverAllMessages(t *testing.T) {
 	const most = 1<<32 - 1
 	e := hearsayv1.Envelope{Sender: 1, Generation: 1, Incarnation: 1, Digest: 1, Flags: 127, App: []hearsayv1.AppMessage{{
 		Channel: most, Payload: make([]byte, 65_000-Overhead), Number: 1<<64 - 1, Receiver: 1, TimeoutMillis: most,
-		Slot: maxSlots - 1, Piece: maxFragments - 1, LastPiece: maxFragments - 1, Serial: most, Outcome: 1,
+		Slot: maxSlots - 1, Piece: maxFragments - 1, LastPiece: maxFragments - 1, Serial: most, Outcome: 1, Run: 1,
 	}}}
 	if e.Size() > 65_000 {
 		t.Errorf("the overhead is %d bytes", e.Size()-len(e.App[0].Payload))

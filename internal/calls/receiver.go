@@ -1,44 +1,21 @@
 package calls
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
 
 const (
-	// MaxRunning limits the calls that a receiver is handling or reassembling at the same time. Callers with no
-	// such call can use a reserve of the same size.
-	MaxRunning = 256
-	// maxStoredBytes is the size of the response cache at which a receiver defers new calls. Each occupied slot
-	// counts as slotOverhead bytes plus its response.
-	maxStoredBytes = 32 << 20
-	slotOverhead   = 192
 	// maxRetentionPeriods limits how many probe intervals an idle call with a deadline keeps its cached response.
 	maxRetentionPeriods = 120
 	// ackDelay is how long a handler may run before the request is acknowledged. A faster response serves as the ack.
 	ackDelay = 10 * time.Millisecond
+	// maxReplies limits the messages of one step. Questions for responses beyond it are dropped, and will be repeated.
+	maxReplies = 2 * maxWindow
 )
-
-// Request is an incoming call. The application must answer it exactly once.
-type Request struct {
-	// Caller is the ID of the calling member.
-	Caller  string
-	Method  uint32
-	Payload []byte
-	// Deadline is the time at which the caller gives up, or Never.
-	Deadline Instant
-	// From is the calling process (zero if the node calls itself), and Number the sequence number of its call.
-	From   Process
-	Number uint64
-
-	// slot is set for a call from another node, and local for the node's call to itself.
-	slot  *slot
-	local *delivery
-}
-
-// IsOwn reports whether the node has called itself. If so, answer the request with Caller.AnswerOwn.
-func (r *Request) IsOwn() bool { return r.local != nil }
 
 // Admission tells whether a receiver accepts calls to a method.
 type Admission uint8
@@ -63,6 +40,8 @@ type ReceiverConfig struct {
 	// IsKnown reports whether a process may still send messages, even if it is now considered dead. If not,
 	// the receiver discards its state for that process, including what it needs to detect duplicates.
 	IsKnown func(Process) bool
+	// IsLive reports whether a known process is neither considered dead nor has left.
+	IsLive func(Process) bool
 }
 
 // ReceiverStats are the counters of a Receiver. Running is the number of requests that await their answer.
@@ -80,21 +59,27 @@ type Receiver struct {
 	Requests []*Request
 	Stats    ReceiverStats
 
-	sessions map[uint64]*session
-	// reassembling is the number of incomplete requests, and storedBytes the size of the response cache.
-	reassembling, storedBytes int
+	// AnsweredAt is the time at which the latest response or fragment of one was sent, or 0.
+	AnsweredAt Instant
+	calledAt   Instant
+
+	sessions   map[uint64]*session
+	capacity   capacity
+	stall      stall
+	isDraining bool
 	// delayedAcks holds the requests to acknowledge after ackDelay if their handler is still running, oldest first.
 	delayedAcks []delayedAck
+	// expiresAt is not after the deadline of any call that is stored with several fragments.
+	expiresAt Instant
 }
 
 // session is the receiver's state for one calling process.
 type session struct {
-	nonce uint32
+	Process
 	// lastNumbers holds each slot's latest call number, to suppress duplicates after the call is removed from slots.
 	lastNumbers []uint64
-	slots       map[uint32]*slot
-	// active is the number of this caller's incomplete requests and running handlers.
-	active int
+	slots       []*slot
+	usage       usage
 }
 
 // slot holds the latest call in one slot of a session, with its cached response.
@@ -102,8 +87,9 @@ type slot struct {
 	session       *session
 	index, serial uint32
 	number        uint64
-	// outcome is Received while the request is incomplete.
+	// outcome is Received while the request is incomplete. running is set while it is Running.
 	outcome      hearsayv1.CallOutcome
+	running      *Request
 	method       uint32
 	deadline     Instant
 	request      reassembly
@@ -112,14 +98,13 @@ type slot struct {
 }
 
 type delayedAck struct {
-	from  Process
 	slot  *slot
 	dueAt Instant
 }
 
 // NewReceiver returns a receiver without calls.
 func NewReceiver(cfg ReceiverConfig) *Receiver {
-	return &Receiver{cfg: cfg, sessions: make(map[uint64]*session)}
+	return &Receiver{cfg: cfg, sessions: make(map[uint64]*session), stall: stall{dueAt: never}, expiresAt: never}
 }
 
 // Receive handles a message from the caller with the node ID id. It does not retain m or its payload.
@@ -127,176 +112,288 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	if m.Slot >= maxSlots || m.Number == 0 {
 		return
 	}
-	caller := r.sessionOf(from)
+	r.calledAt = now
+	caller := r.sessionOf(from, m.Slot)
 	s := caller.slots[m.Slot]
-	if s != nil && (s.number < m.Number || s.number == m.Number && m.IsOver) {
+	if s != nil && (s.number < m.Number || s.number == m.Number && (m.IsOver || now >= s.deadline)) {
 		r.remove(s) // the caller has finished or abandoned that call
 		s = nil
+	}
+	if m.IsOver { // a request that arrives later runs no handler
+		caller.lastNumbers[m.Slot] = max(caller.lastNumbers[m.Slot], m.Number)
 	}
 	if m.IsOver || s != nil && s.number > m.Number {
 		return
 	}
 	if s == nil {
-		var refusal hearsayv1.CallOutcome
-		if s, refusal = r.accept(now, caller, m); s == nil {
-			r.reply(from, &slot{index: m.Slot, serial: m.Serial, number: m.Number, outcome: refusal}, 0)
-			return
-		}
+		s = r.accept(now, caller, m)
 	}
 	s.lastActiveAt, s.serial = now, m.Serial
 	switch {
-	case s.outcome == hearsayv1.CallOutcomeReceived && m.Channel != 0:
-		r.addRequestFragment(now, from, id, s, m)
-	case m.Channel != 0:
-		r.reply(from, s, 0)
-	default:
-		r.reply(from, s, m.Piece)
+	case m.Channel == 0:
+		r.replyWithRun(now, s, runOf(m))
+	case s.outcome == hearsayv1.CallOutcomeReceived:
+		r.addRequestFragment(now, id, s, m)
+	case m.Piece == runOf(m).highest(): // a run gets one reply
+		r.reply(now, s, 0)
 	}
 }
 
-func (r *Receiver) sessionOf(from Process) *session {
+// sessionOf returns the session of a process, with room for a slot.
+func (r *Receiver) sessionOf(from Process, slot uint32) *session {
 	caller := r.sessions[from.Key]
-	if caller != nil && caller.nonce == from.Nonce {
-		return caller
+	if caller == nil || caller.Process != from {
+		if caller != nil {
+			r.forget(caller)
+		}
+		caller = &session{Process: from}
+		r.sessions[from.Key] = caller
 	}
-	if caller != nil {
-		r.forget(from.Key)
+	for len(caller.lastNumbers) <= int(slot) {
+		caller.lastNumbers = append(caller.lastNumbers, 0)
 	}
-	caller = &session{nonce: from.Nonce}
-	r.sessions[from.Key] = caller
+	for len(caller.slots) <= int(slot) {
+		caller.slots = append(caller.slots, nil)
+	}
 	return caller
 }
 
-// accept stores a new call in its slot, which must be empty. If it refuses, it returns nil and the outcome to send.
-func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage) (*slot, hearsayv1.CallOutcome) {
-	if m.Channel == 0 || m.Piece != 0 || int(m.Slot) < len(caller.lastNumbers) && m.Number <= caller.lastNumbers[m.Slot] {
-		return nil, hearsayv1.CallOutcomeForgotten
-	}
-	admission := r.cfg.Admit(m.Channel)
-	if admission == NotYet || r.storedBytes >= maxStoredBytes || admission == Implemented && !r.hasCapacity(caller) {
-		r.Stats.Deferred++
-		return nil, hearsayv1.CallOutcomeBusy
-	}
-	// Unimplemented is cached too, so that a duplicate cannot run a handler that is registered later.
+// accept stores a new call in its slot, which must be empty. If it refuses, the result has the outcome to send, and
+// is not stored.
+func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage) *slot {
 	s := &slot{session: caller, index: m.Slot, number: m.Number, outcome: hearsayv1.CallOutcomeUnimplemented, method: m.Channel, deadline: never}
-	if m.TimeoutMillis > 0 {
-		s.deadline = now.Add(time.Duration(m.TimeoutMillis) * time.Millisecond)
-	}
-	if admission == Implemented {
+	timeout := time.Duration(m.TimeoutMillis) * time.Millisecond
+	switch admission := r.cfg.Admit(m.Channel); {
+	case m.Channel == 0 || m.Number <= caller.lastNumbers[m.Slot]:
+		s.outcome = hearsayv1.CallOutcomeForgotten
+		return s
+	case r.isDraining:
+		return s
+	case admission == NotYet || !r.capacity.hasBytes(&caller.usage) || admission == Implemented && !r.capacity.hasPlace(&caller.usage, s.method),
+		timeout > 0 && timeout <= r.stall.longestWait(now, r.cfg.Period): // a caller that still waits sends it again
+		if s.outcome = hearsayv1.CallOutcomeBusy; m.Piece == runOf(m).highest() {
+			r.Stats.Deferred++
+		}
+		return s
+	case admission == Implemented:
 		s.outcome = hearsayv1.CallOutcomeReceived
-		r.reassembling++
-		caller.active++
+		r.capacity.addPlaces(&caller.usage, s.method, 1)
 	}
-	if caller.slots == nil {
-		caller.slots = make(map[uint32]*slot)
+	if timeout > 0 {
+		s.deadline = now.Add(timeout)
 	}
-	for len(caller.lastNumbers) <= int(m.Slot) {
-		caller.lastNumbers = append(caller.lastNumbers, 0)
+	if m.LastPiece > 0 {
+		r.expiresAt = min(r.expiresAt, s.deadline)
 	}
+	// Unimplemented is stored too, so that a duplicate cannot run a handler that is registered later.
 	caller.slots[m.Slot], caller.lastNumbers[m.Slot] = s, m.Number
-	r.storedBytes += slotOverhead
-	return s, 0
+	r.capacity.addBytes(&caller.usage, slotOverhead)
+	return s
 }
 
-// hasCapacity reports whether the receiver can accept another call from a caller. Above MaxRunning, only callers
-// without an active call are accepted, so that one caller cannot starve the others.
-func (r *Receiver) hasCapacity(caller *session) bool {
-	taken := r.Stats.Running + r.reassembling
-	return taken < MaxRunning || caller.active == 0 && taken < 2*MaxRunning
-}
-
-// addRequestFragment acknowledges a request fragment, or passes the request to the application if it is now complete.
-func (r *Receiver) addRequestFragment(now Instant, from Process, id string, s *slot, m *hearsayv1.AppMessage) {
+// addRequestFragment passes the request to the application if it is now complete. Otherwise it acknowledges a run when
+// its last fragment arrives, and again if a later one completes it.
+func (r *Receiver) addRequestFragment(now Instant, id string, s *slot, m *hearsayv1.AppMessage) {
+	isNew, fragments := !s.request.has(runFrom(m.Piece, 1)), runOf(m)
 	payload, isComplete, isValid := s.request.add(m)
 	if !isValid {
 		r.remove(s)
 	}
 	if !isComplete {
-		r.reply(from, s, m.Piece)
+		if !isValid || m.Piece == fragments.highest() || isNew && s.request.has(fragments) {
+			r.reply(now, s, m.Piece)
+		}
 		return
 	}
 	s.outcome = hearsayv1.CallOutcomeRunning
-	r.reassembling--
+	s.running = &Request{Caller: id, Method: s.method, Payload: payload, Deadline: s.deadline, From: s.session.Process, Number: s.number, slot: s}
 	r.Stats.Running++
 	r.Stats.Handled++
-	r.delayedAcks = append(r.delayedAcks, delayedAck{from, s, now.Add(ackDelay)})
-	r.Requests = append(r.Requests, &Request{
-		Caller: id, Method: s.method, Payload: payload, Deadline: s.deadline, From: from, Number: s.number, slot: s,
-	})
+	r.delayedAcks = append(r.delayedAcks, delayedAck{s, now.Add(ackDelay)})
+	r.Requests = append(r.Requests, s.running)
 }
 
 // Answer completes a request with a response of at most MaxBytes, or an error text if hasFailed. It retains the slice.
 func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFailed bool) {
 	r.Stats.Running--
 	s := request.slot
-	s.session.active--
-	if s.outcome != hearsayv1.CallOutcomeRunning {
+	r.capacity.addPlaces(&s.session.usage, s.method, -1)
+	if s.running = nil; s.outcome != hearsayv1.CallOutcomeRunning {
 		return // the call was removed while its handler ran
 	}
-	s.outcome, s.response, s.lastActiveAt = hearsayv1.CallOutcomeDone, response, now
-	if hasFailed {
+	if s.outcome = hearsayv1.CallOutcomeDone; hasFailed {
 		s.outcome = hearsayv1.CallOutcomeFailed
 	}
-	r.storedBytes += len(response)
-	r.reply(request.From, s, 0)
+	if now >= s.deadline {
+		r.remove(s)
+		return
+	}
+	if s.response, s.lastActiveAt = response, now; len(response) > r.cfg.PieceBytes {
+		r.expiresAt = min(r.expiresAt, s.deadline)
+	}
+	r.capacity.addBytes(&s.session.usage, len(response))
+	r.reply(now, s, 0)
+}
+
+// replyWithRun answers a question for response fragments.
+func (r *Receiver) replyWithRun(now Instant, s *slot, wanted run) {
+	if len(r.Out) >= maxReplies {
+		return
+	}
+	if wanted.len() == 1 || wanted.highest() > lastFragment(s.response, r.cfg.PieceBytes) {
+		r.reply(now, s, wanted.highest())
+		return
+	}
+	for index := range wanted.all {
+		r.reply(now, s, index)
+		r.Out[len(r.Out)-1].IsBulk = true
+	}
 }
 
 // reply sends the state of a call. It acknowledges a request fragment, or carries a response fragment if there is one.
-func (r *Receiver) reply(to Process, s *slot, fragment uint32) {
-	m := hearsayv1.AppMessage{Number: s.number, Receiver: to.Nonce, Outcome: s.outcome, Slot: s.index, Serial: s.serial}
-	switch {
-	case s.outcome == hearsayv1.CallOutcomeReceived:
-		m.Piece = fragment
-	case fragment <= lastFragment(s.response, r.cfg.PieceBytes):
-		putFragment(&m, s.response, fragment, r.cfg.PieceBytes)
-	default:
-		m.Outcome = hearsayv1.CallOutcomeForgotten
+func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
+	m := hearsayv1.AppMessage{Number: s.number, Receiver: s.session.Nonce, Outcome: s.outcome, Slot: s.index, Serial: s.serial}
+	switch s.outcome {
+	case hearsayv1.CallOutcomeReceived:
+		m.Piece, m.Run = fragment, s.request.inBlock(fragment/MaxRun)
+	case hearsayv1.CallOutcomeRunning, hearsayv1.CallOutcomeBusy:
+		m.Run = firstFragment.bits // shows version 2
+	case hearsayv1.CallOutcomeUnimplemented:
+		m.IsOver = r.isDraining
+	case hearsayv1.CallOutcomeDone, hearsayv1.CallOutcomeFailed:
+		if fragment > lastFragment(s.response, r.cfg.PieceBytes) {
+			m.Outcome = hearsayv1.CallOutcomeForgotten
+			break
+		}
+		r.AnsweredAt = now
+		if putFragment(&m, s.response, fragment, r.cfg.PieceBytes); fragment == 0 && m.LastPiece > 0 {
+			m.Run = firstFragment.bits
+		}
 	}
-	r.Out = append(r.Out, Outgoing{To: to, Message: m})
+	r.Out = append(r.Out, Outgoing{To: s.session.Process, Message: m})
 }
 
 // remove frees a slot. The call number stays in the session, so that a duplicate cannot run the handler.
 func (r *Receiver) remove(s *slot) {
 	if s.outcome == hearsayv1.CallOutcomeReceived {
-		r.reassembling--
-		s.session.active--
+		r.capacity.addPlaces(&s.session.usage, s.method, -1)
 	}
-	r.storedBytes -= slotOverhead + len(s.response)
-	delete(s.session.slots, s.index)
+	if s.running != nil {
+		s.running.abandon()
+	}
+	r.capacity.addBytes(&s.session.usage, -slotOverhead-len(s.response))
+	s.session.slots[s.index] = nil
 	s.outcome, s.request, s.response = hearsayv1.CallOutcomeForgotten, reassembly{}, nil
 }
 
-// Step acknowledges the requests whose handler has run for ackDelay, and returns when Step must be called again.
-func (r *Receiver) Step(now Instant) Instant {
-	for len(r.delayedAcks) > 0 {
-		next := r.delayedAcks[0]
-		if s := next.slot; s.outcome == hearsayv1.CallOutcomeRunning {
-			if now < next.dueAt {
-				return next.dueAt
+// forget removes the session of a process that has ended.
+func (r *Receiver) forget(caller *session) {
+	for _, s := range caller.slots {
+		if s != nil {
+			r.remove(s)
+		}
+	}
+	delete(r.sessions, caller.Key)
+}
+
+// slots iterates over the stored calls, in an order that does not depend on chance.
+func (r *Receiver) slots(yield func(*slot) bool) {
+	var keys []uint64
+	for key, caller := range r.sessions {
+		if caller.usage.bytes > 0 {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	for _, key := range keys {
+		for _, s := range r.sessions[key].slots {
+			if s != nil && !yield(s) {
+				return
 			}
-			r.reply(next.from, s, 0)
+		}
+	}
+}
+
+// Drain makes the receiver refuse all calls whose handler has not begun, for ever.
+func (r *Receiver) Drain() {
+	if r.isDraining {
+		return
+	}
+	r.isDraining = true
+	for s := range r.slots {
+		if s.outcome == hearsayv1.CallOutcomeReceived {
+			r.capacity.addPlaces(&s.session.usage, s.method, -1)
+			s.outcome, s.request = hearsayv1.CallOutcomeUnimplemented, reassembly{}
+		}
+	}
+}
+
+// QuietSince returns the time since which no message has arrived. After a stall, some may still wait.
+func (r *Receiver) QuietSince(now Instant) Instant {
+	if r.stall.longestWait(now, r.cfg.Period) > 0 {
+		return now
+	}
+	return r.calledAt
+}
+
+// Step acknowledges the requests whose handler has run for ackDelay, and removes large calls at their deadline. It
+// returns when Step must be called again. Call it at least once per probe interval.
+func (r *Receiver) Step(now Instant) Instant {
+	if now >= r.expiresAt {
+		r.expire(now)
+	}
+	next := r.expiresAt
+	for len(r.delayedAcks) > 0 {
+		if ack := r.delayedAcks[0]; ack.slot.outcome == hearsayv1.CallOutcomeRunning {
+			if now < ack.dueAt {
+				next = min(next, ack.dueAt)
+				break
+			}
+			r.reply(now, ack.slot, 0)
 		}
 		pop(&r.delayedAcks)
 	}
-	return never
+	return r.stall.step(now, next, r.cfg.Period, r.capacity.bytes > 0)
+}
+
+// expire removes the calls whose deadline has passed. It reads all calls, so it runs at most once in ackDelay.
+func (r *Receiver) expire(now Instant) {
+	r.expiresAt = never
+	for s := range r.slots {
+		if now >= s.deadline {
+			r.remove(s)
+		} else if s.outcome == hearsayv1.CallOutcomeReceived || len(s.response) > r.cfg.PieceBytes {
+			r.expiresAt = min(r.expiresAt, max(s.deadline, now.Add(ackDelay)))
+		}
+	}
 }
 
 // Sweep removes idle calls, and the sessions of processes that are no longer known. Call it once per probe interval.
 func (r *Receiver) Sweep(now Instant) {
-	isMemoryLow := r.storedBytes > maxStoredBytes/2
-	for key, caller := range r.sessions { // the map order does not affect the result
-		if !r.cfg.IsKnown(Process{key, caller.nonce}) {
-			r.forget(key)
-			continue
+	isMemoryLow := r.capacity.isLow()
+	for s := range r.slots {
+		if !r.cfg.IsKnown(s.session.Process) || !r.shouldKeep(now, s, isMemoryLow) {
+			r.remove(s)
+		} else if s.running != nil {
+			r.checkCaller(now, s)
 		}
-		for _, s := range caller.slots {
-			if !r.shouldKeep(now, s, isMemoryLow) {
-				r.remove(s)
-			}
-		}
-		if len(caller.slots) == 0 {
+	}
+	maps.DeleteFunc(r.sessions, func(_ uint64, caller *session) bool {
+		if caller.usage.bytes == 0 {
 			caller.slots = nil
 		}
+		return !r.cfg.IsKnown(caller.Process)
+	})
+}
+
+// checkCaller abandons a running call if its caller is gone. A caller that waits polls in each probe interval. If it
+// does not, its message that the call is over may be lost, and a reply makes it say that again.
+func (r *Receiver) checkCaller(now Instant, s *slot) {
+	switch idle := now.Sub(s.lastActiveAt); {
+	case !r.cfg.IsLive(s.session.Process), s.deadline == never && idle > idleTimeoutPeriods*r.cfg.Period:
+		s.running.abandon()
+	case s.running.onAbandon != nil && idle > r.cfg.Period*3/2:
+		r.reply(now, s, 0)
 	}
 }
 
@@ -304,19 +401,13 @@ func (r *Receiver) Sweep(now Instant) {
 // a busy host, so its response is kept beyond the idle timeout unless memory is low.
 func (r *Receiver) shouldKeep(now Instant, s *slot, isMemoryLow bool) bool {
 	switch idle := now.Sub(s.lastActiveAt); {
+	case now >= s.deadline:
+		return false
 	case s.outcome == hearsayv1.CallOutcomeRunning, idle <= idleTimeoutPeriods*r.cfg.Period:
 		return true
 	case s.outcome == hearsayv1.CallOutcomeReceived, s.deadline == never:
 		return false
 	default:
-		return now < s.deadline && idle <= maxRetentionPeriods*r.cfg.Period && !isMemoryLow
+		return idle <= maxRetentionPeriods*r.cfg.Period && !isMemoryLow
 	}
-}
-
-// forget removes the session of a process that has ended.
-func (r *Receiver) forget(key uint64) {
-	for _, s := range r.sessions[key].slots {
-		r.remove(s)
-	}
-	delete(r.sessions, key)
 }

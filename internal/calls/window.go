@@ -7,22 +7,21 @@ import (
 )
 
 const (
-	// The congestion window, in messages. It is capped because all replies must fit the caller's receive queue.
+	// The window of all members, in fragments. maxWindow also limits the window of one member.
 	minWindow     = 8
 	initialWindow = 64
-	maxWindow     = 256
-	// peerWindow is the flow-control window: the most messages in flight to one member. They and their replies must
-	// leave room for probes in the queue of a connection.
-	peerWindow = 24
+	maxWindow     = 2048
+	// maxQueued limits what may wait in queues, because it must leave room for probes in those of the transports. So
+	// many exchanges may be in flight, and no window grows while so many of its fragments are delayed by queueing.
+	maxQueued = 256
 	// A queueing delay above the probe interval divided by queueDelayDivisor is congestion: probes share the queues.
 	queueDelayDivisor = 8
 )
 
-// window is the congestion window. It limits the messages in flight to all members together, to protect the caller's
-// link and CPU. It grows by one with each timely reply, and is halved after a loss (RFC 5681) or when the queueing
-// delay is high (RFC 6817).
+// window is the congestion window for all members together, which protects the caller's link and CPU. It grows by
+// one with each timely fragment, and is halved after a loss (RFC 5681) or when the queueing delay is high (RFC 6817).
 type window struct {
-	size, inFlight int
+	size, inFlight, exchanges int
 	// sent counts all transmissions, and so gives each its sendOrder. reductionOrder is its value when the window
 	// was last halved.
 	sent, reductionOrder uint64
@@ -39,12 +38,12 @@ func newWindow(period, roundTrip time.Duration) window {
 	return w
 }
 
-func (w *window) hasRoom() bool { return w.inFlight < w.size }
+func (w *window) hasRoom() bool { return w.inFlight < w.size && w.exchanges < maxQueued }
 
-// grow enlarges the window after a timely reply, but only if at least a quarter of it is in use (RFC 7661).
-func (w *window) grow() {
+// grow enlarges the window after fragments have arrived in time, but only if at least a quarter of it is in use (RFC 7661).
+func (w *window) grow(fragments int) {
 	if 4*w.inFlight >= w.size {
-		w.size = min(w.size+1, maxWindow)
+		w.size = min(w.size+fragments, maxWindow)
 	}
 }
 

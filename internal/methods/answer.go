@@ -67,6 +67,14 @@ func Answers(call *membership.Call, cause error) ([]Answer[[]byte], error) {
 // explain returns the error for a result without a response.
 func explain(r calls.Result, cause error) *matching {
 	because := func(text string, others ...error) *matching { return &matching{text: text, others: others} }
+	if r.HasNoLink {
+		problem := because("there is no direct link to the member: others reach it, but it does not answer this node. "+
+			"Calls are not relayed: open the route and the firewall between the two, in both directions", ErrNoAnswer)
+		if r.Outcome == calls.Canceled {
+			problem.others = append(problem.others, cause)
+		}
+		return problem
+	}
 	switch r.Outcome {
 	case calls.Failed:
 		text := strings.ToValidUTF8(string(r.Payload[:min(len(r.Payload), maxErrorBytes)]), "")
@@ -79,6 +87,8 @@ func explain(r calls.Result, cause error) *matching {
 		return because("no member has this ID", ErrGone)
 	case calls.Gone:
 		return because(ErrGone.Error(), ErrGone)
+	case calls.Leaving:
+		return because("the member is leaving, and takes no more calls", ErrGone)
 	case calls.NoRoute:
 		return because("the member is in quarantine, or shares no transport with this node", ErrNoAnswer)
 	case calls.Silent:

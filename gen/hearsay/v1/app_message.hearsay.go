@@ -10,8 +10,9 @@ import (
 )
 
 // AppMessage is a message of a caller, or the answer to one. A caller sends a
-// piece of its request, or asks for a piece of the response, and repeats that
-// until it is answered.
+// piece of its request, or asks for pieces of the response, and repeats that
+// until it is answered. Version 2 of calls has added run, the slots from 256 on,
+// and is_over in answers.
 type AppMessage struct {
 	// In a piece of a request: the type ID of the method's name. Else 0.
 	Channel uint32
@@ -23,13 +24,13 @@ type AppMessage struct {
 	Number uint64
 	// The lower 32 bits of the generation of the node that the message is for.
 	Receiver uint32
-	// In the first piece of a request: the time until the caller gives up, in
-	// milliseconds. 0 means no limit.
+	// In a piece of a request: the time until the caller gives up, in
+	// milliseconds. 0 means no limit. Version 1 has it only in the first piece.
 	TimeoutMillis uint32
 	// Set in an answer.
 	Outcome CallOutcome
-	// The place of the call at its receiver, below 256. A caller uses it for the
-	// next call when this one is over.
+	// The place of the call at its receiver, below 1,024 (version 1: 256). A
+	// caller uses it for the next call when this one is over.
 	Slot uint32
 	// The index of the piece, and that of the last one.
 	Piece     uint32
@@ -38,8 +39,18 @@ type AppMessage struct {
 	// it, which gives the round-trip time.
 	Serial uint32
 	// The caller needs nothing more, so the receiver can release the pieces. There
-	// is no answer.
+	// is no answer. In an answer with CALL_OUTCOME_UNIMPLEMENTED: the receiver is
+	// leaving, and takes no more calls.
 	IsOver bool
+	// A set of pieces in the same block of 64 as piece. Bit i stands for the piece
+	// with the index piece / 64 * 64 + i.
+	//
+	// In a request, these pieces are sent together, and get one answer. In a
+	// question for the response, all of them are wanted. In both, 0 stands for
+	// piece alone. With CALL_OUTCOME_RECEIVED, the receiver has these pieces.
+	//
+	// Any answer in which it is not 0 shows that the receiver has version 2.
+	Run uint64
 
 	unknown []byte
 }
@@ -82,6 +93,9 @@ func (m *AppMessage) Size() int {
 	}
 	if m.IsOver {
 		n += 2
+	}
+	if m.Run != 0 {
+		n += 9
 	}
 	return n
 }
@@ -161,6 +175,9 @@ func (m *AppMessage) AppendTo(b []byte) []byte {
 	}
 	if m.IsOver {
 		b = append(b, 0x58, 1)
+	}
+	if v := m.Run; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x61), v)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -338,6 +355,14 @@ func (m *AppMessage) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsOver = false
 	}
+	// run
+	if i+8 < len(b) && b[i] == 0x61 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.Run = v
+	} else {
+		m.Run = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -434,6 +459,13 @@ func (m *AppMessage) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsOver = v != 0
+		case 0x61:
+			// run
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Run = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -457,6 +489,7 @@ func (m *AppMessage) Reset() {
 	m.LastPiece = 0
 	m.Serial = 0
 	m.IsOver = false
+	m.Run = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -498,6 +531,9 @@ func (m *AppMessage) Equal(o *AppMessage) bool {
 	if m.IsOver != o.IsOver {
 		return false
 	}
+	if m.Run != o.Run {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -532,6 +568,7 @@ func (m *AppMessage) CopyFrom(o *AppMessage) {
 	m.LastPiece = o.LastPiece
 	m.Serial = o.Serial
 	m.IsOver = o.IsOver
+	m.Run = o.Run
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -25,7 +25,10 @@ func (d *datagrams) Sent(c *sim.Cluster, n *sim.Node, out transport.Outbound, en
 	// With streams, replies with many records may be larger than a datagram.
 	// The dead members for a joining node are such a reply.
 	hasDead := e.Delta != nil && !slices.ContainsFunc(e.Delta.Records, func(r hearsayv1.NodeRecord) bool { return r.GoneSeconds == 0 })
-	large := c.Options().Streams && (e.Ack != 0 || hasDead) && (e.Delta != nil || comparison || len(e.State) > 0)
+	isReply := (e.Ack != 0 || hasDead) && (e.Delta != nil || comparison || len(e.State) > 0)
+	// So may the fragments of large calls.
+	isRun := len(e.App) > 0 && !slices.ContainsFunc(e.App, func(m hearsayv1.AppMessage) bool { return m.LastPiece == 0 })
+	large := c.Options().Streams && (isReply || isRun)
 	if budget := c.Options().DatagramBudget; len(encoded) > budget && !large {
 		return fmt.Errorf("an envelope has %d bytes, more than the budget of %d: %s", len(encoded), budget, sim.Describe(e))
 	}

@@ -1,0 +1,62 @@
+package calls
+
+const (
+	// MaxRunning limits the calls of one method that a receiver is handling or reassembling at the same time. Callers
+	// with no such call can use a reserve of the same size.
+	MaxRunning = 256
+	// maxStoredBytes is the size of the response cache at which a receiver defers new calls, and callerBytes the size
+	// at which it defers those of one caller. Each occupied slot counts as slotOverhead bytes plus its response.
+	maxStoredBytes = 32 << 20
+	callerBytes    = maxStoredBytes / 4
+	slotOverhead   = 192
+)
+
+// usage is what one caller, or all together, take of a receiver.
+type usage struct {
+	// places counts the incomplete requests and running handlers of each method that has any.
+	places map[uint32]int
+	// bytes is the size of the cached responses.
+	bytes int
+}
+
+func (u *usage) addPlaces(method uint32, count int) {
+	if u.places == nil {
+		u.places = make(map[uint32]int)
+	}
+	if u.places[method] += count; u.places[method] == 0 {
+		delete(u.places, method)
+	}
+}
+
+// capacity shares a receiver, so that no method and no caller can block the others.
+type capacity struct {
+	usage
+	// counted is the sum of the callers' bytes, each up to callerBytes. Handlers that were already running can
+	// bring a caller above that, which must not stop the others.
+	counted int
+}
+
+// hasPlace reports whether a caller may begin another call of a method.
+func (c *capacity) hasPlace(caller *usage, method uint32) bool {
+	taken := c.places[method]
+	return taken < MaxRunning || caller.places[method] == 0 && taken < 2*MaxRunning
+}
+
+// hasBytes reports whether the response cache has room for another call of a caller.
+func (c *capacity) hasBytes(caller *usage) bool {
+	return caller.bytes < callerBytes && c.counted < maxStoredBytes
+}
+
+// isLow reports whether half of the response cache is in use.
+func (c *capacity) isLow() bool { return c.bytes > maxStoredBytes/2 }
+
+func (c *capacity) addPlaces(caller *usage, method uint32, count int) {
+	c.usage.addPlaces(method, count)
+	caller.addPlaces(method, count)
+}
+
+func (c *capacity) addBytes(caller *usage, bytes int) {
+	c.counted += min(caller.bytes+bytes, callerBytes) - min(caller.bytes, callerBytes)
+	c.bytes += bytes
+	caller.bytes += bytes
+}

@@ -1,0 +1,94 @@
+package calls
+
+import (
+	"testing"
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+// isTaken reports whether a receiver passes a new call to the application.
+func isTaken(r *Receiver, now Instant, from Process, m hearsayv1.AppMessage) bool {
+	before := r.Stats.Handled
+	r.Receive(now, from, "", &m)
+	return r.Stats.Handled > before
+}
+
+func TestOneCallerCannotTakeAllBytes(t *testing.T) {
+	r, response := newReceiver(), payloadOf(MaxBytes)
+	for i := range uint32(MaxRunning) {
+		r.Receive(0, self, "", &hearsayv1.AppMessage{Channel: method, Number: 1 + uint64(i), Slot: i})
+	}
+	for len(r.Requests) > 0 { // twice maxStoredBytes, which nobody fetches
+		r.Answer(0, pop(&r.Requests), response, false)
+	}
+	if isTaken(r, 0, self, hearsayv1.AppMessage{Channel: method, Number: 1000, Slot: MaxRunning}) {
+		t.Error("the caller can store even more")
+	}
+	if !isTaken(r, 0, Process{Key: 1}, hearsayv1.AppMessage{Channel: method, Number: 1}) {
+		t.Error("another caller must wait")
+	}
+}
+
+func TestNothingIsKeptOrBegunAfterTheDeadline(t *testing.T) {
+	const deadline = Instant(30 * time.Millisecond)
+	r := newReceiver()
+	for i := range uint32(3) {
+		r.Receive(0, self, "", &hearsayv1.AppMessage{Channel: method, Number: 1 + uint64(i), Slot: i, TimeoutMillis: 30, LastPiece: i / 2})
+	}
+	r.Answer(deadline-1, pop(&r.Requests), payloadOf(MaxBytes), false)
+	if r.Answer(deadline, pop(&r.Requests), payloadOf(MaxBytes), false); r.capacity.bytes != 2*slotOverhead+MaxBytes {
+		t.Errorf("after a late answer, the receiver keeps %d bytes", r.capacity.bytes)
+	}
+	if isTaken(r, deadline, self, hearsayv1.AppMessage{Channel: method, Number: 3, Slot: 2, TimeoutMillis: 29, Piece: 1, LastPiece: 1}) {
+		t.Error("a handler begins for a request that is complete at its deadline")
+	}
+	if r.Step(deadline); r.capacity.bytes != 0 {
+		t.Errorf("at the deadline, the receiver keeps %d bytes", r.capacity.bytes)
+	}
+}
+
+func TestRequestThatItsCancellationOvertakesRunsNoHandler(t *testing.T) {
+	r := newReceiver()
+	r.Receive(0, self, "", &hearsayv1.AppMessage{Number: 1, IsOver: true})
+	if isTaken(r, 0, self, hearsayv1.AppMessage{Channel: method, Number: 1}) {
+		t.Error("the handler runs")
+	}
+}
+
+// The first method has all its slots, and more calls wait. Later calls of the others take slots meanwhile.
+func TestCallsThatWereOvertakenStillGetASlot(t *testing.T) {
+	w := newWorld(1)
+	var held []*Request
+	w.handle = func(_ uint64, r *Request) { held = append(held, r) }
+	for i := range uint32(3 * maxSlots) {
+		w.caller.Start(w.now, method+i/300%6, nil, never, []Target{{}})
+	}
+	if w.run(2*period, nil); len(held) != maxSlots {
+		t.Fatalf("%d handlers run, want %d", len(held), maxSlots)
+	}
+	for len(held) > 0 {
+		for range min(len(held), 37) { // the youngest first
+			w.receivers[0].Answer(w.now, held[len(held)-1], nil, false)
+			held = held[:len(held)-1]
+		}
+		w.run(period/2, nil)
+	}
+	if w.caller.Stats.Open+int(w.caller.Stats.Failed) > 0 {
+		t.Errorf("%+v", w.caller.Stats)
+	}
+}
+
+// A caller of version 1 does not tell that it has canceled a call.
+func TestSilenceAbandonsACallWithoutDeadline(t *testing.T) {
+	r, abandoned := newReceiver(), 0
+	for i := range uint32(2) {
+		r.Receive(0, self, "", &hearsayv1.AppMessage{Channel: method, Number: 1 + uint64(i), Slot: i, TimeoutMillis: i * 60_000})
+		pop(&r.Requests).OnAbandon(func() { abandoned++ })
+	}
+	for periods := range time.Duration(30) {
+		if r.Sweep(Instant(periods * period)); (abandoned == 1) != (periods > idleTimeoutPeriods) {
+			t.Fatalf("after %d periods, %d calls are abandoned", periods, abandoned)
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package calls
+
+import (
+	"bytes"
+	"math/bits"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+const (
+	// maxFragments limits the fragments of one payload. It is enough for MaxBytes in the smallest datagrams.
+	maxFragments = 2048
+	// MaxRun is the number of fragments in a block. A run is a subset of one block.
+	MaxRun = 64
+)
+
+// run is a set of fragments. Bit i stands for the fragment with the index block*MaxRun + i.
+type run struct {
+	block uint32
+	bits  uint64
+}
+
+// runFrom returns up to count consecutive fragments, as far as they are in the block of the first.
+func runFrom(first uint32, count int) run {
+	return run{first / MaxRun, (1<<count - 1) << (first % MaxRun)}
+}
+
+// runOf returns the fragments that a message names.
+func runOf(m *hearsayv1.AppMessage) run {
+	if m.Run == 0 {
+		return runFrom(m.Piece, 1)
+	}
+	return run{m.Piece / MaxRun, m.Run}
+}
+
+func (r run) len() int        { return bits.OnesCount64(r.bits) }
+func (r run) lowest() uint32  { return r.block*MaxRun + uint32(bits.TrailingZeros64(r.bits)) }
+func (r run) highest() uint32 { return r.block*MaxRun + uint32(bits.Len64(r.bits)) - 1 }
+
+// all iterates over the indexes, in ascending order.
+func (r run) all(yield func(uint32) bool) {
+	for r.bits != 0 && yield(r.lowest()) {
+		r.bits &= r.bits - 1
+	}
+}
+
+// split returns the lowest count fragments, and the others.
+func (r run) split(count int) (head, tail run) {
+	tail = r
+	for range min(count, r.len()) {
+		tail.bits &= tail.bits - 1
+	}
+	return run{r.block, r.bits &^ tail.bits}, tail
+}
+
+// lastFragment returns the index of the last fragment of a payload.
+func lastFragment(payload []byte, fragmentBytes int) uint32 {
+	return uint32(max(len(payload)-1, 0) / fragmentBytes)
+}
+
+// putFragment puts one fragment of a payload into a message. The index must not exceed lastFragment.
+func putFragment(m *hearsayv1.AppMessage, payload []byte, index uint32, fragmentBytes int) {
+	rest := payload[int(index)*fragmentBytes:]
+	m.Payload, m.Piece, m.LastPiece = rest[:min(len(rest), fragmentBytes)], index, lastFragment(payload, fragmentBytes)
+}
+
+// bufferGrowth limits the buffer of a reassembly to a multiple of the bytes that have arrived.
+const bufferGrowth = 16
+
+// reassembly rebuilds a payload from its fragments.
+type reassembly struct {
+	// prefix has the fragments below next, and early those that have overtaken a missing one.
+	prefix     []byte
+	early      map[uint32][]byte
+	next, last uint32
+	// arrived has the bits of each block.
+	arrived []uint64
+	size    int
+}
+
+// has reports whether all fragments of a run have arrived.
+func (a *reassembly) has(r run) bool { return r.bits&^a.inBlock(r.block) == 0 }
+
+// inBlock returns the bits of the fragments of a block that have arrived.
+func (a *reassembly) inBlock(block uint32) uint64 {
+	if block >= uint32(len(a.arrived)) {
+		return 0
+	}
+	return a.arrived[block]
+}
+
+// add copies the fragment in m, and returns the payload once it is complete. Duplicates are ignored. isValid is
+// false if the fragment exceeds a limit, or disagrees with the fragment count of the first one added.
+func (a *reassembly) add(m *hearsayv1.AppMessage) (payload []byte, isComplete, isValid bool) {
+	fragment := runFrom(m.Piece, 1)
+	if a.arrived == nil {
+		a.last = m.LastPiece
+	}
+	switch {
+	case a.has(fragment):
+		return nil, false, true
+	case m.LastPiece != a.last || m.Piece > a.last || a.last >= maxFragments || a.size+len(m.Payload) > MaxBytes:
+		return nil, false, false
+	case a.last == 0:
+		return bytes.Clone(m.Payload), true, true
+	case a.arrived == nil:
+		a.arrived, a.early = make([]uint64, a.last/MaxRun+1), make(map[uint32][]byte)
+	}
+	a.arrived[fragment.block] |= fragment.bits
+	a.size += len(m.Payload)
+	if m.Piece != a.next {
+		a.early[m.Piece] = bytes.Clone(m.Payload)
+		return nil, false, true
+	}
+	for a.extend(m.Payload); a.has(runFrom(a.next, 1)); delete(a.early, a.next-1) {
+		a.extend(a.early[a.next])
+	}
+	if a.next <= a.last {
+		return nil, false, true
+	}
+	payload, *a = a.prefix, reassembly{}
+	return payload, true, true
+}
+
+// extend appends the next fragment to the prefix.
+func (a *reassembly) extend(fragment []byte) {
+	if size := len(a.prefix) + len(fragment); size > cap(a.prefix) {
+		expected := size + int(a.last-a.next)*len(fragment)
+		a.prefix = append(make([]byte, 0, min(expected, bufferGrowth*size, MaxBytes)), a.prefix...)
+	}
+	a.prefix = append(a.prefix, fragment...)
+	a.next++
+}

@@ -1,0 +1,206 @@
+package calls
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+// Greeted handles the ack of a probe sent for Outgoing.IsGreeting. knowsCalls is whether the peer supports calls.
+func (c *Caller) Greeted(from Process, knowsCalls bool) {
+	p := c.peer(from)
+	if p == nil {
+		return
+	}
+	if !knowsCalls {
+		p.refusal = Unsupported
+		c.endAll(p, Unsupported)
+		return
+	}
+	p.timeouts, p.link = 0, link{}
+	for _, d := range p.slots {
+		if d == nil {
+			continue
+		}
+		for _, x := range d.exchanges {
+			if x.state == inFlight && x.isGreeting {
+				c.grow(p, 1)
+				c.requeue(x)
+			}
+		}
+	}
+	c.schedule(p)
+}
+
+// Answered handles a reply from a receiver. It does not retain m or its payload.
+func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
+	p := c.peer(from)
+	if p == nil {
+		return
+	}
+	p.timeouts, p.silentSince, p.progress.at, p.link = 0, never, now, link{}
+	p.hasRuns = p.hasRuns || m.Run != 0
+	c.schedule(p)
+	if m.Slot >= uint32(len(p.slots)) {
+		return
+	}
+	d := p.slots[m.Slot]
+	if d == nil || d.call.Number != m.Number {
+		if m.Outcome == hearsayv1.CallOutcomeRunning && m.Number <= p.numbers[m.Slot] { // it has missed the end of the call
+			c.sendOver(p, m.Slot, m.Number)
+		}
+		return
+	}
+	if !d.isSent { // only a faulty receiver replies to such a call
+		return
+	}
+	c.sampleRTT(now, d, m)
+	if m.Outcome == hearsayv1.CallOutcomeBusy {
+		c.retryLater(now, d)
+		return
+	}
+	switch d.isAccepted = true; {
+	case m.Outcome == hearsayv1.CallOutcomeReceived:
+		c.requestArrived(now, d, runOf(m))
+	case m.Outcome == hearsayv1.CallOutcomeRunning:
+		c.schedulePoll(now, d)
+	case m.Outcome == hearsayv1.CallOutcomeDone:
+		c.addResponseFragment(d, m, Done)
+	case m.Outcome == hearsayv1.CallOutcomeFailed:
+		c.addResponseFragment(d, m, Failed)
+	case m.Outcome == hearsayv1.CallOutcomeUnimplemented && m.IsOver:
+		c.end(d, Leaving, nil)
+		c.refuse(p, Leaving)
+	case m.Outcome == hearsayv1.CallOutcomeUnimplemented:
+		c.end(d, NoHandler, nil)
+	case now >= d.call.deadline:
+		c.end(d, Canceled, nil)
+	default:
+		c.end(d, Lost, nil)
+	}
+}
+
+// sampleRTT measures the round-trip time of the transmission that a reply answers, and reduces the windows if it is late.
+func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
+	at := slices.IndexFunc(d.exchanges, func(x *exchange) bool {
+		return x.attempts > 0 && (x.first.serial == m.Serial || x.last.serial == m.Serial)
+	})
+	if at < 0 {
+		return
+	}
+	x, p := d.exchanges[at], d.peer
+	if c.window.progress.at = now; x.isSampled {
+		return
+	}
+	sample := now.Sub(x.first.at)
+	if x.last.serial == m.Serial {
+		sample, x.isSampled = now.Sub(x.last.at), true
+		p.progress.note(now, x.sendOrder)
+		c.window.progress.note(now, x.sendOrder)
+	}
+	c.window.rtt.Observe(sample)
+	if x.isLowLoad && !x.isRun && x.isSampled && now >= p.path.refreshAt { // the route may have changed
+		p.path.minRTT, p.path.refreshAt = sample, now.Add(idleTimeoutPeriods*c.cfg.Period)
+	}
+	var handlerTime time.Duration
+	if m.Outcome != hearsayv1.CallOutcomeReceived && d.phase < polling {
+		handlerTime = ackDelay
+	}
+	if p.path.observe(sample, handlerTime) {
+		p.path.congested(x, c.window.sent)
+	}
+	if p.path.queueDelay() > c.cfg.Period/queueDelayDivisor {
+		c.window.congested(x)
+	} else if m.Outcome != hearsayv1.CallOutcomeReceived && d.phase != fetchingRest { // arrived counts the others
+		c.grow(p, x.fragments.len())
+	}
+}
+
+// grow enlarges the windows after fragments to or from a peer have arrived, unless queues are long.
+func (c *Caller) grow(p *peer, fragments int) {
+	// The window doubles in each round trip, and the delay with it.
+	if 2*p.path.queueDelay() <= c.cfg.Period/queueDelayDivisor && !p.path.isQueued(c.window.size) {
+		c.window.grow(fragments)
+	}
+	if p.hasRuns {
+		p.path.grow(fragments)
+	}
+}
+
+// arrived removes fragments from the exchanges of a delivery, and closes those that have none left.
+func (c *Caller) arrived(d *delivery, fragments run) {
+	for i := len(d.exchanges) - 1; i >= 0; i-- {
+		x := d.exchanges[i]
+		count := bits.OnesCount64(x.fragments.bits & fragments.bits)
+		if x.fragments.block != fragments.block || count == 0 {
+			continue
+		}
+		if x.state == inFlight {
+			c.grow(d.peer, count)
+			c.charge(x, 0, -count)
+			x.first, x.attempts = x.last, 1
+		}
+		if x.fragments.bits &^= fragments.bits; x.fragments.bits == 0 {
+			c.close(x)
+		}
+	}
+}
+
+// retryLater handles the reply of a busy receiver. Until it takes the call, it gets only the first fragment.
+func (c *Caller) retryLater(now Instant, d *delivery) {
+	if d.isAccepted {
+		return
+	}
+	if d.phase != sendingFirst {
+		c.enterPhase(d, sendingFirst, 0, 0)
+		d.startExchange(firstFragment)
+	}
+	c.pause(now, d.exchanges[0], c.cfg.Period/4)
+}
+
+// requestArrived handles the acknowledgement of request fragments. The receiver still lacks others.
+func (c *Caller) requestArrived(now Instant, d *delivery, fragments run) {
+	if d.phase > sendingRest {
+		return
+	}
+	if c.arrived(d, fragments); len(d.exchanges) > 0 {
+		return
+	}
+	if d.phase == sendingFirst {
+		c.enterPhase(d, sendingRest, 1, lastFragment(d.call.request, c.cfg.PieceBytes)+1)
+	}
+	if d.next >= d.end { // only a faulty receiver acknowledges every fragment as incomplete
+		c.schedulePoll(now, d)
+	}
+}
+
+// schedulePoll schedules the next poll for the response. The receiver sends it unasked, but that message may be lost.
+func (c *Caller) schedulePoll(now Instant, d *delivery) {
+	if d.phase < polling {
+		c.enterPhase(d, polling, 0, 0)
+		d.startExchange(firstFragment)
+	}
+	if d.phase == polling {
+		c.pause(now, d.exchanges[0], c.cfg.Period)
+	}
+}
+
+// addResponseFragment adds a fragment to the response, and ends the delivery if the response is complete or invalid.
+func (c *Caller) addResponseFragment(d *delivery, m *hearsayv1.AppMessage, outcome Outcome) {
+	if d.phase < fetchingRest && m.Piece != 0 {
+		return
+	}
+	response, isComplete, isValid := d.response.add(m)
+	switch {
+	case !isValid:
+		c.end(d, Lost, nil)
+	case isComplete:
+		c.end(d, outcome, response)
+	case d.phase < fetchingRest:
+		c.enterPhase(d, fetchingRest, 1, m.LastPiece+1)
+	default:
+		c.arrived(d, runFrom(m.Piece, 1))
+	}
+}

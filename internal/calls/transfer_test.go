@@ -1,0 +1,159 @@
+package calls
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// echoLarge makes calls of the largest size at once, and returns the time that they take.
+func (w *world) echoLarge(t *testing.T, count int) time.Duration {
+	t.Helper()
+	var started []*Call
+	for range count {
+		started = append(started, w.call(MaxBytes, Instant(time.Hour)))
+	}
+	took := w.run(time.Hour, func() bool { return w.caller.Stats.Open == 0 })
+	for _, call := range started {
+		if wantOutcomes(t, call, Done); !bytes.Equal(call.Results[0].Payload, payloadOf(MaxBytes)) {
+			t.Fatal("the response differs from the request")
+		}
+	}
+	return took
+}
+
+// withoutPayload counts the messages that carry no fragment.
+func (w *world) withoutPayload() (count int) {
+	for _, m := range w.sent {
+		if len(m.Message.Payload) == 0 {
+			count++
+		}
+	}
+	return count
+}
+
+func TestRunsNeedFewRepliesAndSurviveReordering(t *testing.T) {
+	w, random := newWorld(1), rand.New(rand.NewPCG(testenv.Seed(1), 0))
+	w.travel = func(*message) (time.Duration, bool) {
+		return 25*time.Millisecond + time.Duration(random.Int64N(int64(time.Millisecond))), true
+	}
+	w.caller.cfg.RoundTrip = func() time.Duration { return 51 * time.Millisecond }
+	w.echoLarge(t, 16)
+	if small := w.withoutPayload(); small > len(w.sent)/16 || w.caller.Stats.Repeated > 0 {
+		t.Errorf("%d of %d messages have no payload, and %d were repeated", small, len(w.sent), w.caller.Stats.Repeated)
+	}
+	if took := w.echoLarge(t, 1); took > 3*51*time.Millisecond {
+		t.Errorf("with a large window, a call takes %v, want less than three round trips", took)
+	}
+}
+
+func TestOnlyLostFragmentsAreRepeated(t *testing.T) {
+	w := newWorld(1)
+	w.echoLarge(t, 4)
+	w.sent = nil
+	isLost := map[bool]uint32{false: 70, true: 131} // in the middle of a run of the request, and of the response
+	w.travel = func(m *message) (time.Duration, bool) {
+		if piece, ok := isLost[m.isAnswer]; ok && m.Message.Piece == piece && len(m.Message.Payload) > 0 {
+			delete(isLost, m.isAnswer)
+			return 0, false
+		}
+		return time.Millisecond, true
+	}
+	before := w.caller.peers[0].path.window
+	w.echoLarge(t, 1)
+	fragments, after := int(lastFragment(payloadOf(MaxBytes), fragmentBytes))+1, w.caller.peers[0].path.window
+	if sent := len(w.sent) - w.withoutPayload(); sent != 2*fragments+2 || after >= before {
+		t.Errorf("%d fragments were sent, want %d; the window was %d, and is %d", sent, 2*fragments+2, before, after)
+	}
+}
+
+// A node of version 1 neither writes nor reads runs. It moves peerWindow fragments in each round trip.
+func TestVersion1KeepsItsSpeed(t *testing.T) {
+	w := newWorld(1)
+	w.travel = func(m *message) (time.Duration, bool) {
+		if !m.isAnswer && (m.Message.Run != 0 || m.Message.Slot >= methodSlots) {
+			t.Fatalf("version 1 gets %v", m.Message)
+		}
+		m.Message.Run = 0
+		return 25 * time.Millisecond, true
+	}
+	w.caller.cfg.RoundTrip = func() time.Duration { return 50 * time.Millisecond }
+	roundTrips := 2 * (MaxBytes/fragmentBytes/peerWindow + 2)
+	if took := w.echoLarge(t, 1); took > time.Duration(roundTrips)*50*time.Millisecond {
+		t.Errorf("a call takes %v, want %d round trips", took, roundTrips)
+	}
+	w.handle = func(uint64, *Request) {}
+	for i := range uint32(2 * methodSlots) {
+		w.caller.Start(w.now, method+i%2, nil, never, []Target{{}})
+	}
+	w.run(5*period, nil)
+}
+
+// The link takes one fragment in each millisecond. After a pause, the window is larger than its queue.
+func TestPacingKeepsABurstOutOfTheQueue(t *testing.T) {
+	w := newWorld(1)
+	var freeAt Instant
+	w.handle = func(_ uint64, r *Request) { w.receivers[0].Answer(w.now, r, nil, false) }
+	w.travel = func(m *message) (time.Duration, bool) {
+		if m.isAnswer {
+			return 25 * time.Millisecond, true
+		}
+		if freeAt = max(freeAt, w.now).Add(time.Millisecond); freeAt.Sub(w.now) > 50*time.Millisecond {
+			t.Fatalf("at %v, %v of fragments wait for a link with a round trip of 50 ms", time.Duration(w.now), freeAt.Sub(w.now))
+		}
+		return freeAt.Sub(w.now) + 25*time.Millisecond, true
+	}
+	w.caller.cfg.RoundTrip = func() time.Duration { return 51 * time.Millisecond }
+	for range 20 {
+		call := w.call(MaxBytes, never)
+		if took := w.run(time.Minute, call.IsOver); took > 500*time.Millisecond {
+			t.Errorf("a call of 263 ms has taken %v", took)
+		}
+		w.run(period, nil)
+	}
+}
+
+func TestSmallCallOvertakesLargeOnesOfItsMethod(t *testing.T) {
+	w := newWorld(1)
+	w.travel = func(*message) (time.Duration, bool) { return 25 * time.Millisecond, true }
+	w.echoLarge(t, 1)
+	for range 8 {
+		w.call(MaxBytes, never)
+	}
+	if took := w.run(time.Minute, w.call(10, never).IsOver); took > 50*time.Millisecond {
+		t.Errorf("the small call has taken %v", took)
+	}
+}
+
+func TestQuestionsForRunsGetBoundedReplies(t *testing.T) {
+	r := newReceiver()
+	r.Receive(0, self, "", &hearsayv1.AppMessage{Channel: method, Number: 1})
+	r.Answer(0, pop(&r.Requests), payloadOf(MaxBytes), false)
+	for range 1000 {
+		r.Receive(0, self, "", &hearsayv1.AppMessage{Number: 1, Run: 1<<64 - 1})
+	}
+	if len(r.Out) > maxReplies+MaxRun {
+		t.Errorf("%d replies wait", len(r.Out))
+	}
+}
+
+func TestReassemblyTakesAnyOrderAndLittleMemory(t *testing.T) {
+	payload, random := payloadOf(MaxBytes), rand.New(rand.NewPCG(testenv.Seed(1), 0))
+	order := random.Perm(int(lastFragment(payload, fragmentBytes)) + 1)
+	for _, order := range [][]int{order, slices.Sorted(slices.Values(order))} {
+		var a reassembly
+		for i, index := range order {
+			var m hearsayv1.AppMessage
+			putFragment(&m, payload, uint32(index), fragmentBytes)
+			got, isComplete, isValid := a.add(&m)
+			if !isValid || isComplete != (i == len(order)-1) || isComplete && !bytes.Equal(got, payload) || cap(a.prefix) > bufferGrowth*a.size {
+				t.Fatalf("fragment %d: valid %v, complete %v, a buffer of %d for %d bytes", i, isValid, isComplete, cap(a.prefix), a.size)
+			}
+		}
+	}
+}

@@ -1,0 +1,241 @@
+package calls
+
+import (
+	"container/heap"
+	"math"
+	"slices"
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+const (
+	// greetAfterTimeouts is the number of consecutive timeouts after which a member gets probes instead of messages.
+	// Probes are small, and even a version that does not support calls acknowledges them.
+	greetAfterTimeouts = 4
+	// maxDoublings limits the exponential backoff of the retransmission timeout.
+	maxDoublings = 6
+	// streamTimeouts is how many retransmission timeouts a run on a stream may take.
+	streamTimeouts = 8
+	// messageOverhead is the approximate size in bytes of a message without its payload.
+	messageOverhead = 24
+)
+
+// Step handles expired timers, sends what the windows allow, and returns when Step must be called again.
+func (c *Caller) Step(now Instant) Instant {
+	for len(c.timers) > 0 && c.timers[0].dueAt <= now {
+		c.expire(now, c.timers[0])
+	}
+	c.paced = slices.DeleteFunc(c.paced, func(p *peer) bool {
+		if p.isPaced = p.path.sendAt > now.Add(pacingSlack); !p.isPaced {
+			c.schedule(p)
+		}
+		return !p.isPaced
+	})
+	for len(c.sendQueue) > 0 && c.window.hasRoom() {
+		p := pop(&c.sendQueue)
+		p.isScheduled = false
+		c.sendBatch(now, p)
+	}
+	next := never
+	if len(c.timers) > 0 {
+		next = c.timers[0].dueAt
+	}
+	for _, p := range c.paced {
+		next = min(next, p.path.sendAt.Add(-pacingSlack/2))
+	}
+	return next
+}
+
+// schedule adds a peer to the send queue if it may have something to send and is not queued yet.
+func (c *Caller) schedule(p *peer) {
+	hasWaiting := func(l *lane) bool { return len(l.waiting) > 0 }
+	if !p.isScheduled && (len(p.retransmits)+len(p.transfers)+len(p.large) > 0 || slices.ContainsFunc(p.lanes, hasWaiting)) {
+		p.isScheduled, c.sendQueue = true, append(c.sendQueue, p)
+	}
+}
+
+// sendBatch sends a run to a peer, or about one datagram of small messages. Then it is the next peer's turn.
+func (c *Caller) sendBatch(now Instant, p *peer) {
+	greets := c.checkReach(p) == Unheard || p.timeouts >= greetAfterTimeouts
+	room := c.cfg.PieceBytes
+	for room >= 0 && c.window.hasRoom() {
+		allowed := c.allow(now, p, greets)
+		allowed.bytes = room
+		x := p.next(now, allowed, c.cfg.PieceBytes)
+		if x == nil {
+			break
+		}
+		room -= c.send(now, x, greets) + messageOverhead
+	}
+	if room < c.cfg.PieceBytes {
+		c.schedule(p)
+	}
+}
+
+// allow returns what may be sent to a peer now. One that is unresponsive or never heard gets one message at a time.
+func (c *Caller) allow(now Instant, p *peer, greets bool) allowance {
+	single := p.singles < peerWindow
+	if greets || p.timeouts > 0 {
+		single = p.path.inFlight == 0
+	}
+	switch {
+	case greets || p.timeouts > 0 || !p.hasRuns:
+		if single {
+			return allowance{run: 1, single: true}
+		}
+	case p.path.inFlight >= p.path.window:
+	case p.path.sendAt > now.Add(pacingSlack):
+		if !p.isPaced {
+			p.isPaced, c.paced = true, append(c.paced, p)
+		}
+	default:
+		return allowance{run: min(max(min(p.path.window, c.window.size)/runsPerWindow, minRun), MaxRun), single: single}
+	}
+	return allowance{single: single}
+}
+
+// send transmits an exchange, or a probe instead if greets is true. It returns the size of the payload.
+func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
+	d := x.delivery
+	p := d.peer
+	if now >= d.call.deadline {
+		c.end(d, Canceled, nil)
+		return 0
+	}
+	x.isRun = x.fragments.len() > 1
+	out := Outgoing{To: p.Process, Message: hearsayv1.AppMessage{
+		Number: d.call.Number, Receiver: p.Nonce, Slot: d.slot, Piece: x.fragments.lowest(), Serial: d.serial,
+	}}
+	if x.isRun {
+		out.Message.Run = x.fragments.bits
+		p.path.pace(now, x.fragments.len())
+	}
+	switch {
+	case greets:
+		out.IsGreeting, out.AsksOthers = true, c.noteGreeting(now, &p.link)
+		c.Out = append(c.Out, out)
+	case d.phase < polling:
+		size = c.sendRequest(now, x, out)
+	default:
+		c.Out = append(c.Out, out)
+	}
+	if x.last = (transmission{d.serial, now}); x.attempts == 0 {
+		x.first = x.last
+	}
+	d.serial++
+	c.window.sent++
+	// Messages to unresponsive peers do not count against the window, so that dead members cannot block other calls.
+	x.state, x.sendOrder, x.isInWindow, x.isGreeting = inFlight, c.window.sent, p.timeouts == 0, greets
+	x.isLowLoad, x.isSampled = c.window.inFlight < minWindow, false
+	c.charge(x, 1, x.fragments.len())
+	p.silentSince = min(p.silentSince, now)
+	x.timeout = c.backOff(x, max(x.attempts, p.timeouts))
+	x.attempts++
+	x.dueAt = now.Add(x.timeout)
+	heap.Push(&c.timers, x)
+	return size
+}
+
+// sendRequest sends the request fragments of an exchange, each as a copy of out. It returns their size.
+func (c *Caller) sendRequest(now Instant, x *exchange, out Outgoing) (size int) {
+	d, m := x.delivery, &out.Message
+	m.Channel, out.IsBulk = d.call.Method, x.isRun
+	if d.call.deadline != never {
+		m.TimeoutMillis = uint32(min(d.call.deadline.Sub(now).Milliseconds()+1, math.MaxUint32))
+	}
+	for index := range x.fragments.all {
+		putFragment(m, d.call.request, index, c.cfg.PieceBytes)
+		c.Out, size = append(c.Out, out), size+len(m.Payload)
+	}
+	d.isSent, d.result.MayHaveRun = true, d.result.MayHaveRun || m.Piece == m.LastPiece
+	return size
+}
+
+// charge changes the numbers of exchanges and fragments in flight, in the windows against which x counts.
+func (c *Caller) charge(x *exchange, exchanges, fragments int) {
+	p := x.delivery.peer
+	if p.path.inFlight += fragments; !x.isRun {
+		p.singles += exchanges
+	}
+	if x.isInWindow {
+		c.window.inFlight += fragments
+		c.window.exchanges += exchanges
+	}
+}
+
+// timeout returns the retransmission timeout for a peer, before backoff.
+func (c *Caller) timeout(p *peer) time.Duration {
+	return max(c.window.rtt.Timeout(), 2*p.path.latestRTT, 2*ackDelay)
+}
+
+// backOff returns the retransmission timeout after consecutive timeouts, at most one probe interval. It stays short
+// for the first few, which packet loss can explain.
+func (c *Caller) backOff(x *exchange, timeouts int) time.Duration {
+	p := x.delivery.peer
+	timeout := c.timeout(p)
+	switch {
+	case p.link.isInDoubt():
+		return min(max(timeout, c.cfg.Period/missedGreetings), c.cfg.Period/4)
+	case p.timeouts > maxDoublings:
+		return c.cfg.Period
+	case x.isRun && c.cfg.HasStreams:
+		return min(streamTimeouts*timeout, c.cfg.Period)
+	}
+	doublings := min(max(timeouts-1, 0), maxDoublings) // one loss is no reason to wait longer
+	return min(timeout<<doublings, max(4*timeout, c.cfg.Period/4), c.cfg.Period)
+}
+
+// expire queues an exchange for retransmission when its timer has expired, unless lossDeadline extends the timer.
+func (c *Caller) expire(now Instant, x *exchange) {
+	p := x.delivery.peer
+	if x.state == inFlight {
+		if x.dueAt = max(p.progress.lossDeadline(x), c.window.progress.lossDeadline(x)); x.dueAt > now {
+			heap.Fix(&c.timers, x.heapIndex)
+			return
+		}
+		c.Stats.Repeated++
+		p.path.congested(x, c.window.sent)
+		if x.isInWindow {
+			c.window.congested(x)
+		}
+		if p.progress.at <= x.last.at && x.sendOrder > p.timeoutOrder {
+			p.timeouts, p.timeoutOrder = p.timeouts+1, c.window.sent
+		}
+	}
+	c.requeue(x)
+}
+
+// requeue queues an exchange for retransmission.
+func (c *Caller) requeue(x *exchange) {
+	p := x.delivery.peer
+	p.retransmits = append(p.retransmits, x)
+	c.setState(x, queued)
+	c.schedule(p)
+}
+
+// pause delays the next transmission by half the call's age or the retransmission timeout if longer, at most longest.
+func (c *Caller) pause(now Instant, x *exchange, longest time.Duration) {
+	d := x.delivery
+	c.setState(x, paused)
+	x.attempts, x.dueAt = 0, now.Add(min(max(c.timeout(d.peer), now.Sub(d.startedAt)/2), longest))
+	heap.Push(&c.timers, x)
+}
+
+func (c *Caller) close(x *exchange) {
+	d := x.delivery
+	c.setState(x, closed)
+	d.exchanges = slices.DeleteFunc(d.exchanges, func(other *exchange) bool { return other == x })
+}
+
+// setState changes the state of an exchange. It stops its timer, and no longer counts it as in flight.
+func (c *Caller) setState(x *exchange, next exchangeState) {
+	if x.state == inFlight || x.state == paused {
+		heap.Remove(&c.timers, x.heapIndex)
+	}
+	if x.state == inFlight {
+		c.charge(x, -1, -x.fragments.len())
+		c.schedule(x.delivery.peer)
+	}
+	x.state = next
+}
