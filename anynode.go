@@ -75,7 +75,11 @@ type AnyNode interface {
 	// Report replaces the findings, settings and metrics of a library.
 	Report(library string, report Report)
 
-	// LeaveAndWait announces that the node leaves, and ends it.
+	// Drain gives the node's work to other members, before it leaves.
+	Drain(ctx context.Context) error
+	// OnDrain adds the handover of a library to those that Drain waits for.
+	OnDrain(wait func(ctx context.Context) error) (remove func())
+	// LeaveAndWait finishes the node's calls, announces that it leaves, and ends it.
 	LeaveAndWait(ctx context.Context) error
 	// Err returns the reason for the end of the node, or nil while it runs.
 	Err() error

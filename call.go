@@ -12,7 +12,7 @@ const MaxCallBytes = membership.MaxCallBytes
 
 // Errors of calls. Test for them with errors.Is.
 var (
-	// ErrGone: the member has died, left or restarted, or there is none with this ID.
+	// ErrGone: the member has died, is leaving, has left or restarted, or there is none with this ID.
 	ErrGone = methods.ErrGone
 	// ErrNoAnswer: the context or the node has ended before the answer came, or the member cannot be reached.
 	ErrNoAnswer = methods.ErrNoAnswer
@@ -55,6 +55,7 @@ type (
 	//	type Signature struct {
 	//		Name              string
 	//		Request, Response interface{ ProtoDescriptor() (set, name string) } // generated messages; nil for plain bytes
+	//		Cancelable        bool                                              // see Method.Cancelable
 	//	}
 	Signature = methods.Signature
 

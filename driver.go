@@ -67,9 +67,9 @@ func (d *driver) Publish(events ...Event) { d.events.Publish(events...) }
 // StartHandler runs the handler of a call. The end of the node does not wait for it, so that it can call Leave.
 func (d *driver) StartHandler(job *methods.Job) {
 	n := (*Node)(d)
+	ctx := job.Context(n.running)
 	go func() {
-		ctx := n.running
-		if timeout, ok := job.Timeout(); ok {
+		if timeout, ok := job.Timeout(n.gossiper.At(time.Now())); ok {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, timeout)
 			defer cancel()

@@ -30,9 +30,10 @@ import (
 //
 // A Method is immutable. Create it with [NewMethod], or generate it from a service of a schema.
 type Method[Request, Response any] struct {
-	name     string
-	request  func(*Request) encodable
-	response func(*Response) encodable
+	name         string
+	isCancelable bool
+	request      func(*Request) encodable
+	response     func(*Response) encodable
 }
 
 // Message is a pointer to a generated message of type T, or to one of package wire, such as wire.Empty.
@@ -64,20 +65,30 @@ var DescribeMethods = NewMethod[wire.StringValue, hearsayv1.MethodList](methods.
 // Name returns the name of the method.
 func (m Method[Request, Response]) Name() string { return m.name }
 
+// Cancelable returns the method for a handler that should stop when nobody waits for its response. The context of the
+// handler then also ends when the caller cancels the call, or is gone. Callers need not know:
+//
+//	err := search.Cancelable().Handle(node, handler)
+func (m Method[Request, Response]) Cancelable() Method[Request, Response] {
+	m.isCancelable = true
+	return m
+}
+
 // Handle makes a node handle the calls of the method. Call it right after [Start]: other members can call the node
 // as soon as it has joined, and wait for a missing handler only in its first second.
 //
-// Each call runs on a goroutine of its own, up to 256 of other members at a time; further calls wait. The
-// context has the deadline of the caller and its [CallerID], and ends with the node. A nil response is an empty one.
+// Each call runs on a goroutine of its own, up to 256 of other members at a time for each method; further calls wait.
+// The context has the deadline of the caller and its [CallerID], and ends with the node. If the caller cancels, the
+// handler continues, unless the method is [Method.Cancelable]. A nil response is an empty one.
 // An error or a panic becomes a [HandlerError] at the caller, and a panic is logged, too. The handler may call all
-// methods of the node. After Leave or Close, the caller gets [ErrGone].
+// methods of the node. [Node.Leave] waits for it. After Close, the caller gets [ErrGone].
 //
 // The error matches [ErrHandled], [ErrObserver] or [ErrClosed].
 func (m Method[Request, Response]) Handle(node Caller, handler func(ctx context.Context, request *Request) (*Response, error)) error {
 	if m.name == "" || handler == nil {
 		return node.HandleCalls(Signature{Name: m.name}, nil) // for its error
 	}
-	signature := Signature{Name: m.name, Request: m.request(new(Request)), Response: m.response(new(Response))}
+	signature := Signature{Name: m.name, Request: m.request(new(Request)), Response: m.response(new(Response)), Cancelable: m.isCancelable}
 	return node.HandleCalls(signature, func(ctx context.Context, encoded []byte) ([]byte, error) {
 		request := new(Request)
 		if err := unmarshal(m.request(request), encoded); err != nil {

@@ -40,11 +40,7 @@
 //
 // No request fails if a server stops in this order:
 //
-//	err := node.SetHealth(hearsay.HealthUnhealthy) // clients select other members
-//	…
-//	err = shards.WaitDrained(ctx) // with a placement
-//	…
-//	err = node.Leave(ctx)
-//	…
+//	err := node.Drain(ctx) // clients select other members
 //	server.GracefulStop()
+//	err = errors.Join(err, node.Leave(ctx))
 package hearsaygrpc

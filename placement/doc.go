@@ -71,7 +71,7 @@
 // seconds later. A new process holds nothing before [hearsay.Node.Contact] reports a majority, about half a
 // second after its start, so call SetReady after that.
 //
-// To stop a member, call [Shards.Stop]: the other members take over its shards, and then it leaves. If
+// To stop a member, call hearsay.Node.Drain, in which the other members take over its shards, and then Leave. If
 // members stop one after the other, wait with [Shards.WaitSettled] before each of them.
 //
 // # Roles and weights

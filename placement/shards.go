@@ -106,7 +106,7 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 	if err != nil {
 		return nil, err
 	}
-	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, stop: stop, own: settings{
+	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, own: settings{
 		ruleVersion, uint32(config.Shards), uint32(config.Copies), uint32(config.Weight), config.Filter.Name,
 	}}
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
@@ -123,6 +123,8 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 			return nil, fmt.Errorf("placement: %w", err)
 		}
 	}
+	remove := node.OnDrain(s.WaitDrained)
+	s.stop = func() { remove(); stop() }
 	s.Update()
 	return s, nil
 }

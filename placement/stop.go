@@ -22,8 +22,7 @@ import (
 // matches the cause of ctx. If the node had already ended, Stop returns the reason, as hearsay.Node.Leave
 // does.
 //
-// If the node has several placements, report hearsay.HealthUnhealthy and call WaitDrained of the others
-// first.
+// Deprecated: Use hearsay.Node.Drain and then Leave, which cover all placements of the node.
 func (s *Shards) Stop(ctx context.Context) error {
 	if err := legacy.CheckLeave(s.node); err != nil {
 		return fmt.Errorf("placement: %w", err)

@@ -62,11 +62,15 @@ func (s *stopping) run(d time.Duration) {
 	}
 }
 
-// stop stops a member, with a time limit of a minute.
+// stop stops a member in one of the two ways, with a time limit of a minute.
 func (s *stopping) stop(n *sim.Node) {
 	n.Go(func() {
 		from := s.Now()
-		s.errs[n.ID()] = s.shards[n.ID()].Stop(n.Context(time.Minute))
+		if ctx := n.Context(time.Minute); s.Rand().IntN(2) == 0 {
+			s.errs[n.ID()] = errors.Join(n.Drain(ctx), n.LeaveAndWait(ctx))
+		} else {
+			s.errs[n.ID()] = s.shards[n.ID()].Stop(ctx)
+		}
 		s.took[n.ID()] = s.Now() - from
 	})
 }

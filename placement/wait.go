@@ -8,7 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-// WaitDrained waits until this node owns no shard, or no other member can take one. [Shards.Stop] uses
+// WaitDrained waits until this node owns no shard, or no other member can take one. hearsay.Node.Drain uses
 // it after it has reported hearsay.HealthUnhealthy, so that the other members take over.
 //
 // It returns the cause of ctx if ctx ends first, and an error that matches hearsay.ErrClosed if

@@ -8,6 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
+	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 // HandleCalls adds the handler of a method until the process ends, as the method of hearsay.Node does. Call it, or
@@ -21,12 +22,12 @@ func (n *Node) HandleCalls(method hearsay.Signature, handler hearsay.Handler) er
 }
 
 // Called runs the handler of a call.
-func (p *process) Called(job *methods.Job, answer func()) {
+func (p *process) Called(job *methods.Job, now membership.Instant, answer func()) {
+	ctx := job.Context(context.Background())
+	if timeout, ok := job.Timeout(now); ok {
+		ctx, _ = p.node.WithTimeout(ctx, timeout)
+	}
 	p.start(func() {
-		ctx := context.Background()
-		if timeout, ok := job.Timeout(); ok {
-			ctx = p.node.Context(timeout)
-		}
 		job.Run(ctx, func(problem error) {
 			if c := p.node.cluster; problem != nil && !p.hasCrashed {
 				c.end(c.ruleFailure("panic", problem))

@@ -115,3 +115,34 @@ func TestPanicOfHandlerEndsTheRun(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// The request waits in the socket of the paused process, and seems to have all its time left when it is read.
+func TestNoHandlerBeginsAfterAPauseBeyondTheDeadline(t *testing.T) {
+	for _, test := range []struct {
+		pause, timeout time.Duration
+		wasCalled      bool
+		runs           int
+	}{
+		{pause: 2 * time.Second, timeout: 200 * time.Millisecond},
+		{pause: 300 * time.Millisecond, timeout: 200 * time.Millisecond, wasCalled: true},
+		{pause: 2 * time.Second, timeout: 2200 * time.Millisecond, runs: 1},
+	} {
+		runs := 0
+		c, err := sim.New(sim.Options{Nodes: 2, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
+			return inner.Handle(n, func(context.Context, *wire.BytesValue) (*wire.BytesValue, error) { runs++; return nil, nil })
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		caller, receiver := c.Nodes()[0], c.Nodes()[1]
+		if err = errors.Join(c.Until(func() bool { return c.Agreed() }, time.Minute), c.Run(time.Minute)); test.wasCalled {
+			_, err = inner.Call(t.Context(), caller, receiver.ID(), nil)
+			runs--
+		}
+		receiver.Pause(test.pause)
+		_, failed := inner.Call(caller.Context(test.timeout), caller, receiver.ID(), nil)
+		if err = errors.Join(err, c.Run(10*time.Second)); err != nil || runs != test.runs || (failed == nil) != (runs == 1) {
+			t.Errorf("%+v: %d handlers have run, and the call returns %v; %v", test, runs, failed, err)
+		}
+	}
+}

@@ -180,7 +180,7 @@ func (n *Node) Restart() {
 	n.cluster.exitCrashed()
 }
 
-// Leave starts a graceful exit. The process announces the leave and ends a moment
+// Leave starts a graceful exit. The process finishes its calls, announces the leave and ends a moment
 // later. Running reports true until then.
 func (n *Node) Leave() {
 	n.cluster.apply("leave "+n.ID(), n.node.Leave)

@@ -28,7 +28,24 @@ func (n *Node) WaitConverged(ctx context.Context) (hearsay.Converged, error) {
 	return f.process.machine.WaitConverged(ctx)
 }
 
-// LeaveAndWait announces to the other members that the node leaves, and ends its process, as the method
+// Drain gives the node's work to other members, as the method of hearsay.Node does.
+func (n *Node) Drain(ctx context.Context) error {
+	f, err := n.waiting(ctx)
+	if err != nil {
+		return err
+	}
+	return f.process.machine.Drain(ctx, n.SetHealth)
+}
+
+// OnDrain adds a function that Drain calls until the process ends, as the method of hearsay.Node does.
+func (n *Node) OnDrain(wait func(ctx context.Context) error) (remove func()) {
+	if !n.Running() {
+		return func() {}
+	}
+	return n.machine.OnDrain(wait)
+}
+
+// LeaveAndWait finishes the calls of the node, announces that it leaves, and ends its process, as the method
 // Leave of hearsay.Node does. It returns nil when one of them has confirmed the announcement, or if
 // no other member stays. Without a confirmation it returns an error that matches
 // hearsay.ErrLeaveUnconfirmed, after five probe intervals or when ctx ends. It sends the announcement
@@ -41,7 +58,7 @@ func (n *Node) LeaveAndWait(ctx context.Context) error {
 	if err := f.process.machine.Err(); err != nil {
 		return err
 	}
-	n.Leave()
+	n.cluster.apply("leave "+n.ID(), func() error { n.node.BeginLeave(ctx); return nil })
 	return f.process.machine.WaitLeft(ctx, n.node.StopLeaving)
 }
 

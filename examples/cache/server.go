@@ -21,10 +21,10 @@ var shardsConfig = placement.Config{Shards: 1024}
 // server is the HTTP API of a member. Any member accepts requests for any key.
 type server struct {
 	http.ServeMux
-	node                  hearsay.AnyNode
-	service               *sharded.Service
-	stats                 *cachev1.StatsReplica
-	isSettled, isStopping atomic.Bool
+	node      hearsay.AnyNode
+	service   *sharded.Service
+	stats     *cachev1.StatsReplica
+	isSettled atomic.Bool
 }
 
 // start starts a member on a real or simulated node. client sends the requests to other members. On a real node it
@@ -50,12 +50,6 @@ func start(node hearsay.AnyNode, client *http.Client, shards placement.Config) (
 	return s, nil
 }
 
-// stop gives all data to the other members. The member still passes requests on, until it leaves.
-func (s *server) stop(ctx context.Context) error {
-	s.isStopping.Store(true)
-	return s.service.Stop(ctx)
-}
-
 // handleMembers lists the live members with their number of entries.
 func (s *server) handleMembers(w http.ResponseWriter, _ *http.Request) {
 	for m := range s.node.Members() {
@@ -65,7 +59,7 @@ func (s *server) handleMembers(w http.ResponseWriter, _ *http.Request) {
 
 // handleReady is for load balancers. A member that stops is not ready, but still answers.
 func (s *server) handleReady(w http.ResponseWriter, _ *http.Request) {
-	if !s.isSettled.Load() || s.isStopping.Load() {
+	if self, _ := s.node.View().Get(s.node.ID()); !s.isSettled.Load() || !self.Available() {
 		http.Error(w, "the member is starting or stopping", http.StatusServiceUnavailable)
 	}
 }

@@ -37,7 +37,7 @@ func TestSimulatedValueOutlivesAMemberThatStops(t *testing.T) {
 	other := c.Nodes()[1-owner.Index()]
 	owner.Go(func() {
 		servers[owner.ID()].ServeHTTP(put, httptest.NewRequest(http.MethodPut, "/keys/color", strings.NewReader("green")))
-		if err := errors.Join(servers[owner.ID()].stop(t.Context()), owner.LeaveAndWait(t.Context())); err != nil {
+		if err := errors.Join(owner.Drain(t.Context()), owner.LeaveAndWait(t.Context())); err != nil {
 			t.Error(err)
 		}
 		other.Go(func() { servers[other.ID()].ServeHTTP(get, httptest.NewRequest(http.MethodGet, "/keys/color", nil)) })

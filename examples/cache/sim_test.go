@@ -181,7 +181,7 @@ func (s *simulation) run(d time.Duration) {
 // restart stops a member as the program does, and starts it again.
 func (s *simulation) restart(n *sim.Node) {
 	n.Go(func() {
-		if err := s.services[n.ID()].Stop(n.Context(time.Minute)); err != nil {
+		if err := n.Drain(n.Context(time.Minute)); err != nil {
 			s.t.Error(err)
 		}
 		_ = n.LeaveAndWait(context.Background())

@@ -174,7 +174,7 @@ func singleFaults(t *testing.T, seeds, jobs int, d time.Duration) {
 func (s *simulation) rollingRestart(*sim.Node) {
 	for _, n := range s.Nodes()[:members] {
 		n.Go(func() {
-			if err := s.schedulers[n.ID()].service.Stop(n.Context(time.Minute)); err != nil {
+			if err := n.Drain(n.Context(time.Minute)); err != nil {
 				s.t.Error(err)
 			}
 			_ = n.LeaveAndWait(context.Background())

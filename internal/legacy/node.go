@@ -102,6 +102,9 @@ func (p partial) WaitConverged(ctx context.Context) (hearsay.Converged, error) {
 	return hearsay.Converged{}, errCannotLeave
 }
 
+// OnDrain does nothing, because the node has no Drain.
+func (partial) OnDrain(func(context.Context) error) (remove func()) { return func() {} }
+
 // LeaveAndWait is only for a node that CheckLeave accepts.
 func (p partial) LeaveAndWait(ctx context.Context) error { return p.node.(leaver).LeaveAndWait(ctx) }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +30,8 @@ type Signature struct {
 	Request, Response interface {
 		ProtoDescriptor() (set, name string)
 	}
+	// Cancelable ends the context of a handler when its caller cancels the call, or is gone.
+	Cancelable bool
 }
 
 // Set has the handlers and the open calls of a node. Only the goroutine of the protocol may use it.
@@ -43,6 +44,8 @@ type Set struct {
 	handlers map[uint32]handler
 	open     map[*membership.Call]openCall
 	running  map[*Job]struct{}
+	// awaited has the jobs for which a node that leaves waits. It is nil before Drain.
+	awaited map[*Job]struct{}
 }
 
 type handler struct {
@@ -75,7 +78,7 @@ func (s *Set) Handle(method Signature, handle Handler) error {
 	}
 	s.add(handler{method, handle})
 	all := slices.SortedFunc(maps.Values(s.handlers), func(a, b handler) int { return cmp.Compare(a.Name, b.Name) })
-	s.add(handler{Signature{DescribeName, new(wire.StringValue), new(hearsayv1.MethodList)}, describe(all)})
+	s.add(handler{Signature{Name: DescribeName, Request: new(wire.StringValue), Response: new(hearsayv1.MethodList)}, describe(all)})
 	return nil
 }
 
@@ -175,57 +178,40 @@ func (s *Set) Step(now membership.Instant, start func(*Job)) {
 	}
 }
 
-// Job is a call that the node handles.
-type Job struct {
-	handler   handler
-	request   *membership.CallRequest
-	startedAt membership.Instant
-	response  []byte
-	hasFailed bool
-}
-
-// Request returns the call as the coordinator has received it.
-func (j *Job) Request() *membership.CallRequest { return j.request }
-
-// Timeout returns the time from the start of the job until its caller gives up, if it does.
-func (j *Job) Timeout() (timeout time.Duration, ok bool) {
-	return j.request.Deadline.Sub(j.startedAt), j.request.Deadline != membership.Never
-}
-
-// maxErrorBytes limits the text of a handler's error.
-const maxErrorBytes = 1000
-
-// Run runs the handler, on any goroutine, and then calls finish, which must lead to Set.Answer. If the handler has
-// panicked, problem has the value and the stack. Otherwise one bad request to all members would end them all.
-func (j *Job) Run(ctx context.Context, finish func(problem error)) {
-	err := errors.New("the handler has ended its goroutine")
-	defer func() {
-		var problem error
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("the handler has panicked: %v", cause)
-			problem = fmt.Errorf("call of %q by %s: %w\n%s", j.handler.Name, j.request.Caller, err, debug.Stack())
-		}
-		if err != nil {
-			text := fmt.Sprint(err) // it survives a panic in the method Error
-			j.response, j.hasFailed = []byte(text[:min(len(text), maxErrorBytes)]), true
-		}
-		finish(problem)
-	}()
-	j.response, err = j.handler.handle(context.WithValue(ctx, callerKey{}, j.request.Caller), j.request.Payload)
-}
-
 // Answer sends the result of a job that has run.
 func (s *Set) Answer(now membership.Instant, j *Job) {
 	delete(s.running, j)
+	delete(s.awaited, j)
 	s.coordinator.AnswerCall(now, j.request, j.response, j.hasFailed)
 }
 
-type callerKey struct{}
+// Drain begins the wait for the running handlers. If ctx is that of a handler, that one waits for the end of the node,
+// and is left out.
+func (s *Set) Drain(ctx context.Context) {
+	if s.awaited == nil {
+		s.awaited = make(map[*Job]struct{})
+		maps.Copy(s.awaited, s.running)
+	}
+	if j := jobOf(ctx); j != nil {
+		j.isLeaving = true
+		delete(s.awaited, j)
+	}
+}
 
-// CallerID returns the ID of the caller from the context of a handler, or "".
-func CallerID(ctx context.Context) string {
-	id, _ := ctx.Value(callerKey{}).(string)
-	return id
+// IsDrained reports whether the handlers that ran at Drain have returned. Until then, they may need further calls.
+func (s *Set) IsDrained() bool { return s.awaited != nil && len(s.awaited) == 0 }
+
+// Unfinished returns the number of the running handlers and open calls that can end before the node does.
+func (s *Set) Unfinished() (handlers, open int) {
+	open = len(s.open)
+	for j := range s.running {
+		if !j.isLeaving {
+			handlers++
+		} else if j.request.IsOwn() {
+			open--
+		}
+	}
+	return handlers, max(open, 0)
 }
 
 // OpenCall is a call that a node waits for, or handles.

@@ -27,7 +27,7 @@ func (m *Machine) Call(ctx context.Context, method string, request []byte, membe
 	isOver := make(chan struct{})
 	if err := m.driver.Post(ctx, func(now membership.Instant) {
 		receivers := members(m.Coordinator.View()) // not older than any view that the caller has seen
-		if call, refusal = m.Methods.Start(now, method, request, m.driver.Deadline(ctx), receivers, func() { close(isOver) }); refusal != nil {
+		if call, refusal = m.StartCall(now, method, request, m.driver.Deadline(ctx), receivers, func() { close(isOver) }); refusal != nil {
 			close(isOver)
 		}
 	}); err != nil && ctx.Err() != nil {
@@ -46,6 +46,14 @@ func (m *Machine) Call(ctx context.Context, method string, request []byte, membe
 	}
 	// The protocol may see the deadline a moment before ctx does.
 	return methods.Answers(call, cmp.Or(m.Err(), context.Cause(ctx), context.DeadlineExceeded))
+}
+
+// StartCall is methods.Set.Start, unless the node is leaving and needs no more calls. Only the loop may call it.
+func (m *Machine) StartCall(now membership.Instant, method string, request []byte, deadline membership.Instant, members []string, done func()) (*membership.Call, error) {
+	if m.leaving.isAnnounced || m.Methods.IsDrained() {
+		return nil, errLeaving
+	}
+	return m.Methods.Start(now, method, request, deadline, members, done)
 }
 
 // waitCallable waits until the node has joined, so that its view has the members.

@@ -63,6 +63,7 @@ type Machine struct {
 	// tickedAt is the time of the last tick.
 	tickedAt    membership.Instant
 	joining     joining
+	leaving     leaving
 	keeper      keeper
 	examination examination
 	superseded  *membership.Superseded
@@ -75,6 +76,7 @@ type Machine struct {
 	wantsLease, isolated atomic.Bool
 	unreachable          atomic.Pointer[AddressUnreachable]
 	reports              reports
+	draining             draining
 	// joined is closed when the node has joined, and announced when it has announced that it leaves.
 	joined, announced chan struct{}
 	isLeaveConfirmed  atomic.Bool
@@ -121,6 +123,9 @@ func (t ticker) Tick(now membership.Instant, wall time.Time) membership.Instant 
 	}
 	next := t.Coordinator.Tick(now, wall)
 	m.examine(now, next, wall)
+	if m.leaving.isBegun {
+		next = min(next, m.stepLeaving(now))
+	}
 	return next
 }
 
@@ -146,6 +151,7 @@ func (m *Machine) Publish(events ...membership.Event) {
 		}
 	}
 	m.stepJoining()
+	m.stepDraining()
 	m.stepStateFile()
 	m.driver.Publish(events...)
 	if converged != nil && m.convergence != nil {

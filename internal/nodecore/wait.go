@@ -65,17 +65,3 @@ func (m *Machine) completeConvergence(event membership.Converged) {
 	m.convergence = nil
 	m.Coordinator.AwaitConverged(m.tickedAt, false)
 }
-
-// WaitLeft waits for the end of a node that has begun to leave, and returns the result of hearsay.Node.Leave. If ctx ends
-// first and no member has confirmed the announcement, it ends the node with abort.
-func (m *Machine) WaitLeft(ctx context.Context, abort func()) error {
-	_ = m.driver.WaitSignal(ctx, nil)
-	if m.driver.WaitSignal(context.Background(), m.announced) == nil && m.Err() == nil && !m.isLeaveConfirmed.Load() {
-		abort()
-		return fmt.Errorf("%w: %w", ErrLeaveUnconfirmed, context.Cause(ctx))
-	}
-	if err := m.driver.WaitSignal(context.Background(), nil); !errors.Is(err, ErrLeft) {
-		return err
-	}
-	return nil
-}

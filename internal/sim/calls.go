@@ -34,7 +34,7 @@ func (n *Node) Call(method string, request []byte, timeout time.Duration, member
 		return nil, nil, nodecore.ErrClosed
 	}
 	c.wake(n)
-	if call, err = p.machine.Methods.Start(n.local(), method, request, n.deadlineAfter(timeout), members, done); err != nil {
+	if call, err = p.machine.StartCall(n.local(), method, request, n.deadlineAfter(timeout), members, done); err != nil {
 		return nil, nil, err
 	}
 	return call, func() {
@@ -85,10 +85,10 @@ func (p *process) StartHandler(job *methods.Job) {
 		_ = p.Post(context.Background(), func(now membership.Instant) { p.machine.Methods.Answer(now, job) })
 	}
 	if p.service != nil {
-		p.service.Called(job, answer)
+		p.service.Called(job, n.local(), answer)
 		return
 	}
-	job.Run(context.Background(), func(problem error) {
+	job.Run(job.Context(context.Background()), func(problem error) {
 		c.Fail("handler", n, problem)
 		c.AfterFunc(n.HandlerTime, func() error { answer(); return nil })
 	})

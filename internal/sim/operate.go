@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"errors"
 	"net/netip"
 	"time"
@@ -18,17 +19,25 @@ func (n *Node) takesRequests() bool { return n.Running() && !n.process.coordinat
 
 // Leave starts a graceful leave.
 func (n *Node) Leave() error {
-	if !n.Running() || n.process.leaving {
-		return nil
-	}
-	n.process.leaving = true
-	n.cluster.wake(n)
-	return n.wrap(n.process.coordinator.Leave(n.local()))
+	n.BeginLeave(context.Background())
+	return nil
 }
+
+// BeginLeave is Leave for a function that waits with a context.
+func (n *Node) BeginLeave(ctx context.Context) {
+	if n.Running() {
+		n.process.leaving = true
+		n.cluster.wake(n)
+		n.process.machine.BeginLeave(ctx, n.local())
+	}
+}
+
+// IsLeaving reports whether the running process has begun to leave.
+func (n *Node) IsLeaving() bool { return n.Running() && n.process.leaving }
 
 // StopLeaving ends a process that leaves, without waiting for a confirmation.
 func (n *Node) StopLeaving() {
-	if n.Running() && n.process.leaving {
+	if n.IsLeaving() {
 		n.process.end(EndingLeft)
 	}
 }

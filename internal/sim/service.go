@@ -25,7 +25,7 @@ type Service interface {
 	ReplicasUpdated()
 	// Called is called during a step for each call of the node. The service runs the job after the step,
 	// and then calls answer.
-	Called(job *methods.Job, answer func())
+	Called(job *methods.Job, now membership.Instant, answer func())
 	// WaitSignal is that of hearsay.AnyNode.
 	WaitSignal(ctx context.Context, signal <-chan struct{}) error
 	// Timeout returns the virtual time that is left of a context, or NoTimeout.

@@ -12,7 +12,7 @@
 //	mux.Handle("/notes/{name}", service.Handler(nameOf, notes)) // runs on the member that holds the key
 //	mux.Handle(sharded.Path, service)                           // for the other members
 //	…
-//	err = errors.Join(service.Stop(ctx), server.Shutdown(ctx), node.LeaveAndWait(ctx))
+//	err = errors.Join(node.Drain(ctx), server.Shutdown(ctx), node.LeaveAndWait(ctx))
 //
 // The example of the package is a complete program. The programs examples/cache and examples/scheduler are
 // larger ones.
@@ -20,7 +20,7 @@
 // # Guarantees
 //
 //   - At most one member holds a key at any time, see [placement.Shards.Holds].
-//   - Members that stop with [Service.Stop] lose nothing, and no request fails.
+//   - Members that stop with hearsay.Node.Drain lose nothing, and no request fails.
 //   - With Copies: 2 or more, a change is confirmed when all copies have it. So the crash of a single member
 //     loses none. Requests for its keys wait until another member takes over, after 5 to 7 seconds.
 //   - With one copy, a crash loses the data of that member. A member that was only paused or cut off still has
@@ -36,7 +36,7 @@
 //   - The data of a key is sent as a whole after each change. Use keys with little data, up to [MaxBytes].
 //   - A key can be any bytes. If its data cannot be copied, only requests for this key fail, and the log names it: the
 //     data is too big, the Store returns an error, or the key is not UTF-8 and the other member has an earlier version.
-//     Stop then returns an error. Replace or delete such a key.
+//     Drain then returns an error. Replace or delete such a key.
 //   - Changes in one shard run one after the other. Use many shards.
 //   - A member that was away for more than an hour can bring back keys that were deleted since.
 //   - Members trust each other. If clients must not reach [Path], serve it at an address of its own, or require a

@@ -68,7 +68,7 @@ func serveNotes(node *hearsay.Node, listener net.Listener, client *http.Client) 
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: time.Second}
 	go server.Serve(listener) // until Shutdown
 	return func(ctx context.Context) error {
-		return errors.Join(service.Stop(ctx), server.Shutdown(ctx), node.Leave(ctx))
+		return errors.Join(node.Drain(ctx), server.Shutdown(ctx), node.Leave(ctx))
 	}, nil
 }
 

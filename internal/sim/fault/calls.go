@@ -31,8 +31,8 @@ type Call struct {
 	// Bytes is the size of the request, at least 1. With HasResponse, the response has the same size.
 	Bytes       int
 	HasResponse bool
-	// Timeout is 0 for a call without a deadline.
-	Timeout time.Duration
+	// Timeout is 0 for a call without a deadline. CancelAfter is 0 for one that its caller does not cancel.
+	Timeout, CancelAfter time.Duration
 }
 
 // CallAll makes each of some nodes call the members of its view. The monitor counts the results.
@@ -40,12 +40,21 @@ func CallAll(nodes string, call Call) sim.Fault {
 	return try(fmt.Sprintf("call all with %d bytes at %s", call.Bytes, nodes), nodes, call.start)
 }
 
-// RandomCall makes one random node call all members. Most calls are small, have a deadline, and are handled at once.
+// RandomCall makes one random node call all members. Most calls are small, have a deadline, are not canceled,
+// and are handled at once.
 func RandomCall(nodes string, rng *rand.Rand) sim.Fault {
 	return withNodes("call all at one of "+nodes, nodes, func(c *sim.Cluster, selected []*sim.Node) error {
 		call := Call{Bytes: 1 + rng.IntN(400), HasResponse: rng.IntN(2) == 0}
-		if rng.IntN(16) == 0 {
+		switch size := rng.IntN(256); {
+		case size == 0:
+			call.Bytes = calls.MaxBytes - call.Bytes
+		case size < 4:
+			call.Bytes *= 200
+		case size < 20:
 			call.Bytes *= 12
+		}
+		if rng.IntN(8) == 0 {
+			call.CancelAfter = []time.Duration{time.Microsecond, 2 * time.Millisecond, 50 * time.Millisecond, time.Second}[rng.IntN(4)]
 		}
 		call.Timeout = []time.Duration{0, 30 * time.Millisecond, time.Second, time.Minute}[rng.IntN(4)]
 		n := selected[rng.IntN(len(selected))]
@@ -78,8 +87,13 @@ func (call Call) start(c *sim.Cluster, n *sim.Node) error {
 			c.Fail("calls", n, fmt.Errorf("call %d has another response than its handler has returned", started.Number))
 		}
 	})
-	if err == nil && timeout != sim.NoTimeout {
-		c.AfterFunc(timeout, func() error { cancel(); return nil })
+	if err != nil && n.IsLeaving() {
+		return nil
+	}
+	for _, after := range []time.Duration{call.Timeout, call.CancelAfter} {
+		if err == nil && after > 0 {
+			c.AfterFunc(after, func() error { cancel(); return nil })
+		}
 	}
 	return err
 }

@@ -21,7 +21,7 @@ func calls() []Scenario {
 			Plan:   callAll,
 		},
 		{
-			Name: "calls-faults", Summary: "members call each other during loss, crashes, restarts, pauses, splits and replays",
+			Name: "calls-faults", Summary: "members call each other and cancel, during loss, crashes, leaves, restarts, pauses, splits and replays",
 			Nodes: 32, MinNodes: 8,
 			Params: []Param{loss, {Name: "every", Default: 100 * time.Millisecond, Min: time.Millisecond, Help: "time between two calls of all members"}},
 			Plan:   callsWithFaults,
@@ -63,7 +63,10 @@ func callsWithFaults(p *Plan, a Args) {
 	p.at(at+5*time.Second, fault.Every(11*time.Second, until, fault.Restart("restarting", 300*time.Millisecond, fault.StartOptions{Persisted: true})))
 	p.at(at+10*time.Second, fault.Pause("pausing", 2*time.Second))
 	p.at(at+15*time.Second, fault.Pause("pausing", 14*time.Second), fault.Start("crashing", fault.StartOptions{}))
-	p.at(at+20*time.Second, fault.Leave("leaving"))
+	for stop := at + 2*time.Second; stop < until; stop += 18 * time.Second { // a leave takes up to 17 probe intervals
+		p.at(stop, fault.Leave("leaving"))
+		p.at(stop+17*time.Second, fault.Start("leaving", fault.StartOptions{Persisted: true}))
+	}
 	p.at(at+35*time.Second, fault.Split("away"))
 	p.at(at+50*time.Second, fault.Heal())
 	p.at(until, fault.SetLink(lan()), heal())

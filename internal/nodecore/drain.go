@@ -1,0 +1,74 @@
+package nodecore
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// draining has what Drain waits for.
+type draining struct {
+	mu    sync.Mutex
+	waits []*func(context.Context) error
+	// whenIsolated end the waits for convergence, which an isolated node never reaches. Only the loop uses them.
+	whenIsolated []context.CancelCauseFunc
+}
+
+// OnDrain is that of hearsay.Node.
+func (m *Machine) OnDrain(wait func(context.Context) error) (remove func()) {
+	d := &m.draining
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.waits = append(d.waits, &wait)
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.waits = slices.DeleteFunc(d.waits, func(other *func(context.Context) error) bool { return other == &wait })
+	}
+}
+
+var errIsolated = errors.New("no other member answers")
+
+// Drain is that of hearsay.Node. setHealth is the node's SetHealth.
+func (m *Machine) Drain(ctx context.Context, setHealth func(membership.Health) error) error {
+	if err := setHealth(membership.HealthUnhealthy); err != nil {
+		return m.Err() // nil for an observer, which has no work
+	}
+	m.draining.mu.Lock()
+	waits := slices.Clone(m.draining.waits)
+	m.draining.mu.Unlock()
+	var problems []error
+	for _, wait := range waits {
+		problems = append(problems, (*wait)(ctx))
+	}
+	return errors.Join(append(problems, m.waitKnown(ctx))...)
+}
+
+// waitKnown waits until all other members that the node reaches have its changes.
+func (m *Machine) waitKnown(ctx context.Context) error {
+	if !m.HasJoined() {
+		return nil
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	_ = m.driver.Do(ctx, func(membership.Instant) error { // WaitConverged has the same error
+		m.draining.whenIsolated = append(m.draining.whenIsolated, cancel)
+		return nil
+	})
+	if _, err := m.WaitConverged(ctx); !errors.Is(err, errIsolated) {
+		return err
+	}
+	return nil
+}
+
+func (m *Machine) stepDraining() {
+	if d := &m.draining; len(d.whenIsolated) > 0 && m.Isolated() {
+		for _, cancel := range d.whenIsolated {
+			cancel(errIsolated)
+		}
+		d.whenIsolated = nil
+	}
+}
