@@ -7,7 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -16,8 +19,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// callSizes are those of the first call of a member, of a later one, and of one in pieces.
-var callSizes = []int{0, 100, 10_000}
+// callSizes are those of the first call of a member, of a later one, and of some in pieces.
+var callSizes = []int{0, 100, 10_000, 200_000}
 
 // testCalls lets an agent of each version call a member of each version, which runs testdata/echo.
 func testCalls(c *cluster, released, today version) {
@@ -71,6 +74,45 @@ func (a *agent) checkCalls(member string) {
 	if len(answers) != 1 || answers[0].Response != member+": text" {
 		a.t.Errorf("%v calls %s with JSON: %+v", a, member, answers)
 	}
+}
+
+// testRollingRestarts restarts two members of today in turn, while a third calls both all the time.
+func testRollingRestarts(c *cluster, _, today version) {
+	t := c.t
+	seed := c.start("n1", today, today, anyPort).bound(c.network)
+	caller, echo := c.startNode("n2", seed), hearsay.NewMethod[wire.StringValue, wire.StringValue]("compat/echo")
+	ctx, stop := context.WithCancel(t.Context())
+	var callers sync.WaitGroup
+	defer callers.Wait()
+	defer stop()
+	ids := []string{"n3", "n4"}
+	var handled, refused [2]atomic.Int64
+	for i, text := range slices.Repeat([]string{"", "slowly", strings.Repeat("large", 20_000)}, 2) {
+		callers.Go(func() {
+			for ctx.Err() == nil {
+				switch _, err := echo.Call(ctx, caller, ids[i%2], &wire.StringValue{Value: text}); {
+				case err == nil:
+					handled[i%2].Add(1)
+				case errors.Is(err, hearsay.ErrNotCalled):
+					refused[i%2].Add(1)
+					_ = caller.WaitMembers(ctx, 1, func(m hearsay.Member) bool { return m.ID == ids[i%2] }) // it fails at the end
+				case ctx.Err() == nil:
+					t.Errorf("a call of %d bytes is in doubt: %v", len(text), err)
+				}
+			}
+		})
+	}
+	var running [2]*process
+	for i := range 8 {
+		if p := running[i%2]; p != nil {
+			p.terminate()
+			p.checkExit()
+		}
+		before := handled[i%2].Load()
+		running[i%2] = today.start(t, ids[i%2], "echo", append([]string{c.file()}, settingsOf(ids[i%2], "seeds="+seed)...)...)
+		testenv.Eventually(t, "calls of "+ids[i%2], func() bool { return handled[i%2].Load() > before+30 })
+	}
+	t.Logf("%d calls were handled, and %d refused", handled[0].Load()+handled[1].Load(), refused[0].Load()+refused[1].Load())
 }
 
 var whoAreYou = hearsay.NewMethod[wire.BytesValue, wire.StringValue]("compat/who")

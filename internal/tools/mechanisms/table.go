@@ -65,6 +65,27 @@ var suites = []suite{
 	{"internal/calls", []mechanism{
 		{"calls run at most once", "internal/calls/receiver.go", "func (r *Receiver) accept(", "caller.lastNumbers = nil", "TestEachReceiverRunsACallAtMostOnce"},
 		{"smaller window after a loss", "internal/calls/window.go", "func (w *window) congested(", "return", "TestSlowLinkKeepsItsQueueShort"},
+		{"larger window of a member", "internal/calls/path.go", "func (p *path) grow(", "return", "TestRunsNeedFewRepliesAndSurviveReordering"},
+		{"smaller window of a member", "internal/calls/path.go", "func (p *path) congested(", "return", "TestOnlyLostFragmentsAreRepeated"},
+		{"late replies are congestion", "internal/calls/path.go", "func (p *path) observe(", "handlerTime = time.Hour", "TestPacingKeepsABurstOutOfTheQueue"},
+		{"pacing of runs", "internal/calls/path.go", "func (p *path) pace(", "return", "TestPacingKeepsABurstOutOfTheQueue"},
+		{"bytes of one caller", "internal/calls/capacity.go", "func (c *capacity) hasBytes(", "return c.bytes < maxStoredBytes", "TestOneCallerCannotTakeAllBytes"},
+		{"answers end at the deadline", "internal/calls/receiver.go", "func (r *Receiver) expire(", "r.expiresAt = never; return", "TestNothingIsKeptOrBegunAfterTheDeadline"},
+		{"greetings before a link is missing", "internal/calls/link.go", "func (l *link) isInDoubt(", "return false", "TestLossAndShortCutsAreNoMissingLink"},
+	}},
+	{"internal/test/nodetest", []mechanism{
+		{"places for each method", "internal/calls/capacity.go", "func (c *capacity) hasPlace(", "for _, n := range c.places { if n >= MaxRunning { return false } }", "TestHandlersThatHangBlockNoOtherMethod"},
+		{"canceled handlers", "internal/calls/request.go", "func (r *Request) abandon(", "return", "TestCancelableHandlerEndsWhenNobodyWaits"},
+		{"checks of silent callers", "internal/calls/receiver.go", "func (r *Receiver) checkCaller(", "return", "TestCancelableHandlerEndsWhenNobodyWaits"},
+		{"indirect probes for calls", "membership/callrelay.go", "func (r *callRelay) askOthers(", "return", "TestMissingLinkIsNamed"},
+		{"a leave waits for calls", "internal/methods/set.go", "func (s *Set) Unfinished(", "return 0, 0", "TestLeaveFinishesCallsAndRefusesNewOnes"},
+		{"a leave refuses calls", "internal/calls/receiver.go", "func (r *Receiver) Drain(", "return", "TestLeaveFinishesCallsAndRefusesNewOnes"},
+	}},
+	{"sim", []mechanism{
+		{"a node stays for late calls", "membership/callrelay.go", "func (r *callRelay) quietAt(", "return 0", "TestRollingRestartsLeaveNoCallInDoubt"},
+		{"callers wait for a member that has left", "membership/callrelay.go", "func (r *callRelay) isLingering(", "return false", "TestRollingRestartsLeaveNoCallInDoubt"},
+		{"requests after a stall", "internal/calls/stall.go", "func (s *stall) longestWait(", "return 0", "TestNoHandlerBeginsAfterAPauseBeyondTheDeadline"},
+		{"a drain ends in isolation", "internal/nodecore/drain.go", "func (m *Machine) stepDraining(", "return", "TestDrainEndsIfNoMemberCanAnswer"},
 	}},
 	{"state/replica", []mechanism{
 		{"memory for the dense values of a member", "state/replica/dense.go", "func (d *denseValues) fits(", "return memory < neverFits", "TestHostileStateTakesBoundedMemory"},
