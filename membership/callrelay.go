@@ -33,8 +33,15 @@ type callRelay struct {
 	greeted              map[netip.AddrPort]Instant
 	// drainedAt is the time of the first DrainCalls, or 0, and lingerUntil its limit.
 	drainedAt, lingerUntil Instant
+	// awaited are the members that have left, and may still answer open calls.
+	awaited []awaitedMember
 	// batch has the messages of a step.
 	batch []calls.Outgoing
+}
+
+type awaitedMember struct {
+	process calls.Process
+	address netip.AddrPort
 }
 
 // Types of calls. docs/calls.md describes their guarantees.
@@ -191,6 +198,10 @@ func (r *callRelay) openReceiver() {
 	}
 }
 
+func processOf(e *records.Entry) calls.Process {
+	return calls.Process{Key: e.Key(), Nonce: e.Generation().Nonce()}
+}
+
 // entryOf returns the entry of a process, live or not. It is nil if the member is unknown or has another generation.
 func (r *callRelay) entryOf(p calls.Process) *records.Entry {
 	if e := r.table.Lookup(p.Key); e != nil && e.HasNonce(p.Nonce) {
@@ -216,7 +227,7 @@ func (r *callRelay) target(id string, method uint32) calls.Target {
 	case !e.Live():
 		t.Refusal = calls.Gone
 	default:
-		t.Process = calls.Process{Key: e.Key(), Nonce: e.Generation().Nonce()}
+		t.Process = processOf(e)
 	}
 	return t
 }
@@ -331,6 +342,7 @@ func (r *callRelay) step() Instant {
 		if caller.Stats.Open > 0 && r.version != r.table.Version() {
 			for e := range r.table.ChangedSince(r.version) {
 				caller.Check(e.Key())
+				r.noteAwaited(e)
 			}
 		}
 		r.version = r.table.Version()
@@ -341,6 +353,29 @@ func (r *callRelay) step() Instant {
 	clear(r.batch)
 	r.batch = r.batch[:0]
 	return next
+}
+
+// noteAwaited notes a member that has left while calls to it are open.
+func (r *callRelay) noteAwaited(e *records.Entry) {
+	if process := processOf(e); !e.Live() && r.caller.Awaits(process) {
+		if to, ok := r.peers.route(e); ok {
+			r.awaited = append(r.awaited, awaitedMember{process, to.address})
+		}
+	}
+}
+
+// delayForgetting takes the addresses that the transport should forget. It holds back those of awaited members, whose
+// answers would end with the connection, and adds them when their calls are over.
+func (r *callRelay) delayForgetting(addresses []netip.AddrPort) []netip.AddrPort {
+	r.awaited = slices.DeleteFunc(r.awaited, func(m awaitedMember) bool {
+		addresses = slices.DeleteFunc(addresses, func(address netip.AddrPort) bool { return address == m.address })
+		if r.caller.Awaits(m.process) {
+			return false
+		}
+		addresses = append(addresses, m.address)
+		return true
+	})
+	return addresses
 }
 
 // collect moves messages to the batch. All three slices keep their memory until the next sweep.

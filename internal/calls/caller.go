@@ -155,6 +155,12 @@ func (c *Caller) Check(key uint64) {
 	}
 }
 
+// Awaits reports whether a call to a process is open.
+func (c *Caller) Awaits(process Process) bool {
+	p := c.peer(process)
+	return p != nil && p.pending > 0
+}
+
 // Renewed ends as Lost all calls whose request was sent, even in part. Call it when the node's generation changes:
 // receivers suppress duplicates per generation, so a retransmission could run a handler twice.
 func (c *Caller) Renewed() {
