@@ -136,6 +136,11 @@
 // for a slow link, Send refuses further ones with ErrQueueFull: they would mostly repeat what is
 // on its way. At most four times MaxEnvelopeBytes wait.
 //
+// Large envelopes of calls have a queue of their own on each connection, with the same bound, and
+// are refused only when that is full. They take no room in the queue of a connected peer, and a
+// large envelope of the protocol waits only for the one that is being sent. They are discarded
+// when the connection ends, because the caller repeats them.
+//
 // HandshakeRate limits the incoming handshakes without proof of the client's address. With a
 // proof, one address may start 50 per second. At most 1,280 incoming handshakes are in
 // progress, and 256 of these places are for addresses at which a member is known. If the places

@@ -69,7 +69,7 @@ func TestPathWithSmallestMTU(t *testing.T) {
 	for _, size := range []int{quic.DefaultMaxDatagramBytes, 50_000} {
 		e := a.sized(1, size-100)
 		for e.Size() < size {
-			e = a.sized(1, len(e.App[0].Payload)+size-e.Size())
+			e = a.sized(1, len(e.Checkup)+size-e.Size())
 		}
 		a.send(hostAt("10.2.0.2"), "b", e)
 		for r := b.nextEnvelope(); !r.envelope.Equal(e); r = b.nextEnvelope() {

@@ -116,8 +116,15 @@ func (n *node) envelope(sequence uint32) *hearsayv1.Envelope {
 	return &hearsayv1.Envelope{Sender: wire.Key(n.id), Generation: 1, Sequence: sequence, Digest: 1}
 }
 
-// sized returns an envelope of n with a payload of size bytes.
+// sized returns an envelope of the protocol with a payload of size bytes.
 func (n *node) sized(sequence uint32, size int) *hearsayv1.Envelope {
+	e := n.envelope(sequence)
+	e.Checkup = make([]byte, size)
+	return e
+}
+
+// call returns an envelope of a call with a payload of size bytes.
+func (n *node) call(sequence uint32, size int) *hearsayv1.Envelope {
 	e := n.envelope(sequence)
 	e.App = []hearsayv1.AppMessage{{Channel: 1, Payload: make([]byte, size)}}
 	return e
