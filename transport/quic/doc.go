@@ -97,6 +97,10 @@
 // of CPU, which is 4 to 7 times the cost over UDP. A node that exchanges 15
 // messages a second uses 0.15 to 0.3% of a core.
 //
+// On Linux, the first envelope that arrives with 16 KiB of calls lets the kernel deliver trains of
+// packets (UDP_GRO), which needs 128 KiB of buffers until Close. The node never sets this option on
+// Config.Conn.
+//
 // docs/measurements.md has the cost of whole clusters.
 // Config.IdleTimeout describes how long idle connections are
 // kept. They send no keep-alive packets unless Config.KeepAlive is set.

@@ -61,7 +61,23 @@ type mesh struct {
 var _ transport.Transport = (*mesh)(nil)
 
 // Poll implements transport.Transport.
-func (m *mesh) Poll(dst []transport.Inbound) (int, error) { return m.inbox.Poll(dst) }
+func (m *mesh) Poll(dst []transport.Inbound) (int, error) {
+	n, err := m.inbox.Poll(dst)
+	m.noteTransfers(dst[:n])
+	return n, err
+}
+
+// noteTransfers asks the socket for trains when the first transfer arrives. Config.Conn keeps its options,
+// because its owner may pass it to a process that does not expect trains.
+func (m *mesh) noteTransfers(arrived []transport.Inbound) {
+	s, ok := m.socket.(*systemSocket)
+	if !ok || m.config.Conn != nil || s.batches.isWanted.Load() {
+		return
+	}
+	if slices.ContainsFunc(arrived, func(in transport.Inbound) bool { return isTransfer(in.Envelope) }) {
+		s.batches.isWanted.Store(true)
+	}
+}
 
 // Ready implements transport.Transport.
 func (m *mesh) Ready() <-chan struct{} { return m.inbox.Ready() }

@@ -26,7 +26,7 @@ type systemSocket struct {
 	*net.UDPConn
 	packetFilter
 	errorFilter
-	batches *ipv4.PacketConn // reads several packets at once, also of IPv6
+	batches trainReader
 }
 
 // listenUDP binds a UDP socket. An IPv4 address gets an IPv4 socket, and :: a
@@ -61,7 +61,7 @@ func newPacketSocket(conn net.PacketConn, filter packetFilter, reports socketRep
 	bound := filter.bound.Addr()
 	_ = icmp.Enable(raw, bound.Is4() || bound.IsUnspecified(), bound.Is6())
 	return &systemSocket{
-		UDPConn: system, packetFilter: filter, batches: ipv4.NewPacketConn(system),
+		UDPConn: system, packetFilter: filter, batches: trainReader{conn: ipv4.NewPacketConn(system), raw: raw},
 		errorFilter: errorFilter{socketReports: reports, raw: raw},
 	}, nil
 }
@@ -71,7 +71,7 @@ func newPacketSocket(conn net.PacketConn, filter packetFilter, reports socketRep
 // an error for quic-go.
 func (s *systemSocket) ReadBatch(messages []ipv4.Message, flags int) (n int, err error) {
 	err = s.read(func() (err error) {
-		n, err = s.batches.ReadBatch(messages, flags)
+		n, err = s.batches.readBatch(messages, flags)
 		return err
 	})
 	for i := range messages[:max(n, 0)] {

@@ -106,7 +106,7 @@ var importRules = []importRule{
 		third: []string{"golang.org/x/sys/unix"}, because: "batches and ICMP errors need system calls; the content of datagrams does not matter"},
 	{from: "transport/quic", own: []string{"internal/smallfile", "transport", "transport/internal/...", "transport/quic/...", gen, "wire"},
 		third: []string{"github.com/quic-go/quic-go", "github.com/quic-go/quic-go/qlog", "github.com/quic-go/quic-go/qlogwriter",
-			"golang.org/x/net/ipv4"},
+			"golang.org/x/net/ipv4", "golang.org/x/sys/unix"},
 		because: "no other package may depend on quic-go"},
 	{from: "transport/quic/...", own: []string{"internal/smallfile", "transport", "transport/quic/...", "wire"},
 		because: "creating certificates needs no connection"},
