@@ -32,6 +32,7 @@ func (m *mesh) Close() error {
 	m.isClosed.Store(true)
 	open := slices.Collect(maps.Keys(m.connections))
 	m.dialQueue = nil
+	m.callDrainer.stop()
 	for _, p := range m.peers {
 		m.removePeer(p)
 	}

@@ -108,3 +108,11 @@ func ResetSilence(t transport.Transport) {
 		c.silence = silence{}
 	}
 }
+
+// HasIdleDrainer reports whether a goroutine waits for envelopes of calls.
+func HasIdleDrainer(t transport.Transport) bool {
+	m := t.(*mesh)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.callDrainer.next != nil && !m.callDrainer.isBusy
+}

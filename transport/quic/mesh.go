@@ -55,6 +55,7 @@ type mesh struct {
 	connections map[*connection]struct{}
 	dialQueue   []*peer // peers to dial, in order
 	dialWindow  dialWindow
+	callDrainer callDrainer
 	random      *rand.Rand
 }
 
@@ -133,11 +134,14 @@ func (m *mesh) spawn(f func()) {
 	}
 }
 
-// startDrain runs p.drain like spawn, but without an allocation. The caller must
-// hold the lock.
+// startDrain drains the queue of p, which must not be empty, in another goroutine. Unlike
+// spawn, it does not allocate. The caller must hold the lock.
 func (m *mesh) startDrain(p *peer) {
-	if !m.isClosed.Load() {
-		p.isDraining = true
+	if m.isClosed.Load() {
+		return
+	}
+	p.isDraining = true
+	if !p.queue.first().isCall || !m.callDrainer.take(m, p) {
 		m.goroutines.Add(1)
 		go p.drain()
 	}
