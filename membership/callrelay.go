@@ -31,7 +31,7 @@ type callRelay struct {
 	// the time of the last greeting to each address.
 	greeting, witnessing uint32
 	greeted              map[netip.AddrPort]Instant
-	// drainedAt is the time of the first DrainCalls, or 0, and lingerUntil its limit.
+	// drainedAt is the time of the last DrainCalls before Leave, and lingerUntil the limit of the latest one.
 	drainedAt, lingerUntil Instant
 	// awaited are the members that have left, and may still answer open calls.
 	awaited []awaitedMember
@@ -168,22 +168,18 @@ func (c *Coordinator) DrainCalls(now, limit Instant) (fetchedAt Instant) {
 	if r.lingerUntil = limit; c.stage != stageLeaving {
 		r.drainedAt = now
 	}
-	if r.receiver.AnsweredAt == 0 {
-		return now
-	}
-	return r.receiver.AnsweredAt.Add(r.retryTime())
+	return r.receiver.FetchedAt(r.retryTime())
 }
 
 // retryTime is the time in which a caller repeats a lost message several times.
 func (r *callRelay) retryTime() time.Duration { return max(r.cfg.GossipInterval, 4*r.rtt.Timeout()) }
 
-// quietAt returns the time until which a node that has announced its leave answers callers (as TIME-WAIT in TCP). By
-// then they have the announcement, or have stopped repeating.
+// quietAt returns the time until which a node that has announced its leave answers callers.
 func (r *callRelay) quietAt() Instant {
 	if r.receiver == nil {
 		return 0
 	}
-	return min(max(r.drainedAt, r.receiver.QuietSince(r.now)).Add(2*r.retryTime()), r.lingerUntil)
+	return min(r.receiver.QuietAt(r.now, r.drainedAt, r.retryTime()), r.lingerUntil)
 }
 
 func (r *callRelay) pieceBytes() int { return r.cfg.DatagramBudget - calls.Overhead }
@@ -210,9 +206,9 @@ func (r *callRelay) entryOf(p calls.Process) *records.Entry {
 	return nil
 }
 
-// isLingering reports whether a member has just left, and may still answer. It stays for as long as it is asked.
+// isLingering reports whether a member has just left, and may still answer.
 func (r *callRelay) isLingering(e *records.Entry) bool {
-	return e.Verdict() == hearsayv1.VerdictRemoved && r.now.Sub(e.VerdictChangedAt()) < max(r.cfg.ProbeInterval, 2*r.retryTime())
+	return e.Verdict() == hearsayv1.VerdictRemoved && r.now.Sub(e.VerdictChangedAt()) < 2*r.cfg.ProbeInterval
 }
 
 // target returns the present process of a member.

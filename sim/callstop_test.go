@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -106,4 +107,45 @@ func TestRollingRestartsLeaveNoCallInDoubt(t *testing.T) { testRollingRestarts(t
 func TestHundredRollingRestartsLeaveNoCallInDoubt(t *testing.T) {
 	testenv.Long(t)
 	testRollingRestarts(t, 100*members)
+}
+
+// leaveWithFarCaller lets a member leave that measures short round trips to nearly all members. The one that is far away
+// calls it at some times after the beginning of the leave. The result has the errors of these calls.
+func leaveWithFarCaller(t *testing.T, times ...time.Duration) (errs []error) {
+	const leaveAt = 20 * time.Second
+	response := &wire.BytesValue{Value: make([]byte, 250_000)}
+	c := start(t, sim.Options{Nodes: 12, Seed: testenv.Seed(1), Converged: true, Main: func(n *sim.Node) error {
+		return inner.Handle(n, func(context.Context, *wire.BytesValue) (*wire.BytesValue, error) { return response, nil })
+	}})
+	far, leaver := c.Nodes()[0], c.Nodes()[1]
+	for _, n := range c.Nodes()[1:] {
+		c.SetLink(far, n, sim.Link{Latency: 150 * time.Millisecond})
+		c.SetLink(n, far, sim.Link{Latency: 150 * time.Millisecond})
+	}
+	for _, at := range times {
+		c.At(leaveAt+at, func() {
+			far.Go(func() {
+				_, err := inner.Call(context.Background(), far, leaver.ID(), nil)
+				errs = append(errs, err)
+			})
+		})
+	}
+	c.At(leaveAt, leaver.Leave)
+	if err := c.Run(2 * leaveAt); err != nil || len(errs) != len(times) || leaver.Running() {
+		t.Fatalf("%d calls have returned: %v", len(errs), err)
+	}
+	return errs
+}
+
+func TestLeaveWaitsForAFarCallerOfLargeResponses(t *testing.T) {
+	if err := errors.Join(leaveWithFarCaller(t, slices.Repeat([]time.Duration{-200 * time.Millisecond}, 6)...)...); err != nil {
+		t.Error(err)
+	}
+}
+
+// The call begins just before its caller learns of the leave.
+func TestLeaveRefusesACallThatIsOnItsWay(t *testing.T) {
+	if err := leaveWithFarCaller(t, 140*time.Millisecond)[0]; !errors.Is(err, hearsay.ErrNotCalled) {
+		t.Errorf("got %v, want ErrNotCalled", err)
+	}
 }

@@ -152,9 +152,9 @@ type exchange struct {
 	isInWindow, isRun bool
 	// isGreeting: a probe was sent instead. isLowLoad: fewer than minWindow fragments were in flight.
 	isGreeting, isLowLoad bool
-	// isSampled: a reply has given its round-trip time.
-	isSampled bool
-	timeout   time.Duration
+	// isMeasure: it was sent for path.isMeasuring. isSampled: a reply has given its round-trip time.
+	isMeasure, isSampled bool
+	timeout              time.Duration
 	// dueAt is when the retransmission timeout or the pause expires. heapIndex is the position in the timerHeap.
 	dueAt     Instant
 	heapIndex int

@@ -92,3 +92,15 @@ func TestSilenceAbandonsACallWithoutDeadline(t *testing.T) {
 		}
 	}
 }
+
+// The process runs for 30 ms, and then stands still for 120 ms, as under a limit of its CPU.
+func TestShortStallsDoNotAddUp(t *testing.T) {
+	r := newReceiver()
+	for i := range uint32(100) {
+		now := Instant(time.Duration(i) * 150 * time.Millisecond)
+		if r.Step(now); !isTaken(r, now, self, hearsayv1.AppMessage{Channel: method, Number: 1 + uint64(i), Slot: i, TimeoutMillis: 500}) {
+			t.Fatalf("call %d must wait", i)
+		}
+		r.Step(now.Add(30 * time.Millisecond))
+	}
+}

@@ -2,7 +2,7 @@ package calls
 
 const (
 	// missedGreetings is the number of greetings that must stay unanswered between two indirect acks. They are sent
-	// within about one probe interval. If a fifth of all datagrams is lost, that happens once in ten million times.
+	// within one probe interval. If a fifth of all datagrams is lost, that happens once in ten million times.
 	missedGreetings = 16
 	// maxSilentPeers is the number of silent members above which the node may itself be the cause: it is overloaded, or
 	// waits for many handshakes. It then ends no call early. Each can ask others twice in a probe interval.
@@ -28,7 +28,9 @@ func (l *link) isInDoubt() bool { return l.isWitnessed && l.missed < missedGreet
 // noteGreeting notes that a peer gets a greeting, and reports whether others should probe it, too.
 func (c *Caller) noteGreeting(now Instant, l *link) (asksOthers bool) {
 	if l.isWitnessed {
-		l.missed++
+		if l.missed++; l.missed == missedGreetings {
+			l.askAt = now
+		}
 	}
 	asksOthers = l.askAt != 0 && now >= l.askAt && c.asked < 2*maxSilentPeers
 	if asksOthers {
@@ -46,6 +48,9 @@ func (c *Caller) Witnessed(now Instant, process Process) {
 	p := c.peer(process)
 	if p == nil || p.link.askAt == 0 {
 		return
+	}
+	if !p.link.isWitnessed {
+		c.repeatGreetings(p)
 	}
 	if p.link.isWitnessed = true; p.link.isInDoubt() || c.silentPeers > maxSilentPeers {
 		return

@@ -13,6 +13,8 @@ const (
 	// lateReplies in a row are congestion; fewer may be jitter.
 	minQueueDelay = 10 * time.Millisecond
 	lateReplies   = 3
+	// After doubtReplies late replies in a row at the smallest window, the round trip itself may have become longer.
+	doubtReplies = 16
 	// pacingSlack is how early a run may be sent. Timers are not more exact.
 	pacingSlack = time.Millisecond
 )
@@ -33,29 +35,41 @@ type path struct {
 	late int
 	// sendAt is the time for the next run.
 	sendAt Instant
-	// latestRTT is the last round-trip time, and minRTT estimates it without queueing delay. Both start at the mean of
-	// all members. A sample that is lower replaces minRTT. So does one taken under low load, from refreshAt on.
-	latestRTT, minRTT time.Duration
-	refreshAt         Instant
+	// latestRTT is the last round-trip time. minRTT estimates it without the queues that this node causes, and baseRTT
+	// without those of this path. All start at the mean of all members. A lower sample replaces both estimates, and
+	// so does one taken under low load, from refreshAt on.
+	latestRTT, minRTT, baseRTT time.Duration
+	refreshAt                  Instant
+	// isMeasuring: runs wait until a single fragment has been sent with none of them ahead of it. Its round-trip time
+	// replaces baseRTT (as ProbeRTT in BBR). measureAt is the earliest time for that.
+	isMeasuring bool
+	measureAt   Instant
 }
 
 func newPath(meanRTT time.Duration) path {
-	return path{window: peerWindow, latestRTT: meanRTT, minRTT: meanRTT}
+	return path{window: peerWindow, latestRTT: meanRTT, minRTT: meanRTT, baseRTT: meanRTT}
 }
 
 // pace notes that a run is sent. Runs are spread over two thirds of a round trip, because a burst of a whole
 // window can overflow the queue of the bottleneck.
 func (p *path) pace(now Instant, fragments int) {
-	p.sendAt = max(p.sendAt, now).Add(p.minRTT * time.Duration(2*fragments) / time.Duration(3*p.window))
+	p.sendAt = max(p.sendAt, now).Add(p.baseRTT * time.Duration(2*fragments) / time.Duration(3*p.window))
 }
 
 // observe adds a round-trip time, which may include the time of a handler up to handlerTime. It reports congestion.
 func (p *path) observe(sample, handlerTime time.Duration) (isCongested bool) {
-	p.latestRTT, p.minRTT = sample, min(p.minRTT, sample)
-	if p.late++; sample <= p.minRTT+max(p.minRTT/4, minQueueDelay)+handlerTime {
+	p.latestRTT, p.minRTT, p.baseRTT = sample, min(p.minRTT, sample), min(p.baseRTT, sample)
+	if p.late++; sample <= p.baseRTT+max(p.baseRTT/4, minQueueDelay)+handlerTime {
 		p.late = 0
 	}
 	return p.late >= lateReplies
+}
+
+// doubt begins a measurement if the smallest window does not end the delay, at most once in an interval.
+func (p *path) doubt(now Instant, interval time.Duration) {
+	if p.late >= doubtReplies && p.window == peerWindow && now >= p.measureAt {
+		p.isMeasuring, p.measureAt = true, now.Add(interval)
+	}
 }
 
 // queueDelay returns how long the latest reply has waited in queues.
@@ -63,7 +77,7 @@ func (p *path) queueDelay() time.Duration { return p.latestRTT - p.minRTT }
 
 // isQueued reports whether a window would keep maxQueued fragments in queues, at the latest delay (TCP Vegas).
 func (p *path) isQueued(window int) bool {
-	return time.Duration(window)*p.queueDelay() > maxQueued*p.latestRTT
+	return time.Duration(window)*(p.latestRTT-p.baseRTT) > maxQueued*p.latestRTT
 }
 
 // grow enlarges the window after fragments have arrived, if they were timely and at least a quarter of it is in use.

@@ -41,6 +41,8 @@ type lane struct {
 	started int
 }
 
+func (p *peer) hasRunsInFlight() bool { return p.path.inFlight > p.singles }
+
 // wait adds a delivery to those without a slot.
 func (p *peer) wait(d *delivery) {
 	at := slices.IndexFunc(p.lanes, func(l *lane) bool { return l.method == d.call.Method })

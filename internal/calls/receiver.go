@@ -59,14 +59,13 @@ type Receiver struct {
 	Requests []*Request
 	Stats    ReceiverStats
 
-	// AnsweredAt is the time at which the latest response or fragment of one was sent, or 0.
-	AnsweredAt Instant
-	calledAt   Instant
-
-	sessions   map[uint64]*session
-	capacity   capacity
-	stall      stall
-	isDraining bool
+	// answeredAt is the time at which the latest response or fragment of one was sent, and calledAt that of the latest
+	// message that a reply can help. Both are 0 before the first.
+	answeredAt, calledAt Instant
+	sessions             map[uint64]*session
+	capacity             capacity
+	stall                stall
+	isDraining           bool
 	// delayedAcks holds the requests to acknowledge after ackDelay if their handler is still running, oldest first.
 	delayedAcks []delayedAck
 	// expiresAt is not after the deadline of any call that is stored with several fragments.
@@ -112,7 +111,6 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	if m.Slot >= maxSlots || m.Number == 0 {
 		return
 	}
-	r.calledAt = now
 	caller := r.sessionOf(from, m.Slot)
 	s := caller.slots[m.Slot]
 	if s != nil && (s.number < m.Number || s.number == m.Number && (m.IsOver || now >= s.deadline)) {
@@ -128,7 +126,9 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	if s == nil {
 		s = r.accept(now, caller, m)
 	}
-	s.lastActiveAt, s.serial = now, m.Serial
+	if s.lastActiveAt, s.serial = now, m.Serial; s.running == nil {
+		r.calledAt = now
+	}
 	switch {
 	case m.Channel == 0:
 		r.replyWithRun(now, s, runOf(m))
@@ -265,7 +265,7 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 			m.Outcome = hearsayv1.CallOutcomeForgotten
 			break
 		}
-		r.AnsweredAt = now
+		r.answeredAt = now
 		if putFragment(&m, s.response, fragment, r.cfg.PieceBytes); fragment == 0 && m.LastPiece > 0 {
 			m.Run = firstFragment.bits
 		}
@@ -312,28 +312,6 @@ func (r *Receiver) slots(yield func(*slot) bool) {
 			}
 		}
 	}
-}
-
-// Drain makes the receiver refuse all calls whose handler has not begun, for ever.
-func (r *Receiver) Drain() {
-	if r.isDraining {
-		return
-	}
-	r.isDraining = true
-	for s := range r.slots {
-		if s.outcome == hearsayv1.CallOutcomeReceived {
-			r.capacity.addPlaces(&s.session.usage, s.method, -1)
-			s.outcome, s.request = hearsayv1.CallOutcomeUnimplemented, reassembly{}
-		}
-	}
-}
-
-// QuietSince returns the time since which no message has arrived. After a stall, some may still wait.
-func (r *Receiver) QuietSince(now Instant) Instant {
-	if r.stall.longestWait(now, r.cfg.Period) > 0 {
-		return now
-	}
-	return r.calledAt
 }
 
 // Step acknowledges the requests whose handler has run for ackDelay, and removes large calls at their deadline. It

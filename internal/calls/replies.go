@@ -20,18 +20,24 @@ func (c *Caller) Greeted(from Process, knowsCalls bool) {
 		return
 	}
 	p.timeouts, p.link = 0, link{}
+	c.grow(p, c.repeatGreetings(p))
+	c.schedule(p)
+}
+
+// repeatGreetings queues the exchanges of a peer for which a greeting is in flight, and returns their number.
+func (c *Caller) repeatGreetings(p *peer) (count int) {
 	for _, d := range p.slots {
 		if d == nil {
 			continue
 		}
 		for _, x := range d.exchanges {
 			if x.state == inFlight && x.isGreeting {
-				c.grow(p, 1)
 				c.requeue(x)
+				count++
 			}
 		}
 	}
-	c.schedule(p)
+	return count
 }
 
 // Answered handles a reply from a receiver. It does not retain m or its payload.
@@ -101,8 +107,12 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 		c.window.progress.note(now, x.sendOrder)
 	}
 	c.window.rtt.Observe(sample)
-	if x.isLowLoad && !x.isRun && x.isSampled && now >= p.path.refreshAt { // the route may have changed
-		p.path.minRTT, p.path.refreshAt = sample, now.Add(idleTimeoutPeriods*c.cfg.Period)
+	switch {
+	case x.isRun:
+	case x.isLowLoad && (x.isMeasure || now >= p.path.refreshAt): // the route may have changed
+		p.path.minRTT, p.path.baseRTT, p.path.refreshAt = sample, sample, now.Add(idleTimeoutPeriods*c.cfg.Period)
+	case x.isMeasure:
+		p.path.baseRTT = sample
 	}
 	var handlerTime time.Duration
 	if m.Outcome != hearsayv1.CallOutcomeReceived && d.phase < polling {
@@ -110,6 +120,7 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	}
 	if p.path.observe(sample, handlerTime) {
 		p.path.congested(x, c.window.sent)
+		p.path.doubt(now, 2*c.cfg.Period)
 	}
 	if p.path.queueDelay() > c.cfg.Period/queueDelayDivisor {
 		c.window.congested(x)

@@ -11,17 +11,18 @@ const stallDivisor = 20
 type stall struct {
 	// steppedAt is the time of the last step, and dueAt the latest time of the next one.
 	steppedAt, dueAt Instant
-	// Messages that are handled before until may have waited from since on.
-	since, until Instant
+	// Messages that are handled before until may have waited from since on. beganAt is the last step before the
+	// latest stall.
+	since, until, beganAt Instant
 }
 
 // longestWait returns how long a message may have waited because of a stall, or 0.
 func (s *stall) longestWait(now Instant, period time.Duration) time.Duration {
 	if slack := period / stallDivisor; now.Add(-slack) > s.dueAt {
-		if s.steppedAt >= s.until { // else the backlog of an earlier stall may still wait
-			s.since = s.steppedAt
+		if s.since = s.steppedAt; s.steppedAt < s.until { // the backlog of the stall before it may still wait
+			s.since = s.beganAt
 		}
-		s.until, s.dueAt = now.Add(slack), never
+		s.beganAt, s.until, s.dueAt = s.steppedAt, now.Add(slack), never
 	}
 	if now >= s.until {
 		return 0

@@ -157,3 +157,23 @@ func TestReassemblyTakesAnyOrderAndLittleMemory(t *testing.T) {
 		}
 	}
 }
+
+// Calls follow each other without a gap, so no message is sent under low load.
+func TestTransferRecoversWhenTheRouteBecomesLonger(t *testing.T) {
+	w, oneWay := newWorld(1), 25*time.Millisecond
+	w.travel = func(*message) (time.Duration, bool) { return oneWay, true }
+	w.handle = func(_ uint64, r *Request) {
+		w.receivers[0].Answer(w.now, r, nil, false)
+		w.caller.Start(w.now, method, r.Payload, never, []Target{{}})
+	}
+	for range 3 {
+		w.call(MaxBytes/2, never)
+	}
+	w.run(period, nil)
+	oneWay = 40 * time.Millisecond
+	w.run(6*period, nil)
+	w.sent = nil
+	if w.run(period, nil); w.bytesTo(0) < 2e6 {
+		t.Errorf("%d bytes in a second; the smallest window moves 300,000", w.bytesTo(0))
+	}
+}

@@ -84,6 +84,10 @@ func (c *Caller) allow(now Instant, p *peer, greets bool) allowance {
 		if single {
 			return allowance{run: 1, single: true}
 		}
+	case p.path.isMeasuring:
+		if single && !p.hasRunsInFlight() {
+			return allowance{run: 1, single: true}
+		}
 	case p.path.inFlight >= p.path.window:
 	case p.path.sendAt > now.Add(pacingSlack):
 		if !p.isPaced {
@@ -104,6 +108,9 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
 		return 0
 	}
 	x.isRun = x.fragments.len() > 1
+	if x.isMeasure = p.path.isMeasuring && !p.hasRunsInFlight(); x.isMeasure {
+		p.path.isMeasuring = false
+	}
 	out := Outgoing{To: p.Process, Message: hearsayv1.AppMessage{
 		Number: d.call.Number, Receiver: p.Nonce, Slot: d.slot, Piece: x.fragments.lowest(), Serial: d.serial,
 	}}
@@ -176,7 +183,7 @@ func (c *Caller) backOff(x *exchange, timeouts int) time.Duration {
 	timeout := c.timeout(p)
 	switch {
 	case p.link.isInDoubt():
-		return min(max(timeout, c.cfg.Period/missedGreetings), c.cfg.Period/4)
+		return c.cfg.Period / missedGreetings
 	case p.timeouts > maxDoublings:
 		return c.cfg.Period
 	case x.isRun && c.cfg.HasStreams:

@@ -1,6 +1,7 @@
 package methods
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -97,6 +98,9 @@ func explain(r calls.Result, cause error) *matching {
 		return because("the member's answer is lost", ErrNoAnswer)
 	case calls.Open:
 		return because(cause.Error(), ErrNoAnswer, cause)
+	}
+	if errors.Is(cause, context.Canceled) {
+		return because("the call was canceled before the member had answered", ErrNoAnswer, cause)
 	}
 	return because(ErrNoAnswer.Error(), ErrNoAnswer, cause)
 }

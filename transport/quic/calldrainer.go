@@ -1,7 +1,7 @@
 package quic
 
 // callDrainer is the goroutine that drains the queues that begin with an envelope of a call. A new
-// goroutine for each envelope must grow its stack, which makes a small call 7% more expensive. It starts
+// goroutine for each envelope must grow its stack, which makes a small call about 5% more expensive. It starts
 // with the first call, so a node that only gossips has none. The mesh's lock guards it.
 type callDrainer struct {
 	next chan *peer // has room for the one peer that makes it busy

@@ -206,7 +206,7 @@ func TestMissingLinkIsNamed(t *testing.T) {
 		for range 20 {
 			asked := time.Now()
 			_, err = greet.Call(ctx, nodes[0], "n1", nil)
-			if wantCallError(t, err, text, hearsay.ErrNoAnswer, true); first > 4*period || time.Since(asked) > 2*period {
+			if wantCallError(t, err, text, hearsay.ErrNoAnswer, true); first > 3*period || time.Since(asked) > 2*period {
 				t.Errorf("the first call has failed after %v, and a later one after %v", first, time.Since(asked))
 			}
 			after(period / 2)
