@@ -92,6 +92,9 @@ func (h *hosts) Node(c *sim.Cluster, n *sim.Node) error {
 		if !ok || !change.Before || !change.After || c.Now() < change.At+foundWithin || !subject.Joined() || subject.Clock() < foundWithin || subject.Observer() {
 			continue
 		}
+		if c.Network().RecentlySplit(n, subject) {
+			continue
+		}
 		if m, _ := n.View().Get(subject.ID()); !m.Status.Live() {
 			return fmt.Errorf("%s is shown as %v, %v after its address has changed", subject.ID(), m.Status, c.Now()-change.At)
 		}
