@@ -74,7 +74,7 @@ func testRate(t *testing.T, l link, megabytes int, least float64) {
 	}
 }
 
-func TestTransferOfHundredMegabytes(t *testing.T) {
+func TestSimulatedTransferOfHundredMegabytes(t *testing.T) {
 	testenv.Long(t)
 	testRate(t, link{roundTrip: farAway, bitsPerSecond: 1e9}, 100, 10)
 	testRate(t, link{roundTrip: farAway, bitsPerSecond: 100e6}, 100, 8) // the link carries 11 MB/s
@@ -86,7 +86,7 @@ func TestWindowGrowsWithTheRoundTrip(t *testing.T) { testRate(t, link{roundTrip:
 
 func TestTransferLeavesRoomOnASlowLink(t *testing.T) { testSlowLink(t, 3) }
 
-func TestLongTransferLeavesRoomOnASlowLink(t *testing.T) {
+func TestSimulatedLongTransferLeavesRoomOnASlowLink(t *testing.T) {
 	testenv.Long(t)
 	testSlowLink(t, 100)
 }
