@@ -174,7 +174,7 @@ type outbox struct {
 	isOversized bool
 	// transferPeriods is the number of periods for which a transfer keeps all drafts.
 	transferPeriods int
-	dropped     uint64
+	dropped         uint64
 }
 
 // begin frees the drafts that the driver has taken.
