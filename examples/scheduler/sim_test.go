@@ -150,7 +150,9 @@ func singleFaults(t *testing.T, seeds, jobs int, d time.Duration) {
 		fault  func(*simulation, *sim.Node)
 		maxGap time.Duration
 	}{
-		{"rolling restart", (*simulation).rollingRestart, 3 * time.Second},
+		// A shard that moves twice in quick succession gets no offer. A member that has just started then takes it after
+		// Contact.Lag, and the last run was up to one interval of the job before that wait.
+		{"rolling restart", (*simulation).rollingRestart, 3*time.Second + time.Second},
 		{"pause", func(_ *simulation, n *sim.Node) { n.Pause(20 * time.Second) }, 8 * time.Second},
 		{"cut", func(_ *simulation, n *sim.Node) { n.CutOff(time.Minute) }, 8 * time.Second},
 		{"crash", func(_ *simulation, n *sim.Node) { n.Crash() }, 8 * time.Second},
