@@ -48,9 +48,9 @@ type Caller struct {
 	peerList, sendQueue, paced []*peer
 	window                     window
 	timers                     timerHeap
-	// silentPeers counts the peers with unanswered greetings at the last sweep, and asked the requests for indirect
-	// probes since then.
-	silentPeers, asked int
+	// asked counts the requests for indirect probes since the last sweep. No call ends early before patientUntil.
+	asked        int
+	patientUntil Instant
 }
 
 // NewCaller returns a caller without calls.
@@ -263,7 +263,8 @@ func (c *Caller) enterPhase(d *delivery, phase phase, next, end uint32) {
 func (c *Caller) Sweep(now Instant) {
 	idleCutoff := now.Add(-idleTimeoutPeriods * c.cfg.Period)
 	isUnanswered := func(x *exchange) bool { return x.attempts > 0 && x.first.at <= idleCutoff }
-	c.silentPeers, c.asked = 0, 0
+	silentPeers := 0
+	c.asked = 0
 	c.peerList = slices.DeleteFunc(c.peerList, func(p *peer) bool {
 		if p.pending == 0 {
 			p.silentSince = never
@@ -275,7 +276,7 @@ func (c *Caller) Sweep(now Instant) {
 			p.link = link{}
 		}
 		if p.link.askAt != 0 {
-			c.silentPeers++
+			silentPeers++
 		}
 		for d := range p.deliveries {
 			switch call := d.call; {
@@ -294,6 +295,9 @@ func (c *Caller) Sweep(now Instant) {
 		}
 		return true
 	})
+	if silentPeers > maxSilentPeers {
+		c.patientUntil = now.Add(patientPeriods * c.cfg.Period)
+	}
 	if len(c.peerList) == 0 {
 		c.peerList, c.sendQueue, c.paced, c.timers = nil, nil, nil, nil
 	}

@@ -5,8 +5,11 @@ const (
 	// within one probe interval. If a fifth of all datagrams is lost, that happens once in ten million times.
 	missedGreetings = 16
 	// maxSilentPeers is the number of silent members above which the node may itself be the cause: it is overloaded, or
-	// waits for many handshakes. It then ends no call early. Each can ask others twice in a probe interval.
+	// waits for many handshakes. Each can ask others twice in a probe interval.
 	maxSilentPeers = 8
+	// patientPeriods is for how many probe intervals such a node then ends no call early. The last handshakes of a
+	// crowd take longest, because they have timed out and backed off.
+	patientPeriods = 60
 )
 
 // link tells a missing link to a member from a crash, a pause and packet loss. Its zero value is a member that replies.
@@ -52,7 +55,7 @@ func (c *Caller) Witnessed(now Instant, process Process) {
 	if !p.link.isWitnessed {
 		c.repeatGreetings(p)
 	}
-	if p.link.isWitnessed = true; p.link.isInDoubt() || c.silentPeers > maxSilentPeers {
+	if p.link.isWitnessed = true; p.link.isInDoubt() || now < c.patientUntil {
 		return
 	}
 	p.link.missingUntil = now.Add(c.cfg.Period)

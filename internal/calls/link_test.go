@@ -36,3 +36,15 @@ func TestManySilentMembersEndNoCallEarly(t *testing.T) {
 		}
 	}
 }
+
+// The last of many handshakes succeeds long after the others.
+func TestLastOfManySilentMembersGetsItsTime(t *testing.T) {
+	w := newWorld(2 * maxSilentPeers)
+	w.isWitnessed[0] = true
+	w.travel = func(m *message) (time.Duration, bool) {
+		return time.Millisecond, m.key > 0 && w.now > Instant(3*period) || w.now > Instant(20*period)
+	}
+	call := w.call(10, Instant(time.Minute))
+	w.run(time.Minute, call.IsOver)
+	wantOutcomes(t, call, Done)
+}
