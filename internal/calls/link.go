@@ -7,7 +7,8 @@ const (
 	// maxSilentPeers is the number of silent members above which the node may itself be the cause: it is overloaded, or
 	// waits for many handshakes. Each can ask others twice in a probe interval.
 	maxSilentPeers = 8
-	// patientPeriods is for how many probe intervals such a node then ends no call early. The last handshakes of a
+	// patientPeriods is for how many probe intervals such a node then asks no others, which would add to their load, and
+	// ends no call early. The last handshakes of a
 	// crowd take longest, because they have timed out and backed off.
 	patientPeriods = 60
 )
@@ -35,7 +36,7 @@ func (c *Caller) noteGreeting(now Instant, l *link) (asksOthers bool) {
 			l.askAt = now
 		}
 	}
-	asksOthers = l.askAt != 0 && now >= l.askAt && c.asked < 2*maxSilentPeers
+	asksOthers = l.askAt != 0 && now >= l.askAt && c.asked < 2*maxSilentPeers && now >= c.patientUntil
 	if asksOthers {
 		c.asked++
 	}
