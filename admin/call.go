@@ -7,10 +7,12 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -106,6 +108,8 @@ func (h *handler) call(ctx context.Context, body *callRequest) (any, error) {
 	switch {
 	case body.Method == "":
 		return nil, newError(CodeBadRequest, "method is missing: give one of the names in /v1/methods")
+	case strings.HasPrefix(body.Method, methods.PrivatePrefix):
+		return nil, newError(CodeBadRequest, "%q is for the members only: give one of the names in /v1/methods", body.Method)
 	case len(body.Request) > hearsay.MaxCallBytes:
 		return nil, newError(CodeTooLarge, "the request has %d bytes, and a call at most %d", len(body.Request), hearsay.MaxCallBytes)
 	}

@@ -85,6 +85,9 @@ type custody struct {
 	outgoing           map[int]outgoing
 	released, reserved bitset
 	hasHandover        bool
+	// keepsUntilRelease: a shard stays in held and claimed when another member becomes its first owner. Holds is false
+	// then, but package sharded can finish its changes, because no other member takes the shard.
+	keepsUntilRelease bool
 	// incoming has the shards that their holders have released to this member within the last Lag.
 	incoming map[int]incoming
 	// vacated has the shards for which another member may have an unused offer, each with the review that saw a claim
@@ -162,6 +165,9 @@ func (c *custody) wanted(at int) uint64 { return c.owned[at] &^ c.released[at] }
 func (c *custody) giveUp(others bitset) (hasChanged bool) {
 	for at := range c.claimed {
 		moved := c.claimed[at] &^ c.wanted(at)
+		if c.keepsUntilRelease {
+			moved &^= c.held[at]
+		}
 		for shard := range shardsIn(at, c.held[at]&(moved|others[at])) {
 			c.outgoing[shard] = outgoing{fence: c.taken[shard].Swap(0), endedIn: c.reviews, mayOffer: c.vacated[shard] == 0}
 			if c.hasHandover {
@@ -325,8 +331,9 @@ func (c *custody) release(shard int, to string) (fence uint64, hasChanged bool) 
 	if c.held.has(shard) {
 		c.outgoing[shard] = outgoing{fence: c.taken[shard].Swap(0), endedIn: c.reviews + 1, mayOffer: c.vacated[shard] == 0}
 		c.needsExpiry = true
-		c.held.remove(shard)
-		c.released.add(shard)
+		if c.held.remove(shard); c.owned.has(shard) {
+			c.released.add(shard)
+		}
 	}
 	p := c.outgoing[shard]
 	if p.fence == 0 || p.to != "" && p.to != to {

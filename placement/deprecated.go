@@ -55,7 +55,7 @@ type Node interface {
 //
 // Deprecated: Use Start, which accepts real and simulated nodes.
 func New(node Node, replica *Replica, config Config) (*Shards, error) {
-	return newShards(legacy.Adapt(node), replica, config, func() {})
+	return newShards(legacy.Adapt(node), replica, config, nil, func() {})
 }
 
 // Follow is Changes without blocking. next returns the next change, or false if there is none yet. Call it from one

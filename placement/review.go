@@ -101,6 +101,7 @@ func (s *Shards) watchContact() {
 		r, contact := s.reviewer, s.node.Contact()
 		if s.isInContact(contact) != r.wasInContact || r.wasInContact && contact.Lapses != r.lapses.Load() {
 			s.review()
+			s.wake()
 		}
 		s.watchContact()
 	})

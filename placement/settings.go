@@ -36,7 +36,7 @@ func (s *Shards) published(m hearsay.Member) (found settings, ready ReadySet, ok
 func (s *Shards) publish() error {
 	s.isUnpublished = false
 	p := &hearsayv1.PlacementSettings{
-		Rule: s.own.rule, Shards: s.own.shards, Copies: s.own.copies, Weight: s.own.weight, Filter: s.own.filter,
+		Rule: s.own.rule, Shards: s.own.shards, Copies: s.own.copies, Weight: s.own.weight, Filter: s.own.filter, Annex: s.annex,
 	}
 	if s.handover != nil {
 		p.Ready = s.handover.ready

@@ -47,6 +47,9 @@ type Shards struct {
 	isUnpublished bool
 	reviewer      *reviewer // nil until the first call of Holds
 	reported      reported
+	// annex and wake belong to package sharded, see package inside.
+	annex []byte
+	wake  func()
 }
 
 // snapshot is a table that is or was current.
@@ -67,7 +70,9 @@ type snapshot struct {
 //
 // The error names each invalid field. It matches ErrOpen if the node has a placement with this
 // name, and hearsay.ErrClosed if the node has ended.
-func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
+func Start(node hearsay.AnyNode, config Config) (*Shards, error) { return start(node, config, nil) }
+
+func start(node hearsay.AnyNode, config Config, annex []byte) (*Shards, error) {
 	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
 	if replica == nil { // all placements of a node share the first one
 		return nil, fmt.Errorf("placement: %w", err)
@@ -78,7 +83,7 @@ func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
 		stop()
 		return nil, fmt.Errorf("placement: %w", err)
 	}
-	s, err := newShards(node, replica, config, stop)
+	s, err := newShards(node, replica, config, annex, stop)
 	if err != nil {
 		stop()
 		return nil, err
@@ -101,12 +106,12 @@ func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
 }
 
 // newShards opens a placement that changes only with Update.
-func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config, stop context.CancelFunc) (*Shards, error) {
+func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config, annex []byte, stop context.CancelFunc) (*Shards, error) {
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, own: settings{
+	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, annex: annex, wake: func() {}, own: settings{
 		ruleVersion, uint32(config.Shards), uint32(config.Copies), uint32(config.Weight), config.Filter.Name,
 	}}
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
@@ -160,6 +165,7 @@ func (s *Shards) Update() {
 		_ = s.publish() // fails only after the end of the node
 	}
 	s.report()
+	s.wake()
 	s.mu.Unlock()
 	for _, m := range mismatches {
 		s.reportMismatch(m)
@@ -179,6 +185,7 @@ func (s *Shards) setMembers(members []Member) {
 func (s *Shards) replace(table *Table) {
 	next := &snapshot{table, s.isClosed, make(chan struct{})}
 	close(s.current.Swap(next).replaced)
+	s.wake()
 }
 
 // read returns the members that may own shards, in the order of a table, and the new

@@ -130,6 +130,12 @@ func CheckLeave(node hearsay.AnyNode) error {
 	return nil
 }
 
+// HasCalls reports whether a node makes and handles calls.
+func HasCalls(node hearsay.AnyNode) bool {
+	_, isPartial := node.(partial)
+	return !isPartial && !node.Observer()
+}
+
 // Logger implements hearsay.AnyNode.
 func (p partial) Logger() *slog.Logger {
 	if n, ok := p.node.(interface{ Logger() *slog.Logger }); ok {

@@ -19,6 +19,9 @@ var (
 	ErrHandled   = errors.New("the method has a handler already")
 )
 
+// ErrNoLink matches besides ErrNoAnswer if other members reach the member.
+var ErrNoLink = errors.New("there is no direct link to the member")
+
 // Answer is the answer of one member.
 type Answer[T any] struct {
 	Member   string
@@ -70,7 +73,7 @@ func explain(r calls.Result, cause error) *matching {
 	because := func(text string, others ...error) *matching { return &matching{text: text, others: others} }
 	if r.HasNoLink {
 		problem := because("there is no direct link to the member: others reach it, but it does not answer this node. "+
-			"Calls are not relayed: open the route and the firewall between the two, in both directions", ErrNoAnswer)
+			"Calls are not relayed: open the route and the firewall between the two, in both directions", ErrNoAnswer, ErrNoLink)
 		if r.Outcome == calls.Canceled {
 			problem.others = append(problem.others, cause)
 		}

@@ -20,6 +20,10 @@ import (
 // DescribeName is the name of the method that describes the others. Each node with a handler has it.
 const DescribeName = "hearsay.v1.Methods/Describe"
 
+// PrivatePrefix begins the names of the methods that hearsay's own libraries call on each other. They are not
+// described, and the admin API does not call them.
+const PrivatePrefix = "hearsay.private/"
+
 // Handler handles the calls of a method.
 type Handler func(ctx context.Context, request []byte) (response []byte, err error)
 
@@ -99,7 +103,7 @@ func describe(all []handler) Handler {
 		}
 		var list hearsayv1.MethodList
 		for _, h := range all {
-			if name.Value != h.Name && (name.Value != "" || h.Name == DescribeName) {
+			if name.Value != h.Name && (name.Value != "" || h.Name == DescribeName) || strings.HasPrefix(h.Name, PrivatePrefix) {
 				continue
 			}
 			d := hearsayv1.MethodDescription{Name: h.Name}

@@ -1,129 +1,175 @@
 package sharded
 
 import (
-	"errors"
 	"fmt"
-	"slices"
-	"unicode/utf8"
+	"time"
 
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// batch is a push, with the facts that its sender needs when the reply arrives.
-type batch struct {
-	*shardedv1.ShardPush
-	// changes has the change of each entry.
-	changes []logged
-	// upTo is the last change that the batch covers. hasRest: there is no later one.
-	upTo    uint64
-	hasRest bool
-	// failed has the changes that the receiver does not get, and problem the reason for one of them.
-	failed  []logged
-	problem error
+const (
+	// batchBytes is the size from which a message gets no further entries. With one of up to 48 KiB, it fits one call.
+	batchBytes = 200 << 10
+	// minBatchEntries is the number of entries in the first message of a session, and maxBatchEntries that in any.
+	minBatchEntries = 32
+	maxBatchEntries = 4096
+	// entryOverhead is about the size of an encoded entry without key and data.
+	entryOverhead = 32
+	// maxEntryBytes is the maximum size of a key with its data.
+	maxEntryBytes = MaxBytes + 1<<19
+	// maxBusy is the time for which one message should keep a shard from its requests.
+	maxBusy = 100 * time.Millisecond
+)
+
+// collector collects entries for another member.
+type collector struct {
+	entries []shardedv1.ShardEntry
+	// problems has the keys that cannot be sent.
+	problems []shardedv1.KeyProblem
+	// isFresh has all keys that were tried, and whether one of their changes is not confirmed yet.
+	isFresh     map[string]bool
+	size, limit int
+	// hasAccess: the caller may read the Store, until end.
+	hasAccess bool
+	end       time.Time
 }
 
-// nextBatch returns the next changes for another member, and then those that have failed if isRetry. The first
-// batch for a member has none. It only finds out whether that member has equal entries. The caller has access to
-// the data.
-func (s *Service) nextBatch(sh *shard, to string, isRetry bool) *batch {
-	b := &batch{ShardPush: &shardedv1.ShardPush{Sender: s.node.ID(), Shard: uint32(sh.number), IsHolder: s.holds(sh), IsLast: true, MayRefuse: true}}
-	sh.mu.Lock()
-	p := sh.peers[to]
-	b.Copy, b.ReceiverCopy, b.Digest, b.upTo, b.hasRest = sh.copy, p.copy, sh.digest, sh.changes, true
-	var fresh []logged
-	if p.copy != 0 {
-		fresh = sh.after(p.sent)
+func (s *Service) newCollector(limit int, hasAccess bool) *collector {
+	c := &collector{isFresh: map[string]bool{}, limit: limit, hasAccess: hasAccess}
+	if hasAccess {
+		c.end = s.node.Now().Add(maxBusy)
 	}
-	sh.mu.Unlock()
-	size := 0
-	add := func(l logged) (hasRoom bool) {
-		if size > pushBytes || len(b.Entries)+len(b.failed) == pushEntries {
-			return false
-		}
-		size += s.addEntry(b, sh, l)
+	return c
+}
+
+// add adds the present state of a key, unless there is no room or it needs the Store. It reports whether the collector
+// has dealt with the key.
+func (s *Service) add(c *collector, e entry, isFresh bool) bool {
+	if wasFresh, isTried := c.isFresh[e.key]; isTried || e.change == 0 {
+		c.isFresh[e.key] = wasFresh || isFresh
 		return true
 	}
-	for _, l := range fresh {
-		if !add(l) {
-			b.upTo, b.hasRest, b.IsLast = l.change-1, false, false
-			break
+	if tried := len(c.entries) + len(c.problems); tried > 0 && (tried >= c.limit || c.size+e.size > batchBytes || c.hasAccess && s.node.Now().After(c.end)) {
+		return false
+	}
+	data, err := e.saved, error(nil)
+	if data == nil && !e.isDeleted() {
+		if !c.hasAccess {
+			return false
 		}
+		data, err = s.store.Save(e.key)
 	}
-	for _, l := range p.failed {
-		if !isRetry || !add(l) {
-			b.IsLast = false
-			break
-		}
-	}
-	return b
-}
-
-// addEntry adds a change to a batch, unless it is outdated, and returns the number of bytes.
-func (s *Service) addEntry(b *batch, sh *shard, l logged) int {
-	sh.mu.Lock()
-	e := sh.byKey[l.key]
-	sh.mu.Unlock()
-	if e.change != l.change {
-		return 0
-	}
-	var data []byte
-	var err error
-	if !e.isDeleted {
-		data, err = s.store.Save(l.key)
-	}
-	switch {
+	c.isFresh[e.key] = isFresh
+	problem := shardedv1.KeyProblem{Key: []byte(e.key), Fence: e.fence, Time: e.time}
+	switch size := len(e.key) + len(data); {
 	case err != nil:
-		b.fail(l, fmt.Errorf("Store.Save: %w", err))
-	case len(data) > MaxBytes || len(l.key)+len(data) > maxEntryBytes:
-		b.fail(l, fmt.Errorf("it has %d bytes, and the limit is %d: distribute the data over several keys", len(l.key)+len(data), MaxBytes))
+		problem.Reason = reasonOf(fmt.Errorf("Store.Save has failed on %s: %w", s.node.ID(), err))
+	case len(data) > MaxBytes || size > maxEntryBytes:
+		problem.Reason, problem.IsFinal = fmt.Sprintf("it has %d bytes, and the limit is %d: distribute the data over several keys", size, MaxBytes), true
 	default:
-		b.changes = append(b.changes, l)
-		b.Entries = append(b.Entries, shardedv1.ShardEntry{Key: []byte(l.key), Data: data, IsDeleted: data == nil, Fence: e.fence, Time: e.time})
-		return len(l.key) + len(data)
+		if e.saved == nil && data != nil {
+			data = append([]byte{}, data...) // a later change may overwrite it in place
+		}
+		c.entries = append(c.entries, shardedv1.ShardEntry{Key: problem.Key, Data: data, IsDeleted: data == nil, Fence: e.fence, Time: e.time})
+		c.size += size + entryOverhead
+		return true
 	}
-	return 0
+	c.problems, c.size = append(c.problems, problem), c.size+len(e.key)+len(problem.Reason)
+	return true
 }
 
-// fail notes that the receiver does not get a change. So it must not believe that it has all.
-func (b *batch) fail(l logged, reason error) {
-	b.failed, b.IsLast = append(b.failed, l), false
-	if b.problem == nil {
-		b.problem = fmt.Errorf("key %.200q: %w", l.key, reason)
+// addChanges adds the keys of the changes after one, up to another. It returns the last change that it has dealt with.
+// Of fresh changes, it also takes the outdated ones, because they are confirmed without the later ones.
+func (s *Service) addChanges(c *collector, sh *shard, after, upTo uint64, isFresh bool) uint64 {
+	for {
+		sh.mu.Lock()
+		rest := sh.after(after)
+		for !isFresh && len(rest) > 0 && rest[0].isOutdated() {
+			rest = rest[1:]
+		}
+		if len(rest) == 0 || rest[0].change > upTo {
+			sh.mu.Unlock()
+			return max(after, upTo)
+		}
+		change, e := rest[0].change, *rest[0].entry
+		sh.mu.Unlock()
+		if !s.add(c, e, isFresh) {
+			return change - 1
+		}
+		after = change
 	}
 }
 
-// leaveOutBinaryKeys fails the keys that members of earlier versions cannot decode, and reports whether there are some.
-func (b *batch) leaveOutBinaryKeys() bool {
-	entries, changes := b.Entries, b.changes
-	b.Entries, b.changes = nil, nil
-	for i, l := range changes {
-		if utf8.ValidString(l.key) {
-			b.Entries, b.changes = append(b.Entries, entries[i]), append(b.changes, l)
-		} else {
-			b.fail(l, errors.New("it is not UTF-8: upgrade that member"))
+// addKeys adds some keys, and reports whether there was room for all.
+func (s *Service) addKeys(c *collector, sh *shard, keys []string) bool {
+	for _, key := range keys {
+		sh.mu.Lock()
+		e := sh.get(key)
+		sh.mu.Unlock()
+		if !s.add(c, e, false) {
+			return false
 		}
 	}
-	return len(b.changes) < len(changes)
+	return true
 }
 
-// noteRefused fails the entries that the receiver has refused.
-func (b *batch) noteRefused(indexes []uint32) {
-	for _, i := range indexes {
-		if i < uint32(len(b.changes)) {
-			b.fail(b.changes[i], errors.New("Store.Load has failed there: see the log of that member"))
+// batch is a message, with the facts that the holder needs when the reply arrives.
+type batch struct {
+	shardedv1.Sync
+	*collector
+	// sent, filled and applied are the positions of the follower after the batch.
+	sent, filled uint64
+	applied      int
+	// isRetry: it has keys that have failed before.
+	isRetry bool
+}
+
+// nextBatch returns the next message for a follower. It waits for access to the Store only if it needs that, so fresh
+// changes are confirmed while the next ones run.
+func (s *Service) nextBatch(sh *shard, t *tenure, f *follower, isBulk bool) (*batch, error) {
+	if !isBulk {
+		if b, isStuck := s.collectBatch(sh, t, f, false, false); !isStuck {
+			return b, nil
 		}
 	}
+	if err := s.enter(f.ctx, &sh.access, shared); err != nil {
+		return nil, err
+	}
+	defer sh.access.leave(shared)
+	b, _ := s.collectBatch(sh, t, f, isBulk, true)
+	return b, nil
 }
 
-// failedAfter returns the changes that the receiver lacks after the batch, from those before it.
-func (b *batch) failedAfter(before []logged, e *entries) []logged {
-	if len(before) == 0 {
-		return b.failed
+// collectBatch is nextBatch. isStuck reports that it has got nowhere without access.
+func (s *Service) collectBatch(sh *shard, t *tenure, f *follower, isBulk, hasAccess bool) (b *batch, isStuck bool) {
+	sh.mu.Lock()
+	b = &batch{Sync: shardedv1.Sync{Session: f.session, Horizon: t.horizon}, collector: s.newCollector(f.limit, hasAccess), sent: f.sent, filled: f.filled}
+	sent, changes, backlogEnd := f.sent, sh.changes, f.backlogEnd
+	isWanted := t.isServing || f.state.WasComplete
+	mayComplete, isServing := t.isServing && sh.isComplete(t.lapses), t.isServing
+	unsent, lacking := f.unsent.copyKeys(), t.lackingKeys(sh, f)
+	if b.isRetry = isBulk && len(unsent)+len(lacking) > 0 && !s.node.Now().Before(f.retryAt); b.isRetry {
+		for _, key := range lacking[:min(len(lacking), f.limit)] {
+			b.PullKeys = append(b.PullKeys, []byte(key))
+		}
 	}
-	isTried := map[uint64]bool{}
-	for _, l := range slices.Concat(b.changes, b.failed) {
-		isTried[l.change] = true
+	if isBulk && (!f.isPulled || len(b.PullKeys) > 0) {
+		b.Pull, b.PullAfter = uint32(f.limit), f.pulled
 	}
-	rest := slices.DeleteFunc(slices.Clone(before), func(l logged) bool { return isTried[l.change] || !e.isCurrent(l) })
-	return append(rest, b.failed...)
+	sh.mu.Unlock()
+
+	if isWanted {
+		b.sent = s.addChanges(b.collector, sh, sent, changes, isServing)
+	}
+	if isWanted && isBulk {
+		b.filled = s.addChanges(b.collector, sh, b.filled, backlogEnd, false)
+	}
+	hasUnsent := len(unsent) == 0 || b.isRetry && s.addKeys(b.collector, sh, unsent)
+	b.Entries = b.entries
+	b.IsLast = mayComplete && b.sent == changes && b.filled == backlogEnd && hasUnsent && len(b.problems) == 0
+
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	b.Applied, b.applied = sh.applied.encode(f.appliedSent), sh.applied.count() // last, so that no entry comes before its request
+	return b, isWanted && b.sent == sent && sent < changes
 }

@@ -1,15 +1,11 @@
 package sharded
 
 import (
-	"bytes"
 	"errors"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -59,24 +55,13 @@ func (s faultyStore) Load(key string, saved []byte) error {
 
 // forProblems runs a test with each reason for which binaryKey cannot be copied, until the test calls mend.
 func forProblems(t *testing.T, copies int, test func(c *cluster, mend func())) {
-	for _, problem := range []string{"save", "load", "size", "earlier version"} {
+	for _, problem := range []string{"save", "load", "size"} {
 		t.Run(problem, func(t *testing.T) {
 			c := simulate(t, setup{
 				seed: testenv.Seed(1), nodes: 3, copies: copies, shards: 1,
 				wrap: func(_ *sim.Node, data store) Store { return faultyStore{data, &problem} },
-				change: func(n *sim.Node, config *Config) Node {
-					config.Client.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
-						body, _ := io.ReadAll(r.Body)
-						r.Body = io.NopCloser(bytes.NewReader(body))
-						if problem == "earlier version" && r.URL.Path == Path && new(hearsayv1.ShardPush).Unmarshal(body) != nil {
-							return &http.Response{StatusCode: http.StatusBadRequest, Body: http.NoBody}, nil
-						}
-						return n.Client().Transport.RoundTrip(r)
-					})
-					return n
-				},
 			})
-			test(c, func() { problem = "" })
+			test(c, func() { c.run(tickInterval); problem = "" })
 			if log := c.log.String(); !strings.Contains(log, `caf\\xe9`) {
 				t.Errorf("the log does not name the key: %s", log)
 			}
@@ -97,8 +82,11 @@ func TestKeyThatCannotBeCopiedFailsAlone(t *testing.T) {
 			c.must(http.MethodPut, other, "good", "x")
 			c.must(http.MethodGet, other, "good", "")
 		}
-		c.At(c.Now()+time.Second, mend)
-		c.must(http.MethodPost, other, binaryKey, "y") // it waits for the next attempt
+		mend()
+		c.run(2 * maxRetryInterval)
+		if got := c.must(http.MethodGet, other, binaryKey, ""); got != "x" {
+			c.t.Errorf("after the repair, the key is %q", got)
+		}
 		c.checkCopies()
 	})
 }

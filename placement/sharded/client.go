@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -34,7 +36,9 @@ func newClient(node hearsay.AnyNode, given *http.Client) (*client, error) {
 	default:
 		c.Transport = &http.Transport{
 			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
-			MaxIdleConnsPerHost: 64,
+			MaxIdleConnsPerHost: 1024,
+			DisableCompression:  true,
+			TLSHandshakeTimeout: defaultTimeout,
 			IdleConnTimeout:     time.Minute,
 		}
 	}
@@ -75,4 +79,62 @@ func (c *client) checkSocket(address string) {
 	if c.isSimulated {
 		panic("sharded: Config.Client of a simulated node wants a real connection to " + address + ": build it on the Transport of sim.Node.Client")
 	}
+}
+
+// request sends an HTTP request to another member, and returns its answer of up to limit bytes. It ends when the member is
+// gone. The error is a refusal, which says whether the member may have got the request.
+func (s *Service) request(ctx context.Context, to *member, r *http.Request, limit int) (*answer, error) {
+	address, ok := to.Service(s.config.Service)
+	switch {
+	case s.client == nil:
+		return nil, &refusal{isFinal: true, text: "Config.Service is empty on " + s.node.ID() + ": set it to the name in hearsay.Config.Services under which members publish their HTTP server"}
+	case !ok:
+		return nil, refusef("%s publishes no service %q: add it to its hearsay.Config.Services", to.ID, s.config.Service)
+	}
+	ctx, cancel := s.client.limit(ctx)
+	defer cancel()
+	ctx, end := s.links.watch(ctx, to, s.node.Now())
+	defer end()
+	var isConnecting, hasConnected atomic.Bool // of the last attempt: a transport repeats a change only if it was not sent
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(address string) {
+			s.client.checkSocket(address)
+			isConnecting.Store(true)
+			hasConnected.Store(false)
+		},
+		GotConn: func(httptrace.GotConnInfo) { hasConnected.Store(true) },
+	})
+	r.URL.Scheme, r.URL.Host = s.config.Scheme, address.String()
+	a, err := s.client.exchange(r.WithContext(traced), limit)
+	if err == nil {
+		return a, nil
+	}
+	s.testLink(to.ID)
+	op, _ := errors.AsType[*net.OpError](err)
+	isUnsent := !hasConnected.Load() && (isConnecting.Load() || op != nil && op.Op == "dial")
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	problem, ok := errors.AsType[*refusal](err)
+	if !ok {
+		problem = refusef("%s cannot reach %s: %v", s.node.ID(), to.ID, err)
+	}
+	return nil, &refusal{problem.text, !isUnsent, problem.isFinal}
+}
+
+// exchange sends a request, and reads its answer.
+func (c *client) exchange(r *http.Request, limit int) (*answer, error) {
+	response, err := c.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.ContentLength >= 0 {
+		limit = int(min(response.ContentLength, int64(limit)))
+	}
+	body, err := readUpTo(response.Body, nil, limit)
+	if err == nil && len(body) > limit {
+		err = errors.New("the answer is too large")
+	}
+	return &answer{status: response.StatusCode, header: response.Header, body: body}, err
 }

@@ -56,7 +56,7 @@ func TestTimeoutOfClientIsVirtual(t *testing.T) {
 func TestSimulatedNodeThatHidesItsClientIsRefused(t *testing.T) {
 	type hiding struct{ Node }
 	_, err := newCluster(t, setup{seed: testenv.Seed(1), nodes: 1, copies: 1, change: func(n *sim.Node, config *Config) Node {
-		config.Client, config.Scheme = nil, noScheme
+		config.Client, config.Scheme = &http.Client{}, noScheme
 		return hiding{n}
 	}})
 	if err == nil || !strings.Contains(err.Error(), "set Config.Client") {
@@ -75,6 +75,8 @@ func TestHiddenRealTransportEndsTheSimulation(t *testing.T) {
 		return n
 	}})
 	if err == nil {
+		c.until(c.isSettled)
+		c.client.Go(func() { _, _, _ = c.send(http.MethodGet, c.member("a", false).ID(), "a", "") })
 		err = c.Run(time.Minute)
 	}
 	if err == nil || !strings.Contains(err.Error(), "wants a real connection") || dials.Load() > 0 {

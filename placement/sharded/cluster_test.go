@@ -110,6 +110,7 @@ func (c *cluster) open(n *sim.Node, config Config, store Store) (*Service, error
 		return Start(n, config, store)
 	}
 	node := c.change(n, &config)
+	config.Placement.Handover = time.Hour
 	shards, err := placement.Start(n, config.Placement)
 	if err != nil {
 		return nil, err
@@ -123,7 +124,7 @@ func (c *cluster) start(n *sim.Node) error {
 	}
 	// With the client of the node, the tests send no packet even if New does not find it.
 	config := Config{
-		Placement: placement.Config{Shards: c.shards, Copies: c.copies, Handover: time.Minute}, Service: "http", Client: n.Client(),
+		Placement: placement.Config{Shards: c.shards, Copies: c.copies}, Service: "http", Client: n.Client(),
 		Logger: slog.New(slog.NewTextHandler(&c.log, nil)),
 	}
 	data := store{}
@@ -154,6 +155,8 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
+func never() bool { return false }
+
 func sleep(n *sim.Node, d time.Duration) { _ = n.Await(n.Context(d), never) }
 
 // isSettled reports whether each shard has its copies.
@@ -168,10 +171,14 @@ func (c *cluster) isSettled() bool {
 			return false
 		}
 		for _, sh := range s.all {
-			if step, _ := s.next(sh); step != stepNone {
+			isOwner := slices.Contains(s.shards.Table().OwnersOf(sh.number), n.ID())
+			if sh.hasCopy != isOwner || len(sh.garbage) > 0 || isOwner && !sh.isComplete(n.Contact().Lapses) {
 				return false
 			}
-			if s.holds(sh) {
+			if t := sh.tenure; t != nil {
+				if !t.isServing || !s.shards.HoldsShard(sh.number) || t.confirmed != sh.changes || slices.ContainsFunc(t.followers, func(f *follower) bool { return f.isTended }) {
+					return false
+				}
 				held++
 			}
 		}

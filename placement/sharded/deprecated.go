@@ -57,5 +57,13 @@ func New(node Node, shards *placement.Shards, config Config, store Store) (*Serv
 		config.Client = &client
 	}
 	config.Logger = cmp.Or(config.Logger, slog.Default())
-	return newService(adapted, shards, config, store)
+	config.Placement.Shards = shards.Table().Shards()
+	s, err := newService(adapted, config, store)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.open(shards); err != nil {
+		return nil, err
+	}
+	return s, nil
 }

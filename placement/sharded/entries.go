@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"slices"
 	"sort"
@@ -8,6 +9,9 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
+
+// maxVersion is the limit of fencing tokens and times. Greater ones would never be replaced.
+const maxVersion = 1 << 62
 
 // version orders the changes of a key: first by the fencing token of the member that made them,
 // then by its clock. So a member that was away cannot overwrite later changes.
@@ -17,102 +21,173 @@ func (v version) isBefore(o version) bool {
 	return v.fence < o.fence || v.fence == o.fence && v.time < o.time
 }
 
+func micros(t time.Time) uint64 { return uint64(max(t.UnixMicro(), 0)) }
+
 // entry has the version of a key. Its data is in the Store.
 type entry struct {
+	key string
 	version
-	// change is the number of the change that set the entry.
+	// change is the number of the change that set the entry, or 0 after it was forgotten.
 	change uint64
-	// isDeleted: the key has no data. The entry remains for a time, because a member that was
-	// away may bring older data.
-	isDeleted bool
+	// sum is a hash of the data. With deletedSum, the key has no data. The entry remains for a time, because a member
+	// that was away may bring older data.
+	sum  uint64
+	size int
+	// expires is the time at which the key is deleted, or 0.
+	expires uint64
+	// saved has the data until the change is confirmed, so that it is sent without access to the Store. It may be nil.
+	saved []byte
 }
 
+// Special values of entry.sum.
 const (
-	// keepDeleted is the time for which the entries of deleted keys remain.
-	keepDeleted = time.Hour
-	// minDeleted is the number of them that each shard can have. If more keys have data, it can
-	// have as many.
-	minDeleted = 100
+	deletedSum = 0
+	unknownSum = 1 // Store.Save has failed
 )
+
+func (e *entry) isDeleted() bool { return e.sum == deletedSum }
+
+// sumOf returns the hash of a result of Store.Save.
+func sumOf(data []byte) uint64 {
+	if data == nil {
+		return deletedSum
+	}
+	sum := sha256.Sum256(data)
+	return max(binary.LittleEndian.Uint64(sum[:]), unknownSum+1)
+}
 
 // entries has the entries of one copy of a shard. Copies that exchange their entries become equal,
 // because the later version of each key counts. The order and the number of the exchanges do not
 // matter.
 type entries struct {
-	byKey   map[string]entry
-	deleted int // entries with isDeleted
+	byKey map[string]*entry
 	// changes is the number of changes of this copy, and log has them in order. A change is
 	// outdated if its key has a later one.
 	changes uint64
 	log     []logged
 	// digest is the sum of the hashes of all entries.
 	digest uint64
+	// bytes is the size of all keys with their data, and largest that of the largest one so far.
+	bytes, largest int
+	// oldestDeletion is at most the time of each deleted entry, and nextExpiry at most each time of expiry. Both are 0 if
+	// there is none.
+	oldestDeletion, nextExpiry uint64
 }
 
 type logged struct {
 	change uint64
-	key    string
+	*entry
 }
 
-// set replaces the entry of a key.
-func (e *entries) set(key string, v version, isDeleted bool, now time.Time) {
-	if e.byKey == nil {
-		e.byKey = map[string]entry{}
+func (l logged) isOutdated() bool { return l.change != l.entry.change }
+
+// get returns the entry of a key, or an empty one.
+func (e *entries) get(key string) entry {
+	if found := e.byKey[key]; found != nil {
+		return *found
 	}
-	e.remove(key)
+	return entry{key: key}
+}
+
+// set replaces the entry of a key, and returns the number of the change.
+func (e *entries) set(to entry) uint64 {
+	current := e.byKey[to.key]
+	if current == nil {
+		if current = new(entry); e.byKey == nil {
+			e.byKey = map[string]*entry{}
+		}
+		e.byKey[to.key] = current
+	} else {
+		to.key = current.key // the map has this string
+		e.subtract(current)
+	}
 	e.changes++
-	e.byKey[key] = entry{v, e.changes, isDeleted}
-	e.digest += hash(key, v)
-	if isDeleted {
-		e.deleted++
+	to.change = e.changes
+	*current = to
+	e.log = append(e.log, logged{e.changes, current})
+	e.digest += hash(to.key, to.version)
+	e.bytes, e.largest = e.bytes+to.size, max(e.largest, to.size)
+	e.noteTimes(current)
+	return e.changes
+}
+
+func (e *entries) subtract(old *entry) {
+	e.digest -= hash(old.key, old.version)
+	e.bytes -= old.size
+}
+
+func (e *entries) noteTimes(of *entry) {
+	if of.isDeleted() {
+		e.oldestDeletion = earlier(e.oldestDeletion, max(of.time, 1))
 	}
-	if e.log = append(e.log, logged{e.changes, key}); len(e.log) > 2*len(e.byKey)+minDeleted || e.deleted > 2*e.maxDeleted() {
-		e.compact(now)
+	e.nextExpiry = earlier(e.nextExpiry, of.expires)
+}
+
+// earlier returns the earlier of two times, of which 0 is none.
+func earlier(a, b uint64) uint64 {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// compact removes the outdated changes up to one, if that is worth it. Later ones stay, because a batch that ends
+// before the last change of a key must still bring that key.
+func (e *entries) compact(upTo uint64) {
+	if len(e.log)-len(e.after(upTo)) > 2*len(e.byKey)+100 {
+		e.log = slices.DeleteFunc(e.log, func(l logged) bool { return l.change <= upTo && l.isOutdated() })
 	}
 }
 
-// maxDeleted returns the number of deleted keys that remain.
-func (e *entries) maxDeleted() int { return max(minDeleted, len(e.byKey)-e.deleted) }
-
-func (e *entries) remove(key string) {
-	if old, ok := e.byKey[key]; ok {
-		e.digest -= hash(key, old.version)
-		if old.isDeleted {
-			e.deleted--
-		}
-		delete(e.byKey, key)
+// forget removes the entries of the keys that were deleted up to a time, and returns the keys.
+func (e *entries) forget(horizon uint64) (keys []string) {
+	if e.oldestDeletion == 0 || e.oldestDeletion > horizon {
+		return nil
 	}
+	e.oldestDeletion, e.nextExpiry = 0, 0
+	for _, l := range e.log {
+		switch {
+		case l.isOutdated():
+		case l.isDeleted() && l.time <= horizon:
+			e.subtract(l.entry)
+			delete(e.byKey, l.key)
+			l.entry.change, keys = 0, append(keys, l.key)
+		default:
+			e.noteTimes(l.entry)
+		}
+	}
+	e.log = slices.DeleteFunc(e.log, func(l logged) bool { return l.entry.change == 0 })
+	return keys
 }
 
-// compact removes the outdated changes, and the oldest deleted keys.
-func (e *entries) compact(now time.Time) {
-	oldest := uint64(now.Add(-keepDeleted).UnixMicro())
-	e.log = slices.DeleteFunc(e.log, func(l logged) bool {
-		current := e.byKey[l.key]
-		if current.change != l.change {
-			return true
+// expired returns the keys whose time has come. Until they have changed, they do not count for nextExpiry.
+func (e *entries) expired(now uint64) (keys []string) {
+	e.nextExpiry = 0
+	for _, l := range e.log {
+		switch {
+		case l.isOutdated() || l.expires == 0:
+		case l.expires <= now:
+			keys = append(keys, l.key)
+		default:
+			e.nextExpiry = earlier(e.nextExpiry, l.expires)
 		}
-		if current.isDeleted && (current.time < oldest || e.deleted > e.maxDeleted()) {
-			e.remove(l.key)
-			return true
-		}
-		return false
-	})
+	}
+	return keys
 }
 
-// next returns the version of a change of a key that this member makes now.
+// next returns the version of a change of a key that this member makes now. It leaves a gap for tornVersion.
 func (e *entries) next(key string, fence uint64, now time.Time) version {
-	last := e.byKey[key].version
-	return version{max(fence, last.fence), max(uint64(now.UnixMicro()), last.time+1)}
+	last := e.get(key).version
+	return version{max(fence, last.fence), max(micros(now), last.time+2)}
 }
-
-// isCurrent reports whether a change is the last one of its key.
-func (e *entries) isCurrent(l logged) bool { return e.byKey[l.key].change == l.change }
 
 // after returns the changes after one, in order. Some may be outdated.
 func (e *entries) after(change uint64) []logged {
 	return e.log[sort.Search(len(e.log), func(i int) bool { return e.log[i].change > change }):]
 }
+
+// batchBytes returns the size that a batch of the entries is expected to have.
+func (e *entries) batchBytes() int { return max(min(e.bytes, batchBytes), e.largest) + 1<<10 }
 
 func hash(key string, v version) uint64 {
 	text := binary.LittleEndian.AppendUint64([]byte(key), v.fence)

@@ -29,7 +29,7 @@ func startFaults(t *testing.T, seed uint64, copies int, maxGap time.Duration) *f
 	f := &faults{load: c.load(10, maxGap), wasAlone: map[*Service]bool{}}
 	c.Always("lone holders are noted", func() error {
 		for _, s := range c.services {
-			if copies > 1 && len(s.shards.Table().OwnersOf(0)) == 1 && s.holds(s.all[0]) {
+			if copies > 1 && len(s.shards.Table().OwnersOf(0)) == 1 && s.shards.HoldsShard(0) {
 				f.wasAlone[s] = true
 			}
 		}
@@ -88,7 +88,7 @@ func (f *faults) crash(n *sim.Node, d time.Duration) {
 	if s := f.services[n.ID()]; n.Running() {
 		for _, sh := range s.all {
 			for key := range sh.byKey { // also the deleted ones
-				if key[0] == 'k' && (f.copies == 1 || f.wasAlone[s] && len(sh.followers()) == 0) {
+				if key[0] == 'k' && (f.copies == 1 || f.wasAlone[s] && (sh.tenure == nil || sh.tenure.openSessions() == 0)) {
 					f.writes.Lose(key)
 				}
 			}

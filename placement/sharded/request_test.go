@@ -2,8 +2,6 @@ package sharded
 
 import (
 	"bytes"
-	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -11,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -87,41 +84,5 @@ func TestLimitOfRequests(t *testing.T) {
 		if recorder.Code != test.status {
 			t.Errorf("%s with %d bytes: %d, want %d", test.method, test.size, recorder.Code, test.status)
 		}
-	}
-}
-
-// The path for other members is open to everybody who reaches the port.
-func TestImpossiblePushesChangeNothing(t *testing.T) {
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 1, copies: 1})
-	s := c.services["n0"]
-	entry := func(key string, fence uint64) []shardedv1.ShardEntry {
-		return []shardedv1.ShardEntry{{Key: []byte(key), Data: []byte("x"), Fence: fence, Time: 1}}
-	}
-	shard := uint32(s.shardOf("a").number)
-	many := make([]shardedv1.ShardEntry, pushEntries+1)
-	for _, test := range []struct {
-		name   string
-		body   []byte
-		status int
-		want   string
-	}{
-		{"no message", []byte("GET / HTTP/1.1"), http.StatusBadRequest, "for the other members"},
-		{"empty", nil, http.StatusBadRequest, "for the other members"},
-		{"unknown shard", (&shardedv1.ShardPush{Sender: "n1", Shard: 16}).AppendTo(nil), http.StatusBadRequest, "for the other members"},
-		{"too many entries", (&shardedv1.ShardPush{Sender: "n1", Entries: many}).AppendTo(nil), http.StatusBadRequest, "for the other members"},
-		{"other number of shards", (&shardedv1.ShardPush{Sender: "n1", Shard: (shard + 1) % 16, Entries: entry("a", 1)}).AppendTo(nil), http.StatusConflict, "use the same Placement.Shards"},
-		{"greatest version", (&shardedv1.ShardPush{Sender: "n1", Shard: shard, Entries: entry("a", 1<<63)}).AppendTo(nil), http.StatusConflict, "impossible"},
-	} {
-		recorder := httptest.NewRecorder()
-		c.in(c.Node("n0"), func() {
-			s.ServeHTTP(recorder, httptest.NewRequest(http.MethodPost, Path, bytes.NewReader(test.body)))
-		})
-		answer, _ := io.ReadAll(recorder.Body)
-		if recorder.Code != test.status || !strings.Contains(string(answer), test.want) {
-			t.Errorf("%s: %d %s, want %d with %q", test.name, recorder.Code, answer, test.status, test.want)
-		}
-	}
-	if len(c.stores["n0"]) > 0 {
-		t.Errorf("the store has %v", fmt.Sprint(c.stores["n0"]))
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"maps"
 	"testing"
 	"time"
 
@@ -92,41 +91,5 @@ func crashes(t *testing.T, seed uint64) {
 	t.Logf("%d requests, slowest %v", l.requests, l.slowest)
 	if l.slowest < time.Second || l.slowest > defaultTimeout {
 		t.Errorf("the slowest request took %v", l.slowest)
-	}
-}
-
-// loseCopy gives a shard of a member a new, empty copy, as after a restart that no other member has noticed.
-func (c *cluster) loseCopy(n *sim.Node, shard int) {
-	s := c.services[n.ID()]
-	sh := s.all[shard]
-	maps.DeleteFunc(c.stores[n.ID()], func(key string, _ []byte) bool { return s.shardOf(key) == sh })
-	sh.entries, sh.copy, sh.peers = entries{}, s.newCopy(), map[string]peer{}
-}
-
-// The second owner has sent everything to an earlier copy of the holder.
-func TestHolderWithANewCopyGetsItsDataAgain(t *testing.T) {
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2})
-	l := c.load(20, time.Second)
-	c.run(5 * time.Second)
-	l.settle()
-	for shard := range c.shards {
-		if c.services["n1"].shards.HoldsShard(shard) {
-			c.loseCopy(c.Node("n1"), shard)
-		}
-	}
-	l.settle()
-}
-
-func TestCopiesOfAnEarlierProcessDoNotCount(t *testing.T) {
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2})
-	last := c.services["n1"].lastCopy
-	c.Nodes()[1].CrashFor(10 * time.Second)
-	c.run(10 * time.Second)
-	s := c.services["n0"]
-	c.until(func() bool { _, isBack := s.table().ready["n1"]; return isBack })
-	for _, sh := range s.all {
-		if p := sh.peer("n1"); p.copy != 0 && p.copy <= last {
-			t.Errorf("shard %d relies on %+v", sh.number, p)
-		}
 	}
 }

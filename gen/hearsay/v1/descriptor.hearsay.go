@@ -173,42 +173,43 @@ const fileDescriptorSet = "" +
 	"ype\x12#\n\rresponse_type\x18\x03 \x01(\tR\fresponseType\x12%\n\x0erequ" +
 	"est_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fresponse_sche" +
 	"ma\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github.com/hearsay-g" +
-	"ossip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xa7" +
+	"ossip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xbd" +
 	"\x04\n\x1ahearsay/v1/placement.proto\x12\nhearsay.v1\x1a\x1chears" +
 	"ay/v1/annotations.proto\"\xca\x01\n\x0ePlacementState\x12R\n\npl" +
 	"acements\x18\x01 \x03(\v2*.hearsay.v1.PlacementState.Place" +
 	"mentsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPlacementsEntr" +
 	"y\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1." +
-	"PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xcb\x01\n\x11Placeme" +
+	"PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xe1\x01\n\x11Placeme" +
 	"ntSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06" +
 	"shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06" +
 	"filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05r" +
 	"eady\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fen" +
-	"ceB<Z:github.com/hearsay-gossip/hearsay/gen/hear" +
-	"say/v1;hearsayv1b\x06proto3\n\x9b\x05\n\x17hearsay/v1/report.p" +
-	"roto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\"\xaa" +
-	"\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(" +
-	"\v2 .hearsay.v1.Report.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bset" +
-	"tings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFindi" +
-	"ngB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1." +
-	"ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x1a;" +
-	"\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\t" +
-	"R\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind" +
-	"\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16" +
-	"\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"x\n\tReportKey\x12\x18\n\anetwork\x18\x01" +
-	" \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12" +
-	"\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresAt" +
-	"B<Z:github.com/hearsay-gossip/hearsay/gen/hearsa" +
-	"y/v1;hearsayv1b\x06proto3\n\xca\x04\n\x18hearsay/v1/sharded.pr" +
-	"oto\x12\nhearsay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06s" +
-	"ender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12" +
-	"#\n\rreceiver_copy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aentries\x18" +
-	"\x05 \x03(\v2\x16.hearsay.v1.ShardEntryR\aentries\x12\x17\n\ais_las" +
-	"t\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_ho" +
-	"lder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShar" +
-	"dEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\n" +
-	"is_deleted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fenc" +
-	"e\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(" +
-	"\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03" +
-	" \x01(\bR\amayDropB<Z:github.com/hearsay-gossip/hears" +
-	"ay/gen/hearsay/v1;hearsayv1b\x06proto3"
+	"ce\x12\x14\n\x05annex\x18\t \x01(\fR\x05annexB<Z:github.com/hearsay-g" +
+	"ossip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\x9b" +
+	"\x05\n\x17hearsay/v1/report.proto\x12\nhearsay.v1\x1a\x1chearsay/" +
+	"v1/annotations.proto\"\xaa\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05" +
+	"clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Report.Sett" +
+	"ingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19." +
+	"hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04ke" +
+	"ys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n" +
+	"\x06is_cut\x18\x05 \x01(\bR\x05isCut\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01" +
+	"(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFindi" +
+	"ng\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\apr" +
+	"oblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"x\n\t" +
+	"ReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerpri" +
+	"nt\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpir" +
+	"es_at\x18\x04 \x01(\x03R\texpiresAtB<Z:github.com/hearsay-gos" +
+	"sip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xca\x04\n" +
+	"\x18hearsay/v1/sharded.proto\x12\nhearsay.v1\"\x86\x02\n\tShardP" +
+	"ush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shar" +
+	"d\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\fre" +
+	"ceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1.ShardEn" +
+	"tryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18" +
+	"\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04ta" +
+	"ke\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12" +
+	"\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\tisDelete" +
+	"d\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nS" +
+	"hardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR" +
+	"\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:github.co" +
+	"m/hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv" +
+	"1b\x06proto3"

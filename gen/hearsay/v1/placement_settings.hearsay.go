@@ -27,6 +27,9 @@ type PlacementSettings struct {
 	Claims []byte
 	// The greatest fencing token that the member knew when it published these settings.
 	Fence uint64
+	// What package placement/sharded publishes for the placement. It is empty without that package,
+	// and with its first version.
+	Annex []byte
 
 	unknown []byte
 }
@@ -60,6 +63,9 @@ func (m *PlacementSettings) Size() int {
 	}
 	if m.Fence != 0 {
 		n += 1 + wire.SizeVarint(m.Fence)
+	}
+	if len(m.Annex) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Annex))
 	}
 	return n
 }
@@ -128,6 +134,14 @@ func (m *PlacementSettings) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x40), v)
 		}
+	}
+	if n := len(m.Annex); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x4a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x4a), uint64(n))
+		}
+		b = append(b, m.Annex...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -284,6 +298,23 @@ func (m *PlacementSettings) UnmarshalWithin(b []byte, budget *wire.Budget) error
 	} else {
 		m.Fence = 0
 	}
+	// annex
+	if i+1 < len(b) && b[i] == 0x4a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.Annex = append(m.Annex[:0], s...)
+	} else {
+		m.Annex = m.Annex[:0]
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -364,6 +395,13 @@ func (m *PlacementSettings) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Fence = v
+		case 0x4a:
+			// annex
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Annex = append(m.Annex[:0], s...)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -384,6 +422,7 @@ func (m *PlacementSettings) Reset() {
 	m.Ready = m.Ready[:0]
 	m.Claims = m.Claims[:0]
 	m.Fence = 0
+	m.Annex = m.Annex[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -414,6 +453,9 @@ func (m *PlacementSettings) Equal(o *PlacementSettings) bool {
 		return false
 	}
 	if m.Fence != o.Fence {
+		return false
+	}
+	if !bytes.Equal(m.Annex, o.Annex) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -447,6 +489,7 @@ func (m *PlacementSettings) CopyFrom(o *PlacementSettings) {
 	m.Ready = append(m.Ready[:0], o.Ready...)
 	m.Claims = append(m.Claims[:0], o.Claims...)
 	m.Fence = o.Fence
+	m.Annex = append(m.Annex[:0], o.Annex...)
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// ShardPush brings data of a shard from one member to another. Package placement/sharded sends it.
+// ShardPush brings data of a shard from one member to another, if one of them speaks only version 1.
 type ShardPush struct {
 	Sender string
 	Shard  uint32

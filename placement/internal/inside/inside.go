@@ -1,0 +1,50 @@
+package inside
+
+import (
+	"math"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// NoLimit as placement.Config.Handover lets a handover take any time.
+const NoLimit = time.Duration(math.MaxInt64)
+
+var (
+	// Start is placement.Start, with a placement.Config and a *placement.Shards. Other members never see the placement
+	// of this one without its annex.
+	Start func(node hearsay.AnyNode, config any, annex []byte) (shards any, err error)
+	// Attach returns the inside of a *placement.Shards. From then on, the member keeps each shard that it has taken until
+	// it calls Release, also if it is no longer the first owner. wake is called, under a lock, whenever a result of a
+	// method may have changed.
+	Attach func(shards any, wake func()) Shards
+)
+
+// Shards is the inside of a placement.
+type Shards interface {
+	// Tenure returns the fencing token of a shard that this member has taken and not lost, and else 0. No other member
+	// holds the shard while isValid is true.
+	Tenure(shard int) (fence uint64, isValid bool)
+	// InContact reports whether this member can rely on its view.
+	InContact() bool
+	// Explain says why no shard can be held here, or returns "".
+	Explain() string
+	// IsClosed reports whether the placement has ended.
+	IsClosed() bool
+	// Members returns the members of a view that have opened the placement, sorted by ID.
+	Members(view *hearsay.View) []Member
+	// Publish replaces the annex, and changes the shards for which this member is ready.
+	Publish(annex []byte, ready, unready []int)
+}
+
+// Member is a member with what it has published for a placement. Its slices are shared.
+type Member struct {
+	hearsay.Member
+	Shards int
+	// Ready and Claims have the form of placement.ReadySet.
+	Ready, Claims []byte
+	// Fence is the greatest fencing token that the member knows.
+	Fence uint64
+	// Annex is empty unless the member runs a version of package sharded that publishes one.
+	Annex []byte
+}

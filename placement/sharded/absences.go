@@ -1,0 +1,125 @@
+package sharded
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// absences follows the members that have gone with data. A holder that finds no complete copy of its shard concludes
+// from them whether confirmed changes can be missing.
+type absences struct {
+	mu sync.Mutex
+	// missing has the ID of the member for each store that has vanished since all was well, and is not back.
+	missing map[uint64]string
+	// away has, by ID, since when members are away that can return with old data.
+	away map[string]time.Time
+	// dead has the dead members of the last view.
+	dead map[string]hearsay.Generation
+	// hasBeenWell: all shards have been in use. hasHadContact: the view has been complete.
+	hasBeenWell, hasHadContact bool
+}
+
+// follow notes the differences between two worlds. last may be nil.
+func (a *absences) follow(w, last *world) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if last != nil {
+		for _, m := range last.others {
+			if now := w.member(m.ID); (now == nil || now.store() != m.store()) && !m.copies.isEmpty() {
+				a.add(m.ID, m.store(), w.now)
+			}
+		}
+	}
+	if last == nil || last.view != w.view {
+		a.followDeaths(w, last)
+	}
+	a.hasHadContact = a.hasHadContact || w.isInContact
+	maps.DeleteFunc(a.missing, func(store uint64, id string) bool {
+		m := w.member(id)
+		return m != nil && (m.store() == store || uint64(m.Generation) == store)
+	})
+	maps.DeleteFunc(a.away, func(id string, since time.Time) bool {
+		return w.member(id) != nil || w.now.Sub(since) > keepDeleted
+	})
+}
+
+// followDeaths notes the dead members that this one has never seen alive. It cannot know what they had.
+func (a *absences) followDeaths(w, last *world) {
+	dead := map[string]hearsay.Generation{}
+	for m := range w.view.Gone() {
+		if m.Status != hearsay.StatusDead {
+			continue
+		}
+		if dead[m.ID] = m.Generation; a.dead[m.ID] == m.Generation {
+			continue
+		}
+		if last != nil {
+			if before, _ := last.view.Get(m.ID); before.Status.Live() && before.Generation == m.Generation {
+				continue
+			}
+		}
+		if a.setAway(m.ID, w.now); a.hasHadContact { // else it has died before the start of this member
+			a.add(m.ID, uint64(m.Generation), w.now)
+		}
+	}
+	a.dead = dead
+}
+
+// add notes a store that has vanished. The caller holds mu.
+func (a *absences) add(id string, store uint64, now time.Time) {
+	if a.missing == nil {
+		a.missing = map[uint64]string{}
+	}
+	a.missing[store] = id
+	a.setAway(id, now)
+}
+
+func (a *absences) setAway(id string, now time.Time) {
+	if a.away == nil {
+		a.away = map[string]time.Time{}
+	}
+	a.away[id] = now
+}
+
+// settle notes that all is well: each shard has a copy, and those here are complete. So each holder has either found
+// the data of the missing members elsewhere, or has begun without it.
+func (a *absences) settle() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.missing, a.hasBeenWell = nil, true
+}
+
+func (a *absences) isEstablished() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.hasBeenWell
+}
+
+// missingStores returns a copy of missing.
+func (a *absences) missingStores() map[uint64]string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return maps.Clone(a.missing)
+}
+
+// missingMembers returns the IDs of the members whose data is missing, sorted.
+func (a *absences) missingMembers() []string {
+	return slices.Compact(slices.Sorted(maps.Values(a.missingStores())))
+}
+
+// awayMembers returns the IDs of the members that have gone within keepDeleted and can return with data, sorted, and
+// when the last one has gone.
+func (a *absences) awayMembers() (ids []string, latest time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, since := range a.away {
+		if since.After(latest) {
+			latest = since
+		}
+	}
+	return slices.Sorted(maps.Keys(a.away)), latest
+}

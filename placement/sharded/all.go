@@ -1,0 +1,150 @@
+package sharded
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+)
+
+// allAtOnce is the number of members that Service.All asks at the same time.
+const allAtOnce = 8
+
+// All returns a handler that runs another one on every member, and joins the answers in the order of the
+// node IDs. Use it for lists, with each member answering for the keys that it holds:
+//
+//	mux.Handle("GET /keys", service.All(handler))
+//
+// The answers count only if each shard was served by exactly one member while its handler ran. Otherwise the request is
+// repeated as in Handler, and fails with 503 or 504 in the end. If a handler answers with a status of 300 or more, that answer
+// alone is the result.
+//
+// The handler runs beside the requests for single keys. So it must not change data, and can see changes that are not
+// confirmed yet.
+func (s *Service) All(handler http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.accept(w, r, func(q *request) *answer {
+			if q.handler = handler; q.from != fromClient {
+				s.serveAll(r.Context(), q)
+				return q.answer
+			}
+			q.try = func(ctx context.Context) error { return s.askAll(ctx, q) }
+			if problem := s.route(r.Context(), &q.routed); problem != nil {
+				return problem.answer()
+			}
+			return q.answer
+		})
+	})
+}
+
+// serveAll runs the handler of All on this member.
+func (s *Service) serveAll(ctx context.Context, q *request) {
+	before := s.serving()
+	q.runHandler(ctx)
+	q.served = newShardSet(len(s.all))
+	for shard, t := range s.serving() {
+		if t.tenure != nil && t == before[shard] {
+			q.served.add(shard)
+		}
+	}
+}
+
+// service is a time in which a shard is served without a gap.
+type service struct {
+	*tenure
+	gaps int
+}
+
+// serving returns the present service of each shard, or an empty one.
+func (s *Service) serving() []service {
+	all := make([]service, len(s.all))
+	for i, sh := range s.all {
+		sh.mu.Lock()
+		if t := sh.tenure; t != nil && t.isServing && s.shards.Fence(i) == t.fence && !t.lacksKeys(sh) {
+			all[i] = service{t, t.gaps}
+		}
+		sh.mu.Unlock()
+	}
+	return all
+}
+
+// askAll runs the handler of All on all members, and sets the joined answer.
+func (s *Service) askAll(ctx context.Context, q *request) error {
+	w := s.world.Load()
+	members := slices.DeleteFunc(slices.Clone(w.others), func(m *member) bool {
+		_, hasServer := m.Service(s.config.Service)
+		return !hasServer || !m.Available() && m.copies.isEmpty() // it has drained, and its server may have ended
+	})
+	if !s.node.Observer() {
+		if !s.inside.InContact() {
+			return s.noContact()
+		}
+		at, _ := slices.BinarySearchFunc(members, w.self, func(m *member, id string) int { return strings.Compare(m.ID, id) })
+		members = slices.Insert(members, at, nil)
+	}
+	joined, served := newAnswer(), make([]int, len(s.all))
+	for group := range slices.Chunk(members, allAtOnce) {
+		parts, err := s.askSome(ctx, q, group)
+		if err != nil {
+			return inDoubt(err)
+		}
+		for _, part := range parts {
+			if part.answer.status >= http.StatusMultipleChoices {
+				q.answer = part.answer
+				return nil
+			}
+			maps.Copy(joined.header, part.answer.header)
+			joined.status = min(max(joined.status, http.StatusOK), part.answer.status)
+			_, _ = joined.Write(part.answer.body) // an answer that is too big becomes an error below
+			for shard := range served {
+				if part.served.has(shard) {
+					served[shard]++
+				}
+			}
+		}
+	}
+	if shard := slices.IndexFunc(served, func(count int) bool { return count != 1 }); shard >= 0 {
+		return inDoubt(refusef("shard %d was served by %d members, so the answer would not have each key once", shard, served[shard]))
+	}
+	joined.header.Del("Content-Length")
+	q.answer = joined.complete(q.http.Method)
+	return nil
+}
+
+// askSome runs the handler of All on some members at the same time. nil stands for this one.
+func (s *Service) askSome(ctx context.Context, q *request, members []*member) ([]*request, error) {
+	parts, done := make([]*request, len(members)), make(chan struct{})
+	var open atomic.Int32
+	open.Store(int32(len(members)))
+	finish := func() {
+		if open.Add(-1) == 0 {
+			close(done)
+		}
+	}
+	for i, m := range members {
+		parts[i] = &request{routed: q.routed, http: q.http.Clone(ctx), body: q.body, handler: q.handler}
+		if m != nil {
+			s.node.Go(func() {
+				defer finish()
+				if parts[i].problem = s.missingLink(m.ID); !s.links.isMissing(m.ID) {
+					parts[i].problem = s.forward(ctx, m, nil, parts[i])
+				}
+			})
+		}
+	}
+	if own := slices.Index(members, nil); own >= 0 {
+		s.serveAll(ctx, parts[own])
+		finish()
+	}
+	if err := s.node.WaitSignal(context.WithoutCancel(ctx), done); err != nil { // the requests end with ctx
+		return nil, err
+	}
+	for _, part := range parts {
+		if part.problem != nil {
+			return nil, part.problem
+		}
+	}
+	return parts, nil
+}

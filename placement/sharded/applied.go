@@ -1,0 +1,69 @@
+package sharded
+
+import (
+	"encoding/binary"
+	"time"
+)
+
+// applied has the changing requests that have run recently in a shard, on any holder. They travel with the entries, so
+// that a request that is repeated after a crash does not take effect twice.
+type applied struct {
+	// times has the time in the version that each request has left, by its ID.
+	times map[uint64]uint64
+	// recent has the requests in order, after dropped ones that have expired.
+	recent  []appliedRequest
+	dropped int
+}
+
+type appliedRequest struct {
+	id uint64
+	// at is when this member has learned of it, in microseconds.
+	at uint64
+}
+
+const (
+	appliedBytes = 16
+	// maxAppliedSent keeps a message below maxMessageBytes. It allows 25,000 changes a second in one shard.
+	maxAppliedSent = 400_000
+)
+
+func (a *applied) add(id, versionTime uint64, now time.Time) {
+	if _, isKnown := a.times[id]; !isKnown {
+		if a.times == nil {
+			a.times = map[uint64]uint64{}
+		}
+		a.recent = append(a.recent, appliedRequest{id, micros(now)})
+	}
+	a.times[id] = max(a.times[id], versionTime)
+}
+
+// count returns the number of all requests so far.
+func (a *applied) count() int { return a.dropped + len(a.recent) }
+
+// encode returns the requests after an earlier result of count.
+func (a *applied) encode(after int) []byte {
+	recent := a.recent[max(after-a.dropped, len(a.recent)-maxAppliedSent, 0):]
+	encoded := make([]byte, 0, appliedBytes*len(recent))
+	for _, r := range recent {
+		encoded = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(encoded, r.id), a.times[r.id])
+	}
+	return encoded
+}
+
+// merge adds a result of encode.
+func (a *applied) merge(encoded []byte, now time.Time) {
+	for ; len(encoded) >= appliedBytes; encoded = encoded[appliedBytes:] {
+		a.add(binary.LittleEndian.Uint64(encoded), binary.LittleEndian.Uint64(encoded[8:]), now)
+	}
+}
+
+// expire removes the requests that were added before a time.
+func (a *applied) expire(before time.Time) {
+	for ; len(a.recent) > 0 && a.recent[0].at < micros(before); a.recent = a.recent[1:] {
+		delete(a.times, a.recent[0].id)
+		a.dropped++
+	}
+	if len(a.recent) == 0 {
+		a.times, a.recent = nil, nil
+	}
+}

@@ -1,0 +1,107 @@
+package sharded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement"
+)
+
+const (
+	// drainInterval is the time between two looks of a member that waits for the end of its handovers.
+	drainInterval = 25 * time.Millisecond
+	// drainPatience is the time after the death of the last other member in which a draining one waits for its return.
+	drainPatience = time.Minute
+)
+
+// Stop gives all shards and their data to other members. It returns at once if no other member can take
+// them. On the smaller side of a split it waits, because members on the other side can. After Stop, the
+// member still passes requests on. It returns the cause of ctx if ctx ends first: then some data may be on this
+// member only.
+//
+// Deprecated: Use hearsay.Node.Drain, which does the same for all services and placements of the node.
+func (s *Service) Stop(ctx context.Context) error {
+	if err := s.node.SetHealth(hearsay.HealthUnhealthy); err != nil {
+		return fmt.Errorf("sharded: %w", err)
+	}
+	return s.waitDrained(ctx)
+}
+
+// waitDrained waits until this member has no shard and no data, or is the last one.
+func (s *Service) waitDrained(ctx context.Context) error {
+	for {
+		s.shards.Update() // the member whose return has restored the contact may not be in the table yet
+		mayWait, problem := s.undrained()
+		if problem == nil {
+			return nil
+		}
+		if mayWait {
+			err := s.pause(ctx, drainInterval, nil)
+			if err == nil {
+				continue
+			}
+			problem = fmt.Errorf("%w: %w", problem, err)
+		}
+		return fmt.Errorf("sharded: some data is still on this member only: %w", problem)
+	}
+}
+
+// undrained returns why this member cannot end without a loss, or nil.
+func (s *Service) undrained() (mayWait bool, problem error) {
+	table, self := s.shards.Table(), s.node.ID()
+	if s.inside.IsClosed() {
+		return false, hearsay.ErrClosed
+	}
+	if !slices.ContainsFunc(table.Members(), func(m placement.Member) bool { return m.ID != self && m.Weight > 0 }) {
+		return s.undrainedAsLast()
+	}
+	for _, sh := range s.all {
+		sh.mu.Lock()
+		isLeft := sh.hasCopy || sh.tenure != nil || s.disk != nil && len(sh.garbage) > 0
+		sh.mu.Unlock()
+		if isLeft || slices.Contains(table.OwnersOf(sh.number), self) {
+			return true, fmt.Errorf("shard %d has not moved%s", sh.number, s.reporter.firstProblem())
+		}
+	}
+	if !s.disk.isWritten() {
+		return true, errors.New("the Store has not noted the handover")
+	}
+	return false, nil
+}
+
+// undrainedAsLast is undrained if no other member can take a shard.
+func (s *Service) undrainedAsLast() (mayWait bool, problem error) {
+	if !s.inside.InContact() { // there may be others on the other side of a cut
+		return true, s.noContact()
+	}
+	keys := 0
+	for _, sh := range s.all {
+		sh.mu.Lock()
+		for _, e := range sh.byKey {
+			if !e.isDeleted() {
+				keys++
+			}
+		}
+		sh.mu.Unlock()
+	}
+	if keys == 0 || s.disk != nil {
+		return false, nil
+	}
+	w := s.world.Load()
+	if w.view != s.node.View() {
+		s.wake()
+		return true, errors.New("the members have changed")
+	}
+	away, latest := s.absences.awayMembers()
+	away = slices.DeleteFunc(away, func(id string) bool { m, _ := w.view.Get(id); return m.Status != hearsay.StatusDead })
+	if len(away) > 0 && len(w.others) == 0 {
+		return w.now.Sub(latest) < drainPatience, fmt.Errorf("no member can take its %d keys, because %s does not answer", keys, strings.Join(away, ", "))
+	}
+	s.log.Warn("no other member can take the data of this one, so it ends with this process", "placement", s.config.Placement.Name, "keys", keys)
+	return false, nil
+}

@@ -1,0 +1,220 @@
+package sharded
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// DurableStore is a Store whose data outlives the process, such as one on disk. Beside the data, it keeps notes for the
+// service: the version of each key, the keys that were deleted in the last hour, and the members that have data. So a
+// member, or the whole cluster, can restart without a loss.
+//
+// A handler, Load and SetNote must return only when their change is durable. They need not be atomic together. Start reads
+// all notes and calls Save for each key. Data without a note, as from before the Store kept notes, is older than all
+// data with one.
+type DurableStore interface {
+	Store
+	// Keys returns the keys that have data.
+	Keys() ([]string, error)
+	// Notes returns all notes by their names.
+	Notes() (map[string][]byte, error)
+	// SetNote sets a note. nil removes it. Names are any bytes, one more than a key has.
+	SetNote(name string, note []byte) error
+}
+
+// The names of notes, and the version of their format.
+const (
+	keyNotePrefix  = "k"
+	memberNoteName = "member"
+	noteFormat     = 1
+)
+
+// disk keeps the notes of a DurableStore. The methods of a nil disk do nothing.
+type disk struct {
+	store DurableStore
+
+	mu sync.Mutex
+	// wanted is the MemberNote that should be in the Store, and written the one that is.
+	wanted, written []byte
+	isWriting       bool
+}
+
+// noteKey writes the note for an entry whose data is in the Store.
+func (d *disk) noteKey(e entry) error {
+	if d == nil {
+		return nil
+	}
+	return d.setNote(keyNotePrefix+e.key, (&shardedv1.KeyNote{Fence: e.fence, Time: e.time, Sum: e.sum}).AppendTo([]byte{}))
+}
+
+func (d *disk) forgetKey(key string) error {
+	if d == nil {
+		return nil
+	}
+	return d.setNote(keyNotePrefix+key, nil)
+}
+
+func (d *disk) setNote(name string, note []byte) error {
+	if err := d.store.SetNote(name, note); err != nil {
+		return fmt.Errorf("Store.SetNote has failed: %w", err)
+	}
+	return nil
+}
+
+// tornVersion returns the version of data that does not match its note, as after a crash between the two writes. Its change
+// was not confirmed. So it is just below the version of the note, and each other copy of that one replaces it.
+func tornVersion(noted version) version { return version{noted.fence, max(noted.time, 2) - 1} }
+
+// openDisk reads what a DurableStore has. No other function of the service runs yet.
+func (s *Service) openDisk(store DurableStore) error {
+	s.disk = &disk{store: store}
+	notes, notesErr := store.Notes()
+	keys, keysErr := store.Keys()
+	if err := errors.Join(notesErr, keysErr); err != nil {
+		return fmt.Errorf("sharded: the Store cannot list its notes and keys: %w", err)
+	}
+	if err := s.restoreMember(notes[memberNoteName]); err != nil {
+		return err
+	}
+	keys = slices.Clone(keys)
+	for name := range notes {
+		if key, ok := strings.CutPrefix(name, keyNotePrefix); ok {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	for _, key := range slices.Compact(keys) {
+		s.restoreKey(key, notes[keyNotePrefix+key])
+	}
+	if len(notes[memberNoteName]) > 0 {
+		return nil
+	}
+	if err := s.disk.setNote(memberNoteName, s.memberNote(s.annex(nil))); err != nil {
+		return fmt.Errorf("sharded: %w", err)
+	}
+	return nil
+}
+
+// restoreMember reads the MemberNote, which may be empty. Until the members of the last run are back, their data is missing.
+func (s *Service) restoreMember(encoded []byte) error {
+	if len(encoded) == 0 {
+		return nil
+	}
+	var note shardedv1.MemberNote
+	if err := note.Unmarshal(encoded); err != nil {
+		return fmt.Errorf("sharded: the note %q of the Store is damaged (%w): restore the Store, or remove that note", memberNoteName, err)
+	}
+	if note.Format != noteFormat {
+		return fmt.Errorf("sharded: the notes of the Store have the format %d, and this version reads %d: run the version that has written them", note.Format, noteFormat)
+	}
+	s.identity.store, s.absences.hasBeenWell = note.Store, note.IsEstablished
+	for _, other := range note.Others {
+		s.absences.add(other.Member, other.Store, s.node.Now())
+	}
+	for _, sh := range s.all {
+		if int(note.Shards) != len(s.all) || shardSet(note.Copies).has(sh.number) {
+			sh.restore()
+		}
+	}
+	return nil
+}
+
+// restore notes that a copy is from an earlier process. It counts like one after a lapse.
+func (sh *shard) restore() { sh.hasCopy, sh.wasComplete, sh.completeIn = true, true, ^uint32(0) }
+
+// restoreKey makes the entry of a key from its data and its note, which may be nil.
+func (s *Service) restoreKey(key string, encoded []byte) {
+	var note shardedv1.KeyNote
+	if note.Unmarshal(encoded) != nil || note.Fence > maxVersion || note.Time > maxVersion {
+		note.Reset()
+	}
+	now := s.node.Now()
+	data, err := s.store.Save(key)
+	e := s.newEntry(key, version{note.Fence, note.Time}, data)
+	if err != nil {
+		e.sum = unknownSum
+		_ = s.keyFailed(key, fmt.Errorf("Store.Save has failed on %s: %w", s.node.ID(), err)) // the other keys work
+	}
+	isTorn := note.Time == 0 || err == nil && note.Sum != unknownSum && e.sum != note.Sum
+	if isTorn {
+		e.version = tornVersion(e.version)
+	}
+	if note.Time == 0 && e.expires != 0 {
+		e.expires += micros(now) // its lifetime begins now
+	}
+	sh := s.shardOf(key)
+	sh.set(e)
+	sh.restore()
+	// The IDs of the last requests have ended with the process. So for a while, the hash of the key stands for any of them.
+	if isTorn || e.time > micros(now.Add(-s.config.Timeout-maxRequestAge-time.Minute)) { // a minute for another clock
+		sh.applied.add(wire.Key(key), 0, now)
+	}
+}
+
+func (s *Service) memberNote(annex *shardedv1.Annex) []byte {
+	stores := s.absences.missingStores()
+	if w := s.world.Load(); w != nil {
+		for _, m := range w.others {
+			if !m.copies.isEmpty() {
+				if stores == nil {
+					stores = map[uint64]string{}
+				}
+				stores[m.store()] = m.ID
+			}
+		}
+	}
+	note := shardedv1.MemberNote{Format: noteFormat, Store: annex.Store, Copies: annex.Copies, IsEstablished: annex.IsEstablished, Shards: uint32(len(s.all))}
+	for _, store := range slices.Sorted(maps.Keys(stores)) {
+		note.Others = append(note.Others, shardedv1.OtherStore{Member: stores[store], Store: store})
+	}
+	return note.AppendTo(nil)
+}
+
+// noteMember starts to write the MemberNote if it has changed.
+func (s *Service) noteMember(annex *shardedv1.Annex) {
+	d := s.disk
+	if d == nil {
+		return
+	}
+	note := s.memberNote(annex)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.wanted = note; d.isWriting || bytes.Equal(d.written, note) {
+		return
+	}
+	d.isWriting = true
+	s.node.Go(func() {
+		err := d.setNote(memberNoteName, note)
+		if err != nil {
+			s.reporter.noteStore(err, s.node.Now())
+			_ = s.pause(s.ctx, maxRetryInterval, nil) // the next check tries again
+		}
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if d.isWriting = false; err == nil {
+			d.written = note
+		}
+		if !bytes.Equal(d.written, d.wanted) {
+			s.wake()
+		}
+	})
+}
+
+// isWritten reports whether the Store has the latest MemberNote.
+func (d *disk) isWritten() bool {
+	if d == nil {
+		return true
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return bytes.Equal(d.written, d.wanted)
+}

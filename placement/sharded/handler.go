@@ -1,0 +1,202 @@
+package sharded
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// Handler returns a handler that runs another one on the member that holds the key of the request. It
+// accepts requests on every member, which must all have it at the same path. keyOf returns the key:
+//
+//	mux.Handle("/keys/{key}", service.Handler(func(r *http.Request) string { return r.PathValue("key") }, handler))
+//
+// GET, HEAD and OPTIONS only read the data of the key. All other methods may change it, and the answer
+// follows when the other copies have the change. While the key moves, or until a crash is detected, the
+// request waits, up to Config.Timeout. If a member fails after it has got the request, the request is
+// repeated, except for methods that are not idempotent, such as POST.
+//
+// The handler sees the request of the client, with its RemoteAddr, Host and TLS certificates, but not the values of its
+// context. Middleware around the result of Handler also runs on the holder, and there it sees the first member as the client.
+//
+// The handler returns these statuses by itself:
+//
+//   - 413 Content Too Large: the request has more than Config.MaxBody bytes.
+//   - 503 Service Unavailable: no member has served the key. Nothing was done.
+//   - 504 Gateway Timeout: a member has got the request, but did not answer or lost the key. The change may or
+//     may not take effect.
+func (s *Service) Handler(keyOf func(*http.Request) string, handler http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.accept(w, r, func(q *request) *answer {
+			q.handler = handler
+			if q.from != fromMember {
+				q.key = keyOf(q.withBody(r.Context()))
+			}
+			var err error
+			switch q.from {
+			case fromClient:
+				if problem := s.route(r.Context(), &q.routed); problem != nil {
+					return problem.answer()
+				}
+			case fromMember:
+				err = s.serveFor(r.Context(), &q.routed, q.operationOf)
+			case fromReleased:
+				ctx, cancel := s.node.WithTimeout(r.Context(), s.config.Timeout)
+				defer cancel()
+				err = s.serve(ctx, &q.routed)
+			}
+			q.problem = err
+			return q.answer
+		})
+	})
+}
+
+// answer returns the answer for a client whose request has failed.
+func (r *refusal) answer() *answer {
+	if r.mayHaveChanged {
+		return errorAnswer(http.StatusGatewayTimeout, "the change may or may not have been made: %v", r)
+	}
+	return errorAnswer(http.StatusServiceUnavailable, "no member has answered for the key, and nothing was done: try again (%v)", r)
+}
+
+// origin is the kind of sender that a request has.
+type origin int
+
+const (
+	fromClient origin = iota
+	fromMember
+	fromReleased
+)
+
+// request is an HTTP request with its body.
+type request struct {
+	routed
+	// http is the request as the client has sent it.
+	http    *http.Request
+	body    []byte
+	handler http.Handler
+	from    origin
+	// operationOf is what another member has said about it.
+	operationOf *shardedv1.Operation
+	// The results of the last attempt. served is for Service.All.
+	answer  *answer
+	problem error
+	served  shardSet
+}
+
+func (s *Service) newRequest(r *http.Request, body []byte, from origin) *request {
+	q := &request{http: r, body: body, from: from}
+	switch r.Method {
+	case http.MethodGet, http.MethodHead, http.MethodOptions:
+		q.isRepeatable = true
+	case http.MethodPut, http.MethodDelete:
+		q.isChange, q.isRepeatable, q.isIdempotent, q.isDeletion = true, true, true, r.Method == http.MethodDelete
+	default:
+		q.isChange = true
+	}
+	q.run = func(uint64) bool {
+		q.runHandler(q.ctx)
+		return q.isIdempotent && q.answer.status < http.StatusMultipleChoices
+	}
+	q.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error { return s.forward(ctx, to, op, q) }
+	return q
+}
+
+func (q *request) runHandler(ctx context.Context) {
+	a := newAnswer()
+	q.handler.ServeHTTP(a, q.withBody(ctx))
+	q.answer = a.complete(q.http.Method)
+}
+
+// withBody returns the request of the client with a body that has not been read.
+func (q *request) withBody(ctx context.Context) *http.Request {
+	r := q.http.WithContext(ctx)
+	r.ContentLength, r.TransferEncoding = int64(len(q.body)), nil
+	if r.Body = http.NoBody; len(q.body) > 0 {
+		r.Body = io.NopCloser(bytes.NewReader(q.body))
+	}
+	return r
+}
+
+// accept reads a request of a client or another member, and writes the answer of a function in the form that the sender
+// expects. For another member, request.problem takes the place of the answer.
+func (s *Service) accept(w http.ResponseWriter, r *http.Request, serve func(*request) *answer) {
+	switch {
+	case r.Header[proofHeader] != nil:
+		s.acceptProven(w, r, s.config.MaxBody, &s.memberBodies, serve)
+	case r.Header[resultHeader] != nil:
+		s.acceptUnproven(w, r, serve)
+	default:
+		body, free, problem := s.readBody(r, s.config.MaxBody, &s.clientBodies)
+		if problem != nil {
+			problem.writeTo(w)
+			return
+		}
+		defer free()
+		serve(s.newRequest(r, body, fromClient)).writeTo(w)
+	}
+}
+
+// smallBody is the size up to which a body needs no room in a gate.
+const smallBody = 64 << 10
+
+// readBody reads the body of a request. A large one waits for room in a gate, which may be nil. Unless there is a problem, the
+// caller calls free when it no longer needs the body.
+func (s *Service) readBody(r *http.Request, limit int, room *gate) (body []byte, free func(), problem *answer) {
+	tooLarge := func() *answer {
+		return errorAnswer(http.StatusRequestEntityTooLarge, "the request has more than %d bytes: divide it", limit)
+	}
+	if free = func() {}; r.ContentLength > int64(limit) {
+		return nil, nil, tooLarge()
+	}
+	if r.Body == nil || r.Body == http.NoBody {
+		return nil, free, nil
+	}
+	size := limit
+	if r.ContentLength > 0 {
+		size = int(r.ContentLength)
+	}
+	body, err := readUpTo(r.Body, nil, min(size, smallBody))
+	if err == nil && len(body) > smallBody {
+		if room != nil {
+			ctx, cancel := s.node.WithTimeout(r.Context(), s.config.Timeout)
+			defer cancel()
+			if s.enter(ctx, room, size) != nil {
+				return nil, nil, errorAnswer(http.StatusServiceUnavailable, "too many large requests are running, and nothing was done: try again")
+			}
+			free = func() { room.leave(size) }
+		}
+		body, err = readUpTo(r.Body, body, size)
+	}
+	if _, isLimited := errors.AsType[*http.MaxBytesError](err); isLimited || len(body) > size {
+		problem = tooLarge()
+	} else if err != nil {
+		problem = errorAnswer(http.StatusBadRequest, "the request has no end: %v", err)
+	}
+	if problem != nil {
+		free()
+		return nil, nil, problem
+	}
+	return body, free, nil
+}
+
+// readUpTo appends to a slice until the end of a reader, or until it has one byte more than a limit. It allocates only in
+// proportion to what arrives.
+func readUpTo(r io.Reader, b []byte, limit int) ([]byte, error) {
+	for len(b) <= limit {
+		if len(b) == cap(b) {
+			b = append(make([]byte, 0, min(max(8*len(b), 4<<10), limit+1)), b...)
+		}
+		n, err := r.Read(b[len(b):cap(b)])
+		if b = b[:len(b)+n]; err == io.EOF {
+			break
+		} else if err != nil {
+			return b, err
+		}
+	}
+	return b, nil
+}

@@ -1,0 +1,153 @@
+package sharded
+
+import (
+	"crypto/ecdh"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+	"sync"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/transport"
+)
+
+// identity has the secrets with which a service proves who it is.
+//
+// A member publishes a public key and a salt with its placement, so they are as authentic as the gossip. For each direction,
+// two processes derive a key from their X25519 secret and the salt of the receiver. Whoever has it is in the cluster, because
+// only members and observers see the salt. It is good for one sender, one receiver and one placement.
+type identity struct {
+	private         *ecdh.PrivateKey
+	publicKey, salt []byte
+	// store identifies the data of this member, and firstNumber begins the numbers of this process.
+	store, firstNumber uint64
+
+	mu sync.Mutex
+	// incoming has the keys of the senders that have used theirs, by their public key.
+	incoming map[string]*pairKeys
+}
+
+// pairKeys has the secrets of one direction between two processes.
+type pairKeys struct {
+	// mac is the key for HTTP, and token goes into each call.
+	mac, token []byte
+	// instance ends the names of the receiver's methods.
+	instance string
+}
+
+const (
+	secretBytes = 16
+	// maxIncoming limits identity.incoming, which has a key for each restart of another member.
+	maxIncoming = 4096
+)
+
+func newIdentity(node hearsay.AnyNode) *identity {
+	seed := make([]byte, 32+secretBytes+16)
+	if simulated, ok := node.(interface{ Rand() *mathrand.Rand }); ok && isSimulated(node) { // its run must be repeatable
+		for at := 0; at < len(seed); at += 8 {
+			binary.LittleEndian.PutUint64(seed[at:], simulated.Rand().Uint64())
+		}
+	} else {
+		rand.Read(seed)
+	}
+	private, err := ecdh.X25519().NewPrivateKey(seed[:32])
+	if err != nil {
+		panic(fmt.Sprintf("sharded: X25519 is not available: %v", err))
+	}
+	numbers := seed[32+secretBytes:]
+	return &identity{
+		private: private, publicKey: private.PublicKey().Bytes(), salt: seed[32:][:secretBytes], incoming: map[string]*pairKeys{},
+		store: binary.LittleEndian.Uint64(numbers), firstNumber: binary.LittleEndian.Uint64(numbers[8:]) >> 1,
+	}
+}
+
+// instanceOf returns a name for the process with a public key.
+func instanceOf(publicKey []byte) string {
+	return hex.EncodeToString(publicKey[:min(len(publicKey), 8)])
+}
+
+// derive returns the keys of the direction to a receiver. other is the public key of the other end.
+func (i *identity) derive(other, receiver, salt []byte) (*pairKeys, error) {
+	public, err := ecdh.X25519().NewPublicKey(other)
+	if err != nil {
+		return nil, err
+	}
+	secret, err := i.private.ECDH(public)
+	if err != nil {
+		return nil, err
+	}
+	root := macOf(salt, secret, receiver)
+	return &pairKeys{macOf(root, []byte("http")), macOf(root, []byte("call"))[:secretBytes], instanceOf(receiver)}, nil
+}
+
+// to returns the keys for messages to a member.
+func (i *identity) to(m *member) (*pairKeys, error) {
+	if keys := m.process.keys.Load(); keys != nil {
+		return keys, nil
+	}
+	keys, err := i.derive(m.annex.PublicKey, m.annex.PublicKey, m.annex.Salt)
+	if err != nil {
+		return nil, refusef("%s publishes no valid key: %v", m.ID, err)
+	}
+	m.process.keys.Store(keys)
+	return keys, nil
+}
+
+var errUnproven = errors.New("the sender has not proven that it belongs to this cluster, or has meant another process")
+
+// from returns the keys for messages from the holder of a public key, if a message of it matches them.
+func (i *identity) from(publicKey []byte, matches func(*pairKeys) bool) (*pairKeys, error) {
+	i.mu.Lock()
+	keys, isKnown := i.incoming[string(publicKey)]
+	i.mu.Unlock()
+	if !isKnown {
+		keys, _ = i.derive(publicKey, i.publicKey, i.salt)
+	}
+	if keys == nil || !matches(keys) {
+		return nil, errUnproven
+	}
+	if !isKnown {
+		i.mu.Lock()
+		defer i.mu.Unlock()
+		if len(i.incoming) >= maxIncoming {
+			clear(i.incoming)
+		}
+		i.incoming[string(publicKey)] = keys
+	}
+	return keys, nil
+}
+
+// macOf returns the HMAC-SHA256 of some parts, each with its length.
+func macOf(key []byte, parts ...[]byte) []byte {
+	mac := hmac.New(sha256.New, key)
+	var length [8]byte
+	for _, part := range parts {
+		binary.LittleEndian.PutUint64(length[:], uint64(len(part)))
+		mac.Write(length[:])
+		mac.Write(part)
+	}
+	return mac.Sum(nil)
+}
+
+// isEncrypted reports whether a node is known to encrypt on all its networks.
+func isEncrypted(node hearsay.AnyNode) bool {
+	real, ok := node.(interface {
+		Keys() []transport.Key
+		Stats() hearsay.Stats
+	})
+	if !ok {
+		return false
+	}
+	plain := real.Stats().Networks
+	for _, key := range real.Keys() {
+		if key.Use == transport.KeyEncrypts || key.Use == transport.KeyIdentifies {
+			delete(plain, key.Network)
+		}
+	}
+	return len(plain) == 0
+}

@@ -1,0 +1,104 @@
+package sharded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// errTwoHolders answers a member that wrongly believes that it holds a shard.
+var errTwoHolders = errors.New("sharded: another member holds the shard")
+
+// receive handles a message of the holder of a shard. Its sender has proven that it is a member.
+func (s *Service) receive(ctx context.Context, encoded []byte) ([]byte, error) {
+	m := &shardedv1.Sync{}
+	if err := m.UnmarshalLimits(encoded, messageLimits); err != nil {
+		return nil, err
+	}
+	if int(m.Shards) != len(s.all) || m.Shard >= m.Shards {
+		return nil, fmt.Errorf("%s has %d shards, not %d: use the same Placement.Shards on all members", s.node.ID(), len(s.all), m.Shards)
+	}
+	sh := s.all[m.Shard]
+	if m.Take != 0 {
+		s.shards.Take(sh.number, m.Take)
+		return nil, nil
+	}
+	if err := s.checkEntries(sh, m.Entries); err != nil {
+		return nil, err
+	}
+	if err := s.enter(ctx, &sh.access, exclusive); err != nil {
+		return nil, err
+	}
+	defer sh.access.leave(exclusive)
+	if _, isValid := s.inside.Tenure(sh.number); isValid || s.inside.IsClosed() {
+		return nil, errTwoHolders
+	}
+	if m.Session == 0 {
+		return s.acceptSession(sh, m).AppendTo(nil), nil
+	}
+	return s.continueSession(sh, m).AppendTo(nil), nil
+}
+
+// acceptSession opens a session. The caller has exclusive access.
+func (s *Service) acceptSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncReply {
+	isInContact, lapses := s.inside.InContact(), s.node.Contact().Lapses
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	sh.session, sh.sessionIn, sh.pullEnd = s.newNumber(), lapses, sh.changes
+	if !sh.hasCopy {
+		sh.hasCopy = true
+		s.wake()
+	}
+	state := &shardedv1.CopyState{
+		IsEqual: m.Digest == sh.digest, IsEmpty: len(sh.byKey) == 0, BatchBytes: uint32(sh.batchBytes()),
+		WasComplete: sh.wasComplete, IsComplete: isInContact && sh.isComplete(lapses),
+	}
+	if !state.IsComplete {
+		state.Missing = s.absences.missingMembers()
+	}
+	if !state.IsEqual {
+		state.Applied = sh.applied.encode(0)
+	}
+	return &shardedv1.SyncReply{Session: sh.session, State: state}
+}
+
+// continueSession handles a message of a session. The caller has exclusive access.
+func (s *Service) continueSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncReply {
+	began, lapses := s.node.Now(), s.node.Contact().Lapses
+	sh.mu.Lock()
+	// After a lapse, the message may be older than changes that were confirmed without this member.
+	if m.Session != sh.session || lapses != sh.sessionIn {
+		sh.mu.Unlock()
+		return &shardedv1.SyncReply{}
+	}
+	if m.IsDismissal {
+		s.drop(sh)
+	}
+	sh.applied.merge(m.Applied, began)
+	end := sh.pullEnd
+	sh.mu.Unlock()
+
+	reply := &shardedv1.SyncReply{Session: m.Session}
+	if m.Pull > 0 { // first, because the holder needs none of its own entries
+		c := s.newCollector(int(min(m.Pull, maxBatchEntries)), true)
+		keys := make([]string, len(m.PullKeys))
+		for i, key := range m.PullKeys {
+			keys[i] = string(key)
+		}
+		s.addKeys(c, sh, keys)
+		reply.Pulled = s.addChanges(c, sh, m.PullAfter, end, false)
+		reply.Entries, reply.Unsent, reply.HasMore = c.entries, c.problems, reply.Pulled < end
+		began = s.node.Now()
+	}
+	reply.Refused = problemsOf(m.Entries, s.merge(sh, m.Entries))
+	reply.Busy = uint64(max(s.node.Now().Sub(began).Microseconds(), 0))
+	s.forget(sh, m.Horizon)
+	if m.IsLast && len(reply.Refused) == 0 {
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		s.setComplete(sh, lapses)
+	}
+	return reply
+}

@@ -1,0 +1,317 @@
+package sharded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// The kinds of findings. docs/troubleshooting.md lists them.
+const (
+	kindDataMissing  = "shard_data_missing"
+	kindBeganWithout = "shard_began_without_data"
+	kindKeyFailed    = "shard_key_failed"
+	kindStoreFailed  = "shard_store_failed"
+	kindLinkMissing  = "shard_link_missing"
+	kindCopyFailed   = "shard_copy_failed"
+	kindStuck        = "shard_handler_stuck"
+	kindUnproven     = "shard_unproven_members"
+)
+
+const (
+	// failureDelay is the time after which a silent follower is a problem. Before, it may have crashed.
+	failureDelay = 10 * time.Second
+	// logInterval is the time between two lines of the log about one kind of problem, and for which a failure of the Store
+	// is a finding.
+	logInterval = time.Minute
+	// beginningAge is the time for which a beginning without data is a finding.
+	beginningAge = 10 * time.Minute
+)
+
+// reporter has what the service tells its operators.
+type reporter struct {
+	mu sync.Mutex
+	// begun has the shards that this member has recently begun without their data, and missing the members that had it.
+	// unannounced has those that the log lacks.
+	begun, unannounced []int
+	missing            []string
+	begunAt            time.Time
+	beginnings         int
+	// storeProblem is the last error of the Store that no follower knows.
+	storeProblem   error
+	storeProblemAt time.Time
+	// findings are those of the last report, and logged has the time of the last line for each kind.
+	findings []hearsay.Finding
+	logged   map[string]time.Time
+	// beginMethod is the name of the method that ends the wait of Config.WaitForData, or empty.
+	beginMethod string
+}
+
+// library is the name under which the service reports to its node.
+func (s *Service) library() string {
+	return strings.TrimSuffix("sharded/"+s.config.Placement.Name, "/")
+}
+
+func (r *reporter) noteBeginning(shard int, missing []string, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.begun, r.unannounced, r.missing = addSorted(r.begun, shard), append(r.unannounced, shard), addSorted(r.missing, missing...)
+	r.begunAt = now
+	r.beginnings++
+}
+
+func addSorted[T int | string](all []T, more ...T) []T {
+	for _, v := range more {
+		if at, isKnown := slices.BinarySearch(all, v); !isKnown {
+			all = slices.Insert(all, at, v)
+		}
+	}
+	return all
+}
+
+// announceBeginnings tells the log and Config.OnMissingData of the shards that have begun without their data.
+func (s *Service) announceBeginnings() {
+	r := &s.reporter
+	r.mu.Lock()
+	shards, missing := addSorted(nil, r.unannounced...), slices.Clone(r.missing)
+	r.unannounced = nil
+	r.mu.Unlock()
+	if len(shards) == 0 {
+		return
+	}
+	s.node.Go(func() {
+		s.log.Error("this member serves shards without their data: confirmed changes may be missing",
+			"placement", s.config.Placement.Name, "shards", ranges(shards, len(shards)), "missing", strings.Join(missing, ","))
+		if s.config.OnMissingData != nil {
+			s.config.OnMissingData(shards)
+		}
+	})
+}
+
+// ranges returns sorted numbers as text, such as "1, 4-7". It has up to limit parts.
+func ranges(numbers []int, limit int) string {
+	var parts []string
+	for len(numbers) > 0 && len(parts) < limit {
+		n := 1
+		for n < len(numbers) && numbers[n] == numbers[0]+n {
+			n++
+		}
+		if parts = append(parts, fmt.Sprint(numbers[0])); n > 1 {
+			parts[len(parts)-1] += fmt.Sprint("-", numbers[n-1])
+		}
+		numbers = numbers[n:]
+	}
+	if len(numbers) > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(parts, ", "), len(numbers))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// keyFailed notes an error of the Store for a key, and returns it with the key.
+func (s *Service) keyFailed(key string, err error) error {
+	err = fmt.Errorf("key %.200q: %w", key, err)
+	s.reporter.noteStore(err, s.node.Now())
+	return err
+}
+
+func (r *reporter) noteStore(err error, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.storeProblem, r.storeProblemAt = err, now
+}
+
+// firstProblem returns the first finding as the end of a sentence. It may be empty.
+func (r *reporter) firstProblem() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, f := range r.findings {
+		if f.Kind != kindUnproven && f.Kind != kindBeganWithout {
+			return " (" + f.Problem + ")"
+		}
+	}
+	return ""
+}
+
+// handleBegin adds the method with which an operator ends the wait of Config.WaitForData. It returns the number of shards.
+func (s *Service) handleBegin() error {
+	begin := func(context.Context, *wire.Empty) (*wire.Int64Value, error) {
+		count := &wire.Int64Value{}
+		for _, sh := range s.all {
+			sh.mu.Lock()
+			if t := sh.tenure; t != nil && t.isWaiting {
+				t.mayBegin = true
+				count.Value++
+				s.review(sh)
+			}
+			sh.mu.Unlock()
+		}
+		return count, nil
+	}
+	name := s.library() + "/begin"
+	err := hearsay.NewMethod[wire.Empty, wire.Int64Value](name).Handle(s.node, begin)
+	if errors.Is(err, hearsay.ErrHandled) { // by an earlier service on this node
+		name += "-" + instanceOf(s.identity.publicKey)
+		err = hearsay.NewMethod[wire.Empty, wire.Int64Value](name).Handle(s.node, begin)
+	}
+	s.reporter.mu.Lock()
+	defer s.reporter.mu.Unlock()
+	s.reporter.beginMethod = name
+	return err
+}
+
+// waitRemedy says what ends the wait for the data of some members.
+func (s *Service) waitRemedy(missing []string) string {
+	s.reporter.mu.Lock()
+	defer s.reporter.mu.Unlock()
+	giveUp := "restart the members without Config.WaitForData"
+	if name := s.reporter.beginMethod; name != "" {
+		giveUp = "run: hearsay call '" + strings.ReplaceAll(name, "'", `'\''`) + "' '{}'"
+	}
+	return fmt.Sprintf("bring back %s with the data. To go on without it, %s", membersOr(missing, "the members that had it"), giveUp)
+}
+
+func membersOr(ids []string, otherwise string) string {
+	switch {
+	case len(ids) == 0:
+		return otherwise
+	case len(ids) > 5:
+		return fmt.Sprintf("%s and %d more", strings.Join(ids[:5], ", "), len(ids)-5)
+	}
+	return strings.Join(ids, ", ")
+}
+
+// survey has the problems of all shards.
+type survey struct {
+	keys    int
+	waiting []int
+	missing []string
+	// failedKeys is the number of keys that cannot be copied, and failedKey one of them.
+	failedKeys int
+	failedKey  *keyProblem
+	// silent has the shards with a follower that does not answer, and silence describes one.
+	silent  []int
+	silence string
+	stuck   string
+}
+
+// add adds a shard. The caller holds its mutex.
+func (v *survey) add(sh *shard, timeout time.Duration, now time.Time) {
+	v.keys += len(sh.byKey)
+	if len(sh.running) > 0 && now.Sub(sh.running[0].began) > timeout {
+		v.stuck = fmt.Sprintf("the handler for the key %.200q has run since %s, and blocks shard %d",
+			sh.running[0].key, sh.running[0].began.UTC().Format(time.TimeOnly+" MST"), sh.number)
+	}
+	t := sh.tenure
+	if t == nil {
+		return
+	}
+	if t.isWaiting {
+		v.waiting, v.missing = append(v.waiting, sh.number), addSorted(v.missing, t.missing...)
+	}
+	for _, f := range t.followers {
+		for _, problems := range []*keyProblems{&f.unsent, &f.unpulled} {
+			if v.failedKeys += len(problems.keys); len(problems.keys) > 0 {
+				v.failedKey = problems.byKey[problems.keys[0]]
+			}
+		}
+		if !f.silentSince.IsZero() && now.Sub(f.silentSince) > failureDelay {
+			if v.silent, v.silence = addSorted(v.silent, sh.number), f.member.ID+" does not answer"; f.problem != nil {
+				v.silence = fmt.Sprintf("%s: %v", f.member.ID, f.problem)
+			}
+		}
+	}
+}
+
+// report gives the node the findings and metrics, and logs the findings.
+func (s *Service) report(now time.Time) {
+	var v survey
+	for _, sh := range s.all {
+		sh.mu.Lock()
+		v.add(sh, s.config.Timeout, now)
+		sh.mu.Unlock()
+	}
+	findings := s.findings(&v, now)
+	r := &s.reporter
+	r.mu.Lock()
+	r.findings = findings
+	beginnings := r.beginnings
+	var due []hearsay.Finding
+	for _, f := range findings {
+		if last, ok := r.logged[f.Kind]; f.Kind != kindBeganWithout && (!ok || now.Sub(last) >= logInterval && f.Kind != kindUnproven) {
+			if due = append(due, f); r.logged == nil {
+				r.logged = map[string]time.Time{}
+			}
+			r.logged[f.Kind] = now
+		}
+	}
+	r.mu.Unlock()
+	s.node.Report(s.library(), hearsay.Report{
+		Findings: findings,
+		Gauges:   map[string]float64{"keys": float64(v.keys), "keys_failed": float64(v.failedKeys), "shards_waiting_for_data": float64(len(v.waiting))},
+		Counters: map[string]float64{"shards_begun_without_data": float64(beginnings)},
+	})
+	for _, f := range due {
+		s.node.Go(func() {
+			s.log.Log(context.Background(), slog.LevelWarn, "a sharded service has a problem", "placement", s.config.Placement.Name, "kind", f.Kind, "problem", f.Problem, "remedy", f.Remedy)
+		})
+	}
+}
+
+// maxShardsNamed is the number of ranges of shards in a finding.
+const maxShardsNamed = 8
+
+func (s *Service) findings(v *survey, now time.Time) (all []hearsay.Finding) {
+	add := func(kind, remedy, format string, args ...any) {
+		all = append(all, hearsay.Finding{Kind: kind, Problem: s.library() + ": " + fmt.Sprintf(format, args...), Remedy: remedy})
+	}
+	if len(v.waiting) > 0 {
+		add(kindDataMissing, s.waitRemedy(v.missing), "the shards %s wait for their data, and refuse all requests", ranges(v.waiting, maxShardsNamed))
+	}
+	if ids := s.links.missingIDs(); len(ids) > 0 {
+		add(kindLinkMissing, "open the route and the firewall between them, in both directions",
+			"there is no direct link between %s and %s, so changes that need it fail", s.node.ID(), membersOr(ids, ""))
+	}
+	if v.stuck != "" {
+		add(kindStuck, "let the handler return when its context ends, or restart the member", "%s", v.stuck)
+	}
+	if v.failedKeys > 0 {
+		add(kindKeyFailed, "correct the Store, or replace or delete the key", "%v; %d keys have failed", v.failedKey.refusal(), v.failedKeys)
+	}
+	if len(v.silent) > 0 {
+		add(kindCopyFailed, "see the log of that member, and whether its Store is slow", "the shards %s are not copied: %s", ranges(v.silent, maxShardsNamed), v.silence)
+	}
+	r := &s.reporter
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.storeProblem != nil && now.Sub(r.storeProblemAt) < logInterval {
+		add(kindStoreFailed, "correct the Store", "%s", reasonOf(r.storeProblem))
+	}
+	if now.Sub(r.begunAt) > beginningAge {
+		r.begun, r.missing = nil, nil
+	} else if len(r.begun) > 0 {
+		add(kindBeganWithout, "restore these shards if the service needs their data. More Placement.Copies or Config.WaitForData prevent this",
+			"the shards %s have begun without the data of %s, so confirmed changes may be missing", ranges(r.begun, maxShardsNamed), membersOr(r.missing, "their last holders"))
+	}
+	var released []string
+	for _, m := range s.world.Load().others {
+		if m.isReleased() {
+			released = append(released, m.ID)
+		}
+	}
+	switch {
+	case len(released) == 0:
+	case s.config.RequireProof:
+		add(kindUnproven, "upgrade or stop them", "%s cannot prove who they are, and Config.RequireProof refuses them: their shards do not work", membersOr(released, ""))
+	default:
+		add(kindUnproven, "upgrade them, and then set Config.RequireProof", "%s cannot prove who they are, so every process on their hosts can replace data", membersOr(released, ""))
+	}
+	return all
+}

@@ -1,0 +1,118 @@
+package sharded
+
+import (
+	"context"
+	"time"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// maxRequestRetryInterval is the longest time between two attempts of a request. A handover takes milliseconds, but after
+// a crash all requests for the keys of a member wait for seconds.
+const maxRequestRetryInterval = 250 * time.Millisecond
+
+// routed is a request on its way to the holder of its key, by HTTP or by calls.
+type routed struct {
+	operation
+	// isRepeatable: it is tried again after an attempt that may have run.
+	isRepeatable bool
+	// ctx is that of the present attempt, for operation.run.
+	ctx context.Context
+	// forward passes it to another member. The error is a refusal.
+	forward func(ctx context.Context, to *member, op *shardedv1.Operation) error
+	// try, unless nil, replaces the attempt for a key.
+	try func(ctx context.Context) error
+}
+
+// route asks the holder of a key until there is an answer. The error is a *refusal.
+func (s *Service) route(ctx context.Context, r *routed) *refusal {
+	ctx, cancel := s.node.WithTimeout(ctx, s.config.Timeout)
+	defer cancel()
+	end := s.node.Now().Add(s.config.Timeout)
+	if deadline, ok := ctx.Deadline(); ok {
+		end = deadline
+	}
+	// An attempt that begins shortly before the end would only leave a doubt.
+	margin := end.Sub(s.node.Now()) / 20
+	if r.isChange {
+		r.id = s.newNumber()
+	}
+	var doubt *refusal // of the last attempt that may have made the change
+	for wait := retryInterval; ; wait = min(wait+wait/2, maxRequestRetryInterval) {
+		r.isRepeat = doubt != nil
+		err := s.attempt(ctx, r, end.Sub(s.node.Now())-margin/2, true)
+		if err == nil {
+			return nil
+		}
+		last := refusalOf(err)
+		if last.mayHaveChanged = last.mayHaveChanged && r.isChange; last.mayHaveChanged {
+			doubt = last
+		}
+		if last.isFinal || doubt != nil && !r.isRepeatable || end.Sub(s.node.Now()) < wait+margin || s.pause(ctx, wait, nil) != nil {
+			if doubt != nil && !last.isFinal {
+				return doubt
+			}
+			last.mayHaveChanged = doubt != nil
+			return last
+		}
+	}
+}
+
+// attempt gives a request to the first owner of its key, which has some time for it. With mayRelay, a read for a member to
+// which there is no link goes through a third one.
+func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration, mayRelay bool) error {
+	if r.try != nil {
+		return r.try(ctx)
+	}
+	owner := s.shards.Owner([]byte(r.key))
+	if owner == s.node.ID() {
+		return s.serve(ctx, r)
+	}
+	if owner == "" || !s.node.Observer() && !s.inside.InContact() { // after a pause of this member, the client has perhaps gone
+		return s.noContact()
+	}
+	w := s.world.Load()
+	to := w.member(owner)
+	if to == nil {
+		return refusef("%s does not know %s as a member of the placement yet", w.self, owner)
+	}
+	op := &shardedv1.Operation{Key: []byte(r.key), ID: r.id, IsRepeat: r.isRepeat, Timeout: uint64(max(timeout.Microseconds(), 1))}
+	if !s.links.isMissing(owner) {
+		err := r.forward(ctx, to, op)
+		if err == nil || r.isChange || !s.links.isMissing(owner) {
+			return err
+		}
+	}
+	if r.isChange || !mayRelay {
+		return s.missingLink(owner)
+	}
+	op.IsRelay = true
+	for _, m := range w.others {
+		if m.isReleased() || s.links.isMissing(m.ID) || !m.Available() {
+			continue
+		}
+		if r.forward(ctx, m, op) == nil {
+			return nil
+		}
+	}
+	return s.missingLink(owner)
+}
+
+// serve runs a request on this member.
+func (s *Service) serve(ctx context.Context, r *routed) error {
+	r.ctx = ctx
+	return s.use(ctx, &r.operation)
+}
+
+// serveFor runs or relays a request that another member has forwarded.
+func (s *Service) serveFor(ctx context.Context, r *routed, op *shardedv1.Operation) error {
+	timeout := time.Duration(min(op.Timeout, uint64(24*time.Hour/time.Microsecond))) * time.Microsecond
+	timeout -= min(timeout/20, maxRequestRetryInterval) // for the way back
+	ctx, cancel := s.node.WithTimeout(ctx, timeout)
+	defer cancel()
+	r.key, r.id, r.isRepeat = string(op.Key), op.ID, op.IsRepeat
+	if op.IsRelay && !r.isChange {
+		return s.attempt(ctx, r, timeout, false)
+	}
+	return s.serve(ctx, r)
+}

@@ -1,0 +1,297 @@
+package sharded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// operation is a request for a key.
+type operation struct {
+	key      string
+	isChange bool
+	// id identifies a change over all its attempts, unless it is 0. isRepeat: an earlier attempt may have run.
+	id       uint64
+	isRepeat bool
+	// isIdempotent: it may run again directly after itself. isDeletion: it does not need the data of the key.
+	isIdempotent, isDeletion bool
+	// run runs it. replaces reports that it has set the whole value, which counts as a change also if the data is the same.
+	run func(fence uint64) (replaces bool)
+	// began is when run was called.
+	began time.Time
+}
+
+// maxAdmission is the time for which a request waits for a member that cannot serve yet, before its sender tries again.
+const maxAdmission = time.Second
+
+// Do calls a function that changes the data of a key, if this member holds the key. It returns when the
+// other copies have the change. Use it for work that no request starts. fence is the fencing token,
+// which rises with every change of the holder: a database can refuse writes with an older one.
+//
+// The error matches ErrMoved or ErrUnconfirmed.
+func (s *Service) Do(ctx context.Context, key string, do func(fence uint64)) error {
+	op := &operation{key: key, isChange: true, run: func(fence uint64) bool { do(fence); return false }}
+	for end := s.node.Now().Add(s.config.Timeout); ; {
+		if !s.shards.Holds([]byte(key)) {
+			return ErrMoved
+		}
+		err := s.use(ctx, op)
+		if r, ok := errors.AsType[*refusal](err); !ok || r.mayHaveChanged || r.isFinal {
+			return err
+		}
+		if s.node.Now().After(end) || s.pause(ctx, retryInterval, nil) != nil {
+			return ErrMoved
+		}
+	}
+}
+
+// use runs an operation while this member serves its shard, and returns when its result is confirmed. Reads of a shard run
+// at the same time, and changes one after the other. The error matches ErrMoved or ErrUnconfirmed.
+func (s *Service) use(ctx context.Context, op *operation) error {
+	sh := s.shardOf(op.key)
+	t, weight, err := s.admit(ctx, sh, op)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		if t.users--; t.users == 0 && !t.movedSince.IsZero() {
+			s.review(sh)
+		}
+	}()
+	change, err := s.runOn(ctx, sh, t, op, weight)
+	if err != nil {
+		return err
+	}
+	switch err = s.awaitConfirmed(ctx, sh, t, op.key, change); {
+	case err == nil || err == ErrUnconfirmed && op.isChange:
+		return err
+	case op.isChange:
+		return inDoubt(err)
+	}
+	r := refusalOf(err)
+	r.mayHaveChanged = false
+	return r
+}
+
+// admit makes an operation a user of the tenure. weight is the access that it needs.
+func (s *Service) admit(ctx context.Context, sh *shard, op *operation) (t *tenure, weight int, err error) {
+	for limited := context.Context(nil); ; {
+		sh.mu.Lock()
+		mayWait, err := s.obstacle(sh, op)
+		if t = sh.tenure; err == nil {
+			t.users++
+			e := sh.get(op.key)
+			if weight = shared; op.isChange || sh.garbage[op.key] != nil || e.expires != 0 && e.expires <= micros(s.node.Now()) {
+				weight = exclusive
+			}
+			sh.mu.Unlock()
+			return t, weight, nil
+		}
+		if sh.changed == nil {
+			sh.changed = make(chan struct{})
+		}
+		changed := sh.changed
+		sh.mu.Unlock()
+		if limited == nil {
+			var cancel context.CancelFunc
+			limited, cancel = s.node.WithTimeout(ctx, maxAdmission)
+			defer cancel()
+		}
+		if !mayWait || limited.Err() != nil || s.node.WaitSignal(limited, changed) != nil {
+			return nil, 0, err
+		}
+	}
+}
+
+// obstacle returns why an operation cannot run now, or nil. mayWait reports whether that is likely to change soon. The caller
+// holds sh.mu.
+func (s *Service) obstacle(sh *shard, op *operation) (mayWait bool, err error) {
+	t, self := sh.tenure, s.node.ID()
+	if owners := s.shards.Table().OwnersOf(sh.number); len(owners) == 0 || owners[0] != self {
+		return false, refusef("%s does not hold the key", self)
+	}
+	if fence, isValid := s.inside.Tenure(sh.number); t == nil || fence != t.fence || !isValid {
+		if !s.inside.InContact() {
+			return false, s.noContact()
+		}
+		return true, refusef("%s has not taken over shard %d yet", self, sh.number)
+	}
+	needed := s.neededFollowers(sh, s.world.Load())
+	if t.isWaiting {
+		return false, refusef("%s waits for the data of shard %d: %s", self, sh.number, s.waitRemedy(t.missing))
+	}
+	if !t.isServing || op.isChange {
+		if err := s.linkProblem(t, needed); err != nil {
+			return false, err
+		}
+	}
+	switch {
+	case !t.isServing:
+		return true, refusef("%s is still getting the data of shard %d%s", self, sh.number, t.delay())
+	case op.isChange && t.openSessions() < needed:
+		return true, refusef("shard %d has too few copies%s", sh.number, t.delay())
+	}
+	for _, f := range t.followers {
+		if p := f.unpulled.byKey[op.key]; p != nil && sh.get(op.key).isBefore(p.version) && !op.isDeletion {
+			return !p.isFinal, p.refusal()
+		}
+	}
+	return false, nil
+}
+
+// noContact returns the error of a member that cannot rely on its view, or has no owner for a key.
+func (s *Service) noContact() error {
+	if why := s.inside.Explain(); why != "" {
+		return refusef("%s", why)
+	}
+	return refusef("%s has no contact with the others", s.node.ID())
+}
+
+// delay returns, as the end of a sentence, which follower has not answered. It may be empty.
+func (t *tenure) delay() string {
+	for _, f := range t.followers {
+		if f.problem != nil {
+			return fmt.Sprintf(" (%s: %v)", f.member.ID, f.problem)
+		}
+		if !f.silentSince.IsZero() {
+			return fmt.Sprintf(" (%s has not answered yet)", f.member.ID)
+		}
+	}
+	return ""
+}
+
+// runOn runs an admitted operation, and returns the change of its key that must be confirmed.
+func (s *Service) runOn(ctx context.Context, sh *shard, t *tenure, op *operation, weight int) (change uint64, err error) {
+	if s.enter(ctx, &sh.access, weight) != nil {
+		return 0, s.busy(sh)
+	}
+	defer sh.access.leave(weight)
+	if fence, isValid := s.inside.Tenure(sh.number); fence != t.fence || !isValid || ctx.Err() != nil {
+		return 0, refusef("%s has lost the key, or the time is over", s.node.ID())
+	}
+	if weight == exclusive {
+		if err := errors.Join(s.removeGarbage(sh, op.key), s.expire(sh, t, op.key)); err != nil {
+			return 0, refusef("%v", err)
+		}
+	}
+	sh.mu.Lock()
+	err = sh.checkRepetition(op)
+	if change = sh.get(op.key).change; err == nil {
+		op.began = s.node.Now()
+		sh.running = append(sh.running, op)
+	}
+	sh.mu.Unlock()
+	if err != nil {
+		return 0, err
+	}
+	replaces := false
+	defer func() { // also after a panic
+		if op.isChange {
+			// A repetition also counts if it changes nothing, so that its first attempt cannot return with a member that is away.
+			// But that must not delete data which only such a member has.
+			overrides := op.isRepeat && s.config.Placement.Copies > 1 && !t.lacksData
+			change, err = s.record(sh, t, op.key, op.id, replaces || overrides)
+		}
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		sh.running = slices.DeleteFunc(sh.running, func(other *operation) bool { return other == op })
+	}()
+	replaces = op.run(t.fence)
+	return change, nil
+}
+
+// checkRepetition returns an error if another attempt of an operation has run, and it must not run again. The caller holds
+// sh.mu.
+func (sh *shard) checkRepetition(op *operation) error {
+	left, hasRun := sh.applied.times[op.id]
+	if !hasRun && op.isRepeat {
+		left, hasRun = sh.applied.times[wire.Key(op.key)] // see restoreKey
+	}
+	if !hasRun || op.isRepeat && op.isIdempotent && left == sh.get(op.key).time {
+		return nil
+	}
+	return &refusal{text: "an earlier attempt has run, but its answer is lost", mayHaveChanged: true, isFinal: true}
+}
+
+// busy returns the error of a request that has not got access to its shard in time.
+func (s *Service) busy(sh *shard) error {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if len(sh.running) == 0 {
+		return refusef("shard %d is busy on %s", sh.number, s.node.ID())
+	}
+	op := sh.running[0]
+	return refusef("shard %d is busy on %s: the handler for the key %.200q has run for %v", sh.number, s.node.ID(), op.key, s.node.Now().Sub(op.began).Round(time.Millisecond))
+}
+
+// record gives a key a new version if its data has changed or isForced is true, and returns the last change of the key. id is
+// that of the request, or 0. The caller has exclusive access.
+func (s *Service) record(sh *shard, t *tenure, key string, id uint64, isForced bool) (change uint64, err error) {
+	data, saveErr := s.store.Save(key)
+	now := s.node.Now()
+	sh.mu.Lock()
+	last, v, isShared := sh.get(key), sh.next(key, t.fence, now), len(t.followers) > 0
+	sh.mu.Unlock()
+	e := s.newEntry(key, v, data)
+	if saveErr != nil {
+		e.sum = unknownSum
+		_ = s.keyFailed(key, fmt.Errorf("Store.Save has failed on %s: %w", s.node.ID(), saveErr)) // the request fails if a copy needs it
+	} else if isShared && data != nil && len(data) <= MaxBytes {
+		e.saved = append([]byte{}, data...)
+	}
+	hasChanged := isForced || e.sum != last.sum || e.sum == unknownSum
+	if hasChanged {
+		if err = s.disk.noteKey(e); err != nil {
+			err = inDoubt(s.keyFailed(key, err))
+		}
+	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if !hasChanged {
+		return last.change, nil
+	}
+	if id != 0 {
+		sh.applied.add(id, v.time, now)
+	}
+	change = sh.set(e)
+	s.review(sh)
+	return change, err
+}
+
+// awaitConfirmed waits until a change of a key is confirmed. The lease is valid at that time.
+func (s *Service) awaitConfirmed(ctx context.Context, sh *shard, t *tenure, key string, change uint64) error {
+	sh.mu.Lock()
+	if sh.tenure != t {
+		sh.mu.Unlock()
+		return ErrUnconfirmed
+	}
+	needed := s.neededFollowers(sh, s.world.Load())
+	if fence, isValid := s.inside.Tenure(sh.number); fence == t.fence && isValid && change <= t.confirmed && t.keyProblem(key, needed) == nil {
+		sh.mu.Unlock()
+		return nil
+	}
+	r := &waiter{key: key, change: change, done: make(chan struct{})}
+	t.waiters = append(t.waiters, r)
+	sh.mu.Unlock()
+	err := s.node.WaitSignal(ctx, r.done)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	at := -1
+	if err != nil {
+		at = slices.Index(t.waiters, r)
+	}
+	if at < 0 {
+		return r.err
+	}
+	t.waiters = slices.Delete(t.waiters, at, at+1)
+	if p := t.keyProblem(key, needed); p != nil {
+		return p.refusal()
+	}
+	return refusef("the other copies have not confirmed the last change of the key in time%s", t.delay())
+}
