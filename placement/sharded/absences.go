@@ -29,8 +29,13 @@ func (a *absences) follow(w, last *world) {
 	defer a.mu.Unlock()
 	if last != nil {
 		for _, m := range last.others {
-			if now := w.member(m.ID); (now == nil || now.store() != m.store()) && !m.copies.isEmpty() {
+			if now := w.member(m.ID); now != nil && now.store() == m.store() {
+				continue
+			}
+			if !m.copies.isEmpty() {
 				a.add(m.ID, m.store(), w.now)
+			} else if gone, _ := w.view.Get(m.ID); gone.Status == hearsay.StatusDead {
+				a.setAway(m.ID, w.now)
 			}
 		}
 	}

@@ -11,7 +11,7 @@ const (
 	// batchBytes is the size from which a message gets no further entries. With one of up to 48 KiB, it fits one call.
 	batchBytes = 200 << 10
 	// minBatchEntries is the number of entries in the first message of a session, and maxBatchEntries that in any.
-	minBatchEntries = 32
+	minBatchEntries = 8
 	maxBatchEntries = 4096
 	// entryOverhead is about the size of an encoded entry without key and data.
 	entryOverhead = 32

@@ -1,7 +1,6 @@
 package sharded
 
 import (
-	"errors"
 	"net/http"
 	"strings"
 	"testing"
@@ -39,7 +38,7 @@ var tooBig = make([]byte, MaxBytes+1)
 func (s faultyStore) Save(key string) ([]byte, error) {
 	switch {
 	case key == binaryKey && *s.problem == "save":
-		return nil, errors.New("the disk has failed")
+		return nil, errDisk
 	case key == binaryKey && *s.problem == "size":
 		return tooBig, nil
 	}
@@ -48,7 +47,7 @@ func (s faultyStore) Save(key string) ([]byte, error) {
 
 func (s faultyStore) Load(key string, saved []byte) error {
 	if key == binaryKey && *s.problem == "load" {
-		return errors.New("the disk has failed")
+		return errDisk
 	}
 	return s.store.Load(key, saved)
 }

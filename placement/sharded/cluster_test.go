@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,6 +44,8 @@ func (s store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case http.MethodPost:
 		body, _ := io.ReadAll(r.Body)
 		s[key] = append(bytes.Clone(s[key]), body...)
+	case http.MethodPatch:
+		w.WriteHeader(http.StatusMethodNotAllowed)
 	default:
 		s[key], _ = io.ReadAll(r.Body)
 	}
@@ -56,6 +59,8 @@ type setup struct {
 	link          sim.Link
 	// change changes the configuration of a service, and returns its node. It may be nil.
 	change func(*sim.Node, *Config) Node
+	// configure changes the configuration of a service. It may be nil.
+	configure func(*Config)
 	// wrap returns the Store of a service. It may be nil.
 	wrap func(*sim.Node, store) Store
 }
@@ -70,6 +75,8 @@ type cluster struct {
 	stores   map[string]store
 	rule     placementtest.OneHolder
 	log      bytes.Buffer
+	// begun has the shards that Config.OnMissingData has named.
+	begun []int
 	// handled is called after each request for a key, on the member that holds it. It may be nil.
 	handled func(*sim.Node, *http.Request)
 }
@@ -125,7 +132,10 @@ func (c *cluster) start(n *sim.Node) error {
 	// With the client of the node, the tests send no packet even if New does not find it.
 	config := Config{
 		Placement: placement.Config{Shards: c.shards, Copies: c.copies}, Service: "http", Client: n.Client(),
-		Logger: slog.New(slog.NewTextHandler(&c.log, nil)),
+		Logger: slog.New(slog.NewTextHandler(&c.log, nil)), OnMissingData: func(shards []int) { c.begun = append(c.begun, shards...) },
+	}
+	if c.configure != nil {
+		c.configure(&config)
 	}
 	data := store{}
 	wrapped := Store(data)
@@ -285,4 +295,65 @@ func (c *cluster) checkCopies() {
 			}
 		}
 	}
+}
+
+// each sends a request for each of the keys k0, k1, …, eight at a time, and returns how many have the status 200.
+func (c *cluster) each(method string, to *sim.Node, keys int, value string) (ok int) {
+	c.t.Helper()
+	next, running := 0, 8
+	for range running {
+		c.client.Go(func() {
+			for next < keys {
+				next++
+				if status, _, _ := c.send(method, to.ID(), fmt.Sprint("k", next-1), value); status == http.StatusOK {
+					ok++
+				}
+			}
+			running--
+		})
+	}
+	c.until(func() bool { return running == 0 })
+	return ok
+}
+
+// finding returns the finding of a kind that a node has, as text, or "".
+func (c *cluster) finding(n *sim.Node, kind string) string {
+	c.t.Helper()
+	all, err := n.Findings()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	for _, f := range all {
+		if f.Kind == kind {
+			return f.String()
+		}
+	}
+	return ""
+}
+
+// expect sends a request, and checks its status and a part of its body.
+func (c *cluster) expect(method string, to *sim.Node, key, value string, status int, part string) {
+	c.t.Helper()
+	if got, body := c.do(method, to, key, value); got != status || !strings.Contains(body, part) {
+		c.t.Errorf("%v: %s %q at %v: %d %q, want %d with %q", c.Now(), method, key, to, got, body, status, part)
+	}
+}
+
+// expectValue checks the value of a key.
+func (c *cluster) expectValue(at *sim.Node, key, want string) {
+	c.t.Helper()
+	if status, body := c.do(http.MethodGet, at, key, ""); status != http.StatusOK || body != want {
+		c.t.Errorf("%v: %q at %v: %d %q, want %q", c.Now(), key, at, status, body, want)
+	}
+}
+
+// drain calls Drain on a node.
+func (c *cluster) drain(n *sim.Node, limit time.Duration) (err error) {
+	c.t.Helper()
+	isDone := false
+	n.Go(func() { err = n.Drain(n.Context(limit)); isDone = true })
+	if err := c.Until(func() bool { return isDone }, limit+time.Second); err != nil {
+		c.t.Fatal(err)
+	}
+	return err
 }

@@ -313,11 +313,8 @@ func (f *follower) noteReply(b *batch, reply *shardedv1.SyncReply, now time.Time
 
 // adapt sets the number of entries of a message, after the time that a Store has needed for some.
 func (f *follower) adapt(entries int, busy time.Duration) {
-	switch {
-	case busy > maxBusy:
-		f.limit = max(1, int(time.Duration(entries)*maxBusy/busy))
-	case entries >= f.limit && busy < maxBusy/4:
-		f.limit = min(4*f.limit, maxBatchEntries)
+	if fitting := int(time.Duration(entries) * maxBusy / max(busy, 1)); busy > maxBusy || entries >= f.limit {
+		f.limit = min(max(fitting, 1), 16*f.limit, maxBatchEntries)
 	}
 }
 

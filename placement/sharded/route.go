@@ -2,14 +2,19 @@ package sharded
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
 // maxRequestRetryInterval is the longest time between two attempts of a request. A handover takes milliseconds, but after
 // a crash all requests for the keys of a member wait for seconds.
 const maxRequestRetryInterval = 250 * time.Millisecond
+
+// maxRelays is the number of members through which a read is tried if its link is missing.
+const maxRelays = 3
 
 // routed is a request on its way to the holder of its key, by HTTP or by calls.
 type routed struct {
@@ -87,11 +92,11 @@ func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration,
 		return s.missingLink(owner)
 	}
 	op.IsRelay = true
-	for _, m := range w.others {
-		if m.isReleased() || s.links.isMissing(m.ID) || !m.Available() {
-			continue
-		}
-		if r.forward(ctx, m, op) == nil {
+	relays := slices.DeleteFunc(slices.Clone(w.others), func(m *member) bool {
+		return m.isReleased() || s.links.isMissing(m.ID) || m.Status != hearsay.StatusUp || !m.Available()
+	})
+	for i, first := 0, s.newNumber(); i < min(len(relays), maxRelays); i++ {
+		if r.forward(ctx, relays[(first+uint64(i))%uint64(len(relays))], op) == nil {
 			return nil
 		}
 	}

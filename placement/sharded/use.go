@@ -277,7 +277,9 @@ func (s *Service) awaitConfirmed(ctx context.Context, sh *shard, t *tenure, key 
 		return nil
 	}
 	r := &waiter{key: key, change: change, done: make(chan struct{})}
-	t.waiters = append(t.waiters, r)
+	if t.waiters = append(t.waiters, r); change <= t.confirmed || len(s.links.missingIDs()) > 0 {
+		s.review(sh) // it may fail at once
+	}
 	sh.mu.Unlock()
 	err := s.node.WaitSignal(ctx, r.done)
 	sh.mu.Lock()
