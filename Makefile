@@ -29,7 +29,7 @@ RACE     := $(if $(and $(CC_FOUND),$(filter 1,$(shell $(GO) env CGO_ENABLED))),-
 # ten times as long, and finds nothing: other tests run the same code in several goroutines.
 SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./internal/test/archtest ./internal/calls \
     ./internal/codegen ./internal/test/compat ./internal/test/largest ./internal/tools/mechanisms ./internal/records ./internal/sim/... \
-    ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./sim ./state
+    ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./placement/sharded/shardedtest ./sim ./state
 # These have tests of both kinds. The simulations are those with this pattern.
 MIXED       := ./examples/cache ./examples/scheduler ./internal/test/nodetest
 SIMULATIONS := ^TestSimulated
@@ -163,7 +163,7 @@ test-hostile: ## run the quick tests with hostile members under 200 shifts
 	@GO=$(GO) .ci/seeds 200 $(HOSTILE)
 
 holders: ## look for two holders of a shard and for lost writes in long simulations
-	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded -run='Faults.*ManySeeds' -seeds=500 -disturbed=6m
+	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run=ManySeeds -seeds=2000 -v
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run=Holder -holder-seeds=100
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run='Holder/n(64|300)' -holder-nodes=300
 

@@ -3,10 +3,10 @@ package archtest
 import "slices"
 
 // serving lists the packages that may import net/http. Programs that do not import them
-// are smaller. Only tests import sim and testnode.
+// are smaller. Only tests import shardedtest, sim and testnode.
 var serving = []string{
 	"admin", "examples/cache", "examples/internal/processes", "examples/scheduler", "internal/livepage", "internal/test/testnode",
-	"placement/sharded", "sim", "status",
+	"placement/sharded", "placement/sharded/shardedtest", "sim", "status",
 }
 
 // HTTP checks that only packages that serve HTTP import net/http.

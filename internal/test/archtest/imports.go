@@ -149,6 +149,8 @@ var importRules = []importRule{
 		because: "generated types are plain values"},
 	{from: "placement/sharded", own: []string{".", "internal/legacy", "internal/methods", "placement", "placement/internal/inside", "placement/sharded/internal/gen/...", "transport", "wire"},
 		because: "it works with real and simulated nodes"},
+	{from: "placement/sharded/shardedtest", own: []string{".", "placement", "placement/placementtest", "placement/sharded", "sim"},
+		third: []string{"github.com/anishathalye/porcupine"}, because: "it judges a service by its public methods, and only tests import it"},
 	{from: "sim", own: []string{".", "membership", "internal/diagnosis", "internal/nodecore", "internal/methods", "internal/coroutine", "internal/sim", "internal/sim/check", "internal/test/testenv", "gossiper", "state/replica", "transport/memory", gen},
 		because: "it is the public interface of the simulator"},
 	{from: "internal/sim", own: []string{"internal/calls", "internal/diagnosis", "internal/methods", "internal/address", "internal/nodecore", "internal/records", "membership", "gossiper", "transport", "transport/memory", "eventstream", "discovery", gen, "wire", "state", "."},

@@ -61,9 +61,10 @@ var notSockets = []string{"net.Listener"}
 
 // timedFolders has the folders whose long tests may use timers, each with its reason.
 var timedFolders = map[string]string{
-	"internal/test/nettest/hosts": "faults of real hosts last for a time, and the tests report how long the agents took",
-	"internal/test/largest":       "it reports how long the largest inputs take",
-	"example":                     "in the module protoactor: a timer spaces the requests of the load",
+	"internal/test/nettest/hosts":   "faults of real hosts last for a time, and the tests report how long the agents took",
+	"internal/test/largest":         "it reports how long the largest inputs take",
+	"placement/sharded/shardedtest": "a timer spaces the requests of the load",
+	"example":                       "in the module protoactor: a timer spaces the requests of the load",
 }
 
 func (r resource) has(name string) bool {

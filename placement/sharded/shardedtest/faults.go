@@ -1,0 +1,305 @@
+package shardedtest
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+const (
+	// maxMembers limits the growth of a cluster.
+	maxMembers = 7
+	// stepTime is the time after which a fault that waits for a condition looks again.
+	stepTime = 100 * time.Millisecond
+)
+
+// faults causes the accidents and the planned changes of a run, in rounds. The cluster can recover between two rounds.
+type faults struct {
+	*run
+	// open is the number of steps that are still to come in this round.
+	open int
+	// cuts has the number of faults that cut each link.
+	cuts map[link]int
+}
+
+type link struct{ from, to *sim.Node }
+
+func newFaults(r *run) *faults { return &faults{run: r, cuts: map[link]int{}} }
+
+// beginRound plans faults that overlap. Most rounds have fewer failures than copies, so that nothing is excused.
+func (f *faults) beginRound() {
+	if !f.hasAccidents {
+		f.soon(f.change)
+		return
+	}
+	failures := f.Copies - 1
+	switch f.rand.IntN(12) {
+	case 0:
+		failures++
+	case 1:
+		failures += 1 + f.rand.IntN(2)
+	case 2:
+		if f.oneIn(2) {
+			f.soon(f.restartAll)
+			return
+		}
+	case 3, 4, 5:
+		failures = 1
+	}
+	for range failures {
+		f.strike(f.crash, f.crash, f.crash, f.replace, f.pause, f.pause, f.suspend, f.cutOff, f.cutOneWay, f.split)
+	}
+	if failures == 0 || f.oneIn(2) {
+		f.strike(f.cutLink, f.cutLink, f.stall, f.slowStore, f.failStore)
+	}
+	if failures == 0 || f.oneIn(2) {
+		f.soon(f.change)
+	}
+}
+
+func (f *faults) areOver() bool {
+	return f.open == 0 && !slices.ContainsFunc(f.hosts, func(h *host) bool { return h.member.isStopping && !h.member.hasEnded })
+}
+
+// later plans a step of this round.
+func (f *faults) later(d time.Duration, do func()) {
+	f.open++
+	f.after(d, func() { do(); f.open-- })
+}
+
+// soon plans the beginning of a fault: at about the time of the others, or while the cluster reacts to them.
+func (f *faults) soon(do func()) {
+	f.later(pick(f.run, 0, 0, 5*time.Second)+f.between(10*time.Millisecond, 4*time.Second), do)
+}
+
+// when plans a step for the time at which a condition holds, or after a limit.
+func (f *faults) when(condition func() bool, limit time.Duration, do func()) {
+	f.later(stepTime, func() {
+		if limit <= 0 || condition() {
+			do()
+		} else {
+			f.when(condition, limit-stepTime, do)
+		}
+	})
+}
+
+// strike plans one of some accidents for a random member. Half of them last long enough for it to be declared dead.
+func (f *faults) strike(accidents ...func(*Member, time.Duration)) {
+	f.soon(func() {
+		if members := f.members((*Member).isAwake); len(members) > 0 {
+			d := pick(f.run, f.between(100*time.Millisecond, 6*time.Second), f.between(5*time.Second, 18*time.Second))
+			pick(f.run, accidents...)(pick(f.run, members...), d.Round(time.Millisecond))
+		}
+	})
+}
+
+func (f *faults) crash(m *Member, d time.Duration) {
+	f.note("%v crashes for %v", m.Node, d)
+	m.host.downTime = d
+	m.Node.Crash()
+	f.witness.noteEnd(m, true)
+}
+
+// replace crashes a member for good, and starts one with a new name and an empty disk.
+func (f *faults) replace(m *Member, d time.Duration) {
+	if f.mayRetire(m) {
+		f.note("%v will not return", m.Node)
+		m.host.isRetired = true
+		f.later(d, f.add)
+	}
+	f.crash(m, d)
+}
+
+// mayRetire reports whether two seeds remain without a member. The first members are the seeds.
+func (f *faults) mayRetire(m *Member) bool {
+	seeds := 0
+	for _, h := range f.hosts[:f.size] {
+		if h != m.host && !h.isRetired {
+			seeds++
+		}
+	}
+	return seeds >= 2 && !m.host.isRetired
+}
+
+// restart plans the next process of a member that has ended.
+func (f *faults) restart(m *Member) {
+	if !m.host.isRetired {
+		f.later(m.host.downTime, func() {
+			f.note("%v starts", m.Node)
+			m.Node.Start()
+		})
+	}
+}
+
+func (f *faults) pause(m *Member, d time.Duration) {
+	f.note("%v is paused for %v", m.Node, d)
+	m.Node.Pause(d)
+	f.later(d, func() {})
+}
+
+// stall is a pause that is mostly too short for a failure.
+func (f *faults) stall(m *Member, d time.Duration) { f.pause(m, d/5) }
+
+func (f *faults) suspend(m *Member, d time.Duration) {
+	f.note("%v is suspended for %v", m.Node, d)
+	m.Node.Sleep(d)
+	f.later(d, func() {})
+}
+
+func (f *faults) cutOff(m *Member, d time.Duration) {
+	f.note("%v is cut off for %v", m.Node, d)
+	f.cut(d, func(l link) bool { return l.from == m.Node || l.to == m.Node })
+}
+
+func (f *faults) cutOneWay(m *Member, d time.Duration) {
+	if f.oneIn(2) {
+		f.note("%v sends nothing for %v", m.Node, d)
+		f.cut(d, func(l link) bool { return l.from == m.Node })
+	} else {
+		f.note("%v receives nothing for %v", m.Node, d)
+		f.cut(d, func(l link) bool { return l.to == m.Node })
+	}
+}
+
+func (f *faults) cutLink(m *Member, d time.Duration) {
+	if others := f.members(func(other *Member) bool { return other != m }); len(others) > 0 {
+		a, b := m.Node, pick(f.run, others...).Node
+		f.note("the link between %v and %v is missing for %v", a, b, d)
+		f.cut(d, func(l link) bool { return l == link{a, b} || l == link{b, a} })
+	}
+}
+
+// split divides the cluster. Sometimes a member restarts into the split.
+func (f *faults) split(m *Member, d time.Duration) {
+	var side []*sim.Node
+	for _, n := range f.cluster.Nodes() {
+		if n == m.Node || f.oneIn(3) {
+			side = append(side, n)
+		}
+	}
+	f.note("%v are split off for %v", side, d)
+	f.cut(d, func(l link) bool { return slices.Contains(side, l.from) != slices.Contains(side, l.to) })
+	if f.oneIn(3) {
+		f.soon(func() { f.rollFrom([]*Member{m}) })
+	}
+}
+
+// cut cuts some links for a time.
+func (f *faults) cut(d time.Duration, isCut func(link) bool) {
+	for _, from := range f.cluster.Nodes() {
+		for _, to := range f.cluster.Nodes() {
+			l := link{from, to}
+			if from == to || !isCut(l) {
+				continue
+			}
+			if f.cuts[l]++; f.cuts[l] == 1 {
+				f.cluster.Cut(from, to)
+			}
+			f.later(d, func() {
+				if f.cuts[l]--; f.cuts[l] == 0 {
+					delete(f.cuts, l)
+					f.cluster.Restore(from, to)
+				}
+			})
+		}
+	}
+}
+
+func (f *faults) slowStore(m *Member, d time.Duration) {
+	delay := f.between(10*time.Millisecond, 2*time.Second).Round(time.Millisecond)
+	f.note("the store of %v takes up to %v for %v", m.Node, delay, d)
+	m.host.storeFault = storeFault{until: f.now() + d + delay, delay: delay}
+	f.later(d+delay, func() {})
+}
+
+func (f *faults) failStore(m *Member, d time.Duration) {
+	bad := f.load.drawKey()
+	var what string
+	var refuses func(key string, isWrite bool) bool
+	switch f.rand.IntN(4) {
+	case 0:
+		what, refuses = "to load", func(_ string, isWrite bool) bool { return isWrite }
+	case 1:
+		what, refuses = "to save", func(_ string, isWrite bool) bool { return !isWrite }
+	case 2:
+		what, refuses = fmt.Sprintf("the key %.40q", bad), func(key string, _ bool) bool { return key == bad }
+	default:
+		what, refuses = "one call in three", func(string, bool) bool { return f.oneIn(3) }
+	}
+	f.note("the store of %v refuses %s for %v", m.Node, what, d)
+	m.host.storeFault = storeFault{until: f.now() + d, refuses: refuses}
+	f.later(d, func() {})
+}
+
+// change begins a planned change: a rolling restart, more members, fewer members, or a new name for one.
+func (f *faults) change() {
+	members := f.members(func(m *Member) bool { return !m.isStopping })
+	if len(members) == 0 {
+		return
+	}
+	f.rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+	switch kind := f.rand.IntN(6); {
+	case kind == 0 && len(members) < maxMembers:
+		for range min(1+f.rand.IntN(2), maxMembers-len(members)) {
+			f.add()
+		}
+	case kind == 1 && f.mayRetire(members[0]):
+		f.retire(members[0])
+		if len(members) > 3 && f.mayRetire(members[1]) && f.oneIn(2) {
+			f.retire(members[1])
+		}
+	case kind == 2 && f.mayRetire(members[0]):
+		f.add()
+		f.soon(func() { f.retire(members[0]) })
+	default:
+		f.rollFrom(members[:min(len(members), 1+f.rand.IntN(3))])
+	}
+}
+
+func (f *faults) add() {
+	id := fmt.Sprint("n", len(f.hosts))
+	f.note("%s is added", id)
+	f.cluster.Add(id)
+}
+
+func (f *faults) retire(m *Member) {
+	if !m.hasEnded && !m.isStopping && f.mayRetire(m) {
+		f.note("%v stops for good", m.Node)
+		m.host.isRetired = true
+		m.stop()
+	}
+}
+
+// rollFrom restarts members one after the other. The next one stops when the new process has contact, as with a check of
+// readiness that knows nothing about shards.
+func (f *faults) rollFrom(members []*Member) {
+	if len(members) == 0 {
+		return
+	}
+	m := members[0]
+	f.stop(m)
+	f.when(func() bool { return m.host.isRetired || m.host.member != m && m.host.member.seen.hadContact }, 2*drainTime, func() { f.rollFrom(members[1:]) })
+}
+
+// stop begins the planned restart of a member.
+func (f *faults) stop(m *Member) {
+	if !m.hasEnded && !m.isStopping {
+		f.note("%v stops for a restart", m.Node)
+		m.host.downTime = f.between(50*time.Millisecond, 4*time.Second)
+		m.stop()
+	}
+}
+
+// restartAll ends all members at once, by a crash or as planned, and starts them again.
+func (f *faults) restartAll() {
+	isCrash := f.oneIn(2)
+	for _, m := range f.members(anyMember) {
+		if isCrash {
+			f.crash(m, f.between(500*time.Millisecond, 8*time.Second).Round(time.Millisecond))
+		} else {
+			f.stop(m)
+		}
+	}
+}

@@ -1,0 +1,164 @@
+package shardedtest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// patience is the time after which a client gives up. It is longer than the default of sharded.Config.Timeout.
+	patience = 15 * time.Second
+	// maxWaiting is the greatest number of clients that wait for one key.
+	maxWaiting = 5
+)
+
+// load sends the operations of the clients. They arrive in bursts, each at a random member, and do not wait for each other.
+type load struct {
+	*run
+	// waiting has the running operations, by key.
+	waiting map[string][]*attempt
+	// failure describes the first operation that has failed.
+	failure    error
+	isFinished bool
+}
+
+// attempt is an operation that a member has got.
+type attempt struct {
+	member  *Member
+	isEnded bool
+	err     error
+}
+
+func newLoad(r *run) *load { return &load{run: r, waiting: map[string][]*attempt{}} }
+
+// start sends a burst, and plans the next one.
+func (l *load) start() {
+	if l.isFinished {
+		return
+	}
+	key := l.drawKey()
+	for range 1 + l.rand.IntN(4) {
+		if l.oneIn(3) {
+			key = l.drawKey()
+		}
+		key, kind := key, pick(l.run, Read, Read, Read, Read, Read, Append, Append, Append, Append, Append, Put, Delete)
+		l.after(l.between(l.link.Latency/10, 4*l.link.Latency), func() {
+			if l.countWaiting(key) < maxWaiting {
+				l.send(l.drawMember(), kind, key)
+			}
+		})
+	}
+	l.after(l.between(20*time.Millisecond, 1500*time.Millisecond), l.start)
+}
+
+// drawKey prefers the first keys. So some keys are busy, and others keep their value through a whole fault.
+func (l *load) drawKey() string { return l.Keys[l.rand.IntN(1+l.rand.IntN(len(l.Keys)))] }
+
+// drawMember returns a member that accepts requests, or nil. It can be paused, or cut off.
+func (l *load) drawMember() *Member {
+	members := l.members(func(m *Member) bool { return !m.isClosed && (l.hasAccidents || m.seen.hadContact) })
+	if len(members) == 0 {
+		return nil
+	}
+	return pick(l.run, members...)
+}
+
+// countWaiting returns the number of clients that wait for a key at members that can answer.
+func (l *load) countWaiting(key string) (count int) {
+	l.waiting[key] = slices.DeleteFunc(l.waiting[key], func(a *attempt) bool { return a.isEnded || a.member.hasEnded })
+	for _, a := range l.waiting[key] {
+		if a.member.seen.hasContact {
+			count++
+		}
+	}
+	return max(count, len(l.waiting[key])-maxWaiting/2)
+}
+
+// send gives an operation to a member, unless that is nil.
+func (l *load) send(m *Member, kind Kind, key string) *attempt {
+	if m == nil {
+		return &attempt{isEnded: true, err: fmt.Errorf("no member runs")}
+	}
+	a := &attempt{member: m}
+	l.waiting[key] = append(l.waiting[key], a)
+	m.requests++
+	m.Node.Go(func() {
+		ctx, cancel := m.Node.WithTimeout(context.Background(), patience)
+		defer cancel()
+		began := l.now()
+		a.err = l.history.Do(m.Node.ID(), kind, key, func(op Operation) (string, error) {
+			value, err := m.client(ctx, op)
+			if l.Log != nil {
+				l.log(fmt.Sprintf("%8s %v: %v %.20q %s since %s: %s %v", seconds(l.now()), m.Node, kind, key, op.Word, seconds(began), shorten(value), err))
+			}
+			return value, err
+		})
+		a.isEnded = true
+		m.requests--
+		if a.err == nil {
+			l.witness.noteServed(key, began)
+		} else if l.failure == nil {
+			l.failure = fmt.Errorf("%v of key %.40q at %v, from %s to %s: %w", kind, key, m.Node, seconds(began), seconds(l.now()), a.err)
+		}
+	})
+	return a
+}
+
+// finish ends the load, and reads all keys. It returns the number of those that are not served, for a reason that a
+// finding gives.
+func (l *load) finish() (unserved int, err error) {
+	l.isFinished = true
+	if !l.hasAccidents && l.failure != nil {
+		return 0, fmt.Errorf("an operation has failed, although members only started and stopped as planned: %w", l.failure)
+	}
+	keys := slices.Clone(l.Keys)
+	for end := l.now() + finalTime; ; {
+		var last error
+		if keys, last, err = l.read(keys); err != nil || len(keys) == 0 {
+			return 0, err
+		}
+		findings := l.findings()
+		if !slices.ContainsFunc(keys, func(key string) bool { return !l.witness.explains(findings, key) }) {
+			return len(keys), nil
+		}
+		if l.now() > end {
+			return 0, &violation{keys[len(keys)-1], fmt.Sprintf("key %.40q is not served %v after the last fault, and no finding gives a valid reason: %s\nfindings: %q",
+				keys[len(keys)-1], finalTime, strings.TrimSpace(last.Error()), findings)}
+		}
+		if err := l.cluster.Run(5 * time.Second); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// read reads some keys, and returns those for which that fails, with the error of the last one.
+func (l *load) read(keys []string) (failed []string, last, err error) {
+	var attempts []*attempt
+	for _, key := range keys {
+		attempts = append(attempts, l.send(l.drawMember(), Read, key))
+	}
+	if err := l.cluster.Until(func() bool { return !slices.ContainsFunc(attempts, func(a *attempt) bool { return !a.isEnded }) }, 2*patience); err != nil {
+		return nil, nil, fmt.Errorf("a read does not end with its context: %w", err)
+	}
+	for i, a := range attempts {
+		if a.err != nil {
+			failed, last = append(failed, keys[i]), a.err
+		}
+	}
+	return failed, last, nil
+}
+
+// findings returns the kinds of the findings of all members.
+func (l *load) findings() (kinds []string) {
+	for _, m := range l.members(anyMember) {
+		findings, _ := m.Node.Findings() // the node runs
+		for _, f := range findings {
+			kinds = append(kinds, f.Kind)
+		}
+	}
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
+}

@@ -1,0 +1,83 @@
+package shardedtest
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/placement/sharded"
+)
+
+// storeFault is a fault of the Store of a member.
+type storeFault struct {
+	until time.Duration
+	// delay is the greatest time that a call takes.
+	delay time.Duration
+	// refuses reports whether a call for a key fails. It is nil for a Store that is only slow.
+	refuses func(key string, isWrite bool) bool
+}
+
+// faultyStore is a Store with the faults of its member's host.
+type faultyStore struct {
+	member *Member
+	inner  sharded.Store
+}
+
+var errStore = errors.New("shardedtest: the store fails")
+
+// Save implements sharded.Store.
+func (s faultyStore) Save(key string) ([]byte, error) {
+	if err := s.disturb(key, false); err != nil {
+		return nil, err
+	}
+	return s.inner.Save(key)
+}
+
+// Load implements sharded.Store.
+func (s faultyStore) Load(key string, saved []byte) error {
+	if err := s.disturb(key, true); err != nil {
+		return err
+	}
+	return s.inner.Load(key, saved)
+}
+
+func (s faultyStore) disturb(key string, isWrite bool) error {
+	fault := s.delay()
+	if fault.refuses == nil || !fault.refuses(key, isWrite) {
+		return nil
+	}
+	s.member.run.witness.noteRefusal(s.member, key)
+	return errStore
+}
+
+// delay lets the time of a call pass, and returns the present fault.
+func (s faultyStore) delay() storeFault {
+	r, n, fault := s.member.run, s.member.Node, s.member.host.storeFault
+	if r.cluster == nil || r.cluster.Now() >= fault.until {
+		return storeFault{}
+	}
+	if fault.delay > 0 {
+		ctx, cancel := n.WithTimeout(context.Background(), r.between(fault.delay/10, fault.delay))
+		defer cancel()
+		_ = n.Await(ctx, func() bool { return false }) // a caller that cannot wait has no delay
+	}
+	return fault
+}
+
+// faultyDisk is a faultyStore on disk. A member can crash while it waits for a note.
+type faultyDisk struct {
+	faultyStore
+	disk sharded.DurableStore
+}
+
+// Keys implements sharded.DurableStore.
+func (d faultyDisk) Keys() ([]string, error) { return d.disk.Keys() }
+
+// Notes implements sharded.DurableStore.
+func (d faultyDisk) Notes() (map[string][]byte, error) { return d.disk.Notes() }
+
+// SetNote implements sharded.DurableStore.
+func (d faultyDisk) SetNote(name string, note []byte) error {
+	d.delay()
+	return d.disk.SetNote(name, note)
+}
