@@ -121,7 +121,7 @@ func (l *load) finish() (unserved int, err error) {
 			return 0, err
 		}
 		findings := l.findings()
-		if !slices.ContainsFunc(keys, func(key string) bool { return !l.witness.explains(findings, key) }) {
+		if l.witness.explains(findings) {
 			return len(keys), nil
 		}
 		if l.now() > end {

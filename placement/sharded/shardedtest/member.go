@@ -32,12 +32,15 @@ type Member struct {
 	handler http.Handler
 	// generation is the last one of the process, which the node forgets at its end.
 	generation hearsay.Generation
-	startedAt  time.Duration
+	// contactAt is the time of the first contact, if seen.hadContact.
+	startedAt, contactAt time.Duration
 	// requests is the number of running requests.
 	requests int
-	// isDurable: the Store outlives the process. isClosed: the member accepts no more requests. isDrained: Drain has
-	// returned nil.
-	isDurable, isStopping, isClosed, isDrained, hasEnded bool
+	// isDurable: the Store outlives the process. isDrained: Drain has returned nil.
+	isDurable, isDrained bool
+	// The stages of a planned stop: it has begun, the member accepts no more requests, and it announces its leave.
+	isStopping, isClosed, isLeaving bool
+	hasEnded                        bool
 	// seen has what the witness has last seen of the process.
 	seen outlook
 }
@@ -99,10 +102,13 @@ func (m *Member) stop() {
 		err := n.Drain(n.Context(drainTime))
 		if m.isDrained, m.isClosed = err == nil, true; err != nil {
 			m.run.note("%v stops after an error of Drain: %v", n, err)
+		} else {
+			m.run.witness.noteDrain(m)
 		}
 		n.Handle(nil)
 		_ = n.Await(n.Context(drainTime), func() bool { return m.requests == 0 }) // the others get no answer
-		_ = n.LeaveAndWait(context.Background())                                  // an error does not concern the data
+		m.isLeaving = true
+		_ = n.LeaveAndWait(context.Background()) // an error does not concern the data
 	})
 }
 

@@ -114,10 +114,12 @@ func newRun(options Options) *run {
 // prepare creates the parts of a run with its settings.
 func (r *run) prepare() { r.witness, r.load, r.faults = newWitness(r), newLoad(r), newFaults(r) }
 
-// The limits for the cluster to recover: between two rounds of faults, and at the end, where it is an error.
 const (
-	recoveryTime = 25 * time.Second
-	finalTime    = 90 * time.Second
+	// rounds is the number of rounds of faults. There is no further one if the cluster has not recovered within recoveryTime.
+	rounds       = 3
+	recoveryTime = 20 * time.Second
+	// finalTime is the time after which each key must be served.
+	finalTime = 90 * time.Second
 )
 
 // open starts the cluster.
@@ -143,17 +145,17 @@ func (r *run) simulate() (unserved int, err error) {
 		return 0, err
 	}
 	r.load.start()
-	for range 3 {
+	for round := 0; ; round++ {
 		if err := r.await(r.witness.isRestored, recoveryTime); err != nil {
 			return 0, err
+		}
+		if round == rounds || !r.witness.isRestored() {
+			break
 		}
 		r.faults.beginRound()
 		if err := r.cluster.Until(r.faults.areOver, time.Hour); err != nil {
 			return 0, err
 		}
-	}
-	if err := r.await(r.witness.isRestored, recoveryTime); err != nil {
-		return 0, err
 	}
 	return r.load.finish()
 }

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -25,6 +26,7 @@ func TestManySeeds(t *testing.T) {
 
 // checkSeeds runs some seeds with one, two and three copies.
 func checkSeeds(t *testing.T, first, count uint64) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // a run keeps only a few MiB
 	for copies := 1; copies <= 3; copies++ {
 		t.Run(fmt.Sprint("copies", copies), func(t *testing.T) {
 			var sum shardedtest.Summary

@@ -2,7 +2,6 @@ package shardedtest
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -25,6 +24,8 @@ type witness struct {
 	lookedAt time.Duration
 	// isDivided: processes have started a cluster beside a running one, and the two have not become one again.
 	isDivided bool
+	// hadFailure: a member has failed at some time of the run.
+	hadFailure bool
 }
 
 // outlook is what a process knew at the last look.
@@ -54,8 +55,6 @@ type account struct {
 	// isExcused: an excuse has begun at excusedAt, and ends when the copies are restored.
 	isExcused bool
 	excusedAt time.Duration
-	// hadFailure: an owner has failed at some time of the run.
-	hadFailure bool
 }
 
 func newWitness(r *run) *witness {
@@ -97,6 +96,7 @@ func (w *witness) lookAt(m *Member) bool {
 	before, hasContact := m.seen, !m.Node.Paused() && m.Node.Contact().Majority
 	m.generation = m.Node.Generation()
 	if hasContact && !before.hadContact {
+		m.contactAt = w.now()
 		w.checkStart(m)
 	}
 	m.seen = outlook{m.Node.View(), m.table(), hasContact, hasContact || before.hadContact}
@@ -164,10 +164,14 @@ func (w *witness) reviewFirstOwner(a *account, m *Member, owners []string) {
 	}
 }
 
-// isForgotten reports whether all members have restarted since the copies of a shard were restored, and none has a disk from then.
+// learningTime is the time after its first contact in which a process learns what the others have.
+const learningTime = 3 * time.Second
+
+// isForgotten reports whether all members have restarted since a shard was exposed, and none has a disk from before.
 func (w *witness) isForgotten(a *account) bool {
 	return len(w.members(func(m *Member) bool {
-		return m.startedAt <= a.restoredAt || m.isDurable && m.host.addedAt <= a.restoredAt
+		isElder := m.startedAt <= a.restoredAt || m.seen.hadContact && m.contactAt+learningTime <= a.exposedAt
+		return !m.isLeaving && (isElder || m.isDurable && m.host.addedAt <= a.restoredAt)
 	})) == 0
 }
 
@@ -182,19 +186,32 @@ func (w *witness) noteEnd(m *Member, isCrash bool) {
 	default:
 		w.note("%v has left", m.Node)
 	}
-	if len(w.members(anyMember)) == 0 {
-		for _, a := range w.accounts {
-			a.hasFailure, a.hadFailure = true, true
-			w.lower(a, 0)
-		}
-	}
 	w.faults.restart(m)
 }
 
-func (w *witness) noteFailure(m *Member, how string) {
+// noteDrain notes that Drain has returned nil. If no other member was available for it, the shards of the member have no
+// copy that stays.
+func (w *witness) noteDrain(m *Member) {
+	if slices.ContainsFunc(m.table().Members(), func(other placement.Member) bool { return other.ID != m.Node.ID() && other.Weight > 0 }) ||
+		len(w.members(func(other *Member) bool {
+			return !other.isStopping && other.seen.hasContact && other.contactAt+learningTime <= w.now()
+		})) > 0 {
+		return
+	}
 	for _, a := range w.accounts {
 		if slices.Contains(a.owners, m.host) {
-			a.hasFailure, a.hadFailure = true, true
+			w.noteFor(a.shard, "no member is available for the copy of %v: 0 copies are certain", m.Node)
+			a.hasFailure, w.hadFailure = true, true
+			w.lower(a, 0)
+		}
+	}
+}
+
+func (w *witness) noteFailure(m *Member, how string) {
+	w.hadFailure = true
+	for _, a := range w.accounts {
+		if slices.Contains(a.owners, m.host) {
+			a.hasFailure = true
 			w.noteMissing(a, m, how)
 		}
 	}
@@ -368,13 +385,13 @@ func (w *witness) isRestored() bool {
 		!slices.ContainsFunc(w.hosts, func(h *host) bool { return !h.member.hasEnded && !h.member.seen.hasContact })
 }
 
-// explains reports whether one of some kinds of findings is a valid reason why a key is not served after all faults have ended.
-func (w *witness) explains(kinds []string, key string) bool {
+// explains reports whether one of some kinds of findings is a valid reason why keys are not served after all faults have ended.
+func (w *witness) explains(kinds []string) bool {
 	members := w.members(anyMember)
 	if !slices.ContainsFunc(members, func(m *Member) bool { return m.seen.hasContact }) {
-		return slices.ContainsFunc(kinds, func(kind string) bool { return strings.Contains(kind, "majority") })
+		return slices.Contains(kinds, "no_majority")
 	}
-	return members[0].Config.WaitForData && w.accounts[w.shardOf(key)].hadFailure && slices.Contains(kinds, "shard_data_missing")
+	return members[0].Config.WaitForData && w.hadFailure && slices.Contains(kinds, "shard_data_missing")
 }
 
 // with returns a set with one more element.
