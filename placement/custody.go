@@ -88,6 +88,9 @@ type custody struct {
 	// keepsUntilRelease: a shard stays in held and claimed when another member becomes its first owner. Holds is false
 	// then, but package sharded can finish its changes, because no other member takes the shard.
 	keepsUntilRelease bool
+	// fresh has the shards that it has got by an offer within the last Lag, each with its review, if keepsUntilRelease. It
+	// also keeps these against the claim of a member that has not seen its own yet. That member takes nothing (rule 3).
+	fresh map[int]int
 	// incoming has the shards that their holders have released to this member within the last Lag.
 	incoming map[int]incoming
 	// vacated has the shards for which another member may have an unused offer, each with the review that saw a claim
@@ -139,7 +142,7 @@ func newCustody(shards int, hasHandover bool) *custody {
 		held: newBitset(shards), claimed: newBitset(shards), confirmed: newBitset(shards),
 		owned: newBitset(shards), released: newBitset(shards),
 		claims: map[int]claim{}, outgoing: map[int]outgoing{}, incoming: map[int]incoming{},
-		vacated: map[int]int{}, lastOthers: newBitset(shards),
+		vacated: map[int]int{}, fresh: map[int]int{}, lastOthers: newBitset(shards),
 	}
 }
 
@@ -169,6 +172,9 @@ func (c *custody) giveUp(others bitset) (hasChanged bool) {
 			moved &^= c.held[at]
 		}
 		for shard := range shardsIn(at, c.held[at]&(moved|others[at])) {
+			if c.fresh[shard] != 0 {
+				continue
+			}
 			c.outgoing[shard] = outgoing{fence: c.taken[shard].Swap(0), endedIn: c.reviews, mayOffer: c.vacated[shard] == 0}
 			if c.hasHandover {
 				c.reserved.add(shard)
@@ -210,6 +216,7 @@ func (c *custody) restart(now time.Time) {
 	clear(c.confirmed)
 	clear(c.outgoing)
 	clear(c.incoming)
+	clear(c.fresh)
 	clear(c.released)
 	clear(c.reserved)
 	c.greatestFence, c.needsExpiry, c.hasHeldChanged = fence, true, true
@@ -247,6 +254,9 @@ func (c *custody) take(others bitset, mayTakeUnreleased bool, now time.Time) {
 			c.hold(shard, max(from.fence, c.othersFence), now)
 			delete(c.incoming, shard)
 			delete(c.vacated, shard)
+			if c.keepsUntilRelease {
+				c.fresh[shard], c.needsExpiry = c.reviews, true
+			}
 		}
 	}
 	if !mayTakeUnreleased {
@@ -318,6 +328,7 @@ func (c *custody) expire(review int) {
 		return p.endedIn == review
 	})
 	maps.DeleteFunc(c.incoming, func(_ int, a incoming) bool { return a.receivedIn == review })
+	maps.DeleteFunc(c.fresh, func(_, takenIn int) bool { return takenIn == review })
 }
 
 // allowOffers is called when all offers have expired that are older than a review.

@@ -43,6 +43,7 @@ func (a *absences) follow(w, last *world) {
 		a.followDeaths(w, last)
 	}
 	a.hasHadContact = a.hasHadContact || w.isInContact
+	a.hasBeenWell = a.hasBeenWell || w.isEstablished() // so that a rolling restart does not forget it
 	maps.DeleteFunc(a.missing, func(store uint64, id string) bool {
 		m := w.member(id)
 		return m != nil && (m.store() == store || uint64(m.Generation) == store)

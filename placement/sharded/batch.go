@@ -10,8 +10,7 @@ import (
 const (
 	// batchBytes is the size from which a message gets no further entries. With one of up to 48 KiB, it fits one call.
 	batchBytes = 200 << 10
-	// minBatchEntries is the number of entries in the first message of a session, and maxBatchEntries that in any.
-	minBatchEntries = 8
+	// maxBatchEntries is the greatest number of entries in a message.
 	maxBatchEntries = 4096
 	// entryOverhead is about the size of an encoded entry without key and data.
 	entryOverhead = 32
@@ -43,8 +42,8 @@ func (s *Service) newCollector(limit int, hasAccess bool) *collector {
 }
 
 // add adds the present state of a key, unless there is no room or it needs the Store. It reports whether the collector
-// has dealt with the key.
-func (s *Service) add(c *collector, e entry, isFresh bool) bool {
+// has dealt with the key. position is the change for which it is added, or 0.
+func (s *Service) add(c *collector, e entry, position uint64, isFresh bool) bool {
 	if wasFresh, isTried := c.isFresh[e.key]; isTried || e.change == 0 {
 		c.isFresh[e.key] = wasFresh || isFresh
 		return true
@@ -70,7 +69,7 @@ func (s *Service) add(c *collector, e entry, isFresh bool) bool {
 		if e.saved == nil && data != nil {
 			data = append([]byte{}, data...) // a later change may overwrite it in place
 		}
-		c.entries = append(c.entries, shardedv1.ShardEntry{Key: problem.Key, Data: data, IsDeleted: data == nil, Fence: e.fence, Time: e.time})
+		c.entries = append(c.entries, shardedv1.ShardEntry{Key: problem.Key, Data: data, IsDeleted: data == nil, Fence: e.fence, Time: e.time, Position: position})
 		c.size += size + entryOverhead
 		return true
 	}
@@ -93,7 +92,7 @@ func (s *Service) addChanges(c *collector, sh *shard, after, upTo uint64, isFres
 		}
 		change, e := rest[0].change, *rest[0].entry
 		sh.mu.Unlock()
-		if !s.add(c, e, isFresh) {
+		if !s.add(c, e, change, isFresh) {
 			return change - 1
 		}
 		after = change
@@ -106,7 +105,7 @@ func (s *Service) addKeys(c *collector, sh *shard, keys []string) bool {
 		sh.mu.Lock()
 		e := sh.get(key)
 		sh.mu.Unlock()
-		if !s.add(c, e, false) {
+		if !s.add(c, e, 0, false) {
 			return false
 		}
 	}
@@ -122,6 +121,23 @@ type batch struct {
 	applied      int
 	// isRetry: it has keys that have failed before.
 	isRetry bool
+}
+
+// cut removes the last entries, which the receiver has left. f has the positions from before the batch.
+func (b *batch) cut(left int, f *follower) {
+	if left = min(left, len(b.Entries)); left <= 0 {
+		return
+	}
+	b.IsLast = false
+	for _, e := range b.Entries[len(b.Entries)-left:] {
+		delete(b.isFresh, string(e.Key))
+		switch {
+		case e.Position > f.backlogEnd: // the backlog has left out the keys of these
+			b.sent, b.filled = min(b.sent, e.Position-1), f.filled
+		case e.Position > 0:
+			b.filled = min(b.filled, e.Position-1)
+		}
+	}
 }
 
 // nextBatch returns the next message for a follower. It waits for access to the Store only if it needs that, so fresh

@@ -61,7 +61,7 @@ type follower struct {
 }
 
 func (s *Service) newFollower(m *member, t *tenure) *follower {
-	f := &follower{member: m, sent: t.confirmed, limit: minBatchEntries}
+	f := &follower{member: m, sent: t.confirmed, limit: maxBatchEntries}
 	f.ctx, f.cancel = context.WithCancel(s.ctx)
 	return f
 }
@@ -290,6 +290,7 @@ func (s *Service) deliver(sh *shard, t *tenure, f *follower, b *batch) (*sharded
 
 // noteReply notes that a follower has got a batch.
 func (f *follower) noteReply(b *batch, reply *shardedv1.SyncReply, now time.Time) {
+	b.cut(int(min(reply.Left, maxBatchEntries)), f)
 	f.sent, f.filled, f.appliedSent, f.horizon = max(f.sent, b.sent), b.filled, b.applied, b.Horizon
 	f.isComplete = f.isComplete || b.IsLast && len(reply.Refused) == 0
 	wasFresh := map[string]bool{}
@@ -305,16 +306,18 @@ func (f *follower) noteReply(b *batch, reply *shardedv1.SyncReply, now time.Time
 		problem.isFresh = b.isFresh[problem.key] || wasFresh[problem.key]
 		f.unsent.add(problem)
 	}
-	if f.adapt(len(b.Entries), time.Duration(min(reply.Busy, 1e9))*time.Microsecond); b.isRetry || b.IsLast {
+	if f.adapt(len(b.Entries), int(min(reply.Left, maxBatchEntries))); b.isRetry || b.IsLast {
 		f.retryWait = min(max(2*f.retryWait, 10*retryInterval), maxRetryInterval)
 		f.retryAt = now.Add(f.retryWait)
 	}
 }
 
-// adapt sets the number of entries of a message, after the time that a Store has needed for some.
-func (f *follower) adapt(entries int, busy time.Duration) {
-	if fitting := int(time.Duration(entries) * maxBusy / max(busy, 1)); busy > maxBusy || entries >= f.limit {
-		f.limit = min(max(fitting, 1), 16*f.limit, maxBatchEntries)
+// adapt sets the number of entries of a message, after one of which a Store has left some.
+func (f *follower) adapt(entries, left int) {
+	if left > 0 {
+		f.limit = max(entries-left, 1)
+	} else if entries >= f.limit {
+		f.limit = min(2*f.limit, maxBatchEntries)
 	}
 }
 
@@ -328,12 +331,12 @@ func (s *Service) takePulled(sh *shard, t *tenure, f *follower, b *batch, reply 
 	}
 	defer sh.access.leave(exclusive)
 	sh.mu.Lock()
-	before, began := sh.changes, s.node.Now()
+	before := sh.changes
 	sh.mu.Unlock()
 	if f.ctx.Err() != nil {
 		return nil // another holder may have a session by now
 	}
-	refused := s.merge(sh, reply.Entries)
+	refused, left := s.merge(sh, reply.Entries, maxBusy)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if f.session != b.Session {
@@ -345,10 +348,15 @@ func (s *Service) takePulled(sh *shard, t *tenure, f *follower, b *batch, reply 
 	if sh.changes > before {
 		f.pulledUpTo = sh.changes
 	}
-	f.adapt(len(reply.Entries), s.node.Now().Sub(began))
-	f.unpulled.rotate(min(len(b.PullKeys), len(reply.Entries)+len(reply.Unsent)))
+	f.adapt(len(reply.Entries), left)
+	f.unpulled.rotate(min(len(b.PullKeys), len(reply.Entries)-left+len(reply.Unsent)))
 	for _, p := range append(reply.Unsent, problemsOf(reply.Entries, refused)...) {
 		f.unpulled.add(problemOf(&p))
+	}
+	for _, e := range reply.Entries[len(reply.Entries)-left:] {
+		if e.Position > 0 {
+			reply.Pulled, reply.HasMore = min(reply.Pulled, e.Position-1), true
+		}
 	}
 	f.pulled, f.isPulled = reply.Pulled, f.isPulled || !reply.HasMore
 	t.hasComplete = t.hasComplete || f.isPulled && f.state.IsComplete && len(t.lackingKeys(sh, f)) == 0

@@ -66,7 +66,7 @@ func (s *Service) acceptSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncRep
 
 // continueSession handles a message of a session. The caller has exclusive access.
 func (s *Service) continueSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncReply {
-	began, lapses := s.node.Now(), s.node.Contact().Lapses
+	lapses := s.node.Contact().Lapses
 	sh.mu.Lock()
 	// After a lapse, the message may be older than changes that were confirmed without this member.
 	if m.Session != sh.session || lapses != sh.sessionIn {
@@ -76,7 +76,7 @@ func (s *Service) continueSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncR
 	if m.IsDismissal {
 		s.drop(sh)
 	}
-	sh.applied.merge(m.Applied, began)
+	sh.applied.merge(m.Applied, s.node.Now())
 	end := sh.pullEnd
 	sh.mu.Unlock()
 
@@ -90,12 +90,11 @@ func (s *Service) continueSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncR
 		s.addKeys(c, sh, keys)
 		reply.Pulled = s.addChanges(c, sh, m.PullAfter, end, false)
 		reply.Entries, reply.Unsent, reply.HasMore = c.entries, c.problems, reply.Pulled < end
-		began = s.node.Now()
 	}
-	reply.Refused = problemsOf(m.Entries, s.merge(sh, m.Entries))
-	reply.Busy = uint64(max(s.node.Now().Sub(began).Microseconds(), 0))
+	refused, left := s.merge(sh, m.Entries, maxBusy)
+	reply.Refused, reply.Left = problemsOf(m.Entries, refused), uint32(left)
 	s.forget(sh, m.Horizon)
-	if m.IsLast && len(reply.Refused) == 0 {
+	if m.IsLast && len(refused)+left == 0 {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
 		s.setComplete(sh, lapses)

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -305,7 +306,7 @@ func (s *Service) receivePush(ctx context.Context, sh *shard, m *shardedv1.Shard
 	if err := s.enter(ctx, &sh.access, exclusive); err != nil {
 		return nil, fmt.Errorf("the shard is in use: %w", err)
 	}
-	refused := s.merge(sh, m.Entries)
+	refused, _ := s.merge(sh, m.Entries, inside.NoLimit)
 	sh.mu.Lock()
 	reply := &shardedv1.ShardReply{Copy: sh.copy, IsEqual: m.IsLast && m.Digest == sh.digest}
 	hasAll := reply.IsEqual || m.IsLast && m.ReceiverCopy == sh.copy && len(refused) == 0

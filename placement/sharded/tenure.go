@@ -212,7 +212,7 @@ func (s *Service) begin(sh *shard, t *tenure, w *world) {
 	}
 	slices.Sort(missing)
 	t.missing = slices.Compact(missing)
-	isNew := !hasCopy && !s.absences.isEstablished() && !w.isEstablished()
+	isNew := !hasCopy && !s.absences.isEstablished()
 	hasAll := hasComplete || len(missing) == 0 && (hasCopy || isNew)
 	if t.isWaiting = !hasAll && s.config.WaitForData && !t.mayBegin; t.isWaiting {
 		t.askAgain(w.now)

@@ -170,6 +170,17 @@ func TestWaitForDataEndsWithTheDataOrTheCommand(t *testing.T) {
 	})
 }
 
+func TestWaitForDataOutlastsARollingRestart(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1, configure: waitForData})
+	nodes := c.roles("a")
+	c.must(http.MethodPut, nodes[0], "a", "x")
+	for _, n := range nodes {
+		n.CrashFor(10 * time.Second)
+		c.run(30 * time.Second)
+	}
+	c.expect(http.MethodGet, nodes[0], "a", "", http.StatusServiceUnavailable, "waits for the data")
+}
+
 // The copy that returns has missed a change, which was confirmed by two members that are gone.
 func TestStaleCopyIsNotTakenForComplete(t *testing.T) {
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 6, copies: 2, shards: 1, configure: waitForData})

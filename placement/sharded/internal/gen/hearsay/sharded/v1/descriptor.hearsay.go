@@ -12,84 +12,84 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\xbb\x05\n\x1dhearsay/sharded/v1/push.proto\x12\x12hearsay.shar" +
+	"\n\xd8\x05\n\x1dhearsay/sharded/v1/push.proto\x12\x12hearsay.shar" +
 	"ded.v1\"\xad\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05" +
 	"shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiv" +
 	"er_copy\x18\x04 \x01(\x04R\freceiverCopy\x128\n\aentries\x18\x05 \x03(\v2\x1e.h" +
 	"earsay.sharded.v1.ShardEntryR\aentries\x12\x17\n\ais_last" +
 	"\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_hol" +
 	"der\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\x12\x1d\n\nmay_r" +
-	"efuse\x18\n \x01(\bR\tmayRefuse\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(" +
-	"\fR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\t" +
-	"isDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04t" +
-	"ime\"p\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equa" +
-	"l\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDrop\x12\x18\n\ar" +
-	"efused\x18\x04 \x03(\rR\arefusedB_Z]github.com/hearsay-goss" +
-	"ip/hearsay/placement/sharded/internal/gen/hearsa" +
-	"y/sharded/v1;shardedv1b\x06proto3\n\xc7\x18\n hearsay/shard" +
-	"ed/v1/members.proto\x12\x12hearsay.sharded.v1\x1a\x1dhearsay" +
-	"/sharded/v1/push.proto\"\xea\x01\n\x05Annex\x12\x1d\n\npublic_key\x18\x01" +
-	" \x01(\fR\tpublicKey\x12\x12\n\x04salt\x18\x02 \x01(\fR\x04salt\x12\x14\n\x05store\x18\x03 \x01" +
-	"(\x06R\x05store\x12\x16\n\x06copies\x18\x04 \x01(\fR\x06copies\x12\x16\n\x06lapses\x18\x05 \x01(" +
-	"\rR\x06lapses\x12\x1b\n\thas_calls\x18\x06 \x01(\bR\bhasCalls\x12$\n\x0esyncs_" +
-	"by_calls\x18\a \x01(\bR\fsyncsByCalls\x12%\n\x0eis_established\x18\b" +
-	" \x01(\bR\risEstablished\"\xf4\x02\n\x04Sync\x12\x14\n\x05shard\x18\x01 \x01(\rR\x05sha" +
-	"rd\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x18\n\asession\x18\x03 \x01(\x04R\ases" +
-	"sion\x12\x16\n\x06digest\x18\x04 \x01(\x06R\x06digest\x128\n\aentries\x18\x05 \x03(\v2\x1e." +
-	"hearsay.sharded.v1.ShardEntryR\aentries\x12\x18\n\aapplie" +
-	"d\x18\x06 \x01(\fR\aapplied\x12\x17\n\ais_last\x18\a \x01(\bR\x06isLast\x12\x12\n\x04pul" +
-	"l\x18\b \x01(\rR\x04pull\x12\x1b\n\tpull_keys\x18\t \x03(\fR\bpullKeys\x12\x1d\n\npu" +
-	"ll_after\x18\n \x01(\x04R\tpullAfter\x12\x18\n\ahorizon\x18\v \x01(\x04R\ahori" +
-	"zon\x12!\n\fis_dismissal\x18\f \x01(\bR\visDismissal\x12\x12\n\x04take\x18\r" +
-	" \x01(\x04R\x04take\"\xcd\x02\n\tSyncReply\x12\x18\n\asession\x18\x01 \x01(\x04R\asessi" +
-	"on\x123\n\x05state\x18\x02 \x01(\v2\x1d.hearsay.sharded.v1.CopyState" +
-	"R\x05state\x128\n\arefused\x18\x03 \x03(\v2\x1e.hearsay.sharded.v1.Ke" +
-	"yProblemR\arefused\x12\x12\n\x04busy\x18\x04 \x01(\x04R\x04busy\x128\n\aentries" +
-	"\x18\x05 \x03(\v2\x1e.hearsay.sharded.v1.ShardEntryR\aentries\x12" +
-	"6\n\x06unsent\x18\x06 \x03(\v2\x1e.hearsay.sharded.v1.KeyProblemR" +
-	"\x06unsent\x12\x16\n\x06pulled\x18\a \x01(\x04R\x06pulled\x12\x19\n\bhas_more\x18\b \x01(" +
-	"\bR\ahasMore\"\xda\x01\n\tCopyState\x12\x19\n\bis_equal\x18\x01 \x01(\bR\aisEq" +
-	"ual\x12\x19\n\bis_empty\x18\x02 \x01(\bR\aisEmpty\x12!\n\fwas_complete\x18\x03" +
-	" \x01(\bR\vwasComplete\x12\x1f\n\vis_complete\x18\x04 \x01(\bR\nisComple" +
-	"te\x12\x18\n\amissing\x18\x05 \x03(\tR\amissing\x12\x18\n\aapplied\x18\x06 \x01(\fR\aa" +
-	"pplied\x12\x1f\n\vbatch_bytes\x18\a \x01(\rR\nbatchBytes\"{\n\nKeyPr" +
-	"oblem\x12\x10\n\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n\x05fence\x18\x02 \x01(\x04R\x05fence\x12\x12\n" +
-	"\x04time\x18\x03 \x01(\x04R\x04time\x12\x16\n\x06reason\x18\x04 \x01(\tR\x06reason\x12\x19\n\bis_" +
-	"final\x18\x05 \x01(\bR\aisFinal\"\x96\x01\n\x05Piece\x12\x14\n\x05token\x18\x01 \x01(\fR\x05t" +
-	"oken\x12\x1a\n\btransfer\x18\x02 \x01(\x04R\btransfer\x12\x14\n\x05total\x18\x03 \x01(\rR" +
-	"\x05total\x12\x16\n\x06offset\x18\x04 \x01(\rR\x06offset\x12\x12\n\x04data\x18\x05 \x01(\fR\x04da" +
-	"ta\x12\x19\n\bis_fetch\x18\x06 \x01(\bR\aisFetch\"\x7f\n\tOperation\x12\x10\n\x03ke" +
-	"y\x18\x01 \x01(\fR\x03key\x12\x0e\n\x02id\x18\x02 \x01(\x06R\x02id\x12\x1b\n\tis_repeat\x18\x03 \x01(\bR" +
-	"\bisRepeat\x12\x19\n\bis_relay\x18\x04 \x01(\bR\aisRelay\x12\x18\n\atimeout\x18" +
-	"\x05 \x01(\x04R\atimeout\"h\n\aOutcome\x12\x18\n\aproblem\x18\x01 \x01(\tR\aprob" +
-	"lem\x12(\n\x10may_have_changed\x18\x02 \x01(\bR\x0emayHaveChanged\x12\x19\n" +
-	"\bis_final\x18\x03 \x01(\bR\aisFinal\"\xa7\x01\n\aKeyCall\x12\x14\n\x05token\x18\x01 " +
-	"\x01(\fR\x05token\x12;\n\toperation\x18\x02 \x01(\v2\x1d.hearsay.sharded." +
-	"v1.OperationR\toperation\x12\x16\n\x06method\x18\x03 \x01(\tR\x06method\x12" +
-	"\x18\n\arequest\x18\x04 \x01(\fR\arequest\x12\x17\n\ais_read\x18\x05 \x01(\bR\x06isRe" +
-	"ad\"\xa3\x01\n\tKeyAnswer\x125\n\aoutcome\x18\x01 \x01(\v2\x1b.hearsay.shar" +
-	"ded.v1.OutcomeR\aoutcome\x12\x1a\n\bresponse\x18\x02 \x01(\fR\brespo" +
-	"nse\x12\x1d\n\nhas_failed\x18\x03 \x01(\bR\thasFailed\x12$\n\x0ehas_no_han" +
-	"dler\x18\x04 \x01(\bR\fhasNoHandler\"\xe5\x01\n\aForward\x12\x16\n\x06sender\x18\x01" +
-	" \x01(\tR\x06sender\x12\x1d\n\npublic_key\x18\x02 \x01(\fR\tpublicKey\x12\x17\n\as" +
-	"ent_at\x18\x03 \x01(\x03R\x06sentAt\x12\x19\n\bbody_sum\x18\x04 \x01(\fR\abodySum\x12" +
-	";\n\toperation\x18\x05 \x01(\v2\x1d.hearsay.sharded.v1.Operatio" +
-	"nR\toperation\x122\n\x06client\x18\x06 \x01(\v2\x1a.hearsay.sharded.v" +
-	"1.ClientR\x06client\"\xfb\x01\n\x06Client\x12\x18\n\aaddress\x18\x01 \x01(\tR\aad" +
-	"dress\x12'\n\x0faccept_encoding\x18\x02 \x03(\fR\x0eacceptEncoding\x12\x1f" +
-	"\n\vtls_version\x18\x03 \x01(\rR\ntlsVersion\x12!\n\fcipher_suite\x18" +
-	"\x04 \x01(\rR\vcipherSuite\x12\x1f\n\vserver_name\x18\x05 \x01(\fR\nserverN" +
-	"ame\x12\"\n\fcertificates\x18\x06 \x03(\fR\fcertificates\x12%\n\x0everif" +
-	"ied_chain\x18\a \x03(\fR\rverifiedChain\"p\n\tForwarded\x125\n\ao" +
-	"utcome\x18\x01 \x01(\v2\x1b.hearsay.sharded.v1.OutcomeR\aoutco" +
-	"me\x12\x14\n\x05clock\x18\x02 \x01(\x03R\x05clock\x12\x16\n\x06served\x18\x03 \x01(\fR\x06served" +
-	"\"E\n\aKeyNote\x12\x14\n\x05fence\x18\x01 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x02 \x01(\x04R" +
-	"\x04time\x12\x10\n\x03sum\x18\x03 \x01(\x06R\x03sum\"\xc9\x01\n\nMemberNote\x12\x16\n\x06format" +
-	"\x18\x01 \x01(\rR\x06format\x12\x14\n\x05store\x18\x02 \x01(\x06R\x05store\x12\x16\n\x06copies\x18\x03" +
-	" \x01(\fR\x06copies\x12%\n\x0eis_established\x18\x04 \x01(\bR\risEstablis" +
-	"hed\x12\x16\n\x06shards\x18\x05 \x01(\rR\x06shards\x126\n\x06others\x18\x06 \x03(\v2\x1e.he" +
-	"arsay.sharded.v1.OtherStoreR\x06others\":\n\nOtherStor" +
-	"e\x12\x16\n\x06member\x18\x01 \x01(\tR\x06member\x12\x14\n\x05store\x18\x02 \x01(\x06R\x05storeB" +
-	"_Z]github.com/hearsay-gossip/hearsay/placement/s" +
-	"harded/internal/gen/hearsay/sharded/v1;shardedv1" +
-	"b\x06proto3"
+	"efuse\x18\n \x01(\bR\tmayRefuse\"\x97\x01\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01" +
+	"(\fR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR" +
+	"\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04" +
+	"time\x12\x1a\n\bposition\x18\x06 \x01(\x04R\bposition\"p\n\nShardReply\x12\x12" +
+	"\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n" +
+	"\bmay_drop\x18\x03 \x01(\bR\amayDrop\x12\x18\n\arefused\x18\x04 \x03(\rR\arefus" +
+	"edB_Z]github.com/hearsay-gossip/hearsay/placemen" +
+	"t/sharded/internal/gen/hearsay/sharded/v1;sharde" +
+	"dv1b\x06proto3\n\xc7\x18\n hearsay/sharded/v1/members.proto" +
+	"\x12\x12hearsay.sharded.v1\x1a\x1dhearsay/sharded/v1/push.pr" +
+	"oto\"\xea\x01\n\x05Annex\x12\x1d\n\npublic_key\x18\x01 \x01(\fR\tpublicKey\x12\x12\n\x04" +
+	"salt\x18\x02 \x01(\fR\x04salt\x12\x14\n\x05store\x18\x03 \x01(\x06R\x05store\x12\x16\n\x06copies" +
+	"\x18\x04 \x01(\fR\x06copies\x12\x16\n\x06lapses\x18\x05 \x01(\rR\x06lapses\x12\x1b\n\thas_ca" +
+	"lls\x18\x06 \x01(\bR\bhasCalls\x12$\n\x0esyncs_by_calls\x18\a \x01(\bR\fsyn" +
+	"csByCalls\x12%\n\x0eis_established\x18\b \x01(\bR\risEstablished" +
+	"\"\xf4\x02\n\x04Sync\x12\x14\n\x05shard\x18\x01 \x01(\rR\x05shard\x12\x16\n\x06shards\x18\x02 \x01(\rR" +
+	"\x06shards\x12\x18\n\asession\x18\x03 \x01(\x04R\asession\x12\x16\n\x06digest\x18\x04 \x01(" +
+	"\x06R\x06digest\x128\n\aentries\x18\x05 \x03(\v2\x1e.hearsay.sharded.v1." +
+	"ShardEntryR\aentries\x12\x18\n\aapplied\x18\x06 \x01(\fR\aapplied\x12\x17\n" +
+	"\ais_last\x18\a \x01(\bR\x06isLast\x12\x12\n\x04pull\x18\b \x01(\rR\x04pull\x12\x1b\n\tpu" +
+	"ll_keys\x18\t \x03(\fR\bpullKeys\x12\x1d\n\npull_after\x18\n \x01(\x04R\tpul" +
+	"lAfter\x12\x18\n\ahorizon\x18\v \x01(\x04R\ahorizon\x12!\n\fis_dismissal" +
+	"\x18\f \x01(\bR\visDismissal\x12\x12\n\x04take\x18\r \x01(\x04R\x04take\"\xcd\x02\n\tSync" +
+	"Reply\x12\x18\n\asession\x18\x01 \x01(\x04R\asession\x123\n\x05state\x18\x02 \x01(\v2\x1d" +
+	".hearsay.sharded.v1.CopyStateR\x05state\x128\n\arefused\x18" +
+	"\x03 \x03(\v2\x1e.hearsay.sharded.v1.KeyProblemR\arefused\x12\x12" +
+	"\n\x04left\x18\x04 \x01(\rR\x04left\x128\n\aentries\x18\x05 \x03(\v2\x1e.hearsay.sh" +
+	"arded.v1.ShardEntryR\aentries\x126\n\x06unsent\x18\x06 \x03(\v2\x1e.h" +
+	"earsay.sharded.v1.KeyProblemR\x06unsent\x12\x16\n\x06pulled\x18\a" +
+	" \x01(\x04R\x06pulled\x12\x19\n\bhas_more\x18\b \x01(\bR\ahasMore\"\xda\x01\n\tCopy" +
+	"State\x12\x19\n\bis_equal\x18\x01 \x01(\bR\aisEqual\x12\x19\n\bis_empty\x18\x02 \x01" +
+	"(\bR\aisEmpty\x12!\n\fwas_complete\x18\x03 \x01(\bR\vwasComplete\x12\x1f" +
+	"\n\vis_complete\x18\x04 \x01(\bR\nisComplete\x12\x18\n\amissing\x18\x05 \x03(\t" +
+	"R\amissing\x12\x18\n\aapplied\x18\x06 \x01(\fR\aapplied\x12\x1f\n\vbatch_byt" +
+	"es\x18\a \x01(\rR\nbatchBytes\"{\n\nKeyProblem\x12\x10\n\x03key\x18\x01 \x01(\fR" +
+	"\x03key\x12\x14\n\x05fence\x18\x02 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x03 \x01(\x04R\x04time\x12\x16" +
+	"\n\x06reason\x18\x04 \x01(\tR\x06reason\x12\x19\n\bis_final\x18\x05 \x01(\bR\aisFina" +
+	"l\"\x96\x01\n\x05Piece\x12\x14\n\x05token\x18\x01 \x01(\fR\x05token\x12\x1a\n\btransfer\x18\x02 " +
+	"\x01(\x04R\btransfer\x12\x14\n\x05total\x18\x03 \x01(\rR\x05total\x12\x16\n\x06offset\x18\x04 " +
+	"\x01(\rR\x06offset\x12\x12\n\x04data\x18\x05 \x01(\fR\x04data\x12\x19\n\bis_fetch\x18\x06 \x01(" +
+	"\bR\aisFetch\"\x7f\n\tOperation\x12\x10\n\x03key\x18\x01 \x01(\fR\x03key\x12\x0e\n\x02id\x18" +
+	"\x02 \x01(\x06R\x02id\x12\x1b\n\tis_repeat\x18\x03 \x01(\bR\bisRepeat\x12\x19\n\bis_rel" +
+	"ay\x18\x04 \x01(\bR\aisRelay\x12\x18\n\atimeout\x18\x05 \x01(\x04R\atimeout\"h\n\aO" +
+	"utcome\x12\x18\n\aproblem\x18\x01 \x01(\tR\aproblem\x12(\n\x10may_have_cha" +
+	"nged\x18\x02 \x01(\bR\x0emayHaveChanged\x12\x19\n\bis_final\x18\x03 \x01(\bR\ais" +
+	"Final\"\xa7\x01\n\aKeyCall\x12\x14\n\x05token\x18\x01 \x01(\fR\x05token\x12;\n\topera" +
+	"tion\x18\x02 \x01(\v2\x1d.hearsay.sharded.v1.OperationR\topera" +
+	"tion\x12\x16\n\x06method\x18\x03 \x01(\tR\x06method\x12\x18\n\arequest\x18\x04 \x01(\fR\ar" +
+	"equest\x12\x17\n\ais_read\x18\x05 \x01(\bR\x06isRead\"\xa3\x01\n\tKeyAnswer\x125\n" +
+	"\aoutcome\x18\x01 \x01(\v2\x1b.hearsay.sharded.v1.OutcomeR\aout" +
+	"come\x12\x1a\n\bresponse\x18\x02 \x01(\fR\bresponse\x12\x1d\n\nhas_failed\x18\x03" +
+	" \x01(\bR\thasFailed\x12$\n\x0ehas_no_handler\x18\x04 \x01(\bR\fhasNoHa" +
+	"ndler\"\xe5\x01\n\aForward\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x1d\n\npub" +
+	"lic_key\x18\x02 \x01(\fR\tpublicKey\x12\x17\n\asent_at\x18\x03 \x01(\x03R\x06sentA" +
+	"t\x12\x19\n\bbody_sum\x18\x04 \x01(\fR\abodySum\x12;\n\toperation\x18\x05 \x01(\v2" +
+	"\x1d.hearsay.sharded.v1.OperationR\toperation\x122\n\x06cli" +
+	"ent\x18\x06 \x01(\v2\x1a.hearsay.sharded.v1.ClientR\x06client\"\xfb\x01" +
+	"\n\x06Client\x12\x18\n\aaddress\x18\x01 \x01(\tR\aaddress\x12'\n\x0faccept_enc" +
+	"oding\x18\x02 \x03(\fR\x0eacceptEncoding\x12\x1f\n\vtls_version\x18\x03 \x01(\r" +
+	"R\ntlsVersion\x12!\n\fcipher_suite\x18\x04 \x01(\rR\vcipherSuite\x12" +
+	"\x1f\n\vserver_name\x18\x05 \x01(\fR\nserverName\x12\"\n\fcertificates" +
+	"\x18\x06 \x03(\fR\fcertificates\x12%\n\x0everified_chain\x18\a \x03(\fR\rve" +
+	"rifiedChain\"p\n\tForwarded\x125\n\aoutcome\x18\x01 \x01(\v2\x1b.hear" +
+	"say.sharded.v1.OutcomeR\aoutcome\x12\x14\n\x05clock\x18\x02 \x01(\x03R\x05" +
+	"clock\x12\x16\n\x06served\x18\x03 \x01(\fR\x06served\"E\n\aKeyNote\x12\x14\n\x05fenc" +
+	"e\x18\x01 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x02 \x01(\x04R\x04time\x12\x10\n\x03sum\x18\x03 \x01(\x06R" +
+	"\x03sum\"\xc9\x01\n\nMemberNote\x12\x16\n\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n\x05s" +
+	"tore\x18\x02 \x01(\x06R\x05store\x12\x16\n\x06copies\x18\x03 \x01(\fR\x06copies\x12%\n\x0eis_" +
+	"established\x18\x04 \x01(\bR\risEstablished\x12\x16\n\x06shards\x18\x05 \x01(\r" +
+	"R\x06shards\x126\n\x06others\x18\x06 \x03(\v2\x1e.hearsay.sharded.v1.Ot" +
+	"herStoreR\x06others\":\n\nOtherStore\x12\x16\n\x06member\x18\x01 \x01(\tR\x06" +
+	"member\x12\x14\n\x05store\x18\x02 \x01(\x06R\x05storeB_Z]github.com/hears" +
+	"ay-gossip/hearsay/placement/sharded/internal/gen" +
+	"/hearsay/sharded/v1;shardedv1b\x06proto3"

@@ -19,6 +19,9 @@ type ShardEntry struct {
 	// microseconds. The entry with the greater token counts, and then the one with the greater time.
 	Fence uint64
 	Time  uint64
+	// In version 2, the number of the sender's change for which the entry is sent, or 0 if it is sent
+	// again after a failure.
+	Position uint64
 
 	unknown []byte
 }
@@ -43,6 +46,9 @@ func (m *ShardEntry) Size() int {
 	}
 	if m.Time != 0 {
 		n += 1 + wire.SizeVarint(m.Time)
+	}
+	if m.Position != 0 {
+		n += 1 + wire.SizeVarint(m.Position)
 	}
 	return n
 }
@@ -84,6 +90,13 @@ func (m *ShardEntry) AppendTo(b []byte) []byte {
 			b = append(b, 0x28, byte(v))
 		} else {
 			b = wire.AppendVarint(append(b, 0x28), v)
+		}
+	}
+	if v := m.Position; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x30, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x30), v)
 		}
 	}
 	if len(m.unknown) > 0 {
@@ -193,6 +206,19 @@ func (m *ShardEntry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Time = 0
 	}
+	// position
+	if i+1 < len(b) && b[i] == 0x30 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Position = v
+	} else {
+		m.Position = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -247,6 +273,13 @@ func (m *ShardEntry) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Time = v
+		case 0x30:
+			// position
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Position = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -264,6 +297,7 @@ func (m *ShardEntry) Reset() {
 	m.IsDeleted = false
 	m.Fence = 0
 	m.Time = 0
+	m.Position = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -285,6 +319,9 @@ func (m *ShardEntry) Equal(o *ShardEntry) bool {
 		return false
 	}
 	if m.Time != o.Time {
+		return false
+	}
+	if m.Position != o.Position {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -315,6 +352,7 @@ func (m *ShardEntry) CopyFrom(o *ShardEntry) {
 	m.IsDeleted = o.IsDeleted
 	m.Fence = o.Fence
 	m.Time = o.Time
+	m.Position = o.Position
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -241,12 +241,12 @@ func (m *ShardPush) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(96) {
+		if !budget.EnterItem(104) {
 			return wire.ErrLimit
 		}
 		k := len(m.Entries)
 		if k == cap(m.Entries) {
-			m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 96, budget)
+			m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 104, budget)
 		}
 		m.Entries = m.Entries[:k+1]
 		if err := m.Entries[k].UnmarshalWithin(s, budget); err != nil {
@@ -372,12 +372,12 @@ func (m *ShardPush) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(96) {
+			if !budget.EnterItem(104) {
 				return wire.ErrLimit
 			}
 			k := len(m.Entries)
 			if k == cap(m.Entries) {
-				m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 96, budget)
+				m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 104, budget)
 			}
 			m.Entries = m.Entries[:k+1]
 			if err := m.Entries[k].UnmarshalWithin(s, budget); err != nil {

@@ -269,12 +269,12 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(96) {
+		if !budget.EnterItem(104) {
 			return wire.ErrLimit
 		}
 		k := len(m.Entries)
 		if k == cap(m.Entries) {
-			m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 96, budget)
+			m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 104, budget)
 		}
 		m.Entries = m.Entries[:k+1]
 		if err := m.Entries[k].UnmarshalWithin(s, budget); err != nil {
@@ -455,12 +455,12 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(96) {
+			if !budget.EnterItem(104) {
 				return wire.ErrLimit
 			}
 			k := len(m.Entries)
 			if k == cap(m.Entries) {
-				m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 96, budget)
+				m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 104, budget)
 			}
 			m.Entries = m.Entries[:k+1]
 			if err := m.Entries[k].UnmarshalWithin(s, budget); err != nil {

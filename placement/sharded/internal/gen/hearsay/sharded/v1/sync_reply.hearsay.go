@@ -16,8 +16,8 @@ type SyncReply struct {
 	State *CopyState
 	// The entries of the message that the Store has refused.
 	Refused []KeyProblem
-	// The microseconds that the Store took.
-	Busy uint64
+	// The number of the last entries of the message for which the time has not been enough.
+	Left uint32
 	// The answer to a pull: entries, those that cannot be sent, and the position of the last one.
 	Entries []ShardEntry
 	Unsent  []KeyProblem
@@ -43,8 +43,8 @@ func (m *SyncReply) Size() int {
 	for i := range m.Refused {
 		n += 1 + wire.SizeBytes(m.Refused[i].Size())
 	}
-	if m.Busy != 0 {
-		n += 1 + wire.SizeVarint(m.Busy)
+	if m.Left != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Left))
 	}
 	for i := range m.Entries {
 		n += 1 + wire.SizeBytes(m.Entries[i].Size())
@@ -86,7 +86,7 @@ func (m *SyncReply) AppendTo(b []byte) []byte {
 		b = m.Refused[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if v := m.Busy; v != 0 {
+	if v := uint64(m.Left); v != 0 {
 		if v < 0x80 {
 			b = append(b, 0x20, byte(v))
 		} else {
@@ -217,7 +217,7 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	// busy
+	// left
 	if i+1 < len(b) && b[i] == 0x20 {
 		v := uint64(b[i+1])
 		i += 2
@@ -226,9 +226,9 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 		}
-		m.Busy = v
+		m.Left = uint32(v)
 	} else {
-		m.Busy = 0
+		m.Left = 0
 	}
 	// entries
 	m.Entries = m.Entries[:0]
@@ -245,12 +245,12 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(96) {
+		if !budget.EnterItem(104) {
 			return wire.ErrLimit
 		}
 		k := len(m.Entries)
 		if k == cap(m.Entries) {
-			m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 96, budget)
+			m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 104, budget)
 		}
 		m.Entries = m.Entries[:k+1]
 		if err := m.Entries[k].UnmarshalWithin(s, budget); err != nil {
@@ -384,24 +384,24 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 			}
 			budget.Leave()
 		case 0x20:
-			// busy
+			// left
 			var v uint64
 			if v, i = wire.Varint(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			m.Busy = v
+			m.Left = uint32(v)
 		case 0x2a:
 			// entries
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(96) {
+			if !budget.EnterItem(104) {
 				return wire.ErrLimit
 			}
 			k := len(m.Entries)
 			if k == cap(m.Entries) {
-				m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 96, budget)
+				m.Entries = wire.Grow(m.Entries, b[start:], 0x2a, 104, budget)
 			}
 			m.Entries = m.Entries[:k+1]
 			if err := m.Entries[k].UnmarshalWithin(s, budget); err != nil {
@@ -455,7 +455,7 @@ func (m *SyncReply) Reset() {
 	m.Session = 0
 	m.State = nil
 	m.Refused = m.Refused[:0]
-	m.Busy = 0
+	m.Left = 0
 	m.Entries = m.Entries[:0]
 	m.Unsent = m.Unsent[:0]
 	m.Pulled = 0
@@ -482,7 +482,7 @@ func (m *SyncReply) Equal(o *SyncReply) bool {
 			return false
 		}
 	}
-	if m.Busy != o.Busy {
+	if m.Left != o.Left {
 		return false
 	}
 	if len(m.Entries) != len(o.Entries) {
@@ -544,7 +544,7 @@ func (m *SyncReply) CopyFrom(o *SyncReply) {
 	for i := range o.Refused {
 		m.Refused[i].CopyFrom(&o.Refused[i])
 	}
-	m.Busy = o.Busy
+	m.Left = o.Left
 	m.Entries = wire.Resize(m.Entries, len(o.Entries))
 	for i := range o.Entries {
 		m.Entries[i].CopyFrom(&o.Entries[i])
