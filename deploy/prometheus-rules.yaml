@@ -17,7 +17,26 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The network of {{ $labels.job }} is probably split"
-          description: Run "hearsay doctor" to list the other side. Repair the network, and do not forget members.
+          description: Run "hearsay doctor" to list the other side. Repair the network, and do not forget members that still run.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+
+      - alert: HearsayNoMajority
+        # A node that holds shards all the same has HoldWithoutMajority or MajorityTimeout.
+        expr: hearsay_findings{kind="no_majority"} > 0 unless on (job, instance) hearsay_library_value{name="shards_held"} > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lacks members for a majority, and holds no shards"
+          description: Run "hearsay doctor" there. It names the missing members, and the "hearsay forget" command for the case that they do not run.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+
+      - alert: HearsayNoOwner
+        expr: max by (job) (hearsay_findings{kind="no_owner"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member of {{ $labels.job }} may own the shards of a placement"
+          description: Run "hearsay doctor". It names the placement and its filter.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
       - alert: HearsayFileUnusable

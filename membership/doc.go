@@ -45,7 +45,8 @@
 //	coordinator   routes each input to the parts: Handle, Tick
 //	examiner      what an operator needs to know; no other part depends on it
 //	callrelay     calls of the application; no other part depends on it
-//	lease         whether the node is in contact with a majority, and why that is safe
+//	lease         whether the node is in contact with a majority, and why that is safe; lastrun: after a
+//	              restart; shortfall: whom it lacks for one
 //	visibility    turns the table into views and events; majority counts the living and the dead
 //	lifecycle     joins, reconnects and leaves; duplicate finds other processes with the node's ID
 //	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead

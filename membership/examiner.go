@@ -80,6 +80,8 @@ type Condition struct {
 	Differing []string
 	// Claimant is the address of another process that has tried to join with this node's ID in the last 60 periods.
 	Claimant netip.AddrPort
+	// Shortfall is the result of Coordinator.Shortfall.
+	Shortfall *Shortfall
 }
 
 // Condition sends nothing, and takes time in proportion to the number of members.
@@ -87,7 +89,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 	c.begin(now)
 	found := Condition{
 		Connectivity: c.Connectivity(), ProbeInterval: c.cfg.ProbeInterval, PauseTolerance: c.cfg.PauseTolerance,
-		Unreached: make(map[string]netip.AddrPort),
+		Unreached: make(map[string]netip.AddrPort), Shortfall: c.Shortfall(),
 	}
 	if c.standing == standingOut {
 		found.ReturnIn = max(0, c.own.delay.liveAt.Sub(c.now))

@@ -9,17 +9,18 @@ import (
 
 // reported is what the latest report to the node was made of.
 type reported struct {
-	table *Table
-	held  int
+	table    *Table
+	held     int
+	isVacant bool
 }
 
 // library is the name under which the placement reports to its node.
 func (s *Shards) library() string { return strings.TrimSuffix("placement/"+s.config.Name, "/") }
 
-// report gives the node the settings, which hearsay doctor compares, and the metrics if they may have changed. The
-// caller holds mu.
+// report gives the node the settings, which hearsay doctor compares, the findings and the metrics if they may have
+// changed. The caller holds mu.
 func (s *Shards) report() {
-	now := reported{table: s.Table()}
+	now := reported{table: s.Table(), isVacant: s.isLongVacant()}
 	if r := s.reviewer; r != nil && r.wasInContact {
 		now.held = r.held.count()
 	}
@@ -34,7 +35,12 @@ func (s *Shards) report() {
 		}
 	}
 	settings := fmt.Sprintf("{Shards: %d, Copies: %d, Filter: %q, rule %d}", s.own.shards, s.own.copies, s.own.filter, s.own.rule)
+	var findings []hearsay.Finding
+	if now.isVacant {
+		findings = append(findings, s.noOwner())
+	}
 	s.node.Report(s.library(), hearsay.Report{
+		Findings: findings,
 		Settings: map[string]string{fmt.Sprintf("placement %q", s.config.Name): settings},
 		Gauges:   map[string]float64{"shards_owned": float64(owned), "shards_held": float64(now.held)},
 	})

@@ -48,8 +48,9 @@ type Shards struct {
 	reviewer      *reviewer // nil until the first call of Holds
 	reported      reported
 	// annex and wake belong to package sharded, see package inside.
-	annex []byte
-	wake  func()
+	annex   []byte
+	wake    func()
+	vacancy *vacancy // nil while the placement has owners
 }
 
 // snapshot is a table that is or was current.

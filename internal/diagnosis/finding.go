@@ -26,6 +26,8 @@ const (
 	Alone          = "alone"
 	CutOff         = "cut_off"
 	Split          = "split"
+	NoMajority     = "no_majority"
+	NoOwner        = "no_owner" // package placement reports it
 	Unreachable    = "unreachable"
 	SharedAddress  = "shared_address"
 	DuplicateID    = "duplicate_id"
@@ -50,8 +52,8 @@ const (
 // LocalKinds are the kinds that Find returns, and Kinds all of them.
 var (
 	LocalKinds = []string{
-		NotJoined, Alone, CutOff, Split, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect, Paused, Overloaded,
-		Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
+		NotJoined, Alone, CutOff, Split, NoMajority, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
+		Paused, Overloaded, Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
 	}
 	Kinds = slices.Concat(LocalKinds, []string{NoAnswer, Clock, SettingsDiffer, Incomplete})
 )

@@ -61,18 +61,19 @@ type Machine struct {
 	cfg    Config
 	driver Driver
 	// tickedAt is the time of the last tick.
-	tickedAt    membership.Instant
-	joining     joining
-	leaving     leaving
-	keeper      keeper
-	examination examination
-	superseded  *membership.Superseded
+	tickedAt     membership.Instant
+	joining      joining
+	leaving      leaving
+	keeper       keeper
+	examination  examination
+	shortfallLog shortfallLog
+	superseded   *membership.Superseded
 	// convergence is completed by the next Converged event. It is nil if nobody waits for one.
 	convergence *convergence
 
 	view atomic.Pointer[viewVersion]
-	// lease is empty until the loop sees wantsLease, which the first call of Contact sets.
-	lease                atomic.Pointer[membership.Lease]
+	// contact is empty until the loop sees wantsLease, which the first call of Contact sets.
+	contact              atomic.Pointer[contact]
 	wantsLease, isolated atomic.Bool
 	unreachable          atomic.Pointer[AddressUnreachable]
 	reports              reports
@@ -97,7 +98,7 @@ func New(cfg Config, driver Driver) (*Machine, error) {
 	}
 	m.Replicas, m.Methods = replicas.New(m.Coordinator), methods.New(m.Coordinator)
 	m.view.Store(&viewVersion{m.Coordinator.View(), make(chan struct{})})
-	m.lease.Store(m.Coordinator.Lease())
+	m.contact.Store(&contact{lease: m.Coordinator.Lease()})
 	m.beginExamination()
 	return m, nil
 }
@@ -134,9 +135,7 @@ func (t ticker) Tick(now membership.Instant, wall time.Time) membership.Instant 
 func (m *Machine) Publish(events ...membership.Event) {
 	c := m.Coordinator
 	m.feed(c.View(), events)
-	if lease := c.Lease(); lease != m.lease.Load() {
-		m.lease.Store(lease)
-	}
+	m.stepContact()
 	var converged *membership.Converged
 	for _, event := range events {
 		switch e := event.(type) {
@@ -169,7 +168,7 @@ func (m *Machine) Publish(events ...membership.Event) {
 func (m *Machine) End(loop error) error {
 	err := error(endError{m.reason(loop)})
 	m.err.Store(&err)
-	m.lease.Store(&membership.Lease{})
+	m.contact.Store(&contact{lease: &membership.Lease{}})
 	m.Replicas.Close()
 	return err
 }
@@ -184,14 +183,6 @@ func (m *Machine) Err() error {
 
 // Isolated reports whether no other member answers.
 func (m *Machine) Isolated() bool { return m.isolated.Load() }
-
-// Lease returns the latest lease. The first call makes the node keep one, from its next tick on.
-func (m *Machine) Lease() *membership.Lease {
-	if !m.wantsLease.Load() {
-		m.wantsLease.Store(true)
-	}
-	return m.lease.Load()
-}
 
 // Receives reports whether it has received from a channel, which it does without waiting.
 func Receives(c <-chan struct{}) bool {

@@ -146,5 +146,5 @@ func (n *Node) Contact() membership.Contact {
 	if !n.Running() {
 		return membership.Contact{}
 	}
-	return n.process.machine.Lease().At(n.local(), n.Wall())
+	return n.process.machine.Contact(n.local(), n.Wall())
 }

@@ -82,7 +82,7 @@ func (p *patients) finalLog() string {
 
 func TestHalvesReportASplit(t *testing.T) {
 	withPatients(t, 6, func(p *patients) {
-		const text = ": probably a split: 3 of 6 members do not answer; check the network between them and the others; do not forget them, they return when it heals"
+		const text = ": probably a split: 3 of 6 members do not answer; check the network between them and the others; do not forget members that still run, they return when it heals"
 		p.split(3)
 		after(time.Minute)
 		p.diagnoses(0, "n3, n4, n5"+text)

@@ -1,0 +1,102 @@
+package placement_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+// findingOf returns the finding of a kind as text, or "".
+func findingOf(n *sim.Node, kind string) string {
+	all, _ := n.Findings()
+	if i := slices.IndexFunc(all, func(f hearsay.Finding) bool { return f.Kind == kind }); i >= 0 {
+		return all[i].String()
+	}
+	return ""
+}
+
+func TestMissingMajorityIsExplained(t *testing.T) {
+	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
+		var log strings.Builder
+		h := startHolders(t, sim.Options{Nodes: 2, Seed: seed, Log: &log}, placement.Config{Shards: 4}, nil)
+		h.await(10*time.Second, "start", h.areAllHeld)
+		if h.run(10 * time.Second); h.shards["n1"].Explain() != "" || strings.Contains(log.String(), "majority") {
+			t.Fatalf("a healthy member says %q, and logs\n%s", h.shards["n1"].Explain(), &log)
+		}
+		h.Node("n0").Crash()
+		if h.run(2 * time.Second); !strings.Contains(h.shards["n1"].Explain(), "hearsay doctor") {
+			t.Errorf("before the verdict: %q", h.shards["n1"].Explain())
+		}
+		h.Add("replacement")
+		for _, wait := range []time.Duration{time.Minute, 11 * time.Minute} { // then the death has expired for a new member
+			h.run(wait)
+			for _, id := range []string{"n1", "replacement"} {
+				want := id + ": has no majority without the dead members n0; start them, or repair the network; only if they do not run, run there: hearsay forget n0"
+				explained, found, lines := h.shards[id].Explain(), findingOf(h.Node(id), "no_majority"), strings.Count(log.String(), want)
+				if h.held() > 0 || explained != want || found != want || lines != 1 {
+					t.Errorf("%d shards are held; %s says %q, finds %q, and has logged that %d times", h.held(), id, explained, found, lines)
+				}
+			}
+		}
+		if allocs := testing.AllocsPerRun(10, func() { _ = h.shards["n1"].Explain() }); allocs > 0 {
+			t.Errorf("an explanation allocates %v times", allocs)
+		}
+		h.Node("n0").Start()
+		h.await(time.Minute, "the member is back", h.areAllHeld)
+		h.run(10 * time.Second)
+		if text := h.shards["n1"].Explain() + findingOf(h.Node("n1"), "no_majority"); text != "" || !strings.Contains(log.String(), "has a majority again") {
+			t.Errorf("with a majority: %q", text)
+		}
+	})
+}
+
+func TestOnlyMembersThatHoldMissAMajority(t *testing.T) {
+	var log strings.Builder
+	c, err := sim.New(sim.Options{Nodes: 4, Seed: testenv.Seed(1), Log: &log, Main: func(n *sim.Node) error {
+		_, err := placement.Start(n, placement.Config{Shards: 4})
+		return err
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	c.At(10*time.Second, func() { c.Split(c.Nodes()[:2]) })
+	if err := c.Run(time.Minute); err != nil || findingOf(c.Node("n3"), "no_majority") != "" || strings.Contains(log.String(), "no_majority") {
+		t.Errorf("%v; the finding is %q", err, findingOf(c.Node("n3"), "no_majority"))
+	}
+}
+
+func TestPlacementWithoutOwnerIsExplained(t *testing.T) {
+	var log strings.Builder
+	roles := func(i int) hearsay.Config {
+		if i < 2 {
+			return hearsay.Config{}
+		}
+		return hearsay.Config{Roles: []string{"store"}}
+	}
+	config := placement.Config{Shards: 4, Filter: placement.Role("store")}
+	h := startHolders(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1), Log: &log, Config: roles}, config, nil)
+	const want = `n0: placement "" has no owner: no available member has opened it and passes the filter "role store"`
+	if h.run(2 * time.Second); findingOf(h.Node("n0"), "no_owner") != "" {
+		t.Error("there is a finding while the members start")
+	}
+	h.run(time.Minute)
+	explained, found, lines := h.shards["n0"].Explain(), findingOf(h.Node("n0"), "no_owner"), strings.Count(log.String(), "finding=no_owner")
+	if !strings.HasPrefix(explained, want) || found != explained || lines != 2 {
+		t.Errorf("n0 says %q and finds %q; two members have logged %d lines", explained, found, lines)
+	}
+	h.Add("store")
+	h.await(10*time.Second, "a member has the role", h.areAllHeld)
+	if text := h.shards["n0"].Explain() + findingOf(h.Node("n0"), "no_owner"); text != "" {
+		t.Errorf("with an owner: %q", text)
+	}
+	if h.shards["n0"].Close(); !strings.Contains(h.shards["n0"].Explain(), "closed") {
+		t.Errorf("after Close: %q", h.shards["n0"].Explain())
+	}
+}
