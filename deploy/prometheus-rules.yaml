@@ -108,3 +108,12 @@ groups:
           summary: "Members whose replicated state {{ $labels.instance }} has only in part: {{ $value }}"
           description: Increase the setting state_memory if the log has a warning about it.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+
+      - alert: HearsayShardDataMissing
+        expr: hearsay_findings{kind=~"shard_data_missing|shard_began_without_data"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lacks the data of some shards"
+          description: Run hearsay doctor. It names the shards, and the members that had their data.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts

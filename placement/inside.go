@@ -47,7 +47,7 @@ func (o opened) Tenure(shard int) (fence uint64, isValid bool) {
 func (o opened) InContact() bool { return o.s.isInContact(o.s.node.Contact()) }
 
 // Explain implements inside.Shards.
-func (o opened) Explain() string { return "" }
+func (o opened) Explain() string { return o.s.explain() }
 
 // IsClosed implements inside.Shards.
 func (o opened) IsClosed() bool { return o.s.current.Load().isLast }

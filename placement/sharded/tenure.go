@@ -53,15 +53,6 @@ type tenure struct {
 	gaps int
 }
 
-// waiter is a request that waits until a change of its key is confirmed.
-type waiter struct {
-	key    string
-	change uint64
-	// done is closed when err is set.
-	done chan struct{}
-	err  error
-}
-
 const (
 	// maxInvalid is the time for which requests wait for the return of the lease. After a longer gap, the tenure ends.
 	maxInvalid = 2 * time.Second
@@ -69,12 +60,10 @@ const (
 	takeTimeout = time.Second
 	// dismissalLag is the time in which the holder learns that a dismissed member publishes no copy.
 	dismissalLag = 5 * time.Second
-	// minGather is the time that gathering gets although Placement.Handover has ended.
-	minGather = time.Second
 )
 
-// setTenure begins or ends the tenure of a shard. fence is its token from before the world was read. Here and in the
-// rest of this file, the caller holds sh.mu.
+// setTenure begins or ends the tenure of a shard. fence is its token from before the world was read. The caller of each
+// function with a tenure holds sh.mu, unless the function waits.
 func (s *Service) setTenure(sh *shard, fence uint64, w *world) {
 	if sh.tenure != nil && sh.tenure.fence != fence {
 		s.endTenure(sh)
@@ -96,26 +85,6 @@ func (s *Service) endTenure(sh *shard) {
 	}
 	t.failWaiters(ErrUnconfirmed)
 	sh.releaseSaved(t.confirmed, sh.changes)
-}
-
-func (t *tenure) failWaiters(err error) {
-	for _, w := range t.waiters {
-		w.err = err
-		close(w.done)
-	}
-	t.waiters = nil
-}
-
-// releaseSaved frees the data that some changes have kept for sending.
-func (sh *shard) releaseSaved(after, upTo uint64) {
-	for _, l := range sh.after(after) {
-		if l.change > upTo {
-			return
-		}
-		if !l.isOutdated() {
-			l.saved = nil
-		}
-	}
 }
 
 // setFollowers adds and removes followers, after a change of the world.
@@ -192,165 +161,6 @@ func (s *Service) review(sh *shard) {
 	for _, f := range t.followers {
 		s.tend(sh, t, f, w)
 	}
-}
-
-// begin lets a holder serve when it has gathered the data.
-func (s *Service) begin(sh *shard, t *tenure, w *world) {
-	hasComplete := t.hasComplete || sh.isComplete(t.lapses) || slices.ContainsFunc(t.followers, func(f *follower) bool {
-		return f.state.IsComplete && f.isPulled // but some of its keys have failed
-	})
-	isGathered := t.isGathered(sh, hasComplete)
-	if !isGathered && (s.config.WaitForData || !s.isHandoverOver(sh, t, w)) {
-		return
-	}
-	missing, hasCopy := s.absences.missingMembers(), sh.hasCopy
-	for _, f := range t.followers {
-		missing, hasCopy = append(missing, f.state.Missing...), hasCopy || f.isAwaited && !f.isEmptyAndNew()
-		if !isGathered && f.isAwaited && !f.isPulled {
-			missing = append(missing, f.member.ID)
-		}
-	}
-	slices.Sort(missing)
-	t.missing = slices.Compact(missing)
-	isNew := !hasCopy && !s.absences.isEstablished()
-	hasAll := hasComplete || len(missing) == 0 && (hasCopy || isNew)
-	if t.isWaiting = !hasAll && s.config.WaitForData && !t.mayBegin; t.isWaiting {
-		t.askAgain(w.now)
-		return
-	}
-	if t.lacksData = !hasAll; t.lacksData {
-		s.reporter.noteBeginning(sh.number, t.missing, w.now)
-	}
-	t.isServing, t.confirmed, sh.hasCopy = true, sh.changes, true
-	s.wake()
-}
-
-// isGathered reports whether the holder has what the other copies have, and they have what it has. So what it reads from now
-// on outlives it. A copy that was never complete is not needed beside one that is.
-func (t *tenure) isGathered(sh *shard, hasComplete bool) bool {
-	return !slices.ContainsFunc(t.followers, func(f *follower) bool {
-		switch {
-		case !f.isAwaited:
-			return false
-		case f.session == 0:
-			return true
-		case f.state.WasComplete:
-			return !f.isPulled || !f.hasAll(sh)
-		}
-		return !f.isPulled && !hasComplete
-	})
-}
-
-// isHandoverOver reports whether the time that Placement.Handover gives to a new owner has ended.
-func (s *Service) isHandoverOver(sh *shard, t *tenure, w *world) bool {
-	since := t.began
-	if !sh.loadingSince.IsZero() && sh.loadingSince.Before(since) {
-		since = sh.loadingSince
-	}
-	limit := s.config.Placement.Handover
-	return limit > 0 && w.now.Sub(since) >= limit && w.now.Sub(t.began) >= minGather
-}
-
-// askAgain opens new sessions with the members that have missed others, once a second.
-func (t *tenure) askAgain(now time.Time) {
-	if now.Sub(t.askedAt) < time.Second {
-		return
-	}
-	t.askedAt = now
-	for _, f := range t.followers {
-		if len(f.state.Missing) > 0 {
-			f.session = 0
-		}
-	}
-}
-
-// lackingKeys returns the keys of which a follower has a later version that the holder could not get.
-func (t *tenure) lackingKeys(sh *shard, f *follower) []string {
-	f.unpulled.retain(func(p *keyProblem) bool { return sh.get(p.key).isBefore(p.version) })
-	return f.unpulled.keys
-}
-
-func (t *tenure) lacksKeys(sh *shard) bool {
-	return slices.ContainsFunc(t.followers, func(f *follower) bool { return len(t.lackingKeys(sh, f)) > 0 })
-}
-
-// neededFollowers returns the number of other members that must have a change.
-func (s *Service) neededFollowers(sh *shard, w *world) int {
-	return min(s.config.Placement.Copies, len(w.table.OwnersOf(sh.number))) - 1
-}
-
-// openSessions returns the number of the followers that get each change.
-func (t *tenure) openSessions() (count int) {
-	for _, f := range t.followers {
-		if f.session != 0 {
-			count++
-		}
-	}
-	return count
-}
-
-// confirm confirms the changes that all followers have, and answers the requests that wait for them.
-func (s *Service) confirm(sh *shard, t *tenure, w *world) {
-	needed, upTo := s.neededFollowers(sh, w), sh.changes
-	for _, f := range t.followers {
-		if f.isAwaited {
-			upTo = min(upTo, f.sent)
-		}
-	}
-	if upTo > t.confirmed && t.openSessions() >= needed {
-		sh.releaseSaved(t.confirmed, upTo)
-		t.confirmed = upTo
-		sh.compact(upTo)
-	}
-	if len(t.waiters) == 0 {
-		return
-	}
-	linkProblem := s.linkProblem(t, needed)
-	t.waiters = slices.DeleteFunc(t.waiters, func(r *waiter) bool {
-		if r.change > t.confirmed {
-			if r.err = linkProblem; r.err == nil {
-				return false
-			}
-		} else if p := t.keyProblem(r.key, needed); p != nil {
-			if !p.isFinal {
-				return false
-			}
-			r.err = p.refusal()
-		}
-		close(r.done)
-		return true
-	})
-}
-
-// keyProblem returns why the last change of a key is not confirmed although later ones are, or nil.
-func (t *tenure) keyProblem(key string, needed int) (problem *keyProblem) {
-	having := 0
-	for _, f := range t.followers {
-		switch p := f.unsent.byKey[key]; {
-		case p == nil:
-			if f.session != 0 {
-				having++
-			}
-		case f.state.WasComplete || f.isComplete:
-			return p // a later holder would rely on this copy
-		case p.isFresh:
-			problem = p
-		}
-	}
-	if having >= needed {
-		return nil
-	}
-	return problem
-}
-
-// linkProblem returns an error if no change can be confirmed because a link is missing.
-func (s *Service) linkProblem(t *tenure, needed int) error {
-	for _, f := range t.followers {
-		if (f.isAwaited || t.isServing && t.openSessions() < needed) && s.links.isMissing(f.member.ID) {
-			return s.missingLink(f.member.ID)
-		}
-	}
-	return nil
 }
 
 // mayDismiss reports whether a member that is no owner may drop its copy, because the owners have all that it has.

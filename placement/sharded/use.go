@@ -263,37 +263,3 @@ func (s *Service) record(sh *shard, t *tenure, key string, id uint64, isForced b
 	s.review(sh)
 	return change, err
 }
-
-// awaitConfirmed waits until a change of a key is confirmed. The lease is valid at that time.
-func (s *Service) awaitConfirmed(ctx context.Context, sh *shard, t *tenure, key string, change uint64) error {
-	sh.mu.Lock()
-	if sh.tenure != t {
-		sh.mu.Unlock()
-		return ErrUnconfirmed
-	}
-	needed := s.neededFollowers(sh, s.world.Load())
-	if fence, isValid := s.inside.Tenure(sh.number); fence == t.fence && isValid && change <= t.confirmed && t.keyProblem(key, needed) == nil {
-		sh.mu.Unlock()
-		return nil
-	}
-	r := &waiter{key: key, change: change, done: make(chan struct{})}
-	if t.waiters = append(t.waiters, r); change <= t.confirmed || len(s.links.missingIDs()) > 0 {
-		s.review(sh) // it may fail at once
-	}
-	sh.mu.Unlock()
-	err := s.node.WaitSignal(ctx, r.done)
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	at := -1
-	if err != nil {
-		at = slices.Index(t.waiters, r)
-	}
-	if at < 0 {
-		return r.err
-	}
-	t.waiters = slices.Delete(t.waiters, at, at+1)
-	if p := t.keyProblem(key, needed); p != nil {
-		return p.refusal()
-	}
-	return refusef("the other copies have not confirmed the last change of the key in time%s", t.delay())
-}

@@ -1,0 +1,148 @@
+package sharded
+
+import (
+	"context"
+	"slices"
+)
+
+// waiter is a request that waits until a change of its key is confirmed.
+type waiter struct {
+	key    string
+	change uint64
+	// done is closed when err is set.
+	done chan struct{}
+	err  error
+}
+
+// neededFollowers returns the number of other members that must have a change.
+func (s *Service) neededFollowers(sh *shard, w *world) int {
+	return min(s.config.Placement.Copies, len(w.table.OwnersOf(sh.number))) - 1
+}
+
+// openSessions returns the number of the followers that get each change.
+func (t *tenure) openSessions() (count int) {
+	for _, f := range t.followers {
+		if f.session != 0 {
+			count++
+		}
+	}
+	return count
+}
+
+// confirm confirms the changes that all followers have, and answers the requests that wait for them.
+func (s *Service) confirm(sh *shard, t *tenure, w *world) {
+	needed, upTo := s.neededFollowers(sh, w), sh.changes
+	for _, f := range t.followers {
+		if f.isAwaited {
+			upTo = min(upTo, f.sent)
+		}
+	}
+	if upTo > t.confirmed && t.openSessions() >= needed {
+		sh.releaseSaved(t.confirmed, upTo)
+		t.confirmed = upTo
+		sh.compact(upTo)
+	}
+	if len(t.waiters) == 0 {
+		return
+	}
+	linkProblem := s.linkProblem(t, needed)
+	t.waiters = slices.DeleteFunc(t.waiters, func(r *waiter) bool {
+		if r.change > t.confirmed {
+			if r.err = linkProblem; r.err == nil {
+				return false
+			}
+		} else if p := t.keyProblem(r.key, needed); p != nil {
+			if !p.isFinal {
+				return false
+			}
+			r.err = p.refusal()
+		}
+		close(r.done)
+		return true
+	})
+}
+
+// keyProblem returns why the last change of a key is not confirmed although later ones are, or nil.
+func (t *tenure) keyProblem(key string, needed int) (problem *keyProblem) {
+	having := 0
+	for _, f := range t.followers {
+		switch p := f.unsent.byKey[key]; {
+		case p == nil:
+			if f.session != 0 {
+				having++
+			}
+		case f.state.WasComplete || f.isComplete:
+			return p // a later holder would rely on this copy
+		case p.isFresh:
+			problem = p
+		}
+	}
+	if having >= needed {
+		return nil
+	}
+	return problem
+}
+
+// linkProblem returns an error if no change can be confirmed because a link is missing.
+func (s *Service) linkProblem(t *tenure, needed int) error {
+	for _, f := range t.followers {
+		if (f.isAwaited || t.isServing && t.openSessions() < needed) && s.links.isMissing(f.member.ID) {
+			return s.missingLink(f.member.ID)
+		}
+	}
+	return nil
+}
+
+// awaitConfirmed waits until a change of a key is confirmed. The lease is valid at that time.
+func (s *Service) awaitConfirmed(ctx context.Context, sh *shard, t *tenure, key string, change uint64) error {
+	sh.mu.Lock()
+	if sh.tenure != t {
+		sh.mu.Unlock()
+		return ErrUnconfirmed
+	}
+	needed := s.neededFollowers(sh, s.world.Load())
+	if fence, isValid := s.inside.Tenure(sh.number); fence == t.fence && isValid && change <= t.confirmed && t.keyProblem(key, needed) == nil {
+		sh.mu.Unlock()
+		return nil
+	}
+	r := &waiter{key: key, change: change, done: make(chan struct{})}
+	if t.waiters = append(t.waiters, r); change <= t.confirmed || len(s.links.missingIDs()) > 0 {
+		s.review(sh) // it may fail at once
+	}
+	sh.mu.Unlock()
+	err := s.node.WaitSignal(ctx, r.done)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	at := -1
+	if err != nil {
+		at = slices.Index(t.waiters, r)
+	}
+	if at < 0 {
+		return r.err
+	}
+	t.waiters = slices.Delete(t.waiters, at, at+1)
+	if p := t.keyProblem(key, needed); p != nil {
+		return p.refusal()
+	}
+	return refusef("the other copies have not confirmed the last change of the key in time%s", t.delay())
+}
+
+func (t *tenure) failWaiters(err error) {
+	for _, w := range t.waiters {
+		w.err = err
+		close(w.done)
+	}
+	t.waiters = nil
+}
+
+// releaseSaved frees the data that some changes have kept for sending.
+func (sh *shard) releaseSaved(after, upTo uint64) {
+	for _, l := range sh.after(after) {
+		if l.change > upTo {
+			return
+		}
+		if !l.isOutdated() {
+			l.saved = nil
+		}
+	}
+}
