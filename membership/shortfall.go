@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
@@ -42,61 +41,58 @@ func (l *lease) stepShortfall() {
 		return
 	}
 	found, since := l.findShortfall()
-	if s.view, s.nextAt, s.since = l.view, l.now.Add(l.cfg.GossipInterval), since; since == Never {
-		s.found = nil
-	} else if s.found == nil || s.found.Limit != found.Limit || !slices.Equal(s.found.Missing, found.Missing) {
-		s.found = &found
+	s.view, s.nextAt, s.since = l.view, l.now.Add(l.cfg.GossipInterval), since
+	if !found.equal(s.found) {
+		s.found = found
 	}
 }
 
-// findShortfall returns the members that are missing, and since when. That is Never if there are none.
-func (l *lease) findShortfall() (found Shortfall, since Instant) {
-	since = Never
-	if dead := l.decisiveDeaths(); len(dead) > 0 {
-		// The live members outnumber the latest deaths. The first death beyond these has cost the majority.
-		slices.SortFunc(dead, func(a, b death) int { return cmp.Compare(b.at, a.at) })
-		established := l.view.Len() - len(l.majority.electorate.newcomers)
-		since = dead[min(max(established, 1), len(dead))-1].at
-		for _, d := range dead {
-			found.Missing = append(found.Missing, d.id)
-		}
-	}
+func (s *Shortfall) equal(o *Shortfall) bool {
+	return s == o || s != nil && o != nil && s.Limit == o.Limit && slices.Equal(s.Missing, o.Missing)
+}
+
+// findShortfall returns the members that are missing, if any, and since when the last of them is.
+func (l *lease) findShortfall() (found *Shortfall, since Instant) {
+	var s Shortfall
+	s.Missing, since = l.decisiveDeaths()
 	if l.isMinorityOfLastRun() {
-		if since == Never || since < l.lastRun.since {
-			since = l.lastRun.since
-		}
-		found.Missing = append(found.Missing, l.lastRun.absent(l.view)...)
-		found.Limit = l.lastRun.until.Sub(l.lastRun.since)
+		s.Missing, since = append(s.Missing, l.lastRun.absent(l.view)...), max(since, l.lastRun.since)
+		s.Limit = l.lastRun.until.Sub(l.lastRun.since)
+	} else if len(s.Missing) == 0 {
+		return nil, 0
 	}
-	slices.Sort(found.Missing)
-	found.Missing = slices.Compact(found.Missing)
-	return found, since
+	slices.Sort(s.Missing)
+	s.Missing = slices.Compact(s.Missing)
+	return &s, since
 }
 
-// death is a dead member with the time of its verdict.
-type death struct {
-	id string
-	at Instant
-}
-
-// decisiveDeaths returns the dead members if they keep this node from the majority, in any order.
-func (l *lease) decisiveDeaths() (dead []death) {
-	g := &l.majority
-	g.count(l.view, l.cfg.ID)
-	switch {
-	case l.isNewcomer && l.minorityHeardAt > max(l.afterPeriods(-leasePeriods), 0):
-		// A member in the minority has no vote here, and still counts deaths that have expired for this node.
+// decisiveDeaths returns the dead members if they keep this node from the majority, and the time of the last verdict.
+func (l *lease) decisiveDeaths() (ids []string, last Instant) {
+	const none = -Never // a verdict can be older than this process, and so before 0
+	g, last := &l.majority, none
+	if l.isNewcomerInMinority() {
 		for _, e := range l.table.Gone() {
 			if l.view.status(e.ID()) == StatusDead {
-				dead = append(dead, death{e.ID(), e.VerdictChangedAt()})
+				ids, last = append(ids, e.ID()), max(last, e.VerdictChangedAt())
 			}
 		}
-	case !g.isPossible:
+		if len(ids) >= l.view.Len()-len(g.electorate.newcomers) { // else the older members have another reason
+			return ids, last
+		}
+		ids, last = nil, none
+	}
+	if g.count(l.view, l.cfg.ID); !g.isPossible {
 		for id, at := range g.electorate.deaths {
 			if at[forLease] != Never {
-				dead = append(dead, death{id, at[forLease]})
+				ids, last = append(ids, id), max(last, at[forLease])
 			}
 		}
 	}
-	return dead
+	return ids, last
+}
+
+// isNewcomerInMinority reports whether this node has reached all live members, and some say that they have lost the
+// majority. They have no vote here, and still count deaths that have expired for this node.
+func (l *lease) isNewcomerInMinority() bool {
+	return l.isNewcomer && l.minorityHeardAt > max(l.afterPeriods(-leasePeriods), 0) && len(l.table.Heard()) == len(l.table.Peers())
 }

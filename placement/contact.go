@@ -30,6 +30,11 @@ func (s *Shards) explain() string {
 	return ""
 }
 
+// hasTimedOut reports whether the wait for a majority has exceeded Config.MajorityTimeout.
+func (s *Shards) hasTimedOut(c hearsay.Contact) bool {
+	return s.config.MajorityTimeout > 0 && c.MissingFor >= s.config.MajorityTimeout
+}
+
 // hasOwners reports whether a member may own shards.
 func (t *Table) hasOwners() bool { return len(t.members) > 0 && t.members[0].Weight > 0 }
 

@@ -1,6 +1,7 @@
 package placement_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -99,4 +100,85 @@ func TestPlacementWithoutOwnerIsExplained(t *testing.T) {
 	if h.shards["n0"].Close(); !strings.Contains(h.shards["n0"].Explain(), "closed") {
 		t.Errorf("after Close: %q", h.shards["n0"].Explain())
 	}
+}
+
+func TestMajorityTimeoutEndsTheWait(t *testing.T) {
+	const timeout = time.Minute
+	for _, c := range []struct {
+		name                  string
+		nodes, crashed, added int
+		isRestart             bool
+	}{
+		{"one of two is replaced", 2, 1, 1, false}, {"two of three are replaced", 3, 2, 2, false}, {"two of four", 4, 2, 0, false},
+		{"two of five restart", 5, 5, 0, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
+				var log strings.Builder
+				options := sim.Options{Nodes: c.nodes, SeedNodes: c.nodes, Seed: seed, Log: &log, Config: withStateFile}
+				h := startHolders(t, options, placement.Config{Shards: 16, MajorityTimeout: timeout}, nil)
+				h.run(20 * time.Second)
+				for _, n := range h.Nodes()[:c.crashed] {
+					n.Crash()
+				}
+				for i := range c.added {
+					h.Add(fmt.Sprint("new", i))
+				}
+				if c.isRestart {
+					h.Node("n0").Start()
+					h.Node("n1").Start()
+				}
+				h.run(3 * time.Second)
+				if h.Until(func() bool { return h.held() > 0 }, timeout-3*time.Second) == nil {
+					t.Fatal("a shard is held before the timeout")
+				}
+				h.await(30*time.Second, "after the timeout", h.areAllHeld) // a lone survivor needs 15 periods for its verdicts
+				if !strings.Contains(log.String(), "MajorityTimeout is over") {
+					t.Error("the log has no warning")
+				}
+				h.Add("later") // it knows the age of the deaths, or other members vouch for it
+				h.await(15*time.Second, "a later member", func() bool { return h.areAllHeld() && h.held("later") > 0 })
+				h.run(15 * time.Minute)
+				h.await(time.Second, "after the deaths have expired for new members", h.areAllHeld)
+			})
+		})
+	}
+}
+
+func withStateFile(int) hearsay.Config { return hearsay.Config{StateFile: "state"} }
+
+// The rule of startHolders finds the second holder, which is the price of the setting.
+func TestMajorityTimeoutCostsTwoHoldersOnlyInALongerSplit(t *testing.T) {
+	const timeout = 30 * time.Second
+	sim.Seeds(t, 5, func(t *testing.T, seed uint64) {
+		h := startHolders(t, sim.Options{Nodes: 5, Seed: seed}, placement.Config{Shards: 16, MajorityTimeout: timeout}, nil)
+		h.run(20 * time.Second)
+		for range 3 {
+			h.Split(h.Nodes()[:2])
+			h.run(timeout)
+			h.Heal()
+			h.await(10*time.Minute, "after the split", func() bool { return h.Agreed() && h.areAllHeld() })
+			h.run(20 * time.Second)
+		}
+		h.Split(h.Nodes()[:2])
+		if err := h.Run(2 * timeout); err == nil || !strings.Contains(err.Error(), "one holder") {
+			t.Errorf("in a longer split: %v", err)
+		}
+	})
+}
+
+// Three of seven members have been dead for longer than the timeout. Then the other four split, and lose the majority.
+func TestMajorityTimeoutCountsFromTheLatestDeath(t *testing.T) {
+	sim.Seeds(t, 20, func(t *testing.T, seed uint64) {
+		h := startHolders(t, sim.Options{Nodes: 7, Seed: seed}, placement.Config{Shards: 16, MajorityTimeout: time.Minute}, nil)
+		h.run(20 * time.Second)
+		for _, n := range h.Nodes()[4:] {
+			n.Crash()
+		}
+		h.run(2 * time.Minute)
+		h.Split(h.Nodes()[:1+seed%2])
+		if h.run(5 * time.Second); h.Until(func() bool { return h.held() > 0 }, 55*time.Second) == nil {
+			t.Error("a shard is held before the timeout")
+		}
+	})
 }

@@ -66,7 +66,7 @@ import (
 //
 // Not covered are an offer that the application delivers late, and one from the last second before C's start.
 //
-// With Config.HoldWithoutMajority, the assumptions hold only within each side of a split.
+// With Config.HoldWithoutMajority, and after Config.MajorityTimeout, the assumptions hold only within each side of a split.
 // placementtest.OneHolder checks the result at every instant of a simulation.
 type custody struct {
 	// taken has the fencing token of each shard that this member holds, or 0. held has the same shards as a set.

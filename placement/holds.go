@@ -59,8 +59,9 @@ func (s *Shards) isValid(c *custody) bool {
 	return s.isInContact(contact) && contact.Lapses == c.lapses.Load()
 }
 
+// isInContact reports whether the placement may hold shards.
 func (s *Shards) isInContact(c hearsay.Contact) bool {
-	return c.Majority || s.config.HoldWithoutMajority && c.Live
+	return c.Majority || c.Live && (s.config.HoldWithoutMajority || s.hasTimedOut(c))
 }
 
 // startHolding makes this node take shards from now on.

@@ -302,9 +302,10 @@ func TestOpenReportsMistakes(t *testing.T) {
 		a := members[0]
 		a.open(t, placement.Config{Name: "used", Shards: 1})
 		_, err := placement.Open(a.Node, a.replica, placement.Config{
-			Name: strings.Repeat("x", 65), Copies: -1, Weight: 1001, Handover: -1, Filter: placement.Filter{Name: "only"},
+			Name: strings.Repeat("x", 65), Copies: -1, Weight: 1001, Handover: -1, MajorityTimeout: -1,
+			Filter: placement.Filter{Name: "only"},
 		})
-		for _, field := range []string{"Name", "Shards", "Copies", "Weight", "Handover", "Filter"} {
+		for _, field := range []string{"Name", "Shards", "Copies", "Weight", "Handover", "MajorityTimeout", "Filter"} {
 			if !strings.Contains(fmt.Sprint(err), field+" ") {
 				t.Errorf("the error does not name %s: %v", field, err)
 			}

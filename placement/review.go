@@ -41,6 +41,10 @@ func (s *Shards) review() {
 	}
 	contact, view, now := s.node.Contact(), s.node.View(), s.node.Now()
 	isInContact := s.isInContact(contact)
+	if isInContact && !r.wasInContact && !s.config.HoldWithoutMajority && !contact.Majority {
+		s.warn("MajorityTimeout is over, so this member holds shards without a majority; if the missing members run, shards have two holders",
+			"placement", s.config.Name)
+	}
 	r.reviews++
 	r.hasHeldChanged, r.wasInContact = false, isInContact
 	review := r.reviews

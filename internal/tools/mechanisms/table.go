@@ -101,6 +101,11 @@ var suites = []suite{
 		{"wait of a new member", "placement/review.go", "func (r *reviewer) waitAfter(", "if r.view == nil { return 0 }", "TestNewMembersWaitUntilTheyKnowAll"},
 		{"wait after a death", "placement/review.go", "func (r *reviewer) waitAfter(", "if r.view != nil { return 0 }", "TestShardsOfDeadMemberWait"},
 		{"one offer at a time", "placement/custody.go", "func (c *custody) release(", "clear(c.vacated)", "TestNoSecondOfferWhileTheFirstMayBeOpen"},
+		{"names of missing members", "membership/shortfall.go", "func (l *lease) stepShortfall(", "return", "TestMissingMajorityIsExplained"},
+		{"deaths that only older members count", "membership/shortfall.go", "func (l *lease) decisiveDeaths(", "l.minorityHeardAt = 0", "TestMissingMajorityIsExplained"},
+		{"finding without an owner", "placement/contact.go", "func (s *Shards) isLongVacant(", "return false", "TestPlacementWithoutOwnerIsExplained"},
+		{"timeout for a majority", "placement/contact.go", "func (s *Shards) hasTimedOut(", "return false", "TestMajorityTimeoutEndsTheWait"},
+		{"wait before that timeout", "placement/contact.go", "func (s *Shards) hasTimedOut(", "c.MissingFor *= 2", "TestMajorityTimeoutCostsTwoHoldersOnlyInALongerSplit"},
 		{"new claims after a lapse", "placement/custody.go", "func (c *custody) restart(", "return", "TestPausedMemberWithOldTableClaimsItsShardsAgain"},
 	}},
 	{"placement/placementtest", []mechanism{
