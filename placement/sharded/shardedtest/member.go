@@ -107,7 +107,9 @@ func (m *Member) stop() {
 		}
 		n.Handle(nil)
 		_ = n.Await(n.Context(drainTime), func() bool { return m.requests == 0 }) // the others get no answer
-		m.isLeaving = true
+		if m.isLeaving = true; !m.isDrained {
+			m.run.witness.noteFailure(m, "leaves without a Drain")
+		}
 		_ = n.LeaveAndWait(context.Background()) // an error does not concern the data
 	})
 }
