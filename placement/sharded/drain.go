@@ -35,7 +35,6 @@ func (s *Service) Stop(ctx context.Context) error {
 // waitDrained waits until this member has no shard and no data, or is the last one.
 func (s *Service) waitDrained(ctx context.Context) error {
 	for {
-		s.shards.Update() // the member whose return has restored the contact may not be in the table yet
 		mayWait, problem := s.undrained()
 		if problem == nil {
 			return nil
@@ -53,12 +52,14 @@ func (s *Service) waitDrained(ctx context.Context) error {
 
 // undrained returns why this member cannot end without a loss, or nil.
 func (s *Service) undrained() (mayWait bool, problem error) {
+	view := s.node.View()
+	s.shards.Update() // the member whose return has restored the contact may not be in the table yet
 	table, self := s.shards.Table(), s.node.ID()
 	if s.inside.IsClosed() {
 		return false, hearsay.ErrClosed
 	}
 	if !slices.ContainsFunc(table.Members(), func(m placement.Member) bool { return m.ID != self && m.Weight > 0 }) {
-		return s.undrainedAsLast()
+		return s.undrainedAsLast(view, table)
 	}
 	for _, sh := range s.all {
 		sh.mu.Lock()
@@ -75,7 +76,7 @@ func (s *Service) undrained() (mayWait bool, problem error) {
 }
 
 // undrainedAsLast is undrained if no other member can take a shard.
-func (s *Service) undrainedAsLast() (mayWait bool, problem error) {
+func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (mayWait bool, problem error) {
 	if !s.inside.InContact() { // there may be others on the other side of a cut
 		return true, s.noContact()
 	}
@@ -93,12 +94,13 @@ func (s *Service) undrainedAsLast() (mayWait bool, problem error) {
 		return false, nil
 	}
 	w := s.world.Load()
-	if w.view != s.node.View() {
+	isArriving := func(m *member) bool { return m.Status == hearsay.StatusJoining }
+	if w.view != view || view != s.node.View() || w.table != table || slices.ContainsFunc(w.others, isArriving) {
 		s.wake()
-		return true, errors.New("the members have changed")
+		return true, errors.New("the members are changing")
 	}
 	away, latest := s.absences.awayMembers()
-	away = slices.DeleteFunc(away, func(id string) bool { m, _ := w.view.Get(id); return m.Status != hearsay.StatusDead })
+	away = slices.DeleteFunc(away, func(id string) bool { m, _ := w.view.Get(id); return m.Status == hearsay.StatusRemoved }) // the others are dead, or start again
 	if len(away) > 0 && len(w.others) == 0 {
 		return w.now.Sub(latest) < drainPatience, fmt.Errorf("no member can take its %d keys, because %s does not answer", keys, strings.Join(away, ", "))
 	}

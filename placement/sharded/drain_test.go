@@ -30,6 +30,18 @@ func TestDrainWaitsForTheOnlyOtherMember(t *testing.T) {
 	}
 }
 
+func TestDrainWaitsForAMemberThatStartsAgain(t *testing.T) {
+	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
+		c := simulate(t, setup{seed: seed, nodes: 2, copies: 2, shards: 1, link: sim.Link{Latency: 100 * time.Millisecond}})
+		nodes := c.roles("a")
+		c.must(http.MethodPut, nodes[0], "a", "precious")
+		nodes[1].CrashFor(15 * time.Second)
+		if err := c.drain(nodes[0], time.Minute); err != nil || c.stores[nodes[1].ID()]["a"] == nil || !nodes[1].Joined() {
+			t.Errorf("%v: Drain returns %v, and the new process has %q", c.Now(), err, c.stores[nodes[1].ID()])
+		}
+	})
+}
+
 func TestLastMemberSaysThatItsDataEnds(t *testing.T) {
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 2})
 	c.must(http.MethodPut, c.Nodes()[0], "a", "x")
