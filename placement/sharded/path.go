@@ -1,0 +1,57 @@
+package sharded
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// Path is the path of the HTTP requests with which members exchange data when they cannot use calls: with members of the first
+// version of this package, and if Config.Scheme is "https" but the node's transport does not encrypt. It continues with the
+// name of the placement, if there is one.
+const Path = "/hearsay/sharded/"
+
+// syncTimeout limits a Sync over HTTP.
+const syncTimeout = time.Minute
+
+func (s *Service) path() string { return Path + url.PathEscape(s.config.Placement.Name) }
+
+// sendByHTTP sends a Sync to Path, and returns the reply.
+func (s *Service) sendByHTTP(ctx context.Context, to *member, message []byte) ([]byte, error) {
+	ctx, cancel := s.node.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.path(), bytes.NewReader(message))
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Accept-Encoding", "identity")
+	a, _, err := s.requestProven(ctx, to, r, message, maxMessageBytes, &shardedv1.Forward{})
+	if err != nil {
+		return nil, refusef("%s: %v", s.path(), err)
+	}
+	if a.status != http.StatusOK {
+		return nil, refusef("%d: %s", a.status, bytes.TrimSpace(a.body))
+	}
+	return a.body, nil
+}
+
+// ServeHTTP receives the data that other members send by HTTP. Programs register it at Path. It refuses all other senders.
+func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Header[proofHeader] == nil {
+		s.servePush(w, r)
+		return
+	}
+	s.acceptProven(w, r, maxMessageBytes, nil, func(q *request) *answer {
+		a := newAnswer()
+		if q.operationOf != nil { // a member has passed on the request of a client
+			return errorAnswer(http.StatusForbidden, forMembers).complete(r.Method)
+		}
+		a.body, q.problem = s.receive(r.Context(), q.body)
+		a.header.Set("Content-Type", "application/x-protobuf")
+		return a.complete(r.Method)
+	})
+}

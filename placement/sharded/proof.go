@@ -1,0 +1,123 @@
+package sharded
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// proofHeader has a Forward in a request, and a Forwarded in its answer. A dot and the MAC follow.
+const proofHeader = "Hearsay-Sharded-Proof"
+
+// maxRequestAge is the time after which a member refuses a forwarded request. So a request that its sender has given up
+// long ago does not run, nor does a recorded one.
+const maxRequestAge = 5 * time.Second
+
+var proofEncoding = base64.RawURLEncoding
+
+func encodeProof(message, mac []byte) string {
+	return proofEncoding.EncodeToString(message) + "." + proofEncoding.EncodeToString(mac)
+}
+
+// decodeProof undoes encodeProof. Invalid text gives a MAC that matches nothing.
+func decodeProof(h http.Header) (message, mac []byte) {
+	first, second, _ := strings.Cut(h.Get(proofHeader), ".")
+	message, _ = proofEncoding.DecodeString(first)
+	mac, _ = proofEncoding.DecodeString(second)
+	return message, mac
+}
+
+func requestMAC(keys *pairKeys, forward []byte, method, uri string) []byte {
+	return macOf(keys.mac, []byte("request"), forward, []byte(method), []byte(uri))
+}
+
+func answerMAC(keys *pairKeys, requestMAC, forwarded []byte, a *answer) []byte {
+	return macOf(keys.mac, []byte("answer"), requestMAC, forwarded, strconv.AppendInt(nil, int64(a.status), 10), a.body)
+}
+
+// requestProven sends a request with a proof, and returns the answer if that has one, too. The error is a refusal.
+func (s *Service) requestProven(ctx context.Context, to *member, r *http.Request, body []byte, limit int, f *shardedv1.Forward) (*answer, *shardedv1.Forwarded, error) {
+	keys, err := s.identity.to(to)
+	if err != nil {
+		return nil, nil, err
+	}
+	sum := sha256.Sum256(body)
+	f.Sender, f.PublicKey, f.BodySum = s.node.ID(), s.identity.publicKey, sum[:]
+	f.SentAt = s.node.Now().UnixMicro() + to.process.clockOffset.Load()
+	forward := f.AppendTo(nil)
+	mac := requestMAC(keys, forward, r.Method, r.URL.RequestURI())
+	r.Header.Set(proofHeader, encodeProof(forward, mac))
+	a, err := s.request(ctx, to, r, limit)
+	if err != nil {
+		return nil, nil, err
+	}
+	encoded, given := decodeProof(a.header)
+	forwarded := &shardedv1.Forwarded{}
+	if !hmac.Equal(given, answerMAC(keys, mac, encoded, a)) || forwarded.Unmarshal(encoded) != nil {
+		return nil, nil, inDoubt(refusef("something else than the service of %s has answered at its address, with %d: all members need this route, and "+
+			"nothing before it may answer or change the answer", to.ID, a.status))
+	}
+	to.process.clockOffset.Store(forwarded.Clock - s.node.Now().UnixMicro())
+	removeHopHeaders(a.header)
+	return a, forwarded, errorOf(forwarded.Outcome)
+}
+
+// acceptProven is accept for a request with a proof. Its body has up to limit bytes.
+func (s *Service) acceptProven(w http.ResponseWriter, r *http.Request, limit int, room *gate, serve func(*request) *answer) {
+	encoded, mac := decodeProof(r.Header)
+	f, uri := &shardedv1.Forward{}, r.RequestURI
+	if uri == "" {
+		uri = r.URL.RequestURI()
+	}
+	_ = f.Unmarshal(encoded) // then it has no key
+	keys, err := s.identity.from(f.PublicKey, func(keys *pairKeys) bool { return hmac.Equal(mac, requestMAC(keys, encoded, r.Method, uri)) })
+	if err != nil {
+		w.Header().Set(resultHeader, resultMoved)
+		http.Error(w, err.Error(), http.StatusMisdirectedRequest)
+		return
+	}
+	a, served, err := s.serveProven(r, f, limit, room, serve)
+	if err != nil {
+		a = errorAnswer(http.StatusMisdirectedRequest, "%v", err).complete(r.Method)
+	}
+	encoded = (&shardedv1.Forwarded{Outcome: outcomeOf(err), Clock: s.node.Now().UnixMicro(), Served: served}).AppendTo(nil)
+	a.header.Set(proofHeader, encodeProof(encoded, answerMAC(keys, mac, encoded, a)))
+	a.writeTo(w)
+}
+
+// serveProven serves a request from inside the cluster.
+func (s *Service) serveProven(r *http.Request, f *shardedv1.Forward, limit int, room *gate, serve func(*request) *answer) (*answer, shardSet, error) {
+	// An observer publishes no key, and that of a new member may still be on its way. Both can only pass on requests of clients.
+	m := s.world.Load().member(f.Sender)
+	if isMember := m != nil && !m.isReleased() && bytes.Equal(m.annex.PublicKey, f.PublicKey); !isMember && (m != nil || f.Operation == nil) {
+		return nil, nil, refusef("%s does not know this process of %s yet", s.node.ID(), f.Sender)
+	}
+	if age := s.node.Now().Sub(time.UnixMicro(f.SentAt)); age.Abs() > maxRequestAge {
+		return nil, nil, refusef("the request has reached %s too late", s.node.ID()) // or the sender learns the clock now
+	}
+	body, free, problem := s.readBody(r, limit, room)
+	if problem != nil {
+		if problem.status == http.StatusRequestEntityTooLarge {
+			return problem.complete(r.Method), nil, nil
+		}
+		return nil, nil, refusef("%s", bytes.TrimSpace(problem.body))
+	}
+	defer free()
+	if sum := sha256.Sum256(body); !bytes.Equal(sum[:], f.BodySum) {
+		return nil, nil, refusef("the body of the request has changed on its way to %s", s.node.ID())
+	}
+	q := s.newRequest(asFromClient(r, f.Client), body, fromMember)
+	if q.operationOf = f.Operation; f.Operation == nil && room != nil {
+		return nil, nil, refusef("this path is not sharded.Path on %s", s.node.ID())
+	}
+	a := serve(q)
+	return a, q.served, q.problem
+}
