@@ -42,7 +42,7 @@ func (s *Service) All(handler http.Handler) http.Handler {
 // serveAll runs the handler of All on this member.
 func (s *Service) serveAll(ctx context.Context, q *request) {
 	before := s.serving()
-	q.runHandler(ctx)
+	s.runHandler(ctx, q)
 	q.served = newShardSet(len(s.all))
 	for shard, t := range s.serving() {
 		if t.tenure != nil && t == before[shard] {

@@ -2,6 +2,7 @@ package sharded
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"net/http"
 	"strconv"
@@ -10,8 +11,11 @@ import (
 
 // answer is an HTTP answer that is in memory until it is certain.
 type answer struct {
-	status   int
-	header   http.Header
+	status int
+	// header also has the trailers, with http.TrailerPrefix.
+	header http.Header
+	// written is the header at the time of WriteHeader, or nil.
+	written  http.Header
 	body     []byte
 	isTooBig bool
 }
@@ -34,7 +38,7 @@ func (a *answer) Header() http.Header { return a.header }
 // WriteHeader implements http.ResponseWriter.
 func (a *answer) WriteHeader(status int) {
 	if a.status == 0 && status >= 200 {
-		a.status = status
+		a.status, a.written = status, a.header.Clone()
 	}
 }
 
@@ -55,7 +59,8 @@ func (a *answer) complete(method string) *answer {
 	if a.isTooBig {
 		a = errorAnswer(http.StatusInternalServerError, "the answer has more than %d bytes", MaxBytes)
 	}
-	a.WriteHeader(http.StatusOK)
+	a.status = max(a.status, http.StatusOK)
+	hasTrailers := a.endHeader()
 	length := a.header.Get("Content-Length")
 	removeHopHeaders(a.header)
 	if a.status == http.StatusNoContent || a.status == http.StatusNotModified {
@@ -68,7 +73,7 @@ func (a *answer) complete(method string) *answer {
 	if method != http.MethodHead || length == "" && len(a.body) > 0 {
 		length = strconv.Itoa(len(a.body))
 	}
-	if length != "" {
+	if delete(a.header, "Content-Length"); length != "" && !hasTrailers { // they need chunks
 		a.header.Set("Content-Length", length)
 	}
 	if method == http.MethodHead {
@@ -77,8 +82,34 @@ func (a *answer) complete(method string) *answer {
 	return a
 }
 
+// endHeader undoes the changes of the header after WriteHeader, except for trailers.
+func (a *answer) endHeader() (hasTrailers bool) {
+	last := a.header
+	if a.written != nil {
+		a.header, a.written = a.written, nil
+	}
+	for name := range namesIn(a.header["Trailer"]) {
+		if values := last[name]; values != nil {
+			last[http.TrailerPrefix+name] = values
+			delete(a.header, name)
+		}
+	}
+	for name, values := range last {
+		if strings.HasPrefix(name, http.TrailerPrefix) {
+			a.header[name], hasTrailers = values, true
+		}
+	}
+	return hasTrailers
+}
+
 func (a *answer) writeTo(w http.ResponseWriter) {
-	maps.Copy(w.Header(), a.header)
+	isEncodedOutside := w.Header().Get("Content-Encoding") != ""
+	if maps.Copy(w.Header(), a.header); isEncodedOutside { // a middleware changes the length
+		w.Header().Del("Content-Length")
+	}
+	if _, hasType := w.Header()["Content-Type"]; !hasType && len(a.body) > 0 {
+		w.Header()["Content-Type"] = nil // the handler wants none, so the server must not guess one
+	}
 	w.WriteHeader(max(a.status, http.StatusOK))
 	if len(a.body) > 0 {
 		_, _ = w.Write(a.body) // the client has perhaps gone
@@ -87,12 +118,23 @@ func (a *answer) writeTo(w http.ResponseWriter) {
 
 // removeHopHeaders removes the headers that concern a single connection, and those of this package.
 func removeHopHeaders(h http.Header) {
-	for _, names := range h["Connection"] {
-		for name := range strings.SplitSeq(names, ",") {
-			h.Del(strings.TrimSpace(name))
-		}
+	for name := range namesIn(h["Connection"]) {
+		delete(h, name)
 	}
 	for _, name := range []string{"Connection", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade", "Expect", resultHeader, proofHeader} {
 		delete(h, name)
+	}
+}
+
+// namesIn returns the canonical names in the values of a header that lists other ones.
+func namesIn(values []string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, value := range values {
+			for name := range strings.SplitSeq(value, ",") {
+				if !yield(http.CanonicalHeaderKey(strings.TrimSpace(name))) {
+					return
+				}
+			}
+		}
 	}
 }

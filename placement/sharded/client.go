@@ -1,8 +1,10 @@
 package sharded
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -18,7 +20,8 @@ const dialTimeout = time.Second
 // client sends the requests to other members. That of a simulated node opens no socket and has no real timer:
 // simulated addresses, such as 10.0.0.1, may be real hosts.
 type client struct {
-	http.Client
+	// transport is used without an http.Client, which would follow redirects, and share cookies between clients.
+	transport   http.RoundTripper
 	node        hearsay.AnyNode
 	isSimulated bool
 	// timeout replaces http.Client.Timeout, which is always real time.
@@ -32,9 +35,9 @@ func newClient(node hearsay.AnyNode, given *http.Client) (*client, error) {
 	case c.isSimulated && opensSockets(given):
 		return nil, errors.New("sharded: the node is simulated, but Config.Client would open real sockets: set Config.Client to the result of sim.Node.Client")
 	case given != nil:
-		c.Client = *given
+		c.transport, c.timeout = cmp.Or(given.Transport, http.DefaultTransport), given.Timeout
 	default:
-		c.Transport = &http.Transport{
+		c.transport = &http.Transport{
 			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
 			MaxIdleConnsPerHost: 1024,
 			DisableCompression:  true,
@@ -42,8 +45,6 @@ func newClient(node hearsay.AnyNode, given *http.Client) (*client, error) {
 			IdleConnTimeout:     time.Minute,
 		}
 	}
-	c.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	c.timeout, c.Timeout = c.Timeout, 0
 	return c, nil
 }
 
@@ -124,7 +125,7 @@ func (s *Service) request(ctx context.Context, to *member, r *http.Request, limi
 
 // exchange sends a request, and reads its answer.
 func (c *client) exchange(r *http.Request, limit int) (*answer, error) {
-	response, err := c.Do(r)
+	response, err := c.transport.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
@@ -136,5 +137,12 @@ func (c *client) exchange(r *http.Request, limit int) (*answer, error) {
 	if err == nil && len(body) > limit {
 		err = errors.New("the answer is too large")
 	}
-	return &answer{status: response.StatusCode, header: response.Header, body: body}, err
+	a := newAnswer()
+	a.status, a.body = response.StatusCode, body
+	maps.Copy(a.header, response.Header)
+	for name, values := range response.Trailer {
+		a.header[http.TrailerPrefix+name] = values
+		delete(a.header, "Content-Length") // HTTP/2 has both
+	}
+	return a, err
 }

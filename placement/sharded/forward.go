@@ -27,14 +27,25 @@ func (q *request) outgoing(ctx context.Context) (*http.Request, error) {
 	if r.Header == nil {
 		r.Header = http.Header{}
 	}
+	delete(r.Header, "Connection") // the headers that it names are meant for the handler
 	removeHopHeaders(r.Header)
 	delete(r.Header, "Content-Length")
 	if r.Header["User-Agent"] == nil {
 		r.Header["User-Agent"] = []string{""} // sends none
 	}
 	// A transport repeats a request with an idempotency key by itself, unless it has a body that it cannot read again.
-	if len(q.body) > 0 || q.isChange && (r.Header["Idempotency-Key"] != nil || r.Header["X-Idempotency-Key"] != nil) {
-		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(q.body)), int64(len(q.body))
+	// It repeats other changes only if it has sent nothing.
+	isOnce := q.isChange && (r.Header["Idempotency-Key"] != nil || r.Header["X-Idempotency-Key"] != nil)
+	if len(q.body) > 0 || len(q.http.Trailer) > 0 || isOnce {
+		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(q.body)), nil }
+		r.Body, _ = r.GetBody()
+		r.ContentLength = int64(len(q.body))
+	}
+	if isOnce {
+		r.GetBody = nil
+	}
+	if len(q.http.Trailer) > 0 {
+		r.Trailer, r.ContentLength = q.http.Trailer.Clone(), -1
 	}
 	r.Header.Set(resultHeader, resultRequest)
 	return r, nil
@@ -54,7 +65,7 @@ func (s *Service) forward(ctx context.Context, to *member, op *shardedv1.Operati
 	client := clientOf(q.http)
 	r.Header.Set("Accept-Encoding", "identity") // so nothing between the two services changes the answer
 	if op == nil {
-		op = &shardedv1.Operation{}
+		op = &shardedv1.Operation{ID: s.newNumber()} // so equal requests have different proofs
 	}
 	a, forwarded, err := s.requestProven(ctx, to, r, q.body, MaxBytes, &shardedv1.Forward{Operation: op, Client: client})
 	if err == nil {

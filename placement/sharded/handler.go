@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"runtime/debug"
 
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
@@ -23,16 +24,19 @@ import (
 // The handler sees the request of the client, with its RemoteAddr, Host and TLS certificates, but not the values of its
 // context. Middleware around the result of Handler also runs on the holder, and there it sees the first member as the client.
 //
-// The handler returns these statuses by itself:
+// The answer is sent as a whole, so the handler cannot flush it or take over the connection.
+//
+// The result of Handler returns these statuses by itself:
 //
 //   - 413 Content Too Large: the request has more than Config.MaxBody bytes.
+//   - 500 Internal Server Error: the handler has panicked, or its answer has more than MaxBytes. Its changes count.
 //   - 503 Service Unavailable: no member has served the key. Nothing was done.
 //   - 504 Gateway Timeout: a member has got the request, but did not answer or lost the key. The change may or
 //     may not take effect.
 func (s *Service) Handler(keyOf func(*http.Request) string, handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.accept(w, r, func(q *request) *answer {
-			q.handler = handler
+			q.handler, q.header = handler, w.Header()
 			if q.from != fromMember {
 				q.key = keyOf(q.withBody(r.Context()))
 			}
@@ -79,7 +83,9 @@ type request struct {
 	http    *http.Request
 	body    []byte
 	handler http.Handler
-	from    origin
+	// header has what middleware has put into the answer before the handler runs. It may be nil.
+	header http.Header
+	from   origin
 	// operationOf is what another member has said about it.
 	operationOf *shardedv1.Operation
 	// The results of the last attempt. served is for Service.All.
@@ -88,26 +94,45 @@ type request struct {
 	served  shardSet
 }
 
+func isRead(method string) bool {
+	return method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions
+}
+
 func (s *Service) newRequest(r *http.Request, body []byte, from origin) *request {
 	q := &request{http: r, body: body, from: from}
-	switch r.Method {
-	case http.MethodGet, http.MethodHead, http.MethodOptions:
+	switch {
+	case isRead(r.Method):
 		q.isRepeatable = true
-	case http.MethodPut, http.MethodDelete:
+	case r.Method == http.MethodPut || r.Method == http.MethodDelete:
 		q.isChange, q.isRepeatable, q.isIdempotent, q.isDeletion = true, true, true, r.Method == http.MethodDelete
 	default:
 		q.isChange = true
 	}
 	q.run = func(uint64) bool {
-		q.runHandler(q.ctx)
+		s.runHandler(q.ctx, q)
 		return q.isIdempotent && q.answer.status < http.StatusMultipleChoices
 	}
 	q.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error { return s.forward(ctx, to, op, q) }
 	return q
 }
 
-func (q *request) runHandler(ctx context.Context) {
+// runHandler sets the answer of a request. A panic becomes one, too: another member would take a closed connection for a
+// crash, and repeat the request.
+func (s *Service) runHandler(ctx context.Context, q *request) {
+	if !s.isSimulated { // there a panic ends the run
+		defer func() {
+			if cause := recover(); cause != nil {
+				if cause != http.ErrAbortHandler {
+					s.log.Error("the handler of a request has panicked", "path", q.http.URL.Path, "panic", cause, "stack", string(debug.Stack()))
+				}
+				q.answer = errorAnswer(http.StatusInternalServerError, "the handler has panicked: see the log of %s", s.node.ID()).complete(q.http.Method)
+			}
+		}()
+	}
 	a := newAnswer()
+	if len(q.header) > 0 {
+		a.header = q.header.Clone()
+	}
 	q.handler.ServeHTTP(a, q.withBody(ctx))
 	q.answer = a.complete(q.http.Method)
 }

@@ -26,6 +26,7 @@ type identity struct {
 	publicKey, salt []byte
 	// store identifies the data of this member, and firstNumber begins the numbers of this process.
 	store, firstNumber uint64
+	used               usedProofs
 
 	mu sync.Mutex
 	// incoming has the keys of the senders that have used theirs, by their public key.

@@ -6,9 +6,11 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/binary"
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
@@ -84,7 +86,7 @@ func (s *Service) acceptProven(w http.ResponseWriter, r *http.Request, limit int
 		http.Error(w, err.Error(), http.StatusMisdirectedRequest)
 		return
 	}
-	a, served, err := s.serveProven(r, f, limit, room, serve)
+	a, served, err := s.serveProven(r, f, mac, limit, room, serve)
 	if err != nil {
 		a = errorAnswer(http.StatusMisdirectedRequest, "%v", err).complete(r.Method)
 	}
@@ -94,14 +96,18 @@ func (s *Service) acceptProven(w http.ResponseWriter, r *http.Request, limit int
 }
 
 // serveProven serves a request from inside the cluster.
-func (s *Service) serveProven(r *http.Request, f *shardedv1.Forward, limit int, room *gate, serve func(*request) *answer) (*answer, shardSet, error) {
+func (s *Service) serveProven(r *http.Request, f *shardedv1.Forward, mac []byte, limit int, room *gate, serve func(*request) *answer) (*answer, shardSet, error) {
 	// An observer publishes no key, and that of a new member may still be on its way. Both can only pass on requests of clients.
 	m := s.world.Load().member(f.Sender)
 	if isMember := m != nil && !m.isReleased() && bytes.Equal(m.annex.PublicKey, f.PublicKey); !isMember && (m != nil || f.Operation == nil) {
 		return nil, nil, refusef("%s does not know this process of %s yet", s.node.ID(), f.Sender)
 	}
-	if age := s.node.Now().Sub(time.UnixMicro(f.SentAt)); age.Abs() > maxRequestAge {
+	now := s.node.Now()
+	if now.Sub(time.UnixMicro(f.SentAt)).Abs() > maxRequestAge {
 		return nil, nil, refusef("the request has reached %s too late", s.node.ID()) // or the sender learns the clock now
+	}
+	if !isRead(r.Method) && !s.identity.used.add(mac, now) {
+		return nil, nil, inDoubt(refusef("the request has reached %s twice", s.node.ID()))
 	}
 	body, free, problem := s.readBody(r, limit, room)
 	if problem != nil {
@@ -120,4 +126,25 @@ func (s *Service) serveProven(r *http.Request, f *shardedv1.Forward, limit int, 
 	}
 	a := serve(q)
 	return a, q.served, q.problem
+}
+
+// usedProofs has the beginnings of the MACs of the changes that have arrived, for at least as long as they are valid.
+type usedProofs struct {
+	mu            sync.Mutex
+	recent, older map[uint64]bool
+	// since is when recent began.
+	since time.Time
+}
+
+// add reports whether a valid MAC is new.
+func (u *usedProofs) add(mac []byte, now time.Time) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.recent == nil || now.Sub(u.since).Abs() > 2*maxRequestAge {
+		u.recent, u.older, u.since = map[uint64]bool{}, u.recent, now
+	}
+	short := binary.LittleEndian.Uint64(mac)
+	isNew := !u.recent[short] && !u.older[short]
+	u.recent[short] = true
+	return isNew
 }
