@@ -22,7 +22,7 @@ const allAtOnce = 8
 // alone is the result.
 //
 // The handler runs beside the requests for single keys. So it must not change data, and can see changes that are not
-// confirmed yet.
+// confirmed yet. It sees no request for a range, a validation or an encoding: to compress the answer, wrap the result of All.
 func (s *Service) All(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.accept(w, r, func(q *request) *answer {
@@ -85,6 +85,7 @@ func (s *Service) askAll(ctx context.Context, q *request) error {
 		members = slices.Insert(members, at, nil)
 	}
 	joined, served := newAnswer(), make([]int, len(s.all))
+	joined.status = http.StatusOK
 	for group := range slices.Chunk(members, allAtOnce) {
 		parts, err := s.askSome(ctx, q, group)
 		if err != nil {
@@ -96,7 +97,6 @@ func (s *Service) askAll(ctx context.Context, q *request) error {
 				return nil
 			}
 			maps.Copy(joined.header, part.answer.header)
-			joined.status = min(max(joined.status, http.StatusOK), part.answer.status)
 			_, _ = joined.Write(part.answer.body) // an answer that is too big becomes an error below
 			for shard := range served {
 				if part.served.has(shard) {
@@ -108,7 +108,9 @@ func (s *Service) askAll(ctx context.Context, q *request) error {
 	if shard := slices.IndexFunc(served, func(count int) bool { return count != 1 }); shard >= 0 {
 		return inDoubt(refusef("shard %d was served by %d members, so the answer would not have each key once", shard, served[shard]))
 	}
-	joined.header.Del("Content-Length")
+	for _, name := range []string{"Content-Length", "Accept-Ranges", "Etag", "Last-Modified"} { // they describe one part
+		delete(joined.header, name)
+	}
 	q.answer = joined.complete(q.http.Method)
 	return nil
 }
@@ -125,6 +127,9 @@ func (s *Service) askSome(ctx context.Context, q *request, members []*member) ([
 	}
 	for i, m := range members {
 		parts[i] = &request{routed: q.routed, http: q.http.Clone(ctx), body: q.body, handler: q.handler}
+		for _, name := range []string{"Accept-Encoding", "Range", "If-None-Match", "If-Modified-Since"} { // only whole, plain parts can be joined
+			delete(parts[i].http.Header, name)
+		}
 		if m != nil {
 			s.node.Go(func() {
 				defer finish()
