@@ -64,7 +64,7 @@ test: ## run the quick tests of all packages
 test-race: ## run the quick tests of concurrent code with the race detector
 	@$(if $(RACE),:,echo "make test-race: the race detector needs a C compiler, such as gcc, and CGO_ENABLED=1" >&2; exit 1)
 	@$(TEST) -race -skip='$(SIMULATIONS)' $(CONCURRENT)
-	@$(TEST) -race -run='^TestNoteOfTheExampleOutlivesItsMember$$' ./placement/sharded
+	@$(TEST) -race -run='^TestNoteOfTheExampleOutlivesItsMember$$|^TestConcurrent' ./placement/sharded
 
 test-long: ## run the long tests: processes, compilers, released versions, large simulations
 	@$(LONG) $(SEQUENTIAL)

@@ -38,7 +38,7 @@ func (s *Service) handleCalls() error {
 	instance := instanceOf(s.identity.publicKey)
 	err := errors.Join(
 		s.node.HandleCalls(hearsay.Signature{Name: syncMethod + instance, Cancelable: true}, s.handlePiece),
-		s.node.HandleCalls(hearsay.Signature{Name: keyMethod + instance}, s.handleKeyCall),
+		s.node.HandleCalls(hearsay.Signature{Name: keyMethod + instance, Cancelable: true}, s.handleKeyCall),
 	)
 	if err == nil && s.config.WaitForData {
 		return s.handleBegin()

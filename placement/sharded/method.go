@@ -41,7 +41,8 @@ func (m Method[Request, Response]) ReadOnly() Method[Request, Response] {
 }
 
 // Handle makes a service handle the method. Each member calls it right after Start. The handler reads and changes the data
-// of its key in the Store, and of no other key. If it returns an error, its changes count nevertheless.
+// of its key in the Store, and of no other key. If it returns an error, its changes count nevertheless. Its context ends
+// when the caller stops waiting, also without hearsay.Method.Cancelable.
 //
 // The error matches hearsay.ErrHandled if the service has a handler with this name.
 func (m Method[Request, Response]) Handle(s *Service, handler func(ctx context.Context, key string, request *Request) (*Response, error)) error {
@@ -59,7 +60,7 @@ func (m Method[Request, Response]) Handle(s *Service, handler func(ctx context.C
 //
 // A change takes effect at most once. If its holder fails before another copy has it, the handler runs again on the next one.
 //
-// The error is a *hearsay.HandlerError if the handler has returned one. It matches hearsay.ErrNotCalled if nothing was done,
+// The error is a *hearsay.HandlerError if the handler has returned one or has panicked. It matches hearsay.ErrNotCalled if nothing was done,
 // and ErrUnconfirmed if the change may or may not take effect.
 func (m Method[Request, Response]) Call(ctx context.Context, s *Service, key string, request *Request) (*Response, error) {
 	// With no member's ID, the errors of the method name none.

@@ -117,6 +117,7 @@ func (c servers) run(t *testing.T, members int, test func(t *testing.T, c *serve
 
 func (c *servers) begin(t *testing.T) {
 	c.t, c.roots, c.certificates = t, x509.NewCertPool(), map[string]tls.Certificate{}
+	t.Cleanup(func() { time.Sleep(time.Second) }) // a server lingers on a connection with an unread body
 	c.client = c.newClient("client")
 }
 
