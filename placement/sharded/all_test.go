@@ -103,6 +103,35 @@ func TestAllWorksInsideMiddlewareThatCompresses(t *testing.T) {
 	})
 }
 
+// The new holder lists its keys before the move, and the old one after it.
+func TestAllRepeatsARequestDuringWhichAShardMoves(t *testing.T) {
+	var from *server
+	var moved chan struct{}
+	routes := withAll(func(m *server) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			if m == from {
+				<-moved
+			}
+			if m.service.shards.Holds([]byte("a")) {
+				fmt.Fprint(w, "a")
+			}
+			<-moved
+		}
+	})
+	servers{Routes: routes}.run(t, 2, func(t *testing.T, c *servers) {
+		from, moved = c.roles("a")[0], make(chan struct{})
+		time.AfterFunc(time.Second, func() {
+			defer close(moved)
+			if err := from.Drain(t.Context()); err != nil {
+				t.Error(err)
+			}
+		})
+		if body := c.expect(http.StatusOK, c.send(http.MethodGet, from, "/all", "")); body != "a" {
+			t.Errorf("the list is %q", body)
+		}
+	})
+}
+
 func TestAllNeverListsAPartOfTheKeys(t *testing.T) {
 	for name, fault := range map[string]func(c *sim.Cluster, n *sim.Node){
 		"crash": func(_ *sim.Cluster, n *sim.Node) { n.CrashFor(10 * time.Second) },

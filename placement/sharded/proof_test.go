@@ -257,3 +257,19 @@ func TestChangeThatAProxyRepeatsRunsOnce(t *testing.T) {
 		}
 	})
 }
+
+// A proof from a clock that is ahead is valid for twice maxRequestAge.
+func TestUsedProofsAreKeptWhileTheyAreValid(t *testing.T) {
+	const valid = int(2 * maxRequestAge / time.Second)
+	var used usedProofs
+	macAt := func(second int) []byte { return macOf(nil, fmt.Append(nil, second)) }
+	for second := range 5 * valid {
+		now := time.Unix(int64(second), 0)
+		if !used.add(macAt(second), now) || second >= valid && used.add(macAt(second-valid), now) {
+			t.Fatalf("after %d s, a new proof is refused or a used one accepted", second)
+		}
+	}
+	if !used.add(macAt(0), time.Unix(int64(5*valid), 0)) {
+		t.Error("proofs are kept for ever")
+	}
+}
