@@ -17,7 +17,7 @@
 //   - 2 to 6 members, 1 to 16 shards, a latency of 1 to 100 ms, sharded.Config.WaitForData, and state files or none.
 //   - Some hundred operations in concurrent bursts, each at a random member, also at one that is paused or cut off.
 //   - Three rounds of faults that overlap: crashes, pauses, suspensions, cuts in one or both directions, splits, single
-//     missing links, and stores that are slow or fail. Most rounds have fewer failures than copies.
+//     missing links, bad links, and stores that are slow or fail. Most rounds have fewer failures than copies.
 //   - Planned changes among them: rolling restarts, more or fewer members, new names, and a restart of all. One run in
 //     ten has no other faults.
 //
@@ -27,7 +27,7 @@
 //     without an answer has its effect at most once, at any later time.
 //   - Each shard has at most one holder, and its fencing tokens rise. See placementtest.OneHolder.
 //   - After the faults have ended, each key can be read within 90 seconds, or a finding says why not: the majority is
-//     missing, or, with WaitForData and after the failure of a member, the data.
+//     missing, after a member has gone for good, or the data, with WaitForData and after a failure.
 //   - No operation fails in a run in which members only start and stop as planned.
 //
 // # Excuses

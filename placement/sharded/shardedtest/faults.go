@@ -22,9 +22,17 @@ type faults struct {
 	open int
 	// cuts has the number of faults that cut each link.
 	cuts map[link]int
+	// ambushes wait for changes of the tables.
+	ambushes []*ambush
 }
 
 type link struct{ from, to *sim.Node }
+
+// ambush is an accident that happens after some more changes of tables.
+type ambush struct {
+	changes int
+	happen  func()
+}
 
 func newFaults(r *run) *faults { return &faults{run: r, cuts: map[link]int{}} }
 
@@ -52,7 +60,7 @@ func (f *faults) beginRound() {
 		f.strike(f.crash, f.crash, f.crash, f.replace, f.pause, f.pause, f.suspend, f.cutOff, f.cutOneWay, f.split)
 	}
 	if failures == 0 || f.oneIn(2) {
-		f.strike(f.cutLink, f.cutLink, f.stall, f.slowStore, f.failStore)
+		f.strike(f.cutLink, f.cutLink, f.loseDatagrams, f.stall, f.slowStore, f.slowStore, f.failStore, f.failStore)
 	}
 	if failures == 0 || f.oneIn(2) {
 		f.soon(f.change)
@@ -85,14 +93,49 @@ func (f *faults) when(condition func() bool, limit time.Duration, do func()) {
 	})
 }
 
-// strike plans one of some accidents for a random member. Half of them last long enough for it to be declared dead.
+// strike plans one of some accidents. Half of them last long enough for a member to be declared dead. Many hit an owner
+// of a busy key, in the middle of a burst of operations or of a handover.
 func (f *faults) strike(accidents ...func(*Member, time.Duration)) {
-	f.soon(func() {
-		if members := f.members((*Member).isAwake); len(members) > 0 {
-			d := pick(f.run, f.between(100*time.Millisecond, 6*time.Second), f.between(5*time.Second, 18*time.Second))
-			pick(f.run, accidents...)(pick(f.run, members...), d.Round(time.Millisecond))
+	hasHappened := false
+	happen := func() {
+		if hasHappened {
+			return
 		}
+		hasHappened = true
+		key, d := f.load.drawKey(), pick(f.run, f.between(100*time.Millisecond, 6*time.Second), f.between(5*time.Second, 18*time.Second))
+		f.load.burst(key, 2*maxBurst)
+		f.later(f.between(f.link.Latency/2, 5*f.link.Latency), func() {
+			if m := f.drawVictim(key); m != nil {
+				pick(f.run, accidents...)(m, d.Round(time.Millisecond))
+			}
+		})
+	}
+	if f.oneIn(3) {
+		f.ambushes = append(f.ambushes, &ambush{1 + f.rand.IntN(4*f.size), happen})
+	}
+	f.soon(happen)
+}
+
+// noteTable notes that the table of a member has changed.
+func (f *faults) noteTable() {
+	f.ambushes = slices.DeleteFunc(f.ambushes, func(a *ambush) bool {
+		if a.changes--; a.changes == 0 {
+			f.later(0, a.happen)
+		}
+		return a.changes == 0
 	})
+}
+
+// drawVictim returns a member that is awake, or nil. In half of all cases it believes that it is an owner of a key.
+func (f *faults) drawVictim(key string) *Member {
+	isAny := f.oneIn(2)
+	members := f.members(func(m *Member) bool {
+		return m.isAwake() && (isAny || slices.Contains(m.table().Owners([]byte(key)), m.Node.ID()))
+	})
+	if len(members) == 0 {
+		return nil
+	}
+	return pick(f.run, members...)
 }
 
 func (f *faults) crash(m *Member, d time.Duration) {
@@ -171,6 +214,14 @@ func (f *faults) cutLink(m *Member, d time.Duration) {
 	}
 }
 
+// loseDatagrams makes the links from a member lose, repeat and reorder its messages.
+func (f *faults) loseDatagrams(m *Member, d time.Duration) {
+	f.note("the links from %v are bad for %v", m.Node, d)
+	f.cluster.SetLink(m.Node, nil, sim.Link{Latency: f.link.Latency, Spread: 200 * time.Millisecond, Loss: 0.15, Duplicate: 0.1})
+	m.host.badLinksUntil = max(m.host.badLinksUntil, f.now()+d)
+	f.later(d, func() { f.cluster.SetLink(m.Node, nil, f.link) })
+}
+
 // split divides the cluster. Sometimes a member restarts into the split.
 func (f *faults) split(m *Member, d time.Duration) {
 	var side []*sim.Node
@@ -228,8 +279,12 @@ func (f *faults) failStore(m *Member, d time.Duration) {
 	default:
 		what, refuses = "one call in three", func(string, bool) bool { return f.oneIn(3) }
 	}
+	refusesNotes := m.isDurable && f.oneIn(2)
+	if refusesNotes {
+		what += ", and half of the notes,"
+	}
 	f.note("the store of %v refuses %s for %v", m.Node, what, d)
-	m.host.storeFault = storeFault{until: f.now() + d, refuses: refuses}
+	m.host.storeFault = storeFault{until: f.now() + d, refuses: refuses, refusesNotes: refusesNotes}
 	f.later(d, func() {})
 }
 

@@ -13,6 +13,8 @@ const (
 	patience = 15 * time.Second
 	// maxWaiting is the greatest number of clients that wait for one key.
 	maxWaiting = 5
+	// maxBurst is the greatest number of operations in a regular burst.
+	maxBurst = 4
 )
 
 // load sends the operations of the clients. They arrive in bursts, each at a random member, and do not wait for each other.
@@ -39,9 +41,14 @@ func (l *load) start() {
 	if l.isFinished {
 		return
 	}
-	key := l.drawKey()
-	for range 1 + l.rand.IntN(4) {
-		if l.oneIn(3) {
+	l.burst(l.drawKey(), 1+l.rand.IntN(maxBurst))
+	l.after(l.between(20*time.Millisecond, 1500*time.Millisecond), l.start)
+}
+
+// burst sends some operations within a few latencies. Most have the key of the one before.
+func (l *load) burst(key string, count int) {
+	for range count {
+		if l.oneIn(4) {
 			key = l.drawKey()
 		}
 		key, kind := key, pick(l.run, Read, Read, Read, Read, Read, Append, Append, Append, Append, Append, Put, Delete)
@@ -51,7 +58,6 @@ func (l *load) start() {
 			}
 		})
 	}
-	l.after(l.between(20*time.Millisecond, 1500*time.Millisecond), l.start)
 }
 
 // drawKey prefers the first keys. So some keys are busy, and others keep their value through a whole fault.

@@ -62,10 +62,11 @@ type run struct {
 // host is the place of the successive processes of a member.
 type host struct {
 	// member is the latest process.
-	member     *Member
-	addedAt    time.Duration
-	disk       map[string][]byte
-	storeFault storeFault
+	member        *Member
+	addedAt       time.Duration
+	disk          map[string][]byte
+	storeFault    storeFault
+	badLinksUntil time.Duration
 	// downTime is the time between the end of this process and the start of the next one, which isRetired prevents.
 	downTime  time.Duration
 	isRetired bool

@@ -15,6 +15,8 @@ type storeFault struct {
 	delay time.Duration
 	// refuses reports whether a call for a key fails. It is nil for a Store that is only slow.
 	refuses func(key string, isWrite bool) bool
+	// refusesNotes makes half of the calls of SetNote fail.
+	refusesNotes bool
 }
 
 // faultyStore is a Store with the faults of its member's host.
@@ -53,7 +55,7 @@ func (s faultyStore) disturb(key string, isWrite bool) error {
 // delay lets the time of a call pass, and returns the present fault.
 func (s faultyStore) delay() storeFault {
 	r, n, fault := s.member.run, s.member.Node, s.member.host.storeFault
-	if r.cluster == nil || r.cluster.Now() >= fault.until {
+	if r.now() >= fault.until || s.member.service == nil { // a process whose start fails would only start again
 		return storeFault{}
 	}
 	if fault.delay > 0 {
@@ -78,6 +80,11 @@ func (d faultyDisk) Notes() (map[string][]byte, error) { return d.disk.Notes() }
 
 // SetNote implements sharded.DurableStore.
 func (d faultyDisk) SetNote(name string, note []byte) error {
-	d.delay()
+	if fault := d.delay(); fault.refusesNotes && d.member.run.oneIn(2) {
+		for _, key := range d.member.run.Keys { // only the service knows which one the note concerns
+			d.member.run.witness.noteRefusal(d.member, key)
+		}
+		return errStore
+	}
 	return d.disk.SetNote(name, note)
 }

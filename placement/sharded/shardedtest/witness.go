@@ -100,6 +100,9 @@ func (w *witness) lookAt(m *Member) bool {
 		w.checkStart(m)
 	}
 	m.seen = outlook{m.Node.View(), m.table(), hasContact, hasContact || before.hadContact}
+	if m.seen.table != before.table {
+		w.faults.noteTable()
+	}
 	return m.seen != before
 }
 
@@ -338,7 +341,7 @@ func (w *witness) areCalm(members []*Member) bool {
 	}
 	table := members[0].seen.table
 	for _, m := range members {
-		if m.isStopping || m.seen.table.Epoch() != table.Epoch() || w.now() < m.host.storeFault.until ||
+		if m.isStopping || m.seen.table.Epoch() != table.Epoch() || w.now() < max(m.host.storeFault.until, m.host.badLinksUntil) ||
 			!slices.ContainsFunc(table.Members(), func(owner placement.Member) bool { return owner.ID == m.Node.ID() }) ||
 			slices.ContainsFunc(members, func(other *Member) bool { return w.faults.cuts[link{m.Node, other.Node}] > 0 }) {
 			return false
@@ -389,7 +392,7 @@ func (w *witness) isRestored() bool {
 func (w *witness) explains(kinds []string) bool {
 	members := w.members(anyMember)
 	if !slices.ContainsFunc(members, func(m *Member) bool { return m.seen.hasContact }) {
-		return slices.Contains(kinds, "no_majority")
+		return len(members) < len(w.hosts) && slices.Contains(kinds, "no_majority")
 	}
 	return members[0].Config.WaitForData && w.hadFailure && slices.Contains(kinds, "shard_data_missing")
 }
