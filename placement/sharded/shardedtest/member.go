@@ -33,7 +33,7 @@ type Member struct {
 	// generation is the last one of the process, which the node forgets at its end.
 	generation hearsay.Generation
 	// contactAt is the time of the first contact, if seen.hadContact.
-	startedAt, contactAt time.Duration
+	contactAt time.Duration
 	// requests is the number of running requests.
 	requests int
 	// isDurable: the Store outlives the process. isDrained: Drain has returned nil.

@@ -182,7 +182,7 @@ func (r *run) start(n *sim.Node) (err error) {
 		r.hosts = append(r.hosts, &host{addedAt: r.now(), disk: map[string][]byte{}})
 	}
 	h := r.hosts[n.Index()]
-	m := &Member{Node: n, Disk: h.disk, run: r, host: h, startedAt: r.now(), Config: sharded.Config{
+	m := &Member{Node: n, Disk: h.disk, run: r, host: h, Config: sharded.Config{
 		Placement: placement.Config{Shards: r.shards, Copies: r.Copies}, Service: "http", Client: n.Client(),
 		WaitForData: r.waitForData,
 	}}

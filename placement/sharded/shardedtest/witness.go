@@ -170,10 +170,11 @@ func (w *witness) reviewFirstOwner(a *account, m *Member, owners []string) {
 // learningTime is the time after its first contact in which a process learns what the others have.
 const learningTime = 3 * time.Second
 
-// isForgotten reports whether all members have restarted since a shard was exposed, and none has a disk from before.
+// isForgotten reports whether all members have restarted since a shard was exposed, and none has a disk from before. A process
+// that had no contact yet was no member then.
 func (w *witness) isForgotten(a *account) bool {
 	return len(w.members(func(m *Member) bool {
-		isElder := m.startedAt <= a.restoredAt || m.seen.hadContact && m.contactAt+learningTime <= a.exposedAt
+		isElder := m.seen.hadContact && m.contactAt <= max(a.restoredAt, a.exposedAt-learningTime)
 		return !m.isLeaving && (isElder || m.isDurable && m.host.addedAt <= a.restoredAt)
 	})) == 0
 }
