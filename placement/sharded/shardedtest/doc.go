@@ -27,14 +27,14 @@
 //     without an answer has its effect at most once, at any later time.
 //   - Each shard has at most one holder, and its fencing tokens rise. See placementtest.OneHolder.
 //   - After the faults have ended, each key can be read within 90 seconds, or a finding says why not: the majority is
-//     missing, after a member has gone for good, or the data, with WaitForData and after a failure.
+//     missing, after a member has gone for good, or the data, with WaitForData, after a failure and the end of a Store.
 //   - No operation fails in a run in which members only start and stop as planned.
 //
 // # Excuses
 //
 // A member fails if it crashes, if a member with a majority shows it as dead, or if it ends without a Drain that returned
 // nil. For each shard, Run counts the owners that have failed or refused a key since its copies were restored. The shard is
-// exposed when they are as many as it had copies, or when an owner stops while no other member is available.
+// exposed when they are as many as it had copies, or when all members stop at once without a disk.
 // The copies count as restored when the members with a majority have had one
 // settled table and no fault for 2 seconds and 20 latencies, and have served the shard.
 //

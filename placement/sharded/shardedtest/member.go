@@ -40,7 +40,9 @@ type Member struct {
 	isDurable, isDrained bool
 	// The stages of a planned stop: it has begun, the member accepts no more requests, and it announces its leave.
 	isStopping, isClosed, isLeaving bool
-	hasEnded                        bool
+	// stopsWithAll: during its planned stop, all other members have stopped, too.
+	stopsWithAll bool
+	hasEnded     bool
 	// seen has what the witness has last seen of the process.
 	seen outlook
 }
@@ -97,6 +99,7 @@ const drainTime = 30 * time.Second
 // stop begins a planned stop.
 func (m *Member) stop() {
 	m.isStopping = true
+	m.run.witness.noteStop()
 	n := m.Node
 	n.Go(func() {
 		err := n.Drain(n.Context(drainTime))

@@ -24,8 +24,9 @@ type witness struct {
 	lookedAt time.Duration
 	// isDivided: processes have started a cluster beside a running one, and the two have not become one again.
 	isDivided bool
-	// hadFailure: a member has failed at some time of the run.
-	hadFailure bool
+	// hadFailure: a member has failed at some time. isStoreLost: a Store has gone for good. A member that had no contact
+	// cannot know what was in it.
+	hadFailure, isStoreLost bool
 }
 
 // outlook is what a process knew at the last look.
@@ -190,21 +191,30 @@ func (w *witness) noteEnd(m *Member, isCrash bool) {
 	default:
 		w.note("%v has left", m.Node)
 	}
+	w.isStoreLost = w.isStoreLost || !m.isDurable || m.host.isRetired
 	w.faults.restart(m)
 }
 
-// noteDrain notes that Drain has returned nil. If no other member was available for it, the shards of the member have no
-// copy that stays.
+// noteStop notes the beginning of a planned stop. If all members stop now, none is available for their data.
+func (w *witness) noteStop() {
+	if !slices.ContainsFunc(w.hosts, func(h *host) bool {
+		m := h.member
+		return !h.isRetired && !m.isStopping && (m.hasEnded || m.seen.hadContact)
+	}) {
+		for _, m := range w.members(anyMember) {
+			m.stopsWithAll = m.isStopping
+		}
+	}
+}
+
+// noteDrain notes that Drain has returned nil. If all members stop, the copies in the memory of this one end with it.
 func (w *witness) noteDrain(m *Member) {
-	if slices.ContainsFunc(m.table().Members(), func(other placement.Member) bool { return other.ID != m.Node.ID() && other.Weight > 0 }) ||
-		len(w.members(func(other *Member) bool {
-			return !other.isStopping && other.seen.hasContact && other.contactAt+learningTime <= w.now()
-		})) > 0 {
+	if !m.stopsWithAll || m.isDurable {
 		return
 	}
 	for _, a := range w.accounts {
 		if slices.Contains(a.owners, m.host) {
-			w.noteFor(a.shard, "no member is available for the copy of %v: 0 copies are certain", m.Node)
+			w.noteFor(a.shard, "the owner %v stops with all others: 0 copies are certain", m.Node)
 			a.hasFailure, w.hadFailure = true, true
 			w.lower(a, 0)
 		}
@@ -395,7 +405,7 @@ func (w *witness) explains(kinds []string) bool {
 	if !slices.ContainsFunc(members, func(m *Member) bool { return m.seen.hasContact }) {
 		return len(members) < len(w.hosts) && slices.Contains(kinds, "no_majority")
 	}
-	return members[0].Config.WaitForData && w.hadFailure && slices.Contains(kinds, "shard_data_missing")
+	return members[0].Config.WaitForData && w.hadFailure && w.isStoreLost && slices.Contains(kinds, "shard_data_missing")
 }
 
 // with returns a set with one more element.
