@@ -22,6 +22,8 @@ type faults struct {
 	open int
 	// cuts has the number of faults that cut each link.
 	cuts map[link]int
+	// target is the key at which this round aims.
+	target string
 	// ambushes wait for changes of the tables.
 	ambushes []*ambush
 }
@@ -42,6 +44,7 @@ func (f *faults) beginRound() {
 		f.soon(f.change)
 		return
 	}
+	f.target = f.load.drawKey()
 	failures := f.Copies - 1
 	switch f.rand.IntN(12) {
 	case 0:
@@ -53,7 +56,10 @@ func (f *faults) beginRound() {
 			f.soon(f.restartAll)
 			return
 		}
-	case 3, 4, 5:
+	case 3:
+		f.soon(f.strikeOwners)
+		return
+	case 4, 5, 6:
 		failures = 1
 	}
 	for range failures {
@@ -94,7 +100,7 @@ func (f *faults) when(condition func() bool, limit time.Duration, do func()) {
 }
 
 // strike plans one of some accidents. Half of them last long enough for a member to be declared dead. Many hit an owner
-// of a busy key, in the middle of a burst of operations or of a handover.
+// of the target, in the middle of a burst of operations or of a handover.
 func (f *faults) strike(accidents ...func(*Member, time.Duration)) {
 	hasHappened := false
 	happen := func() {
@@ -102,7 +108,7 @@ func (f *faults) strike(accidents ...func(*Member, time.Duration)) {
 			return
 		}
 		hasHappened = true
-		key, d := f.load.drawKey(), pick(f.run, f.between(100*time.Millisecond, 6*time.Second), f.between(5*time.Second, 18*time.Second))
+		key, d := f.target, pick(f.run, f.between(100*time.Millisecond, 6*time.Second), f.between(5*time.Second, 18*time.Second))
 		f.load.burst(key, 2*maxBurst)
 		f.later(f.between(f.link.Latency/2, 5*f.link.Latency), func() {
 			if m := f.drawVictim(key); m != nil {
@@ -116,6 +122,13 @@ func (f *faults) strike(accidents ...func(*Member, time.Duration)) {
 	f.soon(happen)
 }
 
+// strikeOwners lets all owners of the target fail at once.
+func (f *faults) strikeOwners() {
+	for _, m := range f.members(func(m *Member) bool { return m.isAwake() && m.owns(f.target) }) {
+		pick(f.run, f.crash, f.crash, f.pause, f.cutOff)(m, f.between(2*time.Second, 18*time.Second).Round(time.Millisecond))
+	}
+}
+
 // noteTable notes that the table of a member has changed.
 func (f *faults) noteTable() {
 	f.ambushes = slices.DeleteFunc(f.ambushes, func(a *ambush) bool {
@@ -126,12 +139,10 @@ func (f *faults) noteTable() {
 	})
 }
 
-// drawVictim returns a member that is awake, or nil. In half of all cases it believes that it is an owner of a key.
+// drawVictim returns a member that is awake, or nil. Mostly it is an owner of a key.
 func (f *faults) drawVictim(key string) *Member {
-	isAny := f.oneIn(2)
-	members := f.members(func(m *Member) bool {
-		return m.isAwake() && (isAny || slices.Contains(m.table().Owners([]byte(key)), m.Node.ID()))
-	})
+	isAny := f.oneIn(3)
+	members := f.members(func(m *Member) bool { return m.isAwake() && (isAny || m.owns(key)) })
 	if len(members) == 0 {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"time"
 
@@ -118,6 +119,11 @@ func (m *Member) stop() {
 }
 
 func (m *Member) table() *placement.Table { return m.service.Shards().Table() }
+
+// owns reports whether the member believes that it is an owner of a key.
+func (m *Member) owns(key string) bool {
+	return slices.Contains(m.table().Owners([]byte(key)), m.Node.ID())
+}
 
 // isAwake reports whether the process runs and does not stand still.
 func (m *Member) isAwake() bool { return !m.hasEnded && m.Node.Running() && !m.Node.Paused() }
