@@ -121,7 +121,7 @@ func (s *Service) push(ctx context.Context, sh *shard, to *member, p *shardedv1.
 	for _, e := range all {
 		if utf8.Valid(e.Key) {
 			p.Entries = append(p.Entries, e)
-		} else {
+		} else if !e.IsDeleted { // no member can have given it the data
 			refused = append(refused, shardedv1.KeyProblem{Key: e.Key, Fence: e.Fence, Time: e.Time, Reason: "it is not UTF-8: upgrade " + to.ID, IsFinal: true})
 		}
 	}
