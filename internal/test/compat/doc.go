@@ -15,7 +15,7 @@
 //	testdata/released.COMMIT.names   in each package with a Check: the names that it added or changed
 //	testdata/COMMIT/files            configuration, keys, certificates and the state file of a node
 //	testdata/COMMIT/messages.json    a datagram for each part of an envelope, and the other messages
-//	testdata/COMMIT/shards.json      the HTTP requests between members of package sharded
+//	testdata/COMMIT/shards.json      the HTTP requests of package sharded, in its version 1
 //	testdata/COMMIT/user             the program of a user, with its generated code
 //
 // The tests of this package check each release that has a folder. TestMixedClusters builds these

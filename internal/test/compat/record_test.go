@@ -32,7 +32,7 @@ func TestRecordRelease(t *testing.T) {
 	r.recordUser(t)
 	synctest.Test(t, func(t *testing.T) { r.recordState(t) })
 	synctest.Test(t, func(t *testing.T) { r.recordMessages(t) })
-	synctest.Test(t, func(t *testing.T) { writeJSON(t, r.path(shardsFile), shardExchanges(t)) })
+	writeJSON(t, r.path(shardsFile), shardExchanges(t))
 }
 
 // recordFiles lets the command create keys and certificates. Users write the configuration, so it

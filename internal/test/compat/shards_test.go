@@ -1,33 +1,25 @@
-//lint:file-ignore SA1019 the member is a program for the released version
-
 package compat
 
 import (
 	"bytes"
 	"context"
-	"errors"
-	"io"
-	"maps"
+	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
-	"github.com/hearsay-gossip/hearsay/placement/sharded"
-	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// shardsFile has one exchange of each kind between members of package sharded.
+// shardsFile has one exchange of each kind between members of package sharded, in version 1 of their protocol. Package sharded
+// has the record of version 2.
 const shardsFile = "shards.json"
+
+// firstSharded is the release whose members speak only version 1.
+const firstSharded release = "7ee42df"
 
 // The kinds of exchanges.
 const (
@@ -53,29 +45,76 @@ type content struct {
 	Body   []byte
 }
 
-// TestReleasedShardRequests compares the requests between members of today with those of each
-// release, and gives released ones to members of today.
+// exchanges has an exchange for each kind.
+type exchanges map[string]exchange
+
+func (r release) exchanges(t *testing.T) (recorded exchanges) {
+	t.Helper()
+	readJSON(t, r.path(shardsFile), &recorded)
+	return recorded
+}
+
+// TestReleasedShardRequests compares the requests that members of today send to a released one with those of each
+// release, and gives the released ones to members of today.
 func TestReleasedShardRequests(t *testing.T) {
-	var today map[string]exchange
-	synctest.Test(t, func(t *testing.T) { today = shardExchanges(t) })
 	for _, r := range slices.DeleteFunc(releases(t), func(r release) bool { return r == firstRelease }) {
 		t.Run(string(r), func(t *testing.T) {
-			var released map[string]exchange
-			readJSON(t, r.path(shardsFile), &released)
+			released := r.exchanges(t)
+			sent, answered := shardRequests(t, released), shardAnswers(t, released)
 			for kind, e := range released {
-				if !today[kind].has(e) {
-					t.Errorf("%s is\n%+v, and was\n%+v", kind, today[kind], e)
+				if !sent[kind].hasRequest(e) {
+					t.Errorf("the %s is\n%+v, and was\n%+v", kind, sent[kind], e)
+				}
+				if !answered[kind].hasAnswer(e) {
+					t.Errorf("the %s is answered with\n%+v, and was with\n%+v", kind, answered[kind], e)
 				}
 			}
-			synctest.Test(t, func(t *testing.T) { replayShardRequests(t, released) })
 		})
 	}
 }
 
-// has reports whether an exchange has the method, path, status and headers of a released one.
-func (e exchange) has(released exchange) bool {
-	return e.Method == released.Method && e.URI == released.URI && e.Status == released.Status &&
-		e.Request.hasHeaders(released.Request) && e.Answer.hasHeaders(released.Answer)
+// shardExchanges returns the record for a new release.
+func shardExchanges(t *testing.T) exchanges {
+	return shardAnswers(t, shardRequests(t, firstSharded.exchanges(t)))
+}
+
+func TestRecordOfTodayPassesAsARelease(t *testing.T) {
+	record := shardExchanges(t)
+	for kind, e := range firstSharded.exchanges(t) {
+		if !record[kind].hasRequest(e) || !record[kind].hasAnswer(e) {
+			t.Errorf("the %s is\n%+v, and was\n%+v", kind, record[kind], e)
+		}
+	}
+}
+
+func TestPushOfAReleasedHolderMakesAMemberReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, recorded := newShardCluster(t), firstSharded.exchanges(t)
+		old := c.startReleased("n1", placementName, recorded)
+		testenv.Eventually(t, "a holder", func() bool { return old.shards.HoldsShard(0) })
+		old.shards.SetReady(0)
+		m := c.start("n2", nil)
+		var p hearsayv1.ShardPush
+		must(t, p.Unmarshal(recorded[dataPush].Request.Body))
+		time.Sleep(testenv.Hung)
+		for _, p.IsHolder = range []bool{false, true} {
+			status := m.push(old.host, p)
+			time.Sleep(testenv.Hung)
+			if owner := old.shards.Owner(nil); status != http.StatusOK || (owner == "n2") != p.IsHolder {
+				t.Errorf("a push with IsHolder %v gets %d, and then %s is the first owner", p.IsHolder, status, owner)
+			}
+		}
+	})
+}
+
+// hasRequest reports whether an exchange has the method, path, headers and meaning of a released one.
+func (e exchange) hasRequest(released exchange) bool {
+	return e.Method == released.Method && e.URI == released.URI && e.Request.hasHeaders(released.Request) && e.requestText() == released.requestText()
+}
+
+// hasAnswer reports whether an exchange has the status, headers and meaning of a released one.
+func (e exchange) hasAnswer(released exchange) bool {
+	return e.Status == released.Status && e.Answer.hasHeaders(released.Answer) && e.answerText() == released.answerText()
 }
 
 func (c content) hasHeaders(released content) bool {
@@ -87,196 +126,89 @@ func (c content) hasHeaders(released content) bool {
 	return true
 }
 
-func replayShardRequests(t *testing.T, released map[string]exchange) {
-	c := newShardCluster(t)
-	receiver := c.start("n2", addresses["n3"]) // without its seed, it holds nothing
-	replay := func(kind string, m *shardMember) []byte {
-		t.Helper()
-		e := m.serve(t.Context(), released[kind])
-		if !e.has(released[kind]) {
-			t.Fatalf("%s is answered with\n%+v, and was with\n%+v", kind, e, released[kind])
+// requestText describes the body of a request without its numbers, which differ in each run. It leaves out IsHolder, because
+// the recorded sender was no longer the first owner. The released member of shardRequests needs that field to get the shard.
+func (e exchange) requestText() string {
+	if e.Method != http.MethodPost {
+		return string(e.Request.Body)
+	}
+	var p hearsayv1.ShardPush
+	text := fmt.Sprint(p.Unmarshal(e.Request.Body), p.Sender, p.Shard, p.Copy != 0, p.ReceiverCopy, p.IsLast, p.Digest != 0, p.Take != 0)
+	for _, entry := range p.Entries {
+		text += fmt.Sprintf(" %q=%q %v %v", entry.Key, entry.Data, entry.IsDeleted, entry.Fence != 0 && entry.Time != 0)
+	}
+	return text
+}
+
+// answerText is requestText for the answer.
+func (e exchange) answerText() string {
+	if e.Method != http.MethodPost {
+		return string(e.Answer.Body)
+	}
+	var reply hearsayv1.ShardReply
+	return fmt.Sprint(reply.Unmarshal(e.Answer.Body), reply.Copy != 0, reply.IsEqual, reply.MayDrop)
+}
+
+// shardRequests returns the requests that n1, a member of today, sends to a released member that gives recorded answers. That
+// member joins, and becomes the first owner of the only shard.
+func shardRequests(t *testing.T, released exchanges) (sent exchanges) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newShardCluster(t)
+		m := c.start("n1", nil)
+		m.request(http.MethodPut, "/keys/kept", "välue")
+		m.request(http.MethodPut, "/keys/deleted", "value")
+		m.request(http.MethodDelete, "/keys/deleted", "")
+		old := c.startReleased("n2", placementName, released)
+		time.Sleep(testenv.Hung)
+		if !old.shards.HoldsShard(0) {
+			t.Fatal("the released member has not got the shard")
 		}
-		return e.Answer.Body
-	}
-	for _, kind := range []string{firstPush, dataPush} {
-		var reply hearsayv1.ShardReply
-		must(t, reply.Unmarshal(replay(kind, receiver)))
-		if reply.IsEqual != (kind == dataPush) {
-			t.Errorf("after the %s, the digests are equal: %v", kind, reply.IsEqual)
+		m.request(http.MethodPut, "/keys/new?query=1", "forwarded")
+		m.request(http.MethodGet, "/keys", "")
+		for kind, status := range map[string]int{misdirected: http.StatusServiceUnavailable, unconfirmed: http.StatusGatewayTimeout} {
+			old.answerKeysAs(kind)
+			if e := m.try(http.MethodPut, "/keys/new?query=1", "forwarded"); e.Status != status {
+				t.Errorf("after the answer to a %s, the client gets %d %s, want %d", kind, e.Status, e.Answer.Body, status)
+			}
 		}
-	}
-	if value, _ := receiver.Save("kept"); string(value) != "välue" {
-		t.Errorf("the pushed key has the value %q", value)
-	}
-	replay(misdirected, receiver)
-
-	holder := c.start("n1")
-	holder.request(http.MethodGet, "/keys/new", "") // waits until it holds the shard
-	replay(forwarded, holder)
-	if value, _ := holder.Save("new"); string(value) != "forwarded" {
-		t.Errorf("the forwarded request has written %q", value)
-	}
-}
-
-// shardExchanges returns an exchange of each kind. Two members have a copy of the only shard.
-func shardExchanges(t *testing.T) map[string]exchange {
-	c := newShardCluster(t)
-	holder := c.start("n1")
-	holder.request(http.MethodPut, "/keys/kept", "välue")
-	holder.request(http.MethodPut, "/keys/deleted", "value")
-	holder.request(http.MethodDelete, "/keys/deleted", "")
-	other := c.start("n2", addresses["n1"])
-	time.Sleep(testenv.Hung)
-	if !holder.service.Shards().HoldsShard(0) {
-		holder, other = other, holder
-	}
-	other.request(http.MethodPut, "/keys/new?query=1", "forwarded")
-	other.request(http.MethodGet, "/keys", "")
-	request := c.seen()[forwarded]
-	c.note(misdirected, other.serve(t.Context(), request))
-
-	c.isCut.Store(true)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	c.note(unconfirmed, holder.serve(ctx, request))
-	c.isCut.Store(false)
-
-	must(t, holder.service.Stop(testenv.Context(t)))
-	exchanges := c.seen()
-	for _, kind := range []string{firstPush, dataPush, passingPush, forwarded, forAll} {
-		if _, ok := exchanges[kind]; !ok {
-			t.Errorf("no member has sent a %s", kind)
-		}
-	}
-	return exchanges
-}
-
-// shardCluster has members in a bubble. It carries their HTTP requests, and notes the first of each kind.
-type shardCluster struct {
-	t       *testing.T
-	sockets memnet.Network
-	members sync.Map // by address
-	isCut   atomic.Bool
-
-	mu        sync.Mutex
-	exchanges map[string]exchange
-}
-
-func newShardCluster(t *testing.T) *shardCluster {
-	return &shardCluster{t: t, exchanges: make(map[string]exchange)}
-}
-
-func (c *shardCluster) start(id string, seeds ...string) *shardMember {
-	c.t.Helper()
-	node := startNode(c.t, hearsay.Config{
-		NodeID: id, Cluster: clusterName, Seeds: seeds, Services: map[string]string{"http": addresses[id]},
-		Transport: udp.Config{Conn: listen(c.t, &c.sockets, addresses[id]), Insecure: true},
+		sent = old.firstOfEachKind()
 	})
-	replica, err := hearsay.Open(node, placement.NewReplica())
-	must(c.t, err)
-	m := &shardMember{t: c.t}
-	m.service, err = sharded.Open(node, replica, sharded.Config{
-		Placement: placement.Config{Name: "notes", Shards: 1, Copies: 2},
-		Service:   "http", Client: &http.Client{Transport: c}, Timeout: testenv.Hung,
-	}, m)
-	must(c.t, err)
-	m.routes.Handle(sharded.Path, m.service)
-	m.routes.Handle("/keys/{key}", m.service.Handler(keyOf, m))
-	m.routes.Handle("/keys", m.service.All(m))
-	c.members.Store(addresses[id], m)
-	return m
+	return sent
 }
 
-// RoundTrip implements http.RoundTripper.
-func (c *shardCluster) RoundTrip(r *http.Request) (*http.Response, error) {
-	body, err := io.ReadAll(r.Body)
-	m, isStarted := c.members.Load(r.URL.Host)
-	if err != nil || !isStarted || c.isCut.Load() {
-		return nil, errors.New("no connection")
-	}
-	e := m.(*shardMember).serve(r.Context(), exchange{Method: r.Method, URI: r.URL.RequestURI(), Request: content{r.Header, body}})
-	if e.Status == http.StatusOK {
-		c.note(kindOf(e), e)
-	}
-	return &http.Response{StatusCode: e.Status, Header: e.Answer.Header.Clone(), Body: io.NopCloser(bytes.NewReader(e.Answer.Body))}, nil
-}
-
-func kindOf(e exchange) string {
-	var push hearsayv1.ShardPush
-	switch {
-	case e.Method == http.MethodGet:
-		return forAll
-	case e.Method == http.MethodPut || push.Unmarshal(e.Request.Body) != nil:
-		return forwarded
-	case push.Take > 0:
-		return passingPush
-	case len(push.Entries) > 0:
-		return dataPush
-	}
-	return firstPush
-}
-
-func (c *shardCluster) note(kind string, e exchange) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, ok := c.exchanges[kind]; !ok {
-		c.exchanges[kind] = e
-	}
-}
-
-func (c *shardCluster) seen() map[string]exchange {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return maps.Clone(c.exchanges)
-}
-
-// shardMember is a service with a value for each key.
-type shardMember struct {
-	t       *testing.T
-	service *sharded.Service
-	routes  http.ServeMux
-	values  sync.Map
-}
-
-func keyOf(r *http.Request) string { return r.PathValue("key") }
-
-// Save implements sharded.Store.
-func (m *shardMember) Save(key string) ([]byte, error) {
-	stored, _ := m.values.Load(key)
-	value, _ := stored.([]byte)
-	return value, nil
-}
-
-// Load implements sharded.Store.
-func (m *shardMember) Load(key string, value []byte) error {
-	m.values.Store(key, value)
-	return nil
-}
-
-// ServeHTTP changes a key.
-func (m *shardMember) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
-	switch r.Method {
-	case http.MethodPut:
-		value, _ := io.ReadAll(r.Body) // it is in memory
-		m.values.Store(keyOf(r), value)
-	case http.MethodDelete:
-		m.values.Delete(keyOf(r))
-	}
-}
-
-// serve returns an exchange with the answer of this member.
-func (m *shardMember) serve(ctx context.Context, e exchange) exchange {
-	r, w := httptest.NewRequestWithContext(ctx, e.Method, e.URI, bytes.NewReader(e.Request.Body)), httptest.NewRecorder()
-	maps.Copy(r.Header, e.Request.Header)
-	m.routes.ServeHTTP(w, r)
-	e.Status, e.Answer = w.Code, content{w.Header(), w.Body.Bytes()}
-	return e
-}
-
-// request sends the request of a client, which must succeed.
-func (m *shardMember) request(method, uri, body string) {
-	m.t.Helper()
-	if e := m.serve(m.t.Context(), exchange{Method: method, URI: uri, Request: content{Body: []byte(body)}}); e.Status != http.StatusOK {
-		m.t.Fatalf("%s %s: %d %s", method, uri, e.Status, e.Answer.Body)
-	}
+// shardAnswers returns the answers of members of today to the requests of a released member.
+func shardAnswers(t *testing.T, released exchanges) exchanges {
+	answered := exchanges{}
+	synctest.Test(t, func(t *testing.T) {
+		c := newShardCluster(t)
+		old := c.startReleased("n1", placementName, released)
+		time.Sleep(testenv.Hung)
+		m := c.start("n2", nil)
+		testenv.Eventually(t, "the released member", func() bool { return m.finding(unprovenMembers) != "" })
+		for _, kind := range []string{firstPush, dataPush, passingPush, forwarded, forAll} {
+			switch kind {
+			case passingPush:
+				old.shards.Release(0, "n2")
+			case forwarded: // its sender would repeat it until then
+				testenv.Eventually(t, "the handover", func() bool { return m.service.Shards().HoldsShard(0) })
+			}
+			answered[kind] = m.serve(t.Context(), old.host, released[kind])
+		}
+		for key, want := range map[string][]byte{"kept": []byte("välue"), "deleted": nil, "new": []byte("forwarded")} {
+			if value, _ := m.Save(key); !bytes.Equal(value, want) {
+				t.Errorf("the key %q has the value %q, want %q", key, value, want)
+			}
+		}
+		c.isCut.Store(true)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		answered[unconfirmed] = m.serve(ctx, old.host, released[unconfirmed])
+	})
+	synctest.Test(t, func(t *testing.T) {
+		c := newShardCluster(t)
+		old, m := c.startReleased("n2", placementName, released), c.start("n1", nil)
+		time.Sleep(testenv.Hung)
+		answered[misdirected] = m.serve(t.Context(), old.host, released[misdirected])
+	})
+	return answered
 }
