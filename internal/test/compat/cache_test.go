@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
@@ -23,25 +24,18 @@ const (
 	// second client that reads them at the same time.
 	cacheWriters  = 4
 	keysPerWriter = 250
+	// maxDoubts limits the appends in a row with the status 504. The end of one member causes one or two.
+	maxDoubts = 4
 )
 
 // testCacheUpgrade replaces the members of examples/cache one after the other by today's version,
 // and then goes back, as its README describes a rolling restart. Clients write and read all the
 // time. No request may fail, and each read must give the last confirmed value.
 func testCacheUpgrade(c *cluster, released, today version) {
-	seed := testenv.Seed(1)
-	c.t.Logf("seed %d", seed)
-	cache := &cacheCluster{cluster: c}
-	for i := range cacheWriters {
-		cache.writers = append(cache.writers, &writer{number: i, random: rand.New(rand.NewPCG(seed, uint64(i)))})
-	}
-	ids := nodeIDs[:3]
-	for _, id := range ids {
-		cache.start(id, released, cache.freeAddress())
-	}
-	cache.eachKey(cache.write)
+	cache := &cacheCluster{cluster: c, program: "cache"}
+	cache.fill(released)
 	for _, v := range []version{today, released} {
-		for _, id := range ids {
+		for _, id := range cacheIDs {
 			cache.start(id, v, cache.stopOldest())
 			cache.eachKey(cache.verify)
 		}
@@ -49,9 +43,35 @@ func testCacheUpgrade(c *cluster, released, today version) {
 	c.t.Logf("%d confirmed writes of each client", cache.writers[0].writes)
 }
 
-// cacheCluster is a cluster of examples/cache with its clients.
+// testUpgradeWithCopies is testCacheUpgrade with two copies of each key, and with clients that also append. In each
+// mix of the versions, a member is killed under load.
+func testUpgradeWithCopies(c *cluster, released, today version) {
+	// The others must notice a crash. With two copies, a death by a stall of the machine loses nothing either.
+	cache := &cacheCluster{cluster: c, program: "notes", hasAppends: true, settings: []string{"pause_tolerance=10s"}}
+	cache.fill(released)
+	for _, v := range []version{today, released} {
+		for i, id := range cacheIDs {
+			cache.start(id, v, cache.stopOldest())
+			cache.eachKey(cache.verify)
+			if i < len(cacheIDs)-1 {
+				cache.start(id, v, cache.killNewest())
+				cache.eachKey(cache.verify)
+			}
+		}
+	}
+	c.t.Logf("%d writes of each client, and %d appends of all with the status 504", cache.writers[0].writes, cache.doubts.Load())
+}
+
+var cacheIDs = nodeIDs[:3]
+
+// cacheCluster is a cluster of examples/cache, or of a program with the same routes, with its clients.
 type cacheCluster struct {
 	*cluster
+	program    string
+	settings   []string
+	hasAppends bool
+	// doubts counts the appends that may or may not have taken effect.
+	doubts atomic.Int64
 	// ready has the members to which a load balancer would send requests, the oldest first.
 	ready   []*cacheMember
 	writers []*writer
@@ -68,6 +88,19 @@ type writer struct {
 
 func (w *writer) path(key int) string { return fmt.Sprintf("/keys/%d-%d", w.number, key) }
 
+// fill starts the members, and writes each key.
+func (c *cacheCluster) fill(v version) {
+	seed := testenv.Seed(1)
+	c.t.Logf("seed %d", seed)
+	for i := range cacheWriters {
+		c.writers = append(c.writers, &writer{number: i, random: rand.New(rand.NewPCG(seed, uint64(i)))})
+	}
+	for _, id := range cacheIDs {
+		c.start(id, v, c.freeAddress())
+	}
+	c.eachKey(c.write)
+}
+
 // freeAddress returns an address for a member, for both UDP and HTTP.
 func (c *cacheCluster) freeAddress() string {
 	listener, err := net.Listen("tcp", anyPort)
@@ -83,7 +116,7 @@ func (c *cacheCluster) start(id string, v version, address string) {
 		seeds = append(seeds, m.address)
 	}
 	settings := settingsOf(id, "seeds="+strings.Join(seeds, ","), "udp.listen="+address, "services=http="+address)
-	m := &cacheMember{process: v.start(c.t, id, "cache", append([]string{"-config", c.file()}, settings...)...), address: address}
+	m := &cacheMember{process: v.start(c.t, id, c.program, slices.Concat([]string{"-config", c.file()}, settings, c.settings)...), address: address}
 	c.underLoad(m.name+" to be ready", func() bool { return m.hasEnded() || m.isReady() })
 	switch {
 	case !m.hasEnded():
@@ -102,6 +135,23 @@ func (c *cacheCluster) stopOldest() string {
 	m.terminate()
 	c.underLoad("the end of "+m.name, m.hasEnded)
 	m.checkExit()
+	return m.address
+}
+
+// killNewest kills a member while all keys are written, and returns its address when the others serve them all. It is the newest
+// one: the others may have no vote yet, and then no majority without an older member.
+func (c *cacheCluster) killNewest() string {
+	m := c.ready[len(c.ready)-1]
+	c.ready = c.ready[:len(c.ready)-1]
+	c.eachKey(func(w *writer, key int) {
+		if w.number == 0 && key == keysPerWriter/2 {
+			_ = m.command.Process.Kill() // the wait below notices a failure
+		}
+		c.verify(w, key)
+		c.write(w, key)
+	})
+	testenv.Receive(c.t, "the end of "+m.name, m.running.Done())
+	c.eachKey(c.verify)
 	return m.address
 }
 
@@ -145,8 +195,34 @@ func (c *cacheCluster) verify(w *writer, key int) {
 	c.anyMember(w).read(w.number, w.path(key), w.values[key])
 }
 
+// appendTo appends to a key. A POST is not repeated, so it can get the status 504 if its holder ends. It then takes effect at most
+// once, and before the next append.
+func (c *cacheCluster) appendTo(w *writer, key int) {
+	for possible := []string{w.values[key]}; ; c.doubts.Add(1) {
+		w.writes++
+		m, text := c.anyMember(w), fmt.Sprint("+", w.writes)
+		var appended []string
+		for _, value := range possible {
+			appended = append(appended, value+text)
+		}
+		answer := m.request(w.number, http.MethodPost, w.path(key), text)
+		if answer == "204 " {
+			w.values[key] = c.anyMember(w).read(w.number, w.path(key), appended...)
+			return
+		}
+		if possible = append(possible, appended...); !strings.HasPrefix(answer, "504 ") || len(possible) > 1<<maxDoubts {
+			c.t.Errorf("POST %s at %v: %s", w.path(key), m, answer)
+			return
+		}
+	}
+}
+
 // write changes or deletes a key, while another client reads it.
 func (c *cacheCluster) write(w *writer, key int) {
+	if c.hasAppends && w.random.IntN(2) == 0 {
+		c.appendTo(w, key)
+		return
+	}
 	w.writes++
 	method, before, after := http.MethodPut, w.values[key], fmt.Sprint("value ", w.writes)
 	if w.random.IntN(8) == 0 {
@@ -180,12 +256,14 @@ func (m *cacheMember) isReady() bool {
 	return answer == "200 "
 }
 
-// read fails unless a key has one of some values.
-func (m *cacheMember) read(client int, path string, values ...string) {
+// read returns the value of a key, which must be one of some.
+func (m *cacheMember) read(client int, path string, values ...string) string {
 	answer := m.request(client, http.MethodGet, path, "")
 	if !slices.ContainsFunc(values, func(v string) bool { return v != "" && answer == "200 "+v || v == "" && answer == "404 " }) {
 		m.t.Errorf("GET %s at %v: %s, want one of %q", path, m, answer, values)
 	}
+	_, value, _ := strings.Cut(answer, " ")
+	return value
 }
 
 // request sends a request of a client, and returns the answer or the error.

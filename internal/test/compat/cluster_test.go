@@ -33,6 +33,7 @@ func TestMixedClusters(t *testing.T) {
 			calls = testCalls
 			// The cache of the first release has no package sharded, and loses its entries in an upgrade.
 			start("cache", "udp", testCacheUpgrade)
+			start("copies", "udp", testUpgradeWithCopies)
 			for _, network := range networks {
 				start("restarts", network, testRollingRestarts)
 			}

@@ -24,6 +24,7 @@ const (
 	commandPackage = "./cmd/hearsay"
 	cachePackage   = "./examples/cache"
 	echoPackage    = "./internal/test/compat/testdata/echo"
+	notesPackage   = "./internal/test/compat/testdata/notes"
 	densePackage   = "./internal/test/compat/testdata/dense"
 )
 
@@ -31,7 +32,7 @@ func buildToday(t *testing.T) version {
 	t.Helper()
 	readFolders(t)
 	v := version{"today", t.TempDir()}
-	run(t, "go", "-C", "../../..", "build", "-buildvcs=false", "-o", v.folder, commandPackage, cachePackage, echoPackage, densePackage)
+	run(t, "go", "-C", "../../..", "build", "-buildvcs=false", "-o", v.folder, commandPackage, cachePackage, echoPackage, notesPackage, densePackage)
 	return v
 }
 
@@ -47,13 +48,13 @@ func (r release) build(t *testing.T) version {
     git clone                  if this folder is no clone`, r, err, bytes.TrimSpace(output))
 	}
 	run(t, "tar", "-x", "-f", archive, "-C", source)
-	for _, program := range []string{echoPackage, densePackage} {
+	for _, program := range []string{echoPackage, notesPackage, densePackage} {
 		must(t, os.RemoveAll(filepath.Join(source, program)))
 		must(t, os.CopyFS(filepath.Join(source, program), os.DirFS(filepath.Join("../../..", program))))
 	}
 	packages := []string{commandPackage, densePackage}
 	if r != firstRelease {
-		packages = append(packages, cachePackage, echoPackage)
+		packages = append(packages, cachePackage, echoPackage, notesPackage)
 	}
 	run(t, "go", append([]string{"-C", source, "build", "-trimpath", "-buildvcs=false", "-o", v.folder}, packages...)...)
 	return v
