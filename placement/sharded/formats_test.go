@@ -1,0 +1,183 @@
+package sharded
+
+import (
+	"bytes"
+	"crypto/ecdh"
+	"crypto/sha256"
+	"encoding/hex"
+	"flag"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/wire/wiretest"
+)
+
+// formatsFile has a line for each fact that members of version 2, or the runs of a member with a DurableStore, must agree on.
+const formatsFile = "testdata/formats.golden"
+
+var updateFormats = flag.Bool("update", false, "add the new lines to "+formatsFile)
+
+// TestFormatsStayAsRecorded fails if a recorded line no longer holds. After a release, that breaks upgrades. A new field only
+// needs its line, which the flag -update adds.
+func TestFormatsStayAsRecorded(t *testing.T) {
+	content, err := os.ReadFile(formatsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	recorded := slices.Collect(strings.Lines(strings.ReplaceAll(string(content), "\r", "")))
+	today := slices.Concat(schemaLines(t), proofLines(t), dataLines(t))
+	for _, line := range recorded {
+		if !slices.Contains(today, line) {
+			t.Errorf("this no longer holds: %s", line)
+		}
+	}
+	if *updateFormats && !t.Failed() {
+		if err := os.WriteFile(formatsFile, []byte(strings.Join(today, "")), 0o666); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	for _, line := range today {
+		if !slices.Contains(recorded, line) {
+			t.Errorf("this is not recorded, and -update adds it: %s", line)
+		}
+	}
+}
+
+// schemaLines describes each field of each message.
+func schemaLines(t *testing.T) (lines []string) {
+	for _, of := range []protoreflect.MessageDescriptor{wiretest.Descriptor[shardedv1.ShardPush](t), wiretest.Descriptor[shardedv1.Sync](t)} {
+		messages := of.ParentFile().Messages()
+		for i := range messages.Len() {
+			fields := messages.Get(i).Fields()
+			for j := range fields.Len() {
+				f := fields.Get(j)
+				kind := f.Kind().String()
+				if f.Message() != nil {
+					kind = string(f.Message().Name())
+				}
+				if f.IsList() {
+					kind = "repeated " + kind
+				}
+				lines = append(lines, fmt.Sprintf("field %s.%s: %d, %s\n", messages.Get(i).Name(), f.Name(), f.Number(), kind))
+			}
+		}
+	}
+	return lines
+}
+
+// recordedIdentity returns an identity whose secrets consist of one byte.
+func recordedIdentity(t *testing.T, b byte) *identity {
+	private, err := ecdh.X25519().NewPrivateKey(bytes.Repeat([]byte{b}, 32))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &identity{private: private, publicKey: private.PublicKey().Bytes(), salt: bytes.Repeat([]byte{b + 1}, secretBytes)}
+}
+
+// proofLines describes how one process addresses another, and proves itself.
+func proofLines(t *testing.T) []string {
+	sender, receiver := recordedIdentity(t, 0x10), recordedIdentity(t, 0x20)
+	keys, err := sender.to(&member{annex: &shardedv1.Annex{PublicKey: receiver.publicKey, Salt: receiver.salt}, process: &process{}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sum := sha256.Sum256([]byte("body"))
+	forward := (&shardedv1.Forward{Sender: "n1", PublicKey: sender.publicKey, SentAt: 1, BodySum: sum[:], Operation: &shardedv1.Operation{Key: []byte("key")}}).AppendTo(nil)
+	forwarded := (&shardedv1.Forwarded{Clock: 2}).AppendTo(nil)
+	mac := requestMAC(keys, forward, http.MethodPut, "/keys/key?query=1")
+	return []string{
+		fmt.Sprintln("method for Sync:", syncMethod+keys.instance),
+		fmt.Sprintln("method for KeyCall:", keyMethod+keys.instance),
+		fmt.Sprintf("token of a call: %x\n", keys.token),
+		fmt.Sprintln("path:", Path),
+		fmt.Sprintf("header of a request: %s: %s\n", proofHeader, encodeProof(forward, mac)),
+		fmt.Sprintf("header of its answer: %s: %s\n", proofHeader, encodeProof(forwarded, answerMAC(keys, mac, forwarded, &answer{status: http.StatusOK, body: []byte("answer")}))),
+	}
+}
+
+// dataLines describes the values that have a format of their own inside a message or note.
+func dataLines(t *testing.T) []string {
+	var requests applied
+	requests.add(0x0102, 0x0304, time.Time{})
+	shards := newShardSet(12)
+	shards.add(1)
+	shards.add(10)
+	var all entries
+	all.set(entry{key: "key", version: version{1, 2}})
+	all.set(entry{key: "other\xff", version: version{3, 4}})
+	notes := &recordedStore{notes: map[string][]byte{}}
+	if err := (&disk{store: notes}).noteKey(entry{key: "key", version: version{1, 2}, sum: sumOf([]byte("data"))}); err != nil {
+		t.Fatal(err)
+	}
+	return []string{
+		fmt.Sprintf("applied requests: %x\n", requests.encode(0)),
+		fmt.Sprintf("shards 1 and 10 of 12: %x\n", shards),
+		fmt.Sprintf("digest: %x\n", all.digest),
+		fmt.Sprintf("sums of no data, empty data and unknown data: %x %x %x\n", sumOf(nil), sumOf([]byte{}), unknownSum),
+		fmt.Sprintf("note of a key: %q\n", notes.notes),
+		fmt.Sprintf("note of the member: %q, format %d\n", memberNoteName, noteFormat),
+	}
+}
+
+// recordedStore is a DurableStore in memory.
+type recordedStore struct {
+	store
+	notes map[string][]byte
+}
+
+func (r *recordedStore) Keys() ([]string, error)           { return slices.Sorted(maps.Keys(r.store)), nil }
+func (r *recordedStore) Notes() (map[string][]byte, error) { return maps.Clone(r.notes), nil }
+
+func (r *recordedStore) SetNote(name string, note []byte) error {
+	if r.notes[name] = note; note == nil {
+		delete(r.notes, name)
+	}
+	return nil
+}
+
+// The notes are in format 1, and never change.
+func TestRecordedNotesOpen(t *testing.T) {
+	data := &recordedStore{store: store{"key": []byte("data"), "torn": []byte("later")}, notes: map[string][]byte{}}
+	for name, text := range map[string]string{
+		"member":   "0801" + "110700000000000000" + "1a0103" + "2001" + "2802" + "320d0a026e39110900000000000000",
+		"kkey":     "0801" + "1002" + "193a6eb0790f39ac87",
+		"ktorn":    "0803" + "1008" + "193a6eb0790f39ac87",
+		"kdeleted": "0805" + "1006",
+	} {
+		data.notes[name], _ = hex.DecodeString(text)
+	}
+	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	s, err := newService(c.Nodes()[0], Config{Placement: placement.Config{Shards: 2}}, data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key, want := range map[string]version{"key": {1, 2}, "torn": {3, 7}, "deleted": {5, 6}} {
+		if e := s.shardOf(key).get(key); e.version != want || e.isDeleted() != (key == "deleted") {
+			t.Errorf("the key %q has the entry %+v, want the version %v", key, e, want)
+		}
+	}
+	annex := s.annex(nil)
+	if missing := s.absences.missingMembers(); annex.Store != 7 || !bytes.Equal(annex.Copies, []byte{3}) || !slices.Equal(missing, []string{"n9"}) {
+		t.Errorf("the member has the store %d and the copies %b, and misses %q", annex.Store, annex.Copies, missing)
+	}
+	if written := s.memberNote(annex); !bytes.Equal(written, data.notes["member"]) {
+		t.Errorf("the member would write the note %x, and has read %x", written, data.notes["member"])
+	}
+}
