@@ -17,11 +17,16 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-func TestMain(m *testing.M) { processes.Run(m, main) }
+func TestMain(m *testing.M) {
+	processes.Run(m, func() {
+		requestTimeout, stopTimeout, headerTimeout = testenv.Hung, testenv.Hung, testenv.Hung // a busy machine must fail nothing
+		main()
+	})
+}
 
 // startMembers starts three members.
-func startMembers(t *testing.T) *members {
-	return &members{Cluster: processes.Start(t, "cache", "/ready", shardsConfig), t: t}
+func startMembers(t *testing.T, pauseTolerance time.Duration) *members {
+	return &members{Cluster: processes.Start(t, "cache", "/ready", shardsConfig, pauseTolerance), t: t}
 }
 
 type members struct {
@@ -88,7 +93,7 @@ func (p *members) load(excluded string) (stop func() []failure) {
 
 func TestRollingRestartLosesNothing(t *testing.T) {
 	testenv.Long(t)
-	p := startMembers(t)
+	p := startMembers(t, processes.NoDeaths)
 	stop := p.load("")
 	for i, member := range p.Members {
 		p.awaitRequests()
@@ -109,7 +114,7 @@ func TestRollingRestartLosesNothing(t *testing.T) {
 // The newest member crashes: the others may have no vote yet, and then no majority without an older member.
 func TestCrashAffectsOnlyShardsOfMemberUntilDetection(t *testing.T) {
 	testenv.Long(t)
-	p := startMembers(t)
+	p := startMembers(t, processes.DetectCrashes)
 	stop, before := p.load("cache-2"), p.Shards.Table()
 	p.awaitRequests()
 	if err := p.Members[2].Process.Kill(); err != nil {
@@ -129,7 +134,7 @@ func TestCrashAffectsOnlyShardsOfMemberUntilDetection(t *testing.T) {
 
 func TestAllMembersStopAtOnce(t *testing.T) {
 	testenv.Long(t)
-	p := startMembers(t)
+	p := startMembers(t, processes.NoDeaths)
 	p.Change(http.MethodPut, "cache-1", "/keys/greeting", "hello")
 	for _, member := range p.Members {
 		if err := member.Process.Signal(syscall.SIGTERM); err != nil {

@@ -5,11 +5,11 @@ package main
 import (
 	"fmt"
 	"net/http"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/examples/internal/processes"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -17,7 +17,7 @@ import (
 // then no majority without an older member.
 func TestPauseLosesNoNewValue(t *testing.T) {
 	testenv.Long(t)
-	p := startMembers(t)
+	p := startMembers(t, processes.DetectCrashes)
 	const keys = 30
 	put := func(value string) {
 		var requests sync.WaitGroup
@@ -41,10 +41,7 @@ func TestPauseLosesNoNewValue(t *testing.T) {
 		hasReturned := p.HasOwners(0, 1, 2) // so the last reads follow the return
 		for key := range keys {
 			member := fmt.Sprint("cache-", key%3)
-			switch answer := p.Request(http.MethodGet, member, fmt.Sprint("/keys/", key), ""); {
-			case strings.HasPrefix(answer, "503 "): // the return and the new lease can take longer than a request waits
-				hasReturned = false
-			case answer != "200 new":
+			if answer := p.Request(http.MethodGet, member, fmt.Sprint("/keys/", key), ""); answer != "200 new" {
 				t.Fatalf("%d at %s: %s", key, member, answer)
 			}
 		}

@@ -15,8 +15,12 @@ import (
 
 const statsInterval = 5 * time.Second
 
-// shardsConfig must be equal on all members.
-var shardsConfig = placement.Config{Shards: 1024}
+// These must be equal on all members.
+var (
+	shardsConfig = placement.Config{Shards: 1024}
+	// requestTimeout limits the time for which a request waits for its key. It is longer than the detection of a crash.
+	requestTimeout = 10 * time.Second
+)
 
 // server is the HTTP API of a member. Any member accepts requests for any key.
 type server struct {
@@ -35,14 +39,16 @@ func start(node hearsay.AnyNode, client *http.Client, shards placement.Config) (
 		return nil, err
 	}
 	data := &cache{values: map[string][]byte{}}
-	service, err := sharded.Start(node, sharded.Config{Placement: shards, Service: "http", Client: client}, data)
+	service, err := sharded.Start(node, sharded.Config{
+		Placement: shards, Timeout: requestTimeout, Service: "http", Client: client, MaxBody: maxValueBytes,
+	}, data)
 	if err != nil {
 		return nil, err
 	}
 	s := &server{node: node, service: service, stats: stats}
 	s.Handle("/keys/{key}", service.Handler(keyOf, data))
-	s.Handle("/own/{key}", service.Handler(keyOf, data)) // for members of the first version
-	s.Handle(sharded.Path, service)                      // for the other members
+	s.Handle("/own/{key}", service.Handler(keyOf, data)) // for members of the first version of this program
+	s.Handle(sharded.Path, service)                      // for members of the first version of package sharded
 	s.HandleFunc("GET /members", s.handleMembers)
 	s.HandleFunc("GET /ready", s.handleReady)
 	node.Go(func() { s.isSettled.Store(service.Shards().WaitSettled(context.Background()) == nil) })

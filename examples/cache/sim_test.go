@@ -205,6 +205,18 @@ func rollingRestart(t *testing.T, seed uint64) {
 	}
 }
 
+func TestSimulatedValueHasUpToOneMebibyte(t *testing.T) {
+	s := simulateIdle(t, testenv.Seed(1))
+	var largest, larger int
+	s.client.Go(func() {
+		largest, _ = s.request(http.MethodPut, "key", strings.Repeat("x", 1<<20))
+		larger, _ = s.request(http.MethodPut, "key", strings.Repeat("x", 1<<20+1))
+	})
+	if s.run(time.Minute); largest != http.StatusNoContent || larger != http.StatusRequestEntityTooLarge {
+		t.Errorf("1 MiB gets the status %d, and one byte more %d", largest, larger)
+	}
+}
+
 func TestSimulatedCrashLosesOnlyShardsOfMember(t *testing.T) { sim.Seeds(t, 1, crash) }
 
 func crash(t *testing.T, seed uint64) {

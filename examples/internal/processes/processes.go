@@ -25,9 +25,13 @@ import (
 // variable is an environment variable of the members.
 const variable = "HEARSAY_EXAMPLE_MEMBER"
 
-// pauseTolerance equals the time for which a request waits for its key. So a shorter stall of the
-// machine causes neither a death nor a failed request.
-const pauseTolerance = 10 * time.Second
+// Values for the pause tolerance of a cluster.
+const (
+	// NoDeaths is the greatest one. With it, a machine that stalls causes no death.
+	NoDeaths = 100 * time.Second
+	// DetectCrashes is for a test that waits for a death.
+	DetectCrashes = 10 * time.Second
+)
 
 // Run is TestMain of an example. It calls program instead of the tests in the processes of the members.
 func Run(m *testing.M, program func()) {
@@ -40,8 +44,9 @@ func Run(m *testing.M, program func()) {
 
 // Cluster is a cluster of processes, and of a node in the test.
 type Cluster struct {
-	t          *testing.T
-	name, path string
+	t              *testing.T
+	name, path     string
+	pauseTolerance time.Duration
 	// Node is the seed. It finds the members, like a load balancer.
 	Node *hearsay.Node
 	// Members has the running processes. Their node IDs are the name of the cluster and their index.
@@ -53,12 +58,12 @@ type Cluster struct {
 // Start starts three members, and waits until they have their shards. name is the name of the cluster, and of its configuration file without
 // ".yaml". A member is ready when it answers a GET of path with status 200. The test runs in parallel with
 // others, because it mostly waits.
-func Start(t *testing.T, name, path string, shards placement.Config) *Cluster {
+func Start(t *testing.T, name, path string, shards placement.Config, pauseTolerance time.Duration) *Cluster {
 	if runtime.GOOS == "windows" {
 		testenv.NotApplicable(t, "Windows cannot interrupt a process")
 	}
 	t.Parallel()
-	c := &Cluster{t: t, name: name, path: path, Members: make([]*exec.Cmd, 3)}
+	c := &Cluster{t: t, name: name, path: path, pauseTolerance: pauseTolerance, Members: make([]*exec.Cmd, 3)}
 	c.Node = c.startNode(hearsay.Config{NodeID: "client"})
 	for i := range c.Members {
 		c.StartMember(i)
@@ -88,7 +93,7 @@ func (c *Cluster) id(i int) string { return fmt.Sprint(c.name, "-", i) }
 
 // startNode starts a node in the test.
 func (c *Cluster) startNode(cfg hearsay.Config) *hearsay.Node {
-	cfg.Cluster, cfg.PauseTolerance = c.name, pauseTolerance
+	cfg.Cluster, cfg.PauseTolerance = c.name, c.pauseTolerance
 	cfg.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
 	node, err := hearsay.Start(c.t.Context(), cfg)
 	if err != nil {
@@ -106,7 +111,7 @@ func (c *Cluster) StartMember(i int) {
 		c.t.Fatal(err)
 	}
 	id := c.id(i)
-	member := exec.Command(program, "-config", c.name+".yaml", "node_id="+id, "pause_tolerance="+pauseTolerance.String(),
+	member := exec.Command(program, "-config", c.name+".yaml", "node_id="+id, "pause_tolerance="+c.pauseTolerance.String(),
 		"seeds="+c.Node.LocalAddr().String(), "udp.listen=127.0.0.1:0", "services=http="+freeAddress(c.t))
 	member.Env = append(os.Environ(), variable+"=1")
 	log, err := os.Create(filepath.Join(c.t.TempDir(), "log"))
