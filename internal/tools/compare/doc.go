@@ -5,5 +5,6 @@
 //	make compare           # codecs
 //	make compare-cluster   # clusters on real sockets
 //	make compare-calls     # calls, beside gRPC and the messages of serf and memberlist
+//	make compare-sharded   # changes in a sharded service, beside plain HTTP and Redis
 //	make compare-ring      # distribution of keys over members
 package compare
