@@ -126,3 +126,17 @@ func TestLeaseExpiresBeforeTheDeathIsShown(t *testing.T) {
 		}
 	}
 }
+
+// Of a, b and c, the last was a newcomer when a split cut a off. Each side has got a new member since.
+func TestSilentNewcomerCountsInAPoll(t *testing.T) {
+	c := formed(t, 4716, 4, nil)
+	view, id := c.nodes[0].View(), func(i int) string { return c.nodes[i].cfg.ID }
+	v := electorate{newcomers: map[string]bool{id(2): true, id(3): true}}
+	if v.isWon(view, 2, func(voter string) bool { return voter == id(0) || voter == id(3) }) {
+		t.Error("one of three members wins with a newcomer, although the other two can win, too")
+	}
+	v.newcomers[id(0)], v.newcomers[id(1)] = true, true
+	if !v.isWon(view, 3, func(voter string) bool { return voter != id(0) }) {
+		t.Error("three of four newcomers do not win")
+	}
+}

@@ -140,21 +140,23 @@ func (v *electorate) noteNewcomer(id string, isNewcomer bool) {
 	}
 }
 
-// isWon reports whether the members that vote are a majority of all members, and of those that are no newcomers.
-// At most count members vote.
+// isWon reports whether the members that vote are a majority of all members, and also without the newcomers among
+// them. At most count members vote.
 func (v *electorate) isWon(view *View, count int, votes func(id string) bool) bool {
 	return 2*count >= view.Len() && v.isMajority(view, votes, nil) && (len(v.newcomers) == 0 || v.isMajority(view, votes, v.newcomers))
 }
 
-// isMajority reports whether the members that vote are more than half, or half with the smallest ID.
-func (v *electorate) isMajority(view *View, votes func(id string) bool, without map[string]bool) bool {
+// isMajority reports whether the members that vote are more than half, or half with the smallest ID. Newcomers that
+// vote do not count. Silent ones do, because they may have ceased to be newcomers behind a split. If there are only
+// newcomers, the result is true.
+func (v *electorate) isMajority(view *View, votes func(id string) bool, newcomers map[string]bool) bool {
 	all, smallest := v.deaths.count(forLease)
-	count, hasSmallest := 0, false
+	count, hasSmallest, hasOlder := 0, false, all > 0
 	for m := range view.live.All() {
-		if without[m.ID()] {
+		isVote := votes(m.ID())
+		if hasOlder = hasOlder || !newcomers[m.ID()]; isVote && newcomers[m.ID()] {
 			continue
 		}
-		isVote := votes(m.ID())
 		if all++; isVote {
 			count++
 		}
@@ -162,5 +164,5 @@ func (v *electorate) isMajority(view *View, votes func(id string) bool, without 
 			smallest, hasSmallest = m.ID(), isVote
 		}
 	}
-	return 2*count > all || 2*count == all && hasSmallest || all == 0
+	return 2*count > all || 2*count == all && hasSmallest || !hasOlder
 }
