@@ -17,6 +17,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 // retryInterval is the time after which the node tries again to write the file.
@@ -25,7 +26,7 @@ const retryInterval = time.Minute
 // maxCounter is the greatest value of Config.MinCounter.
 const maxCounter = 1<<32 - 2
 
-// stateFile stores the counter of the node's generation and the addresses of other members.
+// stateFile stores the counter of the node's generation and the addresses and IDs of other members.
 // Without a path it does nothing.
 type stateFile struct {
 	path string
@@ -50,6 +51,9 @@ type stateContent struct {
 	Counter uint32 `json:"counter"`
 	// Peers has the addresses at which the node looks for the cluster after a restart.
 	Peers []netip.AddrPort `json:"peers,omitempty"`
+	// Members and Outlivers are those of membership.Run. Earlier versions ignore them, and drop them when they write.
+	Members   []string `json:"members,omitempty"`
+	Outlivers []string `json:"outlivers,omitempty"`
 	// Dead has the members that were dead at the time SavedAt, encoded as a MembershipDelta.
 	Dead    []byte    `json:"dead,omitempty"`
 	SavedAt time.Time `json:"saved_at,omitzero"`
@@ -64,7 +68,10 @@ func (f *stateFile) atStart() *nodecore.StateFile {
 	if dead.Unmarshal(f.Dead) != nil {
 		dead.Records = nil
 	}
-	return &nodecore.StateFile{Counter: f.Counter, Addresses: f.Peers, Dead: dead.Records, SavedAt: f.SavedAt}
+	return &nodecore.StateFile{
+		Counter: f.Counter, Addresses: f.Peers, Run: membership.Run{Members: f.Members, Outlivers: f.Outlivers},
+		Dead: dead.Records, SavedAt: f.SavedAt,
+	}
 }
 
 // maxStateBytes is the largest size of the file: several times the size with the longest names, the
@@ -187,8 +194,10 @@ func (n *Node) keepState() {
 		if w := n.file.wanted.Load(); w != nil {
 			dead := hearsayv1.MembershipDelta{Records: w.Dead}
 			latest.Counter, latest.Peers, latest.Dead, latest.SavedAt = w.Counter, w.Peers(), dead.AppendTo(nil), w.SavedAt
+			latest.Members, latest.Outlivers = w.Run.Members, w.Run.Outlivers
 		}
-		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && bytes.Equal(latest.Dead, written.Dead) {
+		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && bytes.Equal(latest.Dead, written.Dead) &&
+			slices.Equal(latest.Members, written.Members) && slices.Equal(latest.Outlivers, written.Outlivers) {
 			n.file.failure.Store(nil) // the file has what it should
 			continue
 		}

@@ -54,7 +54,7 @@ func ownerPartOf(cfg *Config, status hearsayv1.NodeStatus) *hearsayv1.OwnerPart 
 			Port: uint32(endpoint.Address.Port()), Scope: endpoint.Scope,
 		})
 	}
-	records.AddFeatures(cfg.ID, part)
+	records.AddFeatures(cfg.ID, part, cfg.features)
 	return part
 }
 

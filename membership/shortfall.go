@@ -10,6 +10,8 @@ type Shortfall struct {
 	// Missing has the IDs of these members, sorted. Their return ends the shortfall, and so does Forget for each. Of
 	// the members of a last run, the node may know only addresses, which Forget accepts too.
 	Missing []string
+	// Waiting has live members that miss members of their own last run, sorted, if they alone are the cause.
+	Waiting []string
 	// Limit is the time from the node's start after which it stops waiting for its last run. It is 0 if the node does not
 	// wait for that.
 	Limit time.Duration
@@ -48,7 +50,7 @@ func (l *lease) stepShortfall() {
 }
 
 func (s *Shortfall) equal(o *Shortfall) bool {
-	return s == o || s != nil && o != nil && s.Limit == o.Limit && slices.Equal(s.Missing, o.Missing)
+	return s == o || s != nil && o != nil && s.Limit == o.Limit && slices.Equal(s.Missing, o.Missing) && slices.Equal(s.Waiting, o.Waiting)
 }
 
 // findShortfall returns the members that are missing, if any, and since when the last of them is.
@@ -58,11 +60,13 @@ func (l *lease) findShortfall() (found *Shortfall, since Instant) {
 	if l.isMinorityOfLastRun() {
 		s.Missing, since = append(s.Missing, l.lastRun.absent(l.view)...), max(since, l.lastRun.since)
 		s.Limit = l.lastRun.until.Sub(l.lastRun.since)
-	} else if len(s.Missing) == 0 {
+		if len(s.Missing) == 0 {
+			s.Waiting = sortedSet(l.liveMissers(), nil)
+		}
+	}
+	if s.Missing = sortedSet(s.Missing, nil); len(s.Missing)+len(s.Waiting) == 0 {
 		return nil, 0
 	}
-	slices.Sort(s.Missing)
-	s.Missing = slices.Compact(s.Missing)
 	return &s, since
 }
 

@@ -38,7 +38,9 @@ func newNode(c *Cluster, node *sim.Node, cfg hearsay.Config) *Node {
 		host.Advertise = cfg.Advertise
 		_ = node.SetHost(host) // fails only for a running node
 	}
-	node.Configure(sim.Settings{Zone: cfg.Zone, Observer: cfg.Observer, Takeover: cfg.Takeover, Services: cfg.Services})
+	node.Configure(sim.Settings{
+		Zone: cfg.Zone, Observer: cfg.Observer, Takeover: cfg.Takeover, Services: cfg.Services, LacksFile: cfg.StateFile == "",
+	})
 	return n
 }
 

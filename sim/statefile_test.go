@@ -27,10 +27,10 @@ func withFiles(t *testing.T, seed uint64, nodes int) *sim.Cluster {
 	return c
 }
 
-// A node forgets members that have left only once a minute. Until then, its next process waits for them.
-func TestStateFileForgetsMembersAfterAMinute(t *testing.T) {
+// Members that have left stop counting at once.
+func TestStateFileForgetsMembersThatHaveLeft(t *testing.T) {
 	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
-		for crashAfter, hasMajority := range map[time.Duration]bool{10 * time.Second: false, time.Minute: true} {
+		for _, crashAfter := range []time.Duration{time.Second, time.Minute} {
 			c := withFiles(t, seed, 5)
 			for _, n := range c.Nodes()[2:] {
 				n.Leave()
@@ -39,8 +39,8 @@ func TestStateFileForgetsMembersAfterAMinute(t *testing.T) {
 			c.Node("n1").Crash()
 			c.Node("n0").Restart()
 			c.Node("n1").Start()
-			if err := c.Run(time.Minute); err != nil || c.Node("n0").Contact().Majority != hasMajority {
-				t.Errorf("after a crash %v later, the majority is not %v: %v", crashAfter, hasMajority, err)
+			if err := c.Run(time.Minute); err != nil || !c.Node("n0").Contact().Majority {
+				t.Errorf("after a crash %v later, there is no majority: %v", crashAfter, err)
 			}
 		}
 	})

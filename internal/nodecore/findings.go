@@ -107,7 +107,7 @@ func (m *Machine) Facts(now membership.Instant) diagnosis.Facts {
 		Condition: m.Coordinator.Condition(now), View: m.Coordinator.View(), Now: m.driver.Now(), Delays: m.examination.delays,
 		IsJoining: !m.joining.hasJoined, Seeds: m.joining.seeds,
 	}
-	if m.keeper.mostPeers == 0 && !m.cfg.Observer {
+	if m.keeper.mostPeers == 0 && !m.keeper.wasLast && !m.cfg.Observer {
 		f.LastPeers = m.keeper.lastPeers
 	}
 	if p, ok := m.AddressProblem(); ok {

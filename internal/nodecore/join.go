@@ -59,7 +59,7 @@ func (m *Machine) stepJoining() {
 	if !j.hasJoined && m.Coordinator.Joined() && m.isInView() {
 		j.hasJoined, m.keeper.isDue = true, true
 		close(m.joined)
-		if last := m.keeper.lastPeers; len(last) > 0 && m.Coordinator.View().Len() <= 1 && !m.cfg.Observer {
+		if last := m.keeper.lastPeers; len(last) > 0 && !m.keeper.wasLast && m.Coordinator.View().Len() <= 1 && !m.cfg.Observer {
 			m.driver.Log(slog.LevelWarn, "no member of the last run answers, so this node has started a cluster alone; "+
 				"if the others run, merge the clusters with \"hearsay join HOST\"", "last_members", address.Sample(last))
 		}

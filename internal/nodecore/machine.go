@@ -89,12 +89,16 @@ type Machine struct {
 func New(cfg Config, driver Driver) (*Machine, error) {
 	m := &Machine{cfg: cfg, driver: driver, joined: make(chan struct{}), announced: make(chan struct{})}
 	if cfg.File != nil {
-		m.keeper = keeper{file: *cfg.File, lastPeers: cfg.File.Peers(), reviewAt: membership.Instant(peersInterval)}
+		m.keeper = keeper{file: *cfg.File, lastPeers: cfg.File.Peers(), wasLast: cfg.File.wasLast(cfg.ID), reviewAt: membership.Instant(peersInterval)}
 		cfg.MinCounter = max(cfg.MinCounter, cfg.File.Counter)
 	}
 	var err error
 	if m.Coordinator, err = membership.New(cfg.Config); err != nil {
 		return nil, err
+	}
+	if cfg.File != nil && !cfg.Observer {
+		m.Coordinator.RememberRun(0, cfg.File.Run)
+		m.keeper.run = m.Coordinator.Run()
 	}
 	m.Replicas, m.Methods = replicas.New(m.Coordinator), methods.New(m.Coordinator)
 	m.view.Store(&viewVersion{m.Coordinator.View(), make(chan struct{})})

@@ -29,6 +29,8 @@ type StateFile struct {
 	// process reads, so Peers selects their addresses only when it is called.
 	Addresses []netip.AddrPort
 	view      *membership.View
+	// Run has the members that the next process needs for a majority. It is empty in files of earlier versions.
+	Run membership.Run
 	// Dead has the members that were dead at SavedAt.
 	Dead    []hearsayv1.NodeRecord
 	SavedAt time.Time
@@ -58,6 +60,11 @@ func (f StateFile) deadAt(now time.Time) []hearsayv1.NodeRecord {
 	return dead
 }
 
+// wasLast reports whether all other members have left before the node's last process ended.
+func (f StateFile) wasLast(id string) bool {
+	return len(f.Run.Outlivers) == 0 && slices.Equal(f.Run.Members, []string{id})
+}
+
 // peersIn returns the number of other live members, up to maxPeers.
 func peersIn(v *membership.View) int {
 	if self, _ := v.Get(v.Self); self.Status.Live() {
@@ -72,16 +79,20 @@ type keeper struct {
 	// lastPeers are the addresses in the file at the start, and deadIDs the dead members that this process has saved.
 	lastPeers []netip.AddrPort
 	deadIDs   []string
+	// wasLast: the last process had no other member in the end.
+	wasLast bool
 	// mostPeers is the greatest result of peersIn so far, and counted the last view that it has counted.
 	mostPeers int
 	counted   *membership.View
+	// run is the last one that this process has saved.
+	run *membership.Run
 	// isDue: something has happened that must not wait until reviewAt.
 	isDue    bool
 	reviewAt membership.Instant
 }
 
-// stepStateFile saves the file at once after a new generation, the join, a death, and each of the first members. All
-// other changes wait for the end of peersInterval.
+// stepStateFile saves the file at once after a new generation, the join, a death, each of the first members, and a
+// change of the Run. All other changes wait for the end of peersInterval.
 func (m *Machine) stepStateFile() {
 	k, c := &m.keeper, m.Coordinator
 	if view := c.View(); view != k.counted && k.mostPeers < maxPeers {
@@ -93,7 +104,7 @@ func (m *Machine) stepStateFile() {
 		k.reviewAt = m.tickedAt.Add(peersInterval)
 		// With only the present members, the next process would take them for the whole cluster.
 		m.save(!c.MissesLastRun())
-	case k.isDue || c.Generation().Counter() > k.file.Counter:
+	case k.isDue || c.Run() != k.run || c.Generation().Counter() > k.file.Counter:
 		m.save(false)
 	}
 }
@@ -102,7 +113,7 @@ func (m *Machine) stepStateFile() {
 func (m *Machine) SaveAtEnd() { m.save(false) }
 
 // save passes the file to the driver if it has changed. Unless mayShrink is true, it keeps the earlier peers if they
-// were more: when a whole cluster stops, a node remembers those that have left just before it.
+// were more: when a whole cluster stops, a node looks for those that have left just before it, too.
 func (m *Machine) save(mayShrink bool) {
 	k, view := &m.keeper, m.Coordinator.View()
 	if k.isDue = false; m.cfg.File == nil {
@@ -120,7 +131,12 @@ func (m *Machine) save(mayShrink bool) {
 		slices.SortFunc(dead, func(a, b hearsayv1.NodeRecord) int { return strings.Compare(a.ID, b.ID) })
 		k.deadIDs, k.file.Dead, k.file.SavedAt = ids, slices.Clone(dead[:min(len(dead), maxDead)]), m.driver.Now()
 	}
-	if hasNewDead || k.file.Counter != last.Counter || k.file.view != last.view {
+	run := m.Coordinator.Run()
+	hasNewRun := run != k.run
+	if hasNewRun {
+		k.run, k.file.Run = run, *run
+	}
+	if hasNewDead || hasNewRun || k.file.Counter != last.Counter || k.file.view != last.view {
 		m.driver.Save(k.file)
 	}
 }

@@ -6,20 +6,29 @@ import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 // package wire.
 const FeatureDenseState = 1
 
-// AddFeatures adds the features of this version to the complete owner part of a node, unless they do not fit. So a
-// record that is valid without them stays valid.
-func AddFeatures(id string, part *hearsayv1.OwnerPart) {
-	if part.Features = FeatureDenseState; part.Size() > MaxOwnerBytes(id) {
+// FeatureRun is a bit of OwnerPart.Features: after a leave and a restart, the node has no majority without the members
+// that outlived it.
+const FeatureRun = 2
+
+// AddFeatures adds the features of this version, and optional ones, to the complete owner part of a node, unless they do
+// not fit. So a record that is valid without them stays valid.
+func AddFeatures(id string, part *hearsayv1.OwnerPart, optional uint64) {
+	if part.Features = FeatureDenseState | optional; part.Size() > MaxOwnerBytes(id) {
 		part.Features = 0
 	}
 }
 
-// PeerWithout returns the first ID of the live peers that do not announce a feature, or "". It decodes their owner
-// parts, because a profile has no room for the features.
-func (t *Table) PeerWithout(feature uint64) (id string) {
+// HasFeature reports whether a member announces a feature. It decodes the owner part, because a profile has no room for
+// the features.
+func (t *Table) HasFeature(e *Entry, feature uint64) bool {
 	part := &t.owners.scratch
+	return part.Unmarshal(e.Owner()) == nil && part.Features&feature != 0
+}
+
+// PeerWithout returns the first ID of the live peers that do not announce a feature, or "".
+func (t *Table) PeerWithout(feature uint64) (id string) {
 	for _, e := range t.peers {
-		if (part.Unmarshal(e.Owner()) != nil || part.Features&feature == 0) && (id == "" || e.ID() < id) {
+		if !t.HasFeature(e, feature) && (id == "" || e.ID() < id) {
 			id = e.ID()
 		}
 	}

@@ -10,7 +10,7 @@ import (
 func TestFeaturesMakeNoRecordTooLarge(t *testing.T) {
 	for room, want := range []uint64{0, 0, FeatureDenseState} {
 		part := &hearsayv1.OwnerPart{Zone: strings.Repeat("z", MaxOwnerBytes("a")-3-room)}
-		AddFeatures("a", part)
+		AddFeatures("a", part, 0)
 		if _, err := EncodeOwner("a", part); err != nil || part.Features != want {
 			t.Errorf("with room for %d bytes, the features are %d, and the error is %v", room, part.Features, err)
 		}

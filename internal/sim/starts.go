@@ -95,7 +95,11 @@ func (n *Node) initialRecord() hearsayv1.NodeRecord {
 		Services:  records.EncodeServices(n.settings.Services),
 		Zone:      n.settings.Zone, Status: hearsayv1.NodeStatusUp, WireMin: wireVersion, WireMax: uint32(n.wireMax()),
 	}
-	records.AddFeatures(n.id, &part)
+	optional := uint64(records.FeatureRun)
+	if n.settings.LacksFile {
+		optional = 0
+	}
+	records.AddFeatures(n.id, &part, optional)
 	nonce := streamSeed(options.Seed, "nonce", n.index)[0] >> 32
 	record := hearsayv1.NodeRecord{ID: n.id, Generation: 1<<32 | nonce, Version: 2, Owner: part.AppendTo(nil)}
 	if n.newer() {

@@ -24,6 +24,9 @@ const (
 	EnvelopeFlagBusy EnvelopeFlag = 16
 	// In the ack of a probe that had an AppMessage: the sender knows calls.
 	EnvelopeFlagCalls EnvelopeFlag = 32
+	// The sender is a newcomer that misses members of its last run. Other newcomers
+	// do not count it for their own last run.
+	EnvelopeFlagMissesMembers EnvelopeFlag = 64
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -43,6 +46,8 @@ func (v EnvelopeFlag) String() string {
 		return "Busy"
 	case EnvelopeFlagCalls:
 		return "Calls"
+	case EnvelopeFlagMissesMembers:
+		return "MissesMembers"
 	default:
 		return "EnvelopeFlag(" + strconv.Itoa(int(v)) + ")"
 	}

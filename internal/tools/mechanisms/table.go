@@ -60,7 +60,9 @@ var suites = []suite{
 		{"no question for each forged verdict", "membership/standing.go", "func (s standing) next(", "f.wasJustLive = false", "TestHostileVerdictsAreNeverShown"},
 		{"calls for one generation", "membership/callrelay.go", "func (r *callRelay) receive(", "for i := range from.envelope.App { from.envelope.App[i].Receiver = r.nonce }", "TestAnswerGoesToTheRecordAndReplaysRunNoHandler"},
 		{"deaths that outlast a minority", "membership/lease.go", "func (l *lease) renew(", "l.majority.electorate.deaths.expire(forLease, l.afterPeriods(-recentPeriods)); l.majority.counted = nil", "TestLeaseForgetsNoDeathInTheMinority"},
-		{"majority of the last run", "membership/lease.go", "func (l *lease) isMinorityOfLastRun(", "return false", "TestRestartedNodesNeedAMajorityOfTheirLastRun"},
+		{"silent newcomers count", "membership/majority.go", "func (v *electorate) isMajority(", "answers := votes; votes = func(id string) bool { return answers(id) || newcomers[id] }", "TestSilentNewcomerCountsInAPoll"},
+		{"released members keep those that left", "membership/lastrun.go", "func (l *lease) doAllKeepRuns(", "return true", "TestRestartsIntoSplitsWithReleasedMembers"},
+		{"majority of the last run", "membership/lastrun.go", "func (l *lease) isMinorityOfLastRun(", "return false", "TestRestartedNodesNeedAMajorityOfTheirLastRun"},
 	}},
 	{"internal/calls", []mechanism{
 		{"calls run at most once", "internal/calls/receiver.go", "func (r *Receiver) accept(", "caller.lastNumbers = nil", "TestEachReceiverRunsACallAtMostOnce"},
@@ -109,6 +111,12 @@ var suites = []suite{
 		{"new claims after a lapse", "placement/custody.go", "func (c *custody) restart(", "return", "TestPausedMemberWithOldTableClaimsItsShardsAgain"},
 	}},
 	{"placement/placementtest", []mechanism{
+		{"members that left stop counting", "membership/lastrun.go", "func (l *lease) doAllKeepRuns(", "return false", "TestLastMemberThatLeftHoldsWithAnyOther"},
+		{"wait for outlivers", "membership/lastrun.go", "func (l *lease) noteOutlivers(", "return", "TestMembersThatLeftWaitForThoseThatOutlivedThem"},
+		{"newcomers without a lease", "membership/lastrun.go", "func (l *lease) lastRunFlags(", "if !l.isOn { return 0 }", "TestMembersThatLeftWaitForThoseThatOutlivedThem"},
+		{"outlivers of outlivers", "membership/lastrun.go", "func (l *lease) liveMissers(", "return nil", "TestMemberWaitsForTheOutliversOfItsOutlivers"},
+		{"members that wait do not count", "membership/lastrun.go", "func (l *lease) noteMisser(", "return", "TestCrashedMemberDoesNotCountOnThoseThatWait"},
+		{"the smaller side keeps the dead", "membership/lastrun.go", "func (l *lease) stillCounts(", "if l.view.status(id) == StatusDead { return false }", "TestSmallerSideRestartsAfterALongSplit"},
 		{"lapse after a suspension", "membership/lease.go", "func (l *lease) hasSlept(", "l.epochAt = 0", "TestTokenRisesWhenAMemberReturns"},
 		{"tokens above all known ones", "placement/custody.go", "func (c *custody) nextFence(", "return uint64(now.UnixMilli())", "TestTokenRisesWhenAMemberReturns"},
 	}},
