@@ -267,8 +267,8 @@ func TestObserverAccusesNoMember(t *testing.T) {
 	c.within(exchangeTime, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
 	c.cut = func(from, to netip.AddrPort) bool { return from == o.at || to == o.at }
 	c.run(2*time.Minute, nil)
-	if s := o.Stats(); s.Accusations != 0 || s.Declared != 0 || o.View().Len() != 6 || o.Forget(c.now, "node-001") {
-		t.Errorf("%d accusations, %d verdicts, and %d of 6 members in the view", s.Accusations, s.Declared, o.View().Len())
+	if s := o.Stats(); s.Accusations != 0 || s.Declared != 0 || o.table.LiveCount() != 6 || o.Forget(c.now, "node-001") {
+		t.Errorf("%d accusations, %d verdicts, and %d of 6 members live in the table", s.Accusations, s.Declared, o.table.LiveCount())
 	}
 	// Meanwhile, other members replace all but its seed.
 	for i := 1; i < 6; i++ {

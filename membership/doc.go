@@ -55,6 +55,7 @@
 //	staterelay    replicated state
 //	detector      accuses members and declares deaths
 //	reconciler    compares two tables
+//	observer      gives up records that no member confirms, on an observer
 //	prober        direct and indirect probes
 //	broadcaster   passes updates on
 //	peers         whom to send to, and at which address; quarantine: whom not

@@ -31,7 +31,8 @@ const (
 // lost, repeated and late messages do no harm.
 type reconciler struct {
 	base
-	updates *broadcaster
+	updates  *broadcaster
+	observer *observer
 	// differsSince is when another digest was first seen, and differedAt when it was
 	// last seen.
 	differsSince, differedAt Instant
@@ -151,6 +152,10 @@ func (c *reconciler) handleRecordFingerprints(from *sender) {
 		d.envelope.Ack, d.syncRequest.Salt = env.Sequence, env.RecordFingerprints.Salt
 		d.syncRequest.Fingerprints = append(d.syncRequest.Fingerprints, answer.Missing...)
 		c.post(d)
+	}
+	if c.cfg.Observer {
+		c.observer.askAbout(to, env.Sequence, answer.Records)
+		return
 	}
 	c.sendRecords(to, env.Sequence, answer.Records)
 }

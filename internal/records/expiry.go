@@ -72,6 +72,10 @@ func (t *Table) forget(e *Entry) {
 	t.remove(e)
 }
 
+// Drop removes the entry of another node without a death certificate, so any record brings it back. Only an observer
+// does that: the table of a member never loses information.
+func (t *Table) Drop(e *Entry) { t.remove(e) }
+
 // remove removes the entry of another node.
 func (t *Table) remove(e *Entry) {
 	if e.Live() {

@@ -192,3 +192,31 @@ func TestRestartsIntoSplitsNeverCauseTwoHolders(t *testing.T) {
 		h.await(3*time.Minute, func() bool { return h.Agreed() && h.areAllHeld() }) // less than the wait for a last run has left
 	})
 }
+
+// All leave at once, so the observer misses that. The members have no state files.
+func TestNewClusterHoldsBesideTheObserverOfAnEarlierOne(t *testing.T) {
+	sim.Seeds(t, 2**seedCount, func(t *testing.T, seed uint64) {
+		h := &holders{t: t, shards: map[*sim.Node]*placement.Shards{}}
+		var err error
+		h.Cluster, err = sim.New(sim.Options{
+			Nodes: 6, Seed: seed, Config: func(i int) hearsay.Config { return hearsay.Config{Observer: i == 5} },
+			Main: func(n *sim.Node) (err error) {
+				h.shards[n], err = placement.Start(n, placement.Config{Shards: heldShards})
+				return err
+			},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer h.Close()
+		h.run(15 * time.Second)
+		h.leave(0, h.Nodes()[:5]...)
+		h.run([]time.Duration{0, time.Hour}[seed%2])
+		startAll(h.Nodes()[:3]...)
+		h.await(restartTime, h.areAllHeld)
+		t.Log("the observer agrees after", h.await(time.Minute, func() bool { return h.Agreed() }))
+		if h.run(time.Minute); !h.areAllHeld() || h.shards[h.Node("n5")].Epoch() != h.shards[h.Node("n0")].Epoch() {
+			t.Errorf("all shards are held: %v; the observer has %v", h.areAllHeld(), h.Node("n5").View())
+		}
+	})
+}

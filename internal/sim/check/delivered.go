@@ -30,7 +30,11 @@ func (d *delivered) Received(c *sim.Cluster, n *sim.Node, in transport.Inbound) 
 	}
 	pending := d.pending.of(n)
 	for i := range in.Envelope.Delta.Records {
-		*pending = append(*pending, in.Envelope.Delta.Records[i].Clone())
+		r := &in.Envelope.Delta.Records[i]
+		isAnswerOfNoMember := in.Envelope.Ack != 0 && in.Envelope.Flags&uint32(hearsayv1.EnvelopeFlagNoRecord) != 0
+		if !isAnswerOfNoMember || n.Coordinator().Table().KnownGeneration(r.ID) != 0 { // else it may be from an observer
+			*pending = append(*pending, r.Clone())
+		}
 	}
 	return nil
 }
