@@ -1,0 +1,117 @@
+package membership
+
+import (
+	"flag"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// lateSignBound is the formula of docs/placement.md: an upper bound for the probability that a member of the smaller side
+// still has the majority Contact.Lag after a random split of n members.
+func lateSignBound(n, side int) float64 {
+	stays := float64(side-1) / float64(n-1)
+	// suspects[k] is the probability that the probes so far have found k different members of the other side.
+	suspects := make([]float64, n/suspectShare+1)
+	suspects[0] = 1
+	for range side - 1 {
+		isNew := func(k int) float64 { return float64(n-side-k) / float64(n-1) }
+		for k := len(suspects) - 1; k >= 0; k-- {
+			if suspects[k] *= 1 - isNew(k); k > 0 {
+				suspects[k] += suspects[k-1] * isNew(k-1)
+			}
+		}
+	}
+	few := 0.0
+	for _, p := range suspects {
+		few += p
+	}
+	return float64(side) * stays * stays * few
+}
+
+// countLateSigns splits clusters of n members. It returns how often the smaller side has the majority after Contact.Lag,
+// and after the earliest takeover.
+func countLateSigns(t *testing.T, n, runs int, side func(*cluster) []*testNode) (afterLag, afterTakeover int) {
+	for run := range uint64(runs) {
+		c := leased(t, 100_000*uint64(n)+run, n)
+		c.run(time.Duration(c.rng.Int64N(int64(4*period))), nil)
+		smaller := side(c)
+		c.isolate(smaller...)
+		hasMajority := func() bool {
+			return slices.ContainsFunc(smaller, func(n *testNode) bool { return c.contact(n).Majority })
+		}
+		if c.run(lagPeriods*period, nil); hasMajority() {
+			afterLag++
+			if c.run(deathLagPeriods*period, nil); hasMajority() {
+				afterTakeover++
+			}
+		}
+	}
+	return afterLag, afterTakeover
+}
+
+// mostEvents returns a number of events that runs with a probability exceed less than once in a million times.
+func mostEvents(runs int, probability float64) int {
+	mean := float64(runs) * probability
+	return int(mean + 5*math.Sqrt(mean) + 4)
+}
+
+// Of two members behind a split, one needs the other as its successor, and as the target of its random probe. With the
+// first of these given, the bound is the chance of the second. The real value is about two thirds of it.
+func TestLateSignOfASplitIsAsLikelyAsDerived(t *testing.T) {
+	testenv.Long(t)
+	const n, runs = 16, 400
+	late, _ := countLateSigns(t, n, runs, func(c *cluster) []*testNode {
+		first := c.nodes[c.rng.IntN(n)]
+		next := slices.IndexFunc(c.nodes, func(other *testNode) bool { return other.key == first.peers.successorKeys()[0] })
+		return []*testNode{first, c.nodes[next]}
+	})
+	bound := lateSignBound(n, 2) / (2.0 / (n - 1)) // that many pairs are neighbours
+	t.Logf("%d of %d, and the bound is %.1f", late, runs, bound*runs)
+	if late > mostEvents(runs, bound) || float64(late) < bound*runs/10 {
+		t.Error("the bound is too low, or more than ten times too high")
+	}
+}
+
+var allSplits = flag.Bool("all-splits", false, "simulate all splits of the table in docs/placement.md, and not a twentieth")
+
+// The rows are those of the table in docs/placement.md.
+var lateSignRows = []struct {
+	n, side, runs int
+	bound         string
+}{{5, 2, 4000, "3.1"}, {15, 7, 1000, "0.8"}, {16, 2, 2000, "0.89"}, {16, 8, 1000, "11"}, {33, 3, 500, "1.2"}}
+
+func TestBoundsForALateSignOfASplit(t *testing.T) {
+	for _, row := range lateSignRows {
+		if got := fmt.Sprintf("%.2g", 100*lateSignBound(row.n, row.side)); got != row.bound {
+			t.Errorf("%d of %d members: %s %%, want %s %%", row.side, row.n, got, row.bound)
+		}
+	}
+}
+
+func TestRandomSplitsStayBelowTheBound(t *testing.T) {
+	testenv.Long(t)
+	for _, row := range lateSignRows {
+		t.Run(fmt.Sprint(row.side, " of ", row.n), func(t *testing.T) {
+			if !*allSplits {
+				row.runs /= 20
+			}
+			late, later := countLateSigns(t, row.n, row.runs, func(c *cluster) []*testNode {
+				nodes := slices.Clone(c.nodes)
+				c.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+				if 2*row.side == row.n && slices.Contains(nodes[:row.side], c.nodes[0]) {
+					return nodes[row.side:] // the half with the smallest ID is the larger one
+				}
+				return nodes[:row.side]
+			})
+			t.Logf("of %d splits, %d after 3 periods, %d after 4", row.runs, late, later)
+			if late > mostEvents(row.runs, lateSignBound(row.n, row.side)) {
+				t.Error("that is above the bound")
+			}
+		})
+	}
+}
