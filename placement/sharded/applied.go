@@ -16,10 +16,13 @@ type applied struct {
 }
 
 type appliedRequest struct {
-	id uint64
+	id, versionTime uint64
 	// at is when this member has learned of it, in microseconds.
 	at uint64
 }
+
+// anyRequest stands for the requests that are unknown because a holder has begun without the data.
+const anyRequest = 1
 
 const (
 	appliedBytes = 16
@@ -28,14 +31,17 @@ const (
 )
 
 func (a *applied) add(id, versionTime uint64, now time.Time) {
-	if _, isKnown := a.times[id]; !isKnown {
-		if a.times == nil {
-			a.times = map[uint64]uint64{}
-		}
-		a.recent = append(a.recent, appliedRequest{id, micros(now)})
+	if last, isKnown := a.times[id]; isKnown && versionTime <= last {
+		return
 	}
-	a.times[id] = max(a.times[id], versionTime)
+	if a.times == nil {
+		a.times = map[uint64]uint64{}
+	}
+	a.times[id], a.recent = versionTime, append(a.recent, appliedRequest{id, versionTime, micros(now)})
 }
+
+// isIncomplete reports whether a holder has recently begun without the data.
+func (a *applied) isIncomplete() bool { return a.times[anyRequest] != 0 }
 
 // count returns the number of all requests so far.
 func (a *applied) count() int { return a.dropped + len(a.recent) }
@@ -45,7 +51,7 @@ func (a *applied) encode(after int) []byte {
 	recent := a.recent[max(after-a.dropped, len(a.recent)-maxAppliedSent, 0):]
 	encoded := make([]byte, 0, appliedBytes*len(recent))
 	for _, r := range recent {
-		encoded = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(encoded, r.id), a.times[r.id])
+		encoded = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(encoded, r.id), r.versionTime)
 	}
 	return encoded
 }
@@ -60,7 +66,9 @@ func (a *applied) merge(encoded []byte, now time.Time) {
 // expire removes the requests that were added before a time.
 func (a *applied) expire(before time.Time) {
 	for ; len(a.recent) > 0 && a.recent[0].at < micros(before); a.recent = a.recent[1:] {
-		delete(a.times, a.recent[0].id)
+		if r := a.recent[0]; a.times[r.id] == r.versionTime {
+			delete(a.times, r.id)
+		}
 		a.dropped++
 	}
 	if len(a.recent) == 0 {

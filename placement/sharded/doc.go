@@ -29,7 +29,7 @@
 //   - If all members with the data of a shard are away, the next holder begins without it, and says so. With
 //     Config.WaitForData, it waits.
 //   - On the smaller side of a split, requests wait, and then fail.
-//   - A change without an answer may take effect at any time until the next change of its key, or never.
+//   - A change without an answer takes effect at most once: at any later time, or never.
 //
 // # Testing
 //

@@ -33,6 +33,8 @@ type entry struct {
 	// that was away may bring older data.
 	sum  uint64
 	size int
+	// hash is its part of entries.hashes.
+	hash uint64
 	// expires is the time at which the key is deleted, or 0.
 	expires uint64
 	// saved has the data until the change is confirmed, so that it is sent without access to the Store. It may be nil.
@@ -65,8 +67,8 @@ type entries struct {
 	// outdated if its key has a later one.
 	changes uint64
 	log     []logged
-	// digest is the sum of the hashes of all entries.
-	digest uint64
+	// hashes is the sum of entry.hash of all entries. They are up to date for the changes up to hashed.
+	hashes, hashed uint64
 	// bytes is the size of all keys with their data, and largest that of the largest one so far.
 	bytes, largest int
 	// oldestDeletion is at most the time of each deleted entry, and nextExpiry at most each time of expiry. Both are 0 if
@@ -102,18 +104,29 @@ func (e *entries) set(to entry) uint64 {
 		e.subtract(current)
 	}
 	e.changes++
-	to.change = e.changes
+	to.change, to.hash = e.changes, 0
 	*current = to
 	e.log = append(e.log, logged{e.changes, current})
-	e.digest += hash(to.key, to.version)
 	e.bytes, e.largest = e.bytes+to.size, max(e.largest, to.size)
 	e.noteTimes(current)
 	return e.changes
 }
 
 func (e *entries) subtract(old *entry) {
-	e.digest -= hash(old.key, old.version)
+	e.hashes -= old.hash
 	e.bytes -= old.size
+}
+
+// digest returns a hash of the keys and versions of all entries. It works for the keys that have changed since its last call.
+func (e *entries) digest() uint64 {
+	for _, l := range e.after(e.hashed) {
+		if !l.isOutdated() {
+			l.hash = hash(l.key, l.version)
+			e.hashes += l.hash
+		}
+	}
+	e.hashed = e.changes
+	return e.hashes
 }
 
 func (e *entries) noteTimes(of *entry) {

@@ -20,13 +20,15 @@ func TestCopiesBecomeEqualInAnyOrder(t *testing.T) {
 		for _, change := range changes {
 			if e := &copies[i]; e.get(change.key).isBefore(change.version) {
 				e.set(change)
-				e.compact(e.changes)
+				if e.compact(e.changes); random.IntN(10) == 0 {
+					e.digest()
+				}
 			}
 		}
 		copies[i].forget(900)
 	}
-	if a, b := copies[0], copies[1]; a.digest != b.digest || a.bytes != b.bytes || len(a.byKey) != len(b.byKey) || len(a.byKey) == 50 {
-		t.Errorf("the copies have %d and %d keys, with the digests %x and %x", len(a.byKey), len(b.byKey), a.digest, b.digest)
+	if a, b := copies[0], copies[1]; a.digest() != b.digest() || a.bytes != b.bytes || len(a.byKey) != len(b.byKey) || len(a.byKey) == 50 {
+		t.Errorf("the copies have %d and %d keys, with the digests %x and %x", len(a.byKey), len(b.byKey), a.digest(), b.digest())
 	}
 }
 

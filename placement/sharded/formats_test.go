@@ -125,7 +125,7 @@ func dataLines(t *testing.T) []string {
 	return []string{
 		fmt.Sprintf("applied requests: %x\n", requests.encode(0)),
 		fmt.Sprintf("shards 1 and 10 of 12: %x\n", shards),
-		fmt.Sprintf("digest: %x\n", all.digest),
+		fmt.Sprintf("digest: %x\n", all.digest()),
 		fmt.Sprintf("sums of no data, empty data and unknown data: %x %x %x\n", sumOf(nil), sumOf([]byte{}), unknownSum),
 		fmt.Sprintf("note of a key: %q\n", notes.notes),
 		fmt.Sprintf("note of the member: %q, format %d\n", memberNoteName, noteFormat),

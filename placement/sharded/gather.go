@@ -29,10 +29,11 @@ func (s *Service) begin(sh *shard, t *tenure, w *world) {
 	isNew := !hasCopy && !s.absences.isEstablished()
 	hasAll := hasComplete || len(missing) == 0 && (hasCopy || isNew)
 	if t.isWaiting = !hasAll && s.config.WaitForData && !t.mayBegin; t.isWaiting {
-		t.askAgain(w.now)
+		t.askAgain(sh, w.now)
 		return
 	}
-	if t.lacksData = !hasAll; t.lacksData {
+	if !hasAll {
+		sh.applied.add(anyRequest, micros(w.now), w.now)
 		s.reporter.noteBeginning(sh.number, t.missing, w.now)
 	}
 	t.isServing, t.confirmed, sh.hasCopy = true, sh.changes, true
@@ -65,14 +66,14 @@ func (s *Service) isHandoverOver(sh *shard, t *tenure, w *world) bool {
 	return limit > 0 && w.now.Sub(since) >= limit && w.now.Sub(t.began) >= minGather
 }
 
-// askAgain opens new sessions with the members that have missed others, once a second.
-func (t *tenure) askAgain(now time.Time) {
+// askAgain opens new sessions once a second, because what the members know about their copies can change.
+func (t *tenure) askAgain(sh *shard, now time.Time) {
 	if now.Sub(t.askedAt) < time.Second {
 		return
 	}
 	t.askedAt = now
 	for _, f := range t.followers {
-		if len(f.state.Missing) > 0 {
+		if f.isAwaited && f.isPulled && f.hasAll(sh) && !f.state.IsComplete {
 			f.session = 0
 		}
 	}

@@ -58,7 +58,8 @@ func (m Method[Request, Response]) Handle(s *Service, handler func(ctx context.C
 // moves, or until a crash is detected, it waits, up to Config.Timeout. The key and the request together can have almost
 // hearsay.MaxCallBytes, and so can the response.
 //
-// A change takes effect at most once. If its holder fails before another copy has it, the handler runs again on the next one.
+// A change takes effect at most once. If its holder fails before another copy has it, the handler runs again on the next one,
+// provided that this one has the data.
 //
 // The error is a *hearsay.HandlerError if the handler has returned one or has panicked. It matches hearsay.ErrNotCalled if nothing was done,
 // and ErrUnconfirmed if the change may or may not take effect.

@@ -52,13 +52,13 @@ func (s *Service) acceptSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncRep
 		s.wake()
 	}
 	state := &shardedv1.CopyState{
-		IsEqual: m.Digest == sh.digest, IsEmpty: len(sh.byKey) == 0, BatchBytes: uint32(sh.batchBytes()),
+		IsEqual: m.Digest == sh.digest(), IsEmpty: len(sh.byKey) == 0, BatchBytes: uint32(sh.batchBytes()),
 		WasComplete: sh.wasComplete, IsComplete: isInContact && sh.isComplete(lapses),
 	}
 	if !state.IsComplete {
 		state.Missing = s.absences.missingMembers()
 	}
-	if !state.IsEqual {
+	if !state.IsEqual || state.IsEmpty {
 		state.Applied = sh.applied.encode(0)
 	}
 	return &shardedv1.SyncReply{Session: sh.session, State: state}
@@ -73,7 +73,7 @@ func (s *Service) continueSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncR
 		sh.mu.Unlock()
 		return &shardedv1.SyncReply{}
 	}
-	if m.IsDismissal {
+	if sh.isOnlyCopy = false; m.IsDismissal {
 		s.drop(sh)
 	}
 	sh.applied.merge(m.Applied, s.node.Now())

@@ -128,7 +128,7 @@ func (s *Service) push(ctx context.Context, sh *shard, to *member, p *shardedv1.
 	sh.mu.Lock()
 	p.Sender, p.Shard, p.Copy, p.MayRefuse, p.IsLast = s.node.ID(), uint32(sh.number), sh.copy, true, p.IsLast && len(refused) == 0
 	if p.ReceiverCopy != 0 {
-		p.Digest = sh.digest
+		p.Digest = sh.digest()
 	}
 	sh.mu.Unlock()
 	ctx, cancel := s.node.WithTimeout(ctx, syncTimeout)
@@ -193,7 +193,7 @@ func (s *Service) giveToReleased(sh *shard, w *world) {
 // give pushes the copy to a released member. Unless this member is an owner, it then drops it, as soon as that member allows.
 func (s *Service) give(sh *shard, to *member) error {
 	sh.mu.Lock()
-	digest, end, session := sh.digest, sh.changes, sh.session
+	digest, end, session := sh.digest(), sh.changes, sh.session
 	sh.mu.Unlock()
 	isKept := func() bool { // the caller holds sh.mu
 		w := s.world.Load()
@@ -308,7 +308,7 @@ func (s *Service) receivePush(ctx context.Context, sh *shard, m *shardedv1.Shard
 	}
 	refused, _ := s.merge(sh, m.Entries, inside.NoLimit)
 	sh.mu.Lock()
-	reply := &shardedv1.ShardReply{Copy: sh.copy, IsEqual: m.IsLast && m.Digest == sh.digest}
+	reply := &shardedv1.ShardReply{Copy: sh.copy, IsEqual: m.IsLast && m.Digest == sh.digest()}
 	hasAll := reply.IsEqual || m.IsLast && m.ReceiverCopy == sh.copy && len(refused) == 0
 	if hasAll && (m.IsHolder || m.Take > 0) && s.inside.InContact() {
 		s.setComplete(sh, s.node.Contact().Lapses)

@@ -37,7 +37,7 @@ func (s *Service) openSession(sh *shard, t *tenure, f *follower) error {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	changes, applied, before := sh.changes, sh.applied.count(), f.member
-	reply, err := s.ask(sh, t, f, &shardedv1.Sync{Digest: sh.digest})
+	reply, err := s.ask(sh, t, f, &shardedv1.Sync{Digest: sh.digest()})
 	if reply == nil || !before.isReleased() && before.annex.Lapses != f.member.annex.Lapses {
 		return err
 	}
@@ -50,6 +50,9 @@ func (s *Service) openSession(sh *shard, t *tenure, f *follower) error {
 	f.unpulled = keyProblems{}
 	if f.state.IsEqual {
 		f.sent, f.filled, f.backlogEnd, f.appliedSent, f.unsent = changes, 0, 0, applied, keyProblems{}
+		if f.state.IsEmpty { // equal entries prove nothing then
+			f.appliedSent = 0
+		}
 	} else if f.filled, f.appliedSent = 0, 0; t.isServing {
 		f.sent, f.backlogEnd = t.confirmed, t.confirmed
 	} else {

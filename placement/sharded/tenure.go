@@ -34,12 +34,12 @@ type tenure struct {
 	// hasComplete: the holder has taken all entries of a complete copy.
 	hasComplete bool
 	// isWaiting: Config.WaitForData keeps it from serving, because of the members in missing. mayBegin: an operator has
-	// ended that. askedAt is when it has last asked the others which members they miss.
+	// ended that. askedAt is when it has last asked the others about their copies.
 	isWaiting, mayBegin bool
 	missing             []string
 	askedAt             time.Time
-	// isServing: it runs requests. lacksData: it has begun although confirmed changes may be missing.
-	isServing, lacksData bool
+	// isServing: it runs requests.
+	isServing bool
 	// confirmed is the last change that is confirmed, except for keys that have failed.
 	confirmed uint64
 	// users is the number of admitted requests that have not ended, and waiters has those that wait for a confirmation.
@@ -153,6 +153,7 @@ func (s *Service) review(sh *shard) {
 		if !sh.isComplete(t.lapses) && !t.lacksKeys(sh) {
 			s.setComplete(sh, t.lapses)
 		}
+		sh.isOnlyCopy = !slices.ContainsFunc(t.followers, func(f *follower) bool { return f.isAwaited || w.isOwner(sh.number, f.member.ID) })
 		s.confirm(sh, t, w)
 	}
 	if s.pass(sh, t, w) {

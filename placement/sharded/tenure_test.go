@@ -219,6 +219,22 @@ func TestNoAlarmWithoutALoss(t *testing.T) {
 	})
 }
 
+// A member that is no owner crashes while the owners have a lapse.
+func TestNoAlarmIfNobodyCanHaveServedTheShard(t *testing.T) {
+	for copies, paused := range map[int]int{1: 1, 2: 6} {
+		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 5, copies: copies, configure: waitForData})
+		nodes := c.roles("a")
+		c.must(http.MethodPut, nodes[0], "a", "x")
+		for _, n := range append(nodes, c.client)[:paused] {
+			n.Pause(20 * time.Second)
+		}
+		c.run(10 * time.Second)
+		nodes[4].Crash()
+		c.run(time.Minute)
+		c.expectValue(nodes[1], "a", "x")
+	}
+}
+
 // A change that was never confirmed is at two of three copies. Once it was read, it must outlive both.
 func TestReadOfANewHolderOutlivesIt(t *testing.T) {
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 5, copies: 3, shards: 1})

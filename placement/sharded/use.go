@@ -182,6 +182,9 @@ func (s *Service) runOn(ctx context.Context, sh *shard, t *tenure, op *operation
 	}
 	sh.mu.Lock()
 	err = sh.checkRepetition(op)
+	// A repetition also counts if it changes nothing, so that its first attempt cannot return with a member that is away.
+	// But that must not delete data which only such a member has.
+	overrides := op.isRepeat && s.config.Placement.Copies > 1 && !sh.applied.isIncomplete()
 	if change = sh.get(op.key).change; err == nil {
 		op.began = s.node.Now()
 		sh.running = append(sh.running, op)
@@ -193,9 +196,6 @@ func (s *Service) runOn(ctx context.Context, sh *shard, t *tenure, op *operation
 	replaces := false
 	defer func() { // also after a panic
 		if op.isChange {
-			// A repetition also counts if it changes nothing, so that its first attempt cannot return with a member that is away.
-			// But that must not delete data which only such a member has.
-			overrides := op.isRepeat && s.config.Placement.Copies > 1 && !t.lacksData
 			change, err = s.record(sh, t, op.key, op.id, replaces || overrides)
 		}
 		sh.mu.Lock()
@@ -212,6 +212,9 @@ func (sh *shard) checkRepetition(op *operation) error {
 	left, hasRun := sh.applied.times[op.id]
 	if !hasRun && op.isRepeat {
 		left, hasRun = sh.applied.times[wire.Key(op.key)] // see restoreKey
+	}
+	if op.isRepeat && !op.isIdempotent && sh.applied.isIncomplete() {
+		return &refusal{text: "an earlier attempt may have run on a member that is gone with the data", mayHaveChanged: true, isFinal: true}
 	}
 	if !hasRun || op.isRepeat && op.isIdempotent && left == sh.get(op.key).time {
 		return nil

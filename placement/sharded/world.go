@@ -75,13 +75,11 @@ func (m *member) store() uint64 {
 }
 
 func (s *Service) newWorld() *world {
-	w := &world{
-		now: s.node.Now(), self: s.node.ID(), table: s.shards.Table(), view: s.node.View(), byID: map[string]*member{},
-		claims: newShardSet(len(s.all)),
+	w := &world{now: s.node.Now(), self: s.node.ID(), byID: map[string]*member{}, claims: newShardSet(len(s.all))}
+	if !s.node.Observer() { // first, so that the view has what the node has learned by then
+		w.lapses, w.isInContact = s.node.Contact().Lapses, s.inside.InContact()
 	}
-	if !s.node.Observer() {
-		w.isInContact, w.lapses = s.inside.InContact(), s.node.Contact().Lapses
-	}
+	w.table, w.view = s.shards.Table(), s.node.View()
 	last := s.world.Load()
 	for _, published := range s.inside.Members(w.view) {
 		if published.Fence < maxVersion {

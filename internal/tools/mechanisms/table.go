@@ -136,6 +136,11 @@ var suites = []suite{
 		{"deletions for members that are away", "placement/sharded/expiry.go", "func (s *Service) haveAllCopies(", "return true", "TestDeletedKeysStayDeletedWhileAMemberIsAway"},
 		{"keys that fail alone", "placement/sharded/confirm.go", "func (t *tenure) keyProblem(", "return nil", "TestKeyThatCannotBeCopiedFailsAlone"},
 		{"missing links of shards", "placement/sharded/links.go", "func (s *Service) noteMissingLink(", "return", "TestMissingLinkStopsNoRead"},
+		{"lapses without an accusation", "placement/sharded/absences.go", "func (s *standing) follow(", "return 0, true", "TestNoAlarmIfNobodyCanHaveServedTheShard"},
+		{"proofs are used once", "placement/sharded/proof.go", "func (u *usedProofs) add(", "return true", "TestRecordedChangeDoesNotRunAgain"},
+		{"tokens of calls", "placement/sharded/calls.go", "func (s *Service) checkCaller(", "return nil", "TestOnlyTheServiceCallsItsMethods"},
+		{"https beside plaintext", "placement/sharded/identity.go", "func isEncrypted(", "return true", "TestDataIsAsSecretAsTheBetterChannel"},
+		{"requests end with their member", "placement/sharded/links.go", "func (l *links) endRequests(", "return", "TestRequestLeavesAFrozenHolder"},
 		{"data that does not match its note", "placement/sharded/durable.go", "func tornVersion(", "return noted", "TestDataThatDoesNotMatchItsNoteIsReplaced"},
 	}},
 }
