@@ -48,6 +48,9 @@ func (s *Shards) noOwner() hearsay.Finding {
 	if name := s.config.Filter.Name; name != "" {
 		f.Problem += fmt.Sprintf(" and passes the filter %q", name)
 	}
+	if len(s.Table().members) > 0 {
+		f.Problem += ", so its shards stay with the members that have their data"
+	}
 	return f
 }
 

@@ -28,6 +28,8 @@ type collector struct {
 	// isFresh has all keys that were tried, and whether one of their changes is not confirmed yet.
 	isFresh     map[string]bool
 	size, limit int
+	// takesOne: the next key gets in also without room.
+	takesOne bool
 	// hasAccess: the caller may read the Store, until end.
 	hasAccess bool
 	end       time.Time
@@ -48,7 +50,7 @@ func (s *Service) add(c *collector, e entry, position uint64, isFresh bool) bool
 		c.isFresh[e.key] = wasFresh || isFresh
 		return true
 	}
-	if tried := len(c.entries) + len(c.problems); tried > 0 && (tried >= c.limit || c.size+e.size > batchBytes || c.hasAccess && s.node.Now().After(c.end)) {
+	if tried := len(c.entries) + len(c.problems); tried > 0 && !c.takesOne && (tried >= c.limit || c.size+e.size > batchBytes || c.hasAccess && s.node.Now().After(c.end)) {
 		return false
 	}
 	data, err := e.saved, error(nil)
@@ -58,7 +60,7 @@ func (s *Service) add(c *collector, e entry, position uint64, isFresh bool) bool
 		}
 		data, err = s.store.Save(e.key)
 	}
-	c.isFresh[e.key] = isFresh
+	c.isFresh[e.key], c.takesOne = isFresh, false
 	problem := shardedv1.KeyProblem{Key: []byte(e.key), Fence: e.fence, Time: e.time}
 	switch size := len(e.key) + len(data); {
 	case err != nil:
@@ -121,6 +123,8 @@ type batch struct {
 	applied      int
 	// isRetry: it has keys that have failed before.
 	isRetry bool
+	// isLarge: it takes several round trips, and goes to a copy that is not complete.
+	isLarge bool
 }
 
 // cut removes the last entries, which the receiver has left. f has the positions from before the batch.
@@ -177,6 +181,7 @@ func (s *Service) collectBatch(sh *shard, t *tenure, f *follower, isBulk, hasAcc
 	if isWanted {
 		b.sent = s.addChanges(b.collector, sh, sent, changes, isServing)
 	}
+	b.takesOne = isBulk && b.size <= batchBytes // or fresh changes could keep a large key from ever moving
 	if isWanted && isBulk {
 		b.filled = s.addChanges(b.collector, sh, b.filled, backlogEnd, false)
 	}
@@ -186,6 +191,9 @@ func (s *Service) collectBatch(sh *shard, t *tenure, f *follower, isBulk, hasAcc
 
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
+	if b.isLarge = b.size > 2*batchBytes && !f.mayBeComplete; b.isLarge {
+		b.IsLast = false
+	}
 	b.Applied, b.applied = sh.applied.encode(f.appliedSent), sh.applied.count() // last, so that no entry comes before its request
 	return b, isWanted && b.sent == sent && sent < changes
 }

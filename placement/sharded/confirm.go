@@ -32,12 +32,15 @@ func (t *tenure) openSessions() (count int) {
 // confirm confirms the changes that all followers have, and answers the requests that wait for them.
 func (s *Service) confirm(sh *shard, t *tenure, w *world) {
 	needed, upTo := s.neededFollowers(sh, w), sh.changes
+	spare := t.openSessions() - needed
 	for _, f := range t.followers {
-		if f.isAwaited {
+		if f.isOccupied && f.session != 0 && spare > 0 {
+			spare--
+		} else if f.isAwaited {
 			upTo = min(upTo, f.sent)
 		}
 	}
-	if upTo > t.confirmed && t.openSessions() >= needed {
+	if upTo > t.confirmed && spare >= 0 {
 		sh.releaseSaved(t.confirmed, upTo)
 		t.confirmed = upTo
 		sh.compact(upTo)

@@ -66,7 +66,11 @@ func (s *Service) undrained() (mayWait bool, problem error) {
 		isLeft := sh.hasCopy || sh.tenure != nil || s.disk != nil && len(sh.garbage) > 0
 		sh.mu.Unlock()
 		if isLeft || slices.Contains(table.OwnersOf(sh.number), self) {
-			return true, fmt.Errorf("shard %d has not moved%s", sh.number, s.reporter.firstProblem())
+			why := s.reporter.firstProblem()
+			if owners := table.OwnersOf(sh.number); why == "" && len(owners) > 0 && owners[0] != self {
+				why = " (if its holder " + owners[0] + " has a problem, hearsay doctor names it)"
+			}
+			return true, fmt.Errorf("shard %d has not moved%s", sh.number, why)
 		}
 	}
 	if !s.disk.isWritten() {

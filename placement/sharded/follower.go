@@ -37,8 +37,10 @@ type follower struct {
 	// appliedSent is the applied.count that it has, and horizon the last one that it has got.
 	appliedSent int
 	horizon     uint64
-	// isComplete: it has been told that its copy is complete.
-	isComplete bool
+	// isComplete: it has been told that its copy is complete. mayBeComplete: it may believe that it is or was.
+	isComplete, mayBeComplete bool
+	// isOccupied: it is getting a large part of a copy that is not complete. Changes that need no further copy do not wait for it.
+	isOccupied bool
 	// pulled is the position in its log up to which the holder has its entries.
 	pulled   uint64
 	isPulled bool

@@ -24,7 +24,8 @@ import (
 // The handler sees the request of the client, with its RemoteAddr, Host and TLS certificates, but not the values of its
 // context. Middleware around the result of Handler also runs on the holder, and there it sees the first member as the client.
 //
-// The answer is sent as a whole, so the handler cannot flush it or take over the connection.
+// The answer is sent as a whole, so the handler cannot flush it or take over the connection. It must not wait for another
+// request of the service, whose key may be in the same shard.
 //
 // The result of Handler returns these statuses by itself:
 //

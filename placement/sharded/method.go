@@ -44,6 +44,8 @@ func (m Method[Request, Response]) ReadOnly() Method[Request, Response] {
 // of its key in the Store, and of no other key. If it returns an error, its changes count nevertheless. Its context ends
 // when the caller stops waiting, also without hearsay.Method.Cancelable.
 //
+// It must not wait for another request of the service, whose key may be in the same shard.
+//
 // The error matches hearsay.ErrHandled if the service has a handler with this name.
 func (m Method[Request, Response]) Handle(s *Service, handler func(ctx context.Context, key string, request *Request) (*Response, error)) error {
 	if handler == nil {

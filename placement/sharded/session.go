@@ -47,7 +47,7 @@ func (s *Service) openSession(sh *shard, t *tenure, f *follower) error {
 	}
 	sh.applied.merge(f.state.Applied, s.node.Now())
 	f.state.Applied, f.horizon, f.pulled, f.isPulled = nil, 0, 0, f.state.IsEqual || f.state.IsEmpty
-	f.unpulled = keyProblems{}
+	f.unpulled, f.mayBeComplete = keyProblems{}, f.state.WasComplete || f.member.isReleased()
 	if f.state.IsEqual {
 		f.sent, f.filled, f.backlogEnd, f.appliedSent, f.unsent = changes, 0, 0, applied, keyProblems{}
 		if f.state.IsEmpty { // equal entries prove nothing then
@@ -102,8 +102,11 @@ func (s *Service) deliver(sh *shard, t *tenure, f *follower, b *batch) (*sharded
 	if b.Session == 0 { // it has ended meanwhile
 		return nil, nil
 	}
+	if f.mayBeComplete, f.isOccupied = f.mayBeComplete || b.IsLast, b.isLarge; f.isOccupied {
+		s.review(sh)
+	}
 	reply, err := s.ask(sh, t, f, &b.Sync)
-	if reply != nil {
+	if f.isOccupied = false; reply != nil {
 		f.noteReply(b, reply, s.node.Now())
 	}
 	return reply, err

@@ -17,8 +17,8 @@ import (
 // the only one that acts for the shard. All other members only answer it.
 //
 //  1. A member publishes that it has a copy when it gets the first part of one.
-//  2. A holder confirms a change when each live member with a copy has it, when these are enough, and while its lease is
-//     valid (confirm). A read returns only confirmed changes.
+//  2. A holder confirms a change when each live member with a complete copy has it, when enough copies have it, and while
+//     its lease is valid (confirm). A read returns only confirmed changes.
 //  3. A new holder first gathers: it takes the later version of each key from the live members with a copy, and gives them
 //     its own (isGathered). By rule 2, one of them has each confirmed change, unless all that had it are gone.
 //  4. A member drops its copy only when the holder tells it to, after all owners have a complete one (mayDismiss).

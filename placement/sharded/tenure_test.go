@@ -59,6 +59,33 @@ func TestSlowHandoverLosesNothing(t *testing.T) {
 	}
 }
 
+// The large key takes longer than Timeout, and fresh changes are always waiting.
+func TestLargeKeyMovesBesideChanges(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 1, shards: 1, link: sim.Link{Latency: 100 * time.Millisecond}, configure: func(config *Config) {
+		config.Timeout = 3 * time.Second
+	}})
+	nodes := c.roles("a")
+	c.must(http.MethodPut, nodes[0], "a", "x")
+	c.must(http.MethodPut, nodes[0], "large", strings.Repeat("x", 4<<20))
+	isDrained, running := false, 4
+	for i := range running {
+		c.client.Go(func() {
+			for sleep(c.client, time.Duration(i)*50*time.Millisecond); !isDrained; {
+				if status, body, _ := c.send(http.MethodPost, nodes[0].ID(), "a", "x"); status != http.StatusOK {
+					t.Errorf("%v: %d %s", c.Now(), status, body)
+				}
+			}
+			running--
+		})
+	}
+	c.run(time.Second)
+	if err := c.drain(nodes[0], time.Minute); err != nil || len(c.stores[nodes[1].ID()]["large"]) != 4<<20 {
+		t.Errorf("the large key has not moved: %v", err)
+	}
+	isDrained = true
+	c.until(func() bool { return running == 0 })
+}
+
 func TestExplicitHandoverEndsAndSaysSo(t *testing.T) {
 	for _, waits := range []bool{false, true} {
 		var delay time.Duration
