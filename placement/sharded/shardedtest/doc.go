@@ -9,7 +9,7 @@
 //		}
 //	})
 //
-// The example of Run has such a function start. A run takes about 0.1 seconds of CPU. With real processes, cause the faults
+// The example of Run has such a function start. A run takes about 0.15 seconds of CPU. With real processes, cause the faults
 // yourself, and let a [History] record and judge the operations.
 //
 // # What a seed draws

@@ -133,7 +133,7 @@ type variant struct{ isTyped, isDurable bool }
 
 // variantOf lets the variants take turns.
 func variantOf(seed uint64) variant {
-	return variant{isTyped: seed%2 == 1, isDurable: seed%6 >= 4}
+	return variant{isTyped: seed%2 == 1, isDurable: seed%4 >= 2}
 }
 
 // start starts a simulated member.

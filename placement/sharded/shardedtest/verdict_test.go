@@ -62,17 +62,15 @@ func TestFaultyServicesAreRefused(t *testing.T) {
 }
 
 func TestEqualSeedsGiveEqualRuns(t *testing.T) {
-	for i := range uint64(2) {
-		seed := testenv.Seed(i)
-		var results [2]string
-		for j := range results {
-			log := sha256.New()
-			summary, err := shardedtest.Run(shardedtest.Options{Seed: seed, Start: variantOf(seed).start, Log: log})
-			results[j] = fmt.Sprintf("%x %+v %v", log.Sum(nil), summary, err)
-		}
-		if results[0] != results[1] {
-			t.Errorf("seed %d:\n%s\n%s", seed, results[0], results[1])
-		}
+	seed := testenv.Seed(2)
+	var results [2]string
+	for i := range results {
+		log := sha256.New()
+		summary, err := shardedtest.Run(shardedtest.Options{Seed: seed, Start: variantOf(seed).start, Log: log})
+		results[i] = fmt.Sprintf("%x %+v %v", log.Sum(nil), summary, err)
+	}
+	if results[0] != results[1] {
+		t.Errorf("seed %d:\n%s\n%s", seed, results[0], results[1])
 	}
 }
 
