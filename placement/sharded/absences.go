@@ -132,28 +132,3 @@ func (a *absences) awayMembers() (ids []string, latest time.Time) {
 	}
 	return slices.Sorted(maps.Keys(a.away)), latest
 }
-
-// standing tells whether other members can have shown this one as dead during a lapse. They have not if nobody has accused
-// it, as when most members were gone, or all stood still. Only Service.check uses it.
-type standing struct {
-	// lapses is the Contact.Lapses at contactAt, the last time in contact.
-	lapses               uint32
-	incarnation          uint32
-	contactAt, accusedAt time.Time
-}
-
-// accusationLag is the time for which a member can keep its contact although it is accused.
-const accusationLag = 5 * time.Second
-
-// follow returns the Contact.Lapses of the last world in contact before this one, and whether the member has been accused
-// since about then. A member that is in contact has answered all accusations.
-func (s *standing) follow(w *world) (lapses uint32, wasAccused bool) {
-	if self, _ := w.view.Get(w.self); self.Incarnation != s.incarnation || len(self.Accusers) > 0 {
-		s.incarnation, s.accusedAt = self.Incarnation, w.now
-	}
-	lapses, wasAccused = s.lapses, !s.accusedAt.Before(s.contactAt.Add(-accusationLag))
-	if w.isInContact {
-		s.lapses, s.contactAt = w.lapses, w.now
-	}
-	return lapses, wasAccused
-}

@@ -40,7 +40,8 @@ const (
 
 // disk keeps the notes of a DurableStore. The methods of a nil disk do nothing.
 type disk struct {
-	store DurableStore
+	store    DurableStore
+	openedAt time.Time
 
 	mu sync.Mutex
 	// wanted is the MemberNote that should be in the Store, and written the one that is.
@@ -76,7 +77,7 @@ func tornVersion(noted version) version { return version{noted.fence, max(noted.
 
 // openDisk reads what a DurableStore has. No other function of the service runs yet.
 func (s *Service) openDisk(store DurableStore) error {
-	s.disk = &disk{store: store}
+	s.disk = &disk{store: store, openedAt: s.node.Now()}
 	notes, notesErr := store.Notes()
 	keys, keysErr := store.Keys()
 	if err := errors.Join(notesErr, keysErr); err != nil {

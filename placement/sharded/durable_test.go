@@ -130,3 +130,21 @@ func TestStartRefusesNotesOfAnotherFormat(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeInWhichNoMemberRunsForgetsNoDeletion(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1, wrap: disks{}.wrap, configure: waitForData})
+	nodes := c.Nodes()[:3]
+	c.must(http.MethodPut, nodes[0], "a", "x")
+	nodes[2].Crash()
+	c.run(15 * time.Second)
+	c.must(http.MethodDelete, nodes[0], "a", "")
+	for _, n := range c.Nodes() {
+		n.Crash()
+	}
+	c.run(2 * keepDeleted)
+	for _, n := range append([]*sim.Node{c.client}, nodes...) {
+		n.Start()
+		c.run(5 * time.Minute)
+	}
+	c.expect(http.MethodGet, nodes[2], "a", "", http.StatusNotFound, "")
+}

@@ -59,6 +59,9 @@ func (s *Service) forgetDeletions(sh *shard, now time.Time) {
 	if sh.isForgetting || sh.oldestDeletion == 0 || sh.oldestDeletion > micros(now.Add(-2*forgetInterval)) {
 		return
 	}
+	if s.disk != nil && now.Sub(s.disk.openedAt) < keepDeleted { // the time in which no member ran does not count
+		return
+	}
 	t, keep := sh.tenure, keepDeleted
 	switch {
 	case t == nil:

@@ -175,7 +175,7 @@ func (s *Service) waitRemedy(missing []string) string {
 	if name := s.reporter.beginMethod; name != "" {
 		giveUp = "run: hearsay call '" + strings.ReplaceAll(name, "'", `'\''`) + "' '{}'"
 	}
-	return fmt.Sprintf("bring back %s with the data. To go on without it, %s", membersOr(missing, "the members that had it"), giveUp)
+	return fmt.Sprintf("bring back the data of %s. To go on without it, %s", membersOr(missing, "the members that are gone"), giveUp)
 }
 
 func membersOr(ids []string, otherwise string) string {

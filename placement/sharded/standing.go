@@ -1,0 +1,47 @@
+package sharded
+
+import (
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// standing tells whether a holder can have shown this member as dead during a lapse. That takes an accusation, which reaches a
+// majority. So no holder has, if most members are still the same processes, and none of them knows of one. That is the case
+// if all members have stood still, or have lacked a majority. Only Service.check uses it.
+type standing struct {
+	// last is the last world in contact, or nil.
+	last        *world
+	incarnation uint32
+	accusedAt   time.Time
+}
+
+// accusationLag is the time for which a member can keep its contact although it is accused.
+const accusationLag = 5 * time.Second
+
+// follow returns the Contact.Lapses of the last world in contact before this one, and whether a holder may have shown the
+// member as dead since. A member that is in contact has answered all accusations.
+func (s *standing) follow(w *world) (lapses uint32, mayHaveDied bool) {
+	if self, _ := w.view.Get(w.self); self.Incarnation != s.incarnation || len(self.Accusers) > 0 {
+		s.incarnation, s.accusedAt = self.Incarnation, w.now
+	}
+	last := s.last
+	if w.isInContact {
+		s.last = w
+	}
+	if last == nil {
+		return 0, true
+	}
+	return last.lapses, last.lapses != w.lapses && (!s.accusedAt.Before(last.now.Add(-accusationLag)) || !areMostLive(last.view, w.view))
+}
+
+// areMostLive reports whether more than half of the processes that were live in one view are live in a later one.
+func areMostLive(before, now *hearsay.View) bool {
+	count := 0
+	for m := range before.Members() {
+		if same, _ := now.Get(m.ID); same.Status.Live() && same.Generation == m.Generation {
+			count++
+		}
+	}
+	return 2*count > before.Len()
+}
