@@ -112,7 +112,7 @@ var suites = []suite{
 		{"deaths that only older members count", "membership/shortfall.go", "func (l *lease) decisiveDeaths(", "l.minorityHeardAt = 0", "TestMissingMajorityIsExplained"},
 		{"finding without an owner", "placement/contact.go", "func (s *Shards) isLongVacant(", "return false", "TestPlacementWithoutOwnerIsExplained"},
 		{"timeout for a majority", "placement/contact.go", "func (s *Shards) hasTimedOut(", "return false", "TestMajorityTimeoutEndsTheWait"},
-		{"wait before that timeout", "placement/contact.go", "func (s *Shards) hasTimedOut(", "c.MissingFor *= 2", "TestMajorityTimeoutCostsTwoHoldersOnlyInALongerSplit"},
+		{"wait before that timeout", "placement/contact.go", "func (s *Shards) hasTimedOut(", "c.MissingFor *= 2", "TestMajorityTimeoutEndsTheWait"},
 		{"new claims after a lapse", "placement/custody.go", "func (c *custody) restart(", "return", "TestPausedMemberWithOldTableClaimsItsShardsAgain"},
 	}},
 	{"placement/placementtest", []mechanism{
