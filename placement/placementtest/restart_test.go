@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -219,4 +220,16 @@ func TestNewClusterHoldsBesideTheObserverOfAnEarlierOne(t *testing.T) {
 			t.Errorf("all shards are held: %v; the observer has %v", h.areAllHeld(), h.Node("n5").View())
 		}
 	})
+}
+
+// A state file has only the first 33 members. Those that leave first do not know the last one by name.
+func TestLargeClusterWaitsForItsLastMember(t *testing.T) {
+	testenv.Long(t)
+	h := startWithFiles(t, 36, testenv.Seed(1), nil)
+	first, last := h.Nodes()[:35], h.Nodes()[35]
+	h.leave(500*time.Millisecond, h.Nodes()...)
+	startAll(first...)
+	h.wantNoMajority(first...)
+	last.Start()
+	h.await(time.Minute, h.areAllHeld) // seeds that were silent get a Join in each ten periods
 }
