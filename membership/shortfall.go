@@ -100,3 +100,11 @@ func (l *lease) decisiveDeaths() (ids []string, last Instant) {
 func (l *lease) isNewcomerInMinority() bool {
 	return l.isNewcomer && l.minorityHeardAt > max(l.afterPeriods(-leasePeriods), 0) && len(l.table.Heard()) == len(l.table.Peers())
 }
+
+// IsNeededByNewcomers reports whether the other members would lose the majority if this node left now, because some of them are
+// too new to outvote the dead ones. That ends when these have had the majority for Contact.Lag.
+func (c *Coordinator) IsNeededByNewcomers() bool {
+	v := &c.lease.majority.electorate
+	dead, _ := v.deaths.count(forLease)
+	return !c.lease.isNewcomer && len(v.newcomers) > 0 && dead > 0 && c.view.Len()-len(v.newcomers)-1 <= dead
+}

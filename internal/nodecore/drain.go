@@ -3,8 +3,10 @@ package nodecore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -15,6 +17,13 @@ type draining struct {
 	waits []*func(context.Context) error
 	// whenIsolated end the waits for convergence, which an isolated node never reaches. Only the loop uses them.
 	whenIsolated []context.CancelCauseFunc
+	// votes are the waits until the others have a majority without this node. Only the loop uses them.
+	votes []voteWait
+}
+
+type voteWait struct {
+	until membership.Instant
+	done  chan struct{}
 }
 
 // OnDrain is that of hearsay.Node.
@@ -44,7 +53,27 @@ func (m *Machine) Drain(ctx context.Context, setHealth func(membership.Health) e
 	for _, wait := range waits {
 		problems = append(problems, (*wait)(ctx))
 	}
-	return errors.Join(append(problems, m.waitKnown(ctx))...)
+	return errors.Join(append(problems, m.waitForNewcomers(ctx), m.waitKnown(ctx))...)
+}
+
+// waitForNewcomers waits until the members that have just started can keep the majority without this node. Otherwise a quick
+// rolling restart after a crash would leave only the dead member as an older one, and nobody would hold shards.
+func (m *Machine) waitForNewcomers(ctx context.Context) error {
+	var done chan struct{}
+	_ = m.driver.Do(ctx, func(now membership.Instant) error { // WaitConverged has the same error
+		if c := m.Coordinator; c.IsNeededByNewcomers() {
+			done = make(chan struct{})
+			m.draining.votes = append(m.draining.votes, voteWait{now.Add(2 * c.Lease().At(now, time.Time{}).Lag), done})
+		}
+		return nil
+	})
+	if done == nil {
+		return nil
+	}
+	if err := m.driver.WaitSignal(ctx, done); err != nil {
+		return fmt.Errorf("hearsay: the members that have just started still need the vote of this one: %w", err)
+	}
+	return nil
 }
 
 // waitKnown waits until all other members that the node reaches have its changes.
@@ -64,7 +93,14 @@ func (m *Machine) waitKnown(ctx context.Context) error {
 	return nil
 }
 
-func (m *Machine) stepDraining() {
+func (m *Machine) stepDraining(now membership.Instant) {
+	m.draining.votes = slices.DeleteFunc(m.draining.votes, func(w voteWait) bool {
+		isOver := now >= w.until || !m.Coordinator.IsNeededByNewcomers()
+		if isOver {
+			close(w.done)
+		}
+		return isOver
+	})
 	if d := &m.draining; len(d.whenIsolated) > 0 && m.Isolated() {
 		for _, cancel := range d.whenIsolated {
 			cancel(errIsolated)

@@ -154,7 +154,7 @@ func (m *Machine) Publish(events ...membership.Event) {
 		}
 	}
 	m.stepJoining()
-	m.stepDraining()
+	m.stepDraining(m.tickedAt)
 	m.stepStateFile()
 	m.driver.Publish(events...)
 	if converged != nil && m.convergence != nil {

@@ -1,6 +1,7 @@
 package placementtest_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -71,6 +72,26 @@ func (h *holders) wantNoMajority(nodes ...*sim.Node) {
 			h.t.Fatalf("one of %v has the majority", nodes)
 		}
 	}
+}
+
+// Each member is back before the one before it is old enough to outvote the dead one.
+func TestQuickRollingRestartAfterACrashKeepsTheMajority(t *testing.T) {
+	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
+		h := startWithFiles(t, 4, seed, nil)
+		h.Node("n0").Crash()
+		h.run(15 * time.Second)
+		for _, n := range h.Nodes()[1:] {
+			n.Go(func() {
+				if err := errors.Join(n.Drain(n.Context(time.Minute)), n.LeaveAndWait(n.Context(time.Minute))); err != nil {
+					t.Error(err)
+				}
+			})
+			h.await(time.Minute, func() bool { return !n.Running() })
+			n.Start()
+			h.await(restartTime, func() bool { return n.Contact().Majority })
+		}
+		h.await(restartTime, h.areAllHeld)
+	})
 }
 
 func TestLastMemberThatLeftHoldsWithAnyOther(t *testing.T) {

@@ -84,9 +84,10 @@ func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (m
 	if !s.inside.InContact() { // there may be others on the other side of a cut
 		return true, s.noContact()
 	}
-	keys := 0
+	keys, entries := 0, 0
 	for _, sh := range s.all {
 		sh.mu.Lock()
+		entries += len(sh.byKey)
 		for _, e := range sh.byKey {
 			if !e.isDeleted() {
 				keys++
@@ -94,7 +95,7 @@ func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (m
 		}
 		sh.mu.Unlock()
 	}
-	if keys == 0 || s.disk != nil {
+	if entries == 0 {
 		return false, nil
 	}
 	w := s.world.Load()
@@ -108,6 +109,8 @@ func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (m
 	if len(away) > 0 && len(w.others) == 0 {
 		return w.now.Sub(latest) < drainPatience, fmt.Errorf("no member can take its %d keys, because %s does not answer", keys, strings.Join(away, ", "))
 	}
-	s.log.Warn("no other member can take the data of this one, so it ends with this process", "placement", s.config.Placement.Name, "keys", keys)
+	if keys > 0 && s.disk == nil {
+		s.log.Warn("no other member can take the data of this one, so it ends with this process", "placement", s.config.Placement.Name, "keys", keys)
+	}
 	return false, nil
 }

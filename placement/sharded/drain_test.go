@@ -42,6 +42,19 @@ func TestDrainWaitsForAMemberThatStartsAgain(t *testing.T) {
 	})
 }
 
+// The disk keeps the change, but the other member would return without it.
+func TestDurableMemberWaitsForTheOnlyOtherOne(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 2, shards: 1, wrap: disks{}.wrap})
+	nodes := c.roles("a")
+	c.must(http.MethodPut, nodes[0], "a", "x")
+	nodes[1].Pause(time.Hour)
+	c.run(15 * time.Second)
+	c.must(http.MethodDelete, nodes[0], "a", "")
+	if err := c.drain(nodes[0], 10*time.Second); err == nil {
+		t.Error("Drain returns nil")
+	}
+}
+
 func TestLastMemberSaysThatItsDataEnds(t *testing.T) {
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 2})
 	c.must(http.MethodPut, c.Nodes()[0], "a", "x")

@@ -116,6 +116,7 @@ var suites = []suite{
 		{"new claims after a lapse", "placement/custody.go", "func (c *custody) restart(", "return", "TestPausedMemberWithOldTableClaimsItsShardsAgain"},
 	}},
 	{"placement/placementtest", []mechanism{
+		{"votes for newcomers before a leave", "membership/shortfall.go", "func (c *Coordinator) IsNeededByNewcomers(", "return false", "TestQuickRollingRestartAfterACrashKeepsTheMajority"},
 		{"members that left stop counting", "membership/lastrun.go", "func (l *lease) doAllKeepRuns(", "return false", "TestLastMemberThatLeftHoldsWithAnyOther"},
 		{"wait for outlivers", "membership/lastrun.go", "func (l *lease) noteOutlivers(", "return", "TestMembersThatLeftWaitForThoseThatOutlivedThem"},
 		{"newcomers without a lease", "membership/lastrun.go", "func (l *lease) lastRunFlags(", "if !l.isOn { return 0 }", "TestMembersThatLeftWaitForThoseThatOutlivedThem"},
