@@ -13,7 +13,7 @@ const introduction = `# Protocol results
 give equal runs on every machine.
 
 - The detector ` + "`hearsay`" + ` is the project's own. ` + "`lifeguard`" + ` follows the Lifeguard paper, with the constants of memberlist.
-  Its results are frozen: they are of an earlier version of hearsay with these rules in place of its own, and do not depend on the seeds of this page.
+  Its results are frozen: they were recorded once, before the release 7ee42df, with these rules in place of hearsay's own. They do not depend on the random seeds of this page.
 - Links have a latency of 1 to 2 ms and lose nothing, unless a section says otherwise. The configuration is the default one, with a pause tolerance of 3 s.
 - Every run must also keep all rules of ` + "`internal/sim/check`" + `. They are checked after every step for up to 32 nodes, once per period for larger
   clusters, and not at all for 10,000 nodes.

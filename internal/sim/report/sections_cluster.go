@@ -231,7 +231,7 @@ func speedSection() Section {
 	idle, swarm, large := []string{"n = 1,000, idle"}, []string{"n = 32, swarm"}, []string{"n = 10,000, with updates and crashes"}
 	return Section{
 		Title: "Simulator speed",
-		Text: "These values depend on the machine that wrote the page. They are those of one core. The memory is the maximum of the process so far. In the swarm, all rules are checked after every step. " +
+		Text: "These values depend on the machine that wrote the page. They are those of one core. The memory is the maximum of the process so far. The swarm is a scenario whose settings and faults are drawn at random. In it, all rules are checked after every step. " +
 			"Two cores together are 1.6 times as fast as one, which the bar for the swarm takes into account. The run with n = 10,000 starts converged, is quiet for 20 s, and then has five updates and five crashes.",
 		Metrics: []Metric{
 			column("virtual seconds per second", speed), column("runs per minute", runsPerMinute), column("GB", gigabytes), column("failed runs", failures.sum),
