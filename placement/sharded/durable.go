@@ -157,7 +157,7 @@ func (s *Service) restoreKey(key string, encoded []byte) {
 	sh.restore()
 	// The IDs of the last requests have ended with the process. So for a while, the hash of the key stands for any of them.
 	if isTorn || e.time > micros(now.Add(-s.config.Timeout-maxRequestAge-time.Minute)) { // a minute for another clock
-		sh.applied.add(wire.Key(key), 0, now)
+		sh.applied.add(wire.Key(key), micros(now), now) // which replaces the mark of an earlier start
 	}
 }
 

@@ -149,7 +149,17 @@ func (w *witness) review() {
 func (w *witness) reviewFirstOwner(a *account, m *Member, owners []string) {
 	if len(owners) < w.Copies && len(owners) <= a.margin { // too few members are available, and each of these counts
 		a.margin = len(owners)
-		a.missing = slices.DeleteFunc(a.missing, func(h *host) bool { return slices.Contains(owners, h.member.Node.ID()) })
+		a.missing = slices.DeleteFunc(a.missing, func(h *host) bool {
+			if !slices.Contains(owners, h.member.Node.ID()) {
+				return false
+			}
+			known, _ := m.seen.view.Get(h.member.Node.ID())
+			hasReturned := !h.member.hasEnded && known.Generation == h.member.generation
+			if !hasReturned { // the first owner has not noticed its crash yet
+				w.lower(a, a.margin-1)
+			}
+			return hasReturned
+		})
 	}
 	if a.isExcused {
 		return
@@ -195,11 +205,12 @@ func (w *witness) noteEnd(m *Member, isCrash bool) {
 	w.faults.restart(m)
 }
 
-// noteStop notes the beginning of a planned stop. If all members stop now, none is available for their data.
+// noteStop notes the beginning of a planned stop. If all running members stop now, none is available for their data.
 func (w *witness) noteStop() {
+	isAlone := len(w.members(func(m *Member) bool { return m.isStopping })) < 2 // then it must wait for a crashed one
 	if !slices.ContainsFunc(w.hosts, func(h *host) bool {
 		m := h.member
-		return !h.isRetired && !m.isStopping && (m.hasEnded || m.seen.hadContact)
+		return !h.isRetired && !m.isStopping && (m.hasEnded && isAlone || !m.hasEnded && m.seen.hadContact)
 	}) {
 		for _, m := range w.members(anyMember) {
 			m.stopsWithAll = m.isStopping
@@ -207,9 +218,10 @@ func (w *witness) noteStop() {
 	}
 }
 
-// noteDrain notes that Drain has returned nil. If all members stop, the copies in the memory of this one end with it.
+// noteDrain notes that Drain has returned nil. If all members stop, the copies of this one end with it, unless it
+// returns with its disk.
 func (w *witness) noteDrain(m *Member) {
-	if !m.stopsWithAll || m.isDurable {
+	if !m.stopsWithAll || m.isDurable && !m.host.isRetired {
 		return
 	}
 	for _, a := range w.accounts {
