@@ -90,7 +90,7 @@ func (c Config) CheckFiles() error {
 		if files, ok := opener.(interface {
 			CheckFiles(transport.LocalNode) error
 		}); ok {
-			err = errors.Join(err, files.CheckFiles(transport.LocalNode{NodeID: c.NodeID, Cluster: c.Cluster}))
+			err = errors.Join(err, files.CheckFiles(transport.LocalNode{NodeID: c.NodeID, Cluster: c.Cluster, Logger: c.Logger}))
 		}
 	}
 	return err

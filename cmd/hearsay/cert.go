@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 	"time"
@@ -38,7 +37,7 @@ func (c *certFlags) register(flags *pflag.FlagSet, validity time.Duration) {
 	flags.StringVar(&c.cluster, "cluster", "", "the `name` of the cluster, as in the configuration of its nodes (required)")
 	flags.StringVar(&c.dir, "dir", ".", "the `directory` of the files; created if it is missing")
 	durationVar(flags, &c.validity, "validity", validity, "the validity of the certificate, such as 24h")
-	flags.BoolVar(&c.force, "force", false, "replace files that exist")
+	flags.BoolVar(&c.force, "force", false, "replace files that exist; they keep their owner and mode")
 }
 
 func (c *certFlags) check() error {
@@ -66,7 +65,11 @@ func certCACommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := write(ca.Pair, f, c.OutOrStdout()); err != nil {
+			err = write(c, ca.Pair, f)
+			if errors.Is(err, devca.ErrExists) {
+				return fmt.Errorf("%w, and destroys the key of the present authority: to change the authority of a running cluster, give another -dir", err)
+			}
+			if err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(c.OutOrStdout(), "next, for all nodes: hearsay cert node -cluster %q -dir %q -id NODE -id NODE ...\n"+
@@ -86,7 +89,7 @@ func certNodeCommand() *cobra.Command {
 		Short:   "2. Create the certificate of each node",
 		Long:    "node creates certificates for nodes, signed by the authority in the same folder.",
 		Example: "  hearsay cert node -cluster prod -id n1 -id n2 -dir certs",
-		RunE:    func(c *cobra.Command, _ []string) error { return issue(c.OutOrStdout(), f, ids) },
+		RunE:    func(c *cobra.Command, _ []string) error { return issue(c, f, ids) },
 	}
 	f.register(c.Flags(), devca.DefaultNodeValidity)
 	c.Flags().StringArrayVar(&ids, "id", nil, "a `node ID`, as in the configuration of the node (required, repeatable)")
@@ -94,7 +97,7 @@ func certNodeCommand() *cobra.Command {
 }
 
 // issue creates the certificates of nodes.
-func issue(stdout io.Writer, f certFlags, ids []string) error {
+func issue(c *cobra.Command, f certFlags, ids []string) error {
 	if err := f.check(); err != nil {
 		return err
 	}
@@ -108,12 +111,19 @@ func issue(stdout io.Writer, f certFlags, ids []string) error {
 	if err != nil {
 		return err
 	}
+	end := ca.Pair.Certificate.NotAfter
+	if time.Now().After(end) {
+		return fmt.Errorf("the authority in %s has expired at %s: create a new one with \"hearsay cert ca\" in another -dir", f.dir, end.Format(time.RFC3339))
+	}
+	if time.Until(end) < f.validity {
+		fmt.Fprintf(c.OutOrStdout(), "the authority expires at %s, and no certificate is valid for longer\n", end.Format(time.RFC3339))
+	}
 	for _, id := range ids {
 		node, err := ca.Issue(id, devca.Options{Validity: f.validity})
 		if err != nil {
 			return err
 		}
-		if err := write(node, f, stdout); err != nil {
+		if err := write(c, node, f); err != nil {
 			return err
 		}
 	}
@@ -121,15 +131,15 @@ func issue(stdout io.Writer, f certFlags, ids []string) error {
 }
 
 // write writes both files and prints their names.
-func write(pair devca.Pair, c certFlags, stdout io.Writer) error {
-	err := pair.Write(c.dir, c.force)
+func write(c *cobra.Command, pair devca.Pair, f certFlags) error {
+	err := keepingOwner(c.ErrOrStderr(), func() error { return pair.Write(f.dir, f.force) }, pair.CertFile(f.dir), pair.KeyFile(f.dir))
 	if errors.Is(err, devca.ErrExists) {
 		return fmt.Errorf("%w; -force replaces it", err)
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(stdout, "wrote %s and %s, valid until %s\n", pair.CertFile(c.dir), pair.KeyFile(c.dir),
+	fmt.Fprintf(c.OutOrStdout(), "wrote %s and %s, valid until %s\n", pair.CertFile(f.dir), pair.KeyFile(f.dir),
 		pair.Certificate.NotAfter.Format(time.DateOnly))
 	return nil
 }

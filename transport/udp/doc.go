@@ -62,9 +62,9 @@
 // To replace a key, take three steps. Complete each step on every node before you begin
 // the next:
 //
-//  1. hearsay keygen add -file F adds a new key.
-//  2. hearsay keygen use -file F makes it the primary key.
-//  3. hearsay keygen retire -file F removes the old key.
+//  1. hearsay keygen add -file F -once adds a new key.
+//  2. hearsay keygen use -file F -key NEW makes it the primary key.
+//  3. hearsay keygen retire -file F -keep NEW removes the old key.
 //
 // Nodes check the file every Config.ReloadInterval and log the IDs of their keys. No
 // datagram is lost, and no node restarts. In a program, the steps are [Keyring.Add],

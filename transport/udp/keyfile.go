@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/internal/secretfile"
 )
 
 // maxKeyFileBytes is the largest size of a key file. Eight keys with comments need
@@ -25,10 +27,19 @@ var ErrNoKey = errors.New("no key")
 // a line after a #. The error names every invalid line by its number and never
 // contains a key.
 func ReadKeyFile(name string) ([]Key, error) {
-	content, err := smallfile.ReadText(name, maxKeyFileBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, adviseKeygen(err, name)
+	keys, err := readKeys(name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, ErrNoKey):
+		return nil, fmt.Errorf("%w: copy the file from another node of the cluster; for a new cluster, create it with \"hearsay keygen -file %s\"", err, name)
+	case errors.Is(err, fs.ErrPermission):
+		return nil, fmt.Errorf("%w: %s", err, secretfile.AccessRemedy(name))
 	}
+	return keys, err
+}
+
+// readKeys is ReadKeyFile without the remedies, which differ for a node that runs.
+func readKeys(name string) ([]Key, error) {
+	content, err := smallfile.ReadText(name, maxKeyFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -52,21 +63,16 @@ func ReadKeyFile(name string) ([]Key, error) {
 	case len(problems) > 0:
 		return nil, errortext.Join(problems...)
 	case len(keys) == 0:
-		return nil, fmt.Errorf("%s: %w", name, adviseKeygen(ErrNoKey, name))
+		return nil, fmt.Errorf("%s: %w", name, ErrNoKey)
 	case len(keys) > MaxKeys:
 		return nil, fmt.Errorf("%s: has %d keys: keep at most %d, the primary key first", name, len(keys), MaxKeys)
 	}
 	return keys, nil
 }
 
-// adviseKeygen adds the remedy to the error about a key file that is missing or empty.
-func adviseKeygen(err error, name string) error {
-	return fmt.Errorf("%w: copy the file from another node of the cluster; for a new cluster, create it with \"hearsay keygen -file %s\"", err, name)
-}
-
-// WriteKeyFile writes keys to a file with mode 0600, the primary key first. It
-// replaces an existing file in one step, so that a node that reads the file at the
-// same time gets either the old or the new keys.
+// WriteKeyFile writes keys to a file, the primary key first. A new file has mode 0600. An existing one
+// keeps its mode, and its owner if this user may set it. It is replaced in one step, so that a node
+// that reads the file at the same time gets either the old or the new keys.
 func WriteKeyFile(name string, keys ...Key) error {
 	var content bytes.Buffer
 	fmt.Fprintln(&content, "# hearsay udp keys, the primary key first")
@@ -86,10 +92,14 @@ func (k *Keyring) Load(name string) error {
 	return k.Replace(keys[0], keys[1:]...)
 }
 
-// CheckFiles returns the error that Open would return for the key file. hearsay.Config.CheckFiles calls it.
-func (c Config) CheckFiles(transport.LocalNode) error {
+// CheckFiles returns the error that Open would return for the key file, and logs its warnings if the
+// node has a logger. hearsay.Config.CheckFiles calls it.
+func (c Config) CheckFiles(node transport.LocalNode) error {
 	if c.KeyFile == "" {
 		return nil
+	}
+	if file, err := os.Stat(c.KeyFile); err == nil && node.Logger != nil {
+		secretfile.WarnIfOpen(node.Logger, c.KeyFile, file.Mode())
 	}
 	return new(Keyring).Load(c.KeyFile)
 }

@@ -1,9 +1,11 @@
 package udp
 
 import (
+	"errors"
 	"io/fs"
 	"log/slog"
 	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -51,22 +53,24 @@ func (f *keyFile) watch(interval time.Duration, stop <-chan struct{}) {
 }
 
 // refresh loads the keys if the file has changed. If they cannot be loaded, it keeps
-// the old keys, logs one warning, and tries again at the next call.
+// the old keys, logs one warning for each cause, and tries again at the next call.
 func (f *keyFile) refresh() {
 	stamp, err := os.Stat(f.name)
 	if err == nil && secretfile.IsUnchanged(stamp, f.stamp) {
 		f.problem.Store(nil)
 		return
 	}
+	var keys []Key
 	if err == nil {
-		err = f.keys.Load(f.name)
+		keys, err = readKeys(f.name)
+	}
+	if err == nil {
+		err = f.keys.Replace(keys[0], keys[1:]...)
 	}
 	if err != nil {
-		if f.problem.Swap(&transport.Problem{
-			Kind: transport.ProblemReload, Text: "cannot load its key file " + f.name + ", and would not start again",
-			Remedy: "copy the file from another node; do not create a new key",
-		}) == nil {
-			f.log.Warn("cannot load the changed key file, keeping the old keys; copy it from another node", "field", "KeyFile", "error", err)
+		problem := f.problemOf(err)
+		if last := f.problem.Swap(problem); last == nil || last.Text != problem.Text {
+			f.log.Warn("cannot load the changed key file, keeping the old keys", "field", "KeyFile", "error", err, "remedy", problem.Remedy)
 		}
 		return
 	}
@@ -74,4 +78,22 @@ func (f *keyFile) refresh() {
 	f.problem.Store(nil)
 	secretfile.WarnIfOpen(f.log, f.name, stamp.Mode())
 	f.log.Info("keys reloaded", "primary", f.keys.Primary().String(), "keys", f.keys.String())
+}
+
+// problemOf describes a failed reload. The file may have the only copy of a new key, so no remedy overwrites one.
+func (f *keyFile) problemOf(err error) *transport.Problem {
+	remedy := "correct the file; or move it aside, because it may have a new key, and copy the file from another node"
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		remedy = secretfile.AccessRemedy(f.name)
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, ErrNoKey):
+		remedy = "copy the file from another node; do not create a new key"
+	}
+	cause, _, _ := strings.Cut(err.Error(), "\n") // the report of a node must fit a datagram
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
+		cause = path.Err.Error()
+	}
+	return &transport.Problem{
+		Kind: transport.ProblemReload, Text: "cannot load its key file " + f.name + ", and would not start again: " + cause, Remedy: remedy,
+	}
 }

@@ -2,10 +2,15 @@
 package secretfile
 
 import (
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
+	"regexp"
 	"runtime"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
 // HasModes reports whether the system's files have Unix permissions.
@@ -23,5 +28,23 @@ func WarnIfOpen(log *slog.Logger, file string, mode fs.FileMode) {
 // files themselves: a rotation replaces the file by one of the same size, and the file
 // system's clock may be too coarse to show it. nil is no state of any file.
 func IsUnchanged(a, b fs.FileInfo) bool {
-	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode()
+	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode() &&
+		smallfile.OwnerOf(a) == smallfile.OwnerOf(b)
+}
+
+var plainName = regexp.MustCompile(`^[\w./-]+$`)
+
+// AccessRemedy returns the remedy for a file that this process may not read.
+func AccessRemedy(file string) string {
+	const remedy = "make it readable for the node's user"
+	if !HasModes {
+		return remedy
+	}
+	if _, err := os.Stat(file); err != nil {
+		return fmt.Sprintf("let the node's user, %d, enter the folders above it", os.Geteuid())
+	}
+	if !plainName.MatchString(file) {
+		file = "'" + strings.ReplaceAll(file, "'", `'\''`) + "'"
+	}
+	return fmt.Sprintf("%s; as root, run: chown %d %s && chmod u+r %[3]s", remedy, os.Geteuid(), file)
 }

@@ -60,7 +60,8 @@ func (p Pair) KeyPEM() ([]byte, error) {
 // Write writes the authority's certificate and key to dir.
 func (a *Authority) Write(dir string, overwrite bool) error { return a.Pair.Write(dir, overwrite) }
 
-// Write writes the certificate and the key to dir, both with mode 0600. It creates
+// Write writes the certificate and the key to dir. New files have mode 0600; existing
+// ones keep their mode, and their owner if this user may set it. It creates
 // a missing dir with mode 0700. If a file exists and overwrite is false, it returns
 // ErrExists and changes nothing. It replaces each file atomically, the certificate
 // last.
