@@ -6,6 +6,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 // families are all metrics in the order of the exposition.
@@ -44,16 +45,25 @@ var nodeFamilies = []family{
 		func(s *snapshot) bool { return s.isolated }),
 	newFlag("address_unreachable", "1 while members answer this node, but do not reach it at the address that it advertises.",
 		func(s *snapshot) bool { return s.unreachable != nil }),
-	{"key", info, "The keys and the certificate of the node, by fingerprint.", func(s *snapshot, add func(float64, ...Label)) {
+	{"key", info, "The keys, the certificate and the trusted authorities of the node, by fingerprint.", func(s *snapshot, add func(float64, ...Label)) {
 		for _, key := range s.ownKeys() {
 			add(1, Label{"fingerprint", key.Fingerprint}, Label{"network", key.Network}, Label{"use", string(key.Use)})
 		}
 	}},
-	{"certificate_expiry_timestamp_seconds", gauge, "Unix time at which the node's certificate ends.",
+	{"certificate_expiry_timestamp_seconds", gauge, "Unix time at which the node's certificate ends, or an authority above it if that is earlier.",
 		func(s *snapshot, add func(float64, ...Label)) {
 			for _, key := range s.ownKeys() {
-				if !key.ExpiresAt.IsZero() {
+				if !key.ExpiresAt.IsZero() && key.Use != transport.KeyCertifies {
 					add(float64(key.ExpiresAt.Unix()), Label{"network", key.Network})
+				}
+			}
+		}},
+	{"authority_expiry_timestamp_seconds", gauge, "Unix time at which a certificate authority ends: each trusted one (use certifies), and one that limits the node's certificate (identifies).",
+		func(s *snapshot, add func(float64, ...Label)) {
+			for _, key := range s.ownKeys() {
+				if key.Authority != "" {
+					add(float64(key.ExpiresAt.Unix()), Label{"authority", key.Authority}, Label{"fingerprint", key.Fingerprint},
+						Label{"network", key.Network}, Label{"use", string(key.Use)})
 				}
 			}
 		}},

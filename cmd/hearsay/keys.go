@@ -22,11 +22,13 @@ func keysCommand(h host) *cobra.Command {
 		Use:   "keys",
 		Short: "List the keys and certificates that a running node knows",
 		Long: `keys lists the keys of a node and the end of each certificate, without any secret. With
-QUIC, it also lists the certificates of the members to which the node has a connection. With
--all, it asks each member for its own keys, and ends with code 4 if one does not answer.
+QUIC, it also lists the authorities that the node trusts, and the certificates of the members
+to which it has a connection. With -all, it asks each member for its own keys and authorities,
+and ends with code 4 if one does not answer.
 
 KEY is a part of a hash. It is the name of a UDP key in "hearsay keygen list", and the begin
-of the SHA-256 fingerprint of a certificate.`,
+of the SHA-256 fingerprint of a certificate. A node's own certificate EXPIRES at the earliest
+end in its chain. If that is the end of a certificate authority, AUTHORITY has its name.`,
 		Example: "  hearsay keys",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		status, err := node.Status(ctx)
@@ -47,7 +49,7 @@ of the SHA-256 fingerprint of a certificate.`,
 		return cmp.Or(printKeys(stdout, status), incomplete)
 	})
 	c.Flags().BoolVar(&isAll, "all", false, "list the keys of all members")
-	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array of objects: network, node_id, fingerprint, use, expires_at")
+	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array of objects: network, node_id, fingerprint, use, expires_at, authority")
 	return c
 }
 
@@ -71,9 +73,11 @@ func printKeys(w io.Writer, s *admin.Status) error {
 		_, err := fmt.Fprintf(w, "%s has no keys: it sends plaintext\n", word(s.Node.ID))
 		return err
 	}
-	table := newTable(w, "MEMBER\tNETWORK\tKEY\tUSE\tEXPIRES")
+	hasAuthority := slices.ContainsFunc(s.Keys, func(key transport.Key) bool { return key.Authority != "" })
+	table := newTable(w, "MEMBER\tNETWORK\tKEY\tUSE\tEXPIRES"+choose(hasAuthority, "\tAUTHORITY", ""))
 	for _, key := range s.Keys {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", word(cmp.Or(key.NodeID, s.Node.ID)), word(key.Network), word(key.Fingerprint), word(string(key.Use)), expiry(key))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s%s\n", word(cmp.Or(key.NodeID, s.Node.ID)), word(key.Network), word(key.Fingerprint), word(string(key.Use)), expiry(key),
+			choose(hasAuthority, "\t"+word(key.Authority), ""))
 	}
 	return table.Flush()
 }
@@ -84,4 +88,17 @@ func expiry(key transport.Key) string {
 		return "-"
 	}
 	return key.ExpiresAt.Format(time.RFC3339)
+}
+
+// validity returns the words after the use of a certificate in a status.
+func validity(key transport.Key) string {
+	switch {
+	case key.ExpiresAt.IsZero():
+		return ""
+	case key.Use == transport.KeyCertifies:
+		return " nodes until " + expiry(key) + ", as the authority " + word(key.Authority)
+	case key.Authority != "":
+		return " the node until " + expiry(key) + ", when its authority " + word(key.Authority) + " expires"
+	}
+	return " the node until " + expiry(key)
 }

@@ -93,8 +93,7 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time) error {
 	}
 	for _, key := range s.Keys {
 		if key.NodeID == "" || key.NodeID == s.Node.ID {
-			row("key", "%s/%s %s%s", word(key.Network), word(key.Fingerprint), word(string(key.Use)),
-				choose(key.ExpiresAt.IsZero(), "", " the node until "+expiry(key)))
+			row("key", "%s/%s %s%s", word(key.Network), word(key.Fingerprint), word(string(key.Use)), validity(key))
 		}
 	}
 	if s.View.ObservedAt.IsZero() {

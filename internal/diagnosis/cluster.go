@@ -38,13 +38,7 @@ const (
 // Report returns the encoded report of a node, of at most maxBytes. settings should be equal on all members.
 func Report(f Facts, settings map[string]string, maxBytes int) []byte {
 	r := hearsayv1.Report{Clock: f.Now.Unix(), Settings: make(map[string]string), IsCut: true} // its bytes count, too
-	for _, key := range f.Keys {
-		k := hearsayv1.ReportKey{Network: key.Network, Fingerprint: key.Fingerprint, Use: string(key.Use)}
-		if !key.ExpiresAt.IsZero() {
-			k.ExpiresAt = key.ExpiresAt.Unix()
-		}
-		r.Keys = append(r.Keys, k)
-	}
+	authorities := reportKeys(&r, f.Keys)
 	isCut := false
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		value := text(settings[name])
@@ -67,6 +61,7 @@ func Report(f Facts, settings map[string]string, maxBytes int) []byte {
 		}
 	}
 	r.IsCut = isCut
+	reportAuthorities(&r, authorities, maxBytes)
 	return r.AppendTo(nil)
 }
 
@@ -118,8 +113,8 @@ func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis
 }
 
 func keysOf(id string, r *hearsayv1.Report) (keys []transport.Key) {
-	for _, k := range r.Keys {
-		key := transport.Key{Network: k.Network, NodeID: id, Fingerprint: k.Fingerprint, Use: transport.KeyUse(k.Use)}
+	for _, k := range slices.Concat(r.Keys, r.Authorities) {
+		key := transport.Key{Network: k.Network, NodeID: id, Fingerprint: k.Fingerprint, Use: transport.KeyUse(k.Use), Authority: k.Authority}
 		if k.ExpiresAt > 0 {
 			key.ExpiresAt = timeOf(k.ExpiresAt)
 		}
@@ -152,6 +147,8 @@ func remedyFor(setting string) string {
 	switch setting {
 	case SettingVersion:
 		return "finish the upgrade; until then, the versions work together"
+	case settingAuthorities:
+		return "give all hosts the same quic.ca_file before any node gets a certificate from a new authority; hearsay keys -all lists the authorities"
 	case settingKeys:
 		return "finish the rotation: give all hosts the newest key file, and the same udp.plaintext; hearsay keys -all lists the keys"
 	}

@@ -10,10 +10,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/internal/secretfile"
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
 
@@ -39,8 +41,11 @@ func (e *CertificateError) Unwrap() error { return e.Err }
 type credentials struct {
 	certificate tls.Certificate
 	authorities *x509.CertPool
-	// fingerprints identify the authorities.
-	fingerprints []string
+	// own describes the certificate, and trusted the authorities, that of the certificate first.
+	own     transport.Key
+	trusted []transport.Key
+	// expiries are the ends in the chain of the certificate, the earliest first.
+	expiries []expiry
 }
 
 // loadCredentials reads and verifies the files. It rejects every certificate that a
@@ -58,8 +63,8 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 	if err != nil {
 		return nil, err
 	}
-	authorities := x509.NewCertPool()
-	if !authorities.AppendCertsFromPEM(caPEM) {
+	roots := parseAuthorities(caPEM)
+	if len(roots) == 0 {
 		return nil, &CertificateError{"CAFile", c.CAFile, errors.New("contains no certificate"),
 			"give the PEM certificate of the authority that issued the nodes' certificates"}
 	}
@@ -72,23 +77,54 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 		return nil, &CertificateError{"KeyFile", c.KeyFile, err, "give the private key of the certificate in CertFile " + c.CertFile}
 	}
 	pair.Leaf = leaf
-	if err := checkLeaf(c, pair, authorities, cluster, nodeID, now); err != nil {
+	chain, err := checkLeaf(c, pair, roots, cluster, nodeID, now)
+	if err != nil {
 		return nil, err
 	}
-	loaded := &credentials{certificate: pair, authorities: authorities}
-	for block, rest := pem.Decode(caPEM); block != nil; block, rest = pem.Decode(rest) {
-		if authority, err := x509.ParseCertificate(block.Bytes); err == nil {
-			loaded.fingerprints = append(loaded.fingerprints, describe(authority, "").Fingerprint)
+	loaded := &credentials{certificate: pair, authorities: poolOf(roots), own: describe(leaf, nodeID), expiries: expiriesOf(chain, c)}
+	loaded.own.ExpiresAt, loaded.own.Authority = loaded.expiries[0].at, loaded.expiries[0].authority
+	for _, root := range slices.Concat(chain[len(chain)-1:], roots) {
+		key := describe(root, "")
+		if key.Use, key.Authority = transport.KeyCertifies, nameOf(root); !slices.Contains(loaded.trusted, key) {
+			loaded.trusted = append(loaded.trusted, key)
 		}
 	}
 	return loaded, nil
 }
 
-// CheckFiles returns the error that Open would return for the certificates and the key of a node.
-// hearsay.Config.CheckFiles calls it.
+// parseAuthorities returns the certificates that x509.CertPool.AppendCertsFromPEM would take from a file.
+func parseAuthorities(content []byte) (all []*x509.Certificate) {
+	for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
+		if authority, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" && len(block.Headers) == 0 {
+			all = append(all, authority)
+		}
+	}
+	return all
+}
+
+func poolOf(certificates []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, c := range certificates {
+		pool.AddCert(c)
+	}
+	return pool
+}
+
+// CheckFiles returns the error that Open would return for the certificates and the key of a node, and
+// logs its warnings if the node has a logger. hearsay.Config.CheckFiles calls it.
 func (c Config) CheckFiles(node transport.LocalNode) error {
-	_, err := loadCredentials(c, node.Cluster, node.NodeID, time.Now())
-	return err
+	now := time.Now()
+	loaded, err := loadCredentials(c, node.Cluster, node.NodeID, now)
+	if err != nil || node.Logger == nil {
+		return err
+	}
+	if file, err := os.Stat(c.KeyFile); err == nil {
+		secretfile.WarnIfOpen(node.Logger, c.KeyFile, file.Mode())
+	}
+	for _, e := range loaded.expiries {
+		e.warn(node.Logger, now)
+	}
+	return nil
 }
 
 // maxPEMBytes is the largest size of a file. The certificates of all authorities that Linux
@@ -103,7 +139,7 @@ func readPEM(field, file string) ([]byte, error) {
 		case errors.Is(err, os.ErrNotExist):
 			advice = `give an existing file; "hearsay cert" creates files for development`
 		case errors.Is(err, os.ErrPermission):
-			advice = "make it readable for the node's user"
+			advice = secretfile.AccessRemedy(file)
 		}
 		if path, ok := errors.AsType[*os.PathError](err); ok {
 			cause = path.Err // without the file name, which CertificateError contains
@@ -143,10 +179,10 @@ func parseLeaf(file string, content []byte) (*x509.Certificate, error) {
 	}
 }
 
-// checkLeaf verifies the node's own certificate in the same way as a peer does.
-func checkLeaf(c Config, pair tls.Certificate, authorities *x509.CertPool, cluster, nodeID string, now time.Time) error {
-	refuse := func(err error, advice string) error {
-		return &CertificateError{"CertFile", c.CertFile, err, advice}
+// checkLeaf verifies the node's own certificate in the same way as a peer does, and returns its chain.
+func checkLeaf(c Config, pair tls.Certificate, roots []*x509.Certificate, cluster, nodeID string, now time.Time) ([]*x509.Certificate, error) {
+	refuse := func(err error, advice string) ([]*x509.Certificate, error) {
+		return nil, &CertificateError{"CertFile", c.CertFile, err, advice}
 	}
 	issue := fmt.Sprintf("issue a certificate for node %q of cluster %q, with the URI %v, the DNS name %s, and key usage for client and server",
 		nodeID, cluster, identity.URI(cluster, nodeID), identity.ServerName(cluster))
@@ -158,31 +194,53 @@ func checkLeaf(c Config, pair tls.Certificate, authorities *x509.CertPool, clust
 	case named != nodeID:
 		return refuse(fmt.Errorf("certificate is for node %q", named), issue)
 	case now.Before(leaf.NotBefore):
-		return refuse(fmt.Errorf("certificate is not valid before %v", leaf.NotBefore), "wait, or correct this host's clock")
-	case now.After(leaf.NotAfter):
-		return refuse(fmt.Errorf("certificate expired on %v", leaf.NotAfter), issue)
+		return refuse(fmt.Errorf("certificate is not valid before %v", leaf.NotBefore), adviceWait)
 	}
-	intermediates := x509.NewCertPool()
+	var intermediates []*x509.Certificate
 	for _, der := range pair.Certificate[1:] {
 		parsed, err := x509.ParseCertificate(der)
 		if err != nil {
 			return refuse(err, "give the node's certificate first, then the intermediate certificates, in PEM")
 		}
-		intermediates.AddCert(parsed)
+		intermediates = append(intermediates, parsed)
 	}
+	var chains [][]*x509.Certificate
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		_, err := leaf.Verify(x509.VerifyOptions{
-			DNSName: identity.ServerName(cluster), Roots: authorities, Intermediates: intermediates,
-			CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
-		})
-		if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-			return refuse(err, "add the certificate of the authority that issued it to CAFile")
-		}
-		if err != nil {
-			return refuse(err, issue)
+		if err == nil {
+			chains, err = leaf.Verify(x509.VerifyOptions{
+				DNSName: identity.ServerName(cluster), Roots: poolOf(roots), Intermediates: poolOf(intermediates),
+				CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
+			})
 		}
 	}
-	return nil
+	if err == nil {
+		return longestChain(chains), nil
+	}
+	if authority := invalidIssuer(leaf, slices.Concat(roots, intermediates), now); authority != nil {
+		return nil, authorityError(c, authority, slices.Contains(roots, authority), now)
+	}
+	if now.After(leaf.NotAfter) {
+		return refuse(fmt.Errorf("certificate expired on %v", leaf.NotAfter), issue)
+	}
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+		return refuse(err, "add the certificate of the authority that issued it to CAFile")
+	}
+	return refuse(err, issue)
+}
+
+// adviceWait is the remedy for a certificate that is not valid yet.
+const adviceWait = "wait, or correct this host's clock"
+
+// authorityError returns the error for an authority that is not valid at a time.
+func authorityError(c Config, authority *x509.Certificate, isRoot bool, now time.Time) error {
+	e := &CertificateError{"CertFile", c.CertFile, fmt.Errorf("certificate authority %q expired on %v", nameOf(authority), authority.NotAfter), replaceAuthority}
+	if isRoot {
+		e.Field, e.File = "CAFile", c.CAFile
+	}
+	if now.Before(authority.NotBefore) {
+		e.Err, e.Advice = fmt.Errorf("certificate authority %q is not valid before %v", nameOf(authority), authority.NotBefore), adviceWait
+	}
+	return e
 }
 
 // resetKey derives the key for stateless resets, with which a restarted node

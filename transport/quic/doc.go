@@ -25,7 +25,7 @@
 // address, so a node may move.
 //
 // The node checks the files for changes at each Config.ReloadInterval, and logs a
-// warning before its certificate expires. A connection is closed when the peer's
+// warning before its certificate or an authority above it expires. A connection is closed when the peer's
 // certificate expires or its authority is removed from CAFile. To replace an authority:
 //
 //  1. Put the old and the new authority into every CAFile.

@@ -50,8 +50,13 @@ func TestInfoListsCertificatesOfConnectedNodes(t *testing.T) {
 				Use: transport.KeyIdentifies, ExpiresAt: certificate.NotAfter,
 			}
 		}
-		if got := a.Info().Keys; !slices.Equal(got, want[:1]) {
-			t.Errorf("without a connection: %+v, want %+v", got, want[:1])
+		root := l.ca.Pair.Certificate
+		want = append(want, transport.Key{
+			Network: "quic", Fingerprint: fmt.Sprintf("%x", sha256.Sum256(root.Raw))[:8],
+			Use: transport.KeyCertifies, ExpiresAt: root.NotAfter, Authority: root.Subject.CommonName,
+		})
+		if got, want := a.Info().Keys, []transport.Key{want[0], want[2]}; !slices.Equal(got, want) {
+			t.Errorf("without a connection: %+v, want %+v", got, want)
 		}
 		exchange(t, a, b, 1)
 		if got := a.Info().Keys; !slices.Equal(got, want) {

@@ -112,18 +112,19 @@ func (m *mesh) Info() transport.Info {
 	}
 }
 
-// keys describes the certificates of this node and of the connected nodes. The caller
+// keys describes the certificates of this node and of the connected nodes, and then the authorities. The caller
 // must hold the lock.
 func (m *mesh) keys() []transport.Key {
-	all := make([]transport.Key, 1, 1+len(m.links))
-	all[0] = m.credentials.tlsConfigs().certificate
+	current := m.credentials.tlsConfigs()
+	all := make([]transport.Key, 1, 1+len(m.links)+len(current.trusted))
+	all[0] = current.own
 	for key, l := range m.links {
 		if key.identity != m.local.NodeID {
 			all = append(all, l.connection.certificate)
 		}
 	}
 	slices.SortFunc(all[1:], func(a, b transport.Key) int { return strings.Compare(a.NodeID, b.NodeID) })
-	return all
+	return append(all, current.trusted...)
 }
 
 // spawn runs f in a goroutine for which Close waits. It does nothing after the mesh

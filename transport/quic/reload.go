@@ -3,6 +3,8 @@ package quic
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -33,23 +35,20 @@ type credentialStore struct {
 	// failure points to the result of the last check of the files.
 	failure atomic.Pointer[error]
 
-	mu     sync.Mutex     // held while the files are checked
-	stamps [3]fs.FileInfo // of CertFile, KeyFile and CAFile, or nil if unknown
-	// leaf is the node's certificate. hasWarned is set after the warning about its
-	// expiry.
-	leaf      *x509.Certificate
-	hasWarned bool
-	timer     *time.Timer // nil before start and after stop
+	mu     sync.Mutex        // held while the files are checked
+	stamps [3]fs.FileInfo    // of CertFile, KeyFile and CAFile, or nil if unknown
+	leaf   *x509.Certificate // the node's certificate
+	// warned has the stage of each expiry at its last warning.
+	warned []expiryStage
+	timer  *time.Timer // nil before start and after stop
 }
 
 // tlsConfigPair contains the TLS configurations for incoming and outgoing
 // handshakes.
 type tlsConfigPair struct {
 	server, client *tls.Config
-	// certificate describes the certificate in both.
-	certificate transport.Key
-	// renewAt is when a tenth of its validity is left. Automatic renewal happens earlier.
-	renewAt time.Time
+	// credentials are those in both.
+	*credentials
 }
 
 // newCredentialStore loads the files for the first time. It also returns the
@@ -64,16 +63,14 @@ func newCredentialStore(config Config, local transport.LocalNode, log *slog.Logg
 		return nil, nil, err
 	}
 	s.install(loaded)
+	s.warnBeforeExpiry(time.Now())
 	return s, loaded, nil
 }
 
 func (s *credentialStore) install(c *credentials) {
 	server, client := c.tlsConfigs(s.local, s.config.PostQuantum)
-	s.leaf, s.hasWarned = c.certificate.Leaf, false
-	s.current.Store(&tlsConfigPair{
-		server: server, client: client, certificate: describe(s.leaf, s.local.NodeID),
-		renewAt: s.leaf.NotAfter.Add(-s.leaf.NotAfter.Sub(s.leaf.NotBefore) / 10),
-	})
+	s.leaf, s.warned = c.certificate.Leaf, make([]expiryStage, len(c.expiries))
+	s.current.Store(&tlsConfigPair{server, client, c})
 	if key := s.stamps[1]; key != nil {
 		secretfile.WarnIfOpen(s.log, s.config.KeyFile, key.Mode())
 	}
@@ -131,38 +128,47 @@ func (s *credentialStore) reload(now time.Time) {
 	s.stamps = stamps
 	s.install(loaded)
 	s.onReload(loaded.authorities)
-	s.log.Info("certificate files reloaded", "not_after", loaded.certificate.Leaf.NotAfter, "authorities", loaded.fingerprints)
+	var fingerprints []string
+	for _, authority := range loaded.trusted {
+		fingerprints = append(fingerprints, authority.Fingerprint)
+	}
+	s.log.Info("certificate files reloaded", "not_after", loaded.own.ExpiresAt, "authorities", fingerprints)
+	s.warnBeforeExpiry(now)
 }
 
 // problems returns the faults of the files. It does not wait for a check.
 func (s *credentialStore) problems() (found []transport.Problem) {
 	if err := s.failure.Load(); err != nil && *err != nil {
-		found = append(found, transport.Problem{
-			Kind: transport.ProblemReload, Text: "cannot load its certificate files, and would not start again: " + (*err).Error(),
-			Remedy: "restore the files; the node reloads them",
-		})
+		found = append(found, reloadProblem(*err))
 	}
-	if c, now := s.current.Load(), time.Now(); !now.Before(c.renewAt) {
-		text := "its certificate expires at "
-		if now.After(c.certificate.ExpiresAt) {
-			text = "its certificate has expired at "
+	now := time.Now()
+	for _, e := range s.current.Load().expiries {
+		if e.stage(now) != expiryFar {
+			found = append(found, e.problem(now))
 		}
-		found = append(found, transport.Problem{
-			Kind: transport.ProblemExpiry, Text: text + c.certificate.ExpiresAt.UTC().Format(time.RFC3339),
-			Remedy: "renew it in " + s.config.CertFile + "; the node reloads it",
-		})
 	}
 	return found
 }
 
-// warnBeforeExpiry logs one warning when the certificate should have been renewed.
-func (s *credentialStore) warnBeforeExpiry(now time.Time) {
-	if s.hasWarned || now.Before(s.current.Load().renewAt) {
-		return
+// reloadProblem describes a failed reload. The files may be the only copy of a new key, so no remedy puts the old ones back.
+func reloadProblem(err error) transport.Problem {
+	cause, remedy := err.Error(), "put the missing file in its place; the node reloads it"
+	if e, ok := errors.AsType[*CertificateError](err); ok {
+		cause, remedy = fmt.Sprintf("%s %s: %v", e.Field, e.File, e.Err), e.Advice
+	} else if path, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrPermission) {
+		remedy = secretfile.AccessRemedy(path.Path)
 	}
-	s.hasWarned = true
-	s.log.Warn("certificate expires soon, renew it in the same file",
-		"file", s.config.CertFile, "not_after", s.leaf.NotAfter)
+	return transport.Problem{Kind: transport.ProblemReload, Text: "cannot load its certificate files, and would not start again: " + cause, Remedy: remedy}
+}
+
+// warnBeforeExpiry logs one warning when a certificate of the chain should have been renewed, and one when it has expired.
+func (s *credentialStore) warnBeforeExpiry(now time.Time) {
+	for i, e := range s.current.Load().expiries {
+		if stage := e.stage(now); stage > s.warned[i] {
+			s.warned[i] = stage
+			e.warn(s.log, now)
+		}
+	}
 }
 
 func (s *credentialStore) readStamps() (stamps [3]fs.FileInfo, err error) {

@@ -18,6 +18,8 @@ type Report struct {
 	Keys     []ReportKey
 	// The node has more findings than fit the datagram.
 	IsCut bool
+	// The certificate authorities that the node trusts, as many as fit. They are not in keys, which earlier nodes compare.
+	Authorities []ReportKey
 
 	unknown []byte
 }
@@ -43,6 +45,9 @@ func (m *Report) Size() int {
 	}
 	if m.IsCut {
 		n += 2
+	}
+	for i := range m.Authorities {
+		n += 1 + wire.SizeBytes(m.Authorities[i].Size())
 	}
 	return n
 }
@@ -101,6 +106,12 @@ func (m *Report) AppendTo(b []byte) []byte {
 	}
 	if m.IsCut {
 		b = append(b, 0x28, 1)
+	}
+	for i := range m.Authorities {
+		b = append(b, 0x52, 0)
+		start := len(b)
+		b = m.Authorities[i].AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -220,12 +231,12 @@ func (m *Report) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if len(m.Keys) >= 16 {
 			return wire.ErrLimit
 		}
-		if !budget.EnterItem(80) {
+		if !budget.EnterItem(96) {
 			return wire.ErrLimit
 		}
 		k := len(m.Keys)
 		if k == cap(m.Keys) {
-			m.Keys = wire.Grow(m.Keys, b[start:], 0x22, 80, budget)
+			m.Keys = wire.Grow(m.Keys, b[start:], 0x22, 96, budget)
 		}
 		m.Keys = m.Keys[:k+1]
 		if err := m.Keys[k].UnmarshalWithin(s, budget); err != nil {
@@ -245,6 +256,37 @@ func (m *Report) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.IsCut = v != 0
 	} else {
 		m.IsCut = false
+	}
+	// authorities
+	m.Authorities = m.Authorities[:0]
+	for i+1 < len(b) && b[i] == 0x52 {
+		start := i
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if len(m.Authorities) >= 8 {
+			return wire.ErrLimit
+		}
+		if !budget.EnterItem(96) {
+			return wire.ErrLimit
+		}
+		k := len(m.Authorities)
+		if k == cap(m.Authorities) {
+			m.Authorities = wire.Grow(m.Authorities, b[start:], 0x52, 96, budget)
+		}
+		m.Authorities = m.Authorities[:k+1]
+		if err := m.Authorities[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -315,12 +357,12 @@ func (m *Report) MergeWithin(b []byte, budget *wire.Budget) error {
 			if len(m.Keys) >= 16 {
 				return wire.ErrLimit
 			}
-			if !budget.EnterItem(80) {
+			if !budget.EnterItem(96) {
 				return wire.ErrLimit
 			}
 			k := len(m.Keys)
 			if k == cap(m.Keys) {
-				m.Keys = wire.Grow(m.Keys, b[start:], 0x22, 80, budget)
+				m.Keys = wire.Grow(m.Keys, b[start:], 0x22, 96, budget)
 			}
 			m.Keys = m.Keys[:k+1]
 			if err := m.Keys[k].UnmarshalWithin(s, budget); err != nil {
@@ -334,6 +376,27 @@ func (m *Report) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsCut = v != 0
+		case 0x52:
+			// authorities
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if len(m.Authorities) >= 8 {
+				return wire.ErrLimit
+			}
+			if !budget.EnterItem(96) {
+				return wire.ErrLimit
+			}
+			k := len(m.Authorities)
+			if k == cap(m.Authorities) {
+				m.Authorities = wire.Grow(m.Authorities, b[start:], 0x52, 96, budget)
+			}
+			m.Authorities = m.Authorities[:k+1]
+			if err := m.Authorities[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -399,6 +462,7 @@ func (m *Report) Reset() {
 	m.Findings = m.Findings[:0]
 	m.Keys = m.Keys[:0]
 	m.IsCut = false
+	m.Authorities = m.Authorities[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -436,6 +500,14 @@ func (m *Report) Equal(o *Report) bool {
 	}
 	if m.IsCut != o.IsCut {
 		return false
+	}
+	if len(m.Authorities) != len(o.Authorities) {
+		return false
+	}
+	for i := range m.Authorities {
+		if !m.Authorities[i].Equal(&o.Authorities[i]) {
+			return false
+		}
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -477,6 +549,10 @@ func (m *Report) CopyFrom(o *Report) {
 		m.Keys[i].CopyFrom(&o.Keys[i])
 	}
 	m.IsCut = o.IsCut
+	m.Authorities = wire.Resize(m.Authorities, len(o.Authorities))
+	for i := range o.Authorities {
+		m.Authorities[i].CopyFrom(&o.Authorities[i])
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

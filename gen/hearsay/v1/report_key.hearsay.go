@@ -15,6 +15,8 @@ type ReportKey struct {
 	Use         string
 	// The end of a certificate in seconds since 1970, or 0.
 	ExpiresAt int64
+	// The name of the authority that ends then, if it is one.
+	Authority string
 
 	unknown []byte
 }
@@ -36,6 +38,9 @@ func (m *ReportKey) Size() int {
 	}
 	if m.ExpiresAt != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.ExpiresAt))
+	}
+	if len(m.Authority) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Authority))
 	}
 	return n
 }
@@ -76,6 +81,14 @@ func (m *ReportKey) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x20), v)
 		}
+	}
+	if n := len(m.Authority); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x2a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x2a), uint64(n))
+		}
+		b = append(b, m.Authority...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -190,6 +203,28 @@ func (m *ReportKey) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.ExpiresAt = 0
 	}
+	// authority
+	if i+1 < len(b) && b[i] == 0x2a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if m.Authority != string(s) {
+			var ok bool
+			if m.Authority, ok = budget.String(s); !ok {
+				return wire.ErrUTF8
+			}
+		}
+	} else {
+		m.Authority = ""
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -252,6 +287,18 @@ func (m *ReportKey) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.ExpiresAt = int64(v)
+		case 0x2a:
+			// authority
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Authority != string(s) {
+				var ok bool
+				if m.Authority, ok = budget.String(s); !ok {
+					return wire.ErrUTF8
+				}
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -268,6 +315,7 @@ func (m *ReportKey) Reset() {
 	m.Fingerprint = ""
 	m.Use = ""
 	m.ExpiresAt = 0
+	m.Authority = ""
 	m.unknown = m.unknown[:0]
 }
 
@@ -286,6 +334,9 @@ func (m *ReportKey) Equal(o *ReportKey) bool {
 		return false
 	}
 	if m.ExpiresAt != o.ExpiresAt {
+		return false
+	}
+	if m.Authority != o.Authority {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -315,6 +366,7 @@ func (m *ReportKey) CopyFrom(o *ReportKey) {
 	m.Fingerprint = o.Fingerprint
 	m.Use = o.Use
 	m.ExpiresAt = o.ExpiresAt
+	m.Authority = o.Authority
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

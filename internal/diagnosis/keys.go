@@ -1,0 +1,52 @@
+package diagnosis
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/transport"
+)
+
+// settingAuthorities is the setting of a report by which members compare their authorities.
+const settingAuthorities = "the list of certificate authorities"
+
+// maxAuthorities is the limit in the schema.
+const maxAuthorities = 8
+
+func isAuthority(key transport.Key) bool { return key.Use == transport.KeyCertifies }
+
+// reportKeys adds the keys of a node to its report. It returns the authorities, which get the room that remains at the end.
+func reportKeys(r *hearsayv1.Report, keys []transport.Key) (authorities []hearsayv1.ReportKey) {
+	var fingerprints []string
+	for _, key := range keys {
+		k := hearsayv1.ReportKey{Network: key.Network, Fingerprint: key.Fingerprint, Use: string(key.Use), Authority: text(key.Authority)}
+		if !key.ExpiresAt.IsZero() {
+			k.ExpiresAt = key.ExpiresAt.Unix()
+		}
+		if isAuthority(key) {
+			authorities, fingerprints = append(authorities, k), append(fingerprints, key.Fingerprint)
+		} else {
+			r.Keys = append(r.Keys, k)
+		}
+	}
+	slices.Sort(fingerprints)
+	list := "[" + strings.Join(fingerprints, ", ") + "]"
+	if len(fingerprints) > maxAuthorities {
+		list = fmt.Sprintf("[%d with the hash %.4x]", len(fingerprints), sha256.Sum256([]byte(list)))
+	}
+	if len(fingerprints) > 0 {
+		r.Settings[settingAuthorities] = list
+	}
+	return authorities
+}
+
+// reportAuthorities adds the first authorities that fit a report.
+func reportAuthorities(r *hearsayv1.Report, authorities []hearsayv1.ReportKey, maxBytes int) {
+	r.Authorities = authorities[:min(len(authorities), maxAuthorities)]
+	for len(r.Authorities) > 0 && r.Size() > maxBytes {
+		r.Authorities = r.Authorities[:len(r.Authorities)-1]
+	}
+}
