@@ -206,6 +206,7 @@ func isRemote(seed string) bool {
 
 // start starts the node and serves it until it has ended.
 func (a *agent) start(c *cobra.Command) (err error) {
+	c.SetErr(escaped{c.ErrOrStderr()}) // the log has texts of other members
 	if err := a.check(); err != nil {
 		return err
 	}

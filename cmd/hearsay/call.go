@@ -145,7 +145,7 @@ func (c *call) list(ctx context.Context) error {
 	}
 	switch stdout := c.command.OutOrStdout(); {
 	case c.asJSON:
-		err = printPeerJSON(stdout, found)
+		err = printJSON(stdout, found)
 	case len(found.Methods) > 0:
 		err = printMethods(stdout, found.Methods, c.method != "")
 	case len(found.Failed) == 0:
@@ -400,7 +400,7 @@ func decodeAnswer(a admin.Answer, response message) answer {
 // report prints the answers, and returns an error if one is a failure. skipped has the members without the method.
 func (c *call) report(answers []answer, skipped []string) (err error) {
 	if c.asJSON {
-		err = printPeerJSON(c.command.OutOrStdout(), answers)
+		err = printJSON(c.command.OutOrStdout(), answers)
 	} else {
 		err = printAnswers(c.command.OutOrStdout(), answers)
 	}

@@ -81,7 +81,7 @@ func run(ctx context.Context, h host, args []string, stdout, stderr io.Writer) i
 		return exitDone
 	}
 	if !errors.Is(err, errLogged) {
-		fmt.Fprintf(stderr, "%s: %v\n", command.CommandPath(), err)
+		fmt.Fprintf(escaped{stderr}, "%s: %v\n", command.CommandPath(), err)
 	}
 	if failure, ok := errors.AsType[*codeError](err); ok {
 		return failure.code

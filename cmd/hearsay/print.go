@@ -16,8 +16,9 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
+// printJSON prints indented JSON that is safe for a terminal.
 func printJSON(w io.Writer, v any) error {
-	encoder := json.NewEncoder(w)
+	encoder := json.NewEncoder(escaped{w})
 	encoder.SetIndent("", "  ")
 	return encoder.Encode(v)
 }
@@ -102,13 +103,34 @@ func printable(text string) string {
 	return b.String()
 }
 
-// printPeerJSON is printJSON for any texts of members. Package json escapes only some control characters.
-func printPeerJSON(w io.Writer, v any) error {
-	text, err := json.Marshal(v)
-	if err != nil {
-		return err
+// escaped is a writer that makes each line printable. Each write must have whole characters. JSON keeps
+// its meaning; package json itself escapes only some control characters.
+type escaped struct{ io.Writer }
+
+// Write writes the lines of a text in one call.
+func (w escaped) Write(text []byte) (int, error) {
+	lines := strings.Split(string(text), "\n")
+	for i, line := range lines {
+		lines[i] = printable(line)
 	}
-	return printJSON(w, json.RawMessage(printable(string(text))))
+	if _, err := io.WriteString(w.Writer, strings.Join(lines, "\n")); err != nil {
+		return 0, err
+	}
+	return len(text), nil
+}
+
+// printableMetrics returns metrics that are safe for a terminal. Their format has no escapes for
+// control characters, so the value of a label gets the text of the escape.
+func printableMetrics(text []byte) string {
+	var b strings.Builder
+	for _, r := range string(text) {
+		if unicode.IsGraphic(r) || r == '\n' {
+			b.WriteRune(r)
+		} else {
+			b.WriteString(strings.ReplaceAll(printable(string(r)), `\`, `\\`))
+		}
+	}
+	return b.String()
 }
 
 var plainShellWord = regexp.MustCompile(`^[\w./:@,+-]+$`)

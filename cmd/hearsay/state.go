@@ -98,7 +98,7 @@ func stateChangeCommand(h host, c *cobra.Command, add func(change *admin.Metadat
 		if err != nil {
 			return err
 		}
-		return awaitAllMembers(ctx, node, stdout, "changed "+string(text))
+		return awaitAllMembers(ctx, node, stdout, "changed "+printable(string(text)))
 	})
 }
 
@@ -168,6 +168,9 @@ entries that are set. With -type, dump writes the state of one type as an encode
 		i := slices.IndexFunc(types, func(t hearsay.EncodedState) bool { return t.TypeID == state.TypeID(name) })
 		if i < 0 {
 			return fmt.Errorf("%s has no state of type %s: omit -type to list all types", word(operands[0]), name)
+		}
+		if isTerminal(stdout) {
+			stdout = escaped{stdout}
 		}
 		_, err = stdout.Write(types[i].Message)
 		return err

@@ -30,7 +30,7 @@ It lists the problems that this node knows, each with its remedy. "hearsay docto
 		if metrics {
 			text, err := node.Metrics(ctx)
 			if err == nil {
-				_, err = stdout.Write(text)
+				_, err = io.WriteString(stdout, printableMetrics(text))
 			}
 			return err
 		}
@@ -39,7 +39,7 @@ It lists the problems that this node knows, each with its remedy. "hearsay docto
 		case err != nil:
 			return err
 		case asJSON:
-			_, err = fmt.Fprintf(stdout, "%s\n", status.Text)
+			_, err = fmt.Fprintf(escaped{stdout}, "%s\n", status.Text)
 			return err
 		}
 		return printStatus(stdout, status, time.Now())

@@ -32,7 +32,7 @@ every event of the node.` + clusterHelp,
 			var p changePrinter
 			printEvent := func(e admin.Event) error { return p.print(out, e) }
 			if asJSON {
-				printEvent = func(e admin.Event) error { return json.NewEncoder(out).Encode(e) }
+				printEvent = func(e admin.Event) error { return json.NewEncoder(escaped{out}).Encode(e) }
 			}
 			return f.watch(c.Context(), func(_ source, e admin.Event) error { return printEvent(e) })
 		},
