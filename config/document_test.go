@@ -70,13 +70,36 @@ package ` + "`config`" + `.
   | text | as it is written: 1.10 stays 1.10, and NO stays NO | |
 
   Files may be UTF-8 or UTF-16, with any line ends. They may be indented by tabs or by spaces, but not by both.
-- **Warnings.** The node starts, and logs a warning, if a section belongs to a transport that it does not use, or a text
-  has quotes, outer spaces or a placeholder such as ${HOST}.
-- **Check.** With the flag -check, the agent checks the configuration and the files that it names, and does not start.
+- **Labels and services** are one setting each. In a flag, write ` + "`-set labels=shard=7,team=core`" + ` or
+  ` + "`-set services=http=8080`" + `, and in a variable HEARSAY_LABELS=shard=7,team=core. A later source or flag replaces all entries.
 - **File names.** A relative name is resolved against the directory of the configuration
   file.
 - **Errors.** A configuration is used only if all of it is valid. Otherwise every problem is
   reported with its line and the remedy.
+
+## Check a configuration
+
+` + "`hearsay agent -config node.yaml -check`" + ` reads the configuration and the files that it names, and starts no node.
+Run it as the agent's user and with the agent's variables, because root can read files that the agent cannot.
+It prints each setting as it was understood, and where the value comes from. It never prints a key.
+
+    SETTING          SOURCE           VALUE
+    cluster          HEARSAY_CLUSTER  "prod"
+    seeds            node.yaml:4      ["seed-1.example.com:7946"]
+    probe_interval   default          1s
+
+The exit code is 0 for a valid configuration, 78 for an invalid one, and 2 for an invalid command line.
+
+Some configurations are valid, but probably not what you meant. Docker, for example, reads the line
+` + "`HEARSAY_CLUSTER=prod # checked`" + ` with the comment as a part of the name, so the node belongs to another cluster.
+The agent then starts, and logs a warning. ` + "`-check`" + ` logs the same warnings, and ` + "`-check -strict`" + ` ends with code 78 if there is one.
+Use that form before a deployment. The agent warns if:
+
+- a value has what looks like a comment, quotes, outer spaces, an invisible character, or a placeholder such as ${HOST};
+- a variable is no setting but resembles one, such as hearsay_cluster or HEARSAY_KEY_FILE;
+- a section belongs to a transport that the node does not use, or the file is empty;
+- a seed is on another host, but the agent listens only on a loopback address, as it does without a key;
+- other users can read a key file, or a certificate or its authority expires soon.
 
 ## Node
 `,

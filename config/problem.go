@@ -70,6 +70,14 @@ func (r *reader) err() error {
 	if len(r.problems) == 0 {
 		return nil
 	}
+	for i, p := range r.problems { // a stray quote or a comment is often the cause
+		for _, w := range r.settings.Warnings {
+			if w.Source == p.Source && w.Line == p.Line && w.Field == p.Field {
+				r.problems[i].Message += "; " + w.Message
+				break
+			}
+		}
+	}
 	rank := func(p Problem) int {
 		return slices.Index([]string{sourceEnvironment, sourceFlag}, p.Source)
 	}

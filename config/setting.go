@@ -37,6 +37,8 @@ type setting struct {
 	// set parses values and stores the result; there is one value unless isList is
 	// true. Its error describes the problem and the remedy.
 	set func(s *Settings, values []string) error
+	// get formats the stored value.
+	get func(s *Settings) string
 }
 
 // withDefault describes a default that is computed from other settings.
@@ -92,7 +94,7 @@ func setOne[T any](field func(*Settings) *T, parse func(string) (T, error)) func
 // list is a list of values. parse returns an entry, or its problem.
 func list[T any](key, typeName string, parse func(string) (T, error), field func(*Settings) *[]T, description string) setting {
 	return setting{
-		key: key, typeName: typeName, isList: true, description: description,
+		key: key, typeName: typeName, isList: true, description: description, get: getOne(field, formatList),
 		set: func(s *Settings, values []string) error {
 			all := make([]T, 0, len(values))
 			for i, text := range values {
@@ -111,7 +113,7 @@ func list[T any](key, typeName string, parse func(string) (T, error), field func
 // text is a string of minBytes to maxBytes.
 func text(key string, minBytes, maxBytes int, field func(*Settings) *string, description string) setting {
 	return setting{
-		key: key, typeName: "text", isText: true, description: description,
+		key: key, typeName: "text", isText: true, description: description, get: getOne(field, strconv.Quote),
 		min: fmt.Sprint(minBytes), max: fmt.Sprintf("%d bytes", maxBytes),
 		set: setOne(field, func(value string) (string, error) {
 			if len(value) < minBytes || len(value) > maxBytes {
@@ -135,7 +137,7 @@ func parseChoice[T ~string](words []string) func(string) (T, error) {
 // choice is one of several words.
 func choice[T ~string](key string, words []string, field func(*Settings) *T, description string) setting {
 	return setting{
-		key: key, typeName: strings.Join(words, ", "), description: description,
+		key: key, typeName: strings.Join(words, ", "), description: description, get: getOne(field, formatAny),
 		set: setOne(field, parseChoice[T](words)),
 	}
 }
@@ -150,6 +152,7 @@ func choices(key string, words []string, field func(*Settings) *[]string, descri
 func file(key string, field func(*Settings) *string, description string) setting {
 	return setting{
 		key: key, typeName: "file", description: description,
+		get: func(s *Settings) string { return strconv.Quote(s.expand(*field(s))) },
 		set: func(s *Settings, values []string) error {
 			if values[0] == "" {
 				return fmt.Errorf("the name is empty: name a file")
@@ -162,7 +165,7 @@ func file(key string, field func(*Settings) *string, description string) setting
 
 func boolean(key string, field func(*Settings) *bool, description string) setting {
 	return setting{
-		key: key, typeName: "true or false", defaultValue: "false", description: description,
+		key: key, typeName: "true or false", defaultValue: "false", description: description, get: getOne(field, strconv.FormatBool),
 		set: setOne(field, notation.Bool),
 	}
 }
@@ -182,7 +185,7 @@ func rangeError(value string, err error, isInRange bool, least, most any) error 
 func duration(key string, least, most, defaultValue time.Duration, field func(*Settings) *time.Duration, description string) setting {
 	return setting{
 		key: key, typeName: "duration", min: formatDuration(least), max: formatDuration(most), defaultValue: formatDuration(defaultValue),
-		description: description,
+		description: description, get: getOne(field, formatDuration),
 		set: setOne(field, func(value string) (time.Duration, error) {
 			d, err := notation.Duration(value)
 			return d, rangeError(value, err, d >= least && d <= most, formatDuration(least), formatDuration(most))
@@ -194,7 +197,7 @@ func duration(key string, least, most, defaultValue time.Duration, field func(*S
 func number[T int | uint32 | uint64](key, unit string, least, most, defaultValue T, field func(*Settings) *T, description string) setting {
 	return setting{
 		key: key, typeName: strings.TrimSuffix("number of "+unit, " of "), min: fmt.Sprint(least), max: fmt.Sprint(most), defaultValue: fmt.Sprint(defaultValue),
-		description: description,
+		description: description, get: getOne(field, formatAny),
 		set: setOne(field, func(value string) (T, error) {
 			n, err := notation.Int(value)
 			return T(n), rangeError(value, err, n >= 0 && uint64(n) >= uint64(least) && uint64(n) <= uint64(most), least, most)
@@ -206,7 +209,7 @@ func number[T int | uint32 | uint64](key, unit string, least, most, defaultValue
 func size(key string, least, most, defaultValue int, field func(*Settings) *int, description string) setting {
 	return setting{
 		key: key, typeName: "bytes", min: formatBytes(least), max: formatBytes(most), defaultValue: formatBytes(defaultValue),
-		description: description,
+		description: description, get: getOne(field, formatBytes),
 		set: setOne(field, func(value string) (int, error) {
 			n, err := notation.Bytes(value)
 			return int(n), rangeError(value, err, n >= int64(least) && n <= int64(most), formatBytes(least), formatBytes(most))
@@ -218,7 +221,7 @@ func size(key string, least, most, defaultValue int, field func(*Settings) *int,
 func fraction(key string, field func(*Settings) *float64, description string) setting {
 	return setting{
 		key: key, typeName: "fraction", min: "0", max: "1", defaultValue: "0",
-		description: description,
+		description: description, get: getOne(field, formatAny),
 		set: setOne(field, func(value string) (float64, error) {
 			f, err := notation.Fraction(value)
 			return f, rangeError(value, err, f >= 0 && f <= 1, 0, 1)
@@ -267,7 +270,7 @@ func isAddressPort(text string) bool {
 // default.
 func address(key string, allowPortZero bool, field func(*Settings) *netip.AddrPort, description string) setting {
 	return setting{
-		key: key, typeName: "address:port", description: description,
+		key: key, typeName: "address:port", description: description, get: getOne(field, formatAddress),
 		set: setOne(field, func(value string) (netip.AddrPort, error) {
 			text := withoutLocalhost(value)
 			if complete := discovery.WithPort(text, 0); allowPortZero && isAddressPort(complete) {
@@ -291,7 +294,7 @@ func acceptAny(text string) (string, error) { return text, nil }
 // namedTexts is a mapping of names to texts.
 func namedTexts(key string, field func(*Settings) *map[string]string, description string) setting {
 	return setting{
-		key: key, typeName: "names with text", isList: true, hasNames: true, isText: true, description: description,
+		key: key, typeName: "names with text", isList: true, hasNames: true, isText: true, description: description, get: getOne(field, formatNames),
 		set: func(s *Settings, values []string) error {
 			all := make(map[string]string, len(values))
 			for _, pair := range values {

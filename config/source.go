@@ -52,6 +52,8 @@ func (r *reader) apply(s setting, values []string, at Problem) {
 	values = s.cleaned(values)
 	if last := r.places[s.key]; last.Line > 0 && at.Line > 0 {
 		r.warn(at, "replaces the value on line %d: keep one", last.Line)
+	} else if s.isList && last.Source == sourceFlag {
+		r.warn(at, "replaces the list of an earlier flag: give all entries in one, with commas between them")
 	}
 	if err := s.set(r.settings, values); err != nil {
 		r.reportSetting(s.key, at, err.Error())
@@ -85,15 +87,22 @@ func (r *reader) readEnvironment(environ []string) {
 
 	for _, entry := range environ {
 		name, value, ok := strings.Cut(entry, "=")
-		if !ok || !strings.HasPrefix(name, variablePrefix) || value == "" {
+		if !ok || value == "" {
 			continue
 		}
 		at := Problem{Source: sourceEnvironment, Field: name}
+		if !strings.HasPrefix(name, variablePrefix) {
+			r.warnAboutVariable(at, value)
+			continue
+		}
 		isSimilar := func(variable string) bool { return editDistance(strings.ToLower(name), strings.ToLower(variable)) <= 2 }
 		if i := slices.Index(variables, name); i >= 0 {
+			r.warnAboutSeeds(r.table[i], value, at)
 			r.apply(r.table[i], r.table[i].split(value), at)
 		} else if i := slices.IndexFunc(variables, isSimilar); i >= 0 {
 			r.report(at, "is not a setting, did you mean "+variables[i]+"?")
+		} else {
+			r.warnAboutVariable(at, value)
 		}
 	}
 }
@@ -107,9 +116,12 @@ func (r *reader) readFlags(pairs []string) {
 		switch {
 		case !ok:
 			r.report(at, "has no value: write it like cluster=demo")
+		case !known && r.entryForm(key, value) != "":
+			r.report(at, "is not a setting: write "+r.entryForm(key, value)+", and further entries after commas")
 		case !known:
 			r.report(at, "is not a setting"+suggest(key, r.keys()))
 		default:
+			r.warnAboutSeeds(s, value, at)
 			r.apply(s, s.split(value), at)
 		}
 	}

@@ -85,3 +85,21 @@ func editDistance(a, b string) int {
 	}
 	return above[len(b)]
 }
+
+// entryOf splits a key such as labels.shard into a setting with names, and one of these.
+func (r *reader) entryOf(key string) (list setting, entry string, ok bool) {
+	name, entry, _ := strings.Cut(key, ".")
+	if list, ok = r.find(name); !ok {
+		list, ok = r.find(name + "s")
+	}
+	return list, entry, ok && list.hasNames && entry != ""
+}
+
+// entryForm returns the flag labels=shard=7 for labels.shard=7, or "" for a key of another form.
+func (r *reader) entryForm(key, value string) string {
+	list, entry, ok := r.entryOf(key)
+	if !ok {
+		return ""
+	}
+	return list.key + "=" + entry + "=" + value
+}

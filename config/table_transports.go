@@ -25,6 +25,7 @@ func advertise(section string) setting {
 	row := address(section+".advertise", true, func(*Settings) *netip.AddrPort { return &parsed },
 		"The address at which other nodes reach this node by this transport, if it differs from `advertise`. Port 0 stands for the bound port.").
 		withDefault("the address in `advertise`. Its port applies to `transport` only; additional transports advertise their bound port")
+	row.get = func(s *Settings) string { return formatAddress(s.Node.AdvertiseBy[section]) }
 	parse := row.set
 	row.set = func(s *Settings, values []string) error {
 		if err := parse(s, values); err != nil {

@@ -41,6 +41,9 @@ type agent struct {
 	logLevel     slog.LevelVar
 	leaveTimeout time.Duration
 	isCheck      bool
+	isStrict     bool
+	// values are the effective settings, once the configuration is read.
+	values []config.Value
 }
 
 func agentCommand(h host) *cobra.Command {
@@ -70,7 +73,7 @@ Exit codes:
 "hearsay leave" and SIGTERM give code 0 when a member has confirmed the leave.`,
 		Example: `  hearsay agent
   hearsay agent -join seed-1.example.com -key /etc/hearsay/keys
-  hearsay agent -config node.yaml -check
+  hearsay agent -config node.yaml -check -strict
   hearsay agent -config node.yaml -metrics :9746 -web 127.0.0.1:9747`,
 		RunE: func(c *cobra.Command, _ []string) error { return a.start(c) },
 	}
@@ -105,7 +108,8 @@ func (a *agent) register(flags *pflag.FlagSet) {
 	flags.StringVar(&a.address, "admin", "", adminHelp)
 	flags.StringVar(&a.metrics, "metrics", "", "serve /metrics, /healthz and /readyz to other hosts at this `address`, such as :9746")
 	flags.StringVar(&a.web, "web", "", "serve the live page to browsers on this host at this `address`, such as "+pageAddress)
-	flags.BoolVar(&a.isCheck, "check", false, "check the configuration and the files that it names, and do not start: exit code 0 or 78")
+	flags.BoolVar(&a.isCheck, "check", false, "check the configuration and the files that it names, print each setting with its source, and do not start: exit code 0 or 78, or 2 for an invalid command line")
+	flags.BoolVar(&a.isStrict, "strict", false, "with -check: end with code 78 also if there is a warning")
 	flags.StringVar(&a.logFormat, "log", "text", "the `format` of the log: text or json")
 	flags.Func("log-level", "the lowest `level` in the log: debug, info, warn or error (default info)", func(text string) error {
 		level, err := parseLevel(text)
@@ -122,6 +126,9 @@ func (a *agent) check() (err error) {
 	}
 	if a.leaveTimeout <= 0 || a.leaveTimeout > admin.MaxLeaveTimeout {
 		return usagef("-leave-timeout %v: give a duration above 0 and up to %v", a.leaveTimeout, admin.MaxLeaveTimeout)
+	}
+	if a.isStrict && !a.isCheck {
+		return usagef("-strict is for a check: give -check -strict")
 	}
 	if a.web != "" {
 		if err := checkPageAddress(a.web); err != nil {
@@ -170,18 +177,26 @@ func (a *agent) configuration(log *slog.Logger) (hearsay.Config, error) {
 			return hearsay.Config{}, err
 		}
 	}
-	s.Node.Logger = log
+	s.Node.Logger, a.values = log, s.Values()
 	return s.Config()
 }
 
 // checkLoopback handles a node that listens only to this host. If -join names another host, it
 // returns an error, or logs a warning if the node has a key: then the name may be one of this host.
+// Such seeds in the settings get a warning.
 func (a *agent) checkLoopback(s *config.Settings, log *slog.Logger) error {
 	const key = "give -key FILE, or -insecure for plaintext"
 	bound := fmt.Sprintf("the agent listens on %v and reaches only this host: give -listen :%d", s.UDP.Listen, s.UDP.Listen.Port())
 	i := slices.IndexFunc(a.seeds, isRemote)
 	_, err := config.Load(a.file, os.Environ(), append(slices.Clone(a.settings), "udp.listen=[::]:0"))
+	seed := remoteSeed(s)
 	switch needsKey, isDefault := err != nil, s.UDP.Listen.Port() == config.DefaultPort; {
+	case i < 0 && seed != "" && needsKey && isDefault:
+		log.Warn("a seed is on another host, but without a key the agent reaches only this host: "+key+", or set udp.key_file", "seed", seed)
+	case i < 0 && seed != "" && needsKey:
+		log.Warn("a seed is on another host, but "+bound+", and "+strings.TrimPrefix(key, "give "), "seed", seed)
+	case i < 0 && seed != "":
+		log.Warn("a seed is on another host, but "+bound, "seed", seed)
 	case i < 0 && s.UDP.Insecure:
 		log.Info("only nodes on this host can join; to accept other hosts, " + key)
 	case i < 0:
@@ -195,6 +210,24 @@ func (a *agent) checkLoopback(s *config.Settings, log *slog.Logger) error {
 		return usagef("-join %s: %s", a.seeds[i], bound)
 	}
 	return nil
+}
+
+// remoteSeed returns a seed in the settings that is on another host and needs UDP, or "". It looks up no name.
+func remoteSeed(s *config.Settings) (seed string) {
+	if len(s.AdditionalTransports) > 0 {
+		return ""
+	}
+	if i := slices.IndexFunc(s.Node.Seeds, isRemote); i >= 0 {
+		return s.Node.Seeds[i]
+	}
+	if s.SeedsFile == "" {
+		return ""
+	}
+	found, _ := discovery.File{Path: s.SeedsFile, Port: config.DefaultPort, Lookup: anyHost{}}.Resolve(context.Background()) // the node reports errors
+	if slices.ContainsFunc(found, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }) {
+		return "in " + s.SeedsFile
+	}
+	return ""
 }
 
 // isRemote reports whether a seed is on another host.
@@ -221,12 +254,12 @@ func (a *agent) start(c *cobra.Command) (err error) {
 			}
 		}()
 	}
+	if a.isCheck {
+		return a.checkOnly(ctx, log, c.OutOrStdout())
+	}
 	cfg, err := a.configuration(log)
 	if err != nil {
 		return invalidConfig(err)
-	}
-	if a.isCheck {
-		return a.checkOnly(ctx, cfg, c.OutOrStdout())
 	}
 	// Listen before the node starts: if the address is in use, the same node is
 	// probably running.

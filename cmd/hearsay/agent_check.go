@@ -5,18 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/netip"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // checkOnly checks what a start would read, and prints the result. It binds no address and changes no file, so
 // it works beside a running agent.
-func (a *agent) checkOnly(ctx context.Context, cfg hearsay.Config, stdout io.Writer) error {
+func (a *agent) checkOnly(ctx context.Context, log *slog.Logger, stdout io.Writer) error {
+	warnings := &warningCounter{Handler: log.Handler()}
+	cfg, err := a.configuration(slog.New(warnings))
+	if err != nil {
+		return invalidConfig(err)
+	}
 	problems := []error{cfg.CheckFiles()}
 	if file, ok := cfg.Resolver.(discovery.File); ok {
 		file.Lookup = anyHost{}
@@ -32,8 +38,46 @@ func (a *agent) checkOnly(ctx context.Context, cfg hearsay.Config, stdout io.Wri
 	if err := errors.Join(problems...); err != nil {
 		return invalidConfig(err)
 	}
-	_, err := fmt.Fprintf(stdout, "the configuration of node %q in cluster %q is valid\n", cfg.NodeID, cfg.Cluster)
+	if err := printValues(stdout, a.values); err != nil {
+		return err
+	}
+	if a.isStrict && warnings.count > 0 {
+		return invalidConfig(fmt.Errorf("-strict allows no warning, and the log above has %d", warnings.count))
+	}
+	_, err = fmt.Fprintf(stdout, "the configuration of node %q in cluster %q is valid\n", cfg.NodeID, cfg.Cluster)
 	return err
+}
+
+// printValues prints one line for each setting, the defaults last.
+func printValues(w io.Writer, values []config.Value) error {
+	table := newTable(w, "SETTING\tSOURCE\tVALUE")
+	for _, isDefault := range []bool{false, true} {
+		for _, v := range values {
+			if isDefault == (v.Source == "default") {
+				fmt.Fprintf(table, "%s\t%s\t%s\n", v.Key, printable(v.Source), v.Text)
+			}
+		}
+	}
+	return table.Flush()
+}
+
+// warningCounter counts and logs the warnings of a check, whatever the level of the log is.
+type warningCounter struct {
+	slog.Handler
+	count int
+}
+
+// Enabled implements slog.Handler.
+func (c *warningCounter) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn || c.Handler.Enabled(ctx, level)
+}
+
+// Handle implements slog.Handler.
+func (c *warningCounter) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level >= slog.LevelWarn {
+		c.count++
+	}
+	return c.Handler.Handle(ctx, r)
 }
 
 // anyHost finds each name that a host can have. A seed need not exist before the node starts.
@@ -42,6 +86,9 @@ type anyHost struct{ discovery.Lookup }
 func (anyHost) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
 	if !notation.IsHost(host) {
 		return nil, errors.New("it is no host name and no IP address: write it like seed-1.example.com or 10.0.0.7:7946")
+	}
+	if isRemote(host) {
+		return []netip.Addr{netip.MustParseAddr("2001:db8::1")}, nil // stands for any other host, and is never contacted
 	}
 	return []netip.Addr{netip.IPv6Loopback()}, nil
 }

@@ -36,6 +36,14 @@ func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
 	}{
 		{"-key keys -set seeds_file=seeds -leave-timeout 5sec", `node "n1" in cluster "hearsay" is valid`, 0},
 		{"-set state_file=damaged", "will rename it", 0},
+		{"-key keys -strict", "udp.key_file ", 0},
+		{"-strict -set seeds=localhost", `["localhost:7946"]`, 0},
+		{"-strict -set state_file=damaged -log-level error", "will rename it", 78},
+		{"-strict -set cluster='prod'", "-strict allows no warning", 78},
+		{"-set seeds=a.invalid", "a seed is on another host, but the agent listens on", 0},
+		{"-set seeds=a.invalid -listen 127.0.0.1:7946", "but without a key the agent reaches only this host", 0},
+		{"-set seeds_file=seeds -strict", "a seed is on another host", 78},
+		{"-strict -check=false", "give -check -strict", 2},
 		{"-set quic.listen=7947", "write transport: quic", 0},
 		{"-key seeds", "seeds:1: the key is not base64", 78},
 		{"-set seeds_file=bad-seeds", "bad-seeds:2: ", 78},
@@ -51,6 +59,9 @@ func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
 		args := strings.Fields("agent -check -id n1 -admin tcp://127.0.0.1:0 -listen " + inUse.LocalAddr().String() + " " + test.flags)
 		if code := run(t.Context(), thisHost(), args, &out, &out); code != test.code || !strings.Contains(out.String(), test.want) {
 			t.Errorf("%s: exit code %d, want %d and %q in:\n%s", test.flags, code, test.code, test.want, &out)
+		}
+		if strings.Contains(out.String(), "AAECAwQF") {
+			t.Errorf("%s prints the key:\n%s", test.flags, &out)
 		}
 	}
 	if _, err := os.Stat("damaged"); err != nil {

@@ -1,0 +1,77 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Value is the value of one setting, for people to read.
+type Value struct {
+	// Key is the name of the setting, such as "udp.listen".
+	Key string
+	// Text is the value as it was understood, with texts and file names in quotes. It describes a
+	// default that the node computes later.
+	Text string
+	// Source is a file with a line, the name of a variable, "flag" or "default".
+	Source string
+}
+
+const sourceDefault = "default"
+
+// Values returns the settings of the node and of the transports that it uses, in the order of the
+// documentation. None is a secret: settings only name the files of keys.
+func (s *Settings) Values() []Value {
+	var all []Value
+	for _, row := range table() {
+		if row.section() != "" && !slices.Contains(s.transports(), row.section()) {
+			continue
+		}
+		value := Value{row.key, row.get(s), sourceDefault}
+		switch at, isSet := s.places[row.key]; {
+		case at.Line > 0:
+			value.Source = fmt.Sprintf("%s:%d", at.Source, at.Line)
+		case at.Source == sourceEnvironment:
+			value.Source = at.Field
+		case isSet:
+			value.Source = at.Source
+		case row.isDefaultComputed && slices.Contains([]string{"", `""`, "0", "0s"}, value.Text):
+			value.Text, _, _ = strings.Cut(strings.ReplaceAll(row.defaultValue, "`", ""), ". ")
+		}
+		all = append(all, value)
+	}
+	return all
+}
+
+// getOne returns a get function that formats a field.
+func getOne[T any](field func(*Settings) *T, format func(T) string) func(*Settings) string {
+	return func(s *Settings) string { return format(*field(s)) }
+}
+
+func formatAny[T any](value T) string { return fmt.Sprint(value) }
+
+func formatAddress(a netip.AddrPort) string {
+	if !a.IsValid() {
+		return ""
+	}
+	return a.String()
+}
+
+func formatList[T any](values []T) string {
+	texts := make([]string, len(values))
+	for i, value := range values {
+		texts[i] = strconv.Quote(fmt.Sprint(value))
+	}
+	return "[" + strings.Join(texts, ", ") + "]"
+}
+
+func formatNames(values map[string]string) string {
+	var texts []string
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		texts = append(texts, fmt.Sprintf("%q: %q", name, values[name]))
+	}
+	return "{" + strings.Join(texts, ", ") + "}"
+}
