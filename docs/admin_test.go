@@ -8,7 +8,7 @@ import (
 
 // A service in another language has only this page, so it names all that the API can send or accept.
 func TestAdminPageIsComplete(t *testing.T) {
-	page := read(t, "admin-api.md")
+	page := read(t, "../admin/README.md")
 	for _, kind := range []struct{ file, pattern, before string }{
 		{"../admin/handler.go", `"(/v1/[a-z-]+)":`, " "},
 		{"../admin/event.go", `"([a-z_]+)": +decodeLine`, "| `"},
@@ -21,7 +21,7 @@ func TestAdminPageIsComplete(t *testing.T) {
 		}
 		for _, name := range names {
 			if !strings.Contains(page, kind.before+name[1]+"`") && !strings.Contains(page, kind.before+name[1]+"?") {
-				t.Errorf("admin-api.md does not name %s of %s", name[1], kind.file)
+				t.Errorf("admin/README.md does not name %s of %s", name[1], kind.file)
 			}
 		}
 	}
