@@ -8,6 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/logqueue"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -121,6 +122,10 @@ func (p *publisher) Publish(events ...Event) {
 	p.core.Publish(events...)
 }
 
+// releaseTimeout is how long the end of a node waits for its transport and helpers. Nothing can interrupt a read or a
+// write on a disk that hangs, or a Resolver that ignores its context.
+const releaseTimeout = 5 * time.Second
+
 // end releases everything that the node uses. It runs once, on the goroutine of the
 // protocol after its last step.
 func (n *Node) end() {
@@ -129,12 +134,25 @@ func (n *Node) end() {
 	n.starting.Lock()
 	n.stopRunning()
 	n.starting.Unlock()
-	closing := n.transport.Close()
-	n.events.Close()
-	n.helpers.Wait()
-	if closing != nil {
-		n.log.Warn("transport closed with an error", "node", n.cfg.NodeID, "error", closing)
+	released := make(chan struct{})
+	go func() {
+		defer close(released)
+		if err := n.transport.Close(); err != nil {
+			n.Logger().Warn("transport closed with an error", "error", err)
+		}
+		n.events.Close()
+		n.helpers.Wait()
+	}()
+	limit := time.NewTimer(releaseTimeout)
+	defer limit.Stop()
+	select {
+	case <-released:
+	case <-limit.C:
+		n.events.Close()
+		n.Logger().Warn("node ends without waiting longer for a file, its resolver or its log; "+
+			"check the disks of the state file, keys and certificates", "waited", releaseTimeout)
 	}
+	logqueue.Flush(n.log)
 	n.err = reason
 	close(n.done)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/address"
+	"github.com/hearsay-gossip/hearsay/internal/logqueue"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -44,6 +45,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Seed == ([2]uint64{}) {
 		cfg.Seed = systemSeed()
 	}
+	cfg.Logger = logqueue.Wrap(cfg.Logger)
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	file, err := openStateFile(cfg, log)
 	if err != nil {

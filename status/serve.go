@@ -3,9 +3,12 @@ package status
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/logqueue"
 )
 
 // Limits of a server.
@@ -35,6 +38,8 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler) err
 		MaxHeaderBytes:    maxHeaderBytes,
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ConnState:         connections.setState,
+		// The server logs when it cannot accept a connection, and Shutdown waits for that.
+		ErrorLog: slog.NewLogLogger(logqueue.Wrap(slog.Default()).Handler(), slog.LevelError),
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(connections) }()

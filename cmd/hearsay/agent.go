@@ -22,6 +22,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/discovery"
+	"github.com/hearsay-gossip/hearsay/internal/logqueue"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -244,9 +245,10 @@ func (a *agent) start(c *cobra.Command) (err error) {
 		return err
 	}
 	options := &slog.HandlerOptions{Level: &a.logLevel}
-	log, ctx := slog.New(slog.NewTextHandler(c.ErrOrStderr(), options)), c.Context()
+	log, ctx := logqueue.Wrap(slog.New(slog.NewTextHandler(c.ErrOrStderr(), options))), c.Context()
+	defer func() { logqueue.Flush(log) }()
 	if a.logFormat == "json" {
-		log = slog.New(slog.NewJSONHandler(c.ErrOrStderr(), options))
+		log = logqueue.Wrap(slog.New(slog.NewJSONHandler(c.ErrOrStderr(), options)))
 		defer func() {
 			if err != nil {
 				log.Error(c.CommandPath() + ": " + err.Error())

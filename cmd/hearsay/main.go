@@ -7,6 +7,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/logqueue"
 )
 
 // The exit codes.
@@ -62,6 +64,15 @@ func invalidConfig(err error) error {
 	return &codeError{exitConfig, err.Error()}
 }
 
+// impatient is the standard error of an agent that has ended. The process must end even if nobody reads its log.
+type impatient struct{ io.Writer }
+
+func (w impatient) Write(text []byte) (int, error) {
+	text = bytes.Clone(text)
+	logqueue.Try(func() { _, _ = w.Writer.Write(text) })
+	return len(text), nil
+}
+
 func main() { os.Exit(run(context.Background(), thisHost(), os.Args[1:], os.Stdout, os.Stderr)) }
 
 // run executes a command line and returns the exit code.
@@ -79,6 +90,9 @@ func run(ctx context.Context, h host, args []string, stdout, stderr io.Writer) i
 	command, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitDone
+	}
+	if command.Name() == "agent" {
+		stderr = impatient{stderr}
 	}
 	if !errors.Is(err, errLogged) {
 		fmt.Fprintf(escaped{stderr}, "%s: %v\n", command.CommandPath(), err)
