@@ -17,9 +17,12 @@ func TestLargeClusterLogsDrainsTogether(t *testing.T) {
 				p.Fatal(err)
 			}
 		}
-		after(15 * time.Second)
+		after(75 * time.Second)
 		log := p.finalLog()
-		if strings.Contains(log, "member health changed") || strings.Count(log, `level=WARN msg="members changed" node=n0 unhealthy="n`) != 1 ||
+		// The changes arrive within less than the time between two warnings.
+		warnings := strings.Count(log, "level=WARN")
+		if strings.Contains(log, "member health changed") || strings.Count(log, `level=INFO msg="members changed" node=n0 unhealthy="n`) != 1 ||
+			warnings < 1 || warnings > 2 || strings.Count(log, `level=WARN msg="members stay unhealthy`) != warnings ||
 			!strings.Contains(log, "and 22 more") {
 			p.Errorf("the log is\n%s", log)
 		}
