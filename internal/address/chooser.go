@@ -155,6 +155,9 @@ func (c *Chooser) candidates(i int, r membership.Reach) []netip.AddrPort {
 		add(observed.Addr(), port)
 	}
 	interfaces := c.host.Addresses()
+	if chosen := c.chosen[i]; len(interfaces) == 0 && isRemote(chosen.AddrPort) && c.host.Has(chosen.Addr()) {
+		found = append(found, chosen.AddrPort) // the host cannot be asked, as without a free file descriptor
+	}
 	slices.SortStableFunc(interfaces, func(a, b netip.Addr) int { return rank(a) - rank(b) })
 	for _, ip := range interfaces {
 		if !ip.IsLoopback() {

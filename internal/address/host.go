@@ -1,17 +1,19 @@
 package address
 
 import (
+	"errors"
 	"net"
 	"net/netip"
+	"syscall"
 )
 
 // Host gives access to the network configuration of a host.
 type Host interface {
 	// Route returns the local address from which the host reaches a target.
 	Route(target netip.AddrPort) (netip.Addr, error)
-	// Addresses returns the addresses of the network interfaces.
+	// Addresses returns the addresses of the network interfaces, or none if the host cannot be asked.
 	Addresses() []netip.Addr
-	// Has reports whether an address belongs to the host.
+	// Has reports whether an address belongs to the host. It is true if the host cannot be asked.
 	Has(netip.Addr) bool
 }
 
@@ -54,7 +56,9 @@ func (System) Addresses() []netip.Addr {
 func (System) Has(ip netip.Addr) bool {
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
 	if err != nil {
-		return false
+		// Other errors say nothing about the address: the process may have no free file descriptor, or the host no port.
+		const notAvailableOnWindows = syscall.Errno(10049)
+		return !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.Is(err, notAvailableOnWindows)
 	}
 	_ = conn.Close() // no data was written
 	return true
