@@ -1,6 +1,7 @@
 package livepage
 
 import (
+	"context"
 	"embed"
 	"encoding/json"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"net/url"
 	"os"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
 )
@@ -22,6 +25,8 @@ const (
 	// longest time between two frames: the traffic changes all the time.
 	frameInterval   = 200 * time.Millisecond
 	figuresInterval = 2 * time.Second
+	// answerTimeout is how long the source may take. main.js has the same limit for the server of the page.
+	answerTimeout = 5 * time.Second
 	// writeTimeout is how long a viewer may accept no data.
 	writeTimeout = 10 * time.Second
 	// maxActionBytes is the maximum size of an action, which contains a node ID.
@@ -107,7 +112,7 @@ func sendFrames(w http.ResponseWriter, r *http.Request, source Source) {
 			panic("BUG: a frame cannot be encoded: " + err.Error())
 		}
 		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // not all servers support it
-		_, err = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", name, text)
+		_, err = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", name, showControls(text))
 		return err == nil && control.Flush() == nil
 	}
 	ticker := time.NewTicker(frameInterval)
@@ -117,7 +122,7 @@ func sendFrames(w http.ResponseWriter, r *http.Request, source Source) {
 	for {
 		name, isNew := "failure", false
 		var data any
-		if sample, err := source(ctx); err != nil {
+		if sample, err := ask(ctx, source); err != nil {
 			data = err.Error()
 		} else {
 			name = "frame"
@@ -134,4 +139,29 @@ func sendFrames(w http.ResponseWriter, r *http.Request, source Source) {
 			return
 		}
 	}
+}
+
+// ask returns a sample, or an error after answerTimeout. An agent that is frozen keeps its connections open.
+func ask(ctx context.Context, source Source) (frame.Sample, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	sample, err := source(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("no answer from the agent for %d s", answerTimeout/time.Second)
+	}
+	return sample, err
+}
+
+// showControls replaces each mark for the direction of text in JSON by its visible escape. Members choose their IDs,
+// zones and methods, and a U+202E in one of them would reverse the text that follows it in the page.
+func showControls(encoded []byte) []byte {
+	shown := make([]byte, 0, len(encoded))
+	for _, r := range string(encoded) {
+		if r >= utf8.RuneSelf && unicode.In(r, unicode.Bidi_Control, unicode.Cc) {
+			shown = fmt.Appendf(shown, `\\u%04x`, r)
+		} else {
+			shown = utf8.AppendRune(shown, r)
+		}
+	}
+	return shown
 }

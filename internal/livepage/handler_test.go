@@ -149,6 +149,47 @@ func TestFramesFollowSource(t *testing.T) {
 	})
 }
 
+// events returns what a viewer receives in a time.
+func events(t *testing.T, source Source, d time.Duration) string {
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	defer cancel()
+	w := httptest.NewRecorder()
+	Handler(source, nil).ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/frames", nil))
+	return w.Body.String()
+}
+
+func TestFrozenAgentIsAFailureUntilItAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		thaw := time.Now().Add(7 * time.Second)
+		got := events(t, func(ctx context.Context) (frame.Sample, error) {
+			select {
+			case <-ctx.Done():
+				return frame.Sample{}, ctx.Err()
+			case <-time.After(time.Until(thaw)):
+				return frame.Sample{}, nil
+			}
+		}, 10*time.Second)
+		if !strings.HasPrefix(got, "event: failure\ndata: \"no answer from the agent for 5 s\"\n\nevent: frame\n") {
+			t.Errorf("the viewer receives %s", got)
+		}
+	})
+}
+
+func TestDirectionMarksAreShownAsText(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		got := events(t, func(context.Context) (frame.Sample, error) {
+			return frame.Sample{Processes: []frame.Process{{ID: "é\\\u202ea\u2067\u200f\u061c\u009b"}}}, nil
+		}, time.Second)
+		var f frame.Frame
+		if err := json.Unmarshal([]byte(strings.TrimPrefix(got, "event: frame\ndata: ")), &f); err != nil {
+			t.Fatal(err)
+		}
+		if want := `é\\u202ea\u2067\u200f\u061c\u009b`; f.Members[0].ID != want {
+			t.Errorf("the ID is %+q, want %s", f.Members[0].ID, want)
+		}
+	})
+}
+
 func TestSimulatorMayRunWebAssembly(t *testing.T) {
 	folder := t.TempDir()
 	if _, err := Simulator(folder); !errors.Is(err, fs.ErrNotExist) {

@@ -11,10 +11,18 @@ const page = new Page({
 });
 page.connection("connecting", "");
 
+// The server sends an event at least every 2 s. If it is frozen, the connection stays open without an error.
+let silence;
+function connection(text, state) {
+  page.connection(text, state);
+  clearTimeout(silence);
+  if (state === "live") silence = setTimeout(() => page.connection("no answer for 5 s", "failed"), 5000);
+}
+
 const frames = new EventSource("frames"); // it reconnects by itself
 frames.addEventListener("frame", e => {
   page.show([JSON.parse(e.data)]);
-  page.connection("live", "live");
+  connection("live", "live");
 });
-frames.addEventListener("failure", e => page.connection(JSON.parse(e.data), "failed"));
-frames.addEventListener("error", () => page.connection("disconnected, retrying", "failed"));
+frames.addEventListener("failure", e => connection(JSON.parse(e.data), "failed"));
+frames.addEventListener("error", () => connection("disconnected, retrying", "failed"));
