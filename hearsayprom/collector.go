@@ -25,16 +25,31 @@ import (
 )
 
 // NewCollector returns a collector that reads the node once in each scrape. After the end of the node, it
-// has the last values.
+// has the last values. A program that starts its node again unregisters the old collector before it registers the new one.
 func NewCollector(node *hearsay.Node) prometheus.Collector { return &collector{status.Collector(node)} }
 
 type collector struct {
 	read func(context.Context) []status.Metric
 }
 
-// Describe implements prometheus.Collector. It describes nothing, because the labels of a metric are known only
-// with its first sample.
-func (*collector) Describe(chan<- *prometheus.Desc) {}
+// Describe implements prometheus.Collector. A registry can unregister only a collector that describes its metrics. It
+// recognizes them by their names, so it does not matter that the labels are known only with the first sample.
+func (c *collector) Describe(out chan<- *prometheus.Desc) {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel() // names need no answer of the node
+	for _, m := range c.read(ended) {
+		family, isCount := strings.CutSuffix(m.Name, "_count")
+		switch isHistogram := m.HistogramHelp != ""; {
+		case isHistogram && isCount:
+			out <- prometheus.NewDesc(family, m.HistogramHelp, nil, nil)
+		case isHistogram:
+		case m.IsCounter:
+			out <- prometheus.NewDesc(m.Name+"_total", m.Help, nil, nil)
+		default:
+			out <- prometheus.NewDesc(m.Name, m.Help, nil, nil)
+		}
+	}
+}
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
@@ -50,7 +65,8 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 			switch {
 			case isHistogram && isCount:
 				desc, buckets := describe(family, m.HistogramHelp, sample), byName[family+"_bucket"]
-				metric, err := prometheus.NewConstHistogram(desc, uint64(sample.Value), byName[family+"_sum"].Samples[i].Value, counts(buckets, sample))
+				metric, err := prometheus.NewConstHistogram(desc, uint64(sample.Value), byName[family+"_sum"].Samples[i].Value, counts(buckets, sample),
+					values(sample)...)
 				out <- checked(desc, metric, err)
 			case isHistogram:
 			case m.IsCounter:
@@ -63,15 +79,23 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 }
 
 func describe(name, help string, sample status.Sample) *prometheus.Desc {
-	labels := make(prometheus.Labels, len(sample.Labels))
+	var names []string
 	for _, label := range sample.Labels {
-		labels[label.Name] = label.Value
+		names = append(names, label.Name)
 	}
-	return prometheus.NewDesc(name, help, nil, labels)
+	return prometheus.NewDesc(name, help, names, nil)
+}
+
+// values returns the values of the labels of a sample.
+func values(sample status.Sample) (all []string) {
+	for _, label := range sample.Labels {
+		all = append(all, label.Value)
+	}
+	return all
 }
 
 func single(desc *prometheus.Desc, kind prometheus.ValueType, sample status.Sample) prometheus.Metric {
-	metric, err := prometheus.NewConstMetric(desc, kind, sample.Value)
+	metric, err := prometheus.NewConstMetric(desc, kind, sample.Value, values(sample)...)
 	return checked(desc, metric, err)
 }
 

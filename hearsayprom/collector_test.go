@@ -58,3 +58,17 @@ func TestNodesOfOneProcessShareARegistry(t *testing.T) {
 		}
 	})
 }
+
+func TestCollectorOfAnEndedNodeCanBeReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		registry, old := prometheus.NewPedanticRegistry(), hearsayprom.NewCollector(ended(t, "a"))
+		registry.MustRegister(old)
+		if !registry.Unregister(old) {
+			t.Error("the collector stays registered")
+		}
+		registry.MustRegister(hearsayprom.NewCollector(ended(t, "a")))
+		if count, err := testutil.GatherAndCount(registry, "hearsay_joined"); err != nil || count != 1 {
+			t.Errorf("%d series, %v", count, err)
+		}
+	})
+}
