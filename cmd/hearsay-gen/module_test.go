@@ -140,6 +140,8 @@ func TestSchemasOfOtherProjects(t *testing.T) {
 		},
 		"text from a web page": {source: proto3 + "message\u00a0A {}", problem: "a.proto:2:8: invalid character: remove it, or replace"},
 		"later edition":        {source: `edition = "2024";`, problem: `write edition = "2023";`},
+		"its keywords":         {source: `edition = "2024"; export message A { local enum E { Z = 0; } }`, problem: `write edition = "2023";`},
+		"its imports":          {source: "edition = '2024';\nimport option \"b.proto\";\nmessage A {}", problem: `write edition = "2023";`},
 		"required":             {source: edition + "message A { bool b = 1 [features.field_presence = LEGACY_REQUIRED]; }", problem: "a.proto:2:13: field A.b: required"},
 		"group":                {source: edition + "message A { A a = 1 [features.message_encoding = DELIMITED]; }", problem: "= LENGTH_PREFIXED"},
 		"default":              {source: edition + "message A { int32 n = 1 [default = 3]; }", problem: "remove the option default"},

@@ -239,8 +239,6 @@ func remedy(file, message string) string {
 		return ": the file is read under two paths: let -schema be the folder at which the paths of the imports begin"
 	case message == "invalid character":
 		return ": remove it, or replace a typographic quote or a no-break space by the plain one"
-	case strings.HasPrefix(message, "edition value"):
-		return `: write edition = "2023"; or syntax = "proto3";`
 	case strings.Contains(message, "proto2 requires"):
 		return ": " + syntaxAdvice
 	}

@@ -13,14 +13,17 @@ import (
 	"github.com/bufbuild/protocompile/reporter"
 )
 
-// scan finds all missing imports in syntax trees. The compiler reports only the first one.
+// scan finds all missing imports in syntax trees. The compiler reports only the first one. It also finds
+// editions that the compiler cannot parse.
 type scan struct {
 	problems Problems
 	seen     map[string]bool
+	// refused has the files of another edition.
+	refused map[string]bool
 }
 
 func scanFiles(fsys fs.FS, files []string) (*scan, error) {
-	s := &scan{seen: map[string]bool{}}
+	s := &scan{seen: map[string]bool{}, refused: map[string]bool{}}
 	for _, file := range files {
 		if err := s.file(fsys, file); err != nil {
 			return nil, err
@@ -44,6 +47,14 @@ func (s *scan) file(fsys fs.FS, name string) error {
 	quiet := reporter.NewReporter(func(reporter.ErrorWithPos) error { return nil }, nil)
 	tree, _ := parser.Parse(name, source, reporter.NewHandler(quiet))
 	if tree == nil {
+		return nil
+	}
+	if e := tree.Edition; e != nil && e.Edition.AsString() != "2023" {
+		// The compiler would report only the keywords of that edition, as syntax errors.
+		at := tree.NodeInfo(e.Edition).Start()
+		s.problems, s.refused[name] = append(s.problems, Problem{File: name, Line: at.Line, Column: at.Col, Message: fmt.Sprintf(
+			`edition %q is not supported: write edition = "2023"; or syntax = "proto3"; without export, local and import option`,
+			e.Edition.AsString())}), true
 		return nil
 	}
 	for _, decl := range tree.Decls {
@@ -97,10 +108,10 @@ func exists(fsys fs.FS, file string) bool {
 }
 
 // withoutMissing removes the compiler's problems about imports that the scan also
-// reports.
+// reports, and those in files of another edition.
 func (s *scan) withoutMissing(found Problems) Problems {
 	return slices.DeleteFunc(found, func(p Problem) bool {
-		return slices.ContainsFunc(s.problems, func(m Problem) bool {
+		return s.refused[p.File] || slices.ContainsFunc(s.problems, func(m Problem) bool {
 			return m.File == p.File && m.Line == p.Line
 		})
 	})
