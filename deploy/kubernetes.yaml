@@ -87,11 +87,15 @@ spec:
     matchLabels: {app: hearsay}
   policyTypes: [Ingress]
   ingress:
+    # The members, at all ports: gossip, and what your own service sends between its pods.
     - from:
         - podSelector:
             matchLabels: {app: hearsay}
+    # The clients of your own service: all pods, at the container port named "service". An agent has no such port.
+    - from:
+        - namespaceSelector: {}
       ports:
-        - {port: 7946, protocol: UDP}
+        - {port: service, protocol: TCP}
     # Prometheus, in the namespace "monitoring".
     - from:
         - namespaceSelector:

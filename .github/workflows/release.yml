@@ -30,5 +30,6 @@ jobs:
           docker buildx build --file deploy/Dockerfile --platform linux/amd64,linux/arm64 --sbom=true --tag "$IMAGE" --push .
       - name: Publish the archives
         run: |
-          gh release create "$GITHUB_REF_NAME" dist/* --verify-tag \
+          case $GITHUB_REF_NAME in *-*) prerelease=true ;; *) prerelease=false ;; esac # such as v1.2.3-rc.1
+          gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --prerelease="$prerelease" \
             --notes "[Changes]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)"

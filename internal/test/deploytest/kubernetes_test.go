@@ -1,6 +1,7 @@
 package deploytest
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -44,6 +45,19 @@ func TestKubernetesManifestsAreValid(t *testing.T) {
 		if len(selector) == 0 || !labels.SelectorFromSet(selector).Matches(pod) {
 			t.Errorf("the selector of %s does not match the pods", name)
 		}
+	}
+	// A service that copies the policy has ports that the agent has not.
+	var admitsMembers, admitsClients bool
+	for _, rule := range policy.Spec.Ingress {
+		from := rule.From[0]
+		if len(rule.Ports) == 0 {
+			admitsMembers = from.NamespaceSelector == nil && maps.Equal(from.PodSelector.MatchLabels, policy.Spec.PodSelector.MatchLabels)
+		} else if name := rule.Ports[0].Port.StrVal; name != "" {
+			admitsClients = strings.Contains(read(t, "README.md"), "{name: "+name+", containerPort:")
+		}
+	}
+	if !admitsMembers || !admitsClients {
+		t.Errorf("the policy admits members at all ports: %v; clients at the port that README.md names: %v", admitsMembers, admitsClients)
 	}
 	if set.Spec.ServiceName != service.Name {
 		t.Errorf("serviceName is %q, want %q", set.Spec.ServiceName, service.Name)
