@@ -22,5 +22,7 @@ package hearsay
 // The replicated state of the gateway in the module protoactor.
 //go:generate go run ./cmd/hearsay-gen -schema protoactor/gateway/schema -out protoactor/gateway/internal/gen -tests=false
 
-//go:generate go tool mockgen -source=transport/transport.go -destination=gen/mocks/mocktransport/transport.go -package=mocktransport
-//go:generate go tool mockgen -source=gossiper/interfaces.go -destination=gen/mocks/mockgossiper/interfaces.go -package=mockgossiper
+//go:generate go tool -modfile=internal/tools/tools.mod mockgen -source=transport/transport.go -destination=gen/mocks/mocktransport/transport.go -package=mocktransport
+//go:generate go tool -modfile=internal/tools/tools.mod mockgen -source=gossiper/interfaces.go -destination=gen/mocks/mockgossiper/interfaces.go -package=mockgossiper
+//go:generate go tool -modfile=internal/tools/tools.mod mockgen -source=call.go -destination=gen/mocks/mockhearsay/caller.go -package=mockhearsay
+//go:generate go tool -modfile=internal/tools/tools.mod mockgen -source=anynode.go -aux_files=github.com/hearsay-gossip/hearsay=call.go -destination=gen/mocks/mockhearsay/anynode.go -package=mockhearsay

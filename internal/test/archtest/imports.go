@@ -43,7 +43,7 @@ var importRules = []importRule{
 		because: "its tests apply to every generated replica"},
 	{from: "gen/hearsay/v1", own: []string{"wire", "state", "state/replica"},
 		because: "generated types are plain values, and all other packages may import them"},
-	{from: "gen/mocks/...", own: []string{"transport", "transport/...", "gossiper", "membership", "eventstream", gen},
+	{from: "gen/mocks/...", own: []string{".", "transport", "transport/...", "gossiper", "membership", "eventstream", gen},
 		third: []string{"github.com/golang/mock/gomock"}, because: "a mock imports the interface that it implements"},
 	{from: "internal/codegen", own: []string{"schema", "internal/codegen/..."},
 		third:   []string{"github.com/dave/jennifer/jen", "github.com/bufbuild/protocompile/...", "golang.org/x/mod/...", protobuf},
