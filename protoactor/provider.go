@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/cluster"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -24,6 +26,8 @@ type Provider struct {
 	mu sync.Mutex
 	// stop is nil before the start. It returns when the provider has ended.
 	stop func() error
+	// isGraceful: stop waits for the actors.
+	isGraceful atomic.Bool
 }
 
 var _ cluster.ClusterProvider = (*Provider)(nil)
@@ -31,8 +35,8 @@ var _ cluster.ClusterProvider = (*Provider)(nil)
 // New returns a provider with the members of a node. The node can serve other purposes, too, and the provider does
 // not end it: call Node.Leave after Cluster.Shutdown.
 //
-// The provider switches off Config.HeartbeatExpiration. Cluster.StartMember and StartClient panic with the errors of a
-// provider.
+// The provider switches off Config.HeartbeatExpiration, and for a client Config.GossipInterval. Cluster.StartMember and
+// StartClient panic with the errors of a provider.
 func New(node *hearsay.Node) *Provider { return &Provider{node: node} }
 
 // StartMember publishes the actor system, and follows those of all members. It waits up to 30 s until the node has
@@ -62,11 +66,16 @@ func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
 	withdraw := func() error { return nil }
 	if isMember {
 		t.stopStrays()
+		if err := system.TryAddresses(p.node); err != nil {
+			return fmt.Errorf("protoactor: %w", err)
+		}
 		own := system.System{Cluster: c.Config.Name, ID: c.ActorSystem.ID, Address: c.ActorSystem.Address(), Kinds: c.GetClusterKinds()}
 		if err := system.Publish(p.node, own); err != nil {
 			return fmt.Errorf("protoactor: %w", err)
 		}
 		withdraw = func() error { return system.Withdraw(p.node) }
+	} else if err := prepareClientShutdown(c); err != nil {
+		return fmt.Errorf("protoactor: %w", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	roster, err := hearsay.Rosters(ctx, p.node, p.node.Metadata())
@@ -89,11 +98,26 @@ func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
 		}
 	})
 	p.stop = sync.OnceValue(func() error {
+		if isMember && p.isGraceful.Load() {
+			// protoactor-go does this only after the withdrawal, when other members activate the actors already. They
+			// would load what these have not saved yet.
+			c.IdentityLookup.Shutdown()
+		}
 		cancel()
 		following.Wait()
 		return withdraw()
 	})
 	go p.watchSystem(ctx, c)
+	return nil
+}
+
+// prepareClientShutdown starts the gossip of a client, without which Cluster.Shutdown panics. The gossip never has
+// a round, so the members still hear nothing of the client.
+func prepareClientShutdown(c *cluster.Cluster) error {
+	c.Config.GossipInterval = math.MaxInt64
+	if err := c.Gossip.StartGossiping(); !errors.Is(err, actor.ErrNameExists) { // the program has started it
+		return err
+	}
 	return nil
 }
 
@@ -105,7 +129,9 @@ const stopCheck = 200 * time.Millisecond
 func (p *Provider) watchSystem(ctx context.Context, c *cluster.Cluster) {
 	ticker := time.NewTicker(stopCheck)
 	defer ticker.Stop()
-	for !c.ActorSystem.IsStopped() {
+	// Cluster.Shutdown(true) stops the system just before it calls the provider. One more tick lets it come first.
+	for isStopped := false; !isStopped; {
+		isStopped = c.ActorSystem.IsStopped()
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -117,14 +143,18 @@ func (p *Provider) watchSystem(ctx context.Context, c *cluster.Cluster) {
 	}
 }
 
-// Shutdown removes the actor system from the lists of all members. Cluster.Shutdown calls it. Further calls return the
-// same result.
-func (p *Provider) Shutdown(bool) error {
+// Shutdown removes the actor system from the lists of all members. Cluster.Shutdown calls it. If graceful is set,
+// it first stops the actors and waits for them, with disthash for up to 10 s, so that no other member activates one that
+// has not stopped. Further calls return the same result.
+func (p *Provider) Shutdown(graceful bool) error {
 	p.mu.Lock()
 	stop := p.stop
 	p.mu.Unlock()
 	if stop == nil {
 		return nil
+	}
+	if graceful {
+		p.isGraceful.Store(true)
 	}
 	return stop()
 }

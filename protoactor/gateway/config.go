@@ -3,6 +3,9 @@ package gateway
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
 )
 
 // Config is the configuration of a gateway.
@@ -17,11 +20,31 @@ type Config struct {
 	// authentication, RootCAs, ClientCAs, and ClientAuth tls.RequireAndVerifyClientCert. Without a ServerName, the
 	// certificate of each actor system must have the host of its address.
 	TLS *tls.Config
+	// Allow has the networks of the actor systems, separated by commas: "10.0.0.0/24, fd00::/64". The gateway connects to no
+	// other IP address, whatever a member publishes, and uses no proxy. If it is empty, the gateway connects to each address
+	// that a member publishes.
+	Allow string
+}
+
+// networks returns the networks of Allow.
+func (c Config) networks() (all []netip.Prefix, err error) {
+	if c.Allow == "" {
+		return nil, nil
+	}
+	for text := range strings.SplitSeq(c.Allow, ",") {
+		network, err := netip.ParsePrefix(strings.TrimSpace(text))
+		if err != nil || network.Addr().Is4In6() {
+			return nil, fmt.Errorf(`Config.Allow has %q, which is no network: write it as "10.0.0.0/24, fd00::/64"`, text)
+		}
+		all = append(all, network)
+	}
+	return all, nil
 }
 
 // check returns all problems of the configuration, joined.
 func (c Config) check() error {
-	var problems []error
+	_, err := c.networks()
+	problems := []error{err}
 	require := func(isSo bool, problem string) {
 		if !isSo {
 			problems = append(problems, errors.New(problem))

@@ -12,7 +12,7 @@
 // An actor system believes everybody who can connect to it, so a gateway requires mutual TLS. Each holder of a
 // certificate can forge the values of all actor systems. It cannot change who is a member of hearsay: the keys
 // "heartbeat", "topology" and "left" cross the gateway in neither direction. A gateway connects only to addresses that
-// members have published in hearsay.
+// members have published in hearsay, and with [Config.Allow] only to those in its networks.
 //
 // # Limits
 //

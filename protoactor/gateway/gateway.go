@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -35,6 +36,7 @@ type Gateway struct {
 	cluster     string
 	address     string
 	credentials credentials.TransportCredentials
+	allowed     []netip.Prefix
 	started     time.Time
 	running     sync.WaitGroup
 	stop        func() error
@@ -84,6 +86,7 @@ func start(state *State, cfg Config) (*Gateway, error) {
 		state: state, cluster: cfg.Cluster, address: cfg.Advertise, credentials: credentials.NewTLS(cfg.TLS), started: time.Now(),
 		id: idPrefix + rand.Text(), mirror: mirror{node.ID(), state.mirror}, peers: map[string]*peer{}, begun: map[string]exchange{},
 	}
+	g.allowed, _ = cfg.networks() // check has seen the error
 	if g.address == "" {
 		g.address = listener.Addr().String()
 	}

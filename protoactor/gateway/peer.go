@@ -3,6 +3,11 @@ package gateway
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -76,8 +81,12 @@ func (p *peer) run(ctx context.Context) {
 func (p *peer) connect(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	options := []grpc.DialOption{grpc.WithTransportCredentials(p.gateway.credentials)}
+	if len(p.gateway.allowed) > 0 {
+		options = append(options, grpc.WithContextDialer(p.dialAllowed))
+	}
 	// The scheme keeps gRPC from taking a host for the name of a resolver.
-	conn, err := grpc.Dial("passthrough:///"+p.address, grpc.WithTransportCredentials(p.gateway.credentials))
+	conn, err := grpc.Dial("passthrough:///"+p.address, options...)
 	if err != nil {
 		return err
 	}
@@ -102,6 +111,20 @@ func (p *peer) connect(ctx context.Context) error {
 		cancel(err)
 	})
 	return p.gossip(ctx, stream)
+}
+
+// dialAllowed connects only within Config.Allow. It checks each IP address of a name just before the connection, so a
+// name that changes does not get past it.
+func (p *peer) dialAllowed(ctx context.Context, address string) (net.Conn, error) {
+	dialer := net.Dialer{Control: func(_, resolved string, _ syscall.RawConn) error {
+		at, _ := netip.ParseAddrPort(resolved) // no network contains the zero value
+		ip := at.Addr().Unmap().WithZone("")
+		if !slices.ContainsFunc(p.gateway.allowed, func(network netip.Prefix) bool { return network.Contains(ip) }) {
+			return fmt.Errorf("%v is outside Config.Allow: add its network if the actor system belongs there", ip)
+		}
+		return nil
+	}}
+	return dialer.DialContext(ctx, "tcp", address)
 }
 
 // gossip sends requests and answers. A stream loses nothing, so it carries each value once.

@@ -21,10 +21,9 @@ const (
 	connectTimeout = 3 * time.Second
 )
 
-// askToConnect returns an error if members with an actor system try an address, and none of them connects. Gossip
-// can work while a firewall blocks this port, and every request to the actors of the node would then time out.
-// From now on, the node tries the addresses of others.
-func askToConnect(node *hearsay.Node, address string) error {
+// TryAddresses makes a node try the addresses of new systems for them, from now on. It connects to any address that a
+// member names, as an actor system does. A gateway does not call it.
+func TryAddresses(node *hearsay.Node) error {
 	err := connect.Handle(node, func(ctx context.Context, address *wire.StringValue) (*wire.Empty, error) {
 		conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", address.Value)
 		if err != nil {
@@ -32,9 +31,15 @@ func askToConnect(node *hearsay.Node, address string) error {
 		}
 		return nil, conn.Close()
 	})
-	if err != nil && !errors.Is(err, hearsay.ErrHandled) { // by an earlier system of this node
-		return err
+	if errors.Is(err, hearsay.ErrHandled) || errors.Is(err, hearsay.ErrObserver) { // by an earlier system; Publish explains the other
+		return nil
 	}
+	return err
+}
+
+// askToConnect returns an error if members with an actor system try an address, and none of them connects. Gossip
+// can work while a firewall blocks this port, and every request to the actors of the node would then time out.
+func askToConnect(node *hearsay.Node, address string) error {
 	var others []string
 	for id, metadata := range node.Metadata().All() {
 		if _, ok := metadata.Labels[Label]; ok && id != node.ID() {
