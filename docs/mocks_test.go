@@ -17,11 +17,11 @@ import (
 var _ hearsay.AnyNode = (*mockhearsay.MockAnyNode)(nil)
 
 func TestPageAboutMocksShowsTheTestBelow(t *testing.T) {
-	page, _ := os.ReadFile("mocks.md")
+	page, _ := os.ReadFile("getting-started.md")
 	source, _ := os.ReadFile("mocks_test.go")
 	_, example, ok := strings.Cut(string(source), "\nvar forget")
 	if !ok || !strings.Contains(string(page), example) {
-		t.Error("the example in mocks.md differs from the end of mocks_test.go")
+		t.Error("the example in getting-started.md differs from the end of mocks_test.go")
 	}
 }
 
