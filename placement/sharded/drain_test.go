@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -52,6 +53,20 @@ func TestDurableMemberWaitsForTheOnlyOtherOne(t *testing.T) {
 	c.must(http.MethodDelete, nodes[0], "a", "")
 	if err := c.drain(nodes[0], 10*time.Second); err == nil {
 		t.Error("Drain returns nil")
+	}
+}
+
+// The second of the remaining owners has crashed, but is not declared dead yet.
+func TestDrainingMemberKeepsItsCopyWhileAnOwnerIsSuspect(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1})
+	nodes := c.roles("a")
+	status := func() hearsay.Status { m, _ := nodes[0].View().Get(nodes[1].ID()); return m.Status }
+	c.must(http.MethodPut, nodes[0], "a", "x")
+	nodes[1].Pause(time.Hour)
+	c.until(func() bool { return status() == hearsay.StatusSuspect })
+	_ = nodes[2].SetHealth(hearsay.HealthUnhealthy)
+	if c.until(func() bool { return c.stores[nodes[2].ID()]["a"] == nil }); status() != hearsay.StatusDead {
+		t.Errorf("the copy is dropped while the other owner is %v", status())
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
@@ -170,8 +171,8 @@ func (t *tenure) mayDismiss(sh *shard, id string, w *world) bool {
 		return false
 	}
 	for _, owner := range w.table.OwnersOf(sh.number)[1:] {
-		f := t.follower(owner)
-		if f == nil || f.session == 0 || !f.isComplete || len(f.unsent.keys) > 0 || !f.member.copies.has(sh.number) {
+		f := t.follower(owner) // a suspect has perhaps crashed with its copy
+		if f == nil || f.member.Status == hearsay.StatusSuspect || f.session == 0 || !f.isComplete || len(f.unsent.keys) > 0 || !f.member.copies.has(sh.number) {
 			return false
 		}
 	}
