@@ -56,7 +56,7 @@
 //	detector      accuses members and declares deaths
 //	reconciler    compares two tables
 //	observer      gives up records that no member confirms, on an observer
-//	prober        direct and indirect probes
+//	prober        direct and indirect probes; linklog: those that needed a second attempt
 //	broadcaster   passes updates on
 //	peers         whom to send to, and at which address; quarantine: whom not
 //	pace          how long to wait and how much to send while many nodes start; the coordinator's crowd computes it

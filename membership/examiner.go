@@ -78,6 +78,14 @@ type Condition struct {
 	Unreached map[string]netip.AddrPort
 	// Differing has the IDs of members that have other data or another view, although nothing changes.
 	Differing []string
+	// Blocked has the IDs of live members that have answered the last probes only through helpers, and send nothing
+	// to this node.
+	Blocked []string
+	// LossPercent is the share of this node's probes in the last 120 periods that had to be repeated, although the member
+	// runs. It is 0 below 20, and if nearly all of them were probes of one member.
+	LossPercent int
+	// SilentSeeds has the seeds that have never answered, although the node has asked them again.
+	SilentSeeds []netip.AddrPort
 	// Claimant is the address of another process that has tried to join with this node's ID in the last 60 periods.
 	Claimant netip.AddrPort
 	// Shortfall is the result of Coordinator.Shortfall.
@@ -110,6 +118,12 @@ func (c *Coordinator) Condition(now Instant) Condition {
 			found.Unreached[e.ID()] = s.source
 		}
 	}
+	for _, s := range c.lifecycle.seeds.list {
+		if !s.hasAnswered && !s.isSelf && !s.isLooped && !s.isDiscovered && s.attempts > 1 {
+			found.SilentSeeds = append(found.SilentSeeds, s.address)
+		}
+	}
+	found.Blocked, found.LossPercent = c.prober.links.blocked(c.core), c.prober.links.lossPercent(c.afterPeriods(-linkPeriods))
 	_, found.Differing = c.agreement.compareDigests(c.now)
 	return found
 }
