@@ -7,6 +7,9 @@ type Problem struct {
 	Kind ProblemKind
 	// Text says what is wrong, and Remedy what helps.
 	Text, Remedy string
+	// PeerText replaces Text for a peer that is a known member, such as "it has another key". It is empty if the fault may
+	// be this node's, or if another process may have the member's address.
+	PeerText string
 	// Peers has the addresses of some of the peers concerned. An attacker can forge them.
 	Peers []netip.AddrPort
 }
@@ -16,7 +19,7 @@ type ProblemKind uint8
 
 // The kinds of problems.
 const (
-	// ProblemPeer: peers have another cluster name, key, authority or wire version.
+	// ProblemPeer: peers have another cluster name, key, authority, transport or wire version.
 	ProblemPeer ProblemKind = iota
 	// ProblemSize: datagrams are too large for the path to peers.
 	ProblemSize

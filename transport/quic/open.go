@@ -73,7 +73,7 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 	store.onReload, store.onCheck = m.closeUntrusted, m.closeExpired
 	m.socket, err = newPacketSocket(conn, packetFilter{
 		bound: bound, addresses: c.Filter, permitsAll: len(c.Filter.Allow) == 0 && len(c.Filter.Deny) == 0,
-		countDrop: inbox.CountDrop,
+		countDrop: inbox.CountDrop, reportUDP: func(from netip.AddrPort) { m.mismatches.ReportLasting(otherTransport, from) },
 	}, socketReports{unreachable: m.handleUnreachable, refused: m.handleRefused})
 	if err == nil {
 		err = m.start(resetKey)

@@ -16,19 +16,27 @@ type packetFilter struct {
 	permitsAll bool // the address filter has no rules
 	// countDrop is called for each packet that does not reach QUIC.
 	countDrop func(transport.DropCause)
+	// reportUDP is called for each packet that looks like one of the transport udp. It may be nil.
+	reportUDP func(from netip.AddrPort)
 }
 
 // quicBits are the header form bit and the fixed bit in the first byte of a packet.
 // A QUIC packet sets at least one of them (RFC 9000 §17).
 const quicBits = 0xc0
 
+// notUDPBits are 0 in the first byte of each datagram of the transport udp. They include the fixed bit of QUIC.
+const notUDPBits = 0x70
+
 // accepts reports whether a packet is for QUIC. It counts a rejected packet.
 func (f *packetFilter) accepts(from net.Addr, packet []byte) bool {
-	switch {
-	case !f.permitsAll && !f.addresses.Permits(addrPort(from).Addr()):
+	if !f.permitsAll && !f.addresses.Permits(addrPort(from).Addr()) {
 		f.countDrop(transport.DropFiltered)
 		return false
-	case len(packet) > 0 && packet[0]&quicBits == 0:
+	}
+	if len(packet) > 0 && packet[0]&notUDPBits == 0 && f.reportUDP != nil {
+		f.reportUDP(addrPort(from))
+	}
+	if len(packet) > 0 && packet[0]&quicBits == 0 {
 		f.countDrop(transport.DropMalformed)
 		return false
 	}

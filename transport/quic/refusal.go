@@ -20,9 +20,13 @@ const (
 	refusedByPeer = "handshake refused by the peer: it does not accept this node's certificate or wire version"
 )
 
+// otherTransport is the log message about nodes with the transport udp.
+const otherTransport = "packets dropped: they are not QUIC, and this port has the transport quic"
+
 var knownProblems = []transport.Problem{
+	{Text: otherTransport, Remedy: "give the senders the same setting transport, or a seed with the port of udp.listen"},
 	{Text: otherCluster, Remedy: "if the peers belong here, give all the same setting cluster; else correct the seeds"},
-	{Text: refusedPeer, Remedy: "renew the certificate of the peer, add its authority to quic.ca_file, or correct a clock"},
+	{Text: refusedPeer, PeerText: "its certificate or wire version is not accepted", Remedy: "renew the certificate of the peer, add its authority to quic.ca_file, or correct a clock"},
 	{Text: refusedByPeer, Remedy: "run hearsay doctor on the peer, which has the reason"},
 	{Kind: transport.ProblemSize, Text: tooLarge, Remedy: "raise the MTU, or use UDP with a smaller udp.max_datagram_bytes"},
 }

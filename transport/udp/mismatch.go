@@ -11,6 +11,7 @@ import (
 const (
 	otherCluster      = "datagrams dropped: they come from another cluster or program"
 	otherVersion      = "datagrams dropped: this node does not support their wire version"
+	otherTransport    = "datagrams dropped: they are QUIC, and this port has the transport udp"
 	otherKey          = "datagrams dropped: they are sealed with a key that this node does not have"
 	refusedPlaintext  = "datagrams dropped: they are plaintext, and this node accepts only sealed ones"
 	sealedWithoutKeys = "datagrams dropped: they are sealed, and this node has no keys"
@@ -22,9 +23,10 @@ const tooLarge = "datagram is too large for the path to its target: lower MaxDat
 
 var knownProblems = []transport.Problem{
 	{Text: otherCluster, Remedy: "if the senders belong here, give them the same setting cluster; else remove this address from their seeds"},
-	{Text: otherVersion, Remedy: "run the same release on the senders; hearsay version prints it"},
-	{Text: otherKey, Remedy: "use one key file on all hosts: copy that of a node that has joined; hearsay keys lists the keys"},
-	{Text: refusedPlaintext, Remedy: "copy the key file to the senders, and set udp.key_file there"},
+	{Text: otherTransport, Remedy: "give the senders the same setting transport, or a seed with the port of quic.listen"},
+	{Text: otherVersion, PeerText: "it has another wire version", Remedy: "run the same release on the senders; hearsay version prints it"},
+	{Text: otherKey, PeerText: "it has another key", Remedy: "use one key file on all hosts: copy that of a node that has joined, or during a rotation the one with the new key; to list the keys, run: hearsay keys"},
+	{Text: refusedPlaintext, PeerText: "it does not encrypt", Remedy: "copy the key file to the senders, and set udp.key_file there"},
 	{Text: sealedWithoutKeys, Remedy: "copy the key file of the senders to this host, and set udp.key_file"},
 	{Kind: transport.ProblemSize, Text: tooLarge, Remedy: "raise the MTU to 1,280 bytes, or lower udp.max_datagram_bytes"},
 }
@@ -44,6 +46,9 @@ func (t *Transport) problems() []transport.Problem {
 func (t *Transport) reportDrop(source netip.AddrPort, datagram []byte, cause transport.DropCause) {
 	message := otherKey
 	switch {
+	case cause == transport.DropMalformed && isQUICInitial(datagram):
+		t.mismatches.ReportLasting(otherTransport, source)
+		return
 	case cause == transport.DropWrongCluster:
 		message = otherCluster
 	case cause == transport.DropVersion:
@@ -56,4 +61,10 @@ func (t *Transport) reportDrop(source netip.AddrPort, datagram []byte, cause tra
 		message = sealedWithoutKeys
 	}
 	t.mismatches.Report(message, source, nil)
+}
+
+// isQUICInitial reports whether a datagram looks like the first one of a QUIC handshake: it has a long header with
+// version 1, and is padded (RFC 9000 §14.1, §17.2).
+func isQUICInitial(datagram []byte) bool {
+	return len(datagram) >= 1200 && datagram[0]&0xc0 == 0xc0 && string(datagram[1:5]) == "\x00\x00\x00\x01"
 }

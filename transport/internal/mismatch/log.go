@@ -17,6 +17,10 @@ const (
 	Interval = time.Minute
 	// MaxPeers is the maximum number of addresses in a line.
 	MaxPeers = 8
+	// Lasting is the time after which ReportLasting reports a peer. It is longer than a handshake.
+	Lasting = 15 * time.Second
+	// maxBeginners is the number of peers that ReportLasting remembers.
+	maxBeginners = 64
 	// maxErrorBytes is the maximum length of an error in a line. A peer can choose a
 	// part of the text.
 	maxErrorBytes = 256
@@ -34,6 +38,8 @@ type Log struct {
 	isClosed bool
 	causes   map[string]*state
 	writers  sync.WaitGroup
+	// beginners are the latest peers of ReportLasting.
+	beginners []beginner
 }
 
 // state describes the reports of a cause since its last line.
@@ -50,6 +56,11 @@ type state struct {
 type report struct {
 	peer netip.AddrPort
 	at   time.Time
+}
+
+type beginner struct {
+	report
+	since time.Time
 }
 
 // NewLog returns a Log that writes to logger.
@@ -90,6 +101,26 @@ func (l *Log) Report(cause string, peer netip.AddrPort, err error) {
 	})
 }
 
+// ReportLasting is Report for a mismatch that is normal for a moment: a node with two transports tries both at the
+// address of a seed. A Log has at most one such cause.
+func (l *Log) ReportLasting(cause string, peer netip.AddrPort) {
+	now := time.Now()
+	l.mu.Lock()
+	l.beginners = slices.DeleteFunc(l.beginners, func(b beginner) bool { return now.Sub(b.at) >= Interval })
+	i := slices.IndexFunc(l.beginners, func(b beginner) bool { return b.peer == peer })
+	if i < 0 && len(l.beginners) < maxBeginners {
+		l.beginners = append(l.beginners, beginner{report{peer, now}, now})
+	}
+	isLasting := i >= 0 && now.Sub(l.beginners[i].since) >= Lasting
+	if i >= 0 {
+		l.beginners[i].at = now
+	}
+	l.mu.Unlock()
+	if isLasting {
+		l.Report(cause, peer, nil)
+	}
+}
+
 func shortText(err error) string {
 	text := err.Error()
 	return text[:min(len(text), maxErrorBytes)]
@@ -110,7 +141,9 @@ func (l *Log) Problems(known []transport.Problem) (found []transport.Problem) {
 			}
 		}
 		if s.err != nil {
-			p.Text += ": " + shortText(s.err)
+			if p.Text += ": " + shortText(s.err); p.PeerText != "" {
+				p.PeerText += ": " + shortText(s.err)
+			}
 		}
 		if len(p.Peers) > 0 {
 			found = append(found, p)
