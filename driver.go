@@ -99,7 +99,8 @@ func (d *driver) AddFacts(f *diagnosis.Facts) {
 	if err := d.file.failure.Load(); err != nil {
 		f.StateFileError = *err
 	}
-	for _, part := range d.transport.Info().ByNetwork() {
+	f.Transport = d.transport.Info()
+	for _, part := range f.Transport.ByNetwork() {
 		f.Problems = append(f.Problems, part.Problems...)
 		for _, key := range part.Keys {
 			if key.NodeID == "" || key.NodeID == d.cfg.NodeID {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/address"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -192,8 +193,7 @@ func (n *Node) watchJoin() {
 		case <-n.running.Done():
 			return
 		case <-hint:
-			log.Warn(fmt.Sprintf("not joined after %v. If no other node of the cluster runs, or if the name of the seeds has only "+
-				"addresses of nodes that are ready, start the cluster on one node: hearsay join %v", hintDelay, n.LocalAddr()))
+			n.logHowToStart()
 		case <-alone:
 			log.Warn("no seed has answered in time, starting a cluster alone", "start_alone_after", n.cfg.StartAloneAfter)
 			if err := n.core.StartCluster(n.running); err != nil && n.running.Err() == nil {
@@ -201,6 +201,22 @@ func (n *Node) watchJoin() {
 			}
 		}
 	}
+}
+
+// logHowToStart logs the command that starts a cluster on this node. It needs the advertised address: the bound one
+// is usually a wildcard. An observer cannot start a cluster.
+func (n *Node) logHowToStart() {
+	var own netip.AddrPort
+	// n.do would wait for the end of the node, which waits for this goroutine.
+	if n.gossiper.Do(n.running, func(membership.Instant) { own = n.core.Advertised() }) != nil {
+		return
+	}
+	text := fmt.Sprintf("not joined after %v", hintDelay)
+	if own.IsValid() {
+		text += ". If no other node of the cluster runs, or if the name of the seeds has only " +
+			"addresses of nodes that are ready, start the cluster on one node: " + diagnosis.JoinCommand(own)
+	}
+	n.Logger().Warn(text)
 }
 
 // seedProblem is a reason why a node cannot contact some of its seeds.

@@ -113,6 +113,16 @@ func withRemedy(address string, err error) error {
 // the result.
 func awaitAllMembers(ctx context.Context, node *admin.Client, stdout io.Writer, change string) error {
 	converged, err := node.WaitConverged(ctx)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) && err != nil {
+		// The node has waited for other members. Its socket is at fault only if it gives no status either.
+		later := context.WithoutCancel(ctx)
+		asking, cancel := context.WithTimeout(later, time.Second)
+		defer cancel()
+		if status, failed := node.Status(asking); failed == nil {
+			return fmt.Errorf("%s, but not all members have confirmed it: %w%s", change, context.Cause(ctx),
+				cmp.Or(findingLines(explain(later, node, status)), "\nno member knows a problem; give a longer -timeout"))
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("%s, but not all members have confirmed it: %w\nhearsay doctor names the cause", change, err)
 	}

@@ -49,20 +49,30 @@ func Report(f Facts, settings map[string]string, maxBytes int) []byte {
 		}
 	}
 	for _, found := range Find(f) {
-		// The node that asks has its own view of third members, but may not hear an unreachable one.
-		if found.Nodes[0] != f.View.Self && found.Kind != Unreachable || found.Kind == Suspect {
-			continue
-		}
-		r.Findings = append(r.Findings, hearsayv1.ReportFinding{
-			Kind: text(found.Kind), Node: found.Nodes[0], Problem: text(found.Problem), Remedy: text(found.Remedy),
-		})
-		if r.Size() > maxBytes || len(r.Findings) > maxFindings {
-			r.Findings, isCut = r.Findings[:len(r.Findings)-1], true
+		for _, id := range reported(found, f.View.Self) {
+			r.Findings = append(r.Findings, hearsayv1.ReportFinding{
+				Kind: text(found.Kind), Node: id, Problem: text(found.Problem), Remedy: text(found.Remedy),
+			})
+			if r.Size() > maxBytes || len(r.Findings) > maxFindings {
+				r.Findings, isCut = r.Findings[:len(r.Findings)-1], true
+			}
 		}
 	}
 	r.IsCut = isCut
 	reportAuthorities(&r, authorities, maxBytes)
 	return r.AppendTo(nil)
+}
+
+// reported returns the nodes of a finding that belong in the report of a node. The node that asks has its own view of
+// third members, but does not see what happens on the links to them.
+func reported(found Finding, self string) []string {
+	switch {
+	case found.Kind == NoAnswer, found.cause() == refused:
+		return found.Nodes
+	case found.Kind == Unreachable, found.Nodes[0] == self && found.Kind != Suspect:
+		return found.Nodes[:1]
+	}
+	return nil
 }
 
 // text makes a string valid for the decoder of the node that asks.
@@ -74,6 +84,12 @@ const minProbeAnswers = 5
 // Combine returns the diagnosis of a node that has asked all members, which took some time. The answers
 // include its own one, unless it is an observer.
 func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis {
+	isHeard := func(a membership.Answer) bool {
+		return a.ID != f.View.Self && (a.HasAnswered || a.ProbeAnswers > 0 || len(a.Report) > 0)
+	}
+	if len(answers) > 2 && !slices.ContainsFunc(answers, isHeard) {
+		f.IsCutOff = true // although it may still receive
+	}
 	l := findings(Find(f))
 	isInContact := !f.IsCutOff && f.Unreachable == nil
 	d := Diagnosis{Examined: []string{}, Keys: []transport.Key{}}
@@ -88,11 +104,9 @@ func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis
 		case a.HasAnswered:
 			l.add(SettingsDiffer, "runs another version of hearsay, which gives no report", remedyFor(SettingVersion), a.ID)
 		case a.ProbeAnswers >= minProbeAnswers:
-			l.add(SmallMTU, "gets small datagrams from "+f.View.Self+", but no large ones",
-				"raise the MTU of the path to 1,280 bytes, or lower udp.max_datagram_bytes on all nodes", a.ID)
-		case isInContact && m.Status.Live() && m.Status != membership.StatusLeaving:
-			l.add(NoAnswer, "does not answer "+f.View.Self+", but other members do not suspect it",
-				"run hearsay doctor there, which names a quarantine; else check the firewalls between both hosts", a.ID)
+			l.add(SmallMTU, "gets small datagrams from "+f.View.Self+", but no large ones", f.mtuRemedy(m), a.ID)
+		case isInContact && m.Status.Live() && m.Status != membership.StatusLeaving && f.excludes(m) == "" && f.LossPercent == 0:
+			l = append(l, noAnswer(a.ID, f.View.Self))
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(reports)) {

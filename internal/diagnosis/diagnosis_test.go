@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -92,6 +93,18 @@ func TestManualHasAllKinds(t *testing.T) {
 	for _, kind := range Kinds {
 		if !strings.Contains(string(page), "\n| `"+kind+"` |") {
 			t.Errorf("no row for %s: %v", kind, err)
+		}
+	}
+}
+
+func TestAnotherPortNamesConntrack(t *testing.T) {
+	advertised := []membership.Endpoint{{Network: "udp", Address: netip.MustParseAddrPort("10.0.0.4:7946")}}
+	for observed, want := range map[string]string{
+		"10.0.0.4:1024": "conntrack -D -p udp --orig-port-dst 7946", "10.0.0.5:1024": "set advertise", "10.0.0.4:7946": "open its UDP port",
+	} {
+		remedy := Address{Advertised: advertised, Observed: netip.MustParseAddrPort(observed)}.Finding("n4").Remedy
+		if !strings.Contains(remedy, want) || strings.Contains(remedy, "conntrack") != strings.Contains(want, "conntrack") {
+			t.Errorf("seen at %s: %s", observed, remedy)
 		}
 	}
 }

@@ -44,6 +44,8 @@ const (
 	ReloadFailed   = "reload_failed"
 	StateFile      = "state_file"
 	NoAnswer       = "no_answer"
+	Excluded       = "excluded"
+	PacketLoss     = "packet_loss"
 	Clock          = "clock"
 	SettingsDiffer = "settings_differ"
 	Incomplete     = "incomplete"
@@ -54,8 +56,9 @@ var (
 	LocalKinds = []string{
 		NotJoined, Alone, CutOff, Split, NoMajority, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
 		Paused, Overloaded, Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
+		NoAnswer, Excluded, PacketLoss,
 	}
-	Kinds = slices.Concat(LocalKinds, []string{NoAnswer, Clock, SettingsDiffer, Incomplete})
+	Kinds = slices.Concat(LocalKinds, []string{Clock, SettingsDiffer, Incomplete})
 )
 
 // Summary returns the nodes and the problem. Like all texts of the methods, it is safe for a terminal.
@@ -112,13 +115,25 @@ func (l *findings) add(kind, problem, remedy string, nodes ...string) {
 	}
 }
 
+// refused stands in causes for the kind PeerRefused on the member that is refused.
+const refused = "refused"
+
+// cause returns the name of a finding in causes.
+func (f Finding) cause() string {
+	if f.Kind == PeerRefused && strings.HasPrefix(f.Problem, refusedPrefix) {
+		return refused
+	}
+	return f.Kind
+}
+
 // causes has for each symptom the kinds that explain it on the same node.
 var causes = map[string][]string{
-	Dead:        {Unreachable, SharedAddress, Returning},
-	Unreachable: {SharedAddress},
-	Suspect:     {Paused, Overloaded, SharedAddress, Unreachable},
-	ViewsDiffer: {Quarantine, SmallMTU, Returning, Unreachable, Suspect},
-	NoAnswer:    {Suspect, Dead, Split, Unreachable, SharedAddress, Returning},
+	Dead:        {Unreachable, SharedAddress, Returning, refused},
+	Unreachable: {SharedAddress, refused},
+	Returning:   {SharedAddress, refused},
+	Suspect:     {Paused, Overloaded, SharedAddress, Unreachable, PacketLoss, refused},
+	ViewsDiffer: {Quarantine, SmallMTU, Returning, Unreachable, Suspect, SharedAddress, refused},
+	NoAnswer:    {Suspect, Dead, Split, Unreachable, SharedAddress, Returning, Quarantine, Excluded, PacketLoss, refused},
 }
 
 // tidy removes the symptoms that other findings explain, joins equal findings, and sorts them.
@@ -126,12 +141,19 @@ func (l findings) tidy() []Finding {
 	has := make(map[[2]string]bool)
 	for _, f := range l {
 		for _, id := range f.Nodes {
-			has[[2]string{f.Kind, id}] = true
+			has[[2]string{f.cause(), id}] = true
 		}
 	}
 	nodes := make(map[[3]string][]string)
+	isRefused := make(map[string]bool)
 	for _, f := range l {
 		for _, id := range f.Nodes {
+			if f.cause() == refused {
+				if isRefused[id] { // each member words the reason in its own way
+					continue
+				}
+				isRefused[id] = true
+			}
 			if !slices.ContainsFunc(causes[f.Kind], func(cause string) bool { return has[[2]string{cause, id}] }) {
 				text := [3]string{f.Kind, f.Problem, f.Remedy}
 				nodes[text] = append(nodes[text], id)

@@ -31,6 +31,18 @@ func (m *Machine) AddressProblem() (problem AddressUnreachable, ok bool) {
 	return AddressUnreachable{}, false
 }
 
+// Advertised returns the first address that the node advertises, or the zero value for an observer. Only the loop calls it.
+func (m *Machine) Advertised() netip.AddrPort {
+	endpoints := m.cfg.Endpoints
+	if m.Addresses != nil {
+		endpoints = m.Addresses.Endpoints()
+	}
+	if m.cfg.Observer || len(endpoints) == 0 {
+		return netip.AddrPort{}
+	}
+	return endpoints[0].Address
+}
+
 // learnAddress advertises another address if there is a reason, and reports when no address works.
 func (m *Machine) learnAddress(now membership.Instant) {
 	reach, before := m.Coordinator.Reach(), m.Addresses.Endpoints()

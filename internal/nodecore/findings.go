@@ -105,10 +105,10 @@ func (m *Machine) examine(now, next membership.Instant, wall time.Time) {
 func (m *Machine) Facts(now membership.Instant) diagnosis.Facts {
 	f := diagnosis.Facts{
 		Condition: m.Coordinator.Condition(now), View: m.Coordinator.View(), Now: m.driver.Now(), Delays: m.examination.delays,
-		IsJoining: !m.joining.hasJoined, Seeds: m.joining.seeds,
+		IsJoining: !m.joining.hasJoined, Seeds: m.joining.seeds, Advertised: m.Advertised(),
 	}
 	if m.keeper.mostPeers == 0 && !m.keeper.wasLast && !m.cfg.Observer {
-		f.LastPeers = m.keeper.lastPeers
+		f.IsFirst, f.LastPeers = true, m.keeper.lastPeers
 	}
 	if p, ok := m.AddressProblem(); ok {
 		f.Unreachable = &diagnosis.Address{Advertised: p.Advertised, Observed: p.Observed, SharedWith: p.SharedWith}

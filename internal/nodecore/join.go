@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/address"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -61,7 +62,7 @@ func (m *Machine) stepJoining() {
 		close(m.joined)
 		if last := m.keeper.lastPeers; len(last) > 0 && !m.keeper.wasLast && m.Coordinator.View().Len() <= 1 && !m.cfg.Observer {
 			m.driver.Log(slog.LevelWarn, "no member of the last run answers, so this node has started a cluster alone; "+
-				"if the others run, merge the clusters with \"hearsay join HOST\"", "last_members", address.Sample(last))
+				"if the others run, merge the clusters: "+diagnosis.JoinCommand(last[0]), "last_members", address.Sample(last))
 		}
 	}
 	for _, open := range j.merges {

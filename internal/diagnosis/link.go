@@ -1,0 +1,147 @@
+package diagnosis
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/membership"
+	"github.com/hearsay-gossip/hearsay/transport"
+)
+
+// findInLinks examines the paths between a node and members that run.
+func (f *Facts) findInLinks(l *findings) {
+	self := f.View.Self
+	for m := range f.View.Members() {
+		if network := f.excludes(m); network != "" {
+			l.add(Excluded, fmt.Sprintf("its settings %s.allow and %[1]s.deny exclude the member %s at %s", network, m.ID, endpointList(m.Endpoints)),
+				"permit the addresses of all members there, and restart it", self)
+		} else if f.LossPercent == 0 && slices.Contains(f.Blocked, m.ID) {
+			*l = append(*l, noAnswer(m.ID, self))
+		}
+	}
+	if f.LossPercent > 0 {
+		l.add(PacketLoss, fmt.Sprintf("loses packets: %d %% of its recent probes had to be repeated", f.LossPercent),
+			"check the link of this host for errors, congestion and rate limits; if many nodes have this finding, check the network", self)
+	}
+}
+
+// noAnswer returns the finding for a live member that another one does not reach.
+func noAnswer(id, asker string) Finding {
+	return Finding{NoAnswer, []string{id}, "does not answer " + asker + ", but other members do not suspect it",
+		"check the firewalls between both hosts, in both directions; for a quarantine or a deny list, run there: hearsay doctor"}
+}
+
+// excludes returns a network whose filter excludes another member, unless a second network permits it.
+func (f *Facts) excludes(m membership.Member) (network string) {
+	for name, part := range f.Transport.ByNetwork() {
+		for _, e := range m.Endpoints {
+			switch {
+			case e.Network != name:
+			case m.ID == f.View.Self, part.Filter.Permits(e.Address.Addr()):
+				return ""
+			default:
+				network = name
+			}
+		}
+	}
+	return network
+}
+
+// findSharedAddresses names members that run and advertise one address. They accuse each other and refute in turn, so
+// neither stays dead.
+func (f *Facts) findSharedAddresses(l *findings) {
+	first := make(map[membership.Endpoint]string)
+	for _, m := range f.known() {
+		isReturning := slices.Contains(f.Returning, m.ID) || m.ID == f.View.Self && m.Status == membership.StatusDead
+		if m.Status == membership.StatusLeaving || !m.Status.Live() && !isReturning {
+			continue
+		}
+		for _, e := range m.Endpoints {
+			if other, isTaken := first[e]; isTaken && other != m.ID {
+				l.add(SharedAddress, "both advertise the address "+e.Address.String(),
+					"give one of the hosts another address, or set advertise; if one has just replaced the other, wait a few seconds", other, m.ID)
+				break
+			}
+			first[e] = m.ID
+		}
+	}
+}
+
+// refusedPrefix begins the problem of a member that others refuse. That explains its other findings, which the same kind
+// does not for the node that refuses.
+const refusedPrefix = "its messages are refused: "
+
+// findRefused adds a problem with peers. It names the members among them, and the addresses of the others.
+func (f *Facts) findRefused(l *findings, p transport.Problem) {
+	strangers := slices.Clone(p.Peers)
+	if p.PeerText != "" {
+		for _, m := range f.known() {
+			if isAtOneOf(m, strangers) {
+				strangers = slices.DeleteFunc(strangers, func(a netip.AddrPort) bool { return isAtOneOf(m, []netip.AddrPort{a}) })
+				l.add(PeerRefused, refusedPrefix+p.PeerText, p.Remedy, m.ID)
+			}
+		}
+	}
+	if len(strangers) > 0 || len(p.Peers) == 0 {
+		l.add(PeerRefused, withPeers(p.Text, strangers), p.Remedy, f.View.Self)
+	}
+}
+
+func isAtOneOf(m membership.Member, addresses []netip.AddrPort) bool {
+	return slices.ContainsFunc(m.Endpoints, func(e membership.Endpoint) bool { return slices.Contains(addresses, e.Address) })
+}
+
+func withPeers(text string, peers []netip.AddrPort) string {
+	if len(peers) == 0 {
+		return text
+	}
+	return text + " (" + addressList(peers) + ")"
+}
+
+// cutOff returns the finding for a node that no member answers.
+func (f *Facts) cutOff() Finding {
+	remedy := f.duringRotation("check the link, address and firewall of this host; if they are fine, check " + List(f.others()))
+	for _, p := range f.Problems {
+		if p.Kind == transport.ProblemPeer && slices.ContainsFunc(f.known(), func(m membership.Member) bool { return isAtOneOf(m, p.Peers) }) {
+			remedy = "it and other members refuse each other: follow the finding " + PeerRefused
+		}
+	}
+	return Finding{CutOff, []string{f.View.Self}, "gets no answer from any member, so its view of them is unreliable", remedy}
+}
+
+// duringRotation puts the keys before a remedy for the network, if the node has several. Nodes do not answer datagrams with
+// an unknown key, so to the sender a key that it uses too early looks like a firewall.
+func (f *Facts) duringRotation(remedy string) string {
+	at := func(use transport.KeyUse) int {
+		return slices.IndexFunc(f.Keys, func(k transport.Key) bool { return k.Use == use })
+	}
+	if at(transport.KeyDecrypts) < 0 || at(transport.KeyEncrypts) < 0 {
+		return remedy
+	}
+	return fmt.Sprintf("a key rotation is in progress, and %s encrypts with the key %s: copy its key file to each host that lacks this key; otherwise: %s",
+		f.View.Self, f.Keys[at(transport.KeyEncrypts)].Fingerprint, remedy)
+}
+
+// mtuRemedy returns what helps on a path that loses large datagrams to a member.
+func (f *Facts) mtuRemedy(m membership.Member) string {
+	for _, network := range f.Transport.Networks {
+		if !slices.ContainsFunc(m.Endpoints, func(e membership.Endpoint) bool { return e.Network == network }) {
+			continue
+		}
+		if network == "quic" {
+			return "raise the MTU of the path to 1,280 bytes, which QUIC needs; if that is impossible, move the cluster to the transport udp"
+		}
+		break
+	}
+	return "raise the MTU of the path to 1,280 bytes, or lower udp.max_datagram_bytes on all nodes"
+}
+
+func endpointList(endpoints []membership.Endpoint) string {
+	texts := make([]string, len(endpoints))
+	for i, e := range endpoints {
+		texts[i] = e.Address.String()
+	}
+	return strings.Join(texts, ", ")
+}

@@ -1,0 +1,57 @@
+package diagnosis
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// JoinCommand returns the command that joins the node at an address. With a node's own advertised address, it starts
+// a cluster.
+func JoinCommand(address netip.AddrPort) string { return "hearsay join " + argument(address.String()) }
+
+func (f *Facts) findWhyNotJoined(l *findings) {
+	problem, remedy := f.whyNoSeed()
+	if f.Advertised.IsValid() && f.SeedError == nil && !f.isConfinedToHost() {
+		remedy += "; only if no other node of the cluster runs, start it there: " + JoinCommand(f.Advertised)
+	}
+	l.add(NotJoined, "has not joined: "+problem, remedy, f.View.Self)
+}
+
+// findWhyAlone examines a node that has started a cluster although it has seeds, and has never seen another member.
+func (f *Facts) findWhyAlone(l *findings) {
+	problem, remedy := f.whyNoSeed()
+	l.add(Alone, "is a cluster of its own: "+problem, "start the seeds, or correct the setting seeds; if they run: "+remedy, f.View.Self)
+}
+
+// whyNoSeed says why a node has no contact with its seeds.
+func (f *Facts) whyNoSeed() (problem, remedy string) {
+	if f.SeedError != nil {
+		return strings.ReplaceAll(f.SeedError.Error(), "\n", "; "), "correct the setting seeds, or the network of this host"
+	}
+	if f.isConfinedToHost() {
+		network := f.Transport.Networks[0]
+		remedy = fmt.Sprintf("set %s.listen to an address that other hosts reach", network)
+		if len(f.Keys) == 0 {
+			remedy = "set udp.key_file to a copy of the cluster's key file, because without a key an agent listens only on loopback; or " + remedy
+		}
+		return fmt.Sprintf("it listens on %v, so it cannot reach the seeds on other hosts at %s", f.Transport.LocalAddr, addressList(f.Seeds)), remedy
+	}
+	problem = "no seed has answered"
+	if len(f.Seeds) > 0 {
+		problem += " at " + addressList(f.Seeds)
+	}
+	return problem, "run hearsay doctor on a seed, which names a wrong key, certificate, cluster name or transport; " +
+		"if it names none, check the address, the firewall, and allow and deny on the seed"
+}
+
+// isConfinedToHost reports whether the node listens only on loopback, and no seed does.
+func (f *Facts) isConfinedToHost() bool {
+	for _, part := range f.Transport.ByNetwork() {
+		if !part.LocalAddr.Addr().IsLoopback() {
+			return false
+		}
+	}
+	return len(f.Transport.Networks) > 0 && len(f.Seeds) > 0 && !slices.ContainsFunc(f.Seeds, func(a netip.AddrPort) bool { return a.Addr().IsLoopback() })
+}
