@@ -1,0 +1,284 @@
+package main
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	gossip "github.com/hearsay-gossip/hearsay"
+)
+
+// remedies has a test for each place at which the main module prints a command that changes something, by file and
+// command. The test causes the fault, pastes the command from the output, and checks that the fault is gone.
+var remedies = map[string][]func(*ward){
+	"seeds.go join":                    {lastNode(func(w *ward) string { return w.logs[2].String() })},
+	"internal/diagnosis/seeds.go join": {lastNode(func(w *ward) string { return w.want("not_joined[n2]", "", 2) })},
+	"internal/nodecore/join.go join":   {restartedAlone(func(w *ward) string { return w.logs[2].String() })},
+	"internal/diagnosis/node.go join":  {restartedAlone(func(w *ward) string { return w.want("alone[n2]", "", 2) })},
+	"internal/diagnosis/node.go forget": {
+		func(w *ward) { // a silent host
+			w.startUDP(3)
+			_ = w.nodes[3].Close()
+			w.pass(30 * time.Second)
+			w.cures(w.want("dead[n3]", "no member gets an answer", 1), "forget")
+		},
+		func(w *ward) { // a host that answers, here with another process
+			w.startUDP(3)
+			_ = w.nodes[3].Close()
+			w.start(4, w.udp(3))
+			w.pass(30 * time.Second)
+			w.want("shared_address[n3]", "", 1)
+			w.must(w.nodes[4].Leave(w.Context()))
+			w.pass(5 * time.Second)
+			w.cures(w.want("dead[n3]", "the process does not run", 1), "forget")
+		},
+		func(w *ward) { // a replacement at the same address
+			w.startUDP(3)
+			_ = w.nodes[3].Close()
+			w.start(4, w.udp(3))
+			w.pass(30 * time.Second)
+			w.cures(w.want("shared_address[n3]", "", 1), "forget")
+		},
+		pastedBy("cmd/hearsay/forget_test.go", "TestCommandOfDoctorEndsTheWaitForAMajority"),
+	},
+	"internal/diagnosis/node.go release": {func(w *ward) {
+		w.startUDP(3)
+		for _, target := range []gossip.QuarantineTarget{{ID: "it's"}, {Address: addressOf(9)}, {Prefix: netip.MustParsePrefix("fd00::/8")}} {
+			w.must(w.nodes[1].Quarantine(target, time.Hour))
+			w.cures(w.want("quarantine[n1]", "", 1), "release")
+		}
+	}},
+	"placement/sharded/report.go call": {pastedBy("placement/sharded/tenure_test.go", "TestWaitForDataEndsWithTheDataOrTheCommand")},
+	"cmd/hearsay/admin.go agent": {func(w *ward) {
+		const address = "tcp://127.0.0.1:7000"
+		_, _, errs := w.host.invoke(w.T, "status", "-admin", address)
+		awaitAgent(w.T, w.host.begin(w.T, append(w.commandIn(errs, "agent"), "-log", "json")...))
+		w.host.mustRun(w.T, "status", "-admin", address)
+	}},
+	"cmd/hearsay/keygen.go agent": {func(w *ward) {
+		out := w.host.mustRun(w.T, "keygen", "-file", filepath.Join(w.TempDir(), "keys"))
+		w.host.mustRun(w.T, append(w.commandIn(out, "agent"), "-check")...)
+	}},
+	"cmd/hearsay/sim.go sim": {func(w *ward) {
+		_, _, errs := w.host.invoke(w.T, "sim")
+		requireAll(w.T, w.host.mustRun(w.T, w.commandIn(errs, "sim -list")...), "crash")
+	}},
+	"cmd/hearsay/sim_report.go sim": {func(w *ward) {
+		w.Chdir(w.TempDir())
+		_, _, errs := w.host.invoke(w.T, "sim", "-detector", "swim", "-scenario", "swarm")
+		args := w.commandIn(errs, "sim -detector")
+		w.host.invoke(w.T, args...)
+		_, err := os.Stat(args[len(args)-1])
+		w.must(err)
+	}},
+	"keygen": {func(w *ward) {
+		check := []string{"agent", "-check", "-key", filepath.Join(w.TempDir(), "keys")}
+		_, _, errs := w.host.invoke(w.T, check...)
+		w.host.mustRun(w.T, w.commandIn(errs, "keygen")...)
+		w.host.mustRun(w.T, check...)
+	}},
+	"cert": {func(w *ward) {
+		issue := []string{"cert", "node", "-cluster", "a b", "-id", "n1", "-dir", w.TempDir()}
+		_, _, errs := w.host.invoke(w.T, issue...)
+		w.host.mustRun(w.T, w.commandIn(errs, "cert ca")...)
+		w.host.mustRun(w.T, issue...)
+	}},
+}
+
+// fileCommands are named in many texts about files, mostly without arguments. remedies has them by command alone.
+var fileCommands = []string{"keygen", "cert"}
+
+// readingCommands change nothing. They help if they run.
+var readingCommands = []string{"doctor", "status", "members", "keys", "version", "watch"}
+
+// lastNode is a node whose seed is gone. It listens on all addresses, as agents do.
+func lastNode(printed func(*ward) string) func(*ward) {
+	return func(w *ward) {
+		open := w.udp(2)
+		_ = open.Conn.Close()
+		open.Conn = w.socket(netip.MustParseAddrPort("[::]:7946"))
+		node := w.start(2, open, func(c *gossip.Config) { c.Advertise, c.Seeds = addressOf(2), []string{"127.0.0.1:1"} })
+		w.pass(61 * time.Second)
+		if w.paste(printed(w), "join", 2); !node.Joined() {
+			w.Error("the node has not joined")
+		}
+	}
+}
+
+// restartedAlone is a node without seeds that has restarted while its link was down.
+func restartedAlone(printed func(*ward) string) func(*ward) {
+	return func(w *ward) {
+		file := filepath.Join(w.TempDir(), "state")
+		w.startUDP(1)
+		w.start(2, w.udp(2), func(c *gossip.Config) { c.StateFile = file })
+		w.pass(20 * time.Second)
+		_ = w.nodes[2].Close()
+		w.lose(between(1, 2))
+		w.start(2, w.udp(2), func(c *gossip.Config) { c.StateFile, c.Seeds = file, nil })
+		w.pass(time.Minute)
+		text := printed(w)
+		w.lose(nil)
+		if w.paste(text, "join", 2); w.nodes[2].View().Len() != 2 {
+			w.Error("the node is still alone")
+		}
+	}
+}
+
+// pastedBy stands for a test that needs more than a ward has.
+func pastedBy(file, test string) func(*ward) {
+	return func(w *ward) {
+		source, err := os.ReadFile(filepath.Join("../..", file))
+		w.must(err)
+		requireAll(w.T, string(source), "func "+test+"(")
+	}
+}
+
+// wordForm matches a word of a command. A double quote that does not begin a word ends the command, like a semicolon.
+const wordForm = `(?:"[^"\n]*"|(?:'[^']*'|\\'|[^\s;"'\\])+)`
+
+// commandIn returns the arguments of the first such command in a text, as a shell reads them.
+func (w *ward) commandIn(text, command string) (args []string) {
+	w.Helper()
+	line := regexp.MustCompile(`hearsay (` + command + `(?: ` + wordForm + `)*)`).FindStringSubmatch(text)
+	if line == nil {
+		w.Fatalf("no hearsay %s in %s", command, text)
+	}
+	for _, word := range regexp.MustCompile(wordForm).FindAllString(line[1], -1) {
+		args = append(args, strings.NewReplacer(`\'`, `'`, `'`, ``, `"`, ``).Replace(word))
+	}
+	return args
+}
+
+// paste runs a command of a text on a host.
+func (w *ward) paste(text, command string, host int) {
+	w.Helper()
+	w.Setenv(adminVariable, w.admins[host])
+	w.host.mustRun(w.T, w.commandIn(text, command)...)
+}
+
+// cures pastes a command on n1, after which doctor must find nothing.
+func (w *ward) cures(text, command string) {
+	w.Helper()
+	w.paste(text, command, 1)
+	w.want("", "", 1)
+}
+
+func TestRemediesHelp(t *testing.T) {
+	for place, tests := range remedies {
+		for _, test := range tests {
+			inWard(t, strings.ReplaceAll(place, "/", " "), test)
+		}
+	}
+}
+
+func TestEveryPrintedCommandIsPasted(t *testing.T) {
+	counts := make(map[string]int)
+	inWard(t, "commands that read", func(w *ward) {
+		w.startUDP(2)
+		w.Setenv(adminVariable, w.admins[1])
+		for _, c := range printedCommands(w.T) {
+			switch name := c.args[0]; {
+			case name == "watch": // it does not end
+			case slices.Contains(readingCommands, name):
+				w.host.mustRun(w.T, c.args...)
+			case slices.Contains(fileCommands, name):
+				counts[name] = 1
+			case !slices.Contains(mentions, c.file+" "+name):
+				counts[c.file+" "+name]++
+			}
+		}
+	})
+	for place, count := range counts {
+		if len(remedies[place]) != count {
+			t.Errorf("%s: printed at %d places, but remedies has %d tests: add one that pastes it", place, count, len(remedies[place]))
+		}
+	}
+	for place := range remedies {
+		if counts[place] == 0 {
+			t.Errorf("%s is not printed any more", place)
+		}
+	}
+}
+
+// mentions name a command without being a line to paste.
+var mentions = []string{"cmd/hearsay/state.go health"}
+
+type printedCommand struct {
+	file string
+	args []string
+}
+
+// builders are the functions of package diagnosis that return a command.
+var builders = map[string]string{"forget": "forget", "forgetOne": "forget", "JoinCommand": "join"}
+
+// printedCommands returns the commands in the texts of the main module, except in help texts.
+func printedCommands(t *testing.T) (found []printedCommand) {
+	var names []string
+	for _, c := range rootCommand(host{}).Commands() {
+		names = append(names, c.Name())
+	}
+	// Only -status has a value in a command that reads.
+	form := regexp.MustCompile(`hearsay (` + strings.Join(names, "|") + `)\b((?: -status \w+| -all| -h\b)*)`)
+	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
+		name := filepath.ToSlash(strings.TrimPrefix(path, filepath.FromSlash("../../")))
+		if err != nil || path == "../.." {
+			return err
+		}
+		if _, err := os.Stat(filepath.Join(path, "go.mod")); entry.IsDir() &&
+			(err == nil || slices.Contains([]string{".git", "examples", "internal/test", "internal/tools", "internal/sim", "config"}, name)) {
+			return fs.SkipDir
+		}
+		if !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+			return nil
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		ast.Inspect(file, func(node ast.Node) bool {
+			switch n := node.(type) {
+			case *ast.FuncDecl:
+				return builders[n.Name.Name] == ""
+			case *ast.KeyValueExpr:
+				return !slices.Contains([]string{"Long", "Short", "Example"}, lastName(n.Key))
+			case *ast.ValueSpec:
+				return !strings.HasSuffix(n.Names[0].Name, "Help")
+			case *ast.CallExpr:
+				if command := builders[lastName(n.Fun)]; command != "" && (file.Name.Name == "diagnosis" || command == "join") {
+					found = append(found, printedCommand{name, []string{command}})
+				}
+			case *ast.BasicLit:
+				text, _ := strconv.Unquote(n.Value)
+				for _, match := range form.FindAllStringSubmatch(text, -1) {
+					found = append(found, printedCommand{name, strings.Fields(match[1] + match[2])})
+				}
+			}
+			return true
+		})
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return found
+}
+
+func lastName(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.Ident:
+		return e.Name
+	case *ast.SelectorExpr:
+		return e.Sel.Name
+	}
+	return ""
+}
