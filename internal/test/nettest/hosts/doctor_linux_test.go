@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -88,6 +89,91 @@ var situations = map[string]func(*ward){
 		a := w.n4.takeOver(w.lab.hosts[2], func() *agent { return w.try() })
 		w.want("shared_address[n3]", "same address as n4", w.healthy[0], w.healthy[1], a)
 		w.want("cut_off[n3]", "address", w.healthy[2])
+	},
+	"two hosts with one address over QUIC": func(w *ward) {
+		a := w.n4.takeOver(w.lab.hosts[2], func() *agent { return w.try() })
+		w.want("shared_address[n3]", "same address as n4", w.healthy[0], w.healthy[1], a)
+	},
+	"one advertised address over QUIC": func(w *ward) {
+		w.try(w.advertise(w.lab.hosts[2].addresses[0]))
+		w.want("shared_address[n4]", "same address as n3", w.healthy[:2]...)
+	},
+	"stale conntrack entries": func(w *ward) {
+		old := w.start(w.n4.container(ports["udp"]), w.advertise(w.n4.addresses[0]), w.join(w.lab.hosts[0]))
+		agentsAgree(w.t, w.with(old)...)
+		// Only entries that the members have begun lead to the container's address.
+		needCommand(w.t, "conntrack", "conntrack")
+		old.signal(syscall.SIGSTOP)
+		w.n4.must("conntrack", "-F")
+		w.want("dead[n4-app]", "", w.healthy...)
+		old.host.ip("addr flush dev eth0", "addr add 172.17.0.3/16 dev eth0", "route add default via 172.17.0.1")
+		old.kill()
+		w.n4.iptables(fmt.Sprintf("-t nat -R PREROUTING 1 -i eth0 -p udp --dport %d -j DNAT --to-destination 172.17.0.3", ports["udp"]))
+		a := w.start(old.host, w.advertise(w.n4.addresses[0]), w.join(w.lab.hosts[0]))
+		w.want("unreachable[n4-app]", "conntrack -D", w.healthy...)
+		_, command, _ := strings.Cut(w.lab.hosts[0].run("hearsay doctor"), "on its host: ")
+		command, _, _ = strings.Cut(command, "\n")
+		w.n4.must(strings.Fields(command)...)
+		agentsAgree(w.t, w.with(a)...)
+	},
+	"blocked pair":           blockedPair,
+	"blocked pair over QUIC": blockedPair,
+	"denied member": func(w *ward) {
+		a := w.admit("-set udp.deny=10.77.0.3/32")
+		w.want("excluded[n4]", "udp.deny exclude the member n3", w.healthy[0], w.healthy[1], a)
+		w.want("no_answer[n4]", "deny", w.healthy[2])
+	},
+	"lossy host": func(w *ward) {
+		a := w.admit()
+		w.n4.iptables("-A INPUT -i eth0 -m statistic --mode random --probability 0.4 -j DROP")
+		w.want("packet_loss[n4]", "loses packets", w.with(a)...)
+	},
+	"mistyped seed": func(w *ward) {
+		a := w.start(w.n4, "-join 10.77.0.11 -set start_alone_after=1s")
+		w.want("alone[n4]", "no seed has answered at 10.77.0.11:7946", a)
+	},
+	"last node": func(w *ward) {
+		a := w.start(w.n4, "-join 10.77.0.11")
+		const command = "hearsay join 10.77.0.4:7946"
+		w.want("not_joined[n4]", command, a)
+		if out := w.n4.run(command); !strings.HasPrefix(out, "joined") {
+			w.t.Error(out)
+		}
+	},
+	"seeds without a key": func(w *ward) {
+		w.udpKeys = "insecure: true"
+		w.want("not_joined[n4]", "set udp.key_file", w.start(w.n4, "-set seeds=10.77.0.1 -set udp.listen=127.0.0.1:7946"))
+	},
+	"key used too early": func(w *ward) {
+		keys, err := udp.ReadKeyFile(w.keyFile())
+		w.must(err)
+		own, next := filepath.Join(w.dir, "own"), udp.NewKey()
+		w.must(udp.WriteKeyFile(own, keys[0], next))
+		a := w.admit("-set udp.key_file=own")
+		w.must(udp.WriteKeyFile(own, next, keys[0]))
+		w.want("peer_refused[n4]", "it has another key", w.healthy...)
+		w.want("cut_off[n4]", "n4 encrypts with the key", a)
+	},
+	"QUIC node, UDP seed": func(w *ward) {
+		w.transport = "quic"
+		w.want("not_joined[n4]", "transport", w.try())
+		w.want("peer_refused[n1]", "they are QUIC", w.healthy...)
+	},
+	"small MTU over QUIC": func(w *ward) {
+		w.admit()
+		w.n4.limitPath(900)
+		w.want("small_mtu[n4]", "which QUIC needs", w.healthy...)
+	},
+	"blocked pair and different settings": func(w *ward) {
+		w.admit("-set pause_tolerance=9s")
+		w.lab.hosts[1].blockTo(w.lab.hosts[2])
+		w.want("no_answer[n2] settings_differ[n4]", "n2: does not answer n3", w.healthy[0])
+	},
+	"crash and wrong key": func(w *ward) {
+		w.healthy[2].kill()
+		w.must(udp.WriteKeyFile(filepath.Join(w.dir, "other"), udp.NewKey()))
+		w.try("-set udp.key_file=other")
+		w.want("dead[n3] peer_refused[n1]", "(10.77.0.4:7946)", w.healthy[:2]...)
 	},
 	"duplicate ID": func(w *ward) {
 		w.try("-id n2").awaitEnd()
@@ -207,6 +293,14 @@ var otherPrograms = map[string]func(*ward){
 	},
 }
 
+func blockedPair(w *ward) {
+	a, n3 := w.admit(), w.lab.hosts[2]
+	n3.blockTo(w.n4)
+	w.n4.blockTo(n3)
+	w.want("no_answer[n3] no_answer[n4]", "n4: does not answer n3", w.healthy[:2]...)
+	w.want("no_answer[n3]", "check the firewalls", a)
+}
+
 func linkDown(w *ward) {
 	a := w.admit()
 	w.n4.setLink("down")
@@ -227,30 +321,33 @@ func (w *ward) want(findings, text string, agents ...*agent) {
 	}
 }
 
+var findingLine = regexp.MustCompile(`(?m)^(\S.*?): .* \[(\w+)]$`)
+
 // examine is want for one agent.
 func (w *ward) examine(a *agent, findings, text string) {
 	again := time.NewTicker(probeInterval)
 	defer again.Stop()
 	for deadline := time.After(testenv.Hung); ; {
-		d, err := a.admin.Diagnose(w.t.Context())
+		// One output has both the kinds and the text, so a finding cannot hide between two questions.
+		out := a.host.run("hearsay doctor")
 		var got []string
-		for _, f := range d.Findings {
-			// The machine that runs all these hosts can be overloaded itself.
-			if f.Kind == "overloaded" || f.Kind == "paused" {
-				if !strings.HasPrefix(findings, f.Kind) || !slices.Contains(f.Nodes, "n4") {
-					continue
-				}
-				f.Nodes = []string{"n4"}
+		for _, f := range findingLine.FindAllStringSubmatch(out, -1) {
+			kind, nodes := f[2], strings.Split(f[1], ", ")
+			// A stray finding counts, unless this test has itself seen that the machine did not run.
+			if (kind == "overloaded" || kind == "paused") && w.lab.stalls.explainLateness() {
+				nodes = slices.DeleteFunc(nodes, func(id string) bool { return !strings.Contains(findings, kind+"["+id+"]") })
 			}
-			got = append(got, fmt.Sprintf("%s%v", f.Kind, f.Nodes))
+			if len(nodes) > 0 {
+				got = append(got, fmt.Sprintf("%s%v", kind, nodes))
+			}
 		}
-		if err == nil && strings.Join(got, " ") == findings && (findings == "" && len(d.Findings) > 0 || strings.Contains(a.host.run("hearsay doctor"), text)) {
+		if strings.Join(got, " ") == findings && strings.Contains(out, text) {
 			return
 		}
 		select {
 		case <-again.C:
 		case <-deadline:
-			w.t.Errorf("%s finds %v, want %s with %q:\n%s", a.id, got, findings, text, a.host.run("hearsay doctor"))
+			w.t.Errorf("%s finds %v, want %s with %q:\n%s", a.id, got, findings, text, out)
 			return
 		}
 	}

@@ -63,6 +63,14 @@ func (s *stalls) explain(status hearsay.Status, at time.Time) bool {
 	return status == hearsay.StatusSuspect && stalled > 0 || stalled >= pauseTolerance
 }
 
+// explainLateness reports whether there was a stall within the 60 probe intervals for which a node reports that it ran late.
+func (s *stalls) explainLateness() bool {
+	s.note(time.Now())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.all) > 0 && time.Since(s.all[len(s.all)-1].end) < 60*probeInterval
+}
+
 func TestOnlyLongAndRecentStallsExplainDoubts(t *testing.T) {
 	for _, c := range []struct {
 		name             string
