@@ -57,6 +57,25 @@ groups:
           description: Run "hearsay doctor". It tells a split from a quarantine.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
+      - alert: HearsayDataDiffers
+        # hearsay_view_hash covers only the members. This covers their health and replicated state, too.
+        expr: max by (job) (hearsay_findings{kind="views_differ"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The nodes of {{ $labels.job }} have different data, although nothing changes"
+          description: Run "hearsay doctor". It finds a path that loses large datagrams, or a quarantine.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+
+      - alert: HearsayLinkFaulty
+        expr: max by (job, instance) (hearsay_findings{kind=~"no_answer|excluded|packet_loss"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} loses packets, or does not reach a member that runs"
+          description: Run "hearsay doctor". It names the hosts. Check their links, their firewalls, and allow and deny.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+
       - alert: HearsayMemberDead
         expr: max by (job) (hearsay_members{status="dead"}) > 0
         for: 1m
