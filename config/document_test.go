@@ -56,10 +56,11 @@ package ` + "`config`" + `.
   dot: HEARSAY_UDP_KEY_FILE. An empty variable counts as not set. Lists are separated by commas.
 - **Shared file.** An application can keep its own settings in the same file. If the file
   has the top-level key ` + "`hearsay`" + `, all settings of this page are below it.
-- **Spellings.** These rules hold for all sources. Names and words can have any case, and a name any marks
-  between its words: node_id, node-id, nodeId.
+- **Spellings.** These rules hold for all sources. The names of settings, and fixed values such as udp or true, are
+  case-insensitive. Underscores, hyphens and spaces in a name are ignored, so node_id, node-id and nodeId are the same
+  setting. If a value is refused, the error shows the forms that work.
 
-  | | accepted | refused, with the forms that work |
+  | | accepted | refused |
   |---|---|---|
   | duration | 100ms, 1.5 s, 2 minutes, 1h 30m, 7d, PT5S | 5, 5M, 1,500s |
   | bytes | 1160, 64KiB, 1.5 MiB, 4Mi, 1GiB | 64MB, 64k |
@@ -72,8 +73,8 @@ package ` + "`config`" + `.
   Files may be UTF-8 or UTF-16, with any line ends. They may be indented by tabs or by spaces, but not by both.
 - **Labels and services** are one setting each. In a flag, write ` + "`-set labels=shard=7,team=core`" + ` or
   ` + "`-set services=http=8080`" + `, and in a variable HEARSAY_LABELS=shard=7,team=core. A later source or flag replaces all entries.
-- **File names.** A relative name is resolved against the directory of the configuration
-  file.
+- **File names.** A relative path is resolved against the directory of the configuration file, also if it comes
+  from a variable. Without a configuration file, it is resolved against the working directory.
 - **Errors.** A configuration is used only if all of it is valid. Otherwise every problem is
   reported with its line and the remedy.
 

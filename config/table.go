@@ -50,7 +50,7 @@ func nodeSettings() []setting {
 			"The address at which other nodes reach this node, if it differs from the bound address. Port 0 stands for the bound port.").
 			withDefault("the bound address. If the node binds all addresses, it finds one at which other members reach it, and follows changes of the host's address"),
 		file("state_file", func(s *Settings) *string { return &s.Node.StateFile },
-			"A file in which the node stores its generation and the addresses of other members. The cluster then recognises a restarted node even if no member remembers it, and finds itself without seeds if all nodes restart. `{node_id}` stands for the node ID.").
+			"A file in which the node stores the addresses of other members, and its generation: a number that must rise with each restart, so that members can tell the new process from the old one. With the file, it also rises if no member remembers the node, and the nodes find each other without seeds if all restart. The file has no replicated state. `{node_id}` stands for the node ID.").
 			withDefault("none. The other members remember the generation"),
 	}
 }
@@ -71,7 +71,7 @@ func stateSettings() []setting {
 			"The largest memory for the replicated state of all other members. Beyond it, the node holds a part of the state and logs a warning."),
 		duration("tombstone_retention", membership.MinTombstoneRetention, membership.MaxTombstoneRetention, membership.DefaultTombstoneRetention,
 			func(s *Settings) *time.Duration { return &s.Node.TombstoneRetention },
-			"How long the node keeps the tombstones of state that it has removed. A node that was away for longer receives the whole state again."),
+			"How long the node keeps a tombstone, the marker that tells others that a field or map entry of its replicated state was deleted. A node that was away for longer receives the whole state again."),
 	}
 }
 
@@ -81,7 +81,7 @@ func protocolSettings() []setting {
 	return []setting{
 		duration("tick_interval", gossiper.MinTickInterval, gossiper.MaxTickInterval, gossiper.DefaultTickInterval,
 			func(s *Settings) *time.Duration { return &s.Node.TickInterval },
-			"The longest time between two steps of the node's loop. Received messages start a step at once."),
+			"The longest time for which the node's event loop sleeps while it has nothing to do. Received messages and timers wake it earlier, so this setting does not delay probes or gossip."),
 		duration("probe_interval", membership.MinProbeInterval, membership.MaxProbeInterval, membership.DefaultProbeInterval,
 			func(s *Settings) *time.Duration { return &s.Node.ProbeInterval },
 			"The time between two probes for failure detection. In each interval the node probes one member."),
@@ -90,7 +90,7 @@ func protocolSettings() []setting {
 			"The time between two gossip rounds, at most `probe_interval`. The node publishes its events at the same interval.").withDefault("a fifth of `probe_interval`"),
 		duration("topology_interval", membership.MinGossipInterval, membership.MaxTopologyInterval, 0,
 			func(s *Settings) *time.Duration { return &s.Node.TopologyInterval },
-			"The shortest time between two topology updates. Changes within it are one update.").withDefault("`gossip_interval`"),
+			"The shortest time between two `TopologyUpdated` events, which tell the application that the member list has changed. All changes within this time are combined into one event (debouncing).").withDefault("`gossip_interval`"),
 		duration("pause_tolerance", membership.MinProbeInterval, membership.MaxPauseIntervals*membership.MaxProbeInterval, 0,
 			func(s *Settings) *time.Duration { return &s.Node.PauseTolerance },
 			"The suspicion timeout of failure detection: how long a member may stay silent after the first accusation before it is declared dead. It is 1 to 100 times `probe_interval`.").withDefault("3 times `probe_interval`"),

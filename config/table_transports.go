@@ -80,7 +80,7 @@ func udpSettings() []setting {
 			withDefault("refuse"),
 		number("udp.senders", "senders", udp.MinSenders, udp.MaxSenders, udp.DefaultSenders,
 			func(s *Settings) *int { return &s.UDP.Senders },
-			"The number of senders for which the node rejects repeated datagrams. Use at least twice the size of the largest cluster."),
+			"Replay protection: the number of senders for which the node remembers the encrypted datagrams that it has received, to reject repeated ones. Beyond it, the node forgets the sender that has been silent longest. A sender that restarts counts as a new one, so use at least twice the size of the largest cluster."),
 		number("udp.unknown_source_rate", "datagrams per second", 1, udp.MaxUnknownSourceRate, udp.DefaultUnknownSourceRate,
 			func(s *Settings) *int { return &s.UDP.UnknownSourceRate },
 			"The rate limit for datagrams from addresses without a known member. It applies to each /24 or /64 network. The limit for all networks together is 16 times as high."),
