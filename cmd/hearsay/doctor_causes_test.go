@@ -1,13 +1,17 @@
 package main
 
 import (
+	"net"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
@@ -204,9 +208,45 @@ func TestDoctorNamesCredentialsThatAreUsedTooEarly(t *testing.T) {
 	})
 }
 
+// twinSocket is in a network in which the hosts 3 and 4 both have the address of 3. As with ARP, a datagram to it goes to
+// the one that the sender has heard last.
+type twinSocket struct {
+	net.PacketConn
+	heardFour atomic.Bool
+}
+
+func (s *twinSocket) ReadFrom(buffer []byte) (int, net.Addr, error) {
+	n, from, err := s.PacketConn.ReadFrom(buffer)
+	if err != nil {
+		return n, from, err
+	}
+	if at := from.(*net.UDPAddr).AddrPort(); at == addressOf(3) || at == addressOf(4) {
+		s.heardFour.Store(at == addressOf(4))
+		from = net.UDPAddrFromAddrPort(addressOf(3))
+	}
+	return n, from, nil
+}
+
+func (s *twinSocket) WriteTo(payload []byte, to net.Addr) (int, error) {
+	if to.(*net.UDPAddr).AddrPort() == addressOf(3) && s.heardFour.Load() {
+		to = net.UDPAddrFromAddrPort(addressOf(4))
+	}
+	// The twins replace each other's connections as fast as the network allows. Without a delay, time would stand still.
+	sent := slices.Clone(payload)
+	time.AfterFunc(50*time.Millisecond, func() { _, _ = s.PacketConn.WriteTo(sent, to) })
+	return len(payload), nil
+}
+
 func TestDoctorNamesASharedAddressOverQUIC(t *testing.T) {
+	testenv.Long(t)
 	inWard(t, "both run", func(w *ward) {
-		w.startQUIC(3)
+		for _, i := range []int{1, 2, 5, 6} {
+			open := w.quic(i, addressOf(i), w.ca)
+			open.Conn = &twinSocket{PacketConn: open.Conn}
+			w.start(i, open)
+		}
+		w.start(3, w.quic(3, addressOf(3), w.ca))
+		w.pass(20 * time.Second)
 		w.start(4, w.quic(4, addressOf(4), w.ca), func(c *gossip.Config) { c.Advertise = addressOf(3) })
 		for range 10 {
 			w.pass(7 * time.Second)

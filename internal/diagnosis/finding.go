@@ -138,6 +138,10 @@ var causes = map[string][]string{
 
 // tidy removes the symptoms that other findings explain, joins equal findings, and sorts them.
 func (l findings) tidy() []Finding {
+	// Two members with one address get each other's datagrams, so links seem to fail on all nodes.
+	if slices.ContainsFunc(l, func(f Finding) bool { return f.Kind == SharedAddress && strings.HasPrefix(f.Problem, twinsPrefix) }) {
+		l = slices.DeleteFunc(l, func(f Finding) bool { return f.Kind == NoAnswer || f.Kind == PacketLoss })
+	}
 	has := make(map[[2]string]bool)
 	for _, f := range l {
 		for _, id := range f.Nodes {

@@ -49,6 +49,9 @@ func (f *Facts) excludes(m membership.Member) (network string) {
 	return network
 }
 
+// twinsPrefix begins the problem of two running members with one address.
+const twinsPrefix = "both advertise the address "
+
 // findSharedAddresses names members that run and advertise one address. They accuse each other and refute in turn, so
 // neither stays dead.
 func (f *Facts) findSharedAddresses(l *findings) {
@@ -60,7 +63,7 @@ func (f *Facts) findSharedAddresses(l *findings) {
 		}
 		for _, e := range m.Endpoints {
 			if other, isTaken := first[e]; isTaken && other != m.ID {
-				l.add(SharedAddress, "both advertise the address "+e.Address.String(),
+				l.add(SharedAddress, twinsPrefix+e.Address.String(),
 					"give one of the hosts another address, or set advertise; if one has just replaced the other, wait a few seconds", other, m.ID)
 				break
 			}
