@@ -129,7 +129,9 @@ groups:
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
       - alert: HearsayShardDataMissing
-        expr: hearsay_findings{kind=~"shard_data_missing|shard_began_without_data"} > 0
+        expr: >-
+          hearsay_library_value{name="shards_waiting_for_data"} > 0
+          or increase(hearsay_library_events_total{name="shards_begun_without_data"}[10m]) > 0
         for: 1m
         labels: {severity: critical}
         annotations:

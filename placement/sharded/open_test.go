@@ -3,11 +3,13 @@ package sharded_test
 import (
 	"context"
 	"io"
+	"maps"
 	"net/http"
 	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
@@ -83,6 +85,15 @@ func TestNoteOfTheExampleOutlivesItsMember(t *testing.T) {
 		}
 		if text := second.request(t, http.MethodGet, ""); text != "hello" {
 			t.Errorf("the note is %q, want hello", text)
+		}
+		time.Sleep(2 * time.Second)
+		report := second.Stats().Libraries["sharded"]
+		want := hearsay.Report{ // an alert has these names
+			Gauges:   map[string]float64{"keys": 1, "keys_failed": 0, "shards_waiting_for_data": 0},
+			Counters: map[string]float64{"shards_begun_without_data": 0},
+		}
+		if !maps.Equal(report.Gauges, want.Gauges) || !maps.Equal(report.Counters, want.Counters) || len(report.Findings) > 0 {
+			t.Errorf("the report is %+v", report)
 		}
 		if err := second.stop(ctx); err != nil {
 			t.Error(err)
