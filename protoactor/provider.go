@@ -98,7 +98,7 @@ func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
 		}
 	})
 	p.stop = sync.OnceValue(func() error {
-		if isMember && p.isGraceful.Load() {
+		if isMember && p.isGraceful.Load() && c.IdentityLookup != nil { // nil if a test starts the provider without its cluster
 			// protoactor-go does this only after the withdrawal, when other members activate the actors already. They
 			// would load what these have not saved yet.
 			c.IdentityLookup.Shutdown()
