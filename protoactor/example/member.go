@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -89,7 +90,7 @@ func (m *member) run(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
 		err := web.Shutdown(ctx) // first, because its requests need the cluster
-		c.Shutdown(true)
+		shutDown(c.Shutdown)
 		if err := node.Leave(ctx); err != nil { // no failure: if all stop at once, none may be there to confirm
 			slog.Warn("leave not confirmed", "error", err)
 		}
@@ -97,6 +98,18 @@ func (m *member) run(ctx context.Context) error {
 	case <-node.Done():
 		return node.Err()
 	}
+}
+
+// shutDown stops a cluster gracefully. In its last step, protoactor-go panics if another member closes a connection at the same
+// instant, as when all stop at once. The actors have stopped by then, and the node must still leave.
+func shutDown(shutdown func(graceful bool)) {
+	defer func() {
+		cause := recover()
+		if err, ok := cause.(runtime.Error); cause != nil && (!ok || err.Error() != "send on closed channel") {
+			panic(cause)
+		}
+	}()
+	shutdown(true)
 }
 
 // add returns a handler that adds a number to a counter, wherever that runs.

@@ -151,3 +151,15 @@ func (c cutConn) Write(p []byte) (int, error) {
 	c.cut.stall(c.RemoteAddr().String())
 	return c.Conn.Write(p)
 }
+
+func TestShutDownSurvivesOnlyAClosedConnection(t *testing.T) {
+	closed := make(chan bool)
+	close(closed)
+	shutDown(func(graceful bool) { closed <- graceful })
+	defer func() {
+		if cause := recover(); cause != "another cause" {
+			t.Errorf("the panic is %v", cause)
+		}
+	}()
+	shutDown(func(bool) { panic("another cause") })
+}
