@@ -145,4 +145,11 @@ var suites = []suite{
 		{"requests end with their member", "placement/sharded/links.go", "func (l *links) endRequests(", "return", "TestRequestLeavesAFrozenHolder"},
 		{"data that does not match its note", "placement/sharded/durable.go", "func tornVersion(", "return noted", "TestDataThatDoesNotMatchItsNoteIsReplaced"},
 	}},
+	{"placement/sharded/shardedtest", []mechanism{
+		{"checker: confirmation", "placement/sharded/confirm.go", "func (s *Service) awaitConfirmed(", "return nil", "TestManySeeds"},
+		{"checker: gathering", "placement/sharded/gather.go", "func (t *tenure) isGathered(", "return true", "TestManySeeds"},
+		{"checker: IDs of requests", "placement/sharded/use.go", "func (sh *shard) checkRepetition(", "return nil", "TestManySeeds"},
+		{"checker: reports of missing data", "placement/sharded/report.go", "func (r *reporter) noteBeginning(", "return", "TestManySeeds"},
+		{"checker: waiting for data", "placement/sharded/gather.go", "func (s *Service) begin(", "t.mayBegin = true", "TestManySeeds"},
+	}},
 }

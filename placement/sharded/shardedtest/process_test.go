@@ -150,7 +150,7 @@ func (s settings) serve() error {
 	server := &http.Server{Handler: handler}
 	go server.Serve(listener) // until Shutdown
 	news{Gossip: node.LocalAddr().String(), HTTP: listener.Addr().String()}.print()
-	go printTables(service.Shards())
+	go printTables(node, service.Shards())
 	for view := range node.Views(ctx) {
 		for m := range view.Gone() {
 			if m.Status == hearsay.StatusDead {
@@ -162,7 +162,18 @@ func (s settings) serve() error {
 	return errors.Join(node.Drain(ctx), server.Shutdown(ctx), node.Leave(ctx))
 }
 
-func printTables(shards *placement.Shards) {
+// printTables begins when the member has a full vote. Until then, the cluster has not recovered from its restart: the failure
+// of another member would leave no majority.
+func printTables(node *hearsay.Node, shards *placement.Shards) {
+	ticker := time.NewTicker(10 * time.Millisecond)
+	defer ticker.Stop()
+	for since := time.Now(); ; <-ticker.C {
+		if contact := node.Contact(); !contact.Majority {
+			since = time.Now()
+		} else if time.Since(since) > 2*contact.Lag { // once for the vote, and once until the others know of it
+			break
+		}
+	}
 	for table := range shards.Tables(context.Background()) {
 		n := news{Epoch: table.Epoch()}
 		if table.Settled() {
