@@ -40,6 +40,10 @@ type Options struct {
 	// Link describes the network between any two nodes. The zero value is a local network
 	// with a latency of 1 to 2 ms and no loss. Cluster.SetLink changes single links.
 	Link Link
+	// ZoneLink takes the place of Link between nodes whose Config.Zone differs. Its Latency is
+	// half the round trip. The zero value means Link. Cluster.SetZoneLink sets the link of two
+	// certain zones.
+	ZoneLink Link
 	// SeedNodes is the number of nodes that all other nodes contact to join. They are the
 	// first nodes. Range 1 to Nodes; 0 means 3, or Nodes if that is less.
 	SeedNodes int
@@ -84,7 +88,7 @@ func (o Options) Validate() error {
 func (o Options) resolve() (sim.Options, []hearsay.Config, error) {
 	seeds := cmp.Or(o.SeedNodes, min(defaultSeedNodes, max(o.Nodes, 1)))
 	inner := sim.Options{
-		Nodes: o.Nodes, Seed: o.Seed, Link: o.Link, SeedNodes: seeds, StartSpread: o.StartSpread,
+		Nodes: o.Nodes, Seed: o.Seed, Link: o.Link, ZoneLink: o.ZoneLink, SeedNodes: seeds, StartSpread: o.StartSpread,
 		Converged: o.Converged, Log: o.Log, Streams: true, Checkers: check.All,
 	}
 	configs, err := o.nodeConfigs()

@@ -113,6 +113,13 @@ func formatResult(r scenario.Result) string {
 	if d := r.FalseDeaths; d.Healthy+d.Impaired > 0 {
 		parts = append(parts, fmt.Sprintf("%d false deaths of healthy members (%d shown by healthy nodes) and %d of impaired ones", d.Healthy, d.ByHealthy, d.Impaired))
 	}
+	if z := r.Zones; z != nil {
+		parts = append(parts, fmt.Sprintf("a quiet node sends %.2f packets per second, and %.0f B to other zones", z.QuietPackets, z.QuietBytesAcross))
+		if len(r.Updates) > 0 {
+			parts = append(parts, fmt.Sprintf("a write sends %.0f B between zones, and reaches all in %v (slowest %v)",
+				z.WriteBytesAcross, seconds(z.WriteMedian), seconds(z.WriteSlowest)))
+		}
+	}
 	parts = append(parts, fmt.Sprintf("%.2f packets and %.0f B per node and second", r.Traffic.Packets, r.Traffic.Bytes))
 	text := strings.Join(parts, "; ")
 	if r.Failure != "" {

@@ -71,7 +71,13 @@ func New(options Options) (*Cluster, error) {
 		resolver:  stream(options.Seed, "resolver", -1),
 		nodesByID: make(map[string][]*Node),
 	}
-	c.network = Network{Network: network, cluster: c, nodes: make(map[netip.AddrPort]*Node)}
+	c.network = Network{
+		Network: network, cluster: c, nodes: make(map[netip.AddrPort]*Node),
+		lastAt: make(map[netip.AddrPort]*Node), zoneLinks: make(map[zonePair]memory.Link),
+	}
+	if options.ZoneLink != (memory.Link{}) {
+		network.ChooseLinks(c.network.zoneLink)
+	}
 	c.monitor = newMonitor(c)
 	if options.Checkers != nil && options.Checking != CheckNever {
 		c.checkers = sortCheckers(options.Checkers())
@@ -102,7 +108,7 @@ func (c *Cluster) AddNode(id string) *Node {
 	index := len(c.nodes)
 	n := &Node{cluster: c, index: index, id: id, key: wire.Key(id), address: nodeAddress(index, 0)}
 	n.nextStep = entry[*Node]{order: uint64(index), value: n}
-	c.nodes = append(c.nodes, n)
+	c.nodes, c.network.lastAt[n.address] = append(c.nodes, n), n
 	c.nodesByID[id] = append(c.nodesByID[id], n)
 	return n
 }

@@ -115,7 +115,7 @@ type Mark struct {
 
 func newMonitor(c *Cluster) Monitor {
 	return Monitor{
-		cluster: c, Disturbed: c.options.Link.Loss > 0,
+		cluster: c, Disturbed: c.options.Link.Loss > 0 || c.options.ZoneLink.Loss > 0,
 		undetected: make(map[string][]*Crash), statusChanges: make(map[report]int),
 		digests: make(map[uint64]int), views: make(map[publishedView]int),
 	}

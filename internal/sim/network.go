@@ -18,6 +18,11 @@ type Network struct {
 	cluster *Cluster
 	// nodes are the running nodes by address.
 	nodes map[netip.AddrPort]*Node
+	// lastAt has the node that has or last had each address, running or not.
+	lastAt map[netip.AddrPort]*Node
+	// zoneLinks are those of SetZoneLink. hasZones reports whether a node has been in a zone.
+	zoneLinks map[zonePair]memory.Link
+	hasZones  bool
 	// splits are the present split and those that ended less than splitGrace ago,
 	// the latest last.
 	splits   []split

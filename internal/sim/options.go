@@ -73,6 +73,8 @@ type Options struct {
 	// Link describes the network between any two nodes. The zero value is a local
 	// network: DefaultLatency plus a random delay of at most the same length.
 	Link memory.Link
+	// ZoneLink takes the place of Link between nodes of different zones. The zero value means Link.
+	ZoneLink memory.Link
 	// Unreachable makes a host whose process has ended answer with a notice, as an
 	// ICMP error does.
 	Unreachable bool
@@ -150,6 +152,9 @@ func (o Options) Validate() error {
 	}
 	if err := o.Link.Validate(); err != nil {
 		add("Link: %w", err)
+	}
+	if err := o.ZoneLink.Validate(); err != nil {
+		add("ZoneLink: %w", err)
 	}
 	if o.SeedNodes < 0 || o.SeedNodes > max(o.Nodes, 0) {
 		add("SeedNodes = %d: give 1 to Nodes (%d), or 0 for one", o.SeedNodes, o.Nodes)

@@ -41,6 +41,8 @@ type Traffic struct {
 	NodeSeconds float64
 	Packets     uint64
 	Bytes       uint64
+	// PacketsAcross and BytesAcross count those that went to another zone.
+	PacketsAcross, BytesAcross uint64
 	// PartBytes counts the bytes of each part. PartPackets counts the packets that
 	// contain the part.
 	PartBytes, PartPackets [numParts]uint64
@@ -59,6 +61,8 @@ func (t Traffic) since(earlier Traffic) Traffic {
 	t.NodeSeconds -= earlier.NodeSeconds
 	t.Packets -= earlier.Packets
 	t.Bytes -= earlier.Bytes
+	t.PacketsAcross -= earlier.PacketsAcross
+	t.BytesAcross -= earlier.BytesAcross
 	for p := range numParts {
 		t.PartBytes[p] -= earlier.PartBytes[p]
 		t.PartPackets[p] -= earlier.PartPackets[p]
@@ -118,7 +122,7 @@ func (m *TrafficMeter) advance(d time.Duration, running int) {
 }
 
 // count adds a sent envelope.
-func (m *TrafficMeter) count(n *Node, e *hearsayv1.Envelope) {
+func (m *TrafficMeter) count(n *Node, e *hearsayv1.Envelope, crossesZones bool) {
 	size := e.Size()
 	header := size
 	t := &m.total
@@ -136,6 +140,10 @@ func (m *TrafficMeter) count(n *Node, e *hearsayv1.Envelope) {
 	}
 	t.Packets++
 	t.Bytes += uint64(size)
+	if crossesZones {
+		t.PacketsAcross++
+		t.BytesAcross += uint64(size)
+	}
 	n.sent.Packets++
 	n.sent.Bytes += uint64(size)
 }

@@ -70,7 +70,7 @@ func (t *nodeTransport) transmit(out transport.Outbound) error {
 	if err := c.network.send(t, out); err != nil {
 		return err
 	}
-	c.traffic.count(n, out.Envelope)
+	c.traffic.count(n, out.Envelope, c.network.crossesZones(n, out.Target))
 	if recorder != nil {
 		recorder.record(n.address, out, t.scratch)
 	}

@@ -10,7 +10,7 @@ import (
 // SetLink sets the link from one node to another for envelopes that are sent
 // from now on. The zero address stands for any node. If several settings match,
 // the most specific one applies: sender and receiver, then sender, then
-// receiver, then any to any, then NetworkConfig.Link.
+// receiver, then any to any, then ChooseLinks, then NetworkConfig.Link.
 func (n *Network) SetLink(from, to netip.AddrPort, link Link) error {
 	if err := link.Validate(); err != nil {
 		return fmt.Errorf("memory: %w", err)
@@ -26,6 +26,16 @@ func (n *Network) ResetLink(from, to netip.AddrPort) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.topology.links, direction{from, to})
+}
+
+// ChooseLinks makes the network ask choose for the link of each envelope that no
+// SetLink matches, for example to put the nodes into distant regions. choose
+// returns a valid link, or false for NetworkConfig.Link. It must not call the
+// network or Send. ChooseLinks(nil) ends the calls.
+func (n *Network) ChooseLinks(choose func(from, to netip.AddrPort) (Link, bool)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.topology.choose = choose
 }
 
 // Cut stops envelopes from one node to another, in this direction only. The

@@ -91,11 +91,13 @@ func (d direction) matching() [4]direction {
 // topology holds the links, cuts, holds and groups of a network. The code never
 // ranges over its maps, because their order is random.
 type topology struct {
-	base  Link
-	links map[direction]Link
-	cuts  map[direction]struct{}
-	holds map[direction]struct{}
-	group map[netip.AddrPort]int
+	base Link
+	// choose is nil without ChooseLinks.
+	choose func(from, to netip.AddrPort) (Link, bool)
+	links  map[direction]Link
+	cuts   map[direction]struct{}
+	holds  map[direction]struct{}
+	group  map[netip.AddrPort]int
 }
 
 func newTopology(base Link) topology {
@@ -107,13 +109,17 @@ func newTopology(base Link) topology {
 	}
 }
 
-// link returns the most specific link that matches d, or the base link.
+// link returns the most specific link that matches d, or the chosen link, or the base link.
 func (t *topology) link(d direction) Link {
-	if len(t.links) == 0 {
-		return t.base
+	if len(t.links) > 0 {
+		for _, key := range d.matching() {
+			if link, ok := t.links[key]; ok {
+				return link
+			}
+		}
 	}
-	for _, key := range d.matching() {
-		if link, ok := t.links[key]; ok {
+	if t.choose != nil {
+		if link, ok := t.choose(d.from, d.to); ok {
 			return link
 		}
 	}

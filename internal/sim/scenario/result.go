@@ -58,6 +58,8 @@ type Result struct {
 	// the run, by name.
 	Traffic TrafficResult            `json:"traffic"`
 	Windows map[string]TrafficResult `json:"windows,omitempty"`
+	// Zones is nil unless the cluster has zones and a quiet phase.
+	Zones *ZonesResult `json:"zones,omitempty"`
 	// LogHash is the SHA-256 of the event log, which has LogLines lines.
 	LogHash  string `json:"log_hash"`
 	LogLines uint64 `json:"log_lines"`
@@ -132,6 +134,7 @@ func newResult(s Scenario, r Request, c *sim.Cluster, failure *sim.Failure) Resu
 	for _, w := range c.Traffic().Windows() {
 		result.Windows[w.Name] = newTrafficResult(w.Traffic)
 	}
+	result.Zones = newZonesResult(c, result.Updates)
 	return result
 }
 

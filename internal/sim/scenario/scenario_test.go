@@ -98,6 +98,7 @@ var shorter = map[string]string{
 	"loss":          "loss:for=1m",
 	"nomad":         "nomad:times=50",
 	"flip-flop":     "flip-flop:for=90s",
+	"zones":         "zones:for=10s,writes=2,crashes=1",
 	"bad-links":     "bad-links:for=90s",
 }
 
