@@ -11,6 +11,7 @@ GAP        ?= 0s
 BENCH      ?= .
 BENCHCOUNT ?= 6
 SIZES      ?= 16,128
+LARGEFLAGS ?=
 TESTFLAGS  ?=
 TOOL        = $(GO) tool -modfile="$(CURDIR)/internal/tools/tools.mod"
 STATICCHECK = $(TOOL) staticcheck
@@ -48,7 +49,7 @@ RELEASED ?= a4d55d8 7ee42df
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor soak test-seeds test-hostile holders mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-calls compare-sharded compare-ring compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor soak test-seeds test-hostile holders mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-sharded compare-ring compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -200,6 +201,9 @@ compare: ## compare the codecs with other implementations; fails if they are too
 
 compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; takes 9 minutes
 	cd internal/tools/compare && $(GO) run ./cluster -n $(SIZES)
+
+compare-large: ## compare one node among 10,000 members with memberlist; LARGEFLAGS=-h lists options; needs Linux; takes 3 minutes
+	cd internal/tools/compare && $(GO) run ./large $(LARGEFLAGS)
 
 compare-calls: ## compare calls with the events and queries of serf, with memberlist and with gRPC; takes 5 minutes
 	cd internal/tools/compare && $(GO) run ./cluster -calls
