@@ -115,6 +115,7 @@ const (
 	questionRecords
 	questionRequest
 	questionState
+	questionListing
 )
 
 // question is a question that was sent. It identifies answers: they come from a proven

@@ -52,6 +52,7 @@
 //	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead
 //	addresscheck  whether members reach the node's endpoints
 //	agreement     asks members until enough of them have this node's table
+//	download      fetches a whole table, page by page
 //	staterelay    replicated state
 //	detector      accuses members and declares deaths
 //	reconciler    compares two tables
@@ -69,7 +70,7 @@
 //   - A probe: prober.probeNext, then handleAck or expire, detector.probed, accuse, step, declare.
 //   - A changed record: Coordinator.mergeRecords, detector.noteRecord, broadcaster.broadcast. Later,
 //     visibility.publish finds it in the table.
-//   - A join: lifecycle.join, handleJoinAck, agreement.ask, handleDigest, lifecycle.finishJoining.
+//   - A join: lifecycle.join, handleJoinAck, agreement.ask, handleDigest, in a large cluster download.step, lifecycle.finishJoining.
 //   - A call: StartCall, callRelay.step and send; at the receiver, receive, TakeCalls and AnswerCall.
 //   - The return of a dead member: standing.go.
 //

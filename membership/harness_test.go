@@ -209,12 +209,17 @@ func (c *cluster) send(n *testNode, out Outbound) {
 	if c.spy != nil {
 		c.spy(n, out, len(bytes))
 	}
-	if c.loss > 0 && c.rng.Float64() < c.loss || c.cut != nil && c.cut(n.at, out.Target) {
+	c.transmit(n.at, n.sourceOn(out.Network), out, bytes, c.now)
+}
+
+// transmit passes a datagram from an address of a host through the network, from a time on.
+func (c *cluster) transmit(host, source netip.AddrPort, out Outbound, bytes []byte, at Instant) {
+	if c.loss > 0 && c.rng.Float64() < c.loss || c.cut != nil && c.cut(host, out.Target) {
 		return
 	}
 	delay := c.latency + time.Duration(c.rng.Int64N(int64(c.latency)))
 	c.serial++
-	p := packet{c.now.Add(delay), c.serial, n.sourceOn(out.Network), out.Target, out.Network, bytes}
+	p := packet{at.Add(delay), c.serial, source, out.Target, out.Network, bytes}
 	heap.Push(&c.queue, p)
 	if c.tap != nil {
 		c.tap(p)
@@ -313,7 +318,7 @@ func (c *cluster) within(limit time.Duration, what string, done func() bool) tim
 	start := c.now
 	if !c.run(limit, done) {
 		for _, n := range c.up() {
-			c.t.Logf("%s %s: stage %d, digest %x, %d updates wait\n%v", n.cfg.ID, n.at, n.stage, n.table.Digest(), n.updates.records.Len(), n.View())
+			c.t.Logf("%s %s: stage %d, digest %x, %d updates wait\n%.5000v", n.cfg.ID, n.at, n.stage, n.table.Digest(), n.updates.records.Len(), n.View())
 		}
 		c.t.Fatalf("not within %v: %s", limit, what)
 	}

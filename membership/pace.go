@@ -9,7 +9,9 @@ import (
 
 const (
 	// crowdSize is the number of nodes that make a crowd if they start within a period.
-	crowdSize = 24
+	// In a large cluster, so many starts are everyday life, and it takes one for each membersPerStart members.
+	crowdSize       = 24
+	membersPerStart = 25
 	// A crowd ends after calmPeriods with fewer than calmSize starts in each, and after maxCrowdPeriods in any
 	// case. The next one can begin after as long a time as it has lasted.
 	calmSize        = 4
@@ -106,6 +108,9 @@ func (w *crowd) updatePace() {
 	}
 }
 
+// scale is the factor of crowdSize and calmSize in this cluster.
+func (w *crowd) scale() int { return 1 + w.table.LiveCount()/(crowdSize*membersPerStart) }
+
 // noteStarts notes that some nodes have started.
 func (w *crowd) noteStarts(count int) {
 	p, period := &w.pace, w.cfg.ProbeInterval
@@ -119,11 +124,11 @@ func (w *crowd) noteStarts(count int) {
 	if w.starts += count; w.starts > 1 && w.starts*w.table.LiveCount() >= limit {
 		w.growsUntil = w.afterPeriods(calmPeriods)
 	}
-	begins := !p.isInCrowd && w.starts >= crowdSize && w.now.Sub(p.crowdUntil) >= p.crowdUntil.Sub(w.since)
+	begins := !p.isInCrowd && w.starts >= crowdSize*w.scale() && w.now.Sub(p.crowdUntil) >= p.crowdUntil.Sub(w.since)
 	if begins {
 		w.since, w.slowest, p.busySeed = w.now, 0, destination{}
 	}
-	if begins || p.isInCrowd && w.starts >= calmSize {
+	if begins || p.isInCrowd && w.starts >= calmSize*w.scale() {
 		p.crowdUntil = min(w.afterPeriods(calmPeriods), w.since.Add(maxCrowdPeriods*period))
 	}
 	w.updatePace()
@@ -132,7 +137,7 @@ func (w *crowd) noteStarts(count int) {
 // noteBusy notes whether the sender of an envelope is busy.
 func (w *crowd) noteBusy(from *sender) {
 	if hasFlag(from, hearsayv1.EnvelopeFlagBusy) {
-		w.noteStarts(crowdSize)
+		w.noteStarts(crowdSize * w.scale())
 		w.pace.busySeed = w.replyTo(from)
 		w.updatePace()
 	} else if from.envelope.Sender == w.pace.busySeed.key {
@@ -170,11 +175,11 @@ func (w *crowd) noteJoin(key uint64) bool {
 		s.open++
 	} else if w.cfg.Partners && key != s.repeated {
 		s.repeated = key
-		w.noteStarts(crowdSize / calmSize)
+		w.noteStarts(crowdSize * w.scale() / calmSize)
 	}
 	s.last, s.joinAt = key, w.now
 	if s.open > maxOpenJoins {
-		w.noteStarts(crowdSize)
+		w.noteStarts(crowdSize * w.scale())
 	}
 	w.updatePace()
 	if p.isBusy {

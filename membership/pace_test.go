@@ -162,3 +162,22 @@ func TestGrowingClusterBatchesStartsAndStillDetectsACrash(t *testing.T) {
 		t.Errorf("the crashed member is %v", status)
 	}
 }
+
+func TestSteadyRestartsOfALargeClusterAreNoCrowd(t *testing.T) {
+	for _, row := range []struct {
+		members, starts int
+		isCrowd         bool
+	}{{100, crowdSize, true}, {3000, 2 * crowdSize, false}, {3000, 3000 / 10, true}} {
+		c := newCluster(t, 480)
+		n := newMultitude(c, row.members).brain
+		for range 2 * maxCrowdPeriods {
+			n.begin(n.now.Add(period + 1))
+			if n.crowd.noteStarts(row.starts); n.pace.isInCrowd {
+				break
+			}
+		}
+		if n.pace.isInCrowd != row.isCrowd {
+			t.Errorf("%+v: in a crowd %v", row, n.pace.isInCrowd)
+		}
+	}
+}

@@ -383,6 +383,12 @@ func (s *stateRelay) stateRefused(e *records.Entry, source uint64) {
 	s.refusedAt = s.now
 }
 
+// expects reports whether the node is trying to get the missing state of a member.
+func (s *stateRelay) expects(e *records.Entry) bool {
+	gap := s.gaps.byOwner[e.Key()]
+	return gap != nil && gap.requestedAt <= s.now // a later time follows a refusal
+}
+
 // closeGap removes the gap of a member whose state is complete.
 func (s *stateRelay) closeGap(e *records.Entry, source uint64) {
 	gap := s.gaps.byOwner[e.Key()]

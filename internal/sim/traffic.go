@@ -167,7 +167,7 @@ func partSizes(e *hearsayv1.Envelope) (sizes [numParts]int) {
 	sizes[PartRecords] = optional(e.Delta)
 	sizes[PartAccusations] = repeated(e.Accusations)
 	sizes[PartAntiEntropy] = optional(e.BucketFingerprints) + optional(e.RecordFingerprints) + optional(e.SyncRequest)
-	sizes[PartJoin] = optional(e.Join) + optional(e.JoinAck)
+	sizes[PartJoin] = optional(e.Join) + optional(e.JoinAck) + optional(e.Listing)
 	if len(e.Challenge) > 0 {
 		sizes[PartJoin] += nested(len(e.Challenge))
 	}

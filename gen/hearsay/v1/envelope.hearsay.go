@@ -55,6 +55,9 @@ type Envelope struct {
 	// In a probe: padding that asks for the receiver's Report. In the ack: the
 	// encoded Report.
 	Checkup []byte
+	// In a probe: the keys of which the sender wants all live members. In each
+	// ack: the one range of which delta has them all.
+	Listing *Listing
 
 	spareDelta              *MembershipDelta
 	spareProbeRequest       *ProbeRequest
@@ -64,6 +67,7 @@ type Envelope struct {
 	spareSyncRequest        *SyncRequest
 	spareJoin               *Join
 	spareJoinAck            *JoinAck
+	spareListing            *Listing
 	unknown                 []byte
 }
 
@@ -138,6 +142,9 @@ func (m *Envelope) Size() int {
 	}
 	if len(m.Checkup) > 0 {
 		n += 2 + wire.SizeBytes(len(m.Checkup))
+	}
+	if m.Listing != nil {
+		n += 2 + wire.SizeBytes(m.Listing.Size())
 	}
 	return n
 }
@@ -265,6 +272,12 @@ func (m *Envelope) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0xb2, 0x01), uint64(n))
 		}
 		b = append(b, m.Checkup...)
+	}
+	if m.Listing != nil {
+		b = append(b, 0xba, 0x01, 0)
+		start := len(b)
+		b = m.Listing.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -720,6 +733,33 @@ func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Checkup = m.Checkup[:0]
 	}
+	// listing
+	if i+2 < len(b) && b[i] == 0xba && b[i+1] == 0x01 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(56) {
+			return wire.ErrLimit
+		}
+		if m.spareListing == nil {
+			m.spareListing = new(Listing)
+		}
+		m.Listing = m.spareListing
+		if err := m.Listing.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Listing = nil
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -1086,6 +1126,33 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Checkup = append(m.Checkup[:0], s...)
+		case 0xba:
+			// listing
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Listing != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Listing.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(56) {
+					return wire.ErrLimit
+				}
+				if m.spareListing == nil {
+					m.spareListing = new(Listing)
+				}
+				m.Listing = m.spareListing
+				if err := m.Listing.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -1120,6 +1187,7 @@ func (m *Envelope) Reset() {
 	m.State = m.State[:0]
 	m.App = m.App[:0]
 	m.Checkup = m.Checkup[:0]
+	m.Listing = nil
 	m.unknown = m.unknown[:0]
 }
 
@@ -1207,6 +1275,9 @@ func (m *Envelope) Equal(o *Envelope) bool {
 		}
 	}
 	if !bytes.Equal(m.Checkup, o.Checkup) {
+		return false
+	}
+	if (m.Listing == nil) != (o.Listing == nil) || !m.Listing.Equal(o.Listing) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -1327,6 +1398,15 @@ func (m *Envelope) CopyFrom(o *Envelope) {
 		m.App[i].CopyFrom(&o.App[i])
 	}
 	m.Checkup = append(m.Checkup[:0], o.Checkup...)
+	if o.Listing == nil {
+		m.Listing = nil
+	} else {
+		if m.spareListing == nil {
+			m.spareListing = new(Listing)
+		}
+		m.Listing = m.spareListing
+		m.Listing.CopyFrom(o.Listing)
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

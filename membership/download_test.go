@@ -1,0 +1,283 @@
+package membership
+
+import (
+	"fmt"
+	"math"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
+	"github.com/hearsay-gossip/hearsay/state"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// multitude is a large cluster in which each member has state. One coordinator, which never ticks, answers for all
+// of them. Their addresses are those of addressOf, from firstOfMultitude on.
+type multitude struct {
+	c     *cluster
+	brain *Coordinator
+	size  int
+	// isReleased: the members skip the parts of envelopes that 7ee42df does not know.
+	isReleased bool
+}
+
+const firstOfMultitude = 256
+
+func (m *multitude) id(i int) string              { return fmt.Sprintf("member-%05d", i) }
+func (m *multitude) address(i int) netip.AddrPort { return addressOf(firstOfMultitude + i) }
+
+func newMultitude(c *cluster, size int) *multitude {
+	c.t.Helper()
+	m := &multitude{c: c, size: size}
+	all := make([]hearsayv1.NodeRecord, size)
+	for i := range all {
+		owner := ownerAt(0, hearsayv1.NodeStatusUp)
+		owner.Endpoints[0].IP, owner.WireMax, owner.Zone = m.address(i).Addr().AsSlice(), 1, ""
+		all[i] = recordOf(m.id(i), 0)
+		all[i].Owner = owner.AppendTo(nil)
+	}
+	snapshot, err := NewSnapshot("test", all)
+	if err == nil {
+		cfg := c.config(firstOfMultitude)
+		cfg.ID = m.id(0)
+		m.brain, err = New(cfg)
+	}
+	if err == nil {
+		err = m.brain.Import(c.now, snapshot)
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	for i := 1; i < size; i++ {
+		m.write(i)
+	}
+	c.tap = m.receive
+	return m
+}
+
+// write lets a member write 100 bytes.
+func (m *multitude) write(i int) {
+	e := m.brain.table.LookupID(m.id(i))
+	version := e.StateVersion() + 1
+	m.brain.table.ApplyState(e, &state.Delta{
+		Owner: e.Key(), Generation: uint64(e.Generation()), From: version - 1, To: version, LatestVersion: version,
+		Changes: []state.Change{{Slot: state.Slot{Type: 7, Field: 1}, Version: version, Value: make([]byte, 100)}},
+	}, nil)
+}
+
+// receive answers a datagram under the name of its receiver.
+func (m *multitude) receive(p packet) {
+	ip := p.to.Addr().As4()
+	i, env := int(ip[2])<<8+int(ip[3])-firstOfMultitude, new(hearsayv1.Envelope)
+	if i < 0 || env.Unmarshal(p.bytes) != nil {
+		return
+	}
+	if env.Probe != 0 {
+		env.Probe = m.brain.key
+	}
+	if m.isReleased {
+		env.Listing = nil
+	}
+	m.brain.Handle(m.c.now, Inbound{Source: p.from, Network: "udp", Version: 1, Envelope: env})
+	m.c.tap = nil
+	for _, out := range m.brain.Outbound() {
+		if out.Target == p.from {
+			m.c.transmit(p.to, p.to, out, m.rename(out.Envelope, i), p.due)
+		}
+	}
+	m.c.tap = m.receive
+}
+
+func (m *multitude) rename(env *hearsayv1.Envelope, i int) []byte {
+	env.Sender, env.Flags = wire.Key(m.id(i)), 0
+	return env.AppendTo(nil)
+}
+
+// keepWriting returns a condition for cluster.run that lets some members write before each step, and then asks done.
+func (m *multitude) keepWriting(done func() bool) func() bool {
+	return func() bool {
+		for range 3 {
+			m.write(1 + m.c.rng.IntN(m.size-1))
+		}
+		return done()
+	}
+}
+
+// checkHeldBy fails if a node does not show each member, or lacks the first write of one.
+func (m *multitude) checkHeldBy(n *testNode) {
+	m.c.t.Helper()
+	shown, withState := 0, 1 // the first member does not write
+	for i := range m.size {
+		if n.statusOf(m.id(i)).Live() {
+			shown++
+		}
+		if s := n.StateOf(m.id(i)); s != nil && s.ContiguousVersion() > 0 {
+			withState++
+		}
+	}
+	if shown != m.size || withState != m.size {
+		m.c.t.Errorf("of %d members, the node shows %d, and has the state of %d", m.size, shown, withState)
+	}
+}
+
+// downloadTime is for a multitude without loss. An answer has 200 members or more, and the comparisons before the
+// download bring 40 each. The state of the last ones follows.
+func downloadTime(size int, roundTrip time.Duration) time.Duration {
+	return time.Duration(size/200+2*downloadSize/40+4)*roundTrip + period
+}
+
+func TestNodeJoinsWithAllMembersAndTheirState(t *testing.T) {
+	for _, size := range []int{300, 3000} {
+		for _, latency := range []time.Duration{hopTime / 2, 27 * time.Millisecond} {
+			for _, isObserver := range []bool{false, true} {
+				c := newCluster(t, 470)
+				c.latency = latency
+				m, cfg := newMultitude(c, size), c.config(0)
+				cfg.Observer = isObserver
+				n := c.start(cfg, m.address(0))
+				took := c.within(downloadTime(size, 4*latency), "joined", m.keepWriting(n.Joined))
+				t.Logf("%d members, latency %v, observer %v: %v", size, latency, isObserver, took)
+				m.checkHeldBy(n)
+			}
+		}
+	}
+}
+
+func TestJoinIsCompleteInSpiteOfLoss(t *testing.T) {
+	c := newCluster(t, 471)
+	m := newMultitude(c, 2000)
+	c.loss = 0.2
+	n := c.start(c.config(0), m.address(0))
+	c.within(lossyJoinTime, "joined", m.keepWriting(n.Joined))
+	if live := n.table.LiveCount(); live != m.size+1 {
+		t.Errorf("joined with %d members", live)
+	}
+}
+
+// Members of 7ee42df offer no download, so the node compares tables for as long as that brings members.
+func TestNodeJoinsReleasedMembersWithAllOfThem(t *testing.T) {
+	for _, keepsWriting := range []bool{false, true} {
+		c := newCluster(t, 472)
+		c.latency = 27 * time.Millisecond
+		m := newMultitude(c, 3000)
+		m.isReleased = true
+		n := c.start(c.config(0), m.address(0))
+		done := n.Joined
+		if keepsWriting {
+			done = func() bool { m.write(1); return n.Joined() }
+		}
+		t.Log(c.within(time.Minute, "joined", done))
+		m.checkHeldBy(n)
+	}
+}
+
+func TestNodeThatLosesItsNetworkHasNotJoined(t *testing.T) {
+	for _, members := range []int{1, 1000, 2000} {
+		c := newCluster(t, 473)
+		m := newMultitude(c, 2000)
+		n := c.start(c.config(0), m.address(0))
+		c.within(period, "records arrive", func() bool { return len(n.table.Peers()) >= members })
+		c.loss = 1
+		if c.run(time.Minute, n.Joined) { // the rest can have been on its way
+			m.checkHeldBy(n)
+		}
+		c.loss = 0
+		c.within(seedTime+downloadTime(m.size, 2*hopTime), "joined", n.Joined)
+		c.run(showTime, nil)
+		m.checkHeldBy(n)
+	}
+}
+
+func TestNodeThatWasDeclaredDeadWhileItJoinedComesUp(t *testing.T) {
+	c := formed(t, 461, 30, smallAnswers)
+	n := c.start(c.config(40), addressOf(0))
+	c.within(exchangeTime, "the first records arrive", func() bool { return len(n.table.Peers()) > 0 })
+	c.cut = func(from, to netip.AddrPort) bool { return from == n.at || to == n.at }
+	if c.run(time.Minute, n.Joined) {
+		t.Fatalf("joined with %d members", n.table.LiveCount())
+	}
+	c.cut = nil
+	c.within(seedTime+splitReturnTime, "all are Up", func() bool { return c.allSee(31, StatusUp) })
+}
+
+func TestDownloadContinuesAtAnotherMember(t *testing.T) {
+	c := newCluster(t, 474)
+	m := newMultitude(c, 3000)
+	n := c.start(c.config(0), m.address(0))
+	c.within(period, "half of the members", func() bool { return len(n.table.Peers()) > m.size/2 })
+	source, before := n.download.source.address, m.brain.stats.RecordsAnswered
+	c.cut = func(_, to netip.AddrPort) bool { return to == source }
+	c.within(seedTime+gossipInterval<<downloadAttempts, "joined", n.Joined)
+	if sent := m.brain.stats.RecordsAnswered - before; n.table.LiveCount() != m.size+1 || sent > uint64(m.size*3/4) {
+		t.Errorf("%d members, and %d records for the second half", n.table.LiveCount(), sent)
+	}
+}
+
+func TestRequestedJoinEndsWithAllMembers(t *testing.T) {
+	c := newCluster(t, 475)
+	c.latency = 27 * time.Millisecond
+	m := newMultitude(c, 3000)
+	n := c.start(c.config(0))
+	r := n.RequestJoin(c.now, []netip.AddrPort{m.address(0)})
+	c.step(n)
+	c.within(2*period+downloadTime(m.size, 4*c.latency), "the request is done", m.keepWriting(r.Done))
+	m.checkHeldBy(n)
+}
+
+func TestNodeJoinsASmallClusterThatKeepsWritingQuickly(t *testing.T) {
+	c := newCluster(t, 476)
+	m := newMultitude(c, 10)
+	n := c.start(c.config(0), m.address(0))
+	c.within(2*period, "joined", m.keepWriting(n.Joined))
+	m.checkHeldBy(n)
+}
+
+func TestNodeThatHasNotJoinedOffersNoDownload(t *testing.T) {
+	c := formed(t, 477, 30, smallAnswers)
+	n := c.start(c.config(40), addressOf(0))
+	c.within(exchangeTime, "the first records arrive", func() bool { return len(n.table.Peers()) > 0 })
+	asker := c.nodes[0]
+	n.Handle(c.now, Inbound{Source: asker.at, Network: "udp", Version: 1, Identity: asker.cfg.ID, Envelope: &hearsayv1.Envelope{
+		Sender: asker.key, Generation: asker.nonce, Probe: n.key, Sequence: 9,
+		Listing: &hearsayv1.Listing{Ranges: []hearsayv1.KeyRange{{Last: math.MaxUint64}}},
+	}})
+	out := n.Outbound()
+	if len(out) == 0 || slices.ContainsFunc(out, func(o Outbound) bool { return o.Envelope.Listing != nil }) {
+		t.Errorf("answers %+v", out)
+	}
+}
+
+func TestPagesGoOnlyToAProvenAddress(t *testing.T) {
+	c := formed(t, 478, 30, nil)
+	n := c.nodes[0]
+	request := &hearsayv1.Envelope{Sender: 99, Flags: uint32(hearsayv1.EnvelopeFlagNoRecord), Probe: n.key, Sequence: 9,
+		Listing: &hearsayv1.Listing{Ranges: []hearsayv1.KeyRange{{Last: math.MaxUint64}}}}
+	n.Handle(c.now, Inbound{Source: addressOf(99), Network: "udp", Version: 1, Envelope: request})
+	if out := n.Outbound(); len(out) != 1 || out[0].Envelope.Challenge == nil || out[0].Envelope.Size() > request.Size() {
+		t.Errorf("answers %+v", out)
+	}
+}
+
+// Whatever ranges a member claims, a key stays missing until a page has covered it.
+func TestMissingRangesAreTheKeysThatNoPageHasCovered(t *testing.T) {
+	property.Check(t, func(t *rapid.T) {
+		keys := []uint64{0, 1, 2, 3, 4, 5, 6, 7, math.MaxUint64 - 1, math.MaxUint64}
+		l, covered := download{missing: []hearsayv1.KeyRange{{Last: math.MaxUint64}}}, map[uint64]bool{}
+		for range rapid.IntRange(1, 6).Draw(t, "pages") {
+			page := hearsayv1.KeyRange{First: rapid.SampledFrom(keys).Draw(t, "first"), Last: rapid.SampledFrom(keys).Draw(t, "last")}
+			l.cover(page)
+			for _, key := range keys {
+				covered[key] = covered[key] || page.First <= key && key <= page.Last
+				isMissing := slices.ContainsFunc(l.missing, func(r hearsayv1.KeyRange) bool { return r.First <= key && key <= r.Last })
+				if isMissing == covered[key] {
+					t.Fatalf("key %d: covered %v, missing %+v", key, covered[key], l.missing)
+				}
+			}
+		}
+	})
+}
