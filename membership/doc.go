@@ -47,6 +47,7 @@
 //	callrelay     calls of the application; no other part depends on it
 //	lease         whether the node is in contact with a majority, and why that is safe; lastrun: after a
 //	              restart; shortfall: whom it lacks for one
+//	checklist     whether all members have what was there at some time, in a cluster that keeps changing
 //	visibility    turns the table into views and events; majority counts the living and the dead
 //	lifecycle     joins, reconnects and leaves; duplicate finds other processes with the node's ID
 //	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead

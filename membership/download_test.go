@@ -81,7 +81,7 @@ func (m *multitude) receive(p packet) {
 		env.Probe = m.brain.key
 	}
 	if m.isReleased {
-		env.Listing = nil
+		env.Listing, env.Checklist = nil, nil
 	}
 	m.brain.Handle(m.c.now, Inbound{Source: p.from, Network: "udp", Version: 1, Envelope: env})
 	m.c.tap = nil
@@ -95,6 +95,9 @@ func (m *multitude) receive(p packet) {
 
 func (m *multitude) rename(env *hearsayv1.Envelope, i int) []byte {
 	env.Sender, env.Flags = wire.Key(m.id(i)), 0
+	if r := env.ChecklistReply; r != nil {
+		r.Own, r.ShownChanges = new(m.brain.table.Lookup(env.Sender).MemberVersion()), r.Changes
+	}
 	return env.AppendTo(nil)
 }
 

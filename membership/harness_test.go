@@ -39,6 +39,8 @@ type cluster struct {
 	// takes each datagram once.
 	spy func(from *testNode, out Outbound, size int)
 	tap func(packet)
+	// alter, if set, can change each envelope that arrives.
+	alter func(to netip.AddrPort, env *hearsayv1.Envelope)
 
 	configure func(*Config)
 }
@@ -163,6 +165,9 @@ func (c *cluster) step(n *testNode) {
 		env := new(hearsayv1.Envelope)
 		if err := env.Unmarshal(p.bytes); err != nil {
 			c.t.Fatal(err)
+		}
+		if c.alter != nil {
+			c.alter(p.to, env)
 		}
 		n.Handle(c.now, Inbound{Source: p.from, Network: p.network, Version: 1, Envelope: env})
 	}

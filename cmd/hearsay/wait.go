@@ -92,8 +92,7 @@ func (c *waitCondition) waitAt(command, ctx context.Context, node source) (hears
 	for ctx.Err() == nil {
 		view, err := c.view(ctx, node)
 		if err == nil && c.isMet(view) {
-			// If the members have confirmed another view, it may not meet the conditions.
-			if seen, err := node.WaitConverged(ctx); err == nil && seen.Version == view.Version {
+			if seen, err := node.WaitConverged(ctx); err == nil && (seen.Version == view.Version || c.isStillMet(ctx, node)) {
 				return seen, nil
 			}
 		}
@@ -115,6 +114,13 @@ func (c *waitCondition) waitAt(command, ctx context.Context, node source) (hears
 		err = fmt.Errorf("%w%s", err, findingLines(explain(command, node, status)))
 	}
 	return hearsay.Converged{}, err
+}
+
+// isStillMet checks the conditions again after the members have confirmed a later view. In a large cluster, they
+// nearly always do.
+func (c *waitCondition) isStillMet(ctx context.Context, node source) bool {
+	view, err := c.view(ctx, node)
+	return err == nil && c.isMet(view)
 }
 
 // view returns the view of a node, or an error if the node is in no cluster or cut off.

@@ -68,8 +68,9 @@ type Machine struct {
 	examination  examination
 	shortfallLog shortfallLog
 	superseded   *membership.Superseded
-	// convergence is completed by the next Converged event. It is nil if nobody waits for one.
-	convergence *convergence
+	// convergence is completed by the next Converged event. It is nil if nobody waits for one. Callers that came
+	// later wait for nextConvergence.
+	convergence, nextConvergence *convergence
 
 	view atomic.Pointer[viewVersion]
 	// contact is empty until the loop sees wantsLease, which the first call of Contact sets.

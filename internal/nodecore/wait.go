@@ -25,7 +25,7 @@ func (m *Machine) WaitJoined(ctx context.Context) error {
 	return m.wait(ctx, "not joined yet", m.joined)
 }
 
-// convergence is the next Converged event. done is closed when it has come.
+// convergence is a Converged event for which callers wait. done is closed when it has come.
 type convergence struct {
 	done    chan struct{}
 	event   membership.Converged
@@ -33,35 +33,45 @@ type convergence struct {
 }
 
 // WaitConverged is that of hearsay.Node. The coordinator asks the members for as long as somebody waits.
+//
+// A caller that finds a wait in progress gets the next one. To begin anew for each caller would let frequent calls
+// starve all of them.
 func (m *Machine) WaitConverged(ctx context.Context) (membership.Converged, error) {
-	var next *convergence
+	var own *convergence
 	if err := m.driver.Do(ctx, func(now membership.Instant) error {
-		if m.convergence == nil {
-			m.convergence = &convergence{done: make(chan struct{})}
+		if m.nextConvergence == nil {
+			m.nextConvergence = &convergence{done: make(chan struct{})}
 		}
-		next = m.convergence
-		next.waiters++
-		m.Coordinator.AwaitConverged(now, true)
+		own = m.nextConvergence
+		if own.waiters++; m.convergence == nil {
+			m.beginConvergence(now)
+		}
 		return nil
 	}); err != nil {
 		return membership.Converged{}, m.wait(ctx, "not converged yet", nil)
 	}
-	if err := m.wait(ctx, "not converged yet", next.done); err != nil {
+	if err := m.wait(ctx, "not converged yet", own.done); err != nil {
 		_ = m.driver.Do(context.Background(), func(now membership.Instant) error { // fails after the end of the node
-			if next.waiters--; next.waiters == 0 && next == m.convergence {
-				m.convergence = nil
-				m.Coordinator.AwaitConverged(now, false)
+			if own.waiters--; own.waiters == 0 && own == m.convergence {
+				m.beginConvergence(now)
 			}
 			return nil
 		})
 		return membership.Converged{}, err
 	}
-	return next.event, nil
+	return own.event, nil
+}
+
+// beginConvergence replaces the present wait by the next one, if somebody wants that.
+func (m *Machine) beginConvergence(now membership.Instant) {
+	if m.convergence, m.nextConvergence = m.nextConvergence, nil; m.convergence != nil && m.convergence.waiters == 0 {
+		m.convergence = nil
+	}
+	m.Coordinator.AwaitConverged(now, m.convergence != nil)
 }
 
 func (m *Machine) completeConvergence(event membership.Converged) {
 	m.convergence.event = event
 	close(m.convergence.done)
-	m.convergence = nil
-	m.Coordinator.AwaitConverged(m.tickedAt, false)
+	m.beginConvergence(m.tickedAt)
 }

@@ -166,7 +166,8 @@ func partSizes(e *hearsayv1.Envelope) (sizes [numParts]int) {
 	sizes[PartProbe] += optional(e.ProbeRequest) + optional(e.ProbeReply)
 	sizes[PartRecords] = optional(e.Delta)
 	sizes[PartAccusations] = repeated(e.Accusations)
-	sizes[PartAntiEntropy] = optional(e.BucketFingerprints) + optional(e.RecordFingerprints) + optional(e.SyncRequest)
+	sizes[PartAntiEntropy] = optional(e.BucketFingerprints) + optional(e.RecordFingerprints) + optional(e.SyncRequest) +
+		optional(e.Checklist) + optional(e.ChecklistReply)
 	sizes[PartJoin] = optional(e.Join) + optional(e.JoinAck) + optional(e.Listing)
 	if len(e.Challenge) > 0 {
 		sizes[PartJoin] += nested(len(e.Challenge))

@@ -91,10 +91,10 @@ const fileDescriptorSet = "" +
 	"st\x12\x12\n\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_END_" +
 	"NONE\x10\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B<Z:" +
 	"github.com/hearsay-gossip/hearsay/gen/hearsay/v1" +
-	";hearsayv1b\x06proto3\n\xe8\x19\n\x19hearsay/v1/envelope.proto" +
+	";hearsayv1b\x06proto3\n\x9e\x1f\n\x19hearsay/v1/envelope.proto" +
 	"\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\x1a\x1bhear" +
 	"say/v1/membership.proto\x1a\x16hearsay/v1/state.proto\"" +
-	"\xc4\a\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngenerati" +
+	"\xbe\b\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngenerati" +
 	"on\x18\x02 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\aR\vincar" +
 	"nation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12\x16\n\x06digest\x18\x05 \x01" +
 	"(\x06R\x06digest\x12\x14\n\x05flags\x18\x06 \x01(\rR\x05flags\x12\x14\n\x05probe\x18\a \x01(\x06R" +
@@ -114,108 +114,123 @@ const fileDescriptorSet = "" +
 	" \x03(\v2\x16.hearsay.v1.StateDeltaR\x05state\x12(\n\x03app\x18\x15 \x03(\v" +
 	"2\x16.hearsay.v1.AppMessageR\x03app\x12\x18\n\acheckup\x18\x16 \x01(\fR\a" +
 	"checkup\x12-\n\alisting\x18\x17 \x01(\v2\x13.hearsay.v1.ListingR\al" +
-	"isting\"\xab\x01\n\fProbeRequest\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12" +
-	"\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03" +
-	" \x01(\rR\vincarnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12%\n" +
-	"\x0etimeout_micros\x18\x05 \x01(\rR\rtimeoutMicros\"\xb3\x01\n\nProbeRe" +
-	"ply\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bs" +
-	"equence\x12/\n\x06result\x18\x03 \x01(\x0e2\x17.hearsay.v1.ProbeResult" +
-	"R\x06result\x12\x1e\n\ngeneration\x18\x04 \x01(\aR\ngeneration\x12 \n\vinca" +
-	"rnation\x18\x05 \x01(\aR\vincarnation\"U\n\x12BucketFingerprints" +
-	"\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+\n\ffingerprints\x18\x02 \x03(\aB\a\x8a\xdb-\x03" +
-	"\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12RecordFingerprints\x12\x12\n\x04salt" +
-	"\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02 \x01(\rR\abuckets\x12\x18\n\acovere" +
-	"d\x18\x03 \x01(\fR\acovered\x12,\n\ffingerprints\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01" +
-	"R\ffingerprints\"\xa7\x01\n\vSyncRequest\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a\x8a\xdb" +
-	"-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04salt\x12,\n\ffingerprints\x18" +
-	"\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\x129\n\x06states\x18\x04 \x03(\v2\x18." +
-	"hearsay.v1.StateRequestB\a\x8a\xdb-\x03\b\x80\x02R\x06states\"X\n\aList" +
-	"ing\x124\n\x06ranges\x18\x01 \x03(\v2\x14.hearsay.v1.KeyRangeB\x06\x8a\xdb-\x02\b" +
-	"\x10R\x06ranges\x12\x17\n\ais_last\x18\x02 \x01(\bR\x06isLast\"4\n\bKeyRange\x12\x14" +
-	"\n\x05first\x18\x01 \x01(\x06R\x05first\x12\x12\n\x04last\x18\x02 \x01(\x06R\x04last\"F\n\x04Join" +
-	"\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apaddin" +
-	"g\x18\x03 \x01(\fR\apadding\"\x86\x02\n\aJoinAck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10" +
-	"known_generation\x18\x02 \x01(\x06R\x0fknownGeneration\x12\x1f\n\vobser" +
-	"ved_ip\x18\x03 \x01(\fR\nobservedIp\x12#\n\robserved_port\x18\x04 \x01(\rR" +
-	"\fobservedPort\x12\x1b\n\tmember_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vme" +
-	"mber_port\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\b" +
-	"deputyIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\ndeputyPort\"\xda\x02\n\nAp" +
-	"pMessage\x12\x18\n\achannel\x18\x01 \x01(\rR\achannel\x12\x18\n\apayload\x18\x02 " +
-	"\x01(\fR\apayload\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06number\x12\x1a\n\breceiver" +
-	"\x18\x04 \x01(\aR\breceiver\x12%\n\x0etimeout_millis\x18\x05 \x01(\rR\rtimeou" +
-	"tMillis\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17.hearsay.v1.CallOutcom" +
-	"eR\aoutcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12\x14\n\x05piece\x18\b \x01(\rR\x05p" +
-	"iece\x12\x1d\n\nlast_piece\x18\t \x01(\rR\tlastPiece\x12\x16\n\x06serial\x18\n " +
-	"\x01(\rR\x06serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(" +
-	"\x06R\x03run*\xee\x01\n\fEnvelopeFlag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12" +
-	"\x1b\n\x17ENVELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VI" +
-	"EW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVE" +
-	"LOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13" +
-	"ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cENVELOPE_FLAG_MISSES_ME" +
-	"MBERS\x10@*X\n\vProbeResult\x12\x1c\n\x18PROBE_RESULT_UNSPECIFI" +
-	"ED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10" +
-	"\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_UNSPECIFIED\x10\x00\x12" +
-	"\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02" +
-	"\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPL" +
-	"EMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OU" +
-	"TCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB<Z:githu" +
-	"b.com/hearsay-gossip/hearsay/gen/hearsay/v1;hear" +
-	"sayv1b\x06proto3\n\xf8\x03\n\x19hearsay/v1/metadata.proto\x12\nhea" +
-	"rsay.v1\x1a\x1chearsay/v1/annotations.proto\"\xf1\x01\n\bMetada" +
-	"ta\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05roles\x128\n\x06labels\x18\x02 \x03(\v2 .hears" +
-	"ay.v1.Metadata.LabelsEntryR\x06labels\x128\n\x06health\x18\x03 \x01" +
-	"(\x0e2\x16.hearsay.v1.NodeHealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\a" +
-	"version\x18\x04 \x01(\tR\aversion\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01" +
-	"(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNod" +
-	"eHealth\x12\x1b\n\x17NODE_HEALTH_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEA" +
-	"LTH_HEALTHY\x10\x01\x12\x18\n\x14NODE_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_" +
-	"HEALTH_UNHEALTHY\x10\x03B<Z:github.com/hearsay-gossip/" +
-	"hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hea" +
-	"rsay/v1/method.proto\x12\nhearsay.v1\"E\n\nMethodList\x127" +
-	"\n\amethods\x18\x01 \x03(\v2\x1d.hearsay.v1.MethodDescriptionR\a" +
-	"methods\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04nam" +
-	"e\x12!\n\frequest_type\x18\x02 \x01(\tR\vrequestType\x12#\n\rresponse" +
-	"_type\x18\x03 \x01(\tR\fresponseType\x12%\n\x0erequest_schema\x18\x04 \x01(" +
-	"\fR\rrequestSchema\x12'\n\x0fresponse_schema\x18\x05 \x01(\fR\x0erespo" +
-	"nseSchemaB<Z:github.com/hearsay-gossip/hearsay/g" +
-	"en/hearsay/v1;hearsayv1b\x06proto3\n\xbd\x04\n\x1ahearsay/v1/p" +
-	"lacement.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotatio" +
-	"ns.proto\"\xca\x01\n\x0ePlacementState\x12R\n\nplacements\x18\x01 \x03(\v2" +
-	"*.hearsay.v1.PlacementState.PlacementsEntryB\x06\x8a\xdb-" +
-	"\x02\x10\x01R\nplacements\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR" +
-	"\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.PlacementSettin" +
-	"gsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xe1\x01\n\x11PlacementSettings\x12\x12\n\x04r" +
-	"ule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copie" +
-	"s\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weigh" +
-	"t\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18" +
-	"\a \x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01" +
-	"(\fR\x05annexB<Z:github.com/hearsay-gossip/hearsay/g" +
-	"en/hearsay/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/r" +
-	"eport.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations." +
-	"proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettin" +
-	"gs\x18\x02 \x03(\v2 .hearsay.v1.Report.SettingsEntryB\x06\x8a\xdb-\x02" +
-	"\b@R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.Repo" +
-	"rtFindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hear" +
-	"say.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05" +
-	"isCut\x12?\n\vauthorities\x18\n \x03(\v2\x15.hearsay.v1.ReportKe" +
-	"yB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01" +
-	" \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFin" +
-	"ding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\a" +
-	"problem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96" +
-	"\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfinger" +
-	"print\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nex" +
-	"pires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tau" +
-	"thorityB<Z:github.com/hearsay-gossip/hearsay/gen" +
-	"/hearsay/v1;hearsayv1b\x06proto3\n\xca\x04\n\x18hearsay/v1/sha" +
-	"rded.proto\x12\nhearsay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01" +
-	" \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04" +
-	"R\x04copy\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\ae" +
-	"ntries\x18\x05 \x03(\v2\x16.hearsay.v1.ShardEntryR\aentries\x12\x17\n" +
-	"\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b" +
-	"\n\tis_holder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"" +
-	"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04d" +
-	"ata\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(" +
-	"\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04co" +
-	"py\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay" +
-	"_drop\x18\x03 \x01(\bR\amayDropB<Z:github.com/hearsay-gossi" +
-	"p/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3"
+	"isting\x123\n\tchecklist\x18\x18 \x01(\v2\x15.hearsay.v1.Checklist" +
+	"R\tchecklist\x12C\n\x0fchecklist_reply\x18\x19 \x01(\v2\x1a.hearsay.v" +
+	"1.ChecklistReplyR\x0echecklistReply\"\xab\x01\n\fProbeReques" +
+	"t\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ng" +
+	"eneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x1a\n\bs" +
+	"equence\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_micros\x18\x05 \x01(\rR" +
+	"\rtimeoutMicros\"\xb3\x01\n\nProbeReply\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06t" +
+	"arget\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bsequence\x12/\n\x06result\x18\x03 \x01(" +
+	"\x0e2\x17.hearsay.v1.ProbeResultR\x06result\x12\x1e\n\ngeneration" +
+	"\x18\x04 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x05 \x01(\aR\vincarna" +
+	"tion\"U\n\x12BucketFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+" +
+	"\n\ffingerprints\x18\x02 \x03(\aB\a\x8a\xdb-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12" +
+	"RecordFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abucket" +
+	"s\x18\x02 \x01(\rR\abuckets\x12\x18\n\acovered\x18\x03 \x01(\fR\acovered\x12,\n\ffi" +
+	"ngerprints\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\"\xa7\x01\n\vSyn" +
+	"cRequest\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 " +
+	"\x01(\x06R\x04salt\x12,\n\ffingerprints\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffinge" +
+	"rprints\x129\n\x06states\x18\x04 \x03(\v2\x18.hearsay.v1.StateReques" +
+	"tB\a\x8a\xdb-\x03\b\x80\x02R\x06states\"X\n\aListing\x124\n\x06ranges\x18\x01 \x03(\v2\x14." +
+	"hearsay.v1.KeyRangeB\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12\x17\n\ais_last\x18\x02" +
+	" \x01(\bR\x06isLast\"4\n\bKeyRange\x12\x14\n\x05first\x18\x01 \x01(\x06R\x05first\x12\x12" +
+	"\n\x04last\x18\x02 \x01(\x06R\x04last\"\x9d\x01\n\tChecklist\x128\n\abuckets\x18\x01 \x01(" +
+	"\v2\x1e.hearsay.v1.BucketFingerprintsR\abuckets\x12<\n\ame" +
+	"mbers\x18\x02 \x03(\v2\x19.hearsay.v1.MemberVersionB\a\x8a\xdb-\x03\b\x80\x02R" +
+	"\amembers\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\xbb\x01\n\x0eChecklist" +
+	"Reply\x12#\n\requal_buckets\x18\x01 \x01(\fR\fequalBuckets\x12\x18\n\are" +
+	"ached\x18\x02 \x01(\x06R\areached\x12+\n\x03own\x18\x03 \x01(\v2\x19.hearsay.v1.M" +
+	"emberVersionR\x03own\x12\x18\n\achanges\x18\x04 \x01(\x04R\achanges\x12#\n\rs" +
+	"hown_changes\x18\x05 \x01(\x04R\fshownChanges\"\xdb\x01\n\rMemberVersi" +
+	"on\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngenera" +
+	"tion\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12-\n\averdic" +
+	"t\x18\x04 \x01(\x0e2\x13.hearsay.v1.VerdictR\averdict\x12\x18\n\aversion" +
+	"\x18\x05 \x01(\rR\aversion\x12-\n\x12contiguous_version\x18\x06 \x01(\x04R\x11con" +
+	"tiguousVersion\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce\x18" +
+	"\x02 \x01(\aR\x05nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\x86\x02\n\aJoinA" +
+	"ck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generation\x18\x02 \x01(\x06R\x0fkn" +
+	"ownGeneration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\nobservedIp\x12#" +
+	"\n\robserved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n\tmember_ip" +
+	"\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR\nmemberPor" +
+	"t\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdeputy_port\x18\b " +
+	"\x01(\rR\ndeputyPort\"\xda\x02\n\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\rR" +
+	"\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n\x06number\x18\x03 \x01" +
+	"(\x04R\x06number\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiver\x12%\n\x0etimeou" +
+	"t_millis\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17" +
+	".hearsay.v1.CallOutcomeR\aoutcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04" +
+	"slot\x12\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\nlast_piece\x18\t \x01(\rR\t" +
+	"lastPiece\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ais_over\x18\v \x01" +
+	"(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run*\xee\x01\n\fEnvelopeFlag\x12\x16\n" +
+	"\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD" +
+	"\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_F" +
+	"LAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12EN" +
+	"VELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cE" +
+	"NVELOPE_FLAG_MISSES_MEMBERS\x10@*X\n\vProbeResult\x12\x1c\n\x18" +
+	"PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01" +
+	"\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_" +
+	"OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14" +
+	"CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12" +
+	"\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_" +
+	"FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_O" +
+	"UTCOME_BUSY\x10\aB<Z:github.com/hearsay-gossip/hears" +
+	"ay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf8\x03\n\x19hearsay/" +
+	"v1/metadata.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annota" +
+	"tions.proto\"\xf1\x01\n\bMetadata\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05roles\x128" +
+	"\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1.Metadata.LabelsEntry" +
+	"R\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hearsay.v1.NodeHealth" +
+	"B\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\aversion\x18\x04 \x01(\tR\aversion\x1a9\n\v" +
+	"LabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05va" +
+	"lue:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12\x1b\n\x17NODE_HEALTH_UNS" +
+	"PECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NODE_HEAL" +
+	"TH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B<Z:gith" +
+	"ub.com/hearsay-gossip/hearsay/gen/hearsay/v1;hea" +
+	"rsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/method.proto\x12\nhear" +
+	"say.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hearsay." +
+	"v1.MethodDescriptionR\amethods\"\xbf\x01\n\x11MethodDescript" +
+	"ion\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01(\tR\vr" +
+	"equestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\fresponseType\x12" +
+	"%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0frespon" +
+	"se_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github.com/he" +
+	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
+	"roto3\n\xbd\x04\n\x1ahearsay/v1/placement.proto\x12\nhearsay.v1" +
+	"\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePlacementStat" +
+	"e\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.PlacementStat" +
+	"e.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPlaceme" +
+	"ntsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d.hear" +
+	"say.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xe1\x01\n\x11" +
+	"PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18" +
+	"\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18" +
+	"\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06" +
+	" \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01" +
+	"(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annexB<Z:github.com/he" +
+	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
+	"roto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay.v1\x1a\x1ch" +
+	"earsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18" +
+	"\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Repo" +
+	"rt.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18\x03" +
+	" \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfinding" +
+	"s\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04" +
+	"keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18\n \x03(\v" +
+	"2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\r" +
+	"SettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05" +
+	"value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12" +
+	"\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06" +
+	"remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 " +
+	"\x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12\x10" +
+	"\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresAt\x12" +
+	"\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github.com/hear" +
+	"say-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06pro" +
+	"to3\n\xca\x04\n\x18hearsay/v1/sharded.proto\x12\nhearsay.v1\"\x86\x02\n" +
+	"\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(" +
+	"\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04 " +
+	"\x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1." +
+	"ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06" +
+	"digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHolde" +
+	"r\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\t" +
+	"R\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\ti" +
+	"sDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04ti" +
+	"me\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal" +
+	"\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:gi" +
+	"thub.com/hearsay-gossip/hearsay/gen/hearsay/v1;h" +
+	"earsayv1b\x06proto3"

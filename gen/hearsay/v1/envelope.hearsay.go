@@ -58,6 +58,9 @@ type Envelope struct {
 	// In a probe: the keys of which the sender wants all live members. In each
 	// ack: the one range of which delta has them all.
 	Listing *Listing
+	// In a probe: what the receiver should have. In the ack: how much of it it has.
+	Checklist      *Checklist
+	ChecklistReply *ChecklistReply
 
 	spareDelta              *MembershipDelta
 	spareProbeRequest       *ProbeRequest
@@ -68,6 +71,8 @@ type Envelope struct {
 	spareJoin               *Join
 	spareJoinAck            *JoinAck
 	spareListing            *Listing
+	spareChecklist          *Checklist
+	spareChecklistReply     *ChecklistReply
 	unknown                 []byte
 }
 
@@ -145,6 +150,12 @@ func (m *Envelope) Size() int {
 	}
 	if m.Listing != nil {
 		n += 2 + wire.SizeBytes(m.Listing.Size())
+	}
+	if m.Checklist != nil {
+		n += 2 + wire.SizeBytes(m.Checklist.Size())
+	}
+	if m.ChecklistReply != nil {
+		n += 2 + wire.SizeBytes(m.ChecklistReply.Size())
 	}
 	return n
 }
@@ -277,6 +288,18 @@ func (m *Envelope) AppendTo(b []byte) []byte {
 		b = append(b, 0xba, 0x01, 0)
 		start := len(b)
 		b = m.Listing.AppendTo(b)
+		b = wire.EndLength(b, start)
+	}
+	if m.Checklist != nil {
+		b = append(b, 0xc2, 0x01, 0)
+		start := len(b)
+		b = m.Checklist.AppendTo(b)
+		b = wire.EndLength(b, start)
+	}
+	if m.ChecklistReply != nil {
+		b = append(b, 0xca, 0x01, 0)
+		start := len(b)
+		b = m.ChecklistReply.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
@@ -760,6 +783,60 @@ func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Listing = nil
 	}
+	// checklist
+	if i+2 < len(b) && b[i] == 0xc2 && b[i+1] == 0x01 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(88) {
+			return wire.ErrLimit
+		}
+		if m.spareChecklist == nil {
+			m.spareChecklist = new(Checklist)
+		}
+		m.Checklist = m.spareChecklist
+		if err := m.Checklist.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Checklist = nil
+	}
+	// checklist_reply
+	if i+2 < len(b) && b[i] == 0xca && b[i+1] == 0x01 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(88) {
+			return wire.ErrLimit
+		}
+		if m.spareChecklistReply == nil {
+			m.spareChecklistReply = new(ChecklistReply)
+		}
+		m.ChecklistReply = m.spareChecklistReply
+		if err := m.ChecklistReply.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.ChecklistReply = nil
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -1153,6 +1230,60 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
+		case 0xc2:
+			// checklist
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Checklist != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Checklist.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(88) {
+					return wire.ErrLimit
+				}
+				if m.spareChecklist == nil {
+					m.spareChecklist = new(Checklist)
+				}
+				m.Checklist = m.spareChecklist
+				if err := m.Checklist.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
+		case 0xca:
+			// checklist_reply
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.ChecklistReply != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.ChecklistReply.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(88) {
+					return wire.ErrLimit
+				}
+				if m.spareChecklistReply == nil {
+					m.spareChecklistReply = new(ChecklistReply)
+				}
+				m.ChecklistReply = m.spareChecklistReply
+				if err := m.ChecklistReply.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -1188,6 +1319,8 @@ func (m *Envelope) Reset() {
 	m.App = m.App[:0]
 	m.Checkup = m.Checkup[:0]
 	m.Listing = nil
+	m.Checklist = nil
+	m.ChecklistReply = nil
 	m.unknown = m.unknown[:0]
 }
 
@@ -1278,6 +1411,12 @@ func (m *Envelope) Equal(o *Envelope) bool {
 		return false
 	}
 	if (m.Listing == nil) != (o.Listing == nil) || !m.Listing.Equal(o.Listing) {
+		return false
+	}
+	if (m.Checklist == nil) != (o.Checklist == nil) || !m.Checklist.Equal(o.Checklist) {
+		return false
+	}
+	if (m.ChecklistReply == nil) != (o.ChecklistReply == nil) || !m.ChecklistReply.Equal(o.ChecklistReply) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -1406,6 +1545,24 @@ func (m *Envelope) CopyFrom(o *Envelope) {
 		}
 		m.Listing = m.spareListing
 		m.Listing.CopyFrom(o.Listing)
+	}
+	if o.Checklist == nil {
+		m.Checklist = nil
+	} else {
+		if m.spareChecklist == nil {
+			m.spareChecklist = new(Checklist)
+		}
+		m.Checklist = m.spareChecklist
+		m.Checklist.CopyFrom(o.Checklist)
+	}
+	if o.ChecklistReply == nil {
+		m.ChecklistReply = nil
+	} else {
+		if m.spareChecklistReply == nil {
+			m.spareChecklistReply = new(ChecklistReply)
+		}
+		m.ChecklistReply = m.spareChecklistReply
+		m.ChecklistReply.CopyFrom(o.ChecklistReply)
 	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
