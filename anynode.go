@@ -37,6 +37,10 @@ type AnyNode interface {
 	View() *View
 	// Members returns the live members of the latest view.
 	Members() iter.Seq[Member]
+	// RoundTrip returns the time in which a datagram travels to a live member and back.
+	RoundTrip(id string) (roundTrip time.Duration, ok bool)
+	// Nearest returns up to k live members for which filter is true, the nearest first.
+	Nearest(k int, filter func(Member) bool) []Member
 	// Views yields the view after each change of a member or of replicated state.
 	Views(ctx context.Context) iter.Seq[*View]
 	// Events yields the events of the node.

@@ -104,7 +104,7 @@ func (c *Coordinator) StartCall(now Instant, method uint32, request []byte, dead
 	if r.caller == nil {
 		r.caller = calls.NewCaller(calls.CallerConfig{
 			ID: r.cfg.ID, Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Reach: r.reach, RoundTrip: r.rtt.Mean,
-			HasStreams: r.cfg.MaxEnvelopeBytes >= 2*r.cfg.DatagramBudget,
+			Measured: r.noteCallTime, HasStreams: r.cfg.MaxEnvelopeBytes >= 2*r.cfg.DatagramBudget,
 		})
 		r.version, r.callerNonce = r.table.Version(), r.nonce
 		r.greeting, r.witnessing, r.greeted = r.random.sequence(), r.random.sequence(), make(map[netip.AddrPort]Instant)
@@ -244,6 +244,13 @@ func (r *callRelay) reach(p calls.Process) calls.Reach {
 		return calls.Unheard
 	}
 	return calls.Reachable
+}
+
+// noteCallTime notes the round trip of a call.
+func (r *callRelay) noteCallTime(p calls.Process, least, most time.Duration) {
+	if e := r.entryOf(p); e != nil {
+		r.distances.ObserveBetween(p.Key, e.Zone(), least, most)
+	}
 }
 
 func (r *callRelay) admit(method uint32) calls.Admission {

@@ -98,6 +98,22 @@ func (n *Node) View() *hearsay.View {
 // node itself.
 func (n *Node) Members() iter.Seq[hearsay.Member] { return n.View().Members() }
 
+// RoundTrip returns the round trip to a live member, as the method of hearsay.Node does.
+func (n *Node) RoundTrip(id string) (roundTrip time.Duration, ok bool) {
+	if n.machine == nil {
+		return 0, false
+	}
+	return n.machine.RoundTrip(n.View(), id)
+}
+
+// Nearest returns up to k live members for which filter is true, as the method of hearsay.Node does.
+func (n *Node) Nearest(k int, filter func(hearsay.Member) bool) []hearsay.Member {
+	if n.machine == nil {
+		return nil
+	}
+	return n.machine.Nearest(n.View(), k, filter)
+}
+
 // Contact reports whether the node is in contact with the cluster at this instant. As in a real process, the
 // first call starts this, and the result is empty until the node knows more. A paused process keeps its contact
 // until the time at which it must have asked again.

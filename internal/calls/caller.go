@@ -22,6 +22,9 @@ type CallerConfig struct {
 	Reach func(Process) Reach
 	// RoundTrip returns the mean round-trip time (RTT) to members, or 0 if it is unknown.
 	RoundTrip func() time.Duration
+	// Measured, if set, receives bounds of each round trip without the time of the handler. Runs are left out,
+	// because they wait in queues.
+	Measured func(p Process, least, most time.Duration)
 }
 
 // CallerStats are the counters of a Caller. A call counts once for each receiver. Open is the number in progress.

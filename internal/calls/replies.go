@@ -118,6 +118,13 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	if m.Outcome != hearsayv1.CallOutcomeReceived && d.phase < polling {
 		handlerTime = ackDelay
 	}
+	if c.cfg.Measured != nil && !x.isRun {
+		most := sample
+		if m.Outcome == hearsayv1.CallOutcomeRunning && x.attempts == 1 && sample > handlerTime { // it was held back for so long
+			most -= handlerTime
+		}
+		c.cfg.Measured(p.Process, sample-handlerTime, most)
+	}
 	if p.path.observe(sample, handlerTime) {
 		p.path.congested(x, c.window.sent)
 		p.path.doubt(now, 2*c.cfg.Period)

@@ -84,6 +84,9 @@ func (p partial) Contact() hearsay.Contact {
 	return hearsay.Contact{}
 }
 
+// RoundTrip knows no round trips.
+func (partial) RoundTrip(string) (time.Duration, bool) { return 0, false }
+
 var errCannotLeave = errors.New("this Node cannot leave: it lacks SetHealth, WaitConverged or LeaveAndWait")
 
 // SetHealth implements hearsay.AnyNode.

@@ -1,2 +1,3 @@
-// Package rtt estimates the round-trip time of probes, and how long to wait for an answer.
+// Package rtt measures round trips. An [Estimator] tells how long to wait for an answer under the present load, and a
+// [Table] how far each member and each zone is.
 package rtt

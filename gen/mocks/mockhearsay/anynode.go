@@ -296,6 +296,20 @@ func (mr *MockAnyNodeMockRecorder) Metadata() *gomock.Call {
 	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "Metadata", reflect.TypeOf((*MockAnyNode)(nil).Metadata))
 }
 
+// Nearest mocks base method.
+func (m *MockAnyNode) Nearest(k int, filter func(hearsay.Member) bool) []hearsay.Member {
+	m.ctrl.T.Helper()
+	ret := m.ctrl.Call(m, "Nearest", k, filter)
+	ret0, _ := ret[0].([]hearsay.Member)
+	return ret0
+}
+
+// Nearest indicates an expected call of Nearest.
+func (mr *MockAnyNodeMockRecorder) Nearest(k, filter interface{}) *gomock.Call {
+	mr.mock.ctrl.T.Helper()
+	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "Nearest", reflect.TypeOf((*MockAnyNode)(nil).Nearest), k, filter)
+}
+
 // Now mocks base method.
 func (m *MockAnyNode) Now() time.Time {
 	m.ctrl.T.Helper()
@@ -348,6 +362,21 @@ func (m *MockAnyNode) Report(library string, report hearsay.Report) {
 func (mr *MockAnyNodeMockRecorder) Report(library, report interface{}) *gomock.Call {
 	mr.mock.ctrl.T.Helper()
 	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "Report", reflect.TypeOf((*MockAnyNode)(nil).Report), library, report)
+}
+
+// RoundTrip mocks base method.
+func (m *MockAnyNode) RoundTrip(id string) (time.Duration, bool) {
+	m.ctrl.T.Helper()
+	ret := m.ctrl.Call(m, "RoundTrip", id)
+	ret0, _ := ret[0].(time.Duration)
+	ret1, _ := ret[1].(bool)
+	return ret0, ret1
+}
+
+// RoundTrip indicates an expected call of RoundTrip.
+func (mr *MockAnyNodeMockRecorder) RoundTrip(id interface{}) *gomock.Call {
+	mr.mock.ctrl.T.Helper()
+	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "RoundTrip", reflect.TypeOf((*MockAnyNode)(nil).RoundTrip), id)
 }
 
 // SetHealth mocks base method.
