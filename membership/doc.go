@@ -59,8 +59,9 @@
 //	reconciler    compares two tables
 //	observer      gives up records that no member confirms, on an observer
 //	prober        direct and indirect probes; linklog: those that needed a second attempt
+//	courier       delivers the node's writes to the other zones
 //	broadcaster   passes updates on
-//	peers         whom to send to, and at which address; quarantine: whom not
+//	peers         whom to send to, and at which address; quarantine: whom not; zonemap: in which zone
 //	pace          how long to wait and how much to send while many nodes start; the coordinator's crowd computes it
 //	core          time and table, the outbox, and the proof of a sender's address
 //

@@ -11,6 +11,7 @@ import (
 type peers struct {
 	*core
 	neighbours neighbours
+	zones      zoneMap
 	// picks is reused by pickPeers.
 	picks []*records.Entry
 }
@@ -122,7 +123,7 @@ func (p *peers) updateNeighbours() {
 }
 
 // resetNeighbours makes the next update read all members.
-func (p *peers) resetNeighbours() { p.neighbours.version = 0 }
+func (p *peers) resetNeighbours() { p.neighbours.version, p.zones.renewAt = 0, 0 }
 
 // placeNeighbour gives a member the places that it may have. It reports whether it has another one.
 func (p *peers) placeNeighbour(e *records.Entry) (isLost bool) {

@@ -36,6 +36,8 @@ type reconciler struct {
 	// differsSince is when another digest was first seen, and differedAt when it was
 	// last seen.
 	differsSince, differedAt Instant
+	// farSince is when another zone first had another digest since the last change of the table.
+	farSince Instant
 	// nextAt is the earliest time of the next comparison: one per period.
 	nextAt Instant
 	// requested are the keys that were requested in this period.
@@ -56,10 +58,21 @@ func (c *reconciler) noteDifference(from *sender) {
 		c.differsSince = c.now
 	}
 	c.differedAt = c.now
-	still := c.updates.waiting() == 0 && c.now >= c.changedAt.Add(quietIntervals*c.cfg.GossipInterval)
+	still := c.updates.waiting() == 0 && c.now >= c.changedAt.Add(quietIntervals*c.cfg.GossipInterval) && !c.mayBeCrossing(from)
 	if c.now >= c.nextAt && (still || c.now >= c.differsSince.Add(maxSyncPeriods*c.cfg.ProbeInterval)) {
 		c.startComparison(c.replyTo(from))
 	}
+}
+
+// mayBeCrossing reports whether the digest of a member in another zone may differ because of a write that is on its way here.
+func (c *reconciler) mayBeCrossing(from *sender) bool {
+	if !c.peers.isInOtherZone(from.envelope.Sender) {
+		return false
+	}
+	if c.farSince <= c.changedAt || c.farSince < c.differsSince {
+		c.farSince = c.now
+	}
+	return c.now < c.farSince.Add(c.crossingWait(from.entry))
 }
 
 // isInExchange reports whether an envelope belongs to a comparison, or asks a question.

@@ -80,12 +80,15 @@ func heldState(e *records.Entry) *state.Store {
 type stateRelay struct {
 	base
 	updates *broadcaster
+	courier *courier
 	// own is the node's own state. It exists before the node has a record.
 	own           *state.Store
 	tombstoneAges []tombstoneAge
 	// contested is false state of this node that other nodes hold.
 	contested falseState
 	gaps      gapQueue
+	// catchesUpUntil is a period after the last time at which there were many gaps.
+	catchesUpUntil Instant
 	// refusedAt is the last time at which the memory for state was too small, or 0.
 	refusedAt Instant
 	// unverified is a member whose state may be false here, or 0. askedAt is the last time at
@@ -103,9 +106,9 @@ type stateRelay struct {
 	scratch  []state.Change
 }
 
-func newStateRelay(b base, updates *broadcaster) stateRelay {
+func newStateRelay(b base, updates *broadcaster, courier *courier) stateRelay {
 	return stateRelay{
-		base: b, updates: updates, gaps: gapQueue{byOwner: make(map[uint64]*stateGap)},
+		base: b, updates: updates, courier: courier, gaps: gapQueue{byOwner: make(map[uint64]*stateGap)},
 		own: state.NewStore(state.Config{Owner: b.key, Limit: b.cfg.StateBudget}),
 	}
 }
@@ -128,6 +131,9 @@ func (s *stateRelay) broadcastOwn(above uint64) {
 		s.table.UpdateStateVersion(self, 0)
 		s.noteChange()
 		s.updates.broadcastState(s.key, above, 0)
+		if above < self.StateVersion() {
+			s.courier.deliver(above)
+		}
 	}
 }
 
@@ -249,7 +255,8 @@ func (s *stateRelay) mergeDelta(e *records.Entry, delta *hearsayv1.StateDelta, s
 	s.noteChanges(e.ID(), g, applied)
 	if len(applied) > 0 || e.StateVersion() > announced || e.ContiguousVersion() != before {
 		s.noteChange()
-		if !isAnswer {
+		// The rumour of a write stays in the node that has heard it, so that its zone waits for the delivery.
+		if !isAnswer && (delta.End == hearsayv1.StateEndCut || len(applied) > 0 || !s.peers.isInOtherZone(source)) {
 			s.updates.broadcastState(e.Key(), min(before, e.ContiguousVersion()), source)
 		}
 	}
@@ -301,11 +308,11 @@ type stateGap struct {
 	// the peer has more. cutAt is zero if the end has not arrived.
 	isAnswering bool
 	cutAt       state.Position
-	// isLarge: the update did not fit into a datagram. This node broadcasts the state
+	// passesOn: the update did not fit into a datagram, or is fetched from another zone. This node broadcasts the state
 	// above the version since when the gap is closed, so that other peers can request
 	// it here.
-	isLarge bool
-	since   uint64
+	passesOn bool
+	since    uint64
 	// index is the index in the queue.
 	index int
 }
@@ -319,7 +326,7 @@ func (s *stateRelay) noteGap(e *records.Entry, holder uint64, wait time.Duration
 		heap.Push(&s.gaps, gap)
 		return gap
 	}
-	if !gap.isAnswering {
+	if !gap.isAnswering && !(gap.attempts < steadyAttempts && s.peers.isInOtherZone(holder) && !s.peers.isInOtherZone(gap.holder)) {
 		gap.holder = holder
 		if gap.attempts == 0 {
 			s.gaps.schedule(gap, min(gap.nextAt, s.now.Add(wait)))
@@ -358,9 +365,13 @@ func (s *stateRelay) recordMerged(e *records.Entry, source uint64, isAnswer bool
 // too, and says so to its peers. So a large write spreads from peer to peer, and not
 // from the owner to all.
 func (s *stateRelay) gapUpdated(e *records.Entry, source uint64, hasRest bool) {
-	gap := s.noteGap(e, source, s.retryDelay())
+	wait := s.retryDelay()
+	if s.peers.isInOtherZone(source) {
+		wait = s.crossingWait(s.table.Lookup(source))
+	}
+	gap := s.noteGap(e, source, wait)
 	if hasRest {
-		gap.isLarge = true
+		gap.passesOn = true
 		s.requestNow(gap)
 	}
 }
@@ -389,6 +400,14 @@ func (s *stateRelay) expects(e *records.Entry) bool {
 	return gap != nil && gap.requestedAt <= s.now // a later time follows a refusal
 }
 
+// isCatchingUp reports whether the node has lately missed the state of many members.
+func (s *stateRelay) isCatchingUp() bool {
+	if s.gaps.Len() >= burstSize {
+		s.catchesUpUntil = s.afterPeriods(1)
+	}
+	return s.now < s.catchesUpUntil
+}
+
 // closeGap removes the gap of a member whose state is complete.
 func (s *stateRelay) closeGap(e *records.Entry, source uint64) {
 	gap := s.gaps.byOwner[e.Key()]
@@ -396,7 +415,8 @@ func (s *stateRelay) closeGap(e *records.Entry, source uint64) {
 		return
 	}
 	heap.Remove(&s.gaps, gap.index)
-	if gap.isLarge {
+	// A node that has missed much has probably missed it alone.
+	if gap.passesOn || s.isJoined && !s.isCatchingUp() && s.peers.isInOtherZone(source) {
 		s.updates.broadcastState(e.Key(), gap.since, source)
 	}
 }
@@ -448,13 +468,11 @@ func (s *stateRelay) step() Instant {
 		}
 		requests++
 		if random == 0 {
-			for _, e := range s.peers.pickPeers(1, nil) {
-				random = e.Key()
-			}
+			random = s.randomSource()
 		}
-		source := gap.nextSource(random)
+		source := s.nextSource(gap, random)
 		if to, ok := s.peers.routeTo(source); ok {
-			s.requestState(to, func(gap *stateGap) bool { return gap.nextAt <= s.now && gap.nextSource(random) == source })
+			s.requestState(to, func(gap *stateGap) bool { return gap.nextAt <= s.now && s.nextSource(gap, random) == source })
 		} else {
 			s.postpone(gap)
 		}
@@ -462,14 +480,28 @@ func (s *stateRelay) step() Instant {
 	return Never
 }
 
+// randomSource returns the key of a random peer, if possible in this zone, or 0.
+func (s *stateRelay) randomSource() uint64 {
+	if s.peers.spreadsByZone() {
+		for _, e := range s.peers.pickInZone(s.cfg.Zone, 1, nil) {
+			return e.Key()
+		}
+	}
+	for _, e := range s.peers.pickPeers(1, nil) {
+		return e.Key()
+	}
+	return 0
+}
+
 // nextSource returns the key of the next peer to ask: the holder twice, because a
 // request can be lost, then a random peer twice, then the owner. Random peers may have
 // the same gap. The owner comes last, so that not all nodes ask it.
-func (gap *stateGap) nextSource(random uint64) uint64 {
-	switch gap.attempts % 5 {
-	case 2, 3:
+// An owner in another zone misses its first turn, because it is probably delivering the state to this one.
+func (s *stateRelay) nextSource(gap *stateGap, random uint64) uint64 {
+	switch turn := gap.attempts % 5; {
+	case turn == 2, turn == 3:
 		return random
-	case 4:
+	case turn == 4 && (gap.attempts > turn || !s.peers.isInOtherZone(gap.owner)):
 		return gap.owner
 	}
 	return gap.holder
@@ -480,6 +512,9 @@ func (s *stateRelay) postpone(gap *stateGap) {
 	wait := s.rtt.Timeout()
 	if gap.attempts > 0 {
 		wait = max(wait, s.retryDelay()<<min(max(gap.attempts-steadyAttempts, 0), maxGapDoublings))
+	}
+	if s.peers.isInOtherZone(gap.requestedFrom) {
+		wait = max(wait, s.roundTripWait(s.table.Lookup(gap.requestedFrom)))
 	}
 	gap.attempts, gap.isAnswering = gap.attempts+1, false
 	s.gaps.schedule(gap, s.now.Add(wait))

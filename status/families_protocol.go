@@ -90,6 +90,8 @@ var protocolFamilies = []family{
 		func(s *hearsay.Stats) uint64 { return s.Membership.AnswersWithheld }),
 	newCounter("outbound_dropped", "Envelopes that were dropped because the node's loop was too slow to send them.",
 		func(s *hearsay.Stats) uint64 { return s.Membership.OutboundDropped }),
+	newCounter("sent_to_other_zones_bytes", "Bytes of the envelopes for members in other zones, without framing.",
+		func(s *hearsay.Stats) uint64 { return s.Membership.BytesToOtherZones }),
 	newGauge("open_calls", "Answers for which the calls of this node wait.",
 		func(s *snapshot) float64 { return float64(s.stats.Membership.OpenCalls) }),
 	newGauge("running_handlers", "Calls of other members that this node handles at present.",

@@ -10,9 +10,15 @@ const FeatureDenseState = 1
 // that outlived it.
 const FeatureRun = 2
 
+// FeatureZones is a bit of OwnerPart.Features: the node has a zone, and delivers its writes to each other zone.
+const FeatureZones = 4
+
 // AddFeatures adds the features of this version, and optional ones, to the complete owner part of a node, unless they do
 // not fit. So a record that is valid without them stays valid.
 func AddFeatures(id string, part *hearsayv1.OwnerPart, optional uint64) {
+	if part.Zone != "" {
+		optional |= FeatureZones
+	}
 	if part.Features = FeatureDenseState | optional; part.Size() > MaxOwnerBytes(id) {
 		part.Features = 0
 	}

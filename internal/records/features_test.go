@@ -8,7 +8,7 @@ import (
 )
 
 func TestFeaturesMakeNoRecordTooLarge(t *testing.T) {
-	for room, want := range []uint64{0, 0, FeatureDenseState} {
+	for room, want := range []uint64{0, 0, FeatureDenseState | FeatureZones} {
 		part := &hearsayv1.OwnerPart{Zone: strings.Repeat("z", MaxOwnerBytes("a")-3-room)}
 		AddFeatures("a", part, 0)
 		if _, err := EncodeOwner("a", part); err != nil || part.Features != want {
