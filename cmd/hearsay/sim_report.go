@@ -16,9 +16,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim/report"
 )
 
-// defaultReportSeeds is the number of seeds of a report without -seeds.
-const defaultReportSeeds = 20
-
 // writeReport performs the runs whose results are missing, and writes the
 // report.
 func (f *simFlags) writeReport(ctx context.Context, stdout, stderr io.Writer) error {
@@ -56,7 +53,7 @@ func (f *simFlags) writeReport(ctx context.Context, stdout, stderr io.Writer) er
 }
 
 func (f *simFlags) reportOptions() (report.Options, error) {
-	o := report.Options{Detectors: report.Detectors, Seeds: defaultReportSeeds, MaxNodes: sim.MaxNodes, Parallel: f.parallel}
+	o := report.Options{Detectors: report.Detectors, AllTables: f.only != "" || f.detector != "" || f.nodes > 0, MaxNodes: sim.MaxNodes, Parallel: f.parallel}
 	if f.detector != "" {
 		o.Detectors = strings.Split(f.detector, ",")
 	}

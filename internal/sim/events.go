@@ -43,7 +43,9 @@ func (p *process) publish(event membership.Event) {
 		}
 	case membership.Converged:
 		line.word("converged").number("version", e.Version).hex("hash", e.Hash).number("members", uint64(e.Members))
-		p.convergedAt = c.now
+		if p.convergedAt == 0 {
+			p.convergedAt = c.now
+		}
 	case membership.MajorityLost:
 		line.word("majority-lost")
 	case membership.SeedUnresponsive:

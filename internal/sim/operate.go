@@ -107,7 +107,7 @@ func (n *Node) HasQuarantines() bool { return n.Running() && len(n.process.quara
 func (n *Node) AwaitConverged() {
 	if n.Running() {
 		n.cluster.wake(n)
-		n.process.awaitsConverged, n.process.convergedAt = true, 0
+		n.process.awaitsConverged, n.process.awaitedAt, n.process.convergedAt = true, n.cluster.now, 0
 		n.process.coordinator.AwaitConverged(n.local(), true)
 	}
 }
@@ -116,6 +116,14 @@ func (n *Node) AwaitConverged() {
 // not done so yet.
 func (n *Node) MissesConverged() bool {
 	return n.Running() && n.process.awaitsConverged && n.process.convergedAt == 0
+}
+
+// ConvergenceWait returns the time from the last call of AwaitConverged to its report, if there was one.
+func (n *Node) ConvergenceWait() (wait time.Duration, ok bool) {
+	if !n.Running() || !n.process.awaitsConverged || n.process.convergedAt == 0 {
+		return 0, false
+	}
+	return n.process.convergedAt.Sub(n.process.awaitedAt), true
 }
 
 // Write changes the node's replicated state. A change over the budget is not

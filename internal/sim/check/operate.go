@@ -88,19 +88,25 @@ func isShared(c *sim.Cluster, n, quarantined *sim.Node) bool {
 }
 
 // convergence: when a node reports convergence, the users of every other live member have seen
-// the same view.
+// the same view. After a wait, it is enough that the members from before the wait show that view or a later one.
 type convergence struct {
-	views perProcess[map[uint64]struct{}]
+	seen perProcess[seenViews]
+}
+
+// seenViews has the last view of a process with each hash, and the time of its waits for convergence so far.
+type seenViews struct {
+	byHash map[uint64]*membership.View
+	waited time.Duration
 }
 
 // Node implements sim.NodeChecker.
 func (k *convergence) Node(c *sim.Cluster, n *sim.Node) error {
 	if c.Options().Checking == sim.CheckEveryStep {
-		views := k.views.of(n)
-		if *views == nil {
-			*views = make(map[uint64]struct{})
+		seen, view := k.seen.of(n), n.Coordinator().View()
+		if seen.byHash == nil {
+			seen.byHash = make(map[uint64]*membership.View)
 		}
-		(*views)[n.Coordinator().View().Hash] = struct{}{}
+		seen.byHash[view.Hash] = view
 	}
 	return nil
 }
@@ -111,18 +117,42 @@ func (k *convergence) Event(c *sim.Cluster, n *sim.Node, event membership.Event)
 	if !ok || c.Options().Checking != sim.CheckEveryStep {
 		return nil
 	}
-	view := n.Coordinator().View()
+	seen, view := k.seen.of(n), n.Coordinator().View()
+	wait := n.Coordinator().Stats().ConvergenceWaits.Sum - seen.waited
+	if seen.waited += wait; wait > 0 && view.Hash != reported.Hash && seen.byHash[reported.Hash] != nil {
+		view = seen.byHash[reported.Hash]
+	}
 	if reported.Hash != view.Hash || reported.Members != view.Len() {
 		return fmt.Errorf("reports convergence on %d members, %x, and shows %d, %x", reported.Members, reported.Hash, view.Len(), view.Hash)
 	}
 	for m := range view.Members() {
 		other := c.NodeOf(m)
-		if other == nil || other == n {
+		if other == nil || other == n || k.seen.of(other).byHash[reported.Hash] != nil {
 			continue
 		}
-		if _, ok := (*k.views.of(other))[reported.Hash]; !ok {
+		if wait == 0 {
 			return fmt.Errorf("reports convergence on %x, which %s never showed", reported.Hash, other.ID())
+		}
+		e := n.Coordinator().Table().LookupID(m.ID)
+		if e == nil || !e.Live() || e.VerdictChangedAt() > membership.Instant(n.Clock()-wait) {
+			continue
+		}
+		if id := firstOutdated(other, view); id != "" {
+			return fmt.Errorf("reports convergence on %x, and %s shows an earlier record of %s", reported.Hash, other.ID(), id)
 		}
 	}
 	return nil
+}
+
+// firstOutdated returns a live member of a view of which a node shows an earlier record or none, or "".
+func firstOutdated(n *sim.Node, view *membership.View) (id string) {
+	for m := range view.Members() {
+		shown, isShown := n.Coordinator().View().Get(m.ID)
+		switch {
+		case !isShown && n.HasQuarantines(), shown.Generation > m.Generation:
+		case shown.Generation < m.Generation, shown.Status.Live() && shown.Version < m.Version:
+			return m.ID
+		}
+	}
+	return ""
 }

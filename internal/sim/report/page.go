@@ -7,26 +7,30 @@ import (
 	"strings"
 )
 
-const introduction = `# Protocol results
+var introduction = strings.ReplaceAll(`# Protocol results
 
-` + "`make sim-report`" + ` writes this page; do not edit it. The simulator runs the code of ` + "`membership`" + ` and ` + "`gossiper`" + ` in virtual time. Equal seeds
-give equal runs on every machine.
+These are results of the simulator, which runs the code of a node in virtual time. Equal seeds give equal runs on every
+machine. [Measurements](measurements.md) has the results on real sockets. 'make sim-report' writes this page, in half an
+hour on one core; do not edit it.
 
-- The detector ` + "`hearsay`" + ` is the project's own. ` + "`lifeguard`" + ` follows the Lifeguard paper, with the constants of memberlist.
-  Its results are frozen: they were recorded once, before the release 7ee42df, with these rules in place of hearsay's own. They do not depend on the random seeds of this page.
-- Links have a latency of 1 to 2 ms and lose nothing, unless a section says otherwise. The configuration is the default one, with a pause tolerance of 3 s.
-- Every run must also keep all rules of ` + "`internal/sim/check`" + `. They are checked after every step for up to 32 nodes, once per period for larger
-  clusters, and not at all for 10,000 nodes.
+## Method
+
+- Links have a latency of 1 to 2 ms and lose nothing, unless a section says otherwise. The configuration is the default
+  one, with a pause tolerance of 3 s. Bytes are those of envelopes, without encryption and the headers of UDP.
+- The detector 'hearsay' is that of this project. 'lifeguard' follows the Lifeguard paper, with the constants of memberlist.
+  Its results were recorded once, before the release 7ee42df, with these rules in place of those of hearsay, and partly
+  with more seeds.
+- A run must also keep all rules of 'internal/sim/check'. They are checked after every step for up to 32 nodes, and once
+  per probe interval for larger clusters. From 1,000 nodes on they are checked with one seed, and not at all for 10,000.
 - "p50 / p99 / max" are the median, the 99th percentile and the maximum of all runs.
-- ` + "`hearsay sim -report results.md -only quiet`" + ` runs the section "Quiet" again. ` + "`internal/sim/report`" + ` has the scenario of each line.
-
-`
+- Some sections have no table here. 'hearsay sim -report results.md -only quiet' writes the section "Quiet" with its
+  table, and '-seeds 1-20' gives each line 20 seeds.
+`, "'", "`")
 
 // Write writes the page with the rows so far.
 func (r *Report) Write(w io.Writer) error {
 	p := page{report: r}
 	p.WriteString(introduction)
-	fmt.Fprintf(&p, "Each cell has up to %d seeds.\n", r.options.Seeds)
 	p.summary()
 	for _, s := range r.options.sections() {
 		p.section(s)
@@ -68,10 +72,12 @@ func (p *page) summary() {
 }
 
 func (p *page) section(s Section) {
-	fmt.Fprintf(p, "\n## %s\n\n%s\n\n", s.Title, s.Text)
-	if len(s.Variants) > 0 {
+	fmt.Fprintf(p, "\n## %s\n\n%s\n", s.Title, s.Text)
+	switch {
+	case !s.IsForUsers && !p.report.options.AllTables:
+	case len(s.Variants) > 0:
 		p.variants(s)
-	} else {
+	default:
 		p.lines(s)
 	}
 	runs, cpu, failures := 0, 0.0, ""
@@ -112,11 +118,15 @@ func (p *page) lines(s Section) {
 			line[0] = ""
 		}
 		stored := frozenKey{c.detector, s.Title, c.line.Label}
+		if line[0] == "" && IsFrozen(c.detector) && stored.cell(len(s.Metrics), "0") == "0" {
+			continue
+		}
 		for i, metric := range s.Metrics {
 			line = append(line, stored.cell(i, metric.Format(rows)))
 		}
 		table = append(table, append(line, stored.cell(len(s.Metrics), runCount(rows))))
 	}
+	p.WriteString("\n")
 	p.table(append(head, "runs"), table)
 }
 
@@ -143,7 +153,7 @@ func (p *page) variants(s Section) {
 		}
 		table = append(table, append(line, runCount(all)))
 	}
-	fmt.Fprintf(p, "%s, %s:\n\n", s.Metrics[0].Name, strings.Join(detectors, " / "))
+	fmt.Fprintf(p, "\n%s, %s:\n\n", s.Metrics[0].Name, strings.Join(detectors, " / "))
 	p.table(append(head, "runs"), table)
 }
 

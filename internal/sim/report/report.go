@@ -2,6 +2,7 @@ package report
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,8 +21,10 @@ import (
 type Options struct {
 	Sections  []Section
 	Detectors []string
-	// Seeds is the number of seeds for each cell of a table.
+	// Seeds is the number of seeds for each cell of a table. 0 means the usual number of its line.
 	Seeds int
+	// AllTables adds the tables of the sections that are not for users.
+	AllTables bool
 	// MaxNodes leaves out lines with larger clusters. 10,000 nodes need 14 GB.
 	MaxNodes int
 	// Parallel is the number of concurrent runs. CPU time and memory are measured
@@ -66,7 +69,9 @@ func Open(dir string, o Options) (*Report, error) {
 
 // add adds a row.
 func (r *Report) add(row Row) error {
-	row.Result.Joins = nil // no metric uses these thousands of numbers
+	if len(row.Result.Joins) > 0 { // of these thousands of numbers, only the greatest is used
+		row.Result.Joins = []float64{slices.Max(row.Result.Joins)}
+	}
 	r.rows[row.Run] = row
 	if r.file == "" {
 		return nil
@@ -119,17 +124,18 @@ func (r *Report) discardStale(s Section) error {
 func (r *Report) missing() []Run {
 	var runs []Run
 	queued := make(map[Run]bool)
-	for seed := range r.options.Seeds {
-		for _, s := range r.options.sections() {
-			for _, c := range r.options.cells(s) {
+	for _, s := range r.options.sections() {
+		for _, c := range r.options.cells(s) {
+			for seed := range r.options.seeds(c) {
 				run := c.run(seed + 1)
-				if _, done := r.rows[run]; !done && !queued[run] && seed < r.options.seeds(c) {
+				if _, done := r.rows[run]; !done && !queued[run] {
 					queued[run] = true
 					runs = append(runs, run)
 				}
 			}
 		}
 	}
+	slices.SortStableFunc(runs, func(a, b Run) int { return cmp.Compare(a.Seed, b.Seed) })
 	return runs
 }
 

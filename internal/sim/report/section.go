@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +18,10 @@ type Section struct {
 	Variants []Variant
 	Metrics  []Metric
 	Bars     []Bar
+	// Seeds is the usual number of seeds of each line. 0 means usualSeeds.
+	Seeds int
+	// IsForUsers: the page always has the table.
+	IsForUsers bool
 }
 
 // Line is a line of a table.
@@ -24,8 +29,8 @@ type Line struct {
 	Label    string
 	Scenario string
 	Nodes    int
-	// MaxSeeds bounds the number of seeds. 0 means no bound.
-	MaxSeeds int
+	// Seeds replaces the usual number of the section. MaxSeeds bounds the number of seeds. 0 means no bound.
+	Seeds, MaxSeeds int
 }
 
 // Variant has parameters that are added to the scenarios of all lines.
@@ -66,8 +71,17 @@ type Run struct {
 }
 
 func (r Run) request() scenario.Request {
-	return scenario.Request{Scenario: r.Scenario, Nodes: r.Nodes, Seed: r.Seed, Detector: r.Detector}
+	return scenario.Request{
+		Scenario: r.Scenario, Nodes: r.Nodes, Seed: r.Seed, Detector: r.Detector, Unchecked: r.Nodes >= checkedOnceNodes && r.Seed > 1,
+	}
 }
+
+const (
+	// usualSeeds is the number of seeds with which the whole page takes less than half an hour.
+	usualSeeds = 3
+	// From checkedOnceNodes on, the rules take most of the time of a run, and are checked only with the first seed.
+	checkedOnceNodes = 1000
+)
 
 // Row is one run with its result.
 type Row struct {
@@ -84,6 +98,9 @@ func (o Options) sections() []Section {
 	var sections []Section
 	for _, s := range o.Sections {
 		s.Lines = slices.DeleteFunc(slices.Clone(s.Lines), func(l Line) bool { return l.Nodes > o.MaxNodes })
+		for i := range s.Lines {
+			s.Lines[i].Seeds = cmp.Or(o.Seeds, s.Lines[i].Seeds, s.Seeds, usualSeeds)
+		}
 		if len(s.Lines) > 0 {
 			sections = append(sections, s)
 		}
@@ -113,10 +130,8 @@ func (o Options) seeds(c cell) int {
 	if IsFrozen(c.detector) {
 		return 0
 	}
-	if c.line.MaxSeeds > 0 {
-		return min(c.line.MaxSeeds, o.Seeds)
-	}
-	return o.Seeds
+	seeds := cmp.Or(o.Seeds, c.line.Seeds)
+	return min(seeds, cmp.Or(c.line.MaxSeeds, seeds))
 }
 
 // sizeLabel returns the label of a cluster size.

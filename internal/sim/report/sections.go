@@ -13,7 +13,7 @@ func Sections() []Section {
 		anomalySection("blocked", "The input and output of C members block for D, again and again for 30 s, while their timers run."),
 		anomalySection("paused", "The processes of C members pause for D, again and again for 30 s."),
 		onePauseSection(), smallClusterSection(), badLinkSection(), lossSection(), updateSection(), quietSection(), antiEntropySection(),
-		joinSection(), meetSection(), splitSection(), weekSection(), nomadSection(), upgradeSection(), stateSection(), writeSection(), featureSection(), speedSection(),
+		zoneSection(), churnSection(), joinSection(), meetSection(), splitSection(), weekSection(), nomadSection(), upgradeSection(), stateSection(), writeSection(), featureSection(), speedSection(),
 	}
 }
 
@@ -22,7 +22,7 @@ var Detectors = []string{sim.Own, "lifeguard"}
 
 func crashSection() Section {
 	s := Section{
-		Title: "Crash detection",
+		Title: "Crash detection", Seeds: 20, IsForUsers: true,
 		Text: "Processes are killed one after the other, each at a random instant of the probe interval. They restart after 15 s, except at n = 1,000. " +
 			"*Detection* is the time from the crash to the first node that shows the member as dead. *Dissemination* is the time from then until all nodes do. " +
 			"A crash is undetected if no node showed it before the restart. *False deaths* are healthy members that a node shows as dead, and in brackets those that a healthy node shows. " +
@@ -60,7 +60,7 @@ func noErrors() Bar {
 func manyCrashesSection() Section {
 	ten := []string{"10 of 1,000"}
 	return Section{
-		Title: "Many crashes at once",
+		Title: "Many crashes at once", IsForUsers: true,
 		Text: "*Last detection* is the time until the last crash is detected. *Topology updates* is the number of updates with dead members that one node publishes, " +
 			"with a TopologyInterval of 2 s.",
 		Metrics: []Metric{
@@ -106,7 +106,7 @@ func intervals(values ...string) []Variant {
 
 func anomalySection(kind, text string) Section {
 	s := Section{
-		Title: "False deaths while members are " + kind,
+		Title: "False deaths while members are " + kind, Seeds: 1,
 		Text: text + " The interval between two anomalies is I; n = 128. These are the experiments of the Lifeguard paper. " +
 			"Each node counts once for each incarnation that it shows as dead. With Lifeguard, the timers of a blocked member expire while it receives nothing, and it declares others dead.",
 		Variants: intervals("1ms", "256ms", "16s"),

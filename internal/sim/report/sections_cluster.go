@@ -9,8 +9,8 @@ import (
 
 func joinSection() Section {
 	return Section{
-		Title: "All nodes join through one seed",
-		Text:  "All nodes start at once and know only the first one. The times are those until the tables of all nodes, and the views that they publish, are equal and complete.",
+		Title: "All nodes join through one seed", IsForUsers: true,
+		Text: "All nodes start at once and know only the first one. The times are those until the tables of all nodes, and the views that they publish, are equal and complete.",
 		Metrics: []Metric{
 			tablesAgree("started").distribution("equal tables, s"), viewsAgree("started").distribution("equal views, s"),
 			column("KB sent per node", kilobytesPerNode.mean), falseDeathsColumn("false deaths"),
@@ -19,7 +19,7 @@ func joinSection() Section {
 			{Label: sizeLabel(16), Scenario: "mass-join", Nodes: 16},
 			{Label: sizeLabel(128), Scenario: "mass-join", Nodes: 128},
 			{Label: sizeLabel(512), Scenario: "mass-join", Nodes: 512},
-			{Label: sizeLabel(2000), Scenario: "mass-join:for=15s", Nodes: 2000, MaxSeeds: 5},
+			{Label: sizeLabel(2000), Scenario: "mass-join:for=15s", Nodes: 2000, Seeds: 1, MaxSeeds: 5},
 		},
 		Bars: []Bar{
 			{Text: "n = 128: equal views, maximum ≤ 2 s", Lines: []string{sizeLabel(128)}, Of: viewsAgree("started").max, Max: 2, Unit: "s"},
@@ -32,7 +32,7 @@ func meetSection() Section {
 	eight, thirtyTwo, many := sizeLabel(8), sizeLabel(32), sizeLabel(128)
 	agreed := viewsAgree("met")
 	return Section{
-		Title: "Two clusters meet",
+		Title: "Two clusters meet", Seeds: 20,
 		Text: "The nodes form two clusters of equal size. Then one node joins the other cluster through the address of one of its members. The times are those until the tables of all nodes, " +
 			"and the views that they publish, are equal and complete. The traffic is that of the 10 s after the clusters meet.",
 		Metrics: []Metric{
@@ -71,6 +71,7 @@ func healSection(title string) Section {
 
 func splitSection() Section {
 	s := healSection("Splits")
+	s.Seeds = 2
 	for _, d := range []struct{ name, param string }{{"a minute", "1m"}, {"an hour", "1h"}} {
 		for _, n := range []int{4, 16, 128} {
 			for _, share := range []struct{ name, param string }{{"50/50", "0.5"}, {"90/10", "0.1"}} {
@@ -90,6 +91,7 @@ func splitSection() Section {
 
 func weekSection() Section {
 	s := healSection("Splits of a week")
+	s.Seeds = 1
 	s.Lines = []Line{
 		{Label: "50/50 for a week, n = 16", Scenario: "split:for=168h", Nodes: 16, MaxSeeds: 3},
 		{Label: "90/10 for a week, n = 16", Scenario: "split:for=168h,share=0.1", Nodes: 16, MaxSeeds: 3},
@@ -239,7 +241,7 @@ func speedSection() Section {
 		},
 		Lines: []Line{
 			{Label: idle[0], Scenario: "idle", Nodes: 1000},
-			{Label: swarm[0], Scenario: "swarm:small=false", Nodes: 32},
+			{Label: swarm[0], Scenario: "swarm:small=false", Nodes: 32, Seeds: 20},
 			{Label: large[0], Scenario: "large", Nodes: 10_000, MaxSeeds: 1},
 		},
 		Bars: []Bar{

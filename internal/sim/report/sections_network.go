@@ -11,13 +11,13 @@ func badLinkSection() Section {
 		{Label: "80 % of received datagrams, n = 128", Scenario: "bad-links", Nodes: 128},
 		{Label: "80 % of sent datagrams, n = 128", Scenario: "bad-links:in=false,out=true", Nodes: 128},
 		{Label: "80 % of both, n = 128", Scenario: "bad-links:out=true", Nodes: 128},
-		{Label: "80 % of received datagrams, n = 1,000", Scenario: "bad-links", Nodes: 1000},
+		{Label: "80 % of received datagrams, n = 1,000", Scenario: "bad-links", Nodes: 1000, Seeds: 1},
 		{Label: "flip-flop, n = 128", Scenario: "flip-flop", Nodes: 128},
 		{Label: "flip-flop, n = 16", Scenario: "flip-flop", Nodes: 16},
 		{Label: "flip-flop of 5 s, n = 16", Scenario: "flip-flop:half=5s", Nodes: 16},
 		{Label: "flip-flop of 5 s, n = 128", Scenario: "flip-flop:half=5s", Nodes: 128},
 		{Label: "flip-flop of 10 s, n = 128", Scenario: "flip-flop:half=10s", Nodes: 128},
-		{Label: "flip-flop, n = 1,000", Scenario: "flip-flop", Nodes: 1000},
+		{Label: "flip-flop, n = 1,000", Scenario: "flip-flop", Nodes: 1000, Seeds: 1},
 		{Label: "flip-flop of 40 s, n = 128", Scenario: "flip-flop:half=40s", Nodes: 128},
 	}
 	var flapping []string
@@ -46,7 +46,7 @@ func lossSection() Section {
 	// timesQuiet is the traffic during the loss, as a multiple of the traffic before.
 	timesQuiet := value(func(r scenario.Result) float64 { return r.Windows["loss"].Bytes / r.Windows["before"].Bytes }).mean
 	s := Section{
-		Title: "Packet loss on all links",
+		Title: "Packet loss on all links", Seeds: 2, IsForUsers: true,
 		Text: "Every link loses a share of all datagrams for ten minutes. *Times quiet* compares the traffic with that of the same cluster before the loss. " +
 			"With Lifeguard, a probe that is lost together with its indirect probes causes an accusation and a refutation, which must reach all members.",
 		Metrics: []Metric{
@@ -79,7 +79,7 @@ func lossSection() Section {
 func updateSection() Section {
 	nearlyAll := updateDelays(func(u scenario.UpdateResult) float64 { return u.P99 })
 	return Section{
-		Title: "Spread of an update",
+		Title: "Spread of an update", Seeds: 20, IsForUsers: true,
 		Text: "A member changes its record. The table shows the time until half, 99 % and all of the other nodes have the change. Their views follow at the next gossip interval, " +
 			"at most 200 ms later. The run with n = 10,000 is the one of the section \"Simulator speed\".",
 		Metrics: []Metric{
@@ -105,7 +105,7 @@ func updateSection() Section {
 func quietSection() Section {
 	s := Section{
 		Title: "Quiet",
-		Text:  "A converged cluster without changes, for a minute, or for 20 s at n = 10,000. The bytes are those of envelopes, without the overhead of encryption and of UDP.",
+		Text:  "A converged cluster without changes, for a minute, or for 20 s at n = 10,000.",
 		Metrics: []Metric{
 			column("packets per node and second", windowPackets("quiet").mean), column("B per node and second", windowBytes("quiet").mean),
 			column("packets of anti-entropy", antiEntropyPackets("quiet").sum),

@@ -36,6 +36,8 @@ type Result struct {
 	LateUpdates int            `json:"late_updates,omitempty"`
 	// Joins has the time from start to joined of each process.
 	Joins []float64 `json:"joins,omitempty"`
+	// ConvergenceWaits has the time that the last wait for convergence of each running node took.
+	ConvergenceWaits []float64 `json:"convergence_waits,omitempty"`
 	// Calls has the results of calls between members.
 	Calls sim.CallResults `json:"calls,omitzero"`
 	// Marks has the measurements of each mark, by its name.
@@ -125,6 +127,11 @@ func newResult(s Scenario, r Request, c *sim.Cluster, failure *sim.Failure) Resu
 	}
 	for _, d := range m.Joins {
 		result.Joins = append(result.Joins, d.Seconds())
+	}
+	for _, n := range c.Nodes() {
+		if wait, ok := n.ConvergenceWait(); ok {
+			result.ConvergenceWaits = append(result.ConvergenceWaits, wait.Seconds())
+		}
 	}
 	for _, mark := range m.Marks {
 		result.Marks[mark.Name] = MarkResult{

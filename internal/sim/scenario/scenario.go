@@ -55,7 +55,7 @@ func (p *Plan) at(at time.Duration, faults ...sim.Fault) {
 
 // All returns every scenario, sorted by name.
 func All() []Scenario {
-	all := slices.Concat(crashes(), anomalies(), links(), splits(), restarts(), identities(), hosts(), features(), calls(), costs(), zones(), swarms(), mustFail())
+	all := slices.Concat(crashes(), anomalies(), links(), splits(), restarts(), churns(), identities(), hosts(), features(), calls(), costs(), zones(), swarms(), mustFail())
 	slices.SortFunc(all, func(a, b Scenario) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }

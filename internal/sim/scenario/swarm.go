@@ -59,6 +59,8 @@ func swarm(p *Plan, a Args) {
 	}
 	b.Rand = a.Rand(17)
 	b.calls()
+	b.Rand = a.Rand(19)
+	b.zones()
 	b.repair()
 }
 
@@ -218,6 +220,14 @@ func (b *swarmBuilder) calls() {
 		p.Options.Handler = fault.Echo
 		p.at(0, fault.Every(time.Second, b.end, fault.RandomCall(sim.GroupAll, b.Rand)))
 		p.Expect = append(p.Expect, callsOver())
+	}
+}
+
+// zones draws zones for the nodes. The links between them are like all others.
+func (b *swarmBuilder) zones() {
+	names := one(b, nil, nil, []string{"a", "b", "c"}, []string{"a", "a", "a", "b", ""})
+	if names != nil {
+		b.plan.Options.Prepare = func(n *sim.Node) { n.Configure(sim.Settings{Zone: names[n.Index()%len(names)]}) }
 	}
 }
 
