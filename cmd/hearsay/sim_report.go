@@ -53,7 +53,7 @@ func (f *simFlags) writeReport(ctx context.Context, stdout, stderr io.Writer) er
 }
 
 func (f *simFlags) reportOptions() (report.Options, error) {
-	o := report.Options{Detectors: report.Detectors, AllTables: f.only != "" || f.detector != "" || f.nodes > 0, MaxNodes: sim.MaxNodes, Parallel: f.parallel}
+	o := report.Options{Detectors: report.Detectors, IsShort: f.only == "" && f.detector == "" && f.nodes == 0, MaxNodes: sim.MaxNodes, Parallel: f.parallel}
 	if f.detector != "" {
 		o.Detectors = strings.Split(f.detector, ",")
 	}

@@ -183,8 +183,18 @@ func TestEarlyConvergedEventBreaksRule(t *testing.T) {
 	event.Members++
 	wantBroken(t, before, rule.Event(c, n, event), "and shows 3")
 	event.Members--
-	delete(*rule.views.of(c.Nodes()[2]), event.Hash)
+	delete(rule.seen.of(c.Nodes()[2]).byHash, event.Hash)
 	wantBroken(t, before, rule.Event(c, n, event), "never showed")
+
+	// After a wait, a later view is enough, and an earlier one is not.
+	rule.seen.of(n).waited = -time.Nanosecond
+	before = rule.Event(c, n, event)
+	c.Nodes()[2].Pause(time.Second)
+	if err := errors.Join(n.SetZone("moved"), c.Run(c.Now()+time.Second/2), rule.Node(c, c.Nodes()[1])); err != nil {
+		t.Fatal(err)
+	}
+	rule.seen.of(n).waited, event.Hash = -time.Nanosecond, n.Coordinator().View().Hash
+	wantBroken(t, before, rule.Event(c, n, event), "an earlier record")
 }
 
 func TestLostOrForgedStateBreaksRule(t *testing.T) {

@@ -74,7 +74,7 @@ func (p *page) summary() {
 func (p *page) section(s Section) {
 	fmt.Fprintf(p, "\n## %s\n\n%s\n", s.Title, s.Text)
 	switch {
-	case !s.IsForUsers && !p.report.options.AllTables:
+	case !s.IsForUsers && p.report.options.IsShort:
 	case len(s.Variants) > 0:
 		p.variants(s)
 	default:

@@ -23,8 +23,8 @@ type Options struct {
 	Detectors []string
 	// Seeds is the number of seeds for each cell of a table. 0 means the usual number of its line.
 	Seeds int
-	// AllTables adds the tables of the sections that are not for users.
-	AllTables bool
+	// IsShort leaves out the tables of the sections that are not for users.
+	IsShort bool
 	// MaxNodes leaves out lines with larger clusters. 10,000 nodes need 14 GB.
 	MaxNodes int
 	// Parallel is the number of concurrent runs. CPU time and memory are measured

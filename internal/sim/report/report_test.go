@@ -80,6 +80,17 @@ func TestPageHasEveryCell(t *testing.T) {
 	}
 }
 
+func TestShortPageHasUsualSeedsAndOnlyTheTablesForUsers(t *testing.T) {
+	o := smallReport()
+	o.Seeds, o.IsShort, o.Sections[0].IsForUsers, o.Sections[1].Seeds = 0, true, true, 1
+	page := mustRun(t, o, "")
+	for text, want := range map[string]bool{"| three |": true, "| 3 |": true, "About splits.\n\n2 runs": true, "| split |": false} {
+		if strings.Contains(page, text) != want {
+			t.Errorf("%q is not %v in\n%s", text, want, page)
+		}
+	}
+}
+
 func TestInterruptedReportContinues(t *testing.T) {
 	dir, o := t.TempDir(), smallReport()
 	o.Seeds = 1
