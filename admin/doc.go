@@ -49,6 +49,7 @@
 //	GET  /v1/placements         placements, each with name, epoch, and the owners of each shard
 //	GET  /v1/open-calls         calls that the node waits for or handles, the oldest first, each with
 //	                            method, caller, waiting, answered, age (nanoseconds)
+//	GET  /v1/round-trips        members, the nearest first, each with id and round_trip (nanoseconds)
 //	GET  /v1/events             a stream of events, one JSON object per line
 //	POST /v1/metadata           roles, version, labels: changes the node's own metadata; a label
 //	                            with the value null is removed

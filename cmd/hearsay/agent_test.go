@@ -96,6 +96,8 @@ func TestCommandsOperateClusterOfAgents(t *testing.T) {
 		watched := h.begin(t, "watch", "-admin", first.address)
 		watched.await(t, `live members: a`)
 		requireAll(t, h.mustRun(t, "members", "-admin", second.address), "\na ", "\nb ", "\nc ", "3 live, 0 gone", "the same on all members")
+		requireAll(t, h.mustRun(t, "members", "-rtt", "-admin", second.address), "  RTT\n", " 0.0ms\n")
+		requireAll(t, h.mustRun(t, "members", "-rtt", "-json", "-admin", second.address), `"round_trips": {`, `"b": 0`)
 		requireAll(t, h.mustRun(t, "status", "-admin", third.address), "c of cluster test", "joined", "3 up", "udp/"+third.bound)
 		requireAll(t, h.mustRun(t, "status", "-admin", first.address, "-metrics"), `hearsay_members{status="up"} 3`)
 

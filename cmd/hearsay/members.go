@@ -28,7 +28,7 @@ noticed. After -timeout, the command takes up to 4 seconds to name the cause.`
 
 func membersCommand(h host) *cobra.Command {
 	f := clusterFlags{host: h}
-	var asJSON bool
+	var asJSON, withRoundTrips bool
 	var statuses []hearsay.Status
 	c := &cobra.Command{
 		Use:   "members",
@@ -42,12 +42,19 @@ cluster; 1, another failure; 2, the command line is invalid.
 An observer may not know members that were dead before it joined. To require a number of
 members, use "hearsay wait -members N".`,
 		Example: `  hearsay members
+  hearsay members -rtt
   hearsay members -config node.yaml`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if asJSON && len(statuses) > 0 {
 				return usagef("-json prints the whole view: give it without -status")
 			}
+			if withRoundTrips && f.file != "" {
+				return usagef("-rtt shows what a running node has measured: give -admin instead of -config")
+			}
 			found, err := f.observe(c.Context())
+			if err == nil && withRoundTrips {
+				found.RoundTrips, err = f.roundTrips(c.Context())
+			}
 			if err != nil {
 				return err
 			}
@@ -71,7 +78,8 @@ members, use "hearsay wait -members N".`,
 		}
 		return nil
 	})
-	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: converged, agreement, findings, and view as in status.JSON")
+	c.Flags().BoolVar(&withRoundTrips, "rtt", false, "add the round trip from the node at -admin to each live member")
+	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: converged, agreement, findings, view as in status.JSON, and with -rtt round_trips in nanoseconds")
 	return c
 }
 
@@ -83,6 +91,8 @@ type observation struct {
 	Agreement hearsay.Agreement `json:"agreement"`
 	View      *hearsay.View     `json:"view"`
 	Findings  []hearsay.Finding `json:"findings"`
+	// RoundTrips has the known round trips by node ID. It is nil without -rtt.
+	RoundTrips map[string]time.Duration `json:"round_trips,omitzero"`
 	// statuses selects the members of the table. Empty means all.
 	statuses []hearsay.Status
 	// node is the source of the view.
@@ -137,6 +147,23 @@ func (c *clusterFlags) observeAt(ctx, converging context.Context, node source) (
 	return found, nil
 }
 
+// roundTrips returns the round trips that the node at -admin knows, by node ID.
+func (c *clusterFlags) roundTrips(ctx context.Context) (map[string]time.Duration, error) {
+	client, err := c.host.newClient(c.admin)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no answer within %v", c.timeout))
+	defer cancel()
+	list, err := client.RoundTrips(ctx)
+	roundTrips := make(map[string]time.Duration)
+	for _, r := range list {
+		roundTrips[r.ID] = r.Time
+	}
+	return roundTrips, withRemedy(c.admin, err)
+}
+
 // problem returns nil if all members that have not left have the same view. Otherwise
 // the error names the problem and the remedy, and has its exit code.
 func (o *observation) problem() error {
@@ -170,12 +197,17 @@ func (o *observation) problem() error {
 // printMembers prints one line for each member, the live ones first, and a
 // summary.
 func printMembers(w io.Writer, found observation) error {
-	table := newTable(w, "ID\tSTATUS\tHEALTH\tZONE\tADDRESS\tGENERATION\tINCARNATION")
+	titles := "ID\tSTATUS\tHEALTH\tZONE\tADDRESS\tGENERATION\tINCARNATION"
+	if found.RoundTrips != nil {
+		titles += "\tRTT"
+	}
+	table := newTable(w, titles)
 	all := knownMembers(found.View)
 	gone := len(all) - found.View.Len()
 	for _, m := range all {
 		if len(found.statuses) == 0 || slices.Contains(found.statuses, m.Status) {
 			printMember(table, found.View, m)
+			fmt.Fprintln(table, found.roundTripColumn(m.ID))
 		}
 	}
 	if err := table.Flush(); err != nil {
@@ -197,8 +229,19 @@ func printMember(w io.Writer, view *hearsay.View, m hearsay.Member) {
 	} else if m.Status == hearsay.StatusSuspect {
 		status += " (answers again)"
 	}
-	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%v\t%d\n", word(m.ID), status, healthColumn(m.Health), word(m.Zone),
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%v\t%d", word(m.ID), status, healthColumn(m.Health), word(m.Zone),
 		addresses(m.Endpoints), m.Generation, m.Incarnation)
+}
+
+// roundTripColumn returns the last column of a member with its tab, or nothing without -rtt.
+func (o observation) roundTripColumn(id string) string {
+	switch d, isKnown := o.RoundTrips[id]; {
+	case isKnown:
+		return fmt.Sprintf("\t%.1fms", d.Seconds()*1000)
+	case o.RoundTrips != nil:
+		return "\t-"
+	}
+	return ""
 }
 
 // evidenceText describes what the accusers of a member found at its address.

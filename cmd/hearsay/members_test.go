@@ -69,6 +69,16 @@ func TestPrintMembers(t *testing.T) {
 	}
 }
 
+func TestPrintRoundTrips(t *testing.T) {
+	var out strings.Builder
+	if err := printMembers(&out, observation{View: sampleView(t), RoundTrips: map[string]time.Duration{"a": 80123 * time.Microsecond}}); err != nil {
+		t.Fatal(err)
+	}
+	if !regexp.MustCompile(`INCARNATION  RTT\n.* -\na .* 80\.1ms\nb .* -\n`).MatchString(out.String()) {
+		t.Error(out.String())
+	}
+}
+
 func TestQuarantinesAreExcludedFromAgreement(t *testing.T) {
 	view := sampleView(t)
 	view.Quarantines = []gossip.Quarantine{{}}
