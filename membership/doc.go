@@ -12,7 +12,8 @@
 // outputs, to the byte. A whole cluster can therefore run in one goroutine and virtual
 // time, be replayed from a log, or be fuzzed.
 //
-// One goroutine owns it. After New and SetSeeds it calls Join, and then in a loop:
+// One goroutine owns it; others may call only RoundTrip, whose table has a lock of its own.
+// After New and SetSeeds it calls Join, and then in a loop:
 //
 //	for each message that arrived { c.Handle(now, in) }
 //	next := c.Tick(now, time.Now())
@@ -62,6 +63,7 @@
 //	courier       delivers the node's writes to the other zones
 //	broadcaster   passes updates on
 //	peers         whom to send to, and at which address; quarantine: whom not; zonemap: in which zone
+//	distance      round trips by member and zone, and the waits that follow from them
 //	pace          how long to wait and how much to send while many nodes start; the coordinator's crowd computes it
 //	core          time and table, the outbox, and the proof of a sender's address
 //

@@ -84,6 +84,9 @@ type Condition struct {
 	// LossPercent is the share of this node's probes in the last 120 periods that had to be repeated, although the member
 	// runs. It is 0 below 20, and if nearly all of them were probes of one member.
 	LossPercent int
+	// ExcessiveRoundTrip is the usual round trip to the farthest zone if it exceeds ProbeInterval, or 0.4 times that
+	// with WatchContact. Otherwise it is 0.
+	ExcessiveRoundTrip time.Duration
 	// SilentSeeds has the seeds that have never answered, although the node has asked them again.
 	SilentSeeds []netip.AddrPort
 	// Claimant is the address of another process that has tried to join with this node's ID in the last 60 periods.
@@ -124,6 +127,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 		}
 	}
 	found.Blocked, found.LossPercent = c.prober.links.blocked(c.core), c.prober.links.lossPercent(c.afterPeriods(-linkPeriods))
+	found.ExcessiveRoundTrip = c.excessiveRoundTrip(c.lease.isOn)
 	_, found.Differing = c.agreement.compareDigests(c.now)
 	return found
 }

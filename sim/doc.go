@@ -92,6 +92,19 @@
 // Faults return no error. If a fault is invalid, such as a split with a node on two sides, the
 // next Run or Until returns the error.
 //
+// # Zones
+//
+// Nodes are in the zone of their configuration. [Options].ZoneLink is the link between any two zones, and
+// [Cluster.SetZoneLink] sets that of a certain pair. These three regions are 80 ms of round trip apart:
+//
+//	sim.Options{
+//		Nodes:    9,
+//		Config:   func(i int) hearsay.Config { return hearsay.Config{Zone: []string{"eu", "us", "ap"}[i%3]} },
+//		ZoneLink: sim.Link{Latency: 40 * time.Millisecond, Loss: 0.001},
+//	}
+//
+// [Cluster.SentAcrossZones] counts the envelopes between zones, and [Node.RoundTrip] tells what a node has measured.
+//
 // # Rules
 //
 // [Cluster.Always] adds a rule that must hold at every instant, such as "at most one node

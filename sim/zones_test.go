@@ -41,13 +41,6 @@ func isClose(got, want time.Duration) bool {
 	return (got - want).Abs() <= max(want/5, time.Millisecond)
 }
 
-func runFor(t *testing.T, c *sim.Cluster, d time.Duration) {
-	t.Helper()
-	if err := c.Run(d); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestRoundTripsAreKnownAfterAMinute(t *testing.T) { testRoundTrips(t, 60) }
 
 func TestRoundTripsAmongAThousandMembers(t *testing.T) {
@@ -57,7 +50,7 @@ func TestRoundTripsAmongAThousandMembers(t *testing.T) {
 
 func testRoundTrips(t *testing.T, nodes int) {
 	c := newRegions(t, sim.Options{Nodes: nodes})
-	runFor(t, c, time.Minute)
+	run(t, c, time.Minute)
 	wrong := 0
 	for i, n := range c.Nodes() {
 		for j, other := range c.Nodes() {
@@ -84,7 +77,7 @@ func TestNearestSortsByRoundTrip(t *testing.T) {
 		t.Errorf("before any answer: %s, want the node, its zone, and the others by ID", got)
 	}
 	c.Node("n3").Crash()
-	runFor(t, c, time.Minute)
+	run(t, c, time.Minute)
 	if got := nearest(3, nil); got != "n4n1n0" {
 		t.Errorf("the nearest three are %s", got)
 	}
@@ -106,7 +99,7 @@ func TestObserverKnowsRoundTrips(t *testing.T) {
 		return hearsay.Config{Zone: "abca"[i : i+1], Observer: i == 3}
 	}})
 	observer := c.Add("o")
-	runFor(t, c, time.Minute)
+	run(t, c, time.Minute)
 	if got, _ := observer.RoundTrip("n1"); !isClose(got, 80*time.Millisecond) {
 		t.Errorf("the round trip is %v", got)
 	}

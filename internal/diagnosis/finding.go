@@ -46,6 +46,7 @@ const (
 	NoAnswer       = "no_answer"
 	Excluded       = "excluded"
 	PacketLoss     = "packet_loss"
+	TooFar         = "too_far"
 	Clock          = "clock"
 	SettingsDiffer = "settings_differ"
 	Incomplete     = "incomplete"
@@ -56,7 +57,7 @@ var (
 	LocalKinds = []string{
 		NotJoined, Alone, CutOff, Split, NoMajority, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
 		Paused, Overloaded, Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
-		NoAnswer, Excluded, PacketLoss,
+		NoAnswer, Excluded, PacketLoss, TooFar,
 	}
 	Kinds = slices.Concat(LocalKinds, []string{Clock, SettingsDiffer, Incomplete})
 )

@@ -25,6 +25,11 @@ func (f *Facts) findInLinks(l *findings) {
 		l.add(PacketLoss, fmt.Sprintf("loses packets: %d %% of its recent probes had to be repeated", f.LossPercent),
 			"check the link of this host for errors, congestion and rate limits; if many nodes have this finding, check the network", self)
 	}
+	if f.ExcessiveRoundTrip > 0 {
+		roundTrip := f.ExcessiveRoundTrip.Round(f.ProbeInterval / 10) // so that nodes of one zone have the same text
+		l.add(TooFar, fmt.Sprintf("needs about %v for a round trip to other members, which is too long for probe_interval %v", roundTrip, f.ProbeInterval),
+			fmt.Sprintf("unless the hosts or links are overloaded, set probe_interval to %v or more on all nodes", 4*roundTrip), self)
+	}
 }
 
 // noAnswer returns the finding for a live member that another one does not reach.

@@ -119,7 +119,7 @@ func (t *Table) Observe(a Answer) {
 	z := t.addZone(a.Zone)
 	if m.samples[1] != 0 {
 		push(m.samples[2:], m.samples[1])
-	} else if m.samples[0] == 0 && took <= withJitter(z.peak()) { // other members of the zone confirm it
+	} else if m.samples[0] == 0 && took <= withJitter(max(z.peak(), z.samples[0].duration())) { // other members of the zone confirm it
 		m.samples[0] = sampleOf(took)
 	}
 	push(m.samples[:2], sampleOf(took))
@@ -180,14 +180,6 @@ func (t *Table) Longest(key uint64, zone string, isMixed bool) (longest time.Dur
 		longest = min(longest, withJitter(usual))
 	}
 	return max(longest, usual), true
-}
-
-// LongestOfAll returns the longest round trip to any zone that distance explains, or 0.
-func (t *Table) LongestOfAll() (longest time.Duration) {
-	for i := range t.zones {
-		longest = max(longest, t.zones[i].peak())
-	}
-	return longest
 }
 
 // Farthest returns the greatest usual round trip of a zone that has answered often enough to tell, or 0.

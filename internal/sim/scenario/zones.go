@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim"
@@ -24,6 +25,7 @@ func zones() []Scenario {
 			{Name: "for", Default: 30 * time.Second, Min: time.Second, Help: "length of the quiet phase"},
 			{Name: "writes", Default: 5, Min: 0, Help: "number of writes"},
 			{Name: "bytes", Default: 1000, Min: 8, Max: 1 << 20, Help: "size of a written value"},
+			{Name: "cut", Default: false, Help: "at the end, the last zone is cut off from the others"},
 			{Name: "crashes", Default: 2, Min: 0, Help: "number of crashes"},
 		},
 		Plan: distantZones,
@@ -53,6 +55,9 @@ func distantZones(p *Plan, a Args) {
 	}
 	at := zonesSettle
 	p.at(at, fault.Measure(quietWindow, a.Duration("for")))
+	if a.Float("loss") == 0 {
+		p.at(at, expectCalm(a.Duration("for"), a.Bool("holds")))
+	}
 	at += a.Duration("for")
 
 	rng := a.Rand(8)
@@ -68,8 +73,71 @@ func distantZones(p *Plan, a Args) {
 		p.at(at+time.Duration(rng.Int64N(int64(time.Second))), fault.Crash(nodeID(a.Nodes-1-i, a.Nodes)))
 		at += zonesCrashGap
 	}
+	p.at(at, expect(updatesSpread()), expect(equalState()), expect(detected()))
+	if a.Bool("cut") {
+		p.at(at, cutZone(fmt.Sprint("z", a.Int("zones")-1)))
+		at += zonesCrashGap
+	}
 	p.Length = at
-	p.Expect = []Expectation{updatesSpread(), equalState(), detected(), noFalseDeaths()}
+	p.Expect = []Expectation{noFalseDeaths()}
+}
+
+// calmStep is the time between two looks of expectCalm.
+const calmStep = 100 * time.Millisecond
+
+// expectCalm checks for a time that no node accuses a member, and that each has its lease if they keep one.
+func expectCalm(d time.Duration, hasLeases bool) sim.Fault {
+	return sim.Fault{Name: "watch the quiet phase", Apply: func(c *sim.Cluster) error {
+		before := accusations(c)
+		for after := time.Duration(0); hasLeases && after < d; after += calmStep {
+			c.AfterFunc(after, func() error { return c.Expect("leases", allHaveLeases(c)) })
+		}
+		c.After(d, expect(Expectation{"no accusations", func(c *sim.Cluster) error {
+			if made := accusations(c) - before; made > 0 {
+				return fmt.Errorf("running members were accused %d times", made)
+			}
+			return nil
+		}}))
+		return nil
+	}}
+}
+
+// accusations returns the number of accusations that the running processes have made.
+func accusations(c *sim.Cluster) (sum uint64) {
+	for n := range c.RunningNodes() {
+		sum += n.Coordinator().Stats().Accusations
+	}
+	return sum
+}
+
+func allHaveLeases(c *sim.Cluster) error {
+	for n := range c.RunningNodes() {
+		if !n.Contact().Majority {
+			return fmt.Errorf("%s has no majority", n.ID())
+		}
+	}
+	return nil
+}
+
+// zoneLostWithin is the time in which the first node must show all members of a lost zone as dead.
+const zoneLostWithin = zonesCrashGap - time.Second
+
+// cutZone splits a zone off, and checks that the first node notices it.
+func cutZone(zone string) sim.Fault {
+	return sim.Fault{Name: "cut off zone " + zone, Apply: func(c *sim.Cluster) error {
+		lost := slices.DeleteFunc(slices.Collect(c.RunningNodes()), func(n *sim.Node) bool { return n.Site() != zone })
+		c.Network().Split(lost)
+		c.After(zoneLostWithin, expect(Expectation{"lost zone noticed", func(c *sim.Cluster) error {
+			first := c.Nodes()[0]
+			for _, n := range lost {
+				if m, _ := first.View().Get(n.ID()); m.Status.Live() && n != first {
+					return fmt.Errorf("%s still shows %s as %v", first.ID(), n.ID(), m.Status)
+				}
+			}
+			return nil
+		}}))
+		return nil
+	}}
 }
 
 // zoneOf returns the number of a node's zone.
