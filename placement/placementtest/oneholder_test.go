@@ -3,6 +3,8 @@ package placementtest_test
 import (
 	"flag"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -25,16 +27,23 @@ type holders struct {
 	t      *testing.T
 	rule   placementtest.OneHolder
 	shards map[*sim.Node]*placement.Shards
+	// latency is that of the links on which lose has dropped datagrams.
+	latency time.Duration
 }
 
 // forSizes runs a test with clusters of all sizes from a least one, in which each shard has a holder.
 func forSizes(t *testing.T, least int, test func(h *holders)) {
+	forSizesOf(t, startHolders, least, test)
+}
+
+// forSizesOf is forSizes with a function that starts the cluster.
+func forSizesOf(t *testing.T, start func(*testing.T, int, uint64) *holders, least int, test func(h *holders)) {
 	for _, nodes := range []int{2, 3, 4, 5, 8, 20, 64, 300} {
 		if nodes < least || nodes > *maxNodes {
 			continue
 		}
 		t.Run(fmt.Sprint("n", nodes), func(t *testing.T) {
-			sim.Seeds(t, *seedCount, func(t *testing.T, seed uint64) { test(startHolders(t, nodes, seed)) })
+			sim.Seeds(t, *seedCount, func(t *testing.T, seed uint64) { test(start(t, nodes, seed)) })
 		})
 	}
 }
@@ -43,22 +52,41 @@ func startHolders(t *testing.T, nodes int, seed uint64) *holders {
 	return openHolders(t, nodes, seed, func(n *sim.Node) hearsay.AnyNode { return n })
 }
 
+// startHoldersInZones is startHolders with two or three zones of random sizes, up to 250 ms of round trip apart.
+func startHoldersInZones(t *testing.T, nodes int, seed uint64) *holders {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	zones := []string{"ab", "abc", "aaab", "aaaabc"}[rng.IntN(4)]
+	latency := min(time.Duration(20+rng.IntN(150)), 120) * time.Millisecond
+	h := openHoldersWith(t, sim.Options{
+		Nodes: nodes, Seed: seed, ZoneLink: sim.Link{Latency: latency, Spread: latency / 24},
+		Config: func(node int) hearsay.Config {
+			return hearsay.Config{Zone: string(zones[(node+len(zones)-1)%len(zones)])}
+		},
+	}, func(n *sim.Node) hearsay.AnyNode { return n })
+	h.latency = latency
+	return h
+}
+
 // openHolders is startHolders with a function that wraps each node.
 func openHolders(t *testing.T, nodes int, seed uint64, wrap func(*sim.Node) hearsay.AnyNode) *holders {
-	h := &holders{t: t, shards: map[*sim.Node]*placement.Shards{}}
-	var err error
-	h.Cluster, err = sim.New(sim.Options{Nodes: nodes, Seed: seed, Main: func(n *sim.Node) (err error) {
+	return openHoldersWith(t, sim.Options{Nodes: nodes, Seed: seed}, wrap)
+}
+
+func openHoldersWith(t *testing.T, options sim.Options, wrap func(*sim.Node) hearsay.AnyNode) *holders {
+	h := &holders{t: t, shards: map[*sim.Node]*placement.Shards{}, latency: time.Millisecond}
+	options.Main = func(n *sim.Node) (err error) {
 		h.shards[n], err = placement.Start(wrap(n), placement.Config{Shards: heldShards})
 		h.rule.Add(n, h.shards[n])
 		return err
-	}})
-	if err != nil {
+	}
+	var err error
+	if h.Cluster, err = sim.New(options); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(h.Close)
 	next := time.Duration(0)
 	h.Always("one holder", func() error {
-		if nodes > 8 && h.Now() < next { // the cost of a check at each instant grows with n²
+		if options.Nodes > 8 && h.Now() < next { // the cost of a check at each instant grows with n²
 			return nil
 		}
 		next = h.Now() + 20*time.Millisecond
@@ -125,31 +153,46 @@ func (h *holders) lose(n *sim.Node, d time.Duration) {
 	if h.Rand().IntN(2) == 0 {
 		from, to = to, from
 	}
-	h.SetLink(from, to, sim.Link{Latency: time.Millisecond, Loss: h.Rand().Float64()})
-	h.At(h.Now()+d, func() { h.SetLink(from, to, sim.Link{Latency: time.Millisecond}) })
+	h.SetLink(from, to, sim.Link{Latency: h.latency, Loss: h.Rand().Float64()})
+	h.At(h.Now()+d, func() { h.SetLink(from, to, sim.Link{Latency: h.latency}) })
 }
 
 // drift makes the clock of a node up to 10 % too fast or too slow.
 func (h *holders) drift(n *sim.Node, _ time.Duration) { n.SetClockRate(0.9 + 0.2*h.Rand().Float64()) }
 
+// cutZone splits the zone of a node from the others.
+func (h *holders) cutZone(n *sim.Node, d time.Duration) {
+	zoneOf := func(n *sim.Node) string { m, _ := n.View().Get(n.ID()); return m.Zone }
+	h.Split(slices.DeleteFunc(slices.Clone(h.Nodes()), func(other *sim.Node) bool { return zoneOf(other) != zoneOf(n) }))
+	h.At(h.Now()+d, func() { h.Split() })
+}
+
 func TestRandomFaultsNeverCauseTwoHolders(t *testing.T) {
-	forSizes(t, 2, func(h *holders) {
-		faults := []func(*sim.Node, time.Duration){
-			(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff,
-			h.slow, h.lose, h.drift,
-		}
-		for i, fault := range faults { // in a large cluster, most members hold nothing
-			faults[i] = func(n *sim.Node, d time.Duration) {
-				if holder := h.holder(h.Rand().IntN(heldShards)); holder != nil {
-					n = holder
-				}
-				fault(n, d)
+	forSizes(t, 2, func(h *holders) { h.disturb() })
+}
+
+func TestRandomFaultsNeverCauseTwoHoldersInDistantZones(t *testing.T) {
+	forSizesOf(t, startHoldersInZones, 2, func(h *holders) { h.disturb(h.cutZone) })
+}
+
+// disturb causes random faults, and waits until all shards are held again.
+func (h *holders) disturb(more ...func(*sim.Node, time.Duration)) {
+	faults := []func(*sim.Node, time.Duration){
+		(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff,
+		h.slow, h.lose, h.drift,
+	}
+	faults = append(faults, more...)
+	for i, fault := range faults { // in a large cluster, most members hold nothing
+		faults[i] = func(n *sim.Node, d time.Duration) {
+			if holder := h.holder(h.Rand().IntN(heldShards)); holder != nil {
+				n = holder
 			}
+			fault(n, d)
 		}
-		h.Disturb(3*time.Minute, faults...)
-		h.run(3 * time.Minute)
-		h.await(10*time.Minute, h.areAllHeld) // more than the longest return delay
-	})
+	}
+	h.Disturb(3*time.Minute, faults...)
+	h.run(3 * time.Minute)
+	h.await(10*time.Minute, h.areAllHeld) // more than the longest return delay
 }
 
 func TestNextHolderBeginsSoonAfterACrashIsDetected(t *testing.T) {

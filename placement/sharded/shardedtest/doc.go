@@ -15,6 +15,7 @@
 // # What a seed draws
 //
 //   - 2 to 6 members, 1 to 16 shards, a latency of 1 to 100 ms, sharded.Config.WaitForData, and state files or none.
+//     One run in four has 2 or 3 zones instead of one latency, with a round trip of up to 250 ms between them.
 //   - Some hundred operations in concurrent bursts, each at a random member, also at one that is paused or cut off.
 //   - Three rounds of faults that overlap: crashes, pauses, suspensions, cuts in one or both directions, splits, single
 //     missing links, bad links, and stores that are slow or fail. Most rounds have fewer failures than copies.

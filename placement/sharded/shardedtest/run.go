@@ -45,8 +45,10 @@ type run struct {
 	rand    *rand.Rand
 	cluster *sim.Cluster
 	// The settings that the seed has drawn. Without hasAccidents, members only start and stop as planned.
-	size, shards                            int
-	link                                    sim.Link
+	size, shards int
+	link         sim.Link
+	// zones is 0 if the members have none. Otherwise link is that between zones.
+	zones                                   int
 	waitForData, hasStateFile, hasAccidents bool
 
 	// hosts has the places of the members, by the index of their nodes.
@@ -108,8 +110,17 @@ func newRun(options Options) *run {
 	latency := r.between(time.Millisecond, 100*time.Millisecond)
 	r.link = sim.Link{Latency: latency, Spread: latency / pick[time.Duration](r, 1, 4, 10)}
 	r.waitForData, r.hasStateFile, r.hasAccidents = r.oneIn(3), r.oneIn(2), !r.oneIn(10)
+	r.drawZones()
 	r.prepare()
 	return r
+}
+
+// drawZones puts the members of one run in four into zones, with a round trip of up to 250 ms between them.
+func (r *run) drawZones() {
+	if rng := rand.New(rand.NewPCG(^r.Seed, uint64(r.Copies))); rng.IntN(4) == 0 {
+		latency := time.Duration(1+rng.IntN(4)) * 30 * time.Millisecond
+		r.zones, r.link = 2+rng.IntN(2), sim.Link{Latency: latency, Spread: latency / 24}
+	}
 }
 
 // prepare creates the parts of a run with its settings.
@@ -125,10 +136,13 @@ const (
 
 // open starts the cluster.
 func (r *run) open() (err error) {
-	r.cluster, err = sim.New(sim.Options{
+	options := sim.Options{
 		Nodes: r.size, SeedNodes: r.size, Seed: r.Seed, Link: r.link, Log: r.Log, Main: r.start, Config: r.nodeConfig,
-	})
-	if err == nil {
+	}
+	if r.zones > 0 {
+		options.Link, options.ZoneLink = sim.Link{}, r.link
+	}
+	if r.cluster, err = sim.New(options); err == nil {
 		r.history.clock = r.cluster.Now
 		r.cluster.Always("one holder", r.witness.look)
 	}
@@ -168,8 +182,11 @@ func (r *run) await(condition func() bool, limit time.Duration) error {
 	return r.cluster.Until(func() bool { return condition() || r.cluster.Now() >= end }, 2*limit)
 }
 
-func (r *run) nodeConfig(int) hearsay.Config {
+func (r *run) nodeConfig(node int) hearsay.Config {
 	config := hearsay.Config{Services: map[string]string{"http": ":80"}}
+	if r.zones > 0 {
+		config.Zone = fmt.Sprint("z", node%r.zones)
+	}
 	if r.hasStateFile {
 		config.StateFile = "state"
 	}
@@ -239,8 +256,8 @@ func (r *run) log(line string) {
 // describe adds the settings and the diary to an error.
 func (r *run) describe(err error) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "%d members, %d shards, %d copies, latency %v, WaitForData %t, durable %t, state file %t",
-		r.size, r.shards, r.Copies, r.link.Latency.Round(time.Millisecond), r.waitForData, len(r.hosts) > 0 && r.hosts[0].member.isDurable, r.hasStateFile)
+	fmt.Fprintf(&text, "%d members, %d zones, %d shards, %d copies, latency %v, WaitForData %t, durable %t, state file %t",
+		r.size, max(r.zones, 1), r.shards, r.Copies, r.link.Latency.Round(time.Millisecond), r.waitForData, len(r.hosts) > 0 && r.hosts[0].member.isDurable, r.hasStateFile)
 	shard := allShards
 	if v, ok := errors.AsType[*violation](err); ok {
 		shard = r.shardOf(v.key)
