@@ -108,7 +108,7 @@ var suites = []suite{
 		{"callers wait for a member that has left", "membership/callrelay.go", "func (r *callRelay) isLingering(", "return false", "TestRollingRestartsLeaveNoCallInDoubt"},
 		{"a leave waits for large responses", "internal/calls/drain.go", "func (r *Receiver) FetchedAt(", "return r.answeredAt.Add(retry)", "TestLeaveWaitsForAFarCallerOfLargeResponses"},
 		{"requests after a stall", "internal/calls/stall.go", "func (s *stall) longestWait(", "return 0", "TestNoHandlerBeginsAfterAPauseBeyondTheDeadline"},
-		{"waits for distant members", "membership/distance.go", "func (c *core) distanceWait(", "return 0", "TestHelpersInAThirdZoneBridgeABrokenLink"},
+		{"waits for distant members", "membership/distance.go", "func (c *core) distanceWait(", "return 0", "TestDistantMemberWithoutAZoneIsAccusedOnce"},
 		{"wait for an unmeasured zone", "membership/distance.go", "func (c *core) firstDistanceWait(", "return c.distanceWait(e)", "TestFirstProbeOfADistantZoneAccusesNobody"},
 		{"wait after a refutation", "membership/distance.go", "func (c *core) mayBeFar(", "return false", "TestDistantMemberWithoutAZoneIsAccusedOnce"},
 		{"polls wait for distant members", "membership/distance.go", "func (c *core) majorityWait(", "return 0", "TestLeaseOutlastsLostAnswersOverLongLinks"},
