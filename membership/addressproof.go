@@ -35,6 +35,9 @@ func (c *core) questionOf(from *sender) *question {
 	return q
 }
 
+// noteTableRoundTrip notes how long the answer to a question for a part of a table has taken.
+func (c *core) noteTableRoundTrip(q *question) { c.tableRoundTrip = c.now.Sub(q.askedAt) }
+
 // allowance returns how many more bytes may go to the sender of an envelope. All
 // answers together to an unproven address are at most as long as the envelope. An
 // attacker therefore cannot use this node to amplify traffic to a third party.
@@ -124,9 +127,10 @@ const (
 type question struct {
 	sequence     uint32
 	kind         questionKind
+	isChallenged bool
 	key          uint64
 	address      netip.AddrPort
-	isChallenged bool
+	askedAt      Instant
 }
 
 // questionLog remembers the node's latest questions, to recognise their answers, and
@@ -146,9 +150,9 @@ type heldToken struct {
 }
 
 // expect returns the sequence for a new question and remembers it.
-func (r *questionLog) expect(random *randomness, kind questionKind, key uint64, address netip.AddrPort) uint32 {
-	sequence := random.sequence()
-	r.questions[r.at] = question{sequence: sequence, kind: kind, key: key, address: address}
+func (c *core) expect(kind questionKind, key uint64, address netip.AddrPort) uint32 {
+	r, sequence := &c.questions, c.random.sequence()
+	r.questions[r.at] = question{sequence: sequence, kind: kind, key: key, address: address, askedAt: c.now}
 	r.at = (r.at + 1) % maxQuestions
 	return sequence
 }

@@ -10,7 +10,7 @@ func TestRepeatedQuestionIsNotRepeatedAgain(t *testing.T) {
 	for _, kind := range []questionKind{questionBuckets, questionRequest} {
 		challenge := peer.header()
 		challenge.Challenge = make([]byte, tokenBytes)
-		challenge.Ack = n.questions.expect(&n.random, kind, peer.key, peer.at)
+		challenge.Ack = n.expect(kind, peer.key, peer.at)
 		repeated := c.ask(n, peer.at, challenge)
 		if len(repeated) != 1 {
 			t.Fatalf("kind %d: the first challenge causes %+v", kind, repeated)

@@ -22,6 +22,11 @@ func FuzzHostileEnvelopes(f *testing.F) {
 		{Sender: wire.Key("node-000"), Sequence: 9, Ack: 1, JoinAck: &hearsayv1.JoinAck{ID: "x", KnownGeneration: 1 << 60}},
 		{Sender: 1, Sequence: 9, ProbeRequest: &hearsayv1.ProbeRequest{Target: wire.Key("node-002"), Sequence: 4, TimeoutMicros: 1 << 31}},
 		{Sender: 1, ProbeReply: &hearsayv1.ProbeReply{Target: wire.Key("node-002"), Sequence: 4, Result: hearsayv1.ProbeResultAck}},
+		{Sender: 1, Sequence: 9, Probe: wire.Key("node-000"), Listing: &hearsayv1.Listing{Ranges: []hearsayv1.KeyRange{{Last: 1 << 63}, {First: 5, Last: 4}}}},
+		{Sender: 1, Sequence: 9, Probe: wire.Key("node-000"), Checklist: &hearsayv1.Checklist{
+			Buckets: &hearsayv1.BucketFingerprints{Salt: 3, Fingerprints: make([]uint32, 33)}, Members: []hearsayv1.MemberVersion{{Key: 7, Generation: 1 << 63}, {}},
+		}},
+		{Sender: 1, Ack: 9, ChecklistReply: &hearsayv1.ChecklistReply{EqualBuckets: make([]byte, 33), Reached: 7, Own: &hearsayv1.MemberVersion{}}},
 		{Sender: 1, Accusations: []hearsayv1.Accusation{{Subject: wire.Key("node-000"), Generation: 1 << 32, Accuser: 3, Evidence: hearsayv1.EvidenceNack}}},
 	} {
 		f.Add(env.AppendTo(nil), byte(0))

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -143,7 +144,7 @@ func (c *courier) send(d *delivery, above uint64) {
 
 // patience returns the time to wait for the ack of a member.
 func (c *courier) patience(e *records.Entry) time.Duration {
-	return max(c.roundTripWait(e), c.retryDelay()/4)
+	return max(c.zoneWait(e), c.retryDelay()/4)
 }
 
 // handleAck handles an ack. One for an earlier probe shows that the member is there, and requests what it has missed.
@@ -159,18 +160,13 @@ func (c *courier) handleAck(from *sender) {
 	}
 }
 
-// roundTripWait returns how long the answer of a member in another zone can take. It guesses if the zone has not
-// been measured.
-func (c *core) roundTripWait(e *records.Entry) time.Duration {
-	roundTrip, ok := c.distances.RoundTrip(e.Key(), e.Zone())
-	if !ok {
-		return 2 * c.cfg.GossipInterval
-	}
-	return min(roundTrip+roundTrip/4, 2*c.cfg.ProbeInterval)
+// zoneWait is distanceWait for a member in another zone. It guesses until that is measured.
+func (c *core) zoneWait(e *records.Entry) time.Duration {
+	return cmp.Or(c.distanceWait(e), 2*c.cfg.GossipInterval)
 }
 
 // crossingWait returns how long a node waits for a write of which another zone knows. The writer is delivering it to
 // this zone, and the first member may have to request the rest.
 func (c *core) crossingWait(e *records.Entry) time.Duration {
-	return c.retryDelay() + 4*c.roundTripWait(e)
+	return c.retryDelay() + 4*c.zoneWait(e)
 }

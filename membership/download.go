@@ -3,7 +3,6 @@ package membership
 import (
 	"math"
 	"slices"
-	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
@@ -30,7 +29,6 @@ type download struct {
 	sequence       uint32
 	askedAt, dueAt Instant
 	unanswered     int
-	roundTrip      time.Duration
 	// refusedAt is when the last source refused, or 0 if it has not.
 	refusedAt Instant
 
@@ -73,7 +71,9 @@ func (l *download) begin(source destination) {
 }
 
 // end forgets a download.
-func (l *download) end() { l.isRunning, l.missing, l.awaited, l.refusedAt = false, nil, nil, 0 }
+func (l *download) end() {
+	l.isRunning, l.missing, l.awaited, l.refusedAt, l.tableRoundTrip = false, nil, nil, 0, 0
+}
 
 // isRefused reports whether the last source has not joined, or has a version without downloads.
 func (l *download) isRefused() bool { return l.refusedAt != 0 }
@@ -121,8 +121,8 @@ func (l *download) request() {
 	if ranges[0].Last >= l.next {
 		ranges[0].First = max(ranges[0].First, l.next)
 	}
-	l.sequence, l.askedAt = l.questions.expect(&l.random, questionListing, 0, l.source.address), l.now
-	l.dueAt = l.now.Add(max(l.pace.answerWait, 2*l.roundTrip) << l.unanswered)
+	l.sequence, l.askedAt = l.expect(questionListing, 0, l.source.address), l.now
+	l.dueAt = l.now.Add(max(l.pace.answerWait, 2*l.waitFor(l.tableRoundTrip)) << l.unanswered)
 	l.unanswered++
 	d := l.openProbe(l.source, l.sequence)
 	d.token = append(d.token, l.questions.tokenFor(l.now, l.source.address)...)
@@ -143,7 +143,8 @@ func (l *download) handleAnswer(from *sender) {
 	if !l.isRunning || env.Sender != l.source.key || len(env.Challenge) > 0 {
 		return
 	}
-	if q := l.questionOf(from); q == nil || q.kind != questionListing {
+	q := l.questionOf(from)
+	if q == nil || q.kind != questionListing {
 		return
 	}
 	if env.Listing == nil || len(env.Listing.Ranges) != 1 {
@@ -157,10 +158,7 @@ func (l *download) handleAnswer(from *sender) {
 	for i := 0; env.Delta != nil && i < len(env.Delta.Records); i++ {
 		l.awaitState(l.table.LookupID(env.Delta.Records[i].ID))
 	}
-	if l.unanswered > 0 && env.Ack == l.sequence {
-		l.roundTrip = min(l.now.Sub(l.askedAt), l.cfg.ProbeInterval)
-		l.rtt.Observe(l.roundTrip) // for the requests of state
-	}
+	l.noteTableRoundTrip(q)
 	l.unanswered = 0
 	if env.Ack == l.sequence && l.dueAt > l.now {
 		l.next, l.dueAt = page.Last+1, l.now.Add(l.retryDelay()/2)

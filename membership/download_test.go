@@ -136,7 +136,7 @@ func downloadTime(size int, roundTrip time.Duration) time.Duration {
 
 func TestNodeJoinsWithAllMembersAndTheirState(t *testing.T) {
 	for _, size := range []int{300, 3000} {
-		for _, latency := range []time.Duration{hopTime / 2, 27 * time.Millisecond} {
+		for _, latency := range []time.Duration{hopTime / 2, 27 * time.Millisecond, 150 * time.Millisecond} {
 			for _, isObserver := range []bool{false, true} {
 				c := newCluster(t, 470)
 				c.latency = latency
@@ -164,9 +164,9 @@ func TestJoinIsCompleteInSpiteOfLoss(t *testing.T) {
 
 // Members of 7ee42df offer no download, so the node compares tables for as long as that brings members.
 func TestNodeJoinsReleasedMembersWithAllOfThem(t *testing.T) {
-	for _, keepsWriting := range []bool{false, true} {
-		c := newCluster(t, 472)
-		c.latency = 27 * time.Millisecond
+	for i := range 4 {
+		c, keepsWriting := newCluster(t, 472), i%2 == 1
+		c.latency = []time.Duration{27 * time.Millisecond, 150 * time.Millisecond}[i/2]
 		m := newMultitude(c, 3000)
 		m.isReleased = true
 		n := c.start(c.config(0), m.address(0))
@@ -233,11 +233,14 @@ func TestRequestedJoinEndsWithAllMembers(t *testing.T) {
 }
 
 func TestNodeJoinsASmallClusterThatKeepsWritingQuickly(t *testing.T) {
-	c := newCluster(t, 476)
-	m := newMultitude(c, 10)
-	n := c.start(c.config(0), m.address(0))
-	c.within(2*period, "joined", m.keepWriting(n.Joined))
-	m.checkHeldBy(n)
+	for _, latency := range []time.Duration{hopTime / 2, 150 * time.Millisecond, 300 * time.Millisecond} {
+		c := newCluster(t, 476)
+		c.latency = latency
+		m := newMultitude(c, 100)
+		n := c.start(c.config(0), m.address(0))
+		c.within(2*period+6*4*latency, "joined", m.keepWriting(n.Joined))
+		m.checkHeldBy(n)
+	}
 }
 
 func TestNodeThatHasNotJoinedOffersNoDownload(t *testing.T) {

@@ -88,7 +88,7 @@ func (c *reconciler) startComparison(to destination) {
 	c.differsSince, c.nextAt = Never, c.now.Add(c.cfg.ProbeInterval)
 	c.stats.ComparisonsSent++
 	d := c.open(to)
-	d.envelope.Sequence = c.questions.expect(&c.random, questionBuckets, 0, to.address)
+	d.envelope.Sequence = c.expect(questionBuckets, 0, to.address)
 	c.table.FillBucketFingerprints(&d.buckets, c.random.salt(), c.cfg.DatagramBudget)
 	d.envelope.BucketFingerprints = &d.buckets
 	d.token = append(d.token, c.questions.tokenFor(c.now, to.address)...)
@@ -128,7 +128,7 @@ func (c *reconciler) answerBucketFingerprints(from *sender) {
 	to := c.replyTo(from)
 	for i := range answer.Fingerprints {
 		d := c.openAnswer(to, env.Sequence)
-		d.envelope.Sequence = c.questions.expect(&c.random, questionRecords, 0, to.address)
+		d.envelope.Sequence = c.expect(questionRecords, 0, to.address)
 		d.fingerprints = hearsayv1.RecordFingerprints{
 			Salt: answer.Fingerprints[i].Salt, Buckets: answer.Fingerprints[i].Buckets,
 			Covered:      append(d.fingerprints.Covered[:0], answer.Fingerprints[i].Covered...),

@@ -513,8 +513,12 @@ func (s *stateRelay) postpone(gap *stateGap) {
 	if gap.attempts > 0 {
 		wait = max(wait, s.retryDelay()<<min(max(gap.attempts-steadyAttempts, 0), maxGapDoublings))
 	}
-	if s.peers.isInOtherZone(gap.requestedFrom) {
-		wait = max(wait, s.roundTripWait(s.table.Lookup(gap.requestedFrom)))
+	// On long links, requests that overtake their answers would also push the earlier ones out of the question log.
+	wait = max(wait, s.waitFor(s.tableRoundTrip))
+	if e := s.member(gap.requestedFrom); e != nil && s.peers.isInOtherZone(e.Key()) {
+		wait = max(wait, s.zoneWait(e))
+	} else if e != nil {
+		wait = max(wait, s.distanceWait(e))
 	}
 	gap.attempts, gap.isAnswering = gap.attempts+1, false
 	s.gaps.schedule(gap, s.now.Add(wait))
