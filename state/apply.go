@@ -44,7 +44,7 @@ func (s *Store) Apply(d *Delta, out []Change) ([]Change, Result) {
 			isComplete = isComplete && !inRange
 			result.Refused++
 			continue
-		case ch.Version <= s.gcVersion && (s.contiguous >= s.gcVersion || !isAuthoritative) && s.registers[ch.Slot] == nil:
+		case ch.Version <= s.gcVersion && (s.contiguous >= s.gcVersion || !isAuthoritative) && s.registers.get(&ch.Slot) == nil:
 			continue // the slot was removed, and its tombstone collected
 		case ch.TotalSize > 0:
 			if isAuthoritative && s.confirm(&ch) {
@@ -81,18 +81,19 @@ func (s *Store) Apply(d *Delta, out []Change) ([]Change, Result) {
 // confirm marks a content as confirmed if it has the version of ch. It reports
 // whether the content was unconfirmed.
 func (s *Store) confirm(ch *Change) bool {
-	r := s.registers[ch.Slot]
+	r := s.registers.get(&ch.Slot)
 	if r == nil || r.index != unconfirmed || r.Version != ch.Version {
 		return false
 	}
-	s.indexes[unconfirmed].remove(r)
-	s.addToIndex(r, false)
+	s.registers.unlink(r)
+	r.index = uint8(r.Priority.rank())
+	s.registers.link(r)
 	return true
 }
 
 // hasVersion reports whether the slot has the version of ch or a later one.
 func (s *Store) hasVersion(ch *Change) bool {
-	r := s.registers[ch.Slot]
+	r := s.registers.get(&ch.Slot)
 	return r != nil && r.Version >= ch.Version
 }
 
@@ -100,7 +101,7 @@ func (s *Store) hasVersion(ch *Change) bool {
 // reports whether the visible content has changed, and whether the change fits
 // the limit.
 func (s *Store) merge(ch *Change, isAuthoritative bool) (isVisible, fits bool) {
-	r := s.registers[ch.Slot]
+	r := s.registers.get(&ch.Slot)
 	before := 0
 	if r != nil {
 		if d := r.compare(ch); d >= 0 {
@@ -118,7 +119,7 @@ func (s *Store) merge(ch *Change, isAuthoritative bool) (isVisible, fits bool) {
 		if s.bytes+growth > s.cfg.Limit {
 			return false, false
 		}
-		s.partial = partialValue{} // makes room; its chunks are requested again
+		s.partial = nil // makes room; its chunks are requested again
 	}
 	wasEmpty := r == nil || r.Deleted
 	if ch.Deleted && ch.Version <= s.gcVersion && s.contiguous >= s.gcVersion {

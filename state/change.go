@@ -83,7 +83,7 @@ func (c *Change) compare(o *Change) int {
 }
 
 // SlotOverhead is the number of bytes that a slot counts besides its key and
-// value. It is close to the memory that a slot takes. Without it, many small
+// value. It is close to the memory that a slot of a large store takes. Without it, many small
 // slots would take several times the limit.
 const SlotOverhead = 224
 

@@ -11,8 +11,8 @@ func (s *Store) Request() Request {
 	if len(s.appliedRanges) > 0 {
 		r.Until = s.appliedRanges[0].from
 	}
-	if n := len(s.partial.change.Value); n > 0 {
-		r.PartVersion, r.PartOffset = s.partial.change.Version, uint32(n)
+	if n := len(s.assembling().change.Value); n > 0 {
+		r.PartVersion, r.PartOffset = s.assembling().change.Version, uint32(n)
 	}
 	return r
 }
@@ -20,7 +20,7 @@ func (s *Store) Request() Request {
 // Reached reports whether the store holds every change up to a position.
 func (s *Store) Reached(p Position) bool {
 	return p.Version <= s.contiguous ||
-		p.Offset > 0 && s.partial.change.Version == p.Version && len(s.partial.change.Value) >= int(p.Offset)
+		p.Offset > 0 && s.assembling().change.Version == p.Version && len(s.assembling().change.Value) >= int(p.Offset)
 }
 
 // Begin starts the answer to a request. If the store has nothing to send, the
@@ -57,7 +57,7 @@ func (s *Store) Fill(cur *Cursor, room, maxRoom int, d *Delta) bool {
 	f := filler{store: s, delta: d, room: room, maxRoom: maxRoom - deltaOverhead}
 	if !cur.isPrioritySent {
 		cur.isPrioritySent = true
-		if s.rankCounts[PriorityHigh.rank()] > 0 && !s.fits(cur.at, cur.until, room) {
+		if s.registers.hasRank(PriorityHigh.rank()) && !s.fits(cur.at, cur.until, room) {
 			f.addHighPriority(cur.at)
 		}
 	}
@@ -76,15 +76,16 @@ func (s *Store) DeltaSince(since uint64, room int, d *Delta) bool {
 	if room < 0 || since >= s.latest {
 		return false
 	}
-	since = s.previousVersion(since)
+	// The versions in between were overwritten, so a receiver that has missed them has no gap.
+	since = s.registers.lastConfirmed(since)
 	d.From, d.To = min(since, s.contiguous), min(since, s.contiguous)
 	f := filler{store: s, delta: d, room: room, maxRoom: room}
 	if s.fits(since, math.MaxUint64, room) {
-		f.addNewest(s.indexes[:rankCount], since)
+		f.addNewest(confirmedIndexes, since)
 	} else {
 		for rank := range rankCount {
-			if s.rankCounts[rank] > 0 {
-				f.addNewest(s.indexes[rank:rank+1], since)
+			if s.registers.hasRank(rank) {
+				f.addNewest(indexOfRank(rank), since)
 			}
 		}
 	}
@@ -95,21 +96,10 @@ func (s *Store) DeltaSince(since uint64, room int, d *Delta) bool {
 	return true
 }
 
-// previousVersion returns the greatest confirmed version up to since. The
-// versions in between were overwritten, so a receiver that has missed them has
-// no gap.
-func (s *Store) previousVersion(since uint64) (version uint64) {
-	for rank := range rankCount {
-		entry, _ := s.indexes[rank].previous(s.indexes[rank].firstAbove(since))
-		version = max(version, entry.version)
-	}
-	return version
-}
-
 // above ranges over the confirmed registers with versions in (from, to], in
 // order.
 func (s *Store) above(from, to uint64) iter.Seq[*register] {
-	return ascending(s.indexes[:rankCount], from, to)
+	return s.registers.ascending(confirmedIndexes, from, to)
 }
 
 func (s *Store) initDelta(d *Delta) {
@@ -164,16 +154,15 @@ func (f *filler) add(r *register) bool {
 func (f *filler) addHighPriority(since uint64) {
 	reserved := f.room / 2
 	f.room -= reserved
-	high := PriorityHigh.rank()
-	f.addNewest(f.store.indexes[high:high+1], since)
+	f.addNewest(indexOfRank(PriorityHigh.rank()), since)
 	f.room += reserved
 }
 
 // addNewest adds the changes of some indexes above a version, the newest first. It
 // skips up to maxMisses changes that do not fit.
-func (f *filler) addNewest(of []versionIndex, since uint64) {
+func (f *filler) addNewest(of indexRange, since uint64) {
 	misses := 0
-	for r := range descending(of, since) {
+	for r := range f.store.registers.descending(of, since) {
 		f.store.visitCount++
 		if r.isInDelta || f.add(r) {
 			continue

@@ -31,14 +31,14 @@ func checkInvalidDeltas(t *rapid.T) {
 			})
 		}
 		c.Apply(&d, nil)
-		bytes := len(c.partial.change.Value)
-		for _, chunk := range c.partial.outOfOrder {
+		bytes := len(c.assembling().change.Value)
+		for _, chunk := range c.assembling().outOfOrder {
 			bytes += len(chunk.Value)
 		}
-		for _, r := range c.registers {
+		for r := range c.registers.all() {
 			bytes += r.cost()
 		}
-		if bytes != c.Bytes() || bytes > c.cfg.Limit || len(c.appliedRanges) > maxAppliedRanges || len(c.partial.outOfOrder) > maxOutOfOrder {
+		if bytes != c.Bytes() || bytes > c.cfg.Limit || len(c.appliedRanges) > maxAppliedRanges || len(c.assembling().outOfOrder) > maxOutOfOrder {
 			t.Fatalf("%d bytes of %d are counted as %d, %d ranges", bytes, c.cfg.Limit, c.Bytes(), len(c.appliedRanges))
 		}
 	}

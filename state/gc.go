@@ -25,7 +25,7 @@ func (s *Store) tombstones(from, to uint64) (found []*register) {
 	if s.tombstoneCount == 0 {
 		return nil
 	}
-	for r := range ascending(s.indexes[:], from, to) {
+	for r := range s.registers.ascending(allIndexes, from, to) {
 		if r.Deleted {
 			found = append(found, r)
 		}
@@ -36,19 +36,15 @@ func (s *Store) tombstones(from, to uint64) (found []*register) {
 // resetContiguous sets the contiguous version to 0 and marks all contents up to
 // the GC version as unconfirmed.
 func (s *Store) resetContiguous() {
-	s.contiguous, s.appliedRanges, s.partial = 0, nil, partialValue{}
-	for rank := range rankCount {
-		for _, entry := range s.indexes[rank].removeUpTo(s.gcVersion) {
-			s.addToIndex(entry.reg, true)
-		}
-	}
+	s.contiguous, s.appliedRanges, s.partial = 0, nil, nil
+	s.registers.unconfirmUpTo(s.gcVersion)
 }
 
 // dropUnconfirmed drops unconfirmed contents and tombstones when the contiguous
 // version reaches the GC version.
 func (s *Store) dropUnconfirmed(out []Change) []Change {
 	var gone []*register
-	for r := range ascending(s.indexes[:], 0, s.gcVersion) {
+	for r := range s.registers.ascending(allIndexes, 0, s.gcVersion) {
 		if r.Deleted || r.index == unconfirmed {
 			gone = append(gone, r)
 		}

@@ -99,12 +99,12 @@ func TestStoreEqualsSimpleStore(t *testing.T) {
 			}
 			c.Apply(&d, nil)
 			plain.apply(&d)
-			if c.ContiguousVersion() != plain.contiguousVersion() || c.GCVersion() != plain.gcVersion || len(c.registers) != len(plain.slots) {
+			if c.ContiguousVersion() != plain.contiguousVersion() || c.GCVersion() != plain.gcVersion || c.registers.len() != len(plain.slots) {
 				t.Fatalf("%d slots, contiguous version %d, GC version %d; want %d, %d, %d",
-					len(c.registers), c.ContiguousVersion(), c.GCVersion(), len(plain.slots), plain.contiguousVersion(), plain.gcVersion)
+					c.registers.len(), c.ContiguousVersion(), c.GCVersion(), len(plain.slots), plain.contiguousVersion(), plain.gcVersion)
 			}
 			for _, s := range slices.SortedFunc(maps.Keys(plain.slots), Slot.Compare) {
-				r := c.registers[s]
+				r := c.registers.get(&s)
 				if want := plain.slots[s]; r == nil || r.compare(&want) != 0 || (r.index == unconfirmed) != plain.isUnconfirmed[s] {
 					t.Fatalf("%v is %+v, want %+v, unconfirmed %v", s, r, want, plain.isUnconfirmed[s])
 				}

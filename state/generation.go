@@ -15,7 +15,7 @@ func (s *Store) Exceeds(version uint64) bool {
 	if max(s.contiguous, s.gcVersion) > version {
 		return true
 	}
-	for range ascending(s.indexes[:], version, math.MaxUint64) {
+	for range s.registers.ascending(allIndexes, version, math.MaxUint64) {
 		return true
 	}
 	return false
@@ -25,7 +25,7 @@ func (s *Store) Exceeds(version uint64) bool {
 // on. Everything above version is dropped: the owner had not written it when the generation began. A
 // store with a greater GC version cannot continue.
 func (s *Store) Continue(generation, version uint64) {
-	s.dropAll(slices.Collect(ascending(s.indexes[:], version, math.MaxUint64)), nil)
+	s.dropAll(slices.Collect(s.registers.ascending(allIndexes, version, math.MaxUint64)), nil)
 	s.cfg.Generation, s.latest, s.appliedRanges = generation, version, nil
 	s.contiguous = min(s.contiguous, version)
 }
@@ -39,18 +39,6 @@ func (s *Store) Restarts(d *Delta) bool {
 // Clone returns a copy that later changes of s do not affect. Keys and values are shared.
 func (s *Store) Clone() *Store {
 	c := *s
-	c.registers = make(map[Slot]*register, len(s.registers))
-	c.appliedRanges, c.partial = slices.Clone(s.appliedRanges), partialValue{}
-	for i := range s.indexes {
-		c.indexes[i].pages = make([][]indexEntry, len(s.indexes[i].pages))
-		for j, page := range s.indexes[i].pages {
-			copied := make([]indexEntry, len(page), pageSize)
-			for k, entry := range page {
-				r := *entry.reg
-				copied[k], c.registers[r.Slot] = indexEntry{entry.version, &r}, &r
-			}
-			c.indexes[i].pages[j] = copied
-		}
-	}
+	c.registers, c.appliedRanges, c.partial = s.registers.clone(), slices.Clone(s.appliedRanges), nil
 	return &c
 }

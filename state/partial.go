@@ -13,6 +13,17 @@ type partialValue struct {
 	outOfOrder []Change
 }
 
+// noPartialValue is never modified.
+var noPartialValue partialValue
+
+// assembling returns the value that arrives in chunks, for reading. It is empty if there is none.
+func (s *Store) assembling() *partialValue {
+	if s.partial == nil {
+		return &noPartialValue
+	}
+	return s.partial
+}
+
 // bytes returns the size that counts against the limit.
 func (p *partialValue) bytes() int {
 	bytes := len(p.change.Value)
@@ -29,7 +40,7 @@ const maxOutOfOrder = 32
 // change when no chunk is missing, else nil. Memory grows with the received
 // chunks, not with the announced size, and counts against the limit.
 func (s *Store) addChunk(d *Delta, ch *Change, result *Result) (complete *Change) {
-	p := &s.partial
+	p := s.assembling()
 	end := uint64(ch.Offset) + uint64(len(ch.Value))
 	if s.hasVersion(ch) || ch.Version <= s.contiguous || ch.Deleted || len(ch.Value) == 0 || end > uint64(ch.TotalSize) {
 		return nil
@@ -42,8 +53,9 @@ func (s *Store) addChunk(d *Delta, ch *Change, result *Result) (complete *Change
 		if p.totalSize != 0 && p.change.Version < ch.Version && !p.isObsolete(d, ch) {
 			return nil // the lower version is assembled first
 		}
-		*p = partialValue{change: *ch, totalSize: ch.TotalSize}
+		p = &partialValue{change: *ch, totalSize: ch.TotalSize}
 		p.change.Value, p.change.Offset, p.change.TotalSize = nil, 0, 0
+		s.partial = p
 	}
 	if s.Bytes()+len(ch.Value) > s.cfg.Limit {
 		result.refuse()
@@ -61,9 +73,8 @@ func (s *Store) addChunk(d *Delta, ch *Change, result *Result) (complete *Change
 	if len(p.change.Value) < int(p.totalSize) {
 		return nil
 	}
-	done := p.change
-	*p = partialValue{}
-	return &done
+	s.partial = nil
+	return &p.change
 }
 
 // isObsolete reports whether the missing chunks will never arrive. Either the

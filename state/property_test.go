@@ -101,21 +101,23 @@ func (h *network) deliver(t *rapid.T) {
 // have.
 func (h *network) check(t *rapid.T) {
 	for i, c := range h.stores {
-		for s, r := range h.owner.registers {
-			if mine := c.registers[s]; r.Version <= c.contiguous && (mine == nil || mine.compare(&r.Change) != 0) {
+		for r := range h.owner.registers.all() {
+			s := r.Slot
+			if mine := c.registers.get(&s); r.Version <= c.contiguous && (mine == nil || mine.compare(&r.Change) != 0) {
 				if r.Deleted && r.Version <= c.gcVersion && mine == nil {
 					continue // removed, and the tombstone collected
 				}
 				t.Fatalf("store %d has contiguous version %d and not %+v: %+v", i, c.contiguous, r.Change, mine)
 			}
 		}
-		for s, mine := range c.registers {
+		for mine := range c.registers.all() {
+			s := mine.Slot
 			if v := h.removed[s]; v > mine.Version && v <= c.contiguous && c.contiguous >= c.gcVersion {
 				t.Fatalf("store %d has contiguous version %d and still %v of version %d, removed at %d", i, c.contiguous, s, mine.Version, v)
 			}
 		}
 		bytes, tombstones, expiring := 0, 0, 0
-		for _, r := range c.registers {
+		for r := range c.registers.all() {
 			bytes += r.cost()
 			if r.Deleted {
 				tombstones++
@@ -124,7 +126,7 @@ func (h *network) check(t *rapid.T) {
 				expiring++
 			}
 		}
-		if bytes != c.bytes || tombstones != c.tombstoneCount || expiring != c.expiringCount {
+		if bytes != c.bytes || tombstones != int(c.tombstoneCount) || expiring != int(c.expiringCount) {
 			t.Fatalf("store %d counts %d bytes, %d tombstones and %d expiring contents, has %d, %d and %d; contiguous version %d, GC version %d",
 				i, c.bytes, c.tombstoneCount, c.expiringCount, bytes, tombstones, expiring, c.contiguous, c.gcVersion)
 		}

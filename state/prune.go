@@ -1,9 +1,6 @@
 package state
 
-import (
-	"math"
-	"time"
-)
+import "time"
 
 // Prune drops the contents whose DropAfter has passed, where deadFor is the
 // time since the owner's death. It appends them to out with Deleted set. It
@@ -15,7 +12,7 @@ func (s *Store) Prune(deadFor time.Duration, out []Change) ([]Change, time.Durat
 	if s.expiringCount == 0 {
 		return out, next
 	}
-	for r := range ascending(s.indexes[:], 0, math.MaxUint64) {
+	for r := range s.registers.all() {
 		if r.DropAfter == 0 {
 			continue
 		}

@@ -2,7 +2,6 @@ package state
 
 import (
 	"iter"
-	"maps"
 	"math"
 	"slices"
 	"unsafe"
@@ -22,11 +21,7 @@ type Config struct {
 // holds it.
 type Store struct {
 	cfg       Config
-	registers map[Slot]*register
-	// indexes contain all registers, sorted by version: one index for each
-	// priority rank, and one for unconfirmed contents. A search for one rank does
-	// not visit the registers of the others.
-	indexes [indexCount]versionIndex
+	registers registerSet
 	// latest is the greatest known version.
 	latest, contiguous uint64
 	// gcVersion is the version up to which tombstones may be missing. While
@@ -37,22 +32,20 @@ type Store struct {
 	// appliedRanges are the completely applied ranges above contiguous, sorted,
 	// with gaps between them.
 	appliedRanges []versionRange
-	partial       partialValue
+	// partial is nil unless a value arrives in chunks.
+	partial *partialValue
 
-	bytes          int
-	tombstoneCount int
+	bytes int
 	// hash is the sum of the hashes of all registers.
 	hash uint64
-	// expiringCount counts the registers with DropAfter.
-	expiringCount int
-	// rankCounts count the registers of each priority rank.
-	rankCounts [rankCount]int
-	// isPruned is true if Prune has dropped contents.
-	isPruned bool
+	// tombstoneCount counts the tombstones, and expiringCount the registers with DropAfter.
+	tombstoneCount, expiringCount int32
 
 	// visitCount counts the registers that Fill and DeltaSince have visited. Tests
 	// compare it with the number of changes sent.
-	visitCount int
+	visitCount int32
+	// isPruned is true if Prune has dropped contents.
+	isPruned bool
 }
 
 // NewStore returns an empty store.
@@ -60,7 +53,7 @@ func NewStore(cfg Config) *Store {
 	if cfg.Limit == 0 {
 		cfg.Limit = math.MaxInt
 	}
-	return &Store{cfg: cfg, registers: make(map[Slot]*register)}
+	return &Store{cfg: cfg}
 }
 
 // SetLimit changes the largest size of the store. It drops nothing: a larger store can only
@@ -86,22 +79,22 @@ func (s *Store) GCVersion() uint64 { return s.gcVersion }
 
 // Bytes returns the size that counts against the limit, with the received
 // chunks of a large value.
-func (s *Store) Bytes() int { return s.bytes + s.partial.bytes() }
+func (s *Store) Bytes() int { return s.bytes + s.assembling().bytes() }
 
 // GapBytes returns the memory that the store uses to remember which changes and chunks it
 // lacks. It does not count against the limit.
 func (s *Store) GapBytes() int {
-	return cap(s.appliedRanges)*int(unsafe.Sizeof(versionRange{})) + cap(s.partial.outOfOrder)*int(unsafe.Sizeof(Change{}))
+	return cap(s.appliedRanges)*int(unsafe.Sizeof(versionRange{})) + cap(s.assembling().outOfOrder)*int(unsafe.Sizeof(Change{}))
 }
 
 // Len returns the number of slots with a content, and the number of tombstones.
 func (s *Store) Len() (contents, tombstones int) {
-	return len(s.registers) - s.tombstoneCount, s.tombstoneCount
+	return s.registers.len() - int(s.tombstoneCount), int(s.tombstoneCount)
 }
 
 // Get returns the content of a slot, and false if it has none.
 func (s *Store) Get(slot Slot) (Change, bool) {
-	r := s.registers[slot]
+	r := s.registers.get(&slot)
 	if r == nil || r.Deleted {
 		return Change{}, false
 	}
@@ -112,7 +105,7 @@ func (s *Store) Get(slot Slot) (Change, bool) {
 // not change during the loop.
 func (s *Store) All() iter.Seq[Change] {
 	return func(yield func(Change) bool) {
-		for r := range ascending(s.indexes[:], 0, math.MaxUint64) {
+		for r := range s.registers.all() {
 			if !r.Deleted && !yield(r.Change) {
 				return
 			}
@@ -123,31 +116,44 @@ func (s *Store) All() iter.Seq[Change] {
 // Equal reports whether both stores have the same contents, tombstones,
 // contiguous version and GC version.
 func (s *Store) Equal(o *Store) bool {
-	return s.contiguous == o.contiguous && s.gcVersion == o.gcVersion &&
-		maps.EqualFunc(s.registers, o.registers, func(a, b *register) bool { return a.compare(&b.Change) == 0 })
+	if s.contiguous != o.contiguous || s.gcVersion != o.gcVersion || s.registers.len() != o.registers.len() {
+		return false
+	}
+	for r := range s.registers.all() {
+		if other := o.registers.get(&r.Slot); other == nil || r.compare(&other.Change) != 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // put stores a change as the content of its slot.
 func (s *Store) put(ch Change, isUnconfirmed bool) {
-	r := s.registers[ch.Slot]
-	if r == nil {
-		r = &register{}
-		s.registers[ch.Slot] = r
+	r := s.registers.get(&ch.Slot)
+	isNew := r == nil
+	if isNew {
+		r = new(register)
 	} else {
 		s.uncount(r)
-		s.indexes[r.index].remove(r)
+		s.registers.unlink(r)
 	}
-	r.Change, r.hash = ch, ch.hash()
+	r.Change, r.hash, r.index = ch, ch.hash(), uint8(ch.Priority.rank())
+	if isUnconfirmed {
+		r.index = unconfirmed
+	}
+	if isNew {
+		s.registers.add(r)
+	} else {
+		s.registers.link(r)
+	}
 	s.count(r)
-	s.addToIndex(r, isUnconfirmed)
 	s.latest = max(s.latest, ch.Version)
 }
 
 // drop deletes a register.
 func (s *Store) drop(r *register) {
 	s.uncount(r)
-	s.indexes[r.index].remove(r)
-	delete(s.registers, r.Slot)
+	s.registers.remove(r)
 }
 
 // dropAll deletes registers. It appends to out a removal for each content.
@@ -161,23 +167,12 @@ func (s *Store) dropAll(registers []*register, out []Change) []Change {
 	return out
 }
 
-// addToIndex adds a register to the index of its rank, or of unconfirmed
-// contents.
-func (s *Store) addToIndex(r *register, isUnconfirmed bool) {
-	r.index = uint8(r.Priority.rank())
-	if isUnconfirmed {
-		r.index = unconfirmed
-	}
-	s.indexes[r.index].add(r)
-}
-
 func (s *Store) count(r *register)   { s.addToCounts(r, 1) }
 func (s *Store) uncount(r *register) { s.addToCounts(r, -1) }
 
-func (s *Store) addToCounts(r *register, times int) {
-	s.bytes += times * r.cost()
+func (s *Store) addToCounts(r *register, times int32) {
+	s.bytes += int(times) * r.cost()
 	s.hash += uint64(times) * r.hash
-	s.rankCounts[r.Priority.rank()] += times
 	if r.Deleted {
 		s.tombstoneCount += times
 	}
@@ -205,8 +200,8 @@ func (s *Store) markApplied(from, to uint64) {
 	}
 	s.appliedRanges = slices.Delete(s.appliedRanges, 0, n)
 	s.latest = max(s.latest, s.contiguous)
-	if s.partial.change.Version <= s.contiguous {
-		s.partial = partialValue{}
+	if s.partial != nil && s.partial.change.Version <= s.contiguous {
+		s.partial = nil
 	}
 }
 

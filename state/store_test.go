@@ -96,8 +96,8 @@ func TestUpdatesOfOneKeyTakeConstantMemory(t *testing.T) {
 	for i := range 1_000_000 {
 		write(t, c, Change{Slot: slot(1, "k"), Value: []byte{byte(i), byte(i >> 8)}})
 	}
-	if len(c.registers) != 1 || len(c.indexes[PriorityNormal.rank()].pages) != 1 {
-		t.Errorf("%d pages and %d slots", len(c.indexes[PriorityNormal.rank()].pages), len(c.registers))
+	if c.registers.len() != 1 || cap(c.registers.few) != 1 {
+		t.Errorf("%d slots, and room for %d", c.registers.len(), cap(c.registers.few))
 	}
 	if n := pull(t, c, NewStore(Config{}), 500); n != 1 {
 		t.Errorf("the synchronisation takes %d deltas, want 1", n)
@@ -277,8 +277,8 @@ func TestLargeValueTravelsInChunks(t *testing.T) {
 	for _, d := range deltas {
 		refusing.Apply(&d, nil)
 	}
-	if len(refusing.partial.change.Value) > 0 || refusing.ContiguousVersion() >= 2 {
-		t.Errorf("%d bytes of a value over the limit, contiguous version %d", len(refusing.partial.change.Value), refusing.ContiguousVersion())
+	if len(refusing.assembling().change.Value) > 0 || refusing.ContiguousVersion() >= 2 {
+		t.Errorf("%d bytes of a value over the limit, contiguous version %d", len(refusing.assembling().change.Value), refusing.ContiguousVersion())
 	}
 }
 

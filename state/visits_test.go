@@ -65,11 +65,11 @@ func TestDeltaCostIsIndependentOfStoreSize(t *testing.T) {
 				if !c.DeltaSince(since, 500, &d) || len(d.Changes) == 0 {
 					t.Fatalf("no delta of %d slots", slots)
 				}
-				checkVisits(t, "DeltaSince", c.visitCount, len(d.Changes), slots)
+				checkVisits(t, "DeltaSince", int(c.visitCount), len(d.Changes), slots)
 				c.visitCount = 0
 				cur := c.Begin(Request{From: since, GCVersion: c.GCVersion()})
 				c.Fill(&cur, 500, 500, &d)
-				checkVisits(t, "Fill", c.visitCount, len(d.Changes), slots)
+				checkVisits(t, "Fill", int(c.visitCount), len(d.Changes), slots)
 			}
 		})
 	}

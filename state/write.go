@@ -42,7 +42,7 @@ func (s *Store) Write(changes []Change, out []Change) ([]Change, error) {
 
 // isUnchanged reports whether a slot already has the content of ch.
 func (s *Store) isUnchanged(ch *Change) bool {
-	r := s.registers[ch.Slot]
+	r := s.registers.get(&ch.Slot)
 	switch {
 	case r == nil || r.Deleted:
 		return ch.Deleted
@@ -67,7 +67,7 @@ func (s *Store) checkLimit(changes []Change) error {
 			return ErrFieldTooLarge
 		}
 		cost, before := ch.cost(), 0
-		if r := s.registers[ch.Slot]; r != nil {
+		if r := s.registers.get(&ch.Slot); r != nil {
 			before = r.cost()
 		}
 		if last, repeated := seen[ch.Slot]; repeated {
