@@ -174,6 +174,9 @@ func (s *subscription) enqueue(at memberSlot) {
 	s.order = append(s.order, at)
 }
 
+// maxKeptChanges is the largest number of changes for which an empty subscription keeps memory.
+const maxKeptChanges = 256
+
 func (s *subscription) pop() (member string, ch state.Change, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,6 +190,9 @@ func (s *subscription) pop() (member string, ch state.Change, ok bool) {
 		}
 	}
 	s.order, s.head = s.order[:0], 0
+	if cap(s.order) > maxKeptChanges { // a loop begins with the state of all members
+		s.order, s.pending = nil, map[memberSlot]pendingChange{}
+	}
 	return "", ch, false
 }
 

@@ -76,7 +76,8 @@ func (t *Type[M]) applyDense(m *M, ch *state.Change) error {
 func (r *Replica[M, F]) showWaiting(id string, m *member[M]) {
 	for _, slot := range slices.SortedFunc(maps.Keys(m.dense.waiting), state.Slot.Compare) {
 		if m.dense.fits(m.dense.waiting[slot]) {
-			r.show(id, m, m.slots[slot], false)
+			ch, _ := m.content(slot)
+			r.show(id, m, ch, false)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -104,29 +103,30 @@ func (r *Replica[M, F]) Close() {
 func (r *Replica[M, F]) applyChange(id string, generation uint64, ch state.Change) {
 	m := r.members[id]
 	if m == nil {
-		m = &member[M]{slots: map[state.Slot]state.Change{}, message: new(M)}
+		m = new(member[M])
 		if id == r.self {
+			r.needMessage(id, m)
 			m.counts = map[uint32]int{}
 		}
 		r.members[id] = m
 	}
+	if m.isEncoded() && !r.canStayEncoded(m, &ch) {
+		r.needMessage(id, m)
+	}
 	m.generation, m.version = generation, max(m.version, ch.Version)
-	_, hadContent := m.slots[ch.Slot]
-	if hadContent {
-		m.count(ch.Field, -1)
+	hadContent := m.store(&ch)
+	if r.isHidden(id, ch.Field) {
+		return
 	}
-	if ch.Deleted {
-		delete(m.slots, ch.Slot)
-	} else {
-		m.count(ch.Field, 1)
-		m.slots[ch.Slot] = ch
+	if m.isEncoded() {
+		r.publish(id, ch, hadContent)
+		return
 	}
-	if !r.isHidden(id, ch.Field) {
-		defer r.settle(id, m, m.dense.total)
-		r.show(id, m, ch, hadContent)
-		if waiting := m.surplus[ch.Field]; ch.Deleted && len(waiting) > 0 {
-			r.show(id, m, m.slots[slices.MinFunc(slices.Collect(maps.Keys(waiting)), state.Slot.Compare)], false)
-		}
+	defer r.settle(id, m, m.dense.total)
+	r.show(id, m, ch, hadContent)
+	if waiting := m.surplus[ch.Field]; ch.Deleted && len(waiting) > 0 {
+		next, _ := m.content(slices.MinFunc(slices.Collect(maps.Keys(waiting)), state.Slot.Compare))
+		r.show(id, m, next, false)
 	}
 }
 
@@ -169,6 +169,11 @@ const rebuildSlack = 4 << 20
 // value had beside its own field, so a member could make it grow with each write.
 func (r *Replica[M, F]) rebuild(id string, m *member[M]) {
 	m.message, m.isShared, m.isStale, m.decoded = new(M), false, false, 0
+	r.decodeAll(id, m)
+}
+
+// decodeAll puts the visible contents of a member into its message, which is empty.
+func (r *Replica[M, F]) decodeAll(id string, m *member[M]) {
 	for _, ch := range m.sorted() {
 		if !r.isHidden(id, ch.Field) && !m.isWithheld(ch.Slot) && r.decode(m, &ch) != nil {
 			_ = r.typ.Apply(m.message, &state.Change{Slot: ch.Slot, Deleted: true})
@@ -222,7 +227,9 @@ func (r *Replica[M, F]) setStatus(id string, status UpdateKind) {
 	if after == before || m == nil {
 		return
 	}
-	defer r.settle(id, m, m.dense.total)
+	if !m.isEncoded() {
+		defer r.settle(id, m, m.dense.total)
+	}
 	for _, ch := range m.sorted() {
 		isHidden := r.hides(after, ch.Field)
 		if isHidden == r.hides(before, ch.Field) {
@@ -231,7 +238,11 @@ func (r *Replica[M, F]) setStatus(id string, status UpdateKind) {
 		if isHidden {
 			ch.Deleted, ch.Value = true, nil
 		}
-		r.show(id, m, ch, isHidden)
+		if m.isEncoded() {
+			r.publish(id, ch, isHidden)
+		} else {
+			r.show(id, m, ch, isHidden)
+		}
 	}
 }
 
@@ -249,32 +260,4 @@ func (r *Replica[M, F]) forget(id string) {
 		ch.Deleted, ch.Value = true, nil
 		r.publish(id, ch, true)
 	}
-}
-
-func (m *member[M]) count(field uint32, slots int) {
-	if m.counts != nil {
-		m.counts[field] += slots
-	}
-}
-
-// isWithheld reports whether a limit keeps the content of a slot out of the message.
-func (m *member[M]) isWithheld(slot state.Slot) bool {
-	return m.surplus[slot.Field][slot] || m.dense.waiting[slot] > 0
-}
-
-func (m *member[M]) addSurplus(slot state.Slot) {
-	if m.surplus == nil {
-		m.surplus = map[uint32]map[state.Slot]bool{}
-	}
-	if m.surplus[slot.Field] == nil {
-		m.surplus[slot.Field] = map[state.Slot]bool{}
-	}
-	m.surplus[slot.Field][slot] = true
-}
-
-// sorted returns the contents in the order of their versions.
-func (m *member[M]) sorted() []state.Change {
-	return slices.SortedFunc(maps.Values(m.slots), func(a, b state.Change) int {
-		return cmp.Or(cmp.Compare(a.Version, b.Version), a.Slot.Compare(b.Slot))
-	})
 }

@@ -46,29 +46,6 @@ type Replica[M any, F ~uint32] struct {
 	isClosed      bool
 }
 
-// member is the state of one member.
-type member[M any] struct {
-	// counts has the number of slots of each field, for this node only.
-	counts map[uint32]int
-	// surplus has the entries of each map that max_items hides. An entry can arrive before the removal that made
-	// room for it.
-	surplus map[uint32]map[state.Slot]bool
-	dense   denseValues
-	// decoded is the most memory that decoders have put into message, and rebuilt its value after the last rebuild.
-	decoded, rebuilt int64
-	// slots are all contents. message has the visible ones only.
-	slots   map[state.Slot]state.Change
-	message *M
-	// isShared: Shared has returned message, so it must not change any more.
-	isShared bool
-	// isStale: message has a removed entry. Code of earlier generators cannot remove one whose struct exceeds 4 KiB.
-	isStale bool
-	// generation is the generation of the member that wrote the state.
-	generation uint64
-	// version is the greatest version received.
-	version uint64
-}
-
 // New returns a replica without a node. Generated code calls it.
 func New[M any, F ~uint32](typ *Type[M]) *Replica[M, F] {
 	return &Replica[M, F]{
@@ -90,8 +67,8 @@ func (r *Replica[M, F]) Bytes() int {
 	defer r.mu.RUnlock()
 	bytes := 0
 	if m := r.members[r.self]; m != nil {
-		for slot, ch := range m.slots { // the order does not affect the sum
-			bytes += state.SlotOverhead + len(slot.Key) + len(ch.Value)
+		for _, ch := range m.sorted() {
+			bytes += state.SlotOverhead + len(ch.Key) + len(ch.Value)
 		}
 	}
 	return bytes
@@ -114,22 +91,51 @@ func (r *Replica[M, F]) Own() *M {
 // can hide or drop fields in that case (when_dead). To choose a live member, use
 // All.
 func (r *Replica[M, F]) Of(member string) (message *M, ok bool) {
-	ok = r.View(member, func(m *M) { message = r.typ.Clone(m) })
-	return message, ok
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	m := r.visible(member)
+	if m == nil {
+		return nil, false
+	}
+	return r.copyOf(member, m), true
+}
+
+// visible returns a member that has known state and is in the node's view, or nil.
+func (r *Replica[M, F]) visible(id string) *member[M] {
+	if r.statusOf(id) == Hidden {
+		return nil
+	}
+	return r.members[id]
 }
 
 // View calls read with the message that Of returns, without copying it. It
 // reports whether there is one. read must neither modify nor keep the message.
 // It must return soon, because the replica cannot change in the meantime.
+//
+// The replica keeps small state encoded until View or Shared reads it, and then keeps the message too.
 func (r *Replica[M, F]) View(member string, read func(*M)) bool {
-	r.mu.RLock()
+	m := r.lockDecoded(member)
 	defer r.mu.RUnlock()
-	m := r.members[member]
-	if m == nil || r.statusOf(member) == Hidden {
-		return false
+	if m != nil {
+		read(m.message)
 	}
-	read(m.message)
-	return true
+	return m != nil
+}
+
+// lockDecoded locks the replica for reading. It returns a visible member that has its message, or nil.
+func (r *Replica[M, F]) lockDecoded(id string) *member[M] {
+	for {
+		r.mu.RLock()
+		if m := r.visible(id); m == nil || !m.isEncoded() {
+			return m
+		}
+		r.mu.RUnlock()
+		r.mu.Lock()
+		if m := r.visible(id); m != nil {
+			r.needMessage(id, m)
+		}
+		r.mu.Unlock()
+	}
 }
 
 // Shared returns the message of a live member without copying it. The caller must not
@@ -142,6 +148,7 @@ func (r *Replica[M, F]) Shared(member string, generation uint64) *M {
 	if m == nil || r.statusOf(member) != Alive || m.generation != generation && member != r.self {
 		return nil // this node's own state remains valid in its next generation
 	}
+	r.needMessage(member, m)
 	m.isShared = true
 	return m.message
 }
@@ -182,5 +189,5 @@ func (r *Replica[M, F]) copyWithStatus(id string, status UpdateKind) *M {
 	if m == nil || r.statusOf(id) != status {
 		return nil
 	}
-	return r.typ.Clone(m.message)
+	return r.copyOf(id, m)
 }

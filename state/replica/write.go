@@ -81,7 +81,7 @@ func (r *Replica[M, F]) checkItems(number uint32, changes []state.Change) error 
 	}
 	count := m.counts[number]
 	for _, ch := range changes {
-		if _, exists := m.slots[ch.Slot]; !exists {
+		if _, exists := m.content(ch.Slot); !exists {
 			count++
 		}
 	}

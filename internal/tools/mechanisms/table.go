@@ -123,6 +123,7 @@ var suites = []suite{
 	{"state/replica", []mechanism{
 		{"memory for the dense values of a member", "state/replica/dense.go", "func (d *denseValues) fits(", "return memory < neverFits", "TestHostileStateTakesBoundedMemory"},
 		{"dense values that wait", "state/replica/dense.go", "func (r *Replica[M, F]) showWaiting(", "return", "TestDenseValueWaitsForTheChangeThatMadeRoom"},
+		{"limits of encoded members", "state/replica/member.go", "func (r *Replica[M, F]) canStayEncoded(", "return len(m.few) < maxFew", "TestMemberThatNobodyHasReadKeepsToMaxItems"},
 		{"rebuilt messages", "state/replica/feed.go", "func (r *Replica[M, F]) rebuild(", "return", "TestHostileStateTakesBoundedMemory"},
 	}},
 	{"placement", []mechanism{

@@ -215,7 +215,9 @@ func (n *node) states() (count int) {
 	}
 	if n.hearsay != nil {
 		for m := range n.hearsay.View().Members() {
-			n.hearsay.Metadata().View(m.ID, func(state *hearsay.Metadata) { add(len(state.Labels[label])) })
+			if state, ok := n.hearsay.Metadata().Of(m.ID); ok { // View would keep the message, as the phase roster does
+				add(len(state.Labels[label]))
+			}
 		}
 		return count
 	}
