@@ -30,6 +30,10 @@ type Config[E any] struct {
 	// after a gap. It runs on the subscriber's goroutine. Without Full, these
 	// events are delivered unchanged.
 	Full func(E) E
+	// Reduce returns what Full needs of a retained event. The stream retains that
+	// instead, so that a long list of changes does not stay in memory. Without
+	// Reduce, it retains the event itself.
+	Reduce func(E) E
 	// Lagged returns the event that reports a number of missed events, at least
 	// 1. Without Lagged, missed events are not reported.
 	Lagged func(missed uint64) E
@@ -63,13 +67,17 @@ func (s *Stream[E]) Publish(events ...E) {
 
 func (s *Stream[E]) publish(e E) {
 	retain := s.cfg.Retain != nil && s.cfg.Retain(e)
+	retained := e
+	if retain && s.cfg.Reduce != nil {
+		retained = s.cfg.Reduce(e)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.isClosed {
 		return
 	}
 	if retain {
-		s.retained, s.hasRetained = e, true
+		s.retained, s.hasRetained = retained, true
 	}
 	for _, sub := range s.subscribers {
 		if !sub.push(e) {

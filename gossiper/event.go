@@ -34,6 +34,10 @@ func (SendFailed) GossipEvent() {}
 // GossipEvent marks Lagged as a membership.Event.
 func (Lagged) GossipEvent() {}
 
+// maxRetainedChanges is the number of changed members in an update that a stream retains as it is, without an
+// allocation. The update after a join has all members.
+const maxRetainedChanges = 2
+
 // NewStream returns a stream of a node's events that starts with view. The
 // first event of every subscription is a full membership.TopologyUpdated.
 // Another full one follows each Lagged.
@@ -45,6 +49,12 @@ func NewStream(view *membership.View) *eventstream.Stream[membership.Event] {
 		},
 		Full: func(e membership.Event) membership.Event {
 			return FullUpdate(e.(membership.TopologyUpdated))
+		},
+		Reduce: func(e membership.Event) membership.Event {
+			if update := e.(membership.TopologyUpdated); len(update.Changed) > maxRetainedChanges {
+				return membership.TopologyUpdated{View: update.View, Quarantined: update.Quarantined}
+			}
+			return e
 		},
 		Lagged: func(missed uint64) membership.Event { return Lagged{Missed: missed} },
 	})

@@ -609,6 +609,9 @@ func (q *gapQueue) Pop() any {
 	gap := q.heap[last]
 	q.heap = slices.Delete(q.heap, last, last+1)
 	delete(q.byOwner, gap.owner)
+	if last == 0 && cap(q.heap) > maxReusedCap { // a join leaves room for all members
+		q.heap, q.byOwner = nil, make(map[uint64]*stateGap)
+	}
 	return gap
 }
 

@@ -98,6 +98,9 @@ func (m *Machine) stepStateFile() {
 	if view := c.View(); view != k.counted && k.mostPeers < maxPeers {
 		peers := peersIn(view)
 		k.counted, k.mostPeers, k.isDue = view, max(k.mostPeers, peers), k.isDue || peers > k.mostPeers
+		if k.mostPeers == maxPeers {
+			k.counted = nil // it would keep outdated members in memory for ever
+		}
 	}
 	switch {
 	case m.tickedAt >= k.reviewAt:
