@@ -16,7 +16,8 @@ const maxBuckets = 256
 type digest struct {
 	// total is the sum of all record fingerprints, and view that of the view hashes.
 	total, view uint64
-	buckets     *[maxBuckets]bucket
+	// buckets that never had a member are one and the same, which saves most of their memory in a small cluster.
+	buckets *[maxBuckets]*bucket
 	// isShared: other digests use the same buckets. They are copied before a change.
 	isShared bool
 }
@@ -37,20 +38,29 @@ type bucketMember struct {
 	bucket uint32
 }
 
+func newDigest() digest {
+	buckets, unused := new([maxBuckets]*bucket), new(bucket)
+	for i := range buckets {
+		buckets[i] = unused
+	}
+	return digest{buckets: buckets}
+}
+
 // bucketOf returns the bucket of a key.
-func (d *digest) bucketOf(key uint64) *bucket { return &d.buckets[key>>56] }
+func (d *digest) bucketOf(key uint64) *bucket { return d.buckets[key>>56] }
 
 // unshare copies shared buckets before a change.
 func (d *digest) unshare() {
 	if !d.isShared {
 		return
 	}
-	buckets := *d.buckets
+	buckets, copies := *d.buckets, make([]bucket, maxBuckets)
 	all := make([]bucketMember, 0, bucketGroup(buckets[:]).count())
 	for i := range buckets {
 		first := len(all)
 		all = append(all, buckets[i].members...)
-		buckets[i].members = all[first:len(all):len(all)]
+		copies[i] = bucket{buckets[i].sum, all[first:len(all):len(all)]}
+		buckets[i] = &copies[i]
 	}
 	d.buckets, d.isShared = &buckets, false
 }
@@ -59,6 +69,10 @@ func (d *digest) unshare() {
 func (d *digest) add(e *Entry, fingerprint, view uint64) {
 	d.unshare()
 	b := d.bucketOf(e.key)
+	if b.members == nil {
+		b = new(bucket)
+		d.buckets[e.key>>56] = b
+	}
 	e.inBucket = uint32(len(b.members))
 	b.members = append(b.members, bucketMember{number: e.number, bucket: uint32(e.key >> 56)})
 	d.update(e, fingerprint)
@@ -101,7 +115,7 @@ func (d *digest) group(i, count int) bucketGroup {
 }
 
 // bucketGroup are adjacent buckets that a message treats as one.
-type bucketGroup []bucket
+type bucketGroup []*bucket
 
 // fingerprint returns the fingerprint of all members.
 func (g bucketGroup) fingerprint() uint64 {
@@ -234,7 +248,7 @@ func (t *Table) VerifyDigest() error {
 		return fmt.Errorf("digest %x, view hash %x; want %x, %x", t.digest.total, t.digest.view, total, view)
 	}
 	for i := range t.digest.buckets {
-		if b := &t.digest.buckets[i]; b.sum != buckets[i] || len(b.members) != int(counts[i]) {
+		if b := t.digest.buckets[i]; b.sum != buckets[i] || len(b.members) != int(counts[i]) {
 			return fmt.Errorf("bucket %d: %d members with fingerprint %x; want %d, %x", i, len(b.members), b.sum, counts[i], buckets[i])
 		}
 	}

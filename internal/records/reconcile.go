@@ -64,7 +64,7 @@ type reconcileScratch struct {
 type receivedFingerprints struct {
 	all bucketFingerprints
 	// Those of bucket b begin at start[b].
-	start [maxBuckets + 1]int
+	start [maxBuckets + 1]int32
 }
 
 // bucketFingerprints are the fingerprints of one bucket, sorted. isKnown reports for each

@@ -34,8 +34,9 @@ const maxReusedUpdates = 64
 // that by age, oldest first (SWIM §4.1). It has no limit of its own: an ID is in it at most
 // once.
 type Queue struct {
-	index  map[ID]*update
-	levels [maxSends + 1]sendLevel // 0 holds the urgent, i+1 those sent i times
+	index map[ID]*update
+	// levels[0] holds the urgent, and levels[i+1] those sent i times. Levels are added at their first use.
+	levels []sendLevel
 	free   []*update
 	// slotCount counts the updates on the levels and held ones, void ones included.
 	slotCount int
@@ -211,6 +212,9 @@ func (q *Queue) End() {
 }
 
 func (q *Queue) push(r *update) {
+	if missing := levelOf(r) + 1 - len(q.levels); missing > 0 {
+		q.levels = append(q.levels, make([]sendLevel, missing)...)
+	}
 	level := &q.levels[levelOf(r)]
 	if level.head > len(level.queue)/2 {
 		level.queue, level.head = append(level.queue[:0], level.queue[level.head:]...), 0

@@ -86,8 +86,12 @@ func TestQueueReleasesTheMemoryOfABurst(t *testing.T) {
 		}
 		q.End()
 	}
-	if len(q.free) > maxReusedUpdates || q.slotCount != 0 || cap(q.levels[1].queue) > maxReusedUpdates {
-		t.Errorf("the empty queue has memory for %d updates and %d slots", len(q.free), cap(q.levels[1].queue))
+	slots := 0
+	for _, level := range q.levels {
+		slots = max(slots, cap(level.queue))
+	}
+	if len(q.free) > maxReusedUpdates || q.slotCount != 0 || slots > maxReusedUpdates {
+		t.Errorf("the empty queue has memory for %d updates and %d slots", len(q.free), slots)
 	}
 	q.Add(ID{Subject: 1}, 0, false)
 	q.Begin(2, 2)
