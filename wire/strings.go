@@ -8,12 +8,12 @@ import (
 
 // The size of a StringCache.
 const (
-	cacheSets   = 128 // must be a power of two
+	cacheSets   = 127 // with one more, a cache exceeds an allocation of 4 KiB
 	cacheWays   = 4
 	maxCacheLen = 64
 )
 
-// StringCache keeps recently decoded strings: at most 512 strings of at most 64 bytes.
+// StringCache keeps recently decoded strings: about 500 strings of at most 64 bytes.
 // Decoders use it through Limits.Strings and allocate only strings that it does not have.
 // This helps with values such as node IDs, which have another position in each message. A
 // string that is not in the cache costs one additional allocation.

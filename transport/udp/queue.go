@@ -13,8 +13,8 @@ const (
 	// spareWindow is the number of batches after which an unused spare datagram is
 	// released.
 	spareWindow = 16
-	// minSpare is the number of spare datagrams that are never released.
-	minSpare = 4
+	// minSpare is the number of spare datagrams that are never released: a probe and an ack.
+	minSpare = 2
 	// initialBytes is the capacity of a new datagram. It is enough for the probes
 	// and acks of a quiet cluster.
 	initialBytes = 256

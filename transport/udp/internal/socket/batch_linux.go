@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -14,10 +15,19 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/internal/sockaddr"
 )
 
-// readBatch is the largest number of datagrams that one system call reads. The
-// socket keeps a buffer of Options.MaxBytes for each. More than 8 save no
-// measurable time.
-const readBatch = 8
+const (
+	// readBatch is the largest number of datagrams that one system call reads. The
+	// socket needs a buffer of Options.MaxBytes for each. More than 8 save no
+	// measurable time.
+	readBatch = 8
+	// quietBatch replaces readBatch while datagrams arrive one by one. The second
+	// buffer stays empty, which shows that the socket has no more.
+	quietBatch = 2
+	// The socket returns to quietBatch after quietReads reads in a row that needed no
+	// more, and not before quietTime has passed since its buffers grew.
+	quietReads = 8
+	quietTime  = time.Second
+)
 
 // message is the kernel's struct mmsghdr. Go adds the same padding as C.
 type message struct {
@@ -42,11 +52,14 @@ type messages struct {
 }
 
 func newMessages(size int) *messages {
-	m := &messages{
-		headers:   make([]message, size),
-		vectors:   make([]unix.Iovec, size),
-		addresses: make([]sockaddr.Raw, size),
-	}
+	m := new(messages)
+	m.resize(size)
+	return m
+}
+
+// resize replaces the headers by a number of empty ones.
+func (m *messages) resize(size int) {
+	m.headers, m.vectors, m.addresses = make([]message, size), make([]unix.Iovec, size), make([]sockaddr.Raw, size)
 	for i := range m.headers {
 		header := &m.headers[i].header
 		header.Name = &m.addresses[i][0]
@@ -54,7 +67,6 @@ func newMessages(size int) *messages {
 		header.Iov = &m.vectors[i]
 		header.SetIovlen(1)
 	}
-	return m
 }
 
 // transfer makes the system call with the given number. It reports false if the
@@ -93,7 +105,8 @@ func (m *singleMessage) send(fd uintptr) {
 }
 
 // batchSocket sends and receives many datagrams per system call. It allocates
-// only for the first burst in each direction.
+// only for the first burst in each direction, and for one that arrives after a
+// quiet time.
 type batchSocket struct {
 	families
 	raw    syscall.RawConn
@@ -109,6 +122,10 @@ type batchSocket struct {
 	deliver      func(batch []Received)
 	coalescer    coalescer
 	overflow     overflow
+	// smallReads counts the reads in a row for which quietBatch is enough, and grownAt
+	// is when the buffers grew to readBatch.
+	smallReads int
+	grownAt    time.Time
 
 	out       *messages
 	segmenter segmenter
@@ -128,7 +145,7 @@ func New(conn net.PacketConn, options Options) (Socket, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &batchSocket{raw: raw, domain: unix.AF_INET, maxBytes: options.MaxBytes, in: newMessages(readBatch), out: newMessages(WriteBatch)}
+	s := &batchSocket{raw: raw, domain: unix.AF_INET, maxBytes: options.MaxBytes, in: newMessages(readBatch), out: new(messages)}
 	bound, _ := LocalAddress(conn)
 	if s.families = familiesOf(bound.Addr(), isDualStack(system)); s.v6 {
 		s.domain = unix.AF_INET6
@@ -139,7 +156,7 @@ func New(conn net.PacketConn, options Options) (Socket, error) {
 	if isCoalescing(raw) {
 		s.allocate(trainBatch, trainSlotBytes, trainControlBytes)
 	} else {
-		s.allocate(readBatch, s.maxBytes+1, overflowBytes)
+		s.allocate(quietBatch, s.maxBytes+1, overflowBytes)
 		s.coalescer.isWaiting = options.MayCoalesce
 	}
 	s.overflow.report = options.Lost
@@ -200,9 +217,26 @@ func (s *batchSocket) receive(fd uintptr) (done bool) {
 		isEmpty := s.in.transferred < s.in.count
 		if s.coalescer.begin(fd) {
 			s.allocate(trainBatch, trainSlotBytes, trainControlBytes)
+		} else if s.controlBytes != trainControlBytes {
+			s.fitBuffers()
 		}
 		if isEmpty {
 			return false
+		}
+	}
+}
+
+// fitBuffers changes between quietBatch and readBatch after a read, in a socket that does not coalesce.
+func (s *batchSocket) fitBuffers() {
+	switch {
+	case s.in.transferred >= quietBatch:
+		if s.smallReads = 0; s.in.count == quietBatch {
+			s.allocate(readBatch, s.slotBytes, s.controlBytes)
+			s.grownAt = time.Now()
+		}
+	case s.in.count == readBatch:
+		if s.smallReads++; s.smallReads%quietReads == 0 && time.Since(s.grownAt) >= quietTime {
+			s.allocate(quietBatch, s.slotBytes, s.controlBytes)
 		}
 	}
 }
@@ -239,6 +273,7 @@ func (s *batchSocket) allocate(count, slotBytes, controlBytes int) {
 	s.in.count, s.slotBytes, s.controlBytes = count, slotBytes, controlBytes
 	s.buffer, s.control = make([]byte, count*slotBytes), make([]byte, count*controlBytes)
 	clear(s.in.vectors)
+	clear(s.received[:]) // they point into the previous buffer
 	for i := range count {
 		s.in.vectors[i].Base = &s.buffer[i*slotBytes]
 		s.in.vectors[i].SetLen(slotBytes)
@@ -288,6 +323,9 @@ func (s *batchSocket) Write(batch []*Datagram) (sent int, err error) {
 
 // prepare fills s.out with a message for each train, and for each other datagram.
 func (s *batchSocket) prepare(batch []*Datagram) {
+	if len(batch) > len(s.out.headers) {
+		s.out.resize(min(2*len(batch), WriteBatch))
+	}
 	for i, d := range batch {
 		s.out.vectors[i].Base = &d.Bytes[0]
 		s.out.vectors[i].SetLen(len(d.Bytes))

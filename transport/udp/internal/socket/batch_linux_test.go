@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
@@ -61,4 +62,28 @@ func TestTryWriteLeavesZonesAndErrorsToWrite(t *testing.T) {
 	if socket.TryWrite(&Datagram{Target: target, Bytes: []byte{1}}) {
 		t.Error("reported as sent on a closed socket")
 	}
+}
+
+func TestBuffersGrowWithABurstAndShrinkAfterIt(t *testing.T) {
+	testenv.Kernel(t)
+	conn, sender := listen(t), open(t, listen(t), Options{})
+	receiver := open(t, conn, Options{MaxBytes: testMaxBytes})
+	transfer := func(bursts, each, wantBuffers int) {
+		t.Helper()
+		for range bursts {
+			burst := datagrams(addressOf(conn), times(each, 100)...)
+			writeAll(t, sender, burst)
+			expectDatagrams(t, receiver, burst, nil)
+		}
+		if got := len(receiver.buffer) / (testMaxBytes + 1); got != wantBuffers {
+			t.Fatalf("%d buffers after %d times %d datagrams, want %d", got, bursts, each, wantBuffers)
+		}
+	}
+	transfer(3, 1, quietBatch)
+	transfer(1, 3*readBatch, readBatch)
+	receiver.grownAt = time.Now().Add(time.Hour)
+	transfer(2*quietReads, 1, readBatch)
+	receiver.grownAt = time.Now().Add(-quietTime)
+	transfer(quietReads, 1, quietBatch)
+	transfer(1, 3*readBatch, readBatch)
 }
