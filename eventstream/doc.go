@@ -44,5 +44,6 @@
 //
 // All methods are safe for concurrent use. The body of a loop and the functions
 // of a Config may call them too. A stream has no goroutine, and no lock is held
-// while it calls a function of the user. Publish allocates nothing.
+// while it calls a function of the user. Publish allocates nothing, apart from
+// what these functions allocate.
 package eventstream

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"maps"
 	"math"
 	"time"
 
@@ -93,7 +94,7 @@ const keepAsideFactor = 6
 
 // expire removes state after a duration, and all of it if it exceeds the room.
 func (a *asideStates) expire(now Instant, keepFor time.Duration, room int) {
-	isFull := a.bytes > room
+	isFull, before := a.bytes > room, len(a.byKey)
 	for key, s := range a.byKey { // the order leaves no trace
 		switch {
 		case isFull, s.until != 0 && now >= s.until:
@@ -102,5 +103,8 @@ func (a *asideStates) expire(now Instant, keepFor time.Duration, room int) {
 			s.until = now.Add(keepFor)
 			a.byKey[key] = s
 		}
+	}
+	if len(a.byKey) < before/2 {
+		a.byKey = maps.Collect(maps.All(a.byKey)) // a map keeps the memory of a burst
 	}
 }

@@ -116,10 +116,15 @@ type DroppedState struct {
 	IsUnchanged bool
 }
 
+// maxKeptDropped is the largest number of DroppedStates whose memory is reused.
+const maxKeptDropped = 256
+
 // TakeDroppedState returns the nodes whose stored state has become void since the last call. The
 // slice is valid until the next change of the table.
 func (t *Table) TakeDroppedState() []DroppedState {
 	dropped := t.droppedStates
-	t.droppedStates = t.droppedStates[:0]
+	if t.droppedStates = dropped[:0]; cap(dropped) > maxKeptDropped {
+		t.droppedStates = nil
+	}
 	return dropped
 }

@@ -134,6 +134,9 @@ func (s *Set) Feed(events ...membership.Event) (hasNewState bool) {
 	return hasNewState
 }
 
+// maxKeptUpdates is the largest number of updates whose memory is reused.
+const maxKeptUpdates = 256
+
 func (s *Set) feedChanges() {
 	changes := s.coordinator.StateChanges()
 	s.hasNewState = s.hasNewState || len(changes) > 0
@@ -160,6 +163,9 @@ func (s *Set) feedChanges() {
 			r.Feed(s.updates)
 		}
 		clear(s.updates)
+	}
+	if cap(s.updates) > maxKeptUpdates {
+		s.updates = nil
 	}
 }
 
