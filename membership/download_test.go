@@ -196,6 +196,19 @@ func TestNodeThatLosesItsNetworkHasNotJoined(t *testing.T) {
 	}
 }
 
+func TestIsolatedObserverDownloadsItsNewTable(t *testing.T) {
+	c := newCluster(t, 479)
+	m := newMultitude(c, 3000)
+	o := c.observer(0, m.address(0))
+	c.within(downloadTime(m.size, 2*hopTime), "joined", o.Joined)
+	c.loss = 1
+	c.within(isolationTime+period, "isolated", func() bool { return o.apart })
+	c.loss = 0
+	c.within(seedTime, "an answer", func() bool { return o.table.LiveCount() < m.size })
+	c.run(downloadTime(m.size, 2*hopTime)+showTime, nil)
+	m.checkHeldBy(o)
+}
+
 func TestNodeThatWasDeclaredDeadWhileItJoinedComesUp(t *testing.T) {
 	c := formed(t, 461, 30, smallAnswers)
 	n := c.start(c.config(40), addressOf(0))
