@@ -25,6 +25,7 @@ func itemOf(number, value int) item { return item{fmt.Sprintf("%05d", number), v
 func TestListEqualsAMap(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var l List[item]
+		earlier := []List[item]{l}
 		want := map[string]item{}
 		for range rapid.IntRange(1, 12).Draw(t, "steps") {
 			first, count := rapid.IntRange(0, 600).Draw(t, "first"), rapid.IntRange(1, 400).Draw(t, "count")
@@ -43,6 +44,11 @@ func TestListEqualsAMap(t *testing.T) {
 				t.Fatal("the previous list has changed")
 			}
 			checkList(t, &l, want)
+			for _, other := range earlier {
+				checkChanged(t, &l, &other)
+				checkChanged(t, &other, &l)
+			}
+			earlier = append(earlier, l)
 		}
 	})
 }
@@ -106,5 +112,43 @@ func TestSmallChunksAreJoined(t *testing.T) {
 	}
 	if l.Len() != 100 || len(l.chunks) > 2*100/minChunk+1 {
 		t.Errorf("%d elements in %d chunks", l.Len(), len(l.chunks))
+	}
+}
+
+func checkChanged(t *rapid.T, l, other *List[item]) {
+	differences := map[string]int{}
+	for e := range l.All() {
+		differences[e.id] += e.value
+	}
+	for e := range other.All() {
+		differences[e.id] -= e.value
+	}
+	maps.DeleteFunc(differences, func(_ string, difference int) bool { return difference == 0 })
+	if got, want := l.AppendChanged(nil, other), slices.Sorted(maps.Keys(differences)); !slices.Equal(got, want) {
+		t.Fatalf("changed are %v, want %v", got, want)
+	}
+}
+
+// counted is an element that counts how often it is compared.
+type counted struct {
+	item
+	comparisons *int
+}
+
+func (c counted) Equal(o counted) bool { *c.comparisons++; return c == o }
+
+func TestChangesAreFoundWithoutComparingSharedChunks(t *testing.T) {
+	comparisons := 0
+	var all []counted
+	for i := range 10000 {
+		all = append(all, counted{itemOf(2*i, 1), &comparisons})
+	}
+	before := New(all)
+	for _, change := range []item{itemOf(0, 2), itemOf(9000, 0), itemOf(9001, 1), itemOf(30000, 1)} {
+		after := before.With([]counted{{change, &comparisons}}, counted.belongs)
+		comparisons = 0
+		if ids := after.AppendChanged(nil, &before); !slices.Equal(ids, []string{change.id}) || comparisons > maxChunk {
+			t.Errorf("%d comparisons find %v after the change %v", comparisons, ids, change)
+		}
 	}
 }
