@@ -10,13 +10,13 @@ import (
 )
 
 func followBackends(ctx context.Context, node hearsay.AnyNode, use func([]netip.AddrPort)) error {
-	roster, err := hearsay.Rosters(ctx, node, node.Metadata())
+	rosters, err := hearsay.Rosters(ctx, node, node.Metadata())
 	if err != nil {
 		return err
 	}
-	for members := range roster { // at once, and after each change
+	for roster := range rosters { // at once, and after each change
 		var backends []netip.AddrPort
-		for _, m := range members {
+		for m := range roster.Members() {
 			address, ok := m.Service("http")
 			if ok && m.Available() && slices.Contains(m.State.Roles, "web") {
 				backends = append(backends, address)

@@ -1,12 +1,16 @@
 package hearsay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/replicas"
+	"github.com/hearsay-gossip/hearsay/internal/sortedlist"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -25,54 +29,130 @@ type RosterReplica[M any] interface {
 	Shared(member string, generation uint64) *M
 }
 
+// RosterView is a roster: the live members with their replicated state, at one time. It is immutable, so any goroutine
+// may keep and read it.
+//
+// The members include this node, unless it is an observer. All of them are from one view. The state of a member is from
+// the same generation as the member: after a restart, it is empty until the new state arrives.
+type RosterView[M any] struct {
+	view *View
+	// states has the members that have state. All others get empty.
+	states  sortedlist.List[memberState[M]]
+	empty   *M
+	changed []string
+}
+
+// memberState is the state of a member, or nil.
+type memberState[M any] struct {
+	id    string
+	state *M
+}
+
+// ID implements sortedlist.Element.
+func (m memberState[M]) ID() string { return m.id }
+
+// Equal implements sortedlist.Element.
+func (m memberState[M]) Equal(o memberState[M]) bool { return m == o }
+
+// Len returns the number of members.
+func (r *RosterView[M]) Len() int { return r.view.Len() }
+
+// Members iterates over the members, sorted by ID.
+func (r *RosterView[M]) Members() iter.Seq[RosterMember[M]] {
+	return func(yield func(RosterMember[M]) bool) {
+		states := r.states.First()
+		for m := range r.view.Members() {
+			state := r.empty
+			if next := states.Element(); next != nil && next.id == m.ID {
+				state = next.state
+				states.Advance()
+			}
+			if !yield(RosterMember[M]{m, state}) {
+				return
+			}
+		}
+	}
+}
+
+// Get returns the member with an ID, and reports whether the roster has it.
+func (r *RosterView[M]) Get(id string) (RosterMember[M], bool) {
+	m, _ := r.view.Get(id)
+	if !m.Status.Live() {
+		return RosterMember[M]{}, false
+	}
+	found, _ := r.states.Find(id)
+	return RosterMember[M]{m, cmp.Or(found.state, r.empty)}, true
+}
+
+// Changed returns the sorted IDs of the members that have come, gone or changed, or have new state, since the previous
+// roster of the same loop. For the first one, these are all members. Get reports false for those that have gone. Callers
+// must not change the slice.
+func (r *RosterView[M]) Changed() []string { return r.changed }
+
+// next returns the roster for a later view. Only the members with the IDs can have changed.
+func (r *RosterView[M]) next(view *View, replica RosterReplica[M], ids []string) *RosterView[M] {
+	next := &RosterView[M]{view: view, states: r.states, empty: r.empty}
+	var states []memberState[M]
+	for _, id := range ids {
+		before, _ := r.view.Get(id)
+		after, _ := view.Get(id)
+		var state *M
+		if after.Status.Live() {
+			state = replica.Shared(id, uint64(after.Generation))
+		}
+		last, _ := r.states.Find(id)
+		if state != last.state {
+			states = append(states, memberState[M]{id, state})
+		}
+		if state != last.state || (before.Status.Live() || after.Status.Live()) && !before.Equal(after) {
+			next.changed = append(next.changed, id)
+		}
+	}
+	if len(states) > 0 {
+		next.states = r.states.With(states, func(m memberState[M]) bool { return m.state != nil })
+	}
+	return next
+}
+
 // Rosters returns an iterator over the live members with their replicated state. It yields
-// the present members at once, and all members again after each change of a member or its
+// the present roster at once, and a new one after each change of a live member or its
 // state. Use it to route work, with Member.Available and Member.Service.
 //
-// The members are sorted by ID and include this node, unless it is an observer. All of them
-// are from one view. The state of a member is from the same generation as the member: after a
-// restart, it is empty until the new state arrives. The caller may change the slice.
+// A new roster costs time in proportion to the change. In a cluster of thousands, keep it so: read
+// only the members of [RosterView.Changed].
 //
-// A slow loop delays nothing. It skips to the latest members. The loop ends with ctx or with
+// A slow loop delays nothing. It skips to the latest roster. The loop ends with ctx or with
 // the node.
 //
 // Rosters attaches the replica, unless that has been done. The error matches [ErrNotOpen] if the replica
 // belongs to another node, or the node has another one for the type. It matches [ErrClosed] after the end
 // of the node.
-func Rosters[M any](ctx context.Context, node AnyNode, replica RosterReplica[M]) (iter.Seq[[]RosterMember[M]], error) {
+func Rosters[M any](ctx context.Context, node AnyNode, replica RosterReplica[M]) (iter.Seq[*RosterView[M]], error) {
 	if attached, err := node.AttachReplica(replica); errors.Is(err, ErrClosed) {
 		return nil, err
 	} else if attached == nil || attached != replica {
 		return nil, fmt.Errorf("%w: %w", ErrNotOpen, err)
 	}
-	return func(yield func([]RosterMember[M]) bool) {
-		empty := new(M)
-		var last *View
-		var lastStates []*M
+	return func(yield func(*RosterView[M]) bool) {
+		var cursor replicas.Cursor
+		roster, isFirst := &RosterView[M]{view: &View{}, empty: new(M)}, true
 		for view := range node.Views(ctx) {
-			members := make([]RosterMember[M], 0, view.Len())
-			states := make([]*M, 0, view.Len())
-			for m := range view.Members() {
-				state := replica.Shared(m.ID, uint64(m.Generation))
-				if state == nil {
-					state = empty
-				}
-				members, states = append(members, RosterMember[M]{m, state}), append(states, state)
-			}
-			if view == last && slices.Equal(states, lastStates) {
-				continue // another type of state has changed
-			}
-			last, lastStates = view, states
-			if !yield(members) {
+			roster = roster.next(view, replica, cursor.Advance(view, replica))
+			if (isFirst || len(roster.changed) > 0) && !yield(roster) {
 				return
 			}
+			isFirst = false
 		}
 	}, nil
 }
 
-// Roster is [Rosters] for a real node, and a replica that is attached to it.
+// Roster is [Rosters] for a real node, and a replica that is attached to it. It yields all members in a new slice, sorted
+// by ID. The caller may keep and change the slice.
 //
-// Deprecated: Use Rosters, which also accepts a simulated node.
+// That copy takes time. So with more than 256 members, two slices are at least 0.1 ms for each member apart: 1 s with
+// 10,000. A change within that time comes at its end, and one after it at once.
+//
+// Deprecated: Use Rosters, which copies only the changes, and also accepts a simulated node.
 func Roster[M any](ctx context.Context, node *Node, replica RosterReplica[M]) (iter.Seq[[]RosterMember[M]], error) {
 	if err := node.do(func(membership.Instant) error {
 		if node.core.Replicas.Get(replica.TypeID()) != replica {
@@ -82,5 +162,40 @@ func Roster[M any](ctx context.Context, node *Node, replica RosterReplica[M]) (i
 	}); err != nil {
 		return nil, err
 	}
-	return Rosters(ctx, node, replica)
+	rosters, err := Rosters(ctx, node, replica)
+	if err != nil {
+		return nil, err
+	}
+	return copyRosters(ctx, node, rosters), nil
+}
+
+// After Roster has copied more than freeCopy members, it waits for restPerMember for each of them.
+const (
+	freeCopy      = 256
+	restPerMember = 100 * time.Microsecond
+)
+
+// copyRosters yields the members of each roster in a new slice.
+func copyRosters[M any](ctx context.Context, node AnyNode, rosters iter.Seq[*RosterView[M]]) iter.Seq[[]RosterMember[M]] {
+	return func(yield func([]RosterMember[M]) bool) {
+		for roster := range rosters {
+			rested := restAfterCopy(node, roster.Len())
+			if !yield(slices.AppendSeq(make([]RosterMember[M], 0, roster.Len()), roster.Members())) {
+				return
+			}
+			if rested != nil {
+				_ = node.WaitSignal(ctx, rested) // after an error, the rosters end too
+			}
+		}
+	}
+}
+
+// restAfterCopy returns a channel that is closed when the next copy may be made, or nil if that is at once.
+func restAfterCopy(node AnyNode, members int) <-chan struct{} {
+	if members <= freeCopy {
+		return nil
+	}
+	rested := make(chan struct{})
+	node.After(time.Duration(members)*restPerMember, func() { close(rested) })
+	return rested
 }

@@ -78,19 +78,19 @@ func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
 		return fmt.Errorf("protoactor: %w", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	roster, err := hearsay.Rosters(ctx, p.node, p.node.Metadata())
+	rosters, err := hearsay.Rosters(ctx, p.node, p.node.Metadata())
 	if err != nil {
 		cancel()
 		return fmt.Errorf("protoactor: %w", errors.Join(err, withdraw()))
 	}
-	for members := range roster { // the first list is there when the start returns
-		t.update(members)
+	for roster := range rosters { // the first list is there when the start returns
+		t.update(roster)
 		break
 	}
 	var following sync.WaitGroup
 	following.Go(func() {
-		for members := range roster {
-			t.update(members)
+		for roster := range rosters {
+			t.update(roster)
 		}
 		if ctx.Err() == nil {
 			<-p.node.Done()

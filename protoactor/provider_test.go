@@ -74,14 +74,14 @@ func TestReturnThatTheRosterHasSkippedStopsTheActors(t *testing.T) {
 	w := newWorld(t)
 	p := w.members(1)[0]
 	before := w.awaitActors(1, p)
-	roster, err := hearsay.Rosters(t.Context(), p.node, p.node.Metadata())
+	rosters, err := hearsay.Rosters(t.Context(), p.node, p.node.Metadata())
 	if err != nil {
 		t.Fatal(err)
 	}
-	for members := range roster {
+	for roster := range rosters {
 		behind := newTopology(p.Cluster, p.node)
 		behind.returns, behind.wasListed = p.node.Stats().Membership.Returns-1, true
-		behind.update(members)
+		behind.update(roster)
 		break
 	}
 	w.await("the actors stop", func() bool { return w.activeAt(p) == 0 })

@@ -34,7 +34,7 @@ func newTopology(c *cluster.Cluster, node *hearsay.Node) *topology {
 }
 
 // update passes the systems of the available members to the cluster.
-func (t *topology) update(roster []hearsay.RosterMember[hearsay.Metadata]) {
+func (t *topology) update(roster *hearsay.RosterView[hearsay.Metadata]) {
 	systems := t.read(roster)
 	isOwn := func(s system.System) bool { return s.ID == t.cluster.ActorSystem.ID }
 	// While the node is shown as dead, others activate its actors, and a list without it stops the outdated ones. A
@@ -48,9 +48,9 @@ func (t *topology) update(roster []hearsay.RosterMember[hearsay.Metadata]) {
 }
 
 // read returns the systems of the available members.
-func (t *topology) read(roster []hearsay.RosterMember[hearsay.Metadata]) (systems []system.System) {
-	labels := make(map[string]string, len(roster))
-	for _, m := range roster {
+func (t *topology) read(roster *hearsay.RosterView[hearsay.Metadata]) (systems []system.System) {
+	labels := make(map[string]string, roster.Len())
+	for m := range roster.Members() {
 		s, ok, err := system.Of(m.State, t.cluster.Config.Name)
 		if ok && m.Available() {
 			systems = append(systems, s)

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -97,13 +98,13 @@ func start(state *State, cfg Config) (*Gateway, error) {
 		return nil, errors.Join(err, listener.Close())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	roster, err := hearsay.Rosters(ctx, node, node.Metadata())
+	rosters, err := hearsay.Rosters(ctx, node, node.Metadata())
 	if err != nil { // the node has ended, and its label with it
 		cancel()
 		return nil, errors.Join(err, listener.Close())
 	}
-	for members := range roster { // the first streams find their peers
-		g.update(members)
+	for roster := range rosters { // the first streams find their peers
+		g.update(slices.Collect(roster.Members()))
 		break
 	}
 	server := grpc.NewServer(grpc.Creds(g.credentials), grpc.ConnectionTimeout(handshakeTimeout))
@@ -115,8 +116,8 @@ func start(state *State, cfg Config) (*Gateway, error) {
 	})
 	g.running.Go(func() { g.renewIDs(ctx) })
 	g.running.Go(func() {
-		for members := range roster {
-			g.update(members)
+		for roster := range rosters {
+			g.update(slices.Collect(roster.Members()))
 		}
 		cancel()
 		g.update(nil)

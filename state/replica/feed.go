@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/hearsay-gossip/hearsay/internal/journal"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -73,6 +74,7 @@ func (r *Replica[M, F]) Feed(updates []Update) {
 	defer r.mu.Unlock()
 	for i := range updates {
 		u := &updates[i]
+		journal.Note(&r.changedMembers, u.Member)
 		switch u.Kind {
 		case Changed:
 			r.applyChange(u.Member, u.Generation, u.Change)

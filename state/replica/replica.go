@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/hearsay-gossip/hearsay/internal/journal"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -24,6 +25,8 @@ type Host interface {
 type Replica[M any, F ~uint32] struct {
 	typ *Type[M]
 	id  uint32
+	// changedMembers has the members of the latest updates, for rosters and placements.
+	changedMembers
 
 	// writing is locked from reading this node's state to writing the difference.
 	writing sync.Mutex
@@ -45,6 +48,9 @@ type Replica[M any, F ~uint32] struct {
 	subscriptions []*subscription
 	isClosed      bool
 }
+
+// changedMembers lets a Replica embed a journal without exporting a field.
+type changedMembers = journal.Journal
 
 // New returns a replica without a node. Generated code calls it.
 func New[M any, F ~uint32](typ *Type[M]) *Replica[M, F] {

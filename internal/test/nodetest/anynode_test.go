@@ -134,8 +134,8 @@ func TestAnyNodeLoopsFollowAnotherMember(t *testing.T) {
 			if err != nil {
 				return false
 			}
-			for members := range rosters {
-				if members[1].State.Rate == 7 {
+			for roster := range rosters {
+				if m, ok := roster.Get("n1"); ok && m.State.Rate == 7 {
 					return true
 				}
 			}

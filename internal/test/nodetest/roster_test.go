@@ -24,7 +24,8 @@ type rosterMember = hearsay.RosterMember[hearsay.Metadata]
 // rosterOf returns the roster of a node over its metadata.
 func rosterOf(ctx context.Context, t *testing.T, n *hearsay.Node) iter.Seq[[]rosterMember] {
 	t.Helper()
-	roster, err := hearsay.Rosters(ctx, n, n.Metadata())
+	//lint:ignore SA1019 Roster copies what Rosters yields, so this tests both
+	roster, err := hearsay.Roster(ctx, n, n.Metadata())
 	if err != nil {
 		t.Fatal(err)
 	}
