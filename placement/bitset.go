@@ -37,25 +37,11 @@ func (b bitset) encode(shards int) []byte {
 	return encoded[:readySize(shards)]
 }
 
-// union adds the shards of an encoded set. It ignores those for which the set has no room.
-func (b bitset) union(encoded []byte) {
-	for at := range b {
-		if len(encoded) < 8 {
-			var last [8]byte
-			copy(last[:], encoded)
-			b[at] |= binary.LittleEndian.Uint64(last[:])
-			return
-		}
-		b[at] |= binary.LittleEndian.Uint64(encoded)
-		encoded = encoded[8:]
-	}
-}
-
-// fill adds all shards.
-func (b bitset) fill() {
-	for at := range b {
-		b[at] = ^uint64(0)
-	}
+// wordOf returns a word of an encoded set, which may be too short for it.
+func wordOf(encoded []byte, at int) uint64 {
+	var word [8]byte
+	copy(word[:], encoded[min(8*at, len(encoded)):])
+	return binary.LittleEndian.Uint64(word[:])
 }
 
 // count returns the number of shards in the set.

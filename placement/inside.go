@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
@@ -19,12 +20,15 @@ func init() {
 		if s.wake = wake; s.reviewer != nil {
 			s.reviewer.keepsUntilRelease = true
 		}
-		return opened{s}
+		return opened{s, new(replicas.Cursor)}
 	}
 }
 
 // opened implements inside.Shards.
-type opened struct{ s *Shards }
+type opened struct {
+	s      *Shards
+	cursor *replicas.Cursor
+}
 
 // Tenure implements inside.Shards.
 func (o opened) Tenure(shard int) (fence uint64, isValid bool) {
@@ -52,15 +56,17 @@ func (o opened) Explain() string { return o.s.explain() }
 // IsClosed implements inside.Shards.
 func (o opened) IsClosed() bool { return o.s.current.Load().isLast }
 
-// Members implements inside.Shards.
-func (o opened) Members(view *hearsay.View) (members []inside.Member) {
-	for m := range view.Members() {
-		if state := o.s.stateOf(m); state != nil && state.Placements[o.s.config.Name] != nil {
-			p := state.Placements[o.s.config.Name]
-			members = append(members, inside.Member{Member: m, Shards: int(p.Shards), Ready: p.Ready, Claims: p.Claims, Fence: p.Fence, Annex: p.Annex})
-		}
+// Changed implements inside.Shards.
+func (o opened) Changed(view *hearsay.View) []string { return o.cursor.Advance(view, o.s.replica) }
+
+// Member implements inside.Shards.
+func (o opened) Member(view *hearsay.View, id string) (inside.Member, bool) {
+	m, _ := view.Get(id)
+	p := o.s.entryOf(m)
+	if p == nil {
+		return inside.Member{}, false
 	}
-	return members
+	return inside.Member{Member: m, Shards: int(p.Shards), Ready: p.Ready, Claims: p.Claims, Fence: p.Fence, Annex: p.Annex}, true
 }
 
 // Publish implements inside.Shards.

@@ -48,11 +48,23 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 			}
 			work += cost
 			s := &Shards{node: node, config: config, stateOf: func(m hearsay.Member) *hearsayv1.PlacementState { return states[m.ID] }}
-			members, _ := s.read()
-			tables[name] = newTable(config.Shards, config.Copies, members, nil)
+			tables[name] = newTable(config.Shards, config.Copies, s.readAll(), nil)
 		}
 	}
 	return tables, nil
+}
+
+// readAll returns the members that may own shards, in the order of a table. It uses no earlier result.
+func (s *Shards) readAll() (members []Member) {
+	for m := range s.node.View().Members() {
+		if published, ready, isOpen := s.published(m); isOpen {
+			if member, mayOwn := s.memberOf(m, published, ready); mayOwn {
+				members = append(members, member)
+			}
+		}
+	}
+	slices.SortFunc(members, compareMembers)
+	return members
 }
 
 // maxInspectWork limits the pairs of a shard and a member that Inspect compares. It allows 200,000

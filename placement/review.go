@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -12,6 +13,8 @@ type reviewer struct {
 	*custody
 	// view is the view of the latest review in contact.
 	view *hearsay.View
+	// others has the claims of the other members in the latest review.
+	others *claimCounts
 	// openWaits counts the waits that run after the start or a death. During them, members that this node does
 	// not reach may still hold shards.
 	openWaits int
@@ -148,12 +151,8 @@ func (r *reviewer) waitAfter(contact hearsay.Contact, view *hearsay.View) time.D
 	if r.view == nil {
 		return max(contact.Lag, contact.DeathLag)
 	}
-	if r.view == view {
-		return 0
-	}
-	for m := range view.Gone() {
-		before, _ := r.view.Get(m.ID)
-		isNew := before.Status != m.Status || before.Generation != m.Generation || before.Incarnation != m.Incarnation
+	for before, m := range view.Changes(r.view) {
+		isNew := m.Status.IsGone() && (before.Status != m.Status || before.Generation != m.Generation || before.Incarnation != m.Incarnation)
 		// A removed member has left, or it was removed while it was running.
 		if isNew && (m.Status == hearsay.StatusDead || before.Status == hearsay.StatusUp || before.Status == hearsay.StatusSuspect) {
 			return contact.DeathLag
@@ -162,24 +161,26 @@ func (r *reviewer) waitAfter(contact hearsay.Contact, view *hearsay.View) time.D
 	return 0
 }
 
-// othersClaims returns the shards that other members claim, and notes their fencing tokens. A member with
-// other settings may mean other shards by the same numbers, so each of its claims counts for all shards.
+// othersClaims returns the shards that other members claim, and notes their fencing tokens. The result is valid until the
+// next call. A member with other settings may mean other shards by the same numbers, so each of its claims counts for all
+// shards.
 func (s *Shards) othersClaims(view *hearsay.View) bitset {
-	r, all := s.reviewer, newBitset(s.config.Shards)
-	for m := range view.Members() {
-		state := s.stateOf(m)
-		if m.ID == s.self || state == nil || state.Placements[s.config.Name] == nil {
+	r := s.reviewer
+	for _, id := range r.others.cursor.Advance(view, s.replica) {
+		m, _ := view.Get(id)
+		p := s.entryOf(m)
+		if id == s.self || p == nil {
+			r.others.set(id, nil)
 			continue
 		}
-		p := state.Placements[s.config.Name]
 		if p.Fence < maxFence {
 			r.greatestFence, r.othersFence = max(r.greatestFence, p.Fence), max(r.othersFence, p.Fence)
 		}
-		if p.Rule == s.own.rule && p.Shards == s.own.shards {
-			all.union(p.Claims)
-		} else if !ReadySet(p.Claims).isEmpty() {
-			all.fill()
+		claims := p.Claims
+		if (p.Rule != s.own.rule || p.Shards != s.own.shards) && !ReadySet(claims).isEmpty() {
+			claims = bytes.Repeat([]byte{0xff}, readySize(s.config.Shards))
 		}
+		r.others.set(id, claims)
 	}
-	return all
+	return r.others.all
 }

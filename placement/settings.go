@@ -18,14 +18,24 @@ type settings struct {
 // member, old values do not count.
 type stateOf func(hearsay.Member) *hearsayv1.PlacementState
 
+// entryOf returns what a member has published for the placement, or nil if it is not live or has not opened it.
+func (s *Shards) entryOf(m hearsay.Member) *hearsayv1.PlacementSettings {
+	if !m.Status.Live() {
+		return nil
+	}
+	if state := s.stateOf(m); state != nil {
+		return state.Placements[s.config.Name]
+	}
+	return nil
+}
+
 // published returns the settings of a member and the shards for which it is ready. It returns
 // false if the member has not opened the placement.
 func (s *Shards) published(m hearsay.Member) (found settings, ready ReadySet, ok bool) {
-	state := s.stateOf(m)
-	if state == nil || state.Placements[s.config.Name] == nil {
+	p := s.entryOf(m)
+	if p == nil {
 		return settings{}, "", false
 	}
-	p := state.Placements[s.config.Name]
 	if len(p.Ready) == readySize(s.config.Shards) {
 		ready = ReadySet(p.Ready)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -34,10 +33,9 @@ type Shards struct {
 	// custody is nil until the first call of Holds.
 	custody atomic.Pointer[custody]
 
-	// updating is locked during Update, and protects mismatched: the settings of the members
-	// that were reported to Config.OnMismatch.
-	updating   sync.Mutex
-	mismatched map[string]settings
+	// updating is locked during Update, and protects inputs.
+	updating sync.Mutex
+	inputs   inputs
 
 	// mu protects the fields below. No function of the user runs under it.
 	mu       sync.Mutex
@@ -79,11 +77,6 @@ func start(node hearsay.AnyNode, config Config, annex []byte) (*Shards, error) {
 		return nil, fmt.Errorf("placement: %w", err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	rosters, err := hearsay.Rosters(ctx, node, replica)
-	if err != nil {
-		stop()
-		return nil, fmt.Errorf("placement: %w", err)
-	}
 	s, err := newShards(node, replica, config, annex, stop)
 	if err != nil {
 		stop()
@@ -91,18 +84,10 @@ func start(node hearsay.AnyNode, config Config, annex []byte) (*Shards, error) {
 	}
 	node.Go(func() {
 		defer s.Close() // the node has ended
-		for range rosters {
-			s.Update()
+		for range node.Views(ctx) {
+			s.update(false)
 		}
 	})
-	if config.Filter.Accept != nil {
-		metadata := node.Metadata()
-		node.Go(func() {
-			for range metadata.Changes(ctx) {
-				s.Update()
-			}
-		})
-	}
 	return s, nil
 }
 
@@ -116,6 +101,7 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 		ruleVersion, uint32(config.Shards), uint32(config.Copies), uint32(config.Weight), config.Filter.Name,
 	}}
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
+	s.inputs.opened = map[string]settings{}
 	s.current.Store(&snapshot{replaced: make(chan struct{})})
 	s.setMembers(nil)
 	if !node.Observer() {
@@ -153,22 +139,31 @@ func (s *Shards) Close() {
 
 // Update reads the view and the state of the node, and computes the owners again if an input
 // has changed. A placement of Start does that by itself, a moment after each change.
-func (s *Shards) Update() {
+func (s *Shards) Update() { s.update(true) }
+
+// update follows the changes since its last call. Unless isForced is true, it skips the work for which it finds no reason.
+func (s *Shards) update(isForced bool) {
 	s.updating.Lock()
 	defer s.updating.Unlock()
-	members, mismatches := s.read()
-	s.mu.Lock()
-	if !s.isClosed && !slices.Equal(members, s.Table().members) {
-		s.setMembers(members)
+	found := s.read()
+	if !found.isAny && !isForced {
+		return // another type of state has changed
 	}
+	s.mu.Lock()
+	if !s.isClosed && found.hasNewMembers {
+		s.setMembers(s.inputs.members)
+	}
+	hadContact := s.reviewer != nil && s.reviewer.wasInContact
 	s.review()
 	if s.isUnpublished {
 		_ = s.publish() // fails only after the end of the node
 	}
 	s.report()
-	s.wake()
+	if isForced || found.isRelevant || s.reviewer != nil && s.reviewer.wasInContact != hadContact {
+		s.wake()
+	}
 	s.mu.Unlock()
-	for _, m := range mismatches {
+	for _, m := range found.mismatches {
 		s.reportMismatch(m)
 	}
 }
@@ -187,43 +182,4 @@ func (s *Shards) replace(table *Table) {
 	next := &snapshot{table, s.isClosed, make(chan struct{})}
 	close(s.current.Swap(next).replaced)
 	s.wake()
-}
-
-// read returns the members that may own shards, in the order of a table, and the new
-// mismatches.
-func (s *Shards) read() (members []Member, found []Mismatch) {
-	mismatched := map[string]settings{}
-	for m := range s.node.View().Members() {
-		other, ready, isOpen := s.published(m)
-		if !isOpen {
-			continue
-		}
-		if differences := s.mismatches(m.ID, other); len(differences) > 0 {
-			if mismatched[m.ID] = other; s.mismatched[m.ID] != other {
-				found = append(found, differences...)
-			}
-		}
-		member := Member{m.ID, m.Zone, min(max(int(other.weight), 1), MaxWeight), ready}
-		if !m.Available() || !s.isAccepted(m) {
-			member.Weight = 0
-		}
-		if member.Weight > 0 || m.Status != hearsay.StatusLeaving && !ready.isEmpty() {
-			members = append(members, member)
-		}
-	}
-	slices.SortFunc(members, compareMembers)
-	s.mismatched = mismatched
-	return members, found
-}
-
-// isAccepted reports whether a member passes the filter.
-func (s *Shards) isAccepted(m hearsay.Member) bool {
-	if s.config.Filter.Accept == nil {
-		return true
-	}
-	metadata := s.node.Metadata().Shared(m.ID, uint64(m.Generation))
-	if metadata == nil {
-		metadata = &hearsay.Metadata{}
-	}
-	return s.config.Filter.Accept(Candidate{m.ID, m.Zone, metadata})
 }

@@ -17,8 +17,6 @@ type absences struct {
 	missing map[uint64]string
 	// away has, by ID, since when members are away that can return with old data.
 	away map[string]time.Time
-	// dead has the dead members of the last view.
-	dead map[string]hearsay.Generation
 	// hasBeenWell: all shards have been in use. hasHadContact: the view has been complete.
 	hasBeenWell, hasHadContact bool
 }
@@ -28,8 +26,9 @@ func (a *absences) follow(w, last *world) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if last != nil {
-		for _, m := range last.others {
-			if now := w.member(m.ID); now != nil && now.store() == m.store() {
+		for _, id := range w.changed {
+			m := last.member(id)
+			if now := w.member(id); m == nil || now != nil && now.store() == m.store() {
 				continue
 			}
 			// What a member has published counts only if this one has kept its contact, or that one has drained and left.
@@ -42,9 +41,7 @@ func (a *absences) follow(w, last *world) {
 			}
 		}
 	}
-	if last == nil || last.view != w.view {
-		a.followDeaths(w, last)
-	}
+	a.followDeaths(w, last)
 	a.hasHadContact = a.hasHadContact || w.isInContact
 	a.hasBeenWell = a.hasBeenWell || w.isEstablished() // so that a rolling restart does not forget it
 	maps.DeleteFunc(a.missing, func(store uint64, id string) bool {
@@ -58,24 +55,19 @@ func (a *absences) follow(w, last *world) {
 
 // followDeaths notes the dead members that this one has never seen alive. It cannot know what they had.
 func (a *absences) followDeaths(w, last *world) {
-	dead := map[string]hearsay.Generation{}
-	for m := range w.view.Gone() {
-		if m.Status != hearsay.StatusDead {
+	var since *hearsay.View
+	if last != nil {
+		since = last.view
+	}
+	for before, m := range w.view.Changes(since) {
+		isKnown := before.Generation == m.Generation && (before.Status.Live() || before.Status == hearsay.StatusDead)
+		if m.Status != hearsay.StatusDead || isKnown {
 			continue
-		}
-		if dead[m.ID] = m.Generation; a.dead[m.ID] == m.Generation {
-			continue
-		}
-		if last != nil {
-			if before, _ := last.view.Get(m.ID); before.Status.Live() && before.Generation == m.Generation {
-				continue
-			}
 		}
 		if a.setAway(m.ID, w.now); a.hasHadContact { // else it has died before the start of this member
 			a.add(m.ID, uint64(m.Generation), w.now)
 		}
 	}
-	a.dead = dead
 }
 
 // add notes a store that has vanished. The caller holds mu.

@@ -3,6 +3,7 @@ package sharded
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -36,14 +37,16 @@ type world struct {
 	self  string
 	view  *hearsay.View
 	table *placement.Table
-	// others has the other live members of the placement, sorted by ID.
-	others []*member
-	byID   map[string]*member
-	// claims has the shards that they claim, and greatestFence is the greatest token that any member knows.
-	claims        shardSet
-	greatestFence uint64
-	isInContact   bool
-	lapses        uint32
+	// others has the other live members of the placement, sorted by ID. Of these, and of those in the last world, changed has
+	// the IDs of all that may differ. Worlds share the members that do not.
+	others  []*member
+	changed []string
+	// claims has the shards that the others claim, and copies those of which they have one.
+	claims, copies shardSet
+	// greatestFence is the greatest token that any member knows, and ownFence that of this one.
+	greatestFence, ownFence uint64
+	isInContact             bool
+	lapses                  uint32
 }
 
 // member is another member of the placement.
@@ -51,9 +54,10 @@ type member struct {
 	inside.Member
 	// annex is nil for a released member, which speaks version 1.
 	annex *shardedv1.Annex
-	// copies has the shards of which it has a copy.
-	copies  shardSet
-	process *process
+	// copies has the shards of which it has a copy, and claims those that it claims. Both are empty if it has another number
+	// of shards.
+	copies, claims shardSet
+	process        *process
 }
 
 // process has what this member has learned about one run of another member's service. Each run has one.
@@ -74,34 +78,83 @@ func (m *member) store() uint64 {
 	return m.annex.Store
 }
 
-func (s *Service) newWorld() *world {
-	w := &world{now: s.node.Now(), self: s.node.ID(), byID: map[string]*member{}, claims: newShardSet(len(s.all))}
+// newWorld returns the world that follows the last one, which may be nil.
+func (s *Service) newWorld(last *world) *world {
+	w := &world{self: s.node.ID(), claims: newShardSet(len(s.all)), copies: newShardSet(len(s.all))}
+	if last != nil {
+		*w = *last
+	}
+	w.now, w.changed = s.node.Now(), nil
 	if !s.node.Observer() { // first, so that the view has what the node has learned by then
 		w.lapses, w.isInContact = s.node.Contact().Lapses, s.inside.InContact()
 	}
 	w.table, w.view = s.shards.Table(), s.node.View()
-	last := s.world.Load()
-	for _, published := range s.inside.Members(w.view) {
-		if published.Fence < maxVersion {
-			w.greatestFence = max(w.greatestFence, published.Fence)
-		}
-		if published.ID == w.self {
+	hasNewSets, ownFence := false, w.ownFence
+	for _, id := range s.inside.Changed(w.view) {
+		published, isOpen := s.inside.Member(w.view, id)
+		if id == w.self {
+			w.ownFence = published.Fence
 			continue
 		}
-		m := newMember(published, last.member(published.ID))
-		if m.Shards == len(s.all) {
-			w.claims.union(m.Claims)
-		} else {
-			m.copies = nil // it means other shards
+		before := last.member(id)
+		var m *member
+		if isOpen {
+			m = newMember(published, before, len(s.all))
+		} else if before == nil {
+			continue
 		}
-		w.others, w.byID[m.ID] = append(w.others, m), m
+		w.setMember(id, m)
+		hasNewSets = hasNewSets || m == nil || before == nil || !bytes.Equal(m.claims, before.claims) || !bytes.Equal(m.copies, before.copies)
+	}
+	if hasNewSets {
+		w.uniteSets(len(s.all))
+	}
+	if len(w.changed) > 0 || w.ownFence != ownFence {
+		w.findGreatestFence()
 	}
 	return w
 }
 
+// setMember replaces another member of a new world, or removes it if m is nil.
+func (w *world) setMember(id string, m *member) {
+	if len(w.changed) == 0 {
+		w.others = slices.Clone(w.others)
+	}
+	w.changed = append(w.changed, id)
+	switch at, isListed := w.find(id); {
+	case m == nil:
+		w.others = slices.Delete(w.others, at, at+1)
+	case isListed:
+		w.others[at] = m
+	default:
+		w.others = slices.Insert(w.others, at, m)
+	}
+}
+
+func (w *world) uniteSets(shards int) {
+	w.claims, w.copies = newShardSet(shards), newShardSet(shards)
+	for _, m := range w.others {
+		w.claims.union(m.claims)
+		w.copies.union(m.copies)
+	}
+}
+
+func (w *world) findGreatestFence() {
+	w.greatestFence = 0
+	note := func(fence uint64) {
+		if fence < maxVersion {
+			w.greatestFence = max(w.greatestFence, fence)
+		}
+	}
+	note(w.ownFence)
+	for _, m := range w.others {
+		note(m.Fence)
+	}
+}
+
 // newMember returns a member. last is the same one in the last world, or nil.
-func newMember(published inside.Member, last *member) *member {
-	m := &member{Member: published, copies: published.Ready}
+func newMember(published inside.Member, last *member, shards int) *member {
+	m := &member{Member: published, copies: published.Ready, claims: published.Claims}
 	switch {
 	case len(m.Annex) == 0:
 	case last != nil && bytes.Equal(last.Annex, m.Annex):
@@ -110,6 +163,9 @@ func newMember(published inside.Member, last *member) *member {
 		m.annex = &shardedv1.Annex{}
 		_ = m.annex.Unmarshal(m.Annex) // then it is empty, and the member can prove nothing
 		m.copies = m.annex.Copies
+	}
+	if m.Shards != shards { // it means other shards
+		m.copies, m.claims = nil, nil
 	}
 	if last != nil && last.Generation == m.Generation && last.isReleased() == m.isReleased() &&
 		(m.isReleased() || bytes.Equal(last.annex.PublicKey, m.annex.PublicKey)) {
@@ -125,7 +181,15 @@ func (w *world) member(id string) *member {
 	if w == nil {
 		return nil
 	}
-	return w.byID[id]
+	if at, ok := w.find(id); ok {
+		return w.others[at]
+	}
+	return nil
+}
+
+// find returns the index of a member in others, or the one at which it belongs.
+func (w *world) find(id string) (int, bool) {
+	return slices.BinarySearchFunc(w.others, id, func(m *member, id string) int { return strings.Compare(m.ID, id) })
 }
 
 // first returns the first owner of a shard, or "".
@@ -143,9 +207,7 @@ func (w *world) isOwner(shard int, id string) bool {
 // hasAllShards reports whether each shard has a copy somewhere.
 func (w *world) hasAllShards(own shardSet) bool {
 	all := slices.Clone(own)
-	for _, m := range w.others {
-		all.union(m.copies)
-	}
+	all.union(w.copies)
 	for shard := range w.table.Shards() {
 		if !all.has(shard) {
 			return false

@@ -16,7 +16,7 @@ var (
 	Start func(node hearsay.AnyNode, config any, annex []byte) (shards any, err error)
 	// Attach returns the inside of a *placement.Shards. From then on, the member keeps each shard that it has taken until
 	// it calls Release, also if it is no longer the first owner. wake is called, under a lock, whenever a result of a
-	// method may have changed.
+	// method may have changed. Of the members that have not opened the placement, only this one and the dead ones count.
 	Attach func(shards any, wake func()) Shards
 )
 
@@ -31,8 +31,11 @@ type Shards interface {
 	Explain() string
 	// IsClosed reports whether the placement has ended.
 	IsClosed() bool
-	// Members returns the members of a view that have opened the placement, sorted by ID.
-	Members(view *hearsay.View) []Member
+	// Changed returns the sorted IDs of the members for which Member may have another result than with the view of the last
+	// call. Calls must not overlap.
+	Changed(view *hearsay.View) []string
+	// Member returns a live member of a view, if it has opened the placement.
+	Member(view *hearsay.View, id string) (Member, bool)
 	// Publish replaces the annex, and changes the shards for which this member is ready.
 	Publish(annex []byte, ready, unready []int)
 }

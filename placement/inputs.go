@@ -1,0 +1,97 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/replicas"
+)
+
+// inputs has what a placement has read of the members, so that it reads again only those that have changed.
+type inputs struct {
+	cursor replicas.Cursor
+	// opened has the settings of the live members that have opened the placement.
+	opened map[string]settings
+	// members may own shards. They are in the order of a table, which may share the slice.
+	members []Member
+}
+
+// news is what has changed in the inputs.
+type news struct {
+	// isAny: a member of the cluster may have changed.
+	isAny bool
+	// isRelevant: one of them is this node, is dead, or has or had the placement open.
+	isRelevant bool
+	// hasNewMembers: inputs.members has changed.
+	hasNewMembers bool
+	mismatches    []Mismatch
+}
+
+// read updates the inputs. The caller holds updating.
+func (s *Shards) read() (found news) {
+	in, view := &s.inputs, s.node.View()
+	sources := []any{s.replica}
+	if s.config.Filter.Accept != nil {
+		sources = append(sources, s.node.Metadata())
+	}
+	for _, id := range in.cursor.Advance(view, sources...) {
+		m, _ := view.Get(id)
+		before, wasOpen := in.opened[id]
+		other, ready, isOpen := s.published(m)
+		found.isAny = true
+		found.isRelevant = found.isRelevant || isOpen || wasOpen || id == s.self || m.Status == hearsay.StatusDead
+		if !isOpen {
+			delete(in.opened, id)
+			in.set(Member{ID: id}, false, &found)
+			continue
+		}
+		if in.opened[id] = other; !wasOpen || other != before {
+			found.mismatches = append(found.mismatches, s.mismatches(id, other)...)
+		}
+		member, mayOwn := s.memberOf(m, other, ready)
+		in.set(member, mayOwn, &found)
+	}
+	return found
+}
+
+// set replaces the member with the ID of m, or removes it if it may not own shards.
+func (in *inputs) set(m Member, mayOwn bool, found *news) {
+	at, isListed := slices.BinarySearchFunc(in.members, Member{ID: m.ID, Weight: 1}, compareMembers)
+	if !isListed {
+		at, isListed = slices.BinarySearchFunc(in.members, Member{ID: m.ID}, compareMembers)
+	}
+	if isListed == mayOwn && (!isListed || in.members[at] == m) {
+		return
+	}
+	if !found.hasNewMembers {
+		in.members, found.hasNewMembers = slices.Clone(in.members), true
+	}
+	if isListed {
+		in.members = slices.Delete(in.members, at, at+1)
+	}
+	if mayOwn {
+		at, _ = slices.BinarySearchFunc(in.members, m, compareMembers)
+		in.members = slices.Insert(in.members, at, m)
+	}
+}
+
+// memberOf returns a member that has opened the placement as a table has it, and whether it may own shards.
+func (s *Shards) memberOf(m hearsay.Member, published settings, ready ReadySet) (member Member, mayOwn bool) {
+	member = Member{m.ID, m.Zone, min(max(int(published.weight), 1), MaxWeight), ready}
+	if !m.Available() || !s.isAccepted(m) {
+		member.Weight = 0
+	}
+	return member, member.Weight > 0 || m.Status != hearsay.StatusLeaving && !ready.isEmpty()
+}
+
+// isAccepted reports whether a member passes the filter.
+func (s *Shards) isAccepted(m hearsay.Member) bool {
+	if s.config.Filter.Accept == nil {
+		return true
+	}
+	metadata := s.node.Metadata().Shared(m.ID, uint64(m.Generation))
+	if metadata == nil {
+		metadata = &hearsay.Metadata{}
+	}
+	return s.config.Filter.Accept(Candidate{m.ID, m.Zone, metadata})
+}
