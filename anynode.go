@@ -29,6 +29,8 @@ type AnyNode interface {
 	ID() string
 	// Observer reports whether the node sees the members without being one.
 	Observer() bool
+	// Zone returns the location of the node, or "".
+	Zone() string
 	// Generation returns the number of this run of the node.
 	Generation() Generation
 	// Joined reports whether the node has joined.

@@ -77,6 +77,9 @@ func (n *Node) Joined() bool { return n.Running() && n.machine.HasJoined() }
 // not a member.
 func (n *Node) Observer() bool { return n.config.Observer }
 
+// Zone returns Config.Zone.
+func (n *Node) Zone() string { return n.config.Zone }
+
 // Isolated reports whether no other node responds to this one. Its view then shows all
 // others as dead.
 func (n *Node) Isolated() bool { return n.Running() && n.node.Isolated() }

@@ -84,6 +84,12 @@ func (p partial) Contact() hearsay.Contact {
 	return hearsay.Contact{}
 }
 
+// Zone returns the zone in the node's view, which an observer does not have.
+func (p partial) Zone() string {
+	self, _ := p.View().Get(p.ID())
+	return self.Zone
+}
+
 // RoundTrip knows no round trips.
 func (partial) RoundTrip(string) (time.Duration, bool) { return 0, false }
 

@@ -478,3 +478,17 @@ func (mr *MockAnyNodeMockRecorder) WithTimeout(ctx, d interface{}) *gomock.Call 
 	mr.mock.ctrl.T.Helper()
 	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "WithTimeout", reflect.TypeOf((*MockAnyNode)(nil).WithTimeout), ctx, d)
 }
+
+// Zone mocks base method.
+func (m *MockAnyNode) Zone() string {
+	m.ctrl.T.Helper()
+	ret := m.ctrl.Call(m, "Zone")
+	ret0, _ := ret[0].(string)
+	return ret0
+}
+
+// Zone indicates an expected call of Zone.
+func (mr *MockAnyNodeMockRecorder) Zone() *gomock.Call {
+	mr.mock.ctrl.T.Helper()
+	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "Zone", reflect.TypeOf((*MockAnyNode)(nil).Zone))
+}
