@@ -39,12 +39,14 @@ func BenchmarkOwner(b *testing.B) {
 
 // BenchmarkTable computes the owners after a change of the members.
 func BenchmarkTable(b *testing.B) {
-	for _, size := range []struct{ members, copies, zones int }{{50, 3, 3}, {1000, 1, 1}, {1000, 3, 1}, {1000, 3, 3}} {
-		b.Run(fmt.Sprintf("members=%d/copies=%d/zones=%d", size.members, size.copies, size.zones), func(b *testing.B) {
+	for _, size := range []struct{ members, copies, zones, shards int }{
+		{50, 3, 3, 4096}, {1000, 1, 1, 4096}, {1000, 3, 1, 4096}, {1000, 3, 3, 4096}, {1000, 3, 3, 65536}, {10000, 3, 3, 65536},
+	} {
+		b.Run(fmt.Sprintf("members=%d/copies=%d/zones=%d/shards=%d", size.members, size.copies, size.zones, size.shards), func(b *testing.B) {
 			members := randomMembers(rand.New(rand.NewPCG(testenv.Seed(1), 1)), size.members, 1, size.zones)
 			before := rusage.CPU()
 			for b.Loop() {
-				newTable(4096, size.copies, members, nil)
+				newTable(size.shards, size.copies, members, nil)
 			}
 			b.ReportMetric(float64((rusage.CPU()-before).Microseconds())/1000/float64(b.N), "cpu-ms/op")
 		})

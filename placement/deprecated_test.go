@@ -41,7 +41,7 @@ func TestNewAcceptsANodeWithoutOptionalMethods(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.AfterFunc(time.Second, shards.Update)
-		if err := shards.WaitSettled(t.Context()); err != nil || shards.Holds(nil) || shards.Owner(nil) != "a" {
+		if err := shards.WaitSettled(t.Context()); err != nil || shards.Holds(nil) || shards.Owner(nil) != "a" || shards.NearestOwner(nil) != "a" {
 			t.Errorf("the owner is %q: %v", shards.Owner(nil), err)
 		}
 		time.Sleep(time.Minute)

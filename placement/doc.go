@@ -17,6 +17,10 @@
 // All members that have opened the placement own shards while [hearsay.Member.Available] is
 // true. So a suspect keeps its shards, and an unhealthy or leaving member loses them.
 //
+// [Shards.NearestOwner] selects an owner in the node's zone, for reads that may be stale.
+//
+// A placement is for up to about 1,000 members. The cluster can have more, which do not open it.
+//
 // # Epochs
 //
 // [Shards.Epoch] is a hash of everything that determines the owners. Equal epochs mean equal

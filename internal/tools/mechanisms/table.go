@@ -126,6 +126,10 @@ var suites = []suite{
 		{"limits of encoded members", "state/replica/member.go", "func (r *Replica[M, F]) canStayEncoded(", "return len(m.few) < maxFew", "TestMemberThatNobodyHasReadKeepsToMaxItems"},
 		{"rebuilt messages", "state/replica/feed.go", "func (r *Replica[M, F]) rebuild(", "return", "TestHostileStateTakesBoundedMemory"},
 	}},
+	{".", []mechanism{
+		{"journal of changed members", "internal/journal/journal.go", "func Note(", "return", "TestRostersCostAsMuchAsTheChanges"},
+		{"rest after a copy of a roster", "roster.go", "func restAfterCopy(", "return nil", "TestCopiesOfRostersRestOnlyInLargeClusters"},
+	}},
 	{"placement", []mechanism{
 		{"polls after a sign of a split", "membership/lease.go", "func (l *lease) hasSignOfSplit(", "return l.now >= staleAt", "TestLuckyProbesDoNotHideASplit"},
 		{"dead members in the electorate", "membership/majority.go", "func (v *electorate) isWon(", "v.deaths = nil", "TestHoldWithoutMajority"},
@@ -138,6 +142,9 @@ var suites = []suite{
 		{"finding without an owner", "placement/contact.go", "func (s *Shards) isLongVacant(", "return false", "TestPlacementWithoutOwnerIsExplained"},
 		{"timeout for a majority", "placement/contact.go", "func (s *Shards) hasTimedOut(", "return false", "TestMajorityTimeoutEndsTheWait"},
 		{"wait before that timeout", "placement/contact.go", "func (s *Shards) hasTimedOut(", "c.MissingFor *= 2", "TestMajorityTimeoutEndsTheWait"},
+		{"reads in the own zone", "placement/nearest.go", "func (r remoteness) isLess(", "r.isElsewhere = o.isElsewhere", "TestReadsStayInTheirZone"},
+		{"reads by round trip", "placement/nearest.go", "func (r remoteness) isLess(", "r.roundTrip = o.roundTrip", "TestReadsGoToTheLeastRoundTripWithoutAnOwnerInTheZone"},
+		{"reads that avoid suspects", "placement/nearest.go", "func (r remoteness) isLess(", "r.isDoubtful = o.isDoubtful", "TestReadsAvoidASuspect"},
 		{"new claims after a lapse", "placement/custody.go", "func (c *custody) restart(", "return", "TestPausedMemberWithOldTableClaimsItsShardsAgain"},
 	}},
 	{"placement/placementtest", []mechanism{
