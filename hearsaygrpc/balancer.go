@@ -1,65 +1,209 @@
 package hearsaygrpc
 
 import (
-	"context"
+	"errors"
+	"fmt"
+	"sync"
 
-	"github.com/hearsay-gossip/hearsay/placement"
 	"google.golang.org/grpc/balancer"
 	"google.golang.org/grpc/balancer/base"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/status"
 )
 
-// PolicyOwner is the name of the load balancing policy that sends each request to the owner of its
-// key.
-const PolicyOwner = "hearsay_owner"
-
-func init() { balancer.Register(base.NewBalancerBuilder(PolicyOwner, pickerBuilder{}, base.Config{})) }
-
-type contextKey struct{}
-
-// WithKey returns a context for a request that must reach the owner of a key.
-func WithKey(ctx context.Context, key []byte) context.Context {
-	return context.WithValue(ctx, contextKey{}, key)
+func init() {
+	balancer.Register(balancerBuilder{PolicyOwner, newOwnerPolicy})
+	balancer.Register(balancerBuilder{PolicyZone, newZonePolicy})
 }
 
-type pickerBuilder struct{}
+// policy selects a server for each request, among those that are connected. Calls of pick can overlap each other, but no
+// call of add or remove.
+type policy interface {
+	// wants reports whether the client needs a connection to a member.
+	wants(m *member) bool
+	// add adds a server that has become connected, and remove removes it again.
+	add(s *server)
+	remove(s *server)
+	pick(info balancer.PickInfo) (balancer.SubConn, error)
+}
 
-// Build implements base.PickerBuilder.
-func (pickerBuilder) Build(info base.PickerBuildInfo) balancer.Picker {
-	p := &picker{connections: map[string]balancer.SubConn{}}
-	for connection, to := range info.ReadySCs {
-		m, isMember := to.Address.Attributes.Value(memberKey{}).(member)
-		if !isMember {
-			return base.NewErrPicker(status.Errorf(codes.Internal,
-				"hearsaygrpc: %s is not the address of a member, but of a proxy (HTTPS_PROXY) or from another resolver: use DialOptions, or add grpc.WithNoProxy()", to.Address.Addr))
+// serverKey identifies a server. Its identity is empty if the address is not from the resolver of this package.
+type serverKey struct {
+	address string
+	identity
+}
+
+// server is the connection to a member.
+type server struct {
+	serverKey
+	connection balancer.SubConn
+	state      connectivity.State
+	// listedIn is the number of the last list of addresses that had the server.
+	listedIn int
+}
+
+type balancerBuilder struct {
+	name      string
+	newPolicy func() policy
+}
+
+// Name implements balancer.Builder.
+func (b balancerBuilder) Name() string { return b.name }
+
+// Build implements balancer.Builder.
+func (b balancerBuilder) Build(client balancer.ClientConn, _ balancer.BuildOptions) balancer.Balancer {
+	return &memberBalancer{client: client, policy: b.newPolicy(), servers: map[serverKey]*server{}, strangers: map[string]bool{}}
+}
+
+// memberBalancer keeps a connection to each server, and is the picker for them. So a connection that begins or ends takes
+// constant time. The balancer of package base would list all connections for a new picker.
+//
+// gRPC calls one method at a time, except for Pick.
+type memberBalancer struct {
+	client  balancer.ClientConn
+	servers map[serverKey]*server
+	// lists counts the lists of addresses.
+	lists  int
+	states balancer.ConnectivityStateEvaluator
+	// resolverErr is the error since the last list, and connectionErr the last one of any connection.
+	resolverErr, connectionErr error
+
+	// mu protects the fields below.
+	mu     sync.RWMutex
+	policy policy
+	// strangers has the connected addresses that belong to no member.
+	strangers map[string]bool
+}
+
+// UpdateClientConnState implements balancer.Balancer.
+func (b *memberBalancer) UpdateClientConnState(state balancer.ClientConnState) error {
+	b.lists++
+	b.resolverErr = nil
+	for _, address := range state.ResolverState.Addresses {
+		key := serverKey{address: address.Addr}
+		if m := memberAt(address); m != nil {
+			if key.identity = m.identity; !b.policy.wants(m) {
+				continue
+			}
 		}
-		if m.shards == nil {
-			return base.NewErrPicker(status.Error(codes.Internal, "hearsaygrpc: "+PolicyOwner+" needs a placement: pass it to NewResolver"))
+		if s := b.servers[key]; s != nil {
+			s.listedIn = b.lists
+		} else {
+			b.connect(key, address)
 		}
-		p.shards, p.connections[m.id] = m.shards, connection
 	}
-	return p
+	for key, s := range b.servers {
+		if s.listedIn != b.lists {
+			delete(b.servers, key)
+			b.setState(s, connectivity.Shutdown)
+			s.connection.Shutdown() // its requests go on
+		}
+	}
+	if len(b.servers) == 0 {
+		b.ResolverError(errors.New("hearsaygrpc: no available member offers the service: to list the members, run: hearsay members"))
+		return balancer.ErrBadResolverState
+	}
+	b.publish()
+	return nil
 }
 
-// picker selects the connection for each request.
-type picker struct {
-	shards      *placement.Shards
-	connections map[string]balancer.SubConn // by node ID
+func (b *memberBalancer) connect(key serverKey, address resolver.Address) {
+	s := &server{serverKey: key, state: connectivity.Shutdown, listedIn: b.lists}
+	var err error
+	s.connection, err = b.client.NewSubConn([]resolver.Address{address}, balancer.NewSubConnOptions{
+		StateListener: func(state balancer.SubConnState) { b.follow(s, state) },
+	})
+	if err != nil {
+		return // the client is closing
+	}
+	b.servers[key] = s
+	b.setState(s, connectivity.Connecting)
+	s.connection.Connect()
+}
+
+// follow handles a new state of a connection.
+func (b *memberBalancer) follow(s *server, state balancer.SubConnState) {
+	if s.state == connectivity.Shutdown {
+		return
+	}
+	switch state.ConnectivityState {
+	case connectivity.Idle:
+		s.connection.Connect()
+	case connectivity.TransientFailure:
+		b.connectionErr = state.ConnectionError
+	}
+	// A failure lasts until the connection is ready. Otherwise requests would wait for each new attempt.
+	if s.state != connectivity.TransientFailure || state.ConnectivityState == connectivity.Ready {
+		b.setState(s, state.ConnectivityState)
+	}
+	b.publish()
+}
+
+func (b *memberBalancer) setState(s *server, state connectivity.State) {
+	wasReady, isReady := s.state == connectivity.Ready, state == connectivity.Ready
+	b.states.RecordTransition(s.state, state)
+	if s.state = state; wasReady == isReady {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case s.id == "" && isReady:
+		b.strangers[s.address] = true
+	case s.id == "":
+		delete(b.strangers, s.address)
+	case isReady:
+		b.policy.add(s)
+	default:
+		b.policy.remove(s)
+	}
+}
+
+// publish passes the state to the client. The requests that wait then ask for a server again.
+func (b *memberBalancer) publish() {
+	state := balancer.State{ConnectivityState: b.states.CurrentState(), Picker: b}
+	if state.ConnectivityState == connectivity.TransientFailure {
+		state.Picker = base.NewErrPicker(b.failure())
+	}
+	b.client.UpdateState(state)
+}
+
+// failure returns the reason why the client has no connection.
+func (b *memberBalancer) failure() error {
+	switch {
+	case b.connectionErr == nil || len(b.servers) == 0:
+		return fmt.Errorf("last resolver error: %v", b.resolverErr)
+	case b.resolverErr == nil:
+		return fmt.Errorf("last connection error: %v", b.connectionErr)
+	}
+	return fmt.Errorf("last connection error: %v; last resolver error: %v", b.connectionErr, b.resolverErr)
 }
 
 // Pick implements balancer.Picker.
-func (p *picker) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
-	key, ok := info.Ctx.Value(contextKey{}).([]byte)
-	if !ok {
-		return balancer.PickResult{}, status.Error(codes.Internal, "hearsaygrpc: the request has no key: use WithKey")
+func (b *memberBalancer) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	for address := range b.strangers {
+		return balancer.PickResult{}, status.Errorf(codes.Internal,
+			"hearsaygrpc: %s is not the address of a member, but of a proxy (HTTPS_PROXY) or from another resolver: use DialOptions, or add grpc.WithNoProxy()", address)
 	}
-	if p.shards != nil {
-		for _, owner := range p.shards.Owners(key) {
-			if connection := p.connections[owner]; connection != nil {
-				return balancer.PickResult{SubConn: connection}, nil
-			}
-		}
-	}
-	return balancer.PickResult{}, balancer.ErrNoSubConnAvailable // the request waits for the next picker
+	connection, err := b.policy.pick(info)
+	return balancer.PickResult{SubConn: connection}, err
 }
+
+// ResolverError implements balancer.Balancer.
+func (b *memberBalancer) ResolverError(err error) {
+	b.resolverErr = err
+	b.publish()
+}
+
+// UpdateSubConnState implements balancer.Balancer. gRPC calls the listener of each connection instead.
+func (*memberBalancer) UpdateSubConnState(balancer.SubConn, balancer.SubConnState) {}
+
+// ExitIdle implements balancer.Balancer. The connections never rest.
+func (*memberBalancer) ExitIdle() {}
+
+// Close implements balancer.Balancer. gRPC closes the connections.
+func (*memberBalancer) Close() {}

@@ -36,9 +36,39 @@
 // of the key, and otherwise returns an error with codes.Unavailable. With a retryPolicy in the
 // service config, the client then repeats the request.
 //
+// The placement is for up to about 1,000 members: docs/placement.md has the cost of a change.
+//
+// # Reads from the nearest copy
+//
+// If the placement has several copies, a read can go to the nearest owner that has the data: one in the zone of the
+// client's node (hearsay.Config.Zone), or else the one with the least round trip.
+//
+//	user, err := users.Get(hearsaygrpc.WithNearestKey(ctx, []byte(id)), &pb.GetRequest{Id: id})
+//
+// Such a read may be stale, because that owner can lack the latest writes. The server must answer for each key of which it
+// has a copy. Package placement/sharded never reads this way: its holder answers all requests.
+//
+// # Requests that stay in their zone
+//
+// If any server can answer, the policy "hearsay_zone" takes turns among those in the zone of the client's node:
+//
+//	conn, err := grpc.NewClient("hearsay:///users", hearsaygrpc.DialOptions(node, nil,
+//		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"hearsay_zone": {}}]}`),
+//		…
+//	)...)
+//
+// While that zone has less than half the mean number of servers, the client uses all zones, so that the few are not
+// overloaded. With 2, 4 and 4 servers, the clients of the first zone stay in it. With 1, 4 and 4, they use all nine.
+// Only servers count that are available and connected. A client without a zone uses all servers.
+//
+// # Many servers
+//
+// A client connects to all servers of its service, and ignores the other members. With thousands of servers, prefer
+// "hearsay_zone" also without zones: "round_robin" of gRPC visits all connections whenever one begins or ends.
+//
 // # Stop a server
 //
-// No request fails if a server stops in this order:
+// No request fails if a server stops in this order, also if all servers of a zone do so at once:
 //
 //	err := node.Drain(ctx) // clients select other members
 //	server.GracefulStop()

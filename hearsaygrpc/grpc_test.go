@@ -158,6 +158,8 @@ func startPlaced(t *testing.T, config placement.Config) (members []*member, obse
 // client sends requests in a loop.
 type client struct {
 	health grpc_health_v1.HealthClient
+	// withKey is hearsaygrpc.WithKey if it is nil.
+	withKey func(context.Context, []byte) context.Context
 	// answered and failed count the requests.
 	answered, failed atomic.Int64
 	lastError        atomic.Value
@@ -177,7 +179,11 @@ func connect(t *testing.T, target, policy string, m *member, shards *placement.S
 // check sends a request for a key and returns the address of the server.
 func (c *client) check(ctx context.Context, key string) (string, error) {
 	var server peer.Peer
-	_, err := c.health.Check(hearsaygrpc.WithKey(ctx, []byte(key)), &grpc_health_v1.HealthCheckRequest{}, grpc.Peer(&server))
+	withKey := c.withKey
+	if withKey == nil {
+		withKey = hearsaygrpc.WithKey
+	}
+	_, err := c.health.Check(withKey(ctx, []byte(key)), &grpc_health_v1.HealthCheckRequest{}, grpc.Peer(&server))
 	if err != nil {
 		c.failed.Add(1)
 		c.lastError.Store(err)

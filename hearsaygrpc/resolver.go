@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/attributes"
@@ -20,7 +23,7 @@ const Scheme = "hearsay"
 
 // DialOptions returns the options for grpc.NewClient with a target such as "hearsay:///users", followed by more:
 // the resolver, and the policy "hearsay_owner" with a placement or "round_robin" if shards is nil. Members are
-// reached directly, also if HTTPS_PROXY is set.
+// reached directly, also if HTTPS_PROXY is set. A service config in more selects another policy, such as PolicyZone.
 func DialOptions(node *hearsay.Node, shards *placement.Shards, more ...grpc.DialOption) []grpc.DialOption {
 	policy := PolicyOwner
 	if shards == nil {
@@ -37,13 +40,16 @@ func DialOptions(node *hearsay.Node, shards *placement.Shards, more ...grpc.Dial
 // a service, see hearsay.Config.Services. If the node has joined and there is none, requests fail, unless they have
 // grpc.WaitForReady. DialOptions has this resolver.
 //
+// The client gets each change of its servers at once. With more than 256 servers, it gets the next one at the earliest
+// 0.1 ms for each server later: 1 s with 10,000.
+//
 // The policy "hearsay_owner" needs a placement on the same node. Otherwise shards is nil.
 func NewResolver(node *hearsay.Node, shards *placement.Shards) resolver.Builder {
 	return &builder{node, shards}
 }
 
 type builder struct {
-	node   *hearsay.Node
+	node   hearsay.AnyNode
 	shards *placement.Shards
 }
 
@@ -55,27 +61,25 @@ func (b *builder) Build(target resolver.Target, client resolver.ClientConn, _ re
 	if target.Endpoint() == "" {
 		return nil, errors.New("hearsaygrpc: the target has no service: write it like hearsay:///users")
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	roster, err := hearsay.Rosters(ctx, b.node, b.node.Metadata())
-	if err != nil {
-		stop()
+	if err := b.node.Err(); err != nil {
 		return nil, fmt.Errorf("hearsaygrpc: %w", err)
 	}
-	r := &memberResolver{builder: b, service: target.Endpoint(), client: client, stop: stop}
+	ctx, stop := context.WithCancel(context.Background())
+	r := &memberResolver{builder: b, service: target.Endpoint(), client: client, stop: stop, offered: map[string]int{}}
 	go func() {
-		for range roster {
-			r.update()
+		for range b.node.Views(ctx) {
+			r.rest(ctx, r.update(false))
 		}
 	}()
 	go func() {
 		if b.node.WaitJoined(ctx) == nil {
-			r.update()
+			r.update(true)
 		}
 	}()
 	if b.shards != nil {
 		go func() {
 			for range b.shards.Tables(ctx) { // requests that wait for an owner then continue
-				r.update()
+				r.rest(ctx, r.update(true))
 			}
 		}()
 	}
@@ -88,52 +92,120 @@ type memberResolver struct {
 	service string
 	stop    context.CancelFunc
 
-	mu     sync.Mutex // so that the latest addresses are the last ones
+	// mu protects the fields below, so that the latest addresses are the last ones.
+	mu     sync.Mutex
 	client resolver.ClientConn
+	// view is the one of the last update. addresses has its servers, sorted by ID, and offered the number of its available
+	// members for each service.
+	view      *hearsay.View
+	addresses []resolver.Address
+	offered   map[string]int
 }
 
 // memberKey is the key of the attribute with the member at an address.
 type memberKey struct{}
 
-// member identifies the member at an address for the policy "hearsay_owner".
+// member describes the member at an address for the policies of this package.
 type member struct {
-	id     string
-	shards *placement.Shards
+	identity
+	isAvailable bool
 }
 
-func (r *memberResolver) update() {
+// identity is the part of a member that lasts as long as its connection.
+type identity struct {
+	id, zone string
+	source   *builder
+}
+
+// Equal lets all policies keep a connection when only the availability of its member changes.
+func (m *member) Equal(o any) bool {
+	other, ok := o.(*member)
+	return ok && m.identity == other.identity
+}
+
+// memberAt returns the member at an address, or nil.
+func memberAt(address resolver.Address) *member {
+	m, _ := address.Attributes.Value(memberKey{}).(*member)
+	return m
+}
+
+// update follows the changes of the view, and tells the client if they concern it, or if isForced is true. It returns the
+// number of addresses that it has passed.
+func (r *memberResolver) update(isForced bool) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var state resolver.State
 	isJoined := r.node.Joined() // before the members are read
-	for m := range r.node.Members() {
-		address, ok := m.Service(r.service)
-		// A member that hands over its shards is not available, but still their owner.
-		if ok && (m.Available() || r.shards != nil) {
-			state.Addresses = append(state.Addresses, resolver.Address{
-				Addr: address.String(), Attributes: attributes.New(memberKey{}, member{m.ID, r.shards}),
-			})
-		}
+	view, hasNewServers, hasNewOffers := r.node.View(), false, false
+	for before, after := range view.Changes(r.view) {
+		hasNewServers = r.setServer(after) || hasNewServers
+		hasNewOffers = r.countOffers(after, 1) || hasNewOffers
+		hasNewOffers = r.countOffers(before, -1) || hasNewOffers
 	}
-	if len(state.Addresses) > 0 {
-		_ = r.client.UpdateState(state) // an error only asks for an earlier ResolveNow
-	} else if isJoined {
-		r.client.ReportError(fmt.Errorf("hearsaygrpc: no available member offers the service %q: the members offer %q", r.service, r.offered()))
+	r.view = view
+	switch {
+	case len(r.addresses) > 0 && (hasNewServers || isForced):
+		_ = r.client.UpdateState(resolver.State{Addresses: slices.Clone(r.addresses)}) // an error only asks for an earlier ResolveNow
+		return len(r.addresses)
+	case len(r.addresses) == 0 && isJoined && (hasNewServers || hasNewOffers || isForced):
+		r.client.ReportError(fmt.Errorf("hearsaygrpc: no available member offers the service %q: the members offer %q",
+			r.service, slices.Sorted(maps.Keys(r.offered))))
 	}
+	return 0
 }
 
-// offered returns the names of the services of all available members.
-func (r *memberResolver) offered() []string {
-	var names []string
-	for m := range r.node.Members() {
-		for _, service := range m.Services {
-			if m.Available() {
-				names = append(names, service.Name)
-			}
+// setServer adds, replaces or removes the address of a member. It reports whether that is a change.
+func (r *memberResolver) setServer(m hearsay.Member) bool {
+	at, isListed := slices.BinarySearchFunc(r.addresses, m.ID, func(a resolver.Address, id string) int { return strings.Compare(memberAt(a).id, id) })
+	address, ok := m.Service(r.service)
+	// A member that hands over its shards is not available, but still their owner.
+	if !ok || !m.Available() && (r.shards == nil || !m.Status.Live()) {
+		if isListed {
+			r.addresses = slices.Delete(r.addresses, at, at+1)
 		}
+		return isListed
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	described := &member{identity{m.ID, m.Zone, r.builder}, m.Available()}
+	next := resolver.Address{Addr: address.String(), Attributes: attributes.New(memberKey{}, described)}
+	if !isListed {
+		r.addresses = slices.Insert(r.addresses, at, next)
+		return true
+	}
+	last := r.addresses[at]
+	r.addresses[at] = next
+	return last.Addr != next.Addr || *memberAt(last) != *described
+}
+
+// countOffers adds a number to the counts of a member's services, if it is available. It reports whether one of them
+// was 0 or is 0 now.
+func (r *memberResolver) countOffers(m hearsay.Member, number int) (hasChanged bool) {
+	if !m.Available() {
+		return false
+	}
+	for _, service := range m.Services {
+		r.offered[service.Name] += number
+		count := r.offered[service.Name]
+		if count == 0 {
+			delete(r.offered, service.Name)
+		}
+		hasChanged = hasChanged || count == 0 || count == number
+	}
+	return hasChanged
+}
+
+// gRPC takes all addresses for each change. After more than freeAddresses, the resolver waits for restPerAddress for each of
+// them, so that the next list has many changes.
+const (
+	freeAddresses  = 256
+	restPerAddress = 100 * time.Microsecond
+)
+
+// rest waits after the client has got some addresses.
+func (r *memberResolver) rest(ctx context.Context, addresses int) {
+	if addresses > freeAddresses {
+		ctx, cancel := r.node.WithTimeout(ctx, time.Duration(addresses)*restPerAddress)
+		defer cancel()
+		_ = r.node.WaitSignal(ctx, nil)
+	}
 }
 
 // ResolveNow implements resolver.Resolver. The addresses are always up to date.
