@@ -147,9 +147,11 @@ func startPlaced(t *testing.T, config placement.Config) (members []*member, obse
 	for _, m := range members {
 		m.open(t, config)
 	}
-	for table := range observer.shards.Tables(t.Context()) {
-		if len(table.Members()) == len(members) {
-			break
+	for _, m := range append([]*member{observer}, members...) { // the observer can be the first that knows all
+		for table := range m.shards.Tables(t.Context()) {
+			if len(table.Members()) == len(members) {
+				break
+			}
 		}
 	}
 	return members, observer
