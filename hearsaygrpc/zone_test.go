@@ -2,10 +2,13 @@ package hearsaygrpc_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -243,6 +246,32 @@ func TestZonePolicyFailsWithoutAnAvailableServer(t *testing.T) {
 			if status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "no available member offers") {
 				t.Errorf("got %v", err)
 			}
+		}
+	})
+}
+
+func TestRequestsDoNotWaitForFurtherAttemptsToConnect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := startZones(t, placement.Config{Shards: 4}, "a").observers["a"]
+		var attempts atomic.Int64
+		connection, err := grpc.NewClient("hearsay:///health", hearsaygrpc.DialOptions(a.Node, nil, grpc.WithDefaultServiceConfig(byZone), plaintext,
+			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+				if attempts.Add(1) > 1 {
+					<-ctx.Done()
+				}
+				return nil, errors.New("the host is away")
+			}))...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer connection.Close()
+		c := &client{health: grpc_health_v1.NewHealthClient(connection)}
+		for range 2 {
+			start := time.Now()
+			if _, err := c.check(testenv.Context(t), "key"); err == nil || !strings.Contains(err.Error(), "the host is away") || time.Since(start) > 0 {
+				t.Errorf("after %v and %d attempts: %v", time.Since(start), attempts.Load(), err)
+			}
+			<-time.After(5 * time.Second)
 		}
 	})
 }
