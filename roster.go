@@ -179,23 +179,22 @@ const (
 func copyRosters[M any](ctx context.Context, node AnyNode, rosters iter.Seq[*RosterView[M]]) iter.Seq[[]RosterMember[M]] {
 	return func(yield func([]RosterMember[M]) bool) {
 		for roster := range rosters {
-			rested := restAfterCopy(node, roster.Len())
-			if !yield(slices.AppendSeq(make([]RosterMember[M], 0, roster.Len()), roster.Members())) {
-				return
+			rested, cancel := node.WithTimeout(ctx, restAfterCopy(roster.Len()))
+			goesOn := yield(slices.AppendSeq(make([]RosterMember[M], 0, roster.Len()), roster.Members()))
+			if goesOn {
+				_ = node.WaitSignal(rested, nil) // the rosters end with ctx and the node, too
 			}
-			if rested != nil {
-				_ = node.WaitSignal(ctx, rested) // after an error, the rosters end too
+			if cancel(); !goesOn {
+				return
 			}
 		}
 	}
 }
 
-// restAfterCopy returns a channel that is closed when the next copy may be made, or nil if that is at once.
-func restAfterCopy(node AnyNode, members int) <-chan struct{} {
+// restAfterCopy returns the least time from a copy of some members to the next one.
+func restAfterCopy(members int) time.Duration {
 	if members <= freeCopy {
-		return nil
+		return 0
 	}
-	rested := make(chan struct{})
-	node.After(time.Duration(members)*restPerMember, func() { close(rested) })
-	return rested
+	return time.Duration(members) * restPerMember
 }

@@ -128,7 +128,7 @@ var suites = []suite{
 	}},
 	{".", []mechanism{
 		{"journal of changed members", "internal/journal/journal.go", "func Note(", "return", "TestRostersCostAsMuchAsTheChanges"},
-		{"rest after a copy of a roster", "roster.go", "func restAfterCopy(", "return nil", "TestCopiesOfRostersRestOnlyInLargeClusters"},
+		{"rest after a copy of a roster", "roster.go", "func restAfterCopy(", "return 0", "TestCopiesOfRostersRestOnlyInLargeClusters"},
 	}},
 	{"placement", []mechanism{
 		{"polls after a sign of a split", "membership/lease.go", "func (l *lease) hasSignOfSplit(", "return l.now >= staleAt", "TestLuckyProbesDoNotHideASplit"},
