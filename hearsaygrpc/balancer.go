@@ -112,6 +112,7 @@ func (b *memberBalancer) UpdateClientConnState(state balancer.ClientConnState) e
 func (b *memberBalancer) connect(key serverKey, address resolver.Address) {
 	s := &server{serverKey: key, state: connectivity.Shutdown, listedIn: b.lists}
 	var err error
+	//lint:ignore SA1019 gRPC deprecates only a list of several addresses
 	s.connection, err = b.client.NewSubConn([]resolver.Address{address}, balancer.NewSubConnOptions{
 		StateListener: func(state balancer.SubConnState) { b.follow(s, state) },
 	})
