@@ -36,7 +36,8 @@
 // of the key, and otherwise returns an error with codes.Unavailable. With a retryPolicy in the
 // service config, the client then repeats the request.
 //
-// The placement is for up to about 1,000 members: docs/placement.md has the cost of a change.
+// A placement is for up to about 1,000 members. At that size, each change of them takes the client 22 ms of CPU time with
+// 4,096 shards, and 0.5 s with 65,536 (docs/placement.md).
 //
 // # Reads from the nearest copy
 //
