@@ -110,7 +110,7 @@ func (n *node) obey(ctx context.Context, o order, r *report) error {
 	case actionRoster:
 		rosters, err := hearsay.Rosters(ctx, n.hearsay, n.hearsay.Metadata())
 		if err == nil {
-			go rosters(func([]hearsay.RosterMember[hearsay.Metadata]) bool { return true })
+			go rosters(func(*hearsay.RosterView[hearsay.Metadata]) bool { return true })
 		}
 		return err
 	}
