@@ -12,6 +12,13 @@ import (
 // the live members.
 const minGoneLimit = 128
 
+// With more than manyGone members that are gone, those that expire within expiryBatch are forgotten together. The table and
+// its readers visit all members for that.
+const (
+	manyGone    = 1024
+	expiryBatch = time.Minute
+)
+
 // goneLimit returns how many dead members are kept, and how many removed ones. It grows
 // with the number of live members, so that the table's size is bounded by the cluster's.
 func (t *Table) goneLimit() int { return max(minGoneLimit, 2*t.LiveCount()) }
@@ -62,6 +69,9 @@ func (t *Table) Expire(now Instant) int {
 		}
 		*count++
 		t.nextExpiryAt = min(t.nextExpiryAt, expiresAt)
+	}
+	if len(t.gone) > manyGone {
+		t.nextExpiryAt = max(t.nextExpiryAt, now.Add(expiryBatch))
 	}
 	return before - len(t.gone)
 }

@@ -134,3 +134,20 @@ func TestForgottenEntryReturnsZeroValues(t *testing.T) {
 		t.Errorf("the entry is %+v", e)
 	}
 }
+
+func TestManyMembersExpireInBatches(t *testing.T) {
+	table := sampleTable(t, "a")
+	for i := range manyGone {
+		mustMerge(t, table, 1, sampleRecord(fmt.Sprint("live-", i), 2))
+	}
+	mergeGone(t, table, 2*manyGone, hearsayv1.VerdictRemoved)
+	batches := 0
+	for second := range 600 {
+		if table.Expire(Instant(time.Hour+time.Duration(second)*time.Second)) > 0 {
+			batches++
+		}
+	}
+	if forgotten := 2*manyGone - len(table.Gone()); batches != 10 || forgotten < 540 || forgotten > 600 {
+		t.Errorf("%d members in %d batches", forgotten, batches)
+	}
+}
