@@ -97,7 +97,7 @@ func (l *download) step() (next Instant, isComplete bool) {
 		}
 		return l.now.Add(l.retryDelay()), false
 	case l.now < l.dueAt:
-	case l.unanswered == downloadAttempts:
+	case l.unanswered >= downloadAttempts:
 		l.isRunning = false
 		return Never, false
 	default:

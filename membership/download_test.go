@@ -245,6 +245,20 @@ func TestRequestedJoinEndsWithAllMembers(t *testing.T) {
 	m.checkHeldBy(n)
 }
 
+func TestRequestedJoinOfReleasedMembersThatKeepWritingEnds(t *testing.T) {
+	for _, latency := range []time.Duration{1, 150 * time.Millisecond} {
+		c := newCluster(t, 481)
+		c.latency = latency
+		m := newMultitude(c, 20)
+		m.isReleased = true
+		n := c.start(c.config(0))
+		r := n.RequestJoin(c.now, []netip.AddrPort{m.address(0), m.address(1), m.address(2)})
+		c.step(n)
+		c.within(3*(maxSyncPeriods+2)*period, "the request is done", m.keepWriting(r.Done))
+		m.checkHeldBy(n)
+	}
+}
+
 func TestNodeJoinsASmallClusterThatKeepsWritingQuickly(t *testing.T) {
 	for _, latency := range []time.Duration{hopTime / 2, 150 * time.Millisecond, 300 * time.Millisecond} {
 		c := newCluster(t, 476)
