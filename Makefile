@@ -8,6 +8,10 @@ FUZZINPUTS ?= 10000000
 PEERS      ?= 1000
 AGENTS     ?= 200
 GAP        ?= 0s
+SEEDS      ?= 3
+CORES      ?= 0
+QUOTA      ?= 0
+SHORT      ?= false
 BENCH      ?= .
 BENCHCOUNT ?= 6
 SIZES      ?= 16,128
@@ -221,8 +225,11 @@ large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; 
 	cd internal/tools/compare && $(GO) run ./cluster -n 256 -only 'hearsay, QUIC' -one-by-one=false
 	cd internal/tools/compare && $(GO) run ./cluster -n 1000 -only hearsay -one-by-one=false
 
-fleet: ## measure AGENTS (200) agents that start GAP (0s) apart in network namespaces; needs Linux and root
-	@GO=$(GO) TARGET=fleet .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS) -gap=$(GAP)
+# CORES=1 lets all agents share one core. QUOTA=100 limits each to a tenth of a core, as "100m" does in Kubernetes.
+# SHORT=true leaves out doctor and the single crash, and ends the outage as soon as all know of it.
+fleet: ## measure AGENTS (200) agents with SEEDS (3) that start GAP (0s) apart; also CORES, QUOTA, SHORT; needs Linux and root
+	@GO=$(GO) TARGET=fleet .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS) -gap=$(GAP) \
+		-seeds=$(SEEDS) -cores=$(CORES) -quota=$(QUOTA) -short-fleet=$(SHORT)
 
 quic-peers: ## measure memory, goroutines and CPU of PEERS (1,000) idle QUIC connections
 	$(GO) test ./transport/quic -run='^$$' -bench='^BenchmarkIdleConnection$$' -benchtime=1x -args -peers=$(PEERS)
