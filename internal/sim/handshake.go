@@ -26,6 +26,8 @@ const (
 	maxHandshakeQueue = 64
 	// handshakeTimeout is the time after which a waiting envelope expires.
 	handshakeTimeout = time.Second
+	// joinTimeout replaces it for a Join, which waits as long as a dial of QUIC.
+	joinTimeout = 5 * time.Second
 )
 
 // connections are the connections of one process.
@@ -160,10 +162,14 @@ func (c *Cluster) answers(n, peer *Node) bool {
 func (t *nodeTransport) flush(conn *connection) {
 	n, c, kept := t.process.node, t.process.node.cluster, conn.waiting[:0]
 	for _, w := range conn.waiting {
+		timeout := handshakeTimeout
+		if w.out.Envelope.Join != nil {
+			timeout = joinTimeout
+		}
 		switch {
 		case conn.open:
 			_ = t.transmit(w.out) // lost, as in a full buffer
-		case c.now.Sub(w.since) >= handshakeTimeout:
+		case c.now.Sub(w.since) >= timeout:
 			t.connections.notices = append(t.connections.notices, transport.Inbound{
 				Source: w.out.Target, Network: w.out.Network, Notice: transport.NoticeExpired,
 			})

@@ -187,10 +187,30 @@ func (m *mesh) setTimer(p *peer, now time.Time) {
 func (m *mesh) discardExpired(p *peer, now time.Time) {
 	expired := false
 	for p.queue.len() > 0 && now.Sub(p.queue.first().queued) >= m.config.QueueExpiry {
-		m.discard(p.queue.pop())
+		e := p.queue.pop()
+		if e.isJoin && p.dialState == dialInFlight && p.connection() == nil {
+			if p.joins.push(e); p.joins.len() > maxWaitingJoins {
+				m.discard(p.joins.pop())
+			}
+			continue
+		}
+		m.discard(e)
 		expired = true
 	}
 	if expired {
 		m.notify(p, transport.NoticeExpired, "")
+	}
+}
+
+// maxWaitingJoins is the number of Joins that outlast QueueExpiry while their seed is being dialled. A Join does not
+// get old, and a slow handshake would be wasted without one. The second one shows the seed that its nodes have to wait.
+const maxWaitingJoins = 2
+
+// requeueJoins returns the Joins that have waited for a dial to the queue. The caller must hold the lock.
+func (p *peer) requeueJoins(now time.Time) {
+	for p.joins.len() > 0 {
+		e := p.joins.pop()
+		e.queued = now
+		p.queue.push(e)
 	}
 }

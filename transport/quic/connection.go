@@ -51,6 +51,7 @@ type connection struct {
 	// The mesh's lock guards the following fields.
 	link        *link // nil if the connection is only read
 	silence     silence
+	slowest     slowest
 	unconfirmed sentEntries
 	// streams and callStreams are the envelopes that wait for a stream, with the one that is being sent.
 	// isStreaming is set while a goroutine sends them.

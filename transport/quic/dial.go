@@ -68,15 +68,22 @@ func (m *mesh) dial(ctx context.Context, p *peer, a *dialAttempt) {
 	now := time.Now()
 	m.finishAttempt(a, err == nil, now)
 	p.dialState, p.cancelDial = dialIdle, nil
+	p.requeueJoins(now)
 	var unwanted *connection
 	switch {
 	case m.isClosed.Load() || p.isRemoved:
 		unwanted = c
+		m.discardAll(p)
 	case err != nil:
 		m.handleDialFailure(p, err, now)
 	default:
 		if first := p.queue.first(); first != nil && c.matches(first.expect) {
 			p.hasWrongIdentity = false
+		}
+		// Two running nodes may answer at one address in turn. Each envelope could then cost a handshake.
+		if old := p.connection(); old != nil && old.identity != c.identity {
+			m.backOff(p, now)
+			p.hasWrongIdentity = true
 		}
 		m.attach(c, now)
 		m.processQueue(p, now)

@@ -79,7 +79,9 @@
 //
 // If nothing arrives over a connection for two seconds although this node sends, the node
 // dials the peer again, and the new connection replaces the old one. This happens after a
-// change of an address, and after a failure of the network.
+// change of an address, and after a failure of the network. A peer that has answered late within
+// the last minute gets up to twelve seconds more. If a dial finds another node than the one
+// that is connected at the address, the next dial waits for a back-off, as after a failure.
 //
 // Close sends all accepted envelopes first. It takes a round trip, and at most a second
 // if a peer does not answer.
@@ -136,7 +138,7 @@
 // A lost datagram is not sent again; a stream is. StreamTimeout bounds the duration of
 // a stream, and StreamBytes the memory for all streams that are being received.
 // QueueEnvelopes, QueueBytes and QueueExpiry bound the queue of each peer, and a slow
-// peer delays no other.
+// peer delays no other. The last two Joins do not expire while their seed is being dialled.
 //
 // Each connection sends one stream at a time, and datagrams pass it. While large envelopes wait
 // for a slow link, Send refuses further ones with ErrQueueFull: they would mostly repeat what is

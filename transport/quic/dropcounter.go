@@ -24,7 +24,9 @@ func (c dropCounter) RecordEvent(event qlogwriter.Event) {
 	case qlog.PacketDropHeaderParseError:
 		c.inbox.CountDrop(transport.DropMalformed)
 	case qlog.PacketDropUnexpectedPacket:
-		if dropped.Header.PacketType != qlog.PacketTypeHandshake {
+		switch dropped.Header.PacketType {
+		case qlog.PacketTypeInitial, qlog.PacketTypeRetry, qlog.PacketTypeHandshake: // late answers to a dial
+		default:
 			c.inbox.CountDrop(transport.DropMalformed)
 		}
 	case qlog.PacketDropUnsupportedVersion, qlog.PacketDropUnexpectedVersion:

@@ -14,6 +14,8 @@ type peer struct {
 	// first answer and after the connection has ended.
 	link  *link
 	queue queue
+	// joins are Joins that have waited for QueueExpiry, and wait on for the dial in flight.
+	joins queue
 	// isDraining is set while a goroutine runs drain, which sends the queue. The
 	// function is created once, because it runs for almost every envelope.
 	isDraining bool

@@ -12,6 +12,7 @@ type entry struct {
 	queued  time.Time
 	expect  string // ID of the expected node; empty for any
 	isCall  bool   // the envelope has messages of calls
+	isJoin  bool   // the envelope asks a seed to admit this node
 }
 
 // queue is the bounded queue of one peer, oldest entry first.

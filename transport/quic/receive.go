@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -118,8 +119,9 @@ func (m *mesh) receiveStream(c *connection, stream *quicgo.ReceiveStream) {
 		m.inbox.CountDrop(transport.DropInboxFull)
 	case errors.Is(err, errStreamTooLong):
 		m.inbox.CountDrop(transport.DropOversize)
-	default: // aborted by the peer, the timeout or the end of the connection
+	case errors.Is(err, os.ErrDeadlineExceeded):
 		m.inbox.CountDrop(transport.DropMalformed)
+	default: // the peer has given up, or the connection has ended: a loss, as that of a datagram
 	}
 	stream.CancelRead(streamRefused)
 }

@@ -37,7 +37,8 @@ func (m *mesh) send(out transport.Outbound) error {
 	}
 	payload := newPayload(size)
 	*payload = out.Envelope.AppendTo(*payload)
-	if err := m.enqueue(out.Target, entry{payload: payload, queued: time.Now(), expect: out.ExpectedID, isCall: len(out.Envelope.App) > 0}); err != nil {
+	e := entry{payload: payload, queued: time.Now(), expect: out.ExpectedID, isCall: len(out.Envelope.App) > 0, isJoin: out.Envelope.Join != nil}
+	if err := m.enqueue(out.Target, e); err != nil {
 		freePayload(payload)
 		return err
 	}

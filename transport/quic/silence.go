@@ -7,6 +7,26 @@ import "time"
 // within milliseconds.
 const silenceLimit = 2 * time.Second
 
+// An overloaded peer acknowledges late, and a handshake would add to its load. So for slowMemory, the longest round trip
+// replaces the usual one, up to maxSlowRoundTrip.
+const (
+	slowMemory       = time.Minute
+	maxSlowRoundTrip = 3 * time.Second
+)
+
+// slowest is the longest recent round trip of a connection.
+type slowest struct {
+	roundTrip time.Duration
+	at        time.Time
+}
+
+// note takes the latest round trip into account.
+func (s *slowest) note(roundTrip time.Duration, now time.Time) {
+	if roundTrip = min(roundTrip, maxSlowRoundTrip); roundTrip > s.roundTrip || now.Sub(s.at) > slowMemory {
+		*s = slowest{roundTrip, now}
+	}
+}
+
 // silence detects a connection over which nothing arrives any more, although this node sends:
 // the address of an end has changed, the peer has restarted, or the path has failed. QUIC
 // itself would wait for minutes, until the idle timeout. The mesh's lock guards it.
@@ -15,7 +35,9 @@ type silence struct {
 	// the number of packets from the peer up to then.
 	since time.Time
 	heard uint64
-	isOn  bool
+	// length is the time from since to the last envelope.
+	length time.Duration
+	isOn   bool
 }
 
 // isSilent reports whether the peer should be dialled again. The connection stays in use until
@@ -28,9 +50,11 @@ func (c *connection) noteSend(now time.Time) {
 	stats := c.conn.ConnectionStats()
 	switch s := &c.silence; {
 	case s.since.IsZero() || s.heard != stats.PacketsReceived:
+		c.slowest.note(max(stats.LatestRTT, s.length), now) // QUIC measures only the last of the packets that have waited
 		*s = silence{since: now, heard: stats.PacketsReceived}
-	case now.Sub(s.since) > silenceLimit+4*stats.SmoothedRTT:
-		s.isOn = true
+	default:
+		s.length = now.Sub(s.since)
+		s.isOn = s.isOn || s.length > silenceLimit+4*max(stats.SmoothedRTT, c.slowest.roundTrip)
 	}
 }
 
