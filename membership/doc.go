@@ -61,6 +61,7 @@
 //	observer      gives up records that no member confirms, on an observer
 //	prober        direct and indirect probes; linklog: those that needed a second attempt
 //	courier       delivers the node's writes to the other zones
+//	greeter       makes neighbours partners, at the pace of their answers
 //	broadcaster   passes updates on
 //	peers         whom to send to, and at which address; quarantine: whom not; zonemap: in which zone
 //	distance      round trips by member and zone, and the waits that follow from them

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -13,10 +14,17 @@ const (
 	crowdSize       = 24
 	membersPerStart = 25
 	// A crowd ends after calmPeriods with fewer than calmSize starts in each, and after maxCrowdPeriods in any
-	// case. The next one can begin after as long a time as it has lasted.
+	// case. The next one can begin after as long a time as it has lasted, or after maxCrowdPeriods.
 	calmSize        = 4
 	calmPeriods     = 3
 	maxCrowdPeriods = 15
+	// Over connections, late answers prolong a crowd, to maxSlowCrowdPeriods at most.
+	maxSlowCrowdPeriods = 60
+	// An answer is late by the time that it takes beyond handshakeTrips of the quickest round trips. A node pauses
+	// pausesPerDelay times as long between two greetings, but maxPausePeriods at most.
+	handshakeTrips  = 3
+	pausesPerDelay  = 20
+	maxPausePeriods = 10
 	// Each start is work for each member. A cluster grows quickly if the starts in a period, times the members,
 	// reach growthWork.
 	growthWork             = 600
@@ -26,6 +34,10 @@ const (
 	growthPeriods  = 4
 	// maxOpenJoins is the number of nodes that a seed serves at the same time. More are a crowd.
 	maxOpenJoins = 16
+	// latePeriods is how long a missed deadline counts as a sign of overload.
+	latePeriods = 2
+	// seedGracePeriods is how long after a crowd the silence of a seed is still no evidence.
+	seedGracePeriods = 10
 	// busyPeriods is how long a crowd explains the death of a seed.
 	busyPeriods = 60
 )
@@ -33,9 +45,14 @@ const (
 // pace is how long the parts wait and how much they send. It slows them down while many nodes start. The coordinator
 // reports what it sees to its crowd, which alone writes the pace. The parts only read it.
 type pace struct {
-	// isInCrowd: many nodes start at the same time. The last crowd lasts until crowdUntil.
-	isInCrowd  bool
-	crowdUntil Instant
+	// isInCrowd: many nodes start at the same time. The last crowd lasts from crowdSince until crowdUntil.
+	isInCrowd              bool
+	crowdSince, crowdUntil Instant
+	// isSparing: the crowd uses connections. A node then makes one handshake at a time, with up to greetingPause between.
+	// A host without idle time gives a seed no more CPU than any other node, and QUIC repeats packets whose
+	// acknowledgement is late. The pause keeps the hosts out of that state.
+	isSparing     bool
+	greetingPause time.Duration
 	// isGrowing: nodes start in quick succession, which can go on for any time. A node then keeps
 	// to its partners, waits longer for answers, and leaves the starts to the gossip rounds.
 	isGrowing bool
@@ -56,10 +73,18 @@ type pace struct {
 	crowdPause time.Duration
 }
 
+// questionPause is the least time from an answer to the next question while answers over connections are late.
+func (p *pace) questionPause() time.Duration { return p.greetingPause / 8 }
+
 // isOneOfManyStarts reports whether a record can wait for the gossip round, which passes on several starts in one
 // datagram. In a crowd, the pushes do that.
 func (p *pace) isOneOfManyStarts(e *records.Entry) bool {
 	return p.isGrowing && !p.isInCrowd && e.Status() == StatusUp && e.Incarnation() == 0
+}
+
+// isStart reports whether a record can be a step of its member's start.
+func isStart(e *records.Entry) bool {
+	return (e.Status() == StatusJoining || e.Status() == StatusUp) && e.Incarnation() == 0
 }
 
 // crowd detects that many nodes start at the same time (a thundering herd).
@@ -72,11 +97,13 @@ type crowd struct {
 	// starts counts the nodes that have started since countedAt.
 	starts    int
 	countedAt Instant
-	// since is the start of the last crowd, and growsUntil the end of pace.isGrowing.
-	since, growsUntil Instant
+	// growsUntil is the end of pace.isGrowing.
+	growsUntil Instant
 	// slowest is the longest time that a member took to answer while this node joined.
 	slowest time.Duration
-	load    seedLoad
+	// quickest is the shortest round trip in this crowd, and delay how late the last answers were.
+	quickest, delay time.Duration
+	load            seedLoad
 }
 
 // seedLoad counts the nodes that are joining through this one.
@@ -88,18 +115,22 @@ type seedLoad struct {
 	countedAt, joinAt Instant
 	// repeated is the key of the last node that has repeated its Join.
 	repeated uint64
+	// lateAt is when this node last ran late.
+	lateAt Instant
 }
 
 // updatePace computes the pace. That is due after each note, and at each input while the pace is slower than usual.
 func (w *crowd) updatePace() {
 	p, period, interval := &w.pace, w.cfg.ProbeInterval, w.cfg.GossipInterval
 	p.isInCrowd, p.isGrowing = w.now < p.crowdUntil, w.now < w.growsUntil
-	p.isBusy = p.isInCrowd && w.load.joinAt != 0 && w.now.Sub(w.load.joinAt) < period/2
+	sinceJoin := w.now.Sub(w.load.joinAt)
+	p.isBusy = p.isInCrowd && w.load.joinAt != 0 && (sinceJoin < period/2 || w.runsLate() && sinceJoin < calmPeriods*period)
 	p.isBackingOff = w.cfg.Partners && p.busySeed.key != 0 && p.isInCrowd && !p.isBusy
-	p.crowdPause = min(max(w.now.Sub(w.since)/4, interval/8), interval*3/4)
+	p.crowdPause = min(max(w.now.Sub(p.crowdSince)/4, interval/8), interval*3/4)
 	p.answerWait, p.roundInterval = interval, interval
-	if p.isInCrowd && w.cfg.Partners {
-		p.answerWait = period
+	p.isSparing, p.greetingPause = p.isInCrowd && w.cfg.Partners, min(pausesPerDelay*w.delay, maxPausePeriods*period)
+	if p.isSparing {
+		p.answerWait = min(period+2*w.delay, growthPeriods*period)
 	} else if p.isInCrowd {
 		p.answerWait = min(interval+w.slowest, period)
 	}
@@ -124,14 +155,40 @@ func (w *crowd) noteStarts(count int) {
 	if w.starts += count; w.starts > 1 && w.starts*w.table.LiveCount() >= limit {
 		w.growsUntil = w.afterPeriods(calmPeriods)
 	}
-	begins := !p.isInCrowd && w.starts >= crowdSize*w.scale() && w.now.Sub(p.crowdUntil) >= p.crowdUntil.Sub(w.since)
+	begins := !p.isInCrowd && w.starts >= crowdSize*w.scale() && w.now.Sub(p.crowdUntil) >= min(p.crowdUntil.Sub(p.crowdSince), maxCrowdPeriods*period)
 	if begins {
-		w.since, w.slowest, p.busySeed = w.now, 0, destination{}
+		p.crowdSince, w.slowest, p.busySeed = w.now, 0, destination{}
+		w.quickest, w.delay = 0, 0
 	}
 	if begins || p.isInCrowd && w.starts >= calmSize*w.scale() {
-		p.crowdUntil = min(w.afterPeriods(calmPeriods), w.since.Add(maxCrowdPeriods*period))
+		p.crowdUntil = max(p.crowdUntil, min(w.afterPeriods(calmPeriods), p.crowdSince.Add(maxCrowdPeriods*period)))
 	}
 	w.updatePace()
+}
+
+// noteAnswer notes the time that a member has taken to answer, unless it is 0.
+func (w *crowd) noteAnswer(key uint64, d time.Duration) {
+	if !w.pace.isSparing || d == 0 {
+		return
+	}
+	w.quickest = min(cmp.Or(w.quickest, d), d, w.rtt.MaxTimeout())
+	usual := w.quickest
+	if e := w.table.Lookup(key); e != nil && e.Zone() != w.cfg.Zone {
+		usual = w.rtt.MaxTimeout()
+	}
+	w.delay = w.delay * 2 / 3
+	w.noteDelay(d - handshakeTrips*usual)
+}
+
+// noteDelay notes by how much an answer is late. The handshakes of a crowd follow its starts, and take the longer
+// the less CPU there is. So over connections, the crowd lasts while answers are late.
+func (w *crowd) noteDelay(d time.Duration) {
+	p, period := &w.pace, w.cfg.ProbeInterval
+	w.delay = max(w.delay, d)
+	if w.updatePace(); p.isSparing && pausesPerDelay*d >= period {
+		until := w.afterPeriods(calmPeriods).Add(p.greetingPause)
+		p.crowdUntil = max(p.crowdUntil, min(until, p.crowdSince.Add(maxSlowCrowdPeriods*period)))
+	}
 }
 
 // noteBusy notes whether the sender of an envelope is busy.
@@ -150,7 +207,7 @@ func (w *crowd) noteBusy(from *sender) {
 // that a joining node finds Up have started earlier.
 func (w *crowd) noteProgress(e *records.Entry, outcome records.Outcome) bool {
 	isUp := e.Status() == StatusUp
-	if !isUp && e.Status() != StatusJoining || e.Incarnation() > 0 || outcome.Has(records.StateVersionOnly) {
+	if !isStart(e) || outcome.Has(records.StateVersionOnly) {
 		return false
 	}
 	if isUp {
@@ -162,10 +219,25 @@ func (w *crowd) noteProgress(e *records.Entry, outcome records.Outcome) bool {
 	return w.pace.isInCrowd
 }
 
+// noteLateness notes that this node has missed a deadline.
+func (w *crowd) noteLateness() { w.load.lateAt = w.now }
+
+// runsLate reports whether this node has connections, and has missed a deadline a moment ago. It may then be working
+// on handshakes, of which the coordinator sees nothing.
+func (w *crowd) runsLate() bool {
+	return w.cfg.Partners && w.load.lateAt != 0 && w.load.lateAt > w.afterPeriods(-latePeriods)
+}
+
+// mayBurdenSeeds reports whether the seeds may be busy with handshakes although they have not said so: a crowd has just
+// ended here, or this node runs late, and may share their host.
+func (w *crowd) mayBurdenSeeds() bool {
+	return w.cfg.Partners && w.pace.crowdUntil != 0 && w.pace.crowdUntil > w.afterPeriods(-seedGracePeriods) || w.runsLate()
+}
+
 // noteJoin counts a Join, and reports whether it is one too many.
 //
 // Over connections, a crowd waits in handshakes, and its Joins arrive slowly. But a node that had to wait has
-// repeated its Join by then, so a few such nodes count as a crowd.
+// repeated its Join by then, so a few such nodes count as a crowd. One is enough for a seed that runs late.
 func (w *crowd) noteJoin(key uint64) bool {
 	s, p := &w.load, &w.pace
 	if w.now.Sub(s.countedAt) > w.cfg.ProbeInterval { // observers never become Up
@@ -176,6 +248,9 @@ func (w *crowd) noteJoin(key uint64) bool {
 	} else if w.cfg.Partners && key != s.repeated {
 		s.repeated = key
 		w.noteStarts(crowdSize * w.scale() / calmSize)
+		if w.runsLate() {
+			w.noteStarts(crowdSize * w.scale())
+		}
 	}
 	s.last, s.joinAt = key, w.now
 	if s.open > maxOpenJoins {
@@ -192,8 +267,9 @@ func (w *crowd) noteJoin(key uint64) bool {
 }
 
 // noteAnswerTime notes how long a member took to answer this node while it joins.
-func (w *crowd) noteAnswerTime(d time.Duration) {
+func (w *crowd) noteAnswerTime(key uint64, d time.Duration) {
 	w.slowest = max(w.slowest, d)
+	w.noteAnswer(key, d)
 	w.updatePace()
 }
 

@@ -260,9 +260,9 @@ func (p *peers) isPartner(e *records.Entry) bool {
 }
 
 // getsProbes reports whether a member gets regular probes. A neighbour that answers no greeting does, so that
-// it is accused.
+// it is accused. In a crowd, that would be one more handshake at a time.
 func (p *peers) getsProbes(e *records.Entry) bool {
-	return p.isPartner(e) || p.table.IsDoubted(e) && p.neighbours.known.has(e.Key())
+	return p.isPartner(e) || p.table.IsDoubted(e) && p.neighbours.known.has(e.Key()) && !p.pace.isSparing
 }
 
 // partnerList returns the partners. The slice is valid until the next call.

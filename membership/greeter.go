@@ -1,0 +1,112 @@
+package membership
+
+import (
+	"net/netip"
+	"time"
+)
+
+// greeter greets the neighbours that this node has not heard. An answer makes a neighbour a partner.
+//
+// Over connections, each greeting costs a handshake, and those of a crowd can keep its hosts busy for many seconds.
+// A node of a crowd therefore has one open greeting, and pauses for pace.greetingPause before each.
+type greeter struct {
+	base
+	updates *broadcaster
+	// places counts the places on the rings that the greeter has passed. The next probe is due at nextAt.
+	places int
+	nextAt Instant
+	// open is the neighbour whose answer a node of a crowd awaits since openedAt.
+	open     destination
+	openedAt Instant
+	// The pause before the next greeting began at pausedAt, or that is 0. It lasts a random share of pace.greetingPause.
+	pausedAt Instant
+	share    float64
+}
+
+// greetingPeriods is how long a node of a crowd repeats a greeting.
+const greetingPeriods = 5
+
+// takeAnswerTime ends the open greeting if that is due. It returns the neighbour, and the time that its answer has
+// taken, or 0.
+func (g *greeter) takeAnswerTime() (key uint64, took time.Duration) {
+	if key = g.open.key; key == 0 {
+		return 0, 0
+	}
+	switch e := g.member(key); {
+	case e != nil && e.IsHeard():
+		took = g.now.Sub(g.openedAt)
+		g.close()
+	case e == nil || !g.pace.isSparing || g.openedAt <= g.afterPeriods(-greetingPeriods):
+		g.close()
+	}
+	return key, took
+}
+
+func (g *greeter) close() { g.open, g.nextAt = destination{}, g.openedAt.Add(g.cfg.GossipInterval) }
+
+// step sends the greeting that is due, and returns the time of the next call. A node of a crowd greets nobody while
+// its table is incomplete: its neighbours would be the wrong ones.
+func (g *greeter) step(isIncomplete bool) Instant {
+	n := &g.peers.neighbours
+	switch {
+	case !g.pace.isBackingOff && (!g.peers.keepsToPartners() || n.known == n.heard || g.pace.isSparing && isIncomplete):
+		g.pausedAt = 0
+		return Never
+	case g.now < g.nextAt:
+	case g.pace.isBackingOff:
+		g.send(g.pace.busySeed, max(g.cfg.ProbeInterval, g.pace.questionPause())) // to learn whether it is still busy
+	case g.open.key != 0:
+		g.send(g.open, g.cfg.ProbeInterval) // the last one has expired during the handshake
+	case g.pace.isSparing && g.now < g.pauseEnd():
+		return g.pauseEnd()
+	default:
+		g.greetNext()
+	}
+	return g.nextAt
+}
+
+// pauseEnd begins a pause unless there is one, and returns its end. That comes nearer when answers get quicker.
+func (g *greeter) pauseEnd() Instant {
+	if g.pausedAt == 0 {
+		g.pausedAt, g.share = g.now, 0.25+0.75*g.random.jitter.Float64()
+	}
+	return g.pausedAt.Add(time.Duration(g.share * float64(g.pace.greetingPause)))
+}
+
+// greetNext greets the next neighbour that this node has not heard.
+func (g *greeter) greetNext() {
+	known := &g.peers.neighbours.known
+	g.nextAt, g.pausedAt = g.now.Add(g.cfg.GossipInterval), 0
+	for range known {
+		e := g.member(known[g.places%len(known)].key)
+		g.places++
+		if to, ok := g.peers.route(e); ok && !e.IsHeard() {
+			gap := g.cfg.GossipInterval
+			if g.pace.isSparing {
+				g.open, g.openedAt, gap = to, g.now, g.cfg.ProbeInterval
+			}
+			g.send(to, gap)
+			return
+		}
+	}
+}
+
+// send sends a probe, and sets the time until the next one.
+func (g *greeter) send(to destination, gap time.Duration) {
+	g.nextAt = g.now.Add(gap)
+	g.updates.sendProbe(to, g.random.sequence())
+}
+
+// noteEnvelope puts off the next question to a busy seed that has just said so. Regular probes mostly ask it anyway.
+func (g *greeter) noteEnvelope(sender uint64) {
+	if g.pace.isBackingOff && sender == g.pace.busySeed.key {
+		g.nextAt = max(g.nextAt, g.now.Add(g.cfg.ProbeInterval*5/4))
+	}
+}
+
+// noteGone ends the wait for a neighbour that is not at its address.
+func (g *greeter) noteGone(address netip.AddrPort) {
+	if g.open.address == address {
+		g.close()
+	}
+}
