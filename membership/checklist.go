@@ -98,7 +98,7 @@ func (k *checklist) step(wall time.Time) Instant {
 	if r == nil {
 		return Never
 	}
-	if r.open == 0 && r.baseline == nil {
+	if r.open == 0 && r.baseline == nil && k.views.shownChanges() >= r.changes {
 		r.baseline, r.view, r.changes = k.table.MemberVersions(), k.view, k.table.Version()
 		k.beginStage()
 	}
@@ -107,8 +107,9 @@ func (k *checklist) step(wall time.Time) Instant {
 	}
 	switch {
 	case r.open > 0:
-	case r.baseline == nil:
+	case r.baseline == nil && k.views.shownChanges() >= r.changes:
 		return k.now
+	case r.baseline == nil:
 	case k.views.shownChanges() >= r.changes && k.views.topology.hasShown(r.view):
 		k.views.emitConverged(r.view, wall)
 		return k.end()
@@ -129,7 +130,7 @@ func (k *checklist) end() Instant {
 // begin takes the wait over from the agreement.
 func (k *checklist) begin() {
 	k.agreement.pauseAll(true)
-	k.run = &checklistRun{members: make([]checkedMember, len(k.table.Peers()))}
+	k.run = &checklistRun{members: make([]checkedMember, len(k.table.Peers())), changes: k.table.Version()}
 	for i, e := range k.table.Peers() {
 		k.run.members[i] = checkedMember{key: e.Key(), generation: e.Generation()}
 	}
@@ -170,8 +171,8 @@ func (k *checklist) ask(i int) bool {
 	}
 	e := k.member(m.key)
 	if e == nil || !e.Generation().SameRun(m.generation) {
-		r.changes = k.table.Version() // users see the end of the member first
 		r.finish(m)
+		r.changes = k.table.Version() // users see the end of the member first
 		return false
 	}
 	if m.own.Key != 0 && k.table.Has(&m.own) {
@@ -280,6 +281,26 @@ func (r *checklistRun) advance(m *checkedMember, reply *hearsayv1.ChecklistReply
 		m.changes = max(m.changes, reply.Changes)
 	}
 	return hasAdvanced
+}
+
+// unconfirmed returns the sorted IDs of the members that a wait lacks.
+func (k *checklist) unconfirmed() (ids []string) {
+	switch {
+	case k.run != nil:
+		for _, m := range k.run.members {
+			if e := k.member(m.key); e != nil && !m.isDone {
+				ids = append(ids, e.ID())
+			}
+		}
+	case k.views.awaitedSince != Never:
+		for _, e := range k.table.Peers() {
+			if !k.agreement.tally.hasAgreed(e) {
+				ids = append(ids, e.ID())
+			}
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // answer tells the sender how much of its checklist the table has, and requests some of the rest.

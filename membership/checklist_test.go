@@ -189,6 +189,23 @@ func TestChecklistWaitsUntilAllShowACrash(t *testing.T) {
 	}
 }
 
+// An observer shows a death two periods after the verdict has changed its table.
+func TestResultOfAChecklistOmitsAMemberThatHasCrashedBefore(t *testing.T) {
+	c := formed(t, 507, 4, nil)
+	o := c.observer(100, addressOf(0))
+	c.within(exchangeTime, "the observer sees all members", func() bool { return o.sees(c.nodes[0]) })
+	c.crash(c.nodes[3])
+	done := c.await(o)
+	c.run(period, nil)
+	if ids := o.Condition(c.now).Unconfirmed; len(ids) != 1 || ids[0] != c.nodes[3].cfg.ID {
+		t.Errorf("waits for %q", ids)
+	}
+	c.within(detectTime+pollTime+pendingTime+checklistTime(4, hopTime), "the event", done)
+	if events := o.converged(); events[0].Members != 3 {
+		t.Errorf("events %+v", events)
+	}
+}
+
 // A member leaves in each gossip interval, so no view is ever equal to its table.
 func TestConvergenceIsReportedWhileMembersLeaveAndStart(t *testing.T) {
 	c := formed(t, 504, 24, nil)

@@ -25,14 +25,18 @@ func (c *core) noteRoundTrip(key uint64, sentAt Instant) {
 // distanceSweepPeriods is the time between two calls of sweepDistances that do their work.
 const distanceSweepPeriods = 60
 
-// sweepDistances forgets the members that the table has forgotten, and the zones without a live member.
+// sweepDistances forgets the members that the table has forgotten, and the zones without a live member. It
+// also forgets the old round trips to a zone whose path has become longer: a large cluster would take hours to replace them.
 func (c *core) sweepDistances() {
 	if c.now < c.distancesSweepAt {
 		return
 	}
 	c.distancesSweepAt = c.afterPeriods(distanceSweepPeriods)
 	c.distances.Keep(
-		func(key uint64) bool { return c.table.Lookup(key) != nil },
+		func(key uint64) bool {
+			e := c.table.Lookup(key)
+			return e != nil && (e.Zone() == c.cfg.Zone || e.Zone() == "" || !c.distances.IsOutdated(key, e.Zone()))
+		},
 		func(zone string) bool {
 			return slices.ContainsFunc(c.table.Peers(), func(e *records.Entry) bool { return e.Zone() == zone })
 		})

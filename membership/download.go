@@ -48,6 +48,8 @@ const (
 	maxMissingRanges = 256
 	// maxAwaited is the number of members without their state at which the node stops asking for further ones.
 	maxAwaited = 512
+	// maxStatePeriods limits the wait for the state of a member, which could send it as slowly as it likes.
+	maxStatePeriods = 60
 	// downloadAttempts is the number of requests without an answer after which another member is tried.
 	downloadAttempts = 4
 	// listingBytes is the size of the field Envelope.Listing with one range.
@@ -106,11 +108,10 @@ func (l *download) step() (next Instant, isComplete bool) {
 	return l.dueAt, false
 }
 
-// awaits reports whether state is still on its way. State that is large, or that no member has, delays the download
-// for maxSyncPeriods at most.
+// awaits reports whether state is still on its way. The state relay gives up on state that no member has.
 func (l *download) awaits(s awaitedState) bool {
 	e := l.member(s.key)
-	return e != nil && e.ContiguousVersion() < s.version && l.state.expects(e) && s.since > l.afterPeriods(-maxSyncPeriods)
+	return e != nil && e.ContiguousVersion() < s.version && l.state.expects(e) && s.since > l.afterPeriods(-maxStatePeriods)
 }
 
 // request asks for the missing ranges from the key next on. Those before it are asked for again after the last one, so

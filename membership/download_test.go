@@ -22,6 +22,8 @@ type multitude struct {
 	c     *cluster
 	brain *Coordinator
 	size  int
+	// distance is added to each round trip.
+	distance time.Duration
 	// isReleased: the members skip the parts of envelopes that 7ee42df does not know.
 	isReleased bool
 }
@@ -87,7 +89,7 @@ func (m *multitude) receive(p packet) {
 	m.c.tap = nil
 	for _, out := range m.brain.Outbound() {
 		if out.Target == p.from {
-			m.c.transmit(p.to, p.to, out, m.rename(out.Envelope, i), p.due)
+			m.c.transmit(p.to, p.to, out, m.rename(out.Envelope, i), p.due.Add(m.distance))
 		}
 	}
 	m.c.tap = m.receive
@@ -282,6 +284,74 @@ func TestNodeThatHasNotJoinedOffersNoDownload(t *testing.T) {
 	out := n.Outbound()
 	if len(out) == 0 || slices.ContainsFunc(out, func(o Outbound) bool { return o.Envelope.Listing != nil }) {
 		t.Errorf("answers %+v", out)
+	}
+}
+
+// The seed is near and has just restarted, and all other members are far. It is the only seed of the node, or one of two.
+func TestNodeDoesNotJoinASeedThatIsStillJoining(t *testing.T) {
+	for delay := time.Duration(0); delay < period; delay += period / 10 {
+		for _, hasFarSeed := range []bool{false, true} {
+			c := newCluster(t, 482)
+			m := newMultitude(c, 30)
+			m.distance = 300 * time.Millisecond
+			c.start(c.config(0), m.address(0))
+			c.run(delay, nil)
+			seeds := []netip.AddrPort{addressOf(0)}
+			if hasFarSeed {
+				seeds = append(seeds, m.address(1))
+			}
+			for i := range 2 {
+				c.start(c.config(1+i), seeds...)
+			}
+			checked := map[*testNode]bool{}
+			c.within(2*period+downloadTime(m.size, m.distance), "all have joined", func() bool {
+				for _, n := range c.nodes {
+					if n.Joined() && !checked[n] {
+						checked[n] = true
+						if got := n.table.LiveCount(); got <= m.size {
+							t.Errorf("%v after the seed: %s has joined with %d members", delay, n.cfg.ID, got)
+						}
+					}
+				}
+				return len(checked) == len(c.nodes)
+			})
+		}
+	}
+}
+
+// The cluster ends before its seed has the table.
+func TestNodesJoinEachOtherIfNoMemberThatHasJoinedIsLeft(t *testing.T) {
+	c := formed(t, 483, 1, nil)
+	seeds := []netip.AddrPort{addressOf(0), addressOf(1), addressOf(2)}
+	a := c.start(c.config(1), seeds...)
+	c.within(exchangeTime, "the answer of the seed", a.hasRecord)
+	c.crash(c.nodes[0])
+	b := c.start(c.config(2), seeds...)
+	c.within(seedTime+detectTime+maxSyncPeriods*period, "joined", func() bool { return a.Joined() && b.Joined() })
+}
+
+func TestRequestedJoinGoesOnAfterTheEndOfItsMember(t *testing.T) {
+	c := formed(t, 484, 30, smallAnswers)
+	n := c.start(c.config(40))
+	r := n.RequestJoin(c.now, []netip.AddrPort{addressOf(0)})
+	c.step(n)
+	c.within(exchangeTime, "some members", func() bool { return n.table.Lookup(c.nodes[0].key) != nil && n.table.LiveCount() > 2 })
+	c.crash(c.nodes[0])
+	c.within(massDetectTime+repairTime, "the request is done", r.Done)
+	if live := n.table.LiveCount(); live != 30 {
+		t.Errorf("%d members", live)
+	}
+}
+
+func TestJoinWaitsForLargeStateWhileItArrives(t *testing.T) {
+	const size = 1 << 20
+	c := formed(t, 485, 2, nil)
+	c.within(transferTime(size), "both have the state", c.writeBytes(c.nodes[1], size))
+	c.latency = 60 * time.Millisecond
+	n := c.start(c.config(9), addressOf(0))
+	took := c.within(maxStatePeriods*period, "joined", n.Joined)
+	if held := n.StateOf(c.nodes[1].cfg.ID); held == nil || held.ContiguousVersion() == 0 {
+		t.Errorf("joined without the state after %v", took)
 	}
 }
 

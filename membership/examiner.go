@@ -91,6 +91,8 @@ type Condition struct {
 	SilentSeeds []netip.AddrPort
 	// Claimant is the address of another process that has tried to join with this node's ID in the last 60 periods.
 	Claimant netip.AddrPort
+	// Unconfirmed has the sorted IDs of the members for which the driver's wait for convergence goes on.
+	Unconfirmed []string
 	// Shortfall is the result of Coordinator.Shortfall.
 	Shortfall *Shortfall
 }
@@ -128,6 +130,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 	}
 	found.Blocked, found.LossPercent = c.prober.links.blocked(c.core), c.prober.links.lossPercent(c.afterPeriods(-linkPeriods))
 	found.ExcessiveRoundTrip = c.excessiveRoundTrip(c.lease.isOn)
+	found.Unconfirmed = c.checklist.unconfirmed()
 	_, found.Differing = c.agreement.compareDigests(c.now)
 	return found
 }

@@ -92,7 +92,7 @@ func (c *waitCondition) waitAt(command, ctx context.Context, node source) (hears
 	for ctx.Err() == nil {
 		view, err := c.view(ctx, node)
 		if err == nil && c.isMet(view) {
-			if seen, err := node.WaitConverged(ctx); err == nil && (seen.Version == view.Version || c.isStillMet(ctx, node)) {
+			if seen, err := node.WaitConverged(ctx); err == nil && c.isStillMet(ctx, node) {
 				return seen, nil
 			}
 		}
@@ -116,8 +116,8 @@ func (c *waitCondition) waitAt(command, ctx context.Context, node source) (hears
 	return hearsay.Converged{}, err
 }
 
-// isStillMet checks the conditions again after the members have confirmed a later view. In a large cluster, they
-// nearly always do.
+// isStillMet checks the conditions again after the members have confirmed a view. That can be a later one, for
+// example with the death of a member that did not answer.
 func (c *waitCondition) isStillMet(ctx context.Context, node source) bool {
 	view, err := c.view(ctx, node)
 	return err == nil && c.isMet(view)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -52,6 +53,9 @@ func (m *Machine) WaitConverged(ctx context.Context) (membership.Converged, erro
 	}
 	if err := m.wait(ctx, "not converged yet", own.done); err != nil {
 		_ = m.driver.Do(context.Background(), func(now membership.Instant) error { // fails after the end of the node
+			if ids := m.Coordinator.Condition(now).Unconfirmed; len(ids) > 0 {
+				err = fmt.Errorf("%w; no confirmation from %s: run hearsay doctor", err, diagnosis.List(ids))
+			}
 			if own.waiters--; own.waiters == 0 && own == m.convergence {
 				m.beginConvergence(now)
 			}

@@ -123,7 +123,7 @@ func (t *Table) Observe(a Answer) {
 		m.samples[0] = sampleOf(took)
 	}
 	push(m.samples[:2], sampleOf(took))
-	push(z.samples[:], m.least())
+	push(z.samples[:], sampleOf(min(took, cmp.Or(m.confirmed(), took))))
 	z.answeredAt = a.ArrivedAt
 	if m.confirmed() == 0 {
 		return
@@ -182,6 +182,13 @@ func (t *Table) Longest(key uint64, zone string, isMixed bool) (longest time.Dur
 	return max(longest, usual), true
 }
 
+// IsOutdated reports whether the value of a member is less than jitter explains, by the last answers from its zone. The
+// function for members of Keep may call it.
+func (t *Table) IsOutdated(key uint64, zone string) bool {
+	z := t.zone(zone)
+	return z != nil && withJitter(t.roundTrip(key, zone)) < z.median(keptSamples)
+}
+
 // Farthest returns the greatest usual round trip of a zone that has answered often enough to tell, or 0.
 func (t *Table) Farthest() (usual time.Duration) {
 	for i := range t.zones {
@@ -201,9 +208,10 @@ func (t *Table) Forget(key uint64) {
 
 // Keep removes the members and zones for which the functions return false.
 func (t *Table) Keep(hasMember func(key uint64) bool, hasZone func(name string) bool) {
+	kept := slices.DeleteFunc(slices.Clone(t.members), func(m member) bool { return !hasMember(m.key) })
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.members = slices.DeleteFunc(t.members, func(m member) bool { return !hasMember(m.key) })
+	t.members = kept
 	t.zones = slices.DeleteFunc(t.zones, func(z zone) bool { return !hasZone(z.name) })
 }
 

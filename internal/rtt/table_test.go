@@ -124,3 +124,23 @@ func TestAnyGoroutineReadsRoundTrips(t *testing.T) {
 	}
 	<-done
 }
+
+func TestMemberIsOutdatedWhenThePathToItsZoneIsLonger(t *testing.T) {
+	table := Table{Period: time.Second}
+	var now time.Duration
+	answer := func(key uint64, took time.Duration) {
+		now += time.Second
+		table.Observe(Answer{Key: key, Zone: "far", SentAt: now, ArrivedAt: now + took})
+	}
+	for key := range uint64(20) {
+		answer(key, 100*time.Millisecond)
+	}
+	before := table.IsOutdated(19, "far")
+	for key := range uint64(20) {
+		answer(key%10, 380*time.Millisecond)
+	}
+	table.Keep(func(key uint64) bool { return !table.IsOutdated(key, "far") }, func(string) bool { return true })
+	if d, _ := table.RoundTrip(19, "far"); before || d < 370*time.Millisecond {
+		t.Errorf("outdated before the change: %v; round trip %v", before, d)
+	}
+}

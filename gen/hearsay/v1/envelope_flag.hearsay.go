@@ -27,6 +27,10 @@ const (
 	// The sender is a newcomer that misses members of its last run. Other newcomers
 	// do not count it for their own last run.
 	EnvelopeFlagMissesMembers EnvelopeFlag = 64
+	// The sender is joining, and has met only nodes that are joining in the same
+	// way. Such nodes begin a cluster when they agree. Otherwise a joining node
+	// must agree with a member that has joined.
+	EnvelopeFlagCold EnvelopeFlag = 128
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -48,6 +52,8 @@ func (v EnvelopeFlag) String() string {
 		return "Calls"
 	case EnvelopeFlagMissesMembers:
 		return "MissesMembers"
+	case EnvelopeFlagCold:
+		return "Cold"
 	default:
 		return "EnvelopeFlag(" + strconv.Itoa(int(v)) + ")"
 	}
