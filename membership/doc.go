@@ -53,7 +53,7 @@
 //	lifecycle     joins, reconnects and leaves; duplicate finds other processes with the node's ID
 //	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead
 //	addresscheck  whether members reach the node's endpoints
-//	agreement     asks members until enough of them have this node's table
+//	agreement     asks members until enough of them have this node's table; tally: which of them do
 //	download      fetches a whole table, page by page
 //	staterelay    replicated state
 //	detector      accuses members and declares deaths
