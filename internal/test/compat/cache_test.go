@@ -117,7 +117,7 @@ func (c *cacheCluster) start(id string, v version, address string) {
 	}
 	settings := settingsOf(id, "seeds="+strings.Join(seeds, ","), "udp.listen="+address, "services=http="+address)
 	m := &cacheMember{process: v.start(c.t, id, c.program, slices.Concat([]string{"-config", c.file()}, settings, c.settings)...), address: address}
-	c.underLoad(m.name+" to be ready", func() bool { return m.hasEnded() || m.isReady() })
+	c.underLoad(m.name+" to be ready", func() bool { return m.hasEnded() || m.confirms("/ready") })
 	switch {
 	case !m.hasEnded():
 		c.ready = append(c.ready, m)
@@ -139,10 +139,13 @@ func (c *cacheCluster) stopOldest() string {
 }
 
 // killNewest kills a member while all keys are written, and returns its address when the others serve them all. It is the newest
-// one: the others may have no vote yet, and then no majority without an older member.
+// one. The others must have a full vote, or they would have no majority without it.
 func (c *cacheCluster) killNewest() string {
 	m := c.ready[len(c.ready)-1]
 	c.ready = c.ready[:len(c.ready)-1]
+	for _, other := range c.ready {
+		c.underLoad("the vote of "+other.name, func() bool { return other.confirms("/voting") })
+	}
 	c.eachKey(func(w *writer, key int) {
 		if w.number == 0 && key == keysPerWriter/2 {
 			_ = m.command.Process.Kill() // the wait below notices a failure
@@ -246,13 +249,14 @@ type cacheMember struct {
 	connections [2 * cacheWriters]net.Conn
 }
 
-func (m *cacheMember) isReady() bool {
+// confirms reports whether a route answers with the status 200.
+func (m *cacheMember) confirms(path string) bool {
 	connection, err := net.Dial("tcp", m.address)
 	if err != nil {
 		return false // it does not listen yet
 	}
 	defer connection.Close()
-	answer, _ := send(connection, http.MethodGet, "/ready", "") // the caller notices if the process has ended
+	answer, _ := send(connection, http.MethodGet, path, "") // the caller notices if the process has ended
 	return answer == "200 "
 }
 
