@@ -185,7 +185,7 @@ func (f *fleet) boot(hosts []*host) (gates []io.Closer) {
 		a := &fleetAgent{statuses: map[string]string{}, counts: map[string]int{}}
 		command := []string{"sh", "-c", "echo >&2; read line; exec hearsay agent -config node.yaml -log-level debug" + f.join(f.lab.hosts[:*fleetSeeds]...)}
 		if *fleetCores > 0 {
-			command = append([]string{"taskset", "-c", fmt.Sprint("0-", *fleetCores-1)}, command...)
+			command = append([]string{"taskset", "-c", f.firstCores(*fleetCores)}, command...)
 		}
 		a.cmd = h.command(command...)
 		gate, err := a.cmd.StdinPipe()
@@ -205,6 +205,19 @@ func (f *fleet) boot(hosts []*host) (gates []io.Closer) {
 		go f.readLog(h.name, a, f.keepLog(h, log))
 	}
 	return gates
+}
+
+// firstCores returns the list of the first cores on which the test may run.
+func (f *fleet) firstCores(count int) string {
+	var allowed unix.CPUSet
+	f.must(unix.SchedGetaffinity(0, &allowed))
+	var cores []string
+	for core := 0; len(cores) < min(count, allowed.Count()); core++ {
+		if allowed.IsSet(core) {
+			cores = append(cores, strconv.Itoa(core))
+		}
+	}
+	return strings.Join(cores, ",")
 }
 
 // keepLog returns a reader of a log that also appends it to a file, if the flag asks for that.
