@@ -34,6 +34,9 @@ type download struct {
 
 	// awaited are the members whose records came before their state, oldest first.
 	awaited []awaitedState
+	// vainWaits counts the waits for state that have ended in silence, since stats.StateDeltas had the value deltas.
+	vainWaits int
+	deltas    uint64
 }
 
 // awaitedState is the state that a member had when its page was written.
@@ -50,6 +53,8 @@ const (
 	maxAwaited = 512
 	// maxStatePeriods limits the wait for the state of a member, which could send it as slowly as it likes.
 	maxStatePeriods = 60
+	// After maxVainWaits, the node no longer waits for state. Its source answers, but no member at the address in its record.
+	maxVainWaits = 2
 	// downloadAttempts is the number of requests without an answer after which another member is tried.
 	downloadAttempts = 4
 	// listingBytes is the size of the field Envelope.Listing with one range.
@@ -74,7 +79,7 @@ func (l *download) begin(source destination) {
 
 // end forgets a download.
 func (l *download) end() {
-	l.isRunning, l.missing, l.awaited, l.refusedAt, l.tableRoundTrip = false, nil, nil, 0, 0
+	l.isRunning, l.missing, l.awaited, l.refusedAt, l.tableRoundTrip, l.vainWaits = false, nil, nil, 0, 0, 0
 }
 
 // isRefused reports whether the last source has not joined, or has a version without downloads.
@@ -95,6 +100,7 @@ func (l *download) step() (next Instant, isComplete bool) {
 		return Never, true
 	case len(l.missing) == 0 || len(l.awaited) >= maxAwaited:
 		if l.isRunning = l.heardAt >= l.afterPeriods(-joiningSilence); !l.isRunning {
+			l.noteVainWait()
 			return Never, false
 		}
 		return l.now.Add(l.retryDelay()), false
@@ -106,6 +112,14 @@ func (l *download) step() (next Instant, isComplete bool) {
 		l.request()
 	}
 	return l.dueAt, false
+}
+
+// noteVainWait notes that no member has answered while the node waited for state.
+func (l *download) noteVainWait() {
+	if l.deltas != l.stats.StateDeltas {
+		l.deltas, l.vainWaits = l.stats.StateDeltas, 0
+	}
+	l.vainWaits++
 }
 
 // awaits reports whether state is still on its way. The state relay gives up on state that no member has.
@@ -195,10 +209,16 @@ func (l *download) cover(page hearsayv1.KeyRange) bool {
 
 // awaitState requests the state of a member from the source, and waits for it, if some is missing.
 func (l *download) awaitState(e *records.Entry) {
-	if e != nil && e.HasStateGap() && len(l.awaited) < l.table.Len()+maxAwaited {
+	if e != nil && e.HasStateGap() && l.vainWaits < maxVainWaits && l.canAskForState() && len(l.awaited) < l.table.Len()+maxAwaited {
 		l.state.requestNow(l.state.noteGap(e, l.source.key, 0))
 		l.awaited = append(l.awaited, awaitedState{e.Key(), e.StateVersion(), l.now})
 	}
+}
+
+// canAskForState reports whether the source is not known to lack a route. Requests of state go to the address in its record.
+func (l *download) canAskForState() bool {
+	_, ok := l.peers.routeTo(l.source.key)
+	return ok || l.member(l.source.key) == nil
 }
 
 // answer sends the first pages of the requested ranges, as many as an answer with state may have.

@@ -22,6 +22,8 @@ type multitude struct {
 	c     *cluster
 	brain *Coordinator
 	size  int
+	// translated is another address of the first member.
+	translated netip.AddrPort
 	// distance is added to each round trip.
 	distance time.Duration
 	// isReleased: the members skip the parts of envelopes that 7ee42df does not know.
@@ -78,6 +80,9 @@ func (m *multitude) receive(p packet) {
 	i, env := int(ip[2])<<8+int(ip[3])-firstOfMultitude, new(hearsayv1.Envelope)
 	if i < 0 || env.Unmarshal(p.bytes) != nil {
 		return
+	}
+	if p.to == m.translated {
+		i = 0
 	}
 	if env.Probe != 0 {
 		env.Probe = m.brain.key
@@ -355,6 +360,18 @@ func TestJoinWaitsForLargeStateWhileItArrives(t *testing.T) {
 	}
 }
 
+func TestNodeJoinsMembersThatAdvertiseWrongAddresses(t *testing.T) {
+	c := newCluster(t, 487)
+	m := newMultitude(c, 1000)
+	c.cut = func(_, to netip.AddrPort) bool { return to != m.address(m.size) && to != addressOf(0) }
+	m.translated = m.address(m.size)
+	n := c.start(c.config(0), m.translated)
+	c.within((maxVainWaits+1)*(joiningSilence*period+seedTime), "joined", n.Joined)
+	if live := n.table.LiveCount(); live != m.size+1 {
+		t.Errorf("joined with %d members", live)
+	}
+}
+
 func TestPagesGoOnlyToAProvenAddress(t *testing.T) {
 	c := formed(t, 478, 30, nil)
 	n := c.nodes[0]
@@ -383,4 +400,35 @@ func TestMissingRangesAreTheKeysThatNoPageHasCovered(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Each one accuses the others, because it finds itself at their address, and cannot request their state. In every second
+// run, the first one has started alone.
+func TestNodesWithOnePrivateAddressJoin(t *testing.T) {
+	for seed := range uint64(10) {
+		c := newCluster(t, 4860+seed)
+		for i := range 3 {
+			cfg := c.config(i)
+			cfg.Endpoints[0].Address = addressOf(900)
+			coordinator, err := New(cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			n := &testNode{Coordinator: coordinator, cfg: cfg, at: addressOf(i)}
+			n.SetSeeds(c.now, []netip.AddrPort{addressOf((i + 1) % 3), addressOf((i + 2) % 3), addressOf(9)})
+			if i == 0 && seed%2 == 1 {
+				n.SetSeeds(c.now, nil)
+			}
+			if err := n.Join(c.now); err != nil {
+				t.Fatal(err)
+			}
+			c.nodes = append(c.nodes, n)
+			c.writeBytes(n, 2000)
+			c.run(time.Duration(c.rng.Int64N(int64(gossipInterval))), nil)
+		}
+		took := c.within(seedTime+(maxVainWaits+1)*(joiningSilence+1)*period, "all have joined", func() bool {
+			return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return !n.Joined() })
+		})
+		t.Log(took)
+	}
 }

@@ -37,6 +37,7 @@ var suites = []suite{
 		{"delivery to another member", "membership/courier.go", "func (c *courier) repeat(", "d.attempts = deliveryAttempts - 1", "TestWriteGoesToAnotherMemberOfAZoneIfOneIsSilent"},
 		{"agreement with a member that has joined", "membership/agreement.go", "func (a *agreement) hasWholeTable(", "return true", "TestNodeDoesNotJoinASeedThatIsStillJoining"},
 		{"another member after the end of a requested one", "membership/agreement.go", "func (a *agreement) replaceGone(", "return", "TestRequestedJoinGoesOnAfterTheEndOfItsMember"},
+		{"end of vain waits for state", "membership/download.go", "func (l *download) noteVainWait(", "return", "TestNodeJoinsMembersThatAdvertiseWrongAddresses"},
 		{"polls of an observer", "membership/lifecycle.go", "func (l *lifecycle) poll(", "return", ""},
 		{"reminders of accusations", "membership/detector.go", "func (d *detector) remind(", "return", ""},
 		{"confirmers", "internal/suspicion/evidence.go", "func IsConfirmer(", "return false", ""},
