@@ -99,7 +99,7 @@ func (l *download) step() (next Instant, isComplete bool) {
 		l.end()
 		return Never, true
 	case len(l.missing) == 0 || len(l.awaited) >= maxAwaited:
-		if l.isRunning = l.heardAt >= l.afterPeriods(-joiningSilence); !l.isRunning {
+		if l.isRunning = !l.hearsNoMember(); !l.isRunning {
 			l.noteVainWait()
 			return Never, false
 		}

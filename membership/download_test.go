@@ -372,6 +372,28 @@ func TestNodeJoinsMembersThatAdvertiseWrongAddresses(t *testing.T) {
 	}
 }
 
+// The seed is too busy to send state.
+func TestNodeOfACrowdWithPartnersJoinsWithoutADownload(t *testing.T) {
+	c := newCluster(t, 488)
+	c.configure = func(cfg *Config) { cfg.Partners, cfg.MaxEnvelopeBytes = true, 4*maxBulkBytes }
+	c.streamBytes = maxBulkBytes
+	m := newMultitude(c, 200)
+	c.alter = func(_ netip.AddrPort, env *hearsayv1.Envelope) {
+		env.State, env.Flags = nil, uint32(hearsayv1.EnvelopeFlagBusy)
+	}
+	c.spy = func(_ *testNode, out Outbound, _ int) {
+		if out.Envelope.Listing != nil {
+			t.Fatal("a download")
+		}
+	}
+	n := c.start(c.config(0), m.address(0))
+	c.within((maxSyncPeriods+growthPeriods)*period, "joined", n.Joined)
+	// A request names 30 members, and is sent once in each period, also at its beginning and its end.
+	if live, requests := n.table.LiveCount(), n.stats.StateRequests; live != m.size+1 || requests > uint64((m.size+29)/30*(maxSyncPeriods+2)) {
+		t.Errorf("%d members, %d requests for state", live, requests)
+	}
+}
+
 func TestPagesGoOnlyToAProvenAddress(t *testing.T) {
 	c := formed(t, 478, 30, nil)
 	n := c.nodes[0]

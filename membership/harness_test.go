@@ -31,6 +31,8 @@ type cluster struct {
 	// latency is the minimum latency. A random part of up to the same length is added.
 	latency time.Duration
 	loss    float64
+	// streamBytes, if set, allows envelopes of this size.
+	streamBytes int
 	// cut reports whether the path from one address to another is cut. nil cuts none.
 	cut func(from, to netip.AddrPort) bool
 	// log, if set, receives everything that any node puts out.
@@ -202,7 +204,7 @@ func (c *cluster) wall() time.Time { return time.Unix(0, int64(c.now)).UTC() }
 
 func (c *cluster) send(n *testNode, out Outbound) {
 	bytes := out.Envelope.AppendTo(make([]byte, 0, out.Envelope.Size()))
-	if len(bytes) > n.Coordinator.cfg.DatagramBudget {
+	if len(bytes) > max(n.Coordinator.cfg.DatagramBudget, c.streamBytes) {
 		c.t.Fatalf("%s sends %d bytes", n.cfg.ID, len(bytes))
 	}
 	c.checkHeader(n, out.Envelope)

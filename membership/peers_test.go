@@ -267,7 +267,7 @@ func TestNodeWithPartnersTriesOneSeedAfterTheOther(t *testing.T) {
 	}
 	for i := range 6 {
 		n := c.start(c.config(10+i), addressOf(100), addressOf(101), addressOf(0))
-		c.within(maxStaggered*period+exchangeTime, "joined in spite of two silent seeds", n.Joined)
+		c.within(staggerPeriods*period+exchangeTime, "joined in spite of two silent seeds", n.Joined)
 	}
 }
 

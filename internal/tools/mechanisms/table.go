@@ -38,6 +38,7 @@ var suites = []suite{
 		{"agreement with a member that has joined", "membership/agreement.go", "func (a *agreement) hasWholeTable(", "return true", "TestNodeDoesNotJoinASeedThatIsStillJoining"},
 		{"another member after the end of a requested one", "membership/agreement.go", "func (a *agreement) replaceGone(", "return", "TestRequestedJoinGoesOnAfterTheEndOfItsMember"},
 		{"end of vain waits for state", "membership/download.go", "func (l *download) noteVainWait(", "return", "TestNodeJoinsMembersThatAdvertiseWrongAddresses"},
+		{"no download in a crowd with partners", "membership/agreement.go", "func (a *agreement) sparesDownload(", "return false", "TestNodeOfACrowdWithPartnersJoinsWithoutADownload"},
 		{"polls of an observer", "membership/lifecycle.go", "func (l *lifecycle) poll(", "return", ""},
 		{"reminders of accusations", "membership/detector.go", "func (d *detector) remind(", "return", ""},
 		{"confirmers", "internal/suspicion/evidence.go", "func IsConfirmer(", "return false", ""},
