@@ -79,7 +79,7 @@ func (m *Monitor) published(p *process, update membership.TopologyUpdated) {
 		p.node.deathUpdates++
 	}
 	m.removeView(p)
-	p.view = publishedView{update.View.Hash, update.View.Len()}
+	p.view = publishedView{hash: update.View.Hash, live: update.View.Len(), isPublished: true}
 	m.views[p.view]++
 	m.viewsChanged()
 }

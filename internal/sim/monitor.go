@@ -52,6 +52,8 @@ type report struct{ by, about int }
 type publishedView struct {
 	hash uint64
 	live int
+	// isPublished tells a view without live members from none.
+	isPublished bool
 }
 
 // Crash is a member whose process was killed.
