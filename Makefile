@@ -237,7 +237,7 @@ quic-peers: ## measure memory, goroutines and CPU of PEERS (1,000) idle QUIC con
 largest: ## measure the time and the memory for the largest files and messages that a node accepts
 	TEST_LONG=1 $(GO) test -count=1 -v -run='^TestLargestInputs$$' ./internal/test/largest
 
-sim-report: ## write docs/protocol-results.md; runs the simulations without a result in .sim-rows, 30 minutes for all
+sim-report: ## write docs/protocol-results.md; runs the simulations without a result in .sim-rows, 35 minutes for all
 	$(GO) run ./cmd/hearsay sim -rows .sim-rows -report docs/protocol-results.md -parallel 1
 
 ### Releases

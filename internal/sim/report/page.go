@@ -10,8 +10,8 @@ import (
 var introduction = strings.ReplaceAll(`# Protocol results
 
 These are results of the simulator, which runs the code of a node in virtual time. Equal seeds give equal runs on every
-machine. [Measurements](measurements.md) has the results on real sockets. 'make sim-report' writes this page, in half an
-hour on one core; do not edit it.
+machine. [Measurements](measurements.md) has the results on real sockets. 'make sim-report' writes this page, in about
+35 minutes on one core; do not edit it.
 
 ## Method
 

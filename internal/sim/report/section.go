@@ -77,7 +77,7 @@ func (r Run) request() scenario.Request {
 }
 
 const (
-	// usualSeeds is the number of seeds with which the whole page takes less than half an hour.
+	// usualSeeds is the number of seeds of a line for which nothing else is set.
 	usualSeeds = 3
 	// From checkedOnceNodes on, the rules take most of the time of a run, and are checked only with the first seed.
 	checkedOnceNodes = 1000
