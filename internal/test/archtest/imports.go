@@ -56,6 +56,7 @@ var importRules = []importRule{
 	{from: "internal/tools/crosscheck", third: []string{"golang.org/x/tools/go/packages"},
 		because: "it only reads source files"},
 	{from: "internal/smallfile", because: "it only reads files"},
+	{from: "clusterstate/internal/logfile", own: []string{"internal/smallfile"}, because: "it stores pages, and does not interpret them"},
 	{from: "internal/logqueue", because: "it only passes on lines of a log"},
 	{from: "internal/notation", because: "it only parses values"},
 	{from: "internal/errortext", because: "it only formats errors"},

@@ -1,0 +1,16 @@
+// Package logfile keeps the deltas of cluster state in a file, or in memory for simulations. docs/wire.md has the format.
+//
+// A log only grows at its end, until [Log.Replace] renames a new file over it. So each prefix is an earlier state, and so
+// is a copy that was read from the beginning to the end. The exception is a copy that has read a part of an incomplete
+// delta just before another delta took its place: it counts as damaged.
+//
+// A crash leaves a last delta that ends early, or that is zero from some byte on. It is dropped. All other damage is an
+// error, also zeros in the middle of the last delta, because that delta may have been confirmed.
+//
+//	log.go     appending and replacing, on any storage
+//	format.go  the bytes, and how they are written
+//	scan.go    reading, and the difference between a crash and damage
+//	file.go    a real file; lock_*.go keep other processes out
+//	remedy.go  the texts of its errors
+//	memory.go  bytes in memory
+package logfile
