@@ -27,6 +27,8 @@ import (
 type AnyNode interface {
 	// ID returns the node ID.
 	ID() string
+	// Cluster returns the name of the cluster.
+	Cluster() string
 	// Observer reports whether the node sees the members without being one.
 	Observer() bool
 	// Zone returns the location of the node, or "".

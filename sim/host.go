@@ -22,6 +22,15 @@ func (n *Node) ChangeAddress() {
 	})
 }
 
+// ShiftClock moves the wall clock of the host forward, or back for a negative time. It stays so after a restart. Timers and
+// timeouts do not notice it.
+func (n *Node) ShiftClock(by time.Duration) {
+	n.cluster.apply(fmt.Sprintf("clock of %s shifts by %v", n.ID(), by), func() error {
+		n.node.ShiftHostWall(by)
+		return nil
+	})
+}
+
 // SetClockRate sets the speed of the monotonic clock of the running process: at 1.1, it counts 11 seconds
 // in 10.
 func (n *Node) SetClockRate(rate float64) {

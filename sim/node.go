@@ -47,6 +47,9 @@ func newNode(c *Cluster, node *sim.Node, cfg hearsay.Config) *Node {
 // ID returns the node ID.
 func (n *Node) ID() string { return n.node.ID() }
 
+// Cluster returns the name of the cluster, which is the same in all simulations.
+func (n *Node) Cluster() string { return sim.ClusterName }
+
 // Index returns the index of the node in Cluster.Nodes.
 func (n *Node) Index() int { return n.node.Index() }
 

@@ -98,6 +98,12 @@ func (n *Node) SetClockRate(rate float64) {
 // ShiftWall moves the node's wall clock forward or back.
 func (n *Node) ShiftWall(by time.Duration) { n.clock.wallOffset += by }
 
+// ShiftHostWall is ShiftWall for this process and all later ones.
+func (n *Node) ShiftHostWall(by time.Duration) {
+	n.hostShift += by
+	n.ShiftWall(by)
+}
+
 // Recover ends the pause, the sleep, the block and the slowness of the node, and resets the
 // speed of its clock.
 func (n *Node) Recover() {

@@ -102,6 +102,20 @@ func (mr *MockAnyNodeMockRecorder) CallAll(ctx, method, request interface{}) *go
 	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "CallAll", reflect.TypeOf((*MockAnyNode)(nil).CallAll), ctx, method, request)
 }
 
+// Cluster mocks base method.
+func (m *MockAnyNode) Cluster() string {
+	m.ctrl.T.Helper()
+	ret := m.ctrl.Call(m, "Cluster")
+	ret0, _ := ret[0].(string)
+	return ret0
+}
+
+// Cluster indicates an expected call of Cluster.
+func (mr *MockAnyNodeMockRecorder) Cluster() *gomock.Call {
+	mr.mock.ctrl.T.Helper()
+	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "Cluster", reflect.TypeOf((*MockAnyNode)(nil).Cluster))
+}
+
 // Contact mocks base method.
 func (m *MockAnyNode) Contact() hearsay.Contact {
 	m.ctrl.T.Helper()
