@@ -1,0 +1,163 @@
+package ledger
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"math"
+
+	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+const (
+	// MaxKeyBytes is the size of the longest key.
+	MaxKeyBytes = 256
+	// MaxEntryBytes is the size of the largest encoded entry.
+	MaxEntryBytes = math.MaxUint16
+
+	// entryOverhead is the memory of an entry besides its bytes. With the tags, the field and the stamp in those bytes,
+	// an entry counts about 160 more than its key and value.
+	entryOverhead = 142
+)
+
+// Field identifies a field of a message of cluster state.
+type Field struct{ Type, Number uint32 }
+
+// Compare orders fields by type and number.
+func (f Field) Compare(o Field) int {
+	return cmp.Or(cmp.Compare(f.Type, o.Type), cmp.Compare(f.Number, o.Number))
+}
+
+// Entry is one write with a value. It is immutable.
+type Entry struct {
+	// raw is a clusterstatev1.Entry, with the fields of later versions.
+	raw            string
+	writer, number uint64
+	expires        int64
+	key, value     extent
+}
+
+// extent is a part of Entry.raw.
+type extent struct{ from, to uint16 }
+
+// Writer returns the ID of the process that has written the entry.
+func (e *Entry) Writer() uint64 { return e.writer }
+
+// Number returns the number of the write among those of its writer.
+func (e *Entry) Number() uint64 { return e.number }
+
+// Key returns the key in the field.
+func (e *Entry) Key() string { return e.raw[e.key.from:e.key.to] }
+
+// Value returns the encoded value.
+func (e *Entry) Value() string { return e.raw[e.value.from:e.value.to] }
+
+// Expires returns the time of the expiry in milliseconds since 1970, or 0.
+func (e *Entry) Expires() int64 { return e.expires }
+
+// Stamp returns the writer's clock at the write, in milliseconds since 1970.
+func (e *Entry) Stamp() int64 { return e.parts().stamp }
+
+// Field returns the field of the entry.
+func (e *Entry) Field() Field { return e.parts().field }
+
+// IsPart reports whether the entry is a part of a counter.
+func (e *Entry) IsPart() bool { return e.parts().isPart }
+
+// Part returns the amount of a part of a counter.
+func (e *Entry) Part() int64 {
+	value := e.Value()
+	amount, _ := binary.Varint([]byte(value[:min(len(value), binary.MaxVarintLen64)]))
+	return amount
+}
+
+func (e *Entry) memory() int { return len(e.raw) + entryOverhead }
+
+// entryParts are all fields of an entry. Entry keeps only those that each read needs.
+type entryParts struct {
+	field          Field
+	stamp, expires int64
+	key, value     extent
+	isPart         bool
+}
+
+func (e *Entry) parts() entryParts {
+	parts, _ := scanEntry([]byte(e.raw)) // it was valid in newEntry
+	return parts
+}
+
+var errEntry = errors.New("an entry is malformed or too large")
+
+func newEntry(writer, number uint64, raw []byte) (*Entry, error) {
+	parts, ok := scanEntry(raw)
+	if !ok {
+		return nil, errEntry
+	}
+	return &Entry{raw: string(raw), writer: writer, number: number, expires: parts.expires, key: parts.key, value: parts.value}, nil
+}
+
+// The tags of the fields of clusterstatev1.Entry.
+const (
+	tagType    = 1<<3 | 5
+	tagField   = 2 << 3
+	tagKey     = 3<<3 | 2
+	tagStamp   = 4 << 3
+	tagExpires = 5 << 3
+	tagValue   = 6<<3 | 2
+	tagIsPart  = 7 << 3
+)
+
+// scanEntry is the decoder of clusterstatev1.Entry that finds the key and the value, instead of copying them.
+func scanEntry(raw []byte) (parts entryParts, ok bool) {
+	if len(raw) > MaxEntryBytes {
+		return parts, false
+	}
+	for i := 0; i < len(raw); {
+		var tag, v uint64
+		if tag, i = wire.Tag(raw, i); i < 0 {
+			return parts, false
+		}
+		switch tag {
+		case tagType:
+			parts.field.Type, i = wire.Fixed32(raw, i)
+		case tagField:
+			v, i = wire.Varint(raw, i)
+			parts.field.Number = uint32(v)
+		case tagKey:
+			parts.key, i = scanExtent(raw, i)
+		case tagStamp:
+			v, i = wire.Varint(raw, i)
+			parts.stamp = int64(v)
+		case tagExpires:
+			v, i = wire.Varint(raw, i)
+			parts.expires = int64(v)
+		case tagValue:
+			parts.value, i = scanExtent(raw, i)
+		case tagIsPart:
+			v, i = wire.Varint(raw, i)
+			parts.isPart = v != 0
+		default:
+			budget := wire.Limits{}.Budget(len(raw))
+			i = wire.Skip(raw, i, tag, &budget)
+		}
+		if i < 0 {
+			return parts, false
+		}
+	}
+	return parts, parts.key.to-parts.key.from <= MaxKeyBytes
+}
+
+func scanExtent(raw []byte, i int) (found extent, next int) {
+	content, next := wire.Bytes(raw, i)
+	return extent{uint16(next - len(content)), uint16(next)}, next
+}
+
+// encodeEntry returns the bytes of the entry that an operation writes.
+func encodeEntry(op *Op, stamp int64) []byte {
+	e := clusterstatev1.Entry{Type: op.Field.Type, Field: op.Field.Number, Key: []byte(op.Key), Stamp: stamp, Expires: op.Expires, Value: op.Value}
+	if op.Kind == Add {
+		e.Value, e.IsPart = binary.AppendVarint(nil, op.Amount), true
+	}
+	return e.AppendTo(make([]byte, 0, e.Size()))
+}
