@@ -217,7 +217,7 @@ type ringPlace struct{ key, distance uint64 }
 // offer gives a member each place for which it is nearer to self than the present one.
 func (n *ringPlaces) offer(self, key uint64) {
 	for ring := range partnerRings {
-		ahead := ringPosition(ring, key) - ringPosition(ring, self) // wraps around the ring
+		ahead := records.RingPosition(ring, key) - records.RingPosition(ring, self) // wraps around the ring
 		for side, distance := range [2]uint64{ahead, -ahead} {
 			if place := &n[side*partnerRings+ring]; place.key == 0 || distance < place.distance {
 				place.key, place.distance = key, distance
@@ -228,14 +228,6 @@ func (n *ringPlaces) offer(self, key uint64) {
 
 func (n *ringPlaces) has(key uint64) bool {
 	return slices.ContainsFunc(n[:], func(place ringPlace) bool { return place.key == key })
-}
-
-// ringPosition returns the position of a key on a ring. The first ring is that of the successors.
-func ringPosition(ring int, key uint64) uint64 {
-	if ring == 0 {
-		return key
-	}
-	return records.RendezvousRank(key, uint64(ring), 0)
 }
 
 // keepsToPartners reports whether this node limits itself to its partners now. It does not if all of them seem

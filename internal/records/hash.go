@@ -90,3 +90,11 @@ func recordFingerprint(view uint64, i Incarnation, version uint32, contiguous, s
 func RendezvousRank(node, subject uint64, g Generation) uint64 {
 	return hashWords(hashWords(hashK1, node, subject), uint64(g), 0)
 }
+
+// RingPosition returns the position of a node's key on a ring. The first ring is that of the successors.
+func RingPosition(ring int, key uint64) uint64 {
+	if ring == 0 {
+		return key
+	}
+	return RendezvousRank(key, uint64(ring), 0)
+}

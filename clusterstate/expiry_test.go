@@ -1,0 +1,46 @@
+package clusterstate
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+func (r *rig) writeFor(i, key, valueBytes int, lifetime time.Duration) error {
+	op := setOp(key, valueBytes)
+	op.Expires = r.node(i).Now().Add(lifetime).UnixMilli()
+	return writeOps(r.store(i), op)
+}
+
+func TestOneClockAheadDestroysNothing(t *testing.T) {
+	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
+		r := newRig(t, sim.Options{Nodes: 3, Seed: seed}, nil)
+		r.must(errors.Join(r.writeFor(0, 1, 1, time.Second), r.writeFor(0, 2, 1, time.Hour)))
+		r.node(2).ShiftClock(10 * oneYear)
+		r.must(r.Run(overdue + (sweepSeconds+3)*time.Second))
+		r.node(2).CutOff(3 * time.Minute)
+		r.must(r.Run(4 * time.Minute))
+		for i := range 3 {
+			if s := r.store(i); hasKey(s, 1) || !hasKey(s, 2) || s.ledger.Writers() != 1 {
+				t.Errorf("node %d has the expired entry: %v, the other: %v, and %d writers", i, hasKey(s, 1), hasKey(s, 2), s.ledger.Writers())
+			}
+		}
+	})
+}
+
+func TestLoneMemberEndsExpiredEntriesWhenItIsFull(t *testing.T) {
+	r := newRig(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)}, func(int) (Config, bool) { return Config{Memory: minMemory}, true })
+	r.must(errors.Join(r.writeFor(0, 1, 30_000, time.Minute), r.writeFor(0, 2, 30_000, time.Hour)))
+	if err := r.writeFor(0, 3, 30_000, time.Hour); !errors.Is(err, ErrFull) {
+		t.Fatalf("the third write gives %v", err)
+	}
+	if r.must(r.Run(5 * time.Minute)); !hasKey(r.store(0), 1) {
+		t.Error("the entry has ended without need")
+	}
+	if err := r.writeFor(0, 3, 30_000, time.Hour); err != nil || hasKey(r.store(0), 1) || !hasKey(r.store(0), 2) {
+		t.Errorf("after the expiry, the third write gives %v", err)
+	}
+}

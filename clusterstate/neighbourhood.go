@@ -1,0 +1,264 @@
+package clusterstate
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/replicas"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+const (
+	// rings is the number of rings on which the next and the previous participant are neighbours. They are the first
+	// rings of the protocol, so over QUIC these members have connections already.
+	rings = 2
+	// maxDetours is the limit of Participation.detours in the schema.
+	maxDetours = 16
+	// reviewDelay lets one review handle many changes of members.
+	reviewDelay = 20 * time.Millisecond
+)
+
+// neighbourhood has the other participants, and those of them to which the store sends its changes. Both sides compute
+// that from the member state, without a message.
+//
+// If calls to a neighbour fail, a member also chooses the next one in that direction, and publishes both as detours. The
+// one that it reaches then serves it in return. The other tests its own link: without news it makes no calls, and would
+// never notice that it is cut off.
+type neighbourhood struct {
+	participants map[string]participant
+	cursor       replicas.Cursor
+	// loaded counts the participants that are.
+	loaded     int
+	neighbours []*neighbour
+	// heard has the members that have sent a delta, until the store is loaded.
+	heard   map[string]bool
+	detours []string
+	// published is the latest own member state.
+	published clusterstatev1.Participation
+
+	hasJoined, needsChoice, isReviewScheduled bool
+}
+
+// participant is another live member that keeps cluster state.
+type participant struct {
+	writer   uint64
+	isLoaded bool
+	// namesThis: this member is among its detours.
+	namesThis bool
+	// ahead has its distance from this member on each ring.
+	ahead [rings]uint64
+}
+
+func (s *Store) scheduleReview() {
+	if !s.isReviewScheduled && s.ended == nil {
+		s.isReviewScheduled = true
+		s.node.After(reviewDelay, s.review)
+	}
+}
+
+// review follows the changes of members and links.
+func (s *Store) review() {
+	s.mu.Lock()
+	if s.isReviewScheduled = false; s.ended == nil {
+		s.readParticipants()
+		s.settle()
+	}
+	hasLoaded := s.ledger.IsLoaded && !s.published.IsLoaded
+	s.mu.Unlock()
+	if hasLoaded {
+		s.report() // readiness depends on it
+	}
+	if err := s.publish(); err != nil && s.node.Err() == nil {
+		s.node.Logger().Warn("cluster state: cannot tell the other members that this one takes part", "error", err)
+	}
+}
+
+// readParticipants brings participants and neighbours up to date. The caller settles.
+func (s *Store) readParticipants() {
+	view := s.node.View()
+	for _, id := range s.cursor.Advance(view, s.seat) {
+		if id != s.node.ID() {
+			s.setParticipant(id, s.readParticipant(view, id))
+		}
+	}
+	if !s.hasJoined {
+		return
+	}
+	if s.needsChoice {
+		s.needsChoice = false
+		s.chooseNeighbours()
+	}
+	if s.ledger.IsLoaded || s.loaded == 0 && s.hasHeardNeighbours() {
+		s.ledger.IsLoaded, s.heard = true, nil
+	}
+}
+
+// hasHeardNeighbours reports whether each neighbour within reach has sent all that it has. One that seems to be loading can
+// have a file, or have become loaded a moment ago.
+func (s *Store) hasHeardNeighbours() bool {
+	return !slices.ContainsFunc(s.neighbours, func(n *neighbour) bool { return !s.heard[n.id] && !n.isFailing() })
+}
+
+// readParticipant returns the zero value for a member that takes no part.
+func (s *Store) readParticipant(view *hearsay.View, id string) (p participant) {
+	m, _ := view.Get(id)
+	if !m.Status.Live() || m.Status == hearsay.StatusLeaving {
+		return p
+	}
+	state := s.seat.Shared(id, uint64(m.Generation))
+	if state == nil || state.Writer == 0 {
+		return p
+	}
+	p = participant{writer: state.Writer, isLoaded: state.IsLoaded, namesThis: slices.Contains(state.Detours, s.node.ID())}
+	for ring := range rings {
+		p.ahead[ring] = records.RingPosition(ring, wire.Key(id)) - records.RingPosition(ring, wire.Key(s.node.ID()))
+	}
+	return p
+}
+
+func (s *Store) setParticipant(id string, p participant) {
+	old := s.participants[id]
+	if p == old {
+		return
+	}
+	if s.needsChoice = true; s.participants == nil {
+		s.participants = make(map[string]participant)
+	}
+	if s.participants[id] = p; p.writer == 0 {
+		delete(s.participants, id)
+	}
+	if old.isLoaded {
+		s.loaded--
+	}
+	if p.isLoaded {
+		s.loaded++
+	}
+	if p.writer != old.writer {
+		s.ledger.EndTurn(old.writer)
+	}
+	switch n := s.neighbour(id); {
+	case n == nil || p.writer == 0:
+	case p.writer != old.writer && p.writer != n.link.Receiver():
+		s.dropNeighbours(func(other *neighbour) bool { return other == n })
+	case p.namesThis && !old.namesThis:
+		n.link.Test()
+	}
+}
+
+func (s *Store) neighbour(id string) *neighbour {
+	if i := slices.IndexFunc(s.neighbours, func(n *neighbour) bool { return n.id == id }); i >= 0 {
+		return s.neighbours[i]
+	}
+	return nil
+}
+
+func (s *Store) chooseNeighbours() {
+	chosen := make(map[string]bool)
+	var reached, passed []string
+	for direction := range 2 * rings {
+		id, failing := s.nextReachable(direction)
+		if passed = append(passed, failing...); id != "" {
+			chosen[id] = true
+		}
+		if id != "" && len(failing) > 0 {
+			reached = append(reached, id)
+		}
+	}
+	s.detours = nil
+	for _, id := range append(reached, passed...) {
+		if chosen[id] = true; len(s.detours) < maxDetours && !slices.Contains(s.detours, id) {
+			s.detours = append(s.detours, id)
+		}
+	}
+	for id, p := range s.participants {
+		if p.namesThis {
+			chosen[id] = true
+		}
+	}
+	s.dropNeighbours(func(n *neighbour) bool {
+		n.isChosen = chosen[n.id]
+		return !n.isChosen && !n.link.IsInTransfer() // a transfer also outlasts a split
+	})
+	for _, id := range slices.Sorted(maps.Keys(chosen)) {
+		if s.neighbour(id) == nil {
+			s.neighbours = append(s.neighbours, &neighbour{id: id, isChosen: true, link: s.ledger.NewLink(s.participants[id].writer)})
+		}
+	}
+}
+
+// nextReachable returns the nearest participant in one direction of a ring whose calls do not fail, or "", and those
+// before it.
+func (s *Store) nextReachable(direction int) (id string, failing []string) {
+	for passed := uint64(0); ; failing = append(failing, id) {
+		var nearest uint64
+		id = ""
+		for candidate, p := range s.participants {
+			distance := p.ahead[direction%rings]
+			if direction >= rings {
+				distance = -distance
+			}
+			if distance > passed && (id == "" || distance < nearest) {
+				id, nearest = candidate, distance
+			}
+		}
+		if n := s.neighbour(id); n == nil || !n.isFailing() {
+			return id, failing
+		}
+		passed = nearest
+	}
+}
+
+func (s *Store) dropNeighbours(isDropped func(*neighbour) bool) {
+	s.neighbours = slices.DeleteFunc(s.neighbours, func(n *neighbour) bool {
+		if n.isDropped = isDropped(n); n.isDropped {
+			n.link.Close()
+		}
+		return n.isDropped
+	})
+}
+
+// tickNeighbours counts the time of failures, and ends the links that have stayed only for a transfer.
+func (s *Store) tickNeighbours() {
+	s.dropNeighbours(func(n *neighbour) bool {
+		if n.problem != nil {
+			n.problemSeconds++
+		}
+		return !n.isChosen && (!n.link.IsInTransfer() || n.problemSeconds > ledger.TransferSeconds)
+	})
+	if !s.published.Equal(s.participation()) {
+		s.scheduleReview() // publish has failed
+	}
+}
+
+// participation returns the member state that the store should have.
+func (s *Store) participation() *clusterstatev1.Participation {
+	if s.refusal != nil {
+		return new(clusterstatev1.Participation)
+	}
+	return &clusterstatev1.Participation{Writer: s.ledger.ID(), IsLoaded: s.ledger.IsLoaded, Detours: s.detours}
+}
+
+// publish writes the member state if it has changed.
+func (s *Store) publish() error {
+	s.outward.Lock()
+	defer s.outward.Unlock()
+	s.mu.Lock()
+	state := s.participation()
+	isKnown := state.Equal(&s.published)
+	s.mu.Unlock()
+	if isKnown {
+		return nil
+	}
+	if err := s.seat.Set(state); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.published.CopyFrom(state)
+	return nil
+}

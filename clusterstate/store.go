@@ -1,0 +1,170 @@
+package clusterstate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+)
+
+// Store has the cluster state of one member. Generated handles read and write it. Its methods are safe for concurrent use.
+//
+// After Close, or the end of its node, handles still read the last state, and their writes fail with hearsay.ErrClosed.
+type Store struct {
+	node   hearsay.AnyNode
+	seat   *seat
+	config Config
+	// running ends with the store.
+	running     context.Context
+	stopRunning context.CancelFunc
+	stopTimers  []func()
+	clock       gapDetector
+	isLoaded    atomic.Bool
+	// outward orders what the store tells its node: its participation and its report. It is taken before mu.
+	outward sync.Mutex
+
+	// mu protects all below. Readers of entries do not take it.
+	mu     sync.Mutex
+	ledger *ledger.Ledger
+	// file is nil without one.
+	file *keeper
+	neighbourhood
+	health
+	// refusal is the error of writes and handlers from the beginning of Close, and ended that of all else after its end.
+	refusal, ended error
+	// last is the latest write of the process. hasSkipped: a later one has had no effect, because of entries that last
+	// may not cover.
+	last       clusterstatev1.Write
+	hasSkipped bool
+	// progress is closed and dropped at each change for which a function may wait.
+	progress chan struct{}
+	// seconds counts the ticks. Its remainder sweepAt spreads the sweeps of the members over a minute.
+	seconds, sweepAt int
+	// nextLoneSweep is the second from which a full store without neighbours may look for expired entries again.
+	nextLoneSweep int
+}
+
+// IsLoaded reports whether the member has the state of the cluster. See WaitLoaded.
+func (s *Store) IsLoaded() bool { return s.isLoaded.Load() }
+
+// WaitLoaded waits until the member has the state of the cluster: until it has received all that a loaded member has, or
+// has joined, sees no such member, and has all that its neighbours have. Before that, writes fail with [ErrNotLoaded], and reads can lack
+// entries. A store stays loaded. Report a service as ready only afterwards, so that a rolling restart keeps the state.
+//
+// If ctx ends first, the error matches ErrNotLoaded and the cause of ctx.
+func (s *Store) WaitLoaded(ctx context.Context) error {
+	err := s.await(ctx, func() (bool, error) { return s.ledger.IsLoaded, nil })
+	if err != nil && ctx.Err() != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		err = fmt.Errorf("%w: %s: %w", ErrNotLoaded, s.whyNotLoaded(), err)
+	}
+	return wrap(err)
+}
+
+func (s *Store) snapshot() *ledger.Snapshot { return s.ledger.Snapshot() }
+
+// write applies the operations that a function returns for the present entries. The function runs under the lock, and
+// can run twice.
+func (s *Store) write(operations func(*ledger.Snapshot) ([]ledger.Op, error)) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.checkWritable(); err != nil {
+		return wrap(err)
+	}
+	defer s.settle()
+	for {
+		ops, err := operations(s.snapshot())
+		if err != nil || len(ops) == 0 {
+			s.hasSkipped = s.hasSkipped || err == nil
+			return err
+		}
+		err = s.apply(ops)
+		if !errors.Is(err, ErrFull) {
+			return wrap(err)
+		}
+		if !s.sweepAlone() {
+			s.noteFull()
+			return fmt.Errorf("clusterstate: %w: remove entries, or raise the limit on all members", err)
+		}
+	}
+}
+
+func (s *Store) checkWritable() error {
+	switch {
+	case s.refusal != nil:
+		return s.refusal
+	case s.node.Err() != nil:
+		return s.node.Err()
+	case !s.ledger.IsLoaded:
+		return fmt.Errorf("%w: %s: wait with Store.WaitLoaded", ErrNotLoaded, s.whyNotLoaded())
+	}
+	return nil
+}
+
+func (s *Store) apply(ops []ledger.Op) error {
+	s.renewAfterGap()
+	if err := s.ledger.Write(s.node.Now().UnixMilli(), ops...); err != nil {
+		return err
+	}
+	s.last.Writer, s.last.Number, s.hasSkipped = s.ledger.ID(), s.ledger.Head(s.ledger.ID()), false
+	s.counts.writes++
+	return nil
+}
+
+// settle passes on the changes of the ledger: to neighbours, the file, the member state and the functions that wait.
+func (s *Store) settle() {
+	if s.ended != nil {
+		return
+	}
+	s.isLoaded.Store(s.ledger.IsLoaded)
+	for _, n := range s.neighbours {
+		s.wake(n)
+	}
+	s.wakeKeeper()
+	if s.refusal == nil && (s.published.Writer != s.ledger.ID() || s.published.IsLoaded != s.ledger.IsLoaded) {
+		s.scheduleReview()
+	}
+	s.signalProgress()
+}
+
+func (s *Store) signalProgress() {
+	if s.progress != nil {
+		close(s.progress)
+		s.progress = nil
+	}
+}
+
+// await waits until a condition holds or has an error, or the store ends. The condition runs under the lock.
+func (s *Store) await(ctx context.Context, condition func() (bool, error)) error {
+	for {
+		progress, err := s.check(condition)
+		if progress == nil {
+			return err
+		}
+		if err := s.node.WaitSignal(ctx, progress); err != nil {
+			return err
+		}
+	}
+}
+
+// check returns the signal of the next progress, or nil if await is over.
+func (s *Store) check(condition func() (bool, error)) (progress <-chan struct{}, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if holds, err := condition(); holds || err != nil {
+		return nil, err
+	}
+	if s.ended != nil {
+		return nil, s.ended
+	}
+	if s.progress == nil {
+		s.progress = make(chan struct{})
+	}
+	return s.progress, nil
+}
