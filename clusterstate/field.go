@@ -1,0 +1,176 @@
+package clusterstate
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// Field is for generated code. It describes a field of cluster state, whose values have the Go type V.
+type Field[V any] struct {
+	Name   string
+	Number uint32
+	// IsMax and IsMin select the rules MERGE_MAX and MERGE_MIN.
+	IsMax, IsMin bool
+	// By returns the field of a message that these rules compare, or nil if it is not set.
+	By func(V) any
+	// Expires returns the field of a message with the time of its expiry, or nil if it is not set.
+	Expires func(V) *wire.Timestamp
+	// MaxBytes is the size of the largest encoded value, or 0.
+	MaxBytes int
+}
+
+// field reads and writes a field by encoded keys. All handles consist of it.
+type field[V any] struct {
+	Field[V]
+	codec[V]
+	binding *Binding
+	id      ledger.Field
+	// isSum selects MERGE_SUM. V is int64 then.
+	isSum bool
+}
+
+func newField[V any](b *Binding, f Field[V], isSum bool) field[V] {
+	return field[V]{Field: f, codec: codecOf[V](), binding: b, id: ledger.Field{Type: b.typeID, Number: f.Number}, isSum: isSum}
+}
+
+func (f *field[V]) clock() clock { return clock{store: f.binding.store} }
+
+func (f *field[V]) get(key string) (V, bool) {
+	slots, own := f.binding.lookUp(place{f.id, key})
+	if len(slots) == 1 && own == nil && slots[0].Expires() == 0 { // the usual case needs no rule: a part is encoded as an int64 is
+		value, err := f.decode(slots[0].Value())
+		if err != nil {
+			return *new(V), false
+		}
+		return value, true
+	}
+	now := f.clock()
+	value, r := f.read(slots, own, &now)
+	return value, r.isPresent
+}
+
+func (f *field[V]) conflicts(key string) []V {
+	slots, own := f.binding.lookUp(place{f.id, key})
+	if own != nil {
+		return nil
+	}
+	now := f.clock()
+	return f.ranked(slots, &now)
+}
+
+func (f *field[V]) set(key string, value V) error {
+	if isNilMessage(value) {
+		return f.refuse("value", ErrInvalid, errNilMessage)
+	}
+	encoded := f.encode(value)
+	if limit := f.maxBytes(); len(encoded) > limit {
+		return f.refuse("value", ErrTooLarge, fmt.Errorf("it has %d bytes, and may have %d: split it into several keys", len(encoded), limit))
+	}
+	// This is the value that readers get. Unlike the caller's, it cannot change until an update is written.
+	value, err := f.decode(string(encoded))
+	if err != nil {
+		return f.refuse("value", ErrInvalid, err)
+	}
+	s := step{Op: ledger.Op{Kind: ledger.Set, Key: key, Value: encoded}}
+	if f.Expires != nil {
+		s.Expires = expiryOf(f.Expires(value))
+	}
+	if f.IsMax || f.IsMin {
+		s.isIgnored = func(slots []ledger.Slot, own *effect) bool {
+			now := f.clock()
+			present, r := f.read(slots, own, &now)
+			return r.isPresent && f.compareValues(value, present) < 0
+		}
+	}
+	return f.write(s)
+}
+
+func (f *field[V]) maxBytes() int {
+	if f.MaxBytes > 0 {
+		return min(f.MaxBytes, ledger.MaxEntryBytes)
+	}
+	return ledger.MaxEntryBytes
+}
+
+func (f *field[V]) remove(key string) error {
+	return f.write(step{Op: ledger.Op{Kind: ledger.Remove, Key: key}})
+}
+
+func (f *field[V]) add(key string, amount int64) error {
+	return f.write(step{Op: ledger.Op{Kind: ledger.Add, Key: key, Amount: amount}})
+}
+
+func (f *field[V]) write(s step) error {
+	s.Field = f.id
+	return f.binding.write(s)
+}
+
+// refuse returns the error for a key or a value that cannot be written.
+func (f *field[V]) refuse(what string, kind, cause error) error {
+	return f.binding.refuse(fmt.Errorf("clusterstate: %s.%s: the %s is %w: %w", f.binding.name, f.Name, what, kind, cause))
+}
+
+// keyed is a field that is a map.
+type keyed[K comparable, V any] struct{ field[V] }
+
+// lookUp is get with a key of the schema. It does not use encodeKey, whose result would be allocated.
+func (m *keyed[K, V]) lookUp(key K) (value V, ok bool) {
+	text, isText := any(key).(string)
+	if !isText {
+		encoded := numberKey(key)
+		return m.get(string(encoded[:]))
+	}
+	if value, ok = m.get(text); ok && !utf8.ValidString(text) {
+		return *new(V), false
+	}
+	return value, ok
+}
+
+// checked encodes a key for a write.
+func (m *keyed[K, V]) checked(key K) (string, error) {
+	encoded := encodeKey(key)
+	if _, ok := decodeKey[K](encoded); !ok {
+		return "", m.refuse("key", ErrInvalid, errNotUTF8)
+	}
+	return encoded, nil
+}
+
+func (m *keyed[K, V]) all() iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		snapshot, effects := m.binding.instant(m.id)
+		now := m.clock()
+		for _, row := range sortedRows(snapshot, m.id, effects) {
+			if key, ok := decodeKey[K](row.key); ok {
+				if value, r := m.read(row.slots, effects[row.key], &now); r.isPresent && !yield(key, value) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// row is a key with its entries.
+type row struct {
+	key   string
+	slots []ledger.Slot
+}
+
+// sortedRows returns the keys that have entries or effects.
+func sortedRows(snapshot *ledger.Snapshot, field ledger.Field, effects map[string]*effect) (rows []row) {
+	for slots := range snapshot.All(field) {
+		rows = append(rows, row{slots[0].Key(), slots})
+	}
+	for key := range effects {
+		if snapshot.Get(field, key) == nil {
+			rows = append(rows, row{key: key})
+		}
+	}
+	slices.SortFunc(rows, func(a, b row) int { return strings.Compare(a.key, b.key) })
+	return rows
+}
