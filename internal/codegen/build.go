@@ -67,6 +67,7 @@ func Build(schema *Schema, options Options) (*Model, error) {
 	}
 	b.declare(files)
 	b.define()
+	b.clusterStates()
 	b.services(files)
 	b.acyclic(files)
 	if err := b.problems.errOrNil(); err != nil {

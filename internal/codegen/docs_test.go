@@ -38,6 +38,8 @@ func TestSchemaDocumentationIsCorrect(t *testing.T) {
 	for _, name := range []string{"HasWeight bool", "Checks map[string]Health", "DrainKind ServiceStateDrainKind",
 		"ServiceStateDrainNone", "HealthPassing ", "Started *wire.Timestamp", runtimeVersion,
 		"NewServiceStateReplica()", "SetVersion(", "ClearWeight()", "ClearDrain()", "SetChecksEntry(", "RemoveChecksEntry(",
+		"NewControlState(store ", "Banner *clusterstate.Value[string]", "Bans *clusterstate.Map[string, *Ban]",
+		"Signups *clusterstate.Counter ", "Hits *clusterstate.Counters[string]", "Update(f func(tx *ControlState) error)",
 		`// CacheDrop removes an entry from the cache of a member. var CacheDrop = hearsay.NewMethod[Key, wire.Empty]("app.v1.Cache/Drop")`} {
 		if !strings.Contains(strings.Join(strings.Fields(code.String()), " "), name) {
 			t.Errorf("docs/schema.md mentions %q, but the generated code does not have it", name)

@@ -17,6 +17,8 @@ const (
 	statePath       = "github.com/hearsay-gossip/hearsay/state"
 	replicaPath     = "github.com/hearsay-gossip/hearsay/state/replica"
 	replicatestPath = "github.com/hearsay-gossip/hearsay/state/replica/replicatest"
+	clusterPath     = "github.com/hearsay-gossip/hearsay/clusterstate"
+	lawtestPath     = "github.com/hearsay-gossip/hearsay/clusterstate/lawtest"
 
 	codeEnding = ".hearsay.go"
 	testEnding = ".hearsay_test.go"
@@ -44,9 +46,8 @@ type File struct {
 	Content []byte
 }
 
-// Emit returns the files of a model: one for each message, replica, enum and service, and one
-// with the descriptor of each package. If tests is true, each message and replica
-// also has a test file.
+// Emit returns the files of a model: one for each message, replica, struct of handles, enum and service, and one
+// with the descriptor of each package. If tests is true, the first three also have a test file.
 func Emit(model *Model, tests bool) ([]File, error) {
 	e := &emitter{tests: tests}
 	for _, pkg := range model.Packages {
@@ -65,6 +66,9 @@ func Emit(model *Model, tests bool) ([]File, error) {
 			if m.Replica != nil {
 				e.message(m, m.Replica.File, emitReplica, emitReplicaTest)
 			}
+			if m.Handles != nil {
+				e.message(m, m.Handles.File, emitHandles, emitHandlesTest)
+			}
 		}
 		for _, service := range pkg.Services {
 			file := newFile(pkg, service.Source)
@@ -82,7 +86,7 @@ type emitter struct {
 	err   error
 }
 
-// message adds the file that emit writes for a message or its replica, and the test of this file.
+// message adds the file that emit writes for a message, its replica or its handles, and the test of this file.
 func (e *emitter) message(m *Message, name string, emit, emitTest func(*j.File, *Message)) {
 	file := newFile(m.Package, m.Source)
 	nameImports(file, m)
@@ -142,7 +146,7 @@ func newTestFile(m *Message) *j.File {
 
 func begin(file *j.File, sources ...string) *j.File {
 	file.HeaderComment(header(sources...))
-	for _, importPath := range []string{hearsayPath, wirePath, wiretestPath, statePath, replicaPath, replicatestPath} {
+	for _, importPath := range []string{hearsayPath, wirePath, wiretestPath, statePath, replicaPath, replicatestPath, clusterPath, lawtestPath} {
 		file.ImportName(importPath, path.Base(importPath))
 	}
 	return file

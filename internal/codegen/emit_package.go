@@ -12,7 +12,7 @@ import (
 // descriptorConst is the constant with the descriptor of a package.
 const descriptorConst = "fileDescriptorSet"
 
-// runtimeVersion is a constant of the packages wire and replica. Its name changes
+// runtimeVersion is a constant of the packages wire, replica and clusterstate. Its name changes
 // whenever older generated code no longer fits these packages.
 const runtimeVersion = "Version1_RunHearsayGenOfThisVersionAgain"
 

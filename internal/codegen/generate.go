@@ -10,7 +10,7 @@ import (
 // Options are the options of Generate.
 type Options struct {
 	BuildOptions
-	// Tests adds a test file for each message and replica.
+	// Tests adds a test file for each message, replica and struct of handles.
 	Tests bool
 	// Imports are further folders in which Generate looks for imported files. Skipped has the paths of those
 	// that are inside the schema folder.

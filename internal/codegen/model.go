@@ -83,8 +83,29 @@ type Message struct {
 	// The oneofs are encoded after them.
 	Wire   []*Field
 	Oneofs []*Oneof
-	// Replica is nil for messages without the option state.
+	// Replica is nil unless the message is member state, and Handles unless it is cluster state.
 	Replica *Replica
+	Handles *Handles
+}
+
+// Handles has the Go names of the handles of a message of cluster state.
+type Handles struct {
+	File   string // file name without ending
+	Name   string // the struct
+	New    string // its constructor
+	Bind   string // the function that creates the handles, for a store or an update
+	Fields []*Handle
+}
+
+// Handle is a field of cluster state.
+type Handle struct {
+	Field *Field
+	Name  string // in the struct of handles
+	Value Type   // of a map, the type of its values
+	Merge int
+	// By and Expires are fields of the value, or nil.
+	By, Expires *Field
+	MaxBytes    int
 }
 
 // Replica has the Go names of the replica of a message.

@@ -34,9 +34,14 @@ const (
 	optionDropAfter = "drop_after_seconds"
 )
 
-// optionCalls is only in annotationsFile. A further number in optionsFile would break each schema that uses it for an
+// These options are only in annotationsFile. A further number in optionsFile would break each schema that uses it for an
 // option of its own.
-const optionCalls = "calls"
+const (
+	optionCalls   = "calls"
+	optionMerge   = "merge"
+	optionBy      = "by"
+	optionExpires = "expires"
+)
 
 // annotations returns all options as a schema writes them with annotationsFile.
 func annotations() []string {
@@ -44,6 +49,7 @@ func annotations() []string {
 	return []string{
 		file + optionGoPackage, message + optionState, service + optionCalls,
 		field + optionMaxItems, field + optionPriority, field + optionMaxBytes, field + optionWhenDead, field + optionDropAfter,
+		field + optionMerge, field + optionBy, field + optionExpires,
 	}
 }
 

@@ -233,6 +233,8 @@ func remedy(file, message string) string {
 		return optionRemedy(protoreflect.FullName(option[1]))
 	case unknownOptionField.MatchString(message):
 		return ": write one of " + strings.Join(annotations(), ", ")
+	case strings.Contains(message, "hearsay.v1.StateScope has no value named STATE_SCOPE_CLUSTER"):
+		return fmt.Sprintf(": import %q, and write (hearsay.v1.message).state", annotationsFile)
 	case takenNumber.MatchString(message):
 		return fmt.Sprintf(": import %q instead of %q, and write (hearsay.v1.message).state, (hearsay.v1.field).max_items and so on", annotationsFile, optionsFile)
 	case isSameFile(file, message):
@@ -254,7 +256,7 @@ func optionRemedy(name protoreflect.FullName) string {
 		case strings.HasPrefix(option, "("+string(name)+")"):
 			return fmt.Sprintf(": add import %q;", annotationsFile)
 		case !strings.HasSuffix(option, ")."+string(name.Name())):
-		case name.Name() == optionCalls:
+		case slices.Contains([]protoreflect.Name{optionCalls, optionMerge, optionBy, optionExpires}, name.Name()):
 			return fmt.Sprintf(": with %q, write %s", annotationsFile, option)
 		case name.Parent() == optionsPackage:
 			return fmt.Sprintf(": add import %q; or, with %q, write %s", optionsFile, annotationsFile, option)

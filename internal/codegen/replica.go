@@ -10,16 +10,23 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Values of the enums StateScope and StateWhenDead in options.proto.
+// Values of the enums StateScope and StateWhenDead in annotations.proto.
 const (
 	scopeMember  = 1
+	scopeCluster = 2
 	whenDeadHide = 1
 	whenDeadDrop = 2
 )
 
-// replica builds the replica of a message with the option state. In other
-// messages, the options for fields of state are problems.
+// replica builds the replica of a message of member state. In messages without the option
+// state, the options for fields of state are problems.
 func (b *builder) replica(m *Message, d protoreflect.MessageDescriptor) {
+	if b.isClusterState(d) {
+		return
+	}
+	for field := range each(d.Fields()) {
+		b.refuseClusterOptions(field)
+	}
 	scope, ok := b.option(d, optionState)
 	isState := ok && scope.Enum() != 0
 	if isState && scope.Enum() != scopeMember {

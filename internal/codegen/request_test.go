@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -55,7 +56,7 @@ func validSchemas(t *testing.T) map[string]*golden {
 	}
 	all["hearsay"].options.Packages = map[string]string{} // otherwise the plugin takes the files for copies
 	for name := range all["hearsay"].schema {
-		all["hearsay"].options.Packages[name] = "example.test/hearsay"
+		all["hearsay"].options.Packages[name] = "example.test/" + path.Dir(name)
 	}
 	for _, file := range goldens(t) {
 		if g := readGolden(t, file); len(g.want) > 0 && g.want[0].Name != "errors" {

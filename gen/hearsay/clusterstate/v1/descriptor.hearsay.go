@@ -12,60 +12,65 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\xa2\n\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
+	"\n\x8d\f\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
 	"oogle/protobuf/descriptor.proto\"@\n\vFileOptions\x12\"" +
 	"\n\ngo_package\x18\x01 \x01(\tH\x00R\tgoPackage\x88\x01\x01B\r\n\v_go_packag" +
-	"e\"\x9f\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
-	".MessageOptions.StateScopeH\x00R\x05state\x88\x01\x01\"A\n\nStateS" +
+	"e\"\xb8\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
+	".MessageOptions.StateScopeH\x00R\x05state\x88\x01\x01\"Z\n\nStateS" +
 	"cope\x12\x1b\n\x17STATE_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCOPE" +
-	"_MEMBER\x10\x01B\b\n\x06_state\"\xa2\x04\n\fFieldOptions\x12 \n\tmax_item" +
-	"s\x18\x01 \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12G\n\bpriority\x18\x02 \x01(\x0e2&.hears" +
-	"ay.v1.FieldOptions.StatePriorityH\x01R\bpriority\x88\x01\x01\x12" +
-	" \n\tmax_bytes\x18\x03 \x01(\rH\x02R\bmaxBytes\x88\x01\x01\x12H\n\twhen_dead\x18\x04" +
-	" \x01(\x0e2&.hearsay.v1.FieldOptions.StateWhenDeadH\x03R\b" +
-	"whenDead\x88\x01\x01\x121\n\x12drop_after_seconds\x18\x05 \x01(\rH\x04R\x10dropA" +
-	"fterSeconds\x88\x01\x01\"[\n\rStatePriority\x12\x19\n\x15STATE_PRIORIT" +
-	"Y_NORMAL\x10\x00\x12\x17\n\x13STATE_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRI" +
-	"ORITY_LOW\x10\x02\"]\n\rStateWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_" +
-	"KEEP\x10\x00\x12\x18\n\x14STATE_WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_D" +
-	"EAD_DROP\x10\x02B\f\n\n_max_itemsB\v\n\t_priorityB\f\n\n_max_by" +
-	"tesB\f\n\n_when_deadB\x15\n\x13_drop_after_seconds\"5\n\x0eServ" +
-	"iceOptions\x12\x19\n\x05calls\x18\x01 \x01(\bH\x00R\x05calls\x88\x01\x01B\b\n\x06_calls:" +
-	"K\n\x04file\x12\x1c.google.protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17." +
-	"hearsay.v1.FileOptionsR\x04file:W\n\amessage\x12\x1f.google" +
-	".protobuf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.Me" +
-	"ssageOptionsR\amessage:O\n\x05field\x12\x1d.google.protobuf" +
-	".FieldOptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR" +
-	"\x05field:W\n\aservice\x12\x1f.google.protobuf.ServiceOptio" +
-	"ns\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.ServiceOptionsR\aserviceB" +
-	"<Z:github.com/hearsay-gossip/hearsay/gen/hearsay" +
-	"/v1;hearsayv1b\x06proto3\n\xfd\n\n*hearsay/clusterstate/v" +
-	"1/clusterstate.proto\x12\x17hearsay.clusterstate.v1\x1a\x1ch" +
-	"earsay/v1/annotations.proto\"n\n\rParticipation\x12\x16\n\x06" +
-	"writer\x18\x01 \x01(\x06R\x06writer\x12\x1b\n\tis_loaded\x18\x02 \x01(\bR\bisLoade" +
-	"d\x12 \n\adetours\x18\x03 \x03(\tB\x06\x8a\xdb-\x02\b\x10R\adetours:\x06\x8a\xdb-\x02\b\x01\"\xa2\x01\n\x05" +
-	"Entry\x12\x12\n\x04type\x18\x01 \x01(\aR\x04type\x12\x14\n\x05field\x18\x02 \x01(\rR\x05field\x12" +
-	"\x10\n\x03key\x18\x03 \x01(\fR\x03key\x12\x14\n\x05stamp\x18\x04 \x01(\x03R\x05stamp\x12\x18\n\aexpir" +
-	"es\x18\x05 \x01(\x03R\aexpires\x12\x14\n\x05value\x18\x06 \x01(\fR\x05value\x12\x17\n\ais_pa" +
-	"rt\x18\a \x01(\bR\x06isPart\"z\n\x04Span\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer" +
-	"\x12\x12\n\x04from\x18\x02 \x01(\x04R\x04from\x12\x16\n\x06length\x18\x03 \x01(\x04R\x06length\x12\x14\n\x05" +
-	"steps\x18\x04 \x03(\x04R\x05steps\x12\x18\n\aentries\x18\x05 \x03(\fR\aentries\";\n\x04" +
-	"Page\x123\n\x05spans\x18\x01 \x03(\v2\x1d.hearsay.clusterstate.v1.Sp" +
-	"anR\x05spans\"P\n\bQuestion\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x12\n" +
-	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x18\n\alengths\x18\x03 \x03(\x04R\alengths\"\xe1\x02\n\a" +
-	"Request\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1a\n\breceiver\x18\x02 \x01(" +
-	"\x06R\breceiver\x12#\n\rwriter_ranges\x18\x03 \x03(\x06R\fwriterRanges" +
-	"\x12?\n\tquestions\x18\x04 \x03(\v2!.hearsay.clusterstate.v1.Qu" +
-	"estionR\tquestions\x12\x1d\n\nwants_turn\x18\x05 \x01(\bR\twantsTurn" +
-	"\x12\x1a\n\btransfer\x18\x06 \x01(\x04R\btransfer\x12\x12\n\x04page\x18\a \x01(\x04R\x04page" +
-	"\x123\n\x05spans\x18\b \x03(\v2\x1d.hearsay.clusterstate.v1.SpanR\x05" +
-	"spans\x12\x19\n\bhas_more\x18\t \x01(\bR\ahasMore\x12\x1d\n\nis_loading\x18\n" +
-	" \x01(\bR\tisLoading\"\xb6\x01\n\x05Reply\x12:\n\arefusal\x18\x01 \x01(\x0e2 .hea" +
-	"rsay.clusterstate.v1.RefusalR\arefusal\x12\x1a\n\breceive" +
-	"r\x18\x02 \x01(\x06R\breceiver\x12\x16\n\x06counts\x18\x03 \x03(\x04R\x06counts\x12\"\n\ffin" +
-	"gerprints\x18\x04 \x03(\x06R\ffingerprints\x12\x19\n\bhas_turn\x18\x05 \x01(\bR" +
-	"\ahasTurn\"7\n\x05Write\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x16\n\x06num" +
-	"ber\x18\x02 \x01(\x04R\x06number*J\n\aRefusal\x12\x17\n\x13REFUSAL_UNSPECIF" +
-	"IED\x10\x00\x12\x14\n\x10REFUSAL_OUTDATED\x10\x01\x12\x10\n\fREFUSAL_FULL\x10\x02BNZ" +
-	"Lgithub.com/hearsay-gossip/hearsay/gen/hearsay/c" +
-	"lusterstate/v1;clusterstatev1b\x06proto3"
+	"_MEMBER\x10\x01\x12\x17\n\x13STATE_SCOPE_CLUSTER\x10\x02B\b\n\x06_state\"\xf4\x05\n" +
+	"\fFieldOptions\x12 \n\tmax_items\x18\x01 \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12" +
+	"G\n\bpriority\x18\x02 \x01(\x0e2&.hearsay.v1.FieldOptions.Stat" +
+	"ePriorityH\x01R\bpriority\x88\x01\x01\x12 \n\tmax_bytes\x18\x03 \x01(\rH\x02R\bm" +
+	"axBytes\x88\x01\x01\x12H\n\twhen_dead\x18\x04 \x01(\x0e2&.hearsay.v1.Field" +
+	"Options.StateWhenDeadH\x03R\bwhenDead\x88\x01\x01\x121\n\x12drop_aft" +
+	"er_seconds\x18\x05 \x01(\rH\x04R\x10dropAfterSeconds\x88\x01\x01\x129\n\x05merge" +
+	"\x18\x06 \x01(\x0e2\x1e.hearsay.v1.FieldOptions.MergeH\x05R\x05merge\x88" +
+	"\x01\x01\x12\x13\n\x02by\x18\a \x01(\tH\x06R\x02by\x88\x01\x01\x12\x1d\n\aexpires\x18\b \x01(\tH\aR\aexpi" +
+	"res\x88\x01\x01\"[\n\rStatePriority\x12\x19\n\x15STATE_PRIORITY_NORMAL" +
+	"\x10\x00\x12\x17\n\x13STATE_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRIORITY_LO" +
+	"W\x10\x02\"]\n\rStateWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_KEEP\x10\x00\x12\x18" +
+	"\n\x14STATE_WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_DEAD_DROP" +
+	"\x10\x02\"D\n\x05Merge\x12\x0e\n\nMERGE_LAST\x10\x00\x12\r\n\tMERGE_MAX\x10\x01\x12\r\n\tME" +
+	"RGE_MIN\x10\x02\x12\r\n\tMERGE_SUM\x10\x03B\f\n\n_max_itemsB\v\n\t_prior" +
+	"ityB\f\n\n_max_bytesB\f\n\n_when_deadB\x15\n\x13_drop_after_s" +
+	"econdsB\b\n\x06_mergeB\x05\n\x03_byB\n\n\b_expires\"5\n\x0eServiceOp" +
+	"tions\x12\x19\n\x05calls\x18\x01 \x01(\bH\x00R\x05calls\x88\x01\x01B\b\n\x06_calls:K\n\x04fi" +
+	"le\x12\x1c.google.protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17.hears" +
+	"ay.v1.FileOptionsR\x04file:W\n\amessage\x12\x1f.google.prot" +
+	"obuf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.Message" +
+	"OptionsR\amessage:O\n\x05field\x12\x1d.google.protobuf.Fiel" +
+	"dOptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR\x05fiel" +
+	"d:W\n\aservice\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb" +
+	"\x05 \x01(\v2\x1a.hearsay.v1.ServiceOptionsR\aserviceB<Z:gi" +
+	"thub.com/hearsay-gossip/hearsay/gen/hearsay/v1;h" +
+	"earsayv1b\x06proto3\n\xfd\n\n*hearsay/clusterstate/v1/clu" +
+	"sterstate.proto\x12\x17hearsay.clusterstate.v1\x1a\x1chearsa" +
+	"y/v1/annotations.proto\"n\n\rParticipation\x12\x16\n\x06write" +
+	"r\x18\x01 \x01(\x06R\x06writer\x12\x1b\n\tis_loaded\x18\x02 \x01(\bR\bisLoaded\x12 \n\a" +
+	"detours\x18\x03 \x03(\tB\x06\x8a\xdb-\x02\b\x10R\adetours:\x06\x8a\xdb-\x02\b\x01\"\xa2\x01\n\x05Entry" +
+	"\x12\x12\n\x04type\x18\x01 \x01(\aR\x04type\x12\x14\n\x05field\x18\x02 \x01(\rR\x05field\x12\x10\n\x03ke" +
+	"y\x18\x03 \x01(\fR\x03key\x12\x14\n\x05stamp\x18\x04 \x01(\x03R\x05stamp\x12\x18\n\aexpires\x18\x05 " +
+	"\x01(\x03R\aexpires\x12\x14\n\x05value\x18\x06 \x01(\fR\x05value\x12\x17\n\ais_part\x18\a " +
+	"\x01(\bR\x06isPart\"z\n\x04Span\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x12\n\x04f" +
+	"rom\x18\x02 \x01(\x04R\x04from\x12\x16\n\x06length\x18\x03 \x01(\x04R\x06length\x12\x14\n\x05steps" +
+	"\x18\x04 \x03(\x04R\x05steps\x12\x18\n\aentries\x18\x05 \x03(\fR\aentries\";\n\x04Page\x12" +
+	"3\n\x05spans\x18\x01 \x03(\v2\x1d.hearsay.clusterstate.v1.SpanR\x05s" +
+	"pans\"P\n\bQuestion\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x12\n\x04from" +
+	"\x18\x02 \x01(\x04R\x04from\x12\x18\n\alengths\x18\x03 \x03(\x04R\alengths\"\xe1\x02\n\aReque" +
+	"st\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1a\n\breceiver\x18\x02 \x01(\x06R\bre" +
+	"ceiver\x12#\n\rwriter_ranges\x18\x03 \x03(\x06R\fwriterRanges\x12?\n\tq" +
+	"uestions\x18\x04 \x03(\v2!.hearsay.clusterstate.v1.Questio" +
+	"nR\tquestions\x12\x1d\n\nwants_turn\x18\x05 \x01(\bR\twantsTurn\x12\x1a\n\bt" +
+	"ransfer\x18\x06 \x01(\x04R\btransfer\x12\x12\n\x04page\x18\a \x01(\x04R\x04page\x123\n\x05s" +
+	"pans\x18\b \x03(\v2\x1d.hearsay.clusterstate.v1.SpanR\x05spans" +
+	"\x12\x19\n\bhas_more\x18\t \x01(\bR\ahasMore\x12\x1d\n\nis_loading\x18\n \x01(\bR" +
+	"\tisLoading\"\xb6\x01\n\x05Reply\x12:\n\arefusal\x18\x01 \x01(\x0e2 .hearsay." +
+	"clusterstate.v1.RefusalR\arefusal\x12\x1a\n\breceiver\x18\x02 \x01" +
+	"(\x06R\breceiver\x12\x16\n\x06counts\x18\x03 \x03(\x04R\x06counts\x12\"\n\ffingerpr" +
+	"ints\x18\x04 \x03(\x06R\ffingerprints\x12\x19\n\bhas_turn\x18\x05 \x01(\bR\ahasT" +
+	"urn\"7\n\x05Write\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x16\n\x06number\x18\x02" +
+	" \x01(\x04R\x06number*J\n\aRefusal\x12\x17\n\x13REFUSAL_UNSPECIFIED\x10\x00" +
+	"\x12\x14\n\x10REFUSAL_OUTDATED\x10\x01\x12\x10\n\fREFUSAL_FULL\x10\x02BNZLgith" +
+	"ub.com/hearsay-gossip/hearsay/gen/hearsay/cluste" +
+	"rstate/v1;clusterstatev1b\x06proto3"
