@@ -12,14 +12,10 @@ func init() {
 			return file.Open(cluster, read)
 		})
 	}
-	inside.Fingerprint = func(node hearsay.AnyNode) (fingerprint uint64, isLoaded, ok bool) {
-		seat, err := seatOf(node)
-		if err != nil || seat.store.Load() == nil {
-			return 0, false, false
-		}
-		s := seat.store.Load()
+	inside.Fingerprint = func(store any) (fingerprint uint64, isOpen bool) {
+		s := store.(*Store)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.ledger.Fingerprint(), s.ledger.IsLoaded, true
+		return s.ledger.Fingerprint(), s.ended == nil
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"weak"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/logfile"
@@ -15,43 +16,58 @@ import (
 // node, which its next process finds again. As with a real file, a crash loses the changes of up to a second, unless
 // Store.Wait has confirmed them. To simulate the loss of a disk, give the next process another name.
 func Open(n *sim.Node, config clusterstate.Config) (*clusterstate.Store, error) {
-	store, err := inside.Open(n, config, fileOf(n, config.File))
-	return store.(*clusterstate.Store), err
-}
-
-// place is the name of a file on a node. It does not keep the simulation in memory.
-type place struct {
-	node weak.Pointer[sim.Node]
-	name string
-}
-
-// files has a *logfile.Memory for each place.
-var files sync.Map
-
-func fileOf(n *sim.Node, name string) *logfile.Memory {
-	at := place{weak.Make(n), name}
-	file, isKnown := files.LoadOrStore(at, new(logfile.Memory))
-	if !isKnown {
-		runtime.AddCleanup(n, func(at place) { files.Delete(at) }, at)
+	h := hostOf(n)
+	if h.files[config.File] == nil {
+		h.files[config.File] = new(logfile.Memory)
 	}
-	return file.(*logfile.Memory)
+	opened, err := inside.Open(n, config, h.files[config.File])
+	if err != nil {
+		return nil, err
+	}
+	store := opened.(*clusterstate.Store)
+	h.store, h.process = weak.Make(store), weak.Make(n.Metadata())
+	return store, nil
 }
 
-// Equal returns a condition for Cluster.Until. It holds if the open stores of all running nodes are loaded, and have seen the
-// same writes.
+// host is what outlives the processes of a node. It does not keep the simulation in memory.
+type host struct {
+	files map[string]*logfile.Memory
+	// store is the latest one. Each process has other metadata, so that tells whose it is.
+	store   weak.Pointer[clusterstate.Store]
+	process weak.Pointer[hearsay.MetadataReplica]
+}
+
+// hosts has a *host for each weak.Pointer[sim.Node].
+var hosts sync.Map
+
+func hostOf(n *sim.Node) *host {
+	key := weak.Make(n)
+	h, isKnown := hosts.Load(key)
+	if !isKnown {
+		h = &host{files: make(map[string]*logfile.Memory)}
+		hosts.Store(key, h)
+		runtime.AddCleanup(n, func(key weak.Pointer[sim.Node]) { hosts.Delete(key) }, key)
+	}
+	return h.(*host)
+}
+
+// Equal returns a condition for Cluster.Until. It holds if the stores of Open are loaded, and have seen the same writes. Those that
+// are closed, or whose process has ended, do not count.
 func Equal(cluster *sim.Cluster) func() bool {
 	return func() bool {
 		var first uint64
 		hasFirst := false
 		for _, n := range cluster.Nodes() {
-			if !n.Running() {
+			h := hostOf(n)
+			store := h.store.Value()
+			if store == nil || !n.Running() || h.process.Value() != n.Metadata() {
 				continue
 			}
-			fingerprint, isLoaded, ok := inside.Fingerprint(n)
-			if !ok {
+			fingerprint, isOpen := inside.Fingerprint(store)
+			if !isOpen {
 				continue
 			}
-			if !isLoaded || hasFirst && fingerprint != first {
+			if !store.IsLoaded() || hasFirst && fingerprint != first {
 				return false
 			}
 			first, hasFirst = fingerprint, true
