@@ -5,6 +5,7 @@ TRANSPORT  ?= udp
 SHIFTS     ?= 30
 FUZZTIME   ?= 5s
 FUZZINPUTS ?= 10000000
+RUNS       ?= 10000
 PEERS      ?= 1000
 AGENTS     ?= 200
 GAP        ?= 0s
@@ -171,6 +172,9 @@ holders: ## look for two holders of a shard and for lost writes in long simulati
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run=ManySeeds -seeds=2000 -v
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run=Holder -holder-seeds=100
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run='Holder/n(64|300)' -holder-nodes=300
+
+state-checker: ## run both checkers of cluster state RUNS (10,000) times; takes 15 minutes
+	$(GO) test -timeout=0 ./clusterstate/internal/ledger ./clusterstate -run='^TestLedgersEqualTheModel$$|^TestGuaranteesHoldUnderFaults$$' -runs=$(RUNS)
 
 mechanisms: ## switch off each mechanism of protocol, lease, placement and calls, and name a test that fails
 	TEST_SEED_SHIFT=0 $(GO) run ./internal/tools/mechanisms
