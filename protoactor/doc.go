@@ -17,6 +17,6 @@
 //
 // A client calls StartClient. Its node may be an observer.
 //
-// Package gateway lets a node without an actor system take part in the gossip of protoactor-go. docs/protoactor.md
+// Package gateway lets a node without an actor system take part in the gossip of protoactor-go. README.md
 // has the behaviour in each fault, and a comparison with other providers.
 package protoactor

@@ -59,7 +59,7 @@ func TestClientShutsDown(t *testing.T) {
 	}
 }
 
-// docs/protoactor.md advises to subscribe again and again with one PID.
+// README.md advises to subscribe again and again with one PID.
 func TestSubscribingAgainHelpsAfterAReturn(t *testing.T) {
 	testenv.Kernel(t)
 	w := newWorld(t)
