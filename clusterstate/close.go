@@ -5,15 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
+	"github.com/hearsay-gossip/hearsay"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // Close ends the store. It waits until one other participant has all that this member has, if there is any, and writes and
-// closes the file. Call it before the node leaves, and give ctx a timeout. If the node ends first, the store only writes its
-// file. A second call returns nil.
+// closes the file. It stops waiting when ctx ends, or all neighbours have failed for 10 s. Call it before the node leaves: if the
+// node ends first, the store only writes its file. A second call returns nil.
 //
 // The other participant also takes over this process's parts of counters. Those of a process that ends without Close keep
 // counting, and each stays an entry.
@@ -46,34 +47,58 @@ func (s *Store) beginClose() bool {
 	return true
 }
 
+// handOver gives all that the store has to an heir.
 func (s *Store) handOver(ctx context.Context) error {
 	var heir string
-	var ids []string
-	var last clusterstatev1.Write
-	var hasParts bool
-	err := s.await(ctx, func() (bool, error) {
-		ids = nil
-		for _, n := range s.neighbours {
-			if ids = append(ids, n.id); n.isChosen && n.link.IsIdle() {
-				heir, last.Writer, last.Number = n.id, s.ledger.ID(), s.ledger.Head(s.ledger.ID())
-				hasParts = len(s.ledger.Parts(last.Writer)) > 0
-				return true, nil
-			}
-		}
-		return len(s.participants) == 0 || !s.ledger.IsLoaded, nil
+	err := s.await(ctx, func() (isOver bool, err error) {
+		heir, isOver, err = s.findHeir()
+		return isOver, err
 	})
+	s.mu.Lock()
+	last := clusterstatev1.Write{Writer: s.ledger.ID(), Number: s.ledger.Head(s.ledger.ID())}
+	hasParts, answers := len(s.ledger.Parts(last.Writer)) > 0, s.neighbourProblems()
+	s.mu.Unlock()
 	switch {
 	case s.node.Err() != nil:
 		return nil
 	case err != nil:
-		return fmt.Errorf("%w: none of %s has taken the last changes: %w", ErrUnconfirmed, strings.Join(ids, ", "), err)
-	case hasParts:
+		return fmt.Errorf("%w: no other member has the last changes (%w): %v", ErrUnconfirmed, err, methods.Join(answers))
+	case heir != "" && hasParts:
 		// After an uncertain answer, a second heir could count the parts again. Without any heir they only stay.
 		ctx, cancel := s.node.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		_, _ = inheritMethod.Call(ctx, s.node, heir, &last)
 	}
 	return nil
+}
+
+// patienceSeconds is the time after which Close gives up on a neighbour that takes no changes.
+const patienceSeconds = 10
+
+var errNoHeir = fmt.Errorf("all neighbours have failed for %d s", patienceSeconds)
+
+// findHeir returns a neighbour that has all that the store has. The search is also over if none is needed.
+func (s *Store) findHeir() (heir string, isOver bool, err error) {
+	if len(s.participants) == 0 || !s.ledger.IsLoaded {
+		return "", true, nil
+	}
+	err = errNoHeir
+	for _, n := range s.neighbours {
+		if n.isChosen && n.link.IsIdle() {
+			return n.id, true, nil
+		}
+		if n.problemSeconds < patienceSeconds {
+			err = nil
+		}
+	}
+	return "", false, err
+}
+
+func (s *Store) neighbourProblems() (answers []hearsay.Answer[struct{}]) {
+	for _, n := range s.neighbours {
+		answers = append(answers, hearsay.Answer[struct{}]{Member: n.id, Err: cmp.Or(n.problem, hearsay.ErrNoAnswer)})
+	}
+	return answers
 }
 
 // handleInherit adds the parts of counters of a process that closes its store to the own parts. A store that closes

@@ -1,10 +1,13 @@
 package clusterstate
 
 import (
+	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
+	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -59,5 +62,30 @@ func TestCloseReportsThatNobodyHasTheLastWrites(t *testing.T) {
 	r.write(0, setOp(2, 1))
 	if _, err := r.do(0, time.Second, closeStore); !errors.Is(err, ErrUnconfirmed) || r.filesWith(2) != 1 {
 		t.Errorf("Close gives %v, and %d files have the write", err, r.filesWith(2))
+	}
+}
+
+// Its own heir has already taken over its part. A greater part in its file would count again.
+func TestStoreThatClosesInheritsNothing(t *testing.T) {
+	r := newRig(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)}, withFiles)
+	r.write(0, addOp(1))
+	r.write(1, addOp(10))
+	r.untilEqual(time.Second)
+	closing, other := r.store(0), clusterstatev1.Write{Writer: r.store(1).last.Writer, Number: r.store(1).last.Number}
+	r.node(0).Go(func() { r.must(closing.Close(context.Background())) })
+	r.must(r.Until(func() bool { return r.store(1).snapshot().Len() == 1 }, time.Second))
+	_, _ = closing.handleInherit(context.Background(), &other)
+	r.must(r.Run(time.Second))
+	r.node(0).Restart()
+	if r.untilEqual(time.Minute); sumOf(r.store(0)) != 11 {
+		t.Errorf("the sum is %d", sumOf(r.store(0)))
+	}
+}
+
+func TestCloseGivesUpOnNeighboursThatTakeNothing(t *testing.T) {
+	r := newRig(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, func(i int) (Config, bool) { return Config{Memory: minMemory << (4 - 2*i)}, i != 1 })
+	r.fill(0, 10, 20_000)
+	if took, err := r.do(0, time.Hour, closeStore); !errors.Is(err, ErrUnconfirmed) || !strings.Contains(err.Error(), "n2: its cluster state is full") || took > time.Minute {
+		t.Errorf("Close gives %v after %v", err, took)
 	}
 }

@@ -5,7 +5,7 @@
 //
 //	store, err := clusterstate.Open(node, clusterstate.Config{File: "control.db"})
 //	…
-//	defer store.Close(ctx)
+//	defer store.Close(context.Background())
 //	control := appv1.NewControlState(store)
 //	err = store.WaitLoaded(ctx)
 //

@@ -24,7 +24,7 @@ var (
 var (
 	// ErrTooFew: fewer live members keep cluster state than Wait was asked for.
 	ErrTooFew = errors.New("too few members keep cluster state")
-	// ErrUnconfirmed: the context has ended before enough members had the writes. The error also matches its cause.
+	// ErrUnconfirmed: too few members had the writes in time. If the context has ended, the error also matches its cause.
 	ErrUnconfirmed = errors.New("the writes are not confirmed")
 	// ErrFile: this member cannot write its file. It tries again each second.
 	ErrFile = errors.New("cannot write the file of the cluster state")

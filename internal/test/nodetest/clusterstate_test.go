@@ -21,9 +21,10 @@ func TestClusterStateOverQUICNeedsFewConnections(t *testing.T) {
 				ids = append(ids, fmt.Sprint("n", i))
 			}
 			nodes := startAll(t, openQUIC(t), ids...)
-			after(time.Minute)
+			counters := openCounters(t, nodes[:test.participants])
+			after(3 * time.Minute) // while the stores opened, they had other neighbours, whose connections end now
 			before := handshakesOf(nodes)
-			countOnEach(t, nodes[:test.participants])
+			countOnEach(t, counters)
 			if got := handshakesOf(nodes) - before; got > test.participants*test.handshakesEach {
 				t.Errorf("%d participants count %d handshakes, want at most %d each", test.participants, got, test.handshakesEach)
 			}
@@ -38,9 +39,7 @@ func handshakesOf(nodes []*hearsay.Node) (sum int) {
 	return sum
 }
 
-// countOnEach opens a store on each node, adds 1 to a counter there, and checks the sum on all.
-func countOnEach(t *testing.T, nodes []*hearsay.Node) {
-	var counters []*clusterstate.Counter
+func openCounters(t *testing.T, nodes []*hearsay.Node) (counters []*clusterstate.Counter) {
 	for _, n := range nodes {
 		store, err := clusterstate.Open(n, clusterstate.Config{})
 		if err != nil {
@@ -48,7 +47,11 @@ func countOnEach(t *testing.T, nodes []*hearsay.Node) {
 		}
 		counters = append(counters, clusterstate.NewCounter(clusterstate.Bind(store, "test.State"), clusterstate.Field[int64]{Name: "count", Number: 1}))
 	}
-	after(2 * time.Second)
+	return counters
+}
+
+// countOnEach adds 1 on each member, and checks the sum on all.
+func countOnEach(t *testing.T, counters []*clusterstate.Counter) {
 	for _, counter := range counters {
 		if err := counter.Add(1); err != nil {
 			t.Fatal(err)
@@ -56,8 +59,8 @@ func countOnEach(t *testing.T, nodes []*hearsay.Node) {
 	}
 	after(2 * time.Second)
 	for i, counter := range counters {
-		if got := counter.Get(); got != int64(len(nodes)) {
-			t.Errorf("node %d counts %d, want %d", i, got, len(nodes))
+		if got := counter.Get(); got != int64(len(counters)) {
+			t.Errorf("node %d counts %d, want %d", i, got, len(counters))
 		}
 	}
 }

@@ -206,7 +206,7 @@ var suites = []suite{
 		{"store: confirmation of the write", "clusterstate/wait.go", "func (s *Store) hasSeen(", "return true", "TestGuaranteesHoldUnderFaults"},
 		{"store: confirmation by the file", "clusterstate/keeper.go", "func (s *Store) awaitSync(", "return nil", "TestGuaranteesHoldUnderFaults"},
 		{"store: repetition of a failed append", "clusterstate/keeper.go", "func (s *Store) append(", "defer func() { s.file.unwritten = nil }()", "TestGuaranteesHoldUnderFaults"},
-		{"store: no heir that closes", "clusterstate/close.go", "func (s *Store) handleInherit(", "defer func(r error) { s.refusal = r }(s.refusal); s.refusal = nil", "TestStoresThatCloseTogetherCountOnce"},
+		{"store: no heir that closes", "clusterstate/close.go", "func (s *Store) handleInherit(", "defer func(r error) { s.refusal = r }(s.refusal); s.refusal = nil", "TestStoreThatClosesInheritsNothing"},
 		{"store: handover", "clusterstate/close.go", "func (s *Store) handOver(", "return nil", "TestCleanRestartsLeaveNoPartsAndLoseNoWrite"},
 		{"store: detours", "clusterstate/neighbour.go", "func (n *neighbour) isFailing(", "return false", "TestWritesPassMissingLinks"},
 		{"store: neighbours before loading", "clusterstate/neighbourhood.go", "func (s *Store) hasHeardNeighbours(", "return true", "TestMemberWithoutAFileIsLoadedWithThatOfItsNeighbour"},
