@@ -14,7 +14,7 @@ import (
 
 // Close ends the store. It waits until one other participant has all that this member has, if there is any, and writes and
 // closes the file. It stops waiting when ctx ends, or all neighbours have failed for 10 s. Call it before the node leaves: if the
-// node ends first, the store only writes its file. A second call returns nil.
+// node ends first, the store only writes its file. It does that whatever ctx, and however long the disk takes. A second call returns nil.
 //
 // The other participant also takes over this process's parts of counters. Those of a process that ends without Close keep
 // counting, and each stays an entry.

@@ -27,8 +27,7 @@ type Link struct {
 	// These wait for a request.
 	writerRanges []uint64
 	questions    []question
-	// needsDelta: the link sends a delta, also an empty one.
-	needsDelta bool
+	needsTest    bool
 
 	hasTurn bool
 	// hasUnaskedHeads: the open request for the turn has no room for all writers that are owed.
@@ -37,8 +36,8 @@ type Link struct {
 	// sending has the pages of the present transfer that are in no request yet. page counts the others.
 	sending        pager
 	transfer, page uint64
-	// wasLoaded is the ledger's IsLoaded at the last delta.
-	wasLoaded bool
+	// wasLoaded is the ledger's IsLoaded at the last delta, and isReceiverLoaded the neighbour's at the last comparison.
+	wasLoaded, isReceiverLoaded bool
 }
 
 // question asks for the fingerprint of a range of a writer's numbers.
@@ -76,19 +75,25 @@ func (l *Link) Close() { l.debts.Close() }
 // Reset forgets all about the neighbour, which now has a writer ID.
 func (l *Link) Reset(receiver uint64) {
 	l.debts.creditor, l.debts.byWriter = receiver, nil
-	*l = Link{ledger: l.ledger, debts: l.debts, sender: l.ledger.id, writerRanges: []uint64{0, math.MaxUint64}, needsDelta: true}
+	*l = Link{ledger: l.ledger, debts: l.debts, sender: l.ledger.id, writerRanges: []uint64{0, math.MaxUint64}}
 }
 
 // Receiver returns the writer ID of the neighbour.
 func (l *Link) Receiver() uint64 { return l.debts.creditor }
 
-// Test makes the link send a delta, also if it owes nothing. A new link does that, too.
-func (l *Link) Test() { l.needsDelta = true }
+// Test makes the link send a request, also if it owes nothing.
+func (l *Link) Test() { l.needsTest = true }
 
 // IsIdle reports whether the link has no request to send.
 func (l *Link) IsIdle() bool {
-	return l.open == nil && !l.isComparing() && !l.IsInTransfer() && !l.needsDelta && !l.hasTurn && l.debts.IsEmpty() &&
-		l.wasLoaded == l.ledger.IsLoaded && l.sender == l.ledger.id
+	return l.open == nil && !l.isComparing() && !l.IsInTransfer() && !l.needsTest && !l.hasTurn && l.debts.IsEmpty() &&
+		!l.isAwaited() && l.sender == l.ledger.id
+}
+
+// isAwaited reports whether a neighbour that is loading needs a delta, also an empty one: the first, or the first since this
+// ledger is loaded.
+func (l *Link) isAwaited() bool {
+	return !l.isReceiverLoaded && (l.transfer == 0 || l.wasLoaded != l.ledger.IsLoaded)
 }
 
 // IsInTransfer reports whether the link has begun a delta of several pages, and not finished it.
@@ -104,7 +109,7 @@ func (l *Link) Next() *clusterstatev1.Request {
 	if l.open != nil {
 		return l.open
 	}
-	l.open = &clusterstatev1.Request{Sender: l.sender, Receiver: l.Receiver()}
+	l.open, l.needsTest = &clusterstatev1.Request{Sender: l.sender, Receiver: l.Receiver()}, false
 	switch {
 	case l.page > 0:
 		l.putPage()
@@ -114,8 +119,7 @@ func (l *Link) Next() *clusterstatev1.Request {
 		l.askForTurn()
 	default:
 		l.ledger.transfers++
-		l.sending, l.transfer, l.wasLoaded = pager{rest: l.debts.Take()}, l.ledger.transfers, l.ledger.IsLoaded
-		l.hasTurn, l.needsDelta = false, false
+		l.sending, l.transfer, l.wasLoaded, l.hasTurn = pager{rest: l.debts.Take()}, l.ledger.transfers, l.ledger.IsLoaded, false
 		l.putPage()
 	}
 	return l.open
@@ -175,6 +179,9 @@ func (l *Link) Handle(request *clusterstatev1.Request, reply *clusterstatev1.Rep
 		return Deferred
 	case request.Transfer != 0 && !request.HasMore:
 		return Delivered
+	}
+	if ranges > 0 {
+		l.isReceiverLoaded = !reply.IsLoading
 	}
 	for i := range ranges {
 		l.compareWriters(request.WriterRanges[2*i], request.WriterRanges[2*i+1], reply.Counts[i], reply.Fingerprints[i])

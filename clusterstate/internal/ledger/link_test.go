@@ -255,3 +255,14 @@ func FuzzEntry(f *testing.F) {
 		}
 	})
 }
+
+func TestEqualLedgersNeedOneCall(t *testing.T) {
+	a, b, _ := ledgers(1 << 30)
+	a.IsLoaded = true
+	write(t, a, set(1))
+	push(t, a, b)
+	link := a.NewLink(b.ID())
+	if exchange(t, link, b); !link.IsIdle() {
+		t.Error("the link has another request")
+	}
+}

@@ -81,7 +81,7 @@ func (l *Ledger) answerQuestions(request *clusterstatev1.Request) (*clusterstate
 	if n := len(request.WriterRanges); n%2 != 0 || n > 2*maxQuestions {
 		return nil, errRequest
 	}
-	reply := new(clusterstatev1.Reply)
+	reply := &clusterstatev1.Reply{IsLoading: !l.IsLoaded}
 	put := func(count, fingerprint uint64) {
 		reply.Counts, reply.Fingerprints = append(reply.Counts, count), append(reply.Fingerprints, fingerprint)
 	}

@@ -44,7 +44,7 @@ const fileDescriptorSet = "" +
 	"d:W\n\aservice\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb" +
 	"\x05 \x01(\v2\x1a.hearsay.v1.ServiceOptionsR\aserviceB<Z:gi" +
 	"thub.com/hearsay-gossip/hearsay/gen/hearsay/v1;h" +
-	"earsayv1b\x06proto3\n\xfd\n\n*hearsay/clusterstate/v1/clu" +
+	"earsayv1b\x06proto3\n\x9c\v\n*hearsay/clusterstate/v1/clu" +
 	"sterstate.proto\x12\x17hearsay.clusterstate.v1\x1a\x1chearsa" +
 	"y/v1/annotations.proto\"n\n\rParticipation\x12\x16\n\x06write" +
 	"r\x18\x01 \x01(\x06R\x06writer\x12\x1b\n\tis_loaded\x18\x02 \x01(\bR\bisLoaded\x12 \n\a" +
@@ -65,12 +65,13 @@ const fileDescriptorSet = "" +
 	"ransfer\x18\x06 \x01(\x04R\btransfer\x12\x12\n\x04page\x18\a \x01(\x04R\x04page\x123\n\x05s" +
 	"pans\x18\b \x03(\v2\x1d.hearsay.clusterstate.v1.SpanR\x05spans" +
 	"\x12\x19\n\bhas_more\x18\t \x01(\bR\ahasMore\x12\x1d\n\nis_loading\x18\n \x01(\bR" +
-	"\tisLoading\"\xb6\x01\n\x05Reply\x12:\n\arefusal\x18\x01 \x01(\x0e2 .hearsay." +
+	"\tisLoading\"\xd5\x01\n\x05Reply\x12:\n\arefusal\x18\x01 \x01(\x0e2 .hearsay." +
 	"clusterstate.v1.RefusalR\arefusal\x12\x1a\n\breceiver\x18\x02 \x01" +
 	"(\x06R\breceiver\x12\x16\n\x06counts\x18\x03 \x03(\x04R\x06counts\x12\"\n\ffingerpr" +
 	"ints\x18\x04 \x03(\x06R\ffingerprints\x12\x19\n\bhas_turn\x18\x05 \x01(\bR\ahasT" +
-	"urn\"7\n\x05Write\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x16\n\x06number\x18\x02" +
-	" \x01(\x04R\x06number*J\n\aRefusal\x12\x17\n\x13REFUSAL_UNSPECIFIED\x10\x00" +
-	"\x12\x14\n\x10REFUSAL_OUTDATED\x10\x01\x12\x10\n\fREFUSAL_FULL\x10\x02BNZLgith" +
-	"ub.com/hearsay-gossip/hearsay/gen/hearsay/cluste" +
-	"rstate/v1;clusterstatev1b\x06proto3"
+	"urn\x12\x1d\n\nis_loading\x18\x06 \x01(\bR\tisLoading\"7\n\x05Write\x12\x16\n\x06w" +
+	"riter\x18\x01 \x01(\x06R\x06writer\x12\x16\n\x06number\x18\x02 \x01(\x04R\x06number*J\n\aR" +
+	"efusal\x12\x17\n\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x14\n\x10REFUSAL_OUTDA" +
+	"TED\x10\x01\x12\x10\n\fREFUSAL_FULL\x10\x02BNZLgithub.com/hearsay-go" +
+	"ssip/hearsay/gen/hearsay/clusterstate/v1;cluster" +
+	"statev1b\x06proto3"

@@ -20,6 +20,8 @@ type Reply struct {
 	Counts       []uint64
 	Fingerprints []uint64
 	HasTurn      bool
+	// With fingerprints, whether the receiver is still loading. It then needs a delta, also an empty one.
+	IsLoading bool
 
 	unknown []byte
 }
@@ -47,6 +49,9 @@ func (m *Reply) Size() int {
 		n += 1 + wire.SizeBytes(len(m.Fingerprints)*8)
 	}
 	if m.HasTurn {
+		n += 2
+	}
+	if m.IsLoading {
 		n += 2
 	}
 	return n
@@ -84,6 +89,9 @@ func (m *Reply) AppendTo(b []byte) []byte {
 	}
 	if m.HasTurn {
 		b = append(b, 0x28, 1)
+	}
+	if m.IsLoading {
+		b = append(b, 0x30, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -206,6 +214,19 @@ func (m *Reply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.HasTurn = false
 	}
+	// is_loading
+	if i+1 < len(b) && b[i] == 0x30 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsLoading = v != 0
+	} else {
+		m.IsLoading = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -307,6 +328,13 @@ func (m *Reply) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.HasTurn = v != 0
+		case 0x30:
+			// is_loading
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsLoading = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -324,6 +352,7 @@ func (m *Reply) Reset() {
 	m.Counts = m.Counts[:0]
 	m.Fingerprints = m.Fingerprints[:0]
 	m.HasTurn = false
+	m.IsLoading = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -345,6 +374,9 @@ func (m *Reply) Equal(o *Reply) bool {
 		return false
 	}
 	if m.HasTurn != o.HasTurn {
+		return false
+	}
+	if m.IsLoading != o.IsLoading {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -375,6 +407,7 @@ func (m *Reply) CopyFrom(o *Reply) {
 	m.Counts = append(m.Counts[:0], o.Counts...)
 	m.Fingerprints = append(m.Fingerprints[:0], o.Fingerprints...)
 	m.HasTurn = o.HasTurn
+	m.IsLoading = o.IsLoading
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
