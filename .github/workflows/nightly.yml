@@ -17,6 +17,7 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/actions/setup
       - run: |
+          sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends spin
           path=$(.ci/install)
           sudo env "PATH=$path" TEST_NO_SKIP=1 GOFLAGS=-buildvcs=false make soak
   others:
