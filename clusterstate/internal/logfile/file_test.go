@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -198,7 +199,7 @@ func TestFailedSyncOfFileLosesNothing(t *testing.T) {
 			}
 			return nil
 		}
-		if err := l.Replace(pagesOf("new")); calls > failing { // Windows does not sync folders
+		if err := l.Replace(pagesOf("new")); failing < 2 || runtime.GOOS != "windows" { // it does not sync folders
 			requireText(t, err, name+": sync", "check its disk")
 		}
 		requireAlone(t, name)
