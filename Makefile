@@ -17,6 +17,7 @@ BENCH      ?= .
 BENCHCOUNT ?= 6
 SIZES      ?= 16,128
 LARGEFLAGS ?=
+STATEFLAGS ?=
 TESTFLAGS  ?=
 TOOL        = $(GO) tool -modfile="$(CURDIR)/internal/tools/tools.mod"
 STATICCHECK = $(TOOL) staticcheck
@@ -54,7 +55,7 @@ RELEASED ?= a4d55d8 7ee42df
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor soak test-seeds test-hostile holders models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-sharded compare-ring compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor soak test-seeds test-hostile holders models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -224,6 +225,9 @@ compare-sharded: ## compare the CPU of a change in package sharded with plain HT
 
 compare-ring: ## compare the traffic of package placement with the hash ring of Mimir and Loki; takes 5 minutes
 	cd internal/tools/compare/ring && $(GO) run .
+
+compare-state: ## measure cluster state against its bars and the store of Mimir and Loki; STATEFLAGS=-h lists options; takes 4 minutes
+	cd internal/tools/compare/ring && $(GO) run ./state $(STATEFLAGS)
 
 compare-providers: ## compare the provider for protoactor-go with automanaged and etcd; takes 2 minutes
 	cd internal/tools/compare/providers && $(GO) run .
