@@ -35,7 +35,8 @@
 //
 // A member fails if it crashes, if a member with a majority shows it as dead, or if it ends without a Drain that returned
 // nil. For each shard, Run counts the owners that have failed or refused a key since its copies were restored. The shard is
-// exposed when they are as many as it had copies, or when all members stop at once without a disk.
+// exposed when they are as many as it had copies, or when all members stop at once without a disk. If they have disks, the
+// owners count that are not back when a holder begins without WaitForData.
 // The copies count as restored when the members with a majority have had one
 // settled table and no fault for 2 seconds and 20 latencies, and have served the shard.
 //

@@ -46,6 +46,8 @@ type account struct {
 	// owners has the members that were an owner in any table. Of these, missing have failed or have refused a key.
 	owners, missing []*host
 	hasFailure      bool
+	// stopped has the owners that have stopped with all others, and kept their data on a disk.
+	stopped []*Member
 	// isRestored: nothing has happened since restoredAt.
 	isRestored bool
 	restoredAt time.Duration
@@ -221,11 +223,12 @@ func (w *witness) noteStop() {
 // noteDrain notes that Drain has returned nil. If all members stop, the copies of this one end with it, unless it
 // returns with its disk.
 func (w *witness) noteDrain(m *Member) {
-	if !m.stopsWithAll || m.isDurable && !m.host.isRetired {
-		return
-	}
 	for _, a := range w.accounts {
-		if slices.Contains(a.owners, m.host) {
+		switch {
+		case !m.stopsWithAll || !slices.Contains(a.owners, m.host):
+		case m.isDurable && !m.host.isRetired:
+			a.stopped = append(a.stopped, m)
+		default:
 			w.noteFor(a.shard, "the owner %v stops with all others: 0 copies are certain", m.Node)
 			a.hasFailure, w.hadFailure = true, true
 			w.lower(a, 0)
@@ -273,6 +276,9 @@ func (w *witness) noteReport(m *Member, shards []int) {
 	}
 	for _, shard := range shards {
 		a := w.accounts[shard]
+		if !m.Config.WaitForData {
+			w.noteLate(a, m)
+		}
 		if !a.isExposed() || m.Config.WaitForData {
 			w.noteFor(shard, "%v reports missing data: not excused", m.Node)
 			continue
@@ -287,6 +293,17 @@ func (w *witness) noteReport(m *Member, shards []int) {
 		}
 	}
 	w.review()
+}
+
+// noteLate counts the owners that have not returned from a stop of all when a holder begins. It waits for them only with
+// WaitForData.
+func (w *witness) noteLate(a *account, holder *Member) {
+	for _, m := range a.stopped {
+		if known, _ := holder.Node.View().Get(m.Node.ID()); m.hasEnded && !known.Status.Live() {
+			a.hasFailure = true
+			w.noteMissing(a, m, "is not back from the stop of all")
+		}
+	}
 }
 
 func (w *witness) noteServed(key string, began time.Duration) {
@@ -396,6 +413,7 @@ func (w *witness) restore(a *account, members []*Member) {
 	w.noteFor(a.shard, "the copies are restored on %v", owners)
 	w.endExcuse(a)
 	a.isRestored, a.restoredAt, a.margin, a.hasFailure, a.owners, a.missing = true, w.now(), len(owners), false, nil, nil
+	a.stopped = nil
 	for _, id := range owners {
 		a.owners = append(a.owners, w.hosts[w.cluster.Node(id).Index()])
 	}
