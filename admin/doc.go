@@ -51,6 +51,11 @@
 //	                            method, caller, waiting, answered, age (nanoseconds)
 //	GET  /v1/round-trips        members, the nearest first, each with id and round_trip (nanoseconds)
 //	GET  /v1/events             a stream of events, one JSON object per line
+//	GET  /v1/kv                 entries of cluster state, each with key, and value, base64 or counter;
+//	                            with ?prefix= only some; with ?key= one entry
+//	GET  /v1/kv/changes         a stream of the entries and then of their changes, also with ?prefix=
+//	GET  /v1/kv/export          a stream of the cluster state of all types
+//	POST /v1/kv                 writes, wait, timeout: sets, removes and adds, all or nothing
 //	POST /v1/metadata           roles, version, labels: changes the node's own metadata; a label
 //	                            with the value null is removed
 //	POST /v1/health             health: unreported, healthy, degraded or unhealthy
@@ -71,7 +76,7 @@
 //
 // The body of a request is one JSON object of at most MaxBodyBytes. Unknown
 // fields and parameters are refused. Each answer is one JSON object, except for
-// the metrics and the events. An error has a status of 400 or above. Its object
+// the metrics and the streams. An error has a status of 400 or above. Its object
 // has two fields: error is a message for people, and code is one of the Code
 // constants.
 //
@@ -81,6 +86,12 @@
 // hearsay.Method.CallEach does without a deadline. The status is 200 even if all answers are
 // failures. Requests, responses and schemas are encoded protobuf; "hearsay call" converts JSON. A
 // body can have MaxCallBodyBytes. The log has the method of each call, but not its request.
+//
+// # Cluster state
+//
+// With Config.ClusterState, /v1/kv serves the values and counters of the message hearsay.kv.v1.KV,
+// which Go programs use through kvv1.NewKVState. README.md has a request and an answer for each
+// endpoint. A body can have MaxKVBodyBytes. The log has neither keys nor values of successful writes.
 //
 // # Events
 //
@@ -97,5 +108,5 @@
 // Handler and Client are safe for concurrent use. Requests that need the node's
 // loop wait for it one at a time, for Config.RequestTimeout at most. converge,
 // diagnose, join, call and methods wait until the client disconnects. At most Config.MaxStreams
-// of them and of streams of events may run at the same time; further ones receive CodeBusy.
+// of them, of streams, and of writes with wait may run at the same time; further ones receive CodeBusy.
 package admin

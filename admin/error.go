@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
 )
 
 // Code identifies an error for programs. Codes are stable; messages are not.
@@ -21,8 +22,8 @@ const (
 	CodeMethod Code = "method_not_allowed"
 	// CodeContentType: the content type of the body is not application/json.
 	CodeContentType Code = "content_type"
-	// CodeTooLarge: the body is larger than MaxBodyBytes or MaxCallBodyBytes, or the request of a call
-	// larger than hearsay.MaxCallBytes.
+	// CodeTooLarge: the body is larger than MaxBodyBytes, MaxCallBodyBytes or MaxKVBodyBytes, the request of a call
+	// is larger than hearsay.MaxCallBytes, or a key, an entry or an update of cluster state is too large.
 	CodeTooLarge Code = "too_large"
 	// CodeBadRequest: the body or a parameter is invalid.
 	CodeBadRequest Code = "bad_request"
@@ -51,6 +52,19 @@ const (
 	// CodeTimeout: the request was not completed in time. The change may still be
 	// made.
 	CodeTimeout Code = "timeout"
+	// CodeNoKV: the node serves no cluster state, because it has no Config.ClusterState.
+	CodeNoKV Code = "no_kv"
+	// CodeNotLoaded is clusterstate.ErrNotLoaded. Reads get it, too.
+	CodeNotLoaded Code = "not_loaded"
+	// CodeUnknownKey: the key has neither a value nor a counter.
+	CodeUnknownKey Code = "unknown_key"
+	// CodeFull is clusterstate.ErrFull.
+	CodeFull Code = "full"
+	// CodeTooFew is clusterstate.ErrTooFew. The writes have happened, and are not undone.
+	CodeTooFew Code = "too_few"
+	// CodeUnconfirmed: the wait for other members has failed for another reason. It matches clusterstate.ErrUnconfirmed.
+	// The writes have happened, and are not undone.
+	CodeUnconfirmed Code = "unconfirmed"
 )
 
 // httpStatuses are the HTTP statuses of the codes.
@@ -71,6 +85,12 @@ var httpStatuses = map[Code]int{
 	CodeEnded:             http.StatusConflict,
 	CodeBusy:              http.StatusServiceUnavailable,
 	CodeTimeout:           http.StatusGatewayTimeout,
+	CodeNoKV:              http.StatusNotImplemented,
+	CodeNotLoaded:         http.StatusServiceUnavailable,
+	CodeUnknownKey:        http.StatusNotFound,
+	CodeFull:              http.StatusInsufficientStorage,
+	CodeTooFew:            http.StatusConflict,
+	CodeUnconfirmed:       http.StatusGatewayTimeout,
 }
 
 // sentinels are the Go errors of the codes.
@@ -81,10 +101,14 @@ var sentinels = map[Code]error{
 	CodeObserver:          hearsay.ErrObserver,
 	CodeEnded:             hearsay.ErrClosed,
 	CodeTimeout:           context.DeadlineExceeded,
+	CodeNotLoaded:         clusterstate.ErrNotLoaded,
+	CodeFull:              clusterstate.ErrFull,
+	CodeTooFew:            clusterstate.ErrTooFew,
+	CodeUnconfirmed:       clusterstate.ErrUnconfirmed,
 }
 
 // Error is the error with which a node answers a request. If package hearsay
-// has an error for the code, errors.Is finds it.
+// or clusterstate has an error for the code, errors.Is finds it.
 type Error struct {
 	Code    Code   `json:"code"`
 	Message string `json:"error"`
@@ -93,7 +117,7 @@ type Error struct {
 // Error returns the message.
 func (e *Error) Error() string { return e.Message }
 
-// Unwrap returns the error of package hearsay for the code, or nil.
+// Unwrap returns the error of package hearsay or clusterstate for the code, or nil.
 func (e *Error) Unwrap() error { return sentinels[e.Code] }
 
 func newError(code Code, format string, args ...any) *Error {
@@ -105,7 +129,7 @@ func errorOf(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
-	for _, code := range []Code{CodeNotDead, CodeInvalidQuarantine, CodeNotQuarantined, CodeObserver, CodeEnded, CodeTimeout} {
+	for _, code := range []Code{CodeNotDead, CodeInvalidQuarantine, CodeNotQuarantined, CodeObserver, CodeEnded, CodeNotLoaded, CodeFull, CodeTimeout} {
 		if errors.Is(err, sentinels[code]) {
 			return &Error{Code: code, Message: err.Error()}
 		}

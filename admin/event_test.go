@@ -206,11 +206,12 @@ func isUnknown(event hearsay.Event) bool {
 // FuzzBody decodes any body. The result must be valid, or an error with a code.
 func FuzzBody(f *testing.F) {
 	for _, body := range []string{`{"id":"a"}`, `{"health":"degraded"}`, `{"timeout":"5s"}`, `{"labels":{"a":null,"b":"c"},"roles":[],"version":""}`, `{"labels":{}}`,
-		`{"prefix":"10.0.0.0/8","for":"10m"}`, `{"address":"[fd00::1]:7946"}`, "null", "{}{}"} {
+		`{"prefix":"10.0.0.0/8","for":"10m"}`, `{"address":"[fd00::1]:7946"}`, "null", "{}{}",
+		`{"writes":[{"set":"k","value":"\ufffd","for":"1s"},{"set":"k","base64":""},{"add":"k","amount":-1},{"remove":"k"}],"wait":"all"}`} {
 		f.Add([]byte(body))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		for _, body := range []any{new(empty), new(memberRequest), new(healthRequest), new(leaveRequest), new(MetadataChange), new(quarantineRequest), new(hearsay.QuarantineTarget)} {
+		for _, body := range []any{new(empty), new(memberRequest), new(healthRequest), new(leaveRequest), new(MetadataChange), new(quarantineRequest), new(hearsay.QuarantineTarget), new(kvRequest)} {
 			err := decode(bytes.NewReader(text), body)
 			if err != nil {
 				if !isCode(err, CodeBadRequest) {

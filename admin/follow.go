@@ -9,12 +9,13 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"net/url"
 
 	"github.com/hearsay-gossip/hearsay"
 )
 
-// ErrDisconnected: a stream of events has ended without Ended. The reader was
-// too slow, or the server has stopped.
+// ErrDisconnected: a stream of events has ended without Ended, or a stream of changes has
+// ended. The reader was too slow, or the server has stopped.
 var ErrDisconnected = errors.New("admin: the stream of events was interrupted")
 
 // Events returns an iterator over the events of the node, like Node.Events. The
@@ -67,4 +68,32 @@ func readEvents(stream io.Reader, yield func(Event) bool) error {
 		}
 	}
 	return errors.Join(ErrDisconnected, lines.Err())
+}
+
+// readLines returns an iterator over the lines of an answer. An error ends the loop.
+func readLines[T any](ctx context.Context, c *Client, path string, query url.Values) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var none T
+		answer, err := c.send(ctx, http.MethodGet, path, query, nil)
+		if err != nil {
+			yield(none, err)
+			return
+		}
+		defer answer.Body.Close()
+		lines := bufio.NewScanner(answer.Body)
+		lines.Buffer(nil, maxAnswerBytes)
+		for lines.Scan() && lines.Err() == nil { // after an error, the line may be a part of one
+			var line T
+			if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
+				yield(none, fmt.Errorf("admin: invalid answer of %s to %s: %w", c.address, path, err))
+				return
+			}
+			if !yield(line, nil) {
+				return
+			}
+		}
+		if err := lines.Err(); err != nil {
+			yield(none, errors.Join(ErrDisconnected, c.connectionError(ctx, err)))
+		}
+	}
 }

@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	"github.com/hearsay-gossip/hearsay/status"
 )
 
@@ -19,6 +21,8 @@ type handler struct {
 	node *hearsay.Node
 	Config
 	status, metrics http.Handler
+	// kv is nil without Config.ClusterState.
+	kv *kvv1.KVState
 
 	// loopWaiter has capacity 1 and contains a token while a goroutine waits for
 	// the node's loop. If the loop hangs, one goroutine hangs with it, not one for
@@ -35,11 +39,15 @@ type handler struct {
 // another path.
 func Handler(node *hearsay.Node, cfg Config) http.Handler {
 	cfg = cfg.withDefaults()
-	return &handler{
+	h := &handler{
 		node: node, Config: cfg,
 		status: status.JSON(node), metrics: status.Metrics(node),
 		loopWaiter: make(chan struct{}, 1), streams: make(chan struct{}, cfg.MaxStreams),
 	}
+	if cfg.ClusterState != nil {
+		h.kv = kvv1.NewKVState(cfg.ClusterState)
+	}
+	return h
 }
 
 // endpoint is one method of one path.
@@ -60,6 +68,9 @@ var endpoints = map[string]map[string]endpoint{
 	"/v1/placements":  {http.MethodGet: get((*handler).placements)},
 	"/v1/open-calls":  {http.MethodGet: get((*handler).openCalls)},
 	"/v1/round-trips": {http.MethodGet: get((*handler).roundTrips)},
+	"/v1/kv":          {http.MethodGet: {[]string{"key", "prefix"}, (*handler).serveKV}, http.MethodPost: postUpTo(MaxKVBodyBytes, "", (*handler).writeKV)},
+	"/v1/kv/changes":  {http.MethodGet: kvLines((*handler).writeChanges, "prefix")},
+	"/v1/kv/export":   {http.MethodGet: kvLines((*handler).writeExport)},
 	"/v1/call":        {http.MethodPost: postUpTo(MaxCallBodyBytes, "", (*handler).call)},
 	"/v1/methods":     {http.MethodPost: postUpTo(MaxCallBodyBytes, "", (*handler).methods)},
 	"/v1/health":      {http.MethodPost: post("health", (*handler).setHealth)},
@@ -100,7 +111,11 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
 		return newError(CodeMethod, "%s does not support %s: use %s", r.URL.Path, r.Method, strings.Join(allowed, " or "))
 	}
-	for name, values := range r.URL.Query() {
+	query, err := url.ParseQuery(r.URL.RawQuery) // URL.Query drops what it cannot parse, and a missing filter selects all
+	if err != nil {
+		return newError(CodeBadRequest, "invalid parameters: %v: encode special characters, such as %%25 for %% and %%3B for ;", err)
+	}
+	for name, values := range query {
 		if !slices.Contains(e.parameters, name) || len(values) > 1 {
 			return newError(CodeBadRequest, "the parameter %q is unknown or repeated", name)
 		}

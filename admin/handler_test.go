@@ -84,6 +84,8 @@ func checkInvalidBodies(t *testing.T, handler http.Handler, path string) {
 	maxBytes := MaxBodyBytes
 	if path == "/v1/call" || path == "/v1/methods" {
 		maxBytes = MaxCallBodyBytes
+	} else if path == "/v1/kv" {
+		maxBytes = MaxKVBodyBytes
 	}
 	for _, test := range []struct {
 		contentType, body string

@@ -82,6 +82,9 @@ func decode(r io.Reader, body any) error {
 			err = errors.New("there is data after the object")
 		}
 	}
+	if refusal, hasCode := errors.AsType[*Error](err); hasCode {
+		return refusal
+	}
 	return newError(CodeBadRequest, "invalid body: %v", err)
 }
 
@@ -157,7 +160,7 @@ type leaveRequest struct {
 	Timeout duration `json:"timeout,omitempty"`
 }
 
-// leave announces the leave and ends the node. It continues if the client
+// leave closes the cluster state, announces the leave and ends the node. It continues if the client
 // disconnects, because a node that ended without the announcement would be
 // suspected. It does not count for MaxStreams, so that readers cannot prevent it.
 func (h *handler) leave(ctx context.Context, body *leaveRequest) (any, error) {
@@ -170,5 +173,12 @@ func (h *handler) leave(ctx context.Context, body *leaveRequest) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
+	if h.ClusterState != nil {
+		closing, cancel := context.WithTimeout(ctx, timeout/2) // the announcement needs time, too
+		defer cancel()
+		if err := h.ClusterState.Close(closing); err != nil {
+			h.Logger.Warn("cluster state closed with an error", "node", h.node.ID(), "error", err)
+		}
+	}
 	return empty{}, h.node.Leave(ctx)
 }

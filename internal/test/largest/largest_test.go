@@ -23,6 +23,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/discovery"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -111,6 +112,7 @@ var inputs = []input{
 	}, 10 * time.Second, 200},
 	{"request to the admin API", admin.MaxBodyBytes, request, administer("/v1/forget"), 10 * time.Second, 100},
 	{"call through the admin API", admin.MaxCallBodyBytes, call, administer("/v1/call"), 10 * time.Second, 300},
+	{"writes of cluster state through the admin API", admin.MaxKVBodyBytes, writes, administer("/v1/kv"), 10 * time.Second, 300},
 	{"UDP datagram, `udp.receive_max_bytes` at most", udp.MaxReceiveMaxBytes, envelope, deliver(udp.MaxReceiveMaxBytes), 10 * time.Second, 100},
 	{"QUIC envelope, `quic.max_envelope_bytes` by default", quic.DefaultMaxEnvelopeBytes, envelope, deliver(quic.DefaultMaxEnvelopeBytes), 10 * time.Second, 100},
 	{"QUIC envelope, `quic.max_envelope_bytes` at most", quic.MaxMaxEnvelopeBytes, envelope, deliver(quic.MaxMaxEnvelopeBytes), 30 * time.Second, 1500},
@@ -149,6 +151,16 @@ func call(size int) []byte {
 	return append(append(body, bytes.Repeat([]byte(" "), size-len(body)-len(end))...), end...)
 }
 
+// writes returns a body with as many writes as an update admits, which are padded with spaces.
+func writes(size int) []byte {
+	const count, end = 40_000, "]}"
+	body := []byte(`{"writes":[{"remove":"k"}`)
+	for i := range count {
+		body = fmt.Appendf(body, `,{"add":"%x",%*s"amount":1}`, i, size/count-30, "")
+	}
+	return append(append(body, bytes.Repeat([]byte(" "), size-len(body)-len(end))...), end...)
+}
+
 // administer returns a function that sends a request to an endpoint of a node.
 func administer(path string) func(string) error {
 	return func(file string) error { return postFile(path, file) }
@@ -164,9 +176,18 @@ func postFile(path, file string) error {
 		return err
 	}
 	defer node.Close()
+	var cfg admin.Config
+	if path == "/v1/kv" {
+		if cfg.ClusterState, err = clusterstate.Open(node, clusterstate.Config{}); err != nil {
+			return err
+		}
+		if err := cfg.ClusterState.WaitLoaded(context.Background()); err != nil {
+			return err
+		}
+	}
 	answer, post := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, path, bytes.NewReader(body))
 	post.Header.Set("Content-Type", "application/json")
-	admin.Handler(node, admin.Config{}).ServeHTTP(answer, post)
+	admin.Handler(node, cfg).ServeHTTP(answer, post)
 	if answer.Code == http.StatusRequestEntityTooLarge {
 		return errors.New("it is larger than the limit")
 	}

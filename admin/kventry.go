@@ -1,0 +1,118 @@
+package admin
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"time"
+	"unicode/utf8"
+)
+
+// KVEntry is a key of the message hearsay.kv.v1.KV, with its value or its counter. If two members have created
+// one of each at the same time, the value hides the counter. Its JSON is that of the API.
+type KVEntry struct {
+	Key string
+	// Value is nil for a counter. An empty value is not nil.
+	Value []byte
+	// ExpiresAt is the time at which the value ends, or zero.
+	ExpiresAt time.Time
+	// Counter is nil for a value.
+	Counter *int64
+}
+
+// MarshalJSON encodes a value in UTF-8 as text, and any other one in base64.
+func (e KVEntry) MarshalJSON() ([]byte, error) { return json.Marshal(kvLineOf(KVChange{Entry: e})) }
+
+// UnmarshalJSON decodes the result of MarshalJSON.
+func (e *KVEntry) UnmarshalJSON(data []byte) error {
+	var change KVChange
+	err := change.UnmarshalJSON(data)
+	*e = change.Entry
+	return err
+}
+
+// KVChange is an element of the stream of Client.KVChanges.
+type KVChange struct {
+	// Entry is the present state of a key that has changed.
+	Entry KVEntry
+	// Removed reports that the key was removed or has expired. Entry then has only the key.
+	Removed bool
+	// Complete reports that the stream has had all keys that existed at its start. Entry is then empty.
+	Complete bool
+}
+
+// MarshalJSON returns a line of the stream.
+func (c KVChange) MarshalJSON() ([]byte, error) { return json.Marshal(kvLineOf(c)) }
+
+// UnmarshalJSON decodes the result of MarshalJSON.
+func (c *KVChange) UnmarshalJSON(data []byte) error {
+	var line kvLine
+	if err := json.Unmarshal(data, &line); err != nil {
+		return err
+	}
+	*c = KVChange{KVEntry{Value: line.bytes(), ExpiresAt: line.ExpiresAt, Counter: line.Counter}, line.Removed, line.Complete}
+	if line.Key != nil {
+		c.Entry.Key = *line.Key
+	}
+	return nil
+}
+
+// kvLine is the JSON of an entry and of a change.
+type kvLine struct {
+	Key *string `json:"key,omitempty"`
+	kvValue
+	ExpiresAt time.Time `json:"expires_at,omitzero"`
+	Counter   *int64    `json:"counter,omitempty"`
+	Removed   bool      `json:"removed,omitempty"`
+	Complete  bool      `json:"complete,omitempty"`
+}
+
+func kvLineOf(c KVChange) kvLine {
+	if c.Complete {
+		return kvLine{Complete: true}
+	}
+	return kvLine{&c.Entry.Key, kvValueOf(c.Entry.Value), c.Entry.ExpiresAt, c.Entry.Counter, c.Removed, false}
+}
+
+// kvValue is a value in JSON. It has one of its fields, or none if there is no value.
+type kvValue struct {
+	Text   *exactText `json:"value,omitempty"`
+	Base64 []byte     `json:"base64,omitzero"`
+}
+
+func kvValueOf(value []byte) kvValue {
+	if value == nil || !utf8.Valid(value) {
+		return kvValue{Base64: value}
+	}
+	return kvValue{Text: new(exactText(value))}
+}
+
+func (v kvValue) bytes() []byte {
+	if v.Text != nil {
+		return append([]byte{}, *v.Text...)
+	}
+	return v.Base64
+}
+
+// exactText is a string that JSON carries without loss. Package json replaces all that is not UTF-8 by U+FFFD, and
+// reports no error.
+type exactText string
+
+var errNotText = errors.New("a key or value is not valid UTF-8: keys must be text; send other values as base64")
+
+// UnmarshalJSON refuses bytes that are not UTF-8, and halves of surrogate pairs.
+func (t *exactText) UnmarshalJSON(data []byte) error {
+	if err := json.Unmarshal(data, (*string)(t)); err != nil {
+		return err
+	}
+	replacement := []byte(string(utf8.RuneError))
+	found := bytes.Count([]byte(*t), replacement)
+	if found == 0 {
+		return nil
+	}
+	escapes := bytes.ToLower(bytes.ReplaceAll(data, []byte(`\\`), []byte(" ")))
+	if found > bytes.Count(data, replacement)+bytes.Count(escapes, []byte(`\ufffd`)) {
+		return errNotText
+	}
+	return nil
+}

@@ -1,0 +1,112 @@
+package admin
+
+import (
+	"context"
+	"iter"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/clusterstate"
+	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
+)
+
+// writeChanges writes the present entries, and then each key that has changed, until the client disconnects or the store
+// ends. Little waits for a slow reader, which skips to the latest state of a key.
+func (h *handler) writeChanges(r *http.Request, out stream) {
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	prefix := r.URL.Query().Get("prefix")
+	isWatched := func(key string) bool { return strings.HasPrefix(key, prefix) }
+	values, counters := channelOf(ctx, h.kv.Values.Batches(ctx, isWatched)), channelOf(ctx, h.kv.Counters.Batches(ctx, isWatched))
+	watch := kvWatch{out: out, isValue: make(map[string]bool), sums: make(map[string]int64)}
+	isOpen := watch.sendValues(<-values) && watch.sendCounters(<-counters) && out.writeLine(KVChange{Complete: true})
+	for isOpen && out.flush() {
+		select {
+		case batch := <-values:
+			isOpen = watch.sendValues(batch)
+		case batch := <-counters:
+			isOpen = watch.sendCounters(batch)
+		}
+	}
+}
+
+// channelOf passes on batches until they or ctx end. After that, and only then, the channel yields nil.
+func channelOf[T any](ctx context.Context, batches iter.Seq[[]T]) <-chan []T {
+	c := make(chan []T)
+	go func() {
+		defer close(c)
+		for batch := range batches {
+			if batch == nil {
+				batch = []T{}
+			}
+			select {
+			case c <- batch:
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return c
+}
+
+// kvWatch combines the changes of values and of counters into those of keys: a value hides a counter. It reads nothing but
+// the batches, because these report only how the state differs from the earlier batches.
+type kvWatch struct {
+	out     stream
+	isValue map[string]bool
+	sums    map[string]int64
+}
+
+// sendValues and sendCounters report whether the stream goes on.
+func (w *kvWatch) sendValues(batch []clusterstate.Change[string, *kvv1.Value]) bool {
+	for _, c := range batch {
+		var change KVChange
+		if c.Removed {
+			delete(w.isValue, c.Key)
+			change = w.counterOf(c.Key)
+		} else {
+			w.isValue[c.Key], change.Entry = true, valueEntry(c.Key, c.Value)
+		}
+		if !w.out.writeLine(change) {
+			return false
+		}
+	}
+	return batch != nil
+}
+
+func (w *kvWatch) sendCounters(batch []clusterstate.Change[string, int64]) bool {
+	for _, c := range batch {
+		if w.sums[c.Key] = c.Value; c.Removed {
+			delete(w.sums, c.Key)
+		}
+		if !w.isValue[c.Key] && !w.out.writeLine(w.counterOf(c.Key)) {
+			return false
+		}
+	}
+	return batch != nil
+}
+
+// counterOf returns the state of a key without a value.
+func (w *kvWatch) counterOf(key string) KVChange {
+	if sum, exists := w.sums[key]; exists {
+		return KVChange{Entry: counterEntry(key, sum)}
+	}
+	return KVChange{Entry: KVEntry{Key: key}, Removed: true}
+}
+
+// KVChanges returns an iterator over the keys that begin with a prefix: first the present ones, then a change with
+// Complete, and then each key that changes or expires. A slow reader skips to the latest state of a key.
+//
+// The loop ends with ctx, or with an error. That is ErrDisconnected if the node has ended the stream.
+func (c *Client) KVChanges(ctx context.Context, prefix string) iter.Seq2[KVChange, error] {
+	return func(yield func(KVChange, error) bool) {
+		for change, err := range readLines[KVChange](ctx, c, "/v1/kv/changes", url.Values{"prefix": {prefix}}) {
+			if err != nil && ctx.Err() != nil || !yield(change, err) || err != nil {
+				return
+			}
+		}
+		if ctx.Err() == nil {
+			yield(KVChange{}, ErrDisconnected)
+		}
+	}
+}
