@@ -20,7 +20,7 @@ const writeTimeout = 10 * time.Second
 //	/metrics  the metrics of Metrics
 //	/healthz  200 while the node is running, else 503
 //	/readyz   200 as soon as the node has joined and has the same data as another member,
-//	          else 503
+//	          and has loaded the cluster state if it has opened a store; else 503
 //
 // A node without other members is ready when it has joined. A ready node stays ready
 // until it ends. A change of the cluster, or the failure of all other members, would
@@ -56,6 +56,9 @@ func readiness(s *snapshot) error {
 		return errors.New("the node's loop does not answer")
 	case s.agreement.Ratio == 0, s.agreement.Members == 0 && (s.view.Len() > 1 || s.observer):
 		return errors.New("the node does not have the data of the other members yet")
+	}
+	if loaded, hasStore := s.stats.Libraries["clusterstate"].Gauges["loaded"]; hasStore && loaded == 0 {
+		return errors.New("the node has not loaded the cluster state yet")
 	}
 	return nil
 }

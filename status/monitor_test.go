@@ -63,6 +63,17 @@ func TestNodeIsNotReadyBeforeItHasJoined(t *testing.T) {
 	})
 }
 
+func TestNodeIsNotReadyBeforeItHasLoadedTheClusterState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := start(t, hearsay.Config{NodeID: "a"})
+		handler := status.Handler(node)
+		node.Report("clusterstate", hearsay.Report{Gauges: map[string]float64{"loaded": 0}})
+		requireAnswer(t, handler, "/readyz", http.StatusServiceUnavailable, "has not loaded the cluster state")
+		node.Report("clusterstate", hearsay.Report{Gauges: map[string]float64{"loaded": 1}})
+		requireAnswer(t, handler, "/readyz", http.StatusOK, "ok")
+	})
+}
+
 func TestReadyNodeStaysReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := start(t, hearsay.Config{NodeID: "a"})
