@@ -21,6 +21,7 @@ func NodeSource(node *hearsay.Node) Source {
 	var shards ShardSource
 	return func(context.Context) (sample frame.Sample, err error) {
 		sample = SampleOf(node)
+		sample.ClusterState = node.Stats().Libraries["clusterstate"].Gauges
 		if sample.Agreement, err = node.Agreement(); err != nil {
 			return sample, err
 		}

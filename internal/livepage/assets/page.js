@@ -1,4 +1,4 @@
-// Page shows frames: the rings, the figures, the selected member, the calls and the changes.
+// Page shows frames: the rings, the figures, the cluster state, the selected member, the calls and the changes.
 
 import { html, icon } from "./marks.js";
 import { list, Ring } from "./ring.js";
@@ -44,6 +44,7 @@ export class Page {
     find("cluster").textContent = [this.name ?? `cluster ${frame.cluster}`, frame.self && `as ${frame.self} sees it`].filter(Boolean).join(", ");
     this.showFigures(frame);
     this.showFindings(frame.findings ?? []);
+    this.showClusterState(frame.cluster_state);
     this.showMember();
     this.showCalls(frame);
   }
@@ -90,6 +91,19 @@ export class Page {
     this.findings = text;
     find("findings").replaceChildren(...findings.flatMap(f =>
       [html("p", {}, html("b", { textContent: list(f.nodes) }), `: ${f.problem}`), html("p", { textContent: f.remedy })]));
+  }
+
+  // showClusterState shows the gauges of the node's store, if it has one.
+  showClusterState(gauges) {
+    const section = find("cluster-state");
+    section.hidden = !gauges;
+    const lines = gauges ? [
+      `${gauges.loaded ? "loaded" : "not loaded yet"}, ${counted(gauges.entries, "entry", "entries")}, kept by ${counted(gauges.participants, "member", "members")}`,
+      `memory: ${size(gauges.memory_bytes)} of ${size(gauges.memory_limit_bytes)}`,
+      gauges.file_failing ? "file: cannot be written" : gauges.file_bytes ? `file: ${size(gauges.file_bytes)}` : "no file"] : [];
+    if (lines.join() === this.clusterState) return;
+    this.clusterState = lines.join();
+    section.lastElementChild.replaceChildren(...lines.map(text => html("p", { textContent: text })));
   }
 
   // showCalls lists the oldest open calls. The list stays after the first one, so that the page does not jump.
@@ -159,4 +173,13 @@ function perSecond(n) {
 function bytes(n) {
   if (n < 1000) return [Math.round(n), "B/s"];
   return n < 1e6 ? [(n / 1e3).toPrecision(2), "kB/s"] : [(n / 1e6).toPrecision(2), "MB/s"];
+}
+
+function counted(n = 0, one, many) {
+  return `${n.toLocaleString("en")} ${n === 1 ? one : many}`;
+}
+
+function size(n = 0) {
+  const power = [1 << 10, 1 << 20, 1 << 30].filter(unit => n >= unit).length;
+  return `${Number((n / 1024 ** power).toFixed(1))} ${["B", "KiB", "MiB", "GiB"][power]}`;
 }

@@ -24,6 +24,8 @@ type Sample struct {
 	Agreement hearsay.Agreement
 	// Findings are those of the node, if there is only one view.
 	Findings []hearsay.Finding
+	// ClusterState has the gauges of package clusterstate, if there is only one view and its node has a store.
+	ClusterState map[string]float64
 	// Placements are sorted by name.
 	Placements []Placement
 	// Calls are the open calls of the observed nodes, each once.
@@ -77,6 +79,8 @@ type Frame struct {
 	Traffic   Traffic           `json:"traffic"`
 	Agreement hearsay.Agreement `json:"agreement"`
 	Findings  []hearsay.Finding `json:"findings,omitempty"`
+	// ClusterState is that of the Sample.
+	ClusterState map[string]float64 `json:"cluster_state,omitempty"`
 	// Mistakes counts from the first frame on.
 	Mistakes Mistakes `json:"mistakes"`
 	// Shards has the shards of all placements. It is nil if no owner has changed since the
@@ -128,7 +132,7 @@ type Recorder struct {
 // groups, calls or changes than the last frame.
 func (r *Recorder) Next(s Sample) (f *Frame, isNew bool) {
 	isFirst := r.members == nil
-	f = &Frame{At: s.At.UnixMilli(), Cluster: s.Cluster, Traffic: s.Traffic, Agreement: s.Agreement, Findings: s.Findings}
+	f = &Frame{At: s.At.UnixMilli(), Cluster: s.Cluster, Traffic: s.Traffic, Agreement: s.Agreement, Findings: s.Findings, ClusterState: s.ClusterState}
 	if len(s.Views) == 1 && len(s.Processes) == 0 {
 		f.Self = s.Views[0].Self
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
+	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	"github.com/hearsay-gossip/hearsay/internal/livepage"
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -118,4 +120,20 @@ func TestPageShowsCalls(t *testing.T) {
 	page.screenshot("live-page-calls")
 	close(release)
 	page.await(`!document.querySelector("#calls li, path.call")`)
+}
+
+// TestPageShowsClusterState opens a store while the page is open.
+func TestPageShowsClusterState(t *testing.T) {
+	testenv.Long(t)
+	node := startNodes(t, 1)[0]
+	server := httptest.NewServer(livepage.Handler(livepage.NodeSource(node), nil))
+	t.Cleanup(server.Close) // after the browser
+
+	page := open(t, server.URL, 1280, 800, false)
+	page.await(`document.querySelector(".node.up") && document.querySelector("#cluster-state").hidden`)
+	store, err := clusterstate.Open(node, clusterstate.Config{})
+	check(t, err)
+	check(t, store.WaitLoaded(t.Context()))
+	check(t, kvv1.NewKVState(store).Values.Set("k", &kvv1.Value{Data: make([]byte, 4000)}))
+	page.await(`/loaded, 1 entry, kept by 1 member\s+memory: 4\.\d KiB of 256 MiB\s+no file/.test(document.querySelector("#cluster-state:not([hidden])")?.innerText)`)
 }
