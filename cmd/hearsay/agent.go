@@ -43,6 +43,7 @@ type agent struct {
 	leaveTimeout time.Duration
 	isCheck      bool
 	isStrict     bool
+	kv           agentStore
 	// values are the effective settings, once the configuration is read.
 	values []config.Value
 }
@@ -64,6 +65,9 @@ interrupt or SIGTERM make it announce the leave and end. A second signal ends it
 but has no effect within a second of the first. The agent reloads changed files of keys and
 certificates by itself; SIGHUP has no effect.
 
+With -kv, the agent keeps cluster state for "hearsay kv" and the admin API. It is ready when it
+has loaded the state of the other members. With -kv-file, the state survives a stop of all.
+
 Exit codes:
   0   the node has left
   1   it could not start or continue, or no member has confirmed the leave
@@ -74,6 +78,7 @@ Exit codes:
 "hearsay leave" and SIGTERM give code 0 when a member has confirmed the leave.`,
 		Example: `  hearsay agent
   hearsay agent -join seed-1.example.com -key /etc/hearsay/keys
+  hearsay agent -config node.yaml -kv -kv-file /var/lib/hearsay/kv.db
   hearsay agent -config node.yaml -check -strict
   hearsay agent -config node.yaml -metrics :9746 -web 127.0.0.1:9747`,
 		RunE: func(c *cobra.Command, _ []string) error { return a.start(c) },
@@ -109,6 +114,7 @@ func (a *agent) register(flags *pflag.FlagSet) {
 	flags.StringVar(&a.address, "admin", "", adminHelp)
 	flags.StringVar(&a.metrics, "metrics", "", "serve /metrics, /healthz and /readyz to other hosts at this `address`, such as :9746")
 	flags.StringVar(&a.web, "web", "", "serve the live page to browsers on this host at this `address`, such as "+pageAddress)
+	a.kv.register(flags)
 	flags.BoolVar(&a.isCheck, "check", false, "check the configuration and the files that it names, print each setting with its source, and do not start: exit code 0 or 78, or 2 for an invalid command line")
 	flags.BoolVar(&a.isStrict, "strict", false, "with -check: end with code 78 also if there is a warning")
 	flags.StringVar(&a.logFormat, "log", "text", "the `format` of the log: text or json")
@@ -130,6 +136,9 @@ func (a *agent) check() (err error) {
 	}
 	if a.isStrict && !a.isCheck {
 		return usagef("-strict is for a check: give -check -strict")
+	}
+	if err := a.kv.checkFlags(); err != nil {
+		return err
 	}
 	if a.web != "" {
 		if err := checkPageAddress(a.web); err != nil {
@@ -177,6 +186,9 @@ func (a *agent) configuration(log *slog.Logger) (hearsay.Config, error) {
 		if err := a.checkLoopback(s, log); err != nil {
 			return hearsay.Config{}, err
 		}
+	}
+	if err := a.kv.checkNode(&s.Node); err != nil {
+		return hearsay.Config{}, err
 	}
 	s.Node.Logger, a.values = log, s.Values()
 	return s.Config()
@@ -281,6 +293,11 @@ func (a *agent) start(c *cobra.Command) (err error) {
 		return err
 	}
 	defer node.Close()
+	if err := a.kv.open(node); err != nil {
+		_ = a.leave(ctx, node, log, err) // otherwise the members would take the end for a crash
+		return err
+	}
+	defer a.kv.close(ctx, node, log, a.leaveTimeout) // for a node that ends without a leave
 	return a.run(ctx, node, servers, log)
 }
 
@@ -301,7 +318,7 @@ func (a *agent) run(ctx context.Context, node *hearsay.Node, servers servers, lo
 	defer stopServing()
 	served := make(chan error, 1)
 	go func() {
-		served <- servers.serve(serving, node, admin.Config{Logger: log, LogLevel: &a.logLevel, LeaveTimeout: a.leaveTimeout})
+		served <- servers.serve(serving, node, admin.Config{Logger: log, LogLevel: &a.logLevel, LeaveTimeout: a.leaveTimeout, ClusterState: a.kv.store})
 	}()
 
 	interrupted := ctx.Done()
@@ -333,12 +350,13 @@ func (a *agent) run(ctx context.Context, node *hearsay.Node, servers servers, lo
 	return failure
 }
 
-// leave announces the leave and ends the node. It succeeds if the node has
+// leave closes the store, announces the leave and ends the node. It succeeds if the node has
 // already left.
 func (a *agent) leave(ctx context.Context, node *hearsay.Node, log *slog.Logger, reason error) error {
 	log.Info("agent leaving", "node", node.ID(), "reason", reason)
 	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), a.leaveTimeout, fmt.Errorf("not completed within %v", a.leaveTimeout))
 	defer cancel()
+	a.kv.close(ctx, node, log, a.leaveTimeout/2) // the announcement needs time, too
 	if err := node.Leave(ctx); err != nil && !errors.Is(err, hearsay.ErrLeft) {
 		return err
 	}

@@ -23,7 +23,7 @@ func (a *agent) checkOnly(ctx context.Context, log *slog.Logger, stdout io.Write
 	if err != nil {
 		return invalidConfig(err)
 	}
-	problems := []error{cfg.CheckFiles()}
+	problems := []error{cfg.CheckFiles(), a.kv.checkFile()}
 	if file, ok := cfg.Resolver.(discovery.File); ok {
 		file.Lookup = anyHost{}
 		_, err := file.Resolve(ctx)

@@ -84,7 +84,7 @@ func (c *call) run(ctx context.Context, operands []string) (err error) {
 	defer c.node.Close()
 	if len(operands) > 1 {
 		if c.input, c.isPiped = operands[1], operands[1] == "-"; c.isPiped {
-			if c.input, err = readInput(ctx, c.command.InOrStdin()); err != nil {
+			if c.input, err = readInput(ctx, c.command.InOrStdin(), fmt.Sprint("a call at most ", hearsay.MaxCallBytes)); err != nil {
 				return err
 			}
 		}
@@ -108,8 +108,8 @@ func (c *call) run(ctx context.Context, operands []string) (err error) {
 	return withRemedy(c.address, err)
 }
 
-// readInput reads a request until the input or ctx ends.
-func readInput(ctx context.Context, r io.Reader) (string, error) {
+// readInput reads until the input or ctx ends. limit ends the error for an input that is far too large.
+func readInput(ctx context.Context, r io.Reader, limit string) (string, error) {
 	var text []byte
 	done := make(chan error, 1)
 	go func() {
@@ -122,7 +122,7 @@ func readInput(ctx context.Context, r io.Reader) (string, error) {
 		return "", context.Cause(ctx)
 	case err := <-done:
 		if len(text) > maxInputBytes {
-			err = fmt.Errorf("standard input has more than %d bytes, and a call at most %d", maxInputBytes, hearsay.MaxCallBytes)
+			err = fmt.Errorf("standard input has more than %d bytes, and %s", maxInputBytes, limit)
 		}
 		return string(text), err
 	}

@@ -93,12 +93,20 @@ func similar(unknown string, names []string) []string {
 	return parent.SuggestionsFor(unknown)
 }
 
-// withTwoDashes returns a command line in which all flags have two dashes.
+// withTwoDashes returns a command line in which all flags have two dashes. A negative number is an operand, so it
+// moves behind "--", with the operands that follow it.
 func withTwoDashes(root *cobra.Command, args []string) []string {
 	args = slices.Clone(args)
 	command, _, _ := root.Find(args) // root, if the command is unknown
-	for i := 0; i < len(args) && args[i] != "--"; i++ {
+	var moved []string
+	i := 0
+	for ; i < len(args) && args[i] != "--"; i++ {
 		name, isFlag := strings.CutPrefix(args[i], "-")
+		if isOperand := !isFlag || name == ""; isOperand && moved != nil || !isOperand && '0' <= name[0] && name[0] <= '9' {
+			moved = append(moved, args[i])
+			args, i = slices.Delete(args, i, i+1), i-1
+			continue
+		}
 		if !isFlag {
 			continue
 		}
@@ -111,7 +119,10 @@ func withTwoDashes(root *cobra.Command, args []string) []string {
 			i++ // the value of the flag
 		}
 	}
-	return args
+	if moved == nil || i > len(args) { // the last flag lacks its value, and must not take "--" for it
+		return args
+	}
+	return slices.Concat(args[:i], []string{"--"}, moved, args[min(i+1, len(args)):])
 }
 
 // setArgs sets the command line of root. A shell completes a command line with a hidden

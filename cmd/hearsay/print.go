@@ -12,6 +12,7 @@ import (
 	"text/tabwriter"
 	"unicode"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
 )
@@ -61,13 +62,13 @@ func words(texts []string) string {
 }
 
 // word returns a text from the cluster as one word that is safe for a terminal.
-// It quotes texts with spaces, quotes or characters that are not printable. An
-// empty text is "-".
+// It quotes texts with spaces, quotes, characters that are not printable, or bytes that are
+// not UTF-8. An empty text is "-".
 func word(text string) string {
 	switch {
 	case text == "":
 		return "-"
-	case text == "-" || strings.ContainsFunc(text, func(r rune) bool { return r == '"' || !unicode.IsGraphic(r) || unicode.IsSpace(r) }):
+	case text == "-" || !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return r == '"' || !unicode.IsGraphic(r) || unicode.IsSpace(r) }):
 		return strconv.QuoteToGraphic(text)
 	}
 	return text

@@ -35,7 +35,13 @@ type process struct {
 // spawn starts an agent and waits until it serves its admin API.
 func spawn(t *testing.T, id, address string, args ...string) process {
 	t.Helper()
-	args = agentArgs(t, id, address, append(args, "-leave-timeout", admin.MaxLeaveTimeout.String()))
+	r, pid := spawnCommand(t, agentArgs(t, id, address, append(args, "-leave-timeout", admin.MaxLeaveTimeout.String()))...)
+	return process{awaitAgent(t, r), pid}
+}
+
+// spawnCommand runs a command line in its own process.
+func spawnCommand(t *testing.T, args ...string) (_ *running, pid int) {
+	t.Helper()
 	command := exec.Command("hearsay", args...)
 	r := &running{signal: func(s os.Signal) { _ = command.Process.Signal(s) }} // fails only after the end
 	command.Stdout, command.Stderr = &r.printed, stderr{r}
@@ -46,7 +52,7 @@ func spawn(t *testing.T, id, address string, args ...string) process {
 		_ = command.Wait() // the exit code contains the result
 		return command.ProcessState.ExitCode()
 	})
-	return process{awaitAgent(t, r), command.Process.Pid}
+	return r, command.Process.Pid
 }
 
 // TestAgentsUseSocketsAndSignalsOfHost uses each kind of socket and signal once.

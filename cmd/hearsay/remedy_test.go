@@ -210,8 +210,8 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 	}
 }
 
-// mentions name a command without being a line to paste.
-var mentions = []string{"cmd/hearsay/state.go health"}
+// mentions name a command without being a line to paste. The file of cluster state begins with the words of one.
+var mentions = []string{"cmd/hearsay/state.go health", "clusterstate/internal/logfile/format.go kv"}
 
 type printedCommand struct {
 	file string

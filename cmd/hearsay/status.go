@@ -108,6 +108,9 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time) error {
 	if calls := callCountersOf(s); calls != (callCounters{}) {
 		row("calls", "%d made, %d failed, %d open; %d handled, %d running", calls.Started, calls.Failed, calls.Open, calls.Handled, calls.Running)
 	}
+	if gauges := clusterStateOf(s); gauges != nil {
+		row("state", "%s", clusterStateText(gauges))
+	}
 	suspects := slices.DeleteFunc(slices.Collect(s.View.Members()), func(m hearsay.Member) bool { return len(m.Accusers) == 0 })
 	for _, m := range suspects[:min(len(suspects), maxSuspectRows)] {
 		row("suspect", "%s, accused by %s", word(m.ID), words(m.Accusers))
@@ -135,6 +138,18 @@ func callCountersOf(s *admin.Status) callCounters {
 	var stats struct{ Membership callCounters }
 	_ = json.Unmarshal(s.Stats, &stats) // invalid counters are none
 	return stats.Membership
+}
+
+// clusterStateOf returns the gauges of package clusterstate, or nil if the node has no store.
+func clusterStateOf(s *admin.Status) map[string]float64 {
+	var stats struct{ Libraries map[string]hearsay.Report }
+	_ = json.Unmarshal(s.Stats, &stats) // invalid gauges are none
+	return stats.Libraries["clusterstate"].Gauges
+}
+
+func clusterStateText(gauges map[string]float64) string {
+	return fmt.Sprintf("cluster state %s; entries: %.0f, memory: %.1f of %.1f MiB", choose(gauges["loaded"] == 0, "not loaded yet", "loaded"),
+		gauges["entries"], gauges["memory_bytes"]/(1<<20), gauges["memory_limit_bytes"]/(1<<20))
 }
 
 // nodeStatus describes whether the node takes part in its cluster.

@@ -145,6 +145,7 @@ func sampleOf(ctx context.Context, client *admin.Client) (frame.Sample, error) {
 	calls := callCountersOf(status)
 	stats.Transport.CallsStarted, stats.Transport.CallsFailed, stats.Transport.CallsHandled = calls.Started, calls.Failed, calls.Handled
 	sample := frame.Sample{At: time.Now(), Cluster: status.Node.Cluster, Views: []*hearsay.View{status.View}, Traffic: stats.Transport, Findings: findingsOf(status)}
+	sample.ClusterState = clusterStateOf(status)
 	if status.Agreement != nil {
 		sample.Agreement = *status.Agreement
 	}

@@ -34,7 +34,8 @@ func waitCommand(h host) *cobra.Command {
 		Use:   "wait",
 		Short: "Wait until a number of members are up and have the same view",
 		Long: `wait succeeds as soon as at least -members members are up, each -up member is one of
-them, and all live members have the same view.` + clusterHelp + answersHelp + `
+them, and all live members have the same view. If the node that it asks keeps cluster state,
+it also waits until this node has loaded that.` + clusterHelp + answersHelp + `
 
 Exit codes: 0, success; 4, not within -timeout: the error lists the missing members; 1,
 another failure; 2, the command line is invalid.`,
@@ -123,7 +124,7 @@ func (c *waitCondition) isStillMet(ctx context.Context, node source) bool {
 	return err == nil && c.isMet(view)
 }
 
-// view returns the view of a node, or an error if the node is in no cluster or cut off.
+// view returns the view of a node, or an error if the node is in no cluster, is cut off, or still loads the cluster state.
 func (c *waitCondition) view(ctx context.Context, node source) (*hearsay.View, error) {
 	status, err := node.Status(ctx)
 	if err != nil {
@@ -134,6 +135,9 @@ func (c *waitCondition) view(ctx context.Context, node source) (*hearsay.View, e
 	}
 	if isCutOff(status) {
 		return nil, fmt.Errorf("node %s: %s", word(status.Node.ID), cutOffStatus)
+	}
+	if loaded, hasStore := clusterStateOf(status)["loaded"]; hasStore && loaded == 0 {
+		return nil, fmt.Errorf("node %s has not loaded the cluster state yet", word(status.Node.ID))
 	}
 	return status.View, nil
 }

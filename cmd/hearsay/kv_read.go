@@ -1,0 +1,192 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hearsay-gossip/hearsay/admin"
+)
+
+const kvEntryFields = "key, and counter, or value (base64 if it is not UTF-8) and expires_at"
+
+func kvGetCommand(h host) *cobra.Command {
+	var asJSON bool
+	c := nodeCommand(h, &cobra.Command{
+		Use:   "get KEY",
+		Short: "Print the value or counter of a key",
+		Long: `get prints the value of a key, or the sum of a counter. A pipe or a file gets the exact bytes
+of a value, without a further line break. A terminal gets a value in quotes if it is not
+printable.
+
+Exit codes: 0, success; 1, there is no such key; 5, any failure, for example if no agent runs
+or it has not loaded the state; 2, the command line is invalid.`,
+		Example: "  hearsay kv get flags/checkout\n  hearsay kv get logo > logo.png",
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
+		if err := checkKey(operands[0]); err != nil {
+			return err
+		}
+		e, err := node.GetKV(ctx, operands[0])
+		switch {
+		case err != nil:
+			return kvError(err)
+		case asJSON:
+			return printJSON(stdout, e)
+		}
+		return printValue(stdout, e, isTerminal(stdout))
+	})
+	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: "+kvEntryFields)
+	get := c.RunE
+	c.RunE = func(c *cobra.Command, operands []string) error {
+		// A script must not take a failure for a missing key.
+		err := get(c, operands)
+		refusal, isRefused := errors.AsType[*admin.Error](err)
+		if _, hasCode := errors.AsType[*codeError](err); err == nil || hasCode || isRefused && refusal.Code == admin.CodeUnknownKey {
+			return err
+		}
+		return &codeError{exitNotJoined, err.Error()}
+	}
+	return c
+}
+
+// printValue prints the value of an entry, or its counter.
+func printValue(w io.Writer, e admin.KVEntry, toTerminal bool) (err error) {
+	text := strings.TrimSuffix(string(e.Value), "\n")
+	isUnsafe := func(r rune) bool { return !unicode.IsGraphic(r) && r != '\n' && r != '\t' }
+	switch {
+	case e.Counter != nil:
+		_, err = fmt.Fprintln(w, *e.Counter)
+	case !toTerminal:
+		_, err = w.Write(e.Value)
+	case utf8.ValidString(text) && !strings.ContainsFunc(text, isUnsafe):
+		_, err = fmt.Fprintln(w, text)
+	default:
+		_, err = fmt.Fprintln(w, strconv.QuoteToGraphic(string(e.Value)))
+	}
+	return err
+}
+
+func kvListCommand(h host) *cobra.Command {
+	var asJSON bool
+	c := nodeCommand(h, &cobra.Command{
+		Use:   "list [PREFIX]",
+		Short: "List the values and counters",
+		Long: `list prints one line for each key that begins with PREFIX, sorted by key. Keys and values
+with spaces or special characters are in quotes.`,
+		Example: "  hearsay kv list\n  hearsay kv list ban/ -json",
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
+		entries, err := node.ListKV(ctx, strings.Join(operands, ""))
+		switch {
+		case err != nil:
+			return kvError(err)
+		case asJSON:
+			return printJSON(stdout, entries)
+		}
+		table := newTable(stdout, "KEY\tKIND\tEXPIRES\tVALUE")
+		for _, e := range entries {
+			if e.Value != nil {
+				fmt.Fprintf(table, "%s\tvalue\t%s\t%s\n", kvWord(e.Key), choose(e.ExpiresAt.IsZero(), "-", e.ExpiresAt.Format(time.RFC3339)), kvWord(string(e.Value)))
+			} else if e.Counter != nil {
+				fmt.Fprintf(table, "%s\tcounter\t-\t%d\n", kvWord(e.Key), *e.Counter)
+			}
+		}
+		return table.Flush()
+	})
+	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array of objects: "+kvEntryFields)
+	return c
+}
+
+// kvWord is word for a text that exists even if it is empty.
+func kvWord(text string) string { return choose(text == "", `""`, word(text)) }
+
+func kvWatchCommand(h host) *cobra.Command {
+	f := nodeFlags{host: h}
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "watch [PREFIX]",
+		Short: "Print the values and counters, and then their changes, until interrupted",
+		Long: `watch prints one line for each key that begins with PREFIX, and then one for each change,
+removal and expiry. If a key changes faster than the output is read, it skips to the latest
+state. It fails when the agent ends.`,
+		Example: "  hearsay kv watch\n  hearsay kv watch flags/ -json",
+		RunE: func(c *cobra.Command, operands []string) error {
+			node, err := f.connect()
+			if err != nil {
+				return err
+			}
+			defer node.Close()
+			ctx, cancel := context.WithCancelCause(c.Context())
+			defer cancel(nil)
+			silence := time.AfterFunc(f.timeout, func() { cancel(fmt.Errorf("no answer within %v", f.timeout)) })
+			defer silence.Stop()
+			for change, err := range node.KVChanges(ctx, strings.Join(operands, "")) {
+				if silence.Stop(); err == nil {
+					err = printChange(c.OutOrStdout(), change, asJSON)
+				}
+				if errors.Is(err, admin.ErrDisconnected) {
+					return fmt.Errorf("the agent has ended, or the output was not read: start the command again\n%w", err)
+				}
+				if err != nil {
+					return withRemedy(f.address, kvError(err))
+				}
+			}
+			if c.Context().Err() != nil {
+				return nil // interrupted
+			}
+			return context.Cause(ctx)
+		},
+	}
+	f.register(c.Flags())
+	c.Flags().Lookup("timeout").Usage = "the maximum `time` until the agent answers"
+	c.Flags().BoolVar(&asJSON, "json", false, "print each change as a JSON object: "+kvEntryFields+`, or removed; {"complete":true} follows the present keys`)
+	return c
+}
+
+func printChange(w io.Writer, change admin.KVChange, asJSON bool) error {
+	if asJSON {
+		return json.NewEncoder(escaped{w}).Encode(change)
+	}
+	if change.Complete {
+		return nil
+	}
+	e, text := change.Entry, "removed"
+	if e.Counter != nil {
+		text = fmt.Sprint("counter ", *e.Counter)
+	} else if !change.Removed {
+		text = "value " + kvWord(string(e.Value)) + choose(e.ExpiresAt.IsZero(), "", " until "+e.ExpiresAt.Format(time.RFC3339))
+	}
+	_, err := fmt.Fprintf(w, "%s  %s  %s\n", time.Now().Format("15:04:05.000"), kvWord(e.Key), text)
+	return err
+}
+
+func kvExportCommand(h host) *cobra.Command {
+	return nodeCommand(h, &cobra.Command{
+		Use:   "export",
+		Short: "Print all cluster state as JSON, also that of your own schemas",
+		Long: `export prints one JSON object in each line: first the values and counters, as list -json does,
+and then the entries of all other types. The agent does not know their schemas, so it prints
+type and field as numbers, and key and value in base64. If the command fails, its output is
+incomplete; a large state may need a longer -timeout. For a backup that an agent can open,
+copy the file of -kv-file.`,
+		Example: "  hearsay kv export > state.ndjson",
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
+		for line, err := range node.ExportKV(ctx) {
+			if err == nil {
+				_, err = fmt.Fprintf(escaped{stdout}, "%s\n", line)
+			}
+			if err != nil {
+				return kvError(err)
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
+)
+
+const kvWriteHelp = `
+
+The command prints nothing. It returns when the agent has the write, and the other members get
+it soon after. With -wait, it returns when they have it, in their files too.
+
+Exit codes: 0, success; 4, the write has happened and is not undone, but -wait has failed; 5,
+the agent has not loaded the state; 1, another failure; 2, the command line is invalid.`
+
+func kvSetCommand(h host) *cobra.Command {
+	var lifetime time.Duration
+	c := kvWriteCommand(h, &cobra.Command{
+		Use:   "set KEY VALUE",
+		Short: "Set the value of a key",
+		Long: `set sets the value of a key. If VALUE is -, it reads the exact bytes from standard input. Key
+and value can have almost 64 KiB together. It refuses a key that is a counter.` + kvWriteHelp,
+		Example: `  hearsay kv set flags/checkout on
+  hearsay kv set ban/10.0.0.7 abuse -for 1h -wait all
+  cat logo.png | hearsay kv set logo -`,
+	}, func(c *cobra.Command, operands []string) (writes []admin.KVWrite, err error) {
+		if c.Flags().Changed("for") && lifetime <= 0 {
+			return nil, usagef("-for %v: give a positive duration, or omit -for", lifetime)
+		}
+		value := operands[1]
+		if value == "-" {
+			if value, err = readInput(c.Context(), c.InOrStdin(), "a value less than 64 KiB"); err != nil {
+				return nil, err
+			}
+			if value == "" { // a failed step of a script must not erase the value
+				return nil, usagef("standard input is empty; to set an empty value, give '' for VALUE")
+			}
+		}
+		return []admin.KVWrite{admin.KVSet(operands[0], []byte(value), lifetime)}, checkKey(operands[0])
+	})
+	durationVar(c.Flags(), &lifetime, "for", 0, "the `time` after which the value expires; without it, the value stays")
+	return c
+}
+
+func kvRemoveCommand(h host) *cobra.Command {
+	return kvWriteCommand(h, &cobra.Command{
+		Use:   "remove KEY...",
+		Short: "Remove values or counters",
+		Long: `remove removes keys, all at one instant. A key need not exist. A write that the agent has not
+received yet survives the removal.` + kvWriteHelp,
+		Example: "  hearsay kv remove ban/10.0.0.7",
+	}, func(_ *cobra.Command, keys []string) (writes []admin.KVWrite, _ error) {
+		for _, key := range keys {
+			if err := checkKey(key); err != nil {
+				return nil, err
+			}
+			writes = append(writes, admin.KVRemove(key))
+		}
+		return writes, nil
+	})
+}
+
+func kvAddCommand(h host) *cobra.Command {
+	return kvWriteCommand(h, &cobra.Command{
+		Use:   "add KEY AMOUNT",
+		Short: "Add to a counter",
+		Long: `add adds a whole number, which can be negative, to a counter. A new counter begins at 0. What
+members add at the same time is summed up. It refuses a key that is a value.` + kvWriteHelp,
+		Example: "  hearsay kv add signups 1\n  hearsay kv add seats -2 -wait 2",
+	}, func(_ *cobra.Command, operands []string) ([]admin.KVWrite, error) {
+		amount, err := notation.Int(operands[1])
+		if err != nil {
+			return nil, usagef("AMOUNT: %v", err)
+		}
+		return []admin.KVWrite{admin.KVAdd(operands[0], amount)}, checkKey(operands[0])
+	})
+}
+
+// kvWriteCommand completes a command that makes the writes of a function.
+func kvWriteCommand(h host, c *cobra.Command, writesOf func(c *cobra.Command, operands []string) ([]admin.KVWrite, error)) *cobra.Command {
+	f, wait := nodeFlags{host: h}, 0
+	f.register(c.Flags())
+	c.Flags().Func("wait", "wait until this `number` of members have the write, the agent included, or with \"all\" each live member that keeps cluster state", func(text string) error {
+		n, err := strconv.ParseUint(text, 10, 31)
+		if wait = int(n); strings.EqualFold(text, "all") {
+			wait = clusterstate.All
+		} else if err != nil || n == 0 {
+			return errors.New("give all, or a positive number")
+		}
+		return nil
+	})
+	c.RunE = func(c *cobra.Command, operands []string) error {
+		writes, err := writesOf(c, operands)
+		if err != nil {
+			return err
+		}
+		node, err := f.connect()
+		if err != nil {
+			return err
+		}
+		defer node.Close()
+		// The node applies the timeout to its wait. The client waits longer, to learn which members are missing.
+		limit := f.timeout
+		if wait != 0 {
+			limit += min(time.Second, math.MaxInt64-limit)
+		}
+		ctx, cancel := context.WithTimeoutCause(c.Context(), limit, fmt.Errorf("not completed within %v", f.timeout))
+		defer cancel()
+		err = node.WriteKV(ctx, wait, f.timeout, writes...)
+		if _, isAnswer := errors.AsType[*admin.Error](err); err != nil && !isAnswer && !errors.Is(err, admin.ErrUnreachable) {
+			return fmt.Errorf("%w\nthe write may have happened", err)
+		}
+		return withRemedy(f.address, kvError(err))
+	}
+	return c
+}
