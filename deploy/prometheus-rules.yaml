@@ -138,3 +138,30 @@ groups:
           summary: "{{ $labels.instance }} lacks the data of some shards"
           description: Run hearsay doctor. It names the shards, and the members that had their data.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+
+      - alert: HearsayClusterStateBehind
+        expr: hearsay_findings{kind=~"clusterstate-not-loaded|clusterstate-differs"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has not loaded the cluster state, or cannot pass its changes on"
+          description: Run "hearsay doctor". It names the other member, and the cause.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+
+      - alert: HearsayClusterStateFull
+        expr: max by (job) (hearsay_findings{kind="clusterstate-full"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster state of {{ $labels.job }} is full, or nearly so"
+          description: Remove entries, or raise the limit on all members.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+
+      - alert: HearsayClusterStateFile
+        expr: hearsay_findings{kind="clusterstate-file"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write the file of the cluster state"
+          description: Run "hearsay status" there. Free space on the disk, or repair it.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts

@@ -67,6 +67,9 @@ func sampleSnapshot(t *testing.T) *snapshot {
 		seedError: errors.New("discovery: seed \"seed-1:7946\": no such host"),
 		ended:     errors.New("hearsay: the node is closed"),
 	}
+	for _, kind := range []string{"not-loaded", "differs", "full", "file"} { // the alerts in deploy are checked against this sample
+		s.findings = append(s.findings, hearsay.Finding{Kind: "clusterstate-" + kind, Nodes: []string{"a"}, Problem: "a problem", Remedy: "a remedy"})
+	}
 	s.stats.Networks = map[string]transport.Stats{"udp": {}, "quic": {}}
 	number(&s.stats)
 	return s
