@@ -39,7 +39,7 @@ func (c *cluster) startAgent(id string, own, other version, settings ...string) 
 	for _, setting := range settingsOf(id, settings...) {
 		args = append(args, "-set", setting)
 	}
-	a.process = own.start(c.t, id, "hearsay", args...)
+	a.process = own.start(c.t, id, "hearsay", append(args, c.flags...)...)
 	return a
 }
 

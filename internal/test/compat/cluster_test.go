@@ -38,6 +38,7 @@ func TestMixedClusters(t *testing.T) {
 				start("restarts", network, testRollingRestarts)
 			}
 		}
+		start("kv", "udp", testKVUpgrade)
 		start("dense", "udp", testDenseState)
 		for _, network := range networks {
 			start("agents", network, testAgentUpgrade)
@@ -61,6 +62,8 @@ type cluster struct {
 	folder  string
 	network string
 	agents  map[string]*agent
+	// flags are for the agents that start next.
+	flags []string
 }
 
 // newCluster creates the files of a cluster with a released version.
@@ -69,7 +72,7 @@ func newCluster(t *testing.T, r release, released version, network string) *clus
 	folder, err := os.MkdirTemp("", "hearsay") // the path of a socket must be short
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(folder) })
-	c := &cluster{t, folder, network, make(map[string]*agent)}
+	c := &cluster{t, folder, network, make(map[string]*agent), nil}
 	must(t, os.WriteFile(c.file(), readFile(t, r.path(filesFolder, network+".yaml")), 0o600))
 	command, certs := released.program("hearsay"), filepath.Join(folder, "certs")
 	run(t, command, "keygen", "-file", filepath.Join(folder, "keys"))

@@ -1,0 +1,102 @@
+//go:build unix
+
+package compat
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// testKVUpgrade replaces released agents by agents with -kv, one after the other, and then goes back. During and after each step,
+// an agent of today writes and waits for all members. The released ones hold nothing, and stay members.
+func testKVUpgrade(c *cluster, released, today version) {
+	ids := nodeIDs[:3]
+	for _, id := range ids {
+		c.start(id, released, today, anyPort)
+	}
+	sum := 0
+	writeAndCheck := func(writer string) {
+		c.mustKV(today, writer, "add", "steps", "1", "-wait", "all")
+		sum++
+		for id, a := range c.agents {
+			if a.own == today {
+				if got := c.mustKV(today, id, "get", "steps"); got != fmt.Sprintln(sum) {
+					c.t.Errorf("%v has the sum %q, want %d", a, got, sum)
+				}
+			} else if output, code := c.kv(today, id, "get", "steps"); code != 5 || !strings.Contains(output, "upgrade it") {
+				c.t.Errorf("%v: exit code %d, %s", a, code, output)
+			}
+		}
+	}
+	for i, id := range ids {
+		c.flags = []string{"-kv", "-kv-file", filepath.Join(c.folder, id+".db")}
+		if i == 0 {
+			c.replace(id, today, today)
+		} else {
+			sum += c.agents[ids[0]].addDuring(func() { c.replace(id, today, today) })
+		}
+		writeAndCheck(id)
+		if output, code := c.kv(today, id, "remove", "none", "-wait", fmt.Sprint(i+2)); code != 4 || !strings.Contains(output, "too few") {
+			c.t.Errorf("a wait for more than the %d agents of today: exit code %d, %s", i+1, code, output)
+		}
+	}
+	c.flags = nil
+	for _, id := range ids[:2] {
+		sum += c.agents[ids[2]].addDuring(func() { c.replace(id, released, today) })
+		writeAndCheck(ids[2])
+	}
+	c.replace(ids[2], released, today)
+}
+
+// addDuring adds to a counter until a step is over, and returns the sum.
+func (a *agent) addDuring(step func()) (sum int) {
+	running, stop := context.WithCancel(a.t.Context())
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer stop()
+	writer.Go(func() {
+		testenv.Eventually(a.t, "the end of the step", func() bool {
+			isLast := running.Err() != nil // so that the last write also waits for a new member
+			if err := a.client.WriteKV(a.t.Context(), clusterstate.All, testenv.Hung, admin.KVAdd("steps", 1)); err != nil {
+				a.t.Errorf("%v: %v", a, err)
+				return true
+			}
+			sum++
+			return isLast
+		})
+	})
+	step()
+	stop()
+	writer.Wait()
+	return sum
+}
+
+// kv runs a command of hearsay kv for an agent.
+func (c *cluster) kv(v version, id string, args ...string) (output string, code int) {
+	c.t.Helper()
+	args = append(append([]string{"kv"}, args...), "-admin", c.agents[id].address, "-timeout", testenv.Hung.String())
+	text, err := exec.Command(v.program("hearsay"), args...).CombinedOutput()
+	if exit, hasRun := errors.AsType[*exec.ExitError](err); hasRun {
+		return string(text), exit.ExitCode()
+	}
+	must(c.t, err)
+	return string(text), 0
+}
+
+func (c *cluster) mustKV(v version, id string, args ...string) string {
+	c.t.Helper()
+	output, code := c.kv(v, id, args...)
+	if code != 0 {
+		c.t.Fatalf("%v: hearsay kv %v: exit code %d, %s", c.agents[id], args, code, output)
+	}
+	return output
+}
