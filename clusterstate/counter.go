@@ -14,7 +14,7 @@ func NewCounter(b *Binding, f Field[int64]) *Counter { return &Counter{newField(
 
 // Get returns the sum.
 func (c *Counter) Get() int64 {
-	sum, _ := c.field.get("")
+	sum, _ := c.field.get("", false)
 	return sum
 }
 

@@ -5,7 +5,6 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -41,18 +40,32 @@ func newField[V any](b *Binding, f Field[V], isSum bool) field[V] {
 
 func (f *field[V]) clock() clock { return clock{store: f.binding.store} }
 
-func (f *field[V]) get(key string) (V, bool) {
-	slots, own := f.binding.lookUp(place{f.id, key})
-	if len(slots) == 1 && own == nil && slots[0].Expires() == 0 { // the usual case needs no rule: a part is encoded as an int64 is
-		value, err := f.decode(slots[0].Value())
-		if err != nil {
-			return *new(V), false
-		}
+// get returns the value of a key. If isText is true, the key must be UTF-8.
+func (f *field[V]) get(key string, isText bool) (value V, ok bool) {
+	var slots []ledger.Slot
+	var own *effect
+	if b := f.binding; b.update == nil { // Binding.lookUp, without the time of a call
+		slots = b.store.snapshot().Get(f.id, key)
+	} else {
+		slots, own = b.update.lookUp(place{f.id, key})
+	}
+	if isText && len(slots) > 0 && !slots[0].KeyIsText() {
+		return value, false
+	}
+	if len(slots) != 1 || own != nil || slots[0].Expires() != 0 {
+		now := f.clock()
+		value, r := f.read(slots, own, &now)
+		return value, r.isPresent
+	}
+	// The usual case needs no rule. A part of a counter is encoded as an int64 is.
+	if text, ok := any(&value).(*string); ok && slots[0].ValueIsText() {
+		*text = slots[0].Value()
 		return value, true
 	}
-	now := f.clock()
-	value, r := f.read(slots, own, &now)
-	return value, r.isPresent
+	if value, err := f.decode(slots[0].Value()); err == nil {
+		return value, true
+	}
+	return value, false
 }
 
 func (f *field[V]) conflicts(key string) []V {
@@ -121,15 +134,11 @@ type keyed[K comparable, V any] struct{ field[V] }
 
 // lookUp is get with a key of the schema. It does not use encodeKey, whose result would be allocated.
 func (m *keyed[K, V]) lookUp(key K) (value V, ok bool) {
-	text, isText := any(key).(string)
-	if !isText {
-		encoded := numberKey(key)
-		return m.get(string(encoded[:]))
+	if text, isText := any(key).(string); isText {
+		return m.get(text, true)
 	}
-	if value, ok = m.get(text); ok && !utf8.ValidString(text) {
-		return *new(V), false
-	}
-	return value, ok
+	encoded := numberKey(key)
+	return m.get(string(encoded[:]), false)
 }
 
 // checked encodes a key for a write.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -215,7 +216,8 @@ func TestWatchWorksInProportionToTheChange(t *testing.T) {
 	}
 }
 
-// BenchmarkGet reads keys of 16 bytes in turn. A read should take at most twice the time of a sync.Map.
+// BenchmarkGet compares Get with Load of a sync.Map, for keys of 16 bytes. It should take at most twice as long. Both run in
+// turns, and the results are medians, so other load on the machine affects them alike.
 func BenchmarkGet(b *testing.B) {
 	for _, size := range []int{10, 100_000} {
 		binding, text := newBinding(time.Now), strings.Repeat("x", 100)
@@ -230,20 +232,30 @@ func BenchmarkGet(b *testing.B) {
 				b.Fatal("a write has failed")
 			}
 		}
-		run := func(name string, has func(key string) bool) {
+		const batch = 1000
+		order := slices.Repeat(keys, max(1, batch/size))
+		load := func(key string) bool { v, _ := other.Load(key); return v.(string) != "" }
+		run := func(name string, get func(key string) bool) {
 			b.Run(fmt.Sprint(size, "/", name), func(b *testing.B) {
-				b.ReportAllocs()
-				for i := 0; b.Loop(); i++ {
-					if i == size {
-						i = 0
-					}
-					if !has(keys[i]) {
-						b.Fatal("a key is missing")
+				var nanos [2][]float64
+				for next := 0; b.Loop(); next = (next + batch) % len(order) {
+					for k, has := range []func(string) bool{get, load} {
+						begin := b.Elapsed()
+						for _, key := range order[next : next+batch] {
+							if !has(key) {
+								b.Fatal("a key is missing")
+							}
+						}
+						nanos[k] = append(nanos[k], float64(b.Elapsed()-begin)/batch)
 					}
 				}
+				median := func(all []float64) float64 { slices.Sort(all); return all[len(all)/2] }
+				b.ReportMetric(0, "ns/op")
+				b.ReportMetric(median(nanos[0]), "ns/Get")
+				b.ReportMetric(median(nanos[1]), "ns/Load")
+				b.ReportMetric(median(nanos[0])/median(nanos[1]), "Get/Load")
 			})
 		}
-		run("sync.Map", func(key string) bool { v, _ := other.Load(key); return v.(string) != "" })
 		run("bool", func(key string) bool { v, _ := flags.Get(key); return v })
 		run("string", func(key string) bool { v, _ := texts.Get(key); return v != "" })
 		run("counter", func(key string) bool { return counters.Get(key) != 0 })

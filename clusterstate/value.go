@@ -13,7 +13,7 @@ type Value[V any] struct{ field field[V] }
 func NewValue[V any](b *Binding, f Field[V]) *Value[V] { return &Value[V]{newField(b, f, false)} }
 
 // Get returns the value, and reports whether there is one. Zero, false and "" are values, too.
-func (v *Value[V]) Get() (value V, ok bool) { return v.field.get("") }
+func (v *Value[V]) Get() (value V, ok bool) { return v.field.get("", false) }
 
 // Set replaces the value.
 func (v *Value[V]) Set(value V) error { return v.field.set("", value) }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"unicode/utf8"
 
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -25,9 +26,9 @@ const (
 type Field struct{ Type, Number uint32 }
 
 // Compare orders fields by type and number.
-func (f Field) Compare(o Field) int {
-	return cmp.Or(cmp.Compare(f.Type, o.Type), cmp.Compare(f.Number, o.Number))
-}
+func (f Field) Compare(o Field) int { return cmp.Compare(f.order(), o.order()) }
+
+func (f Field) order() uint64 { return uint64(f.Type)<<32 | uint64(f.Number) }
 
 // Entry is one write with a value. It is immutable.
 type Entry struct {
@@ -35,8 +36,17 @@ type Entry struct {
 	raw            string
 	writer, number uint64
 	expires        int64
-	key, value     extent
+	value          extent
+	// keyInfo has the length of the key, and two flags. With fields of their own, an entry would take 16 more bytes.
+	keyFrom, keyInfo uint16
 }
+
+// Readers of strings must not get other bytes than UTF-8. A check at each read would take as long as the rest of it.
+const (
+	keyIsText   = 1 << 15
+	valueIsText = 1 << 14
+	keyLength   = valueIsText - 1
+)
 
 // extent is a part of Entry.raw.
 type extent struct{ from, to uint16 }
@@ -48,7 +58,13 @@ func (e *Entry) Writer() uint64 { return e.writer }
 func (e *Entry) Number() uint64 { return e.number }
 
 // Key returns the key in the field.
-func (e *Entry) Key() string { return e.raw[e.key.from:e.key.to] }
+func (e *Entry) Key() string { return e.raw[e.keyFrom : e.keyFrom+e.keyInfo&keyLength] }
+
+// KeyIsText reports whether the key is UTF-8.
+func (e *Entry) KeyIsText() bool { return e.keyInfo&keyIsText != 0 }
+
+// ValueIsText reports whether the value is UTF-8.
+func (e *Entry) ValueIsText() bool { return e.keyInfo&valueIsText != 0 }
 
 // Value returns the encoded value.
 func (e *Entry) Value() string { return e.raw[e.value.from:e.value.to] }
@@ -94,7 +110,14 @@ func newEntry(writer, number uint64, raw []byte) (*Entry, error) {
 	if !ok {
 		return nil, errEntry
 	}
-	return &Entry{raw: string(raw), writer: writer, number: number, expires: parts.expires, key: parts.key, value: parts.value}, nil
+	e := &Entry{raw: string(raw), writer: writer, number: number, expires: parts.expires, value: parts.value}
+	if e.keyFrom, e.keyInfo = parts.key.from, parts.key.to-parts.key.from; utf8.ValidString(e.Key()) {
+		e.keyInfo |= keyIsText
+	}
+	if utf8.ValidString(e.Value()) {
+		e.keyInfo |= valueIsText
+	}
+	return e, nil
 }
 
 // The tags of the fields of clusterstatev1.Entry.

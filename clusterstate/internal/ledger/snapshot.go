@@ -2,17 +2,23 @@ package ledger
 
 import (
 	"iter"
-	"maps"
 	"slices"
 )
 
 // Snapshot has the live entries of a ledger at one instant, also those that have expired. It is immutable, so any
 // goroutine may read it without a lock. The zero value is empty. Callers must not change the slices that it returns.
 type Snapshot struct {
-	fields map[Field]*tree
+	// fields is sorted. A search in a few is faster than a map.
+	fields []fieldTree
 	// entries counts all entries, and expiring those with a time of expiry.
 	entries, expiring int
 	outdated          chan struct{}
+}
+
+// fieldTree has the entries of a field.
+type fieldTree struct {
+	field Field
+	tree
 }
 
 // Outdated returns a channel that is closed when the ledger has a later snapshot.
@@ -22,13 +28,30 @@ func (s *Snapshot) Outdated() <-chan struct{} { return s.outdated }
 func (s *Snapshot) Len() int { return s.entries }
 
 // Fields returns the fields that have entries, in their order.
-func (s *Snapshot) Fields() []Field { return slices.SortedFunc(maps.Keys(s.fields), Field.Compare) }
+func (s *Snapshot) Fields() (fields []Field) {
+	for i := range s.fields {
+		fields = append(fields, s.fields[i].field)
+	}
+	return fields
+}
+
+// search returns the index that a field has or would have.
+func (s *Snapshot) search(field Field) (from int) {
+	for to := len(s.fields); from < to; {
+		if middle := int(uint(from+to) / 2); s.fields[middle].field.order() < field.order() {
+			from = middle + 1
+		} else {
+			to = middle
+		}
+	}
+	return from
+}
 
 var emptyTree tree
 
 func (s *Snapshot) tree(field Field) *tree {
-	if t := s.fields[field]; t != nil {
-		return t
+	if i := s.search(field); i < len(s.fields) && s.fields[i].field == field {
+		return &s.fields[i].tree
 	}
 	return &emptyTree
 }
@@ -79,8 +102,7 @@ func (s *Snapshot) ExpiredBy(millis int64) (expired []*Entry) {
 
 // with returns a snapshot with some further entries, and without some that it has.
 func (s *Snapshot) with(born, dead []*Entry) *Snapshot {
-	next := &Snapshot{fields: make(map[Field]*tree, len(s.fields)), entries: s.entries, expiring: s.expiring, outdated: make(chan struct{})}
-	maps.Copy(next.fields, s.fields)
+	next := &Snapshot{fields: slices.Clone(s.fields), entries: s.entries, expiring: s.expiring, outdated: make(chan struct{})}
 	changes := make(map[Field][]Slot)
 	note := func(entries []*Entry, step int) {
 		for _, e := range entries {
@@ -95,11 +117,15 @@ func (s *Snapshot) with(born, dead []*Entry) *Snapshot {
 	note(dead, -1)
 	for field, slots := range changes {
 		slices.SortFunc(slots, compareSlots)
-		if t := s.tree(field).toggle(slots, 0); t.isEmpty() {
-			delete(next.fields, field)
+		if t := s.tree(field); t == &emptyTree {
+			next.fields = append(next.fields, fieldTree{field, t.toggle(slots, 0)})
 		} else {
-			next.fields[field] = &t
+			next.fields[s.search(field)].tree = t.toggle(slots, 0)
 		}
 	}
+	if len(next.fields) > len(s.fields) {
+		slices.SortFunc(next.fields, func(a, b fieldTree) int { return a.field.Compare(b.field) })
+	}
+	next.fields = slices.DeleteFunc(next.fields, func(f fieldTree) bool { return f.isEmpty() })
 	return next
 }

@@ -21,7 +21,7 @@ const (
 	branchBits = 4
 	branches   = 1 << branchBits
 	// maxLeaf is the most slots of a leaf, unless all have the same hash.
-	maxLeaf = 16
+	maxLeaf = 32
 )
 
 // Slot is the place of an entry in a snapshot.
