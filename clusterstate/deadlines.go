@@ -17,7 +17,7 @@ type deadline struct {
 
 // set replaces the time of a key. 0 removes the key.
 func (d *deadlines) set(key string, at int64) {
-	if old := d.byKey[key]; old != nil { // its key may be a part of an ended entry, which must not be kept
+	if old := d.byKey[key]; old != nil {
 		heap.Remove(&d.queue, old.index)
 		delete(d.byKey, key)
 	}

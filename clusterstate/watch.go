@@ -105,6 +105,9 @@ func (w *watch[K, V]) advance() (batch []Change[K, V]) {
 			continue
 		}
 		slots := snapshot.Get(f.id, encoded)
+		if len(slots) > 0 {
+			encoded = slots[0].Key() // the other string can be a part of an ended entry, and would keep its memory
+		}
 		w.deadlines.set(encoded, nextExpiry(slots, now.millis))
 		_, before := f.read(w.snapshot.Get(f.id, encoded), nil, &w.now)
 		if value, after := f.read(slots, nil, &now); after != before {
