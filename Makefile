@@ -38,7 +38,7 @@ SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./inte
     ./internal/codegen ./internal/test/compat ./internal/test/largest ./internal/tools/mechanisms ./internal/records ./internal/sim/... \
     ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./placement/sharded/shardedtest ./sim ./state
 # These have tests of both kinds. The simulations are those with this pattern.
-MIXED       := ./examples/cache ./examples/scheduler ./internal/test/nodetest
+MIXED       := ./examples/cache ./examples/scheduler ./examples/silences ./internal/test/nodetest
 SIMULATIONS := ^TestSimulated
 # These need root or a browser, and have targets of their own.
 SEPARATE    := ./internal/test/nettest/hosts ./internal/livepage/pagetest

@@ -15,6 +15,7 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -schema examples/limiter/schema -out examples/limiter/gen
 //go:generate go run ./cmd/hearsay-gen -schema examples/cache/schema -out examples/cache/gen
 //go:generate go run ./cmd/hearsay-gen -schema examples/calls/schema -out examples/calls/gen
+//go:generate go run ./cmd/hearsay-gen -schema examples/silences/schema -out examples/silences/gen
 
 // The messages between the members of a sharded service.
 //go:generate go run ./cmd/hearsay-gen -schema placement/sharded/internal/schema -out placement/sharded/internal/gen -tests=false

@@ -23,6 +23,9 @@
 // The programs cache and scheduler are services that are distributed over several processes: a
 // cache for any values, and jobs that each run on one member.
 //
+// The program silences keeps alertmanager's silences in cluster state: any member
+// changes them, and they outlive all members.
+//
 // The package limiter is a service with tests. They run it through splits, crashes
 // and pauses in virtual time.
 //

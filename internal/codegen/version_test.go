@@ -12,10 +12,10 @@ import (
 )
 
 // TestCodeOfAnotherVersionDoesNotCompile compiles generated code with the next version of
-// the packages wire and replica. The compiler must name the constant with the remedy.
+// the packages wire, replica and clusterstate. The compiler must name the constant with the remedy.
 func TestCodeOfAnotherVersionDoesNotCompile(t *testing.T) {
 	testenv.Long(t)
-	for _, dir := range []string{"wire", "state/replica"} {
+	for _, dir := range []string{"wire", "state/replica", "clusterstate"} {
 		t.Run(dir, func(t *testing.T) {
 			file, err := filepath.Abs("../../" + dir + "/version.go")
 			if err != nil {
@@ -36,7 +36,7 @@ func TestCodeOfAnotherVersionDoesNotCompile(t *testing.T) {
 			}
 			overlayFile := filepath.Join(t.TempDir(), "overlay.json")
 			write(t, overlayFile, overlay)
-			output, err := exec.Command("go", "build", "-overlay", overlayFile, "../../gen/hearsay/v1").CombinedOutput()
+			output, err := exec.Command("go", "build", "-overlay", overlayFile, "../../gen/hearsay/v1", "../../examples/silences/gen/...").CombinedOutput()
 			if err == nil || !strings.Contains(string(output), "undefined: "+filepath.Base(dir)+"."+runtimeVersion) {
 				t.Errorf("%v:\n%s", err, output)
 			}

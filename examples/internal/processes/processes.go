@@ -19,6 +19,8 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/transport/quic"
+	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -47,6 +49,11 @@ type Cluster struct {
 	t              *testing.T
 	name, path     string
 	pauseTolerance time.Duration
+	// With QUIC, ca issues the certificates of all nodes to the folder certs.
+	ca    *devca.Authority
+	certs string
+	// Flags returns further flags of a member. It may be nil.
+	Flags func(id string) []string
 	// Node is the seed. It finds the members, like a load balancer.
 	Node *hearsay.Node
 	// Members has the running processes. Their node IDs are the name of the cluster and their index.
@@ -59,12 +66,7 @@ type Cluster struct {
 // ".yaml". A member is ready when it answers a GET of path with status 200. The test runs in parallel with
 // others, because it mostly waits.
 func Start(t *testing.T, name, path string, shards placement.Config, pauseTolerance time.Duration) *Cluster {
-	if runtime.GOOS == "windows" {
-		testenv.NotApplicable(t, "Windows cannot interrupt a process")
-	}
-	t.Parallel()
-	c := &Cluster{t: t, name: name, path: path, pauseTolerance: pauseTolerance, Members: make([]*exec.Cmd, 3)}
-	c.Node = c.startNode(hearsay.Config{NodeID: "client"})
+	c := New(t, name, path, "udp", pauseTolerance)
 	for i := range c.Members {
 		c.StartMember(i)
 	}
@@ -75,6 +77,41 @@ func Start(t *testing.T, name, path string, shards placement.Config, pauseTolera
 	}
 	c.AwaitOwners(0, 1, 2)
 	return c
+}
+
+// New is Start for a program without a placement. It starts no member. transport is "udp" or "quic".
+func New(t *testing.T, name, path, transport string, pauseTolerance time.Duration) *Cluster {
+	if runtime.GOOS == "windows" {
+		testenv.NotApplicable(t, "Windows cannot interrupt a process")
+	}
+	t.Parallel()
+	c := &Cluster{t: t, name: name, path: path, pauseTolerance: pauseTolerance, Members: make([]*exec.Cmd, 3)}
+	if transport == "quic" {
+		var err error
+		if c.ca, err = devca.New(name, devca.Options{}); err != nil {
+			t.Fatal(err)
+		}
+		c.certs = t.TempDir()
+		if err := c.ca.Write(c.certs, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Node = c.startNode(hearsay.Config{NodeID: "client"})
+	return c
+}
+
+var anyPort = netip.MustParseAddrPort("127.0.0.1:0")
+
+// quicConfig writes a new certificate for a node, and returns its transport.
+func (c *Cluster) quicConfig(id string) quic.Config {
+	own, err := c.ca.Issue(id, devca.Options{})
+	if err == nil {
+		err = own.Write(c.certs, true)
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return quic.Config{Listen: anyPort, CertFile: own.CertFile(c.certs), KeyFile: own.KeyFile(c.certs), CAFile: c.ca.Pair.CertFile(c.certs)}
 }
 
 // HasOwners reports whether exactly the members with these indexes own the shards, and none is moving.
@@ -94,7 +131,10 @@ func (c *Cluster) id(i int) string { return fmt.Sprint(c.name, "-", i) }
 // startNode starts a node in the test.
 func (c *Cluster) startNode(cfg hearsay.Config) *hearsay.Node {
 	cfg.Cluster, cfg.PauseTolerance = c.name, c.pauseTolerance
-	cfg.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
+	cfg.Transport = udp.Config{Listen: anyPort, Insecure: true}
+	if c.ca != nil {
+		cfg.Transport = c.quicConfig(cfg.NodeID)
+	}
 	node, err := hearsay.Start(c.t.Context(), cfg)
 	if err != nil {
 		c.t.Fatal(err)
@@ -106,13 +146,39 @@ func (c *Cluster) startNode(cfg hearsay.Config) *hearsay.Node {
 // StartMember starts a member and waits until it is ready.
 func (c *Cluster) StartMember(i int) {
 	c.t.Helper()
+	c.launch(i)
+	c.awaitReady(i)
+}
+
+// StartAll starts all members at once, and waits until they are ready.
+func (c *Cluster) StartAll() {
+	c.t.Helper()
+	for i := range c.Members {
+		c.launch(i)
+	}
+	for i := range c.Members {
+		c.awaitReady(i)
+	}
+}
+
+func (c *Cluster) launch(i int) {
+	c.t.Helper()
 	program, err := os.Executable()
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	id := c.id(i)
-	member := exec.Command(program, "-config", c.name+".yaml", "node_id="+id, "pause_tolerance="+c.pauseTolerance.String(),
-		"seeds="+c.Node.LocalAddr().String(), "udp.listen=127.0.0.1:0", "services=http="+freeAddress(c.t))
+	args := []string{"-config", c.name + ".yaml"}
+	if c.Flags != nil {
+		args = append(args, c.Flags(id)...)
+	}
+	args = append(args, "node_id="+id, "pause_tolerance="+c.pauseTolerance.String(),
+		"seeds="+c.Node.LocalAddr().String(), "udp.listen="+anyPort.String(), "services=http="+freeAddress(c.t))
+	if c.ca != nil {
+		q := c.quicConfig(id)
+		args = append(args, "transport=quic", "quic.listen="+q.Listen.String(), "quic.cert_file="+q.CertFile, "quic.key_file="+q.KeyFile, "quic.ca_file="+q.CAFile)
+	}
+	member := exec.Command(program, args...)
 	member.Env = append(os.Environ(), variable+"=1")
 	log, err := os.Create(filepath.Join(c.t.TempDir(), "log"))
 	if err != nil {
@@ -130,6 +196,11 @@ func (c *Cluster) StartMember(i int) {
 			c.t.Logf("%s:\n%s", id, output)
 		}
 	})
+}
+
+func (c *Cluster) awaitReady(i int) {
+	c.t.Helper()
+	id := c.id(i)
 	testenv.Eventually(c.t, "the start of "+id, func() bool { return strings.HasPrefix(c.Request(http.MethodGet, id, c.path, ""), "200 ") })
 }
 

@@ -5,8 +5,8 @@ import "slices"
 // serving lists the packages that may import net/http. Programs that do not import them
 // are smaller. Only tests import shardedtest, sim and testnode.
 var serving = []string{
-	"admin", "examples/cache", "examples/internal/processes", "examples/scheduler", "internal/livepage", "internal/test/testnode",
-	"placement/sharded", "placement/sharded/shardedtest", "sim", "status",
+	"admin", "examples/cache", "examples/internal/processes", "examples/scheduler", "examples/silences", "internal/livepage",
+	"internal/test/testnode", "placement/sharded", "placement/sharded/shardedtest", "sim", "status",
 }
 
 // HTTP checks that only packages that serve HTTP import net/http.
