@@ -148,7 +148,7 @@ func handleField(h *Handle) *j.Statement {
 			g.Id("MaxBytes").Op(":").Lit(h.MaxBytes)
 		}
 		if h.By != nil {
-			g.Id("By").Op(":").Add(getter(h.Value, h.By, j.Any()))
+			g.Id("By").Op(":").Add(getter(h.Value, h.By, j.Interface())) // an imported package can be named any
 		}
 		if h.Expires != nil {
 			g.Id("Expires").Op(":").Add(getter(h.Value, h.Expires, pointerType(h.Expires.Type)))
