@@ -101,7 +101,7 @@ func TestSimulatedConcurrentChanges(t *testing.T) {
 		s := simulate(t, seed)
 		n := s.Nodes()
 		create := func(d string) string { return s.expect(200, n[0], http.MethodPost, "/silences?match=a=b&for="+d) }
-		extended, expired, _ := create("1h"), create("1h"), create("1m")
+		extended, expired, short, _ := create("1h"), create("1h"), create("2m"), create("1m")
 		s.settle()
 		s.Split(n[:1], n[1:])
 		s.check(s.Run(time.Minute))
@@ -110,12 +110,15 @@ func TestSimulatedConcurrentChanges(t *testing.T) {
 		s.expect(202, n[0], http.MethodDelete, "/silences/"+expired)
 		s.expect(200, n[1], http.MethodPatch, "/silences/"+extended+"?for=5h")
 		s.expect(200, n[2], http.MethodPatch, "/silences/"+expired+"?for=719h")
+		s.expect(200, n[3], http.MethodPatch, "/silences/"+short+"?for=1h")
+		s.check(s.Run(time.Minute))
+		s.expect(404, n[0], http.MethodPatch, "/silences/"+short+"?for=1h")
 		s.Heal()
 		s.settle()
 		s.expect(404, n[3], http.MethodPatch, "/silences/"+expired+"?for=1h")
 		s.expect(200, n[3], http.MethodPatch, "/silences/"+extended+"?for=1m")
-		if ends := s.agreedEnds(); len(ends) != 1 || ends[extended].Sub(n[0].Now()).Round(time.Hour) != 9*time.Hour {
-			t.Errorf("at %v, the silences are %v, want only %s for 9 hours", n[0].Now(), ends, extended)
+		if ends := s.agreedEnds(); len(ends) != 2 || ends[short].IsZero() || ends[extended].Sub(n[0].Now()).Round(time.Hour) != 9*time.Hour {
+			t.Errorf("at %v, the silences are %v, want only %s, and %s for 9 hours", n[0].Now(), ends, short, extended)
 		}
 		for hour := range 721 { // the revocation outlasts the extension
 			n[3].ShiftClock(time.Hour)

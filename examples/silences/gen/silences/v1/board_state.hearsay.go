@@ -46,7 +46,7 @@ func (s *BoardState) Update(f func(tx *BoardState) error) error {
 // bindBoardState returns the handles for a store or an update.
 func bindBoardState(b *clusterstate.Binding) *BoardState {
 	return &BoardState{
-		Silences: clusterstate.NewMap[string](b, clusterstate.Field[*Silence]{Name: "silences", Number: 1, IsMax: true, By: func(m *Silence) any {
+		Silences: clusterstate.NewMap[string](b, clusterstate.Field[*Silence]{Name: "silences", Number: 1, IsMax: true, By: func(m *Silence) interface{} {
 			return m.Ends
 		}, Expires: func(m *Silence) *wire.Timestamp {
 			return m.Ends
