@@ -219,7 +219,7 @@ func TestWatchWorksInProportionToTheChange(t *testing.T) {
 // BenchmarkGet compares Get with Load of a sync.Map, for keys of 16 bytes. It should take at most twice as long. Both run in
 // turns, and the results are medians, so other load on the machine affects them alike.
 func BenchmarkGet(b *testing.B) {
-	for _, size := range []int{10, 100_000} {
+	for _, size := range []int{10, 1000, 100_000} {
 		binding, text := newBinding(time.Now), strings.Repeat("x", 100)
 		flags, texts := NewMap[string](binding, Field[bool]{Number: 1}), NewMap[string](binding, Field[string]{Number: 2})
 		counters := NewCounters[string](binding, Field[int64]{Number: 3})
