@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
@@ -14,7 +15,7 @@ import (
 
 // Close ends the store. It waits until one other participant has all that this member has, if there is any, and writes and
 // closes the file. It stops waiting when ctx ends, or all neighbours have failed for 10 s. Call it before the node leaves: if the
-// node ends first, the store only writes its file. It does that whatever ctx, and however long the disk takes. A second call returns nil.
+// node ends first, the store only writes its file. For the file, it waits up to 5 s beyond the end of ctx. A second call returns nil.
 //
 // The other participant also takes over this process's parts of counters. Those of a process that ends without Close keep
 // counting, and each stays an entry.
@@ -28,7 +29,32 @@ func (s *Store) Close(ctx context.Context) error {
 	} else if s.node.Err() == nil {
 		return wrap(s.await(ctx, func() (bool, error) { return s.ended != nil, nil }))
 	}
-	return wrap(errors.Join(err, s.end(errClosed)))
+	return wrap(errors.Join(err, s.endInTime(ctx)))
+}
+
+// fileGrace is the time for which Close waits for the file after the end of its context, which often has ended before.
+const fileGrace = 5 * time.Second
+
+// endInTime is end, but returns if the disk hangs, so that the node can still announce its leave.
+func (s *Store) endInTime(ctx context.Context) error {
+	if s.node.Err() == nil {
+		var result error
+		done := make(chan struct{})
+		s.node.Go(func() {
+			defer close(done)
+			result = s.end(errClosed)
+		})
+		_ = s.node.WaitSignal(ctx, done)
+		grace, cancel := s.node.WithTimeout(context.WithoutCancel(ctx), fileGrace)
+		defer cancel()
+		if s.node.WaitSignal(grace, done) == nil {
+			return result
+		}
+	}
+	if s.node.Err() == nil {
+		return fmt.Errorf("%w: the disk has not answered within %v", ErrFile, fileGrace)
+	}
+	return s.end(errClosed)
 }
 
 // beginClose ends all changes of the ledger. It reports whether it is the first to do so.

@@ -3,13 +3,19 @@ package clusterstate
 import (
 	"context"
 	"errors"
+	"iter"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/logfile"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 func TestCleanRestartsLeaveNoPartsAndLoseNoWrite(t *testing.T) {
@@ -88,4 +94,46 @@ func TestCloseGivesUpOnNeighboursThatTakeNothing(t *testing.T) {
 	if took, err := r.do(0, time.Hour, closeStore); !errors.Is(err, ErrUnconfirmed) || !strings.Contains(err.Error(), "n2: its cluster state is full") || took > time.Minute {
 		t.Errorf("Close gives %v after %v", err, took)
 	}
+}
+
+// stuckLog is a log whose disk answers only when a channel is closed.
+type stuckLog struct {
+	logfile.Log
+	answers chan struct{}
+}
+
+func (l stuckLog) Append(pages iter.Seq[[]byte]) error {
+	<-l.answers
+	return l.Log.Append(pages)
+}
+
+func TestCloseReturnsAlthoughTheDiskHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, err := hearsay.Start(t.Context(), hearsay.Config{NodeID: "a", Cluster: "test", Seed: testnode.Seed(t),
+			Transport: udp.Config{Conn: testnode.Socket(t), Insecure: true}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer node.Close()
+		disk, answers := new(logfile.Memory), make(chan struct{})
+		s, err := open(node, Config{File: "state.db"}, func(_, cluster string, read logfile.Reader) (logfile.Log, error) {
+			log, err := disk.Open(cluster, read)
+			return stuckLog{log, answers}, err
+		})
+		if err != nil || s.WaitLoaded(t.Context()) != nil {
+			t.Fatal("the store is not loaded:", err)
+		}
+		s.mu.Lock()
+		s.file.isResting = true // so that Close is the first to write: time stands still while a goroutine waits for a mutex
+		s.mu.Unlock()
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := errors.Join(writeOps(s, setOp(1, 1)), s.Close(ended)); !errors.Is(err, ErrFile) {
+			t.Errorf("Close gives %v", err)
+		}
+		close(answers)
+		if err := s.Close(t.Context()); err != nil || len(disk.Bytes) == 0 {
+			t.Errorf("the second Close gives %v, and the file has %d bytes", err, len(disk.Bytes))
+		}
+	})
 }
