@@ -55,7 +55,7 @@ RELEASED ?= a4d55d8 7ee42df
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor soak test-seeds test-hostile holders models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -159,9 +159,9 @@ protoactor: ## check the module with the provider for protoactor-go
 
 ### Every night
 
-soak: ## draw fresh seeds, and run test-long and the next six targets; takes hours
+soak: ## draw fresh seeds, and run test-long and the next seven targets; takes hours
 	TEST_SEED_SHIFT=$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')000 && echo "TEST_SEED_SHIFT=$$TEST_SEED_SHIFT" && \
-	    $(MAKE) -k TEST_SEED_SHIFT=$$TEST_SEED_SHIFT test-seeds test-hostile test-long holders models mechanisms fuzz
+	    $(MAKE) -k TEST_SEED_SHIFT=$$TEST_SEED_SHIFT test-seeds test-hostile test-long holders state-checker models mechanisms fuzz
 
 test-seeds: ## run the quick tests under SHIFTS (30) shifts of their seeds
 	@GO=$(GO) .ci/seeds $(SHIFTS) ./...
@@ -180,7 +180,7 @@ state-checker: ## run both checkers of cluster state RUNS (10,000) times; takes 
 models: ## check the models of cluster state; needs spin and gcc
 	@.ci/models
 
-mechanisms: ## switch off each mechanism of protocol, lease, placement and calls, and name a test that fails
+mechanisms: ## switch off each mechanism of protocol, lease, placement, calls and cluster state, and name a test that fails
 	TEST_SEED_SHIFT=0 $(GO) run ./internal/tools/mechanisms
 
 fuzz: ## fuzz every target for FUZZTIME (5s), except those in generated files
