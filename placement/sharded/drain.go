@@ -15,7 +15,7 @@ import (
 const (
 	// drainInterval is the time between two looks of a member that waits for the end of its handovers.
 	drainInterval = 25 * time.Millisecond
-	// drainPatience is the time after the death of the last other member in which a draining one waits for its return.
+	// drainPatience is the time after the death of a member in which those that drain wait for its return, if no other can take their data.
 	drainPatience = time.Minute
 )
 
@@ -106,7 +106,7 @@ func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (m
 	}
 	away, latest := s.absences.awayMembers()
 	away = slices.DeleteFunc(away, func(id string) bool { m, _ := w.view.Get(id); return m.Status == hearsay.StatusRemoved }) // the others are dead, or start again
-	if len(away) > 0 && len(w.others) == 0 {
+	if len(away) > 0 {
 		return w.now.Sub(latest) < drainPatience, fmt.Errorf("no member can take its %d keys, because %s does not answer", keys, strings.Join(away, ", "))
 	}
 	if keys > 0 && s.disk == nil {

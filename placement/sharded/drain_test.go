@@ -31,6 +31,19 @@ func TestDrainWaitsForTheOnlyOtherMember(t *testing.T) {
 	}
 }
 
+func TestMembersThatStopTogetherWaitForOneThatIsAway(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1})
+	nodes := c.roles("a")
+	c.must(http.MethodPut, nodes[0], "a", "precious")
+	nodes[2].Pause(30 * time.Second)
+	c.run(10 * time.Second)
+	nodes[1].Go(func() { _ = nodes[1].Drain(nodes[1].Context(time.Minute)) })
+	c.run(time.Second)
+	if err := c.drain(nodes[0], time.Minute); err != nil || c.stores[nodes[2].ID()]["a"] == nil {
+		t.Errorf("Drain returns %v, and the member that has returned has %q", err, c.stores[nodes[2].ID()])
+	}
+}
+
 func TestDrainWaitsForAMemberThatStartsAgain(t *testing.T) {
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		c := simulate(t, setup{seed: seed, nodes: 2, copies: 2, shards: 1, link: sim.Link{Latency: 100 * time.Millisecond}})
