@@ -134,7 +134,7 @@ func (k *convergence) Event(c *sim.Cluster, n *sim.Node, event membership.Event)
 			return fmt.Errorf("reports convergence on %x, which %s never showed", reported.Hash, other.ID())
 		}
 		e := n.Coordinator().Table().LookupID(m.ID)
-		if e == nil || !e.Live() || e.VerdictChangedAt() > membership.Instant(n.Clock()-wait) {
+		if e == nil || !e.Live() || e.VerdictChangedAt() > membership.Instant(n.Clock()-wait) || other.Running() && other.Uptime() < wait {
 			continue
 		}
 		if id := firstOutdated(other, view); id != "" {
