@@ -18,6 +18,8 @@ type Field[V any] struct {
 	IsMax, IsMin bool
 	// By returns the field of a message that these rules compare, or nil if it is not set.
 	By func(V) any
+	// IsByExpiry makes them compare the result of Expires instead. A value that never expires then has the latest time.
+	IsByExpiry bool
 	// Expires returns the field of a message with the time of its expiry, or nil if it is not set.
 	Expires func(V) *wire.Timestamp
 	// MaxBytes is the size of the largest encoded value, or 0.

@@ -129,7 +129,12 @@ type rank struct {
 }
 
 func (f *field[V]) rank(value V) rank {
-	if f.By != nil {
+	switch {
+	case f.IsByExpiry && f.Expires(value) == nil:
+		return rank{true, math.MaxInt64, math.MaxInt32}
+	case f.IsByExpiry:
+		return rankOf(f.Expires(value))
+	case f.By != nil:
 		return rankOf(f.By(value))
 	}
 	return rankOf(value)

@@ -79,6 +79,10 @@ func (f *field) compareValues(a, b *write) int {
 	x, y := a.value, b.value
 	if f.by != nil {
 		switch hasX, hasY := x.Message().Has(f.by), y.Message().Has(f.by); {
+		case f.by == f.expires && hasX && !hasY: // y never expires
+			return -sign
+		case f.by == f.expires && !hasX && hasY:
+			return sign
 		case f.by.HasPresence() && hasX && !hasY:
 			return 1
 		case f.by.HasPresence() && !hasX && hasY:

@@ -22,9 +22,10 @@ func TestWrongRulesAreNoticed(t *testing.T) {
 		name, field string
 		spoil       func(*after.ControlState, *clusterstate.Binding)
 	}{
-		{"nothing", "bans", bans(ban{Number: 2, IsMax: true, By: byUntil, Expires: until})},
+		{"nothing", "bans", bans(ban{Number: 2, IsMax: true, IsByExpiry: true, Expires: until})},
+		{"never as the worst", "bans", bans(ban{Number: 2, IsMax: true, By: byUntil, Expires: until})},
 		{"last for max", "bans", bans(ban{Number: 2, Expires: until})},
-		{"min for max", "bans", bans(ban{Number: 2, IsMin: true, By: byUntil, Expires: until})},
+		{"min for max", "bans", bans(ban{Number: 2, IsMin: true, IsByExpiry: true, Expires: until})},
 		{"no by", "bans", bans(ban{Number: 2, IsMax: true, Expires: until})},
 		{"no expiry", "bans", bans(ban{Number: 2, IsMax: true, By: byUntil})},
 		{"max for last", "level", func(s *after.ControlState, b *clusterstate.Binding) {

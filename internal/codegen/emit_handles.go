@@ -147,7 +147,9 @@ func handleField(h *Handle) *j.Statement {
 		if h.MaxBytes > 0 {
 			g.Id("MaxBytes").Op(":").Lit(h.MaxBytes)
 		}
-		if h.By != nil {
+		if h.By != nil && h.By == h.Expires {
+			g.Id("IsByExpiry").Op(":").True()
+		} else if h.By != nil {
 			g.Id("By").Op(":").Add(getter(h.Value, h.By, j.Interface())) // an imported package can be named any
 		}
 		if h.Expires != nil {

@@ -43,9 +43,7 @@ func (s *ControlState) Update(f func(tx *ControlState) error) error {
 func bindControlState(b *clusterstate.Binding) *ControlState {
 	return &ControlState{
 		Flags: clusterstate.NewMap[string](b, clusterstate.Field[bool]{Name: "flags", Number: 1}),
-		Bans: clusterstate.NewMap[string](b, clusterstate.Field[*Ban]{Name: "bans", Number: 2, IsMax: true, By: func(m *Ban) interface{} {
-			return m.Until
-		}, Expires: func(m *Ban) *wire.Timestamp {
+		Bans: clusterstate.NewMap[string](b, clusterstate.Field[*Ban]{Name: "bans", Number: 2, IsMax: true, IsByExpiry: true, Expires: func(m *Ban) *wire.Timestamp {
 			return m.Until
 		}}),
 		Signups: clusterstate.NewCounter(b, clusterstate.Field[int64]{Name: "signups", Number: 3}),

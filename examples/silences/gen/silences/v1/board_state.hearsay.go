@@ -46,9 +46,7 @@ func (s *BoardState) Update(f func(tx *BoardState) error) error {
 // bindBoardState returns the handles for a store or an update.
 func bindBoardState(b *clusterstate.Binding) *BoardState {
 	return &BoardState{
-		Silences: clusterstate.NewMap[string](b, clusterstate.Field[*Silence]{Name: "silences", Number: 1, IsMax: true, By: func(m *Silence) interface{} {
-			return m.Ends
-		}, Expires: func(m *Silence) *wire.Timestamp {
+		Silences: clusterstate.NewMap[string](b, clusterstate.Field[*Silence]{Name: "silences", Number: 1, IsMax: true, IsByExpiry: true, Expires: func(m *Silence) *wire.Timestamp {
 			return m.Ends
 		}}),
 		Revocations: clusterstate.NewMap[string](b, clusterstate.Field[*Revocation]{Name: "revocations", Number: 2, Expires: func(m *Revocation) *wire.Timestamp {
