@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -20,7 +21,8 @@ import (
 // The other participant also takes over this process's parts of counters. Those of a process that ends without Close keep
 // counting, and each stays an entry.
 //
-// The store is closed also after an error, which matches [ErrUnconfirmed] or [ErrFile].
+// The store is closed also after an error, which matches [ErrUnconfirmed] or [ErrFile]. The last participant gets the first one if
+// it has no file, and shows others as dead.
 func (s *Store) Close(ctx context.Context) error {
 	var err error
 	if s.beginClose() {
@@ -87,8 +89,10 @@ func (s *Store) handOver(ctx context.Context) error {
 	switch {
 	case s.node.Err() != nil:
 		return nil
+	case err != nil && len(answers) == 0:
+		return fmt.Errorf("%w: no other member has taken the last changes: %w", ErrUnconfirmed, err)
 	case err != nil:
-		return fmt.Errorf("%w: no other member has the last changes (%w): %v", ErrUnconfirmed, err, methods.Join(answers))
+		return fmt.Errorf("%w: no other member has taken the last changes (%w): %v", ErrUnconfirmed, err, methods.Join(answers))
 	case heir != "" && hasParts:
 		// After an uncertain answer, a second heir could count the parts again. Without any heir they only stay.
 		ctx, cancel := s.node.WithTimeout(ctx, callTimeout)
@@ -105,8 +109,11 @@ var errNoHeir = fmt.Errorf("all neighbours have failed for %d s", patienceSecond
 
 // findHeir returns a neighbour that has all that the store has. The search is also over if none is needed.
 func (s *Store) findHeir() (heir string, isOver bool, err error) {
-	if len(s.participants) == 0 || !s.ledger.IsLoaded {
+	if !s.ledger.IsLoaded {
 		return "", true, nil
+	}
+	if len(s.participants) == 0 {
+		return "", true, s.checkLast()
 	}
 	err = errNoHeir
 	for _, n := range s.neighbours {
@@ -118,6 +125,14 @@ func (s *Store) findHeir() (heir string, isOver bool, err error) {
 		}
 	}
 	return "", false, err
+}
+
+// checkLast returns an error if the state ends with this process, although other participants may run.
+func (s *Store) checkLast() error {
+	if dead := s.deadParticipants(); len(dead) > 0 && s.file == nil && s.ledger.Writers() > 0 {
+		return fmt.Errorf("this member has no file, and shows %s as dead", strings.Join(dead, ", "))
+	}
+	return nil
 }
 
 func (s *Store) neighbourProblems() (answers []hearsay.Answer[struct{}]) {

@@ -137,3 +137,15 @@ func TestCloseReturnsAlthoughTheDiskHangs(t *testing.T) {
 		}
 	})
 }
+
+func TestCloseInASplitReportsThatTheStateEnds(t *testing.T) {
+	for _, file := range []string{"", "state.db"} {
+		r := newRig(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)}, func(int) (Config, bool) { return Config{File: file}, true })
+		r.Split(r.Nodes()[:1])
+		r.must(r.Until(func() bool { return r.node(0).View().Len() == 1 }, time.Minute))
+		r.write(0, setOp(1, 1))
+		if _, err := r.do(0, time.Minute, closeStore); errors.Is(err, ErrUnconfirmed) != (file == "") || err != nil && !strings.Contains(err.Error(), "n1 as dead") {
+			t.Errorf("with the file %q, Close gives %v", file, err)
+		}
+	}
+}

@@ -61,12 +61,15 @@ func (s *Store) handleClock(context.Context, *wire.Empty) (*wire.Int64Value, err
 	return &wire.Int64Value{Value: s.node.Now().UnixMilli()}, nil
 }
 
-// sweepAlone makes room in a full store that has nobody to ask for the time. It reports whether it has ended entries.
+// sweepAlone makes room in a full store that will never have anybody to ask for the time. It reports whether it has ended
+// entries.
 func (s *Store) sweepAlone() bool {
-	if len(s.participants) > 0 || s.seconds < s.nextLoneSweep {
+	if s.readParticipants(); len(s.participants) > 0 || s.seconds < s.nextLoneSweep {
 		return false
 	}
-	s.nextLoneSweep = s.seconds + 1
+	if s.nextLoneSweep = s.seconds + 1; len(s.deadParticipants()) > 0 {
+		return false
+	}
 	return s.endExpired(s.snapshot().ExpiredBy(s.node.Now().UnixMilli())) > 0
 }
 

@@ -44,3 +44,15 @@ func TestLoneMemberEndsExpiredEntriesWhenItIsFull(t *testing.T) {
 		t.Errorf("after the expiry, the third write gives %v", err)
 	}
 }
+
+func TestMemberThatIsCutOffDoesNotTrustItsClockWhenItIsFull(t *testing.T) {
+	r := newRig(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)}, func(int) (Config, bool) { return Config{Memory: minMemory}, true })
+	r.must(r.writeFor(0, 1, 30_000, time.Hour))
+	r.untilEqual(time.Second)
+	r.node(1).ShiftClock(oneYear)
+	r.node(1).CutOff(time.Minute)
+	r.must(r.Until(func() bool { return r.node(1).View().Len() == 1 }, time.Minute))
+	if err := writeOps(r.store(1), setOp(2, 60_000)); !errors.Is(err, ErrFull) || !hasKey(r.store(1), 1) {
+		t.Errorf("the write gives %v, and the member has the entry: %v", err, hasKey(r.store(1), 1))
+	}
+}

@@ -68,10 +68,11 @@ func (s *Store) review() {
 		s.readParticipants()
 		s.settle()
 	}
-	hasLoaded := s.ledger.IsLoaded && !s.published.IsLoaded
+	hasLoaded, others := s.ledger.IsLoaded && !s.published.IsLoaded && s.refusal == nil, len(s.participants)
 	s.mu.Unlock()
 	if hasLoaded {
 		s.report() // readiness depends on it
+		s.node.Logger().Info("cluster state loaded", "entries", s.snapshot().Len(), "other_participants", others)
 	}
 	if err := s.publish(); err != nil && s.node.Err() == nil {
 		s.node.Logger().Warn("cluster state: cannot tell the other members that this one takes part", "error", err)
@@ -96,6 +97,17 @@ func (s *Store) readParticipants() {
 	if s.ledger.IsLoaded || s.loaded == 0 && s.hasHeardNeighbours() {
 		s.ledger.IsLoaded, s.heard = true, nil
 	}
+}
+
+// deadParticipants returns the sorted IDs of the participants that the view shows as dead. They may run on the other side
+// of a split.
+func (s *Store) deadParticipants() (ids []string) {
+	for m := range s.node.View().Gone() {
+		if state, ok := s.seat.Of(m.ID); m.Status == hearsay.StatusDead && ok && state.Writer != 0 {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // hasHeardNeighbours reports whether each neighbour within reach has sent all that it has. One that seems to be loading can

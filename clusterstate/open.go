@@ -97,7 +97,7 @@ func (s *Store) awaitJoin() {
 	if s.node.WaitJoined(s.running) == nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.hasJoined, s.needsChoice = true, true
+		s.hasJoined, s.needsChoice = s.refusal == nil, true
 		s.scheduleReview()
 	}
 }

@@ -125,3 +125,13 @@ func TestMemberWithoutAFileIsLoadedWithThatOfItsNeighbour(t *testing.T) {
 		}
 	})
 }
+
+func TestMemberWithTooLittleMemorySaysWhyItIsNotLoaded(t *testing.T) {
+	r := newRig(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)}, func(i int) (Config, bool) { return Config{Memory: minMemory << (4 - 4*i)}, true })
+	r.fill(0, 10, 20_000)
+	r.node(1).Restart()
+	if _, err := r.do(1, 10*time.Second, func(ctx context.Context, s *Store) error { return s.WaitLoaded(ctx) }); !errors.Is(err, ErrNotLoaded) ||
+		!strings.Contains(err.Error(), "does not fit the 65536 bytes") {
+		t.Errorf("WaitLoaded gives %v", err)
+	}
+}

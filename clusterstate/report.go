@@ -107,7 +107,7 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 	if used, limit := s.ledger.Memory(), s.config.Memory; used > limit-limit/10 || s.seconds < s.fullUntil {
 		problem := "the cluster state is nearly full"
 		if s.seconds < s.fullUntil {
-			problem = "the cluster state has had no room for a change"
+			problem = "the cluster state has refused a change that did not fit"
 		}
 		add("full", fmt.Sprintf("%s: it takes %d of %d bytes", problem, used, limit), "remove entries, or raise the limit on all members")
 	}
@@ -122,8 +122,11 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 }
 
 func (s *Store) whyNotLoaded() string {
-	if !s.hasJoined {
+	switch {
+	case !s.hasJoined:
 		return "the node has not joined"
+	case s.seconds < s.fullUntil:
+		return fmt.Sprintf("it does not fit the %d bytes of this member: give it the same limit as the others", s.config.Memory)
 	}
 	return "no loaded member has sent all of it"
 }
