@@ -8,5 +8,5 @@ import "embed"
 // FS contains the schema files under their import paths, such as
 // "hearsay/v1/envelope.proto".
 //
-//go:embed hearsay/v1/*.proto
+//go:embed hearsay/v1/*.proto hearsay/*/v1/*.proto
 var FS embed.FS

@@ -286,7 +286,11 @@ func TestWriteProtosWritesSchema(t *testing.T) {
 	if err != nil || got["hearsay/v1/options.proto"] != string(want) {
 		t.Errorf("%v: %v", err, got)
 	}
-	if names, _ := fs.Glob(schema.FS, "hearsay/v1/*.proto"); len(got) != len(names) {
+	// A file that is not embedded would make the generator take all others for copies, and skip them.
+	source := os.DirFS("../../schema")
+	names, _ := fs.Glob(source, "hearsay/v1/*.proto")
+	others, _ := fs.Glob(source, "hearsay/*/*/*.proto")
+	if names = append(names, others...); len(got) != len(names) {
 		t.Errorf("%d files, want %d", len(got), len(names))
 	}
 }

@@ -12,225 +12,230 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\xa2\n\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
+	"\n\x8d\f\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
 	"oogle/protobuf/descriptor.proto\"@\n\vFileOptions\x12\"" +
 	"\n\ngo_package\x18\x01 \x01(\tH\x00R\tgoPackage\x88\x01\x01B\r\n\v_go_packag" +
-	"e\"\x9f\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
-	".MessageOptions.StateScopeH\x00R\x05state\x88\x01\x01\"A\n\nStateS" +
+	"e\"\xb8\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
+	".MessageOptions.StateScopeH\x00R\x05state\x88\x01\x01\"Z\n\nStateS" +
 	"cope\x12\x1b\n\x17STATE_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCOPE" +
-	"_MEMBER\x10\x01B\b\n\x06_state\"\xa2\x04\n\fFieldOptions\x12 \n\tmax_item" +
-	"s\x18\x01 \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12G\n\bpriority\x18\x02 \x01(\x0e2&.hears" +
-	"ay.v1.FieldOptions.StatePriorityH\x01R\bpriority\x88\x01\x01\x12" +
-	" \n\tmax_bytes\x18\x03 \x01(\rH\x02R\bmaxBytes\x88\x01\x01\x12H\n\twhen_dead\x18\x04" +
-	" \x01(\x0e2&.hearsay.v1.FieldOptions.StateWhenDeadH\x03R\b" +
-	"whenDead\x88\x01\x01\x121\n\x12drop_after_seconds\x18\x05 \x01(\rH\x04R\x10dropA" +
-	"fterSeconds\x88\x01\x01\"[\n\rStatePriority\x12\x19\n\x15STATE_PRIORIT" +
-	"Y_NORMAL\x10\x00\x12\x17\n\x13STATE_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRI" +
-	"ORITY_LOW\x10\x02\"]\n\rStateWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_" +
-	"KEEP\x10\x00\x12\x18\n\x14STATE_WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_D" +
-	"EAD_DROP\x10\x02B\f\n\n_max_itemsB\v\n\t_priorityB\f\n\n_max_by" +
-	"tesB\f\n\n_when_deadB\x15\n\x13_drop_after_seconds\"5\n\x0eServ" +
-	"iceOptions\x12\x19\n\x05calls\x18\x01 \x01(\bH\x00R\x05calls\x88\x01\x01B\b\n\x06_calls:" +
-	"K\n\x04file\x12\x1c.google.protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17." +
-	"hearsay.v1.FileOptionsR\x04file:W\n\amessage\x12\x1f.google" +
-	".protobuf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.Me" +
-	"ssageOptionsR\amessage:O\n\x05field\x12\x1d.google.protobuf" +
-	".FieldOptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR" +
-	"\x05field:W\n\aservice\x12\x1f.google.protobuf.ServiceOptio" +
-	"ns\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.ServiceOptionsR\aserviceB" +
-	"<Z:github.com/hearsay-gossip/hearsay/gen/hearsay" +
-	"/v1;hearsayv1b\x06proto3\n\xcb\v\n\x1bhearsay/v1/membership." +
+	"_MEMBER\x10\x01\x12\x17\n\x13STATE_SCOPE_CLUSTER\x10\x02B\b\n\x06_state\"\xf4\x05\n" +
+	"\fFieldOptions\x12 \n\tmax_items\x18\x01 \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12" +
+	"G\n\bpriority\x18\x02 \x01(\x0e2&.hearsay.v1.FieldOptions.Stat" +
+	"ePriorityH\x01R\bpriority\x88\x01\x01\x12 \n\tmax_bytes\x18\x03 \x01(\rH\x02R\bm" +
+	"axBytes\x88\x01\x01\x12H\n\twhen_dead\x18\x04 \x01(\x0e2&.hearsay.v1.Field" +
+	"Options.StateWhenDeadH\x03R\bwhenDead\x88\x01\x01\x121\n\x12drop_aft" +
+	"er_seconds\x18\x05 \x01(\rH\x04R\x10dropAfterSeconds\x88\x01\x01\x129\n\x05merge" +
+	"\x18\x06 \x01(\x0e2\x1e.hearsay.v1.FieldOptions.MergeH\x05R\x05merge\x88" +
+	"\x01\x01\x12\x13\n\x02by\x18\a \x01(\tH\x06R\x02by\x88\x01\x01\x12\x1d\n\aexpires\x18\b \x01(\tH\aR\aexpi" +
+	"res\x88\x01\x01\"[\n\rStatePriority\x12\x19\n\x15STATE_PRIORITY_NORMAL" +
+	"\x10\x00\x12\x17\n\x13STATE_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRIORITY_LO" +
+	"W\x10\x02\"]\n\rStateWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_KEEP\x10\x00\x12\x18" +
+	"\n\x14STATE_WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_DEAD_DROP" +
+	"\x10\x02\"D\n\x05Merge\x12\x0e\n\nMERGE_LAST\x10\x00\x12\r\n\tMERGE_MAX\x10\x01\x12\r\n\tME" +
+	"RGE_MIN\x10\x02\x12\r\n\tMERGE_SUM\x10\x03B\f\n\n_max_itemsB\v\n\t_prior" +
+	"ityB\f\n\n_max_bytesB\f\n\n_when_deadB\x15\n\x13_drop_after_s" +
+	"econdsB\b\n\x06_mergeB\x05\n\x03_byB\n\n\b_expires\"5\n\x0eServiceOp" +
+	"tions\x12\x19\n\x05calls\x18\x01 \x01(\bH\x00R\x05calls\x88\x01\x01B\b\n\x06_calls:K\n\x04fi" +
+	"le\x12\x1c.google.protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17.hears" +
+	"ay.v1.FileOptionsR\x04file:W\n\amessage\x12\x1f.google.prot" +
+	"obuf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.Message" +
+	"OptionsR\amessage:O\n\x05field\x12\x1d.google.protobuf.Fiel" +
+	"dOptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR\x05fiel" +
+	"d:W\n\aservice\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb" +
+	"\x05 \x01(\v2\x1a.hearsay.v1.ServiceOptionsR\aserviceB<Z:gi" +
+	"thub.com/hearsay-gossip/hearsay/gen/hearsay/v1;h" +
+	"earsayv1b\x06proto3\n\xcb\v\n\x1bhearsay/v1/membership.proto" +
+	"\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\"b\n\bEn" +
+	"dpoint\x12\x1c\n\ttransport\x18\x01 \x01(\tR\ttransport\x12\x0e\n\x02ip\x18\x02 \x01(\f" +
+	"R\x02ip\x12\x12\n\x04port\x18\x03 \x01(\rR\x04port\x12\x14\n\x05scope\x18\x04 \x01(\tR\x05scope\"A" +
+	"\n\aService\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04port\x18\x02 \x01(\rR\x04por" +
+	"t\x12\x0e\n\x02ip\x18\x03 \x01(\fR\x02ip\"\x94\x02\n\tOwnerPart\x12:\n\tendpoints\x18\x01 \x03" +
+	"(\v2\x14.hearsay.v1.EndpointB\x06\x8a\xdb-\x02\b\bR\tendpoints\x12.\n\x06s" +
+	"tatus\x18\x02 \x01(\x0e2\x16.hearsay.v1.NodeStatusR\x06status\x12\x19\n\bw" +
+	"ire_min\x18\x03 \x01(\rR\awireMin\x12\x19\n\bwire_max\x18\x04 \x01(\rR\awireMa" +
+	"x\x12\x1a\n\bfeatures\x18\x05 \x01(\x04R\bfeatures\x12\x12\n\x04zone\x18\x06 \x01(\tR\x04zon" +
+	"e\x12/\n\bservices\x18\b \x03(\v2\x13.hearsay.v1.ServiceR\bservic" +
+	"esJ\x04\b\a\x10\b\"\x85\x02\n\nNodeRecord\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n\ngener" +
+	"ation\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vin" +
+	"carnation\x12-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.VerdictR" +
+	"\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR\aversion\x12\x14\n\x05owner\x18\x06 \x01(" +
+	"\fR\x05owner\x12#\n\rstate_version\x18\a \x01(\x04R\fstateVersion\x12!\n" +
+	"\fgone_seconds\x18\b \x01(\rR\vgoneSeconds\"\xb4\x01\n\nAccusation\x12" +
+	"\x18\n\asubject\x18\x01 \x01(\x06R\asubject\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ng" +
+	"eneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x18\n\aa" +
+	"ccuser\x18\x04 \x01(\x06R\aaccuser\x120\n\bevidence\x18\x05 \x01(\x0e2\x14.hearsa" +
+	"y.v1.EvidenceR\bevidence\"g\n\x0fMembershipDelta\x12\x12\n\x04fr" +
+	"om\x18\x01 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x02 \x01(\x04R\x02to\x120\n\arecords\x18\x03 \x03(\v2" +
+	"\x16.hearsay.v1.NodeRecordR\arecords*\x8a\x01\n\nNodeStatus\x12" +
+	"\x1b\n\x17NODE_STATUS_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_STATUS_JOIN" +
+	"ING\x10\x01\x12\x12\n\x0eNODE_STATUS_UP\x10\x02\x12\x17\n\x13NODE_STATUS_LEAVING" +
+	"\x10\x03\x12\x19\n\x15NODE_STATUS_RETURNING\x10\x04*B\n\aVerdict\x12\x10\n\fVERD" +
+	"ICT_NONE\x10\x00\x12\x10\n\fVERDICT_DEAD\x10\x01\x12\x13\n\x0fVERDICT_REMOVED\x10" +
+	"\x02*\x84\x01\n\bEvidence\x12\x18\n\x14EVIDENCE_UNSPECIFIED\x10\x00\x12\x14\n\x10EVID" +
+	"ENCE_SILENCE\x10\x01\x12\x11\n\rEVIDENCE_NACK\x10\x02\x12\x1b\n\x17EVIDENCE_WR" +
+	"ONG_IDENTITY\x10\x03\x12\x18\n\x14EVIDENCE_UNREACHABLE\x10\x04B<Z:gith" +
+	"ub.com/hearsay-gossip/hearsay/gen/hearsay/v1;hea" +
+	"rsayv1b\x06proto3\n\xec\a\n\x16hearsay/v1/state.proto\x12\nhears" +
+	"ay.v1\"\x87\x02\n\nStateDelta\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\nge" +
+	"neration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n\x04type\x18\x03 \x01(\aR\x04type\x12\x12" +
+	"\n\x04from\x18\x04 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x05 \x01(\x04R\x02to\x12,\n\achanges\x18\x06 " +
+	"\x03(\v2\x12.hearsay.v1.ChangeR\achanges\x12\x1d\n\ngc_version\x18\a" +
+	" \x01(\x04R\tgcVersion\x12\x16\n\x06latest\x18\b \x01(\x04R\x06latest\x12&\n\x03end\x18\t" +
+	" \x01(\x0e2\x14.hearsay.v1.StateEndR\x03end\"\x8f\x02\n\x06Change\x12\x14\n\x05fi" +
+	"eld\x18\x01 \x01(\rR\x05field\x12\x10\n\x03key\x18\x02 \x01(\fR\x03key\x12\x18\n\aversion\x18\x03 " +
+	"\x01(\x04R\aversion\x12\x16\n\x05value\x18\x04 \x01(\fH\x00R\x05value\x12\x1a\n\adeleted\x18" +
+	"\x05 \x01(\bH\x00R\adeleted\x12\x12\n\x04type\x18\x06 \x01(\aR\x04type\x12\x1a\n\bpriority" +
+	"\x18\a \x01(\rR\bpriority\x12\x1d\n\ndrop_after\x18\b \x01(\rR\tdropAfter\x12" +
+	"\x16\n\x06offset\x18\t \x01(\rR\x06offset\x12\x1d\n\ntotal_size\x18\n \x01(\rR\ttot" +
+	"alSizeB\t\n\acontent\"\x9d\x02\n\fStateRequest\x12\x14\n\x05owner\x18\x01 \x01(" +
+	"\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n\x04from" +
+	"\x18\x03 \x01(\x04R\x04from\x12\x1d\n\ngc_version\x18\x04 \x01(\x04R\tgcVersion\x12\x14\n\x05u" +
+	"ntil\x18\x05 \x01(\x04R\x05until\x12!\n\fpart_version\x18\x06 \x01(\x04R\vpartVer" +
+	"sion\x12\x1f\n\vpart_offset\x18\a \x01(\rR\npartOffset\x12\x1e\n\ncontinu" +
+	"ing\x18\b \x01(\bR\ncontinuing\x12\x16\n\x06latest\x18\t \x01(\x04R\x06latest\x12\x12\n" +
+	"\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_END_NONE\x10" +
+	"\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B<Z:githu" +
+	"b.com/hearsay-gossip/hearsay/gen/hearsay/v1;hear" +
+	"sayv1b\x06proto3\n\xb7\x1f\n\x19hearsay/v1/envelope.proto\x12\nhea" +
+	"rsay.v1\x1a\x1chearsay/v1/annotations.proto\x1a\x1bhearsay/v" +
+	"1/membership.proto\x1a\x16hearsay/v1/state.proto\"\xbe\b\n\bE" +
+	"nvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngeneration\x18\x02 " +
+	"\x01(\aR\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\aR\vincarnatio" +
+	"n\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12\x16\n\x06digest\x18\x05 \x01(\x06R\x06d" +
+	"igest\x12\x14\n\x05flags\x18\x06 \x01(\rR\x05flags\x12\x14\n\x05probe\x18\a \x01(\x06R\x05prob" +
+	"e\x12\x10\n\x03ack\x18\b \x01(\aR\x03ack\x121\n\x05delta\x18\t \x01(\v2\x1b.hearsay.v1." +
+	"MembershipDeltaR\x05delta\x128\n\vaccusations\x18\n \x03(\v2\x16.he" +
+	"arsay.v1.AccusationR\vaccusations\x12=\n\rprobe_reques" +
+	"t\x18\v \x01(\v2\x18.hearsay.v1.ProbeRequestR\fprobeRequest\x12" +
+	"7\n\vprobe_reply\x18\f \x01(\v2\x16.hearsay.v1.ProbeReplyR\npr" +
+	"obeReply\x12O\n\x13bucket_fingerprints\x18\r \x01(\v2\x1e.hearsay." +
+	"v1.BucketFingerprintsR\x12bucketFingerprints\x12O\n\x13rec" +
+	"ord_fingerprints\x18\x0e \x01(\v2\x1e.hearsay.v1.RecordFinger" +
+	"printsR\x12recordFingerprints\x12:\n\fsync_request\x18\x0f \x01(\v" +
+	"2\x17.hearsay.v1.SyncRequestR\vsyncRequest\x12$\n\x04join\x18\x10" +
+	" \x01(\v2\x10.hearsay.v1.JoinR\x04join\x12.\n\bjoin_ack\x18\x11 \x01(\v2\x13" +
+	".hearsay.v1.JoinAckR\ajoinAck\x12\x1c\n\tchallenge\x18\x12 \x01(\fR" +
+	"\tchallenge\x12\x14\n\x05token\x18\x13 \x01(\fR\x05token\x12,\n\x05state\x18\x14 \x03(\v2" +
+	"\x16.hearsay.v1.StateDeltaR\x05state\x12(\n\x03app\x18\x15 \x03(\v2\x16.he" +
+	"arsay.v1.AppMessageR\x03app\x12\x18\n\acheckup\x18\x16 \x01(\fR\acheck" +
+	"up\x12-\n\alisting\x18\x17 \x01(\v2\x13.hearsay.v1.ListingR\alistin" +
+	"g\x123\n\tchecklist\x18\x18 \x01(\v2\x15.hearsay.v1.ChecklistR\tche" +
+	"cklist\x12C\n\x0fchecklist_reply\x18\x19 \x01(\v2\x1a.hearsay.v1.Che" +
+	"cklistReplyR\x0echecklistReply\"\xab\x01\n\fProbeRequest\x12\x16\n\x06" +
+	"target\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngenera" +
+	"tion\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x1a\n\bsequen" +
+	"ce\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_micros\x18\x05 \x01(\rR\rtime" +
+	"outMicros\"\xb3\x01\n\nProbeReply\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target" +
+	"\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bsequence\x12/\n\x06result\x18\x03 \x01(\x0e2\x17.h" +
+	"earsay.v1.ProbeResultR\x06result\x12\x1e\n\ngeneration\x18\x04 \x01(" +
+	"\aR\ngeneration\x12 \n\vincarnation\x18\x05 \x01(\aR\vincarnation\"" +
+	"U\n\x12BucketFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+\n\ffin" +
+	"gerprints\x18\x02 \x03(\aB\a\x8a\xdb-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12Recor" +
+	"dFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02 \x01" +
+	"(\rR\abuckets\x12\x18\n\acovered\x18\x03 \x01(\fR\acovered\x12,\n\ffingerp" +
+	"rints\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\"\xa7\x01\n\vSyncRequ" +
+	"est\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04" +
+	"salt\x12,\n\ffingerprints\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprin" +
+	"ts\x129\n\x06states\x18\x04 \x03(\v2\x18.hearsay.v1.StateRequestB\a\x8a\xdb" +
+	"-\x03\b\x80\x02R\x06states\"X\n\aListing\x124\n\x06ranges\x18\x01 \x03(\v2\x14.hears" +
+	"ay.v1.KeyRangeB\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12\x17\n\ais_last\x18\x02 \x01(\bR" +
+	"\x06isLast\"4\n\bKeyRange\x12\x14\n\x05first\x18\x01 \x01(\x06R\x05first\x12\x12\n\x04las" +
+	"t\x18\x02 \x01(\x06R\x04last\"\x9d\x01\n\tChecklist\x128\n\abuckets\x18\x01 \x01(\v2\x1e.h" +
+	"earsay.v1.BucketFingerprintsR\abuckets\x12<\n\amembers" +
+	"\x18\x02 \x03(\v2\x19.hearsay.v1.MemberVersionB\a\x8a\xdb-\x03\b\x80\x02R\amemb" +
+	"ers\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\xbb\x01\n\x0eChecklistReply" +
+	"\x12#\n\requal_buckets\x18\x01 \x01(\fR\fequalBuckets\x12\x18\n\areached" +
+	"\x18\x02 \x01(\x06R\areached\x12+\n\x03own\x18\x03 \x01(\v2\x19.hearsay.v1.Member" +
+	"VersionR\x03own\x12\x18\n\achanges\x18\x04 \x01(\x04R\achanges\x12#\n\rshown_" +
+	"changes\x18\x05 \x01(\x04R\fshownChanges\"\xdb\x01\n\rMemberVersion\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12" +
+	" \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12-\n\averdict\x18\x04 \x01" +
+	"(\x0e2\x13.hearsay.v1.VerdictR\averdict\x12\x18\n\aversion\x18\x05 \x01(" +
+	"\rR\aversion\x12-\n\x12contiguous_version\x18\x06 \x01(\x04R\x11contiguo" +
+	"usVersion\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce\x18\x02 \x01(\a" +
+	"R\x05nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\x86\x02\n\aJoinAck\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generation\x18\x02 \x01(\x06R\x0fknownGe" +
+	"neration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\nobservedIp\x12#\n\robs" +
+	"erved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n\tmember_ip\x18\x05 \x01(" +
+	"\fR\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\t" +
+	"deputy_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\n" +
+	"deputyPort\"\xda\x02\n\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\rR\achan" +
+	"nel\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06n" +
+	"umber\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiver\x12%\n\x0etimeout_mil" +
+	"lis\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17.hear" +
+	"say.v1.CallOutcomeR\aoutcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12" +
+	"\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\nlast_piece\x18\t \x01(\rR\tlastP" +
+	"iece\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06i" +
+	"sOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run*\x87\x02\n\fEnvelopeFlag\x12\x16\n\x12ENVE" +
+	"LOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n" +
+	"\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_N" +
+	"EWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOP" +
+	"E_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cENVELO" +
+	"PE_FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80" +
+	"\x01*X\n\vProbeResult\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14" +
+	"\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\v" +
+	"CallOutcome\x12\x1c\n\x18CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CAL" +
+	"L_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CA" +
+	"LL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTE" +
+	"D\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_" +
+	"RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB<Z:github.com/" +
+	"hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b" +
+	"\x06proto3\n\xf8\x03\n\x19hearsay/v1/metadata.proto\x12\nhearsay.v" +
+	"1\x1a\x1chearsay/v1/annotations.proto\"\xf1\x01\n\bMetadata\x12\x14\n\x05" +
+	"roles\x18\x01 \x03(\tR\x05roles\x128\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1." +
+	"Metadata.LabelsEntryR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.h" +
+	"earsay.v1.NodeHealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\aversio" +
+	"n\x18\x04 \x01(\tR\aversion\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03ke" +
+	"y\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealt" +
+	"h\x12\x1b\n\x17NODE_HEALTH_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HE" +
+	"ALTHY\x10\x01\x12\x18\n\x14NODE_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH" +
+	"_UNHEALTHY\x10\x03B<Z:github.com/hearsay-gossip/hearsa" +
+	"y/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v" +
+	"1/method.proto\x12\nhearsay.v1\"E\n\nMethodList\x127\n\ameth" +
+	"ods\x18\x01 \x03(\v2\x1d.hearsay.v1.MethodDescriptionR\amethod" +
+	"s\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\fr" +
+	"equest_type\x18\x02 \x01(\tR\vrequestType\x12#\n\rresponse_type\x18" +
+	"\x03 \x01(\tR\fresponseType\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rreq" +
+	"uestSchema\x12'\n\x0fresponse_schema\x18\x05 \x01(\fR\x0eresponseSch" +
+	"emaB<Z:github.com/hearsay-gossip/hearsay/gen/hea" +
+	"rsay/v1;hearsayv1b\x06proto3\n\xbd\x04\n\x1ahearsay/v1/placeme" +
+	"nt.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.pro" +
+	"to\"\xca\x01\n\x0ePlacementState\x12R\n\nplacements\x18\x01 \x03(\v2*.hear" +
+	"say.v1.PlacementState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\np" +
+	"lacements\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123" +
+	"\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.PlacementSettingsR\x05va" +
+	"lue:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xe1\x01\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 " +
+	"\x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(" +
+	"\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(" +
+	"\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR" +
+	"\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05an" +
+	"nexB<Z:github.com/hearsay-gossip/hearsay/gen/hea" +
+	"rsay/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/report." +
 	"proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\"" +
-	"b\n\bEndpoint\x12\x1c\n\ttransport\x18\x01 \x01(\tR\ttransport\x12\x0e\n\x02ip\x18" +
-	"\x02 \x01(\fR\x02ip\x12\x12\n\x04port\x18\x03 \x01(\rR\x04port\x12\x14\n\x05scope\x18\x04 \x01(\tR\x05sc" +
-	"ope\"A\n\aService\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04port\x18\x02 \x01(\r" +
-	"R\x04port\x12\x0e\n\x02ip\x18\x03 \x01(\fR\x02ip\"\x94\x02\n\tOwnerPart\x12:\n\tendpoint" +
-	"s\x18\x01 \x03(\v2\x14.hearsay.v1.EndpointB\x06\x8a\xdb-\x02\b\bR\tendpoints" +
-	"\x12.\n\x06status\x18\x02 \x01(\x0e2\x16.hearsay.v1.NodeStatusR\x06status" +
-	"\x12\x19\n\bwire_min\x18\x03 \x01(\rR\awireMin\x12\x19\n\bwire_max\x18\x04 \x01(\rR\aw" +
-	"ireMax\x12\x1a\n\bfeatures\x18\x05 \x01(\x04R\bfeatures\x12\x12\n\x04zone\x18\x06 \x01(\t" +
-	"R\x04zone\x12/\n\bservices\x18\b \x03(\v2\x13.hearsay.v1.ServiceR\bs" +
-	"ervicesJ\x04\b\a\x10\b\"\x85\x02\n\nNodeRecord\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n\n" +
-	"generation\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(" +
-	"\rR\vincarnation\x12-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.Ver" +
-	"dictR\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR\aversion\x12\x14\n\x05owner" +
-	"\x18\x06 \x01(\fR\x05owner\x12#\n\rstate_version\x18\a \x01(\x04R\fstateVersi" +
-	"on\x12!\n\fgone_seconds\x18\b \x01(\rR\vgoneSeconds\"\xb4\x01\n\nAccusa" +
-	"tion\x12\x18\n\asubject\x18\x01 \x01(\x06R\asubject\x12\x1e\n\ngeneration\x18\x02 \x01" +
-	"(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation" +
-	"\x12\x18\n\aaccuser\x18\x04 \x01(\x06R\aaccuser\x120\n\bevidence\x18\x05 \x01(\x0e2\x14.h" +
-	"earsay.v1.EvidenceR\bevidence\"g\n\x0fMembershipDelta\x12" +
-	"\x12\n\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x02 \x01(\x04R\x02to\x120\n\arecords\x18\x03" +
-	" \x03(\v2\x16.hearsay.v1.NodeRecordR\arecords*\x8a\x01\n\nNodeSt" +
-	"atus\x12\x1b\n\x17NODE_STATUS_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_STATUS" +
-	"_JOINING\x10\x01\x12\x12\n\x0eNODE_STATUS_UP\x10\x02\x12\x17\n\x13NODE_STATUS_LE" +
-	"AVING\x10\x03\x12\x19\n\x15NODE_STATUS_RETURNING\x10\x04*B\n\aVerdict\x12\x10\n" +
-	"\fVERDICT_NONE\x10\x00\x12\x10\n\fVERDICT_DEAD\x10\x01\x12\x13\n\x0fVERDICT_REM" +
-	"OVED\x10\x02*\x84\x01\n\bEvidence\x12\x18\n\x14EVIDENCE_UNSPECIFIED\x10\x00\x12\x14\n" +
-	"\x10EVIDENCE_SILENCE\x10\x01\x12\x11\n\rEVIDENCE_NACK\x10\x02\x12\x1b\n\x17EVIDEN" +
-	"CE_WRONG_IDENTITY\x10\x03\x12\x18\n\x14EVIDENCE_UNREACHABLE\x10\x04B<Z" +
-	":github.com/hearsay-gossip/hearsay/gen/hearsay/v" +
-	"1;hearsayv1b\x06proto3\n\xec\a\n\x16hearsay/v1/state.proto\x12\n" +
-	"hearsay.v1\"\x87\x02\n\nStateDelta\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12" +
-	"\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n\x04type\x18\x03 \x01(\aR\x04t" +
-	"ype\x12\x12\n\x04from\x18\x04 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x05 \x01(\x04R\x02to\x12,\n\achang" +
-	"es\x18\x06 \x03(\v2\x12.hearsay.v1.ChangeR\achanges\x12\x1d\n\ngc_vers" +
-	"ion\x18\a \x01(\x04R\tgcVersion\x12\x16\n\x06latest\x18\b \x01(\x04R\x06latest\x12&\n\x03" +
-	"end\x18\t \x01(\x0e2\x14.hearsay.v1.StateEndR\x03end\"\x8f\x02\n\x06Change\x12" +
-	"\x14\n\x05field\x18\x01 \x01(\rR\x05field\x12\x10\n\x03key\x18\x02 \x01(\fR\x03key\x12\x18\n\aversi" +
-	"on\x18\x03 \x01(\x04R\aversion\x12\x16\n\x05value\x18\x04 \x01(\fH\x00R\x05value\x12\x1a\n\adel" +
-	"eted\x18\x05 \x01(\bH\x00R\adeleted\x12\x12\n\x04type\x18\x06 \x01(\aR\x04type\x12\x1a\n\bpri" +
-	"ority\x18\a \x01(\rR\bpriority\x12\x1d\n\ndrop_after\x18\b \x01(\rR\tdropA" +
-	"fter\x12\x16\n\x06offset\x18\t \x01(\rR\x06offset\x12\x1d\n\ntotal_size\x18\n \x01(\r" +
-	"R\ttotalSizeB\t\n\acontent\"\x9d\x02\n\fStateRequest\x12\x14\n\x05owner" +
-	"\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n" +
-	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x1d\n\ngc_version\x18\x04 \x01(\x04R\tgcVersion" +
-	"\x12\x14\n\x05until\x18\x05 \x01(\x04R\x05until\x12!\n\fpart_version\x18\x06 \x01(\x04R\vpa" +
-	"rtVersion\x12\x1f\n\vpart_offset\x18\a \x01(\rR\npartOffset\x12\x1e\n\nco" +
-	"ntinuing\x18\b \x01(\bR\ncontinuing\x12\x16\n\x06latest\x18\t \x01(\x04R\x06late" +
-	"st\x12\x12\n\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_END_" +
-	"NONE\x10\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B<Z:" +
-	"github.com/hearsay-gossip/hearsay/gen/hearsay/v1" +
-	";hearsayv1b\x06proto3\n\xb7\x1f\n\x19hearsay/v1/envelope.proto" +
-	"\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\x1a\x1bhear" +
-	"say/v1/membership.proto\x1a\x16hearsay/v1/state.proto\"" +
-	"\xbe\b\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngenerati" +
-	"on\x18\x02 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\aR\vincar" +
-	"nation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12\x16\n\x06digest\x18\x05 \x01" +
-	"(\x06R\x06digest\x12\x14\n\x05flags\x18\x06 \x01(\rR\x05flags\x12\x14\n\x05probe\x18\a \x01(\x06R" +
-	"\x05probe\x12\x10\n\x03ack\x18\b \x01(\aR\x03ack\x121\n\x05delta\x18\t \x01(\v2\x1b.hearsa" +
-	"y.v1.MembershipDeltaR\x05delta\x128\n\vaccusations\x18\n \x03(\v" +
-	"2\x16.hearsay.v1.AccusationR\vaccusations\x12=\n\rprobe_r" +
-	"equest\x18\v \x01(\v2\x18.hearsay.v1.ProbeRequestR\fprobeReq" +
-	"uest\x127\n\vprobe_reply\x18\f \x01(\v2\x16.hearsay.v1.ProbeRepl" +
-	"yR\nprobeReply\x12O\n\x13bucket_fingerprints\x18\r \x01(\v2\x1e.hea" +
-	"rsay.v1.BucketFingerprintsR\x12bucketFingerprints\x12O" +
-	"\n\x13record_fingerprints\x18\x0e \x01(\v2\x1e.hearsay.v1.RecordF" +
-	"ingerprintsR\x12recordFingerprints\x12:\n\fsync_request\x18" +
-	"\x0f \x01(\v2\x17.hearsay.v1.SyncRequestR\vsyncRequest\x12$\n\x04j" +
-	"oin\x18\x10 \x01(\v2\x10.hearsay.v1.JoinR\x04join\x12.\n\bjoin_ack\x18\x11 " +
-	"\x01(\v2\x13.hearsay.v1.JoinAckR\ajoinAck\x12\x1c\n\tchallenge\x18\x12" +
-	" \x01(\fR\tchallenge\x12\x14\n\x05token\x18\x13 \x01(\fR\x05token\x12,\n\x05state\x18\x14" +
-	" \x03(\v2\x16.hearsay.v1.StateDeltaR\x05state\x12(\n\x03app\x18\x15 \x03(\v" +
-	"2\x16.hearsay.v1.AppMessageR\x03app\x12\x18\n\acheckup\x18\x16 \x01(\fR\a" +
-	"checkup\x12-\n\alisting\x18\x17 \x01(\v2\x13.hearsay.v1.ListingR\al" +
-	"isting\x123\n\tchecklist\x18\x18 \x01(\v2\x15.hearsay.v1.Checklist" +
-	"R\tchecklist\x12C\n\x0fchecklist_reply\x18\x19 \x01(\v2\x1a.hearsay.v" +
-	"1.ChecklistReplyR\x0echecklistReply\"\xab\x01\n\fProbeReques" +
-	"t\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ng" +
-	"eneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x1a\n\bs" +
-	"equence\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_micros\x18\x05 \x01(\rR" +
-	"\rtimeoutMicros\"\xb3\x01\n\nProbeReply\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06t" +
-	"arget\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bsequence\x12/\n\x06result\x18\x03 \x01(" +
-	"\x0e2\x17.hearsay.v1.ProbeResultR\x06result\x12\x1e\n\ngeneration" +
-	"\x18\x04 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x05 \x01(\aR\vincarna" +
-	"tion\"U\n\x12BucketFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+" +
-	"\n\ffingerprints\x18\x02 \x03(\aB\a\x8a\xdb-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12" +
-	"RecordFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abucket" +
-	"s\x18\x02 \x01(\rR\abuckets\x12\x18\n\acovered\x18\x03 \x01(\fR\acovered\x12,\n\ffi" +
-	"ngerprints\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\"\xa7\x01\n\vSyn" +
-	"cRequest\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 " +
-	"\x01(\x06R\x04salt\x12,\n\ffingerprints\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffinge" +
-	"rprints\x129\n\x06states\x18\x04 \x03(\v2\x18.hearsay.v1.StateReques" +
-	"tB\a\x8a\xdb-\x03\b\x80\x02R\x06states\"X\n\aListing\x124\n\x06ranges\x18\x01 \x03(\v2\x14." +
-	"hearsay.v1.KeyRangeB\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12\x17\n\ais_last\x18\x02" +
-	" \x01(\bR\x06isLast\"4\n\bKeyRange\x12\x14\n\x05first\x18\x01 \x01(\x06R\x05first\x12\x12" +
-	"\n\x04last\x18\x02 \x01(\x06R\x04last\"\x9d\x01\n\tChecklist\x128\n\abuckets\x18\x01 \x01(" +
-	"\v2\x1e.hearsay.v1.BucketFingerprintsR\abuckets\x12<\n\ame" +
-	"mbers\x18\x02 \x03(\v2\x19.hearsay.v1.MemberVersionB\a\x8a\xdb-\x03\b\x80\x02R" +
-	"\amembers\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\xbb\x01\n\x0eChecklist" +
-	"Reply\x12#\n\requal_buckets\x18\x01 \x01(\fR\fequalBuckets\x12\x18\n\are" +
-	"ached\x18\x02 \x01(\x06R\areached\x12+\n\x03own\x18\x03 \x01(\v2\x19.hearsay.v1.M" +
-	"emberVersionR\x03own\x12\x18\n\achanges\x18\x04 \x01(\x04R\achanges\x12#\n\rs" +
-	"hown_changes\x18\x05 \x01(\x04R\fshownChanges\"\xdb\x01\n\rMemberVersi" +
-	"on\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngenera" +
-	"tion\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12-\n\averdic" +
-	"t\x18\x04 \x01(\x0e2\x13.hearsay.v1.VerdictR\averdict\x12\x18\n\aversion" +
-	"\x18\x05 \x01(\rR\aversion\x12-\n\x12contiguous_version\x18\x06 \x01(\x04R\x11con" +
-	"tiguousVersion\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce\x18" +
-	"\x02 \x01(\aR\x05nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\x86\x02\n\aJoinA" +
-	"ck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generation\x18\x02 \x01(\x06R\x0fkn" +
-	"ownGeneration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\nobservedIp\x12#" +
-	"\n\robserved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n\tmember_ip" +
-	"\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR\nmemberPor" +
-	"t\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdeputy_port\x18\b " +
-	"\x01(\rR\ndeputyPort\"\xda\x02\n\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\rR" +
-	"\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n\x06number\x18\x03 \x01" +
-	"(\x04R\x06number\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiver\x12%\n\x0etimeou" +
-	"t_millis\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17" +
-	".hearsay.v1.CallOutcomeR\aoutcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04" +
-	"slot\x12\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\nlast_piece\x18\t \x01(\rR\t" +
-	"lastPiece\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ais_over\x18\v \x01" +
-	"(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run*\x87\x02\n\fEnvelopeFlag\x12\x16\n" +
-	"\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD" +
-	"\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_F" +
-	"LAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12EN" +
-	"VELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cE" +
-	"NVELOPE_FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FLAG_C" +
-	"OLD\x10\x80\x01*X\n\vProbeResult\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIE" +
-	"D\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02" +
-	"*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15" +
-	"\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12" +
-	"\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLE" +
-	"MENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUT" +
-	"COME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB<Z:github" +
-	".com/hearsay-gossip/hearsay/gen/hearsay/v1;hears" +
-	"ayv1b\x06proto3\n\xf8\x03\n\x19hearsay/v1/metadata.proto\x12\nhear" +
-	"say.v1\x1a\x1chearsay/v1/annotations.proto\"\xf1\x01\n\bMetadat" +
-	"a\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05roles\x128\n\x06labels\x18\x02 \x03(\v2 .hearsa" +
-	"y.v1.Metadata.LabelsEntryR\x06labels\x128\n\x06health\x18\x03 \x01(" +
-	"\x0e2\x16.hearsay.v1.NodeHealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\av" +
-	"ersion\x18\x04 \x01(\tR\aversion\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(" +
-	"\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNode" +
-	"Health\x12\x1b\n\x17NODE_HEALTH_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEAL" +
-	"TH_HEALTHY\x10\x01\x12\x18\n\x14NODE_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_H" +
-	"EALTH_UNHEALTHY\x10\x03B<Z:github.com/hearsay-gossip/h" +
-	"earsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hear" +
-	"say/v1/method.proto\x12\nhearsay.v1\"E\n\nMethodList\x127\n" +
-	"\amethods\x18\x01 \x03(\v2\x1d.hearsay.v1.MethodDescriptionR\am" +
-	"ethods\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name" +
-	"\x12!\n\frequest_type\x18\x02 \x01(\tR\vrequestType\x12#\n\rresponse_" +
-	"type\x18\x03 \x01(\tR\fresponseType\x12%\n\x0erequest_schema\x18\x04 \x01(\f" +
-	"R\rrequestSchema\x12'\n\x0fresponse_schema\x18\x05 \x01(\fR\x0erespon" +
-	"seSchemaB<Z:github.com/hearsay-gossip/hearsay/ge" +
-	"n/hearsay/v1;hearsayv1b\x06proto3\n\xbd\x04\n\x1ahearsay/v1/pl" +
-	"acement.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotation" +
-	"s.proto\"\xca\x01\n\x0ePlacementState\x12R\n\nplacements\x18\x01 \x03(\v2*" +
-	".hearsay.v1.PlacementState.PlacementsEntryB\x06\x8a\xdb-\x02" +
-	"\x10\x01R\nplacements\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03" +
-	"key\x123\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.PlacementSetting" +
-	"sR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xe1\x01\n\x11PlacementSettings\x12\x12\n\x04ru" +
-	"le\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies" +
-	"\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight" +
-	"\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a" +
-	" \x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(" +
-	"\fR\x05annexB<Z:github.com/hearsay-gossip/hearsay/ge" +
-	"n/hearsay/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/re" +
-	"port.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.p" +
-	"roto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsetting" +
-	"s\x18\x02 \x03(\v2 .hearsay.v1.Report.SettingsEntryB\x06\x8a\xdb-\x02\b" +
-	"@R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.Repor" +
-	"tFindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hears" +
-	"ay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05i" +
-	"sCut\x12?\n\vauthorities\x18\n \x03(\v2\x15.hearsay.v1.ReportKey" +
-	"B\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 " +
-	"\x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFind" +
-	"ing\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\ap" +
-	"roblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01" +
-	"\n\tReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerp" +
-	"rint\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexp" +
-	"ires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\taut" +
-	"horityB<Z:github.com/hearsay-gossip/hearsay/gen/" +
-	"hearsay/v1;hearsayv1b\x06proto3\n\xca\x04\n\x18hearsay/v1/shar" +
-	"ded.proto\x12\nhearsay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 " +
-	"\x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R" +
-	"\x04copy\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aen" +
-	"tries\x18\x05 \x03(\v2\x16.hearsay.v1.ShardEntryR\aentries\x12\x17\n\a" +
-	"is_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n" +
-	"\tis_holder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{" +
-	"\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04da" +
-	"ta\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04" +
-	"R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04cop" +
-	"y\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_" +
-	"drop\x18\x03 \x01(\bR\amayDropB<Z:github.com/hearsay-gossip" +
-	"/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3"
+	"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03" +
+	"(\v2 .hearsay.v1.Report.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bse" +
+	"ttings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFind" +
+	"ingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1" +
+	".ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12" +
+	"?\n\vauthorities\x18\n \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-" +
+	"\x02\b\bR\vauthorities\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03" +
+	"key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFinding\x12\x12" +
+	"\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproble" +
+	"m\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tRep" +
+	"ortKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18" +
+	"\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_" +
+	"at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorit" +
+	"yB<Z:github.com/hearsay-gossip/hearsay/gen/hears" +
+	"ay/v1;hearsayv1b\x06proto3\n\xca\x04\n\x18hearsay/v1/sharded.p" +
+	"roto\x12\nhearsay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06" +
+	"sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy" +
+	"\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aentries" +
+	"\x18\x05 \x03(\v2\x16.hearsay.v1.ShardEntryR\aentries\x12\x17\n\ais_la" +
+	"st\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_h" +
+	"older\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nSha" +
+	"rdEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n" +
+	"\nis_deleted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fen" +
+	"ce\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01" +
+	"(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18" +
+	"\x03 \x01(\bR\amayDropB<Z:github.com/hearsay-gossip/hear" +
+	"say/gen/hearsay/v1;hearsayv1b\x06proto3"
