@@ -1,0 +1,31 @@
+//go:build unix
+
+package program
+
+import (
+	"os/exec"
+	"syscall"
+)
+
+// group is the process group of a program.
+type group struct {
+	leader  *exec.Cmd
+	release func()
+}
+
+// startGroup starts a command as the leader of a group. Signals of the agent's terminal do not reach it, so it
+// can finish while the agent leaves.
+func startGroup(command *exec.Cmd) (group, error) {
+	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := command.Start(); err != nil {
+		return group{}, err
+	}
+	return group{command, killWithAgent(command.Process.Pid)}, nil
+}
+
+// kill kills the processes of the group. Call it once.
+func (g group) kill() {
+	_ = syscall.Kill(-g.leader.Process.Pid, syscall.SIGKILL) // it fails if all have ended
+	_ = g.leader.Process.Kill()                              // the leader may have joined another group
+	g.release()
+}

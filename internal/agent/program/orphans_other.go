@@ -1,0 +1,6 @@
+//go:build unix && !linux
+
+package program
+
+// killWithAgent does nothing: this system cannot end a process group with another process.
+func killWithAgent(int) (release func()) { return func() {} }

@@ -1,0 +1,163 @@
+//go:build unix
+
+package program
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// script returns a program with the lines of a shell script, in a folder of its own.
+func script(t *testing.T, lines string) Program {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "script"), []byte(lines), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p, err := Parse("sh script", dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// withChild begins a script with a child that sleeps. Both hold the named pipe "alive".
+const withChild = "exec 3>alive; sleep 1000 >/dev/null 2>&1 & echo >&3; "
+
+// watch reports when a script that begins with withChild has its child, and when both have ended.
+func watch(t *testing.T, p Program) (started, ended <-chan struct{}) {
+	t.Helper()
+	path := filepath.Join(p.dir, "alive")
+	if err := syscall.Mkfifo(path, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	start := make(chan struct{})
+	return start, inBackground(func() {
+		pipe, err := os.Open(path)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		defer pipe.Close()
+		_, _ = pipe.Read(make([]byte, 1))
+		close(start)
+		_, _ = io.Copy(io.Discard, pipe)
+	})
+}
+
+func requireCause(t *testing.T, err error, want string) {
+	t.Helper()
+	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		t.Errorf("got the error %v, want %q", err, want)
+	}
+}
+
+func TestProgramGetsDataAndGivesOutput(t *testing.T) {
+	testenv.Long(t)
+	input := bytes.Repeat([]byte("\x00\xff"), 200_000)
+	const hostile = "$(exit 1); `exit 1`"
+	result, err := NewRunner(Config{Node: "a", Admin: "b"}).Run(testenv.Context(t), script(t, `cat; printf %s "$HEARSAY_RUN_NODE $HEARSAY_ADMIN $HEARSAY_RUN_X $#" >&2`),
+		Job{Input: input, Variables: map[Variable]string{"X": hostile}, MaxOutput: len(input)})
+	if err != nil || !bytes.Equal(result.Output, input) || string(result.Errors) != "a b "+hostile+" 0" {
+		t.Errorf("%d bytes, %q, %v", len(result.Output), result.Errors, err)
+	}
+}
+
+func TestEachEndHasCauseAndLeavesNoChild(t *testing.T) {
+	testenv.Long(t)
+	for lines, want := range map[string]string{
+		"true":                                  "",
+		"seq 1000 >&2; echo broken >&2; exit 3": "1000\nbroken",
+		"exit 3":                                "the program sh has ended with exit code 3",
+		"kill -9 $$":                            "has ended with the signal: killed",
+		"yes":                                   "more than 10 bytes to standard output",
+		"printf 12345678901":                    "more than 10 bytes to standard output",
+		"yes >&2":                               "more than 1048576 bytes to standard error",
+		"sleep 1000 &":                          "holds its output",
+	} {
+		p := script(t, withChild+lines)
+		_, ended := watch(t, p)
+		result, err := NewRunner(Config{}).Run(testenv.Context(t), p, Job{Input: make([]byte, 1<<20), MaxOutput: 10})
+		requireCause(t, err, want)
+		if len(result.Output) > 10 || len(result.Errors) > maxErrorBytes {
+			t.Errorf("%s: kept %d and %d bytes", lines, len(result.Output), len(result.Errors))
+		}
+		testenv.Receive(t, "the end of the child of "+lines, ended)
+	}
+}
+
+func TestProgramThatHangsIsKilled(t *testing.T) {
+	testenv.Long(t)
+	_, err := NewRunner(Config{}).Run(testenv.Context(t), script(t, "sleep 1000"), Job{Input: make([]byte, 4<<20), Timeout: time.Millisecond})
+	requireCause(t, err, "has not read its input, and was stopped: it has not ended within 1ms")
+}
+
+func TestScriptWithoutInterpreterHasRemedy(t *testing.T) {
+	testenv.Long(t)
+	for lines, want := range map[string]string{"true\n": "#!/bin/sh", "#!/bin/sh\r\n": "end with CR"} {
+		p, _ := Parse("./script", script(t, lines).dir)
+		if err := os.Chmod(filepath.Join(p.dir, "script"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		_, err := NewRunner(Config{}).Run(testenv.Context(t), p, Job{})
+		requireCause(t, err, want)
+	}
+}
+
+func TestRunnerLimitsProgramsAndEndsThem(t *testing.T) {
+	testenv.Long(t)
+	r, p := NewRunner(Config{Limit: 1}), script(t, withChild+"wait")
+	started, ended := watch(t, p)
+	var first error
+	returned := inBackground(func() { _, first = r.Run(testenv.Context(t), p, Job{}) })
+	testenv.Receive(t, "the start", started)
+
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	_, err := r.Run(ctx, script(t, "true"), Job{})
+	if requireCause(t, err, "has not started"); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("%v does not match the cause of the context", err)
+	}
+
+	r.Close()
+	testenv.Receive(t, "the end of the child", ended)
+	testenv.Receive(t, "the end of the run", returned)
+	requireCause(t, first, "the agent is ending")
+	_, err = r.Run(t.Context(), p, Job{})
+	requireCause(t, err, "has not started: the agent is ending")
+}
+
+func TestChildrenEndWithKilledAgent(t *testing.T) {
+	testenv.Long(t)
+	const variable = "TEST_PROGRAM_DIR"
+	if dir := os.Getenv(variable); dir != "" { // this process is the agent
+		p, _ := Parse("sh script", dir)
+		_, err := NewRunner(Config{}).Run(testenv.Context(t), p, Job{})
+		t.Fatal(err)
+	}
+	if runtime.GOOS != "linux" {
+		testenv.NotApplicable(t, "only Linux ends a process group with the agent")
+	}
+	p := script(t, "cat; "+withChild+"wait")
+	started, ended := watch(t, p)
+	agent := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+	agent.Env = append(os.Environ(), variable+"="+p.dir)
+	if err := agent.Start(); err != nil {
+		t.Fatal(err)
+	}
+	testenv.Receive(t, "the start", started)
+	_, _ = agent.Process.Kill(), agent.Wait()
+	testenv.Receive(t, "the end of the child", ended)
+}
