@@ -16,8 +16,7 @@ import (
 func (r *reader) check(name string) {
 	s := r.settings
 	for _, row := range r.table {
-		section := row.section()
-		if !row.isRequired || section != "" && !slices.Contains(s.transports(), section) {
+		if !row.isRequired || row.isOfTransport() && !slices.Contains(s.transports(), row.section()) {
 			continue
 		}
 		if _, isSet := r.places[row.key]; !isSet {

@@ -37,6 +37,9 @@
 //	hearsay:
 //	  seeds: [seed-1.example.com:7946]
 //
+// The section agent is for the command "hearsay agent". Load refuses it, because a program
+// would not run its handlers and checks.
+//
 // # Sources
 //
 // A setting is taken from the last of these sources that has it: the defaults,

@@ -13,7 +13,7 @@ var update = flag.Bool("update", false, "write docs/configuration.md")
 const documentation = "../docs/configuration.md"
 
 func TestDocumentationEqualsTable(t *testing.T) {
-	want := document(table())
+	want := document(agentTable())
 	if *update {
 		if err := os.WriteFile(documentation, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -104,6 +104,24 @@ Use that form before a deployment. The agent warns if:
 
 ## Node
 `,
+	"agent": `
+## Agent
+
+Only ` + "`hearsay agent`" + ` reads the section ` + "`agent`" + `. A Go program refuses it, and ignores its variables.
+
+Some of its settings are lists of entries. A row such as ` + "`agent.checks[].interval`" + ` describes one field of an entry:
+
+` + "```yaml" + `
+agent:
+  checks:
+    - name: web
+      http: http://127.0.0.1:8080/health
+      interval: 2s
+` + "```" + `
+
+A variable or a flag has one entry, such as ` + "`{name: web, tcp: 8080}`" + `, or a list of them in brackets. It replaces all
+entries of the file.
+`,
 	"udp":    "\n## `transport: udp`\n",
 	"quic":   "\n## `transport: quic`\n",
 	"memory": "\n## `transport: memory`\n\nA simulated network within one process, for tests and demonstrations.\n",
@@ -118,17 +136,24 @@ func document(rows []setting) string {
 			section = row.section()
 			b.WriteString(introductions[section] + "\n| setting | values | default | meaning |\n|---|---|---|---|\n")
 		}
-		values, defaultValue := row.typeName, row.defaultValue
-		if row.min != "" {
-			values += fmt.Sprintf(", %s to %s", row.min, row.max)
+		b.WriteString(documentRow(row.key, row))
+		for _, field := range row.fields {
+			b.WriteString(documentRow(row.key+"[]."+field.key, field))
 		}
-		switch {
-		case row.isRequired:
-			defaultValue = "required"
-		case row.isList:
-			defaultValue = "none"
-		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", row.key, values, defaultValue, strings.Join(strings.Fields(row.description), " "))
 	}
 	return b.String()
+}
+
+func documentRow(key string, row setting) string {
+	values, defaultValue := row.typeName, row.defaultValue
+	if row.min != "" {
+		values += fmt.Sprintf(", %s to %s", row.min, row.max)
+	}
+	switch {
+	case row.isRequired:
+		defaultValue = "required"
+	case row.isList && !row.isDefaultComputed:
+		defaultValue = "none"
+	}
+	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", key, values, defaultValue, strings.Join(strings.Fields(row.description), " "))
 }

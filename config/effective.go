@@ -26,8 +26,8 @@ const sourceDefault = "default"
 // documentation. None is a secret: settings only name the files of keys.
 func (s *Settings) Values() []Value {
 	var all []Value
-	for _, row := range table() {
-		if row.section() != "" && !slices.Contains(s.transports(), row.section()) {
+	for _, row := range tableFor(s.isForAgent) {
+		if row.isOfTransport() && !slices.Contains(s.transports(), row.section()) {
 			continue
 		}
 		value := Value{row.key, row.get(s), sourceDefault}

@@ -19,7 +19,7 @@ import (
 // version may have an error or another meaning.
 func TestReleasedSettings(t *testing.T) {
 	names := make(compat.Names)
-	for _, row := range table() {
+	for _, row := range agentTable() {
 		names["variable "+row.variable()] = row.key
 		names[row.key] = describeSetting(names, row)
 		if row.min != "" {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
@@ -39,6 +41,9 @@ type setting struct {
 	set func(s *Settings, values []string) error
 	// get formats the stored value.
 	get func(s *Settings) string
+	// A list of records has the settings of one entry in fields, and setRecords in place of set.
+	fields     []setting
+	setRecords func(s *Settings, entries []*yaml.Node, report func(where *yaml.Node, message string))
 }
 
 // withDefault describes a default that is computed from other settings.
@@ -75,6 +80,9 @@ func (s setting) section() string {
 	return section
 }
 
+// isOfTransport reports whether the setting is in the section of a transport.
+func (s setting) isOfTransport() bool { return slices.Contains(transportNames, s.section()) }
+
 // variable returns the name of the environment variable.
 func (s setting) variable() string {
 	return variablePrefix + strings.ToUpper(strings.ReplaceAll(s.key, ".", "_"))
@@ -89,6 +97,11 @@ func setOne[T any](field func(*Settings) *T, parse func(string) (T, error)) func
 		}
 		return err
 	}
+}
+
+// parsed is one value. parse returns it, or its problem.
+func parsed[T any](key, typeName string, parse func(string) (T, error), field func(*Settings) *T, description string) setting {
+	return setting{key: key, typeName: typeName, description: description, get: getOne(field, formatAny), set: setOne(field, parse)}
 }
 
 // list is a list of values. parse returns an entry, or its problem.

@@ -50,11 +50,7 @@ func (r *reader) find(key string) (setting, bool) {
 // apply sets one setting, or reports the problem of its values.
 func (r *reader) apply(s setting, values []string, at Problem) {
 	values = s.cleaned(values)
-	if last := r.places[s.key]; last.Line > 0 && at.Line > 0 {
-		r.warn(at, "replaces the value on line %d: keep one", last.Line)
-	} else if s.isList && last.Source == sourceFlag {
-		r.warn(at, "replaces the list of an earlier flag: give all entries in one, with commas between them")
-	}
+	r.warnAboutRepetition(s, at)
 	if err := s.set(r.settings, values); err != nil {
 		r.reportSetting(s.key, at, err.Error())
 		return
@@ -63,6 +59,18 @@ func (r *reader) apply(s setting, values []string, at Problem) {
 		r.warnAboutText(s, value, at)
 	}
 	r.places[s.key] = place{Problem: at, isReported: r.places[s.key].isReported}
+}
+
+// applyText sets one setting to the value of a variable or a flag.
+func (r *reader) applyText(s setting, value string, at Problem) {
+	if s.fields == nil {
+		r.warnAboutSeeds(s, value, at)
+		r.apply(s, s.split(value), at)
+	} else if node, err := recordsIn(value); err != nil {
+		r.reportSetting(s.key, at, err.Error())
+	} else {
+		r.applyRecords(s, node, at)
+	}
 }
 
 // reportSetting reports a problem of a setting. Later checks then skip the
@@ -97,9 +105,11 @@ func (r *reader) readEnvironment(environ []string) {
 		}
 		isSimilar := func(variable string) bool { return editDistance(strings.ToLower(name), strings.ToLower(variable)) <= 2 }
 		if i := slices.Index(variables, name); i >= 0 {
-			r.warnAboutSeeds(r.table[i], value, at)
-			r.apply(r.table[i], r.table[i].split(value), at)
-		} else if i := slices.IndexFunc(variables, isSimilar); i >= 0 {
+			r.applyText(r.table[i], value, at)
+		} else if i := slices.IndexFunc(variables, isSimilar); i >= 0 && r.table[i].section() == agentSection {
+			// It may be a variable of a deployment that is older than the section, such as HEARSAY_AGENT_HOST.
+			r.warn(at, "is not a setting, and has no effect: did you mean %s?", variables[i])
+		} else if i >= 0 {
 			r.report(at, "is not a setting, did you mean "+variables[i]+"?")
 		} else {
 			r.warnAboutVariable(at, value)
@@ -116,13 +126,14 @@ func (r *reader) readFlags(pairs []string) {
 		switch {
 		case !ok:
 			r.report(at, "has no value: write it like cluster=demo")
+		case !r.settings.isForAgent && strings.HasPrefix(folded(key), agentSection+"."):
+			r.report(at, agentOnly)
 		case !known && r.entryForm(key, value) != "":
 			r.report(at, "is not a setting: write "+r.entryForm(key, value)+", and further entries after commas")
 		case !known:
-			r.report(at, "is not a setting"+suggest(key, r.keys()))
+			r.report(at, "is not a setting"+suggest(key, keysOf(r.table)))
 		default:
-			r.warnAboutSeeds(s, value, at)
-			r.apply(s, s.split(value), at)
+			r.applyText(s, value, at)
 		}
 	}
 }
@@ -155,10 +166,8 @@ func (s setting) split(value string) []string {
 	if !s.isText {
 		return notation.Words(value)
 	}
-	var document yaml.Node
-	decoder := yaml.NewDecoder(strings.NewReader(value))
-	if decoder.Decode(&document) == nil && errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) && document.Content[0].Style == yaml.FlowStyle {
-		if values, problem := scalars(s, document.Content[0]); problem == "" {
+	if node, ok := flowNode(value); ok {
+		if values, problem := scalars(s, node); problem == "" {
 			return values
 		}
 	}
@@ -171,9 +180,19 @@ func (s setting) split(value string) []string {
 	return values
 }
 
-func (r *reader) keys() []string {
-	keys := make([]string, len(r.table))
-	for i, s := range r.table {
+// flowNode parses a text that is one list in brackets, or one mapping in braces.
+func flowNode(text string) (node *yaml.Node, ok bool) {
+	var document yaml.Node
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	if decoder.Decode(&document) != nil || !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) {
+		return nil, false
+	}
+	return document.Content[0], document.Content[0].Style == yaml.FlowStyle
+}
+
+func keysOf(rows []setting) []string {
+	keys := make([]string, len(rows))
+	for i, s := range rows {
 		keys[i] = s.key
 	}
 	return keys

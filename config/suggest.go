@@ -32,7 +32,7 @@ func (r *reader) suggestion(section, field string) string {
 		}
 	}
 	if section == "" {
-		siblings = append(siblings, transportNames...)
+		siblings = append(siblings, r.sections()...)
 	}
 	isTypo := slices.ContainsFunc(siblings, func(sibling string) bool { return editDistance(name, sibling) == 1 })
 	if len(elsewhere) > 0 && !isTypo {

@@ -42,7 +42,7 @@ func valuesOf(t *testing.T, row setting) (values, bool) {
 
 func TestNumbersAndDurationsAreWithinRange(t *testing.T) {
 	tried := 0
-	for _, row := range table() {
+	for _, row := range agentTable() {
 		v, numeric := valuesOf(t, row)
 		if !numeric {
 			continue
@@ -85,7 +85,7 @@ func TestNumbersAndDurationsAreWithinRange(t *testing.T) {
 }
 
 func TestNumericSettingsChangeTheirField(t *testing.T) {
-	for _, row := range table() {
+	for _, row := range agentTable() {
 		v, numeric := valuesOf(t, row)
 		if !numeric {
 			continue
@@ -102,7 +102,14 @@ func TestNumericSettingsChangeTheirField(t *testing.T) {
 
 func TestEverySettingIsDocumented(t *testing.T) {
 	seen := make(map[string]bool)
-	for _, row := range table() {
+	rows := agentTable()
+	for _, row := range rows {
+		for _, field := range row.fields {
+			field.key = row.key + "[]." + field.key
+			rows = append(rows, field)
+		}
+	}
+	for _, row := range rows {
 		if seen[row.key] {
 			t.Errorf("%s is in the table twice", row.key)
 		}
@@ -116,7 +123,7 @@ func TestEverySettingIsDocumented(t *testing.T) {
 		if row.defaultValue == "" && !row.isRequired && !row.isList {
 			t.Errorf("%s has no default and is not required", row.key)
 		}
-		if section := row.section(); section != "" && !slices.Contains(transportNames, section) {
+		if section := row.section(); section != "" && section != agentSection && !slices.Contains(transportNames, section) {
 			t.Errorf("%s is in the section of an unknown transport", row.key)
 		}
 	}

@@ -18,11 +18,20 @@ func (r *reader) warn(at Problem, format string, args ...any) {
 	r.settings.Warnings = append(r.settings.Warnings, at)
 }
 
+// warnAboutRepetition warns if the file or the flags set a setting for the second time.
+func (r *reader) warnAboutRepetition(s setting, at Problem) {
+	if last := r.places[s.key]; last.Line > 0 && at.Line > 0 {
+		r.warn(at, "replaces the value on line %d: keep one", last.Line)
+	} else if s.isList && last.Source == sourceFlag {
+		r.warn(at, "replaces the list of an earlier flag: give all entries in one, with commas between them")
+	}
+}
+
 // warnAboutSections warns about each section of a transport that the node does not use.
 func (r *reader) warnAboutSections() {
 	known := r.settings.transports()
 	for _, s := range r.table {
-		if at, isSet := r.places[s.key]; isSet && s.section() != "" && !slices.Contains(known, s.section()) {
+		if at, isSet := r.places[s.key]; isSet && s.isOfTransport() && !slices.Contains(known, s.section()) {
 			known = append(known, s.section())
 			r.warn(at.Problem, "the settings of %s have no effect, because the node runs over %s: to use them, write transport: %[1]s", s.section(), r.settings.Transport)
 		}
@@ -107,7 +116,7 @@ func (r *reader) warnAboutVariable(at Problem, value string) {
 	var meant []string
 	for _, s := range r.table {
 		switch entry, isEntry := strings.CutPrefix(variablePrefix+rest, s.variable()+"_"); {
-		case folded(rest) == folded(strings.ReplaceAll(s.key, ".", "")), folded(rest) == folded(strings.TrimPrefix(s.key, s.section()+".")) && s.section() != "memory":
+		case folded(rest) == folded(strings.ReplaceAll(s.key, ".", "")), folded(rest) == folded(strings.TrimPrefix(s.key, s.section()+".")) && s.section() != "memory" && s.section() != agentSection:
 			meant = append(meant, s.variable())
 		case s.hasNames && isEntry:
 			meant = append(meant, s.variable()+"="+strings.ToLower(entry)+"="+notation.Abridge(value))

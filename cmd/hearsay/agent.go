@@ -22,6 +22,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/discovery"
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/logqueue"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -44,8 +45,12 @@ type agent struct {
 	isCheck      bool
 	isStrict     bool
 	kv           agentStore
-	// values are the effective settings, once the configuration is read.
-	values []config.Value
+
+	service    servicePart
+	handlers   handlersPart
+	placements placementsPart
+	hooks      hooksPart
+	access     accessPart
 }
 
 func agentCommand(h host) *cobra.Command {
@@ -115,6 +120,9 @@ func (a *agent) register(flags *pflag.FlagSet) {
 	flags.StringVar(&a.metrics, "metrics", "", "serve /metrics, /healthz and /readyz to other hosts at this `address`, such as :9746")
 	flags.StringVar(&a.web, "web", "", "serve the live page to browsers on this host at this `address`, such as "+pageAddress)
 	a.kv.register(flags)
+	for _, part := range a.parts() {
+		part.register(agentFlags{flags, &a.settings})
+	}
 	flags.BoolVar(&a.isCheck, "check", false, "check the configuration and the files that it names, print each setting with its source, and do not start: exit code 0 or 78, or 2 for an invalid command line")
 	flags.BoolVar(&a.isStrict, "strict", false, "with -check: end with code 78 also if there is a warning")
 	flags.StringVar(&a.logFormat, "log", "text", "the `format` of the log: text or json")
@@ -163,35 +171,60 @@ func (a *agent) check() (err error) {
 	return nil
 }
 
-// configuration returns the configuration of the agent's node.
-func (a *agent) configuration(log *slog.Logger) (hearsay.Config, error) {
-	flags := a.settings
+// load reads the file, the environment and the flags, and then further settings.
+func (a *agent) load(further ...string) (*config.Settings, *settings.Agent, error) {
+	flags := slices.Clone(a.settings)
 	if len(a.seeds) > 0 {
 		flags = append(flags, "seeds="+strings.Join(a.seeds, ","))
 	}
-	s, err := config.Load(a.file, os.Environ(), flags)
+	return loadAgentSettings(a.file, os.Environ(), append(flags, further...))
+}
+
+// loadAgentSettings is config.Load with the section agent.
+func loadAgentSettings(file string, environ, flags []string) (*config.Settings, *settings.Agent, error) {
+	node, own, err := settings.Load(file, environ, flags)
+	s, _ := node.(*config.Settings)
+	return s, own, err
+}
+
+// prepare reads the configuration, and prepares the parts.
+func (a *agent) prepare(log *slog.Logger) (*agentConfig, error) {
+	c, err := a.configuration(log)
+	if err != nil {
+		return nil, err
+	}
+	for _, part := range a.parts() {
+		err = errors.Join(err, part.prepare(c))
+	}
+	return c, err
+}
+
+// configuration reads the configuration.
+func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
+	s, own, err := a.load()
 	if invalid, ok := errors.AsType[*config.Error](err); ok && slices.ContainsFunc(invalid.Problems, func(p config.Problem) bool { return p.Field == "udp.key_file" }) {
-		return hearsay.Config{}, fmt.Errorf("%w\nto accept other hosts, give -key FILE, or -insecure for plaintext", err)
+		return nil, fmt.Errorf("%w\nto accept other hosts, give -key FILE, or -insecure for plaintext", err)
 	}
 	if err != nil {
-		return hearsay.Config{}, err
+		return nil, err
 	}
 	if s.Transport == "memory" {
-		return hearsay.Config{}, errors.New("transport is memory: it connects nodes within one process only; give udp or quic")
+		return nil, errors.New("transport is memory: it connects nodes within one process only; give udp or quic")
 	}
 	if a.udpFlag != "" && s.Transport != "udp" && !slices.Contains(s.AdditionalTransports, "udp") {
-		return hearsay.Config{}, usagef("-%s is for UDP, but the transport is %[2]s: change the settings of %[2]s in the file or with -set", a.udpFlag, s.Transport)
+		return nil, usagef("-%s is for UDP, but the transport is %[2]s: change the settings of %[2]s in the file or with -set", a.udpFlag, s.Transport)
 	}
 	if s.Transport == "udp" && s.UDP.Listen.Addr().IsLoopback() {
 		if err := a.checkLoopback(s, log); err != nil {
-			return hearsay.Config{}, err
+			return nil, err
 		}
 	}
 	if err := a.kv.checkNode(&s.Node); err != nil {
-		return hearsay.Config{}, err
+		return nil, err
 	}
-	s.Node.Logger, a.values = log, s.Values()
-	return s.Config()
+	s.Node.Logger = log
+	node, err := s.Config()
+	return &agentConfig{settings: s, agent: own, node: &node, log: log}, err
 }
 
 // checkLoopback handles a node that listens only to this host. If -join names another host, it
@@ -201,7 +234,7 @@ func (a *agent) checkLoopback(s *config.Settings, log *slog.Logger) error {
 	const key = "give -key FILE, or -insecure for plaintext"
 	bound := fmt.Sprintf("the agent listens on %v and reaches only this host: give -listen :%d", s.UDP.Listen, s.UDP.Listen.Port())
 	i := slices.IndexFunc(a.seeds, isRemote)
-	_, err := config.Load(a.file, os.Environ(), append(slices.Clone(a.settings), "udp.listen=[::]:0"))
+	_, _, err := a.load("udp.listen=[::]:0")
 	seed := remoteSeed(s)
 	switch needsKey, isDefault := err != nil, s.UDP.Listen.Port() == config.DefaultPort; {
 	case i < 0 && seed != "" && needsKey && isDefault:
@@ -271,7 +304,7 @@ func (a *agent) start(c *cobra.Command) (err error) {
 	if a.isCheck {
 		return a.checkOnly(ctx, log, c.OutOrStdout())
 	}
-	cfg, err := a.configuration(log)
+	cfg, err := a.prepare(log)
 	if err != nil {
 		return invalidConfig(err)
 	}
@@ -285,7 +318,14 @@ func (a *agent) start(c *cobra.Command) (err error) {
 		return err
 	}
 	defer servers.close()
-	node, err := a.host.start(ctx, cfg)
+	for _, part := range a.parts() {
+		if early, ok := part.(earlyPart); ok {
+			if err := early.beforeStart(ctx, cfg); err != nil {
+				return err
+			}
+		}
+	}
+	node, err := a.host.start(ctx, *cfg.node)
 	if errors.Is(err, hearsay.ErrWrongStateFile) {
 		return invalidConfig(err)
 	}
@@ -293,21 +333,34 @@ func (a *agent) start(c *cobra.Command) (err error) {
 		return err
 	}
 	defer node.Close()
-	if err := a.kv.open(node); err != nil {
-		_ = a.leave(ctx, node, log, err) // otherwise the members would take the end for a crash
+	r := &runningAgent{node: node, log: log, adminAddress: admin.Address(servers.admin), failed: make(chan error, 1)}
+	r.admin = &admin.Config{Logger: log, LogLevel: &a.logLevel, LeaveTimeout: a.leaveTimeout}
+	defer r.closeParts()
+	running, endParts := context.WithCancel(context.WithoutCancel(ctx))
+	go func() { <-node.Done(); endParts() }()
+	defer endParts()
+	if err = r.startParts(running, a.parts()); err == nil {
+		err = a.kv.open(node)
+		r.admin.ClusterState = a.kv.store
+	}
+	if err != nil {
+		_ = a.leave(ctx, r, err) // otherwise the members would take the end for a crash
 		return err
 	}
-	defer a.kv.close(ctx, node, log, a.leaveTimeout) // for a node that ends without a leave
-	return a.run(ctx, node, servers, log)
+	// For a node that ends without the agent's own leave:
+	defer a.kv.close(ctx, node, log, a.leaveTimeout)
+	defer r.stopParts(ctx, a.leaveTimeout/2)
+	return a.run(ctx, r, servers)
 }
 
 // run serves the node until it has ended.
-func (a *agent) run(ctx context.Context, node *hearsay.Node, servers servers, log *slog.Logger) error {
+func (a *agent) run(ctx context.Context, r *runningAgent, servers servers) error {
+	node, log := r.node, r.log
 	hangUps, release := a.host.catchHangUps()
 	defer release()
 
 	version, commit := buildVersion()
-	log.Info("agent started", "node", node.ID(), "address", node.LocalAddr(), "admin", admin.Address(servers.admin),
+	log.Info("agent started", "node", node.ID(), "address", node.LocalAddr(), "admin", r.adminAddress,
 		"metrics", servers.metricsAddress(), "version", version, "commit", commit, "wire", transport.MaxWireVersion)
 	if servers.web != nil {
 		log.Info("live page", "url", pageURL(servers.web))
@@ -317,9 +370,7 @@ func (a *agent) run(ctx context.Context, node *hearsay.Node, servers servers, lo
 	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopServing()
 	served := make(chan error, 1)
-	go func() {
-		served <- servers.serve(serving, node, admin.Config{Logger: log, LogLevel: &a.logLevel, LeaveTimeout: a.leaveTimeout, ClusterState: a.kv.store})
-	}()
+	go func() { served <- servers.serve(serving, node, *r.admin) }()
 
 	interrupted := ctx.Done()
 	var failure error
@@ -335,10 +386,12 @@ func (a *agent) run(ctx context.Context, node *hearsay.Node, servers servers, lo
 			log.Info("SIGHUP ignored: changed key and certificate files are reloaded automatically")
 		case <-interrupted:
 			interrupted = nil
-			failure = a.leave(ctx, node, log, context.Cause(ctx))
+			failure = errors.Join(failure, a.leave(ctx, r, context.Cause(ctx)))
 		case err := <-served:
 			served = nil
-			failure = errors.Join(err, a.leave(ctx, node, log, err))
+			failure = errors.Join(failure, err, a.leave(ctx, r, err))
+		case err := <-r.failed:
+			failure = errors.Join(failure, err, a.leave(ctx, r, err))
 		}
 	}
 	if stopServing(); served != nil {
@@ -350,13 +403,16 @@ func (a *agent) run(ctx context.Context, node *hearsay.Node, servers servers, lo
 	return failure
 }
 
-// leave closes the store, announces the leave and ends the node. It succeeds if the node has
+// leave stops the parts, closes the store, announces the leave and ends the node. It succeeds if the node has
 // already left.
-func (a *agent) leave(ctx context.Context, node *hearsay.Node, log *slog.Logger, reason error) error {
+func (a *agent) leave(ctx context.Context, r *runningAgent, reason error) error {
+	node, log := r.node, r.log
 	log.Info("agent leaving", "node", node.ID(), "reason", reason)
 	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), a.leaveTimeout, fmt.Errorf("not completed within %v", a.leaveTimeout))
 	defer cancel()
-	a.kv.close(ctx, node, log, a.leaveTimeout/2) // the announcement needs time, too
+	half := time.Now().Add(a.leaveTimeout / 2) // the announcement needs time, too
+	r.stopParts(ctx, time.Until(half))
+	a.kv.close(ctx, node, log, max(time.Until(half), a.leaveTimeout/4))
 	if err := node.Leave(ctx); err != nil && !errors.Is(err, hearsay.ErrLeft) {
 		return err
 	}

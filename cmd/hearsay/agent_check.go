@@ -19,10 +19,11 @@ import (
 // it works beside a running agent.
 func (a *agent) checkOnly(ctx context.Context, log *slog.Logger, stdout io.Writer) error {
 	warnings := &warningCounter{Handler: log.Handler()}
-	cfg, err := a.configuration(slog.New(warnings))
+	c, err := a.prepare(slog.New(warnings))
 	if err != nil {
 		return invalidConfig(err)
 	}
+	cfg := c.node
 	problems := []error{cfg.CheckFiles(), a.kv.checkFile()}
 	if file, ok := cfg.Resolver.(discovery.File); ok {
 		file.Lookup = anyHost{}
@@ -38,7 +39,7 @@ func (a *agent) checkOnly(ctx context.Context, log *slog.Logger, stdout io.Write
 	if err := errors.Join(problems...); err != nil {
 		return invalidConfig(err)
 	}
-	if err := printValues(stdout, a.values); err != nil {
+	if err := printValues(stdout, c.settings.Values()); err != nil {
 		return err
 	}
 	if a.isStrict && warnings.count > 0 {

@@ -66,7 +66,7 @@ func TestCrashedSeedIsAWarning(t *testing.T) {
 // Each agent stops as in deploy/kubernetes.yaml, the seed first.
 func TestPlannedStopLogsNoWarning(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
-		agents := []runningAgent{h.startAgent(t, "a")}
+		agents := []agentUnderTest{h.startAgent(t, "a")}
 		for _, id := range []string{"b", "c", "d"} {
 			agents = append(agents, h.startAgent(t, id, "-set", "seeds="+agents[0].bound))
 		}

@@ -49,7 +49,7 @@ func TestAgentFailsUnlessStoppedOnRequest(t *testing.T) {
 			ctx, interrupt := context.WithCancel(t.Context())
 			defer interrupt()
 			ended := make(chan error, 1)
-			go func() { ended <- a.run(ctx, node, servers{admin: listener}, log) }()
+			go func() { ended <- a.run(ctx, &runningAgent{node: node, log: log, admin: new(admin.Config)}, servers{admin: listener}) }()
 			test.end(node, listener, interrupt)
 			err = <-ended
 			if !errors.Is(err, test.want) || test.want != nil && !strings.Contains(err.Error(), test.text) || node.Err() == nil {
@@ -90,7 +90,7 @@ func TestCommandsOperateClusterOfAgents(t *testing.T) {
 		first := h.startAgent(t, "a")
 		second := h.startAgent(t, "b", "-set", "seeds="+first.bound)
 		third := h.startAgent(t, "c", "-set", "seeds="+first.bound)
-		for _, p := range []runningAgent{second, third} {
+		for _, p := range []agentUnderTest{second, third} {
 			p.await(t, "agent joined")
 		}
 		watched := h.begin(t, "watch", "-admin", first.address)

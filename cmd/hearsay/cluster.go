@@ -84,7 +84,7 @@ func (c *clusterFlags) check() error {
 
 // configuration returns the configuration of the observer.
 func (c *clusterFlags) configuration(environ []string) (hearsay.Config, error) {
-	s, err := config.Load(c.file, environ, nil)
+	s, _, err := loadAgentSettings(c.file, environ, nil) // the file may be an agent's
 	if err != nil {
 		return hearsay.Config{}, err
 	}

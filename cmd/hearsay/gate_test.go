@@ -9,7 +9,7 @@ import (
 
 // startAgents starts the agents a, b and c. It returns them and the configuration
 // file for an observer.
-func (h host) startAgents(t *testing.T) (a, b, c runningAgent, file string) {
+func (h host) startAgents(t *testing.T) (a, b, c agentUnderTest, file string) {
 	t.Helper()
 	a = h.startAgent(t, "a")
 	b = h.startAgent(t, "b", "-join", a.bound)

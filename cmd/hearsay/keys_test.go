@@ -38,7 +38,7 @@ func TestAuthorityIsWatchedAndReplaced(t *testing.T) {
 			"cert_file: '{node_id}.pem', key_file: '{node_id}.key', ca_file: '{node_id}-ca.pem'}\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		var first runningAgent
+		var first agentUnderTest
 		for _, id := range ids {
 			install(id+".pem", "old/"+id+".pem")
 			install(id+".key", "old/"+id+".key")

@@ -50,13 +50,13 @@ func (c *kvCluster) stop(id string) {
 
 func (c *kvCluster) run(id, command string, args ...string) {
 	c.Helper()
-	c.h.kv(c.T, c.agents[id].runningAgent, command, args...)
+	c.h.kv(c.T, c.agents[id].agentUnderTest, command, args...)
 }
 
 func (c *kvCluster) requireEverywhere(key, want string) {
 	c.Helper()
 	for _, a := range c.agents {
-		c.h.requireValue(c.T, a.runningAgent, key, want)
+		c.h.requireValue(c.T, a.agentUnderTest, key, want)
 	}
 }
 
@@ -100,7 +100,7 @@ func TestKVOfProcessesSurvivesRestarts(t *testing.T) {
 				c.start(id, false)
 			}
 			for _, a := range c.agents {
-				testenv.Eventually(t, "the sum", func() bool { return c.h.kv(t, a.runningAgent, "get", "n") == "33\n" })
+				testenv.Eventually(t, "the sum", func() bool { return c.h.kv(t, a.agentUnderTest, "get", "n") == "33\n" })
 			}
 			c.requireEverywhere("flag", "on")
 			c.h.requireFailure(t, exitFailure, "there is no key", "kv", "get", "ban", "-admin", c.agents["a"].address, "-timeout", hung)

@@ -20,7 +20,7 @@ import (
 )
 
 // startKV starts an agent with -kv in a bubble, and waits until it has loaded the state and all members know it.
-func (h host) startKV(t *testing.T, id string, args ...string) runningAgent {
+func (h host) startKV(t *testing.T, id string, args ...string) agentUnderTest {
 	t.Helper()
 	a := h.startAgent(t, id, append(args, "-kv")...)
 	h.mustRun(t, "wait", "-admin", a.address)
@@ -28,12 +28,12 @@ func (h host) startKV(t *testing.T, id string, args ...string) runningAgent {
 }
 
 // kv runs a command of hearsay kv for an agent, which must succeed.
-func (h host) kv(t *testing.T, a runningAgent, command string, args ...string) string {
+func (h host) kv(t *testing.T, a agentUnderTest, command string, args ...string) string {
 	t.Helper()
 	return h.mustRun(t, append([]string{"kv", command, "-admin", a.address, "-timeout", hung}, args...)...)
 }
 
-func (h host) requireValue(t *testing.T, a runningAgent, key, want string) {
+func (h host) requireValue(t *testing.T, a agentUnderTest, key, want string) {
 	t.Helper()
 	if got := h.kv(t, a, "get", "--", key); got != want {
 		t.Errorf("%q is %q, want %q", key, got, want)

@@ -28,7 +28,7 @@ func socketIn(t *testing.T, name string) string {
 
 // process is an agent in its own process.
 type process struct {
-	runningAgent
+	agentUnderTest
 	id int
 }
 
@@ -63,7 +63,7 @@ func TestAgentsUseSocketsAndSignalsOfHost(t *testing.T) {
 	page := pageForm.FindString(a.await(t, "live page"))
 	b := spawn(t, "b", anyPort, rarelyProbing("-join", a.bound)...)
 	b.await(t, "agent joined")
-	for _, source := range [][]string{{"-admin", a.address}, {"-admin", b.address}, {"-config", rarelyProbingObserver(t, a.runningAgent)}} {
+	for _, source := range [][]string{{"-admin", a.address}, {"-admin", b.address}, {"-config", rarelyProbingObserver(t, a.agentUnderTest)}} {
 		h.mustRun(t, append([]string{"wait", "-members", "2", "-timeout", hung}, source...)...)
 	}
 	for _, url := range []string{"http://" + a.metrics + "/metrics", page} {

@@ -164,8 +164,8 @@ func (r *running) kill(t *testing.T) {
 	testenv.Receive(t, "the end of the killed command", r.ended)
 }
 
-// runningAgent is a running "hearsay agent".
-type runningAgent struct {
+// agentUnderTest is a running "hearsay agent".
+type agentUnderTest struct {
 	*running
 	// address is the address of the admin API, and bound is the address of the node.
 	address, bound string
@@ -184,17 +184,17 @@ func agentArgs(t *testing.T, id, address string, args []string) []string {
 }
 
 // awaitAgent waits until an agent serves its admin API.
-func awaitAgent(t *testing.T, r *running) runningAgent {
+func awaitAgent(t *testing.T, r *running) agentUnderTest {
 	t.Helper()
 	var started struct{ Admin, Address, Metrics string }
 	if err := json.Unmarshal([]byte(r.await(t, "agent started")), &started); err != nil {
 		t.Fatal(err)
 	}
-	return runningAgent{r, started.Admin, started.Address, started.Metrics}
+	return agentUnderTest{r, started.Admin, started.Address, started.Metrics}
 }
 
 // startAgent starts an agent in a bubble.
-func (h host) startAgent(t *testing.T, id string, args ...string) runningAgent {
+func (h host) startAgent(t *testing.T, id string, args ...string) agentUnderTest {
 	t.Helper()
 	return awaitAgent(t, h.begin(t, agentArgs(t, id, anyPort, args)...))
 }
@@ -206,7 +206,7 @@ func rarelyProbing(args ...string) []string {
 }
 
 // rarelyProbingObserver returns the configuration file for an observer of such an agent.
-func rarelyProbingObserver(t *testing.T, seed runningAgent) string {
+func rarelyProbingObserver(t *testing.T, seed agentUnderTest) string {
 	t.Helper()
 	return configure(t, "transport: udp\nseeds: ['%s']\nprobe_interval: 1m\ngossip_interval: 10ms\nudp: {listen: '127.0.0.1:0', insecure: true}\n", seed.bound)
 }

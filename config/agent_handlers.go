@@ -1,0 +1,4 @@
+package config
+
+// handlerSettings are the agent's settings for the handlers of calls.
+func handlerSettings() []setting { return nil }

@@ -1,0 +1,4 @@
+package settings
+
+// Access has the settings for DNS and access to the admin API.
+type Access struct{}

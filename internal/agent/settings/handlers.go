@@ -1,0 +1,4 @@
+package settings
+
+// Handlers has the settings for the handlers of calls.
+type Handlers struct{}

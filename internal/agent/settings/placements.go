@@ -1,0 +1,4 @@
+package settings
+
+// Placements has the settings for placements.
+type Placements struct{}

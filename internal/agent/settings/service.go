@@ -1,0 +1,4 @@
+package settings
+
+// Service has the settings for the local service's checks and changes.
+type Service struct{}
