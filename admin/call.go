@@ -84,7 +84,7 @@ func (h *handler) beginCall(ctx context.Context, to receivers) (_ context.Contex
 	case to.Timeout < 0:
 		return nil, nil, newError(CodeBadRequest, "timeout is %v: give a positive duration", time.Duration(to.Timeout))
 	}
-	release, err := h.acquireStream()
+	release, err := h.acquireCommand(ctx)
 	if err != nil || to.Timeout == 0 {
 		return ctx, release, err
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 func (h *handler) diagnose(ctx context.Context, _ *empty) (any, error) {
-	release, err := h.acquireStream()
+	release, err := h.acquireCommand(ctx)
 	if err != nil {
 		return nil, err
 	}

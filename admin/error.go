@@ -32,8 +32,12 @@ const (
 	CodeBadHost Code = "bad_host"
 	// CodeForeignOrigin: a browser has sent the request for a web page of another origin.
 	CodeForeignOrigin Code = "foreign_origin"
+	// CodeReadOnly: the request is for a ReadOnlyHandler, which does not have the endpoint.
+	CodeReadOnly Code = "read_only"
 	// CodeUnknownMember: the node does not know the member.
 	CodeUnknownMember Code = "unknown_member"
+	// CodeUnknownPlacement: no member has opened the placement, or the node cannot compute its owners.
+	CodeUnknownPlacement Code = "unknown_placement"
 	// CodeNotDead is hearsay.ErrNotDead.
 	CodeNotDead Code = "not_dead"
 	// CodeInvalidQuarantine is hearsay.ErrInvalidQuarantine.
@@ -47,7 +51,7 @@ const (
 	CodeRefused Code = "refused"
 	// CodeEnded is hearsay.ErrClosed: the node has ended.
 	CodeEnded Code = "ended"
-	// CodeBusy: too many requests wait or read events.
+	// CodeBusy: too many requests wait, or too many read streams.
 	CodeBusy Code = "busy"
 	// CodeTimeout: the request was not completed in time. The change may still be
 	// made.
@@ -75,8 +79,10 @@ var httpStatuses = map[Code]int{
 	CodeTooLarge:          http.StatusRequestEntityTooLarge,
 	CodeBadRequest:        http.StatusBadRequest,
 	CodeForeignOrigin:     http.StatusForbidden,
+	CodeReadOnly:          http.StatusForbidden,
 	CodeBadHost:           http.StatusMisdirectedRequest,
 	CodeUnknownMember:     http.StatusNotFound,
+	CodeUnknownPlacement:  http.StatusNotFound,
 	CodeNotDead:           http.StatusConflict,
 	CodeInvalidQuarantine: http.StatusBadRequest,
 	CodeNotQuarantined:    http.StatusConflict,

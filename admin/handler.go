@@ -13,6 +13,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
+	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 	"github.com/hearsay-gossip/hearsay/status"
 )
 
@@ -20,6 +21,7 @@ import (
 type handler struct {
 	node *hearsay.Node
 	Config
+	routes          routes
 	status, metrics http.Handler
 	// kv is nil without Config.ClusterState.
 	kv *kvv1.KVState
@@ -28,8 +30,8 @@ type handler struct {
 	// the node's loop. If the loop hangs, one goroutine hangs with it, not one for
 	// each request.
 	loopWaiter chan struct{}
-	// streams contains a token for each request that counts for MaxStreams.
-	streams chan struct{}
+	// streams and commands each have MaxStreams places.
+	streams, commands places
 }
 
 // Handler returns the admin API of a node. The package documentation lists the
@@ -37,51 +39,26 @@ type handler struct {
 // host, and a program that serves it in another way must restrict access
 // itself. All paths begin with /v1/. Use http.StripPrefix to serve them under
 // another path.
-func Handler(node *hearsay.Node, cfg Config) http.Handler {
+func Handler(node *hearsay.Node, cfg Config) http.Handler { return newHandler(node, cfg, endpoints) }
+
+// ReadOnlyHandler is Handler without the endpoints that change something or make the node call other members. It answers
+// them with CodeReadOnly. Its clients can read all that the node knows: members, metadata, replicated state, cluster
+// state, findings and metrics. Each handler has its own places for Config.MaxStreams.
+func ReadOnlyHandler(node *hearsay.Node, cfg Config) http.Handler {
+	return newHandler(node, cfg, readingEndpoints)
+}
+
+func newHandler(node *hearsay.Node, cfg Config, served routes) *handler {
 	cfg = cfg.withDefaults()
 	h := &handler{
-		node: node, Config: cfg,
+		node: node, Config: cfg, routes: served,
 		status: status.JSON(node), metrics: status.Metrics(node),
-		loopWaiter: make(chan struct{}, 1), streams: make(chan struct{}, cfg.MaxStreams),
+		loopWaiter: make(chan struct{}, 1), streams: make(places, cfg.MaxStreams), commands: make(places, cfg.MaxStreams),
 	}
 	if cfg.ClusterState != nil {
 		h.kv = kvv1.NewKVState(cfg.ClusterState)
 	}
 	return h
-}
-
-// endpoint is one method of one path.
-type endpoint struct {
-	// parameters are the names of the accepted query parameters.
-	parameters []string
-	serve      func(h *handler, w http.ResponseWriter, r *http.Request) error
-}
-
-// endpoints contains all endpoints by path and method. HEAD is served as GET.
-var endpoints = map[string]map[string]endpoint{
-	"/v1/status":      {http.MethodGet: {[]string{"member"}, (*handler).serveStatus}},
-	"/v1/members":     {http.MethodGet: get((*handler).members)},
-	"/v1/metrics":     {http.MethodGet: {nil, (*handler).serveMetrics}},
-	"/v1/events":      {http.MethodGet: {nil, (*handler).serveEvents}},
-	"/v1/metadata":    {http.MethodGet: get((*handler).metadata, "member"), http.MethodPost: post("metadata", (*handler).setMetadata)},
-	"/v1/state":       {http.MethodGet: get((*handler).state, "member")},
-	"/v1/placements":  {http.MethodGet: get((*handler).placements)},
-	"/v1/open-calls":  {http.MethodGet: get((*handler).openCalls)},
-	"/v1/round-trips": {http.MethodGet: get((*handler).roundTrips)},
-	"/v1/kv":          {http.MethodGet: {[]string{"key", "prefix"}, (*handler).serveKV}, http.MethodPost: postUpTo(MaxKVBodyBytes, "", (*handler).writeKV)},
-	"/v1/kv/changes":  {http.MethodGet: kvLines((*handler).writeChanges, "prefix")},
-	"/v1/kv/export":   {http.MethodGet: kvLines((*handler).writeExport)},
-	"/v1/call":        {http.MethodPost: postUpTo(MaxCallBodyBytes, "", (*handler).call)},
-	"/v1/methods":     {http.MethodPost: postUpTo(MaxCallBodyBytes, "", (*handler).methods)},
-	"/v1/health":      {http.MethodPost: post("health", (*handler).setHealth)},
-	"/v1/forget":      {http.MethodPost: post("forget", (*handler).forget)},
-	"/v1/quarantine":  {http.MethodPost: post("quarantine", (*handler).quarantine)},
-	"/v1/release":     {http.MethodPost: post("release", (*handler).release)},
-	"/v1/converge":    {http.MethodPost: post("", (*handler).converge)},
-	"/v1/diagnose":    {http.MethodPost: post("", (*handler).diagnose)},
-	"/v1/log-level":   {http.MethodPost: post("log-level", (*handler).setLogLevel)},
-	"/v1/join":        {http.MethodPost: post("join", (*handler).join)},
-	"/v1/leave":       {http.MethodPost: post("leave", (*handler).leave)},
 }
 
 // ServeHTTP answers a request.
@@ -92,6 +69,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err := h.serve(w, r); err != nil {
 		failure := errorOf(err)
+		if failure.Code == CodeBusy {
+			w.Header().Set("Connection", "close") // many refused clients must not displace the connections of others
+		}
 		h.write(w, httpStatuses[failure.Code], failure)
 	}
 }
@@ -99,24 +79,27 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	methods, known := endpoints[r.URL.Path]
 	if !known {
-		return newError(CodeNotFound, "unknown endpoint %q: use one of %s", r.URL.Path, strings.Join(slices.Sorted(maps.Keys(endpoints)), ", "))
+		return newError(CodeNotFound, "unknown endpoint %q: use one of %s", r.URL.Path, strings.Join(slices.Sorted(maps.Keys(h.routes)), ", "))
 	}
 	method := r.Method
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
-	e, known := methods[method]
-	if !known {
+	if _, known := methods[method]; !known {
 		allowed := slices.Sorted(maps.Keys(methods))
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
 		return newError(CodeMethod, "%s does not support %s: use %s", r.URL.Path, r.Method, strings.Join(allowed, " or "))
+	}
+	e, isServed := h.routes[r.URL.Path][method]
+	if !isServed {
+		return newError(CodeReadOnly, "this address is read-only: send %s %s to the main address of the admin API", method, r.URL.Path)
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery) // URL.Query drops what it cannot parse, and a missing filter selects all
 	if err != nil {
 		return newError(CodeBadRequest, "invalid parameters: %v: encode special characters, such as %%25 for %% and %%3B for ;", err)
 	}
 	for name, values := range query {
-		if !slices.Contains(e.parameters, name) || len(values) > 1 {
+		if !slices.Contains(e.parameters, name) || len(values) > 1 && !slices.Contains(members.Keys, name) {
 			return newError(CodeBadRequest, "the parameter %q is unknown or repeated", name)
 		}
 	}
@@ -181,16 +164,6 @@ func askLoop[T any](ctx context.Context, h *handler, call func() (T, error)) (T,
 		return result, err
 	case <-ctx.Done():
 		return timeout()
-	}
-}
-
-// acquireStream counts a request for MaxStreams until release is called.
-func (h *handler) acquireStream() (release func(), err error) {
-	select {
-	case h.streams <- struct{}{}:
-		return func() { <-h.streams }, nil
-	default:
-		return nil, newError(CodeBusy, "%d requests already wait or read events: try again later", cap(h.streams))
 	}
 }
 

@@ -282,8 +282,11 @@ func TestKVFailedWaitSaysThatTheWriteHasHappened(t *testing.T) {
 			t.Error(err)
 		}
 
-		// A stream takes the only place for long requests.
+		// A stream and a command take the only places for long requests.
 		k.watch("")("n+2", "complete")
+		release, err := k.handler.(*handler).acquireCommand(t.Context())
+		must(t, err)
+		defer release()
 		if err := k.write(1, KVAdd("n", 1)); !isCode(err, CodeBusy) {
 			t.Error(err)
 		}

@@ -140,11 +140,11 @@ func mustEncode(document any) []byte {
 
 // kvLines returns the endpoint for a function that writes lines about the loaded state. It counts for MaxStreams.
 func kvLines(write func(h *handler, r *http.Request, out stream), parameters ...string) endpoint {
-	return endpoint{parameters, func(h *handler, w http.ResponseWriter, r *http.Request) error {
+	return endpoint{parameters: parameters, serve: func(h *handler, w http.ResponseWriter, r *http.Request) error {
 		if _, err := h.loadedKV(); err != nil {
 			return err
 		}
-		release, err := h.acquireStream()
+		release, err := h.acquireStream(r.Context())
 		if err != nil {
 			return err
 		}

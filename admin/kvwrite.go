@@ -170,7 +170,7 @@ func (h *handler) writeKV(ctx context.Context, body *kvRequest) (_ any, err erro
 		return nil, err
 	}
 	if body.Wait != 0 {
-		release, err := h.acquireStream() // before the writes, so that a client may repeat them after CodeBusy
+		release, err := h.acquireCommand(ctx) // before the writes, so that a client may repeat them after CodeBusy
 		if err != nil {
 			return nil, err
 		}

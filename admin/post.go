@@ -125,7 +125,7 @@ type convergeAnswer struct {
 // converge waits until the node has joined and all live members have the same
 // view, or until the client disconnects.
 func (h *handler) converge(ctx context.Context, _ *empty) (any, error) {
-	release, err := h.acquireStream()
+	release, err := h.acquireCommand(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ type joinRequest struct {
 
 // join merges the clusters of other nodes, or ends when the client disconnects.
 func (h *handler) join(ctx context.Context, body *joinRequest) (any, error) {
-	release, err := h.acquireStream()
+	release, err := h.acquireCommand(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ type leaveRequest struct {
 
 // leave closes the cluster state, announces the leave and ends the node. It continues if the client
 // disconnects, because a node that ended without the announcement would be
-// suspected. It does not count for MaxStreams, so that readers cannot prevent it.
+// suspected. It does not count for MaxStreams, so that other requests cannot prevent it.
 func (h *handler) leave(ctx context.Context, body *leaveRequest) (any, error) {
 	timeout := time.Duration(body.Timeout)
 	if timeout == 0 {

@@ -8,7 +8,7 @@ import (
 
 // get returns the endpoint for a function that returns a JSON document.
 func get(read func(h *handler, r *http.Request) (any, error), parameters ...string) endpoint {
-	return endpoint{parameters, func(h *handler, w http.ResponseWriter, r *http.Request) error {
+	return endpoint{parameters: parameters, serve: func(h *handler, w http.ResponseWriter, r *http.Request) error {
 		document, err := read(h, r)
 		if err != nil {
 			return err
@@ -40,8 +40,6 @@ func (h *handler) serveMetrics(w http.ResponseWriter, r *http.Request) error {
 	h.metrics.ServeHTTP(w, r)
 	return nil
 }
-
-func (h *handler) members(*http.Request) (any, error) { return h.node.View(), nil }
 
 // Metadata is the metadata that a member publishes, with its health.
 type Metadata struct {

@@ -7,9 +7,14 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
-	"github.com/hearsay-gossip/hearsay/status"
+	"github.com/hearsay-gossip/hearsay/internal/httpserver"
 )
+
+// connectionGrace is the time that a client has for its first or next request before a new connection can replace its
+// own. So a burst of clients waits in the queue of the listener, and disconnects no command.
+const connectionGrace = 250 * time.Millisecond
 
 // Serve serves the handler on a listener from Listen until ctx ends. It then
 // ends the streams of events, completes the other running requests and closes
@@ -19,8 +24,8 @@ import (
 // returns ErrNotLoopback. A request over TCP must have localhost or a loopback
 // address in its Host header. This protects against web pages that reach the
 // API under their own host name. At most 64 connections are open at the same
-// time. A further one replaces the connection that has had no request for the
-// longest time.
+// time, apart from those of the requests that count for Config.MaxStreams. A
+// further one replaces the connection that has had no request for the longest time.
 func Serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
 	if tcp, ok := listener.Addr().(*net.TCPAddr); ok {
 		if !tcp.IP.IsLoopback() {
@@ -30,7 +35,7 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler) err
 	} else if listener.Addr().Network() != "unix" {
 		return errors.Join(notLoopback(listener.Addr().String()), listener.Close())
 	}
-	return status.Serve(ctx, listener, handler)
+	return httpserver.Serve(ctx, listener, handler, connectionGrace)
 }
 
 // requireLocalHost refuses requests whose Host header is not this host.

@@ -71,8 +71,8 @@ func TestStreamEndsWhenClientDisconnects(t *testing.T) {
 				if !isCode(err, CodeBusy) {
 					t.Errorf("a second reader got %+v, %v", second, err)
 				}
-				if _, err := client.WaitConverged(testenv.Context(t)); !isCode(err, CodeBusy) {
-					t.Errorf("converge: %v", err)
+				if _, err := client.WaitConverged(testenv.Context(t)); err != nil {
+					t.Errorf("converge beside a reader: %v", err)
 				}
 				break
 			}

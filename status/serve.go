@@ -2,23 +2,10 @@ package status
 
 import (
 	"context"
-	"errors"
-	"log/slog"
 	"net"
 	"net/http"
-	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/logqueue"
-)
-
-// Limits of a server.
-const (
-	maxConnections = 64
-	maxHeaderBytes = 16 << 10
-	headerTimeout  = 5 * time.Second
-	idleTimeout    = time.Minute
-	// shutdownTimeout is how long Serve waits for running requests when it stops.
-	shutdownTimeout = 5 * time.Second
+	"github.com/hearsay-gossip/hearsay/internal/httpserver"
 )
 
 // Serve serves a handler on a listener until ctx ends. It then ends the contexts of
@@ -28,31 +15,5 @@ const (
 // At most 64 connections are open at the same time. A further one replaces the connection
 // that has had no request for the longest time. If all have a running request, it waits.
 func Serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	connections := newLimitedListener(listener)
-	server := &http.Server{
-		Handler:           handler,
-		ReadHeaderTimeout: headerTimeout,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeaderBytes,
-		BaseContext:       func(net.Listener) context.Context { return ctx },
-		ConnState:         connections.setState,
-		// The server logs when it cannot accept a connection, and Shutdown waits for that.
-		ErrorLog: slog.NewLogLogger(logqueue.Wrap(slog.Default()).Handler(), slog.LevelError),
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- server.Serve(connections) }()
-	select {
-	case err := <-ended:
-		return errors.Join(err, server.Close())
-	case <-ctx.Done():
-	}
-	shutdown, stop := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
-	defer stop()
-	if err := server.Shutdown(shutdown); err != nil {
-		_ = server.Close() // ends the remaining requests
-	}
-	<-ended
-	return nil
+	return httpserver.Serve(ctx, listener, handler, 0)
 }

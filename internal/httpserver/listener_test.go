@@ -1,7 +1,8 @@
-package status
+package httpserver
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -12,6 +13,11 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
+
+// withGrace returns Serve for testnode.Serve.
+func withGrace(grace time.Duration) func(context.Context, net.Listener, http.Handler) error {
+	return func(ctx context.Context, l net.Listener, h http.Handler) error { return Serve(ctx, l, h, grace) }
+}
 
 // openConnection is the client's end of a connection to a server.
 type openConnection struct {
@@ -51,7 +57,7 @@ func (c *openConnection) readAnswer() {
 
 func TestLongestIdleConnectionIsClosedForNewOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		address := testnode.Serve(t, Serve, http.NotFoundHandler())
+		address := testnode.Serve(t, withGrace(0), http.NotFoundHandler())
 		use := func(c *openConnection) *openConnection {
 			c.request()
 			c.readAnswer()
@@ -76,7 +82,7 @@ func TestLongestIdleConnectionIsClosedForNewOne(t *testing.T) {
 func TestConnectionWaitsWhileAllOthersHaveRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		started, finish := make(chan struct{}), make(chan struct{})
-		address := testnode.Serve(t, Serve, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { started <- struct{}{}; <-finish }))
+		address := testnode.Serve(t, withGrace(0), http.HandlerFunc(func(http.ResponseWriter, *http.Request) { started <- struct{}{}; <-finish }))
 		var busy []*openConnection
 		for range maxConnections {
 			c := connect(t, address)

@@ -1,0 +1,52 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+func init() { reading(http.MethodGet, "/v1/events", endpoint{serve: (*handler).serveEvents}) }
+
+// serveEvents writes the events of the node, one JSON object per line, until
+// the client disconnects or the node ends. Each reader has its own buffer,
+// which drops the oldest events if the reader is slow.
+func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request) error {
+	release, err := h.acquireStream(r.Context())
+	if err != nil {
+		return err
+	}
+	defer release()
+	if h.beginStream(w, typeLines); r.Method != http.MethodHead {
+		h.writeEvents(r.Context(), w)
+	}
+	return nil
+}
+
+func (h *handler) writeEvents(ctx context.Context, w http.ResponseWriter) {
+	// If the node has ended, ctx does not stop the stream: a server that stops
+	// with its node still sends the last events.
+	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		if h.node.Err() == nil {
+			cancel()
+		}
+	})()
+	control, encoder := http.NewResponseController(w), json.NewEncoder(w)
+	writeEvent := func(event Event) bool {
+		h.setWriteDeadline(w)
+		return encoder.Encode(event) == nil && control.Flush() == nil
+	}
+	for event := range h.node.Events(reading, h.EventBuffer) {
+		if !writeEvent(Event{At: timeOf(event, time.Now()), Event: event}) {
+			return
+		}
+	}
+	if reading.Err() == nil {
+		<-h.node.Done()
+		writeEvent(Event{At: time.Now(), Event: Ended{Reason: fmt.Sprint(h.node.Err())}})
+	}
+}

@@ -1,0 +1,76 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+)
+
+// Member is a member with the metadata that it publishes.
+//
+//	type Member struct {
+//		hearsay.Member
+//		Roles      []string
+//		Labels     map[string]string
+//		AppVersion string
+//	}
+type Member = members.Member
+
+// Filter selects the members that meet all its fields. The zero value selects all members.
+//
+//	type Filter struct {
+//		Role      []string         // the member has all these roles
+//		Label     []string         // it has all these labels: NAME=VALUE, or NAME for any value
+//		Service   []string         // it has all these services
+//		Zone      []string         // it is in one of these zones
+//		Status    []hearsay.Status // it has one of these statuses
+//		Health    []hearsay.Health // it has one of these healths
+//		Available bool             // hearsay.Member.Available is true
+//	}
+type Filter = members.Filter
+
+func init() { reading(http.MethodGet, "/v1/members", get((*handler).members, members.Keys...)) }
+
+// memberList is the answer of /v1/members. It has all fields of the JSON of a hearsay.View.
+type memberList struct {
+	Version     uint64               `json:"version"`
+	Hash        hash                 `json:"hash"`
+	Self        string               `json:"self"`
+	ObservedAt  time.Time            `json:"observed_at"`
+	Members     []Member             `json:"members"`
+	Gone        []Member             `json:"gone,omitempty"`
+	Quarantines []hearsay.Quarantine `json:"quarantines,omitempty"`
+}
+
+func (h *handler) members(r *http.Request) (any, error) {
+	filter, err := members.ParseQuery(r.URL.Query())
+	if err != nil {
+		return nil, newError(CodeBadRequest, "invalid filter: %v", err)
+	}
+	view := h.node.View()
+	return memberList{
+		Version: view.Version, Hash: hash(view.Hash), Self: view.Self, ObservedAt: view.ObservedAt, Quarantines: view.Quarantines,
+		Members: members.Select(h.node, view.Members(), filter), Gone: members.Select(h.node, view.Gone(), filter),
+	}, nil
+}
+
+// FindMembers returns the members that match a filter, with their metadata: the live ones, and then those that are gone.
+// With a node of an earlier version, the error has CodeNotFound.
+func (c *Client) FindMembers(ctx context.Context, filter Filter) ([]Member, error) {
+	if err := filter.Check(); err != nil {
+		return nil, newError(CodeBadRequest, "invalid filter: %v", err)
+	}
+	var list memberList
+	err := c.get(ctx, "/v1/members", filter.Query(), &list)
+	all := slices.Concat(list.Members, list.Gone)
+	// An earlier version refuses each parameter, and answers without roles.
+	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == CodeBadRequest || len(all) > 0 && all[0].Roles == nil {
+		return nil, newError(CodeNotFound, "the node at %s runs an earlier version of hearsay, which lists members without their metadata and cannot filter them: upgrade it", c.address)
+	}
+	return all, err
+}
