@@ -13,6 +13,7 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
