@@ -88,6 +88,8 @@ type custody struct {
 	// keepsUntilRelease: a shard stays in held and claimed when another member becomes its first owner. Holds is false
 	// then, but package sharded can finish its changes, because no other member takes the shard.
 	keepsUntilRelease bool
+	// promises has the shards that it still claims because of Shards.Promise.
+	promises promises
 	// fresh has the shards that it has got by an offer within the last Lag, each with its review, if keepsUntilRelease. It
 	// also keeps these against the claim of a member that has not seen its own yet. That member takes nothing (rule 3).
 	fresh map[int]int
@@ -143,6 +145,7 @@ func newCustody(shards int, hasHandover bool) *custody {
 		owned: newBitset(shards), released: newBitset(shards),
 		claims: map[int]claim{}, outgoing: map[int]outgoing{}, incoming: map[int]incoming{},
 		vacated: map[int]int{}, fresh: map[int]int{}, lastOthers: newBitset(shards),
+		promises: promises{shards: newBitset(shards), endedIn: map[int]int{}},
 	}
 }
 
@@ -164,7 +167,7 @@ func (c *custody) setTable(t *Table, self string) {
 func (c *custody) wanted(at int) uint64 { return c.owned[at] &^ c.released[at] }
 
 // giveUp stops holding the shards that this member no longer owns, or that another member claims. It withdraws the
-// claims of the former, unless they are reserved, and reports whether it has withdrawn any.
+// claims of the former, unless they are reserved or promised, and reports whether it has withdrawn any.
 func (c *custody) giveUp(others bitset) (hasChanged bool) {
 	for at := range c.claimed {
 		moved := c.claimed[at] &^ c.wanted(at)
@@ -182,7 +185,7 @@ func (c *custody) giveUp(others bitset) (hasChanged bool) {
 			c.held.remove(shard)
 			c.needsExpiry, c.hasHeldChanged = true, true
 		}
-		lost := moved &^ c.reserved[at]
+		lost := moved &^ c.reserved[at] &^ c.promises.shards[at]
 		for shard := range shardsIn(at, lost) {
 			delete(c.claims, shard)
 		}

@@ -50,6 +50,8 @@
 //
 // Without such a check, a single late write is possible after a pause.
 //
+// [Shards.Promise] gives the same answer for a service in another process, with the time for which it stays true.
+//
 // # Data that moves with its shard
 //
 // Package placement/sharded moves the data and the requests of a service. This is the mechanism below it.

@@ -66,6 +66,9 @@ func (s *Shards) review() {
 	}
 	r.setTable(s.Table(), s.self)
 	hasChanged := r.giveUp(others)
+	if r.promises.noteEnded(r.held, review) {
+		s.reviewAfter(r.promises.lifetime, func() { r.promises.expire(review) })
+	}
 	if isInContact {
 		hasChanged = r.claimFree(others, now) || hasChanged
 	}

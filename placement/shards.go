@@ -122,8 +122,9 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 }
 
 // Close closes the placement on this node. The other members take over its shards. Further
-// calls do nothing.
+// calls do nothing. If the node has given a Promise, Close first waits until that has run out.
 func (s *Shards) Close() {
+	s.endPromises()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.isClosed {
