@@ -24,14 +24,41 @@ type placementList struct {
 	Placements []Placement `json:"placements"`
 }
 
+// tables returns the owners of all placements of the cluster. For its own ones, the node's settings count.
+func (h *handler) tables(ctx context.Context) (map[string]*placement.Table, error) {
+	tables, err := askLoop(ctx, h, func() (map[string]*placement.Table, error) { return placement.Inspect(h.node) })
+	if err != nil {
+		return nil, err
+	}
+	for name, own := range h.Placements {
+		tables[name] = own.Table()
+	}
+	return tables, nil
+}
+
+// table returns the owners of one placement. It computes them only if the node has not opened the placement.
+func (h *handler) table(ctx context.Context, name string) (*placement.Table, error) {
+	if own := h.Placements[name]; own != nil {
+		return own.Table(), h.node.Err()
+	}
+	tables, err := h.tables(ctx)
+	if err == nil && tables[name] == nil {
+		err = newError(CodeUnknownPlacement, "unknown placement %q: this node knows %q; give one of them as ?placement=NAME, or start the agent with -placement",
+			name, slices.Sorted(maps.Keys(tables)))
+	}
+	return tables[name], err
+}
+
+func epochOf(table *placement.Table) string { return fmt.Sprintf("%016x", table.Epoch()) }
+
 func (h *handler) placements(r *http.Request) (any, error) {
-	tables, err := askLoop(r.Context(), h, func() (map[string]*placement.Table, error) { return placement.Inspect(h.node) })
+	tables, err := h.tables(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	list := placementList{Placements: []Placement{}}
 	for _, name := range slices.Sorted(maps.Keys(tables)) {
-		p := Placement{Name: name, Epoch: fmt.Sprintf("%016x", tables[name].Epoch())}
+		p := Placement{Name: name, Epoch: epochOf(tables[name])}
 		for shard := range tables[name].Shards() {
 			p.Owners = append(p.Owners, tables[name].OwnersOf(shard))
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/keys"
 )
 
 // post returns the endpoint for a function with a JSON body. Each call is
@@ -160,7 +161,7 @@ type leaveRequest struct {
 	Timeout duration `json:"timeout,omitempty"`
 }
 
-// leave closes the cluster state, announces the leave and ends the node. It continues if the client
+// leave passes on the keys, closes the cluster state, announces the leave and ends the node. It continues if the client
 // disconnects, because a node that ended without the announcement would be
 // suspected. It does not count for MaxStreams, so that other requests cannot prevent it.
 func (h *handler) leave(ctx context.Context, body *leaveRequest) (any, error) {
@@ -171,7 +172,12 @@ func (h *handler) leave(ctx context.Context, body *leaveRequest) (any, error) {
 	if timeout < 0 || timeout > MaxLeaveTimeout {
 		return nil, newError(CodeBadRequest, "timeout is %v: give a duration above 0 and up to %v", timeout, MaxLeaveTimeout)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	ctx, end := context.WithoutCancel(ctx), time.Now().Add(timeout)
+	draining, cancel := context.WithTimeout(ctx, timeout/2)
+	defer cancel()
+	keys.Stop(draining, h.node, h.Placements)
+	timeout = max(time.Until(end), timeout/2) // Stop can take longer
+	ctx, cancel = context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if h.ClusterState != nil {
 		closing, cancel := context.WithTimeout(ctx, timeout/2) // the announcement needs time, too

@@ -1,14 +1,55 @@
 package main
 
-import "context"
+import (
+	"cmp"
+	"context"
+	"time"
 
-// placementsPart is the part of the agent for placements.
-type placementsPart struct{}
+	"github.com/hearsay-gossip/hearsay/internal/agent/keys"
+	"github.com/hearsay-gossip/hearsay/membership"
+	"github.com/hearsay-gossip/hearsay/placement"
+)
 
-func (*placementsPart) register(agentFlags) {}
+// placementsPart makes the agent take part in placements.
+type placementsPart struct {
+	configs []placement.Config
+	agent   *runningAgent
+}
 
-func (*placementsPart) prepare(*agentConfig) error { return nil }
+func (*placementsPart) register(flags agentFlags) {
+	flags.entries("placement", "agent.placements", "own and hold keys in a placement with these `fields`, such as name=jobs,shards=4096,copies=2,weight=100,role=worker (repeatable)")
+}
 
-func (*placementsPart) start(context.Context, *runningAgent) error { return nil }
+func (p *placementsPart) prepare(c *agentConfig) error {
+	for _, s := range c.agent.Placements.All {
+		config := placement.Config{Name: s.Name, Shards: s.Shards, Copies: s.Copies, Weight: s.Weight}
+		if s.Role != "" {
+			config.Filter = placement.Role(s.Role)
+		}
+		p.configs = append(p.configs, config)
+	}
+	return nil
+}
 
-func (*placementsPart) stop(context.Context) {}
+// beforeStart lets the answers of an earlier process run out. That process has ended, because this one has its admin address.
+func (p *placementsPart) beforeStart(ctx context.Context, c *agentConfig) error {
+	if len(p.configs) == 0 || c.node.Observer {
+		return nil
+	}
+	select {
+	case <-time.After(keys.StartDelay(cmp.Or(c.node.ProbeInterval, membership.DefaultProbeInterval))):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (p *placementsPart) start(_ context.Context, r *runningAgent) (err error) {
+	p.agent = r
+	r.admin.Placements, err = keys.Open(r.node, p.configs)
+	return err
+}
+
+func (p *placementsPart) stop(ctx context.Context) {
+	keys.Stop(ctx, p.agent.node, p.agent.admin.Placements)
+}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
@@ -20,10 +22,11 @@ func shardsCommand(h host) *cobra.Command {
 		Short: "Show which members are responsible for the shards, or for a key",
 		Long: `shards lists the placements that the members of the cluster have opened, and how many shards
 each member owns. FIRST counts the shards of which it is the first owner. With KEY, shards
-prints the shard and the owners of this key, the first owner first.
+prints the shard and the owners of this key, the first owner first, and their addresses. If
+the agent holds the key, it adds the fencing token, and for how long that answer is valid.
 
 Placements with a filter of their own are missing, except for the filter by a role. So are
-very large ones.`,
+very large ones, unless the agent takes part in them.`,
 		Example: `  hearsay shards
   hearsay shards user-17`,
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
@@ -31,33 +34,90 @@ very large ones.`,
 		switch {
 		case err != nil:
 			return err
-		case asJSON:
-			return printJSON(stdout, placements)
-		case len(placements) == 0:
+		case len(placements) == 0 && !asJSON:
 			_, err := fmt.Fprintln(stdout, "no member has opened a placement")
 			return err
+		case len(operands) > 0:
+			return showKey(ctx, node, stdout, placements, []byte(operands[0]), asJSON)
+		case asJSON:
+			return printJSON(stdout, placements)
 		}
 		for _, p := range placements {
-			if len(operands) > 0 {
-				shard := placement.ShardOf([]byte(operands[0]), len(p.Owners))
-				fmt.Fprintf(stdout, "%sshard %d of %d: %s\n", placementName(p), shard, len(p.Owners), words(p.Owners[shard]))
-			} else if err := printPlacement(stdout, p); err != nil {
+			if err := printPlacement(stdout, p); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array: each placement with name, epoch, and the owners of each shard")
+	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array: each placement with name, epoch, and the owners of each shard; with KEY, the answer of /v1/owners for each")
 	return c
+}
+
+// showKey prints the owners of a key in each placement.
+func showKey(ctx context.Context, node *admin.Client, w io.Writer, placements []admin.Placement, key []byte, asJSON bool) error {
+	all := []admin.Ownership{}
+	for _, p := range placements {
+		o, err := node.Owners(ctx, p.Name, key)
+		if refusal, ok := errors.AsType[*admin.Error](err); ok && refusal.Code == admin.CodeNotFound {
+			o, err = ownershipAtOlderAgent(ctx, node, p, key)
+		}
+		if err != nil {
+			return err
+		}
+		all = append(all, o)
+	}
+	if asJSON {
+		return printJSON(w, all)
+	}
+	for _, o := range all {
+		printOwnership(w, o)
+	}
+	return nil
+}
+
+// ownershipAtOlderAgent computes the answer of an agent that lacks /v1/owners, and so holds no key.
+func ownershipAtOlderAgent(ctx context.Context, node *admin.Client, p admin.Placement, key []byte) (admin.Ownership, error) {
+	view, err := node.Members(ctx)
+	if err != nil {
+		return admin.Ownership{}, err
+	}
+	o := admin.Ownership{Name: p.Name, Epoch: p.Epoch, Shard: placement.ShardOf(key, len(p.Owners)), Shards: len(p.Owners), Owners: []hearsay.Member{}}
+	for _, id := range p.Owners[o.Shard] {
+		m, _ := view.Get(id)
+		m.ID = id
+		o.Owners = append(o.Owners, m)
+	}
+	return o, nil
+}
+
+// printOwnership prints a line with the owners, and below it one for each owner that has services.
+func printOwnership(w io.Writer, o admin.Ownership) {
+	var ids []string
+	for _, m := range o.Owners {
+		ids = append(ids, m.ID)
+	}
+	fmt.Fprintf(w, "%sshard %d of %d: %s\n", placementName(o.Name), o.Shard, o.Shards, words(ids))
+	for _, m := range o.Owners {
+		var services []string
+		for _, s := range m.Services {
+			services = append(services, s.Name+"="+s.Address.String())
+		}
+		if len(services) > 0 {
+			fmt.Fprintf(w, "  %s: %s\n", word(m.ID), words(services))
+		}
+	}
+	if o.Holds {
+		fmt.Fprintf(w, "  this agent holds the key: fencing token %d, valid for %.3f s\n", o.Fence, o.ValidSeconds)
+	}
 }
 
 // placementName returns the start of a line about a placement. Most clusters have one, without
 // a name.
-func placementName(p admin.Placement) string {
-	if p.Name == "" {
+func placementName(name string) string {
+	if name == "" {
 		return ""
 	}
-	return "placement " + word(p.Name) + ", "
+	return "placement " + word(name) + ", "
 }
 
 // printPlacement prints the number of shards of each owner.
@@ -71,7 +131,7 @@ func printPlacement(w io.Writer, p admin.Placement) error {
 			}
 		}
 	}
-	fmt.Fprintf(w, "%s%d shards, epoch %s\n", placementName(p), len(p.Owners), p.Epoch)
+	fmt.Fprintf(w, "%s%d shards, epoch %s\n", placementName(p.Name), len(p.Owners), p.Epoch)
 	table := newTable(w, "MEMBER\tFIRST\tALL")
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		fmt.Fprintf(table, "%s\t%d\t%d\n", word(id), first[id], all[id])

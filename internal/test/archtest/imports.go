@@ -67,6 +67,7 @@ var importRules = []importRule{
 	{from: "internal/test/testenv", because: "tests of all packages and modules use it"},
 	{from: "internal/test/testenv/property", own: []string{"internal/test/testenv"}, third: []string{"pgregory.net/rapid"},
 		because: "it only gives rapid its seed"},
+	{from: "internal/test/openapi", third: []string{"go.yaml.in/yaml/v3"}, because: "it only reads the description of the admin API, for tests"},
 	{from: "internal/test/memnet", because: "tests of all transports and servers use it"},
 	{from: "internal/test/testnode", own: []string{"internal/test/memnet", "internal/test/testenv"},
 		because: "tests of the root package use it, too"},

@@ -1,0 +1,63 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+func init() { reading(http.MethodGet, "/v1/owners", get((*handler).owners, "placement", "key")) }
+
+// Ownership tells which members are responsible for a key.
+type Ownership struct {
+	// Name and Epoch are those of the Placement.
+	Name  string `json:"name"`
+	Epoch string `json:"epoch"`
+	// Shard is the shard of the key, and Shards the number of all shards.
+	Shard  int `json:"shard"`
+	Shards int `json:"shards"`
+	// Owners has the first owner first. It is empty if no member may own shards.
+	Owners []hearsay.Member `json:"owners"`
+	// Holds reports whether the node holds the key. It is false for a placement that is not in Config.Placements.
+	Holds bool `json:"holds"`
+	// Fence is the fencing token, and ValidSeconds the time in which no other member holds the key, counted from before
+	// the request. Both are 0 unless Holds is true. See placement.Shards.Promise.
+	Fence        uint64  `json:"fence"`
+	ValidSeconds float64 `json:"valid_seconds"`
+}
+
+func (h *handler) owners(r *http.Request) (any, error) {
+	query := r.URL.Query()
+	if !query.Has("key") {
+		return nil, newError(CodeBadRequest, "key is missing: give ?key=KEY, which may be empty")
+	}
+	name := query.Get("placement")
+	table, err := h.table(r.Context(), name)
+	if err != nil {
+		return nil, err
+	}
+	o := Ownership{
+		Name: name, Epoch: epochOf(table), Shard: table.ShardOf([]byte(query.Get("key"))), Shards: table.Shards(), Owners: []hearsay.Member{},
+	}
+	view := h.node.View()
+	for _, id := range table.OwnersOf(o.Shard) {
+		m, _ := view.Get(id)
+		m.ID = id // the view can be newer than the table
+		o.Owners = append(o.Owners, m)
+	}
+	if own := h.Placements[name]; own != nil && len(o.Owners) > 0 && o.Owners[0].ID == h.node.ID() {
+		fence, valid := own.Promise(o.Shard)
+		o.Holds, o.Fence, o.ValidSeconds = fence != 0, fence, valid.Seconds()
+	}
+	return o, nil
+}
+
+// Owners returns the owners of a key in a placement, and whether the node holds it. With a node of an earlier version, the
+// error has CodeNotFound.
+func (c *Client) Owners(ctx context.Context, placement string, key []byte) (Ownership, error) {
+	var o Ownership
+	err := c.get(ctx, "/v1/owners", url.Values{"placement": {placement}, "key": {string(key)}}, &o)
+	return o, err
+}
