@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
 )
 
 // Event is an event of a node with its time. Its JSON form is one object with
@@ -20,6 +21,16 @@ type Event struct {
 	At    time.Time
 	Event hearsay.Event
 }
+
+// MemberChanged is an event with the whole member. It reports that a member has joined, left, died or restarted, or
+// has changed what it publishes. These events are never lost: a slow reader gets one with the net change of each member.
+//
+//	type MemberChanged struct {
+//		Kinds  []string // joined, left, died, restarted, labels, roles, services, health, version, addresses, status
+//		Member Member   // after the change; one that is no longer live has its last roles, labels and services
+//		Before *Member  // nil if the member was not live
+//	}
+type MemberChanged = changes.Change
 
 // Ended is the last event of a stream. It reports why the node has ended.
 type Ended struct{ Reason string }
@@ -68,6 +79,8 @@ var decoders = map[string]func(text []byte) (hearsay.Event, error){
 	"topology_updated":      decodeLine[topologyLine],
 	"member_status_changed": decodeLine[statusLine],
 	"member_health_changed": decodeLine[healthLine],
+	"member_changed":        decodeLine[changedLine],
+	"members_listed":        decodeLine[listedLine],
 	"converged":             decodeLine[convergedLine],
 	"isolated":              decodeLine[isolatedLine],
 	"majority_lost":         decodeLine[majorityLine],

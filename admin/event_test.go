@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
+	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 )
 
 var update = flag.Bool("update", false, "write the golden files")
@@ -51,11 +53,15 @@ func everyEvent(t testing.TB) []hearsay.Event {
 	full.Joined, full.Dead, full.Left = full.Changed[:2:2], full.Changed[2:3:3], full.Changed[3:]
 	b, d := full.Changed[1], full.Changed[2]
 	address := netip.MustParseAddrPort("10.0.0.9:7946")
+	bare, labelled := members.Describe(b, nil), members.Describe(b, &hearsay.Metadata{Labels: map[string]string{"shard": "7"}})
 	return []hearsay.Event{
 		full,
 		hearsay.TopologyUpdated{View: view, Changed: []hearsay.Member{d}, Dead: []hearsay.Member{d}},
 		hearsay.MemberStatusChanged{Member: b, From: hearsay.StatusUp, At: at},
 		hearsay.MemberHealthChanged{Member: b, From: hearsay.HealthDegraded, At: at},
+		changes.List{Members: []Member{bare}},
+		MemberChanged{Kinds: []string{"joined"}, Member: bare},
+		MemberChanged{Kinds: []string{"labels"}, Member: labelled, Before: &bare},
 		hearsay.Converged{Version: 3, Hash: 0xabc, Members: 4, At: at},
 		hearsay.Isolated{},
 		hearsay.Isolated{Recovered: true},

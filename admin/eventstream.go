@@ -6,26 +6,35 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
 )
 
-func init() { reading(http.MethodGet, "/v1/events", endpoint{serve: (*handler).serveEvents}) }
+func init() {
+	reading(http.MethodGet, "/v1/events", endpoint{parameters: []string{"members"}, serve: (*handler).serveEvents})
+}
 
 // serveEvents writes the events of the node, one JSON object per line, until
 // the client disconnects or the node ends. Each reader has its own buffer,
-// which drops the oldest events if the reader is slow.
+// which drops the oldest events if the reader is slow. Changes of members are combined instead.
 func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request) error {
+	query := r.URL.Query()
+	isListed := query.Get("members") == "true"
+	if query.Has("members") && !isListed && query.Get("members") != "false" {
+		return newError(CodeBadRequest, "members is %q: give true or false", query.Get("members"))
+	}
 	release, err := h.acquireStream(r.Context())
 	if err != nil {
 		return err
 	}
 	defer release()
 	if h.beginStream(w, typeLines); r.Method != http.MethodHead {
-		h.writeEvents(r.Context(), w)
+		h.writeEvents(r.Context(), w, isListed)
 	}
 	return nil
 }
 
-func (h *handler) writeEvents(ctx context.Context, w http.ResponseWriter) {
+func (h *handler) writeEvents(ctx context.Context, w http.ResponseWriter, isListed bool) {
 	// If the node has ended, ctx does not stop the stream: a server that stops
 	// with its node still sends the last events.
 	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -40,7 +49,7 @@ func (h *handler) writeEvents(ctx context.Context, w http.ResponseWriter) {
 		h.setWriteDeadline(w)
 		return encoder.Encode(event) == nil && control.Flush() == nil
 	}
-	for event := range h.node.Events(reading, h.EventBuffer) {
+	for event := range changes.Events(reading, h.node, h.EventBuffer, isListed) {
 		if !writeEvent(Event{At: timeOf(event, time.Now()), Event: event}) {
 			return
 		}

@@ -20,7 +20,8 @@ var ErrDisconnected = errors.New("admin: the stream of events was interrupted")
 
 // Events returns an iterator over the events of the node, like Node.Events. The
 // first event is a full TopologyUpdated, and another one follows each Lagged.
-// Each TopologyUpdated has the complete View.
+// Each TopologyUpdated has the complete View. A MemberChanged reports each change
+// of a member with its roles and labels.
 //
 // The loop ends with ctx. If the node has ended, the last event is Ended. An
 // error comes with a zero Event and ends the loop.

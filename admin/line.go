@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
 )
 
 // The JSON forms of the events, one type for each name. Their fields are
@@ -46,6 +47,16 @@ type healthLine struct {
 	header
 	Member hearsay.Member `json:"member"`
 	From   hearsay.Health `json:"from"`
+}
+
+type changedLine struct {
+	header
+	MemberChanged
+}
+
+type listedLine struct {
+	header
+	Members []Member `json:"members"`
 }
 
 type convergedLine struct {
@@ -146,6 +157,10 @@ func lineOf(at time.Time, event hearsay.Event) any {
 		return statusLine{named("member_status_changed"), e.Member, e.From}
 	case hearsay.MemberHealthChanged:
 		return healthLine{named("member_health_changed"), e.Member, e.From}
+	case MemberChanged:
+		return changedLine{named("member_changed"), e}
+	case changes.List:
+		return listedLine{named("members_listed"), e.Members}
 	case hearsay.Converged:
 		return convergedLine{named("converged"), e.Version, hash(e.Hash), e.Members}
 	case hearsay.Isolated:
@@ -234,6 +249,10 @@ func (l statusLine) event() (hearsay.Event, error) {
 func (l healthLine) event() (hearsay.Event, error) {
 	return hearsay.MemberHealthChanged{Member: l.Member, From: l.From, At: l.At}, nil
 }
+
+func (l changedLine) event() (hearsay.Event, error) { return l.MemberChanged, nil }
+
+func (l listedLine) event() (hearsay.Event, error) { return changes.List{Members: l.Members}, nil }
 
 func (l convergedLine) event() (hearsay.Event, error) {
 	return hearsay.Converged{Version: l.Version, Hash: uint64(l.Hash), Members: l.Members, At: l.At}, nil

@@ -5,12 +5,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 )
 
@@ -23,8 +27,9 @@ func watchCommand(h host) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "watch",
 		Short: "Print the changes of a running cluster until interrupted",
-		Long: `watch prints the live members, and then one line for each change. With -json it prints
-every event of the node.` + clusterHelp,
+		Long: `watch prints the live members, and then a line for each change of a member's status, health,
+roles, labels, services or version. With -json it prints every event of the node; the event
+member_changed has the whole member.` + clusterHelp,
 		Example: `  hearsay watch
   hearsay watch -config node.yaml -json`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -58,7 +63,7 @@ func (c *clusterFlags) watch(ctx context.Context, printEvent func(source, admin.
 		return err
 	}
 	defer node.Close()
-	for event := range node.Events(ctx, watchBuffer) {
+	for event := range changes.Events(ctx, node, watchBuffer, false) {
 		if err := printEvent(observer{node}, admin.Event{At: time.Now(), Event: event}); err != nil {
 			return err
 		}
@@ -118,6 +123,8 @@ func (p *changePrinter) text(event hearsay.Event) string {
 			return ""
 		}
 		return fmt.Sprintf("member %s: health %v, was %v", word(e.Member.ID), e.Member.Health, e.From)
+	case admin.MemberChanged:
+		return memberText(e)
 	case hearsay.Isolated:
 		return choose(e.Recovered, "a member answers again: the node is no longer isolated", "isolated: no other member answers")
 	case hearsay.MajorityLost:
@@ -199,4 +206,67 @@ func (p *changePrinter) statusText(e hearsay.MemberStatusChanged) string {
 		text += "; health " + e.Member.Health.String()
 	}
 	return text
+}
+
+// memberText describes what a member publishes: all of it for a new process, and otherwise what has changed. Other
+// events report its status and its health.
+func memberText(c admin.MemberChanged) string {
+	if !c.Member.Status.Live() {
+		return ""
+	}
+	var parts []string
+	isNew := c.Before == nil || c.Has(changes.Restarted)
+	if c.Has(changes.Restarted) {
+		parts = append(parts, "restarted")
+	}
+	for _, kind := range []string{changes.Roles, changes.Labels, changes.Services, changes.Version, changes.Addresses} {
+		switch now := published(c.Member, kind); {
+		case isNew && len(now) > 0 && (kind != changes.Addresses || c.Has(kind)):
+			parts = append(parts, kind+" "+someWords(now))
+		case isNew || !c.Has(kind):
+		case kind == changes.Labels || kind == changes.Services:
+			before := published(*c.Before, kind)
+			parts = append(parts, fmt.Sprintf("%s %s, was %s", kind, someWords(without(now, before)), someWords(without(before, now))))
+		default:
+			parts = append(parts, fmt.Sprintf("%s %s, was %s", kind, someWords(now), someWords(published(*c.Before, kind))))
+		}
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("member %s: %s", word(c.Member.ID), strings.Join(parts, "; "))
+}
+
+// published returns the texts of a member that belong to a kind of change.
+func published(m admin.Member, kind string) (texts []string) {
+	switch kind {
+	case changes.Roles:
+		return m.Roles
+	case changes.Labels:
+		for _, name := range slices.Sorted(maps.Keys(m.Labels)) {
+			texts = append(texts, name+"="+m.Labels[name])
+		}
+	case changes.Services:
+		for _, s := range m.Services {
+			texts = append(texts, fmt.Sprintf("%s=%v", s.Name, s.Address))
+		}
+	case changes.Version:
+		if m.AppVersion != "" {
+			return []string{m.AppVersion}
+		}
+	case changes.Addresses:
+		for _, e := range m.Endpoints {
+			texts = append(texts, e.Address.String())
+		}
+	}
+	return texts
+}
+
+// without returns the texts that are not among the others.
+func without(texts, others []string) []string {
+	others = slices.Sorted(slices.Values(others))
+	return slices.DeleteFunc(slices.Clone(texts), func(text string) bool {
+		_, found := slices.BinarySearch(others, text)
+		return found
+	})
 }

@@ -11,6 +11,7 @@ import (
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 )
 
 func TestEventTexts(t *testing.T) {
@@ -19,6 +20,10 @@ func TestEventTexts(t *testing.T) {
 	c, _ := view.Get("c")
 	address := netip.MustParseAddrPort("10.0.0.9:7946")
 	at := time.Date(2026, 11, 22, 10, 0, 0, 250e6, time.UTC)
+	plain := members.Describe(gossip.Member{ID: "b", Status: gossip.StatusUp}, nil)
+	old := members.Describe(plain.Member, &gossip.Metadata{Roles: []string{"web"}, Labels: map[string]string{"a": "1", "b": "2"}})
+	changed := members.Describe(plain.Member, &gossip.Metadata{Labels: map[string]string{"a": "1", "b": "x\n"}, Version: "1.2"})
+	changed.Services = []gossip.Service{{Name: "http", Address: address}}
 	for _, test := range []struct {
 		event gossip.Event
 		text  string
@@ -27,6 +32,10 @@ func TestEventTexts(t *testing.T) {
 		{gossip.MemberStatusChanged{Member: b, From: gossip.StatusUp}, "member b: status suspect, was up; accused by a c"},
 		{gossip.MemberStatusChanged{Member: gossip.Member{ID: "x\n"}, From: gossip.StatusDead}, `member "x\n": status unknown, was dead`},
 		{gossip.MemberHealthChanged{Member: c, From: gossip.HealthHealthy}, "member c: health degraded, was healthy"},
+		{admin.MemberChanged{Kinds: []string{"joined"}, Member: old}, "member b: roles web; labels a=1 b=2"},
+		{admin.MemberChanged{Kinds: []string{"restarted", "labels", "roles"}, Member: plain, Before: &old}, "member b: restarted"},
+		{admin.MemberChanged{Kinds: []string{"labels", "roles", "services", "version"}, Member: changed, Before: &old},
+			`member b: roles -, was web; labels "b=x\n", was b=2; services http=10.0.0.9:7946, was -; version 1.2, was -`},
 		{gossip.Isolated{}, "isolated: no other member answers"},
 		{gossip.Isolated{Recovered: true}, "a member answers again: the node is no longer isolated"},
 		{gossip.MajorityLost{Live: 2, Known: 5}, "fewer than half of the members are live, probably because of a network split: 2 of 5"},
@@ -106,6 +115,11 @@ func TestWatchPrintsEventsUntilInterrupted(t *testing.T) {
 		if !first.Full || first.At.IsZero() || len(first.Changed) != 3 || first.Changed[0].ID != "a" {
 			t.Errorf("%+v", first)
 		}
+		if err := nodes[2].Metadata().SetLabelsEntry("shard", "7"); err != nil {
+			t.Fatal(err)
+		}
+		text.await(t, `  member c: labels shard=7, was -$`)
+		object.await(t, `"event":"member_changed","changes":\["labels"\],"member":\{"id":"c",.*"labels":\{"shard":"7"\}`)
 		if err := nodes[2].Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,23 @@
 package settings
 
+import "time"
+
 // Hooks has the settings for the programs that react to changes.
-type Hooks struct{}
+type Hooks struct{ OnEvent []Hook }
+
+// Hook is one event handler.
+type Hook struct {
+	Program string
+	// Changes has the kinds of change that start the program, or is empty for all.
+	Changes []string
+	// Members has the conditions that select the members, such as "role=web".
+	Members []string
+	// Input is "json" or "lines".
+	Input   string
+	Timeout time.Duration
+}
+
+// ChangeKinds returns the kinds of package changes, which package config does not link.
+func ChangeKinds() []string {
+	return []string{"joined", "left", "died", "restarted", "labels", "roles", "services", "health", "version", "addresses", "status"}
+}
