@@ -1,4 +1,64 @@
 package config
 
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
+)
+
 // hookSettings are the agent's settings for the programs that react to changes.
-func hookSettings() []setting { return nil }
+func hookSettings() []setting {
+	return []setting{
+		records("agent.on_event", func(s *Settings) *[]settings.Hook { return &s.agent.Hooks.OnEvent },
+			recordForm[settings.Hook]{fields: hookFields, short: shortHook},
+			"The event handlers: programs that run when members change, as with `-on-event`. An entry can also be one text, "+
+				"such as \"role=web,health: ./alert\"."),
+	}
+}
+
+func hookFields(h *settings.Hook) []setting {
+	return []setting{
+		text("program", 1, 4096, at(&h.Program), "The program and its arguments. No shell runs it.").required(),
+		choices("changes", settings.ChangeKinds(), at(&h.Changes), "The kinds of change that start the program.").withDefault("all"),
+		list("members", "list of conditions", acceptAny, at(&h.Members),
+			"The conditions that a member must meet, such as role=web, label=shard=7 or available. The program sees no other members.").asText().withDefault("all"),
+		choice("input", []string{"json", "lines"}, at(&h.Input), "The format of the program's standard input.").withValue("json"),
+		duration("timeout", 100*time.Millisecond, time.Hour, time.Minute, at(&h.Timeout), "The time after which the program is killed. That counts as a failure."),
+	}
+}
+
+// filterStart matches a word that is more likely a filter than a program. A drive of Windows has one letter.
+var filterStart = regexp.MustCompile(`^[a-z-]{2,}[=,:]`)
+
+// shortHook reads PROGRAM, or "WORD,WORD: PROGRAM".
+func shortHook(entry string) (map[string]string, error) {
+	first, rest, _ := strings.Cut(strings.TrimSpace(entry), " ")
+	words, hasFilter := strings.CutSuffix(first, ":")
+	if !hasFilter {
+		if filterStart.MatchString(first) {
+			return nil, fmt.Errorf("%q begins with a filter: write that without spaces, and end it with a colon and a space, as in \"joined,left,role=web: ./reload\"", notation.Abridge(entry))
+		}
+		return map[string]string{"program": entry}, nil
+	}
+	values, lists := map[string]string{"program": strings.TrimSpace(rest)}, map[string][]string{}
+	for word := range strings.SplitSeq(words, ",") {
+		switch key, value, hasValue := strings.Cut(word, "="); {
+		case word == "":
+			return nil, fmt.Errorf("the filter %q has an empty word: remove a comma, or the colon", notation.Abridge(first))
+		case hasValue && (key == "input" || key == "timeout"):
+			values[key] = value
+		case hasValue || key == "available":
+			lists["members"] = append(lists["members"], word)
+		default:
+			lists["changes"] = append(lists["changes"], word)
+		}
+	}
+	for field, entries := range lists {
+		values[field] = strings.Join(entries, ",")
+	}
+	return values, nil
+}

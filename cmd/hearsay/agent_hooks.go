@@ -1,14 +1,60 @@
 package main
 
-import "context"
+import (
+	"context"
+	"fmt"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/hooks"
+	"github.com/hearsay-gossip/hearsay/internal/agent/program"
+)
+
+const hooksKey = "agent.on_event"
 
 // hooksPart is the part of the agent for the programs that react to changes.
-type hooksPart struct{}
+type hooksPart struct {
+	configured []hooks.Hook
+	runner     *program.Runner
+	set        *hooks.Set
+}
 
-func (*hooksPart) register(agentFlags) {}
+func (*hooksPart) register(flags agentFlags) {
+	flags.entries("on-event", hooksKey, "run a `program` when members change; 'FILTER: PROGRAM' selects changes and members, such as 'joined,left,role=web: ./reload' (repeatable)")
+}
 
-func (*hooksPart) prepare(*agentConfig) error { return nil }
+func (p *hooksPart) prepare(c *agentConfig) (err error) {
+	p.configured, err = configuredHooks(c)
+	return err
+}
 
-func (*hooksPart) start(context.Context, *runningAgent) error { return nil }
+func configuredHooks(c *agentConfig) (all []hooks.Hook, _ error) {
+	for i, entry := range c.agent.Hooks.OnEvent {
+		hook, err := hooks.New(entry, c.directoryOf(hooksKey))
+		if err == nil {
+			err = hook.Check()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s (-on-event), entry %d: %w", hooksKey, i+1, err)
+		}
+		all = append(all, hook)
+	}
+	return all, nil
+}
 
-func (*hooksPart) stop(context.Context) {}
+func (p *hooksPart) start(ctx context.Context, r *runningAgent) error {
+	p.runner = program.NewRunner(program.Config{Limit: hooks.MaxRunning, Node: r.node.ID(), Admin: r.adminAddress})
+	p.set = hooks.NewSet(ctx, r.node, p.runner.Run)
+	p.set.Replace(p.configured)
+	return nil
+}
+
+func (*hooksPart) reloads(key string) bool { return key == hooksKey }
+
+func (p *hooksPart) reload(c *agentConfig) (apply func(), err error) {
+	all, err := configuredHooks(c)
+	return func() { p.set.Replace(all) }, err
+}
+
+func (p *hooksPart) stop(ctx context.Context) {
+	p.set.Stop(ctx)
+	p.runner.Close()
+}
