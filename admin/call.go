@@ -3,33 +3,19 @@ package admin
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
-	"time"
+	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
-
-// Receivers selects the members of a call, and limits its time.
-type Receivers struct {
-	// Members has their IDs. nil stands for all live members. An empty list is refused.
-	Members []string
-	// Timeout is the time after which the node answers for members that have not. It should end before
-	// the context of the request does. 0 is no limit; see Method.CallEach.
-	Timeout time.Duration
-}
-
-// receivers is Receivers in the body of a request.
-type receivers struct {
-	Members []string `json:"members,omitzero"`
-	Timeout duration `json:"timeout,omitempty"`
-}
 
 // Failure is the reason why a call has no response of a member. Failures are stable; messages are not.
 type Failure string
@@ -76,73 +62,98 @@ func failedAnswer(member string, err error) Answer {
 	return a
 }
 
-// beginCall counts a request for MaxStreams, and returns the context of its call. The caller calls end.
-func (h *handler) beginCall(ctx context.Context, to receivers) (_ context.Context, end func(), err error) {
-	switch {
-	case to.Members != nil && len(to.Members) == 0: // a filter without a result must not call everybody
-		return nil, nil, newError(CodeBadRequest, "members is empty: give node IDs, or omit it to call all members")
-	case to.Timeout < 0:
-		return nil, nil, newError(CodeBadRequest, "timeout is %v: give a positive duration", time.Duration(to.Timeout))
-	}
-	release, err := h.acquireCommand(ctx)
-	if err != nil || to.Timeout == 0 {
-		return ctx, release, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(to.Timeout))
-	return ctx, func() { cancel(); release() }, nil
+// callRequest is the body of /v1/call. It has at most one of Request, Text and JSON.
+type callRequest struct {
+	Method  string          `json:"method"`
+	Request []byte          `json:"request,omitempty"`
+	Text    *string         `json:"text,omitempty"`
+	JSON    json.RawMessage `json:"json,omitempty"`
+	receivers
 }
 
-// callRequest is the body of /v1/call.
-type callRequest struct {
-	Method  string `json:"method"`
-	Request []byte `json:"request,omitempty"`
-	receivers
+func (r *callRequest) check() error {
+	switch {
+	case r.Method == "":
+		return newError(CodeBadRequest, "method is missing: give one of the names in /v1/methods")
+	case strings.HasPrefix(r.Method, methods.PrivatePrefix):
+		return newError(CodeBadRequest, "%q is for the members only: give one of the names in /v1/methods", r.Method)
+	case r.Request != nil && (r.Text != nil || r.JSON != nil), r.Text != nil && r.JSON != nil:
+		return newError(CodeBadRequest, "the request has several forms: give one of request, text and json")
+	}
+	return nil
+}
+
+func checkSize(request []byte) error {
+	if len(request) > hearsay.MaxCallBytes {
+		return newError(CodeTooLarge, "the request has %d bytes, and a call at most %d", len(request), hearsay.MaxCallBytes)
+	}
+	return nil
 }
 
 // callAnswer is the answer of /v1/call.
 type callAnswer struct {
-	Answers []Answer `json:"answers"`
+	Answers []memberAnswer `json:"answers"`
+}
+
+// memberAnswer is an Answer whose response can have the form of the request instead.
+type memberAnswer struct {
+	Answer
+	Text *string         `json:"text,omitempty"`
+	JSON json.RawMessage `json:"json,omitempty"`
 }
 
 func (h *handler) call(ctx context.Context, body *callRequest) (any, error) {
-	switch {
-	case body.Method == "":
-		return nil, newError(CodeBadRequest, "method is missing: give one of the names in /v1/methods")
-	case strings.HasPrefix(body.Method, methods.PrivatePrefix):
-		return nil, newError(CodeBadRequest, "%q is for the members only: give one of the names in /v1/methods", body.Method)
-	case len(body.Request) > hearsay.MaxCallBytes:
-		return nil, newError(CodeTooLarge, "the request has %d bytes, and a call at most %d", len(body.Request), hearsay.MaxCallBytes)
+	request := body.Request
+	if body.Text != nil {
+		request = []byte(*body.Text)
 	}
-	ctx, end, err := h.beginCall(ctx, body.receivers)
+	if err := cmp.Or(body.check(), checkSize(request)); err != nil {
+		return nil, err
+	}
+	ctx, end, err := h.beginCall(ctx, &body.receivers)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
+	if body.JSON != nil {
+		return h.callWithJSON(ctx, body)
+	}
+	answers, err := h.callMembers(ctx, body.Method, request, body.Members)
+	for i, a := range answers {
+		if body.Text != nil && a.Failure == "" && utf8.Valid(a.Response) {
+			answers[i].Text, answers[i].Response = new(string(a.Response)), nil
+		}
+	}
+	return callAnswer{answers}, err
+}
+
+// callMembers calls some members, or all for nil. It returns an error only if the call has not begun.
+func (h *handler) callMembers(ctx context.Context, method string, request []byte, members []string) (_ []memberAnswer, err error) {
 	var answers []hearsay.Answer[[]byte]
-	if body.Members == nil {
-		answers, err = h.node.CallAll(ctx, body.Method, body.Request)
+	if members == nil {
+		answers, err = h.node.CallAll(ctx, method, request)
 	} else {
-		answers, err = h.node.Call(ctx, body.Method, body.Request, body.Members...)
+		answers, err = h.node.Call(ctx, method, request, members...)
 	}
 	// The request may be large or secret, so the log has only its size.
-	h.logChange("call", map[string]any{"method": body.Method, "bytes": len(body.Request), "receivers": len(answers)}, err)
+	h.logChange("call", map[string]any{"method": method, "bytes": len(request), "receivers": len(answers)}, err)
 	if answers == nil && err != nil {
 		return nil, err
 	}
-	all := make([]Answer, len(answers))
+	all := make([]memberAnswer, len(answers))
 	for i, a := range answers {
-		if all[i] = (Answer{Member: a.Member, Response: a.Response}); a.Err != nil {
-			all[i] = failedAnswer(a.Member, a.Err)
+		if all[i].Answer = (Answer{Member: a.Member, Response: a.Response}); a.Err != nil {
+			all[i].Answer = failedAnswer(a.Member, a.Err)
 		}
 	}
-	return callAnswer{all}, nil
+	return all, nil
 }
 
 // Call makes the node call a method with an encoded request, and returns one answer for each member; see Node.Call.
 // The error is nil even if all answers are failures. With a node of an earlier version, it has CodeNotFound.
 func (c *Client) Call(ctx context.Context, method string, request []byte, to Receivers) ([]Answer, error) {
-	var answer callAnswer
-	err := c.post(ctx, "/v1/call", callRequest{method, request, receivers{to.Members, duration(to.Timeout)}}, &answer)
+	var answer struct{ Answers []Answer }
+	err := c.post(ctx, "/v1/call", callRequest{Method: method, Request: request, receivers: to.body()}, &answer)
 	return answer.Answers, err
 }
 
@@ -179,16 +190,21 @@ type methodsRequest struct {
 
 // methods asks the members, because the node itself may have no handler and know no type.
 func (h *handler) methods(ctx context.Context, body *methodsRequest) (any, error) {
-	ctx, end, err := h.beginCall(ctx, body.receivers)
+	ctx, end, err := h.beginCall(ctx, &body.receivers)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	name := &wire.StringValue{Value: body.Method}
-	if body.Members == nil {
+	return h.describe(ctx, body.Method, body.Members)
+}
+
+// describe asks some members, or all for nil, for a method, or for all if its name is empty.
+func (h *handler) describe(ctx context.Context, method string, members []string) (Methods, error) {
+	name := &wire.StringValue{Value: method}
+	if members == nil {
 		return methodsOf(hearsay.DescribeMethods.CallAll(ctx, h.node, name))
 	}
-	return methodsOf(hearsay.DescribeMethods.CallEach(ctx, h.node, body.Members, name))
+	return methodsOf(hearsay.DescribeMethods.CallEach(ctx, h.node, members, name))
 }
 
 // methodsOf combines the equal descriptions in the result of a call of hearsay.DescribeMethods.
@@ -226,7 +242,7 @@ func methodsOf(answers []hearsay.Answer[*hearsayv1.MethodList], err error) (Meth
 // one, with its schemas. With a node of an earlier version, the error has CodeNotFound.
 func (c *Client) Methods(ctx context.Context, method string, of Receivers) (Methods, error) {
 	var all Methods
-	err := c.post(ctx, "/v1/methods", methodsRequest{method, receivers{of.Members, duration(of.Timeout)}}, &all)
+	err := c.post(ctx, "/v1/methods", methodsRequest{method, of.body()}, &all)
 	return all, err
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -12,6 +13,7 @@ import (
 	"sync"
 	"text/tabwriter"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -28,11 +30,15 @@ const (
 	completionTimeout = time.Second
 )
 
+// callFilterKeys are the flags that choose receivers.
+var callFilterKeys = []string{"role", "label", "zone"}
+
 // call contains the command line of "hearsay call", and its connection.
 type call struct {
 	nodeFlags
-	members        []string
-	isList, asJSON bool
+	members               []string
+	filter                admin.Filter
+	isList, asJSON, isRaw bool
 	// method and input are the operands. The input is the text of the request.
 	method, input string
 	isPiped       bool
@@ -44,18 +50,24 @@ type call struct {
 func callCommand(h host) *cobra.Command {
 	c := call{nodeFlags: nodeFlags{host: h}}
 	c.command = &cobra.Command{
-		Use:   "call [METHOD] [JSON|-]",
+		Use:   "call [METHOD] [REQUEST|-]",
 		Short: "Call a method of the members, or list the methods",
 		Long: `call makes a node call a method of all members that handle it, and prints one line for each
 answer. The exit code is 1 if an answer is an error. Members without the method, such as plain
 agents, are no error unless -member names them. Without METHOD, call lists the methods.
 
+-role, -label and -zone choose the receivers. If no live member matches, nobody is called, and the
+exit code is 1.
+
 The request is JSON in the mapping of protobuf. "-" reads it from standard input, and the default
 is an empty message. The members supply the schemas. If the request does not fit one of them, no
-member is called. A method without a schema receives the text as it is.`,
+member is called. A method without a schema receives the text as it is, and -raw prints its
+response as it is.`,
 		Example: `  hearsay call
   hearsay call app.v1.Cache/Drop '{"name":"x"}'
   hearsay call config/reload -member n2 -member n3 -timeout 1m
+  hearsay call uptime -role web -zone eu-1
+  hearsay call logs/tail 100 -member n2 -raw
   hearsay call -list app.v1.Cache/Drop`,
 		RunE:              func(command *cobra.Command, operands []string) error { return c.run(command.Context(), operands) },
 		ValidArgsFunction: c.completeMethod,
@@ -63,8 +75,10 @@ member is called. A method without a schema receives the text as it is.`,
 	flags := c.command.Flags()
 	c.register(flags)
 	flags.StringArrayVar(&c.members, "member", nil, "call only the member with this `ID`; can be repeated")
+	filterFlags(flags, &c.filter, callFilterKeys...)
+	flags.BoolVar(&c.isRaw, "raw", false, "print only the responses, without members and quotes; errors go to standard error")
 	flags.BoolVar(&c.isList, "list", false, "call nothing: list the methods, or show the request and the response of METHOD")
-	flags.BoolVar(&c.asJSON, "json", false, "print a JSON array of objects: member, and response, bytes (base64), or failure, error and not_called; for a list, the answer of /v1/methods")
+	flags.BoolVar(&c.asJSON, "json", false, "print a JSON array of objects: member, and response, bytes (base64) with text if they are UTF-8, or failure, error and not_called; for a list, the answer of /v1/methods")
 	_ = c.command.RegisterFlagCompletionFunc("member", c.completeMember) // fails only for an unknown flag
 	return c.command
 }
@@ -72,6 +86,9 @@ member is called. A method without a schema receives the text as it is.`,
 func (c *call) run(ctx context.Context, operands []string) (err error) {
 	if c.isList && len(operands) > 1 {
 		return usagef("-list calls nothing: omit the request, or -list")
+	}
+	if c.isRaw && (c.asJSON || c.isList || len(operands) == 0) {
+		return usagef("-raw prints the responses of a call: give METHOD, and omit -json and -list")
 	}
 	if len(operands) > 0 {
 		if c.method = operands[0]; c.method == "" {
@@ -99,7 +116,9 @@ func (c *call) run(ctx context.Context, operands []string) (err error) {
 	} else {
 		err = c.callMembers(ctx)
 	}
-	switch {
+	switch refusal, _ := errors.AsType[*admin.Error](err); {
+	case refusal != nil && refusal.Code == admin.CodeBadRequest && strings.Contains(refusal.Message, "unknown field"):
+		return errors.New("the node has an earlier version, which cannot choose receivers, and has called nobody: upgrade it, or name them with -member")
 	case errors.Is(err, hearsay.ErrObserver):
 		return errors.New("the node is an observer, and only members can call: give the address of a member's admin API with -admin")
 	case errors.Is(err, context.DeadlineExceeded): // only the node's refusal matches: ctx has another cause
@@ -131,7 +150,7 @@ func readInput(ctx context.Context, r io.Reader, limit string) (string, error) {
 // describe asks the members for a method, or for all. It takes a quarter of -timeout at most, so that a
 // crashed member leaves time to call the others.
 func (c *call) describe(ctx context.Context, method string, members []string) (admin.Methods, error) {
-	return c.node.Methods(ctx, method, admin.Receivers{Members: members, Timeout: max(c.timeout/4, 1)})
+	return c.node.Methods(ctx, method, admin.Receivers{Members: members, Filter: c.filter, Timeout: max(c.timeout/4, 1)})
 }
 
 // list prints the methods, or the messages of one.
@@ -149,7 +168,7 @@ func (c *call) list(ctx context.Context) error {
 	case len(found.Methods) > 0:
 		err = printMethods(stdout, found.Methods, c.method != "")
 	case len(found.Failed) == 0:
-		_, err = fmt.Fprintln(stdout, choose(c.members == nil, "no member handles a method", "these members handle no method"))
+		_, err = fmt.Fprintln(stdout, choose(c.members == nil && c.filter.IsZero(), "no member handles a method", "these members handle no method"))
 	}
 	return errors.Join(err, unknownTo(found.Failed))
 }
@@ -208,15 +227,19 @@ func (c *call) unknownMethod(ctx context.Context, found admin.Methods) error {
 			handlers = append(handlers, m.Members...)
 		}
 	}
+	nobody := "no member"
+	if !c.filter.IsZero() {
+		nobody += " with " + printable(c.filter.String())
+	}
 	switch like := similarMethods(c.method, slices.Compact(names)); {
 	case len(handlers) > 0:
 		err = fmt.Errorf("%s is handled by %s, not by %s; to call these:\n  %s", word(c.method), someWords(handlers), someWords(found.Without), c.again(nil, c.method, c.input))
 	case len(like) == 1:
-		err = fmt.Errorf("no member handles %s, did you mean %s?\n  %s", word(c.method), word(like[0]), c.again(c.members, like[0], c.input))
+		err = fmt.Errorf("%s handles %s, did you mean %s?\n  %s", nobody, word(c.method), word(like[0]), c.again(c.members, like[0], c.input))
 	case len(like) > 1:
-		err = fmt.Errorf("no member handles %s, did you mean one of %s?", word(c.method), someWords(like))
+		err = fmt.Errorf("%s handles %s, did you mean one of %s?", nobody, word(c.method), someWords(like))
 	default:
-		err = fmt.Errorf("no member handles %s; to list the methods:\n  %s", word(c.method), c.commandLine(nil))
+		err = fmt.Errorf("%s handles %s; to list the methods:\n  %s", nobody, word(c.method), c.commandLine(nil))
 	}
 	return errors.Join(unknownTo(found.Failed), err)
 }
@@ -255,6 +278,15 @@ func (c *call) commandLine(members []string, operands ...string) string {
 	if c.isList {
 		line = append(line, "-list")
 	}
+	if c.isRaw && len(operands) > 0 {
+		line = append(line, "-raw")
+	}
+	conditions := c.filter.Query()
+	for _, key := range callFilterKeys { // a remedy must not call more members than the user has chosen
+		for _, value := range conditions[key] {
+			line = append(line, "-"+key, shellWord(value))
+		}
+	}
 	for _, id := range members {
 		line = append(line, "-member", shellWord(id))
 	}
@@ -272,6 +304,7 @@ type answer struct {
 	Member    string          `json:"member"`
 	Response  json.RawMessage `json:"response,omitempty"`
 	Bytes     []byte          `json:"bytes,omitzero"`
+	Text      *string         `json:"text,omitempty"`
 	Failure   admin.Failure   `json:"failure,omitempty"`
 	Error     string          `json:"error,omitempty"`
 	NotCalled bool            `json:"not_called,omitempty"`
@@ -302,8 +335,9 @@ func (c *call) callMembers(ctx context.Context) error {
 	slices.SortFunc(received, func(a, b admin.Answer) int { return cmp.Compare(a.Member, b.Member) })
 	responses := make(map[string]message)
 	for _, m := range found.Methods {
+		response := responseOf(m)
 		for _, id := range m.Members {
-			responses[id] = responseOf(m)
+			responses[id] = response
 		}
 	}
 	answers, skipped := []answer{}, []string{}
@@ -387,10 +421,12 @@ func decodeAnswer(a admin.Answer, response message) answer {
 	switch {
 	case a.Failure != "":
 	case response.isPlain():
-		decoded.Bytes = append([]byte{}, a.Response...)
+		if decoded.Bytes = append([]byte{}, a.Response...); utf8.Valid(a.Response) {
+			decoded.Text = new(string(a.Response))
+		}
 	default:
 		var err error
-		if decoded.Response, err = response.decode(a.Response); err != nil {
+		if decoded.Response, err = response.typed.Decode(a.Response); err != nil {
 			decoded.Failure, decoded.Error = admin.FailureInvalid, fmt.Sprintf("the handler has run, but its response is no %v: %v", response, err)
 		}
 	}
@@ -399,10 +435,14 @@ func decodeAnswer(a admin.Answer, response message) answer {
 
 // report prints the answers, and returns an error if one is a failure. skipped has the members without the method.
 func (c *call) report(answers []answer, skipped []string) (err error) {
-	if c.asJSON {
-		err = printJSON(c.command.OutOrStdout(), answers)
-	} else {
-		err = printAnswers(c.command.OutOrStdout(), answers)
+	switch stdout := c.command.OutOrStdout(); {
+	case c.asJSON:
+		err = printJSON(stdout, answers)
+	case c.isRaw:
+		failures := slices.DeleteFunc(slices.Clone(answers), func(a answer) bool { return a.Failure == "" })
+		err = errors.Join(printResponses(stdout, answers), printAnswers(c.command.ErrOrStderr(), failures))
+	default:
+		err = printAnswers(stdout, answers)
 	}
 	if len(skipped) > 0 {
 		fmt.Fprintf(c.command.ErrOrStderr(), "without this method, and not called: %s\n", someWords(skipped))
@@ -437,12 +477,29 @@ func printAnswers(w io.Writer, answers []answer) error {
 	return table.Flush()
 }
 
+// printResponses prints the responses as they are, if that is safe. JSON, and each of several, ends with a line break.
+func printResponses(w io.Writer, answers []answer) error {
+	for _, a := range answers {
+		text := slices.Concat(a.Bytes, a.Response)
+		if (len(answers) > 1 || a.Response != nil) && !bytes.HasSuffix(text, []byte("\n")) {
+			text = append(text, '\n')
+		}
+		if a.Failure != "" {
+			continue
+		}
+		if err := printValue(w, admin.KVEntry{Value: text}, isTerminal(w)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (c *call) completeMethod(command *cobra.Command, operands []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(operands) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	return c.complete(command.Context(), func(ctx context.Context, node *admin.Client) (names []string) {
-		found, _ := node.Methods(ctx, "", admin.Receivers{Members: c.members, Timeout: completionTimeout})
+		found, _ := node.Methods(ctx, "", admin.Receivers{Members: c.members, Filter: c.filter, Timeout: completionTimeout})
 		for _, m := range found.Methods {
 			names = append(names, m.Name)
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"net/http"
 	"os/exec"
 	"strings"
 	"sync/atomic"
@@ -14,6 +16,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -89,6 +92,13 @@ func TestCall(t *testing.T) {
 		{"fields", []string{"-list", "text"}, 0, "METHOD  REQUEST                         RESPONSE                        MEMBERS\n" +
 			`text    google.protobuf.StringValue ""  google.protobuf.StringValue ""  b c` + "\n", ""},
 		{"list of none", []string{"-member", "a"}, 0, "these members handle no method\n", ""},
+		{"raw bytes", []string{"plain", "a\xff", "-raw"}, 0, "a\xff", ""},
+		{"raw JSON", []string{"text", `"x"`, "-raw"}, 1, `"x"` + "\n", "c  error: a"},
+		{"text in JSON", []string{"plain", "x", "-json"}, 0, "[\n  {\n    \"member\": \"b\",\n    \"bytes\": \"eA==\",\n    \"text\": \"x\"\n  }\n]\n", ""},
+		{"only spaces", []string{"text", " "}, 2, "", "it has only spaces"},
+		{"filter", []string{"plain", "x", "-zone", "eu"}, 0, `b  "x"` + "\n", "not called: a c"},
+		{"filter without match", []string{"plain", "-role", "db"}, 1, "", `no live member has role "db", so nobody was called`},
+		{"remedy with filter", []string{"plian", "-zone", "eu"}, 1, "", "hearsay call -zone eu plain"},
 		{"list with request", []string{"-list", "text", "{}"}, 2, "", "-list calls nothing"},
 	} {
 		withCallees(test.name, func(t *testing.T, h host, _ *callees) {
@@ -175,6 +185,22 @@ func TestRemediesOfCallWork(t *testing.T) {
 				t.Errorf("%s: exit code %d\n%s%s", stderr, code, out, errs)
 			}
 		}
+	})
+}
+
+func TestEarlierNodeIgnoresNoFilter(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		address := testnode.Serve(t, admin.Serve, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var released struct {
+				Method, Timeout string
+				Members         []string
+			}
+			decoder := json.NewDecoder(r.Body)
+			decoder.DisallowUnknownFields()
+			w.WriteHeader(http.StatusBadRequest)
+			_ = json.NewEncoder(w).Encode(admin.Error{Code: admin.CodeBadRequest, Message: fmt.Sprint("invalid body: ", decoder.Decode(&released))})
+		}))
+		h.requireFailure(t, exitFailure, "has called nobody: upgrade it", "call", "m", "-role", "web", "-admin", "tcp://"+address)
 	})
 }
 

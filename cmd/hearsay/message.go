@@ -12,35 +12,23 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/wire"
-	"github.com/hearsay-gossip/hearsay/wire/wirejson"
+	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
 )
 
-// message is the request or the response of a method, with the type that a member has described. It
-// implements wirejson.Message without generated code.
+// message is the request or the response of a method, with the type that a member has described.
 type message struct {
 	// name is the full name of the type, or empty for plain bytes.
-	name    string
-	schema  []byte
-	encoded []byte
+	name   string
+	schema []byte
+	typed  *messages.Type
 }
 
-func requestOf(m admin.Method) message { return message{name: m.RequestType, schema: m.RequestSchema} }
-func responseOf(m admin.Method) message {
-	return message{name: m.ResponseType, schema: m.ResponseSchema}
+func newMessage(name string, schema []byte) message {
+	return message{name, schema, messages.NewType(string(schema), name)}
 }
 
-// AppendTo appends the encoded message.
-func (m *message) AppendTo(b []byte) []byte { return append(b, m.encoded...) }
-
-// UnmarshalLimits keeps an encoded message.
-func (m *message) UnmarshalLimits(b []byte, _ wire.Limits) error { m.encoded = b; return nil }
-
-// Reset empties the message.
-func (m *message) Reset() { m.encoded = nil }
-
-// ProtoDescriptor returns the schema and the name of the type.
-func (m *message) ProtoDescriptor() (set, name string) { return string(m.schema), m.name }
+func requestOf(m admin.Method) message  { return newMessage(m.RequestType, m.RequestSchema) }
+func responseOf(m admin.Method) message { return newMessage(m.ResponseType, m.ResponseSchema) }
 
 func (m message) isPlain() bool { return m.name == "" }
 
@@ -52,25 +40,10 @@ func (m message) encode(text string) ([]byte, error) {
 	if m.isPlain() || text == "" {
 		return []byte(text), nil
 	}
-	err := wirejson.Unmarshal([]byte(text), &m)
-	return m.encoded, withoutPrefix(err)
-}
-
-// decode returns an encoded message as JSON. It includes the fields with zero values.
-func (m message) decode(encoded []byte) (json.RawMessage, error) {
-	m.encoded = encoded
-	text, err := wirejson.Options{Unpopulated: true}.Marshal(&m)
-	return text, withoutPrefix(err)
-}
-
-// errorPrefix matches the names of packages in an error of wirejson. protobuf varies its spaces on purpose.
-var errorPrefix = regexp.MustCompile(`^wirejson: (proto:[ \x{a0}])?`)
-
-func withoutPrefix(err error) error {
-	if err == nil {
-		return nil
+	if strings.TrimSpace(text) == "" { // a failed step of a script must not make a call
+		return nil, errors.New("it has only spaces")
 	}
-	return errors.New(errorPrefix.ReplaceAllString(err.Error(), ""))
+	return m.typed.Encode([]byte(text))
 }
 
 // example returns the JSON of an empty message, which shows its fields. It is empty for plain bytes.
@@ -78,7 +51,7 @@ func (m message) example() string {
 	if m.isPlain() {
 		return ""
 	}
-	text, err := m.decode(nil)
+	text, err := m.typed.Decode(nil)
 	if err != nil { // an empty google.protobuf.Value has no JSON
 		return "{}"
 	}

@@ -1,0 +1,101 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+)
+
+// CodeNoMatch means that no live member meets the filter of a call. Nobody was called.
+const CodeNoMatch Code = "no_match"
+
+func init() { httpStatuses[CodeNoMatch] = http.StatusNotFound }
+
+// Receivers selects the members of a call, and limits its time.
+type Receivers struct {
+	// Members has their IDs. nil stands for all live members. An empty list is refused.
+	Members []string
+	// Timeout is the time after which the node answers for members that have not. It should end before
+	// the context of the request does. 0 is no limit; see Method.CallEach.
+	Timeout time.Duration
+	// Filter keeps only those of Members that are live and meet it. If there is none, the error has CodeNoMatch. A
+	// node of an earlier version refuses a filter with CodeBadRequest.
+	Filter Filter
+}
+
+// receivers is Receivers in the body of a request.
+type receivers struct {
+	Members []string `json:"members,omitzero"`
+	Timeout duration `json:"timeout,omitempty"`
+	Filter
+}
+
+func (r Receivers) body() receivers { return receivers{r.Members, duration(r.Timeout), r.Filter} }
+
+func (r *receivers) check() error {
+	switch {
+	case isEmpty(r.Members): // a filter without a result must not call everybody
+		return newError(CodeBadRequest, "members is empty: give node IDs, or omit it to call all members")
+	case isEmpty(r.Role), isEmpty(r.Label), isEmpty(r.Service), isEmpty(r.Zone), isEmpty(r.Status), isEmpty(r.Health):
+		return newError(CodeBadRequest, "a list of the filter is empty: give a value, or omit the list")
+	case r.Timeout < 0:
+		return newError(CodeBadRequest, "timeout is %v: give a positive duration", time.Duration(r.Timeout))
+	}
+	if err := r.Filter.Check(); err != nil {
+		return newError(CodeBadRequest, "%v", err)
+	}
+	return nil
+}
+
+// isEmpty reports whether a request has a list without an element.
+func isEmpty[T any](list []T) bool { return list != nil && len(list) == 0 }
+
+// beginCall counts a request as a command, applies its filter to its members, and returns the context of its call. The
+// caller calls end.
+func (h *handler) beginCall(ctx context.Context, to *receivers) (_ context.Context, end func(), err error) {
+	if err := to.check(); err != nil {
+		return nil, nil, err
+	}
+	release, err := h.acquireCommand(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if end = release; to.Timeout > 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(to.Timeout))
+		end = func() { cancel(); release() }
+	}
+	if err := h.applyFilter(ctx, to); err != nil {
+		end()
+		return nil, nil, err
+	}
+	return ctx, end, nil
+}
+
+// applyFilter sets the members of a call to those that meet its filter.
+func (h *handler) applyFilter(ctx context.Context, to *receivers) error {
+	if to.Filter.IsZero() {
+		return nil
+	}
+	if err := h.node.WaitJoined(ctx); err != nil { // before, the node knows only itself
+		return err
+	}
+	var ids []string
+	for _, m := range members.Select(h.node, h.node.Members(), to.Filter) {
+		if to.Members == nil || slices.Contains(to.Members, m.ID) {
+			ids = append(ids, m.ID)
+		}
+	}
+	if ids == nil {
+		among := ""
+		if to.Members != nil {
+			among = " among the named ones"
+		}
+		return newError(CodeNoMatch, "no live member%s has %v, so nobody was called: hearsay members lists the members", among, to.Filter)
+	}
+	to.Members = ids
+	return nil
+}

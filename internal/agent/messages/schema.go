@@ -1,0 +1,134 @@
+package messages
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/codegen"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+)
+
+// Method is an rpc of a schema, or a method for plain bytes.
+type Method struct {
+	// Name is what members call, such as app.v1.Cache/Drop.
+	Name string
+	// Request and Response are nil for plain bytes.
+	Request, Response *Type
+
+	hasStream bool
+}
+
+// Schema has the rpcs in the agent's .proto files. The zero value has none. It implements admin.Converter, and is safe
+// for concurrent use.
+type Schema struct {
+	methods map[string]Method
+}
+
+// Load reads the .proto files below a folder. Their imports are relative to it.
+func Load(dir string) (Schema, error) {
+	if _, err := os.ReadDir(dir); err != nil {
+		return Schema{}, fmt.Errorf("%w: give the folder with the .proto files", err)
+	}
+	s, err := parse(smallfile.Folder(dir, codegen.MaxFileBytes))
+	if problems, ok := errors.AsType[codegen.Problems](err); ok {
+		return Schema{}, errors.New(errortext.Lines(len(problems), func(i int) string { return dir + string(filepath.Separator) + problems[i].String() }))
+	}
+	if err != nil {
+		return Schema{}, fmt.Errorf("%s: %w", dir, err)
+	}
+	return s, nil
+}
+
+func parse(folder fs.FS) (Schema, error) {
+	parsed, err := codegen.Parse(folder)
+	if err != nil {
+		return Schema{}, err
+	}
+	sets := make(map[string]string) // by file
+	typeOf := func(message protoreflect.MessageDescriptor) *Type {
+		file := message.ParentFile().Path()
+		if _, ok := sets[file]; !ok {
+			sets[file] = parsed.DescriptorSet(message)
+		}
+		return NewType(sets[file], string(message.FullName()))
+	}
+	s := Schema{make(map[string]Method)}
+	for name, rpc := range parsed.RPCs() {
+		s.methods[name] = Method{name, typeOf(rpc.Input()), typeOf(rpc.Output()), rpc.IsStreamingClient() || rpc.IsStreamingServer()}
+	}
+	if len(s.methods) == 0 {
+		return Schema{}, errors.New("no file has a service with an rpc: add one, or omit the schema")
+	}
+	return s, nil
+}
+
+// Find returns the methods that a name stands for: an rpc, all rpcs of a service, or else a method for plain bytes. It
+// refuses a name that is probably meant for an rpc, because its handler would get protobuf instead of JSON, or no call.
+func (s Schema) Find(name string) ([]Method, error) {
+	var found []Method
+	var meant []string
+	service, _, _ := strings.Cut(name, "/")
+	for _, full := range slices.Sorted(maps.Keys(s.methods)) {
+		switch own, _, _ := strings.Cut(full, "/"); {
+		case name == full, name == own:
+			found = append(found, s.methods[full])
+		case strings.EqualFold(service, own), strings.EqualFold(name, own+"."+full[len(own)+1:]), strings.HasSuffix(full, "."+name):
+			meant = append(meant, full)
+		}
+	}
+	switch {
+	case found == nil && meant != nil:
+		return nil, fmt.Errorf("the schema has no such rpc: write %s", strings.Join(meant, " or "))
+	case found == nil:
+		return []Method{{Name: name}}, nil
+	}
+	for _, m := range found {
+		if err := m.check(); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// check returns the reason why a member cannot handle an rpc.
+func (m Method) check() error {
+	size := len(m.Name) + len(m.Request.name) + len(m.Response.name) + len(m.Request.set) + 32 // with tags and lengths
+	if m.Response.set != m.Request.set {
+		size += len(m.Response.set)
+	}
+	switch {
+	case m.hasStream:
+		return fmt.Errorf("%s has a stream, but a call has one request and one response: handle only the other rpcs, each by its name", m.Name)
+	case size > hearsay.MaxCallBytes:
+		return fmt.Errorf("the description of %s has %d bytes, and callers can read %d: move its messages to a folder of their own", m.Name, size, hearsay.MaxCallBytes)
+	}
+	return nil
+}
+
+// Describe implements admin.Converter.
+func (s Schema) Describe(name string) (admin.Method, bool) {
+	m, ok := s.methods[name]
+	if !ok || m.hasStream {
+		return admin.Method{}, false
+	}
+	return admin.Method{
+		Name: name, RequestType: m.Request.name, ResponseType: m.Response.name,
+		RequestSchema: []byte(m.Request.set), ResponseSchema: []byte(m.Response.set),
+	}, true
+}
+
+// Conversions implements admin.Converter.
+func (Schema) Conversions(m admin.Method) (request, response func([]byte) ([]byte, error)) {
+	return NewType(string(m.RequestSchema), m.RequestType).Encode, NewType(string(m.ResponseSchema), m.ResponseType).Decode
+}
