@@ -1,4 +1,56 @@
 package config
 
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
+)
+
 // handlerSettings are the agent's settings for the handlers of calls.
-func handlerSettings() []setting { return nil }
+func handlerSettings() []setting {
+	schema := file("agent.schema", func(s *Settings) *string { return &s.agent.Handlers.Schema },
+		"The folder with the .proto files of your services. Handlers of their rpcs, and `/v1/call`, use JSON. The flag is `-schema`.").withDefault("none")
+	schema.typeName = "folder"
+	return []setting{
+		records("agent.handlers", func(s *Settings) *[]settings.Handler { return &s.agent.Handlers.List },
+			recordForm[settings.Handler]{fields: handlerFields, short: splitHandler, check: checkHandler},
+			"The methods that the agent handles for other members. A short entry is `NAME=PROGRAM` or `NAME=URL`. The flag is `-handle`."),
+		schema,
+	}
+}
+
+func handlerFields(h *settings.Handler) []setting {
+	return []setting{
+		text("name", 1, 256, at(&h.Name), "The method, such as `config/reload`, or an rpc or a service of `agent.schema`.").required(),
+		text("program", 1, 4096, at(&h.Program), "The program that runs for each call, with its arguments."),
+		text("url", 1, 4096, at(&h.URL), "Instead of a program: the URL on this host that gets each call, such as `http://127.0.0.1:8080/reload`."),
+		duration("timeout", 10*time.Millisecond, 24*time.Hour, 30*time.Second, at(&h.Timeout), "The longest time for one call. An earlier deadline of the caller applies, too."),
+		number("limit", "processes", 1, 256, 8, at(&h.Limit), "How often the program runs at the same time. Further calls wait."),
+	}
+}
+
+// urlStart matches the start of any URL, so that one with the wrong scheme is not taken for a program.
+var urlStart = regexp.MustCompile(`^[A-Za-z]\w+://`)
+
+func splitHandler(entry string) (map[string]string, error) {
+	name, target, _ := strings.Cut(entry, "=")
+	switch name, target = strings.TrimSpace(name), strings.TrimSpace(target); {
+	case name == "" || target == "":
+		return nil, fmt.Errorf("%q lacks a name or a program: write it like uptime=/usr/bin/uptime or reload=http://127.0.0.1:8080/reload", notation.Abridge(entry))
+	case urlStart.MatchString(target):
+		return map[string]string{"name": name, "url": target}, nil
+	}
+	return map[string]string{"name": name, "program": target}, nil
+}
+
+func checkHandler(h *settings.Handler, _ []settings.Handler) error {
+	if (h.Program == "") == (h.URL == "") {
+		return errors.New("give either program or url")
+	}
+	return nil
+}

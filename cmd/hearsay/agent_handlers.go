@@ -1,14 +1,47 @@
 package main
 
-import "context"
+import (
+	"context"
+	"fmt"
+	"net"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/handlers"
+	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
+)
 
 // handlersPart is the part of the agent for the handlers of calls.
-type handlersPart struct{}
+type handlersPart struct {
+	schema messages.Schema
+	set    *handlers.Set
+}
 
-func (*handlersPart) register(agentFlags) {}
+func (*handlersPart) register(flags agentFlags) {
+	flags.entries("handle", "agent.handlers", "answer the calls of a method with a program, `name=program`, or with a service on this host, name=http://127.0.0.1:port/path (repeatable)")
+	flags.file("schema", "agent.schema", "the `folder` with .proto files: handlers of their rpcs take and give JSON")
+}
 
-func (*handlersPart) prepare(*agentConfig) error { return nil }
+func (p *handlersPart) prepare(c *agentConfig) (err error) {
+	s := c.agent.Handlers
+	if len(s.List) > 0 {
+		if err := handlers.CheckNode(c.node); err != nil {
+			return fmt.Errorf("agent.handlers: %w", err)
+		}
+	}
+	if s.Schema != "" {
+		if p.schema, err = messages.Load(s.Schema); err != nil {
+			return fmt.Errorf("agent.schema: %w", err)
+		}
+	}
+	p.set, err = handlers.New(s.List, c.directoryOf("agent.handlers"), p.schema)
+	return err
+}
 
-func (*handlersPart) start(context.Context, *runningAgent) error { return nil }
+func (p *handlersPart) start(_ context.Context, r *runningAgent) error {
+	r.admin.Converter = p.schema
+	return p.set.Start(handlers.Agent{Node: r.node, ID: r.node.ID(), Admin: r.adminAddress, Log: r.log, Dial: new(net.Dialer).DialContext})
+}
 
+// stop does nothing: the leave waits for the handlers that run.
 func (*handlersPart) stop(context.Context) {}
+
+func (p *handlersPart) close() { p.set.Close() }

@@ -50,7 +50,9 @@ func TestAgentFailsUnlessStoppedOnRequest(t *testing.T) {
 			ctx, interrupt := context.WithCancel(t.Context())
 			defer interrupt()
 			ended := make(chan error, 1)
-			go func() { ended <- a.run(ctx, &runningAgent{node: node, log: log, admin: new(admin.Config)}, servers{admin: listener}) }()
+			go func() {
+				ended <- a.run(ctx, &runningAgent{node: node, log: log, admin: new(admin.Config)}, servers{admin: listener})
+			}()
 			test.end(node, listener, interrupt)
 			err = <-ended
 			if !errors.Is(err, test.want) || test.want != nil && !strings.Contains(err.Error(), test.text) || node.Err() == nil {
