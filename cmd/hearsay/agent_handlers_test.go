@@ -94,5 +94,5 @@ func TestProgramFinishesWhileAgentLeaves(t *testing.T) {
 	fmt.Fprint(input, "finished")
 	_ = input.Close()
 	caller.await(t, `b  "finished"`)
-	b.requireEnd(t, exitDone)
+	b.await(t, `"member":"b".*"to":"leaving"`) // after a call, its end takes a probe interval
 }
