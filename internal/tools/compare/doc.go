@@ -6,6 +6,7 @@
 //	make compare-cluster   # clusters on real sockets
 //	make compare-large     # one node among 10,000 synthetic members
 //	make compare-calls     # calls, beside gRPC and the messages of serf and memberlist
+//	make compare-events    # the time until event handlers start, beside serf
 //	make compare-sharded   # changes in a sharded service, beside plain HTTP and Redis
 //	make compare-ring      # distribution of keys over members
 package compare
