@@ -42,7 +42,7 @@ func configuredHooks(c *agentConfig) (all []hooks.Hook, _ error) {
 
 func (p *hooksPart) start(ctx context.Context, r *runningAgent) error {
 	p.runner = program.NewRunner(program.Config{Limit: hooks.MaxRunning, Node: r.node.ID(), Admin: r.adminAddress})
-	p.set = hooks.NewSet(ctx, r.node, p.runner.Run)
+	p.set = hooks.NewSet(context.WithoutCancel(ctx), r.node, p.runner.Run) // stop ends the programs
 	p.set.Replace(p.configured)
 	return nil
 }
