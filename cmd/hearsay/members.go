@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -15,8 +16,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
-	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // answersHelp is part of the help of commands that check the members.
@@ -28,12 +29,13 @@ noticed. After -timeout, the command takes up to 4 seconds to name the cause.`
 
 func membersCommand(h host) *cobra.Command {
 	f := clusterFlags{host: h}
-	var asJSON, withRoundTrips bool
-	var statuses []hearsay.Status
+	var asJSON, isWide, withRoundTrips bool
+	var filter members.Filter
 	c := &cobra.Command{
 		Use:   "members",
 		Short: "List the members, and check that all answer and have the same view",
-		Long: `members waits until all members have the same view, and lists them.` + clusterHelp + answersHelp + `
+		Long: `members waits until all members have the same view, and lists them. -role, -label and the
+other filters select the listed members. The summary and the exit code are about all members.` + clusterHelp + answersHelp + `
 
 Exit codes: 0, all live members have the same view, and no known member is dead; 4, a
 member is dead, does not answer, or has another view; 5, the node at -admin is in no
@@ -42,16 +44,14 @@ cluster; 1, another failure; 2, the command line is invalid.
 An observer may not know members that were dead before it joined. To require a number of
 members, use "hearsay wait -members N".`,
 		Example: `  hearsay members
+  hearsay members -wide -role web -available
   hearsay members -rtt
   hearsay members -config node.yaml`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if asJSON && len(statuses) > 0 {
-				return usagef("-json prints the whole view: give it without -status")
-			}
 			if withRoundTrips && f.file != "" {
 				return usagef("-rtt shows what a running node has measured: give -admin instead of -config")
 			}
-			found, err := f.observe(c.Context())
+			found, err := f.observe(c.Context(), filter)
 			if err == nil && withRoundTrips {
 				found.RoundTrips, err = f.roundTrips(c.Context())
 			}
@@ -61,25 +61,17 @@ members, use "hearsay wait -members N".`,
 			if asJSON {
 				err = printJSON(c.OutOrStdout(), found)
 			} else {
-				found.statuses = statuses
+				found.isWide = isWide
 				err = printMembers(c.OutOrStdout(), found)
 			}
 			return cmp.Or(err, found.problem())
 		},
 	}
 	f.register(c.Flags())
-	c.Flags().Func("status", "list only members with this `status`, such as dead or suspect,dead", func(list string) error {
-		for _, name := range notation.Words(strings.ToLower(list)) {
-			var status hearsay.Status
-			if status.UnmarshalText([]byte(name)) != nil {
-				return errors.New("give joining, up, suspect, leaving, dead or removed")
-			}
-			statuses = append(statuses, status)
-		}
-		return nil
-	})
+	filterFlags(c.Flags(), &filter, members.Keys...)
+	c.Flags().BoolVar(&isWide, "wide", false, "add the roles, services and labels of each member, and the version of its application")
 	c.Flags().BoolVar(&withRoundTrips, "rtt", false, "add the round trip from the node at -admin to each live member")
-	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: converged, agreement, findings, view as in status.JSON, and with -rtt round_trips in nanoseconds")
+	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: converged, agreement, findings, the whole view as in status.JSON, the selected members with their roles and labels, and with -rtt round_trips in nanoseconds")
 	return c
 }
 
@@ -93,17 +85,19 @@ type observation struct {
 	Findings  []hearsay.Finding `json:"findings"`
 	// RoundTrips has the known round trips by node ID. It is nil without -rtt.
 	RoundTrips map[string]time.Duration `json:"round_trips,omitzero"`
-	// statuses selects the members of the table. Empty means all.
-	statuses []hearsay.Status
+	// Members are those members of the view that the filter selects, the live ones first.
+	Members []members.Member `json:"members"`
+	// isWide adds their metadata and services to the table.
+	isWide bool
 	// node is the source of the view.
 	node admin.Identity
 	// timeout is the time for which the command has waited for convergence.
 	timeout time.Duration
 }
 
-// observe waits for convergence for up to -timeout, and returns the view. ctx ends
-// with an interrupt.
-func (c *clusterFlags) observe(ctx context.Context) (observation, error) {
+// observe waits for convergence for up to -timeout, and returns the view and the members
+// that a filter selects. ctx ends with an interrupt.
+func (c *clusterFlags) observe(ctx context.Context, filter members.Filter) (observation, error) {
 	if err := c.check(); err != nil {
 		return observation{}, err
 	}
@@ -114,7 +108,43 @@ func (c *clusterFlags) observe(ctx context.Context) (observation, error) {
 		return observation{}, err
 	}
 	defer node.Close()
-	return c.observeAt(ctx, converging, node)
+	found, err := c.observeAt(ctx, converging, node)
+	if err != nil {
+		return observation{}, err
+	}
+	querying, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no answer within %v", c.timeout))
+	defer cancel()
+	metadata, err := metadataAt(querying, node)
+	found.Members = selectMembers(found.View, metadata, filter)
+	return found, withRemedy(c.admin, err)
+}
+
+// metadataAt returns a function that finds the metadata of a member, or nil. It asks a running node in a way that all
+// releases understand.
+func metadataAt(ctx context.Context, node source) (of func(id string) *hearsay.Metadata, err error) {
+	if o, isObserver := node.(observer); isObserver {
+		return func(id string) *hearsay.Metadata {
+			metadata, _ := o.Metadata().Of(id)
+			return metadata
+		}, nil
+	}
+	list, err := node.(*admin.Client).Metadata(ctx)
+	byID := make(map[string]*hearsay.Metadata, len(list))
+	for _, m := range list {
+		byID[m.ID] = &hearsay.Metadata{Roles: m.Roles, Labels: m.Labels, Version: m.Version}
+	}
+	return func(id string) *hearsay.Metadata { return byID[id] }, err
+}
+
+// selectMembers returns the members of a view that match a filter, the live ones first.
+func selectMembers(view *hearsay.View, metadataOf func(id string) *hearsay.Metadata, filter members.Filter) []members.Member {
+	selected := []members.Member{}
+	for _, m := range knownMembers(view) {
+		if described := members.Describe(m, metadataOf(m.ID)); filter.Match(described) {
+			selected = append(selected, described)
+		}
+	}
+	return selected
 }
 
 // observeAt is observe for a connected node. converging ends after -timeout.
@@ -201,14 +231,14 @@ func printMembers(w io.Writer, found observation) error {
 	if found.RoundTrips != nil {
 		titles += "\tRTT"
 	}
+	if found.isWide {
+		titles += "\tVERSION\tROLES\tSERVICES\tLABELS"
+	}
 	table := newTable(w, titles)
-	all := knownMembers(found.View)
-	gone := len(all) - found.View.Len()
-	for _, m := range all {
-		if len(found.statuses) == 0 || slices.Contains(found.statuses, m.Status) {
-			printMember(table, found.View, m)
-			fmt.Fprintln(table, found.roundTripColumn(m.ID))
-		}
+	gone := len(knownMembers(found.View)) - found.View.Len()
+	for _, m := range found.Members {
+		printMember(table, found.View, m.Member)
+		fmt.Fprintln(table, found.roundTripColumn(m.ID)+found.wideColumns(m))
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -233,7 +263,22 @@ func printMember(w io.Writer, view *hearsay.View, m hearsay.Member) {
 		addresses(m.Endpoints), m.Generation, m.Incarnation)
 }
 
-// roundTripColumn returns the last column of a member with its tab, or nothing without -rtt.
+// wideColumns returns the columns of -wide with their tabs, or nothing.
+func (o observation) wideColumns(m members.Member) string {
+	if !o.isWide {
+		return ""
+	}
+	var services, labels []string
+	for _, s := range m.Services {
+		services = append(services, s.Name+"="+s.Address.String())
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.Labels)) {
+		labels = append(labels, name+"="+m.Labels[name])
+	}
+	return "\t" + strings.Join([]string{word(m.AppVersion), words(m.Roles), words(services), words(labels)}, "\t")
+}
+
+// roundTripColumn returns the column of a member with its tab, or nothing without -rtt.
 func (o observation) roundTripColumn(id string) string {
 	switch d, isKnown := o.RoundTrips[id]; {
 	case isKnown:

@@ -38,6 +38,10 @@ func sampleView(t *testing.T) *gossip.View {
 	return &view
 }
 
+func sampleMembers(t *testing.T) []admin.Member {
+	return selectMembers(sampleView(t), func(string) *gossip.Metadata { return nil }, admin.Filter{})
+}
+
 const sampleTable = `ID             STATUS            HEALTH    ZONE    ADDRESS                                GENERATION  INCARNATION
 "\x1b[31mred"  joining           -         "eu 1"  -                                      1.00000004  0
 a              up                healthy   eu-1    udp/10.0.0.1:7946 quic/[fd00::1]:7947  3.00000001  0
@@ -59,7 +63,7 @@ func TestPrintMembers(t *testing.T) {
 		{observation{timeout: time.Second}, "view 09abcdef01234567; no member has confirmed it within 1s"},
 	} {
 		var out strings.Builder
-		test.found.View = sampleView(t)
+		test.found.View, test.found.Members = sampleView(t), sampleMembers(t)
 		if err := printMembers(&out, test.found); err != nil {
 			t.Fatal(err)
 		}
@@ -71,7 +75,7 @@ func TestPrintMembers(t *testing.T) {
 
 func TestPrintRoundTrips(t *testing.T) {
 	var out strings.Builder
-	if err := printMembers(&out, observation{View: sampleView(t), RoundTrips: map[string]time.Duration{"a": 80123 * time.Microsecond}}); err != nil {
+	if err := printMembers(&out, observation{View: sampleView(t), Members: sampleMembers(t), RoundTrips: map[string]time.Duration{"a": 80123 * time.Microsecond}}); err != nil {
 		t.Fatal(err)
 	}
 	if !regexp.MustCompile(`INCARNATION  RTT\n.* -\na .* 80\.1ms\nb .* -\n`).MatchString(out.String()) {
@@ -159,6 +163,25 @@ func TestMembersWithSilentSeed(t *testing.T) {
 		var out, errs strings.Builder
 		if code := run(ctx, h, []string{"members", "-config", file}, &out, &errs); code != exitFailure || !strings.Contains(errs.String(), "interrupted") {
 			t.Errorf("exit code %d, %s", code, &errs)
+		}
+	})
+}
+
+func TestMembersShowsAndFiltersMetadata(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		a := h.startAgent(t, "a", "-set", "roles=db")
+		h.startAgent(t, "b", "-join", a.bound, "-set", "roles=web,db", "-set", "labels=shard=7,rack=1", "-set", "services=http=8080").await(t, "agent joined")
+		file := configure(t, "transport: udp\nseeds: ['%s']\nudp: {listen: '127.0.0.1:0', insecure: true}\n", a.bound)
+		for _, source := range [][]string{{"members", "-admin", a.address}, {"members", "-config", file}} {
+			_, out, errs := h.invoke(t, append(source, "-wide", "-role", "db", "-label", "shard=7", "-available")...)
+			if !regexp.MustCompile(`INCARNATION +VERSION +ROLES +SERVICES +LABELS\nb .* - +(web db|db web) +http=127.0.0.1:8080 +rack=1 shard=7\n\n2 live`).MatchString(out) {
+				t.Errorf("%v: %s%s", source, out, errs)
+			}
+			var found observation
+			code, out, errs := h.invoke(t, append(source, "-json", "-service", "http", "-status", "up")...)
+			if err := json.Unmarshal([]byte(out), &found); err != nil || code != exitDone || found.View.Len() != 2 || len(found.Members) != 1 || found.Members[0].Labels["rack"] != "1" {
+				t.Errorf("%v: exit code %d, %s%s", source, code, out, errs)
+			}
 		}
 	})
 }
