@@ -16,6 +16,7 @@ jobs:
         with:
           fetch-depth: 0
       - uses: ./.github/actions/setup
+      # make ci installs what the long tests need: dig, HAProxy, Python 3 and the other programs in .ci/install.
       - run: sudo env "PATH=$PATH" make ci
   doctor-test:
     runs-on: ubuntu-latest

@@ -18,7 +18,7 @@ jobs:
       - uses: ./.github/actions/setup
       - run: |
           sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends spin
-          path=$(.ci/install)
+          path=$(sudo env "PATH=$PATH" .ci/install)
           sudo env "PATH=$path" TEST_NO_SKIP=1 GOFLAGS=-buildvcs=false make soak
   others:
     runs-on: ubuntu-latest
