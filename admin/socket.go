@@ -33,12 +33,22 @@ const dialTimeout = time.Second
 // Use a port on Windows. There the file mode does not restrict access, and
 // Listen cannot detect a socket that was left behind.
 func Listen(ctx context.Context, address string) (net.Listener, error) {
+	return ListenForGroup(ctx, address, -1)
+}
+
+// ListenForGroup is Listen for a socket that the users of a group can use, too (mode 0660). The file never has another
+// group or mode. The process must be in the group, or run as root. The group must be able to pass the directories above
+// the socket, which ListenForGroup does not change. A negative gid is no group. With a group, a port is ErrAddress.
+func ListenForGroup(ctx context.Context, address string, gid int) (net.Listener, error) {
 	network, target, err := parseAddress(address)
 	if err != nil {
 		return nil, err
 	}
 	if network == "unix" {
-		return listenUnix(ctx, target)
+		return listenUnix(ctx, target, gid)
+	}
+	if gid >= 0 {
+		return nil, fmt.Errorf("%w: every user can connect to %s: for a group, give unix:///path/of/a/socket", ErrAddress, address)
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, network, target)
 	if errors.Is(err, syscall.EADDRINUSE) {
@@ -70,8 +80,8 @@ func checkLength(path string, length int) error {
 }
 
 // listenUnix binds the socket in a directory that only its owner can enter. It
-// then sets the mode of the socket and moves it to path.
-func listenUnix(ctx context.Context, path string) (net.Listener, error) {
+// then sets the group and the mode of the socket and moves it to path.
+func listenUnix(ctx context.Context, path string, gid int) (net.Listener, error) {
 	if err := checkVacant(ctx, path); err != nil {
 		return nil, err
 	}
@@ -90,7 +100,7 @@ func listenUnix(ctx context.Context, path string) (net.Listener, error) {
 	}
 	listener.(*net.UnixListener).SetUnlinkOnClose(false)
 	s := &socketListener{Listener: listener, path: path}
-	if s.file, err = moveSocket(bound, path); err != nil {
+	if s.file, err = moveSocket(bound, path, gid); err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
 	return s, nil
@@ -120,10 +130,17 @@ func checkVacant(ctx context.Context, path string) error {
 	return fmt.Errorf("%w: another process may serve %s; remove the file if no process serves it: %w", ErrInUse, path, err)
 }
 
-// moveSocket sets the mode of a socket and moves it to path. It returns the
-// file there.
-func moveSocket(bound, path string) (fs.FileInfo, error) {
-	if err := os.Chmod(bound, 0o600); err != nil {
+// moveSocket sets the group and the mode of a socket and moves it to path. It
+// returns the file there.
+func moveSocket(bound, path string, gid int) (fs.FileInfo, error) {
+	mode := fs.FileMode(0o600)
+	if gid >= 0 {
+		if err := os.Lchown(bound, -1, gid); err != nil {
+			return nil, fmt.Errorf("admin: the socket cannot get the group %d: add the user of this process to the group: %w", gid, err)
+		}
+		mode = 0o660
+	}
+	if err := os.Chmod(bound, mode); err != nil {
 		return nil, err
 	}
 	file, err := os.Lstat(bound)

@@ -37,6 +37,9 @@ func adminAddress(flag string, create bool) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("-admin has no default here: %w; give an address such as tcp://127.0.0.1:7946", err)
 	}
+	if !create {
+		address = sharedAddress(systemFolder, address)
+	}
 	return address, nil
 }
 
@@ -98,7 +101,7 @@ func withRemedy(address string, err error) error {
 	case isRefused && refusal.Code == admin.CodeNotFound:
 		return fmt.Errorf("the node runs an earlier version of hearsay, without this command: upgrade it, or use hearsay status\n%w", err)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w\nonly the user of the node's process may connect: run this command as that user", err)
+		return fmt.Errorf("%w\nonly the user of the node's process may connect: run this command as that user, or as a user in the agent's -admin-group", err)
 	case errors.Is(err, admin.ErrUnreachable):
 		start := "hearsay agent"
 		if usual, _ := adminAddress("", false); address != usual {

@@ -21,6 +21,10 @@ type host struct {
 	start func(context.Context, hearsay.Config) (*hearsay.Node, error)
 	// listenLocal listens for this host only, at an address in the form of -admin.
 	listenLocal func(ctx context.Context, address string) (net.Listener, error)
+	// listenForGroup is listenLocal for a socket that a group may use.
+	listenForGroup func(ctx context.Context, address string, gid int) (net.Listener, error)
+	// listenPacket opens a UDP socket that is not the node's.
+	listenPacket func(ctx context.Context, network, address string) (net.PacketConn, error)
 	// listenPublic listens for all hosts.
 	listenPublic func(ctx context.Context, network, address string) (net.Listener, error)
 	// dial connects to an admin API.
@@ -37,11 +41,13 @@ type host struct {
 // thisHost returns the host on which the process runs.
 func thisHost() host {
 	return host{
-		stdin:        os.Stdin,
-		start:        hearsay.Start,
-		listenLocal:  admin.Listen,
-		listenPublic: new(net.ListenConfig).Listen,
-		dial:         new(net.Dialer).DialContext,
+		stdin:          os.Stdin,
+		start:          hearsay.Start,
+		listenLocal:    admin.Listen,
+		listenForGroup: admin.ListenForGroup,
+		listenPacket:   new(net.ListenConfig).ListenPacket,
+		listenPublic:   new(net.ListenConfig).Listen,
+		dial:           new(net.Dialer).DialContext,
 		canBind: func(ip netip.Addr) bool {
 			socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
 			if err == nil {

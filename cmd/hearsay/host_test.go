@@ -39,6 +39,9 @@ func memoryHost(t *testing.T) host {
 		listenLocal: func(ctx context.Context, address string) (net.Listener, error) {
 			return listen(ctx, "tcp", strings.TrimPrefix(address, "tcp://"))
 		},
+		listenPacket: func(_ context.Context, _, address string) (net.PacketConn, error) {
+			return network.ListenPacket(netip.MustParseAddrPort(address))
+		},
 		listenPublic:    listen,
 		dial:            network.DialContext,
 		canBind:         netip.Addr.IsLoopback,

@@ -7,8 +7,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	osuser "os/user"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // systemFolder is the folder of the socket of a system service.
@@ -44,4 +50,74 @@ func isOwner(folder string, user int) bool {
 	}
 	owner, ok := found.Sys().(*syscall.Stat_t)
 	return ok && int(owner.Uid) == user
+}
+
+// sharedAddress returns the address of the system service if this user may connect to it, and has no agent at the own
+// default address. Otherwise it returns own.
+func sharedAddress(system, own string) string {
+	shared := filepath.Join(system, "admin.sock")
+	if _, err := os.Lstat(strings.TrimPrefix(own, "unix://")); err == nil || unix.Access(shared, unix.W_OK) != nil {
+		return own
+	}
+	return "unix://" + shared
+}
+
+// lookupGroup returns the number of a group to which this process can give a file.
+func lookupGroup(name string) (int, error) {
+	number := name
+	if found, err := osuser.LookupGroup(name); err == nil {
+		number = found.Gid
+	}
+	parsed, err := strconv.ParseUint(number, 10, 31)
+	if err != nil {
+		return 0, fmt.Errorf("there is no group %q: create it, or give the number of a group", name)
+	}
+	own, _ := os.Getgroups() // without them, the check is only stricter
+	if group := int(parsed); os.Geteuid() != 0 && group != os.Getegid() && !slices.Contains(own, group) {
+		return 0, fmt.Errorf("this user is not in the group %q, and cannot give it a socket: add the user to the group", name)
+	}
+	return int(parsed), nil
+}
+
+// isInDefaultFolder reports whether an address is a socket beside the default one, in the folder that the agent makes.
+func isInDefaultFolder(address string) bool {
+	usual, err := defaultAddress(systemFolder, false)
+	return err == nil && filepath.Dir(usual) == filepath.Dir(address)
+}
+
+// openDefaultFolder lets all users pass the agent's own folder, if a socket is in it. They can neither list nor change
+// it, and each socket has its own rights.
+func openDefaultFolder(address string) error {
+	if !isInDefaultFolder(address) {
+		return nil
+	}
+	folder := filepath.Dir(strings.TrimPrefix(address, "unix://"))
+	found, err := os.Stat(folder)
+	if err != nil || found.Mode()&0o011 == 0o011 {
+		return err
+	}
+	return os.Chmod(folder, found.Mode()|0o011)
+}
+
+// closedFolder returns a folder above a socket that its mode does not let a group pass, or "".
+func closedFolder(address string, group int) string {
+	path, isSocket := strings.CutPrefix(address, "unix://")
+	if !isSocket || isInDefaultFolder(address) {
+		return ""
+	}
+	path, _ = filepath.Abs(path) // after an error, there is no folder to check
+	for folder := filepath.Dir(path); folder != path; path, folder = folder, filepath.Dir(folder) {
+		found, err := os.Stat(folder)
+		if err != nil {
+			continue // listening reports it
+		}
+		needed := fs.FileMode(0o001)
+		if owner, ok := found.Sys().(*syscall.Stat_t); ok && int(owner.Gid) == group {
+			needed = 0o010
+		}
+		if found.Mode()&needed == 0 {
+			return folder
+		}
+	}
+	return ""
 }

@@ -59,3 +59,41 @@ func TestDefaultAddressRefusesFolderOfOtherUser(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupMustPassTheFoldersOfItsSocket(t *testing.T) {
+	folder := t.TempDir()
+	address := "unix://" + filepath.Join(folder, "s")
+	if err := os.Chown(folder, -1, os.Getegid()); err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		mode     os.FileMode
+		group    int
+		isClosed bool
+	}{{0o700, os.Getegid(), true}, {0o710, os.Getegid(), false}, {0o710, 54321, true}, {0o701, 54321, false}} {
+		if err := os.Chmod(folder, test.mode); err != nil {
+			t.Fatal(err)
+		}
+		if got := closedFolder(address, test.group); (got == folder) != test.isClosed {
+			t.Errorf("%+v: %q", test, got)
+		}
+	}
+	if _, err := lookupGroup("no such group"); err == nil {
+		t.Error("an unknown group is accepted")
+	}
+}
+
+func TestCommandsOfOtherUsersFindTheSystemService(t *testing.T) {
+	system, own := t.TempDir(), filepath.Join(t.TempDir(), "admin.sock")
+	shared := filepath.Join(system, "admin.sock")
+	for i, want := range []string{own, shared, own} {
+		if i > 0 {
+			if err := os.WriteFile(want, nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := sharedAddress(system, "unix://"+own); got != "unix://"+want {
+			t.Errorf("with %d sockets: %s, want %s", i, got, want)
+		}
+	}
+}

@@ -106,3 +106,22 @@ func TestConnectionWaitsWhileAllOthersHaveRequests(t *testing.T) {
 		}
 	})
 }
+
+func TestNewConnectionHasTimeForItsRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		address, began := testnode.Serve(t, withGrace(time.Second), http.NotFoundHandler()), time.Now()
+		first := connect(t, address)
+		var last *openConnection
+		for range maxConnections {
+			last = connect(t, address)
+		}
+		<-time.After(time.Second / 2)
+		for _, c := range []*openConnection{first, last} {
+			c.request()
+			c.readAnswer()
+		}
+		if waited := time.Since(began); waited != time.Second {
+			t.Errorf("a silent connection is replaced after %v", waited)
+		}
+	})
+}

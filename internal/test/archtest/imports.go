@@ -141,7 +141,7 @@ var importRules = []importRule{
 	{from: "internal/httpserver", own: []string{"internal/logqueue"}, because: "it knows no node"},
 	{from: "admin", own: []string{".", "internal/agent/...", "internal/httpserver", "clusterstate", "internal/methods", gen, "gen/hearsay/kv/v1", "placement", "state", "status", "transport", "wire", "internal/logqueue"},
 		because: "it controls a node through its public methods"},
-	{from: "internal/agent/dns", own: []string{".", "internal/agent/members"}, third: []string{"github.com/miekg/dns"},
+	{from: "internal/agent/dns", own: []string{".", "internal/agent/members"}, third: []string{"github.com/miekg/dns", "golang.org/x/net/ipv4", "golang.org/x/net/ipv6"},
 		because: "only the command links a library for DNS"},
 	{from: "internal/agent/settings", because: "every program that reads a configuration links it"},
 	{from: "internal/agent/...", own: []string{".", "admin", "clusterstate", "gen/...", "internal/agent/...", "internal/codegen", "internal/decoding", "internal/diagnosis", "internal/logqueue", "internal/methods", "internal/notation", "internal/replicas", "internal/smallfile", "membership", "placement", "state", "wire/..."},
@@ -223,6 +223,7 @@ var testThird = map[string][]string{
 	"golang.org/x/sys":              nil,
 	"golang.org/x/tools":            {"internal/codegen"},
 	"github.com/rogpeppe":           {"cmd/hearsay"},
+	"github.com/miekg/dns":          {"internal/agent/dns", "cmd/hearsay"},
 }
 
 // Imports checks the imports of all files but tests against the table.

@@ -1,0 +1,151 @@
+package dns
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+)
+
+const (
+	// ttl is the time in seconds for which a client may keep an answer, also a negative one.
+	ttl = 1
+	// maxQueryBytes is the largest query, and maxDatagramBytes the largest answer over UDP.
+	maxQueryBytes    = 4096
+	maxDatagramBytes = 8192
+	headerBytes      = 12
+	// minRecordBytes is the size of an A record, the smallest one.
+	minRecordBytes = 16
+)
+
+// route is the way on which a query has come.
+type route int
+
+const (
+	overTCP route = iota
+	// overLocalUDP is for queries from a loopback address, and overUDP for all others.
+	overLocalUDP
+	overUDP
+)
+
+// respond returns the answer to a query, or nil if it gets none.
+//
+// The sender of a datagram from another host may be forged. So its answer is never larger than the query: where records
+// would be, it has the bit TC, which sends the client to TCP.
+func (z *zone) respond(packet []byte, by route) []byte {
+	var query dns.Msg
+	err := query.Unpack(packet)
+	if len(packet) < headerBytes || query.Response {
+		return nil // an answer to an answer could begin a loop
+	}
+	answer := new(dns.Msg).SetReply(&query)
+	if err != nil {
+		answer.Question, answer.Rcode = nil, dns.RcodeFormatError
+	} else if answer.Rcode = z.check(&query); answer.Rcode == dns.RcodeSuccess {
+		z.fill(answer, by, sizeFor(&query, by))
+	}
+	if options := query.IsEdns0(); options != nil && err == nil {
+		answer.SetEdns0(maxQueryBytes, options.Do())
+	}
+	z.fit(answer, by, sizeFor(&query, by))
+	packed, err := answer.Pack()
+	if err != nil || by == overUDP && len(packed) > len(packet) { // a compressed name in the question can grow
+		return nil
+	}
+	return packed
+}
+
+// check returns the code for a query that the zone does not answer, or RcodeSuccess.
+func (z *zone) check(query *dns.Msg) int {
+	options := slices.DeleteFunc(slices.Clone(query.Extra), func(r dns.RR) bool { return r.Header().Rrtype != dns.TypeOPT })
+	switch {
+	case len(options) > 1 || len(options) == 1 && options[0].Header().Name != ".":
+		return dns.RcodeFormatError
+	case len(options) == 1 && query.IsEdns0().Version() != 0:
+		return dns.RcodeBadVers
+	case query.Opcode != dns.OpcodeQuery:
+		return dns.RcodeNotImplemented
+	case len(query.Question) != 1 || query.Question[0].Qclass == 0: // Unpack accepts a question that is cut off
+		return dns.RcodeFormatError
+	}
+	switch q := query.Question[0]; {
+	case q.Qclass != dns.ClassINET && q.Qclass != dns.ClassANY, q.Qtype == dns.TypeAXFR, q.Qtype == dns.TypeIXFR, !dns.IsSubDomain(z.domain, q.Name):
+		return dns.RcodeRefused
+	case !z.isLoaded.Load():
+		return dns.RcodeServerFailure // a negative answer would make clients drop all members
+	}
+	return dns.RcodeSuccess
+}
+
+// sizeFor returns the largest size of the answer to a query.
+func sizeFor(query *dns.Msg, by route) int {
+	switch options := query.IsEdns0(); {
+	case by == overTCP:
+		return dns.MaxMsgSize
+	case options != nil:
+		return min(max(int(options.UDPSize()), dns.MinMsgSize), maxDatagramBytes)
+	}
+	return dns.MinMsgSize
+}
+
+// fill adds the records to the answer for a question in the domain. They can be more than fit into size.
+func (z *zone) fill(answer *dns.Msg, by route, size int) {
+	answer.Authoritative = true
+	if by == overUDP {
+		answer.Truncated = true
+		return
+	}
+	q := answer.Question[0]
+	name := strings.ToLower(q.Name) // Unpack has escaped all bytes that are not ASCII
+	f := z.lookup(name, q.Qtype, size/minRecordBytes+1)
+	switch {
+	case name == z.domain && (q.Qtype == dns.TypeSOA || q.Qtype == dns.TypeANY):
+		answer.Answer = []dns.RR{z.soa(q.Name, f.serial)}
+	case name == z.domain && q.Qtype == dns.TypeNS:
+		answer.Answer = []dns.RR{&dns.NS{Hdr: header(q.Name, dns.TypeNS), Ns: z.domain}}
+	case len(f.records) == 0:
+		if answer.Ns = []dns.RR{z.soa(z.domain, f.serial)}; !f.exists {
+			answer.Rcode = dns.RcodeNameError
+		}
+	}
+	for _, r := range f.records {
+		if r.target == "" {
+			answer.Answer = append(answer.Answer, addressRecord(q.Name, r.address.Addr()))
+			continue
+		}
+		answer.Answer = append(answer.Answer, &dns.SRV{Hdr: header(q.Name, dns.TypeSRV), Priority: 1, Weight: 1, Port: r.address.Port(), Target: r.target})
+		answer.Extra = append(answer.Extra, addressRecord(r.target, r.address.Addr()))
+	}
+}
+
+// fit removes the records that exceed size, and rotates the others for clients that use only the first one.
+//
+// The addresses of targets are optional, so their loss is no truncation (RFC 2181, section 9). Nor is any loss over TCP:
+// the client has no better way to ask.
+func (z *zone) fit(answer *dns.Msg, by route, size int) {
+	required, isTruncated := len(answer.Answer)+len(answer.Ns), answer.Truncated
+	answer.Truncate(size)
+	answer.Truncated = isTruncated || by != overTCP && len(answer.Answer)+len(answer.Ns) < required
+	answer.Compress = true
+	if n := len(answer.Answer); n > 1 && answer.Answer[0].Header().Rrtype != dns.TypeSRV { // clients of SRV choose for themselves
+		first := int(z.turn.Add(1) % uint32(n))
+		answer.Answer = slices.Concat(answer.Answer[first:], answer.Answer[:first])
+	}
+}
+
+func header(name string, kind uint16) dns.RR_Header {
+	return dns.RR_Header{Name: name, Rrtype: kind, Class: dns.ClassINET, Ttl: ttl}
+}
+
+func addressRecord(name string, ip netip.Addr) dns.RR {
+	if ip.Is4() {
+		return &dns.A{Hdr: header(name, dns.TypeA), A: ip.AsSlice()}
+	}
+	return &dns.AAAA{Hdr: header(name, dns.TypeAAAA), AAAA: ip.AsSlice()}
+}
+
+// soa returns the SOA record, with the values of RFC 6303 for a local zone.
+func (z *zone) soa(name string, serial uint32) dns.RR {
+	return &dns.SOA{Hdr: header(name, dns.TypeSOA), Ns: z.domain, Mbox: "nobody.invalid.", Serial: serial, Refresh: 3600, Retry: 1200, Expire: 604800, Minttl: ttl}
+}

@@ -1,0 +1,224 @@
+package dns
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/miekg/dns"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+)
+
+// maxRoles is the number of roles of a member that get names. A member has records for each pair of a role and a service.
+const maxRoles = 64
+
+// setKey identifies a set of records. The name is in lower case, and ends with a dot.
+type setKey struct {
+	name string
+	kind uint16
+}
+
+// record is the data of an A or AAAA record, or of an SRV record with the address of its target.
+type record struct {
+	// rank orders the records of a set. An answer without room for all has the first ones. Each agent has its own
+	// order, so these answers are stable, and yet spread the clients of different agents over all members.
+	rank    uint64
+	address netip.AddrPort
+	target  string
+}
+
+func (r *record) compare(o *record) int {
+	if r.rank != o.rank {
+		return cmp.Compare(r.rank, o.rank)
+	}
+	return cmp.Or(r.address.Compare(o.address), strings.Compare(r.target, o.target))
+}
+
+// entry is a record in a set. Members on one host have equal records, which a set must have only once.
+type entry struct {
+	*record
+	uses int
+}
+
+// placed is a record of a member with its set.
+type placed struct {
+	setKey
+	*record
+}
+
+// zone has the records of the available members. It is safe for concurrent use.
+type zone struct {
+	// domain is in lower case, and ends with a dot. self is the ID of the agent's node.
+	domain, self string
+	// isLoaded is false until the zone has the members of a node that has joined.
+	isLoaded atomic.Bool
+	// turn rotates the records of successive answers.
+	turn atomic.Uint32
+
+	mu   sync.RWMutex
+	sets map[setKey][]entry
+	// names counts for each name below the domain the sets at and below it.
+	names    map[string]int
+	byMember map[string][]placed
+	serial   uint32
+}
+
+func newZone(domain, self string) *zone {
+	return &zone{
+		domain: dns.CanonicalName(domain), self: self,
+		sets: make(map[setKey][]entry), names: make(map[string]int), byMember: make(map[string][]placed),
+	}
+}
+
+// follow keeps the zone current until ctx or the node ends.
+func (z *zone) follow(ctx context.Context, node *hearsay.Node) {
+	defer z.isLoaded.Store(false)
+	if node.WaitJoined(ctx) != nil {
+		return
+	}
+	rosters, err := hearsay.Rosters(ctx, node, node.Metadata())
+	if err != nil {
+		return // the node has ended
+	}
+	for roster := range rosters {
+		for _, id := range roster.Changed() {
+			m, _ := roster.Get(id)
+			z.set(id, members.Describe(m.Member, m.State))
+		}
+		z.isLoaded.Store(true)
+	}
+}
+
+// set replaces the records of a member.
+func (z *zone) set(id string, m members.Member) {
+	records := z.recordsOf(m)
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	for _, p := range records {
+		z.count(p, 1)
+	}
+	for _, p := range z.byMember[id] {
+		z.count(p, -1)
+	}
+	if z.byMember[id] = records; len(records) == 0 {
+		delete(z.byMember, id)
+	}
+	z.serial++
+}
+
+// recordsOf returns the records of a member. It has none unless it is available.
+func (z *zone) recordsOf(m members.Member) (all []placed) {
+	if !(members.Filter{Available: true}).Match(m) || hasCrashed(m.Member) || len(m.Endpoints) == 0 {
+		return nil
+	}
+	add := func(name string, r *record) { all = append(all, placed{setKey{name, r.kind()}, r}) }
+	ip := m.Endpoints[0].Address.Addr().Unmap()
+	own, ownAddress := Label(m.ID)+".node."+z.domain, z.newRecord(ip, 0, "")
+	add(own, ownAddress)
+	scopes := []string{z.domain}
+	for _, role := range m.Roles[:min(len(m.Roles), maxRoles)] {
+		scope := Label(role) + ".role." + z.domain
+		scopes = append(scopes, scope)
+		add(scope, ownAddress)
+	}
+	for _, s := range m.Services {
+		label, target, address := Label(s.Name), own, ownAddress
+		if s.Address.Addr() != ip {
+			target, address = label+".service."+own, z.newRecord(s.Address.Addr(), 0, "")
+			add(target, address)
+		}
+		service := z.newRecord(s.Address.Addr(), s.Address.Port(), target)
+		for _, scope := range scopes {
+			name := label + ".service." + scope
+			add(name, address)
+			add(name, service)
+			add("_"+label+"._tcp."+scope, service)
+			add("_"+label+"._udp."+scope, service) // a service does not say which protocol it has
+		}
+	}
+	return all
+}
+
+// hasCrashed reports whether the process of a suspect has almost certainly ended: its port is closed, and a second member
+// confirms that it does not answer. The verdict would take several more seconds, which are meant for paused processes.
+// One accuser is not enough, because a firewall between two hosts can report a closed port.
+func hasCrashed(m hearsay.Member) bool {
+	return m.Evidence == hearsay.EvidenceClosedPort && len(m.Accusers) > 1
+}
+
+func (z *zone) newRecord(ip netip.Addr, port uint16, target string) *record {
+	sum := sha256.Sum256(ip.AppendTo([]byte(z.self + " " + target + " ")))
+	return &record{rank: binary.BigEndian.Uint64(sum[:]), address: netip.AddrPortFrom(ip, port), target: target}
+}
+
+// kind returns the type of the record.
+func (r *record) kind() uint16 {
+	switch {
+	case r.target != "":
+		return dns.TypeSRV
+	case r.address.Addr().Is4():
+		return dns.TypeA
+	}
+	return dns.TypeAAAA
+}
+
+// count adds or removes one use of a record. The lock is held.
+func (z *zone) count(p placed, change int) {
+	set := z.sets[p.setKey]
+	if len(set) == 0 {
+		z.countNames(p.name, 1)
+	}
+	i, isFound := slices.BinarySearchFunc(set, p.record, func(e entry, r *record) int { return e.compare(r) })
+	if !isFound {
+		set = slices.Insert(set, i, entry{record: p.record})
+	}
+	if set[i].uses += change; set[i].uses == 0 {
+		set = slices.Delete(set, i, i+1)
+	}
+	if z.sets[p.setKey] = set; len(set) == 0 {
+		delete(z.sets, p.setKey)
+		z.countNames(p.name, -1)
+	}
+}
+
+// countNames counts a set for its name and the names above it. The lock is held.
+func (z *zone) countNames(name string, change int) {
+	for ; name != z.domain; _, name, _ = strings.Cut(name, ".") {
+		if z.names[name] += change; z.names[name] == 0 {
+			delete(z.names, name)
+		}
+	}
+}
+
+// found is the result of a lookup.
+type found struct {
+	records []*record
+	// exists reports whether the name or one below it has records of any type.
+	exists bool
+	serial uint32
+}
+
+// lookup returns up to limit records of a name in lower case. For the type ANY, these are from one set, as RFC 8482 allows.
+func (z *zone) lookup(name string, kind uint16, limit int) found {
+	z.mu.RLock()
+	defer z.mu.RUnlock()
+	set := z.sets[setKey{name, kind}]
+	for _, other := range [...]uint16{dns.TypeA, dns.TypeAAAA, dns.TypeSRV} {
+		if kind == dns.TypeANY && len(set) == 0 {
+			set = z.sets[setKey{name, other}]
+		}
+	}
+	f := found{records: make([]*record, min(len(set), limit)), exists: name == z.domain || z.names[name] > 0, serial: z.serial}
+	for i := range f.records {
+		f.records[i] = set[i].record
+	}
+	return f
+}
