@@ -98,6 +98,9 @@ func (r *room) takeMessage(m protoreflect.Message) bool {
 		}
 	}
 	for f, v := range m.Range {
+		if f.IsExtension() {
+			r.take(len(f.FullName()))
+		}
 		switch {
 		case f.IsList():
 			for i := 0; i < v.List().Len() && r.takeValue(f, v.List().Get(i)); i++ {

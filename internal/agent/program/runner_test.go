@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -34,7 +35,7 @@ func script(t *testing.T, lines string) Program {
 }
 
 // withChild begins a script with a child that sleeps. Both hold the named pipe "alive".
-const withChild = "exec 3>alive; sleep 1000 >/dev/null 2>&1 & echo >&3; "
+const withChild = "exec 3>alive; sleep 200 >/dev/null 2>&1 & echo >&3; "
 
 // watch reports when a script that begins with withChild has its child, and when both have ended.
 func watch(t *testing.T, p Program) (started, ended <-chan struct{}) {
@@ -85,7 +86,7 @@ func TestEachEndHasCauseAndLeavesNoChild(t *testing.T) {
 		"yes":                                   "more than 10 bytes to standard output",
 		"printf 12345678901":                    "more than 10 bytes to standard output",
 		"yes >&2":                               "more than 1048576 bytes to standard error",
-		"sleep 1000 &":                          "holds its output",
+		"sleep 200 &":                          "holds its output",
 	} {
 		p := script(t, withChild+lines)
 		_, ended := watch(t, p)
@@ -100,7 +101,7 @@ func TestEachEndHasCauseAndLeavesNoChild(t *testing.T) {
 
 func TestProgramThatHangsIsKilled(t *testing.T) {
 	testenv.Long(t)
-	_, err := NewRunner(Config{}).Run(testenv.Context(t), script(t, "sleep 1000"), Job{Input: make([]byte, 4<<20), Timeout: time.Millisecond})
+	_, err := NewRunner(Config{}).Run(testenv.Context(t), script(t, "sleep 200"), Job{Input: make([]byte, 4<<20), Timeout: time.Millisecond})
 	requireCause(t, err, "has not read its input, and was stopped: it has not ended within 1ms")
 }
 
@@ -116,7 +117,27 @@ func TestScriptWithoutInterpreterHasRemedy(t *testing.T) {
 	}
 }
 
-func TestRunnerLimitsProgramsAndEndsThem(t *testing.T) {
+func TestProgramWaitsForFreePlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := NewRunner(Config{Limit: 2})
+		r.places <- struct{}{}
+		r.places <- struct{}{}
+		missing, _ := Parse("./missing", t.TempDir())
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := r.Run(ctx, missing, Job{})
+		if requireCause(t, err, "others ran up to the limit of 2"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("%v does not match the cause of the context", err)
+		}
+		time.AfterFunc(time.Second, func() { <-r.places })
+		for range 2 { // a failed start frees its place
+			_, err = r.Run(t.Context(), missing, Job{})
+			requireCause(t, err, "does not exist")
+		}
+	})
+}
+
+func TestCloseEndsPrograms(t *testing.T) {
 	testenv.Long(t)
 	r, p := NewRunner(Config{Limit: 1}), script(t, withChild+"wait")
 	started, ended := watch(t, p)
@@ -124,18 +145,15 @@ func TestRunnerLimitsProgramsAndEndsThem(t *testing.T) {
 	returned := inBackground(func() { _, first = r.Run(testenv.Context(t), p, Job{}) })
 	testenv.Receive(t, "the start", started)
 
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	_, err := r.Run(ctx, script(t, "true"), Job{})
-	if requireCause(t, err, "has not started"); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("%v does not match the cause of the context", err)
+	if len(r.places) != 1 {
+		t.Error("the program has no place")
 	}
 
 	r.Close()
 	testenv.Receive(t, "the end of the child", ended)
 	testenv.Receive(t, "the end of the run", returned)
 	requireCause(t, first, "the agent is ending")
-	_, err = r.Run(t.Context(), p, Job{})
+	_, err := r.Run(t.Context(), p, Job{})
 	requireCause(t, err, "has not started: the agent is ending")
 }
 

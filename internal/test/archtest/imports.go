@@ -145,7 +145,7 @@ var importRules = []importRule{
 		because: "only the command links a library for DNS"},
 	{from: "internal/agent/settings", because: "every program that reads a configuration links it"},
 	{from: "internal/agent/...", own: []string{".", "admin", "clusterstate", "gen/...", "internal/agent/...", "internal/codegen", "internal/decoding", "internal/diagnosis", "internal/logqueue", "internal/methods", "internal/notation", "internal/replicas", "internal/smallfile", "membership", "placement", "state", "wire/..."},
-		third: []string{"golang.org/x/sys/...", protobuf}, because: "the parts of the agent use a node as any service does"},
+		third: []string{"golang.org/x/sys/..."}, because: "the parts of the agent use a node as any service does"},
 	{from: "internal/agent/handlers", own: []string{".", "internal/agent/...", "state", "transport", "transport/udp"},
 		because: "it passes calls on, and refuses a node that accepts plaintext"},
 	{from: "internal/agent/messages", own: []string{".", "admin", "internal/codegen", "internal/errortext", "internal/smallfile"},
