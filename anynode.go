@@ -62,6 +62,8 @@ type AnyNode interface {
 	Metadata() *MetadataReplica
 	// SetHealth publishes the health of the application.
 	SetHealth(health Health) error
+	// UpdateServices sets and removes services of the node.
+	UpdateServices(changes map[string]string) error
 	// Caller is for [Method].
 	Caller
 

@@ -35,7 +35,7 @@ type (
 	//		Incarnation uint32     // number of refutations in this generation
 	//		Version     uint32     // number of changes of the member's record in this generation
 	//		Endpoints   []Endpoint // addresses of the member, the preferred one first
-	//		Services    []Service  // services of the application, from Config.Services
+	//		Services    []Service  // services of the application, from Config.Services and Node.UpdateServices
 	//		Zone        string     // location, from Config.Zone
 	//		Health      Health     // health of the application; HealthUnreported if the member is not live
 	//		WireMin     uint8      // oldest wire version that the member supports

@@ -54,7 +54,11 @@ func ownerPartOf(cfg *Config, status hearsayv1.NodeStatus) *hearsayv1.OwnerPart 
 			Port: uint32(endpoint.Address.Port()), Scope: endpoint.Scope,
 		})
 	}
-	records.AddFeatures(cfg.ID, part, cfg.features)
+	features := cfg.features
+	if cfg.StartsUnhealthy {
+		features |= records.FeatureStartsUnhealthy
+	}
+	records.AddFeatures(cfg.ID, part, features)
 	return part
 }
 

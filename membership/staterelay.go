@@ -43,7 +43,17 @@ func (c *Coordinator) WriteState(now Instant, changes []state.Change) error {
 	if errors.Is(err, state.ErrExhausted) && c.own.renew(0) {
 		err = c.state.write(changes)
 	}
+	if err == nil && c.cfg.StartsUnhealthy && hasHealth(changes) && healthIn(c.state.own) != HealthUnhealthy {
+		cfg := c.cfg
+		cfg.StartsUnhealthy = false
+		return c.reconfigure(now, cfg)
+	}
 	return err
+}
+
+// hasHealth reports whether changes set or remove the health.
+func hasHealth(changes []state.Change) bool {
+	return slices.ContainsFunc(changes, func(ch state.Change) bool { return ch.Slot == healthSlot })
 }
 
 // OwnState returns the node's own state. Callers must not change it.
@@ -164,7 +174,7 @@ func (s *stateRelay) takeChanges() []StateChange {
 
 // noteChanges records changes of a member's state, and updates its health in the view.
 func (s *stateRelay) noteChanges(id string, g Generation, changes []state.Change) {
-	if slices.ContainsFunc(changes, func(ch state.Change) bool { return ch.Slot == healthSlot }) {
+	if hasHealth(changes) {
 		if e := s.table.LookupID(id); e != nil {
 			s.recompute(e)
 			s.backlog.addHealth(e.Live())

@@ -35,7 +35,7 @@ func (n *Node) Metadata() *hearsay.MetadataReplica { return n.metadata }
 
 // newMetadata returns a replica with the configured roles, labels and version.
 func (n *Node) newMetadata() *hearsay.MetadataReplica {
-	r, _ := nodecore.NewMetadata(n.config.Roles, n.config.Labels, n.config.AppVersion) // validateConfig has checked them
+	r, _ := nodecore.NewMetadata(n.config.Roles, n.config.Labels, n.config.AppVersion, n.config.Health) // validateConfig has checked them
 	return r
 }
 
@@ -43,6 +43,15 @@ func (n *Node) newMetadata() *hearsay.MetadataReplica {
 // Member.Health and get a MemberHealthChanged event. The error matches hearsay.ErrClosed
 // if the node does not run, and hearsay.ErrObserver on an observer.
 func (n *Node) SetHealth(health hearsay.Health) error { return nodecore.SetHealth(n.metadata, health) }
+
+// UpdateServices sets and removes services of the running process, as the method of hearsay.Node does. The next process
+// begins with those of Options.Config. The error matches hearsay.ErrClosed if the node does not run.
+func (n *Node) UpdateServices(changes map[string]string) error {
+	if !n.Running() {
+		return fmt.Errorf("sim: %v does not run: %w", n, n.Err())
+	}
+	return n.machine.UpdateServices(changes)
+}
 
 // BackUpStateFile copies the state file of the node. restore puts the copy back, as the restore of a disk does. Call restore
 // while the node does not run. Its next process then starts with that stale file. Only a node with a Config.StateFile

@@ -90,7 +90,7 @@ func (h host) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
 }
 
 // NewMetadata returns a replica with the built-in state of a node at its start. It joins all errors.
-func NewMetadata(roles []string, labels map[string]string, version string) (*hearsayv1.MetadataReplica, error) {
+func NewMetadata(roles []string, labels map[string]string, version string, health membership.Health) (*hearsayv1.MetadataReplica, error) {
 	r := hearsayv1.NewMetadataReplica()
 	var problems []error
 	check := func(field string, err error) {
@@ -101,7 +101,20 @@ func NewMetadata(roles []string, labels map[string]string, version string) (*hea
 	check("Roles", r.SetRoles(roles))
 	check("Labels", r.Update(func(m *hearsayv1.Metadata) { m.Labels = labels }))
 	check("AppVersion", r.SetVersion(version))
+	if health != membership.HealthUnreported {
+		check("Health", SetHealth(r, health))
+	}
 	return r, errors.Join(problems...)
+}
+
+// UpdateServices is that of hearsay.AnyNode.
+func (m *Machine) UpdateServices(changes map[string]string) error {
+	return m.driver.Do(context.Background(), func(now membership.Instant) error {
+		if err := m.Coordinator.UpdateServices(now, changes); err != nil {
+			return fmt.Errorf("hearsay: the services have not changed: %w", err)
+		}
+		return nil
+	})
 }
 
 // SetHealth writes the health to the built-in state. An invalid value counts as unreported.

@@ -13,6 +13,13 @@ const FeatureRun = 2
 // FeatureZones is a bit of OwnerPart.Features: the node has a zone, and delivers its writes to each other zone.
 const FeatureZones = 4
 
+// FeatureStartsUnhealthy is a bit of OwnerPart.Features: the node has been unhealthy since its start. The record can
+// arrive before the state that says so.
+const FeatureStartsUnhealthy = 8
+
+// FeatureBytes is the size of the features in an owner part.
+const FeatureBytes = 2
+
 // AddFeatures adds the features of this version, and optional ones, to the complete owner part of a node, unless they do
 // not fit. So a record that is valid without them stays valid.
 func AddFeatures(id string, part *hearsayv1.OwnerPart, optional uint64) {

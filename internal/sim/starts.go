@@ -99,6 +99,9 @@ func (n *Node) initialRecord() hearsayv1.NodeRecord {
 	if n.settings.LacksFile {
 		optional = 0
 	}
+	if n.settings.StartsUnhealthy {
+		optional |= records.FeatureStartsUnhealthy
+	}
 	records.AddFeatures(n.id, &part, optional)
 	nonce := streamSeed(options.Seed, "nonce", n.index)[0] >> 32
 	record := hearsayv1.NodeRecord{ID: n.id, Generation: 1<<32 | nonce, Version: 2, Owner: part.AppendTo(nil)}

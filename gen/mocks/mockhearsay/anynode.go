@@ -407,6 +407,20 @@ func (mr *MockAnyNodeMockRecorder) SetHealth(health interface{}) *gomock.Call {
 	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "SetHealth", reflect.TypeOf((*MockAnyNode)(nil).SetHealth), health)
 }
 
+// UpdateServices mocks base method.
+func (m *MockAnyNode) UpdateServices(changes map[string]string) error {
+	m.ctrl.T.Helper()
+	ret := m.ctrl.Call(m, "UpdateServices", changes)
+	ret0, _ := ret[0].(error)
+	return ret0
+}
+
+// UpdateServices indicates an expected call of UpdateServices.
+func (mr *MockAnyNodeMockRecorder) UpdateServices(changes interface{}) *gomock.Call {
+	mr.mock.ctrl.T.Helper()
+	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "UpdateServices", reflect.TypeOf((*MockAnyNode)(nil).UpdateServices), changes)
+}
+
 // View mocks base method.
 func (m *MockAnyNode) View() *hearsay.View {
 	m.ctrl.T.Helper()
