@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -52,6 +53,9 @@ type MetadataChange struct {
 
 // setMetadata applies all of a change, or none.
 func (h *handler) setMetadata(ctx context.Context, body *MetadataChange) (any, error) {
+	if h.Agent != nil {
+		return h.runOnLoop(ctx, func() error { return h.Agent.SetMetadata(*body) })
+	}
 	return h.runOnLoop(ctx, func() error {
 		return h.node.Metadata().Update(func(m *hearsay.Metadata) {
 			if body.Roles != nil {
@@ -72,4 +76,56 @@ func (h *handler) setMetadata(ctx context.Context, body *MetadataChange) (any, e
 			}
 		})
 	})
+}
+
+// healthRequest is the body of /v1/health.
+type healthRequest struct {
+	Health *hearsay.Health `json:"health"`
+}
+
+func (h *handler) setHealth(ctx context.Context, body *healthRequest) (any, error) {
+	if body.Health == nil {
+		return nil, newError(CodeBadRequest, "health is missing: give unreported, healthy, degraded or unhealthy")
+	}
+	if h.Agent != nil {
+		return h.runOnLoop(ctx, func() error { return h.Agent.SetHealth(*body.Health) })
+	}
+	return h.runOnLoop(ctx, func() error { return h.node.SetHealth(*body.Health) })
+}
+
+func init() { changing(http.MethodPost, "/v1/services", post("services", (*handler).updateServices)) }
+
+// servicesRequest is the body of /v1/services. nil removes a service.
+type servicesRequest struct {
+	Services map[string]*string `json:"services"`
+}
+
+func (h *handler) updateServices(ctx context.Context, body *servicesRequest) (any, error) {
+	if len(body.Services) == 0 {
+		return nil, newError(CodeBadRequest, `services is missing: write it like {"services": {"http": "8080", "old": null}}`)
+	}
+	changes := make(map[string]string)
+	for name, address := range body.Services {
+		if changes[name] = ""; address == nil {
+			continue
+		}
+		if changes[name] = *address; *address == "" { // as a variable that is not set leaves it
+			return nil, newError(CodeBadRequest, "the address of %q is empty: give a port, or null to remove the service", name)
+		}
+	}
+	if h.Agent != nil {
+		return h.runOnLoop(ctx, func() error { return h.Agent.UpdateServices(body.Services) })
+	}
+	return h.runOnLoop(ctx, func() error { return h.node.UpdateServices(changes) })
+}
+
+// UpdateServices sets services of the node, and removes those with an empty address; see Node.UpdateServices.
+func (c *Client) UpdateServices(ctx context.Context, changes map[string]string) error {
+	body := servicesRequest{make(map[string]*string)}
+	for name, address := range changes {
+		if body.Services[name] = nil; address != "" {
+			body.Services[name] = &address
+		}
+	}
+	return c.post(ctx, "/v1/services", body, nil)
 }

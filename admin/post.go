@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/keys"
 )
 
@@ -102,18 +101,6 @@ func (h *handler) forget(ctx context.Context, body *memberRequest) (any, error) 
 		return nil, newError(CodeBadRequest, "id is missing: give the node ID of the dead member")
 	}
 	return h.runOnLoop(ctx, func() error { return h.node.Forget(body.ID) })
-}
-
-// healthRequest is the body of /v1/health.
-type healthRequest struct {
-	Health *hearsay.Health `json:"health"`
-}
-
-func (h *handler) setHealth(ctx context.Context, body *healthRequest) (any, error) {
-	if body.Health == nil {
-		return nil, newError(CodeBadRequest, "health is missing: give unreported, healthy, degraded or unhealthy")
-	}
-	return h.runOnLoop(ctx, func() error { return h.node.SetHealth(*body.Health) })
 }
 
 // convergeAnswer is the answer of /v1/converge.

@@ -19,6 +19,7 @@ func init() {
 		if err != nil {
 			return nil, nil, err
 		}
+		s.agent.Service.ChangesFile = s.expand(s.agent.Service.ChangesFile)
 		return s, &s.agent, nil
 	}
 }

@@ -1,4 +1,115 @@
 package config
 
-// serviceSettings are the agent's settings for the local service's checks and changes.
-func serviceSettings() []setting { return nil }
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
+)
+
+// With these defaults, a check fails at most 2 s after its service has died, and 3 s after it has begun to hang.
+const (
+	defaultCheckInterval = time.Second
+	defaultCheckFailures = 2
+)
+
+// serviceSettings are the agent's settings for the service beside it.
+func serviceSettings() []setting {
+	return []setting{
+		records("agent.checks", func(s *Settings) *[]settings.Check { return &s.agent.Service.Checks },
+			recordForm[settings.Check]{fields: checkFields, short: shortCheck, check: completeCheck},
+			"The health checks of the service. The member is unhealthy until all have passed, and while one fails. Each has one of `http`, `tcp`, `program` and `ttl`. An entry can also be one text: `web=http://127.0.0.1:8080/health`, `db=tcp://127.0.0.1:5432`, `job=ttl:30s` or `disk=./check-disk`. Flag: `-health-check`."),
+		file("agent.changes_file", func(s *Settings) *string { return &s.agent.Service.ChangesFile },
+			"A file in which the agent keeps the services, labels, roles, version and health that were set while it ran, so that they survive a restart. `{node_id}` stands for the node ID. Flag: `-changes-file`.").withDefault("none"),
+	}
+}
+
+func checkFields(c *settings.Check) []setting {
+	return []setting{
+		parsed("name", "text", parseCheckName, at(&c.Name), "The name of the check: up to 64 letters, digits, dots, hyphens and underscores.").required(),
+		parsed("http", "URL", parseCheckURL, at(&c.HTTP), "The check passes if a GET request has a status of 200 to 299. It follows no redirect, and uses no proxy.").withDefault("none"),
+		parsed("tcp", "host:port", parseCheckAddress, at(&c.TCP), "The check passes if it can connect. A port alone is on 127.0.0.1.").withDefault("none"),
+		text("program", 1, 4096, at(&c.Program), "The check passes if this program ends with code 0. No shell runs it.").withDefault("none"),
+		duration("ttl", 100*time.Millisecond, 7*24*time.Hour, 0, at(&c.TTL), "The check passes for this time to live after each `hearsay renew`.").withDefault("none"),
+		duration("interval", 100*time.Millisecond, 24*time.Hour, 0, at(&c.Interval), "The time from the start of one attempt to that of the next. Attempts never overlap.").withDefault(formatDuration(defaultCheckInterval)),
+		duration("timeout", 10*time.Millisecond, time.Hour, 0, at(&c.Timeout), "The time after which an attempt has failed.").withDefault("`interval`, within 1s to 10s"),
+		number("failures", "attempts", 1, 100, 0, at(&c.Failures), "A check that has passed fails when so many attempts in a row have failed.").withDefault(strconv.Itoa(defaultCheckFailures)),
+	}
+}
+
+// shortCheck returns the fields of NAME=TARGET.
+func shortCheck(text string) (map[string]string, error) {
+	name, target, ok := strings.Cut(text, "=")
+	if !ok {
+		return nil, fmt.Errorf("%q has no name: write it like web=http://127.0.0.1:8080/health", notation.Abridge(text))
+	}
+	switch scheme, rest, _ := strings.Cut(strings.TrimSpace(target), ":"); strings.ToLower(scheme) {
+	case "http", "https":
+		return map[string]string{"name": name, "http": target}, nil
+	case "tcp", "ttl":
+		return map[string]string{"name": name, strings.ToLower(scheme): strings.TrimPrefix(rest, "//")}, nil
+	}
+	return map[string]string{"name": name, "program": target}, nil
+}
+
+// completeCheck checks the fields of a check against each other, and adds the defaults.
+func completeCheck(c *settings.Check, earlier []settings.Check) error {
+	kinds := slices.DeleteFunc([]bool{c.HTTP != "", c.TCP != "", c.Program != "", c.TTL != 0}, func(isSet bool) bool { return !isSet })
+	switch {
+	case len(kinds) != 1:
+		return fmt.Errorf("has %d of http, tcp, program and ttl: give exactly one", len(kinds))
+	case slices.ContainsFunc(earlier, func(other settings.Check) bool { return other.Name == c.Name }):
+		return fmt.Errorf("another check has the name %q: give each its own", c.Name)
+	case c.TTL != 0 && (c.Interval != 0 || c.Timeout != 0 || c.Failures != 0):
+		return errors.New("a check with ttl makes no attempts: remove interval, timeout and failures")
+	case c.TTL == 0:
+		c.Interval, c.Failures = cmp.Or(c.Interval, defaultCheckInterval), cmp.Or(c.Failures, defaultCheckFailures)
+		c.Timeout = cmp.Or(c.Timeout, min(max(c.Interval, time.Second), 10*time.Second))
+	}
+	return nil
+}
+
+var checkName = regexp.MustCompile(`^\w[\w.-]{0,63}$`)
+
+func parseCheckName(name string) (string, error) {
+	if !checkName.MatchString(name) {
+		return "", fmt.Errorf("%q is no name for a check: give up to 64 letters, digits, dots, hyphens and underscores, such as web", notation.Abridge(name))
+	}
+	return name, nil
+}
+
+func parseCheckURL(text string) (string, error) {
+	u, err := url.Parse(text)
+	switch {
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.Port() != "" && !isCheckPort(u.Port()):
+		return "", fmt.Errorf("%q is not a URL: write it like http://127.0.0.1:8080/health", notation.Abridge(text))
+	case u.User != nil:
+		return "", errors.New("the URL has a user or a password, and settings are not secret: remove them, or use a program")
+	}
+	return text, nil
+}
+
+func parseCheckAddress(text string) (string, error) {
+	host, port, err := net.SplitHostPort(text)
+	if err != nil {
+		port = text
+	}
+	if host = cmp.Or(host, "127.0.0.1"); !isCheckPort(port) || !notation.IsHost(host) {
+		return "", fmt.Errorf("%q is no port, and no host with a port: write it like 5432 or 10.0.0.7:5432", notation.Abridge(text))
+	}
+	return net.JoinHostPort(host, port), nil
+}
+
+func isCheckPort(text string) bool {
+	port, err := strconv.ParseUint(text, 10, 16)
+	return err == nil && port != 0
+}

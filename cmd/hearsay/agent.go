@@ -67,8 +67,11 @@ keygen -file FILE" creates it. -insecure accepts other hosts in plaintext instea
 
 The agent logs to standard error and runs until it has left the cluster. "hearsay leave", an
 interrupt or SIGTERM make it announce the leave and end. A second signal ends it at once,
-but has no effect within a second of the first. The agent reloads changed files of keys and
-certificates by itself; SIGHUP has no effect.
+but has no effect within a second of the first. SIGHUP or "hearsay reload" make it apply the
+services, labels, roles and checks of its configuration again. It reloads changed files of keys
+and certificates by itself.
+
+With -health-check, the member is unhealthy until all checks have passed, and while one fails.
 
 With -kv, the agent keeps cluster state for "hearsay kv" and the admin API. It is ready when it
 has loaded the state of the other members. With -kv-file, the state survives a stop of all.
@@ -84,6 +87,7 @@ Exit codes:
 		Example: `  hearsay agent
   hearsay agent -join seed-1.example.com -key /etc/hearsay/keys
   hearsay agent -config node.yaml -kv -kv-file /var/lib/hearsay/kv.db
+  hearsay agent -set services=http=8080 -health-check web=http://127.0.0.1:8080/health
   hearsay agent -config node.yaml -check -strict
   hearsay agent -config node.yaml -metrics :9746 -web 127.0.0.1:9747`,
 		RunE: func(c *cobra.Command, _ []string) error { return a.start(c) },
@@ -304,6 +308,8 @@ func (a *agent) start(c *cobra.Command) (err error) {
 	if a.isCheck {
 		return a.checkOnly(ctx, log, c.OutOrStdout())
 	}
+	hangUps, release := a.host.catchHangUps() // one during the start must not end the agent
+	defer release()
 	cfg, err := a.prepare(log)
 	if err != nil {
 		return invalidConfig(err)
@@ -333,7 +339,7 @@ func (a *agent) start(c *cobra.Command) (err error) {
 		return err
 	}
 	defer node.Close()
-	r := &runningAgent{node: node, log: log, adminAddress: admin.Address(servers.admin), failed: make(chan error, 1)}
+	r := &runningAgent{node: node, log: log, adminAddress: admin.Address(servers.admin), dial: a.host.dial, failed: make(chan error, 1)}
 	r.admin = &admin.Config{Logger: log, LogLevel: &a.logLevel, LeaveTimeout: a.leaveTimeout}
 	defer r.closeParts()
 	running, endParts := context.WithCancel(context.WithoutCancel(ctx))
@@ -347,6 +353,10 @@ func (a *agent) start(c *cobra.Command) (err error) {
 		_ = a.leave(ctx, r, err) // otherwise the members would take the end for a crash
 		return err
 	}
+	values := cfg.settings.Values()
+	reloads := &reloader{agent: a, running: r, first: values, last: values}
+	r.admin.Agent = servedAgent{a.service.publisher, a.service.monitor, reloads}
+	go reloads.follow(hangUps)
 	// For a node that ends without the agent's own leave:
 	defer a.kv.close(ctx, node, log, a.leaveTimeout)
 	defer r.stopParts(ctx, a.leaveTimeout/2)
@@ -356,9 +366,6 @@ func (a *agent) start(c *cobra.Command) (err error) {
 // run serves the node until it has ended.
 func (a *agent) run(ctx context.Context, r *runningAgent, servers servers) error {
 	node, log := r.node, r.log
-	hangUps, release := a.host.catchHangUps()
-	defer release()
-
 	version, commit := buildVersion()
 	log.Info("agent started", "node", node.ID(), "address", node.LocalAddr(), "admin", r.adminAddress,
 		"metrics", servers.metricsAddress(), "version", version, "commit", commit, "wire", transport.MaxWireVersion)
@@ -382,8 +389,6 @@ func (a *agent) run(ctx context.Context, r *runningAgent, servers servers) error
 			if joined = nil; err == nil {
 				log.Info("agent joined", "node", node.ID(), "members", node.View().Len())
 			}
-		case <-hangUps:
-			log.Info("SIGHUP ignored: changed key and certificate files are reloaded automatically")
 		case <-interrupted:
 			interrupted = nil
 			failure = errors.Join(failure, a.leave(ctx, r, context.Cause(ctx)))
@@ -408,11 +413,13 @@ func (a *agent) run(ctx context.Context, r *runningAgent, servers servers) error
 func (a *agent) leave(ctx context.Context, r *runningAgent, reason error) error {
 	node, log := r.node, r.log
 	log.Info("agent leaving", "node", node.ID(), "reason", reason)
-	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), a.leaveTimeout, fmt.Errorf("not completed within %v", a.leaveTimeout))
+	began := time.Now()
+	// until returns the time until a part of the timeout has passed. A slow step leaves each later one a quarter.
+	until := func(part time.Duration) time.Duration { return max(part-time.Since(began), a.leaveTimeout/4) }
+	r.stopParts(ctx, a.leaveTimeout/2)
+	a.kv.close(ctx, node, log, until(a.leaveTimeout/2))
+	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), until(a.leaveTimeout), fmt.Errorf("not completed within %v", a.leaveTimeout))
 	defer cancel()
-	half := time.Now().Add(a.leaveTimeout / 2) // the announcement needs time, too
-	r.stopParts(ctx, time.Until(half))
-	a.kv.close(ctx, node, log, max(time.Until(half), a.leaveTimeout/4))
 	if err := node.Leave(ctx); err != nil && !errors.Is(err, hearsay.ErrLeft) {
 		return err
 	}

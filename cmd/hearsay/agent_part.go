@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"net"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -50,9 +52,10 @@ type closingPart interface {
 	close()
 }
 
-// parts returns the parts in the order in which they start.
+// parts returns the parts in the order in which they start. Handlers come first, because callers wait for a missing one
+// only in the node's first second.
 func (a *agent) parts() []agentPart {
-	return []agentPart{&a.service, &a.handlers, &a.placements, &a.hooks, &a.access}
+	return []agentPart{&a.handlers, &a.service, &a.placements, &a.hooks, &a.access}
 }
 
 // agentConfig is a valid configuration of an agent.
@@ -83,7 +86,12 @@ type runningAgent struct {
 	// admin configures the admin API. Parts may change it in start.
 	admin *admin.Config
 
+	// dial connects to a service.
+	dial func(ctx context.Context, network, address string) (net.Conn, error)
+
 	failed chan error
+	// mu orders reloads and the stop of the parts.
+	mu sync.Mutex
 	// started are the parts that have started. running counts those at its beginning that have not stopped.
 	started []agentPart
 	running int
@@ -113,8 +121,21 @@ func (r *runningAgent) startParts(ctx context.Context, parts []agentPart) error 
 func (r *runningAgent) stopParts(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	for ; r.running > 0; r.running-- {
 		r.started[r.running-1].stop(ctx)
+	}
+}
+
+// unlessStopped applies a reload to the parts.
+func (r *runningAgent) unlessStopped(steps []func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.running > 0 {
+		for _, step := range steps {
+			step()
+		}
 	}
 }
 

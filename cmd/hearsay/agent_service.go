@@ -1,14 +1,95 @@
 package main
 
-import "context"
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
 
-// servicePart is the part of the agent for the local service's checks and changes.
-type servicePart struct{}
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/checks"
+	"github.com/hearsay-gossip/hearsay/internal/agent/publishing"
+)
 
-func (*servicePart) register(agentFlags) {}
+const checksKey = "agent.checks"
 
-func (*servicePart) prepare(*agentConfig) error { return nil }
+// servicePart is the part of the agent that checks the service beside it, and publishes its values.
+type servicePart struct {
+	checks    []checks.Check
+	publisher *publishing.Publisher
+	monitor   *checks.Monitor
+}
 
-func (*servicePart) start(context.Context, *runningAgent) error { return nil }
+func (*servicePart) register(flags agentFlags) {
+	flags.entries("health-check", checksKey, "check the service, `name=target`: a URL, tcp://host:port, a program, or a time to live such as ttl:30s (repeatable)")
+	flags.file("changes-file", "agent.changes_file", "keep services, labels, roles and health that are set at run time in this `file`, which the agent creates")
+}
 
-func (*servicePart) stop(context.Context) {}
+func (p *servicePart) prepare(c *agentConfig) (err error) {
+	if p.checks, err = checksOf(c); err != nil {
+		return err
+	}
+	path := c.agent.Service.ChangesFile
+	switch {
+	case path != "" && c.node.Observer:
+		return errors.New("agent.changes_file: an observer publishes nothing: omit the file, or the setting observer")
+	case isSameFile(path, c.node.StateFile):
+		return errors.New("agent.changes_file is the state_file of the node: give another file")
+	}
+	if p.publisher, err = publishing.Open(path, c.node, c.log); err != nil {
+		return fmt.Errorf("agent.changes_file: %w", err)
+	}
+	c.node.Health = checks.FirstHealth(p.checks, p.publisher.Health())
+	return nil
+}
+
+// isSameFile reports whether two names are set, and are the same path.
+func isSameFile(a, b string) bool {
+	first, _ := filepath.Abs(a)
+	second, _ := filepath.Abs(b)
+	return a != "" && b != "" && first == second
+}
+
+func checksOf(c *agentConfig) ([]checks.Check, error) {
+	if len(c.agent.Service.Checks) > 0 && c.node.Observer {
+		return nil, errors.New(checksKey + ": an observer has no health: omit the checks, or the setting observer")
+	}
+	return checks.Prepare(c.agent.Service.Checks, c.directoryOf(checksKey))
+}
+
+func (p *servicePart) start(_ context.Context, r *runningAgent) error {
+	if err := p.publisher.Start(r.node); err != nil {
+		return fmt.Errorf("agent.changes_file: %w: make room, or let the agent write to the folder", err)
+	}
+	p.monitor = checks.Start(checks.Config{Node: r.node, Checks: p.checks, Reported: p.publisher.Health(), Admin: r.adminAddress, Dial: r.dial})
+	return nil
+}
+
+func (p *servicePart) stop(context.Context) { p.monitor.Close() }
+
+func (*servicePart) reloads(key string) bool {
+	return slices.Contains([]string{"services", "labels", "roles", "app_version", checksKey}, key)
+}
+
+// reload replaces the checks. The publisher can refuse new values, so the reloader gives it these before all else.
+func (p *servicePart) reload(c *agentConfig) (apply func(), err error) {
+	next, err := checksOf(c)
+	return func() { p.monitor.Replace(next) }, err
+}
+
+// servedAgent is the agent for its admin API.
+type servedAgent struct {
+	*publishing.Publisher
+	*checks.Monitor
+	reloader *reloader
+}
+
+// SetHealth sets the health that the monitor combines with the checks, and saves it.
+func (a servedAgent) SetHealth(health hearsay.Health) error {
+	return a.Publisher.SetHealth(health, a.Monitor.SetHealth)
+}
+
+// Reload reads the configuration again.
+func (a servedAgent) Reload() (admin.Reloaded, error) { return a.reloader.reload() }

@@ -55,8 +55,7 @@ func (s *agentStore) checkNode(cfg *hearsay.Config) error {
 	if s.isOn && cfg.Observer {
 		return errors.New("-kv: an observer is no member, and keeps no cluster state: omit -kv, or the setting observer")
 	}
-	own, _ := filepath.Abs(s.config.File)
-	if other, _ := filepath.Abs(cfg.StateFile); s.config.File != "" && cfg.StateFile != "" && own == other {
+	if isSameFile(s.config.File, cfg.StateFile) {
 		return errors.New("-kv-file is the state_file of the node: give another file")
 	}
 	return nil

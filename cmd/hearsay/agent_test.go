@@ -126,9 +126,9 @@ func TestCommandsOperateClusterOfAgents(t *testing.T) {
 		second.requireEnd(t, exitDone)
 		h.awaitStatus(t, first.address, "b", gossip.StatusRemoved)
 
-		// SIGHUP has no effect. SIGTERM makes the agent leave.
+		// SIGHUP does not end the agent. SIGTERM makes the agent leave.
 		first.signal(syscall.SIGHUP)
-		first.await(t, "SIGHUP ignored")
+		first.await(t, "configuration reloaded")
 		first.signal(syscall.SIGTERM)
 		watched.await(t, `the node has ended: hearsay: the node has left`)
 		first.requireEnd(t, exitDone)

@@ -32,9 +32,9 @@ member of the cluster, like a node within a program.
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Run a node:", []*cobra.Command{agentCommand(h), devCommand(h), leaveCommand(h), logLevelCommand(h)}},
-		{"Inspect the cluster:", []*cobra.Command{doctorCommand(h), statusCommand(h), membersCommand(h), watchCommand(h), topCommand(h), uiCommand(h), waitCommand(h), keysCommand(h), shardsCommand(h)}},
-		{"Change the cluster:", []*cobra.Command{joinCommand(h), healthCommand(h), stateCommand(h), kvCommand(h), callCommand(h), forgetCommand(h), quarantineCommand(h), releaseCommand(h)}},
+		{"Run a node:", []*cobra.Command{agentCommand(h), devCommand(h), reloadCommand(h), leaveCommand(h), logLevelCommand(h)}},
+		{"Inspect the cluster:", []*cobra.Command{doctorCommand(h), statusCommand(h), checksCommand(h), membersCommand(h), watchCommand(h), topCommand(h), uiCommand(h), waitCommand(h), keysCommand(h), shardsCommand(h)}},
+		{"Change the cluster:", []*cobra.Command{joinCommand(h), healthCommand(h), renewCommand(h), serviceCommand(h), stateCommand(h), kvCommand(h), callCommand(h), forgetCommand(h), quarantineCommand(h), releaseCommand(h)}},
 		{"Create keys and certificates:", []*cobra.Command{keygenCommand(), certCommand()}},
 		{"Other commands:", []*cobra.Command{simCommand(), versionCommand(), help, completionCommand(), manCommand()}},
 	} {

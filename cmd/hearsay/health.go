@@ -2,12 +2,15 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/checks"
 )
 
 func healthCommand(h host) *cobra.Command {
@@ -16,7 +19,8 @@ func healthCommand(h host) *cobra.Command {
 		Short: "Report the health of a running node, for example to drain it",
 		Long: `health reports the health of the application on a node to all members. The node
 stays a member. Other services should not use an unhealthy node, so unhealthy drains it.
-A restart of the node resets its health.`,
+An agent with health checks publishes the worse of this health and their result.
+` + afterRestart,
 		Example:   "  hearsay health unhealthy",
 		ValidArgs: []string{"unreported", "healthy", "degraded", "unhealthy"},
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
@@ -27,6 +31,11 @@ A restart of the node resets its health.`,
 		if err := node.SetHealth(ctx, health); err != nil {
 			return err
 		}
-		return awaitAllMembers(ctx, node, stdout, "health is "+health.String())
+		text := "health is " + health.String()
+		all, _ := node.Checks(ctx) // a node of an earlier version has none
+		if i := slices.IndexFunc(all, func(c admin.Check) bool { return c.State != checks.Passing }); i >= 0 && health != hearsay.HealthUnhealthy {
+			text += fmt.Sprintf(" once the check %s passes, which is %s", word(all[i].Name), word(all[i].State))
+		}
+		return awaitAllMembers(ctx, node, stdout, text)
 	})
 }

@@ -27,7 +27,7 @@ type host struct {
 	listenPacket func(ctx context.Context, network, address string) (net.PacketConn, error)
 	// listenPublic listens for all hosts.
 	listenPublic func(ctx context.Context, network, address string) (net.Listener, error)
-	// dial connects to an admin API.
+	// dial connects to an admin API, or to the service of a health check.
 	dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// canBind reports whether a node can listen on an IP address.
 	canBind func(netip.Addr) bool

@@ -73,7 +73,7 @@ func TestAgentsUseSocketsAndSignalsOfHost(t *testing.T) {
 	h.mustRun(t, "leave", "-admin", b.address, "-timeout", hung)
 	b.requireEnd(t, exitDone)
 	a.signal(syscall.SIGHUP)
-	a.await(t, "SIGHUP ignored")
+	a.await(t, "configuration reloaded")
 	a.signal(os.Interrupt)
 	a.requireEnd(t, exitDone)
 	if _, err := os.Lstat(strings.TrimPrefix(a.address, "unix://")); err == nil {

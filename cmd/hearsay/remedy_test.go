@@ -58,7 +58,10 @@ var remedies = map[string][]func(*ward){
 			w.cures(w.want("quarantine[n1]", "", 1), "release")
 		}
 	}},
-	"placement/sharded/report.go call": {pastedBy("placement/sharded/tenure_test.go", "TestWaitForDataEndsWithTheDataOrTheCommand")},
+	"placement/sharded/report.go call":              {pastedBy("placement/sharded/tenure_test.go", "TestWaitForDataEndsWithTheDataOrTheCommand")},
+	"cmd/hearsay/agent_reload.go reload":            {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
+	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
+	"internal/agent/publishing/publisher.go health": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"cmd/hearsay/admin.go agent": {func(w *ward) {
 		const address = "tcp://127.0.0.1:7000"
 		_, _, errs := w.host.invoke(w.T, "status", "-admin", address)
@@ -99,7 +102,7 @@ var remedies = map[string][]func(*ward){
 var fileCommands = []string{"keygen", "cert"}
 
 // readingCommands change nothing. They help if they run.
-var readingCommands = []string{"doctor", "status", "members", "keys", "version", "watch"}
+var readingCommands = []string{"doctor", "status", "checks", "members", "keys", "version", "watch"}
 
 // lastNode is a node whose seed is gone. It listens on all addresses, as agents do.
 func lastNode(printed func(*ward) string) func(*ward) {

@@ -18,7 +18,8 @@ import (
 
 // metadataNames describes the operands of "state set" and "state unset".
 const metadataNames = `A NAME is version, roles (a list with commas), or the name of a label after "labels.", such
-as labels.shard. A restarted process publishes the metadata in its configuration again.`
+as labels.shard.
+` + afterRestart
 
 func stateCommand(h host) *cobra.Command {
 	return newParent(&cobra.Command{

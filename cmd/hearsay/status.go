@@ -42,7 +42,8 @@ It lists the problems that this node knows, each with its remedy. "hearsay docto
 			_, err = fmt.Fprintf(escaped{stdout}, "%s\n", status.Text)
 			return err
 		}
-		return printStatus(stdout, status, time.Now())
+		checks, _ := node.Checks(ctx) // a node of an earlier version has none
+		return printStatus(stdout, status, time.Now(), checks...)
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, "print the JSON document of package status, with all counters")
 	c.Flags().BoolVar(&metrics, "metrics", false, "print the metrics in the text format of Prometheus")
@@ -56,7 +57,7 @@ const cutOffStatus = "cut off: no other member answers"
 const maxSuspectRows = 8
 
 // printStatus prints the status for people, one property per line.
-func printStatus(w io.Writer, s *admin.Status, now time.Time) error {
+func printStatus(w io.Writer, s *admin.Status, now time.Time, checks ...admin.Check) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(table, "%s\t%s\n", name, fmt.Sprintf(format, args...))
@@ -90,6 +91,9 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time) error {
 	row("bound to", "%s", strings.Join(bound, " "))
 	if self.ID != "" {
 		row("health", "%v", self.Health)
+	}
+	for _, c := range checks {
+		row("check", "%s is %s", word(c.Name), strings.TrimSuffix(word(c.State)+": "+printable(c.Output), ": "))
 	}
 	for _, key := range s.Keys {
 		if key.NodeID == "" || key.NodeID == s.Node.ID {

@@ -1,4 +1,22 @@
 package settings
 
-// Service has the settings for the local service's checks and changes.
-type Service struct{}
+import "time"
+
+// Service has the settings for the service beside the agent.
+type Service struct {
+	Checks []Check
+	// ChangesFile keeps the changes made at run time. It may be empty.
+	ChangesFile string
+}
+
+// Check is a health check. Exactly one of HTTP, TCP, Program and TTL is set.
+type Check struct {
+	Name string
+	// HTTP is a URL, TCP a host with a port, and Program a command line.
+	HTTP, TCP, Program string
+	// TTL is the time for which a renewal by the service is valid. Such a check has none of the fields below.
+	TTL               time.Duration
+	Interval, Timeout time.Duration
+	// Failures is the number of attempts that must fail in a row.
+	Failures int
+}

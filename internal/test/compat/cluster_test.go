@@ -40,6 +40,7 @@ func TestMixedClusters(t *testing.T) {
 		}
 		start("kv", "udp", testKVUpgrade)
 		start("dense", "udp", testDenseState)
+		start("services", "udp", testChangedServices)
 		for _, network := range networks {
 			start("agents", network, testAgentUpgrade)
 			start("calls", network, calls)

@@ -1,0 +1,106 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// CodeNotSaved: an agent has made the change, but could not write it to its file of changes.
+const CodeNotSaved Code = "not_saved"
+
+func init() {
+	httpStatuses[CodeNotSaved] = http.StatusInsufficientStorage
+	reading(http.MethodGet, "/v1/checks", get((*handler).checks))
+	changing(http.MethodPost, "/v1/renew", post("", (*handler).renew))
+	changing(http.MethodPost, "/v1/reload", post("", (*handler).reload)) // the agent logs it, as it logs SIGHUP
+}
+
+// agent is what "hearsay agent" adds to its node. Changes go through it, because it combines them with its checks and
+// its configuration, and can save them.
+type agent interface {
+	SetMetadata(change MetadataChange) error
+	UpdateServices(changes map[string]*string) error
+	SetHealth(health hearsay.Health) error
+	Checks() []Check
+	Renew(check string, isFailing bool, output string) error
+	Reload() (Reloaded, error)
+}
+
+// Check is a health check of an agent.
+type Check struct {
+	Name string `json:"name"`
+	// Kind is "http", "tcp", "program" or "ttl".
+	Kind string `json:"kind"`
+	// State is "pending" until the first result, and then "passing" or "failing". Since is its beginning.
+	State string    `json:"state"`
+	Since time.Time `json:"since"`
+	// Output is the beginning of the last output or error: one line of printable text, at most 512 bytes.
+	Output string `json:"output"`
+}
+
+// checkList is the answer of /v1/checks.
+type checkList struct {
+	Checks []Check `json:"checks"`
+}
+
+func (h *handler) checks(*http.Request) (any, error) {
+	if h.Agent == nil {
+		return checkList{[]Check{}}, nil
+	}
+	return checkList{h.Agent.Checks()}, nil
+}
+
+// Checks returns the health checks of an agent. Other nodes have none.
+func (c *Client) Checks(ctx context.Context) ([]Check, error) {
+	var list checkList
+	err := c.get(ctx, "/v1/checks", nil, &list)
+	return list.Checks, err
+}
+
+// renewRequest is the body of /v1/renew.
+type renewRequest struct {
+	Check   string `json:"check"`
+	Failing bool   `json:"failing,omitempty"`
+	Output  string `json:"output,omitempty"`
+}
+
+func (h *handler) renew(ctx context.Context, body *renewRequest) (any, error) {
+	switch {
+	case body.Check == "":
+		return nil, newError(CodeBadRequest, "check is missing: give the name of a check with a time to live")
+	case h.Agent == nil:
+		return nil, newError(CodeRefused, "the node is no agent, and has no checks: use /v1/health")
+	}
+	return h.runOnLoop(ctx, func() error { return h.Agent.Renew(body.Check, body.Failing, body.Output) })
+}
+
+// Renew lets a check of an agent pass for its time to live, or fail at once.
+func (c *Client) Renew(ctx context.Context, check string, isFailing bool, output string) error {
+	return c.post(ctx, "/v1/renew", renewRequest{check, isFailing, output}, nil)
+}
+
+// Reloaded is the result of a reload. It has names of settings, such as "labels".
+type Reloaded struct {
+	// Changed are the settings whose new values the agent has applied.
+	Changed []string `json:"changed"`
+	// NeedRestart are the settings that differ from those with which the agent runs.
+	NeedRestart []string `json:"need_restart"`
+}
+
+func (h *handler) reload(ctx context.Context, _ *empty) (any, error) {
+	if h.Agent == nil {
+		return nil, newError(CodeRefused, "the node is no agent, and cannot read its configuration again: restart its program")
+	}
+	return askLoop(ctx, h, h.Agent.Reload)
+}
+
+// Reload makes an agent read its configuration again, as SIGHUP does. If that is invalid, nothing changes, and the
+// error has CodeRefused.
+func (c *Client) Reload(ctx context.Context) (Reloaded, error) {
+	var result Reloaded
+	err := c.post(ctx, "/v1/reload", empty{}, &result)
+	return result, err
+}

@@ -1,0 +1,128 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/config"
+)
+
+// reloader applies the configuration again while the agent runs.
+type reloader struct {
+	agent   *agent
+	running *runningAgent
+
+	mu sync.Mutex
+	// first has the settings of the start, and last those of the last reload that has succeeded.
+	first, last []config.Value
+	needRestart []string
+}
+
+// follow reloads after each SIGHUP, until the node has ended.
+func (l *reloader) follow(hangUps <-chan os.Signal) {
+	for {
+		select {
+		case <-hangUps:
+			_, _ = l.reload() // it logs the result
+		case <-l.running.node.Done():
+			return
+		}
+	}
+}
+
+// reload applies the configuration, and reports the result in the log and in findings.
+func (l *reloader) reload() (admin.Reloaded, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var report hearsay.Report
+	log := l.running.node.Logger()
+	result, notSaved, err := l.apply()
+	if err != nil {
+		log.Error("configuration not reloaded, nothing has changed", "error", err)
+		first, _, _ := strings.Cut(err.Error(), "\n")
+		report.Findings = append(report.Findings, hearsay.Finding{
+			Kind: "reload_failed", Problem: fmt.Sprintf("the agent has refused its new configuration, and runs with the earlier one: %.200s", first),
+			Remedy: "correct it, and run \"hearsay reload\"",
+		})
+		err = fmt.Errorf("nothing has changed: %w", err)
+	} else {
+		log.Info("configuration reloaded", "changed", result.Changed)
+		if l.needRestart = result.NeedRestart; len(l.needRestart) > 0 {
+			log.Warn("some settings have no effect until the agent restarts", "settings", l.needRestart)
+		}
+		if err = notSaved; err != nil {
+			log.Warn("file of changes not written", "error", err)
+		}
+	}
+	if len(l.needRestart) > 0 {
+		report.Findings = append(report.Findings, hearsay.Finding{
+			Kind: "restart_needed", Problem: "the agent runs with the earlier values of " + strings.Join(l.needRestart, ", "),
+			Remedy: "restart it, or undo the edit and reload it",
+		})
+	}
+	l.running.node.Report("reload", report)
+	return result, err
+}
+
+// apply applies all of the configuration that can change, or nothing if it returns err.
+func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
+	c, err := l.read()
+	if err != nil {
+		return result, nil, err
+	}
+	var parts []reloadingPart
+	var steps []func()
+	for _, part := range l.agent.parts() {
+		if part, ok := part.(reloadingPart); ok {
+			step, problem := part.reload(c)
+			parts, steps, err = append(parts, part), append(steps, step), errors.Join(err, problem)
+		}
+	}
+	if err != nil {
+		return result, nil, err
+	}
+	notSaved = l.agent.service.publisher.Reload(c.node)
+	if failure, ok := errors.AsType[*admin.Error](notSaved); notSaved != nil && (!ok || failure.Code != admin.CodeNotSaved) {
+		return result, nil, notSaved
+	}
+	l.running.unlessStopped(steps)
+
+	isReloaded := func(key string) bool {
+		return slices.ContainsFunc(parts, func(part reloadingPart) bool { return part.reloads(key) })
+	}
+	values := c.settings.Values()
+	result.Changed = slices.DeleteFunc(differentSettings(l.last, values), func(key string) bool { return !isReloaded(key) })
+	result.NeedRestart = slices.DeleteFunc(differentSettings(l.first, values), isReloaded)
+	l.last = values
+	return result, notSaved, nil
+}
+
+// read reads the configuration. A pipe that has been read, and a file that an editor has only begun to write, are
+// empty. That would be valid, and remove all services and checks.
+func (l *reloader) read() (*agentConfig, error) {
+	if info, err := os.Stat(l.agent.file); err == nil && (!info.Mode().IsRegular() || info.Size() == 0) {
+		return nil, fmt.Errorf("%s is empty, or no regular file: give the agent a file with settings or a comment", l.agent.file)
+	}
+	c, err := l.agent.configuration(l.running.log)
+	if err == nil {
+		c.node.Observer = l.running.node.Observer() // the parts check their settings against the node that runs
+	}
+	return c, err
+}
+
+// differentSettings returns the keys of the settings whose values have changed.
+func differentSettings(before, after []config.Value) []string {
+	keys := []string{}
+	for _, v := range after {
+		if i := slices.IndexFunc(before, func(old config.Value) bool { return old.Key == v.Key }); i >= 0 && before[i].Text != v.Text {
+			keys = append(keys, v.Key)
+		}
+	}
+	return keys
+}

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"context"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hearsay-gossip/hearsay/admin"
+)
+
+// afterRestart says what becomes of a change at run time.
+const afterRestart = "A restart undoes the change, unless the node is an agent with -changes-file."
+
+func serviceCommand(h host) *cobra.Command {
+	set := nodeCommand(h, &cobra.Command{
+		Use:     "set NAME=ADDRESS...",
+		Short:   "Publish services of a node",
+		Long:    "set adds services to a node, or changes them. An ADDRESS is a port, or an IP address with a port.\n" + afterRestart,
+		Example: "  hearsay service set http=8080 grpc=10.0.0.7:9090",
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
+		changes := make(map[string]string)
+		for _, operand := range operands {
+			name, address, _ := strings.Cut(operand, "=")
+			if changes[name] = address; address == "" {
+				return usagef("%q has no address: write it like http=8080", operand)
+			}
+		}
+		if err := node.UpdateServices(ctx, changes); err != nil {
+			return err
+		}
+		return awaitAllMembers(ctx, node, stdout, "published "+words(operands))
+	})
+	unset := nodeCommand(h, &cobra.Command{
+		Use:     "unset NAME...",
+		Short:   "Remove services of a node",
+		Long:    "unset removes services of a node.\n" + afterRestart,
+		Example: "  hearsay service unset grpc",
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
+		changes := make(map[string]string)
+		for _, name := range operands {
+			if changes[name] = ""; strings.Contains(name, "=") {
+				return usagef("%q has an address: give only the name", name)
+			}
+		}
+		if err := node.UpdateServices(ctx, changes); err != nil {
+			return err
+		}
+		return awaitAllMembers(ctx, node, stdout, "removed "+words(operands))
+	})
+	return newParent(&cobra.Command{
+		Use:     "service COMMAND",
+		Short:   "Change the services of a running node",
+		Long:    `service changes the services that a node publishes. "hearsay members" shows them.`,
+		Example: "  hearsay service set http=8080",
+	}, set, unset)
+}

@@ -1,0 +1,174 @@
+package publishing
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
+)
+
+// Publisher publishes the values of one node. After Start, it is safe for concurrent use.
+//
+// A change that the node refuses has no effect. One that cannot be saved stays published, so that a full disk prevents
+// no drain, and its error is an *admin.Error with admin.CodeNotSaved.
+type Publisher struct {
+	// path is empty without a file.
+	path string
+	log  *slog.Logger
+	node hearsay.AnyNode
+
+	mu    sync.Mutex
+	state content
+}
+
+// Open reads the file at path, unless that is empty, and adds its changes to cfg. It writes nothing.
+func Open(path string, cfg *hearsay.Config, log *slog.Logger) (*Publisher, error) {
+	configured := valuesOf(cfg)
+	p := &Publisher{path: path, log: log, state: content{
+		Format: fileFormat, Version: fileVersion, Cluster: cfg.Cluster, NodeID: cfg.NodeID, Configured: configured, Published: configured,
+	}}
+	if path == "" {
+		return p, nil
+	}
+	var err error
+	if p.state, err = read(path, p.state); err != nil {
+		return nil, err
+	}
+	v := p.state.Published.edited(p.state.Configured, configured)
+	cfg.Services, cfg.Labels, cfg.Roles, cfg.AppVersion = v.Services, v.Labels, v.Roles, v.Version
+	if err := cfg.Validate(); err != nil {
+		return nil, fmt.Errorf("the changes in %s do not fit the configuration: edit one of them, or move the file away: %w", path, err)
+	}
+	p.adopt(configured, v)
+	if p.state.Health != hearsay.HealthUnreported {
+		log.Info("the health from before the restart stays; to end that, run \"hearsay health unreported\"", "health", p.state.Health, "file", path)
+	}
+	return p, nil
+}
+
+// Health returns the reported health that a restart keeps.
+func (p *Publisher) Health() hearsay.Health {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.Health
+}
+
+// Start connects the node that has started with the configuration of Open, and writes the file.
+func (p *Publisher) Start(node hearsay.AnyNode) error {
+	p.node = node
+	if p.path == "" {
+		return nil
+	}
+	return write(p.path, p.state)
+}
+
+// Reload publishes the values that a new configuration has changed.
+func (p *Publisher) Reload(cfg *hearsay.Config) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	configured := valuesOf(cfg)
+	next := p.state.Published.edited(p.state.Configured, configured)
+	if err := p.publish(next); err != nil {
+		return err
+	}
+	p.adopt(configured, next)
+	return p.save()
+}
+
+// adopt notes a new configuration, and logs what becomes of the changes at run time.
+func (p *Publisher) adopt(configured, published values) {
+	before, replaced := p.state.Published.differences(p.state.Configured), p.state.Published.differences(published)
+	if replaced = slices.DeleteFunc(replaced, func(name string) bool { return !slices.Contains(before, name) }); len(replaced) > 0 {
+		p.log.Info("the edited configuration replaces changes made at run time", "values", replaced)
+	}
+	if kept := published.differences(configured); len(kept) > 0 {
+		p.log.Info("changes made at run time stay, and differ from the configuration", "values", kept)
+	}
+	p.state.Configured, p.state.Published = configured, published
+}
+
+// SetMetadata changes roles, labels and the version.
+func (p *Publisher) SetMetadata(change admin.MetadataChange) error {
+	return p.change(func(v *values) {
+		v.Labels = changed(v.Labels, change.Labels)
+		if change.Roles != nil {
+			v.Roles = change.Roles
+		}
+		if change.Version != nil {
+			v.Version = *change.Version
+		}
+	})
+}
+
+// UpdateServices sets services, and removes those with nil.
+func (p *Publisher) UpdateServices(changes map[string]*string) error {
+	return p.change(func(v *values) { v.Services = changed(v.Services, changes) })
+}
+
+func (p *Publisher) change(edit func(*values)) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	next := p.state.Published
+	edit(&next)
+	if err := p.publish(next); err != nil {
+		return err
+	}
+	p.state.Published = next
+	return p.save()
+}
+
+// SetHealth calls publish with a reported health, and saves it. That a service was healthy says nothing after a restart.
+func (p *Publisher) SetHealth(health hearsay.Health, publish func(hearsay.Health) error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := publish(health); err != nil {
+		return err
+	}
+	if p.state.Health = health; health == hearsay.HealthHealthy {
+		p.state.Health = hearsay.HealthUnreported
+	}
+	return p.save()
+}
+
+// publish gives the node new values, all or none.
+func (p *Publisher) publish(next values) error {
+	last := p.state.Published
+	if err := p.node.UpdateServices(serviceChanges(last, next)); err != nil {
+		return err
+	}
+	err := p.node.Metadata().Update(func(m *hearsay.Metadata) {
+		m.Roles, m.Labels, m.Version = slices.Clone(next.Roles), changed(next.Labels, nil), next.Version
+	})
+	if err != nil {
+		return errors.Join(err, p.node.UpdateServices(serviceChanges(next, last)))
+	}
+	return nil
+}
+
+func serviceChanges(from, to values) map[string]string {
+	changes := make(map[string]string)
+	for _, name := range differentKeys(from.Services, to.Services) {
+		changes[name] = to.Services[name]
+	}
+	return changes
+}
+
+// save writes the file, if there is one. A finding stays until that succeeds.
+func (p *Publisher) save() error {
+	if p.path == "" {
+		return nil
+	}
+	var report hearsay.Report
+	defer func() { p.node.Report("changes", report) }()
+	if err := write(p.path, p.state); err != nil {
+		problem := fmt.Sprintf("the change is published, but a restart would lose it: %v", err)
+		const remedy = "make room, or let the agent write to the folder; then run \"hearsay reload\""
+		report.Findings = []hearsay.Finding{{Kind: "changes_not_saved", Problem: problem, Remedy: remedy}}
+		return &admin.Error{Code: admin.CodeNotSaved, Message: problem + ": " + remedy}
+	}
+	return nil
+}
