@@ -172,7 +172,7 @@ func TestNewProcessIsHeldUntilItsMetadataArrives(t *testing.T) {
 func TestDyingMemberKeepsItsMetadata(t *testing.T) {
 	inRig(t, members.Filter{}, func(r *rig) {
 		r.node.Metadata().Feed([]replica.Update{{Kind: replica.Died, Member: r.m.ID}})
-		r.status(hearsay.StatusSuspect)
+		r.set(func(m *hearsay.Member) { m.Incarnation++ })
 		r.want("")
 		r.status(hearsay.StatusDead)
 		r.want("[died] [web]")
