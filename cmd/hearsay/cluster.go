@@ -112,7 +112,7 @@ func (c *clusterFlags) makeObserver(s *config.Settings, networks []string) {
 	node := &s.Node
 	node.Seeds = slices.Concat(node.Seeds, withPorts(c.seeds), nodeAddresses(s, networks))
 	node.NodeID, node.Observer, node.StateFile = c.id, true, ""
-	node.Roles, node.Labels, node.AppVersion = nil, nil, ""
+	node.Roles, node.Labels, node.AppVersion, node.Services = nil, nil, "", nil
 	node.Advertise, node.AdvertiseBy = netip.AddrPort{}, nil // they are the addresses of the node
 	s.UDP.Listen, s.QUIC.Listen = c.host.observerAddress(s.UDP.Listen), c.host.observerAddress(s.QUIC.Listen)
 	s.QUIC.CertFile = cmp.Or(c.certFile, s.QUIC.CertFile)

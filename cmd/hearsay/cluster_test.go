@@ -62,6 +62,8 @@ transport: udp
 zone: eu
 roles: [db]
 labels: {shard: "7"}
+services: {http: 8080}
+agent: {checks: ["web=tcp://127.0.0.1:8080"]}
 app_version: "1"
 advertise: 192.0.2.1:0
 state_file: no/such/folder/{node_id}
