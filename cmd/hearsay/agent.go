@@ -67,9 +67,10 @@ keygen -file FILE" creates it. -insecure accepts other hosts in plaintext instea
 
 The agent logs to standard error and runs until it has left the cluster. "hearsay leave", an
 interrupt or SIGTERM make it announce the leave and end. A second signal ends it at once,
-but has no effect within a second of the first. SIGHUP or "hearsay reload" make it apply the
-services, labels, roles and checks of its configuration again. It reloads changed files of keys
-and certificates by itself.
+but has no effect within a second of the first.
+
+SIGHUP and "hearsay reload" make it apply the services, labels, roles, checks and -on-event
+programs of its configuration again. It reloads changed files of keys and certificates by itself.
 
 With -health-check, the member is unhealthy until all checks have passed, and while one fails.
 

@@ -14,8 +14,8 @@ func reloadCommand(h host) *cobra.Command {
 	return nodeCommand(h, &cobra.Command{
 		Use:   "reload",
 		Short: "Make an agent read its configuration again",
-		Long: `reload makes an agent apply the services, labels, roles, version and checks of its
-configuration, as SIGHUP does. It names the changed settings that need a restart.
+		Long: `reload makes an agent apply the services, labels, roles, version, checks and -on-event programs
+of its configuration, as SIGHUP does. It names the changed settings that need a restart.
 An invalid configuration changes nothing, and gives exit code 1.
 
 A value that was set at run time stays, unless the configuration has changed that value since.`,
