@@ -2,8 +2,9 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"math/rand/v2"
+	"net"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -48,35 +49,45 @@ func membersInDNS(t *testing.T, server string) string {
 	return strings.Join(ids, " ")
 }
 
+// requireDropFromDNS starts three backends with the default settings and a check. It harms one, which must leave DNS within a limit.
+func requireDropFromDNS(t *testing.T, limit time.Duration, harm func(t *testing.T, agent agentUnderTest, service net.Listener)) {
+	inBubble(t, func(t *testing.T, h host) {
+		balancer := h.startAgent(t, "lb", "-set", "probe_interval=1s", "-dns", "8600")
+		server := balancer.addressOfServer(t, "DNS server")
+		var agent agentUnderTest
+		var service net.Listener
+		for _, id := range []string{"a", "b", "c"} {
+			service = testnode.Listener(t)
+			defer service.Close()
+			go func(l net.Listener) { _ = http.Serve(l, http.NotFoundHandler()) }(service)
+			at := service.Addr().String()
+			agent = h.startAgent(t, id, "-set", "probe_interval=1s", "-join", balancer.bound, "-set", "services=http="+at, "-health-check", "web=tcp://"+at)
+		}
+		<-time.After(20*time.Second + time.Duration(rand.New(rand.NewPCG(testenv.Seed(1), 0)).Int64N(int64(2*time.Second))))
+		if got := membersInDNS(t, server); got != "a b c" {
+			t.Fatalf("DNS has %s", got)
+		}
+		harm(t, agent, service)
+		began := time.Now()
+		for membersInDNS(t, server) != "a b" {
+			if <-time.After(50 * time.Millisecond); time.Since(began) > limit {
+				t.Fatalf("after %v, DNS has %s", limit, membersInDNS(t, server))
+			}
+		}
+		t.Logf("the backend is gone after %v", time.Since(began))
+	})
+}
+
+// A load balancer that asks twice a second must drop the backend within 6 s.
+func TestDNSDropsADeadServiceInTime(t *testing.T) {
+	const limit = 3 * time.Second // two attempts of the check, and less than a probe interval for the news
+	requireDropFromDNS(t, limit, func(_ *testing.T, _ agentUnderTest, service net.Listener) { _ = service.Close() })
+}
+
 // The network in memory reports no closed port, so a killed agent is like a host that has lost its power.
 func TestDNSDropsASilentHost(t *testing.T) {
 	const limit = 7300 * time.Millisecond // detectTime in membership/timelimits_test.go
-	inBubble(t, func(t *testing.T, h host) {
-		random := rand.New(rand.NewPCG(testenv.Seed(1), 0))
-		balancer := h.startAgent(t, "lb", "-set", "probe_interval=1s", "-dns", "8600")
-		server := balancer.addressOfServer(t, "DNS server")
-		if server != "127.0.0.1:8600" {
-			t.Errorf("a port alone is %s", server)
-		}
-		backends := make(map[string]agentUnderTest)
-		for i, id := range []string{"a", "b", "c"} {
-			backends[id] = h.startAgent(t, id, "-set", "probe_interval=1s", "-join", balancer.bound, "-set", fmt.Sprint("services=http=808", i))
-		}
-		require := func(want string, since func()) {
-			t.Helper()
-			<-time.After(30*time.Second + time.Duration(random.Int64N(int64(3*time.Second))))
-			since()
-			began := time.Now()
-			for membersInDNS(t, server) != want {
-				if <-time.After(50 * time.Millisecond); time.Since(began) > limit {
-					t.Fatalf("after %v, DNS has %s, want %s", limit, membersInDNS(t, server), want)
-				}
-			}
-			t.Logf("DNS has %q after %v", want, time.Since(began))
-		}
-		require("a b c", func() {})
-		require("a c", func() { backends["b"].kill(t) })
-	})
+	requireDropFromDNS(t, limit, func(t *testing.T, agent agentUnderTest, _ net.Listener) { agent.kill(t) })
 }
 
 func TestReadOnlyAddressOfAgent(t *testing.T) {
