@@ -86,7 +86,7 @@ func TestEachEndHasCauseAndLeavesNoChild(t *testing.T) {
 		"yes":                                   "more than 10 bytes to standard output",
 		"printf 12345678901":                    "more than 10 bytes to standard output",
 		"yes >&2":                               "more than 1048576 bytes to standard error",
-		"sleep 200 &":                          "holds its output",
+		"sleep 200 &":                           "holds its output",
 	} {
 		p := script(t, withChild+lines)
 		_, ended := watch(t, p)
