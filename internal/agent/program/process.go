@@ -121,13 +121,7 @@ func (p *process) wait(ctx context.Context, exited, drained, written <-chan stru
 			return fmt.Errorf("has not read its input, and was stopped: %w", context.Cause(ctx))
 		}
 	}
-	var err error
-	select {
-	case <-drained:
-	case <-ctx.Done():
-	case <-time.After(outputDelay):
-		err = errors.New("has ended, but a process that it started holds its output: wait for that process, or start it with setsid and another output")
-	}
+	isHeld := isStillOpen(ctx, drained)
 	switch state := p.command.ProcessState; {
 	case ctx.Err() != nil:
 		return fmt.Errorf("was stopped: %w", context.Cause(ctx))
@@ -135,8 +129,26 @@ func (p *process) wait(ctx context.Context, exited, drained, written <-chan stru
 		return errors.New("has ended with an unknown result")
 	case !state.Success():
 		return &ExitError{state.ExitCode(), state.String()}
+	case isHeld:
+		return errors.New("has ended, but a process that it started holds its output: wait for that process, or start it with setsid and another output")
 	}
-	return err
+	return nil
+}
+
+// isStillOpen reports whether outputDelay passes before the output or ctx ends. It waits in steps, because the agent
+// does not read while it is paused.
+func isStillOpen(ctx context.Context, drained <-chan struct{}) bool {
+	const steps = 20
+	for range steps {
+		select {
+		case <-drained:
+			return false
+		case <-ctx.Done():
+			return false
+		case <-time.After(outputDelay / steps):
+		}
+	}
+	return true
 }
 
 // inBackground runs a function, and closes the channel after it.
