@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/keys"
@@ -40,7 +41,7 @@ func (p *placementsPart) beforeStart(ctx context.Context, c *agentConfig) error 
 	case <-time.After(keys.StartDelay(cmp.Or(c.node.ProbeInterval, membership.DefaultProbeInterval))):
 		return nil
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return fmt.Errorf("stopped before the node has started: %w", context.Cause(ctx))
 	}
 }
 
