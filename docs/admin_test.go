@@ -1,28 +1,44 @@
 package docs_test
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/openapi"
 )
 
-// A service in another language has only this page, so it names all that the API can send or accept.
+// The tables of the page have all that the API can send or accept. The tests of package admin hold the OpenAPI file
+// against the code, and those of cmd/hearsay run the examples of the page.
 func TestAdminPageIsComplete(t *testing.T) {
 	page := read(t, "../admin/README.md")
-	for _, kind := range []struct{ file, pattern, before string }{
-		{"../admin/handler.go", `"(/v1/[a-z-]+)":`, " "},
-		{"../admin/event.go", `"([a-z_]+)": +decodeLine`, "| `"},
-		{"../admin/error.go", `Code = "([a-z_]+)"`, "`"},
-		{"../admin/call.go", `Failure = "([a-z_]+)"`, "`"},
-	} {
-		names := regexp.MustCompile(kind.pattern).FindAllStringSubmatch(read(t, kind.file), -1)
-		if len(names) == 0 {
-			t.Errorf("%s has no match for %s", kind.file, kind.pattern)
+	d, err := openapi.Read("../admin/openapi.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var wanted []string
+	for name, operation := range d.Operations() {
+		wanted = append(wanted, "\n\\| `"+name+"[`?]")
+		if isNamed := strings.HasPrefix(name, "GET ") || name == "POST /v1/converge"; operation.Get("x-read-only").Value != isNamed {
+			t.Errorf("admin/README.md is wrong about %s at the read-only address", name)
 		}
-		for _, name := range names {
-			if !strings.Contains(page, kind.before+name[1]+"`") && !strings.Contains(page, kind.before+name[1]+"?") {
-				t.Errorf("admin/README.md does not name %s of %s", name[1], kind.file)
-			}
+	}
+	for code, status := range d.Statuses() {
+		wanted = append(wanted, fmt.Sprintf("\n\\| %d \\| [^|]*`%s`", status, code))
+	}
+	for _, event := range d.Get("components", "schemas", "Event", "oneOf").List() {
+		wanted = append(wanted, "\n\\| `"+event.Get("properties", "event", "const").Text()+"`")
+	}
+	for _, failure := range regexp.MustCompile(`Failure = "([a-z_]+)"`).FindAllStringSubmatch(read(t, "../admin/call.go"), -1) {
+		wanted = append(wanted, "`"+failure[1]+"`")
+		if err := d.Validate(d.Get("components", "schemas", "Answer", "properties", "failure"), failure[1]); err != nil {
+			t.Errorf("admin/openapi.yaml: %v", err)
+		}
+	}
+	for _, pattern := range wanted {
+		if !regexp.MustCompile(pattern).MatchString(page) {
+			t.Errorf("admin/README.md has no match for %q", pattern)
 		}
 	}
 }

@@ -1,0 +1,1080 @@
+openapi: 3.1.0
+info:
+  title: The admin API of hearsay
+  version: "1"
+  description: |
+    A service talks to the agent on its host with this API. README.md beside this file has an example for each job.
+
+    The agent refuses unknown fields and parameters. Later versions can add fields, events and codes to answers, so ignore
+    those that you do not know. HEAD works wherever GET does.
+
+    Each operation has two extensions. `x-read-only` tells whether the read-only address serves it. `x-errors` has its
+    error codes, besides those of `x-common-errors`.
+servers:
+  - url: http://127.0.0.1:{port}
+    description: The address in `hearsay agent -admin`. By default it is a Unix socket instead, with the host name localhost.
+    variables: {port: {default: "8001"}}
+security: []
+x-common-errors: [bad_request, foreign_origin, read_only, not_found, method_not_allowed, too_large, content_type, bad_host]
+
+paths:
+  /v1/members:
+    get:
+      operationId: listMembers
+      summary: List the members, with their addresses and metadata
+      description: A member must match all parameters.
+      x-read-only: true
+      x-errors: []
+      parameters:
+        - {name: role, in: query, description: It has all these roles., schema: {$ref: "#/components/schemas/Texts"}}
+        - {name: label, in: query, description: "It has all these labels: NAME=VALUE, or NAME for any value.", schema: {$ref: "#/components/schemas/Texts"}}
+        - {name: service, in: query, description: It has all these services., schema: {$ref: "#/components/schemas/Texts"}}
+        - {name: zone, in: query, description: It is in one of these zones., schema: {$ref: "#/components/schemas/Texts"}}
+        - {name: status, in: query, description: It has one of these statuses., schema: {type: array, items: {$ref: "#/components/schemas/MemberStatus"}}}
+        - {name: health, in: query, description: It has one of these healths., schema: {type: array, items: {$ref: "#/components/schemas/Health"}}}
+        - {name: available, in: query, description: "It may be given work: it is up or suspect, and not unhealthy.", schema: {type: boolean}}
+      responses:
+        "200":
+          description: The members that match, sorted by ID.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ViewHeader"
+                required: [members]
+                properties:
+                  members: {description: The live members., type: array, items: {$ref: "#/components/schemas/DescribedMember"}}
+                  gone: {description: Those that are dead or removed., type: array, items: {$ref: "#/components/schemas/DescribedMember"}}
+              example:
+                version: 6
+                hash: b6f6a3a172cef301
+                self: n1
+                observed_at: "2026-12-26T10:13:04.221082977Z"
+                members:
+                  - {id: n1, generation: 1.64b98b18, status: up, incarnation: 0, version: 1, roles: [web], labels: {shard: "7"}, app_version: 1.4.2,
+                     endpoints: [{network: udp, address: "127.0.0.1:7946"}], services: [{name: http, address: "127.0.0.1:8080"}]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/round-trips:
+    get:
+      operationId: listRoundTrips
+      summary: List the live members, the nearest first
+      x-read-only: true
+      x-errors: []
+      responses:
+        "200":
+          description: A member is missing until the node has measured it, or another member of its zone.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [members]
+                properties:
+                  members:
+                    type: array
+                    items:
+                      type: object
+                      required: [id, round_trip]
+                      properties:
+                        id: {type: string}
+                        round_trip: {$ref: "#/components/schemas/Nanoseconds"}
+              example: {members: [{id: n1, round_trip: 0}, {id: n2, round_trip: 182784}]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/metadata:
+    get:
+      operationId: getMetadata
+      summary: List roles, labels, version and health
+      x-read-only: true
+      x-errors: [unknown_member]
+      parameters: [{$ref: "#/components/parameters/member"}]
+      responses:
+        "200":
+          description: The metadata of one member, or without the parameter of all members, live or gone.
+          content:
+            application/json:
+              schema:
+                oneOf:
+                  - $ref: "#/components/schemas/Metadata"
+                  - {type: object, required: [members], properties: {members: {type: array, items: {$ref: "#/components/schemas/Metadata"}}}}
+              example: {id: n1, roles: [web], labels: {shard: "7"}, version: 1.4.2, health: healthy}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: setMetadata
+      summary: Change the metadata of this node
+      x-read-only: false
+      x-errors: [observer, ended, refused, timeout, not_saved]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              description: Fields that are missing stay as they are.
+              type: object
+              properties:
+                roles: {$ref: "#/components/schemas/Texts", description: Replaces all roles.}
+                labels: {description: Sets these labels. null removes one., type: object, additionalProperties: {type: [string, "null"]}}
+                version: {description: The version of the application., type: string}
+            example: {roles: [web], version: 1.4.2, labels: {shard: "7", old: null}}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/health:
+    post:
+      operationId: setHealth
+      summary: Report the health of the service
+      description: The member shows the worse of this value and its health checks.
+      x-read-only: false
+      x-errors: [observer, ended, refused, timeout, not_saved]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [health], properties: {health: {$ref: "#/components/schemas/Health"}}}
+            example: {health: healthy}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/services:
+    post:
+      operationId: setServices
+      summary: Change the addresses of the services of this node
+      x-read-only: false
+      x-errors: [observer, ended, refused, timeout, not_saved]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [services]
+              properties:
+                services:
+                  description: Sets these services, each to a port or to an IP address with a port. null removes one. The others stay.
+                  type: object
+                  additionalProperties: {type: [string, "null"]}
+            example: {services: {http: "8080", grpc: "10.0.0.7:9090", old: null}}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/checks:
+    get:
+      operationId: listChecks
+      summary: List the health checks of the agent
+      x-read-only: true
+      x-errors: []
+      responses:
+        "200":
+          description: The checks of the configuration.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [checks]
+                properties:
+                  checks:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, kind, state, since, output]
+                      properties:
+                        name: {type: string}
+                        kind: {type: string, enum: [http, tcp, program, ttl]}
+                        state: {type: string, enum: [pending, passing, failing]}
+                        since: {$ref: "#/components/schemas/Time", description: When the state began.}
+                        output: {description: Up to 512 bytes about the last result., type: string}
+              example: {checks: [{name: alive, kind: ttl, state: passing, since: "2026-12-26T10:13:04.221082977Z", output: 12 jobs done}]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/renew:
+    post:
+      operationId: renewCheck
+      summary: Renew a health check that has a time to live
+      description: A check that is unknown, or of another kind, is refused.
+      x-read-only: false
+      x-errors: [ended, refused, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [check]
+              properties:
+                check: {description: Its name., type: string}
+                output: {description: A text for people., type: string}
+                failing: {description: The check fails at once., type: boolean}
+            example: {check: alive, output: 12 jobs done}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/converge:
+    post:
+      operationId: converge
+      summary: Wait until the node has joined, and all live members have its changes
+      description: The server sets no timeout.
+      x-read-only: true
+      x-errors: [ended, refused, busy, timeout]
+      requestBody: {$ref: "#/components/requestBodies/Empty"}
+      responses:
+        "200":
+          description: All live members have the changes.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Convergence"}
+              example: {version: 3, hash: 8af55b7e4383d4e9, members: 2}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/events:
+    get:
+      operationId: followEvents
+      summary: Follow the events of the node
+      x-read-only: true
+      x-errors: [busy]
+      parameters:
+        - {name: members, in: query, description: The second line is the event members_listed., schema: {type: boolean}}
+      responses:
+        "200":
+          description: A stream. The schema is that of each line. The first one is a full topology_updated.
+          content:
+            application/x-ndjson:
+              schema: {$ref: "#/components/schemas/Event"}
+              example: {at: "2026-12-26T10:13:04.221459178Z", event: isolated, recovered: false}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/owners:
+    get:
+      operationId: getOwners
+      summary: Find the owners of a key, and whether this node holds it
+      x-read-only: true
+      x-errors: [unknown_placement, ended, refused, timeout]
+      parameters:
+        - {name: key, in: query, required: true, allowEmptyValue: true, description: "Any bytes, percent-encoded.", schema: {type: string}}
+        - {name: placement, in: query, description: The name of the placement., schema: {type: string, default: ""}}
+      responses:
+        "200":
+          description: The owners, as this node sees them.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [name, epoch, shard, shards, owners, holds, fence, valid_seconds]
+                properties:
+                  name: {type: string}
+                  epoch: {$ref: "#/components/schemas/Hash", description: Equal epochs mean equal owners.}
+                  shard: {description: The shard of the key., type: integer}
+                  shards: {description: The number of all shards., type: integer}
+                  owners: {description: The first owner first. It is empty if no member may own shards., type: array, items: {$ref: "#/components/schemas/Member"}}
+                  holds: {description: This node holds the key. It is false for a placement that is not in the agent's configuration., type: boolean}
+                  fence: {description: "The fencing token, which rises with each change of the holder. 0 unless holds is true.", type: integer, format: int64}
+                  valid_seconds: {description: "For how long no other member holds the key, counted from before the request. 0 unless holds is true.", type: number}
+              example:
+                {name: jobs, epoch: 70d94fed7b21e1c4, shard: 1, shards: 4, holds: true, fence: 1798279984221, valid_seconds: 0.5,
+                 owners: [{id: n1, generation: 1.64b98b18, status: up, incarnation: 0, version: 1, services: [{name: http, address: "127.0.0.1:8080"}]}]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/placements:
+    get:
+      operationId: listPlacements
+      summary: List the owners of all shards
+      x-read-only: true
+      x-errors: [ended, refused, timeout]
+      responses:
+        "200":
+          description: The placements, sorted by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [placements]
+                properties:
+                  placements:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, epoch, owners]
+                      properties:
+                        name: {type: string}
+                        epoch: {$ref: "#/components/schemas/Hash", description: Equal epochs mean equal owners.}
+                        owners: {description: "The IDs of the owners of each shard, the first owner first.", type: array, items: {$ref: "#/components/schemas/TextsOrNull"}}
+              example: {placements: [{name: jobs, epoch: 70d94fed7b21e1c4, owners: [[n1], [n1], [n2], [n2]]}]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/kv:
+    get:
+      operationId: readKeys
+      summary: Read values and counters of the cluster state
+      x-read-only: true
+      x-errors: [unknown_key, no_kv, not_loaded, ended, refused]
+      parameters:
+        - {name: key, in: query, description: Only this key. It excludes prefix., schema: {type: string}}
+        - $ref: "#/components/parameters/prefix"
+      responses:
+        "200":
+          description: One entry with the parameter key, and otherwise a list that is sorted by key.
+          content:
+            application/json:
+              schema:
+                oneOf:
+                  - $ref: "#/components/schemas/Entry"
+                  - {type: object, required: [entries], properties: {entries: {type: array, items: {$ref: "#/components/schemas/Entry"}}}}
+              example: {entries: [{key: logo, base64: iVBORw==}, {key: signups, counter: 1}]}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: writeKeys
+      summary: Make all these writes or none, in their order
+      description: After too_few and unconfirmed, the writes have happened. After any other error, nothing was written.
+      x-read-only: false
+      x-errors: [no_kv, not_loaded, full, too_few, unconfirmed, ended, refused, busy]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              description: At least one of writes and wait.
+              type: object
+              properties:
+                writes: {type: array, items: {$ref: "#/components/schemas/Write"}}
+                wait:
+                  description: Answer when so many members have the writes, this one included.
+                  oneOf: [{type: integer}, {const: all}]
+                timeout: {$ref: "#/components/schemas/Duration", description: The longest time for wait., default: 10s}
+            example: {writes: [{set: ban/10.0.0.7, value: abuse, for: 1h}, {add: signups, amount: 1}, {remove: logo}], wait: all}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/kv/changes:
+    get:
+      operationId: followKeys
+      summary: Follow values and counters
+      x-read-only: true
+      x-errors: [no_kv, not_loaded, ended, refused, busy]
+      parameters: [{$ref: "#/components/parameters/prefix"}]
+      responses:
+        "200":
+          description: A stream. The schema is that of each line. The present entries come first, then complete, and then the changes.
+          content:
+            application/x-ndjson:
+              schema:
+                oneOf:
+                  - $ref: "#/components/schemas/Entry"
+                  - {type: object, required: [key, removed], properties: {key: {type: string}, removed: {const: true}}}
+                  - {type: object, required: [complete], properties: {complete: {const: true}}}
+              example: {key: signups, counter: 2}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/kv/export:
+    get:
+      operationId: exportState
+      summary: Export the cluster state of all types
+      x-read-only: true
+      x-errors: [no_kv, not_loaded, ended, refused, busy]
+      responses:
+        "200":
+          description: A stream that ends. The schema is that of each line. Values and counters come first.
+          content:
+            application/x-ndjson:
+              schema: {oneOf: [{$ref: "#/components/schemas/Entry"}, {$ref: "#/components/schemas/RawEntry"}]}
+              example: {type: 3128405961, field: 1, key_base64: Y2hlY2tvdXQ=, base64: AQ==, writer: "6129484611666145821", written_ms: 1798279984221}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/call:
+    post:
+      operationId: call
+      summary: Call a method of members
+      x-read-only: false
+      x-errors: [no_match, observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Receivers"
+              description: At most one of json, text and request. The answers have the same form.
+              required: [method]
+              properties:
+                method: {type: string}
+                json: {description: "The request as JSON. For a method with a schema, it has protobuf's mapping."}
+                text: {description: The request as text., type: string}
+                request: {$ref: "#/components/schemas/Bytes", description: The encoded request.}
+            example: {method: echo, text: hi, role: [web], timeout: 5s}
+      responses:
+        "200":
+          description: One answer for each receiver, even if all have failed.
+          content:
+            application/json:
+              schema: {type: object, required: [answers], properties: {answers: {type: array, items: {$ref: "#/components/schemas/Answer"}}}}
+              example:
+                answers:
+                  - {member: n1, text: hi}
+                  - {member: n2, failure: no_handler, error: the member does not handle this method, not_called: true}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/methods:
+    post:
+      operationId: listMethods
+      summary: Ask members which methods they handle
+      x-read-only: false
+      x-errors: [no_match, observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Receivers"
+              properties:
+                method: {description: "Only this method, with its schemas.", type: string}
+            example: {timeout: 5s}
+      responses:
+        "200":
+          description: The methods, sorted by name. If members describe one differently, it has an entry for each description.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [methods, without, failed]
+                properties:
+                  methods:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, request_type, response_type, members]
+                      properties:
+                        name: {type: string}
+                        request_type: {description: "The full name of the message, or empty for plain bytes.", type: string}
+                        response_type: {type: string}
+                        request_schema: {$ref: "#/components/schemas/Bytes", description: An encoded FileDescriptorSet. It is missing for a well-known type.}
+                        response_schema: {$ref: "#/components/schemas/Bytes"}
+                        members: {$ref: "#/components/schemas/Texts", description: The members that handle it.}
+                  without: {$ref: "#/components/schemas/Texts", description: The members that handle none of them.}
+                  failed: {description: The members whose methods are unknown., type: array, items: {$ref: "#/components/schemas/Answer"}}
+              example: {methods: [{name: echo, request_type: "", response_type: "", members: [n1]}], without: [n2], failed: []}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/open-calls:
+    get:
+      operationId: listOpenCalls
+      summary: List the calls that the node waits for or handles
+      x-read-only: true
+      x-errors: [ended, refused, timeout]
+      responses:
+        "200":
+          description: The calls, the oldest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [calls]
+                properties:
+                  calls:
+                    type: [array, "null"]
+                    items:
+                      type: object
+                      required: [method, caller, waiting, answered, age]
+                      properties:
+                        method: {type: string}
+                        caller: {type: string}
+                        waiting: {$ref: "#/components/schemas/TextsOrNull", description: The members that have not answered.}
+                        answered: {type: integer}
+                        age: {$ref: "#/components/schemas/Nanoseconds"}
+              example: {calls: [{method: echo, caller: n1, waiting: [n2], answered: 1, age: 1500000}]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/status:
+    get:
+      operationId: getStatus
+      summary: Describe the node, or one member
+      x-read-only: true
+      x-errors: [unknown_member]
+      parameters: [{$ref: "#/components/parameters/member"}]
+      responses:
+        "200":
+          description: The status of the node, or with the parameter that member.
+          content:
+            application/json:
+              schema:
+                oneOf:
+                  - $ref: "#/components/schemas/NodeStatus"
+                  - $ref: "#/components/schemas/Member"
+                    properties:
+                      metadata:
+                        type: object
+                        properties:
+                          roles: {$ref: "#/components/schemas/Texts"}
+                          labels: {$ref: "#/components/schemas/Labels"}
+                          version: {type: string}
+              example: {id: n2, generation: 1.f3f3d230, status: up, incarnation: 0, version: 1, metadata: {roles: [web]}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/metrics:
+    get:
+      operationId: getMetrics
+      summary: Read the metrics
+      x-read-only: true
+      x-errors: []
+      responses:
+        "200":
+          description: The text format of Prometheus.
+          content:
+            text/plain:
+              schema: {type: string}
+              example: "hearsay_members{status=\"up\"} 2\n"
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/state:
+    get:
+      operationId: getMemberState
+      summary: Read the replicated state of a member, as it is encoded
+      x-read-only: true
+      x-errors: [unknown_member, ended, refused, timeout]
+      parameters: [{name: member, in: query, required: true, description: A node ID., schema: {type: string}}]
+      responses:
+        "200":
+          description: One message for each type of state.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [id, types]
+                properties:
+                  id: {type: string}
+                  types:
+                    type: array
+                    items:
+                      type: object
+                      required: [type_id, slots, message]
+                      properties:
+                        type_id: {description: A hash of the full name of the message., type: integer, format: int64}
+                        slots: {description: The number of fields and map entries that the member has written., type: integer}
+                        message: {$ref: "#/components/schemas/Bytes"}
+              example: {id: n2, types: [{type_id: 3128405961, slots: 1, message: CgN3ZWI=}]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/diagnose:
+    post:
+      operationId: diagnose
+      summary: Ask all members what is wrong
+      x-read-only: false
+      x-errors: [ended, refused, busy, timeout]
+      requestBody: {$ref: "#/components/requestBodies/Empty"}
+      responses:
+        "200":
+          description: What `hearsay doctor` prints.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [findings, examined, keys]
+                properties:
+                  findings: {$ref: "#/components/schemas/Findings"}
+                  examined: {$ref: "#/components/schemas/TextsOrNull", description: The members that have answered.}
+                  keys: {$ref: "#/components/schemas/Keys"}
+              example: {findings: [], examined: [n1, n2], keys: []}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/reload:
+    post:
+      operationId: reload
+      summary: Read the configuration again, as SIGHUP does
+      description: An invalid configuration is refused, and changes nothing.
+      x-read-only: false
+      x-errors: [ended, refused, timeout, not_saved]
+      requestBody: {$ref: "#/components/requestBodies/Empty"}
+      responses:
+        "200":
+          description: The settings that have a new value.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [changed, need_restart]
+                properties:
+                  changed: {$ref: "#/components/schemas/Texts", description: Those that the agent has applied.}
+                  need_restart: {$ref: "#/components/schemas/Texts", description: Those that keep their old value until a restart.}
+              example: {changed: [labels, agent.checks], need_restart: [zone]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/log-level:
+    post:
+      operationId: setLogLevel
+      summary: Set the lowest level in the log
+      x-read-only: false
+      x-errors: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [level], properties: {level: {type: string, enum: [debug, info, warn, error]}}}
+            example: {level: debug}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/join:
+    post:
+      operationId: join
+      summary: Merge the clusters of some nodes with this one
+      description: The server sets no timeout.
+      x-read-only: false
+      x-errors: [observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [addresses], properties: {addresses: {$ref: "#/components/schemas/Texts", description: Each is a host with a port.}}}
+            example: {addresses: ["10.0.0.7:7946"]}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/forget:
+    post:
+      operationId: forget
+      summary: Remove a dead member
+      x-read-only: false
+      x-errors: [not_dead, observer, ended, refused, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [id], properties: {id: {type: string}}}
+            example: {id: n3}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/quarantine:
+    post:
+      operationId: quarantine
+      summary: Make this node ignore a member or some addresses for a time
+      x-read-only: false
+      x-errors: [invalid_quarantine, ended, refused, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/QuarantineTarget"
+              required: [for]
+              properties: {for: {$ref: "#/components/schemas/Duration"}}
+            example: {id: n3, for: 10m}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/release:
+    post:
+      operationId: release
+      summary: End a quarantine
+      x-read-only: false
+      x-errors: [invalid_quarantine, not_quarantined, ended, refused, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/QuarantineTarget"}
+            example: {id: n3}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/leave:
+    post:
+      operationId: leave
+      summary: Leave the cluster, and end the agent
+      description: An agent with placements first passes its keys on. The leave continues if the client disconnects.
+      x-read-only: false
+      x-errors: [ended, refused, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties: {timeout: {$ref: "#/components/schemas/Duration", description: Up to 10 minutes. The default is the agent's -leave-timeout.}}
+            example: {timeout: 5s}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+components:
+  parameters:
+    member: {name: member, in: query, description: Only the member with this node ID., schema: {type: string}}
+    prefix: {name: prefix, in: query, description: Only the keys that begin with it., schema: {type: string}}
+
+  requestBodies:
+    Empty:
+      required: true
+      content: {application/json: {schema: {$ref: "#/components/schemas/Empty"}, example: {}}}
+
+  responses:
+    Done:
+      description: The node has done it.
+      content: {application/json: {schema: {$ref: "#/components/schemas/Empty"}, example: {}}}
+    Error:
+      description: An error, with the status that its code has.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [code, error]
+            properties:
+              code: {$ref: "#/components/schemas/Code"}
+              error: {description: A message for people. It can change., type: string}
+          example: {code: not_dead, error: 'hearsay: not a dead member: "n2"'}
+
+  schemas:
+    Code:
+      description: The stable name of an error. x-status is its HTTP status.
+      type: string
+      oneOf:
+        - {const: bad_request, x-status: 400, description: The body or a parameter is invalid.}
+        - {const: invalid_quarantine, x-status: 400, description: The target or the time of a quarantine is invalid.}
+        - {const: foreign_origin, x-status: 403, description: A web page has sent the request.}
+        - {const: read_only, x-status: 403, description: The read-only address does not serve the operation.}
+        - {const: not_found, x-status: 404, description: There is no such path. The agent may have an earlier version.}
+        - {const: unknown_member, x-status: 404, description: The node does not know the member.}
+        - {const: unknown_key, x-status: 404, description: The key has neither a value nor a counter.}
+        - {const: unknown_placement, x-status: 404, description: "No member has opened the placement, or the node cannot compute its owners."}
+        - {const: no_match, x-status: 404, description: No live member matches the filter. Nobody was called.}
+        - {const: method_not_allowed, x-status: 405, description: The path needs a method in the header Allow.}
+        - {const: not_dead, x-status: 409, description: The member is not dead.}
+        - {const: not_quarantined, x-status: 409, description: There is no such quarantine.}
+        - {const: observer, x-status: 409, description: The node is only an observer.}
+        - {const: ended, x-status: 409, description: The node has ended.}
+        - {const: too_few, x-status: 409, description: Fewer live members keep cluster state than wait asks for. The writes have happened.}
+        - {const: too_large, x-status: 413, description: "The body, the request of a call, a key or a value is too large."}
+        - {const: content_type, x-status: 415, description: The body is not marked as application/json.}
+        - {const: bad_host, x-status: 421, description: "Over TCP, the header Host names another host."}
+        - {const: refused, x-status: 422, description: "The node has refused the request, and changed nothing."}
+        - {const: no_kv, x-status: 501, description: The agent runs without -kv.}
+        - {const: not_loaded, x-status: 503, description: The agent has not loaded the cluster state yet. Try again later.}
+        - {const: busy, x-status: 503, description: "Too many requests wait, or too many read streams. Try again later."}
+        - {const: timeout, x-status: 504, description: The node has not finished in time. It may still make the change.}
+        - {const: unconfirmed, x-status: 504, description: The wait for other members has failed. The writes have happened.}
+        - {const: full, x-status: 507, description: The cluster state has reached its memory limit.}
+        - {const: not_saved, x-status: 507, description: "The change is published, but the agent cannot write the file that keeps it across restarts."}
+
+    Empty: {type: object, properties: {}}
+    Texts: {type: array, items: {type: string}}
+    TextsOrNull: {type: [array, "null"], items: {type: string}}
+    Labels: {type: object, additionalProperties: {type: string}}
+    Bytes: {type: string, contentEncoding: base64, pattern: "^[A-Za-z0-9+/]*=*$"}
+    Time: {type: string, format: date-time}
+    Duration: {description: "Such as 500ms, 10s or 1h30m.", type: string, pattern: "^(0|([0-9.]+(ns|us|µs|ms|s|m|h))+)$"}
+    Nanoseconds: {type: integer, format: int64}
+    Hash: {type: string, pattern: "^[0-9a-f]{16}$"}
+    Address: {description: "An IP address with a port, such as 10.0.0.1:7946 or [fd00::1]:7946.", type: string}
+    Generation: {description: "Names one run of a member, such as 1.64b98b18. It changes when the member restarts.", type: string}
+    MemberStatus: {type: string, enum: [unknown, joining, up, suspect, leaving, dead, removed]}
+    Health: {type: string, enum: [unreported, healthy, degraded, unhealthy]}
+
+    Endpoints:
+      description: Where a member receives the gossip.
+      type: [array, "null"]
+      items:
+        type: object
+        required: [network, address]
+        properties:
+          network: {description: "Such as udp or quic.", type: string}
+          address: {$ref: "#/components/schemas/Address"}
+          scope: {description: "The private network in which the address is valid, if any.", type: string}
+
+    Member:
+      type: object
+      required: [id, generation, status, incarnation, version]
+      properties:
+        id: {type: string}
+        generation: {$ref: "#/components/schemas/Generation"}
+        status: {$ref: "#/components/schemas/MemberStatus"}
+        incarnation: {description: Rises when the member refutes a suspicion or a report of its death., type: integer}
+        version: {description: Counts the changes of its entry within a generation., type: integer}
+        endpoints: {$ref: "#/components/schemas/Endpoints"}
+        services:
+          description: Where other hosts reach its services.
+          type: array
+          items: {type: object, required: [name, address], properties: {name: {type: string}, address: {$ref: "#/components/schemas/Address"}}}
+        zone: {type: string}
+        health: {$ref: "#/components/schemas/Health", description: It is missing if the application has reported none.}
+        wire_min: {description: The oldest version of the wire format that it understands., type: integer}
+        wire_max: {description: The newest one., type: integer}
+        accusers: {$ref: "#/components/schemas/Texts", description: Up to 7 members that get no answer from it.}
+        evidence: {description: What the accusers have found at its address., type: string, enum: [no_answer, closed_port, other_node]}
+
+    DescribedMember:
+      $ref: "#/components/schemas/Member"
+      required: [roles, labels, app_version]
+      properties:
+        roles: {$ref: "#/components/schemas/Texts"}
+        labels: {$ref: "#/components/schemas/Labels"}
+        app_version: {description: The version of its application., type: string}
+
+    Metadata:
+      type: object
+      required: [id, roles, labels, version, health]
+      properties:
+        id: {type: string}
+        roles: {$ref: "#/components/schemas/Texts"}
+        labels: {$ref: "#/components/schemas/Labels"}
+        version: {description: The version of the application., type: string}
+        health: {$ref: "#/components/schemas/Health"}
+
+    ViewHeader:
+      type: object
+      required: [version, hash, self, observed_at]
+      properties:
+        version: {description: Rises with each change of this node's list. Each node counts differently., type: integer, format: int64}
+        hash: {$ref: "#/components/schemas/Hash", description: Two nodes with the same hash show the same live members.}
+        self: {description: The ID of this node., type: string}
+        observed_at: {$ref: "#/components/schemas/Time"}
+        quarantines:
+          type: array
+          items:
+            $ref: "#/components/schemas/QuarantineTarget"
+            required: [until]
+            properties: {until: {$ref: "#/components/schemas/Time"}}
+
+    QuarantineTarget:
+      description: Exactly one of id, address and prefix.
+      type: object
+      properties:
+        id: {type: string}
+        address: {$ref: "#/components/schemas/Address"}
+        prefix: {description: Such as 10.9.0.0/16., type: string}
+
+    Convergence:
+      type: object
+      required: [version, hash, members]
+      properties:
+        version: {type: integer, format: int64}
+        hash: {$ref: "#/components/schemas/Hash"}
+        members: {description: The number of live members., type: integer}
+
+    Unreachable:
+      description: No member reaches this node at the addresses that it advertises.
+      type: object
+      required: [advertised, observed]
+      properties:
+        advertised: {$ref: "#/components/schemas/Endpoints"}
+        observed: {$ref: "#/components/schemas/Address", description: The sender of its datagrams as others see it.}
+        shared_with: {description: A member that advertises the same address., type: string}
+
+    Event:
+      type: object
+      required: [at, event]
+      properties:
+        at: {$ref: "#/components/schemas/Time"}
+      oneOf:
+        - description: With ?members=true, the live members at the start of the stream.
+          required: [members]
+          properties:
+            event: {const: members_listed}
+            members: {type: array, items: {$ref: "#/components/schemas/DescribedMember"}}
+        - description: A member has changed. A slow reader gets the net change, and loses none.
+          required: [changes, member]
+          properties:
+            event: {const: member_changed}
+            changes:
+              description: joined, left and died come alone.
+              type: array
+              items: {type: string, enum: [joined, left, died, restarted, labels, roles, services, health, version, addresses, status]}
+            member: {$ref: "#/components/schemas/DescribedMember"}
+            before: {$ref: "#/components/schemas/DescribedMember", description: It is missing for joined.}
+        - $ref: "#/components/schemas/ViewHeader"
+          description: The members have changed, not counting their metadata.
+          required: [live, gone, full, changed, joined, left, dead]
+          properties:
+            event: {const: topology_updated}
+            live: {type: integer}
+            gone: {type: integer}
+            full: {description: changed has all members., type: boolean}
+            changed: {description: A member with the status unknown is forgotten or in quarantine., type: [array, "null"], items: {$ref: "#/components/schemas/Member"}}
+            joined: {$ref: "#/components/schemas/Texts"}
+            restarted: {$ref: "#/components/schemas/Texts"}
+            left: {$ref: "#/components/schemas/Texts"}
+            dead: {$ref: "#/components/schemas/Texts"}
+            quarantined: {$ref: "#/components/schemas/Texts"}
+        - description: A member has a new status.
+          required: [member, from]
+          properties: {event: {const: member_status_changed}, member: {$ref: "#/components/schemas/Member"}, from: {$ref: "#/components/schemas/MemberStatus"}}
+        - description: A member reports another health.
+          required: [member, from]
+          properties: {event: {const: member_health_changed}, member: {$ref: "#/components/schemas/Member"}, from: {$ref: "#/components/schemas/Health"}}
+        - $ref: "#/components/schemas/Convergence"
+          description: All live members have received every change that this node has seen.
+          properties: {event: {const: converged}}
+        - description: No member answers this node.
+          required: [recovered]
+          properties: {event: {const: isolated}, recovered: {type: boolean}}
+        - description: This node sees fewer than half of the recent members.
+          required: [live, known, recovered]
+          properties: {event: {const: majority_lost}, live: {type: integer}, known: {type: integer}, recovered: {type: boolean}}
+        - description: Others have declared this node dead, and it stays out for a time.
+          required: [until]
+          properties: {event: {const: return_delayed}, until: {$ref: "#/components/schemas/Time"}}
+        - description: This node is a member again.
+          required: [out_seconds, reason]
+          properties: {event: {const: returned}, out_seconds: {type: number}, reason: {type: string, enum: [pause, silence, unreachable, unnoticed]}}
+        - $ref: "#/components/schemas/Unreachable"
+          required: [recovered]
+          properties: {event: {const: address_unreachable}, recovered: {type: boolean}}
+        - description: A member with two transports answers only on the second one.
+          required: [member, network, fallback, recovered]
+          properties: {event: {const: fallback_route_used}, member: {type: string}, network: {type: string}, fallback: {type: string}, recovered: {type: boolean}}
+        - description: A seed does not answer.
+          required: [address]
+          properties: {event: {const: seed_unresponsive}, address: {$ref: "#/components/schemas/Address"}}
+        - description: Many nodes join through this one at once.
+          properties: {event: {const: seed_busy}}
+        - description: This node refuses state of other members, because state_memory is too small.
+          required: [limit]
+          properties: {event: {const: state_memory_exceeded}, limit: {type: integer}}
+        - description: A message could not be sent.
+          required: [target, error]
+          properties: {event: {const: send_failed}, target: {$ref: "#/components/schemas/Address"}, error: {type: string}}
+        - description: Another process uses the ID of this node, which stops.
+          required: [generation, address]
+          properties: {event: {const: superseded}, generation: {$ref: "#/components/schemas/Generation"}, address: {$ref: "#/components/schemas/Address"}, id_in_use: {type: boolean}}
+        - description: Another node has removed this one, which continues with a new generation.
+          required: [old, new]
+          properties: {event: {const: evicted}, old: {$ref: "#/components/schemas/Generation"}, new: {$ref: "#/components/schemas/Generation"}}
+        - description: This reader was too slow, and has lost events. A full topology_updated follows.
+          required: [missed]
+          properties: {event: {const: lagged}, missed: {type: integer}}
+        - description: The node has ended. This is the last line.
+          required: [reason]
+          properties: {event: {const: ended}, reason: {type: string}}
+
+    Entry:
+      description: A value or a counter. A value is in value if it is UTF-8, and otherwise in base64.
+      type: object
+      required: [key]
+      properties:
+        key: {type: string}
+        expires_at: {$ref: "#/components/schemas/Time"}
+      oneOf:
+        - {required: [value], properties: {value: {type: string}}}
+        - {required: [base64], properties: {base64: {$ref: "#/components/schemas/Bytes"}}}
+        - {required: [counter], properties: {counter: {type: integer, format: int64}}}
+
+    RawEntry:
+      description: An entry of a schema that the agent does not know, as it is encoded.
+      type: object
+      required: [type, field, key_base64, base64, writer, written_ms]
+      properties:
+        type: {description: A hash of the full name of the message., type: integer, format: int64}
+        field: {type: integer}
+        key_base64: {$ref: "#/components/schemas/Bytes"}
+        base64: {$ref: "#/components/schemas/Bytes"}
+        writer: {description: A number of 64 bits that names the writing process., type: string}
+        written_ms: {description: Milliseconds since 1970., type: integer, format: int64}
+        expires_ms: {type: integer, format: int64}
+
+    Write:
+      description: A key is UTF-8 text of 1 to 256 bytes.
+      type: object
+      oneOf:
+        - description: Sets a value, from exactly one of value and base64.
+          required: [set]
+          properties:
+            set: {type: string}
+            value: {type: string}
+            base64: {$ref: "#/components/schemas/Bytes"}
+            for: {$ref: "#/components/schemas/Duration", description: The value expires after this time.}
+        - description: Adds to a counter. A new one begins at 0.
+          required: [add, amount]
+          properties: {add: {type: string}, amount: {type: integer, format: int64}}
+        - description: Removes a value or a counter.
+          required: [remove]
+          properties: {remove: {type: string}}
+
+    Receivers:
+      description: The receivers are the live members that match all fields, which mean the same as the parameters of /v1/members.
+      type: object
+      properties:
+        members: {$ref: "#/components/schemas/Texts", description: Node IDs. An empty list is refused.}
+        role: {$ref: "#/components/schemas/Texts"}
+        label: {$ref: "#/components/schemas/Texts"}
+        service: {$ref: "#/components/schemas/Texts"}
+        zone: {$ref: "#/components/schemas/Texts"}
+        status: {type: array, items: {$ref: "#/components/schemas/MemberStatus"}}
+        health: {type: array, items: {$ref: "#/components/schemas/Health"}}
+        available: {type: boolean}
+        timeout: {$ref: "#/components/schemas/Duration", description: "After this time, the members that have not answered get the failure no_answer."}
+
+    Answer:
+      description: The response of a member, in the form of the request, or a failure.
+      type: object
+      required: [member]
+      properties:
+        member: {type: string}
+        json: {description: Any JSON value.}
+        text: {type: string}
+        response: {$ref: "#/components/schemas/Bytes", description: Also for a response to text that is not UTF-8. It is missing if it is empty.}
+        failure: {type: string, enum: [handler, no_handler, gone, no_answer, invalid_response]}
+        error: {description: Describes the failure., type: string}
+        not_called: {description: "The handler has certainly not run, so a retry is safe.", type: boolean}
+
+    Findings:
+      type: [array, "null"]
+      items:
+        type: object
+        required: [kind, nodes, problem, remedy]
+        properties:
+          kind: {description: "A stable name, such as no_majority.", type: string}
+          nodes: {$ref: "#/components/schemas/TextsOrNull"}
+          problem: {type: string}
+          remedy: {type: string}
+
+    Keys:
+      description: Keys and certificates, without their secrets.
+      type: [array, "null"]
+      items:
+        type: object
+        required: [network, fingerprint, use]
+        properties:
+          network: {type: string}
+          node_id: {description: The owner of a certificate., type: string}
+          fingerprint: {type: string}
+          use: {type: string, enum: [encrypts, decrypts, identifies, certifies]}
+          expires_at: {$ref: "#/components/schemas/Time"}
+          authority: {description: "The authority that ends at expires_at, if it ends before the certificate.", type: string}
+
+    NodeStatus:
+      type: object
+      required: [node, view, agreement, findings, keys, stats]
+      properties:
+        node:
+          type: object
+          required: [id, cluster, generation, addresses, observer, joined, isolated]
+          properties:
+            id: {type: string}
+            cluster: {type: string}
+            generation: {$ref: "#/components/schemas/Generation"}
+            addresses: {description: "The bound addresses, by network.", type: object, additionalProperties: {$ref: "#/components/schemas/Address"}}
+            observer: {type: boolean}
+            joined: {type: boolean}
+            isolated: {type: boolean}
+            seed_error: {description: Why the node cannot contact some of its seeds., type: string}
+            unreachable: {$ref: "#/components/schemas/Unreachable"}
+            ended: {description: Why the node has ended., type: string}
+        view:
+          $ref: "#/components/schemas/ViewHeader"
+          required: [members]
+          properties:
+            members: {type: [array, "null"], items: {$ref: "#/components/schemas/Member"}}
+            gone: {type: array, items: {$ref: "#/components/schemas/Member"}}
+        agreement:
+          description: It is null if the node has not answered in time, or has ended.
+          type: [object, "null"]
+          required: [members, ratio]
+          properties:
+            members: {description: The number of members that this node has heard recently., type: integer}
+            ratio: {description: The part of them that have the same members and state., type: number}
+        findings: {$ref: "#/components/schemas/Findings"}
+        keys: {$ref: "#/components/schemas/Keys"}
+        stats: {description: "The counters of the node, in nested objects. Monitoring uses /v1/metrics instead.", type: object, additionalProperties: true}

@@ -1,0 +1,189 @@
+package main
+
+import (
+	"encoding/json"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/openapi"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+var (
+	// manualStep matches a command of admin/README.md with its further lines, or a block with an answer.
+	manualStep = regexp.MustCompile("(?m)^    ((?:curl|hearsay) .*(?:\n     .*)*)|^```(jsonl?)\n([^`]*)```")
+	manualWord = regexp.MustCompile(`'[^']*'|[^\s\\]+`)
+	// varyingFields have other values in each run. So has a version that is a number.
+	varyingFields = []string{"at", "observed_at", "expires_at", "since", "hash", "generation", "round_trip", "fence"}
+)
+
+// exchange is a request with its answer. The body of a stream grows.
+type exchange struct {
+	request  *http.Request
+	response *http.Response
+	body     output
+	// isShown: the page shows the answer, so it may be an error.
+	isShown bool
+}
+
+// manualRun sends requests to agents, and checks them against the OpenAPI file.
+type manualRun struct {
+	t         *testing.T
+	api       *openapi.Document
+	client    *http.Client
+	exchanges []*exchange
+}
+
+// The test runs the commands of admin/README.md in their order. Each request and each answer, real or shown, must fit
+// admin/openapi.yaml, and each operation must succeed once.
+func TestManualOfTheAPI(t *testing.T) {
+	testenv.Long(t)
+	if _, err := exec.LookPath("cat"); err != nil {
+		testenv.Unavailable(t, "the handler in the manual needs cat: %v", err)
+	}
+	page, err := os.ReadFile("../../admin/README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	api, err := openapi.Read("../../admin/openapi.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	inBubble(t, func(t *testing.T, h host) {
+		m := &manualRun{t: t, api: api, client: &http.Client{Transport: &http.Transport{DialContext: h.dial, DisableKeepAlives: true}}}
+		for _, step := range manualStep.FindAllStringSubmatch(strings.ReplaceAll(string(page), "\r", ""), -1) {
+			var args []string
+			for _, word := range manualWord.FindAllString(step[1], -1) {
+				args = append(args, strings.Trim(word, "'"))
+			}
+			switch {
+			case len(args) == 0:
+				m.compare(step[3], step[2] == "jsonl")
+			case args[0] == "hearsay":
+				h.begin(t, args[1:]...).await(t, "agent joined")
+			default:
+				if strings.HasSuffix(step[1], "/v1/forget") {
+					startAndKillN3(t, h)
+				}
+				m.curl(args[1:])
+			}
+			time.Sleep(5 * time.Second) // as a reader does
+		}
+		for _, variant := range []string{"members", "metadata", "status?member=n1", "kv?prefix=s", "owners?placement=jobs&key="} {
+			m.curl([]string{"http://127.0.0.1:8001/v1/" + variant})
+		}
+		m.checkAll()
+	})
+}
+
+func startAndKillN3(t *testing.T, h host) {
+	n3 := h.begin(t, "agent", "-id", "n3", "-admin", anyPort, "-listen", "127.0.0.1:7948", "-join", "127.0.0.1:7946")
+	n3.await(t, "agent joined")
+	time.Sleep(5 * time.Second)
+	n3.kill(t)
+	time.Sleep(time.Minute)
+}
+
+// curl sends the request of a command line, whose last argument is the URL.
+func (m *manualRun) curl(args []string) {
+	method, body := http.MethodGet, ""
+	if args[0] == "--json" {
+		method, body = http.MethodPost, args[1]
+	}
+	request, err := http.NewRequestWithContext(m.t.Context(), method, args[len(args)-1], strings.NewReader(body))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	request.Header.Set("Content-Type", "application/json")
+	if err := m.api.CheckRequest(request, []byte(body)); err != nil {
+		m.t.Errorf("curl %s: %v", args, err)
+	}
+	response, err := m.client.Do(request)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	e := &exchange{request: request, response: response}
+	m.exchanges = append(m.exchanges, e)
+	go func() {
+		defer response.Body.Close()
+		_, _ = io.Copy(&e.body, response.Body) // a stream ends with the test
+	}()
+}
+
+// compare compares a block of the page with the last answer, or looks for its lines in the last stream.
+func (m *manualRun) compare(block string, isStream bool) {
+	for _, e := range slices.Backward(m.exchanges) {
+		if isStream != (e.response.Header.Get("Content-Type") == "application/x-ndjson") {
+			continue
+		}
+		e.isShown = true
+		actual := m.decodeAll(e.body.String())
+		for _, shown := range m.decodeAll(block) {
+			text, _ := json.Marshal(shown)
+			if m.check(e, string(text)); !slices.ContainsFunc(actual, func(value any) bool { return isAsShown(value, shown) }) {
+				m.t.Errorf("%s: the page shows\n%s\nand the answer is\n%s", e.request.URL, text, &e.body)
+			}
+		}
+		return
+	}
+	m.t.Errorf("no request precedes %s", block)
+}
+
+func (m *manualRun) decodeAll(text string) (values []any) {
+	for decoder := json.NewDecoder(strings.NewReader(text)); decoder.More(); {
+		var value any
+		if err := decoder.Decode(&value); err != nil {
+			m.t.Fatalf("%v in %s", err, text)
+		}
+		values = append(values, value)
+	}
+	return values
+}
+
+// isAsShown reports whether two JSON values are equal, except for the values of fields that vary.
+func isAsShown(actual, shown any) bool {
+	switch shown := shown.(type) {
+	case []any:
+		list, ok := actual.([]any)
+		return ok && slices.EqualFunc(list, shown, isAsShown)
+	case map[string]any:
+		object, ok := actual.(map[string]any)
+		for name, value := range shown {
+			_, isNumber := value.(float64)
+			found, has := object[name]
+			ok = ok && has && (slices.Contains(varyingFields, name) || name == "version" && isNumber || isAsShown(found, value))
+		}
+		return ok && len(object) == len(shown)
+	}
+	return actual == shown
+}
+
+func (m *manualRun) check(e *exchange, body string) {
+	if err := m.api.CheckAnswer(e.request, e.response.StatusCode, e.response.Header.Get("Content-Type"), []byte(body)); err != nil {
+		m.t.Errorf("%s %s: %v", e.request.Method, e.request.URL, err)
+	}
+}
+
+// checkAll checks all answers, and that each operation has succeeded.
+func (m *manualRun) checkAll() {
+	time.Sleep(time.Second)
+	missing := maps.Collect(m.api.Operations())
+	for _, e := range m.exchanges {
+		if m.check(e, e.body.String()); e.response.StatusCode == http.StatusOK {
+			delete(missing, e.request.Method+" "+e.request.URL.Path)
+		} else if !e.isShown {
+			m.t.Errorf("%s: %s", e.request.URL, &e.body)
+		}
+	}
+	for name := range missing {
+		m.t.Errorf("admin/README.md has no request for %s that succeeds", name)
+	}
+}
