@@ -26,6 +26,8 @@
 // The program silences keeps alertmanager's silences in cluster state: any member
 // changes them, and they outlive all members.
 //
+// The folder python has a service that is not written in Go. It runs beside an agent.
+//
 // The package limiter is a service with tests. They run it through splits, crashes
 // and pauses in virtual time.
 //

@@ -21,7 +21,7 @@ var buildFlags []string
 // build compiles an example and returns the path of the program.
 func build(t *testing.T, name string) string {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), name)
+	program := filepath.Join(t.TempDir(), filepath.Base(name))
 	if runtime.GOOS == "windows" {
 		program += ".exe"
 	}
