@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
-	"net/http/httptest"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -76,12 +76,11 @@ func TestOpenAPIHasExactlyTheEvents(t *testing.T) {
 		documented = append(documented, choice.Get("properties", "event", "const").Text())
 	}
 	requireSame(t, "the event", documented, slices.Collect(maps.Keys(decoders)))
-	request := httptest.NewRequest(http.MethodGet, "/v1/events", nil)
 	for _, event := range everyEvent(t) {
 		if _, isUnknown := event.(Unknown); isUnknown {
 			continue
 		}
-		if err := d.CheckAnswer(request, http.StatusOK, typeLines, mustEncode(Event{at, event})); err != nil {
+		if err := d.CheckAnswer(http.MethodGet, &url.URL{Path: "/v1/events"}, http.StatusOK, typeLines, mustEncode(Event{at, event})); err != nil {
 			t.Error(err)
 		}
 	}

@@ -103,7 +103,7 @@ func (m *manualRun) curl(args []string) {
 		m.t.Fatal(err)
 	}
 	request.Header.Set("Content-Type", "application/json")
-	if err := m.api.CheckRequest(request, []byte(body)); err != nil {
+	if err := m.api.CheckRequest(method, request.URL, []byte(body)); err != nil {
 		m.t.Errorf("curl %s: %v", args, err)
 	}
 	response, err := m.client.Do(request)
@@ -167,7 +167,7 @@ func isAsShown(actual, shown any) bool {
 }
 
 func (m *manualRun) check(e *exchange, body string) {
-	if err := m.api.CheckAnswer(e.request, e.response.StatusCode, e.response.Header.Get("Content-Type"), []byte(body)); err != nil {
+	if err := m.api.CheckAnswer(e.request.Method, e.request.URL, e.response.StatusCode, e.response.Header.Get("Content-Type"), []byte(body)); err != nil {
 		m.t.Errorf("%s %s: %v", e.request.Method, e.request.URL, err)
 	}
 }

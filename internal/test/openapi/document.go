@@ -7,7 +7,7 @@ import (
 	"iter"
 	"maps"
 	"mime"
-	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -124,17 +124,17 @@ func (d *Document) Statuses() map[string]int {
 	return all
 }
 
-func (d *Document) operationOf(r *http.Request) Node {
-	return d.Get("paths", r.URL.Path, strings.ToLower(r.Method))
+func (d *Document) operationOf(method string, target *url.URL) Node {
+	return d.Get("paths", target.Path, strings.ToLower(method))
 }
 
 // CheckRequest checks the parameters and the body of a request.
-func (d *Document) CheckRequest(r *http.Request, body []byte) error {
-	operation := d.operationOf(r)
+func (d *Document) CheckRequest(method string, target *url.URL, body []byte) error {
+	operation := d.operationOf(method, target)
 	if operation.Value == nil {
-		return fmt.Errorf("%s %s is not documented", r.Method, r.URL.Path)
+		return fmt.Errorf("%s %s is not documented", method, target.Path)
 	}
-	parameters, query := d.Parameters(operation), r.URL.Query()
+	parameters, query := d.Parameters(operation), target.Query()
 	for name := range query {
 		if parameters[name].Value == nil {
 			return fmt.Errorf("the parameter %q is not documented", name)
@@ -148,13 +148,13 @@ func (d *Document) CheckRequest(r *http.Request, body []byte) error {
 	if len(body) == 0 && !operation.Has("requestBody") {
 		return nil
 	}
-	return d.checkBody(d.Resolve(operation.Get("requestBody")), r.Header.Get("Content-Type"), body)
+	return d.checkBody(d.Resolve(operation.Get("requestBody")), "application/json", body)
 }
 
 // CheckAnswer checks the answer to a request. The body of a stream has complete lines.
-func (d *Document) CheckAnswer(r *http.Request, status int, contentType string, body []byte) error {
-	operation := d.operationOf(r)
-	if status == http.StatusOK {
+func (d *Document) CheckAnswer(method string, target *url.URL, status int, contentType string, body []byte) error {
+	operation := d.operationOf(method, target)
+	if status == 200 {
 		return d.checkBody(d.Resolve(operation.Get("responses", "200")), contentType, body)
 	}
 	var failure struct{ Code string }
