@@ -11,26 +11,27 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 )
 
-// Member is a member with the metadata that it publishes.
+// Member is a member with the metadata that it publishes. It embeds a [hearsay.Member].
 //
 //	type Member struct {
-//		hearsay.Member
+//		Member
 //		Roles      []string
 //		Labels     map[string]string
 //		AppVersion string
 //	}
 type Member = members.Member
 
-// Filter selects the members that meet all its fields. The zero value selects all members.
+// Filter selects the members that meet all its fields. The zero value selects all members. Status and Health are the
+// types of package hearsay.
 //
 //	type Filter struct {
-//		Role      []string         // the member has all these roles
-//		Label     []string         // it has all these labels: NAME=VALUE, or NAME for any value
-//		Service   []string         // it has all these services
-//		Zone      []string         // it is in one of these zones
-//		Status    []hearsay.Status // it has one of these statuses
-//		Health    []hearsay.Health // it has one of these healths
-//		Available bool             // hearsay.Member.Available is true
+//		Role      []string // the member has all these roles
+//		Label     []string // it has all these labels: NAME=VALUE, or NAME for any value
+//		Service   []string // it has all these services
+//		Zone      []string // it is in one of these zones
+//		Status    []Status // it has one of these statuses
+//		Health    []Health // it has one of these healths
+//		Available bool     // hearsay.Member.Available is true
 //	}
 type Filter = members.Filter
 

@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
@@ -112,7 +111,8 @@ func backendsOf(proxy *http.Client) string {
 	return strings.Join(slices.Sorted(maps.Keys(seen)), " ")
 }
 
-// The times are only logged. TestKilledMemberLosesItsNamesInTime and TestDNSDropsADeadServiceInTime limit them in virtual time.
+// With -v, the duration of each step is the time until HAProxy follows. TestKilledMemberLosesItsNamesInTime and
+// TestDNSDropsADeadServiceInTime limit them in virtual time.
 func TestHAProxyFollowsBackends(t *testing.T) {
 	testenv.Long(t)
 	program := installed(t, "haproxy", "haproxy")
@@ -125,17 +125,16 @@ func TestHAProxyFollowsBackends(t *testing.T) {
 		agents[id] = spawn(t, id, anyPort, "-set", "probe_interval=1s", "-join", balancer.bound,
 			"-set", "services=http="+services[id].Listener.Addr().String(), "-health-check", "web="+services[id].URL)
 	}
-	await := func(change, want string) {
-		t.Helper()
-		began := time.Now()
-		testenv.Eventually(t, "the backends "+want, func() bool { return backendsOf(proxy) == want })
-		t.Logf("%v after %s, HAProxy answers with: %s", time.Since(began).Round(10*time.Millisecond), change, want)
+	step := func(name, want string, change func(t *testing.T)) {
+		if !t.Run(name, func(t *testing.T) {
+			change(t)
+			testenv.Eventually(t, "the backends "+want, func() bool { return backendsOf(proxy) == want })
+		}) {
+			t.FailNow()
+		}
 	}
-	await("the start", "a b c")
-	agents["b"].kill(t)
-	await("the kill of an agent", "a c")
-	services["c"].Close()
-	await("the end of a service", "a")
-	thisHost().mustRun(t, "leave", "-admin", agents["a"].address, "-timeout", hung)
-	await("the leave of the last backend", "failure")
+	step("all have started", "a b c", func(*testing.T) {})
+	step("an agent is killed", "a c", agents["b"].kill)
+	step("a service ends", "a", func(*testing.T) { services["c"].Close() })
+	step("the last backend leaves", "failure", func(t *testing.T) { thisHost().mustRun(t, "leave", "-admin", agents["a"].address, "-timeout", hung) })
 }
