@@ -27,8 +27,8 @@ func handlerSettings() []setting {
 func handlerFields(h *settings.Handler) []setting {
 	return []setting{
 		text("name", 1, 256, at(&h.Name), "The method, such as `config/reload`, or an rpc or a service of `agent.schema`.").required(),
-		text("program", 1, 4096, at(&h.Program), "The program that runs for each call, with its arguments."),
-		text("url", 1, 4096, at(&h.URL), "Instead of a program: the URL on this host that gets each call, such as `http://127.0.0.1:8080/reload`."),
+		text("program", 1, 4096, at(&h.Program), "The program that runs for each call, with its arguments.").withDefault("none"),
+		text("url", 1, 4096, at(&h.URL), "Instead of a program: the URL on this host that gets each call, such as `http://127.0.0.1:8080/reload`.").withDefault("none"),
 		duration("timeout", 10*time.Millisecond, 24*time.Hour, 30*time.Second, at(&h.Timeout), "The longest time for one call. An earlier deadline of the caller applies, too."),
 		number("limit", "processes", 1, 256, 8, at(&h.Limit), "How often the program runs at the same time. Further calls wait."),
 	}
