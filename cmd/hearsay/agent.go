@@ -340,7 +340,7 @@ func (a *agent) start(c *cobra.Command) (err error) {
 		return err
 	}
 	defer node.Close()
-	r := &runningAgent{node: node, log: log, adminAddress: admin.Address(servers.admin), dial: a.host.dial, failed: make(chan error, 1)}
+	r := &runningAgent{node: node, log: log, adminAddress: admin.Address(servers.admin), dial: a.host.dial}
 	r.admin = &admin.Config{Logger: log, LogLevel: &a.logLevel, LeaveTimeout: a.leaveTimeout}
 	defer r.closeParts()
 	running, endParts := context.WithCancel(context.WithoutCancel(ctx))
@@ -395,8 +395,6 @@ func (a *agent) run(ctx context.Context, r *runningAgent, servers servers) error
 			failure = errors.Join(failure, a.leave(ctx, r, context.Cause(ctx)))
 		case err := <-served:
 			served = nil
-			failure = errors.Join(failure, err, a.leave(ctx, r, err))
-		case err := <-r.failed:
 			failure = errors.Join(failure, err, a.leave(ctx, r, err))
 		}
 	}

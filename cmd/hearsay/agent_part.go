@@ -89,20 +89,11 @@ type runningAgent struct {
 	// dial connects to a service.
 	dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-	failed chan error
 	// mu orders reloads and the stop of the parts.
 	mu sync.Mutex
 	// started are the parts that have started. running counts those at its beginning that have not stopped.
 	started []agentPart
 	running int
-}
-
-// fail makes the agent leave, and end with an error. It is safe for concurrent use.
-func (r *runningAgent) fail(err error) {
-	select {
-	case r.failed <- err:
-	default: // the first failure is the reason
-	}
 }
 
 // startParts starts parts until one fails.
