@@ -36,7 +36,8 @@ RACE     := $(if $(and $(CC_FOUND),$(filter 1,$(shell $(GO) env CGO_ENABLED))),-
 # ten times as long, and finds nothing: other tests run the same code in several goroutines.
 SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./internal/test/archtest ./internal/calls \
     ./internal/codegen ./internal/test/compat ./internal/test/largest ./internal/tools/mechanisms ./internal/records ./internal/sim/... \
-    ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./placement/sharded/shardedtest ./sim ./state
+    ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./placement/sharded/shardedtest ./sim ./state \
+    ./clusterstate/... ./internal/agent/keys
 # These have tests of both kinds. The simulations are those with this pattern.
 MIXED       := ./examples/cache ./examples/scheduler ./examples/silences ./internal/test/nodetest
 SIMULATIONS := ^TestSimulated
@@ -71,7 +72,7 @@ test: ## run the quick tests of all packages
 test-race: ## run the quick tests of concurrent code with the race detector
 	@$(if $(RACE),:,echo "make test-race: the race detector needs a C compiler, such as gcc, and CGO_ENABLED=1" >&2; exit 1)
 	@$(TEST) -race -skip='$(SIMULATIONS)' $(CONCURRENT)
-	@$(TEST) -race -run='^TestNoteOfTheExampleOutlivesItsMember$$|^TestConcurrent' ./placement/sharded
+	@$(TEST) -race -run='^TestNoteOfTheExampleOutlivesItsMember$$|^TestConcurrent' ./placement/sharded ./clusterstate
 
 test-long: ## run the long tests: processes, compilers, released versions, large simulations
 	@$(LONG) $(SEQUENTIAL)

@@ -101,3 +101,11 @@ func TestAgentRefusesEventHandlerThatCannotRun(t *testing.T) {
 		}
 	})
 }
+
+func TestManualShowsTheLoadBalancerOfTheTest(t *testing.T) {
+	for _, want := range []string{"```sh\n" + textOf(balancerScript) + "```", "'" + balancerFilter + ": "} {
+		if !strings.Contains(textOf("README.md"), want) {
+			t.Errorf("README.md does not show\n%s", want)
+		}
+	}
+}

@@ -77,7 +77,7 @@ func TestAgentHoldsKeysBesideAGoMember(t *testing.T) {
 		t.Setenv(adminVariable, k.agent.address)
 		want := fmt.Sprintf("placement jobs, shard %d of 16: %s\n  b: http=127.0.0.1:8080\n  this agent holds the key: fencing token %d, valid for 0.500 s\n",
 			o.Shard, words([]string{"b", "a"}), o.Fence)
-		if out := h.mustRun(t, "shards", string(k.key)); out != want {
+		if out := h.mustRun(t, "shards", "-wide", string(k.key)); out != want {
 			t.Errorf("shards prints\n%s, want\n%s", out, want)
 		}
 		var all []admin.Ownership

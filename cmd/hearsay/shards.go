@@ -16,14 +16,14 @@ import (
 )
 
 func shardsCommand(h host) *cobra.Command {
-	var asJSON bool
+	var asJSON, isWide bool
 	c := nodeCommand(h, &cobra.Command{
 		Use:   "shards [KEY]",
 		Short: "Show which members are responsible for the shards, or for a key",
 		Long: `shards lists the placements that the members of the cluster have opened, and how many shards
 each member owns. FIRST counts the shards of which it is the first owner. With KEY, shards
-prints the shard and the owners of this key, the first owner first, and their addresses. If
-the agent holds the key, it adds the fencing token, and for how long that answer is valid.
+prints the shard and the owners of this key, the first owner first, and with -wide their
+services. If the agent holds the key, it adds the fencing token, and for how long that answer is valid.
 
 Placements with a filter of their own are missing, except for the filter by a role. So are
 very large ones, unless the agent takes part in them.`,
@@ -38,7 +38,7 @@ very large ones, unless the agent takes part in them.`,
 			_, err := fmt.Fprintln(stdout, "no member has opened a placement")
 			return err
 		case len(operands) > 0:
-			return showKey(ctx, node, stdout, placements, []byte(operands[0]), asJSON)
+			return showKey(ctx, node, stdout, placements, []byte(operands[0]), asJSON, isWide)
 		case asJSON:
 			return printJSON(stdout, placements)
 		}
@@ -50,11 +50,12 @@ very large ones, unless the agent takes part in them.`,
 		return nil
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array: each placement with name, epoch, and the owners of each shard; with KEY, the answer of /v1/owners for each")
+	c.Flags().BoolVar(&isWide, "wide", false, "with KEY: also print the services of each owner")
 	return c
 }
 
 // showKey prints the owners of a key in each placement.
-func showKey(ctx context.Context, node *admin.Client, w io.Writer, placements []admin.Placement, key []byte, asJSON bool) error {
+func showKey(ctx context.Context, node *admin.Client, w io.Writer, placements []admin.Placement, key []byte, asJSON, isWide bool) error {
 	all := []admin.Ownership{}
 	for _, p := range placements {
 		o, err := node.Owners(ctx, p.Name, key)
@@ -70,7 +71,7 @@ func showKey(ctx context.Context, node *admin.Client, w io.Writer, placements []
 		return printJSON(w, all)
 	}
 	for _, o := range all {
-		printOwnership(w, o)
+		printOwnership(w, o, isWide)
 	}
 	return nil
 }
@@ -90,8 +91,8 @@ func ownershipAtOlderAgent(ctx context.Context, node *admin.Client, p admin.Plac
 	return o, nil
 }
 
-// printOwnership prints a line with the owners, and below it one for each owner that has services.
-func printOwnership(w io.Writer, o admin.Ownership) {
+// printOwnership prints a line with the owners, and if isWide one for each owner that has services.
+func printOwnership(w io.Writer, o admin.Ownership, isWide bool) {
 	var ids []string
 	for _, m := range o.Owners {
 		ids = append(ids, m.ID)
@@ -102,7 +103,7 @@ func printOwnership(w io.Writer, o admin.Ownership) {
 		for _, s := range m.Services {
 			services = append(services, s.Name+"="+s.Address.String())
 		}
-		if len(services) > 0 {
+		if isWide && len(services) > 0 {
 			fmt.Fprintf(w, "  %s: %s\n", word(m.ID), words(services))
 		}
 	}
