@@ -5,5 +5,6 @@
 //
 // A program runs in a process group of its own, or on Windows in a job. When it ends, for whatever reason, the other
 // processes in the group are killed. On Linux and Windows, the system kills them even if the agent is killed, unless that
-// happens between the start of a program and the first byte of its input. On Unix, a process escapes with setsid or setpgid.
+// happens between the start of a program and the first byte of its input. A process escapes with setsid. It also
+// does with setpgid, except on Linux while the agent runs.
 package program

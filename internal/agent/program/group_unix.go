@@ -13,10 +13,10 @@ type group struct {
 	release func()
 }
 
-// startGroup starts a command as the leader of a group. Signals of the agent's terminal do not reach it, so it
+// startGroup starts a command as the leader of a group and a session. Signals of the agent's terminal do not reach it, so it
 // can finish while the agent leaves.
 func startGroup(command *exec.Cmd) (group, error) {
-	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := command.Start(); err != nil {
 		return group{}, err
 	}
@@ -26,6 +26,6 @@ func startGroup(command *exec.Cmd) (group, error) {
 // kill kills the processes of the group. Call it once.
 func (g group) kill() {
 	_ = syscall.Kill(-g.leader.Process.Pid, syscall.SIGKILL) // it fails if all have ended
-	_ = g.leader.Process.Kill()                              // the leader may have joined another group
+	killSession(g.leader.Process.Pid)
 	g.release()
 }

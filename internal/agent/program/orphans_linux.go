@@ -1,6 +1,33 @@
 package program
 
-import "golang.org/x/sys/unix"
+import (
+	"os"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// killSession kills the processes of a session that have made groups of their own, as timeout(1) and shells with
+// job control do. No system call does that.
+func killSession(session int) {
+	folder, err := os.Open("/proc")
+	if err != nil {
+		return
+	}
+	defer folder.Close()
+	names, _ := folder.Readdirnames(-1) // a part of them still helps
+	for _, name := range names {
+		pid, err := strconv.Atoi(name)
+		if err != nil {
+			continue
+		}
+		if own, err := unix.Getsid(pid); err == nil && own == session {
+			if group, err := unix.Getpgid(pid); err == nil {
+				_ = unix.Kill(-group, unix.SIGKILL) // with the children that it has started meanwhile
+			}
+		}
+	}
+}
 
 // killWithAgent makes the kernel kill a process group when the agent ends, even by SIGKILL. If the kernel refuses,
 // the program runs without this protection.

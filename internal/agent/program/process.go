@@ -130,7 +130,7 @@ func (p *process) wait(ctx context.Context, exited, drained, written <-chan stru
 	case !state.Success():
 		return &ExitError{state.ExitCode(), state.String()}
 	case isHeld:
-		return errors.New("has ended, but a process that it started holds its output: wait for that process, or start it with setsid and another output")
+		return errors.New("has ended, but a process that it started holds its output: wait for that process, or let a service manager start it")
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package program
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -86,10 +87,37 @@ func (p Program) String() string { return p.text }
 // name returns the path as it was given. Errors have no arguments, which may be secret.
 func (p Program) name() string { return p.words[0] }
 
-// Check returns an error if the program is missing, or is not executable.
+// Check returns an error if the program is missing or not executable, or is a script whose interpreter is.
 func (p Program) Check() error {
-	_, err := p.find()
-	return err
+	path, err := p.find()
+	if err != nil || runtime.GOOS == "windows" {
+		return err
+	}
+	return checkInterpreter(path)
+}
+
+// checkInterpreter checks the first line of a script. It accepts all that it cannot judge.
+func checkInterpreter(path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil // a program need not be readable
+	}
+	defer file.Close()
+	start := make([]byte, 256)
+	n, _ := file.Read(start)
+	line, _, _ := strings.Cut(string(start[:n]), "\n")
+	command, isScript := strings.CutPrefix(line, "#!")
+	switch words := strings.Fields(command); {
+	case !isScript && n > 0 && !bytes.Contains(start[:n], []byte{0}):
+		return fmt.Errorf("the program %s is a text without an interpreter: begin it with a line such as #!/bin/sh", path)
+	case isScript && strings.HasSuffix(line, "\r"):
+		return fmt.Errorf("the lines of the program %s end with CR: save it with the line ends of Unix", path)
+	case isScript && len(words) > 0 && filepath.IsAbs(words[0]):
+		if _, err := exec.LookPath(words[0]); err != nil {
+			return fmt.Errorf("the program %s needs the interpreter %q: install it, or correct the first line", path, words[0])
+		}
+	}
+	return nil
 }
 
 // find returns the absolute path of the program.

@@ -107,14 +107,29 @@ func TestProgramThatHangsIsKilled(t *testing.T) {
 
 func TestScriptWithoutInterpreterHasRemedy(t *testing.T) {
 	testenv.Long(t)
-	for lines, want := range map[string]string{"true\n": "#!/bin/sh", "#!/bin/sh\r\n": "end with CR"} {
+	for lines, want := range map[string]string{"true\n": "#!/bin/sh", "#!/bin/sh\r\n": "end with CR", "#!/missing/sh\n": "interpreter"} {
 		p, _ := Parse("./script", script(t, lines).dir)
 		if err := os.Chmod(filepath.Join(p.dir, "script"), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		_, err := NewRunner(Config{}).Run(testenv.Context(t), p, Job{})
 		requireCause(t, err, want)
+		requireCause(t, p.Check(), want)
 	}
+}
+
+func TestChildInAGroupOfItsOwnEndsToo(t *testing.T) {
+	testenv.Long(t)
+	if runtime.GOOS != "linux" {
+		testenv.NotApplicable(t, "only Linux lists the processes of a session")
+	}
+	p := script(t, "exec 3>alive; timeout 200 sh -c 'echo >&3; sleep 200'; true")
+	started, ended := watch(t, p)
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() { <-started; cancel() }()
+	_, err := NewRunner(Config{}).Run(ctx, p, Job{})
+	requireCause(t, err, "was stopped")
+	testenv.Receive(t, "the end of the child", ended)
 }
 
 func TestProgramWaitsForFreePlace(t *testing.T) {
