@@ -38,7 +38,7 @@ type typedCall struct {
 func (h *handler) callWithJSON(ctx context.Context, body *callRequest) (any, error) {
 	if h.Converter == nil {
 		return nil, newError(CodeBadRequest, "this node cannot convert JSON, because it is a Go program without admin.Config.Converter: "+
-			"give the encoded message in request, or use hearsay call, or an agent")
+			"give the encoded message in request, or send the request to an agent")
 	}
 	found, err := h.typesOf(ctx, body)
 	if err != nil {

@@ -227,6 +227,9 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	if err := a.kv.checkNode(&s.Node); err != nil {
 		return nil, err
 	}
+	if isSameFile(a.kv.config.File, own.Service.ChangesFile) {
+		return nil, errors.New("-kv-file is the file of changes: give another file")
+	}
 	s.Node.Logger = log
 	node, err := s.Config()
 	return &agentConfig{settings: s, agent: own, node: &node, log: log}, err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/config"
+	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
 // reloader applies the configuration again while the agent runs.
@@ -106,7 +108,7 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 // read reads the configuration. A pipe that has been read, and a file that an editor has only begun to write, are
 // empty. That would be valid, and remove all services and checks.
 func (l *reloader) read() (*agentConfig, error) {
-	if info, err := os.Stat(l.agent.file); err == nil && (!info.Mode().IsRegular() || info.Size() == 0) {
+	if info, err := os.Stat(l.agent.file); err == nil && (!info.Mode().IsRegular() || isBlank(l.agent.file)) {
 		return nil, fmt.Errorf("%s is empty, or no regular file: give the agent a file with settings or a comment", l.agent.file)
 	}
 	c, err := l.agent.configuration(l.running.log)
@@ -114,6 +116,13 @@ func (l *reloader) read() (*agentConfig, error) {
 		c.node.Observer = l.running.node.Observer() // the parts check their settings against the node that runs
 	}
 	return c, err
+}
+
+// isBlank reports whether a file has only white space. One that cannot be read gets its error later.
+func isBlank(file string) bool {
+	const limit = 4 << 10
+	text, err := smallfile.ReadText(file, limit)
+	return err == nil && len(bytes.TrimSpace(text)) == 0
 }
 
 // differentSettings returns the keys of the settings whose values have changed.

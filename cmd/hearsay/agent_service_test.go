@@ -68,7 +68,7 @@ func TestAgentReloadsAndKeepsChanges(t *testing.T) {
 		file, folder := filepath.Join(t.TempDir(), "node.yaml"), t.TempDir()
 		paste := func(text, command string) string { return h.mustRun(t, (&ward{T: t}).commandIn(text, command)...) }
 		write := func(text string) {
-			if text != "" {
+			if strings.TrimSpace(text) != "" {
 				text = "node_id: a\nudp: {listen: '127.0.0.1:0'}\n" + text + "\nagent.changes_file: " + filepath.Join(folder, "{node_id}.json")
 			}
 			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -88,7 +88,7 @@ func TestAgentReloadsAndKeepsChanges(t *testing.T) {
 		h.requireFailure(t, exitFailure, "give a port such as 8080", "service", "set", "a=b")
 
 		for text, cause := range map[string]string{
-			"labels: {x: 5}\nzoen: b": "zoen: is not a setting", "": "is empty", "labels: {x: 5}\nagent.checks: [a=./missing]": "does not exist",
+			"labels: {x: 5}\nzoen: b": "zoen: is not a setting", "": "is empty", " \r\n": "is empty, or", "labels: {x: 5}\nagent.checks: [a=./missing]": "does not exist",
 		} {
 			write(text)
 			a.signal(syscall.SIGHUP)

@@ -34,7 +34,7 @@ type host struct {
 	// catchInterrupts returns a context that ends with an interrupt or SIGTERM. After release,
 	// these signals end the process again.
 	catchInterrupts func(context.Context) (interrupted context.Context, release context.CancelFunc)
-	// catchHangUps returns a channel that receives SIGHUP until release.
+	// catchHangUps returns a channel that receives SIGHUP until release. From then on, SIGPIPE has no effect.
 	catchHangUps func() (hangUps <-chan os.Signal, release func())
 }
 
@@ -61,6 +61,8 @@ func thisHost() host {
 		catchHangUps: func() (<-chan os.Signal, func()) {
 			hangUps := make(chan os.Signal, 1)
 			signal.Notify(hangUps, syscall.SIGHUP)
+			// Without this, Go ends the process when the reader of its log has gone. Programs would inherit signal.Ignore.
+			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 			return hangUps, func() { signal.Stop(hangUps) }
 		},
 	}
