@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"slices"
@@ -57,6 +58,9 @@ func shortCheck(text string) (map[string]string, error) {
 		return map[string]string{"name": name, "http": target}, nil
 	case "tcp", "ttl":
 		return map[string]string{"name": name, strings.ToLower(scheme): strings.TrimPrefix(rest, "//")}, nil
+	}
+	if _, err := netip.ParseAddrPort(target); err == nil {
+		return nil, fmt.Errorf("%s is an address, and no program: write %s=tcp://%[1]s, or give a URL", target, notation.Abridge(name))
 	}
 	return map[string]string{"name": name, "program": target}, nil
 }

@@ -17,6 +17,7 @@ func TestChecks(t *testing.T) {
 		"{name: a, tcp: 80, ttl: 1s}":          "has 2 of http",
 		"{name: a}":                            "has 0 of http",
 		"[a=ttl:1s, a=ttl:2s]":                 `another check has the name "a"`,
+		"a=127.0.0.1:80":                       "write a=tcp://127.0.0.1:80",
 		"http://localhost/":                    "has no name",
 		"http://localhost/?a=b":                "is no name for a check",
 		"a=tcp://localhost":                    "is no port",

@@ -76,7 +76,7 @@ func TestFindTellsRPCsFromPlainMethods(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, found, err)
 		}
 	}
-	for name, want := range map[string]string{"app.v1.A/Got": "write app.v1.A/Get or app.v1.A/Put", "app.v1.A.Put": "write app.v1.A/Put", "A/Get": "write app.v1.A/Get", "app.v1.B": "has a stream"} {
+	for name, want := range map[string]string{"app.v1.A/Got": "write app.v1.A/Get or app.v1.A/Put", "app.v1.A.Put": "write app.v1.A/Put", "A/Get": "write app.v1.A/Get", "app.v1.As/Get": "write app.v1.A/Get", "app.v1.B": "has a stream"} {
 		_, err := s.Find(name)
 		requireError(t, err, want)
 	}

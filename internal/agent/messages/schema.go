@@ -83,7 +83,8 @@ func (s Schema) Find(name string) ([]Method, error) {
 		switch own, _, _ := strings.Cut(full, "/"); {
 		case name == full, name == own:
 			found = append(found, s.methods[full])
-		case strings.EqualFold(service, own), strings.EqualFold(name, own+"."+full[len(own)+1:]), strings.HasSuffix(full, "."+name):
+		case strings.EqualFold(service, own), strings.EqualFold(name, own+"."+full[len(own)+1:]), strings.HasSuffix(full, "."+name),
+			isSamePackage(service, own) && name == service+full[len(own):]: // the rpc of a misspelled service
 			meant = append(meant, full)
 		}
 	}
@@ -99,6 +100,12 @@ func (s Schema) Find(name string) ([]Method, error) {
 		}
 	}
 	return found, nil
+}
+
+// isSamePackage reports whether the full names of two services have a package, and the same one.
+func isSamePackage(a, b string) bool {
+	end := strings.LastIndex(a, ".")
+	return end >= 0 && end == strings.LastIndex(b, ".") && a[:end] == b[:end]
 }
 
 // check returns the reason why a member cannot handle an rpc.
