@@ -8,13 +8,14 @@ import (
 	"golang.org/x/mod/module"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/hearsay-gossip/hearsay/internal/protoset"
 	"github.com/hearsay-gossip/hearsay/schema"
 )
 
 // selectFiles returns the files that have Go code: those to generate, and those that declare the types of their
 // fields and rpcs. All other imports are context, in any syntax. Each file follows its imports.
 func (b *builder) selectFiles(s *Schema) []protoreflect.FileDescriptor {
-	all := closure(s.files)
+	all := protoset.Closure(s.files)
 	isImported := map[string]bool{}
 	for _, file := range all {
 		for next := range each(file.Imports()) {
@@ -62,27 +63,6 @@ func (b *builder) canHaveCode(file protoreflect.FileDescriptor) bool {
 	given, _ := b.givenPackage(file)
 	return file.Messages().Len()+file.Enums().Len() > 0 && module.CheckImportPath(strings.Split(given, ";")[0]) == nil &&
 		!slices.ContainsFunc(fieldsIn(file), func(d protoreflect.FieldDescriptor) bool { return unsupported(d) != "" })
-}
-
-// closure returns the files and all their imports. Each file follows its imports.
-func closure(files []protoreflect.FileDescriptor) []protoreflect.FileDescriptor {
-	var all []protoreflect.FileDescriptor
-	seen := map[string]bool{}
-	var visit func(file protoreflect.FileDescriptor)
-	visit = func(file protoreflect.FileDescriptor) {
-		if seen[file.Path()] {
-			return
-		}
-		seen[file.Path()] = true
-		for next := range each(file.Imports()) {
-			visit(next.FileDescriptor)
-		}
-		all = append(all, file)
-	}
-	for _, file := range files {
-		visit(file)
-	}
-	return all
 }
 
 // isProtobufs reports whether a file belongs to protobuf itself.

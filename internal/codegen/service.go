@@ -44,7 +44,7 @@ func (b *builder) services(files []protoreflect.FileDescriptor) {
 // method builds an rpc. It is incomplete if checkMethod refuses the rpc.
 func (b *builder) method(d protoreflect.MethodDescriptor, name string) Method {
 	m := Method{
-		Name: name, FullName: methodName(d), Doc: commentOf(d),
+		Name: name, FullName: fmt.Sprintf("%s/%s", d.Parent().FullName(), d.Name()), Doc: commentOf(d),
 		Request: b.messages[d.Input().FullName()], Response: b.messages[d.Output().FullName()],
 	}
 	b.checkMethod(d, m.FullName)

@@ -4,19 +4,13 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/protoset"
 )
 
 // wellKnown are protobuf's files whose Go types are in package wire. This generator wrote
 // them there with GenerateWellKnown.
-var wellKnown = map[string]bool{
-	"google/protobuf/any.proto":        true,
-	"google/protobuf/duration.proto":   true,
-	"google/protobuf/empty.proto":      true,
-	"google/protobuf/field_mask.proto": true,
-	"google/protobuf/struct.proto":     true,
-	"google/protobuf/timestamp.proto":  true,
-	"google/protobuf/wrappers.proto":   true,
-}
+var wellKnown = protoset.WellKnown
 
 // GenerateWellKnown returns the files of package wire for the well-known files in fsys.
 func GenerateWellKnown(fsys fs.FS) ([]File, error) {

@@ -57,7 +57,8 @@ func TestTypesEqualGeneratedOnes(t *testing.T) {
 }
 
 func TestLoadNamesProblem(t *testing.T) {
-	for source, want := range map[string]string{"syntax = 7;": string(filepath.Separator) + "a.proto:1:", `syntax = "proto3";`: "no file has a service"} {
+	for source, want := range map[string]string{"syntax = 7;": string(filepath.Separator) + "a.proto:1:", `syntax = "proto3";`: "no file has a service",
+		`syntax = "proto3"; import "b/b.proto";`: "the paths of the imports"} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "a.proto"), []byte(source), 0o600); err != nil {
 			t.Fatal(err)

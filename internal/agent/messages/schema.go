@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,8 +13,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/codegen"
-	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
@@ -40,9 +37,9 @@ func Load(dir string) (Schema, error) {
 	if _, err := os.ReadDir(dir); err != nil {
 		return Schema{}, fmt.Errorf("%w: give the folder with the .proto files", err)
 	}
-	s, err := parse(smallfile.Folder(dir, codegen.MaxFileBytes))
-	if problems, ok := errors.AsType[codegen.Problems](err); ok {
-		return Schema{}, errors.New(errortext.Lines(len(problems), func(i int) string { return dir + string(filepath.Separator) + problems[i].String() }))
+	s, err := parse(smallfile.Folder(dir, maxFileBytes))
+	if found, ok := errors.AsType[problems](err); ok {
+		return Schema{}, found.in(dir)
 	}
 	if err != nil {
 		return Schema{}, fmt.Errorf("%s: %w", dir, err)
@@ -51,7 +48,7 @@ func Load(dir string) (Schema, error) {
 }
 
 func parse(folder fs.FS) (Schema, error) {
-	parsed, err := codegen.Parse(folder)
+	files, err := compile(folder)
 	if err != nil {
 		return Schema{}, err
 	}
@@ -59,12 +56,12 @@ func parse(folder fs.FS) (Schema, error) {
 	typeOf := func(message protoreflect.MessageDescriptor) *Type {
 		file := message.ParentFile().Path()
 		if _, ok := sets[file]; !ok {
-			sets[file] = parsed.DescriptorSet(message)
+			sets[file] = descriptorSet(files, message)
 		}
 		return NewType(sets[file], string(message.FullName()))
 	}
 	s := Schema{make(map[string]Method)}
-	for name, rpc := range parsed.RPCs() {
+	for name, rpc := range rpcsOf(files) {
 		s.methods[name] = Method{name, typeOf(rpc.Input()), typeOf(rpc.Output()), rpc.IsStreamingClient() || rpc.IsStreamingServer()}
 	}
 	if len(s.methods) == 0 {

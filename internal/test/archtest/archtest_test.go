@@ -97,8 +97,9 @@ var linked = []struct {
 	{
 		packages: []string{"/cmd/hearsay"},
 		modules: []string{"github.com/quic-go/quic-go", "golang.org/x/sys", "golang.org/x/net", "golang.org/x/crypto", "go.yaml.in/yaml/v3",
-			"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/inconshreveable/mousetrap", "google.golang.org/protobuf"},
-		because: "the command adds only its command line and the JSON of calls to a program that runs a node",
+			"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/inconshreveable/mousetrap", "google.golang.org/protobuf",
+			"github.com/bufbuild/protocompile", "golang.org/x/sync", "github.com/miekg/dns"},
+		because: "the command adds only its command line, the JSON of calls, the reader of schemas and DNS to a program that runs a node",
 	},
 }
 
