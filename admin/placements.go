@@ -30,7 +30,7 @@ func (h *handler) tables(ctx context.Context) (map[string]*placement.Table, erro
 	if err != nil {
 		return nil, err
 	}
-	for name, own := range h.Placements {
+	for name, own := range h.Placements.all() {
 		tables[name] = own.Table()
 	}
 	return tables, nil
@@ -38,7 +38,7 @@ func (h *handler) tables(ctx context.Context) (map[string]*placement.Table, erro
 
 // table returns the owners of one placement. It computes them only if the node has not opened the placement.
 func (h *handler) table(ctx context.Context, name string) (*placement.Table, error) {
-	if own := h.Placements[name]; own != nil {
+	if own := h.Placements.all()[name]; own != nil {
 		return own.Table(), h.node.Err()
 	}
 	tables, err := h.tables(ctx)

@@ -162,7 +162,7 @@ func (h *handler) leave(ctx context.Context, body *leaveRequest) (any, error) {
 	ctx, end := context.WithoutCancel(ctx), time.Now().Add(timeout)
 	draining, cancel := context.WithTimeout(ctx, timeout/2)
 	defer cancel()
-	keys.Stop(draining, h.node, h.Placements)
+	keys.Stop(draining, h.node, h.Placements.all())
 	timeout = max(time.Until(end), timeout/2) // Stop can take longer
 	ctx, cancel = context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/keys"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/placement"
@@ -51,10 +52,11 @@ func (p *placementsPart) beforeStart(ctx context.Context, c *agentConfig) error 
 
 func (p *placementsPart) start(_ context.Context, r *runningAgent) (err error) {
 	p.agent = r
-	r.admin.Placements, err = keys.Open(r.node, p.configs)
+	r.admin.Placements = new(admin.OwnPlacements)
+	r.admin.Placements.ByName, err = keys.Open(r.node, p.configs)
 	return err
 }
 
 func (p *placementsPart) stop(ctx context.Context) {
-	keys.Stop(ctx, p.agent.node, p.agent.admin.Placements)
+	keys.Stop(ctx, p.agent.node, p.agent.admin.Placements.ByName)
 }
