@@ -18,6 +18,7 @@ BENCHCOUNT ?= 6
 SIZES      ?= 16,128
 LARGEFLAGS ?=
 STATEFLAGS ?=
+SUITEFLAGS ?=
 TESTFLAGS  ?=
 TOOL        = $(GO) tool -modfile="$(CURDIR)/internal/tools/tools.mod"
 STATICCHECK = $(TOOL) staticcheck
@@ -48,7 +49,7 @@ CONCURRENT   = $(filter-out $(shell $(GO) list $(SEQUENTIAL) $(SEPARATE)),$(shel
 HOSTILE     := membership/hostile_test.go membership/standing_test.go transport/quic/identity_test.go ./internal/test/nettest
 
 # Users fetch these modules, which require hearsay.
-MODULES := otel hearsaygrpc hearsayprom protoactor
+MODULES := otel hearsaygrpc hearsayprom protoactor hearsaymemberlist
 
 # The released versions, with which agents and programs must be compatible. The oldest is first.
 RELEASED ?= a4d55d8 7ee42df
@@ -56,7 +57,7 @@ RELEASED ?= a4d55d8 7ee42df
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -82,13 +83,13 @@ test-long: ## run the long tests: processes, compilers, released versions, large
 
 check: fresh fmt vet lint tidy cross ## check the code without running it: generated files, format, vet, linter
 
-generate: ## generate gen/ from the schema and the interfaces
+generate: ## generate gen/ from the schema and the interfaces, and the variant of hearsaymemberlist
 	$(GO) generate ./...
 
 build: ## build the commands into bin/
 	$(GO) build -trimpath -o bin/ ./cmd/...
 
-ci: ## run test, test-race, test-long, net-test, check and modules; needs Linux and root
+ci: ## run test, test-race, test-long, net-test, check, modules and go-get-memberlist; needs Linux and root
 	@.ci/run
 
 help: ## list the everyday targets
@@ -102,7 +103,7 @@ help-all: ## list all targets
 net-test: ## test clusters of processes in network namespaces; needs Linux and root
 	@GO=$(GO) .ci/net-test
 
-modules: otel grpc prom protoactor ## vet, lint and test the four other modules
+modules: otel grpc prom protoactor memberlist ## vet, lint and test the other modules that users fetch
 
 compat: ## check names and files of the released versions, and upgrade and downgrade clusters under load
 	@GO=$(GO) RELEASED="$(RELEASED)" .ci/compat
@@ -121,6 +122,9 @@ deploy-check: ## test the files in deploy/ with the types of Kubernetes, Prometh
 
 go-get: ## fetch each module from a bare clone of the last commit, with and without tags; needs the history of git
 	@GO=$(GO) MODULES="$(MODULES)" .ci/go-get
+
+go-get-memberlist: ## the part of go-get that fetches hearsaymemberlist, and builds a program with serf on its variant
+	@GO=$(GO) .ci/go-get memberlist
 
 ### Parts of check and modules
 
@@ -157,6 +161,11 @@ prom: ## check the module hearsayprom
 # protoactor-go has data races of its own, so these tests run without the race detector.
 protoactor: ## check the module with the provider for protoactor-go
 	@$(MODULE) protoactor
+
+memberlist: ## check the module hearsaymemberlist, its variant, and the modules that test them
+	@$(MODULE) hearsaymemberlist $(RACE)
+	@$(MODULE) hearsaymemberlist/replacement
+	@for suite in serf alertmanager dskit; do $(MODULE) internal/test/memberlistsuites/$$suite || exit; done
 
 ### Every night
 
@@ -195,6 +204,9 @@ fuzz-long: ## fuzz for an hour: also generated decoders, with FUZZINPUTS (10,000
 
 vuln: ## look for known vulnerabilities in the code and its dependencies; needs the internet
 	@.ci/vuln $(TOOL) govulncheck
+
+memberlist-suites: ## run the tests of serf, Alertmanager and dskit on hearsaymemberlist; SUITEFLAGS=-h lists options
+	$(GO) run ./internal/test/memberlistsuites $(SUITEFLAGS)
 
 compare-check: ## check the modules that compare hearsay with others
 	@$(MODULE) internal/tools/compare
@@ -274,6 +286,9 @@ run-actors: ## run virtual actors of protoactor-go in three processes, with HTTP
 
 sim-page: ## build the simulator for browsers in dist/simulator
 	@GO=$(GO) .ci/sim-page
+
+replacement: ## the part of generate that writes hearsaymemberlist/replacement
+	$(GO) run ./internal/tools/replacement
 
 config-docs: ## write docs/configuration.md from the table in config/
 	$(GO) test ./config -run '^TestDocumentationEqualsTable$$' -update

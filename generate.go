@@ -31,3 +31,6 @@ package hearsay
 //go:generate go tool -modfile=internal/tools/tools.mod mockgen -source=gossiper/interfaces.go -destination=gen/mocks/mockgossiper/interfaces.go -package=mockgossiper
 //go:generate go tool -modfile=internal/tools/tools.mod mockgen -source=call.go -destination=gen/mocks/mockhearsay/caller.go -package=mockhearsay
 //go:generate go tool -modfile=internal/tools/tools.mod mockgen -source=anynode.go -aux_files=github.com/hearsay-gossip/hearsay=call.go -destination=gen/mocks/mockhearsay/anynode.go -package=mockhearsay
+
+// The variant of the bridge hearsaymemberlist that replaces memberlist in a go.mod.
+//go:generate go run ./internal/tools/replacement

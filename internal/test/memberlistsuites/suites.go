@@ -1,0 +1,67 @@
+package main
+
+import (
+	"path"
+	"slices"
+)
+
+// What the tests run on: memberlist itself, or a mode of the bridge.
+const (
+	plain = "plain"
+	both  = "both"
+	alone = "alone"
+)
+
+// suite is a package of another project whose tests use memberlist.
+type suite struct {
+	// module is the folder of the module that requires the project.
+	module string
+	// path is the import path of the package.
+	path string
+	// tags are the build tags that the project needs on the bridge.
+	tags string
+	// omitted are tests that are not started, each with the reason.
+	omitted map[string]string
+	// exceptions are tests that need not pass.
+	exceptions []exception
+}
+
+// exception allows a test another outcome than a pass.
+type exception struct {
+	test    string
+	outcome outcome
+	// on limits the exception to plain memberlist or to modes of the bridge. nil means all.
+	on      []string
+	because string
+}
+
+var suites = []suite{
+	{
+		module: "serf", path: "github.com/hashicorp/serf/serf",
+		exceptions: []exception{
+			{test: "TestSnapshotter_slowDiskNotBlockingEventCh", outcome: skipped, because: "serf always skips it"},
+		},
+	},
+	{
+		module: "serf", path: "github.com/hashicorp/serf/cmd/serf/command/agent",
+		omitted: map[string]string{"TestSyslogFilter": "it writes to the machine's syslog, and does not use memberlist"},
+	},
+	{module: "serf", path: "github.com/hashicorp/serf/cmd/serf/command"},
+	{module: "alertmanager", path: "github.com/prometheus/alertmanager/cluster"},
+	{module: "dskit", path: "github.com/grafana/dskit/kv/memberlist", tags: "grafana_memberlist"},
+}
+
+// excuse returns the reason why a test may have an outcome, or "".
+func (s suite) excuse(test string, o outcome, on string) string {
+	for _, e := range s.exceptions {
+		if e.test == test && e.outcome == o && (e.on == nil || slices.Contains(e.on, on)) {
+			return e.because
+		}
+	}
+	return ""
+}
+
+// fileName returns a name for the files of the suite.
+func (s suite) fileName() string {
+	return s.module + "-" + path.Base(s.path)
+}
