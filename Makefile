@@ -196,14 +196,16 @@ mechanisms: ## switch off each mechanism of protocol, lease, placement, calls an
 
 fuzz: ## fuzz every target for FUZZTIME (5s), except those in generated files
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) .ci/fuzz
+	@cd hearsaymemberlist && GO=$(GO) FUZZTIME=$(FUZZTIME) ../.ci/fuzz
 
 fuzz-long: ## fuzz for an hour: also generated decoders, with FUZZINPUTS (10,000,000) corrupted inputs
 	@GO=$(GO) FUZZTIME=2m GENFUZZTIME=1m .ci/fuzz
+	@cd hearsaymemberlist && GO=$(GO) FUZZTIME=2m ../.ci/fuzz
 	@GO=$(GO) FUZZTIME=1m GENFUZZTIME=1m .ci/generated "$(CURDIR)/.ci/fuzz"
 	@GO=$(GO) .ci/generated $(GO) test ./conformance -run='^TestCorruptedInputs$$' -inputs=$(FUZZINPUTS) -timeout=0 -v
 
-vuln: ## look for known vulnerabilities in the code and its dependencies; needs the internet
-	@.ci/vuln $(TOOL) govulncheck
+vuln: ## look for known vulnerabilities in the modules that users fetch, and their dependencies; needs the internet
+	@FOLDERS=". $(MODULES)" .ci/vuln $(TOOL) govulncheck
 
 memberlist-suites: ## run the tests of serf, Alertmanager and dskit on hearsaymemberlist; SUITEFLAGS=-h lists options
 	$(GO) run ./internal/test/memberlistsuites $(SUITEFLAGS)

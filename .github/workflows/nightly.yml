@@ -31,3 +31,15 @@ jobs:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/setup
       - run: make ${{ matrix.target }}
+  memberlist:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [memberlist-suites]
+    steps:
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/setup
+      # Network namespaces need root.
+      - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false make ${{ matrix.target }}
