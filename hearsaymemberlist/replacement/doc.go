@@ -7,8 +7,10 @@
 //	replace github.com/hashicorp/memberlist => github.com/hearsay-gossip/hearsay/hearsaymemberlist/replacement VERSION
 //	replace hearsay.invalid/memberlist => github.com/hashicorp/memberlist v0.7.0
 //
-// The second line names the memberlist that the program has used so far. If that is Grafana's
-// fork, build with "-tags grafana_memberlist" to get the names that the fork adds.
+// The second line names the memberlist that the program has used so far. For a fork, it must
+// name a folder with a copy, such as ./third_party/memberlist: the go command refuses a fetched
+// fork under a third path. With Grafana's fork, also build with "-tags grafana_memberlist",
+// to get the names that the fork adds.
 //
 // The manual is hearsaymemberlist/README.md in the repository of hearsay.
 package memberlist

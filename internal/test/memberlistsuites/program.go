@@ -66,7 +66,8 @@ func copyModule(module, prefix string, bridged bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	original, err := output(module, "go", "list", "-m", "-f", "{{with or .Replace .}}{{.Path}}@{{.Version}}{{end}}", memberlist)
+	// The go command accepts a fork under a third path only from a folder.
+	original, err := output(module, "go", "list", "-f", "{{with .Module}}{{if .Replace}}{{.Dir}}{{else}}{{.Path}}@{{.Version}}{{end}}{{end}}", memberlist)
 	if err != nil {
 		return "", err
 	}

@@ -39,8 +39,10 @@ const packageComment = `// Package memberlist is the bridge hearsaymemberlist un
 //	replace ` + original + ` => github.com/hearsay-gossip/hearsay/` + outputFolder + ` VERSION
 //	replace ` + placeholder + ` => ` + original + ` v0.7.0
 //
-// The second line names the memberlist that the program has used so far. If that is Grafana's
-// fork, build with "-tags ` + forkTag + `" to get the names that the fork adds.
+// The second line names the memberlist that the program has used so far. For a fork, it must
+// name a folder with a copy, such as ./third_party/memberlist: the go command refuses a fetched
+// fork under a third path. With Grafana's fork, also build with "-tags ` + forkTag + `",
+// to get the names that the fork adds.
 //
 // The manual is hearsaymemberlist/README.md in the repository of hearsay.
 package memberlist
