@@ -3,6 +3,7 @@ package hearsaymemberlist
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -67,5 +68,94 @@ func TestMoveByLeavesToNewAddresses(t *testing.T) {
 			}
 			c.awaitCensus()
 		}
+	})
+}
+
+// The news that the program is back without hearsay does not reach n1, so that only its Ping can tell.
+func TestDeathInHearsayNeedsAnUnansweredPing(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		all := c.form(times(5, Both)...)
+		c.kill(all[4])
+		back := c.create("n5", 5, plain) // it answers probes, but tells nobody of itself
+		c.await(10*time.Second, "hearsay's verdict", func(p *program) bool {
+			return p == back || p.bridge().Node().View().Len() == 4
+		})
+		time.Sleep(2 * time.Second)
+		c.expectNone("event: leave")
+	})
+}
+
+func TestPlainNodesGetNoDatagramsOfHearsay(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.form(times(5, plain)...)
+		for _, p := range slices.Clone(c.running)[:4] {
+			c.restart(p, Both, p.host%2 == 0, p.host)
+			time.Sleep(5 * time.Second)
+			c.expectNone("[ERR]")
+		}
+
+		// On the way back, hearsay would contact the dead member for days.
+		back := c.restart(c.running[1], plain, true, c.running[1].host)
+		time.Sleep(time.Minute)
+		before := len(back.lines("[ERR]"))
+		time.Sleep(10 * time.Minute)
+		if lines := back.lines("[ERR]")[before:]; len(lines) > 0 {
+			c.Errorf("the plain node still logs %q", lines)
+		}
+	})
+}
+
+// Each node of the way back joins one in the mode Alone, which names no other member.
+func TestOriginalLearnsAllMembersOnTheWayBack(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		for _, p := range c.form(times(6, Alone)...) {
+			if err := p.Leave(0); err != nil {
+				c.Fatal(err)
+			}
+			c.kill(p)
+			c.join(c.create(p.conf.Name, p.host, Both), c.running[0])
+		}
+		c.awaitCensus()
+		if shown := c.start("last", 9, plain).shows(); len(shown) != 7 {
+			c.Errorf("plain memberlist has joined, and shows only %v", shown)
+		}
+	})
+}
+
+func TestSkippedStepIsReportedAndLosesNothing(t *testing.T) {
+	for _, test := range []struct{ from, to Mode }{{plain, Alone}, {Alone, plain}} {
+		t.Run(fmt.Sprint(test.from, " to ", test.to), func(t *testing.T) {
+			simulate(t, func(c *cluster) {
+				all := c.form(times(6, test.from)...)
+				c.restart(all[0], test.to, true, 1)
+				c.expectBroadcast("after the skip")
+				c.await(patience, "the error and the finding", func(p *program) bool {
+					if p.mode == plain {
+						return true
+					}
+					findings, _ := p.bridge().Node().Findings()
+					return len(p.lines("[ERR] memberlist: hearsay: \"n")) == 1 && p.has("runs plain memberlist: a step was skipped") &&
+						p.has("set HEARSAY_MEMBERLIST=both") && strings.Contains(fmt.Sprint(findings), skippedStep.Problem)
+				})
+				c.expectNone("event: leave")
+				c.kill(c.running[len(c.running)-1])
+				c.awaitComplete()
+			})
+		})
+	}
+}
+
+func TestModeAloneSendsOnlyDatagramsOfHearsay(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.form(times(4, Alone)...)
+		c.setLoss(func(from, to string, packet []byte) bool {
+			if packet != nil && !strings.HasPrefix(string(packet), frameMark) {
+				c.Errorf("%s sends a packet of the original to %s", from, to)
+			}
+			return false
+		})
+		time.Sleep(2 * time.Minute)
+		c.expectNone("[WARN] memberlist: ignoring")
+		c.expectNone("[ERR]")
 	})
 }

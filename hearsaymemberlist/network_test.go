@@ -107,6 +107,15 @@ func (h *host) Shutdown() error {
 	return nil
 }
 
+func isClosed(signal <-chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	default:
+		return false
+	}
+}
+
 type stream struct {
 	net.Conn
 	peer string

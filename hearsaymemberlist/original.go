@@ -1,111 +1,115 @@
 package hearsaymemberlist
 
 import (
+	"context"
+	"crypto/sha256"
 	"errors"
 	"log"
-	"maps"
 	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/memberlist"
-
-	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// hasHearsay is the bit of DelegateProtocolMax by which a node tells the original's members that it has hearsay.
-const hasHearsay = 0x80
+const (
+	hearsayBit = 0x80                 // in DelegateProtocolMax: the node has hearsay
+	keyPrefix  = "hearsay-memberlist" // is hashed with a key of the original, so that no key serves two ciphers
+)
 
-// errKeptByHearsay keeps a member out of the original.
 var errKeptByHearsay = errors.New("hearsay keeps this member")
 
-// originalConfig returns the program's configuration with the port and the hooks in it.
-func (m *Memberlist) originalConfig() *memberlist.Config {
+// table is what the original has told its hooks. The nodes that its Members returns change while they are read.
+type table struct {
+	listed    sync.Map                        // its members: name → member
+	contacts  sync.Map                        // the latest word about an address: netip.AddrPort → contact
+	strangers sync.Map                        // those with hearsay that it has heard of lately: ID → address
+	local     atomic.Pointer[memberlist.Node] // its own node, which only a hook may read
+}
+
+type contact struct {
+	name    string
+	isPlain bool
+}
+
+func (t *table) contact(address netip.AddrPort) contact {
+	value, _ := t.contacts.Load(address)
+	known, _ := value.(contact)
+	return known
+}
+
+// startOriginal starts the original with the port and the hooks, and derives hearsay's keys from its keyring.
+func (m *Memberlist) startOriginal(conf *memberlist.Config) (err error) {
+	if m.conf = *conf; conf.Delegate == nil {
+		m.conf.Delegate = noDelegate{}
+	}
 	c, h := m.conf, hooks{m.conf.Delegate, m}
-	c.Transport, c.Delegate, c.Events, c.Alive, c.Conflict, c.Merge = m.port, h, h, h, h, h
-	c.DelegateProtocolMax |= hasHearsay
+	c.Transport, c.Delegate, c.Events, c.Alive, c.Conflict = m.port, h, h, h, h
+	c.DelegateProtocolMax |= hearsayBit
 	c.LogOutput, c.Logger = nil, log.New(lineWriter(func(line string) {
 		if !strings.Contains(line, errKeptByHearsay.Error()) {
 			m.log.Print(line)
 		}
 	}), "", 0)
-	return &c
-}
-
-// table is a copy of the original's members. Those that its Members returns change while they are read.
-type table struct {
-	admitsAll atomic.Bool                     // the original takes members with hearsay: the mode is Both
-	local     atomic.Pointer[memberlist.Node] // the original's own, which only a hook may read
-	contacts  atomic.Pointer[map[netip.AddrPort]member]
-	changed   chan struct{}
-
-	mu        sync.Mutex
-	listed    map[string]member         // by name
-	strangers map[netip.AddrPort]member // have hearsay, and may be missing in its view
-	last      member                    // of the latest NotifyAlive
-}
-
-func (t *table) init(mode Mode) {
-	t.admitsAll.Store(mode == Both)
-	t.contacts.Store(new(map[netip.AddrPort]member))
-	t.changed, t.listed, t.strangers = make(chan struct{}, 1), map[string]member{}, map[netip.AddrPort]member{}
-}
-
-// wake makes the roster look at the members again.
-func (t *table) wake() {
-	select {
-	case t.changed <- struct{}{}:
-	default:
+	if m.original, err = memberlist.Create(&c); err != nil {
+		return err
 	}
-}
-
-// change runs f under the lock, and wakes the roster if f reports a change.
-func (t *table) change(f func() bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if f() {
-		t.wake()
+	m.table.local.Store(m.LocalNode())
+	if conf.Keyring, m.conf.Keyring = c.Keyring, c.Keyring; c.EncryptionEnabled() {
+		m.keys = new(udp.Keyring)
+		m.followKeys()
 	}
+	return nil
 }
 
-func (t *table) read() map[string]member {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return maps.Clone(t.listed)
-}
-
-// contact returns the name at an address, and whether plain memberlist runs there.
-func (t *table) contact(address netip.AddrPort) (name string, isPlain bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if stranger, ok := t.strangers[address]; ok {
-		return stranger.Name, false
-	} else if known, ok := (*t.contacts.Load())[address]; ok {
-		return known.Name, !known.hasHearsay
+// followKeys makes hearsay's keys those of the original, which reports no changes. It reports false if that has got its
+// first key after the start: hearsay cannot begin to encrypt then, and must not continue in plaintext.
+func (m *Memberlist) followKeys() bool {
+	if m.keys == nil {
+		return !m.conf.EncryptionEnabled()
 	}
-	return "", false
-}
-
-// takeStrangers returns the addresses of up to three strangers, and forgets those that a view has.
-func (t *table) takeStrangers(view *hearsay.View) (addresses []netip.AddrPort) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for address, stranger := range t.strangers {
-		if known, _ := view.Get(stranger.id); isPresent(known) {
-			delete(t.strangers, address)
-		} else if len(addresses) < 3 {
-			addresses = append(addresses, address)
+	var derived []udp.Key
+	all := m.conf.Keyring.GetKeys()
+	for i, key := range all {
+		if i < 2 || len(all)-i <= udp.MaxKeys-2 { // the keys of a rotation are among these
+			derived = append(derived, sha256.Sum256(append([]byte(keyPrefix), key...)))
 		}
 	}
-	return addresses
+	return len(derived) > 0 && m.keys.Replace(derived[0], derived[1:]...) == nil
 }
 
-func (t *table) dropStrangers(addresses []netip.AddrPort) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, address := range addresses {
-		delete(t.strangers, address)
+// admit keeps hearsay's datagrams from plain memberlist, which would log an error for each.
+func (m *Memberlist) admit(peer netip.AddrPort, isSender bool) (name string, ok bool) {
+	known := m.table.contact(peer)
+	if isSender && known.isPlain { // the word was about the process before
+		m.table.contacts.Store(peer, contact{name: known.name})
+	}
+	return known.name, m.followKeys() && (isSender || !known.isPlain)
+}
+
+// meet joins hearsay with up to three strangers. Only a node in the mode Alone that knows no other member depends on
+// that: it waits longer.
+func (m *Memberlist) meet() {
+	view, addresses := m.node.View(), []string{}
+	for id, address := range m.table.strangers.Range {
+		if known, _ := view.Get(id.(string)); isPresent(known) || m.hasLeft.Load() {
+			m.table.strangers.Delete(id)
+		} else if len(addresses) < 3 {
+			addresses = append(addresses, address.(string))
+			defer m.table.strangers.Delete(id) // until then, a concurrent Join waits for them too
+		}
+	}
+	isNeeded, limit := !m.isBoth.Load() && view.Len() <= 1, max(m.conf.ProbeTimeout, time.Second)
+	if isNeeded {
+		limit = max(limit, m.conf.TCPTimeout)
+	}
+	ctx, cancel := context.WithTimeout(m.running, limit)
+	defer cancel()
+	if len(addresses) > 0 && m.node.Join(ctx, addresses...) != nil && isNeeded {
+		m.isUnmet.Store(true)
 	}
 }
 
@@ -116,85 +120,39 @@ type hooks struct {
 }
 
 func (h hooks) NotifyJoin(n *memberlist.Node) { h.NotifyUpdate(n) }
-
 func (h hooks) NotifyUpdate(n *memberlist.Node) {
-	h.m.table.change(func() bool { h.m.table.listed[n.Name] = fromOriginal(n); return true })
+	h.m.table.listed.Store(n.Name, fromOriginal(n))
+	h.m.roster.wake()
 }
-
-func (h hooks) NotifyLeave(n *memberlist.Node) {
-	h.m.table.change(func() bool { delete(h.m.table.listed, n.Name); return true })
-}
+func (h hooks) NotifyLeave(n *memberlist.Node) { h.m.table.listed.Delete(n.Name); h.m.roster.wake() }
 
 // NotifyAlive is the only hook that learns when a member has restarted with or without hearsay.
 func (h hooks) NotifyAlive(n *memberlist.Node) error {
-	m, t, peer := h.m, &h.m.table, fromOriginal(n)
-	if local := t.local.Load(); local != nil && m.joins.Load() > 0 && !m.hasLeft.Load() {
+	m, peer, address, isPlain := h.m, fromOriginal(n), addressOf(n), n.DMax&hearsayBit == 0
+	if local := m.table.local.Load(); local != nil && m.joins.Load() > 0 && !m.hasLeft.Load() {
 		h.NotifyUpdate(local) // some programs write LocalNode().Meta before Join
 	}
-	if n.Name == m.conf.Name && addressOf(n) == m.port.self {
+	if n.Name == m.conf.Name && address == m.port.self {
 		return nil // the original needs its own node. The roster asks the program
-	}
-	if err := m.accepts(peer); err != nil {
+	} else if err := m.accepts(peer); err != nil {
 		return err
 	}
-	t.change(func() bool {
-		if t.last = peer; peer.hasHearsay {
-			t.strangers[addressOf(n)] = peer
-		} else {
-			delete(t.strangers, addressOf(n))
-		}
-		listed := t.listed[n.Name]
-		if listed.id != peer.id || listed.hasHearsay == peer.hasHearsay {
-			return false
-		}
-		listed.hasHearsay = peer.hasHearsay
-		t.listed[n.Name] = listed
-		return true
-	})
-	if !peer.hasHearsay && !t.admitsAll.Swap(true) {
-		m.logf("ERR", "%q at %v runs plain memberlist: %s: %s", n.Name, addressOf(n), skippedStep.Problem, skippedStep.Remedy)
+	if m.table.contacts.Store(address, contact{n.Name, isPlain}); !isPlain {
+		m.table.strangers.Store(peer.id, address.String())
+	} else if !m.isBoth.Swap(true) {
+		m.logf("ERR", "%q at %v runs plain memberlist: %s: %s", n.Name, address, skippedStep.Problem, skippedStep.Remedy)
 	}
-	if !t.admitsAll.Load() {
+	if !m.isBoth.Load() {
 		return errKeptByHearsay
 	}
 	return nil
 }
 
-// NotifyConflict leaves two nodes with hearsay to the roster, which can tell a restart from a conflict. other lacks its
-// versions, but NotifyAlive has just seen them.
+// NotifyConflict leaves two nodes with hearsay to the roster, which can tell a restart from a conflict.
 func (h hooks) NotifyConflict(existing, other *memberlist.Node) {
-	h.m.table.mu.Lock()
-	last := h.m.table.last
-	h.m.table.mu.Unlock()
-	if a, b := fromOriginal(existing), fromOriginal(other); h.m.conf.Conflict != nil && !(a.hasHearsay && last.hasHearsay && last.id == b.id) {
-		h.m.conf.Conflict.NotifyConflict(a.Node, b.Node)
+	if t := &h.m.table; h.m.conf.Conflict != nil && (t.contact(addressOf(existing)).isPlain || t.contact(addressOf(other)).isPlain) {
+		h.m.conf.Conflict.NotifyConflict(fromOriginal(existing).Node, fromOriginal(other).Node)
 	}
-}
-
-func (h hooks) NotifyMerge(peers []*memberlist.Node) error {
-	if h.m.conf.Merge == nil {
-		return nil
-	}
-	nodes := make([]*memberlist.Node, len(peers))
-	for i, peer := range peers {
-		nodes[i] = fromOriginal(peer).Node
-	}
-	return h.m.conf.Merge.NotifyMerge(nodes)
-}
-
-// MergeRemoteState keeps the original's order: the program learns of the members, then gets the state, and then messages.
-func (h hooks) MergeRemoteState(state []byte, isJoin bool) {
-	if <-*h.m.gate.Load(); h.m.running.Err() != nil {
-		return
-	}
-	if isJoin && !h.m.table.admitsAll.Load() {
-		if h.m.joins.Load() > 0 {
-			defer h.m.holdMessages()()
-		}
-		_ = h.m.meet() // Join tries again, and reports the error
-	}
-	h.m.reconcile()
-	h.Delegate.MergeRemoteState(state, isJoin)
 }
 
 // noDelegate stands for a Config.Delegate that is nil.

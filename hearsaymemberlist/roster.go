@@ -1,137 +1,125 @@
 package hearsaymemberlist
 
 import (
+	"bytes"
+	"cmp"
 	"maps"
+	"math/rand/v2"
 	"net"
-	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 )
 
 // roster has the members that the program sees. They follow hearsay's view, and the original for all others.
 type roster struct {
+	changed chan struct{}
 	// mu is held while the program is told of a change. So a reader that the change has woken waits for it, and then sees it.
 	mu    sync.RWMutex
-	shown map[string]member        // by name
-	list  atomic.Pointer[[]member] // the same, for the loops
+	shown map[string]member // by name
 
-	reconciling sync.Mutex        // protects the rest, and the changes of shown
-	decoded     map[string]member // from hearsay, by ID
-	questions   map[string]*question
+	reconciling        sync.Mutex           // protects the rest, and orders the changes of shown
+	decoded            map[string]member    // from hearsay, by ID
+	asked, askedBefore map[string]*question // in this reconciliation and the last one, by ID
 }
 
 // question is whether a process answers the original's Ping. A yes is final. After a no, the node keeps asking.
 type question struct {
-	yes, no    atomic.Bool
-	isOpen     atomic.Bool // a Ping is on its way
-	askedAt    time.Time
-	isUsed     bool // by the present reconciliation
-	isReported bool // as a conflict
+	yes, no, isOpen atomic.Bool
+	isReported      bool // as a conflict
 }
 
-// followHearsay wakes the roster after each change in hearsay. If the node ends otherwise than by Leave or Shutdown, as by
-// the command "hearsay leave", the original leaves too.
+// members returns the shown members in a random order.
+func (r *roster) members() []member {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	all := slices.AppendSeq(make([]member, 0, len(r.shown)), maps.Values(r.shown))
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
+func (r *roster) wake() {
+	select {
+	case r.changed <- struct{}{}:
+	default:
+	}
+}
+
+// followHearsay wakes the roster after each change in hearsay. If that node ends by itself, the original leaves too.
 func (m *Memberlist) followHearsay() {
 	if rosters, err := hearsay.Rosters(m.running, m.node, m.node.Metadata()); err == nil {
-		for range rosters {
-			m.table.wake()
-		}
+		rosters(func(*hearsay.RosterView[hearsay.Metadata]) bool { m.roster.wake(); return true })
 	}
 	if m.running.Err() == nil && !m.hasLeft.Load() {
 		m.logf("WARN", "the hearsay node has ended, so memberlist leaves too; restart the program to join again")
-		_ = m.Leave(m.conf.TCPTimeout) // the original logs what fails
+		_ = m.Leave(m.conf.TCPTimeout) // at worst, the others see a crash
 	}
 }
 
-func (m *Memberlist) followChanges() {
-	for {
-		select {
-		case <-m.table.changed:
-			m.reconcile()
-		case <-m.running.Done():
-			return
-		}
-	}
-}
-
-// reconcile publishes this node, decides who holds each name, and tells the program of the differences.
+// reconcile decides who holds each name, and tells the program of the differences.
 func (m *Memberlist) reconcile() {
-	r := &m.roster
+	r, holders := &m.roster, map[string]member{}
 	r.reconciling.Lock()
 	defer r.reconciling.Unlock()
-	listed, holders, contacts := m.table.read(), map[string]member{}, map[netip.AddrPort]member{}
-	m.publish(listed[m.conf.Name])
-	for _, claim := range m.claims(listed) {
-		contacts[addressOf(claim.Node)] = claim
+	r.asked, r.askedBefore = map[string]*question{}, r.asked
+	for _, claim := range m.claims() {
 		if other, ok := holders[claim.Name]; ok {
 			claim = m.contest(other, claim)
 		}
 		holders[claim.Name] = claim
 	}
-	m.table.contacts.Store(&contacts)
-	maps.DeleteFunc(r.questions, func(_ string, q *question) bool { defer func() { q.isUsed = false }(); return !q.isUsed })
 	for name, last := range r.shown {
 		if _, stays := holders[name]; !stays {
 			m.show(last, member{})
 		}
 	}
 	for name, next := range holders {
-		if last := r.shown[name]; last != next && (last.Node != nil && isSame(last, next) || m.accepts(next) == nil) {
+		if last := r.shown[name]; last != next && (isSame(last, next) || m.accepts(next) == nil) {
 			m.show(last, next)
 		}
 	}
-	list := slices.Collect(maps.Values(r.shown))
-	r.list.Store(&list)
 }
 
-// publish writes the original's own node to hearsay. The setters fail only after the end of the node.
-func (m *Memberlist) publish(self member) {
-	mode := Alone
-	if m.table.admitsAll.Load() {
-		mode = Both
-	}
-	if self.Node != nil {
-		_ = m.node.Metadata().SetLabelsEntry(modeLabel, string(mode))
-		_ = m.node.Metadata().SetLabelsEntry(metaLabel, metaOf(self.Node))
-	}
-}
-
-// claims returns the processes that run: first those that only the original shows, then those that hearsay shows.
-func (m *Memberlist) claims(listed map[string]member) (claims []member) {
-	r, view, decoded := &m.roster, m.node.View(), map[string]member{}
+// claims publishes this node, and returns the processes that run: first those that only the original shows.
+func (m *Memberlist) claims() (claims []member) {
+	view, states, decoded := m.node.View(), m.node.Metadata(), map[string]member{}
 	for known := range view.Members() {
-		if _, runsOriginal := known.Service(serviceName); !runsOriginal || !isPresent(known) || known.ID == m.node.ID() {
-			continue
-		}
-		claim := r.decoded[known.ID] // after a restart, it stays until the new state is there
-		if state := m.node.Metadata().Shared(known.ID, uint64(known.Generation)); state != nil && state != claim.state {
-			if next, ok := fromHearsay(known, state); ok {
+		claim := m.roster.decoded[known.ID] // after a restart, it stays until the new state is there
+		address, runsOriginal := known.Service(serviceName)
+		if state := states.Shared(known.ID, uint64(known.Generation)); state != nil && state != claim.state {
+			if next, ok := fromHearsay(known.ID, address, state); ok {
 				claim = next
+				m.table.contacts.LoadOrStore(address, contact{name: next.Name})
 			}
 		}
-		if claim.Node != nil {
-			claim.isListed = listed[claim.Name].id == claim.id
-			decoded[claim.id] = claim
+		if claim.isListed = false; claim.Node != nil && runsOriginal && isPresent(known) && known.ID != m.node.ID() {
+			decoded[known.ID] = claim
 		}
 	}
-	r.decoded = decoded
-	for _, claim := range listed {
-		if _, ok := decoded[claim.id]; !ok && m.stillRuns(claim, view) {
+	for _, value := range m.table.listed.Range {
+		claim := value.(member)
+		if known, ok := decoded[claim.id]; ok {
+			known.isListed = true
+			decoded[claim.id] = known
+		} else if claim.id == m.node.ID() {
+			claim.mode = map[bool]Mode{false: Alone, true: Both}[m.isBoth.Load()]
+			_ = states.SetLabelsEntry(modeLabel, string(claim.mode)) // both fail only after the end of the node
+			_ = states.SetLabelsEntry(nodeLabel, encodeNode(claim.Node))
+			claims = append(claims, claim)
+		} else if m.stillRuns(claim, view) {
 			claims = append(claims, claim)
 		}
 	}
+	m.roster.decoded = decoded
 	return slices.AppendSeq(claims, maps.Values(decoded))
 }
 
 // stillRuns decides about a member that the original lists and hearsay does not show. If it has gone for hearsay, it may
 // have returned as plain memberlist, of which this node has not heard yet. So it goes only when it also fails a Ping.
 func (m *Memberlist) stillRuns(claim member, view *hearsay.View) bool {
-	known, isKnown := view.Get(claim.id)
-	if !claim.hasHearsay || !isKnown || isPresent(known) || claim.id == m.node.ID() {
+	if known, isKnown := view.Get(claim.id); !isKnown || isPresent(known) || m.table.contact(addressOf(claim.Node)).isPlain {
 		return true
 	}
 	q := m.ask(claim)
@@ -145,36 +133,29 @@ func (m *Memberlist) contest(holder, other member) member {
 		holder, other = other, holder
 	}
 	first, second := m.ask(holder), m.ask(other)
-	switch {
-	case !second.yes.Load():
-	case first.yes.Load() && !second.isReported:
-		second.isReported = true
+	if !first.yes.Load() && first.no.Load() && second.yes.Load() {
+		return other
+	} else if first.yes.Load() && second.yes.Load() && !second.isReported && m.running.Err() == nil {
 		m.logf("ERR", "two processes use the name %q, at %v and %v: stop one, or give it another name", holder.Name, holder.Address(), other.Address())
-		if m.conf.Conflict != nil && m.running.Err() == nil {
+		if second.isReported = true; m.conf.Conflict != nil {
 			m.conf.Conflict.NotifyConflict(holder.Node, other.Node)
 		}
-	case !first.yes.Load() && first.no.Load():
-		return other
 	}
 	return holder
 }
 
-// ask returns the question about a process. It pings the process if that is due, and the result wakes the roster.
+// ask returns the question about a process, and pings it if no Ping is on its way. A new result wakes the roster.
 func (m *Memberlist) ask(claim member) *question {
-	q := m.roster.questions[claim.id]
-	if q == nil {
-		q = new(question)
-		q.yes.Store(claim.id == m.node.ID())
-		m.roster.questions[claim.id] = q
-	}
-	if q.isUsed = true; !q.yes.Load() && time.Since(q.askedAt) >= m.probeInterval && m.running.Err() == nil && !q.isOpen.Swap(true) {
-		q.askedAt = time.Now()
+	q := cmp.Or(m.roster.asked[claim.id], m.roster.askedBefore[claim.id], new(question))
+	if m.roster.asked[claim.id] = q; claim.id == m.node.ID() {
+		q.yes.Store(true)
+	} else if !q.yes.Load() && m.running.Err() == nil && !q.isOpen.Swap(true) {
 		go func() {
+			defer q.isOpen.Store(false)
 			_, err := m.Ping(claim.Name, net.UDPAddrFromAddrPort(addressOf(claim.Node)))
-			q.yes.Store(err == nil)
-			q.no.Store(err != nil)
-			q.isOpen.Store(false)
-			m.table.wake()
+			if q.yes.Store(err == nil); err == nil || !q.no.Swap(true) {
+				m.roster.wake()
+			}
 		}()
 	}
 	return q
@@ -188,17 +169,22 @@ func (m *Memberlist) accepts(claim member) error {
 	return m.conf.Alive.NotifyAlive(claim.Node)
 }
 
+// isSame reports whether the original would report no change from one member to the other.
+func isSame(a, b member) bool { return a.id == b.id && bytes.Equal(a.Meta, b.Meta) }
+
 // show makes one change, and tells the program. A member without a Node stands for none.
 func (m *Memberlist) show(last, next member) {
-	r, events := &m.roster, m.conf.Events
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	m.roster.mu.Lock()
+	defer m.roster.mu.Unlock()
 	if next.Node == nil {
-		delete(r.shown, last.Name)
+		delete(m.roster.shown, last.Name)
 	} else {
-		r.shown[next.Name] = next
+		m.roster.shown[next.Name] = next
 	}
-	switch {
+	if last.Node != nil && last.id != next.id {
+		m.table.contacts.CompareAndDelete(addressOf(last.Node), contact{name: last.Name})
+	}
+	switch events := m.conf.Events; {
 	case events == nil || m.running.Err() != nil:
 	case next.Node == nil:
 		events.NotifyLeave(last.Node)

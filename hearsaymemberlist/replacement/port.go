@@ -4,13 +4,12 @@ package memberlist
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"log"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -18,82 +17,71 @@ import (
 )
 
 const (
-	frameMark   = "\xe7h" // begins a frame: no packet of the original begins so
-	queueLength = 1024    // of packets for the original, and of frames for one address
+	frameMark   = "\xe7h" // no packet of the original begins so
+	queueLength = 1024    // of the packets for the original, and of the frames for one address
 	bindTries   = 10      // the system chooses a free TCP port, whose UDP port may be in use
 )
 
-// port shares one transport between the original, for which it is a transport, and hearsay, for which it is a conn.
+// port shares one transport between the original, for which it is a transport, and hearsay, which uses a conn.
 //
 // On the original's default transport, hearsay's datagrams travel unchanged, and their cluster tag tells them apart.
-// Another transport may not know a packet's sender. There, a frame has the mark and the sender before the datagram.
+// Another transport may not know a packet's sender. There, a frame has a mark and the sender before the datagram.
 type port struct {
 	memberlist.Transport
-	label string
-	tag   [sha256.Size]byte
-	self  netip.AddrPort
-	// admit reports whether hearsay may exchange a datagram with an address, and returns the name there if it is known.
-	admit func(netip.AddrPort) (name string, ok bool)
+	label              string
+	tag                [sha256.Size]byte
+	self               netip.AddrPort
+	packets, datagrams chan *memberlist.Packet // for the original, and for hearsay
+	open               context.Context         // ends with hearsay's side
+	close              context.CancelFunc
+	stop               func() error // shuts the transport down, once
 
-	packets     chan *memberlist.Packet // for the original
-	datagrams   chan *memberlist.Packet // for hearsay
-	closed      chan struct{}           // hearsay has ended
-	closeConn   func() error
-	stopped     chan struct{} // the transport has ended
-	stop        func() error
-	waitingLock sync.Mutex
-	waiting     map[memberlist.Address][][]byte // frames; each address that has an entry has a goroutine
+	mu      sync.Mutex
+	waiting map[memberlist.Address][][]byte // frames; each entry has a goroutine
 }
 
 // openPort opens the transport of conf, and starts to read it. Like the original, it writes a chosen port into conf.
-func openPort(conf *memberlist.Config, logger *log.Logger) (*port, error) {
+// Without an original, the port closes all streams, so that a Join fails at once.
+func openPort(conf *memberlist.Config, hasOriginal bool) (*port, error) {
 	p := &port{
-		Transport: conf.Transport, label: conf.Label, tag: sha256.Sum256([]byte(clusterOf(conf.Label))),
+		Transport: conf.Transport, label: conf.Label, tag: sha256.Sum256([]byte(clusterOf(conf.Label))), waiting: map[memberlist.Address][][]byte{},
 		packets: make(chan *memberlist.Packet, queueLength), datagrams: make(chan *memberlist.Packet),
-		closed: make(chan struct{}), stopped: make(chan struct{}), waiting: map[memberlist.Address][][]byte{},
 	}
 	for try := 1; p.Transport == nil; try++ {
 		t, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
-			BindAddrs: []string{conf.BindAddr}, BindPort: conf.BindPort, Logger: logger, MetricLabels: conf.MetricLabels,
+			BindAddrs: []string{conf.BindAddr}, BindPort: conf.BindPort, Logger: loggerOf(conf), MetricLabels: conf.MetricLabels,
 		})
-		if err != nil && (conf.BindPort != 0 || try == bindTries) {
+		if err == nil {
+			if p.Transport = t; conf.BindPort == 0 {
+				conf.BindPort, conf.AdvertisePort = t.GetAutoBindPort(), t.GetAutoBindPort()
+			}
+		} else if conf.BindPort != 0 || try == bindTries {
 			return nil, fmt.Errorf("could not set up network transport: %w", err)
-		} else if err != nil {
-			continue
-		}
-		if p.Transport = t; conf.BindPort == 0 {
-			conf.BindPort, conf.AdvertisePort = t.GetAutoBindPort(), t.GetAutoBindPort()
 		}
 	}
-	p.closeConn = sync.OnceValue(func() error { close(p.closed); return nil })
-	p.stop = sync.OnceValue(func() error { defer close(p.stopped); return errors.Join(p.closeConn(), p.Transport.Shutdown()) })
-	go p.split()
+	stopped := make(chan struct{})
+	p.open, p.close = context.WithCancel(context.Background())
+	p.stop = sync.OnceValue(func() error { p.close(); defer close(stopped); return p.Transport.Shutdown() })
+	go drain(stopped, p.Transport.PacketCh(), p.split)
+	if !hasOriginal {
+		go drain(stopped, p.StreamCh(), func(stream net.Conn) { stream.Close() })
+	}
 	ip, number, err := p.FinalAdvertiseAddr(conf.AdvertiseAddr, conf.AdvertisePort)
-	if err != nil {
+	if p.self = addressOf(&memberlist.Node{Addr: ip, Port: uint16(number)}); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to get final advertise address: %w", err), p.stop())
 	}
-	p.self = addressOf(&memberlist.Node{Addr: ip, Port: uint16(number)})
 	return p, nil
 }
 
-// split passes each packet to its protocol. If the original is slow, it loses packets and hearsay does not.
-func (p *port) split() {
-	for incoming := p.Transport.PacketCh(); ; {
+// split passes a packet to its protocol. If the original is slow, it loses packets, and hearsay does not.
+func (p *port) split(packet *memberlist.Packet) {
+	if datagram := p.datagramIn(packet); datagram != nil {
 		select {
-		case <-p.stopped:
-			return
-		case packet, isOpen := <-incoming:
-			if !isOpen {
-				return
-			} else if datagram := p.datagramIn(packet); datagram != nil {
-				select {
-				case p.datagrams <- datagram:
-				case <-p.closed:
-				}
-			} else if len(p.packets) < queueLength {
-				p.packets <- packet
-			}
+		case p.datagrams <- datagram:
+		case <-p.open.Done():
 		}
+	} else if len(p.packets) < queueLength {
+		p.packets <- packet
 	}
 }
 
@@ -104,12 +92,11 @@ func (p *port) datagramIn(packet *memberlist.Packet) *memberlist.Packet {
 	}
 	frame, _, err := memberlist.RemoveLabelHeaderFromPacket(packet.Buf)
 	frame, isMarked := bytes.CutPrefix(frame, []byte(frameMark))
-	sender, datagram, ok := cutField(frame)
 	var from netip.AddrPort
-	if err != nil || !isMarked || !ok || from.UnmarshalBinary(sender) != nil || !from.IsValid() {
-		return nil
+	if sender, datagram, ok := cutField(frame); err == nil && isMarked && ok && from.UnmarshalBinary(sender) == nil && from.IsValid() {
+		return &memberlist.Packet{Buf: datagram, From: net.UDPAddrFromAddrPort(from)}
 	}
-	return &memberlist.Packet{Buf: datagram, From: net.UDPAddrFromAddrPort(from)}
+	return nil
 }
 
 func (p *port) PacketCh() <-chan *memberlist.Packet { return p.packets }
@@ -129,45 +116,49 @@ func (p *port) DialAddressTimeout(to memberlist.Address, timeout time.Duration) 
 	return p.DialTimeout(to.Addr, timeout)
 }
 
-// send sends a datagram of hearsay without waiting. A program's transport may dial within WriteTo, and a dead host must
-// not delay the datagrams for others.
+// send sends a datagram of hearsay. A program's transport may dial within WriteTo, so each address has its own queue: a
+// dead host must not delay the datagrams for others.
 func (p *port) send(datagram []byte, to memberlist.Address) error {
 	if _, isDefault := p.Transport.(*memberlist.NetTransport); isDefault {
 		_, err := p.WriteToAddress(datagram, to)
 		return err
 	}
 	sender, _ := p.self.MarshalBinary()
-	frame, err := memberlist.AddLabelHeaderToPacket(slices.Concat(appendField([]byte(frameMark), sender), datagram), p.label)
-	p.waitingLock.Lock()
-	defer p.waitingLock.Unlock()
-	frames, hasWriter := p.waiting[to]
-	if err != nil || len(frames) == queueLength {
-		return errors.Join(err, errors.New("the transport takes no more packets"))
+	frame, err := memberlist.AddLabelHeaderToPacket(append(appendField([]byte(frameMark), sender), datagram...), p.label)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if frames, hasWriter := p.waiting[to]; err == nil && len(frames) < queueLength {
+		if p.waiting[to] = append(frames, frame); !hasWriter {
+			go p.write(to)
+		}
 	}
-	if p.waiting[to] = append(frames, frame); !hasWriter {
-		go p.write(to)
-	}
-	return nil
+	return err
 }
 
 // write writes the frames for an address until none waits. After a failure, it drops those that have grown old meanwhile.
 func (p *port) write(to memberlist.Address) {
-	p.waitingLock.Lock()
-	defer p.waitingLock.Unlock()
-	for err := error(nil); err == nil && len(p.waiting[to]) > 0 && !isClosed(p.closed); p.waitingLock.Lock() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for err := error(nil); err == nil && len(p.waiting[to]) > 0 && p.open.Err() == nil; p.mu.Lock() {
 		frame := p.waiting[to][0]
 		p.waiting[to] = p.waiting[to][1:]
-		p.waitingLock.Unlock()
+		p.mu.Unlock()
 		_, err = p.WriteToAddress(frame, to)
 	}
 	delete(p.waiting, to)
 }
 
-func isClosed(signal <-chan struct{}) bool {
-	select {
-	case <-signal:
-		return true
-	default:
-		return false
+// drain passes the values of a channel to f, until either channel is closed.
+func drain[T any](end <-chan struct{}, values <-chan T, f func(T)) {
+	for {
+		select {
+		case <-end:
+			return
+		case value, isOpen := <-values:
+			if !isOpen {
+				return
+			}
+			f(value)
+		}
 	}
 }
