@@ -12,7 +12,7 @@ import (
 
 var (
 	only     = flag.String("only", "", "run only the packages whose import path contains this text")
-	onFlag   = flag.String("on", both+","+alone, "run on these: plain (memberlist without the bridge), both, alone")
+	onFlag   = flag.String("on", "", "a list of plain (memberlist without the bridge), both and alone; by default the modes that have to pass")
 	pattern  = flag.String("run", ".", "run only the tests that match this regular expression")
 	count    = flag.Int("count", 1, "how often to run each package")
 	race     = flag.Bool("race", false, "use the race detector")
@@ -29,7 +29,7 @@ func main() {
 }
 
 func runAll() error {
-	ons := strings.Split(*onFlag, ",")
+	ons := strings.FieldsFunc(*onFlag, func(r rune) bool { return r == ',' })
 	if slices.ContainsFunc(ons, func(on string) bool { return on != plain && on != both && on != alone }) {
 		return fmt.Errorf("-on %s: give a list of plain, both and alone, such as plain,both", *onFlag)
 	}
@@ -67,7 +67,7 @@ func prepare(work string, ons []string) (runs []run, err error) {
 			continue
 		}
 		programs := make(map[bool]*program) // the modes of the bridge share one
-		for _, on := range ons {
+		for _, on := range s.runsOn(ons) {
 			bridged := on != plain
 			if programs[bridged] == nil {
 				if programs[bridged], err = compile(s, bridged, work); err != nil {

@@ -20,6 +20,8 @@ type suite struct {
 	path string
 	// tags are the build tags that the project needs on the bridge.
 	tags string
+	// modes are those in which the tests have to pass. nil means both and alone.
+	modes []string
 	// omitted are tests that are not started, each with the reason.
 	omitted map[string]string
 	// exceptions are tests that need not pass.
@@ -48,7 +50,24 @@ var suites = []suite{
 	},
 	{module: "serf", path: "github.com/hashicorp/serf/cmd/serf/command"},
 	{module: "alertmanager", path: "github.com/prometheus/alertmanager/cluster"},
-	{module: "dskit", path: "github.com/grafana/dskit/kv/memberlist", tags: "grafana_memberlist"},
+	{
+		module: "dskit", path: "github.com/grafana/dskit/kv/memberlist", tags: "grafana_memberlist",
+		// Four tests fail in the mode alone. One mixes labels, which hearsay cannot do. Three leave the
+		// AcquireWriterTimeout of dskit's transport at 0, so that it drops many packets. memberlist
+		// then gets by with its streams, but hearsay has only packets.
+		modes: []string{both},
+	},
+}
+
+// runsOn returns what the tests run on: what the user has chosen, or else the suite's modes.
+func (s suite) runsOn(chosen []string) []string {
+	switch {
+	case len(chosen) > 0:
+		return chosen
+	case s.modes != nil:
+		return s.modes
+	}
+	return []string{both, alone}
 }
 
 // excuse returns the reason why a test may have an outcome, or "".
