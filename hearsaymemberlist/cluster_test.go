@@ -112,6 +112,7 @@ func (c *cluster) form(modes ...Mode) []*program {
 		c.start(fmt.Sprint("n", i+1), i+1, mode)
 	}
 	c.awaitComplete()
+	c.awaitCensus()
 	time.Sleep(15 * time.Second)
 	return slices.Clone(c.running)
 }

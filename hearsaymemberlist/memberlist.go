@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"maps"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,13 +25,14 @@ type original = memberlist.Memberlist
 // send are the original's own. All are safe for concurrent use. As in the original, an EventDelegate must not call Members.
 type Memberlist struct {
 	*original
-	conf   memberlist.Config // the program's, with a Delegate that is not nil
-	node   *hearsay.Node
-	port   *port
-	keys   *udp.Keyring // nil if the node has started without a key
-	log    *log.Logger
-	table  table
-	roster roster
+	conf     *memberlist.Config
+	delegate memberlist.Delegate // that of conf, but never nil
+	node     *hearsay.Node
+	port     *port
+	keys     *udp.Keyring // nil if the node has started without a key
+	log      *log.Logger
+	table    table
+	roster   roster
 
 	isBoth, hasLeft atomic.Bool
 	isUnmet         atomic.Bool                   // hearsay has not reached strangers on which the node depends
@@ -50,7 +49,7 @@ func Create(conf *memberlist.Config) (*Memberlist, error) { return Options{}.Cre
 // Create starts the original and a hearsay node on one port. It logs one warning with all settings of conf that hearsay
 // does not follow. As in the original, the node is alone until Join, and a chosen port and the keyring are written to conf.
 func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
-	m := &Memberlist{log: loggerOf(conf), roster: roster{shown: map[string]member{}, changed: make(chan struct{}, 1)}}
+	m := &Memberlist{conf: conf, log: loggerOf(conf), roster: roster{shown: map[string]member{}, changed: make(chan struct{}, 1)}}
 	if err := o.resolve(conf); err != nil {
 		return nil, fmt.Errorf("hearsaymemberlist: %w", err)
 	} else if m.port, err = openPort(conf, true); err != nil {
@@ -59,7 +58,7 @@ func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 	m.running, m.stop = context.WithCancel(context.Background())
 	m.isBoth.Store(o.Mode == Both)
 	defer m.holdMessages()()
-	if err := m.startOriginal(conf); err != nil {
+	if err := m.startOriginal(); err != nil {
 		m.stop()
 		return nil, errors.Join(err, m.port.stop())
 	}
@@ -69,11 +68,11 @@ func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 		m.stop()
 		return nil, errors.Join(err, m.original.Shutdown())
 	}
-	if conf.Ping != nil {
-		_ = ping.Handle(m.node, m.answerPing) // it fails only if the node has ended
+	if conf.Ping != nil { // this fails only if the node has ended
+		_ = m.node.HandleCalls(hearsay.Signature{Name: pingMethod}, func(context.Context, []byte) ([]byte, error) { return conf.Ping.AckPayload(), nil })
 	}
 	if settings := o.notHonoured(conf); len(settings) > 0 {
-		m.logf("WARN", "hearsay does not honour these settings: %s", strings.Join(slices.Sorted(maps.Keys(settings)), ", "))
+		m.logf("WARN", "these settings are not honoured: %s", strings.Join(settings, ", "))
 	}
 	m.reconcile()
 	m.loops.Go(m.followHearsay)
@@ -85,10 +84,10 @@ func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 	return m, nil
 }
 
-// every calls f in each interval until Shutdown. The first wait is random, so that nodes that start together take turns.
+// every calls f in each interval until Shutdown. As in the original, the first wait is longer by a random time.
 func (m *Memberlist) every(interval time.Duration, f func()) {
 	if interval > 0 {
-		timer := time.NewTimer(rand.N(interval))
+		timer := time.NewTimer(interval + rand.N(interval))
 		m.loops.Go(func() { drain(m.running.Done(), timer.C, func(time.Time) { timer.Reset(interval); f() }) })
 	}
 }
@@ -105,11 +104,11 @@ func (m *Memberlist) Join(existing []string) (int, error) {
 	defer m.reconcile()
 	m.isUnmet.Store(false)
 	count, err := m.original.Join(existing)
-	if err != nil && strings.Contains(err.Error(), "crypt") {
+	if text := fmt.Sprint(err); strings.Contains(text, "could decrypt") || strings.Contains(text, " encrypted") {
 		return 0, fmt.Errorf("%w: the keys differ: give this node the Keyring or SecretKey of the members", err)
 	} else if err != nil {
 		return 0, err
-	} else if m.meet(); m.isUnmet.Load() && m.node.View().Len() <= 1 {
+	} else if m.meet(); m.isUnmet.Load() {
 		return 0, errors.New("hearsaymemberlist: a node answers over streams, but its hearsay does not: check that packets (UDP) pass, and that the labels are equal")
 	}
 	return count, nil
@@ -148,15 +147,17 @@ func (m *Memberlist) Leave(timeout time.Duration) error {
 		return nil
 	}
 	defer m.reconcile()
-	ctx, cancel := context.WithTimeout(m.running, cmp.Or(max(timeout, 0), math.MaxInt64))
+	timeout = cmp.Or(max(timeout, 0), math.MaxInt64/2)
+	ctx, cancel := context.WithTimeout(m.running, timeout)
 	defer cancel()
-	left := make(chan error, 1)
-	go func() { left <- m.node.Leave(ctx) }()
-	if err, own := m.original.Leave(timeout), <-left; err != nil || m.isBoth.Load() || errors.Is(own, hearsay.ErrLeft) {
-		return err // in the mode Both, the original tells all members
-	} else {
-		return own
+	// hearsay's news would overtake the program's last broadcasts, and serf would report a failure instead of a leave.
+	left, delay := make(chan error, 1), min(3*m.conf.GossipInterval, timeout/2, time.Second)*time.Duration(min(m.node.View().Len()-1, 1))
+	time.AfterFunc(delay, func() { left <- m.node.Leave(ctx) })
+	err, own := m.original.Leave(timeout), <-left
+	if m.isBoth.Load() || errors.Is(own, hearsay.ErrLeft) {
+		return err // the original has told all members, or the program has ended the node
 	}
+	return errors.Join(err, own)
 }
 
 // Shutdown ends the node without an announcement. It waits for its goroutines, but for at most a second if a delegate or

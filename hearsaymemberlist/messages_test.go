@@ -54,7 +54,7 @@ func TestBroadcastsAndPacketsHaveTheSizesOfTheOriginal(t *testing.T) {
 		key   []byte
 		size  int
 	}{{"", nil, 0}, {"", secret, 0}, {"label", secret, 0}, {"label", nil, 134}, {"", secret, 10}} {
-		type sizes struct{ broadcast, packet, received int }
+		type sizes struct{ broadcast, packet, received, count int }
 		measure := func(mode Mode) (s sizes) {
 			simulate(t, func(c *cluster) {
 				c.configure = func(p *program) {
@@ -66,14 +66,12 @@ func TestBroadcastsAndPacketsHaveTheSizesOfTheOriginal(t *testing.T) {
 				c.setLoss(func(_, _ string, packet []byte) bool { s.packet = max(s.packet, len(packet)); return false })
 				receiver := c.form(mode, mode)[1]
 				s.received = len(slices.MaxFunc(receiver.received(), func(a, b string) int { return len(a) - len(b) }))
-				if want := (s.broadcast + 3) / (test.size + 3); test.size > 0 && len(receiver.received()) != want {
-					c.Errorf("%s: %d of %d messages have arrived", mode, len(receiver.received()), want)
-				}
+				s.count = len(receiver.received())
 			})
 			return s
 		}
 		want, got := measure(plain), measure(Alone)
-		if got.broadcast != want.broadcast || got.received != want.received || got.packet > max(want.packet, 1400) {
+		if got.broadcast != want.broadcast || got.received != want.received || test.size > 0 && got.count < want.count || got.packet > max(want.packet, 1400) {
 			t.Errorf("%+v: the bridge has %+v, the original %+v", test, got, want)
 		}
 	}
@@ -183,4 +181,21 @@ func TestSelectNodesKeepsThePermittedAndPutsThePreferredFirst(t *testing.T) {
 			t.Errorf("%+v: got %q", test, got)
 		}
 	}
+}
+
+// serf broadcasts that it leaves, and takes a member for failed that goes before this has arrived.
+func TestLeaveDoesNotOvertakeTheLastBroadcast(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.configure = func(p *program) { p.conf.Delegate = orderly{p} }
+		all := c.form(times(3, Alone)...)
+		all[0].queue.QueueBroadcast(broadcast("leaving"))
+		if err := all[0].Leave(time.Minute); err != nil {
+			c.Fatal(err)
+		}
+		c.kill(all[0])
+		c.await(time.Second, "the message before the leave", func(p *program) bool {
+			events := p.lines("event: ")
+			return p.has("event: message") && slices.Index(events, "event: message\n") < slices.Index(events, "event: leave n1\n")
+		})
+	})
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay"
 )
 
 // restart ends a program, and starts it again in a mode. It waits until all show it.
@@ -71,16 +73,18 @@ func TestMoveByLeavesToNewAddresses(t *testing.T) {
 	})
 }
 
-// The news that the program is back without hearsay does not reach n1, so that only its Ping can tell.
+// The program is back without hearsay just after hearsay's verdict, and tells nobody. So only a Ping can find it.
 func TestDeathInHearsayNeedsAnUnansweredPing(t *testing.T) {
 	simulate(t, func(c *cluster) {
-		all := c.form(times(5, Both)...)
-		c.kill(all[4])
-		back := c.create("n5", 5, plain) // it answers probes, but tells nobody of itself
-		c.await(10*time.Second, "hearsay's verdict", func(p *program) bool {
-			return p == back || p.bridge().Node().View().Len() == 4
-		})
-		time.Sleep(2 * time.Second)
+		// With this setting, the original itself takes long to find a death.
+		c.configure = func(p *program) { p.conf.SuspicionMult, p.options.Config.PauseTolerance = 40, 2500*time.Millisecond }
+		c.kill(c.form(times(5, Both)...)[4])
+		for !slices.ContainsFunc(c.running, func(p *program) bool { return p.bridge().Node().View().Len() == 4 }) {
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(300 * time.Millisecond) // the first Ping is lost
+		c.create("n5", 5, plain)
+		time.Sleep(time.Second)
 		c.expectNone("event: leave")
 	})
 }
@@ -101,6 +105,9 @@ func TestPlainNodesGetNoDatagramsOfHearsay(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		if lines := back.lines("[ERR]")[before:]; len(lines) > 0 {
 			c.Errorf("the plain node still logs %q", lines)
+		}
+		if known, _ := c.running[1].bridge().Node().View().Get(idOf(back.conf.Name, addressOf(back.LocalNode()))); known.Status == hearsay.StatusDead {
+			c.Errorf("%s still counts for a majority", known.ID)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -47,8 +48,6 @@ func (o *Options) resolve(conf *memberlist.Config) error {
 		return errors.New("Options.Config has NodeID, Cluster, Transport, Advertise or Observer: remove it, because memberlist.Config decides these")
 	case conf.DelegateProtocolMax&hearsayBit != 0:
 		return fmt.Errorf("DelegateProtocolMax is %d: use versions below 128, because the top bit says that a node has hearsay", conf.DelegateProtocolMax)
-	case conf.Logger != nil && conf.LogOutput != nil:
-		return errors.New("LogOutput and Logger are both set: remove one")
 	}
 	return nil
 }
@@ -79,24 +78,23 @@ func (o Options) hearsayConfig(conf *memberlist.Config, on *conn, keys *udp.Keyr
 }
 
 // notHonoured returns the settings of conf that differ from the original's presets, and what hearsay does instead.
-func (o Options) notHonoured(c *memberlist.Config) map[string]bool {
+func (o Options) notHonoured(c *memberlist.Config) []string {
 	lan, wan, local := memberlist.DefaultLANConfig(), memberlist.DefaultWANConfig(), memberlist.DefaultLocalConfig()
-	isEncrypted, toDead := c.EncryptionEnabled(), c.GossipToTheDeadTime
-	isPreset := toDead == lan.GossipToTheDeadTime || toDead == wan.GossipToTheDeadTime || toDead == local.GossipToTheDeadTime
+	toDead, isEncrypted := []time.Duration{lan.GossipToTheDeadTime, wan.GossipToTheDeadTime, local.GossipToTheDeadTime}, c.EncryptionEnabled()
 	settings := map[string]bool{
-		"AwarenessMaxMultiplier (it measures its timeouts)":      c.AwarenessMaxMultiplier != lan.AwarenessMaxMultiplier,
-		"DeadNodeReclaimTime (a silent holder loses its name)":   c.DeadNodeReclaimTime != 0,
-		"GossipToTheDeadTime (it contacts them for 7 days)":      !isPreset,
-		"GossipVerifyOutgoing (it follows GossipVerifyIncoming)": isEncrypted && c.GossipVerifyIncoming && !c.GossipVerifyOutgoing,
-		"IndirectChecks (it asks 3 members)":                     c.IndirectChecks != lan.IndirectChecks && c.IndirectChecks != local.IndirectChecks,
-		"Keyring (it uses the first 2 and the last 6 keys)":      isEncrypted && len(c.Keyring.GetKeys()) > udp.MaxKeys,
-		"Merge (it sees only the other node of a Join)":          c.Merge != nil && o.Mode == Alone,
-		"ProbeInterval (it takes 10ms to 1m, and 1s for 0)":      c.ProbeInterval < minProbe || c.ProbeInterval > maxProbe,
-		"SkipInboundLabelCheck (it needs equal labels)":          c.SkipInboundLabelCheck,
-		"SuspicionMaxTimeoutMult (it uses 5)":                    c.SuspicionMaxTimeoutMult != lan.SuspicionMaxTimeoutMult,
-		"SuspicionMult (it waits up to 100 probe intervals)":     c.SuspicionMult-1 > maxPauseProbes,
-		"UDPBufferSize (it needs 576 bytes and the label)":       c.UDPBufferSize-framing-len(c.Label) < udp.MinMaxDatagramBytes,
+		"AwarenessMaxMultiplier (it measures its timeouts)":          c.AwarenessMaxMultiplier != lan.AwarenessMaxMultiplier,
+		"DeadNodeReclaimTime (a silent holder loses its name)":       c.DeadNodeReclaimTime != 0,
+		"GossipToTheDeadTime (7 days; a Label keeps clusters apart)": !slices.Contains(toDead, c.GossipToTheDeadTime) || !isEncrypted && c.Label == "",
+		"GossipVerifyOutgoing (it follows GossipVerifyIncoming)":     isEncrypted && c.GossipVerifyIncoming && !c.GossipVerifyOutgoing,
+		"IndirectChecks (it asks 3 members)":                         c.IndirectChecks != lan.IndirectChecks && c.IndirectChecks != local.IndirectChecks,
+		"Keyring (it uses the first 2 and the last 6 keys)":          isEncrypted && len(c.Keyring.GetKeys()) > udp.MaxKeys,
+		"Merge (it sees only the other node of a Join)":              c.Merge != nil && o.Mode == Alone,
+		"ProbeInterval (it takes 10ms to 1m, and 1s for 0)":          c.ProbeInterval < minProbe || c.ProbeInterval > maxProbe,
+		"SkipInboundLabelCheck (it needs equal labels)":              c.SkipInboundLabelCheck,
+		"SuspicionMaxTimeoutMult (it uses 5)":                        c.SuspicionMaxTimeoutMult != lan.SuspicionMaxTimeoutMult,
+		"SuspicionMult (it waits up to 100 probe intervals)":         c.SuspicionMult-1 > maxPauseProbes,
+		"UDPBufferSize (it needs 576 bytes and the label)":           c.UDPBufferSize-framing-len(c.Label) < udp.MinMaxDatagramBytes,
 	}
 	maps.DeleteFunc(settings, func(_ string, applies bool) bool { return !applies })
-	return settings
+	return slices.Sorted(maps.Keys(settings))
 }

@@ -1,8 +1,6 @@
 package hearsaymemberlist
 
 import (
-	"io"
-	"log"
 	"net/netip"
 	"slices"
 	"strings"
@@ -18,7 +16,6 @@ func TestCreateNamesWhatIsWrongAndLeavesNothing(t *testing.T) {
 		`the mode is "Both": set HEARSAY_MEMBERLIST`: func(p *program) { p.mode = "Both" },
 		"Options.Config has NodeID":                  func(p *program) { p.options.Config.NodeID = "n1" },
 		"DelegateProtocolMax is 200: use":            func(p *program) { p.conf.DelegateProtocolMax = 200 },
-		"LogOutput and Logger are both set":          func(p *program) { p.conf.Logger = log.New(io.Discard, "", 0) },
 		"key size":                                   func(p *program) { p.conf.SecretKey = []byte("short") },
 		"Zone is":                                    func(p *program) { p.options.Config.Zone = strings.Repeat("z", 65) },
 	} {
@@ -45,8 +42,13 @@ func TestEnvironmentSelectsTheModeUnlessOptionsDo(t *testing.T) {
 	}
 }
 
-func TestPresetsGiveNoWarning(t *testing.T) {
+func TestPresetsWithALabelGiveNoWarning(t *testing.T) {
 	for _, conf := range []*memberlist.Config{memberlist.DefaultLANConfig(), memberlist.DefaultWANConfig(), memberlist.DefaultLocalConfig()} {
+		// Without a label or a key, the address of a dead member can lead into another cluster.
+		if settings := (Options{Mode: Alone}).notHonoured(conf); len(settings) != 1 {
+			t.Errorf("without a label: %v", settings)
+		}
+		conf.Label = "prod"
 		if settings := (Options{Mode: Alone}).notHonoured(conf); len(settings) > 0 {
 			t.Error(settings)
 		}

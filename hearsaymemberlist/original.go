@@ -1,6 +1,7 @@
 package hearsaymemberlist
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -42,12 +43,11 @@ func (t *table) contact(address netip.AddrPort) contact {
 }
 
 // startOriginal starts the original with the port and the hooks, and derives hearsay's keys from its keyring.
-func (m *Memberlist) startOriginal(conf *memberlist.Config) (err error) {
-	if m.conf = *conf; conf.Delegate == nil {
-		m.conf.Delegate = noDelegate{}
+func (m *Memberlist) startOriginal() (err error) {
+	c, h := *m.conf, hooks{cmp.Or(m.conf.Delegate, memberlist.Delegate(noDelegate{})), m}
+	if m.delegate, c.Transport, c.Delegate, c.Events, c.Alive, c.Conflict = h.Delegate, m.port, h, h, h, h; c.Ping != nil {
+		c.Ping = h
 	}
-	c, h := m.conf, hooks{m.conf.Delegate, m}
-	c.Transport, c.Delegate, c.Events, c.Alive, c.Conflict = m.port, h, h, h, h
 	c.DelegateProtocolMax |= hearsayBit
 	c.LogOutput, c.Logger = nil, log.New(lineWriter(func(line string) {
 		if !strings.Contains(line, errKeptByHearsay.Error()) {
@@ -58,7 +58,7 @@ func (m *Memberlist) startOriginal(conf *memberlist.Config) (err error) {
 		return err
 	}
 	m.table.local.Store(m.LocalNode())
-	if conf.Keyring, m.conf.Keyring = c.Keyring, c.Keyring; c.EncryptionEnabled() {
+	if m.conf.Keyring = c.Keyring; c.EncryptionEnabled() {
 		m.keys = new(udp.Keyring)
 		m.followKeys()
 	}
@@ -90,19 +90,20 @@ func (m *Memberlist) admit(peer netip.AddrPort, isSender bool) (name string, ok 
 	return known.name, m.followKeys() && (isSender || !known.isPlain)
 }
 
-// meet joins hearsay with up to three strangers. Only a node in the mode Alone that knows no other member depends on
-// that: it waits longer.
+// meet joins hearsay with up to three strangers. In the mode Alone, nothing else would join the node with another cluster.
+// It then waits longer, and a failure is that of Join.
 func (m *Memberlist) meet() {
-	view, addresses := m.node.View(), []string{}
+	view, addresses, isNeeded := m.node.View(), []string{}, false
 	for id, address := range m.table.strangers.Range {
-		if known, _ := view.Get(id.(string)); isPresent(known) || m.hasLeft.Load() {
+		// The other node of a Join can be in the view before its state and its members are.
+		if known, isKnown := view.Get(id.(string)); isPresent(known) && (m.joins.Load() == 0 || len(addresses) > 0) || m.hasLeft.Load() {
 			m.table.strangers.Delete(id)
 		} else if len(addresses) < 3 {
-			addresses = append(addresses, address.(string))
+			addresses, isNeeded = append(addresses, address.(string)), isNeeded || !m.isBoth.Load() && (!isKnown || view.Len() <= 1)
 			defer m.table.strangers.Delete(id) // until then, a concurrent Join waits for them too
 		}
 	}
-	isNeeded, limit := !m.isBoth.Load() && view.Len() <= 1, max(m.conf.ProbeTimeout, time.Second)
+	limit := max(m.conf.ProbeTimeout, time.Second)
 	if isNeeded {
 		limit = max(limit, m.conf.TCPTimeout)
 	}
@@ -125,6 +126,12 @@ func (h hooks) NotifyUpdate(n *memberlist.Node) {
 	h.m.roster.wake()
 }
 func (h hooks) NotifyLeave(n *memberlist.Node) { h.m.table.listed.Delete(n.Name); h.m.roster.wake() }
+
+func (h hooks) AckPayload() []byte { return h.m.conf.Ping.AckPayload() }
+
+func (h hooks) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
+	h.m.conf.Ping.NotifyPingComplete(n, rtt, payload) // the tests of serf replace it after Create
+}
 
 // NotifyAlive is the only hook that learns when a member has restarted with or without hearsay.
 func (h hooks) NotifyAlive(n *memberlist.Node) error {

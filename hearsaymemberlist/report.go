@@ -47,8 +47,10 @@ func (m *Memberlist) reviewer(atStart Mode) func() {
 			last = line
 			m.logf(level, "%s", line)
 		}
-		for gone := range view.Gone() { // an earlier process with this name will not return, and must not count for a majority
-			if address, _ := gone.Service(serviceName); gone.Status == hearsay.StatusDead && address != m.port.self && gone.ID == idOf(m.conf.Name, address) {
+		// A member that runs plain memberlist now, or an earlier process with this name, must not count for a majority.
+		for gone := range view.Gone() {
+			address, _ := gone.Service(serviceName)
+			if gone.Status == hearsay.StatusDead && (m.table.contact(address).isPlain || address != m.port.self && gone.ID == idOf(m.conf.Name, address)) {
 				_ = m.node.Forget(gone.ID) // it fails if that is done
 			}
 		}

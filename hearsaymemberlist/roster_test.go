@@ -69,8 +69,8 @@ func TestJoinOfAnAddressWithoutANodeFailsAtOnce(t *testing.T) {
 
 func TestJoinInTheModeAloneFailsIfNoPacketPasses(t *testing.T) {
 	simulate(t, func(c *cluster) {
-		c.setLoss(func(_, _ string, packet []byte) bool { return packet != nil })
-		seed, p := c.create("n1", 1, Alone), c.create("n2", 2, Alone)
+		p, seed := c.form(Alone, Alone)[0], c.create("n3", 3, Alone)
+		c.setLoss(func(_, to string, packet []byte) bool { return packet != nil && to == addressAt(seed.host) })
 		n, err := p.Join([]string{addressAt(seed.host)})
 		if n != 0 || err == nil || !strings.Contains(err.Error(), "check that packets (UDP) pass") {
 			c.Errorf("got %d, %v", n, err)

@@ -12,20 +12,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/wire"
 	"hearsay.invalid/memberlist"
 )
 
 // The original gossips, exchanges state and pings with the members that it lists. This file does the same with the others,
 // all of which have hearsay. Each loop draws from all members and skips the listed ones, so that each gets its share.
 const (
-	gossipMark = "\xe7hearsayg" // fields follow, each a message of the program
-	pushMark   = "\xe7hearsayp" // the sender's name follows as a field, and then the program's state
-	replyMark  = "\xe7hearsayr" // the same, in return
+	gossipMark = "\xe7hearsayg"    // fields follow, each a message of the program
+	pushMark   = "\xe7hearsayp"    // the sender's name follows as a field, and then the program's state
+	replyMark  = "\xe7hearsayr"    // the same, in return
+	pingMethod = "memberlist/ping" // a call of hearsay, whose response is the AckPayload
 )
-
-var ping = hearsay.NewMethod[wire.Empty, wire.BytesValue]("memberlist/ping")
 
 func appendField(b, field []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(field))), field...)
@@ -93,7 +90,7 @@ func (m *Memberlist) gossip() {
 	}
 	for _, peer := range m.draw(m.conf.GossipNodes) {
 		packet := []byte(gossipMark)
-		for _, message := range slices.Backward(m.conf.Delegate.GetBroadcasts(overhead, limit)) {
+		for _, message := range slices.Backward(m.delegate.GetBroadcasts(overhead, limit)) {
 			if len(packet)+overhead+len(message) <= limit {
 				packet = appendField(packet, message)
 			} else { // the mark has taken its room
@@ -109,7 +106,7 @@ func (m *Memberlist) gossip() {
 // pushPull exchanges the program's state. Above 32 members, where that state is large, it skips more and more turns.
 func (m *Memberlist) pushPull() {
 	count := 1
-	if nodes := m.forkSetting("PushPullNodes"); nodes.IsValid() {
+	if nodes := reflect.ValueOf(m.conf).Elem().FieldByName("PushPullNodes"); nodes.IsValid() { // only in Grafana's fork
 		count = max(1, int(nodes.Int()))
 	}
 	if rand.N(1+bits.Len(uint(max(m.NumMembers()-1, 0)/32))) == 0 {
@@ -120,7 +117,7 @@ func (m *Memberlist) pushPull() {
 }
 
 func (m *Memberlist) sendState(to member, mark string) {
-	m.send(m.SendReliable, to, append(appendField([]byte(mark), []byte(m.conf.Name)), m.conf.Delegate.LocalState(false)...))
+	m.send(m.SendReliable, to, append(appendField([]byte(mark), []byte(m.conf.Name)), m.delegate.LocalState(false)...))
 }
 
 func (m *Memberlist) send(method func(*memberlist.Node, []byte) error, to member, message []byte) {
@@ -144,31 +141,22 @@ func (m *Memberlist) visit() {
 		case isDue && m.conf.Ping != nil:
 			ctx, cancel := context.WithTimeout(m.running, m.conf.ProbeTimeout)
 			began := time.Now()
-			if payload, err := ping.Call(ctx, m.node, peer.id, nil); err == nil {
-				m.conf.Ping.NotifyPingComplete(peer.Node, time.Since(began), payload.Value)
+			if answers, err := m.node.Call(ctx, pingMethod, nil, peer.id); err == nil {
+				m.conf.Ping.NotifyPingComplete(peer.Node, time.Since(began), answers[0].Response)
 			}
 			cancel()
 		}
 	}
 }
 
-func (m *Memberlist) answerPing(context.Context, *wire.Empty) (*wire.BytesValue, error) {
-	return &wire.BytesValue{Value: m.conf.Ping.AckPayload()}, nil
-}
-
 // draw draws some of the other members at random, and returns those that the original does not list.
 func (m *Memberlist) draw(count int) []member {
-	pool := m.roster.members()
-	if delegate := m.forkSetting("NodeSelection"); delegate.IsValid() && !delegate.IsNil() && slices.ContainsFunc(pool, func(p member) bool { return !p.isListed }) {
-		pool = selectNodes(delegate.MethodByName("SelectNodes"), pool)
+	pool, selection := m.roster.members(), reflect.ValueOf(m.conf).Elem().FieldByName("NodeSelection") // only in Grafana's fork
+	if selection.IsValid() && !selection.IsNil() && slices.ContainsFunc(pool, func(p member) bool { return !p.isListed }) {
+		pool = selectNodes(selection.MethodByName("SelectNodes"), pool)
 	}
 	pool = slices.DeleteFunc(pool, func(peer member) bool { return peer.Name == m.conf.Name })
 	return slices.DeleteFunc(pool[:min(max(count, 0), len(pool))], func(peer member) bool { return peer.isListed })
-}
-
-// forkSetting returns a field of Config that only Grafana's fork of the original has. Without the fork, it is not valid.
-func (m *Memberlist) forkSetting(name string) reflect.Value {
-	return reflect.ValueOf(&m.conf).Elem().FieldByName(name)
 }
 
 // selectNodes returns the members that the fork's method SelectNodes permits, in their order, but the preferred one first.
@@ -179,12 +167,12 @@ func selectNodes(method reflect.Value, all []member) []member {
 		states.Index(i).Elem().FieldByName("Node").Set(reflect.ValueOf(*peer.Node))
 	}
 	results, rank := method.Call([]reflect.Value{states}), map[string]int{}
-	for i, state := range reflect.Append(results[0].Slice3(0, results[0].Len(), results[0].Len()), results[1]).Seq2() {
-		if !state.IsNil() {
-			rank[state.Elem().FieldByName("Name").String()] = 1 + int(i.Int())/max(results[0].Len(), 1)
-		}
+	for _, selected := range results[0].Seq2() {
+		rank[selected.Elem().FieldByName("Name").String()] = 1
 	}
-	all = slices.DeleteFunc(all, func(peer member) bool { return rank[peer.Name] == 0 })
+	if preferred := results[1]; !preferred.IsNil() {
+		rank[preferred.Elem().FieldByName("Name").String()] = 2
+	}
 	slices.SortStableFunc(all, func(a, b member) int { return rank[b.Name] - rank[a.Name] })
-	return all
+	return slices.DeleteFunc(all, func(peer member) bool { return rank[peer.Name] == 0 })
 }
