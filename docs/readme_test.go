@@ -95,7 +95,7 @@ var (
 // The files and make targets that Markdown pages refer to exist.
 func TestMarkdownReferencesExist(t *testing.T) {
 	var pages []string
-	for _, pattern := range []string{"../*.md", "*.md", "../deploy/*.md", "../admin/*.md", "../protoactor/*.md", "../cmd/hearsay/*.md"} {
+	for _, pattern := range []string{"../*.md", "*.md", "../deploy/*.md", "../admin/*.md", "../protoactor/*.md", "../hearsaymemberlist/*.md", "../cmd/hearsay/*.md"} {
 		found, err := filepath.Glob(pattern)
 		if err != nil || len(found) == 0 {
 			t.Fatal(pattern, found, err)

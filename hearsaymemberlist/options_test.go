@@ -110,3 +110,18 @@ func TestOptionsConfigReachesOtherMembers(t *testing.T) {
 		}
 	})
 }
+
+// The manual has this before the last step, and on the way back from it.
+func TestSeedsReplaceJoin(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.configure = func(p *program) { p.options.Config.Seeds = []string{addressAt(1), addressAt(2)} }
+		third := c.create("n3", 3, Alone)
+		time.Sleep(10 * time.Second)
+		if third.bridge().Node().Joined() || third.NumMembers() != 1 {
+			c.Errorf("without its seeds, it has joined, or shows %v", third.shows())
+		}
+		c.create("n1", 1, Alone)
+		c.awaitComplete()
+		c.expectBroadcast("without a Join")
+	})
+}

@@ -22,7 +22,7 @@ func read(t *testing.T, path ...string) string {
 
 // firstCells returns the first cells of the table below a heading.
 func firstCells(page, heading string) string {
-	_, section, _ := strings.Cut(page, "\n#### "+heading+"\n")
+	_, section, _ := strings.Cut(page, "\n### "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	return strings.Join(regexp.MustCompile(`(?m)^\|[^|]*`).FindAllString(section, -1), "")
 }
@@ -34,7 +34,7 @@ func TestComparisonHasARowForEachCommandAndOptionOfSerf(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := read(t, "../../../docs/comparison.md")
+	page := read(t, "../../../hearsaymemberlist/counterparts.md")
 	for _, names := range []struct {
 		file, form, heading, prefix string
 		count                       int

@@ -1,0 +1,51 @@
+package hearsaymemberlist
+
+import (
+	"encoding/base64"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
+)
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestReadmeShowsTheExamples(t *testing.T) {
+	blocks := strings.Split(read(t, "README.md"), "```go\n")[1:]
+	for _, block := range blocks {
+		if code, _, _ := strings.Cut(block, "```"); !strings.Contains(read(t, "example_test.go"), code) {
+			t.Errorf("example_test.go does not contain\n%s", code)
+		}
+	}
+	if len(blocks) == 0 {
+		t.Error("README.md has no code")
+	}
+}
+
+func TestCommandOfTheReadmeWritesTheKeyOfTheNode(t *testing.T) {
+	testenv.Long(t)
+	if _, err := exec.LookPath("openssl"); err != nil {
+		testenv.Unavailable(t, "openssl is not installed")
+	}
+	cmd := exec.Command("sh", "-c", regexp.MustCompile(`(?m)^    \(umask.*`).FindString(read(t, "README.md")))
+	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "KEY="+base64.StdEncoding.EncodeToString(secret))
+	if output, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	keys, err := udp.ReadKeyFile(filepath.Join(cmd.Dir, "keys"))
+	if used := onLoopback(t, "n1", Alone).bridge().Node().Keys(); err != nil || len(keys) != 1 || keys[0].ID().String() != used[0].Fingerprint {
+		t.Errorf("the file has %v, %v; the node uses %v", keys, err, used)
+	}
+}
