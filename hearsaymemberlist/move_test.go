@@ -18,7 +18,9 @@ func (c *cluster) restart(p *program, mode Mode, isKill bool, host int) *program
 			c.Fatal(err)
 		}
 	}
-	c.kill(p)
+	if c.kill(p); host != p.host {
+		c.awaitComplete() // plain memberlist takes a new address for a conflict until it knows of the leave
+	}
 	time.Sleep(time.Duration(c.random.IntN(1000)) * time.Millisecond)
 	next := c.start(p.conf.Name, host, mode)
 	c.awaitComplete()

@@ -30,7 +30,11 @@ func (m *mechanism) writeOverlay(folder string) (string, error) {
 		return "", err
 	}
 	changed, overlay := filepath.Join(folder, "changed.go"), filepath.Join(folder, "overlay.json")
-	content, err := json.Marshal(map[string]any{"Replace": map[string]string{m.file: changed}})
+	file, err := filepath.Abs(m.file)
+	if err != nil {
+		return "", err
+	}
+	content, err := json.Marshal(map[string]any{"Replace": map[string]string{file: changed}})
 	if err != nil {
 		return "", err
 	}

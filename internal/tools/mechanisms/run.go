@@ -65,7 +65,8 @@ func (m *mechanism) findTest(folder string) (finding, error) {
 
 // run runs the selected tests of a package, up to the first that fails.
 func (s selection) run(folder string, flags ...string) (finding, error) {
-	command := exec.Command("go", "test", "./"+folder, "-vet=off", "-failfast", "-timeout="+timeout)
+	command := exec.Command("go", "test", ".", "-vet=off", "-failfast", "-timeout="+timeout)
+	command.Dir = folder // it may be another module
 	command.Args = append(command.Args, flags...)
 	if s.test != "" {
 		command.Args = append(command.Args, "-run=^"+s.test+"$")

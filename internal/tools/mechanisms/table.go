@@ -319,4 +319,22 @@ var suites = []suite{
 	{"internal/httpserver", []mechanism{
 		{"access: time for a first request", "internal/httpserver/listener.go", "func newLimitedListener(", "grace = 0", "TestNewConnectionHasTimeForItsRequest"},
 	}},
+	{"hearsaymemberlist", []mechanism{
+		{"bridge: Ping before a death", "hearsaymemberlist/roster.go", "func (m *Memberlist) stillRuns(", "if known, ok := view.Get(claim.id); ok && !isPresent(known) && !m.table.contact(addressOf(claim.Node)).isPlain { return false }", "TestDeathInHearsayNeedsAnUnansweredPing"},
+		{"bridge: deaths by hearsay", "hearsaymemberlist/roster.go", "func (m *Memberlist) stillRuns(", "return true", "TestHearsayDecidesAboutADeathInTheModeBoth"},
+		{"bridge: restart at a new address", "hearsaymemberlist/roster.go", "func (m *Memberlist) contest(", "if other.id == m.roster.shown[other.Name].id { return other }; return holder", "TestRestartAtANewAddressIsAnUpdate"},
+		{"bridge: first holder of a name", "hearsaymemberlist/roster.go", "func (m *Memberlist) contest(", "return other", "TestFirstOfTwoProcessesKeepsAName"},
+		{"bridge: refusals", "hearsaymemberlist/roster.go", "func (m *Memberlist) accepts(", "return nil", "TestProgramCanRefuseAMember"},
+		{"bridge: long names", "hearsaymemberlist/roster.go", "func fit(", "return text[:min(len(text), 64)]", "TestAnyNameAndLabelWork"},
+		{"bridge: silence for plain nodes", "hearsaymemberlist/original.go", "func (m *Memberlist) admit(", "return m.table.contact(peer).name, m.followKeys()", "TestPlainNodesGetNoDatagramsOfHearsay"},
+		{"bridge: rotation of keys", "hearsaymemberlist/original.go", "func (m *Memberlist) followKeys(", "if m.keys != nil && m.NumMembers() > 0 { return true }", "TestKeysRotateInAMixedCluster"},
+		{"bridge: first key", "hearsaymemberlist/original.go", "func (m *Memberlist) followKeys(", "if m.keys == nil { return true }", "TestHearsayStopsRatherThanIgnoreAFirstKey"},
+		{"bridge: meeting strangers", "hearsaymemberlist/original.go", "func (m *Memberlist) meet(", "return", "TestJoinReturnsAfterMembersAndThenState"},
+		{"bridge: joins of the original", "hearsaymemberlist/messages.go", "func (m *Memberlist) visit(", "return", "TestOriginalLearnsAllMembersOnTheWayBack"},
+		{"bridge: gossip", "hearsaymemberlist/messages.go", "func (m *Memberlist) gossip(", "return", "TestMoveByKillsReportsNoLeave"},
+		{"bridge: push and pull", "hearsaymemberlist/messages.go", "func (m *Memberlist) pushPull(", "return", "TestPushPullSpreadsStateBothWays"},
+		{"bridge: messages after the state of a join", "hearsaymemberlist/messages.go", "func (m *Memberlist) holdMessages(", "if m.node != nil { return func() {} }", "TestNoMessageOvertakesTheStateOfAJoin"},
+		{"bridge: a queue for each address", "hearsaymemberlist/port.go", "func (p *port) send(", "defer func() { for p.open.Err() == nil { p.mu.Lock(); n := len(p.waiting); p.mu.Unlock(); if n == 0 { return }; time.Sleep(time.Millisecond) } }()", "TestTransportThatBlocksForADeadHostDelaysNoOtherMember"},
+		{"bridge: labels", "hearsaymemberlist/roster.go", "func clusterOf(", `label = ""`, "TestLabelKeepsClustersApartThatShareAnAddress"},
+	}},
 }
