@@ -19,6 +19,8 @@ SIZES      ?= 16,128
 LARGEFLAGS ?=
 STATEFLAGS ?=
 SUITEFLAGS ?=
+TRIALFLAGS ?=
+SERFFLAGS  ?=
 TESTFLAGS  ?=
 TOOL        = $(GO) tool -modfile="$(CURDIR)/internal/tools/tools.mod"
 STATICCHECK = $(TOOL) staticcheck
@@ -57,7 +59,7 @@ RELEASED ?= a4d55d8 7ee42df
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -103,7 +105,7 @@ help-all: ## list all targets
 net-test: ## test clusters of processes in network namespaces; needs Linux and root
 	@GO=$(GO) .ci/net-test
 
-modules: otel grpc prom protoactor memberlist ## vet, lint and test the other modules that users fetch
+modules: otel grpc prom protoactor memberlist ## vet, lint and test the other modules that users fetch, and those that test hearsaymemberlist
 
 compat: ## check names and files of the released versions, and upgrade and downgrade clusters under load
 	@GO=$(GO) RELEASED="$(RELEASED)" .ci/compat
@@ -166,6 +168,8 @@ memberlist: ## check the module hearsaymemberlist, its variant, and the modules 
 	@$(MODULE) hearsaymemberlist $(RACE)
 	@$(MODULE) hearsaymemberlist/replacement
 	@for suite in serf alertmanager dskit; do $(MODULE) internal/test/memberlistsuites/$$suite || exit; done
+	@$(MODULE) internal/test/serftrial
+	cd internal/test/serftrial && $(GO) mod tidy -diff -modfile=bridge.mod
 
 ### Every night
 
@@ -210,6 +214,9 @@ vuln: ## look for known vulnerabilities in the modules that users fetch, and the
 memberlist-suites: ## run the tests of serf, Alertmanager and dskit on hearsaymemberlist; SUITEFLAGS=-h lists options
 	$(GO) run ./internal/test/memberlistsuites $(SUITEFLAGS)
 
+memberlist-trial: ## move clusters of serf processes to hearsay and back, and rotate their keys; TRIALFLAGS='-runs 2 -processes 8'; needs Linux; takes 10 minutes
+	cd internal/test/serftrial && TEST_LONG=1 $(GO) test -count=1 -timeout=0 -v -run='^TestTrial$$|^TestKeysRotate' . -trial $(TRIALFLAGS)
+
 compare-check: ## check the modules that compare hearsay with others
 	@$(MODULE) internal/tools/compare
 	@$(MODULE) internal/tools/compare/ring
@@ -238,6 +245,9 @@ compare-calls: ## compare calls with the events and queries of serf, with member
 
 compare-events: ## compare the time from a changed label to the handlers of 16 agents with serf; takes a minute
 	cd internal/tools/compare && $(GO) run ./events
+
+compare-serf: ## compare serf on memberlist and on the bridge, with SIZES (16,128) processes; SERFFLAGS=-h lists options; needs Linux; takes 12 minutes
+	cd internal/test/serftrial && $(GO) run ./compare -n $(SIZES) $(SERFFLAGS)
 
 compare-sharded: ## compare the CPU of a change in package sharded with plain HTTP and Redis; needs redis-server; takes 2 minutes
 	cd internal/tools/compare && $(GO) run ./sharded

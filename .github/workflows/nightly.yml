@@ -37,9 +37,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [memberlist-suites]
+        target: [memberlist-suites, memberlist-trial]
     steps:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/setup
-      # Network namespaces need root.
+      # The network namespaces of the suites need root.
       - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false make ${{ matrix.target }}

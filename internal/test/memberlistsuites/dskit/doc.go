@@ -1,7 +1,3 @@
 // Package dskit imports the package of dskit that uses memberlist. "make memberlist-suites"
 // runs its tests, in the versions of this module.
 package dskit
-
-import (
-	_ "github.com/grafana/dskit/kv/memberlist"
-)
