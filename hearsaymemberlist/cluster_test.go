@@ -199,7 +199,9 @@ func newProgram(name string, mode Mode) *program {
 	p := &program{conf: memberlist.DefaultLANConfig(), mode: mode, meta: "meta of " + name, created: make(chan struct{})}
 	p.conf.Name, p.conf.SecretKey, p.conf.LogOutput = name, secret, lineWriter(func(line string) { p.note("%s", line) })
 	p.conf.Delegate, p.conf.Events, p.conf.Conflict, p.conf.Ping = p, p, p, p
-	p.queue.RetransmitMult = 8
+	// Gossip reaches a member only probably, and the original takes no seed. With this many sends, a miss has a chance
+	// below 10⁻¹² among 8 members.
+	p.conf.RetransmitMult, p.queue.RetransmitMult = 30, 30
 	p.queue.NumNodes = func() int { <-p.created; return p.NumMembers() }
 	return p
 }

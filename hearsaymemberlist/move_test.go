@@ -93,6 +93,7 @@ func TestDeathInHearsayNeedsAnUnansweredPing(t *testing.T) {
 
 func TestPlainNodesGetNoDatagramsOfHearsay(t *testing.T) {
 	simulate(t, func(c *cluster) {
+		c.configure = func(p *program) { p.conf.PushPullInterval = 0 } // it could repeat older news
 		c.form(times(5, plain)...)
 		for _, p := range slices.Clone(c.running)[:4] {
 			c.restart(p, Both, p.host%2 == 0, p.host)
@@ -100,11 +101,11 @@ func TestPlainNodesGetNoDatagramsOfHearsay(t *testing.T) {
 			c.expectNone("[ERR]")
 		}
 
-		// On the way back, hearsay would contact the dead member for days.
+		// On the way back, hearsay still probes the member. That ends as soon as memberlist has the news.
 		back := c.restart(c.running[1], plain, true, c.running[1].host)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Second)
 		before := len(back.lines("[ERR]"))
-		time.Sleep(10 * time.Minute)
+		time.Sleep(time.Minute)
 		if lines := back.lines("[ERR]")[before:]; len(lines) > 0 {
 			c.Errorf("the plain node still logs %q", lines)
 		}
