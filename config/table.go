@@ -94,5 +94,7 @@ func protocolSettings() []setting {
 		duration("pause_tolerance", membership.MinProbeInterval, membership.MaxPauseIntervals*membership.MaxProbeInterval, 0,
 			func(s *Settings) *time.Duration { return &s.Node.PauseTolerance },
 			"The suspicion timeout of failure detection: how long a member may stay silent after the first accusation before it is declared dead. It is 1 to 100 times `probe_interval`.").withDefault("3 times `probe_interval`"),
+		boolean("quick_return", func(s *Settings) *bool { return &s.Node.QuickReturn },
+			"Makes the node return at once when it learns that it was declared dead. By default it [stays out for a while](troubleshooting.md#a-member-runs-but-is-shown-as-dead), so that a bad link does not move work back and forth."),
 	}
 }

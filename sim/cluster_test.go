@@ -220,6 +220,37 @@ func TestAddedNodesJoin(t *testing.T) {
 	}
 }
 
+// After its second pause, a member stays out for a minute, unless it has QuickReturn.
+func TestQuickReturnEndsTheDelayAfterRepeatedDeaths(t *testing.T) {
+	for _, isQuick := range []bool{false, true} {
+		c := start(t, sim.Options{Nodes: 5, Seed: testenv.Seed(3), Config: func(int) hearsay.Config { return hearsay.Config{QuickReturn: isQuick} }})
+		member, other := c.Node("n2"), c.Node("n1")
+		isShown := func() bool { m, _ := other.View().Get("n2"); return m.Status.Live() }
+		deaths, delays := 0, 0
+		member.OnEvent(func(e hearsay.Event) {
+			switch e.(type) {
+			case hearsay.Returned:
+				deaths++
+			case hearsay.ReturnDelayed:
+				delays++
+			}
+		})
+		for round := range 3 {
+			member.Pause(10 * time.Second)
+			until(t, c, func() bool { return !member.Paused() }, time.Minute)
+			resumed := c.Now()
+			until(t, c, func() bool { return deaths > round && isShown() }, 10*time.Minute)
+			if out := c.Now() - resumed; (out < 30*time.Second) != (isQuick || round == 0) {
+				t.Errorf("QuickReturn %v: after pause %d, the member is out for %v", isQuick, round+1, out)
+			}
+			until(t, c, func() bool { return c.Now() > resumed+30*time.Second }, time.Minute)
+		}
+		if isQuick != (delays == 0) {
+			t.Errorf("QuickReturn %v: %d events ReturnDelayed", isQuick, delays)
+		}
+	}
+}
+
 func TestOneOfTwoProcessesWithOneIDEnds(t *testing.T) {
 	for _, takeover := range []bool{false, true} {
 		c := start(t, sim.Options{Nodes: 3, Seed: testenv.Seed(2), Config: func(int) hearsay.Config { return hearsay.Config{Takeover: takeover} }})

@@ -56,8 +56,8 @@ type Options struct {
 	// Config returns the configuration of a node. The first node has the index 0. If
 	// Config is nil, all nodes have the defaults.
 	//
-	//  - Zone, Observer, Takeover, Services, Roles, Labels, AppVersion, Health, StateFile
-	//    and Advertise may differ between nodes.
+	//  - Zone, Observer, Takeover, QuickReturn, Services, Roles, Labels, AppVersion, Health,
+	//    StateFile and Advertise may differ between nodes.
 	//  - ProbeInterval, GossipInterval, TopologyInterval, PauseTolerance, StateBudget,
 	//    StateMemory and TombstoneRetention must be equal on all nodes.
 	//  - The simulator sets all other fields. They must be empty.

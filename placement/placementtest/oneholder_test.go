@@ -175,6 +175,14 @@ func TestRandomFaultsNeverCauseTwoHoldersInDistantZones(t *testing.T) {
 	forSizesOf(t, startHoldersInZones, 2, func(h *holders) { h.disturb(h.cutZone) })
 }
 
+func TestRandomFaultsNeverCauseTwoHoldersWithQuickReturns(t *testing.T) {
+	start := func(t *testing.T, nodes int, seed uint64) *holders {
+		config := func(int) hearsay.Config { return hearsay.Config{QuickReturn: true} }
+		return openHoldersWith(t, sim.Options{Nodes: nodes, Seed: seed, Config: config}, func(n *sim.Node) hearsay.AnyNode { return n })
+	}
+	forSizesOf(t, start, 2, func(h *holders) { h.disturb() })
+}
+
 // disturb causes random faults, and waits until all shards are held again.
 func (h *holders) disturb(more ...func(*sim.Node, time.Duration)) {
 	faults := []func(*sim.Node, time.Duration){
