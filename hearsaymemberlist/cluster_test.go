@@ -76,7 +76,7 @@ func addressAt(host int) string { return fmt.Sprintf("192.0.2.%d:7946", host) }
 func (c *cluster) create(name string, host int, mode Mode) *program {
 	c.Helper()
 	p := newProgram(name, mode)
-	p.host, p.conf.Transport = host, c.listen(addressAt(host))
+	p.host, p.conf.Transport, p.conf.BindAddr = host, c.listen(addressAt(host)), fmt.Sprint("192.0.2.", host)
 	if c.configure != nil {
 		c.configure(p)
 	}

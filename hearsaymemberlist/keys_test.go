@@ -119,6 +119,8 @@ func TestHearsayStopsRatherThanIgnoreAFirstKey(t *testing.T) {
 		})
 		time.Sleep(time.Minute)
 		c.expectNone("event: leave")
-		c.await(0, "the error", func(p *program) bool { return len(p.lines("[ERR] memberlist: hearsay: "+lateKey.Problem)) == 1 })
+		c.await(0, "the error", func(p *program) bool {
+			return p.has("[ERR] memberlist: hearsay: members: 2 plain, 1 both, 0 alone, 0 without memberlist; 0 unknown to memberlist; " + lateKey.Problem)
+		})
 	})
 }

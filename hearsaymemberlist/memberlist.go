@@ -6,8 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"math"
 	"math/rand/v2"
+	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -31,6 +32,7 @@ type Memberlist struct {
 	port     *port
 	keys     *udp.Keyring // nil if the node has started without a key
 	log      *log.Logger
+	lastLine string // of review
 	table    table
 	roster   roster
 
@@ -52,7 +54,7 @@ func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 	m := &Memberlist{conf: conf, log: loggerOf(conf), roster: roster{shown: map[string]member{}, changed: make(chan struct{}, 1)}}
 	if err := o.resolve(conf); err != nil {
 		return nil, fmt.Errorf("hearsaymemberlist: %w", err)
-	} else if m.port, err = openPort(conf, true); err != nil {
+	} else if m.port, err = openPort(conf); err != nil {
 		return nil, err
 	}
 	m.running, m.stop = context.WithCancel(context.Background())
@@ -62,7 +64,11 @@ func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 		m.stop()
 		return nil, errors.Join(err, m.port.stop())
 	}
-	c := o.hearsayConfig(conf, &conn{m.port, m.admit, func() error { m.port.close(); return nil }}, m.keys)
+	on := &conn{m.port, m.port.self, m.admit, func() error { m.port.close(); return nil }}
+	if net.ParseIP(conf.BindAddr).IsUnspecified() {
+		on.local = netip.AddrPortFrom(netip.IPv6Unspecified(), on.local.Port())
+	}
+	c := o.hearsayConfig(conf, on, m.keys)
 	c.Logger = cmp.Or(c.Logger, m.hearsayLogger())
 	if m.node, err = hearsay.Start(m.running, c); err != nil {
 		m.stop()
@@ -77,8 +83,8 @@ func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 	m.reconcile()
 	m.loops.Go(m.followHearsay)
 	m.loops.Go(func() { drain(m.running.Done(), m.roster.changed, func(struct{}) { m.reconcile() }) })
-	m.every(c.ProbeInterval, m.reviewer(o.Mode))
-	m.every(c.ProbeInterval, func() { m.meet(); m.visit() })
+	m.every(c.ProbeInterval, func() { m.review(o.Mode) })
+	m.every(c.ProbeInterval, func() { m.meet(rand.N(max(m.node.View().Len(), 1)) == 0); m.visit() })
 	m.every(conf.GossipInterval, m.gossip)
 	m.every(conf.PushPullInterval, m.pushPull)
 	return m, nil
@@ -108,7 +114,7 @@ func (m *Memberlist) Join(existing []string) (int, error) {
 		return 0, fmt.Errorf("%w: the keys differ: give this node the Keyring or SecretKey of the members", err)
 	} else if err != nil {
 		return 0, err
-	} else if m.meet(); m.isUnmet.Load() {
+	} else if m.meet(true); m.isUnmet.Load() {
 		return 0, errors.New("hearsaymemberlist: a node answers over streams, but its hearsay does not: check that packets (UDP) pass, and that the labels are equal")
 	}
 	return count, nil
@@ -147,7 +153,7 @@ func (m *Memberlist) Leave(timeout time.Duration) error {
 		return nil
 	}
 	defer m.reconcile()
-	timeout = cmp.Or(max(timeout, 0), math.MaxInt64/2)
+	timeout = cmp.Or(max(timeout, 0), 1<<62) // a century
 	ctx, cancel := context.WithTimeout(m.running, timeout)
 	defer cancel()
 	// hearsay's news would overtake the program's last broadcasts, and serf would report a failure instead of a leave.

@@ -49,7 +49,7 @@ func (h hooks) MergeRemoteState(state []byte, isJoin bool) {
 		if h.m.joins.Load() > 0 {
 			defer h.m.holdMessages()()
 		}
-		h.m.meet()
+		h.m.meet(true)
 	}
 	h.m.reconcile()
 	h.Delegate.MergeRemoteState(state, isJoin)
@@ -124,19 +124,20 @@ func (m *Memberlist) send(method func(*memberlist.Node, []byte) error, to member
 	}
 }
 
-// visit pings one member for the PingDelegate. If the original should list the member, it joins that one instead: after
-// the mode Alone or a split, nothing else would tell it, and plain memberlist would see only a part of the cluster. After
-// a skipped step it joins all in the mode Alone, which so learn of plain memberlist before they can take it for dead.
+// visit pings one member for the PingDelegate. It also joins a member that the original should list, about once for all that
+// it lists: after the mode Alone or a split, nothing else would tell it, and plain memberlist would see a part of the cluster.
+// After a skipped step it joins all in the mode Alone, which so learn of plain memberlist before they take it for dead.
 func (m *Memberlist) visit() {
 	all := m.roster.members()
 	hasPlain := slices.ContainsFunc(all, func(p member) bool { return m.table.contact(addressOf(p.Node)).isPlain })
+	isTurn := rand.N(max(len(slices.DeleteFunc(slices.Clone(all), func(p member) bool { return !p.isListed })), 1)) == 0
 	for i, peer := range all {
-		switch isDue := i == 0 && !peer.isListed; {
+		switch {
 		case m.hasLeft.Load() || m.running.Err() != nil:
-		case m.isBoth.Load() && (isDue && peer.mode == Both || hasPlain && peer.mode == Alone):
-			// It logs what fails. RequireNodeNames needs a name, which ends at the first slash.
-			_, _ = m.original.Join([]string{strings.ReplaceAll(peer.Name, "/", "") + "/" + peer.Address()})
-		case isDue && m.conf.Ping != nil:
+		case m.isBoth.Load() && (isTurn && !peer.isListed && peer.mode == Both || hasPlain && peer.mode == Alone):
+			isTurn = false
+			m.joinOriginal(peer)
+		case i == 0 && !peer.isListed && m.conf.Ping != nil:
 			ctx, cancel := context.WithTimeout(m.running, m.conf.ProbeTimeout)
 			began := time.Now()
 			if answers, err := m.node.Call(ctx, pingMethod, nil, peer.id); err == nil {
@@ -145,6 +146,11 @@ func (m *Memberlist) visit() {
 			cancel()
 		}
 	}
+}
+
+// joinOriginal joins a member in the original, which logs what fails. RequireNodeNames needs a name, which ends at a slash.
+func (m *Memberlist) joinOriginal(peer member) {
+	_, _ = m.original.Join([]string{strings.ReplaceAll(peer.Name, "/", "") + "/" + peer.Address()})
 }
 
 // draw draws some of the other members at random, and returns those that the original does not list.

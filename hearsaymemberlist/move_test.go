@@ -169,3 +169,45 @@ func TestModeAloneSendsOnlyDatagramsOfHearsay(t *testing.T) {
 		c.expectNone("[ERR]")
 	})
 }
+
+// The first node of a cluster often has no seeds, and relies on the others to find it.
+func TestSkippedStepIsFoundWithoutAJoin(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.kill(c.form(times(4, Alone)...)[0])
+		back := c.create("n1", 1, plain)
+		c.await(patience, "the error", func(p *program) bool { return p == back || p.has("a step was skipped") })
+		c.awaitComplete()
+		c.expectBroadcast("after the skip")
+	})
+}
+
+func TestMetaOfAMemberThatIsPlainAgainDoesNotWaitForItsDeathInHearsay(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.kill(c.form(times(4, Both)...)[0])
+		c.configure = func(p *program) { p.meta = "new" }
+		c.start("n1", 1, plain)
+		c.await(2500*time.Millisecond, "the new Meta", c.isComplete)
+	})
+}
+
+// Each Join sends all state. If each node repaired each gap, an overloaded cluster would never recover.
+func TestRepairsOfAClusterTakeAboutOneJoinInEachProbeInterval(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.configure = func(p *program) { p.conf.PushPullInterval = 0 }
+		all := c.form(times(12, Both)...)
+		c.kill(all[0])
+		c.start("n1", 21, Both) // the original refuses the new address for half a minute
+		streams := 0
+		c.setLoss(func(_, to string, packet []byte) bool {
+			if packet == nil && to == addressAt(21) {
+				streams++
+			}
+			return false
+		})
+		time.Sleep(20 * time.Second)
+		c.setLoss(nil)
+		if streams == 0 || streams > 60 {
+			c.Errorf("%d joins in 20 probe intervals", streams)
+		}
+	})
+}

@@ -26,21 +26,19 @@ const (
 
 // Options are the settings that memberlist.Config has no field for. The zero value is valid.
 type Options struct {
-	// Mode is by default the value of the environment variable HEARSAY_MEMBERLIST, and Both without it.
+	// Mode is Both by default. The environment variable HEARSAY_MEMBERLIST overrides it.
 	Mode Mode
 	// Config has further settings of the hearsay node, such as Zone or Services. NodeID, Cluster, Transport and Advertise
 	// must be empty. They come from memberlist.Config, as do the intervals, PauseTolerance and Logger by default.
 	Config hearsay.Config
 }
 
-const (
-	minProbe, maxProbe, maxPauseProbes = 10 * time.Millisecond, time.Minute, 100 // the limits of hearsay's timers
-	framing                            = 64                                      // bytes of a packet besides label and envelope
-)
+// The limits of hearsay's timers, and the bytes of its packets besides the label and the envelope.
+const minProbe, maxProbe, maxPauseProbes, framing = 10 * time.Millisecond, time.Minute, 100, 64
 
 // resolve fills in the mode, and returns the reason why a node cannot start with the options and conf.
 func (o *Options) resolve(conf *memberlist.Config) error {
-	o.Mode = cmp.Or(o.Mode, Mode(os.Getenv("HEARSAY_MEMBERLIST")), Both)
+	o.Mode = cmp.Or(Mode(os.Getenv("HEARSAY_MEMBERLIST")), o.Mode, Both)
 	switch c := o.Config; {
 	case o.Mode != Both && o.Mode != Alone:
 		return fmt.Errorf("the mode is %q: set HEARSAY_MEMBERLIST or Options.Mode to both or alone", o.Mode)
@@ -68,11 +66,8 @@ func (o Options) hearsayConfig(conf *memberlist.Config, on *conn, keys *udp.Keyr
 	c.Services = maps.Collect(maps.All(c.Services))
 	c.Services[serviceName] = self.String()
 	probe := cmp.Or(c.ProbeInterval, min(max(cmp.Or(conf.ProbeInterval, time.Second), minProbe), maxProbe))
-	pause := probe * time.Duration(min(conf.SuspicionMult-1, maxPauseProbes))
-	if o.Mode == Both {
-		pause -= max(conf.ProbeTimeout, 0) // the original's Ping, which confirms a death, waits this long
-	}
-	c.ProbeInterval, c.PauseTolerance = probe, cmp.Or(c.PauseTolerance, max(pause, probe))
+	c.PauseTolerance = cmp.Or(c.PauseTolerance, probe*time.Duration(min(max(conf.SuspicionMult-1, 1), maxPauseProbes)))
+	c.ProbeInterval, c.QuickReturn = probe, true // in the original, a member is back as soon as it answers
 	c.GossipInterval = cmp.Or(c.GossipInterval, max(min(cmp.Or(conf.GossipInterval, probe), probe/5), time.Millisecond))
 	return c
 }

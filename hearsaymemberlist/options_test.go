@@ -30,8 +30,8 @@ func TestCreateNamesWhatIsWrongAndLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestEnvironmentSelectsTheModeUnlessOptionsDo(t *testing.T) {
-	for _, test := range []struct{ variable, option, want Mode }{{"", "", Both}, {Alone, "", Alone}, {Alone, Both, Both}} {
+func TestEnvironmentOverridesTheMode(t *testing.T) {
+	for _, test := range []struct{ variable, option, want Mode }{{"", "", Both}, {Alone, "", Alone}, {"", Alone, Alone}, {Both, Alone, Both}} {
 		t.Setenv("HEARSAY_MEMBERLIST", string(test.variable))
 		simulate(t, func(c *cluster) {
 			node := c.create("n1", 1, test.option).bridge().Node()

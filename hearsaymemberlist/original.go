@@ -16,10 +16,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-const (
-	hearsayBit = 0x80                 // in DelegateProtocolMax: the node has hearsay
-	keyPrefix  = "hearsay-memberlist" // is hashed with a key of the original, so that no key serves two ciphers
-)
+// hearsayBit in DelegateProtocolMax says that a node has hearsay.
+const hearsayBit = 0x80
 
 var errKeptByHearsay = errors.New("hearsay keeps this member")
 
@@ -75,7 +73,7 @@ func (m *Memberlist) followKeys() bool {
 	all := m.conf.Keyring.GetKeys()
 	for i, key := range all {
 		if i < 2 || len(all)-i <= udp.MaxKeys-2 { // the keys of a rotation are among these
-			derived = append(derived, sha256.Sum256(append([]byte(keyPrefix), key...)))
+			derived = append(derived, sha256.Sum256(append([]byte("hearsay-memberlist"), key...))) // no key serves two ciphers
 		}
 	}
 	return len(derived) > 0 && m.keys.Replace(derived[0], derived[1:]...) == nil
@@ -90,15 +88,15 @@ func (m *Memberlist) admit(peer netip.AddrPort, isSender bool) (name string, ok 
 	return known.name, m.followKeys() && (isSender || !known.isPlain)
 }
 
-// meet joins hearsay with up to three strangers. In the mode Alone, nothing else would join the node with another cluster.
-// It then waits longer, and a failure is that of Join.
-func (m *Memberlist) meet() {
-	view, addresses, isNeeded := m.node.View(), []string{}, false
+// meet joins hearsay with up to three strangers, if that is due: for a Join, and otherwise for about one node of a cluster in
+// each probe interval. In the mode Alone, nothing else merges two clusters. It then waits longer, and a failure is that of Join.
+func (m *Memberlist) meet(isDue bool) {
+	view, addresses, isNeeded, isJoin := m.node.View(), []string{}, false, m.joins.Load() > 0
 	for id, address := range m.table.strangers.Range {
 		// The other node of a Join can be in the view before its state and its members are.
-		if known, isKnown := view.Get(id.(string)); isPresent(known) && (m.joins.Load() == 0 || len(addresses) > 0) || m.hasLeft.Load() {
+		if known, isKnown := view.Get(id.(string)); m.hasLeft.Load() || isKnown && !isDue && !isJoin || isPresent(known) && (!isJoin || len(addresses) > 0) {
 			m.table.strangers.Delete(id)
-		} else if len(addresses) < 3 {
+		} else if isDue && len(addresses) < 3 {
 			addresses, isNeeded = append(addresses, address.(string)), isNeeded || !m.isBoth.Load() && (!isKnown || view.Len() <= 1)
 			defer m.table.strangers.Delete(id) // until then, a concurrent Join waits for them too
 		}

@@ -24,11 +24,12 @@ const (
 // transport as a connection for udp.Config.Conn, which exchanges hearsay's datagrams with the nodes of [Create]. Of conf,
 // it uses the transport, the addresses and the label. The connection has no deadlines, and Close shuts the transport down.
 func NewPacketConn(conf *memberlist.Config) (net.PacketConn, error) {
-	p, err := openPort(conf, false)
+	p, err := openPort(conf)
 	if err != nil {
 		return nil, err
 	}
-	return &conn{p, func(netip.AddrPort, bool) (string, bool) { return "", true }, p.stop}, nil
+	go drain(p.stopped, p.StreamCh(), func(stream net.Conn) { stream.Close() }) // so that a Join of the original fails at once
+	return &conn{p, p.self, func(netip.AddrPort, bool) (string, bool) { return "", true }, p.stop}, nil
 }
 
 // port shares one transport between the original, for which it is a transport, and hearsay, which uses a conn.
@@ -44,17 +45,17 @@ type port struct {
 	open               context.Context         // ends with hearsay's side
 	close              context.CancelFunc
 	stop               func() error // shuts the transport down, once
+	stopped            chan struct{}
 
 	mu      sync.Mutex
 	waiting map[memberlist.Address][][]byte // frames; each entry has a goroutine
 }
 
 // openPort opens the transport of conf, and starts to read it. Like the original, it writes a chosen port into conf.
-// Without an original, the port closes all streams, so that a Join fails at once.
-func openPort(conf *memberlist.Config, hasOriginal bool) (*port, error) {
+func openPort(conf *memberlist.Config) (*port, error) {
 	p := &port{
 		Transport: conf.Transport, label: conf.Label, tag: sha256.Sum256([]byte(clusterOf(conf.Label))), waiting: map[memberlist.Address][][]byte{},
-		packets: make(chan *memberlist.Packet, queueLength), datagrams: make(chan *memberlist.Packet),
+		packets: make(chan *memberlist.Packet, queueLength), datagrams: make(chan *memberlist.Packet), stopped: make(chan struct{}),
 	}
 	for try := 1; p.Transport == nil; try++ {
 		t, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
@@ -68,13 +69,9 @@ func openPort(conf *memberlist.Config, hasOriginal bool) (*port, error) {
 			return nil, fmt.Errorf("could not set up network transport: %w", err)
 		}
 	}
-	stopped := make(chan struct{})
 	p.open, p.close = context.WithCancel(context.Background())
-	p.stop = sync.OnceValue(func() error { p.close(); defer close(stopped); return p.Transport.Shutdown() })
-	go drain(stopped, p.Transport.PacketCh(), p.split)
-	if !hasOriginal {
-		go drain(stopped, p.StreamCh(), func(stream net.Conn) { stream.Close() })
-	}
+	p.stop = sync.OnceValue(func() error { p.close(); defer close(p.stopped); return p.Transport.Shutdown() })
+	go drain(p.stopped, p.Transport.PacketCh(), p.split)
 	ip, number, err := p.FinalAdvertiseAddr(conf.AdvertiseAddr, conf.AdvertisePort)
 	if p.self = addressOf(&memberlist.Node{Addr: ip, Port: uint16(number)}); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to get final advertise address: %w", err), p.stop())
@@ -160,6 +157,7 @@ func (p *port) write(to memberlist.Address) {
 // conn is hearsay's side of a port.
 type conn struct {
 	port  *port
+	local netip.AddrPort                                                  // with the unspecified address of IPv6, hearsay sends to both families
 	admit func(peer netip.AddrPort, isSender bool) (name string, ok bool) // decides about each datagram
 	close func() error
 }
@@ -189,7 +187,7 @@ func (c *conn) WriteTo(b []byte, to net.Addr) (int, error) {
 }
 
 func (c *conn) Close() error                   { return c.close() }
-func (c *conn) LocalAddr() net.Addr            { return net.UDPAddrFromAddrPort(c.port.self) }
+func (c *conn) LocalAddr() net.Addr            { return net.UDPAddrFromAddrPort(c.local) }
 func (*conn) SetDeadline(time.Time) error      { return errors.ErrUnsupported }
 func (*conn) SetReadDeadline(time.Time) error  { return errors.ErrUnsupported }
 func (*conn) SetWriteDeadline(time.Time) error { return errors.ErrUnsupported }

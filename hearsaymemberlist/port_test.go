@@ -226,3 +226,26 @@ func TestNoGoroutineOrPortRemainsAfterShutdown(t *testing.T) {
 	}
 	testenv.Eventually(t, "the end of all goroutines", func() bool { return !remain() })
 }
+
+func TestMembersOfBothAddressFamiliesFormOneCluster(t *testing.T) {
+	testenv.Kernel(t)
+	probe, err := net.ListenPacket("udp", "[::1]:0")
+	if err != nil {
+		testenv.Unavailable(t, "this host has no IPv6: %v", err)
+	}
+	probe.Close()
+	var all []*program
+	for i, advertised := range []string{"127.0.0.1", "::1", "127.0.0.1"} {
+		p := newProgram(fmt.Sprint("n", i), Alone)
+		p.conf.BindAddr, p.conf.BindPort, p.conf.AdvertiseAddr, p.conf.SuspicionMult, p.conf.TCPTimeout = "::", 0, advertised, 100, testenv.Hung
+		if err := p.create(); err != nil {
+			t.Fatal(err)
+		}
+		defer p.Shutdown()
+		all = append(all, p)
+		if _, err := p.Join([]string{all[max(i-1, 0)].LocalNode().Address()}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	testenv.Eventually(t, "one cluster", func() bool { return all[0].NumMembers() == 3 && all[1].NumMembers() == 3 && all[2].NumMembers() == 3 })
+}

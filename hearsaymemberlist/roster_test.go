@@ -345,3 +345,39 @@ func TestShutdownDoesNotWaitForABlockedDelegate(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// By default, hearsay keeps a member out for a minute after its second death.
+func TestMemberIsBackSoonAfterEachOutage(t *testing.T) {
+	inModes(t, func(c *cluster, mode Mode) {
+		all := c.form(times(5, mode)...)
+		for range 3 {
+			c.setLoss(func(from, to string, _ []byte) bool { return from == addressAt(1) || to == addressAt(1) })
+			c.await(crashLimit, "the death", func(p *program) bool { return p == all[0] || p.NumMembers() == 4 })
+			c.setLoss(nil)
+			c.await(14*time.Second, "the return", c.isComplete)
+			time.Sleep(30 * time.Second)
+		}
+	})
+}
+
+// Placements need equal timers on all members, also on those that have dropped memberlist.
+func TestDoctorFindsNothingInTheMiddleOfAStep(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		node := c.form(Both, Alone, Both)[0].bridge().Node()
+		if diagnosis, err := node.Diagnose(c.Context()); err != nil || len(diagnosis.Findings) > 0 || len(diagnosis.Examined) != 3 {
+			c.Errorf("got %+v, %v", diagnosis, err)
+		}
+	})
+}
+
+func TestDeadMemberIsForgottenWhenAnotherHasItsAddress(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		old := c.form(times(4, Alone)...)[3]
+		c.kill(old)
+		c.start("other", old.host, Alone)
+		c.await(patience, "the removal", func(p *program) bool {
+			known, _ := p.bridge().Node().View().Get(old.bridge().Node().ID())
+			return known.Status != hearsay.StatusDead && c.isComplete(p)
+		})
+	})
+}

@@ -22,39 +22,37 @@ var (
 		Remedy: "restart the program with the key"}
 )
 
-// reviewer returns the work of each probe interval: it repeats what has failed, and tells the operator how far the move is.
-func (m *Memberlist) reviewer(atStart Mode) func() {
-	last := ""
-	return func() {
-		m.roster.wake()
-		view, n := m.node.View(), map[string]float64{"plain": 0, "both": 0, "alone": 0, "without": 0, "unknown": 0}
-		for _, shown := range m.roster.members() {
-			if n[cmp.Or(string(shown.mode), "plain")]++; shown.mode == Both && !shown.isListed && m.isBoth.Load() {
-				n["unknown"]++
-			}
+// review runs in each probe interval. It repeats what has failed, and tells the operator how far the move is.
+func (m *Memberlist) review(atStart Mode) {
+	m.roster.wake()
+	view, n := m.node.View(), map[string]float64{"plain": 0, "both": 0, "alone": 0, "without": 0, "unknown": 0}
+	for _, shown := range m.roster.members() {
+		if n[cmp.Or(string(shown.mode), "plain")]++; shown.mode == Both && !shown.isListed && m.isBoth.Load() {
+			n["unknown"]++
 		}
-		for known := range view.Members() {
-			if _, ok := known.Service(serviceName); !ok && isPresent(known) {
-				n["without"]++
-			}
+	}
+	for known := range view.Members() {
+		if _, ok := known.Service(serviceName); !ok && isPresent(known) {
+			n["without"]++
 		}
-		report, level := hearsay.Report{Gauges: n}, "INFO"
-		line := fmt.Sprintf("members: %v plain, %v both, %v alone, %v without memberlist; %v unknown to memberlist", n["plain"], n["both"], n["alone"], n["without"], n["unknown"])
-		if !m.followKeys() {
-			report.Findings, level, line = []hearsay.Finding{lateKey}, "ERR", lateKey.Problem+": "+lateKey.Remedy
-		} else if atStart == Alone && m.isBoth.Load() {
-			report.Findings = []hearsay.Finding{skippedStep}
-		}
-		if m.node.Report("memberlist", report); line != last && !m.hasLeft.Load() {
-			last = line
-			m.logf(level, "%s", line)
-		}
-		// A member that runs plain memberlist now, or an earlier process with this name, must not count for a majority.
-		for gone := range view.Gone() {
-			address, _ := gone.Service(serviceName)
-			if gone.Status == hearsay.StatusDead && (m.table.contact(address).isPlain || address != m.port.self && gone.ID == idOf(m.conf.Name, address)) {
-				_ = m.node.Forget(gone.ID) // it fails if that is done
-			}
+	}
+	report, level := hearsay.Report{Gauges: n}, "INFO"
+	line := fmt.Sprintf("members: %v plain, %v both, %v alone, %v without memberlist; %v unknown to memberlist", n["plain"], n["both"], n["alone"], n["without"], n["unknown"])
+	if !m.followKeys() {
+		report.Findings, level, line = []hearsay.Finding{lateKey}, "ERR", line+"; "+lateKey.Problem+": "+lateKey.Remedy
+	} else if atStart == Alone && m.isBoth.Load() {
+		report.Findings = []hearsay.Finding{skippedStep}
+	}
+	if m.node.Report("memberlist", report); line != m.lastLine && !m.hasLeft.Load() {
+		m.lastLine = line
+		m.logf(level, "%s", line)
+	}
+	// A dead member must not count for a majority if another process has its address, or this one its name.
+	for gone := range view.Gone() {
+		address, _ := gone.Service(serviceName)
+		if gone.Status == hearsay.StatusDead && gone.ID != m.node.ID() &&
+			(m.table.contact(address).isPlain || view.SharesAddress(gone) != "" || gone.ID == idOf(m.conf.Name, address)) {
+			_ = m.node.Forget(gone.ID) // it fails if that is done
 		}
 	}
 }

@@ -3,7 +3,6 @@
 package memberlist
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
@@ -17,7 +16,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -59,11 +57,6 @@ func fromHearsay(id string, address netip.AddrPort, state *hearsay.Metadata) (me
 	}}, true
 }
 
-func encodeNode(n *memberlist.Node) string {
-	b := append(appendField(nil, []byte(n.Name)), n.PMin, n.PMax, n.PCur, n.DMin, n.DMax, n.DCur)
-	return base64.StdEncoding.EncodeToString(append(b, n.Meta...))
-}
-
 // isPresent reports whether a member of hearsay's view would be one in the original.
 func isPresent(m hearsay.Member) bool { return m.Status.Live() && m.Status != hearsay.StatusLeaving }
 
@@ -83,7 +76,7 @@ func clusterOf(label string) string { return fit("memberlist/" + label) }
 
 // fit returns a text as it is if hearsay accepts it as a name, and otherwise its start and its hash.
 func fit(text string) string {
-	if len(text) <= transport.MaxNameBytes && utf8.ValidString(text) {
+	if len(text) <= transport.MaxNameBytes && text == strings.ToValidUTF8(text, "") {
 		return text
 	}
 	hash := fmt.Sprintf("#%.8x", sha256.Sum256([]byte(text)))
@@ -151,6 +144,9 @@ func (m *Memberlist) reconcile() {
 	for name, last := range r.shown {
 		if _, stays := holders[name]; !stays {
 			m.show(last, member{})
+			if known, _ := m.node.View().Get(last.id); known.Status == hearsay.StatusDead && !last.isListed {
+				go m.ping(last, func() { m.joinOriginal(last) }) // it is back as plain memberlist, and has no seeds
+			}
 		}
 	}
 	for name, next := range holders {
@@ -178,15 +174,16 @@ func (m *Memberlist) claims() (claims []member) {
 	}
 	for _, value := range m.table.listed.Range {
 		claim := value.(member)
-		if known, ok := decoded[claim.id]; ok {
+		if known, ok := decoded[claim.id]; ok && !m.table.contact(addressOf(claim.Node)).isPlain {
 			known.isListed = true
 			decoded[claim.id] = known
 		} else if claim.id == m.node.ID() {
 			claim.mode = map[bool]Mode{false: Alone, true: Both}[m.isBoth.Load()]
 			_ = states.SetLabelsEntry(modeLabel, string(claim.mode)) // both fail only after the end of the node
-			_ = states.SetLabelsEntry(nodeLabel, encodeNode(claim.Node))
+			b := append(appendField(nil, []byte(claim.Name)), claim.PMin, claim.PMax, claim.PCur, claim.DMin, claim.DMax, claim.DCur)
+			_ = states.SetLabelsEntry(nodeLabel, base64.StdEncoding.EncodeToString(append(b, claim.Meta...)))
 			claims = append(claims, claim)
-		} else if m.stillRuns(claim, view) {
+		} else if delete(decoded, claim.id); m.stillRuns(claim, view) {
 			claims = append(claims, claim)
 		}
 	}
@@ -230,11 +227,7 @@ func (m *Memberlist) ask(claim member) *question {
 	} else if !q.yes.Load() && m.running.Err() == nil && !q.isOpen.Swap(true) {
 		go func() {
 			defer q.isOpen.Store(false)
-			ping := func() {
-				if _, err := m.Ping(claim.Name, net.UDPAddrFromAddrPort(addressOf(claim.Node))); err == nil && !q.yes.Swap(true) {
-					m.roster.wake()
-				}
-			}
+			ping := func() { m.ping(claim, func() { q.yes.Store(true); m.roster.wake() }) }
 			defer time.AfterFunc(m.conf.ProbeTimeout*9/10, ping).Stop() // for a process that has started meanwhile
 			if ping(); !q.yes.Load() && !q.no.Swap(true) {
 				m.roster.wake()
@@ -242,6 +235,12 @@ func (m *Memberlist) ask(claim member) *question {
 		}()
 	}
 	return q
+}
+
+func (m *Memberlist) ping(claim member, onAnswer func()) {
+	if _, err := m.Ping(claim.Name, net.UDPAddrFromAddrPort(addressOf(claim.Node))); err == nil {
+		onAnswer()
+	}
 }
 
 // accepts applies the program's rules to a member.
@@ -255,7 +254,7 @@ func (m *Memberlist) accepts(claim member) error {
 }
 
 // isSame reports whether the original would report no change from one member to the other.
-func isSame(a, b member) bool { return a.id == b.id && bytes.Equal(a.Meta, b.Meta) }
+func isSame(a, b member) bool { return a.id == b.id && slices.Equal(a.Meta, b.Meta) }
 
 // show makes one change, and tells the program. A member without a Node stands for none.
 func (m *Memberlist) show(last, next member) {
