@@ -22,6 +22,9 @@ import (
 const (
 	// MaxSize is the greatest number of members. It leaves some addresses for members that move.
 	MaxSize = 240
+	// joinBatch is the number of members that join at once. One by one, each join would cause a round
+	// of gossip of its own. All at once, they would overload a machine with few cores.
+	joinBatch = 8
 	// port is below the range of ephemeral ports, so nothing takes it while its member is down.
 	port = 17946
 	// countsPrefix begins the line in which the bridge logs how many members run in each mode.
@@ -63,34 +66,57 @@ func (c *Cluster) NewAddress() string {
 }
 
 // Fill starts a member for each mode in an empty cluster, and returns when it passes [Cluster.Check].
-// All join the first one at once, so that one packet carries the news of many joins.
 func (c *Cluster) Fill(modes []Mode) error {
-	c.Members = make([]*Process, len(modes))
-	for index, mode := range modes {
-		if err := c.start(index, mode, c.NewAddress()); err != nil {
+	for batch := range slices.Chunk(modes, joinBatch) {
+		if err := c.add(batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add lets new members join the first one at once.
+func (c *Cluster) add(modes []Mode) error {
+	first := max(len(c.Members), 1)
+	for _, mode := range modes {
+		c.Members = append(c.Members, nil)
+		if err := c.start(len(c.Members)-1, mode, c.NewAddress()); err != nil {
 			return err
 		}
 	}
 	seed, failures := c.Members[0], make([]error, len(modes))
-	seed.Joined = time.Now().UnixNano()
+	seed.Joined = seed.Started
 	var joining sync.WaitGroup
-	for i, p := range c.Members[1:] {
+	for i, p := range c.Members[first:] {
 		joining.Go(func() { _, failures[i] = p.join(seed) })
 	}
 	joining.Wait()
 	if err := errors.Join(failures...); err != nil {
 		return err
 	}
-	// The gossip about so many joins can miss a member, and memberlist's periodic exchange of state
-	// would take minutes to repair that.
-	for _, p := range c.Members[1:] {
-		if c.checkAlive(p) != nil {
-			if _, err := p.Do(control.Join, seed.Address); err != nil {
+	return c.Settle()
+}
+
+// Settle returns when the cluster passes [Cluster.Check]. A member that fails the check for three
+// seconds joins another one again: memberlist's gossip can miss a member, and its periodic exchange
+// of state would take minutes to repair that.
+func (c *Cluster) Settle() error {
+	began := time.Now()
+	return Eventually(func() error {
+		for _, p := range c.Members {
+			if err := c.checkMember(p); err != nil {
+				if time.Since(began) > 3*time.Second {
+					other := c.Members[0]
+					if p == other {
+						other = c.Members[len(c.Members)-1]
+					}
+					p.Do(control.Join, other.Address) // the next check shows the result
+				}
 				return err
 			}
 		}
-	}
-	return Eventually(c.Check)
+		return nil
+	})
 }
 
 // Restart starts a new process for the member with an index, whose last process has stopped, and lets
@@ -114,29 +140,32 @@ func (c *Cluster) start(index int, mode Mode, address string) error {
 // Check returns nil if each member shows all members as alive, and each member on the bridge has
 // last logged the true number of members in each mode. The manual asks for this before each step.
 func (c *Cluster) Check() error {
-	count := map[Mode]int{}
 	for _, p := range c.Members {
-		count[p.Mode]++
-	}
-	want := fmt.Sprintf("%s%d plain, %d both, %d alone, 0 without memberlist; 0 unknown to memberlist",
-		countsPrefix, count[Plain], count[Both], count[Alone])
-	for _, p := range c.Members {
-		if err := c.checkAlive(p); err != nil {
+		if err := c.checkMember(p); err != nil {
 			return err
-		}
-		if got := lastCounts(p); p.Mode != Plain && got != want {
-			return fmt.Errorf("%v has last logged %q, want %q", p, got, want)
 		}
 	}
 	return nil
 }
 
-func (c *Cluster) checkAlive(p *Process) error {
+func (c *Cluster) checkMember(p *Process) error {
 	alive, err := p.Do(control.CountAlive, "")
-	if err == nil && int(alive.Number) != len(c.Members) {
-		err = fmt.Errorf("%v shows %d of %d members as alive", p, alive.Number, len(c.Members))
+	if err != nil {
+		return err
 	}
-	return err
+	if int(alive.Number) != len(c.Members) {
+		return fmt.Errorf("%v shows %d of %d members as alive", p, alive.Number, len(c.Members))
+	}
+	count := map[Mode]int{}
+	for _, other := range c.Members {
+		count[other.Mode]++
+	}
+	want := fmt.Sprintf("%s%d plain, %d both, %d alone, 0 without memberlist; 0 unknown to memberlist",
+		countsPrefix, count[Plain], count[Both], count[Alone])
+	if got := lastCounts(p); p.Mode != Plain && got != want {
+		return fmt.Errorf("%v has last logged %q, want %q", p, got, want)
+	}
+	return nil
 }
 
 func lastCounts(p *Process) string {

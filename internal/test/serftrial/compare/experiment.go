@@ -22,6 +22,9 @@ const (
 	newsLimit  = 10 * time.Second
 	crashLimit = time.Minute
 
+	// stalledMembers does not grow with the cluster: the news about many more would overload a machine
+	// with few cores, and so starve all.
+	stalledMembers = 4
 	// A starved member stands still for starvedStop and runs for starvedRun, starvedRounds times.
 	starvedStop   = 2 * time.Second
 	starvedRun    = 20 * time.Millisecond
@@ -53,19 +56,16 @@ func (e experiment) run() error {
 			}
 		}
 	}
-	if err := e.stall(starvedRounds, starvedStop, starvedHealthy, starvedStalled); err != nil {
-		return err
-	}
-	if err := e.stall(1, longStop, pausedHealthy, pausedStalled); err != nil {
-		return err
-	}
-	// This is last, and ends with the first miss: the cluster may never accept the member again.
+	// The first miss ends these samples, since each further one would take the whole limit.
 	for i := 0; i < *samples && !slices.Contains(e.values[moveSeen], math.Inf(1)); i++ {
 		if err := e.move(e.pick()); err != nil {
 			return err
 		}
 	}
-	return nil
+	if err := e.stall(starvedRounds, starvedStop, starvedHealthy, starvedStalled); err != nil {
+		return err
+	}
+	return e.stall(1, longStop, pausedHealthy, pausedStalled)
 }
 
 // pick returns a random member other than the seed, at a random instant of the probe interval.
@@ -161,28 +161,37 @@ func (e experiment) bringBack(member int) error {
 	p := e.Members[member]
 	e.add(joinTime, took.Seconds())
 	e.add(returnSeen, e.untilAllSee(p, p.Started, newsLimit, func(r control.Report) bool { return r.Kind == control.Joined }))
-	return serftrial.Eventually(e.Check)
+	return e.Settle()
 }
 
-// move kills a member, and starts it at once at a new address.
+// move kills a member, and starts it at once at a new address. If the cluster does not accept that,
+// the member returns to its old one.
 func (e experiment) move(member int) error {
-	if err := e.Members[member].Kill(); err != nil {
+	old := e.Members[member]
+	if err := old.Kill(); err != nil {
 		return err
 	}
 	if _, err := e.Restart(member, e.mode, e.NewAddress(), 0); err != nil {
 		return err
 	}
 	p := e.Members[member]
-	e.add(moveSeen, e.untilAllSee(p, p.Started, newsLimit, func(r control.Report) bool {
+	seconds := e.untilAllSee(p, p.Started, newsLimit, func(r control.Report) bool {
 		return r.Address == p.Address && (r.Kind == control.Joined || r.Kind == control.Updated)
-	}))
-	return nil
+	})
+	if e.add(moveSeen, seconds); math.IsInf(seconds, 1) {
+		if err := p.Kill(); err != nil {
+			return err
+		}
+		if _, err := e.Restart(member, e.mode, old.Address, 0); err != nil {
+			return err
+		}
+	}
+	return e.Settle()
 }
 
-// stall stops a quarter of the members again and again, and counts the members that anybody reports
-// as failed.
+// stall stops some members again and again, and counts the members that anybody reports as failed.
 func (e experiment) stall(rounds int, stop time.Duration, ofHealthy, ofStalled *metric) error {
-	stalled, healthy := e.Members[e.size-e.size/4:], e.Members[:e.size-e.size/4]
+	stalled, healthy := e.Members[e.size-stalledMembers:], e.Members[:e.size-stalledMembers]
 	began := time.Now().UnixNano()
 	for range rounds {
 		for _, p := range stalled {
@@ -195,7 +204,7 @@ func (e experiment) stall(rounds int, stop time.Duration, ofHealthy, ofStalled *
 		time.Sleep(starvedRun)
 	}
 	time.Sleep(lateReports)
-	if err := serftrial.Eventually(e.Check); err != nil {
+	if err := e.Settle(); err != nil {
 		return err
 	}
 	e.add(ofHealthy, e.countFailed(healthy, began))

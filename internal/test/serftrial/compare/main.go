@@ -16,7 +16,7 @@ import (
 )
 
 // minSize leaves healthy members beside the starved ones.
-const minSize = 4
+const minSize = 2 * stalledMembers
 
 var (
 	sizeList = flag.String("n", "16,128", "sizes of the clusters")

@@ -31,10 +31,10 @@ var (
 	leaveSeen      = &metric{"all see a graceful leave, s", 1, 2, newsLimit}
 	returnSeen     = &metric{"all see a return at the old address, s", 1, 2, newsLimit}
 	joinTime       = &metric{"`Join` returns, ms", 1e-3, 0, serftrial.Hung}
-	starvedHealthy = &metric{"a quarter is starved: healthy members reported as failed", 1, 0, 0}
-	starvedStalled = &metric{"a quarter is starved: starved members reported as failed", 1, 0, 0}
-	pausedHealthy  = &metric{fmt.Sprintf("a quarter pauses for %g s: healthy members reported as failed", longStop.Seconds()), 1, 0, 0}
-	pausedStalled  = &metric{fmt.Sprintf("a quarter pauses for %g s: paused members reported as failed", longStop.Seconds()), 1, 0, 0}
+	starvedHealthy = &metric{"4 are starved: healthy members reported as failed", 1, 0, 0}
+	starvedStalled = &metric{"4 are starved: starved members reported as failed", 1, 0, 0}
+	pausedHealthy  = &metric{"4 pause for 6 s: healthy members reported as failed", 1, 0, 0}
+	pausedStalled  = &metric{"4 pause for 6 s: paused members reported as failed", 1, 0, 0}
 	heapSize       = &metric{"heap of a process after a collection, MiB", 1 << 20, 2, 0}
 	residentSize   = &metric{"resident memory of a process, MiB", 1 << 20, 1, 0}
 	idleCPU        = &metric{"CPU of an idle process, ms/s", 1e-3, 2, 0}
