@@ -48,7 +48,13 @@ var suites = []suite{
 		module: "serf", path: "github.com/hashicorp/serf/cmd/serf/command/agent",
 		omitted: map[string]string{"TestSyslogFilter": "it writes to the machine's syslog, and does not use memberlist"},
 	},
-	{module: "serf", path: "github.com/hashicorp/serf/cmd/serf/command"},
+	{
+		module: "serf", path: "github.com/hashicorp/serf/cmd/serf/command",
+		exceptions: []exception{
+			{test: "TestForceLeaveCommandRun_prune", outcome: failed,
+				because: "it does not wait for the goroutine of serf that prunes the member, and fails as often without the bridge"},
+		},
+	},
 	{module: "alertmanager", path: "github.com/prometheus/alertmanager/cluster"},
 	{
 		module: "dskit", path: "github.com/grafana/dskit/kv/memberlist", tags: "grafana_memberlist",
