@@ -36,8 +36,9 @@ func parseOutcomes(printed string) map[string]outcome {
 // result is what a run has produced.
 type result struct {
 	// tests had to run.
-	tests    []string
-	outcomes map[string]outcome
+	tests []string
+	// printed is their output.
+	printed string
 	// created is the number of calls of the bridge's Create.
 	created int
 	// exit is the error of the process, and problem an error in examining it.
@@ -49,11 +50,11 @@ type result struct {
 // judge returns a report, and whether the run counts as passed.
 func (r result) judge(s suite, on string) (report string, ok bool) {
 	var notes, faults []string
-	counts := make(map[outcome]int)
+	outcomes, counts := parseOutcomes(r.printed), make(map[outcome]int)
 	for _, test := range r.tests {
-		o := cmp.Or(r.outcomes[test], missing)
+		o := cmp.Or(outcomes[test], missing)
 		counts[o]++
-		if because := s.excuse(test, o, on); because != "" {
+		if because := s.excuse(test, o, on, r.printed); because != "" {
 			notes = append(notes, fmt.Sprintf("allowed: %s %s: %s", o, test, because))
 		} else if o == failed || o == skipped {
 			faults = append(faults, fmt.Sprintf("%s %s", o, test))

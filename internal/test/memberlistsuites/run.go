@@ -33,7 +33,7 @@ func (r run) execute(prefix []string) result {
 
 	began := time.Now()
 	printed, err := command.CombinedOutput()
-	res := result{tests: r.program.tests, outcomes: parseOutcomes(string(printed)), exit: err, took: time.Since(began), logFile: logFile}
+	res := result{tests: r.program.tests, printed: string(printed), exit: err, took: time.Since(began), logFile: logFile}
 	res.problem = os.WriteFile(logFile, printed, 0o666)
 	if res.problem == nil && r.on != plain {
 		res.created, res.problem = callsOfCreate(replacementFolder, profile)

@@ -3,6 +3,7 @@ package main
 import (
 	"path"
 	"slices"
+	"strings"
 )
 
 // What the tests run on: memberlist itself, or a mode of the bridge.
@@ -33,7 +34,9 @@ type exception struct {
 	test    string
 	outcome outcome
 	// on limits the exception to plain memberlist or to modes of the bridge. nil means all.
-	on      []string
+	on []string
+	// symptom is a text that the output of the run must contain. It keeps the exception from hiding other failures.
+	symptom string
 	because string
 }
 
@@ -51,7 +54,7 @@ var suites = []suite{
 	{
 		module: "serf", path: "github.com/hashicorp/serf/cmd/serf/command",
 		exceptions: []exception{
-			{test: "TestForceLeaveCommandRun_prune", outcome: failed,
+			{test: "TestForceLeaveCommandRun_prune", outcome: failed, symptom: "should have 1 members",
 				because: "it does not wait for the goroutine of serf that prunes the member, and fails as often without the bridge"},
 		},
 	},
@@ -62,6 +65,10 @@ var suites = []suite{
 		// AcquireWriterTimeout of dskit's transport at 0, so that it drops many packets. memberlist
 		// then gets by with its streams, but hearsay has only packets.
 		modes: []string{both},
+		exceptions: []exception{
+			{test: "TestJoinMembersWithRetryBackoff", outcome: failed, symptom: "bind: address already in use",
+				because: "it binds ports seconds after it has found them free, and another test has taken one"},
+		},
 	},
 }
 
@@ -77,9 +84,9 @@ func (s suite) runsOn(chosen []string) []string {
 }
 
 // excuse returns the reason why a test may have an outcome, or "".
-func (s suite) excuse(test string, o outcome, on string) string {
+func (s suite) excuse(test string, o outcome, on, printed string) string {
 	for _, e := range s.exceptions {
-		if e.test == test && e.outcome == o && (e.on == nil || slices.Contains(e.on, on)) {
+		if e.test == test && e.outcome == o && (e.on == nil || slices.Contains(e.on, on)) && strings.Contains(printed, e.symptom) {
 			return e.because
 		}
 	}
