@@ -1,5 +1,4 @@
-// Package hearsaymemberlist moves a running cluster of hashicorp/memberlist to hearsay, node by node, and back.
-// A program changes one call, and the type of its result:
+// Package hearsaymemberlist moves a running cluster of hashicorp/memberlist to hearsay, node by node, and back:
 //
 //	list, err := hearsaymemberlist.Create(conf) // was memberlist.Create(conf)
 //

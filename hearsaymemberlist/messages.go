@@ -51,7 +51,7 @@ func (h hooks) MergeRemoteState(state []byte, isJoin bool) {
 		}
 		h.m.meet(true)
 	}
-	h.m.reconcile()
+	h.m.reconcile(false)
 	h.Delegate.MergeRemoteState(state, isJoin)
 }
 
@@ -129,7 +129,7 @@ func (m *Memberlist) send(method func(*memberlist.Node, []byte) error, to member
 // After a skipped step it joins all in the mode Alone, which so learn of plain memberlist before they take it for dead.
 func (m *Memberlist) visit() {
 	all := m.roster.members()
-	hasPlain := slices.ContainsFunc(all, func(p member) bool { return m.table.contact(addressOf(p.Node)).isPlain })
+	hasPlain := m.isBoth.Load() && slices.ContainsFunc(all, func(p member) bool { return m.table.contact(addressOf(p.Node)).isPlain })
 	isTurn := rand.N(max(len(slices.DeleteFunc(slices.Clone(all), func(p member) bool { return !p.isListed })), 1)) == 0
 	for i, peer := range all {
 		switch {

@@ -2,11 +2,8 @@ package hearsaymemberlist
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
 	"time"
 
@@ -36,22 +33,11 @@ type Options struct {
 // The limits of hearsay's timers, and the bytes of its packets besides the label and the envelope.
 const minProbe, maxProbe, maxPauseProbes, framing = 10 * time.Millisecond, time.Minute, 100, 64
 
-// resolve fills in the mode, and returns the reason why a node cannot start with the options and conf.
-func (o *Options) resolve(conf *memberlist.Config) error {
-	o.Mode = cmp.Or(Mode(os.Getenv("HEARSAY_MEMBERLIST")), o.Mode, Both)
-	switch c := o.Config; {
-	case o.Mode != Both && o.Mode != Alone:
-		return fmt.Errorf("the mode is %q: set HEARSAY_MEMBERLIST or Options.Mode to both or alone", o.Mode)
-	case c.NodeID != "" || c.Cluster != "" || c.Transport != nil || c.Advertise.IsValid() || c.Observer:
-		return errors.New("Options.Config has NodeID, Cluster, Transport, Advertise or Observer: remove it, because memberlist.Config decides these")
-	case conf.DelegateProtocolMax&hearsayBit != 0:
-		return fmt.Errorf("DelegateProtocolMax is %d: use versions below 128, because the top bit says that a node has hearsay", conf.DelegateProtocolMax)
-	}
-	return nil
-}
-
 // hearsayConfig translates conf for hearsay. keys are nil if conf has none.
 func (o Options) hearsayConfig(conf *memberlist.Config, on *conn, keys *udp.Keyring) hearsay.Config {
+	if bind, _ := netip.ParseAddr(conf.BindAddr); bind.IsUnspecified() {
+		on.local = netip.AddrPortFrom(netip.IPv6Unspecified(), on.local.Port())
+	}
 	t := udp.Config{Conn: on, Keys: keys, Insecure: keys == nil}
 	t.MaxDatagramBytes = min(max(conf.UDPBufferSize-framing-len(conf.Label), udp.MinMaxDatagramBytes), udp.DefaultMaxDatagramBytes)
 	if keys != nil && !conf.GossipVerifyIncoming {

@@ -31,9 +31,8 @@ const (
 type member struct {
 	*memberlist.Node // for the program; it never changes
 	id               string
-	isListed         bool              // the original has it
-	mode             Mode              // empty if hearsay does not show it
-	state            *hearsay.Metadata // from which it is decoded, or nil
+	isListed         bool // the original has it
+	mode             Mode // empty if hearsay does not show it
 }
 
 func fromOriginal(n *memberlist.Node) member {
@@ -44,12 +43,13 @@ func fromOriginal(n *memberlist.Node) member {
 
 // fromHearsay decodes the state of the member with an ID. It reports false if that is missing or invalid.
 func fromHearsay(id string, address netip.AddrPort, state *hearsay.Metadata) (member, bool) {
-	b, err := base64.StdEncoding.DecodeString(state.Labels[nodeLabel])
+	labels := cmp.Or(state, &hearsay.Metadata{}).Labels
+	b, err := base64.StdEncoding.DecodeString(labels[nodeLabel])
 	name, b, ok := cutField(b)
 	if err != nil || !ok || len(b) < 6 || len(b) > 6+memberlist.MetaMaxSize || idOf(string(name), address) != id {
 		return member{}, false
 	}
-	return member{id: id, mode: Mode(state.Labels[modeLabel]), state: state, Node: &memberlist.Node{
+	return member{id: id, mode: Mode(labels[modeLabel]), Node: &memberlist.Node{
 		Name: string(name), Addr: address.Addr().AsSlice(), Port: address.Port(),
 		PMin: b[0], PMax: b[1], PCur: b[2], DMin: b[3], DMax: b[4], DCur: b[5], Meta: b[6:],
 	}}, true
@@ -83,15 +83,18 @@ func fit(text string) string {
 
 // roster has the members that the program sees. They follow hearsay's view, and the original for all others.
 type roster struct {
-	changed   chan struct{}
-	accepting sync.Mutex // the original never calls the AliveDelegate concurrently
+	pending   sync.Map      // the names that have news
+	changed   chan struct{} // wakes the goroutine that settles them
+	accepting sync.Mutex    // the original never calls the AliveDelegate concurrently
 	// mu is held while the program is told of a change. So a reader that the change has woken waits for it, and then sees it.
 	mu    sync.RWMutex
 	shown map[string]member // by name
 
 	reconciling        sync.Mutex           // protects the rest, and orders the changes of shown
-	decoded            map[string]member    // from hearsay, by ID
-	asked, askedBefore map[string]*question // in this reconciliation and the last one, by ID
+	heard              map[string][]member  // the processes that hearsay shows, by name
+	names              map[string]string    // their names, by ID
+	asked, askedBefore map[string]*question // in this reconciliation and the last one
+	undecided          []string             // names for the next one
 }
 
 // question is whether a process answers the original's Ping. A yes is final. After a no, the node keeps asking.
@@ -109,17 +112,20 @@ func (r *roster) members() []member {
 	return all
 }
 
-func (r *roster) wake() {
+func (r *roster) wake(name string) {
+	r.pending.Store(name, true)
 	select {
 	case r.changed <- struct{}{}:
 	default:
 	}
 }
 
-// followHearsay wakes the roster after each change in hearsay. If that node ends by itself, the original leaves too.
+// followHearsay passes the changes in hearsay to the roster. If that node ends by itself, the original leaves too.
 func (m *Memberlist) followHearsay() {
 	if rosters, err := hearsay.Rosters(m.running, m.node, m.node.Metadata()); err == nil {
-		rosters(func(*hearsay.RosterView[hearsay.Metadata]) bool { m.roster.wake(); return true })
+		for view := range rosters {
+			m.reconcile(false, view.Changed()...)
+		}
 	}
 	if m.running.Err() == nil && !m.hasLeft.Load() {
 		m.logf("WARN", "the hearsay node has ended, so memberlist leaves too; restart the program to join again")
@@ -127,85 +133,104 @@ func (m *Memberlist) followHearsay() {
 	}
 }
 
-// reconcile decides who holds each name, and tells the program of the differences.
-func (m *Memberlist) reconcile() {
-	r, holders := &m.roster, map[string]member{}
+// reconcile reads some members from hearsay, and then settles all names that are pending. With isFull it reads all: Join
+// cannot wait for followHearsay, and that skips a change which is undone at once.
+func (m *Memberlist) reconcile(isFull bool, ids ...string) {
+	r := &m.roster
 	r.reconciling.Lock()
 	defer r.reconciling.Unlock()
-	r.asked, r.askedBefore = map[string]*question{}, r.asked
-	for _, claim := range m.claims() {
-		if other, ok := holders[claim.Name]; ok {
-			claim = m.contest(other, claim)
-		}
-		holders[claim.Name] = claim
+	if isFull {
+		ids = slices.Collect(maps.Keys(r.names))
+		m.node.Members()(func(known hearsay.Member) bool { ids = append(ids, known.ID); return true })
 	}
-	for name, last := range r.shown {
-		if _, stays := holders[name]; !stays {
-			m.show(last, member{})
-			if known, _ := m.node.View().Get(last.id); known.Status == hearsay.StatusDead && !last.isListed {
-				go m.ping(last, func() { m.joinOriginal(last) }) // it is back as plain memberlist, and has no seeds
+	for _, id := range ids {
+		known, _ := m.node.View().Get(id)
+		address, runsOriginal := known.Service(serviceName)
+		isOld := func(claim member) bool { return claim.id == id }
+		if name, ok := r.names[id]; ok && !(runsOriginal && isPresent(known)) {
+			if r.heard[name] = slices.DeleteFunc(r.heard[name], isOld); len(r.heard[name]) == 0 {
+				delete(r.heard, name)
 			}
-		}
+			r.pending.Store(name, true)
+			delete(r.names, id)
+		} else if claim, ok := fromHearsay(id, address, m.node.Metadata().Shared(id, uint64(known.Generation))); ok && isPresent(known) {
+			r.names[id], r.heard[claim.Name] = claim.Name, append(slices.DeleteFunc(r.heard[claim.Name], isOld), claim)
+			r.pending.Store(claim.Name, true)
+			m.table.contacts.LoadOrStore(address, contact{name: claim.Name})
+		} // after a restart, the member stays as it is until its new state is there
 	}
-	for name, next := range holders {
-		if last := r.shown[name]; last != next && (isSame(last, next) || m.accepts(next) == nil) {
-			m.show(last, next)
-		}
+	for _, name := range r.undecided {
+		r.pending.Store(name, true)
+	}
+	r.asked, r.askedBefore, r.undecided = map[string]*question{}, r.asked, nil
+	for name := range r.pending.Range {
+		r.pending.Delete(name)
+		m.settle(name.(string))
 	}
 }
 
-// claims publishes this node, and returns the processes that run: first those that only the original shows.
-func (m *Memberlist) claims() (claims []member) {
-	view, states, decoded := m.node.View(), m.node.Metadata(), map[string]member{}
-	for known := range view.Members() {
-		claim := m.roster.decoded[known.ID] // after a restart, it stays until the new state is there
-		address, runsOriginal := known.Service(serviceName)
-		if state := states.Shared(known.ID, uint64(known.Generation)); state != nil && state != claim.state {
-			if next, ok := fromHearsay(known.ID, address, state); ok {
-				claim = next
-				m.table.contacts.LoadOrStore(address, contact{name: next.Name})
-			}
-		}
-		if claim.isListed = false; claim.Node != nil && runsOriginal && isPresent(known) && known.ID != m.node.ID() {
-			decoded[known.ID] = claim
-		}
+// settle decides who holds a name, and tells the program of a change.
+func (m *Memberlist) settle(name string) {
+	r, last, next := &m.roster, m.roster.shown[name], member{}
+	for _, claim := range m.claims(name) {
+		next = m.contest(next, claim)
 	}
-	for _, value := range m.table.listed.Range {
-		claim := value.(member)
-		if known, ok := decoded[claim.id]; ok && !m.table.contact(addressOf(claim.Node)).isPlain {
-			known.isListed = true
-			decoded[claim.id] = known
-		} else if claim.id == m.node.ID() {
-			claim.mode = map[bool]Mode{false: Alone, true: Both}[m.isBoth.Load()]
-			_ = states.SetLabelsEntry(modeLabel, string(claim.mode)) // both fail only after the end of the node
-			b := append(appendField(nil, []byte(claim.Name)), claim.PMin, claim.PMax, claim.PCur, claim.DMin, claim.DMax, claim.DCur)
-			_ = states.SetLabelsEntry(nodeLabel, base64.StdEncoding.EncodeToString(append(b, claim.Meta...)))
-			claims = append(claims, claim)
-		} else if delete(decoded, claim.id); m.stillRuns(claim, view) {
-			claims = append(claims, claim)
-		}
+	known, _ := m.node.View().Get(last.id)
+	_, runsOriginal := known.Service(serviceName)
+	awaitsState := next.Node == nil && runsOriginal && isPresent(known) && name != m.conf.Name
+	if awaitsState || next.Node != nil && !isSame(last, next) && m.accepts(next) != nil {
+		r.undecided = append(r.undecided, name)
+	} else if last != next {
+		m.show(last, next)
 	}
-	m.roster.decoded = decoded
-	return slices.AppendSeq(claims, maps.Values(decoded))
+	if next.Node == nil && known.Status == hearsay.StatusDead && !last.isListed {
+		go m.ping(last, func() { m.joinOriginal(last) }) // it may be back as plain memberlist, without seeds
+	}
+}
+
+// claims returns the running processes with a name. For that of this node, it also publishes the node.
+func (m *Memberlist) claims(name string) []member {
+	claims := slices.DeleteFunc(slices.Clone(m.roster.heard[name]), func(claim member) bool { return claim.id == m.node.ID() })
+	value, isListed := m.table.listed.Load(name)
+	listed, _ := value.(member)
+	i := slices.IndexFunc(claims, func(claim member) bool { return claim.id == listed.id })
+	switch {
+	case !isListed:
+	case listed.id == m.node.ID():
+		listed.mode = map[bool]Mode{false: Alone, true: Both}[m.isBoth.Load()]
+		b := append(appendField(nil, []byte(name)), listed.PMin, listed.PMax, listed.PCur, listed.DMin, listed.DMax, listed.DCur)
+		_ = m.node.Metadata().SetLabelsEntry(modeLabel, string(listed.mode)) // both fail only after the end of the node
+		_ = m.node.Metadata().SetLabelsEntry(nodeLabel, base64.StdEncoding.EncodeToString(append(b, listed.Meta...)))
+		return append(claims, listed)
+	case i >= 0 && m.table.contact(addressOf(listed.Node)).isPlain:
+		claims[i] = listed
+	case i >= 0:
+		claims[i].isListed = true
+	case m.stillRuns(listed):
+		return append(claims, listed)
+	}
+	return claims
 }
 
 // stillRuns decides about a member that the original lists and hearsay does not show. If it has gone for hearsay, it may
 // have returned as plain memberlist, of which this node has not heard yet. So it goes only when it also fails a Ping.
-func (m *Memberlist) stillRuns(claim member, view *hearsay.View) bool {
-	if known, isKnown := view.Get(claim.id); !isKnown || isPresent(known) || m.table.contact(addressOf(claim.Node)).isPlain {
+func (m *Memberlist) stillRuns(claim member) bool {
+	if known, isKnown := m.node.View().Get(claim.id); !isKnown || isPresent(known) || m.table.contact(addressOf(claim.Node)).isPlain {
 		return true
 	}
-	q := m.ask(claim)
+	q := m.ask(claim, "")
 	return q.yes.Load() || !q.no.Load() && m.roster.shown[claim.Name].id == claim.id
 }
 
 // contest returns the holder of a name that two processes claim. The one that is shown keeps it, unless only the other one
 // answers: that is a restart at a new address. If both answer, it is a conflict.
 func (m *Memberlist) contest(holder, other member) member {
-	if self := m.node.ID(); other.id == self || holder.id != self && other.id == m.roster.shown[other.Name].id {
+	if self := m.node.ID(); holder.Node == nil {
+		return other
+	} else if other.id == self || holder.id != self && other.id == m.roster.shown[other.Name].id {
 		holder, other = other, holder
 	}
-	first, second := m.ask(holder), m.ask(other)
+	first, second := m.ask(holder, other.id), m.ask(other, holder.id)
 	if !first.yes.Load() && first.no.Load() && second.yes.Load() {
 		return other
 	} else if first.yes.Load() && second.yes.Load() && !second.isReported && m.running.Err() == nil {
@@ -217,18 +242,21 @@ func (m *Memberlist) contest(holder, other member) member {
 	return holder
 }
 
-// ask returns the question about a process, and pings it if no Ping is on its way. A new result wakes the roster.
-func (m *Memberlist) ask(claim member) *question {
-	q := cmp.Or(m.roster.asked[claim.id], m.roster.askedBefore[claim.id], new(question))
-	if m.roster.asked[claim.id] = q; claim.id == m.node.ID() {
+// ask returns the question about a process, and pings it if no Ping is on its way. Each rival gets a new answer.
+func (m *Memberlist) ask(claim member, rival string) *question {
+	r, key := &m.roster, claim.id+rival
+	q := cmp.Or(r.asked[key], r.askedBefore[key], new(question))
+	if r.asked[key], r.undecided = q, append(r.undecided, claim.Name); claim.id == m.node.ID() {
 		q.yes.Store(true)
 	} else if !q.yes.Load() && m.running.Err() == nil && !q.isOpen.Swap(true) {
 		go func() {
 			defer q.isOpen.Store(false)
-			ping := func() { m.ping(claim, func() { q.yes.Store(true); m.roster.wake() }) }
-			defer time.AfterFunc(m.conf.ProbeTimeout*9/10, ping).Stop() // for a process that has started meanwhile
+			ping := func() { m.ping(claim, func() { q.yes.Store(true); m.roster.wake(claim.Name) }) }
+			for i := time.Duration(1); i < 10 && !q.no.Load(); i += 2 { // for a process that starts during the first wait
+				defer time.AfterFunc(m.conf.ProbeTimeout*i/10, ping).Stop()
+			}
 			if ping(); !q.yes.Load() && !q.no.Swap(true) {
-				m.roster.wake()
+				m.roster.wake(claim.Name)
 			}
 		}()
 	}
@@ -251,8 +279,7 @@ func (m *Memberlist) accepts(claim member) error {
 	return m.conf.Alive.NotifyAlive(claim.Node)
 }
 
-// isSame reports whether the original would report no change from one member to the other.
-func isSame(a, b member) bool { return a.id == b.id && slices.Equal(a.Meta, b.Meta) }
+func isSame(a, b member) bool { return a.id == b.id && slices.Equal(a.Meta, b.Meta) } // no event is due
 
 // show makes one change, and tells the program. A member without a Node stands for none.
 func (m *Memberlist) show(last, next member) {

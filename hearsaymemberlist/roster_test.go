@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -379,5 +380,22 @@ func TestDeadMemberIsForgottenWhenAnotherHasItsAddress(t *testing.T) {
 			known, _ := p.bridge().Node().View().Get(old.bridge().Node().ID())
 			return known.Status != hearsay.StatusDead && c.isComplete(p)
 		})
+	})
+}
+
+// A joining node has a member from the original. That one loses it, by old news, before hearsay has its state.
+func TestMemberStaysWhileItsStateIsOnTheWay(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		all := c.form(Both, Both)
+		m, other := all[0].bridge(), all[1].LocalNode()
+		c.setLoss(func(string, string, []byte) bool { return true })
+		m.roster.reconciling.Lock()
+		clear(m.roster.heard)
+		m.roster.reconciling.Unlock()
+		hooks{all[0], m}.NotifyLeave(other)
+		synctest.Wait()
+		c.expectNone("event: leave")
+		c.kill(all[1])
+		c.awaitComplete()
 	})
 }

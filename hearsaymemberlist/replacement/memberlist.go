@@ -7,10 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log"
+	"log/slog"
 	"math/rand/v2"
-	"net"
-	"net/netip"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -53,7 +54,8 @@ func Create(conf *memberlist.Config) (*Memberlist, error) { return Options{}.Cre
 // Create starts the original and a hearsay node on one port. It logs one warning with all settings of conf that hearsay
 // does not follow. As in the original, the node is alone until Join, and a chosen port and the keyring are written to conf.
 func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
-	m := &Memberlist{conf: conf, log: loggerOf(conf), roster: roster{shown: map[string]member{}, changed: make(chan struct{}, 1)}}
+	m := &Memberlist{conf: conf, log: loggerOf(conf)}
+	m.roster = roster{changed: make(chan struct{}, 1), shown: map[string]member{}, heard: map[string][]member{}, names: map[string]string{}}
 	if err := o.resolve(conf); err != nil {
 		return nil, fmt.Errorf("hearsaymemberlist: %w", err)
 	} else if m.port, err = openPort(conf); err != nil {
@@ -66,12 +68,9 @@ func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 		m.stop()
 		return nil, errors.Join(err, m.port.stop())
 	}
-	on := &conn{m.port, m.port.self, m.admit, func() error { m.port.close(); return nil }}
-	if net.ParseIP(conf.BindAddr).IsUnspecified() {
-		on.local = netip.AddrPortFrom(netip.IPv6Unspecified(), on.local.Port())
-	}
-	c := o.hearsayConfig(conf, on, m.keys)
-	c.Logger = cmp.Or(c.Logger, m.hearsayLogger())
+	c := o.hearsayConfig(conf, &conn{m.port, m.port.self, m.admit, func() error { m.port.close(); return nil }}, m.keys)
+	warn := lineWriter(func(line string) { _, text, _ := strings.Cut(line, " msg="); m.logf("WARN", "%s", text) })
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.NewTextHandler(warn, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	if m.node, err = hearsay.Start(m.running, c); err != nil {
 		m.stop()
 		return nil, errors.Join(err, m.original.Shutdown())
@@ -82,14 +81,28 @@ func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 	if settings := o.notHonoured(conf); len(settings) > 0 {
 		m.logf("WARN", "these settings are not honoured: %s", strings.Join(settings, ", "))
 	}
-	m.reconcile()
+	m.reconcile(false)
 	m.loops.Go(m.followHearsay)
-	m.loops.Go(func() { drain(m.running.Done(), m.roster.changed, func(struct{}) { m.reconcile() }) })
+	m.loops.Go(func() { drain(m.running.Done(), m.roster.changed, func(struct{}) { m.reconcile(false) }) })
 	m.every(c.ProbeInterval, func() { m.review(o.Mode) })
 	m.every(c.ProbeInterval, func() { m.meet(rand.N(max(m.node.View().Len(), 1)) == 0); m.visit() })
 	m.every(conf.GossipInterval, m.gossip)
 	m.every(conf.PushPullInterval, m.pushPull)
 	return m, nil
+}
+
+// resolve fills in the mode, and returns the reason why a node cannot start with the options and conf.
+func (o *Options) resolve(conf *memberlist.Config) error {
+	o.Mode = cmp.Or(Mode(os.Getenv("HEARSAY_MEMBERLIST")), o.Mode, Both)
+	switch c := o.Config; {
+	case o.Mode != Both && o.Mode != Alone:
+		return fmt.Errorf("the mode is %q: set HEARSAY_MEMBERLIST or Options.Mode to both or alone", o.Mode)
+	case c.NodeID != "" || c.Cluster != "" || c.Transport != nil || c.Advertise.IsValid() || c.Observer:
+		return errors.New("Options.Config has NodeID, Cluster, Transport, Advertise or Observer: remove it, because memberlist.Config decides these")
+	case conf.DelegateProtocolMax&hearsayBit != 0:
+		return fmt.Errorf("DelegateProtocolMax is %d: use versions below 128, because the top bit says that a node has hearsay", conf.DelegateProtocolMax)
+	}
+	return nil
 }
 
 // every calls f in each interval until Shutdown. As in the original, the first wait is longer by a random time.
@@ -109,7 +122,6 @@ func (m *Memberlist) Node() *hearsay.Node { return m.node }
 func (m *Memberlist) Join(existing []string) (int, error) {
 	m.joins.Add(1)
 	defer m.joins.Add(-1)
-	defer m.reconcile()
 	m.isUnmet.Store(false)
 	count, err := m.original.Join(existing)
 	if text := fmt.Sprint(err); strings.Contains(text, "could decrypt") || strings.Contains(text, " encrypted") {
@@ -144,7 +156,7 @@ func (m *Memberlist) GetHealthScore() int {
 
 // UpdateNode publishes the result of Delegate.NodeMeta. In the mode Both, it waits for the original's broadcast.
 func (m *Memberlist) UpdateNode(timeout time.Duration) error {
-	defer m.reconcile()
+	defer m.reconcile(false)
 	return m.original.UpdateNode(timeout)
 }
 
@@ -154,7 +166,7 @@ func (m *Memberlist) Leave(timeout time.Duration) error {
 	if m.hasLeft.Swap(true) || m.running.Err() != nil {
 		return nil
 	}
-	defer m.reconcile()
+	defer m.reconcile(false)
 	timeout = cmp.Or(max(timeout, 0), 1<<62) // a century
 	ctx, cancel := context.WithTimeout(m.running, timeout)
 	defer cancel()
@@ -178,3 +190,58 @@ func (m *Memberlist) Shutdown() error {
 	<-ended.Done()
 	return err
 }
+
+var (
+	skippedStep = hearsay.Finding{Kind: "memberlist_step_skipped", Problem: "a step was skipped, so this node has changed from the mode alone to both",
+		Remedy: "set HEARSAY_MEMBERLIST=both on all nodes for as long as one runs plain memberlist"}
+	lateKey = hearsay.Finding{Kind: "memberlist_late_key", Problem: "the keyring has got its first key after the start, so hearsay sends and accepts nothing",
+		Remedy: "restart the program with the key"}
+)
+
+// review runs in each probe interval. It tells the operator how far the move is.
+func (m *Memberlist) review(atStart Mode) {
+	view, n := m.node.View(), map[string]float64{"plain": 0, "both": 0, "alone": 0, "without": 0, "unknown": 0}
+	for _, shown := range m.roster.members() {
+		if n[cmp.Or(string(shown.mode), "plain")]++; shown.mode == Both && !shown.isListed && m.isBoth.Load() {
+			n["unknown"]++
+		}
+	}
+	for known := range view.Members() {
+		if _, ok := known.Service(serviceName); !ok && isPresent(known) {
+			n["without"]++
+		}
+	}
+	report, level := hearsay.Report{Gauges: n}, "INFO"
+	line := fmt.Sprintf("members: %v plain, %v both, %v alone, %v without memberlist; %v unknown to memberlist", n["plain"], n["both"], n["alone"], n["without"], n["unknown"])
+	if !m.followKeys() {
+		report.Findings, level, line = []hearsay.Finding{lateKey}, "ERR", line+"; "+lateKey.Problem+": "+lateKey.Remedy
+	} else if atStart == Alone && m.isBoth.Load() {
+		report.Findings = []hearsay.Finding{skippedStep}
+	}
+	if m.node.Report("memberlist", report); line != m.lastLine && !m.hasLeft.Load() {
+		m.lastLine = line
+		m.logf(level, "%s", line)
+	}
+	// A dead member must not count for a majority if another process has its address, or this one its name.
+	for gone := range view.Gone() {
+		address, _ := gone.Service(serviceName)
+		if gone.Status == hearsay.StatusDead && gone.ID != m.node.ID() &&
+			(m.table.contact(address).isPlain || view.SharesAddress(gone) != "" || gone.ID == idOf(m.conf.Name, address)) {
+			_ = m.node.Forget(gone.ID) // it fails if that is done
+		}
+	}
+}
+
+// loggerOf returns the logger that the original would use.
+func loggerOf(conf *memberlist.Config) *log.Logger {
+	return cmp.Or(conf.Logger, log.New(cmp.Or(conf.LogOutput, io.Writer(os.Stderr)), "", log.LstdFlags))
+}
+
+// logf logs in the format of the original, from which programs read the level.
+func (m *Memberlist) logf(level, format string, args ...any) {
+	m.log.Printf("[%s] memberlist: hearsay: %s", level, fmt.Sprintf(format, args...))
+}
+
+type lineWriter func(line string) // receives the lines of a logger
+
+func (w lineWriter) Write(b []byte) (int, error) { w(string(b)); return len(b), nil }

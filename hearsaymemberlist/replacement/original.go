@@ -18,8 +18,7 @@ import (
 	"hearsay.invalid/memberlist"
 )
 
-// hearsayBit in DelegateProtocolMax says that a node has hearsay.
-const hearsayBit = 0x80
+const hearsayBit = 0x80 // in DelegateProtocolMax: the node has hearsay
 
 var errKeptByHearsay = errors.New("hearsay keeps this member")
 
@@ -86,6 +85,7 @@ func (m *Memberlist) admit(peer netip.AddrPort, isSender bool) (name string, ok 
 	known := m.table.contact(peer)
 	if isSender && known.isPlain { // the word was about the process before
 		m.table.contacts.Store(peer, contact{name: known.name})
+		m.roster.wake(known.name)
 	}
 	return known.name, m.followKeys() && (isSender || !known.isPlain)
 }
@@ -112,6 +112,7 @@ func (m *Memberlist) meet(isDue bool) {
 	if len(addresses) > 0 && m.node.Join(ctx, addresses...) != nil && isNeeded {
 		m.isUnmet.Store(true)
 	}
+	m.reconcile(isDue)
 }
 
 // hooks are the delegates of the original. It calls those about members under its lock, so they must not wait for the roster.
@@ -120,14 +121,18 @@ type hooks struct {
 	m *Memberlist
 }
 
-func (h hooks) NotifyJoin(n *memberlist.Node) { h.NotifyUpdate(n) }
 func (h hooks) NotifyUpdate(n *memberlist.Node) {
 	h.m.table.listed.Store(n.Name, fromOriginal(n))
-	h.m.roster.wake()
+	h.m.roster.wake(n.Name)
 }
-func (h hooks) NotifyLeave(n *memberlist.Node) { h.m.table.listed.Delete(n.Name); h.m.roster.wake() }
 
-func (h hooks) AckPayload() []byte { return h.m.conf.Ping.AckPayload() }
+func (h hooks) NotifyLeave(n *memberlist.Node) {
+	h.m.table.listed.Delete(n.Name)
+	h.m.roster.wake(n.Name)
+}
+
+func (h hooks) NotifyJoin(n *memberlist.Node) { h.NotifyUpdate(n) }
+func (h hooks) AckPayload() []byte            { return h.m.conf.Ping.AckPayload() }
 
 func (h hooks) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
 	h.m.conf.Ping.NotifyPingComplete(n, rtt, payload) // the tests of serf replace it after Create
@@ -144,10 +149,12 @@ func (h hooks) NotifyAlive(n *memberlist.Node) error {
 	} else if err := m.accepts(peer); err != nil {
 		return err
 	}
-	if m.table.contacts.Store(address, contact{n.Name, isPlain}); !isPlain {
+	m.table.contacts.Store(address, contact{n.Name, isPlain})
+	if m.roster.wake(n.Name); !isPlain {
 		m.table.strangers.Store(peer.id, address.String())
 	} else if !m.isBoth.Swap(true) {
 		m.logf("ERR", "%q at %v runs plain memberlist: %s: %s", n.Name, address, skippedStep.Problem, skippedStep.Remedy)
+		m.roster.wake(m.conf.Name)
 	}
 	if !m.isBoth.Load() {
 		return errKeptByHearsay

@@ -16,15 +16,12 @@ import (
 	"hearsay.invalid/memberlist"
 )
 
-const (
-	frameMark   = "\xe7h" // no packet of the original begins so
-	queueLength = 1024    // of the packets for the original, and of the frames for one address
-	bindTries   = 10      // the system chooses a free TCP port, whose UDP port may be in use
-)
+const frameMark = "\xe7h" // no packet of the original begins so
+const queueLength = 1024  // of the packets for the original, and of the frames for one address
+const bindTries = 10      // the system chooses a free TCP port, whose UDP port may be in use
 
-// NewPacketConn is for a program that has dropped memberlist, but keeps its own memberlist.Transport. It returns that
-// transport as a connection for udp.Config.Conn, which exchanges hearsay's datagrams with the nodes of [Create]. Of conf,
-// it uses the transport, the addresses and the label. The connection has no deadlines, and Close shuts the transport down.
+// NewPacketConn returns the transport of conf as a udp.Config.Conn, which exchanges datagrams with the nodes of [Create]. It is
+// for a program that has dropped memberlist, but keeps its own Transport. There are no deadlines. Close shuts the transport down.
 func NewPacketConn(conf *memberlist.Config) (net.PacketConn, error) {
 	p, err := openPort(conf)
 	if err != nil {
@@ -34,10 +31,9 @@ func NewPacketConn(conf *memberlist.Config) (net.PacketConn, error) {
 	return &conn{p, p.self, func(netip.AddrPort, bool) (string, bool) { return "", true }, p.stop}, nil
 }
 
-// port shares one transport between the original, for which it is a transport, and hearsay, which uses a conn.
-//
-// On the original's default transport, hearsay's datagrams travel unchanged, and their cluster tag tells them apart.
-// Another transport may not know a packet's sender. There, a frame has a mark and the sender before the datagram.
+// port shares one transport between the original, for which it is a transport, and hearsay, which uses a conn. On the default
+// transport, hearsay's datagrams travel unchanged, and their cluster tag tells them apart. Another transport may not know a
+// packet's sender. There, a frame has a mark and the sender before the datagram.
 type port struct {
 	memberlist.Transport
 	label              string
@@ -180,9 +176,7 @@ func (c *conn) ReadFrom(b []byte) (int, net.Addr, error) {
 
 func (c *conn) WriteTo(b []byte, to net.Addr) (int, error) {
 	peer, err := netip.ParseAddrPort(to.String())
-	if c.port.open.Err() != nil {
-		return 0, net.ErrClosed
-	} else if name, ok := c.admit(peer, false); ok && err == nil {
+	if name, ok := c.admit(peer, false); ok && err == nil {
 		err = c.port.send(b, memberlist.Address{Addr: to.String(), Name: name})
 	}
 	return len(b), err
