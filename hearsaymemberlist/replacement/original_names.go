@@ -2,6 +2,8 @@
 
 package memberlist
 
+//lint:file-ignore SA1019 Deprecated names need an alias, too.
+
 import (
 	"hearsay.invalid/memberlist"
 	"net"

@@ -78,7 +78,7 @@ func aliases(from *types.Package, except []string) (string, error) {
 		}
 	}
 
-	head := "package memberlist\n\nimport (\n"
+	head := "package memberlist\n\n//lint:file-ignore SA1019 Deprecated names need an alias, too.\n\nimport (\n"
 	for _, imported := range slices.Sorted(maps.Keys(imports)) {
 		head += fmt.Sprintf("%q\n", imported)
 	}
