@@ -84,7 +84,7 @@ func FuzzMessage(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, passed := &Memberlist{running: t.Context()}, 0
-		m.holdMessages()()
+		m.holdMessages(0)()
 		hooks{sink{bytes: &passed}, m}.NotifyMsg(b)
 		if passed > len(b) || passed < len(b) && !bytes.HasPrefix(b, []byte("\xe7hearsay")) {
 			t.Errorf("%d of %d bytes have reached the program", passed, len(b))

@@ -34,20 +34,20 @@ func cutField(b []byte) (field, rest []byte, ok bool) {
 	return slices.Clip(b[n:][:size]), b[n:][size:], true
 }
 
-// holdMessages makes received messages wait until release is called.
-func (m *Memberlist) holdMessages() (release func()) {
-	gate := make(chan struct{})
+// holdMessages makes received messages wait until release is called, or for a limited time.
+func (m *Memberlist) holdMessages(limit time.Duration) (release func()) {
+	gate, release := context.WithTimeout(context.Background(), limit)
 	m.gate.Store(&gate)
-	return func() { close(gate) }
+	return release
 }
 
 // MergeRemoteState keeps the original's order: the program learns of the members, then gets the state, and then messages.
 func (h hooks) MergeRemoteState(state []byte, isJoin bool) {
-	if <-*h.m.gate.Load(); h.m.running.Err() != nil {
+	if <-(*h.m.gate.Load()).Done(); h.m.running.Err() != nil {
 		return
 	} else if isJoin && !h.m.isBoth.Load() {
 		if h.m.joins.Load() > 0 {
-			defer h.m.holdMessages()()
+			defer h.m.holdMessages(time.Second)()
 		}
 		h.m.meet(true)
 	}
@@ -56,11 +56,11 @@ func (h hooks) MergeRemoteState(state []byte, isJoin bool) {
 }
 
 func (h hooks) NotifyMsg(message []byte) {
-	if <-*h.m.gate.Load(); h.m.running.Err() != nil {
+	if <-(*h.m.gate.Load()).Done(); h.m.running.Err() != nil {
 		return
 	}
-	mark, body := message[:min(len(message), len(gossipMark))], message[min(len(message), len(gossipMark)):]
-	switch field, rest, ok := cutField(body); string(mark) {
+	mark := message[:min(len(message), len(gossipMark))]
+	switch field, rest, ok := cutField(message[len(mark):]); string(mark) {
 	case gossipMark:
 		for ; ok; field, rest, ok = cutField(rest) {
 			h.Delegate.NotifyMsg(field)

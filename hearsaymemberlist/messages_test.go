@@ -134,11 +134,11 @@ func TestNoMessageOvertakesTheStateOfAJoin(t *testing.T) {
 		c.setLoss(func(_, _ string, packet []byte) bool { return strings.HasPrefix(string(packet), frameMark) })
 		var joined sync.WaitGroup
 		joined.Go(func() { c.join(p, seed) })
-		time.Sleep(time.Second)
+		time.Sleep(10 * time.Millisecond)
 		if err := seed.SendBestEffort(p.LocalNode(), []byte("early")); err != nil {
 			c.Error(err)
 		}
-		time.Sleep(time.Second)
+		time.Sleep(10 * time.Millisecond)
 		c.setLoss(nil)
 		joined.Wait()
 		time.Sleep(time.Second)
@@ -197,5 +197,29 @@ func TestLeaveDoesNotOvertakeTheLastBroadcast(t *testing.T) {
 			events := p.lines("event: ")
 			return p.has("event: message") && slices.Index(events, "event: message\n") < slices.Index(events, "event: leave n1\n")
 		})
+	})
+}
+
+func TestJoinThatHalfFailsCountsTheOtherHalfAndStallsNoMessage(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		all := c.form(Alone, Alone)
+		good, bad := c.create("n3", 3, Alone), c.create("n4", 4, Alone)
+		c.setLoss(func(from, to string, packet []byte) bool {
+			return packet != nil && (from == addressAt(bad.host) || to == addressAt(bad.host))
+		})
+		var joined sync.WaitGroup
+		joined.Go(func() {
+			if n, err := all[0].Join([]string{addressAt(bad.host), addressAt(good.host)}); n != 1 || err != nil || all[0].NumMembers() != 3 {
+				c.Errorf("got %d, %v, and the members %v", n, err, all[0].shows())
+			}
+		})
+		time.Sleep(100 * time.Millisecond)
+		if err := all[1].SendBestEffort(all[0].LocalNode(), []byte("meanwhile")); err != nil {
+			c.Error(err)
+		}
+		if time.Sleep(time.Second); len(all[0].received()) != 1 {
+			c.Error("the message waits for the Join")
+		}
+		joined.Wait()
 	})
 }

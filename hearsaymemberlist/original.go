@@ -108,7 +108,7 @@ func (m *Memberlist) meet(isDue bool) {
 	ctx, cancel := context.WithTimeout(m.running, limit)
 	defer cancel()
 	if len(addresses) > 0 && m.node.Join(ctx, addresses...) != nil && isNeeded {
-		m.isUnmet.Store(true)
+		m.unmet.Add(1)
 	}
 	m.reconcile(isDue)
 }
@@ -167,8 +167,7 @@ func (h hooks) NotifyConflict(existing, other *memberlist.Node) {
 	}
 }
 
-// noDelegate stands for a Config.Delegate that is nil.
-type noDelegate struct{}
+type noDelegate struct{} // stands for a Config.Delegate that is nil
 
 func (noDelegate) NodeMeta(int) []byte             { return nil }
 func (noDelegate) NotifyMsg([]byte)                {}

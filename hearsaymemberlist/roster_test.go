@@ -399,3 +399,40 @@ func TestMemberStaysWhileItsStateIsOnTheWay(t *testing.T) {
 		c.awaitComplete()
 	})
 }
+
+// refusedHost refuses all names at an address.
+type refusedHost int
+
+func (r refusedHost) NotifyAlive(n *memberlist.Node) error {
+	return refusal(func(string) bool { return n.Address() == addressAt(int(r)) }).NotifyAlive(n)
+}
+
+func TestRefusedProcessContestsNoName(t *testing.T) {
+	inModes(t, func(c *cluster, mode Mode) {
+		c.configure = func(p *program) { p.conf.Alive = refusedHost(14) }
+		strict := c.start("n1", 1, mode)
+		c.configure = nil
+		c.start("n2", 2, mode)
+		old := c.start("n3", 3, mode)
+		c.awaitComplete()
+		c.join(c.create("n3", 14, mode), c.running[1])
+		time.Sleep(time.Minute)
+		c.kill(old)
+		if time.Sleep(time.Minute); strict.has("event: conflict") || strict.NumMembers() != 2 {
+			c.Errorf("n1 shows %v, after %q", strict.shows(), strict.lines("event: conflict"))
+		}
+	})
+}
+
+func TestRestartAtANewAddressAndBackIsNoConflict(t *testing.T) {
+	inModes(t, func(c *cluster, mode Mode) {
+		p := c.form(times(4, mode)...)[3]
+		for _, host := range []int{14, 4} {
+			c.kill(p)
+			p = c.start("n4", host, mode)
+			time.Sleep(1500 * time.Millisecond)
+		}
+		c.awaitComplete()
+		c.expectNone("event: conflict")
+	})
+}

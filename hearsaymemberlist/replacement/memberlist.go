@@ -40,10 +40,9 @@ type Memberlist struct {
 	roster   roster
 
 	isBoth, hasLeft atomic.Bool
-	isUnmet         atomic.Bool                   // hearsay has not reached strangers on which the node depends
-	joins           atomic.Int32                  // calls of Join that run
-	gate            atomic.Pointer[chan struct{}] // received messages wait until it is closed
-	running         context.Context               // ends with Shutdown
+	joins, unmet    atomic.Int32                    // calls of Join that run; failed meetings on which the node has depended
+	gate            atomic.Pointer[context.Context] // received messages wait until it ends
+	running         context.Context                 // ends with Shutdown
 	stop            context.CancelFunc
 	loops           sync.WaitGroup
 }
@@ -63,7 +62,7 @@ func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 	}
 	m.running, m.stop = context.WithCancel(context.Background())
 	m.isBoth.Store(o.Mode == Both)
-	defer m.holdMessages()()
+	defer m.holdMessages(time.Hour)()
 	if err := m.startOriginal(); err != nil {
 		m.stop()
 		return nil, errors.Join(err, m.port.stop())
@@ -122,16 +121,16 @@ func (m *Memberlist) Node() *hearsay.Node { return m.node }
 func (m *Memberlist) Join(existing []string) (int, error) {
 	m.joins.Add(1)
 	defer m.joins.Add(-1)
-	m.isUnmet.Store(false)
+	unmet := m.unmet.Load()
 	count, err := m.original.Join(existing)
 	if text := fmt.Sprint(err); strings.Contains(text, "could decrypt") || strings.Contains(text, " encrypted") {
 		return 0, fmt.Errorf("%w: the keys differ: give this node the Keyring or SecretKey of the members", err)
 	} else if err != nil {
 		return 0, err
-	} else if m.meet(true); m.isUnmet.Load() {
+	} else if m.meet(true); int(m.unmet.Load()-unmet) >= max(count, 1) {
 		return 0, errors.New("hearsaymemberlist: a node answers over streams, but its hearsay does not: check that packets (UDP) pass, and that the labels are equal")
 	}
-	return count, nil
+	return count - int(m.unmet.Load()-unmet), nil
 }
 
 // Members returns the live members, this node included. The caller must not change them.
@@ -184,19 +183,17 @@ func (m *Memberlist) Leave(timeout time.Duration) error {
 // the transport blocks one.
 func (m *Memberlist) Shutdown() error {
 	m.stop()
-	err := errors.Join(m.node.Close(), m.original.Shutdown())
+	m.node.Close()
 	ended, end := context.WithTimeout(context.Background(), time.Second)
 	go func() { m.loops.Wait(); end() }()
 	<-ended.Done()
-	return err
+	return m.original.Shutdown() // last, because a loop may call its Leave, which panics after this
 }
 
-var (
-	skippedStep = hearsay.Finding{Kind: "memberlist_step_skipped", Problem: "a step was skipped, so this node has changed from the mode alone to both",
-		Remedy: "set HEARSAY_MEMBERLIST=both on all nodes for as long as one runs plain memberlist"}
-	lateKey = hearsay.Finding{Kind: "memberlist_late_key", Problem: "the keyring has got its first key after the start, so hearsay sends and accepts nothing",
-		Remedy: "restart the program with the key"}
-)
+var skippedStep = hearsay.Finding{Kind: "memberlist_step_skipped", Problem: "a step was skipped, so this node has changed from the mode alone to both",
+	Remedy: "set HEARSAY_MEMBERLIST=both on all nodes for as long as one runs plain memberlist"}
+var lateKey = hearsay.Finding{Kind: "memberlist_late_key", Problem: "the keyring has got its first key after the start, so hearsay sends and accepts nothing",
+	Remedy: "restart the program with the key"}
 
 // review runs in each probe interval. It tells the operator how far the move is.
 func (m *Memberlist) review(atStart Mode) {

@@ -71,8 +71,7 @@ func addressOf(n *memberlist.Node) netip.AddrPort {
 
 // idOf returns the node ID of a process. With the address in it, two processes with one name can both run, as in the original.
 func idOf(name string, address netip.AddrPort) string { return fit(name + "@" + address.String()) }
-
-func clusterOf(label string) string { return fit("memberlist/" + label) }
+func clusterOf(label string) string                   { return fit("memberlist/" + label) }
 
 // fit returns a text as it is if hearsay accepts it as a name, and otherwise its start and its hash.
 func fit(text string) string {
@@ -175,13 +174,15 @@ func (m *Memberlist) reconcile(isFull bool, ids ...string) {
 func (m *Memberlist) settle(name string) {
 	r, last, next := &m.roster, m.roster.shown[name], member{}
 	for _, claim := range m.claims(name) {
-		next = m.contest(next, claim)
+		if isSame(last, claim) || m.accepts(claim) == nil {
+			next = m.contest(next, claim)
+		} else if r.undecided = append(r.undecided, name); claim.id == last.id { // only its new Meta is refused
+			next = m.contest(next, last)
+		}
 	}
 	known, _ := m.node.View().Get(last.id)
-	_, runsOriginal := known.Service(serviceName)
-	awaitsState := next.Node == nil && runsOriginal && isPresent(known) && name != m.conf.Name
-	if awaitsState || next.Node != nil && !isSame(last, next) && m.accepts(next) != nil {
-		r.undecided = append(r.undecided, name)
+	if _, runsOriginal := known.Service(serviceName); next.Node == nil && runsOriginal && isPresent(known) && name != m.conf.Name {
+		r.undecided = append(r.undecided, name) // hearsay has the member, but not yet its state
 	} else if last != next {
 		m.show(last, next)
 	}
@@ -233,6 +234,9 @@ func (m *Memberlist) contest(holder, other member) member {
 		holder, other = other, holder
 	}
 	first, second := m.ask(holder, other.id), m.ask(other, holder.id)
+	if first.yes.Load() && second.yes.Load() { // one of the answers may be old
+		first, second = m.ask(holder, other.id+" again"), m.ask(other, holder.id+" again")
+	}
 	if !first.yes.Load() && first.no.Load() && second.yes.Load() {
 		return other
 	} else if first.yes.Load() && second.yes.Load() && !second.isReported && m.running.Err() == nil {
@@ -292,8 +296,8 @@ func (m *Memberlist) show(last, next member) {
 	} else {
 		m.roster.shown[next.Name] = next
 	}
-	if last.Node != nil && last.id != next.id {
-		m.table.contacts.CompareAndDelete(addressOf(last.Node), contact{name: last.Name})
+	if last.Node != nil && last.id != next.id && m.table.contact(addressOf(last.Node)).name == last.Name {
+		m.table.contacts.Delete(addressOf(last.Node))
 	}
 	switch events := m.conf.Events; {
 	case events == nil || m.running.Err() != nil:

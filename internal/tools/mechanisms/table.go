@@ -334,7 +334,7 @@ var suites = []suite{
 		{"bridge: joins of the original", "hearsaymemberlist/messages.go", "func (m *Memberlist) visit(", "return", "TestOriginalLearnsAllMembersOnTheWayBack"},
 		{"bridge: gossip", "hearsaymemberlist/messages.go", "func (m *Memberlist) gossip(", "return", "TestMoveByKillsReportsNoLeave"},
 		{"bridge: push and pull", "hearsaymemberlist/messages.go", "func (m *Memberlist) pushPull(", "return", "TestPushPullSpreadsStateBothWays"},
-		{"bridge: messages after the state of a join", "hearsaymemberlist/messages.go", "func (m *Memberlist) holdMessages(", "if m.node != nil { return func() {} }", "TestNoMessageOvertakesTheStateOfAJoin"},
+		{"bridge: messages after the state of a join", "hearsaymemberlist/messages.go", "func (m *Memberlist) holdMessages(", "limit = 0", "TestNoMessageOvertakesTheStateOfAJoin"},
 		{"bridge: a queue for each address", "hearsaymemberlist/port.go", "func (p *port) send(", "defer func() { for p.open.Err() == nil { p.mu.Lock(); n := len(p.waiting); p.mu.Unlock(); if n == 0 { return }; time.Sleep(time.Millisecond) } }()", "TestTransportThatBlocksForADeadHostDelaysNoOtherMember"},
 		{"bridge: labels", "hearsaymemberlist/roster.go", "func clusterOf(", `label = ""`, "TestLabelKeepsClustersApartThatShareAnAddress"},
 	}},
