@@ -193,10 +193,10 @@ func TestMetaOfAMemberThatIsPlainAgainDoesNotWaitForItsDeathInHearsay(t *testing
 // Each Join sends all state. If each node repaired each gap, an overloaded cluster would never recover.
 func TestRepairsOfAClusterTakeAboutOneJoinInEachProbeInterval(t *testing.T) {
 	simulate(t, func(c *cluster) {
-		c.configure = func(p *program) { p.conf.PushPullInterval = 0 }
+		c.configure = func(p *program) { p.conf.PushPullInterval, p.conf.SuspicionMult = 0, 40 }
 		all := c.form(times(12, Both)...)
 		c.kill(all[0])
-		c.start("n1", 21, Both) // the original refuses the new address for half a minute
+		c.start("n1", 21, Both) // the original refuses the new address until it has found the death
 		streams := 0
 		c.setLoss(func(_, to string, packet []byte) bool {
 			if packet == nil && to == addressAt(21) {

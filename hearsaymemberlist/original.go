@@ -45,7 +45,7 @@ func (m *Memberlist) startOriginal() (err error) {
 	if m.delegate, c.Transport, c.Delegate, c.Events, c.Alive, c.Conflict = h.Delegate, m.port, h, h, h, h; c.Ping != nil {
 		c.Ping = h
 	}
-	c.DelegateProtocolMax |= hearsayBit
+	c.DelegateProtocolMax, c.DeadNodeReclaimTime = c.DelegateProtocolMax|hearsayBit, 1 // or it refuses a new address for minutes
 	c.LogOutput, c.Logger = nil, log.New(lineWriter(func(line string) {
 		if !strings.Contains(line, errKeptByHearsay.Error()) {
 			m.log.Print(line)

@@ -137,10 +137,14 @@ func TestRestartAtANewAddressIsAnUpdate(t *testing.T) {
 		c.start("n1", 11, mode)
 		c.await(2*time.Second, "the new address", c.isComplete)
 		c.expectBroadcast("while the original has the old address")
+		time.Sleep(3 * time.Second)
+		began := time.Now()
+		if c.awaitCensus(); time.Since(began) > 29*time.Second {
+			c.Errorf("the original has waited for GossipToTheDeadTime: it knows the new address after %v", time.Since(began))
+		}
 		time.Sleep(2 * time.Minute)
 		c.expectNone("event: leave")
 		c.expectNone("event: conflict")
-		c.awaitCensus()
 		for _, p := range c.running {
 			if known, _ := p.bridge().Node().View().Get(old.bridge().Node().ID()); known.Status == hearsay.StatusDead {
 				c.Errorf("%s still waits for %s", p.conf.Name, known.ID)
