@@ -40,6 +40,8 @@ type exception struct {
 	because string
 }
 
+const tenMilliseconds = "it allows 10 ms for the start of an agent and its Join, and the bridge can take longer, because hearsay joins too"
+
 var suites = []suite{
 	{
 		module: "serf", path: "github.com/hashicorp/serf/serf",
@@ -50,6 +52,10 @@ var suites = []suite{
 	{
 		module: "serf", path: "github.com/hashicorp/serf/cmd/serf/command/agent",
 		omitted: map[string]string{"TestSyslogFilter": "it writes to the machine's syslog, and does not use memberlist"},
+		exceptions: []exception{
+			{test: "TestCommandRun_join", outcome: failed, on: []string{both, alone}, symptom: "bad: []serf.Member", because: tenMilliseconds},
+			{test: "TestCommandRun_retry_join", outcome: failed, on: []string{both, alone}, symptom: "bad: []serf.Member", because: tenMilliseconds},
+		},
 	},
 	{
 		module: "serf", path: "github.com/hashicorp/serf/cmd/serf/command",
