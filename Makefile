@@ -246,7 +246,7 @@ compare-calls: ## compare calls with the events and queries of serf, with member
 compare-events: ## compare the time from a changed label to the handlers of 16 agents with serf; takes a minute
 	cd internal/tools/compare && $(GO) run ./events
 
-compare-serf: ## compare serf on memberlist and on the bridge, with SIZES (16,128) processes; SERFFLAGS=-h lists options; needs Linux; takes 12 minutes
+compare-serf: ## compare serf on memberlist and on the bridge, with SIZES (16,128) processes; SERFFLAGS=-h lists options; needs Linux; takes 25 minutes
 	cd internal/test/serftrial && $(GO) run ./compare -n $(SIZES) $(SERFFLAGS)
 
 compare-sharded: ## compare the CPU of a change in package sharded with plain HTTP and Redis; needs redis-server; takes 2 minutes

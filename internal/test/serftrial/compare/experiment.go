@@ -49,6 +49,9 @@ func (e experiment) run() error {
 	if err := e.idle(); err != nil {
 		return err
 	}
+	if err := e.calmCrashes(); err != nil || *isShort {
+		return err
+	}
 	for _, sample := range []func(member int) error{e.changeTag, e.leave, e.crash} {
 		for range *samples {
 			if err := sample(e.pick()); err != nil {
@@ -152,6 +155,30 @@ func (e experiment) crash(member int) error {
 	return e.bringBack(member)
 }
 
+// calmCrashes kills one member after the other. They return only after the last, because each join keeps all
+// processes busy for a moment, and hearsay then waits longer for answers.
+func (e experiment) calmCrashes() error {
+	killed := rand.Perm(e.size - 1)[:*samples]
+	for _, i := range killed {
+		time.Sleep(rand.N(2 * time.Second))
+		p := e.Members[1+i]
+		if err := p.Kill(); err != nil {
+			return err
+		}
+		e.add(calmCrashSeen, e.untilAllSee(p, p.Stopped, crashLimit, func(r control.Report) bool { return r.Kind == control.Failed }))
+	}
+	for _, i := range killed {
+		if _, err := e.Restart(1+i, e.mode, e.Members[1+i].Address, 0); err != nil {
+			return err
+		}
+	}
+	if err := e.Settle(); err != nil || *isShort {
+		return err
+	}
+	time.Sleep(settleTime)
+	return nil
+}
+
 // bringBack starts a member that all have seen go, at its old address.
 func (e experiment) bringBack(member int) error {
 	took, err := e.Restart(member, e.mode, e.Members[member].Address, 0)
@@ -228,7 +255,7 @@ func (e experiment) countFailed(subjects []*serftrial.Process, since int64) (cou
 func (e experiment) untilAllSee(subject *serftrial.Process, since int64, limit time.Duration, matches func(control.Report) bool) float64 {
 	last := since
 	for _, observer := range e.Members {
-		for observer != subject {
+		for observer != subject && observer.Stopped == 0 {
 			if at := firstReport(observer, subject, since, matches); at != 0 {
 				last = max(last, at)
 				break

@@ -22,6 +22,7 @@ var (
 	sizeList = flag.String("n", "16,128", "sizes of the clusters")
 	modeList = flag.String("modes", "plain,both,alone", "what is below serf: memberlist (plain), or a mode of the bridge")
 	samples  = flag.Int("samples", 5, "how often each time is measured")
+	isShort  = flag.Bool("short", false, "measure only the idle cluster, and crashes in it")
 	logs     = flag.String("logs", "", "a folder for the log of each cluster")
 )
 
@@ -67,6 +68,9 @@ func plannedColumns() (columns []*column, err error) {
 		size, err := strconv.Atoi(text)
 		if err != nil || size < minSize || size > serftrial.MaxSize {
 			return nil, fmt.Errorf("-n has %q: give numbers from %d to %d, such as 16,128", text, minSize, serftrial.MaxSize)
+		}
+		if *samples > size/2 {
+			return nil, fmt.Errorf("-samples is %d: give at most %d, because that many of %d members crash", *samples, size/2, size)
 		}
 		for name := range strings.SplitSeq(*modeList, ",") {
 			mode := serftrial.Mode(name)

@@ -25,7 +25,8 @@ type metric struct {
 }
 
 var (
-	crashSeen      = &metric{"all see a crash, s", 1, 1, crashLimit}
+	calmCrashSeen  = &metric{"all see a crash in a calm cluster, s", 1, 1, crashLimit}
+	crashSeen      = &metric{"all see a crash just after a member has joined, s", 1, 1, crashLimit}
 	tagSeen        = &metric{"all see new tags, s", 1, 3, newsLimit}
 	moveSeen       = &metric{"all see a restart at a new address, s", 1, 2, newsLimit}
 	leaveSeen      = &metric{"all see a graceful leave, s", 1, 2, newsLimit}
@@ -43,7 +44,7 @@ var (
 	binarySize     = &metric{"program without symbols, MiB", 1 << 20, 1, 0}
 
 	rows = []*metric{
-		crashSeen, tagSeen, moveSeen, leaveSeen, returnSeen, joinTime,
+		calmCrashSeen, crashSeen, tagSeen, moveSeen, leaveSeen, returnSeen, joinTime,
 		starvedHealthy, starvedStalled, pausedHealthy, pausedStalled,
 		heapSize, residentSize, idleCPU, idleBytes, idlePackets, binarySize,
 	}
@@ -60,6 +61,7 @@ var bars = []struct {
 	name    string
 	of      func([]float64) float64
 }{
+	{calmCrashSeen, 5, "median", median},
 	{crashSeen, 5, "median", median},
 	{tagSeen, 0.2, "worst", slices.Max[[]float64]},
 	{moveSeen, 2, "worst", slices.Max[[]float64]},
