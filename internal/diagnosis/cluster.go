@@ -120,6 +120,7 @@ func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis
 			l.add(Incomplete, "was not asked: it has just joined, or shares no transport with "+f.View.Self, "run hearsay doctor there", m.ID)
 		}
 	}
+	f.completeSharedAddresses(&l, reports)
 	l.compareSettings(reports)
 	l.compareClocks(reports, f.Now, took)
 	d.Findings = l.tidy()

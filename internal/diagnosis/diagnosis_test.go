@@ -108,3 +108,20 @@ func TestAnotherPortNamesConntrack(t *testing.T) {
 		}
 	}
 }
+
+// The node shows b as dead, so only the report of b knows that c has its address.
+func TestSharedAddressInAReportExplainsTheReturnOfTheOtherMember(t *testing.T) {
+	at := func(id, address string, status membership.Status) membership.Member {
+		return membership.Member{ID: id, Status: status, Endpoints: []membership.Endpoint{{Network: "udp", Address: netip.MustParseAddrPort(address)}}}
+	}
+	f := healthy("a")
+	f.Returning = []string{"c"}
+	f.View = new(membership.ViewBuilder).Apply(membership.TopologyUpdated{View: f.View, Full: true, Changed: []membership.Member{
+		at("a", "10.0.0.1:7946", membership.StatusUp), at("b", "10.0.0.2:7946", membership.StatusDead), at("c", "10.0.0.2:7946", membership.StatusDead),
+	}})
+	report := &hearsayv1.Report{Findings: []hearsayv1.ReportFinding{{Kind: SharedAddress, Node: "b", Problem: twinsPrefix + "10.0.0.2:7946"}}}
+	got := Combine(f, []membership.Answer{{ID: "b", Report: report.AppendTo(nil)}}, 0).Findings
+	if len(got) != 1 || got[0].Kind != SharedAddress || fmt.Sprint(got[0].Nodes) != "[b c]" {
+		t.Errorf("got %v", got)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -56,6 +57,23 @@ func (f *Facts) excludes(m membership.Member) (network string) {
 
 // twinsPrefix begins the problem of two running members with one address.
 const twinsPrefix = "both advertise the address "
+
+// completeSharedAddresses adds the other running members at an address that one has reported as shared. A report names
+// only its sender, which this node may show as dead at that moment.
+func (f *Facts) completeSharedAddresses(l *findings, reports map[string]*hearsayv1.Report) {
+	for _, found := range slices.Clone(*l) {
+		if found.Kind != SharedAddress {
+			continue
+		}
+		isShared := func(e membership.Endpoint) bool { return found.Problem == twinsPrefix+e.Address.String() }
+		for _, m := range f.known() {
+			runs := m.Status.Live() && m.Status != membership.StatusLeaving || slices.Contains(f.Returning, m.ID) || reports[m.ID] != nil
+			if runs && slices.ContainsFunc(m.Endpoints, isShared) {
+				l.add(found.Kind, found.Problem, found.Remedy, m.ID)
+			}
+		}
+	}
+}
 
 // findSharedAddresses names members that run and advertise one address. They accuse each other and refute in turn, so
 // neither stays dead.
