@@ -119,7 +119,7 @@ func TestSharedAddressInAReportExplainsTheReturnOfTheOtherMember(t *testing.T) {
 	f.View = new(membership.ViewBuilder).Apply(membership.TopologyUpdated{View: f.View, Full: true, Changed: []membership.Member{
 		at("a", "10.0.0.1:7946", membership.StatusUp), at("b", "10.0.0.2:7946", membership.StatusDead), at("c", "10.0.0.2:7946", membership.StatusDead),
 	}})
-	report := &hearsayv1.Report{Findings: []hearsayv1.ReportFinding{{Kind: SharedAddress, Node: "b", Problem: twinsPrefix + "10.0.0.2:7946"}}}
+	report := &hearsayv1.Report{Clock: f.Now.Unix(), Findings: []hearsayv1.ReportFinding{{Kind: SharedAddress, Node: "b", Problem: twinsPrefix + "10.0.0.2:7946"}}}
 	got := Combine(f, []membership.Answer{{ID: "a", Report: Report(f, nil, math.MaxInt)}, {ID: "b", Report: report.AppendTo(nil)}}, 0).Findings
 	if len(got) != 1 || got[0].Kind != SharedAddress || fmt.Sprint(got[0].Nodes) != "[b c]" {
 		t.Errorf("got %v", got)
