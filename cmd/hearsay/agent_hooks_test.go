@@ -74,9 +74,8 @@ func TestEventHandlerIsReloadedAndItsFailureIsReported(t *testing.T) {
 	testenv.Eventually(t, "the finding", func() bool {
 		return strings.Contains(h.mustRun(t, "status", "-json", "-admin", a.address, "-timeout", hung), `"event_handler"`)
 	})
-	if printed := a.printed.String(); !regexp.MustCompile(`event handler failed.*not ended within 100ms`).MatchString(printed) {
-		t.Errorf("the log is\n%s", printed)
-	}
+	failure := regexp.MustCompile(`event handler failed.*not ended within 100ms`)
+	testenv.Eventually(t, "the line in the log, which travels through a pipe", func() bool { return failure.MatchString(a.printed.String()) })
 
 	putScript(t, file, node+"agent: {on_event: ['labels: ./record']}\n")
 	a.signal(syscall.SIGHUP)

@@ -3,6 +3,9 @@
 package main
 
 import (
+	"bytes"
+	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -44,15 +47,48 @@ func spawnCommand(t *testing.T, args ...string) (_ *running, pid int) {
 	t.Helper()
 	command := exec.Command("hearsay", args...)
 	r := &running{signal: func(s os.Signal) { _ = command.Process.Signal(s) }} // fails only after the end
-	command.Stdout, command.Stderr = &r.printed, stderr{r}
+	out, errs := &wholeLines{to: &r.printed}, &wholeLines{to: stderr{r}}
+	command.Stdout, command.Stderr = out, errs
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
 	r.follow(t, args, func() int {
 		_ = command.Wait() // the exit code contains the result
+		out.flush()
+		errs.flush()
 		return command.ProcessState.ExitCode()
 	})
 	return r, command.Process.Pid
+}
+
+// wholeLines holds back the start of a line until its end arrives. The two outputs of a process are read side by
+// side, so a line of one would otherwise land within a line of the other.
+type wholeLines struct {
+	to   io.Writer
+	rest []byte
+}
+
+func (w *wholeLines) Write(text []byte) (int, error) {
+	w.rest = append(w.rest, text...)
+	end := bytes.LastIndexByte(w.rest, '\n') + 1
+	_, err := w.to.Write(w.rest[:end])
+	w.rest = w.rest[end:]
+	return len(text), err
+}
+
+// flush passes on a last line without an end.
+func (w *wholeLines) flush() { _, _ = w.to.Write(w.rest) }
+
+func TestOutputsOfProcessMixOnlyBetweenLines(t *testing.T) {
+	var printed strings.Builder
+	out, errs := &wholeLines{to: &printed}, &wholeLines{to: &printed}
+	fmt.Fprint(out, "first\nb")
+	fmt.Fprint(errs, "a warning\n")
+	fmt.Fprint(out, "  finished\nlast")
+	out.flush()
+	if want := "first\na warning\nb  finished\nlast"; printed.String() != want {
+		t.Errorf("printed %q, want %q", &printed, want)
+	}
 }
 
 // TestAgentsUseSocketsAndSignalsOfHost uses each kind of socket and signal once.
