@@ -153,6 +153,25 @@ func TestRestartAtANewAddressIsAnUpdate(t *testing.T) {
 	})
 }
 
+// A process that starts in a large cluster is busy, and answers Pings late.
+func TestRestartAtANewAddressNeedsNoPingOfTheNewProcess(t *testing.T) {
+	inModes(t, func(c *cluster, mode Mode) {
+		all := c.form(times(5, mode)...)
+		c.kill(all[0])
+		c.setLoss(func(_, to string, packet []byte) bool {
+			return to == addressAt(11) && packet != nil && !strings.HasPrefix(string(packet), frameMark)
+		})
+		c.start("n1", 11, mode)
+		c.await(time.Second, "the new address", c.isComplete)
+		time.Sleep(10 * time.Second)
+		for _, p := range all[1:] {
+			if updates := p.lines("event: update n1"); len(updates) != 1 {
+				c.Errorf("%s has %q, want one update", p.conf.Name, updates)
+			}
+		}
+	})
+}
+
 func TestFirstOfTwoProcessesKeepsAName(t *testing.T) {
 	for _, test := range [][2]Mode{{Both, Both}, {Alone, Alone}, {Both, Alone}, {Both, plain}} {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {

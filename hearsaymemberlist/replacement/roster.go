@@ -225,23 +225,23 @@ func (m *Memberlist) stillRuns(claim member) bool {
 	return q.yes.Load() || !q.no.Load() && m.roster.shown[claim.Name].id == claim.id
 }
 
-// contest returns the holder of a name that two processes claim. The one that is shown keeps it, unless only the other one
-// answers: that is a restart at a new address. If both answer, it is a conflict.
+// contest returns the holder of a name that two processes claim. The one that is shown keeps it, unless it is silent: that
+// is a restart at a new address. If both answer, it is a conflict.
 func (m *Memberlist) contest(holder, other member) member {
 	if self := m.node.ID(); holder.Node == nil {
 		return other
 	} else if other.id == self || holder.id != self && other.id == m.roster.shown[other.Name].id {
 		holder, other = other, holder
 	}
-	first, second := m.ask(holder, other.id), m.ask(other, holder.id)
-	if first.yes.Load() && second.yes.Load() { // one of the answers may be old
-		first, second = m.ask(holder, other.id+" again"), m.ask(other, holder.id+" again")
-	}
-	if !first.yes.Load() && first.no.Load() && second.yes.Load() {
+	// The other one must answer first, unless it is new and up: the Pings of all members would swamp a process that starts.
+	known, _ := m.node.View().Get(other.id)
+	if isNew := m.roster.askedBefore[other.id+holder.id] == nil && known.Status == hearsay.StatusUp; !isNew && !m.ask(other, holder.id).yes.Load() {
+		return holder
+	} else if first := m.ask(holder, other.id); first.no.Load() && !first.yes.Load() {
 		return other
-	} else if first.yes.Load() && second.yes.Load() && !second.isReported && m.running.Err() == nil {
+	} else if first.yes.Load() && m.ask(other, holder.id).yes.Load() && !first.isReported && m.running.Err() == nil {
 		m.logf("ERR", "two processes use the name %q, at %v and %v: stop one, or give it another name", holder.Name, holder.Address(), other.Address())
-		if second.isReported = true; m.conf.Conflict != nil {
+		if first.isReported = true; m.conf.Conflict != nil {
 			m.conf.Conflict.NotifyConflict(holder.Node, other.Node)
 		}
 	}

@@ -324,6 +324,7 @@ var suites = []suite{
 		{"bridge: deaths by hearsay", "hearsaymemberlist/roster.go", "func (m *Memberlist) stillRuns(", "return true", "TestHearsayDecidesAboutADeathInTheModeBoth"},
 		{"bridge: restart at a new address", "hearsaymemberlist/roster.go", "func (m *Memberlist) contest(", "if holder.Node == nil || other.id == m.roster.shown[other.Name].id { return other }; return holder", "TestRestartAtANewAddressIsAnUpdate"},
 		{"bridge: first holder of a name", "hearsaymemberlist/roster.go", "func (m *Memberlist) contest(", "if holder.Node == nil || holder.id == m.roster.shown[other.Name].id { return other }; return holder", "TestFirstOfTwoProcessesKeepsAName"},
+		{"bridge: no Ping of a new process", "hearsaymemberlist/roster.go", "func (m *Memberlist) contest(", "if holder.Node != nil && other.id != m.roster.shown[other.Name].id && !m.ask(other, holder.id).yes.Load() { return holder }", "TestRestartAtANewAddressNeedsNoPingOfTheNewProcess"},
 		{"bridge: rediscovery of a plain member", "hearsaymemberlist/roster.go", "func (m *Memberlist) ping(", "if !m.isBoth.Load() { return }", "TestSkippedStepIsFoundWithoutAJoin"},
 		{"bridge: refusals", "hearsaymemberlist/roster.go", "func (m *Memberlist) accepts(", "return nil", "TestProgramCanRefuseAMember"},
 		{"bridge: long names", "hearsaymemberlist/roster.go", "func fit(", "return text[:min(len(text), 64)]", "TestAnyNameAndLabelWork"},
