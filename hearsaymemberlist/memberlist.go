@@ -102,11 +102,11 @@ func (o *Options) resolve(conf *memberlist.Config) error {
 	return nil
 }
 
-// every calls f in each interval until Shutdown. As in the original, the first wait is longer by a random time.
+// every calls f in each interval until Shutdown. The loops tick in step, so that an idle process wakes once for all.
 func (m *Memberlist) every(interval time.Duration, f func()) {
 	if interval > 0 {
-		timer := time.NewTimer(interval + rand.N(interval))
-		m.loops.Go(func() { drain(m.running.Done(), timer.C, func(time.Time) { timer.Reset(interval); f() }) })
+		ticks := time.Tick(interval)
+		m.loops.Go(func() { drain(m.running.Done(), ticks, func(time.Time) { f() }) })
 	}
 }
 
