@@ -25,6 +25,7 @@ func NewPacketConn(conf *memberlist.Config) (net.PacketConn, error) {
 	if err != nil {
 		return nil, err
 	}
+	go drain(p.stopped, p.packets, func(*memberlist.Packet) {})                 // no original reads them
 	go drain(p.stopped, p.StreamCh(), func(stream net.Conn) { stream.Close() }) // so that a Join of the original fails at once
 	return &conn{p, p.self, func(netip.AddrPort, bool) (string, bool) { return "", true }, p.stop}, nil
 }

@@ -163,6 +163,22 @@ func TestProgramWithItsOwnTransportDropsMemberlistNodeByNode(t *testing.T) {
 	})
 }
 
+func TestPacketConnKeepsNoPacketOfTheOriginal(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		opened, err := NewPacketConn(&memberlist.Config{Transport: c.listen(addressAt(2))})
+		if err != nil {
+			c.Fatal(err)
+		}
+		defer opened.Close()
+		if err := c.create("n1", 1, Alone).bridge().SendToAddress(memberlist.Address{Addr: addressAt(2)}, []byte("stray")); err != nil {
+			c.Fatal(err)
+		}
+		if time.Sleep(time.Second); len(opened.(*conn).port.packets) > 0 {
+			c.Error("the packet still waits")
+		}
+	})
+}
+
 // onLoopback starts a program on the original's default transport. Its timers decide nothing.
 func onLoopback(t *testing.T, name string, mode Mode) *program {
 	t.Helper()

@@ -106,10 +106,8 @@ func (o *Options) resolve(conf *memberlist.Config) error {
 
 // every calls f in each interval until Shutdown. The loops tick in step, so that an idle process wakes once for all.
 func (m *Memberlist) every(interval time.Duration, f func()) {
-	if interval > 0 {
-		ticks := time.Tick(interval)
-		m.loops.Go(func() { drain(m.running.Done(), ticks, func(time.Time) { f() }) })
-	}
+	ticks := time.Tick(interval) // there are none if it is 0
+	m.loops.Go(func() { drain(m.running.Done(), ticks, func(time.Time) { f() }) })
 }
 
 // Node returns the hearsay node, for calls, replicated state, placement and package admin. Its ID is "NAME@ADDRESS", and its
