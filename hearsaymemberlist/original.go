@@ -17,7 +17,6 @@ import (
 )
 
 const hearsayBit = 0x80 // in DelegateProtocolMax: the node has hearsay
-
 var errKeptByHearsay = errors.New("hearsay keeps this member")
 
 // table is what the original has told its hooks. The nodes that its Members returns change while they are read.
@@ -45,7 +44,8 @@ func (m *Memberlist) startOriginal() (err error) {
 	if m.delegate, c.Transport, c.Delegate, c.Events, c.Alive, c.Conflict = h.Delegate, m.port, h, h, h, h; c.Ping != nil {
 		c.Ping = h
 	}
-	c.DelegateProtocolMax, c.DeadNodeReclaimTime = c.DelegateProtocolMax|hearsayBit, 1 // or it refuses a new address for minutes
+	c.DelegateProtocolMax, c.DeadNodeReclaimTime = c.DelegateProtocolMax|hearsayBit, 1                            // or it refuses a new address for minutes
+	c.ProbeInterval, c.ProbeTimeout = cmp.Or(c.ProbeInterval, time.Second), cmp.Or(c.ProbeTimeout, time.Second/2) // with 0, its Ping fails at once
 	c.LogOutput, c.Logger = nil, log.New(lineWriter(func(line string) {
 		if !strings.Contains(line, errKeptByHearsay.Error()) {
 			m.log.Print(line)

@@ -224,16 +224,16 @@ func (m *Memberlist) stillRuns(claim member) bool {
 }
 
 // contest returns the holder of a name that two processes claim. The one that is shown keeps it, unless it is silent: that
-// is a restart at a new address. If both answer, it is a conflict.
+// is a restart at a new address. If both answer, it is a conflict. A new process that is up need not answer: Pings would swamp it.
 func (m *Memberlist) contest(holder, other member) member {
 	if self := m.node.ID(); holder.Node == nil {
 		return other
 	} else if other.id == self || holder.id != self && other.id == m.roster.shown[other.Name].id {
 		holder, other = other, holder
 	}
-	// The other one must answer first, unless it is new and up: the Pings of all members would swamp a process that starts.
 	known, _ := m.node.View().Get(other.id)
-	if isNew := m.roster.askedBefore[other.id+holder.id] == nil && known.Status == hearsay.StatusUp; !isNew && !m.ask(other, holder.id).yes.Load() {
+	wasAsked := slices.ContainsFunc(slices.Collect(maps.Keys(m.roster.askedBefore)), func(key string) bool { return strings.HasPrefix(key, other.id) })
+	if (wasAsked || known.Status != hearsay.StatusUp) && !m.ask(other, holder.id).yes.Load() {
 		return holder
 	} else if first := m.ask(holder, other.id); first.no.Load() && !first.yes.Load() {
 		return other
@@ -246,9 +246,10 @@ func (m *Memberlist) contest(holder, other member) member {
 	return holder
 }
 
-// ask returns the question about a process, and pings it if no Ping is on its way. Each rival gets a new answer.
+// ask returns the question about a process, and pings it if no Ping is on its way. Each rival and each restart gets a new answer.
 func (m *Memberlist) ask(claim member, rival string) *question {
-	r, key := &m.roster, claim.id+rival
+	known, _ := m.node.View().Get(claim.id)
+	r, key := &m.roster, fmt.Sprint(claim.id, rival, known.Generation)
 	q := cmp.Or(r.asked[key], r.askedBefore[key], new(question))
 	if r.asked[key], r.undecided = q, append(r.undecided, claim.Name); claim.id == m.node.ID() {
 		q.yes.Store(true)

@@ -459,3 +459,55 @@ func TestRestartAtANewAddressAndBackIsNoConflict(t *testing.T) {
 		c.expectNone("event: conflict")
 	})
 }
+
+func TestQuickRestartsNeverLeadBackToAnEarlierProcess(t *testing.T) {
+	inModes(t, func(c *cluster, mode Mode) {
+		all := c.form(times(5, mode)...)
+		p := all[4]
+		for host := 11; host <= 14; host++ {
+			c.kill(p)
+			p = c.create("n5", host, mode)
+			p.locked(func() { p.meta = fmt.Sprint(host) })
+			go p.UpdateNode(time.Second)
+			time.Sleep(time.Millisecond)
+			c.join(p, all[0])
+			time.Sleep(time.Duration(c.random.IntN(700)) * time.Millisecond)
+		}
+		c.awaitComplete()
+		for _, other := range all[:4] {
+			if updates := other.lines("event: update n5"); other.has("event: update n5 meta of") || len(slices.Compact(slices.Sorted(slices.Values(updates)))) < len(updates) {
+				c.Errorf("%s has shown a process again: %q", other.conf.Name, updates)
+			}
+		}
+	})
+}
+
+func TestFirstProcessKeepsItsNameWithoutAProbeInterval(t *testing.T) {
+	inModes(t, func(c *cluster, mode Mode) {
+		c.configure = func(p *program) { p.conf.ProbeInterval, p.conf.ProbeTimeout = 0, 0 }
+		witness := c.form(times(3, mode)...)[1]
+		c.join(c.create("n1", 11, mode), witness)
+		if time.Sleep(10 * time.Second); witness.has("event: update") || !witness.has("event: conflict") {
+			c.Errorf("n2 has %q", witness.lines("event:"))
+		}
+	})
+}
+
+// The process returns after the last Ping of its address, and before their time is over.
+func TestReturnToTheOldAddressOutdatesItsSilence(t *testing.T) {
+	inModes(t, func(c *cluster, mode Mode) {
+		all := c.form(times(4, mode)...)
+		c.kill(all[3])
+		away := c.create("n4", 14, mode)
+		go away.Join([]string{addressAt(1)})
+		for all[0].bridge().Node().View().Len() < 5 {
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(460 * time.Millisecond)
+		c.kill(away)
+		c.join(c.create("n4", 4, mode), all[0])
+		if time.Sleep(10 * time.Second); all[0].has("event: update") {
+			c.Errorf("n1 has shown the process that was killed: %q", all[0].lines("event: update"))
+		}
+	})
+}
