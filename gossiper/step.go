@@ -27,6 +27,7 @@ import (
 // Tests and simulators call Step directly. Step is not safe for concurrent use,
 // and must not be called after Start. now must not decrease between calls.
 func (g *Gossiper) Step(now membership.Instant) error {
+	wall := g.cfg.WallClock() // first, because the lease takes a wall clock that is ahead of now for a suspension of the host
 	g.counts.steps.Add(1)
 	defer g.releaseCallers()
 	g.runMailbox(now)
@@ -34,7 +35,7 @@ func (g *Gossiper) Step(now membership.Instant) error {
 	if err := g.poll(now); err != nil {
 		return err
 	}
-	g.deadline = g.cfg.Coordinator.Tick(now, g.cfg.WallClock())
+	g.deadline = g.cfg.Coordinator.Tick(now, wall)
 	g.send()
 	for _, target := range g.cfg.Coordinator.Forgotten() {
 		g.cfg.Transport.Forget(target)

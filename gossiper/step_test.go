@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/golang/mock/gomock"
 
@@ -66,6 +67,18 @@ func TestStepPollsHandlesTicksSendsAndPublishesInOrder(t *testing.T) {
 	want := gossiper.Stats{Steps: 1, Handled: 1, Sent: 1, Published: 1}
 	if got := r.Stats(); got != want {
 		t.Errorf("stats are %+v, want %+v", got, want)
+	}
+}
+
+// Otherwise the lease would take a slow step for a suspension of the host, and the node would give up its shards.
+func TestSlowStepTicksWithTheWallClockOfItsStart(t *testing.T) {
+	clock := wall
+	r := newRig(t, func(cfg *gossiper.Config) { cfg.WallClock = func() time.Time { return clock } })
+	r.polls([]transport.Inbound{{Source: peerA, Envelope: &hearsayv1.Envelope{}}})
+	r.coordinator.EXPECT().Handle(gomock.Any(), gomock.Any()).Do(func(membership.Instant, membership.Inbound) { clock = clock.Add(time.Second) })
+	r.ticks(1, nil, nil) // expects wall
+	if err := r.Step(1); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -25,14 +25,14 @@ type shortfallLog struct {
 	nextAt  membership.Instant
 }
 
-// Contact is that of hearsay.Node, at a time by both clocks. The first call makes the node keep a lease, from its next
-// tick on.
-func (m *Machine) Contact(now membership.Instant, wall time.Time) membership.Contact {
+// Contact is that of hearsay.Node. The first call makes the node keep a lease, from its next tick on. It reads the clocks
+// after the lease, because a lease that is newer than the time looks like a clock that was set back, and gives no contact.
+func (m *Machine) Contact(clocks func() (now membership.Instant, wall time.Time)) membership.Contact {
 	if !m.wantsLease.Load() {
 		m.wantsLease.Store(true)
 	}
 	latest := m.contact.Load()
-	c := latest.lease.At(now, wall)
+	c := latest.lease.At(clocks())
 	c.Problem = latest.problem
 	return c
 }

@@ -154,5 +154,5 @@ func (n *Node) Contact() membership.Contact {
 	if !n.Running() {
 		return membership.Contact{}
 	}
-	return n.process.machine.Contact(n.local(), n.Wall())
+	return n.process.machine.Contact(func() (membership.Instant, time.Time) { return n.local(), n.Wall() })
 }
