@@ -3,16 +3,16 @@ package hearsay_test
 import (
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // forgetEverywhere has a timeout, so it runs in virtual time and not in ExampleMethod.
 func TestForgetEverywhere(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var node *hearsay.Node
 		var seeds []string
 		caches := map[string]*sync.Map{"n1": {}, "n2": {}}

@@ -80,7 +80,7 @@ func isSameMember(a, b rosterMember) bool {
 func TestRostersEqualThoseFromScratch(t *testing.T) {
 	const members = 300
 	for _, hasJournal := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(testenv.Seed(1), 1))
 			node, publish := startWithState(t, members/2)
 			var r hearsay.RosterReplica[hearsay.Metadata] = node.Metadata()
@@ -134,7 +134,7 @@ func TestRostersEqualThoseFromScratch(t *testing.T) {
 
 func TestChangesOfViewsEqualThoseFromScratch(t *testing.T) {
 	const members = 300
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		random := rand.New(rand.NewPCG(testenv.Seed(1), 1))
 		node, views := synthetic.Start(t, members/2), []*hearsay.View{}
 		for range 100 {
@@ -163,7 +163,7 @@ func TestChangesOfViewsEqualThoseFromScratch(t *testing.T) {
 }
 
 func TestRostersCostAsMuchAsTheChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node, publish := startWithState(t, 10000)
 		r := &countingReplica{MetadataReplica: node.Metadata()}
 		rosters := rostersOf(t, acceptingNode{node}, r)
@@ -196,7 +196,7 @@ func TestRostersCostAsMuchAsTheChanges(t *testing.T) {
 
 func TestCopiesOfRostersRestOnlyInLargeClusters(t *testing.T) {
 	for members, rest := range map[int]time.Duration{256: 0, 1000: 100 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			node, publish := startWithState(t, members-1)
 			busy := synthetic.Member(0)
 			var copies atomic.Int64
@@ -235,7 +235,7 @@ func TestCopiesOfRostersRestOnlyInLargeClusters(t *testing.T) {
 }
 
 func TestCopiesOfRostersCostLittle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node, publish := startWithState(t, 10000)
 		go func() {
 			for range hearsay.CopyRosters(t.Context(), node, rostersOf(t, node, node.Metadata())) {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -80,7 +79,7 @@ func TestAdvertiseByAcceptsOnlyNetworksOfTheNode(t *testing.T) {
 
 // A node with a wrong Config.Advertise says so itself, and which address members see.
 func TestWrongAdvertiseIsReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 		if err != nil {
 			t.Fatal(err)

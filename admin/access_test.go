@@ -17,7 +17,7 @@ import (
 func TestReadOnlyHandlerHasNoChangingEndpoint(t *testing.T) {
 	// Of the requests with a body, only these may be read-only. Each new one needs this decision.
 	harmless := []string{"POST /v1/converge"}
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		handler := ReadOnlyHandler(node, Config{})
 		for path, methods := range endpoints {
@@ -60,7 +60,7 @@ func occupy(t *testing.T, client *Client, readers int) int {
 }
 
 func TestReadersKeepNoCommandOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		const places = 70 // more than the server has connections
 		node, cfg := start(t, hearsay.Config{NodeID: "a"}), Config{MaxStreams: places, EventBuffer: 8}
 		handle(t, node, "echo", echo)
@@ -82,7 +82,7 @@ func TestReadersKeepNoCommandOut(t *testing.T) {
 }
 
 func TestWaitingCommandsKeepNoLeaveOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		const places = 70
 		node := start(t, hearsay.Config{NodeID: "a"})
 		client := served(t, Handler(node, Config{MaxStreams: places}))

@@ -29,7 +29,7 @@ func handle(t *testing.T, node *hearsay.Node, method string, handler hearsay.Han
 }
 
 func TestCallHasAnswerOfEachMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes := cluster(t, "a", "b", "c")
 		handle(t, nodes[1], "echo", echo)
 		handle(t, nodes[2], "echo", func(context.Context, []byte) ([]byte, error) { return nil, errors.New("broken") })
@@ -59,7 +59,7 @@ func TestCallHasAnswerOfEachMember(t *testing.T) {
 }
 
 func TestCallOutlastsRequestTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		handle(t, node, "hang", func(context.Context, []byte) ([]byte, error) { <-t.Context().Done(); return nil, nil })
 		const requestTimeout = 250 * time.Millisecond
@@ -72,7 +72,7 @@ func TestCallOutlastsRequestTimeout(t *testing.T) {
 }
 
 func TestCallIsOpenUntilClientDisconnects(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node, running := start(t, hearsay.Config{NodeID: "a"}), make(chan struct{})
 		handle(t, node, "hang", func(context.Context, []byte) ([]byte, error) { close(running); <-t.Context().Done(); return nil, nil })
 		client := served(t, Handler(node, Config{MaxStreams: 1}))
@@ -97,7 +97,7 @@ func TestCallIsOpenUntilClientDisconnects(t *testing.T) {
 }
 
 func TestLogHasCallWithoutRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		handle(t, node, "echo", echo)
 		var log strings.Builder
@@ -109,7 +109,7 @@ func TestLogHasCallWithoutRequest(t *testing.T) {
 }
 
 func TestOtherPagesCannotCall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		for _, path := range []string{"/v1/call", "/v1/methods"} {
 			r, answer := httptest.NewRequest(http.MethodPost, path, strings.NewReader(`{"method":"echo"}`)), httptest.NewRecorder()
@@ -124,7 +124,7 @@ func TestOtherPagesCannotCall(t *testing.T) {
 }
 
 func TestMethodsCombinesEqualDescriptions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes := cluster(t, "a", "b", "c", "d")
 		handle(t, nodes[1], "m", echo)
 		typed := hearsay.Signature{Name: "m", Request: new(hearsayv1.Endpoint), Response: new(hearsayv1.Endpoint)}

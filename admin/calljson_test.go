@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -47,7 +46,7 @@ func requireAnswer(t *testing.T, handler http.Handler, body, want string) {
 }
 
 func TestCallTakesTextAndJSON(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes := cluster(t, "a", "b", "c", "d")
 		var calls atomic.Int32
 		counted := func(_ context.Context, request []byte) ([]byte, error) { calls.Add(1); return request, nil }
@@ -108,7 +107,7 @@ func TestJSONOfMemberCannotBreakAnswer(t *testing.T) {
 }
 
 func TestFilterChoosesReceivers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		seeds := []string{start(t, hearsay.Config{NodeID: "a", Roles: []string{"web"}, Zone: "eu"}).LocalAddr().String()}
 		start(t, hearsay.Config{NodeID: "b", Roles: []string{"web"}, Labels: map[string]string{"shard": "7"}, Seeds: seeds})
 		node := start(t, hearsay.Config{NodeID: "c", Zone: "eu", Seeds: seeds})

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -17,7 +16,7 @@ import (
 )
 
 func TestStreamListsMembersAndThenTheirChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		a := start(t, hearsay.Config{NodeID: "a", Roles: []string{"lb"}})
 		var b *hearsay.Node
 		lines := 0
@@ -52,7 +51,7 @@ func TestStreamListsMembersAndThenTheirChanges(t *testing.T) {
 }
 
 func TestSlowReaderReceivesNetChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := simulated(t, plain)
 		client := piped(t, Handler(node, Config{EventBuffer: 8, RequestTimeout: 24 * time.Hour}))
 		isFirst, known, count := true, "", 0
@@ -80,7 +79,7 @@ func TestSlowReaderReceivesNetChanges(t *testing.T) {
 }
 
 func TestStreamBeginsIfLoopHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		turn := make(chan struct{}, 1)
 		node := simulated(t, func(c memory.Config) transport.Opener { return blockable{c, turn} })
 		turn <- struct{}{}
@@ -93,7 +92,7 @@ func TestStreamBeginsIfLoopHangs(t *testing.T) {
 }
 
 func TestStreamRefusesInvalidParameter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		handler := Handler(start(t, hearsay.Config{NodeID: "a"}), Config{})
 		if code := codeOf(t, request(t, handler, http.MethodGet, "/v1/events?members=1", "", "")); code != CodeBadRequest {
 			t.Errorf("code %q", code)

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -49,7 +49,7 @@ func codeOf(t *testing.T, answer *http.Response) Code {
 }
 
 func TestEndpointsRefuseInvalidRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		handler := Handler(node, Config{})
 		for _, path := range slices.Sorted(maps.Keys(endpoints)) {
@@ -110,7 +110,7 @@ func checkInvalidBodies(t *testing.T, handler http.Handler, path string) {
 }
 
 func TestInvalidValuesInBodies(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		handler := Handler(start(t, hearsay.Config{NodeID: "a"}), Config{})
 		for _, test := range []struct {
 			path, body string
@@ -151,7 +151,7 @@ func TestInvalidValuesInBodies(t *testing.T) {
 }
 
 func TestGetEndpoints(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a/b c", Roles: []string{"db"}})
 		if _, err := placement.Start(node, placement.Config{Shards: 2}); err != nil {
 			t.Fatal(err)

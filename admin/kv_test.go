@@ -111,7 +111,7 @@ func (k keeper) watch(prefix string) (expect func(want ...string)) {
 }
 
 func TestKVKeepsAnyBytesOnAllMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		all := keepers(t, Config{}, "a", "b")
 		for i, value := range []string{"", "text", "\x00\x1b\n<&>", "\xff\x9b", "\ufffd", `\ufffd`, "\xed\xa0\x80", "\U0001f600"} {
 			key := fmt.Sprint(i, " a+b;%&=\n\ufffd")
@@ -127,7 +127,7 @@ func TestKVKeepsAnyBytesOnAllMembers(t *testing.T) {
 }
 
 func TestKVListsKeysInOrderUntilTheyExpire(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		k := keepers(t, Config{}, "a")[0]
 		must(t, k.write(0, KVAdd("b/5", 0), KVSet("b/2", []byte("x"), time.Minute), KVAdd("b/1", -3), KVSet("b/4", nil, 0), KVAdd("b/3", 1),
 			KVAdd("b/3", 1), KVSet("a", nil, 0), KVAdd("b", 1), KVSet("c", nil, 0), KVAdd("d", 1)))
@@ -150,7 +150,7 @@ func TestKVListsKeysInOrderUntilTheyExpire(t *testing.T) {
 }
 
 func TestKVKeyIsAValueOrACounter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		k := keepers(t, Config{}, "a")[0]
 		must(t, k.write(0, KVSet("v", []byte("1"), 0), KVAdd("c", 0)))
 		for _, writes := range [][]KVWrite{{KVAdd("v", 1)}, {KVSet("c", nil, 0)}, {KVAdd("n", 1), KVSet("n", nil, 0)}} {
@@ -172,7 +172,7 @@ func TestKVKeyIsAValueOrACounter(t *testing.T) {
 }
 
 func TestKVRefusesInvalidRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		k := keepers(t, Config{}, "a")[0]
 		bodies := []string{`{}`, `{"writes":[]}`, `{"writes":{}}`, `{"wait":-1}`, `{"wait":"2"}`, `{"wait":1.5}`, `{"wait":1,"timeout":"-1s"}`,
 			`{"writes":[{"remove":"a"}],"writes":[{"remove":"b"}]}`}
@@ -200,7 +200,7 @@ func TestKVRefusesInvalidRequests(t *testing.T) {
 }
 
 func TestKVAdmitsTheLargestUpdateAndNoMore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		k := keep(t, start(t, hearsay.Config{NodeID: "a"}), 1100<<10, Config{})
 		var writes []KVWrite
 		for i := range 16 {
@@ -250,7 +250,7 @@ func requireEverywhere(t *testing.T, client *Client, want Code) {
 }
 
 func TestKVClaimsNothingWithoutTheLoadedState(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node, err := hearsay.Start(t.Context(), hearsay.Config{NodeID: "a", Cluster: "test", Seed: testnode.Seed(t),
 			Seeds: []string{testnode.Socket(t).LocalAddr().String()}, Transport: udp.Config{Conn: testnode.Socket(t), Insecure: true}})
 		must(t, err)
@@ -266,7 +266,7 @@ func TestKVClaimsNothingWithoutTheLoadedState(t *testing.T) {
 }
 
 func TestKVFailedWaitSaysThatTheWriteHasHappened(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var log bytes.Buffer
 		all := keepers(t, Config{MaxStreams: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))}, "a", "b")
 		k := all[0]
@@ -302,7 +302,7 @@ func TestKVFailedWaitSaysThatTheWriteHasHappened(t *testing.T) {
 }
 
 func TestKVStreamHasThePresentKeysAndTheirChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		all := keepers(t, Config{}, "a", "b")
 		all[1].watch("")("complete")
 		must(t, all[0].write(2, KVSet("p/v", []byte("1"), 5*time.Second), KVAdd("p/c", 1), KVSet("other", nil, 0)))
@@ -319,7 +319,7 @@ func TestKVStreamHasThePresentKeysAndTheirChanges(t *testing.T) {
 
 // Values and counters reach the stream separately, and a key can change between the two.
 func TestKVStreamLeadsToTheList(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		k, random := keepers(t, Config{}, "a")[0], rand.New(rand.NewPCG(testenv.Seed(1), 0))
 		ctx, cancel := context.WithCancel(t.Context())
 		copied := make(chan map[string]string)
@@ -358,7 +358,7 @@ func TestKVStreamLeadsToTheList(t *testing.T) {
 }
 
 func TestKVStreamDisconnectsAReaderThatAcceptsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		k := keepers(t, Config{MaxStreams: 1}, "a")[0]
 		k.client = piped(t, k.handler)
 		k.watch("")("complete")
@@ -369,7 +369,7 @@ func TestKVStreamDisconnectsAReaderThatAcceptsNothing(t *testing.T) {
 }
 
 func TestKVExportHasOtherTypesAsTheyAre(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		k := keepers(t, Config{}, "a")[0]
 		must(t, k.write(0, KVAdd("c", 1), KVSet("v", []byte("x"), 0)))
 		for name, number := range map[string]uint32{"test.Other": 1, "hearsay.kv.v1.KV": 3} { // the second is a field of a later version
@@ -392,7 +392,7 @@ func TestKVExportHasOtherTypesAsTheyAre(t *testing.T) {
 }
 
 func TestLeaveHandsOverTheClusterState(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		all := keepers(t, Config{}, "a", "b")
 		must(t, errors.Join(all[0].write(0, KVAdd("n", 1)), all[1].write(0, KVAdd("n", 2)), all[0].client.Leave(t.Context(), 0)))
 		all[1].requireList("", "n+3")
@@ -405,7 +405,7 @@ func TestLeaveHandsOverTheClusterState(t *testing.T) {
 func TestKVRequestOfTheReadmeHasItsAnswers(t *testing.T) {
 	page, err := os.ReadFile("README.md")
 	must(t, err)
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		k := keepers(t, Config{}, "a")[0]
 		body := regexp.MustCompile(`--json '([^']*)' \S+/v1/kv\n`).FindSubmatch(page)[1]
 		times := regexp.MustCompile(`\s|\d{4}-[^"]+`)

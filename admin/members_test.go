@@ -5,14 +5,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestFindMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		ctx, nodes := testenv.Context(t), cluster(t, "a", "b", "c")
 		for _, node := range nodes[1:] {
 			must(t, node.Metadata().Update(func(m *hearsay.Metadata) {
@@ -51,7 +50,7 @@ func TestFindMembers(t *testing.T) {
 }
 
 func TestFindMembersRecognizesAnEarlierVersion(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		client := served(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.RawQuery != "" {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -18,7 +17,7 @@ import (
 )
 
 func TestStatusDescribesNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes := cluster(t, "a", "b")
 		client := clientOf(t, nodes[0])
 		s, err := client.Status(testenv.Context(t))
@@ -46,7 +45,7 @@ func TestStatusDescribesNode(t *testing.T) {
 }
 
 func TestHealthIsSeenByAllMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes := cluster(t, "a", "b")
 		client := clientOf(t, nodes[0])
 		for _, health := range []hearsay.Health{hearsay.HealthUnhealthy, hearsay.HealthUnreported} {
@@ -63,7 +62,7 @@ func TestHealthIsSeenByAllMembers(t *testing.T) {
 }
 
 func TestMetadataChangeIsAtomic(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a", Roles: []string{"db"}, Labels: map[string]string{"shard": "7", "rack": "1"},
 			AppVersion: "1", StateBudget: 4 << 10})
 		client := clientOf(t, node)
@@ -106,7 +105,7 @@ func isCode(err error, code Code) bool {
 }
 
 func TestDeadMemberIsForgotten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes := cluster(t, "a", "b", "c")
 		var log bytes.Buffer
 		client := served(t, Handler(nodes[0], Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}))
@@ -135,7 +134,7 @@ func TestDeadMemberIsForgotten(t *testing.T) {
 }
 
 func TestQuarantineAndRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes := cluster(t, "a", "b")
 		client := clientOf(t, nodes[0])
 		target := hearsay.QuarantineTarget{ID: "b"}
@@ -167,7 +166,7 @@ func TestQuarantineAndRelease(t *testing.T) {
 }
 
 func TestJoinMergesClusters(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes, other := cluster(t, "a", "b"), start(t, hearsay.Config{NodeID: "c"})
 		client := clientOf(t, nodes[0])
 		if err := client.Join(testenv.Context(t), other.LocalAddr().String()); err != nil || nodes[0].View().Len() != 3 {
@@ -180,7 +179,7 @@ func TestJoinMergesClusters(t *testing.T) {
 }
 
 func TestObserverCannotReportHealth(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		observer := start(t, hearsay.Config{NodeID: "o", Observer: true, Seeds: []string{node.LocalAddr().String()}})
 		client := clientOf(t, observer)
@@ -191,7 +190,7 @@ func TestObserverCannotReportHealth(t *testing.T) {
 }
 
 func TestLeaveRespondsAfterNodeHasLeft(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes := cluster(t, "a", "b")
 		client := clientOf(t, nodes[1])
 		if err := client.Leave(testenv.Context(t), 0); err != nil {
@@ -223,7 +222,7 @@ func TestLeaveRespondsAfterNodeHasLeft(t *testing.T) {
 }
 
 func TestLeaveContinuesAfterClientDisconnects(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()

@@ -9,10 +9,10 @@ import (
 	"net/http"
 	"strconv"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/compat"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -42,7 +42,7 @@ func TestReleasedEndpoints(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	synctest.Test(t, func(t *testing.T) { addAnswers(t, names) })
+	testenv.Virtual(t, func(t *testing.T) { addAnswers(t, names) })
 	compat.Check(t, names)
 }
 
@@ -84,7 +84,7 @@ func bodyOf(t *testing.T, answer *http.Response) []byte {
 
 // TestReleasedBodiesAreAccepted sends each field that a client of a release can
 // send. Unknown fields are errors, so a field that was renamed or removed fails.
-func TestReleasedBodiesAreAccepted(t *testing.T) { synctest.Test(t, sendReleasedBodies) }
+func TestReleasedBodiesAreAccepted(t *testing.T) { testenv.Virtual(t, sendReleasedBodies) }
 
 func sendReleasedBodies(t *testing.T) {
 	handler := Handler(start(t, hearsay.Config{NodeID: "a"}), Config{LogLevel: new(slog.LevelVar)})

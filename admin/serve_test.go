@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -20,7 +19,7 @@ import (
 )
 
 func TestServeRefusesOtherHostsInTCPRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		listener := testnode.Listener(t)
 		ctx, stop := context.WithCancel(t.Context())
@@ -102,7 +101,7 @@ func TestServeEndsWithItsListener(t *testing.T) {
 }
 
 func TestClientReportsInvalidResponses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		for name, handler := range map[string]http.HandlerFunc{
 			"invalid error": func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "teapot", http.StatusTeapot) },
 			"no JSON":       func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "hello") },
@@ -123,7 +122,7 @@ func TestClientReportsInvalidResponses(t *testing.T) {
 }
 
 func TestClientStopsWithItsContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		client := served(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 		reason := errors.New("enough")
 		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, reason)

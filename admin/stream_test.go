@@ -20,7 +20,7 @@ import (
 )
 
 func TestLastEventIsEnded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes := cluster(t, "a", "b")
 		client := clientOf(t, nodes[0])
 		var last hearsay.Event
@@ -58,7 +58,7 @@ func TestLastEventIsEnded(t *testing.T) {
 }
 
 func TestStreamEndsWhenClientDisconnects(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		client := served(t, Handler(node, Config{MaxStreams: 1}))
 		for range 3 {
@@ -88,7 +88,7 @@ func TestStreamEndsWhenClientDisconnects(t *testing.T) {
 }
 
 func TestLeaveNeedsNoFreeReader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		client := served(t, Handler(node, Config{MaxStreams: 1}))
 		isFirst := true
@@ -179,7 +179,7 @@ func overflow(t *testing.T, node *hearsay.Node) {
 }
 
 func TestSlowReaderReceivesLagged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := simulated(t, plain)
 		client := piped(t, Handler(node, Config{EventBuffer: 8, RequestTimeout: time.Hour}))
 		var missed uint64
@@ -212,7 +212,7 @@ func TestSlowReaderReceivesLagged(t *testing.T) {
 }
 
 func TestBlockedReaderIsDisconnected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := simulated(t, plain)
 		h := Handler(node, Config{EventBuffer: 8, RequestTimeout: 5 * time.Second}).(*handler)
 		client := piped(t, h)
@@ -258,7 +258,7 @@ func (s blocked) Poll(dst []transport.Inbound) (int, error) {
 }
 
 func TestRequestsTimeOutIfLoopHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		turn := make(chan struct{}, 1)
 		node := simulated(t, func(c memory.Config) transport.Opener { return blockable{c, turn} })
 		handler := Handler(node, Config{RequestTimeout: 3 * time.Second})
@@ -294,7 +294,7 @@ func TestRequestsTimeOutIfLoopHangs(t *testing.T) {
 // The server of an agent stops together with its node. The stream must still
 // end with Ended.
 func TestEndedIsSentByStoppingServer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()

@@ -6,7 +6,6 @@ import (
 	"iter"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -108,7 +107,7 @@ func (l stuckLog) Append(pages iter.Seq[[]byte]) error {
 }
 
 func TestCloseReturnsAlthoughTheDiskHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node, err := hearsay.Start(t.Context(), hearsay.Config{NodeID: "a", Cluster: "test", Seed: testnode.Seed(t),
 			Transport: udp.Config{Conn: testnode.Socket(t), Insecure: true}})
 		if err != nil {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -79,7 +78,7 @@ func TestRunningProcessKeepsItsWriterID(t *testing.T) {
 // Real nodes write, wait, read and close at the same time. A reader always sees both keys of an update, and never takes the
 // lock that a merge holds.
 func TestConcurrentUseOfRealNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		const members, writes = 3, 50
 		var seeds []string
 		var stores []*Store

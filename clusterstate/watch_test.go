@@ -206,7 +206,7 @@ func TestWatchesEnd(t *testing.T) {
 			}
 		})
 		t.Run(name+" of a real node", func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				network, err := memory.NewNetwork(memory.NetworkConfig{})
 				mustWrite(t, err)
 				node, err := hearsay.Start(t.Context(), hearsay.Config{Cluster: "test", NodeID: "a", Transport: memory.Config{Network: network}})

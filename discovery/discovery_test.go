@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // names is a Lookup with fixed addresses.
@@ -213,7 +214,7 @@ func (s *slowLookup) LookupNetIP(context.Context, string, string) ([]netip.Addr,
 }
 
 func TestAtMost16LookupsRunConcurrently(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var seeds []string
 		for i := range 1000 {
 			seeds = append(seeds, fmt.Sprintf("n%d.example:%d", i, i+1))

@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -138,7 +137,7 @@ func TestWirePageDescribesEncryption(t *testing.T) {
 // datagram returns the datagram in which a node of cluster demo sends an envelope.
 func datagram(t *testing.T, cfg udp.Config, node string, envelope *hearsayv1.Envelope) (sent []byte) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		listener := testnode.Socket(t)
 		defer listener.Close()
 		cfg.Conn = testnode.Socket(t)

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay/eventstream"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // stateful returns a stream of strings. "s…" is a change of the state, "f(s…)"
@@ -36,7 +37,7 @@ func expect(t *testing.T, got []string, want ...string) {
 
 func TestSubscribersReceiveEventsInOrderOfPublishing(t *testing.T) {
 	// In a synctest bubble, Wait returns when all subscriptions have begun.
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		s := eventstream.New(eventstream.Config[string]{})
 		var got [3][]string
 		var loops sync.WaitGroup
@@ -105,7 +106,7 @@ func TestSlowSubscriberLosesOldestEvents(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				s := stateful()
 				publish(s, test.before...)
 				release := subscribeBlocked(t, s, test.buffer)
@@ -121,7 +122,7 @@ func TestSlowSubscriberLosesOldestEvents(t *testing.T) {
 }
 
 func TestEachGapIsReportedInItsPlace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		s := stateful()
 		s.Publish("s0")
 		var got []string
@@ -143,7 +144,7 @@ func TestEachGapIsReportedInItsPlace(t *testing.T) {
 }
 
 func TestWithoutFunctionsNoEventIsRetainedOrReportedAsMissed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		s := eventstream.New(eventstream.Config[string]{})
 		s.Publish("s0")
 		var got []string
@@ -163,7 +164,7 @@ func TestWithoutFunctionsNoEventIsRetainedOrReportedAsMissed(t *testing.T) {
 }
 
 func TestSubscriptionEndsWhenItsContextEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		s := stateful()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -295,7 +296,7 @@ func TestBufferBelow1BecomesDefault(t *testing.T) {
 }
 
 func TestPublishingAllocatesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		s := eventstream.New(eventstream.Config[string]{
 			Retain: func(e string) bool { return e[0] == 's' },
 		})

@@ -126,7 +126,7 @@ func (s *fixture) open(t *testing.T, id string) transport.Transport {
 // runLoop starts a gossiper in a synctest bubble, calls body, and stops the
 // gossiper.
 func runLoop(t *testing.T, change func(*gossiper.Config, *fakeCoordinator), body func(t *testing.T, s *fixture)) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		s := newFixture(t, change)
 		if err := s.Start(); err != nil {
 			t.Fatal(err)
@@ -313,7 +313,7 @@ func TestDoRunsAllFunctionsOfManyCallers(t *testing.T) {
 }
 
 func TestStartAndStopInAnyOrder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		s := newFixture(t, nil)
 		if err := s.Stop(); !errors.Is(err, gossiper.ErrNotStarted) {
 			t.Errorf("Stop before Start returns %v", err)
@@ -355,7 +355,7 @@ func TestStartAndStopInAnyOrder(t *testing.T) {
 }
 
 func TestLoopEndsWhenTransportIsClosed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		s := newFixture(t, nil)
 		if err := s.Start(); err != nil {
 			t.Fatal(err)
@@ -378,7 +378,7 @@ func TestLoopEndsWhenTransportIsClosed(t *testing.T) {
 }
 
 func TestLoopEndsWhenCoordinatorStops(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var published []membership.Event
 		ended := make(chan error, 2)
 		var s *fixture

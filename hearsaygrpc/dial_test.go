@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -40,7 +39,7 @@ func request(t *testing.T, target string, options ...grpc.DialOption) error {
 }
 
 func TestUnknownServiceIsNamed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		_, observer := startPlaced(t, placement.Config{Shards: 8})
 		for _, shards := range []*placement.Shards{nil, observer.shards} {
 			options := hearsaygrpc.DialOptions(observer.Node, shards, plaintext, inMemory(observer.network))
@@ -101,7 +100,7 @@ func TestProxyIsAvoidedOrNamed(t *testing.T) {
 }
 
 func TestAuthorityIsTheNameInTheCertificate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		handler := grpc.NewServer()
 		grpc_health_v1.RegisterHealthServer(handler, health{})
 		network := new(memnet.Network)

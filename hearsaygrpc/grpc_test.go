@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -229,7 +228,7 @@ func (c *client) expect(t *testing.T, want ...*member) {
 func TestRequestsFollowMembers(t *testing.T) {
 	for name, policy := range map[string]string{"round robin": roundRobin, "by owner": byOwner} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				members, observer := startPlaced(t, placement.Config{Shards: 64})
 				shards := observer.shards
 				if policy == roundRobin {
@@ -273,7 +272,7 @@ func TestRequestsFollowMembers(t *testing.T) {
 }
 
 func TestRequestsReachOwnerOfKey(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		members, observer := startPlaced(t, placement.Config{Shards: 64, Copies: 2})
 		c := connect(t, "hearsay:///health", byOwner, observer, observer.shards)
 		c.expect(t, members...)
@@ -295,7 +294,7 @@ func TestRequestsReachOwnerOfKey(t *testing.T) {
 }
 
 func TestRequestWaitsForPlacement(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		config := placement.Config{Shards: 64}
 		members, observer := start(t, config)
 		c := connect(t, "hearsay:///health", byOwner, observer, observer.shards)
@@ -317,7 +316,7 @@ func TestRequestWaitsForPlacement(t *testing.T) {
 }
 
 func TestDrainedMemberAnswersUntilHandover(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		members, observer := startPlaced(t, placement.Config{Shards: 64, Handover: time.Minute})
 		ctx, stop := context.WithCancel(t.Context())
 		for _, m := range members {
@@ -343,7 +342,7 @@ func TestDrainedMemberAnswersUntilHandover(t *testing.T) {
 }
 
 func TestMistakesHaveClearErrors(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		_, observer := startPlaced(t, placement.Config{Shards: 64})
 		expect := func(err error, code codes.Code, text string) {
 			t.Helper()

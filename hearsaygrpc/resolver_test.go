@@ -61,7 +61,7 @@ func record(tb testing.TB, node hearsay.AnyNode, shards *placement.Shards, servi
 
 func TestAddressesEqualThoseFromScratch(t *testing.T) {
 	for _, members := range []int{3, 40} {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			random, node := rand.New(rand.NewPCG(testenv.Seed(1), 1)), synthetic.Start(t, members)
 			shards, err := placement.Start(node, placement.Config{Shards: 1})
 			if err != nil {
@@ -101,7 +101,7 @@ func TestAddressesEqualThoseFromScratch(t *testing.T) {
 }
 
 func TestOtherMembersCostTheClientLittle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := synthetic.Start(t, 10000)
 		for i := 1; i < 100; i++ {
 			m := synthetic.Member(i)
@@ -120,7 +120,7 @@ func TestOtherMembersCostTheClientLittle(t *testing.T) {
 
 func TestResolverRestsOnlyWithManyServers(t *testing.T) {
 	for servers, rest := range map[int]time.Duration{256: 0, 1000: 100 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			node := synthetic.Start(t, servers)
 			c := record(t, node, nil, "users")
 			<-time.After(time.Second)
@@ -196,7 +196,7 @@ func (instantConnection) Shutdown() {}
 
 func TestTenThousandServersCostTheClientLittle(t *testing.T) {
 	testenv.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := synthetic.Start(t, 10000)
 		client, err := grpc.NewClient("hearsay:///users", grpc.WithResolvers(&builder{node, nil}), grpc.WithNoProxy(),
 			grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"instant": {}}]}`), grpc.WithTransportCredentials(insecure.NewCredentials()))

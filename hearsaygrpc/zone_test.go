@@ -109,7 +109,7 @@ func (c *client) open(t *testing.T) *client {
 var threeZones = []string{"a", "b", "c", "a", "b", "c", "a", "b", "c"}
 
 func TestRequestsStayInTheirZone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		z := startZones(t, placement.Config{Shards: 64, Copies: 3}, threeZones...)
 		for _, m := range []*member{z.observers["a"], z.servers["c"][0]} {
 			own := z.servers[m.Zone()]
@@ -127,7 +127,7 @@ func TestRequestsStayInTheirZone(t *testing.T) {
 }
 
 func TestDrainingAZoneFailsNoRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		z := startZones(t, placement.Config{Shards: 64, Copies: 3}, threeZones...)
 		a, b := z.observers["a"], z.observers["b"]
 		clients := []*client{connectInZone(t, a, nil), connectInZone(t, a, a.shards), connectToNearest(t, a), connectInZone(t, b, nil), connectToNearest(t, b)}
@@ -175,7 +175,7 @@ func TestSmallZoneUsesAllServers(t *testing.T) {
 		"unreachable": func(m *member) { m.server.Stop() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				z := startZones(t, placement.Config{Shards: 64}, "a", "a", "a", "b", "b", "b", "b", "b", "b", "", "", "", "")
 				a := z.observers["a"]
 				clients := []*client{connectInZone(t, a, nil).open(t), connectInZone(t, a, a.shards).open(t)}
@@ -193,7 +193,7 @@ func TestSmallZoneUsesAllServers(t *testing.T) {
 }
 
 func TestZoneIsUsedAgainWhenItsServerReturns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		z := startZones(t, placement.Config{Shards: 64, Copies: 2}, "a", "b")
 		own, a := z.all[0], z.observers["a"]
 		clients := []*client{connectInZone(t, a, nil).open(t), connectToNearest(t, a).open(t)}
@@ -223,7 +223,7 @@ func TestZoneIsUsedAgainWhenItsServerReturns(t *testing.T) {
 }
 
 func TestReadsAvoidAnOwnerWithoutTheData(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		z := startZones(t, placement.Config{Shards: 4, Copies: 2, Handover: time.Hour}, "a", "b")
 		c := connectToNearest(t, z.observers["a"])
 		for _, m := range []*member{z.servers["b"][0], z.servers["a"][0]} {
@@ -234,7 +234,7 @@ func TestReadsAvoidAnOwnerWithoutTheData(t *testing.T) {
 }
 
 func TestZonePolicyFailsWithoutAnAvailableServer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		z := startZones(t, placement.Config{Shards: 4}, "a")
 		a := z.observers["a"]
 		if err := z.all[0].SetHealth(hearsay.HealthUnhealthy); err != nil {
@@ -251,7 +251,7 @@ func TestZonePolicyFailsWithoutAnAvailableServer(t *testing.T) {
 }
 
 func TestRequestsDoNotWaitForFurtherAttemptsToConnect(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		a := startZones(t, placement.Config{Shards: 4}, "a").observers["a"]
 		var attempts atomic.Int64
 		connection, err := grpc.NewClient("hearsay:///health", hearsaygrpc.DialOptions(a.Node, nil, grpc.WithDefaultServiceConfig(byZone), plaintext,

@@ -49,7 +49,7 @@ type cluster struct {
 
 // simulate runs a test in virtual time. It fails if a goroutine remains at the end.
 func simulate(t *testing.T, test func(*cluster)) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c := &cluster{T: t, random: rand.New(rand.NewPCG(testenv.Seed(1), 0))}
 		defer func() {
 			for _, p := range slices.Clone(c.running) {

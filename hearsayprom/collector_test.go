@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -14,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/hearsayprom"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/status"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
@@ -37,7 +37,7 @@ func ended(t *testing.T, id string) *hearsay.Node {
 }
 
 func TestRegistryHasTheMetricsOfStatus(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node, page := ended(t, `a "b"`), httptest.NewRecorder()
 		status.Metrics(node).ServeHTTP(page, httptest.NewRequest("GET", "/", nil))
 		sorted := regexp.MustCompile(`(network="\w+"),(cause="\w+")`).ReplaceAllString(page.Body.String(), "$2,$1")
@@ -48,7 +48,7 @@ func TestRegistryHasTheMetricsOfStatus(t *testing.T) {
 }
 
 func TestNodesOfOneProcessShareARegistry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		registry := prometheus.NewPedanticRegistry()
 		for _, id := range []string{"a", "b"} {
 			prometheus.WrapRegistererWith(prometheus.Labels{"hearsay_node": id}, registry).MustRegister(hearsayprom.NewCollector(ended(t, id)))
@@ -60,7 +60,7 @@ func TestNodesOfOneProcessShareARegistry(t *testing.T) {
 }
 
 func TestCollectorOfAnEndedNodeCanBeReplaced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		registry, old := prometheus.NewPedanticRegistry(), hearsayprom.NewCollector(ended(t, "a"))
 		registry.MustRegister(old)
 		if !registry.Unregister(old) {

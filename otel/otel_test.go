@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/sdk/metric"
@@ -83,7 +82,7 @@ func samples(t *testing.T, scope metricdata.ScopeMetrics) map[string]float64 {
 }
 
 func TestMetricsEqualThoseOfStatus(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node, reader := start(t, "a"), metric.NewManualReader()
 		if _, err := hearsayotel.Register(metric.NewMeterProvider(metric.WithReader(reader)), node); err != nil {
 			t.Fatal(err)
@@ -113,7 +112,7 @@ func TestMetricsEqualThoseOfStatus(t *testing.T) {
 }
 
 func TestNodesOfOneProcessHaveSeparateMetrics(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		reader := metric.NewManualReader()
 		provider := metric.NewMeterProvider(metric.WithReader(reader))
 		for _, id := range []string{"a", "b"} {
@@ -136,7 +135,7 @@ func TestNodesOfOneProcessHaveSeparateMetrics(t *testing.T) {
 }
 
 func TestUnregisterEndsExport(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		reader := metric.NewManualReader()
 		registration, err := hearsayotel.Register(metric.NewMeterProvider(metric.WithReader(reader)), start(t, "a"))
 		if err != nil {

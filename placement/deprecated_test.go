@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -22,7 +21,7 @@ import (
 type fewest struct{ placement.Node }
 
 func TestNewAcceptsANodeWithoutOptionalMethods(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 		if err != nil {
 			t.Fatal(err)

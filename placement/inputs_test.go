@@ -75,7 +75,7 @@ func claimsFromScratch(s *Shards) (claimed []bool, fence uint64) {
 
 func TestInputsEqualThoseFromScratch(t *testing.T) {
 	const members = 30
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		random, node := rand.New(rand.NewPCG(testenv.Seed(1), 1)), synthetic.Start(t, members)
 		config := Config{Shards: 100, Filter: Role("db"), OnMismatch: func(Mismatch) {}}
 		s := startAmong(t, node, 2, config)
@@ -122,7 +122,7 @@ func TestInputsEqualThoseFromScratch(t *testing.T) {
 }
 
 func TestChangesOfOtherMembersCostLittle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var asked atomic.Int64
 		node := synthetic.Start(t, 10000)
 		s := startAmong(t, node, 100, Config{Shards: 4096, Copies: 3, Filter: Filter{"all", func(Candidate) bool { asked.Add(1); return true }}})
@@ -148,7 +148,7 @@ func countReads(s *Shards) *atomic.Int64 {
 }
 
 func TestChangesThatLeaveTheOwnersCostLittle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node, config := synthetic.Start(t, 2000), Config{Shards: 64}
 		s := startAmong(t, node, 1, config)
 		s.Holds(nil)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -59,7 +58,7 @@ func (m member) open(t *testing.T, config placement.Config) *placement.Shards {
 // withMembers runs a test in virtual time, with nodes that have joined. The role of each node is
 // its ID.
 func withMembers(t *testing.T, ids string, run func(t *testing.T, members []member)) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 		if err != nil {
 			t.Fatal(err)

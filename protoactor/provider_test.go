@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -226,7 +225,7 @@ func TestStartNamesItsProblem(t *testing.T) {
 
 // The provider fails before it needs an actor system, so the test runs in virtual time.
 func TestNodeThatCannotJoinIsNamed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 		if err != nil {
 			t.Fatal(err)

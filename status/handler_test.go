@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -86,7 +85,7 @@ func documentOf(t *testing.T, handler http.Handler) shown {
 }
 
 func TestDocumentDescribesNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		first := start(t, hearsay.Config{NodeID: "a"})
 		seeds := []string{first.LocalAddr().String()}
 		second := start(t, hearsay.Config{NodeID: "b", Seeds: seeds, Roles: []string{"db"}})
@@ -115,7 +114,7 @@ func TestDocumentDescribesNode(t *testing.T) {
 }
 
 func TestDocumentOfOneMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a/b c", Roles: []string{"db"}, Labels: map[string]string{"shard": "7"}, AppVersion: "1.2"})
 		handler := status.JSON(node)
 		var member struct {
@@ -142,7 +141,7 @@ func TestDocumentOfOneMember(t *testing.T) {
 }
 
 func TestOnlyGetAndHeadAreAllowed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		for name, handler := range map[string]http.Handler{"JSON": status.JSON(node), "Metrics": status.Metrics(node)} {
 			for _, method := range []string{http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodOptions, "GOSSIP"} {
@@ -161,7 +160,7 @@ func TestOnlyGetAndHeadAreAllowed(t *testing.T) {
 }
 
 func TestFormatDependsOnAcceptHeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		address := testnode.Serve(t, status.Serve, status.Metrics(start(t, hearsay.Config{NodeID: "a"})))
 		for accept, want := range map[string]string{
 			"": "text/plain; version=0.0.4; charset=utf-8",
@@ -189,7 +188,7 @@ func TestFormatDependsOnAcceptHeader(t *testing.T) {
 }
 
 func TestStatusOfEndedNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		if err := node.Close(); err != nil {
 			t.Fatal(err)
@@ -229,7 +228,7 @@ func (s blocked) Poll(dst []transport.Inbound) (int, error) {
 }
 
 func TestStatusOfHangingNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		network, err := memory.NewNetwork(memory.NetworkConfig{})
 		if err != nil {
 			t.Fatal(err)
@@ -259,7 +258,7 @@ func TestStatusOfHangingNode(t *testing.T) {
 }
 
 func TestConcurrentRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		network, err := memory.NewNetwork(memory.NetworkConfig{})
 		if err != nil {
 			t.Fatal(err)

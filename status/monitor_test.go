@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -24,7 +23,7 @@ func requireAnswer(t *testing.T, handler http.Handler, path string, code int, te
 }
 
 func TestHandlerServesReadOnlyEndpoints(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		handler := status.Handler(node)
 		requireAnswer(t, handler, "/metrics", http.StatusOK, "hearsay_running 1")
@@ -47,7 +46,7 @@ func TestHandlerServesReadOnlyEndpoints(t *testing.T) {
 }
 
 func TestNodeIsNotReadyBeforeItHasJoined(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		silent := testnode.Socket(t)
 		node, err := hearsay.Start(t.Context(), hearsay.Config{
 			NodeID: "a", Cluster: "test", Seeds: []string{silent.LocalAddr().String()},
@@ -64,7 +63,7 @@ func TestNodeIsNotReadyBeforeItHasJoined(t *testing.T) {
 }
 
 func TestNodeIsNotReadyBeforeItHasLoadedTheClusterState(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		handler := status.Handler(node)
 		node.Report("clusterstate", hearsay.Report{Gauges: map[string]float64{"loaded": 0}})
@@ -75,7 +74,7 @@ func TestNodeIsNotReadyBeforeItHasLoadedTheClusterState(t *testing.T) {
 }
 
 func TestReadyNodeStaysReady(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		a := start(t, hearsay.Config{NodeID: "a"})
 		b := start(t, hearsay.Config{NodeID: "b", Seeds: []string{a.LocalAddr().String()}})
 		for _, node := range []*hearsay.Node{b, a} {

@@ -5,10 +5,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/compat"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
@@ -25,7 +25,7 @@ func TestReleasedMetrics(t *testing.T) {
 	if err := names.AddJSON("status", encode(documentOf(sampleSnapshot(t)))); err != nil {
 		t.Fatal(err)
 	}
-	synctest.Test(t, func(t *testing.T) { addRoutes(t, names) })
+	testenv.Virtual(t, func(t *testing.T) { addRoutes(t, names) })
 	compat.Check(t, names)
 }
 

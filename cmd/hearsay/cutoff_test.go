@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
@@ -17,7 +16,7 @@ import (
 
 // The link of n0 has been down for 6 s. It is not isolated yet, and all members have once confirmed its view.
 func TestCommandsDoNotTrustANodeThatIsCutOff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(0)})
 		if err != nil {
 			t.Fatal(err)

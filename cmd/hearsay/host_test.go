@@ -8,9 +8,9 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
@@ -82,7 +82,7 @@ func startInMemory(ctx context.Context, t *testing.T, cfg gossip.Config) (*gossi
 // inBubble runs a test in virtual time, on a host in memory.
 func inBubble(t *testing.T, test func(*testing.T, host)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { test(t, memoryHost(t)) })
+	testenv.Virtual(t, func(t *testing.T) { test(t, memoryHost(t)) })
 }
 
 // runInBubble is inBubble for a subtest.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,8 @@ import (
 // The test runs real nodes with their goroutines in virtual time. The order of goroutines
 // does not depend on a seed, so a run cannot be repeated exactly.
 func TestLimitIsSharedByRealNodes(t *testing.T) {
+	// With several cores, the timers of a bubble can crash the race detector of Go 1.26.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
 		network, err := memory.NewNetwork(memory.NetworkConfig{Link: memory.Link{Latency: time.Millisecond}})
 		if err != nil {

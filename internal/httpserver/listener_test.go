@@ -8,9 +8,9 @@ import (
 	"net"
 	"net/http"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
 
@@ -56,7 +56,7 @@ func (c *openConnection) readAnswer() {
 }
 
 func TestLongestIdleConnectionIsClosedForNewOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		address := testnode.Serve(t, withGrace(0), http.NotFoundHandler())
 		use := func(c *openConnection) *openConnection {
 			c.request()
@@ -80,7 +80,7 @@ func TestLongestIdleConnectionIsClosedForNewOne(t *testing.T) {
 }
 
 func TestConnectionWaitsWhileAllOthersHaveRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		started, finish := make(chan struct{}), make(chan struct{})
 		address := testnode.Serve(t, withGrace(0), http.HandlerFunc(func(http.ResponseWriter, *http.Request) { started <- struct{}{}; <-finish }))
 		var busy []*openConnection
@@ -108,7 +108,7 @@ func TestConnectionWaitsWhileAllOthersHaveRequests(t *testing.T) {
 }
 
 func TestNewConnectionHasTimeForItsRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		address, began := testnode.Serve(t, withGrace(time.Second), http.NotFoundHandler()), time.Now()
 		first := connect(t, address)
 		var last *openConnection

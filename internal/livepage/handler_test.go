@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -92,7 +91,7 @@ func TestActionsNeedPermission(t *testing.T) {
 }
 
 func TestFramesFollowSource(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var state atomic.Pointer[frame.Process]
 		var calls atomic.Int64
 		state.Store(&frame.Process{ID: "a", State: frame.ProcessRunning})
@@ -159,7 +158,7 @@ func events(t *testing.T, source Source, d time.Duration) string {
 }
 
 func TestFrozenAgentIsAFailureUntilItAnswers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		thaw := time.Now().Add(7 * time.Second)
 		got := events(t, func(ctx context.Context) (frame.Sample, error) {
 			select {
@@ -176,7 +175,7 @@ func TestFrozenAgentIsAFailureUntilItAnswers(t *testing.T) {
 }
 
 func TestDirectionMarksAreShownAsText(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		got := events(t, func(context.Context) (frame.Sample, error) {
 			return frame.Sample{Processes: []frame.Process{{ID: "é\\\u202ea\u2067\u200f\u061c\u009b"}}}, nil
 		}, time.Second)

@@ -5,8 +5,9 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // pipe accepts nothing until open is closed.
@@ -21,7 +22,7 @@ func (p *pipe) Write(text []byte) (int, error) {
 }
 
 func TestBlockedLogDelaysOneCallAndKeepsTheOrder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		out := &pipe{open: make(chan struct{})}
 		log, began := Wrap(slog.New(slog.NewJSONHandler(out, nil))).With("node", "a"), time.Now()
 		if Wrap(log) != log {

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -71,7 +70,7 @@ func TestDataIsAsSecretAsTheBetterChannel(t *testing.T) {
 		"QUIC and https":                 {use: (*servers).useQUIC, hasTLS: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				var isVisible atomic.Bool
 				c := &servers{Copies: 2, TLS: test.hasTLS, OnDatagram: func(payload []byte) {
 					if bytes.Contains(payload, []byte(secret)) {

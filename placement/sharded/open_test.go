@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -75,7 +74,7 @@ func (m *notesMember) request(t *testing.T, method, text string) string {
 }
 
 func TestNoteOfTheExampleOutlivesItsMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		ctx, network := testenv.Context(t), &memnet.Network{}
 		first := startNotes(t, network, "notes-1")
 		second := startNotes(t, network, "notes-2", first.LocalAddr().String())

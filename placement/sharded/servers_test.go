@@ -25,6 +25,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -105,7 +106,7 @@ type server struct {
 // run starts some members in a bubble, and calls a test when they have settled.
 func (c servers) run(t *testing.T, members int, test func(t *testing.T, c *servers)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c.begin(t)
 		for i := range members {
 			c.add(fmt.Sprint("n", i))

@@ -20,7 +20,7 @@ import (
 
 func TestWorldEqualsOneFromScratch(t *testing.T) {
 	const members, shards = 12, 64
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		random, node := rand.New(rand.NewPCG(testenv.Seed(1), 1)), synthetic.Start(t, members)
 		placed, err := placement.Start(node, placement.Config{Shards: shards, OnMismatch: func(placement.Mismatch) {}})
 		if err != nil {
@@ -83,7 +83,7 @@ func (c counting) Member(view *hearsay.View, id string) (inside.Member, bool) {
 }
 
 func TestWorldReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node, reads := synthetic.Start(t, 1000), 0
 		placed, err := placement.Start(node, placement.Config{Shards: 8})
 		if err != nil {
@@ -100,7 +100,7 @@ func TestWorldReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
 }
 
 func TestChangesOfOtherMembersCauseNoCheck(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node := synthetic.Start(t, 10000)
 		s, err := Start(node, Config{Placement: placement.Config{Shards: 256}, Logger: slog.New(slog.DiscardHandler)}, store{})
 		if err != nil {

@@ -4,20 +4,20 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 
 	"github.com/asynkron/protoactor-go/cluster"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/compat"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	protoactorv1 "github.com/hearsay-gossip/hearsay/protoactor/gateway/internal/gen/hearsay/protoactor/v1"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
 // TestReleasedState fails if members of a release would misread the values of today's, or the reverse.
 func TestReleasedState(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // the clock gives the sequence number
+	testenv.Virtual(t, func(t *testing.T) { // the clock gives the sequence number
 		s := &State{published: protoactorv1.NewPublishedReplica(), mirror: protoactorv1.NewMirrorReplica()}
 		heard, err := anypb.New(wrapperspb.String("of an actor system"))
 		if err := errors.Join(

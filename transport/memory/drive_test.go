@@ -4,14 +4,14 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
 func TestDriveAdvancesNetworkWithWallClock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		network, a, b := pair(t, memory.NetworkConfig{Link: memory.Link{Latency: 95 * ms}})
 		network.Advance(time.Hour)
 		ctx, cancel := context.WithCancel(t.Context())

@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"runtime"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -31,7 +30,7 @@ func suiteNode(l *lab, local transport.LocalNode, options transporttest.Options,
 
 func TestConformance(t *testing.T) {
 	var shared *devca.Authority
-	synctest.Test(t, func(t *testing.T) { shared = newAuthority(t, transporttest.Cluster).ca }) // valid in every bubble
+	testenv.Virtual(t, func(t *testing.T) { shared = newAuthority(t, transporttest.Cluster).ca }) // valid in every bubble
 	network := new(memnet.Network)
 	in := func(t testing.TB) *lab { return &lab{&authority{tb: t, ca: shared}, network} }
 	transporttest.Run(t, transporttest.Harness{

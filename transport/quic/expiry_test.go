@@ -13,9 +13,9 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
@@ -61,7 +61,7 @@ func TestEarliestEndOfChainIsWatched(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				root := certify(t, "root", test.root, nil, nil)
 				middle := certify(t, "middle", test.middle, &root, nil)
 				own := certify(t, "a", test.own, &middle, nil)

@@ -3,10 +3,10 @@ package quic_test
 import (
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 )
@@ -23,7 +23,7 @@ const maxTestTime = 20 * time.Second
 
 // inMemory runs a test in virtual time, on sockets in memory.
 func inMemory(t *testing.T, test func(t *testing.T, l *lab)) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		began := time.Now()
 		test(t, &lab{newAuthority(t, "prod"), new(memnet.Network)})
 		if took := time.Since(began); took > maxTestTime {

@@ -3,9 +3,9 @@ package transporttest
 import (
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -51,7 +51,8 @@ type Harness struct {
 	// slow machine changes no result, and Send must take no time at all. The
 	// transport must use no socket of the system. Time in a bubble stands still
 	// while a goroutine waits for a mutex, so its holder must not wait for a
-	// timer. Certificates must be valid on 1 January 2000.
+	// timer. Certificates must be valid on 1 January 2000. With the race
+	// detector, the process uses one core during such a test.
 	Synctest bool
 }
 
@@ -127,7 +128,7 @@ func Run(t *testing.T, harness Harness) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			if harness.Synctest {
-				synctest.Test(t, test.run)
+				testenv.Virtual(t, test.run)
 			} else {
 				test.run(t)
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -215,7 +216,7 @@ func (s *suite) testAllocations(t *testing.T) {
 	if n := codecAllocations(envelope); n > 0 {
 		t.Skipf("the codec allocates %v times", n)
 	}
-	if raceEnabled {
+	if testenv.HasRaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	a, b := s.open(t, "a"), s.open(t, "b")

@@ -54,7 +54,7 @@ func TestFirstSendAfterPollWritesDirectly(t *testing.T) {
 		{"the socket is busy", true, []int{0, send, send}, []string{"writer", "writer"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				script := &recordingSocket{isBusy: test.isBusy}
 				node := openWithSocket(t, &script.scriptedSocket, script)
 				for i, call := range test.calls {
@@ -90,7 +90,7 @@ func TestFirstSendAfterPollWritesDirectly(t *testing.T) {
 // The first piece of a burst would take a system call of its own.
 func TestPieceIsLeftToWriter(t *testing.T) {
 	for bytes, want := range map[int]string{100: "sender", 1000: "sender", pieceBytes: "writer"} {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			script := new(recordingSocket)
 			node := openWithSocket(t, &script.scriptedSocket, script)
 			if _, err := node.Poll(nil); err != nil {

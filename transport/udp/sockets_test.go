@@ -4,7 +4,6 @@ import (
 	"net"
 	"net/netip"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -60,7 +59,7 @@ type memory struct{ memnet.Network }
 
 // inMemory runs a test in virtual time.
 func inMemory(t *testing.T, test func(t *testing.T, network *memory)) {
-	synctest.Test(t, func(t *testing.T) { test(t, new(memory)) })
+	testenv.Virtual(t, func(t *testing.T) { test(t, new(memory)) })
 }
 
 // socket opens a socket on the IPv4 loopback address.

@@ -3,9 +3,9 @@ package udp
 import (
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/known"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
@@ -124,7 +124,7 @@ func TestSourcesBecomeKnown(t *testing.T) {
 		{"sealed", keyringOf(testKey(1)), "", 50},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				network := new(memory)
 				peer := network.socket(t)
 				node := network.open(t, "a", func(c *Config) { c.UnknownSourceRate, c.Keys, c.Insecure = 1, test.keys, test.keys == nil }).(*Transport)

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -227,7 +226,7 @@ func TestFailedWriteDropsDatagramUnlessICMPIsCause(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				script := &scriptedSocket{writeErrs: test.writeErrs, icmpErrors: test.icmpErrors}
 				node := openScripted(t, script)
 				sendMany(t, node, addressOf4, count)
@@ -251,7 +250,7 @@ func TestFailedWriteDropsDatagramUnlessICMPIsCause(t *testing.T) {
 }
 
 func TestOneWarningForDatagramsTooLargeForPath(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var log bytes.Buffer
 		script := &scriptedSocket{writeErrs: repeat(syscall.EMSGSIZE, 3)}
 		if runtime.GOOS == "windows" {
@@ -282,7 +281,7 @@ func repeat(err error, times int) []error {
 }
 
 func TestReaderContinuesAfterErrors(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		script := &scriptedSocket{readErrs: repeat(syscall.ENOMEM, freeFailures+3), icmpErrors: 1}
 		node := openScripted(t, script)
 		if got := await(t, node); got.Notice != transport.NoticeUnreachable || got.Source != addressOf4 {
@@ -303,7 +302,7 @@ func TestReaderContinuesAfterErrors(t *testing.T) {
 
 // Every read fails, so the reader pauses for ever longer times.
 func TestCloseEndsPauseOfReader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		script := &scriptedSocket{readErrs: repeat(syscall.ENOMEM, 1000)}
 		node := openScripted(t, script)
 		time.Sleep(10 * maxPause)

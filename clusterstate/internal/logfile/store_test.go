@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -101,7 +100,7 @@ func writeKinds(t *testing.T, node *hearsay.Node, name string) {
 }
 
 func TestGoldenStore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		const golden = "testdata/store1.db"
 		node, name := startNode(t), filepath.Join(t.TempDir(), "state.db")
 		if _, err := os.Stat(golden); err != nil && flag.Lookup("update").Value.String() == "true" {

@@ -14,6 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/test/synthetic"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/state/replica"
 )
 
@@ -26,7 +27,7 @@ type rig struct {
 }
 
 func inRig(t *testing.T, filter members.Filter, test func(r *rig)) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		r := &rig{T: t, node: synthetic.Start(t, 1), m: synthetic.Member(0)}
 		r.publish(web)
 		var err error
@@ -192,7 +193,7 @@ func TestRemovalOfTheLastLabelIsNotHeld(t *testing.T) {
 
 func TestCostOfAChangeDoesNotGrowWithTheCluster(t *testing.T) {
 	allocations := func(size int) (count float64) {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			node, m := synthetic.Start(t, size), synthetic.Member(0)
 			feed, err := Follow(t.Context(), node, members.Filter{})
 			if err != nil {

@@ -74,7 +74,7 @@ func repeated(s settings.Check) Check {
 func ttl(name string) Check { return Check{Check: settings.Check{Name: name, TTL: time.Minute}} }
 
 func TestCheckFailsAfterSeveralAttemptsInARow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var status atomic.Int32
 		status.Store(503)
 		server, address := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -112,7 +112,7 @@ func TestCheckFailsAfterSeveralAttemptsInARow(t *testing.T) {
 }
 
 func TestOutputOfAServiceStaysShortText(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		_, address := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			switch r.URL.Path {
 			case "/moved":
@@ -142,7 +142,7 @@ func TestOutputOfAServiceStaysShortText(t *testing.T) {
 }
 
 func TestAllChecksMustPassAndBeRenewed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		r := start(t, ttl("a"), ttl("b"))
 		r.must(r.Renew("a", false, ""))
 		r.after(time.Second, unhealthy)
@@ -163,7 +163,7 @@ func TestAllChecksMustPassAndBeRenewed(t *testing.T) {
 }
 
 func TestChecksOperatorsAndDrainsDoNotUndoEachOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		r := start(t, ttl("a"))
 		r.must(r.SetHealth(healthy))
 		r.after(0, unhealthy)
@@ -182,7 +182,7 @@ func TestChecksOperatorsAndDrainsDoNotUndoEachOther(t *testing.T) {
 }
 
 func TestNewCheckKeepsTheVerdictUntilItsFirstResult(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		r := start(t, ttl("a"))
 		r.Replace([]Check{ttl("b")})
 		r.after(time.Second, unhealthy)

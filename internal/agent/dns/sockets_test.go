@@ -70,7 +70,7 @@ func exchange(conn *dns.Conn, name string) string {
 }
 
 func TestAnswersFollowTheCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		start := func(cfg hearsay.Config, socket net.PacketConn) *hearsay.Node {
 			cfg.Cluster, cfg.Seed, cfg.Transport = "test", testnode.Seed(t), udp.Config{Conn: socket, Insecure: true}
 			node, err := hearsay.Start(t.Context(), cfg)
@@ -115,7 +115,7 @@ func TestAnswersFollowTheCluster(t *testing.T) {
 func TestKilledMemberLosesItsNamesInTime(t *testing.T) {
 	// The first accusation takes up to three probe intervals, and its confirmation and the next view less than one more.
 	const limit = 4 * time.Second
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(0), ReportUnreachable: true})
 		if err != nil {
 			t.Fatal(err)
@@ -151,7 +151,7 @@ func TestKilledMemberLosesItsNamesInTime(t *testing.T) {
 }
 
 func TestOnlyLoopbackGetsRecordsOverUDP(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		s := served(t, inMemory(t), "10.0.0.1:53", func(s *Sockets) { s.serve(t.Context(), sampleZone()) })
 		for from, want := range map[string]int{"127.0.0.1:0": 1, "10.0.0.2:0": 0} {
 			client, err := testnode.Network(t).ListenPacket(netip.MustParseAddrPort(from))
@@ -169,7 +169,7 @@ func TestOnlyLoopbackGetsRecordsOverUDP(t *testing.T) {
 }
 
 func TestSilentConnectionsKeepNoClientOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		s := served(t, inMemory(t), "127.0.0.1:0", func(s *Sockets) { s.serve(t.Context(), sampleZone()) })
 		isClosedAfter := func(conn *dns.Conn) time.Duration {
 			began := time.Now()

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -86,7 +85,7 @@ func requirePart(t *testing.T, got any, want string) {
 }
 
 func TestCallerGetsResponseOrCauseOfService(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		_, caller := withService(t, "m", messages.Schema{}, func(w http.ResponseWriter, r *http.Request) {
 			switch request, _ := io.ReadAll(r.Body); string(request) {
 			case "fail":
@@ -119,7 +118,7 @@ func TestCallerGetsResponseOrCauseOfService(t *testing.T) {
 }
 
 func TestHandlerEndsWhenCallerCancels(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		_, caller := withService(t, "m", messages.Schema{}, func(_ http.ResponseWriter, r *http.Request) {
@@ -137,7 +136,7 @@ func TestHandlerEndsWhenCallerCancels(t *testing.T) {
 
 func TestGoMemberCallsServiceWithJSON(t *testing.T) {
 	schema := chatSchema(t)
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		_, caller := withService(t, "chat.v1.Chat", schema, func(w http.ResponseWriter, r *http.Request) {
 			request, _ := io.ReadAll(r.Body)
 			fmt.Fprint(w, map[string]string{

@@ -17,6 +17,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/test/synthetic"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func newHook(t testing.TB, entry settings.Hook) Hook {
@@ -56,7 +57,7 @@ func (r *rig) lastReport() (last hearsay.Report) {
 }
 
 func inRig(t *testing.T, entry settings.Hook, test func(r *rig)) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		r := &rig{T: t, Node: synthetic.Start(t, 2), started: make(chan program.Job, 100), results: make(chan error), reports: make(chan hearsay.Report, 100)}
 		r.set = NewSet(t.Context(), reporting{r.Node, r.reports}, func(ctx context.Context, _ program.Program, job program.Job) (program.Result, error) {
 			r.started <- job

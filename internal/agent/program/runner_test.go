@@ -14,7 +14,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -133,7 +132,7 @@ func TestChildInAGroupOfItsOwnEndsToo(t *testing.T) {
 }
 
 func TestProgramWaitsForFreePlace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		r := NewRunner(Config{Limit: 2})
 		r.places <- struct{}{}
 		r.places <- struct{}{}

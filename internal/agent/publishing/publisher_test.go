@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
@@ -72,7 +72,7 @@ const afterChange = "[{grpc:90} {http:80}] map[empty: shard:7] [] 1.1"
 
 // Later versions must read this file. If its format changes, add another one.
 func TestChangesSurviveInFileOfVersion1(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "changes")
 		p, _ := start(t, path, configured(t))
 		change(t, p)
@@ -93,7 +93,7 @@ func TestChangesSurviveInFileOfVersion1(t *testing.T) {
 
 func TestLaterEditOfConfigurationReplacesChange(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "changes")
 			p, log := start(t, path, configured(t))
 			change(t, p)
@@ -115,7 +115,7 @@ func TestLaterEditOfConfigurationReplacesChange(t *testing.T) {
 }
 
 func TestRefusedChangeHasNoEffectAndUnsavedOneHas(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		folder := t.TempDir()
 		path := filepath.Join(folder, "changes")
 		p, _ := start(t, path, configured(t))

@@ -2,7 +2,7 @@ package archtest
 
 // testFile is the first two lines of a test file.
 const testFile = `package x
-import ("context"; "math/rand/v2"; "net"; "os/exec"; "testing"; "testing/synctest"; "time"; "pgregory.net/rapid"; "` +
+import ("context"; "math/rand/v2"; "net"; "os/exec"; "runtime"; "testing"; "testing/synctest"; "time"; "pgregory.net/rapid"; "` +
 	ModulePath + `"; "` + ModulePath + "/internal/test/testenv\")\n"
 
 // cases contains a module of one file for each violation of a rule.
@@ -94,24 +94,26 @@ var cases = []struct {
 	{"an alias without its fields", Aliases, "x.go", "package x\ntype T = s\ntype s struct { A int }", "x.go:2: T: list these fields in the comment, in this order: A int",
 		"package x\n//\ttype T struct { A int }\ntype T = s\ntype s struct { A int }"},
 	{"a sleep in a test", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { time.Sleep(1) }", "TestX uses x_test.go:3: time.Sleep: real time",
-		testFile + "func TestX(t *testing.T) { synctest.Test(t, func(*testing.T) { time.Sleep(1) }) }"},
+		testFile + "func TestX(t *testing.T) { testenv.Virtual(t, func(*testing.T) { time.Sleep(1) }) }"},
 	{"a timer in a method that a test calls", RealTime, "x_test.go",
 		testFile + "type c struct{}\nfunc (*c) wait() { <-time.After(1) }\nfunc newC() *c\nfunc TestX(t *testing.T) { newC().wait() }", "time.After: real time",
 		testFile + "type c struct{}\nfunc (*c) wait() { <-time.After(1) }\nfunc TestX(t *testing.T) { other.wait() }"},
 	{"a timeout in a table", RealTime, "x_test.go",
 		testFile + "var table = []func(){func() { context.WithTimeout(nil, 1) }}\nfunc TestX(t *testing.T) { table[0]() }", "context.WithTimeout: real time",
 		testFile + "var table = []func(){func() { context.WithTimeout(nil, 1) }}\nfunc BenchmarkX(b *testing.B) { table[0]() }"},
-	{"a timer beside a bubble", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { synctest.Test(t, f); time.Since(began) }", "time.Since: real time",
-		testFile + "func f(*testing.T) { time.Since(began) }\nfunc TestX(t *testing.T) { synctest.Test(t, f) }"},
+	{"a timer beside a bubble", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { testenv.Virtual(t, f); time.Since(began) }", "time.Since: real time",
+		testFile + "func f(*testing.T) { time.Since(began) }\nfunc TestX(t *testing.T) { testenv.Virtual(t, f) }"},
+	{"a bubble on several cores", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { synctest.Test(t, f) }", "use testenv.Virtual",
+		testFile + "func TestX(t *testing.T) { runtime.GOMAXPROCS(1); synctest.Test(t, func(*testing.T) { time.Sleep(1) }) }"},
 	{"a deadline of a real socket", RealTime, "x_test.go",
 		testFile + "func TestX(t *testing.T) { testenv.Kernel(t); c.SetReadDeadline(time.Now().Add(1)) }", "SetDeadline: real time",
 		testFile + "func TestX(t *testing.T) { testenv.Kernel(t); c.SetReadDeadline(testenv.Deadline()) }"},
 	{"a timer in a long test", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { testenv.Long(t); time.NewTicker(1) }", "time.NewTicker: real time",
-		testFile + "func TestX(t *testing.T) { testenv.Long(t); synctest.Test(t, func(*testing.T) { time.NewTicker(1) }) }"},
+		testFile + "func TestX(t *testing.T) { testenv.Long(t); testenv.Virtual(t, func(*testing.T) { time.NewTicker(1) }) }"},
 	{"a timeout in an example that runs", RealTime, "x_test.go", testFile + "func Example() {\ncontext.WithTimeout(nil, 1)\n// Output:\n}", "Example uses",
 		testFile + "func Example() { context.WithTimeout(nil, 1) }"},
 	{"a node in real time", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { hearsay.Start() }", "a node runs by the clock",
-		testFile + "func TestX(t *testing.T) { synctest.Test(t, func(*testing.T) { hearsay.Start() }) }"},
+		testFile + "func TestX(t *testing.T) { testenv.Virtual(t, func(*testing.T) { hearsay.Start() }) }"},
 	{"a socket in a test without a mark", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { net.ListenUDP() }", "use package memnet",
 		testFile + "func TestX(t *testing.T) { var l net.Listener }\nfunc TestY(t *testing.T) { testenv.Kernel(t); net.ListenUDP() }"},
 	{"a process in a quick test", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { testenv.Kernel(t); exec.Command() }", "with testenv.Long(t)",

@@ -12,7 +12,7 @@ type testKind int
 
 const (
 	plainTest   testKind = iota
-	virtualTest          // calls synctest.Test
+	virtualTest          // calls testenv.Virtual
 	kernelTest           // begins with testenv.Kernel, or is an example with output
 	longTest             // begins with testenv.Long
 )
@@ -32,7 +32,7 @@ type resource struct {
 var timers = resource{
 	names: []string{"time.After*", "time.NewTi*", "time.Tick", "time.Sleep", "time.Since", "time.Until",
 		"context.WithTimeout*", "context.WithDeadline*", socketDeadline},
-	remedy: "real time must decide nothing: run the test in synctest.Test, or wait for an event with package testenv",
+	remedy: "real time must decide nothing: run the test in testenv.Virtual, or wait for an event with package testenv",
 }
 
 // socketDeadline stands for a deadline of a socket that is computed from time.Now.
@@ -42,12 +42,12 @@ var resources = []resource{
 	{
 		names:  []string{"hearsay.Start"},
 		kinds:  []testKind{virtualTest, kernelTest, longTest},
-		remedy: "a node runs by the clock: run the test in synctest.Test",
+		remedy: "a node runs by the clock: run the test in testenv.Virtual",
 	},
 	{
 		names:  []string{"net.Listen*", "net.Dial*", "net/http/httptest.NewServer", "net/http/httptest.NewTLSServer"},
 		kinds:  []testKind{kernelTest, longTest},
-		remedy: "use package memnet in synctest.Test, or begin a test of the kernel's sockets with testenv.Kernel(t)",
+		remedy: "use package memnet in testenv.Virtual, or begin a test of the kernel's sockets with testenv.Kernel(t)",
 	},
 	{
 		names:  []string{"os/exec.Command*", "examples/internal/processes.*"},
@@ -109,7 +109,13 @@ func checkTest(m *Pass, p *Package, code testCode, test declaration) {
 		eachUse(d.file, d.node, true, func(name string, at ast.Node) { used[name] = m.at(d.file, at, "%s", name) })
 	}
 	kind := markedKind(test.file, function)
-	_, hasBubble := used["testing/synctest.Test"]
+	_, hasBubble := used["internal/test/testenv.Virtual"]
+	if use, ok := used["testing/synctest.Test"]; ok { // as in an example for users, who lack package testenv
+		hasBubble = true
+		if _, ok := used["runtime.GOMAXPROCS"]; !ok {
+			m.report(test.file, function, "%s uses %s: on several cores it can crash the race detector: use testenv.Virtual", function.Name.Name, use)
+		}
+	}
 	if hasBubble && kind == plainTest {
 		kind = virtualTest
 	}

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 	"github.com/hearsay-gossip/hearsay/wire/wirejson"
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
@@ -78,7 +78,7 @@ func (r release) messages(t *testing.T) (m messages) {
 // same.
 func TestReleasedDatagrams(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release) {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			plain, sealed := r.openUDP(t, "a")
 			for _, recorded := range r.messages(t).Envelopes {
 				recorded.check(t, "plain", plain.deliver(recorded.Plain))

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -36,7 +35,7 @@ func TestReleasedFiles(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release) {
 		for _, network := range networks {
 			t.Run(network, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { checkFiles(t, r, network) })
+				testenv.Virtual(t, func(t *testing.T) { checkFiles(t, r, network) })
 			})
 		}
 	})

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -30,8 +29,8 @@ func TestRecordRelease(t *testing.T) {
 	}
 	r.recordFiles(t)
 	r.recordUser(t)
-	synctest.Test(t, func(t *testing.T) { r.recordState(t) })
-	synctest.Test(t, func(t *testing.T) { r.recordMessages(t) })
+	testenv.Virtual(t, func(t *testing.T) { r.recordState(t) })
+	testenv.Virtual(t, func(t *testing.T) { r.recordMessages(t) })
 	writeJSON(t, r.path(shardsFile), shardExchanges(t))
 }
 

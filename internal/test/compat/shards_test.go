@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -88,7 +87,7 @@ func TestRecordOfTodayPassesAsARelease(t *testing.T) {
 }
 
 func TestPushOfAReleasedHolderMakesAMemberReady(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c, recorded := newShardCluster(t), firstSharded.exchanges(t)
 		old := c.startReleased("n1", placementName, recorded)
 		testenv.Eventually(t, "a holder", func() bool { return old.shards.HoldsShard(0) })
@@ -152,7 +151,7 @@ func (e exchange) answerText() string {
 // shardRequests returns the requests that n1, a member of today, sends to a released member that gives recorded answers. That
 // member joins, and becomes the first owner of the only shard.
 func shardRequests(t *testing.T, released exchanges) (sent exchanges) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c := newShardCluster(t)
 		m := c.start("n1", nil)
 		m.request(http.MethodPut, "/keys/kept", "välue")
@@ -179,7 +178,7 @@ func shardRequests(t *testing.T, released exchanges) (sent exchanges) {
 // shardAnswers returns the answers of members of today to the requests of a released member.
 func shardAnswers(t *testing.T, released exchanges) exchanges {
 	answered := exchanges{}
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c := newShardCluster(t)
 		old := c.startReleased("n1", placementName, released)
 		time.Sleep(testenv.Hung)
@@ -204,7 +203,7 @@ func shardAnswers(t *testing.T, released exchanges) exchanges {
 		defer cancel()
 		answered[unconfirmed] = m.serve(ctx, old.host, released[unconfirmed])
 	})
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c := newShardCluster(t)
 		old, m := c.startReleased("n2", placementName, released), c.start("n1", nil)
 		time.Sleep(testenv.Hung)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -80,7 +79,7 @@ func TestUnprovenRequestsNeedALiveReleasedMember(t *testing.T) {
 		"closes its placement": func(_ *testing.T, old *releasedMember) { old.shards.Close() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				c, m := startHolder(t, func(config *sharded.Config) { config.Placement.HoldWithoutMajority = true })
 				m.checkUnproven("before it joins", hosts["n1"], false)
 				m.checkFinding("before it joins")
@@ -98,7 +97,7 @@ func TestUnprovenRequestsNeedALiveReleasedMember(t *testing.T) {
 }
 
 func TestReleasedMemberOfAnotherPlacementAllowsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c, m := startHolder(t, nil)
 		m.checkUnproven("with another placement", c.joinReleased("other").host, false)
 		m.checkFinding("with another placement")
@@ -106,7 +105,7 @@ func TestReleasedMemberOfAnotherPlacementAllowsNothing(t *testing.T) {
 }
 
 func TestUnprovenRequestsComeOnlyFromPublishedHosts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c, m := startHolder(t, nil)
 		c.start("n3", nil)
 		old := c.joinReleased(placementName)
@@ -125,7 +124,7 @@ func TestUnprovenRequestsComeOnlyFromPublishedHosts(t *testing.T) {
 }
 
 func TestClockBoundsTheTokensOfUnprovenPushes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c, m := startHolder(t, nil)
 		old := c.joinReleased(placementName)
 		tomorrow, fence := time.Now().Add(24*time.Hour), m.service.Shards().Fence(0)
@@ -153,7 +152,7 @@ func TestClockBoundsTheTokensOfUnprovenPushes(t *testing.T) {
 }
 
 func TestRequireProofRefusesReleasedMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c, m := startHolder(t, func(config *sharded.Config) { config.RequireProof = true })
 		old := c.joinReleased(placementName)
 		m.checkUnproven("with RequireProof", old.host, false)
@@ -168,7 +167,7 @@ func TestRequireProofRefusesReleasedMembers(t *testing.T) {
 }
 
 func TestKeyThatIsNotUTF8FailsAloneWithAReleasedMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c, m := startHolder(t, nil)
 		m.request(http.MethodPut, "/keys/early%FE", "value")
 		old := c.joinReleased(placementName)

@@ -17,7 +17,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 	"unsafe"
 
@@ -258,7 +257,7 @@ func (in input) write(t *testing.T) string {
 func TestLargerInputsAreRefused(t *testing.T) {
 	for _, in := range inputs {
 		t.Run(in.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				file := in.write(t)
 				if err := os.Truncate(file, int64(in.size)+1); err != nil {
 					t.Fatal(err)

@@ -9,8 +9,9 @@ import (
 	"os"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func socketAt(t *testing.T, n *Network, address string) *PacketConn {
@@ -37,7 +38,7 @@ func TestDatagramArrivesWithItsSource(t *testing.T) {
 		{"[::]:1", "[::]:2", "127.0.0.1:2", "127.0.0.1:1"},
 		{"[::]:1", "[::]:2", "[::1]:2", "[::1]:1"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			var n Network
 			sender, receiver := socketAt(t, &n, c.sender), socketAt(t, &n, c.receiver)
 			buffer := []byte("hello")
@@ -64,7 +65,7 @@ func TestAddressIsInUseUntilClose(t *testing.T) {
 }
 
 func TestWaitingReadEndsAtANewDeadlineAndAtClose(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		c, began := socketAt(t, new(Network), "127.0.0.1:0"), time.Now()
 		time.AfterFunc(time.Second, func() { c.SetReadDeadline(began.Add(3 * time.Second)) })
 		_, _, err := c.ReadFrom(nil)
@@ -80,7 +81,7 @@ func TestWaitingReadEndsAtANewDeadlineAndAtClose(t *testing.T) {
 }
 
 func TestConnectionCarriesBytesAtTheSpeedOfItsReader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var n Network
 		l, err := n.Listen(netip.MustParseAddrPort("127.0.0.1:0"))
 		if err != nil {

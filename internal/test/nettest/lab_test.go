@@ -33,7 +33,7 @@ type lab struct {
 func inMemory(t *testing.T, test func(t *lab)) {
 	seed := testenv.Seed(1)
 	t.Logf("seed %d", seed)
-	synctest.Test(t, func(t *testing.T) { test(&lab{T: t, random: rand.New(rand.NewPCG(seed, 0))}) })
+	testenv.Virtual(t, func(t *testing.T) { test(&lab{T: t, random: rand.New(rand.NewPCG(seed, 0))}) })
 }
 
 // listen opens a socket on the loopback address.

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -29,7 +28,7 @@ type script func(t *testing.T, a, b hearsay.AnyNode)
 // onBothKinds runs a script on real nodes and on simulated ones.
 func onBothKinds(t *testing.T, run script) {
 	t.Run("real", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1), Link: memory.Link{Latency: time.Millisecond}})
 			if err != nil {
 				t.Fatal(err)

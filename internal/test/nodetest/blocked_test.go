@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -45,7 +45,7 @@ func TestNothingThatBlocksKeepsANodeFromEnding(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				release := make(chan struct{})
 				defer close(release)
 				cfg := hearsay.Config{NodeID: "a", Cluster: cluster, Transport: openMemory(t, 10*time.Millisecond)("a")}

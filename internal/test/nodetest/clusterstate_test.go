@@ -3,7 +3,6 @@ package nodetest_test
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -15,7 +14,7 @@ import (
 func TestClusterStateOverQUICNeedsFewConnections(t *testing.T) {
 	testenv.Long(t)
 	for _, test := range []struct{ participants, handshakesEach int }{{32, 0}, {8, 4}} {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			var ids []string
 			for i := range 32 {
 				ids = append(ids, fmt.Sprint("n", i))

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -114,7 +113,7 @@ func callState(n *hearsay.Node, random *rand.Rand) error {
 }
 
 func TestStuckEventLoopDoesNotDelayTheNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes := startAll(t, openUDP(t), "a", "b")
 		held, release := make(chan struct{}), make(chan struct{})
 		var stuck sync.WaitGroup
@@ -139,7 +138,7 @@ func TestStuckEventLoopDoesNotDelayTheNode(t *testing.T) {
 }
 
 func TestEventLoopMayCallAllMethods(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		n := startAll(t, openUDP(t), "a")[0]
 		events := 0
 		for range n.Events(t.Context(), 0) {

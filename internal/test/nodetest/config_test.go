@@ -5,10 +5,10 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -91,7 +91,7 @@ func TestErrorsNameTheInvalidField(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("Validate returns %v, want %s", err, test.want)
 			}
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				if _, started := hearsay.Start(t.Context(), cfg); started == nil || started.Error() != err.Error() {
 					t.Errorf("Start returns %v, Validate %v", started, err)
 				}
@@ -128,7 +128,7 @@ func TestLimitsOfEachFieldAreValid(t *testing.T) {
 }
 
 func TestStartReturnsTheErrorOfTheTransport(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		cause := errors.New("no such interface")
 		_, err := hearsay.Start(t.Context(), hearsay.Config{
 			NodeID: "a", Cluster: "test", Transport: failingOpener{cause},

@@ -5,16 +5,16 @@ import (
 	"net/netip"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
 func TestContactEndsWithTheOtherMembersAndWithTheNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		nodes := startAll(t, openMemory(t, time.Millisecond), "a", "b", "c")
 		for _, n := range nodes {
 			if contact := n.Contact(); contact.Majority || contact.Live || contact.Lag == 0 || contact.DeathLag == 0 {

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -42,14 +41,14 @@ var kernelTransports = []transportCase{{"udp", openKernelUDP}, {"quic", openKern
 
 // inVirtualTime runs a test with testing/synctest on a memory network.
 func inVirtualTime(t *testing.T, run func(t *testing.T, open func(string) transport.Opener)) {
-	synctest.Test(t, func(t *testing.T) { run(t, openMemory(t, time.Millisecond)) })
+	testenv.Virtual(t, func(t *testing.T) { run(t, openMemory(t, time.Millisecond)) })
 }
 
 // onEveryTransport runs a test with testing/synctest, once on each of the transports.
 func onEveryTransport(t *testing.T, run func(t *testing.T, open func(string) transport.Opener)) {
 	for _, m := range transports {
 		t.Run(m.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { run(t, m.open(t)) })
+			testenv.Virtual(t, func(t *testing.T) { run(t, m.open(t)) })
 		})
 	}
 }

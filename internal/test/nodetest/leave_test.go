@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -37,7 +36,7 @@ func pair(t *testing.T) (n1, n2 *hearsay.Node, cut func()) {
 
 func TestLeaveWithoutNetworkReturnsError(t *testing.T) {
 	for _, limit := range []time.Duration{time.Minute, 50 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			_, n2, cut := pair(t)
 			cut()
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -56,7 +55,7 @@ func TestLeaveWithoutNetworkReturnsError(t *testing.T) {
 
 // A program often calls Leave with the context that a signal has just cancelled.
 func TestLeaveWithCancelledContextIsAnnounced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		n1, n2, _ := pair(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()

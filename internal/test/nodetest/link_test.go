@@ -7,10 +7,10 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
@@ -108,7 +108,7 @@ func (s *linkedSocket) WriteTo(payload []byte, to net.Addr) (int, error) {
 func onLinks(t *testing.T, first link, run func(t *testing.T, l *links, open func(string) transport.Opener)) {
 	for _, name := range []string{"udp", "quic"} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				seed := testnode.Seed(t)
 				l := &links{link: first, random: rand.New(rand.NewPCG(seed[0], seed[1])), cuts: map[[2]netip.AddrPort]bool{}}
 				issue := newAuthority(t, cluster)

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -57,7 +56,7 @@ func (j *journal) await(t *testing.T, containing ...string) {
 }
 
 func TestLogHasOneLineForEachChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		open := openMemory(t, 10*time.Millisecond)
 		var j journal
 		var nodes []*hearsay.Node
@@ -105,7 +104,7 @@ func TestLogHasOneLineForEachChange(t *testing.T) {
 }
 
 func TestUnresponsiveSeedIsLoggedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		open := openMemory(t, 10*time.Millisecond)
 		var j journal
 		n := start(t, hearsay.Config{
@@ -121,7 +120,7 @@ func TestUnresponsiveSeedIsLoggedOnce(t *testing.T) {
 }
 
 func TestResolverErrorIsLoggedOnceUntilItEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		open := openMemory(t, 10*time.Millisecond)
 		var j journal
 		resolver := &mutableResolver{err: context.DeadlineExceeded}
@@ -142,7 +141,7 @@ func TestResolverErrorIsLoggedOnceUntilItEnds(t *testing.T) {
 }
 
 func TestBlockedLoggerDoesNotDelayTheNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		open := openMemory(t, time.Millisecond)
 		release := make(chan struct{})
 		n := start(t, hearsay.Config{
@@ -163,7 +162,7 @@ func TestBlockedLoggerDoesNotDelayTheNode(t *testing.T) {
 
 // With the level DEBUG, the node also logs each envelope that it cannot send.
 func TestBlockedDebugLoggerDoesNotDelayTheNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		release := make(chan struct{})
 		n := start(t, hearsay.Config{
 			NodeID: "a", Cluster: cluster, Transport: failingSender{openMemory(t, time.Millisecond)("a")}, Seeds: []string{"10.9.9.9:7"},

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -141,7 +140,7 @@ func TestClusterMigratesToAnotherNetworkByRollingRestarts(t *testing.T) {
 		"lossy networks":   {Latency: 5 * time.Millisecond, Spread: 20 * time.Millisecond, Loss: 0.1, Duplicate: 0.05},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { newMigration(t, link).run() })
+			testenv.Virtual(t, func(t *testing.T) { newMigration(t, link).run() })
 		})
 	}
 }
@@ -189,7 +188,7 @@ func TestBlockedPortIsReportedAndCausesNoDeath(t *testing.T) {
 		{"after the others have migrated", func(m *migration) []*memory.Network { return []*memory.Network{m.quic, m.udp} }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				m := newMigration(t, memory.Link{})
 				for i := range m.nodes {
 					m.restart(i, m.udp, test.others(m)...)
@@ -236,7 +235,7 @@ func awaitShard(t *testing.T, n *hearsay.Node, id, shard string) {
 }
 
 func TestStartOpensAllTransportsOrNone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		network, err := memory.NewNetwork(memory.NetworkConfig{})
 		if err != nil {
 			t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -51,7 +50,7 @@ func TestLogsNameMistakeInConfiguration(t *testing.T) {
 		{"another authority", quicOf(cluster), quicOf(cluster), cluster, "refused by the peer", "unknown authority"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				var seedLog, newcomerLog journal
 				seed := start(t, hearsay.Config{
 					NodeID: "seed", Cluster: cluster, Transport: test.seed(t, "seed"), Logger: slog.New(slog.NewTextHandler(&seedLog, nil)),
@@ -68,7 +67,7 @@ func TestLogsNameMistakeInConfiguration(t *testing.T) {
 }
 
 // A plaintext cluster becomes a sealed one by rolling restarts, as docs/moving.md describes.
-func TestPlaintextClusterBecomesSealed(t *testing.T) { synctest.Test(t, testBecomesSealed) }
+func TestPlaintextClusterBecomesSealed(t *testing.T) { testenv.Virtual(t, testBecomesSealed) }
 
 func testBecomesSealed(t *testing.T) {
 	key := udp.NewKey()

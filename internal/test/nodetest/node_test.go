@@ -188,7 +188,7 @@ func TestSeparateClustersMergeWhenTheResolverFindsBoth(t *testing.T) {
 }
 
 func TestResolverIsCalledAgainWithJitter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		open := openMemory(t, time.Second)
 		resolver := &mutableResolver{found: []netip.AddrPort{netip.MustParseAddrPort("10.9.9.9:7")}}
 		n := start(t, hearsay.Config{

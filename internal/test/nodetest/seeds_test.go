@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -26,7 +25,7 @@ func otherLoopback(a netip.AddrPort) netip.AddrPort {
 // families.
 func TestFirstNodeStartsWithAddressOfAnotherFamily(t *testing.T) {
 	for _, listen := range []string{"127.0.0.1:0", "[::1]:0"} {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			socket, err := testnode.Network(t).ListenPacket(netip.MustParseAddrPort(listen))
 			must(t, err)
 			resolver := &mutableResolver{}
@@ -51,7 +50,7 @@ func TestFirstNodeStartsWithAddressOfAnotherFamily(t *testing.T) {
 // No seed has the address family of the node's socket. The node names the cause and the setting.
 // It does not start a cluster of its own, and does not suspect the seed or a firewall.
 func TestSeedsOfAnotherFamilyAreNamedInTheLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var j journal
 		seed := netip.AddrPortFrom(netip.IPv6Loopback(), 7)
 		n := start(t, quick(hearsay.Config{
@@ -83,7 +82,7 @@ func TestSeedsOfAnotherFamilyAreNamedInTheLog(t *testing.T) {
 }
 
 func TestJoinNamesAnotherAddressFamily(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		n := start(t, quick(hearsay.Config{NodeID: "a", Transport: openUDP(t)("a")}))
 		err := n.Join(context.Background(), "[::1]:7") // without a deadline
 		if err == nil || !strings.Contains(err.Error(), "set udp.listen to [::1]:") {

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -22,7 +21,7 @@ func logTo(j *journal) *slog.Logger { return slog.New(slog.NewTextHandler(j, nil
 
 // The name of the seeds still has the address of an old pod when the node starts.
 func TestStaleNameDelaysJoinBySeconds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		open := openMemory(t, 10*time.Millisecond)
 		seed := start(t, quick(hearsay.Config{NodeID: "a", Transport: open("a")}))
 		names := &mutableResolver{}
@@ -50,7 +49,7 @@ func TestStaleNameDelaysJoinBySeconds(t *testing.T) {
 func TestLogExplainsHowToStartCluster(t *testing.T) {
 	for name, addresses := range map[string][]netip.AddrPort{"without addresses": nil, "with addresses of lost hosts": {gone}} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testenv.Virtual(t, func(t *testing.T) {
 				open := openMemory(t, 10*time.Millisecond)
 				names := &mutableResolver{}
 				names.set(nil, addresses...)
@@ -76,7 +75,7 @@ func TestLogExplainsHowToStartCluster(t *testing.T) {
 // All other seeds are gone for good. Two nodes that start alone merge when one is the seed of the
 // other.
 func TestLastNodeStartsAloneAfterItsLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		open := openMemory(t, 10*time.Millisecond)
 		names := &mutableResolver{}
 		names.set(nil, gone)
@@ -101,7 +100,7 @@ func TestLastNodeStartsAloneAfterItsLimit(t *testing.T) {
 // The file has the first other members before the node has run for a minute, and a node that finds
 // none of them after a restart says so.
 func TestNodeMissesMembersOfLastRun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		open := openMemory(t, 10*time.Millisecond)
 		file := filepath.Join(t.TempDir(), "state")
 		var j journal

@@ -270,7 +270,7 @@ func TestReplicaAboveTheBudgetIsClosed(t *testing.T) {
 }
 
 func TestStateOfReturnsEncodedMessages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var nodes []*hearsay.Node
 		for _, id := range []string{"a", "b"} {
 			cfg := hearsay.Config{NodeID: id, Cluster: cluster, Transport: openUDP(t)(id),

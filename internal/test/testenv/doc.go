@@ -5,7 +5,7 @@
 //	TEST_LONG=1            also runs the long tests
 //	TEST_NO_SKIP=1         fails a test that the machine cannot run, instead of skipping it
 //
-// Most tests are pure or run in virtual time, and need no mark. [Kernel]
+// Most tests are pure or run in [Virtual] time, and need no mark. [Kernel]
 // marks a quick test of the kernel's sockets, and [Long] a test that starts processes or computes
 // for seconds. Package archtest checks that each test keeps to its kind.
 package testenv

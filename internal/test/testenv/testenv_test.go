@@ -83,6 +83,7 @@ func TestVariablesDecideWhatIsSkipped(t *testing.T) {
 }
 
 func TestWaitsEndWithTheEventOrWhenHung(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see Virtual
 	waits := map[string]func(testing.TB, context.Context){
 		"Receive": func(t testing.TB, event context.Context) { Receive(t, "it", event.Done()) },
 		"Eventually": func(t testing.TB, event context.Context) {

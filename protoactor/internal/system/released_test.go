@@ -4,17 +4,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/compat"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // TestReleasedLabel fails if members of a release would misread the actor system of today's, or the reverse.
 func TestReleasedLabel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		node, err := hearsay.Start(t.Context(), hearsay.Config{
 			NodeID: "n1", Cluster: "test", Seed: testnode.Seed(t), Transport: udp.Config{Conn: testnode.Socket(t), Insecure: true},
 		})

@@ -8,9 +8,9 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mismatch"
 )
 
@@ -21,7 +21,7 @@ func peerAt(i int) netip.AddrPort {
 
 // An attacker can forge any number of source addresses.
 func TestFloodIsLoggedOncePerMinuteAndCause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var text bytes.Buffer
 		log := mismatch.NewLog(slog.New(slog.NewTextHandler(&text, nil)))
 		longError := errors.New(strings.Repeat("x", 1<<20))
@@ -45,7 +45,7 @@ func TestFloodIsLoggedOncePerMinuteAndCause(t *testing.T) {
 }
 
 func TestNextLineNamesPeersSinceLastLine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var text bytes.Buffer
 		log := mismatch.NewLog(slog.New(slog.NewTextHandler(&text, nil)))
 		for range 2 {
@@ -75,7 +75,7 @@ func (w blockedWriter) Write(p []byte) (int, error) {
 }
 
 func TestBlockedLoggerDoesNotDelayReports(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		release := make(blockedWriter)
 		log := mismatch.NewLog(slog.New(slog.NewTextHandler(release, nil)))
 		startedAt := time.Now()

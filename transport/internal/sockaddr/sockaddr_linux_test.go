@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -76,7 +75,7 @@ func TestZonesBecomeInterfaceIndexes(t *testing.T) {
 // An interface appears after the first use of its zone. It is deleted and created again, with
 // another index.
 func TestZoneFollowsItsInterface(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		index, lookUps := 0, 0
 		interfaceByName = func(name string) (*net.Interface, error) {
 			if lookUps++; index == 0 {

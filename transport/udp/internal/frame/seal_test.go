@@ -7,9 +7,9 @@ import (
 	"math"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 )
@@ -275,7 +275,7 @@ func sameFirstByte(t *testing.T) (a, b *Key) {
 // A process that is restored from a snapshot continues with an old counter. Its clock shows
 // the pause.
 func TestSessionEndsAfterPause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		sender, receiver := newPair()
 		sessionOf := func(datagram []byte) sessionID { return sessionID(datagram[sessionOffset:]) }
 		first := seal(sender, "1")
@@ -371,7 +371,7 @@ func TestSessionsAreBounded(t *testing.T) {
 // An attacker invents session IDs. The receiver derives a bounded number of subkeys,
 // and still accepts datagrams of known sessions.
 func TestUnknownSessionsAreRateLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		member, receiver := newPair()
 		receiver.options.NewSessionsPerSecond = 10
 		wantOpened(t, receiver, seal(member, "envelope"), "envelope")
