@@ -70,6 +70,13 @@ func inModes(t *testing.T, test func(*cluster, Mode)) {
 	}
 }
 
+// withBothEnds is inModes for a test with kills. It runs once with machines that vanish, and once with closed ports.
+func withBothEnds(t *testing.T, test func(*cluster, Mode)) {
+	for name, refuses := range map[string]bool{"silent": false, "refusing": true} {
+		t.Run(name, func(t *testing.T) { inModes(t, func(c *cluster, mode Mode) { c.refuses = refuses; test(c, mode) }) })
+	}
+}
+
 func addressAt(host int) string { return fmt.Sprintf("192.0.2.%d:7946", host) }
 
 // create starts a program that has not joined.

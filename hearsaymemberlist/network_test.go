@@ -1,11 +1,11 @@
 package hearsaymemberlist
 
 import (
-	"errors"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -19,6 +19,8 @@ type network struct {
 	loses func(from, to string, packet []byte) bool
 	// dialTime is how long a write to an address without a host blocks, as in a transport over TCP.
 	dialTime time.Duration
+	// refuses: a stream to an address without a host is refused, as after the end of a process. Otherwise the machine has gone.
+	refuses bool
 }
 
 func (n *network) setLoss(loses func(from, to string, packet []byte) bool) {
@@ -92,7 +94,12 @@ func (h *host) DialTimeout(to string, _ time.Duration) (net.Conn, error) {
 		case <-peer.closed:
 		}
 	}
-	return nil, errors.New("connection refused")
+	h.network.mu.Lock()
+	defer h.network.mu.Unlock()
+	if h.network.refuses && h.network.hosts[to] == nil {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+	}
+	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.EHOSTUNREACH}
 }
 
 func (h *host) PacketCh() <-chan *memberlist.Packet { return h.packets }

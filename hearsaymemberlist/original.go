@@ -101,11 +101,7 @@ func (m *Memberlist) meet(isDue bool) {
 			defer m.table.strangers.Delete(id) // until then, a concurrent Join waits for them too
 		}
 	}
-	limit := max(m.conf.ProbeTimeout, time.Second)
-	if isNeeded {
-		limit = max(limit, m.conf.TCPTimeout)
-	}
-	ctx, cancel := context.WithTimeout(m.running, limit)
+	ctx, cancel := context.WithTimeout(m.running, max(m.conf.ProbeTimeout, time.Second, map[bool]time.Duration{true: m.conf.TCPTimeout}[isNeeded]))
 	defer cancel()
 	if len(addresses) > 0 && m.node.Join(ctx, addresses...) != nil && isNeeded {
 		m.unmet.Add(1)

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -117,6 +118,15 @@ func (p *port) DialAddressTimeout(to memberlist.Address, timeout time.Duration) 
 		return aware.DialAddressTimeout(to, timeout)
 	}
 	return p.DialTimeout(to.Addr, timeout)
+}
+
+// knock calls onRefusal if the host of a member says that nothing listens at its port. That of a paused process accepts.
+func (p *port) knock(at member, timeout time.Duration, onRefusal func()) {
+	if stream, err := p.DialAddressTimeout(memberlist.Address{Addr: addressOf(at.Node).String(), Name: at.Name}, timeout); err == nil {
+		stream.Close()
+	} else if errors.Is(err, syscall.ECONNREFUSED) {
+		onRefusal()
+	}
 }
 
 // send sends a datagram of hearsay. A program's transport may dial within WriteTo, so each address has its own queue: a

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"runtime"
 	"runtime/pprof"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
@@ -189,6 +191,24 @@ func onLoopback(t *testing.T, name string, mode Mode) *program {
 	}
 	t.Cleanup(func() { p.Shutdown() })
 	return p
+}
+
+func TestKnockIsRefusedOnlyAfterTheEndOfAProgram(t *testing.T) {
+	testenv.Kernel(t)
+	if runtime.GOOS == "windows" {
+		testenv.NotApplicable(t, "Windows reports a refusal too late")
+	}
+	port, other, refusals := onLoopback(t, "n1", Both).bridge().port, onLoopback(t, "n2", plain), 0
+	at := fromOriginal(other.LocalNode())
+	if port.knock(at, testenv.Hung, func() { refusals++ }); refusals != 0 {
+		t.Fatal("a running program has refused")
+	}
+	if err := other.Shutdown(); err != nil {
+		t.Fatal(err)
+	}
+	if port.knock(at, testenv.Hung, func() { refusals++ }); refusals != 1 {
+		t.Errorf("got %d refusals after the end", refusals)
+	}
 }
 
 func TestProgramOnTheDefaultTransportDropsMemberlistNodeByNode(t *testing.T) {

@@ -101,7 +101,7 @@ func TestReaderThatAnEventWakesSeesTheChange(t *testing.T) {
 }
 
 func TestCrashLeaveAndMetaReachAll(t *testing.T) {
-	inModes(t, func(c *cluster, mode Mode) {
+	withBothEnds(t, func(c *cluster, mode Mode) {
 		all := c.form(times(8, mode)...)
 		all[0].locked(func() { all[0].meta = strings.Repeat("\xff", memberlist.MetaMaxSize) })
 		updated := make(chan error)
@@ -130,8 +130,60 @@ func TestHearsayDecidesAboutADeathInTheModeBoth(t *testing.T) {
 	})
 }
 
-func TestRestartAtANewAddressIsAnUpdate(t *testing.T) {
+// A closed port proves that the process has ended. Without that, the node must wait for the answer to its Ping.
+func TestRefusalEndsTheWaitForAPing(t *testing.T) {
+	for _, test := range []struct {
+		refuses bool
+		want    time.Duration
+	}{{true, 50 * time.Millisecond}, {false, 500 * time.Millisecond}} {
+		simulate(t, func(c *cluster) {
+			c.refuses = test.refuses
+			c.configure = func(p *program) { p.conf.SuspicionMult, p.options.Config.PauseTolerance = 40, 2500*time.Millisecond }
+			all := c.form(times(5, Both)...)
+			c.kill(all[4])
+			until := func(count func() int) time.Time {
+				for end := time.Now().Add(crashLimit); count() == 5 && time.Now().Before(end); {
+					time.Sleep(time.Millisecond)
+				}
+				return time.Now()
+			}
+			verdict := until(func() int { return all[0].bridge().Node().View().Len() })
+			if took := until(all[0].NumMembers).Sub(verdict); (took - test.want).Abs() > time.Millisecond {
+				c.Errorf("refusal %t: the member goes %v after hearsay's verdict, want %v", test.refuses, took, test.want)
+			}
+		})
+	}
+}
+
+// The holder gets streams and no packets for a moment, like a process that pauses.
+func TestLateHolderKeepsItsNameAndLogsNoKnock(t *testing.T) {
 	inModes(t, func(c *cluster, mode Mode) {
+		c.refuses = true
+		all := c.form(times(4, mode)...)
+		second, knocks, end := c.create("n1", 11, mode), 0, time.Now().Add(300*time.Millisecond)
+		c.setLoss(func(from, to string, packet []byte) bool {
+			isLate := to == addressAt(1) && time.Now().Before(end)
+			if isLate && packet == nil && from == addressAt(2) {
+				knocks++
+			}
+			return isLate && packet != nil
+		})
+		c.join(second, all[1])
+		time.Sleep(10 * time.Second)
+		c.setLoss(nil)
+		if knocks == 0 || all[1].has("event: update") || !all[1].has("event: conflict") {
+			c.Errorf("after %d knocks, n2 has %q", knocks, all[1].lines("event:"))
+		}
+		for _, line := range all[0].lines("[ERR]") {
+			if !strings.Contains(line, "two processes use the name") && !strings.Contains(line, "Conflicting address") {
+				c.Errorf("n1 logs %q", line)
+			}
+		}
+	})
+}
+
+func TestRestartAtANewAddressIsAnUpdate(t *testing.T) {
+	withBothEnds(t, func(c *cluster, mode Mode) {
 		old := c.form(times(5, mode)...)[0]
 		c.kill(old)
 		c.start("n1", 11, mode)
@@ -448,7 +500,7 @@ func TestRefusedProcessContestsNoName(t *testing.T) {
 }
 
 func TestRestartAtANewAddressAndBackIsNoConflict(t *testing.T) {
-	inModes(t, func(c *cluster, mode Mode) {
+	withBothEnds(t, func(c *cluster, mode Mode) {
 		p := c.form(times(4, mode)...)[3]
 		for _, host := range []int{14, 4} {
 			c.kill(p)
@@ -461,7 +513,7 @@ func TestRestartAtANewAddressAndBackIsNoConflict(t *testing.T) {
 }
 
 func TestQuickRestartsNeverLeadBackToAnEarlierProcess(t *testing.T) {
-	inModes(t, func(c *cluster, mode Mode) {
+	withBothEnds(t, func(c *cluster, mode Mode) {
 		all := c.form(times(5, mode)...)
 		p := all[4]
 		for host := 11; host <= 14; host++ {

@@ -4,7 +4,6 @@ package memberlist
 
 import (
 	"context"
-	"encoding/binary"
 	"math/bits"
 	"math/rand/v2"
 	"reflect"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/wire"
 	"hearsay.invalid/memberlist"
 )
 
@@ -25,15 +25,12 @@ const (
 )
 
 func appendField(b, field []byte) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(field))), field...)
+	return append(wire.AppendVarint(b, uint64(len(field))), field...)
 }
 
 func cutField(b []byte) (field, rest []byte, ok bool) {
-	size, n := binary.Uvarint(b)
-	if n <= 0 || size > uint64(len(b)-n) {
-		return nil, nil, false
-	}
-	return slices.Clip(b[n:][:size]), b[n:][size:], true
+	field, next := wire.Bytes(b, 0) // after an error, next is negative, and no rest remains
+	return field, b[min(uint(next), uint(len(b))):], next > 0
 }
 
 // holdMessages makes received messages wait until release is called, or for a limited time.

@@ -84,7 +84,7 @@ func fit(text string) string {
 
 // roster has the members that the program sees. They follow hearsay's view, and the original for all others.
 type roster struct {
-	pending   sync.Map      // the names that have news
+	pending   sync.Map      // the names that have news, or that the last reconciliation has left open
 	changed   chan struct{} // wakes the goroutine that settles them
 	accepting sync.Mutex    // the original never calls the AliveDelegate concurrently
 	// mu is held while the program is told of a change. So a reader that the change has woken waits for it, and then sees it.
@@ -95,10 +95,9 @@ type roster struct {
 	heard              map[string][]member  // the processes that hearsay shows, by name
 	names              map[string]string    // their names, by ID
 	asked, askedBefore map[string]*question // in this reconciliation and the last one
-	undecided          []string             // names for the next one
 }
 
-// question is whether a process answers the original's Ping. A yes is final. After a no, the node keeps asking.
+// question is whether a process answers the original's Ping. A yes is final. After a no, by silence or a closed port, the node keeps asking.
 type question struct {
 	yes, no, isOpen atomic.Bool
 	isReported      bool // as a conflict
@@ -160,11 +159,8 @@ func (m *Memberlist) reconcile(isFull bool, ids ...string) {
 			m.table.contacts.LoadOrStore(address, contact{name: claim.Name})
 		} // after a restart, the member stays as it is until its new state is there
 	}
-	for _, name := range r.undecided {
-		r.pending.Store(name, true)
-	}
-	r.asked, r.askedBefore, r.undecided = map[string]*question{}, r.asked, nil
-	for name := range r.pending.Range {
+	r.asked, r.askedBefore = map[string]*question{}, r.asked
+	for name := range maps.Collect(r.pending.Range) { // a copy, because settle can leave a name open
 		r.pending.Delete(name)
 		m.settle(name.(string))
 	}
@@ -176,15 +172,15 @@ func (m *Memberlist) settle(name string) {
 	for _, claim := range m.claims(name) {
 		if isSame(last, claim) || m.accepts(claim) == nil {
 			next = m.contest(next, claim)
-		} else if r.undecided = append(r.undecided, name); claim.id == last.id { // only its new Meta is refused
+		} else if r.pending.Store(name, true); claim.id == last.id { // only its new Meta is refused
 			next = m.contest(next, last)
 		}
 	}
 	known, _ := m.node.View().Get(last.id)
 	if _, runsOriginal := known.Service(serviceName); next.Node == nil && runsOriginal && isPresent(known) && name != m.conf.Name {
-		r.undecided = append(r.undecided, name) // hearsay has the member, but not yet its state
+		r.pending.Store(name, true) // hearsay has the member, but not yet its state
 	} else if last != next {
-		m.show(last, next)
+		m.show(name, last, next)
 	}
 	if next.Node == nil && known.Status == hearsay.StatusDead && !last.isListed {
 		go m.ping(last, func() { m.joinOriginal(last) }) // it may be back as plain memberlist, without seeds
@@ -253,17 +249,20 @@ func (m *Memberlist) ask(claim member, rival string) *question {
 	known, _ := m.node.View().Get(claim.id)
 	r, key := &m.roster, fmt.Sprint(claim.id, rival, known.Generation)
 	q := cmp.Or(r.asked[key], r.askedBefore[key], new(question))
-	if r.asked[key], r.undecided = q, append(r.undecided, claim.Name); claim.id == m.node.ID() {
+	r.asked[key] = q
+	if r.pending.Store(claim.Name, true); claim.id == m.node.ID() {
 		q.yes.Store(true)
 	} else if !q.yes.Load() && m.running.Err() == nil && !q.isOpen.Swap(true) {
 		go func() {
 			defer q.isOpen.Store(false)
-			ping := func() { m.ping(claim, func() { q.yes.Store(true); m.roster.wake(claim.Name) }) }
-			for i := time.Duration(1); i < 10 && !q.no.Load(); i += 2 { // for a process that starts during the first wait
-				defer time.AfterFunc(m.conf.ProbeTimeout*i/10, ping).Stop()
+			ping := func() { m.ping(claim, func() { q.yes.Store(true); r.wake(claim.Name) }) }
+			knock := func() { m.port.knock(claim, m.conf.ProbeTimeout, func() { q.no.Store(true); r.wake(claim.Name) }) }
+			meanwhile := []func(){knock, ping, ping, ping, ping} // a Ping can be lost, or come before the process starts
+			for i := 0; i < len(meanwhile) && !q.no.Load(); i++ {
+				defer time.AfterFunc(m.conf.ProbeTimeout*time.Duration(2*i+1)/10, meanwhile[i]).Stop()
 			}
 			if ping(); !q.yes.Load() && !q.no.Swap(true) {
-				m.roster.wake(claim.Name)
+				r.wake(claim.Name)
 			}
 		}()
 	}
@@ -289,15 +288,13 @@ func (m *Memberlist) accepts(claim member) error {
 func isSame(a, b member) bool { return a.id == b.id && slices.Equal(a.Meta, b.Meta) } // no event is due
 
 // show makes one change, and tells the program. A member without a Node stands for none.
-func (m *Memberlist) show(last, next member) {
+func (m *Memberlist) show(name string, last, next member) {
 	m.roster.mu.Lock()
 	defer m.roster.mu.Unlock()
-	if next.Node == nil {
-		delete(m.roster.shown, last.Name)
-	} else {
-		m.roster.shown[next.Name] = next
+	if m.roster.shown[name] = next; next.Node == nil {
+		delete(m.roster.shown, name)
 	}
-	if last.Node != nil && last.id != next.id && m.table.contact(addressOf(last.Node)).name == last.Name {
+	if last.Node != nil && last.id != next.id && m.table.contact(addressOf(last.Node)).name == name {
 		m.table.contacts.Delete(addressOf(last.Node))
 	}
 	switch events := m.conf.Events; {
