@@ -91,6 +91,25 @@ func TestDeathInHearsayNeedsAnUnansweredPing(t *testing.T) {
 	})
 }
 
+// The program is back without hearsay before the verdict, and gets no packet until just after it. Its open port is no refusal.
+func TestReturnBeforeTheVerdictNeedsOnlyALateAnswer(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.refuses = true
+		c.configure = func(p *program) {
+			p.conf.SuspicionMult, p.conf.PushPullInterval, p.conf.DisableTcpPings, p.options.Config.PauseTolerance = 40, 0, true, 2500*time.Millisecond
+		}
+		all := c.form(times(5, Both)...)
+		c.setLoss(func(_, to string, packet []byte) bool { return packet != nil && to == addressAt(5) })
+		c.kill(all[4])
+		c.create("n5", 5, plain)
+		c.await(crashLimit, "the verdict", func(p *program) bool { return p != all[0] || p.bridge().Node().View().Len() == 4 })
+		time.Sleep(200 * time.Millisecond)
+		c.setLoss(nil)
+		time.Sleep(time.Second)
+		c.expectNone("event: leave")
+	})
+}
+
 func TestPlainNodesGetNoDatagramsOfHearsay(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		c.configure = func(p *program) { p.conf.PushPullInterval = 0 } // it could repeat older news

@@ -158,7 +158,7 @@ func TestRefusalEndsTheWaitForAPing(t *testing.T) {
 // The holder gets streams and no packets for a moment, like a process that pauses.
 func TestLateHolderKeepsItsNameAndLogsNoKnock(t *testing.T) {
 	inModes(t, func(c *cluster, mode Mode) {
-		c.refuses = true
+		c.refuses, c.configure = true, func(p *program) { p.conf.Label = "label" }
 		all := c.form(times(4, mode)...)
 		second, knocks, end := c.create("n1", 11, mode), 0, time.Now().Add(300*time.Millisecond)
 		c.setLoss(func(from, to string, packet []byte) bool {

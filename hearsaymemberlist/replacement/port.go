@@ -122,10 +122,10 @@ func (p *port) DialAddressTimeout(to memberlist.Address, timeout time.Duration) 
 	return p.DialTimeout(to.Addr, timeout)
 }
 
-// knock calls onRefusal if the host of a member says that nothing listens at its port. That of a paused process accepts.
+// knock calls onRefusal if nothing listens at the port of a member. One that does gets the label, or it would log an error.
 func (p *port) knock(at member, timeout time.Duration, onRefusal func()) {
 	if stream, err := p.DialAddressTimeout(memberlist.Address{Addr: addressOf(at.Node).String(), Name: at.Name}, timeout); err == nil {
-		stream.Close()
+		_ = errors.Join(stream.SetDeadline(time.Now().Add(timeout)), memberlist.AddLabelHeaderToStream(stream, p.label), stream.Close())
 	} else if errors.Is(err, syscall.ECONNREFUSED) {
 		onRefusal()
 	}
