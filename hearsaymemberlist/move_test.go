@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/memberlist"
 	"github.com/hearsay-gossip/hearsay"
 )
 
@@ -108,6 +109,45 @@ func TestReturnBeforeTheVerdictNeedsOnlyALateAnswer(t *testing.T) {
 		time.Sleep(time.Second)
 		c.expectNone("event: leave")
 	})
+}
+
+// withoutMeta refuses the news of a process that has no Meta.
+type withoutMeta struct{}
+
+func (withoutMeta) NotifyAlive(n *memberlist.Node) error {
+	return refusal(func(string) bool { return len(n.Meta) == 0 }).NotifyAlive(n)
+}
+
+// The program is back without hearsay, and has answered the Ping of n1. n2 learns of its return, but n1 first gets memberlist's
+// verdict about the kill. The news of the return can take a second. If it never comes, the member goes.
+func TestOldVerdictOfMemberlistWaitsForTheNewsOfAReturn(t *testing.T) {
+	for _, phase := range []time.Duration{100 * time.Millisecond, 600 * time.Millisecond} { // to the ticks of the nodes
+		simulate(t, func(c *cluster) {
+			c.configure = func(p *program) {
+				p.conf.SuspicionMult, p.conf.Alive, p.options.Config.PauseTolerance = 40, withoutMeta{}, 2500*time.Millisecond
+			}
+			all := c.form(times(5, Both)...)
+			first, killed := all[0], *all[4].LocalNode()
+			c.kill(all[4])
+			c.await(crashLimit, "the verdict", func(p *program) bool { return p != first || p.bridge().Node().View().Len() == 4 })
+			c.configure = func(p *program) { p.meta = "" }
+			c.create("n5", 5, plain)
+			time.Sleep(time.Second + phase)
+
+			back := killed
+			back.DMax = 0
+			if err := (hooks{all[1], all[1].bridge()}).NotifyAlive(&back); err != nil {
+				c.Fatal(err)
+			}
+			time.Sleep(200 * time.Millisecond)
+			hooks{first, first.bridge()}.NotifyLeave(&killed)
+			time.Sleep(790 * time.Millisecond)
+			if first.bridge().reconcile(false); first.has("event: leave") {
+				c.Errorf("phase %v: n1 has %q", phase, first.lines("event: leave"))
+			}
+			c.await(3*time.Second, "the leave", func(p *program) bool { return p != first || p.has("event: leave n5") })
+		})
+	}
 }
 
 func TestPlainNodesGetNoDatagramsOfHearsay(t *testing.T) {

@@ -68,8 +68,7 @@ func (m *Memberlist) followKeys() bool {
 	if m.keys == nil {
 		return !m.conf.EncryptionEnabled()
 	}
-	var derived []udp.Key
-	all := m.conf.Keyring.GetKeys()
+	all, derived := m.conf.Keyring.GetKeys(), []udp.Key{}
 	for i, key := range all {
 		if i < 2 || len(all)-i <= udp.MaxKeys-2 { // the keys of a rotation are among these
 			derived = append(derived, sha256.Sum256(append([]byte("hearsay-memberlist"), key...))) // no key serves two ciphers
@@ -115,18 +114,18 @@ type hooks struct {
 	m *Memberlist
 }
 
-func (h hooks) NotifyUpdate(n *memberlist.Node) {
-	h.m.table.listed.Store(n.Name, fromOriginal(n))
-	h.m.roster.wake(n.Name)
-}
-
+// NotifyLeave keeps the member as dropped for a while: the verdict about a killed process can overtake the news of its return.
 func (h hooks) NotifyLeave(n *memberlist.Node) {
-	h.m.table.listed.Delete(n.Name)
-	h.m.roster.wake(n.Name)
+	dropped := fromOriginal(n)
+	dropped.isDropped = true
+	h.list(dropped)
+	time.AfterFunc(3*h.m.conf.ProbeInterval, func() { h.m.table.listed.CompareAndDelete(dropped.Name, dropped); h.m.roster.wake(dropped.Name) })
 }
 
-func (h hooks) NotifyJoin(n *memberlist.Node) { h.NotifyUpdate(n) }
-func (h hooks) AckPayload() []byte            { return h.m.conf.Ping.AckPayload() }
+func (h hooks) list(m member)                   { h.m.table.listed.Store(m.Name, m); h.m.roster.wake(m.Name) }
+func (h hooks) NotifyJoin(n *memberlist.Node)   { h.list(fromOriginal(n)) }
+func (h hooks) NotifyUpdate(n *memberlist.Node) { h.list(fromOriginal(n)) }
+func (h hooks) AckPayload() []byte              { return h.m.conf.Ping.AckPayload() }
 
 func (h hooks) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
 	h.m.conf.Ping.NotifyPingComplete(n, rtt, payload) // the tests of serf replace it after Create

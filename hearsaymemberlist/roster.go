@@ -29,10 +29,10 @@ const (
 
 // member is a process that claims a name.
 type member struct {
-	*memberlist.Node // for the program; it never changes
-	id               string
-	isListed         bool // the original has it
-	mode             Mode // empty if hearsay does not show it
+	*memberlist.Node    // for the program; it never changes
+	id                  string
+	isListed, isDropped bool // the original has it; it had it until a moment ago
+	mode                Mode // empty if hearsay does not show it
 }
 
 func fromOriginal(n *memberlist.Node) member {
@@ -191,8 +191,8 @@ func (m *Memberlist) claims(name string) []member {
 	value, isListed := m.table.listed.Load(name)
 	listed, _ := value.(member)
 	i := slices.IndexFunc(claims, func(claim member) bool { return claim.id == listed.id })
-	switch {
-	case !isListed:
+	switch known, _ := m.node.View().Get(listed.id); {
+	case !isListed || listed.isDropped && known.Status != hearsay.StatusDead: // a dead one may be back as plain memberlist
 	case listed.id == m.node.ID():
 		listed.mode = map[bool]Mode{false: Alone, true: Both}[m.isBoth.Load()]
 		b := append(appendField(nil, []byte(name)), listed.PMin, listed.PMax, listed.PCur, listed.DMin, listed.DMax, listed.DCur)

@@ -218,11 +218,12 @@ func (m *Memberlist) review(atStart Mode) {
 		m.logf(level, "%s", line)
 	}
 	// A dead member must not count for a majority if another process has its address, or this one its name.
+	// It stays dead for one more interval: nodes that lack the news of its return keep a dropped member only with that status.
 	for gone := range view.Gone() {
 		address, _ := gone.Service(serviceName)
 		if gone.Status == hearsay.StatusDead && gone.ID != m.node.ID() &&
 			(m.table.contact(address).isPlain || view.SharesAddress(gone) != "" || gone.ID == idOf(m.conf.Name, address)) {
-			_ = m.node.Forget(gone.ID) // it fails if that is done
+			time.AfterFunc(m.conf.ProbeInterval, func() { _ = m.node.Forget(gone.ID) }) // it fails if that is done
 		}
 	}
 }

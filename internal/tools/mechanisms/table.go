@@ -323,6 +323,7 @@ var suites = []suite{
 		{"bridge: Ping before a death", "hearsaymemberlist/roster.go", "func (m *Memberlist) stillRuns(", "if known, ok := m.node.View().Get(claim.id); ok && !isPresent(known) && !m.table.contact(addressOf(claim.Node)).isPlain { return false }", "TestDeathInHearsayNeedsAnUnansweredPing"},
 		{"bridge: closed ports", "hearsaymemberlist/port.go", "func (p *port) knock(", "return", "TestRefusalEndsTheWaitForAPing"},
 		{"bridge: only a refusal is a closed port", "hearsaymemberlist/port.go", "func (p *port) knock(", "onRefusal()", "TestLateHolderKeepsItsNameAndLogsNoKnock"},
+		{"bridge: old verdicts of the original", "hearsaymemberlist/original.go", "func (h hooks) NotifyLeave(", "h.m.table.listed.Delete(n.Name); h.m.roster.wake(n.Name); return", "TestOldVerdictOfMemberlistWaitsForTheNewsOfAReturn"},
 		{"bridge: deaths by hearsay", "hearsaymemberlist/roster.go", "func (m *Memberlist) stillRuns(", "return true", "TestHearsayDecidesAboutADeathInTheModeBoth"},
 		{"bridge: restart at a new address", "hearsaymemberlist/roster.go", "func (m *Memberlist) contest(", "if holder.Node == nil || other.id == m.roster.shown[other.Name].id { return other }; return holder", "TestRestartAtANewAddressIsAnUpdate"},
 		{"bridge: first holder of a name", "hearsaymemberlist/roster.go", "func (m *Memberlist) contest(", "if holder.Node == nil || holder.id == m.roster.shown[other.Name].id { return other }; return holder", "TestFirstOfTwoProcessesKeepsAName"},
