@@ -150,6 +150,25 @@ func TestOldVerdictOfMemberlistWaitsForTheNewsOfAReturn(t *testing.T) {
 	}
 }
 
+// Both protocols have declared the member dead. A process at its address that has not joined answers a Ping, but is no member.
+func TestPingBringsNoMemberBackAfterBothVerdicts(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.configure = func(p *program) {
+			p.conf.SuspicionMult, p.conf.Alive, p.options.Config.PauseTolerance = 40, withoutMeta{}, 2500*time.Millisecond
+		}
+		all := c.form(times(5, Both)...)
+		first, killed := all[0], *all[4].LocalNode()
+		c.kill(all[4])
+		c.await(crashLimit, "the crash", c.isComplete)
+		hooks{first, first.bridge()}.NotifyLeave(&killed)
+		c.configure = func(p *program) { p.meta = "" }
+		c.create("n5", 5, plain)
+		if time.Sleep(10 * time.Second); len(first.lines("event: join n5")) != 1 {
+			c.Errorf("n1 has %q and %q", first.lines("event: join n5"), first.lines("event: leave n5"))
+		}
+	})
+}
+
 func TestPlainNodesGetNoDatagramsOfHearsay(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		c.configure = func(p *program) { p.conf.PushPullInterval = 0 } // it could repeat older news

@@ -116,7 +116,7 @@ type hooks struct {
 	m *Memberlist
 }
 
-// NotifyLeave keeps the member as dropped for a while: the verdict about a killed process can overtake the news of its return.
+// NotifyLeave lets a shown member that is dead for hearsay go by the Ping for a while: the verdict can overtake the news of its return.
 func (h hooks) NotifyLeave(n *memberlist.Node) {
 	dropped := fromOriginal(n)
 	dropped.isDropped = true

@@ -194,7 +194,7 @@ func (m *Memberlist) claims(name string) []member {
 	listed, _ := value.(member)
 	i := slices.IndexFunc(claims, func(claim member) bool { return claim.id == listed.id })
 	switch known, _ := m.node.View().Get(listed.id); {
-	case !isListed || listed.isDropped && known.Status != hearsay.StatusDead: // a dead one may be back as plain memberlist
+	case !isListed || listed.isDropped && (known.Status != hearsay.StatusDead || m.roster.shown[name].id != listed.id): // see NotifyLeave
 	case listed.id == m.node.ID():
 		listed.mode = map[bool]Mode{false: Alone, true: Both}[m.isBoth.Load()]
 		b := append(appendField(nil, []byte(name)), listed.PMin, listed.PMax, listed.PCur, listed.DMin, listed.DMax, listed.DCur)
