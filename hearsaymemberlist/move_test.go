@@ -118,19 +118,27 @@ func (withoutMeta) NotifyAlive(n *memberlist.Node) error {
 	return refusal(func(string) bool { return len(n.Meta) == 0 }).NotifyAlive(n)
 }
 
+// formAndKillLast starts five programs whose original is slow to find a death, and kills n5. Later programs have no Meta,
+// so these five refuse all news of them.
+func (c *cluster) formAndKillLast() (all []*program, killed memberlist.Node) {
+	c.configure = func(p *program) {
+		p.conf.SuspicionMult, p.conf.Alive, p.options.Config.PauseTolerance = 40, withoutMeta{}, 2500*time.Millisecond
+	}
+	all = c.form(times(5, Both)...)
+	killed = *all[4].LocalNode()
+	c.kill(all[4])
+	c.configure = func(p *program) { p.meta = "" }
+	return all, killed
+}
+
 // The program is back without hearsay, and has answered the Ping of n1. n2 learns of its return, but n1 first gets memberlist's
 // verdict about the kill. The news of the return can take a second. If it never comes, the member goes.
 func TestOldVerdictOfMemberlistWaitsForTheNewsOfAReturn(t *testing.T) {
 	for _, phase := range []time.Duration{100 * time.Millisecond, 600 * time.Millisecond} { // to the ticks of the nodes
 		simulate(t, func(c *cluster) {
-			c.configure = func(p *program) {
-				p.conf.SuspicionMult, p.conf.Alive, p.options.Config.PauseTolerance = 40, withoutMeta{}, 2500*time.Millisecond
-			}
-			all := c.form(times(5, Both)...)
-			first, killed := all[0], *all[4].LocalNode()
-			c.kill(all[4])
+			all, killed := c.formAndKillLast()
+			first := all[0]
 			c.await(crashLimit, "the verdict", func(p *program) bool { return p != first || p.bridge().Node().View().Len() == 4 })
-			c.configure = func(p *program) { p.meta = "" }
 			c.create("n5", 5, plain)
 			time.Sleep(time.Second + phase)
 
@@ -153,15 +161,10 @@ func TestOldVerdictOfMemberlistWaitsForTheNewsOfAReturn(t *testing.T) {
 // Both protocols have declared the member dead. A process at its address that has not joined answers a Ping, but is no member.
 func TestPingBringsNoMemberBackAfterBothVerdicts(t *testing.T) {
 	simulate(t, func(c *cluster) {
-		c.configure = func(p *program) {
-			p.conf.SuspicionMult, p.conf.Alive, p.options.Config.PauseTolerance = 40, withoutMeta{}, 2500*time.Millisecond
-		}
-		all := c.form(times(5, Both)...)
-		first, killed := all[0], *all[4].LocalNode()
-		c.kill(all[4])
+		all, killed := c.formAndKillLast()
+		first := all[0]
 		c.await(crashLimit, "the crash", c.isComplete)
 		hooks{first, first.bridge()}.NotifyLeave(&killed)
-		c.configure = func(p *program) { p.meta = "" }
 		c.create("n5", 5, plain)
 		if time.Sleep(10 * time.Second); len(first.lines("event: join n5")) != 1 {
 			c.Errorf("n1 has %q and %q", first.lines("event: join n5"), first.lines("event: leave n5"))
