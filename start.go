@@ -3,8 +3,6 @@ package hearsay
 import (
 	"cmp"
 	"context"
-	cryptorand "crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -43,7 +41,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	cfg = cfg.withDefaults()
 	if cfg.Seed == ([2]uint64{}) {
-		cfg.Seed = systemSeed()
+		cfg.Seed = [2]uint64{secureRand.Uint64(), secureRand.Uint64()}
 	}
 	cfg.Logger = logqueue.Wrap(cfg.Logger)
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
@@ -112,13 +110,6 @@ func (c Config) resolver() (discovery.Resolver, error) {
 	return discovery.Join(seeds, c.Resolver), nil
 }
 
-// systemSeed returns a seed from the secure random source of the system.
-func systemSeed() (seed [2]uint64) {
-	var b [16]byte
-	_, _ = cryptorand.Read(b[:]) // it never returns an error
-	return [2]uint64{binary.LittleEndian.Uint64(b[:8]), binary.LittleEndian.Uint64(b[8:])}
-}
-
 // newNode creates a node with an open transport. It starts no goroutine.
 func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file *stateFile, t transport.Transport, log *slog.Logger) (*Node, error) {
 	info := t.Info()
@@ -151,6 +142,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 		return nil, fmt.Errorf("hearsay: %w", err)
 	}
 	n.core.Addresses = addresses
+	n.core.SetScheduler(n)
 	if n.metadata, err = cfg.metadata(); err != nil {
 		return nil, fmt.Errorf("hearsay: Roles, Labels and AppVersion: %w", err)
 	}

@@ -20,6 +20,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
+// stateFileName is the name of the file in Config.DataDir.
+const stateFileName = "state.json"
+
 // retryInterval is the time after which the node tries again to write the file.
 const retryInterval = time.Minute
 
@@ -81,6 +84,11 @@ const maxStateBytes = 256 << 10
 // openStateFile reads the file. If it does not exist, this is the first start of the node. If it is
 // damaged, the node starts without it, because the other members remember its generation.
 func openStateFile(cfg Config, log *slog.Logger) (*stateFile, error) {
+	if cfg.DataDir != "" {
+		if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
+			return nil, fmt.Errorf("hearsay: DataDir: %w", err)
+		}
+	}
 	return readStateFile(cfg, func(f *stateFile, cause error) { f.setAside(log, cause) })
 }
 
@@ -97,7 +105,7 @@ func readStateFile(cfg Config, onDamage func(*stateFile, error)) (*stateFile, er
 	}
 	found, err := os.Stat(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Stat(filepath.Dir(f.path)); err != nil {
+		if _, err := os.Stat(filepath.Dir(f.path)); err != nil && cfg.DataDir == "" {
 			return wrong("create the directory first: %w", err)
 		}
 		return f, nil

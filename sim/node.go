@@ -39,8 +39,9 @@ func newNode(c *Cluster, node *sim.Node, cfg hearsay.Config) *Node {
 		_ = node.SetHost(host) // fails only for a running node
 	}
 	node.Configure(sim.Settings{
-		Zone: cfg.Zone, Observer: cfg.Observer, Takeover: cfg.Takeover, Services: cfg.Services, LacksFile: cfg.StateFile == "",
+		Zone: cfg.Zone, Observer: cfg.Observer, Takeover: cfg.Takeover, Services: cfg.Services,
 		StartsUnhealthy: cfg.Health == hearsay.HealthUnhealthy, QuickReturn: cfg.QuickReturn,
+		LacksFile: cfg.StateFile == "" && cfg.DataDir == "",
 	})
 	return n
 }

@@ -11,6 +11,10 @@ import (
 // AttachReplica attaches a replica to the running process. Use it through hearsay.Attach, in Options.Main: the next
 // process starts without state. The error matches hearsay.ErrClosed if the node does not run.
 func (n *Node) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
+	if query, ok := r.(*nodecore.RuntimeQuery); ok {
+		query.Answer = &nodecore.Runtime{Machine: n.machine, Rand: n.Rand(), ProbeInterval: n.config.ProbeInterval, IsSimulated: true}
+		return r, nil
+	}
 	if !n.Running() {
 		return nil, fmt.Errorf("sim: %v does not run: %w", n, n.Err())
 	}
@@ -54,8 +58,8 @@ func (n *Node) UpdateServices(changes map[string]string) error {
 }
 
 // BackUpStateFile copies the state file of the node. restore puts the copy back, as the restore of a disk does. Call restore
-// while the node does not run. Its next process then starts with that stale file. Only a node with a Config.StateFile
-// reads one.
+// while the node does not run. Its next process then starts with that stale file. Only a node with a Config.DataDir
+// or StateFile reads one.
 func (n *Node) BackUpStateFile() (restore func()) {
 	backup := n.node.File
 	return func() {

@@ -59,6 +59,9 @@ func (n *Node) LeaveAndWait(ctx context.Context) error {
 		return err
 	}
 	n.cluster.apply("leave "+n.ID(), func() error { n.node.BeginLeave(ctx); return nil })
+	if err := n.cluster.runErr; err != nil {
+		return err
+	}
 	return f.process.machine.WaitLeft(ctx, n.node.StopLeaving)
 }
 

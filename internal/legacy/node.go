@@ -56,9 +56,7 @@ func (p partial) Go(f func()) {
 
 // WithTimeout is only for a sharded.Node, which has the method.
 func (p partial) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	return p.node.(interface {
-		WithTimeout(context.Context, time.Duration) (context.Context, context.CancelFunc)
-	}).WithTimeout(ctx, d)
+	return p.node.(timeLimiter).WithTimeout(ctx, d)
 }
 
 // WaitSignal implements hearsay.AnyNode.
@@ -118,6 +116,9 @@ func (partial) OnDrain(func(context.Context) error) (remove func()) { return fun
 func (p partial) LeaveAndWait(ctx context.Context) error { return p.node.(leaver).LeaveAndWait(ctx) }
 
 type (
+	timeLimiter interface {
+		WithTimeout(context.Context, time.Duration) (context.Context, context.CancelFunc)
+	}
 	healthReporter interface{ SetHealth(hearsay.Health) error }
 	converger      interface {
 		WaitConverged(context.Context) (hearsay.Converged, error)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -13,8 +12,7 @@ import (
 
 // draining has what Drain waits for.
 type draining struct {
-	mu    sync.Mutex
-	waits []*func(context.Context) error
+	waits steps
 	// whenIsolated end the waits for convergence, which an isolated node never reaches. Only the loop uses them.
 	whenIsolated []context.CancelCauseFunc
 	// votes are the waits until the others have a majority without this node. Only the loop uses them.
@@ -27,17 +25,7 @@ type voteWait struct {
 }
 
 // OnDrain is that of hearsay.Node.
-func (m *Machine) OnDrain(wait func(context.Context) error) (remove func()) {
-	d := &m.draining
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.waits = append(d.waits, &wait)
-	return func() {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.waits = slices.DeleteFunc(d.waits, func(other *func(context.Context) error) bool { return other == &wait })
-	}
-}
+func (m *Machine) OnDrain(wait Step) (remove func()) { return m.draining.waits.add(wait) }
 
 var errIsolated = errors.New("no other member answers")
 
@@ -46,13 +34,7 @@ func (m *Machine) Drain(ctx context.Context, setHealth func(membership.Health) e
 	if err := setHealth(membership.HealthUnhealthy); err != nil {
 		return m.Err() // nil for an observer, which has no work
 	}
-	m.draining.mu.Lock()
-	waits := slices.Clone(m.draining.waits)
-	m.draining.mu.Unlock()
-	var problems []error
-	for _, wait := range waits {
-		problems = append(problems, (*wait)(ctx))
-	}
+	problems := m.draining.waits.run(ctx)
 	return errors.Join(append(problems, m.waitForNewcomers(ctx), m.waitKnown(ctx))...)
 }
 

@@ -15,23 +15,68 @@ const drainPeriods = 10
 // errLeaving is the error of a call that a node no longer makes.
 var errLeaving error = endError{closed("the node is leaving")}
 
-// leaving is the progress of a leave. The node refuses calls, finishes those that are open, and then announces it.
+// leavePhase is how far a leave has come. A node without steps of libraries begins with finishingCalls.
+type leavePhase uint8
+
+const (
+	// awaitingHandlers: the handlers of the application still run, and may write to libraries.
+	awaitingHandlers leavePhase = iota
+	// handingOver: the steps of the libraries run.
+	handingOver
+	// finishingCalls: the node refuses all calls, finishes those that are open, and then announces the leave.
+	finishingCalls
+)
+
+// leaving is the progress of a leave.
 type leaving struct {
 	isBegun, isAnnounced bool
-	// drainUntil limits the time before the announcement, and lingerUntil that which callers get after it.
+	phase                leavePhase
+	haveHandlersReturned func() bool
+	handover             handover
+	// drainUntil limits the wait for calls before the announcement, and lingerUntil the time that callers get after it.
 	drainUntil, lingerUntil membership.Instant
 }
 
 // BeginLeave begins to leave, unless the node has done so. Only the loop may call it. ctx is that of WaitLeft.
 func (m *Machine) BeginLeave(ctx context.Context, now membership.Instant) {
-	if m.Methods.Drain(ctx); !m.leaving.isBegun {
-		m.leaving = leaving{isBegun: true, drainUntil: now.Add(drainPeriods * m.ProbeInterval()), lingerUntil: membership.Never}
+	m.Methods.NoteLeave(ctx)
+	if l := &m.leaving; !l.isBegun {
+		l.isBegun, l.drainUntil, l.lingerUntil = true, now.Add(drainPeriods*m.ProbeInterval()), membership.Never
+		l.handover.ctx, l.handover.cancel = context.WithCancelCause(ctx)
+		if l.handover.steps.isEmpty() {
+			m.finishCalls()
+		} else {
+			l.haveHandlersReturned = m.Methods.ClosePublic()
+		}
 	}
 	m.stepLeaving(now)
 }
 
-// stepLeaving announces the leave if the calls are finished, and returns when it must be called again.
+// finishCalls begins the last phase.
+func (m *Machine) finishCalls() {
+	m.leaving.phase = finishingCalls
+	m.Methods.Drain(context.Background())
+	m.Methods.NoteLeave(context.Background())
+}
+
+// stepLeaving advances the leave, and returns when it must be called again.
 func (m *Machine) stepLeaving(now membership.Instant) (next membership.Instant) {
+	switch l := &m.leaving; l.phase {
+	case awaitingHandlers:
+		callTime := max(l.drainUntil.Sub(now), 0)
+		if callTime > 0 && !l.haveHandlersReturned() {
+			return l.drainUntil
+		}
+		l.phase = handingOver
+		l.handover.scheduler.Go(func() { m.handOver(callTime) })
+	case finishingCalls:
+		return m.announceAfterCalls(now)
+	}
+	return membership.Never
+}
+
+// announceAfterCalls announces the leave if the calls are finished, and returns when it must be called again.
+func (m *Machine) announceAfterCalls(now membership.Instant) (next membership.Instant) {
 	l := &m.leaving
 	fetchedAt := m.Coordinator.DrainCalls(now, l.lingerUntil)
 	if l.isAnnounced {
@@ -54,7 +99,17 @@ func (m *Machine) stepLeaving(now membership.Instant) (next membership.Instant) 
 // WaitLeft waits for the end of a node that has begun to leave, and returns the result of hearsay.Node.Leave. If ctx ends
 // first, the node waits for no call any more. If no member has confirmed the announcement then, it ends the node with abort.
 func (m *Machine) WaitLeft(ctx context.Context, abort func()) error {
-	_ = m.driver.WaitSignal(ctx, nil)
+	err := m.waitEnd(ctx, abort)
+	if lost := m.leaving.handover.err; lost != nil { // the loop has ended
+		return errors.Join(lost, err)
+	}
+	return err
+}
+
+// waitEnd is WaitLeft without the errors of the steps.
+func (m *Machine) waitEnd(ctx context.Context, abort func()) error {
+	cause := m.driver.WaitSignal(ctx, nil)
+	m.leaving.handover.cancel(cause)
 	_ = m.driver.Do(context.Background(), func(now membership.Instant) error { // it fails if the node has ended
 		m.leaving.drainUntil, m.leaving.lingerUntil = now, now
 		m.stepLeaving(now)

@@ -1,0 +1,99 @@
+package hearsay
+
+import (
+	"cmp"
+	"context"
+	cryptorand "crypto/rand"
+	"encoding/binary"
+	"math/rand/v2"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// Runtime is what a library needs of its node besides [AnyNode]. [RuntimeOf] returns it.
+//
+// The zero value stands for a real node with the default probe interval, without encryption and without a data
+// directory, which runs no steps.
+type Runtime struct{ core nodecore.Runtime }
+
+// RuntimeOf returns the runtime of a real or simulated node, or of a wrapper that embeds one. It does not wait, and also
+// works after the end of the node.
+//
+// It asks through AttachReplica, so a wrapper that overrides this method must pass on the replicas that it does not know.
+// A mock gets the zero Runtime, except that it counts as simulated if the contexts of its WithTimeout have no deadline.
+func RuntimeOf(node AnyNode) Runtime {
+	var query nodecore.RuntimeQuery
+	ifImplemented(func() { _, _ = node.AttachReplica(&query) })
+	if query.Answer != nil {
+		return Runtime{*query.Answer}
+	}
+	var r Runtime
+	ifImplemented(func() { r.core.IsSimulated = nodecore.HasVirtualTime(node) })
+	return r
+}
+
+// ifImplemented calls a method of a node. In a mock that embeds a nil AnyNode, the methods that it lacks panic.
+func ifImplemented(call func()) {
+	defer func() { _ = recover() }()
+	call()
+}
+
+// Rand returns a source of random numbers. That of a real node is good for keys, and safe for concurrent use. That of a
+// simulated node follows from the seed of the run.
+func (r Runtime) Rand() *rand.Rand { return cmp.Or(r.core.Rand, secureRand) }
+
+// ProbeInterval returns Config.ProbeInterval, or its default. Derive times that depend on failure detection from it.
+func (r Runtime) ProbeInterval() time.Duration {
+	return cmp.Or(r.core.ProbeInterval, membership.DefaultProbeInterval)
+}
+
+// Encrypted reports whether all transports of the node encrypt at this moment. A simulated node does not.
+func (r Runtime) Encrypted() bool { return r.core.IsEncrypted != nil && r.core.IsEncrypted() }
+
+// Simulated reports whether the node is part of a simulation. Use it only to refuse real sockets: a library that
+// behaves differently there is not tested by it.
+func (r Runtime) Simulated() bool { return r.core.IsSimulated }
+
+// DataDir returns the directory for the files of libraries, Config.DataDir. It is "" if the node has none, and in a
+// simulation. The directory is missing if the disk was full at the start.
+func (r Runtime) DataDir() string { return r.core.DataDir }
+
+// OnLeave adds a step in which a library hands over what would end with the node. [Node.Leave] runs it once, with or
+// without an earlier Drain, unless remove is called first, and returns its error.
+//
+// The steps run one at a time. As with defer, the latest comes first, so a step can use the libraries that were there
+// before it. They run after the handlers of calls have returned, and before the announcement. A step can call other members.
+//
+// A step also runs if ctx has ended. It must then return soon, with an error if anything is lost. It does not run if the node
+// ends in another way, or if Leave is past its steps.
+func (r Runtime) OnLeave(step func(ctx context.Context) error) (remove func()) {
+	if r.core.Machine == nil {
+		return func() {}
+	}
+	return r.core.Machine.OnLeave(step)
+}
+
+// runtime returns the answer to RuntimeOf.
+func (n *Node) runtime() *nodecore.Runtime {
+	return &nodecore.Runtime{
+		Machine:       n.core,
+		ProbeInterval: n.core.ProbeInterval(),
+		DataDir:       n.cfg.DataDir,
+		IsEncrypted:   func() bool { return nodecore.AllEncrypt(n.Stats().Networks, n.Keys()) },
+	}
+}
+
+// secureRand has no state, so all nodes share it.
+var secureRand = rand.New(secureSource{})
+
+// secureSource is the secure random source of the system.
+type secureSource struct{}
+
+// Uint64 implements rand.Source.
+func (secureSource) Uint64() uint64 {
+	var b [8]byte
+	_, _ = cryptorand.Read(b[:]) // it never returns an error
+	return binary.LittleEndian.Uint64(b[:])
+}
