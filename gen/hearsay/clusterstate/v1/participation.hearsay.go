@@ -14,11 +14,12 @@ import (
 type Participation struct {
 	// The present writer ID of the member. With 0, it takes no part.
 	Writer uint64
-	// Whether it has the state of the cluster.
+	// Whether it has the state of the cluster. Without a writer ID, it closes its store and still hands the state over.
 	IsLoaded bool
 	// The IDs of the neighbours that it cannot call, and of those that it has chosen in their place. Each of them
 	// makes this member a neighbour, too.
 	Detours []string
+	Storage Storage
 
 	unknown []byte
 }
@@ -37,6 +38,9 @@ func (m *Participation) Size() int {
 	}
 	for _, v := range m.Detours {
 		n += 1 + wire.SizeBytes(len(v))
+	}
+	if m.Storage != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Storage))
 	}
 	return n
 }
@@ -61,6 +65,13 @@ func (m *Participation) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x1a), uint64(n))
 		}
 		b = append(b, x...)
+	}
+	if v := uint64(m.Storage); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x20, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x20), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -150,6 +161,19 @@ func (m *Participation) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 			}
 		}
 	}
+	// storage
+	if i+1 < len(b) && b[i] == 0x20 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Storage = Storage(v)
+	} else {
+		m.Storage = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -206,6 +230,13 @@ func (m *Participation) MergeWithin(b []byte, budget *wire.Budget) error {
 					return wire.ErrUTF8
 				}
 			}
+		case 0x20:
+			// storage
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Storage = Storage(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -221,6 +252,7 @@ func (m *Participation) Reset() {
 	m.Writer = 0
 	m.IsLoaded = false
 	m.Detours = m.Detours[:0]
+	m.Storage = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -236,6 +268,9 @@ func (m *Participation) Equal(o *Participation) bool {
 		return false
 	}
 	if !slices.Equal(m.Detours, o.Detours) {
+		return false
+	}
+	if m.Storage != o.Storage {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -264,6 +299,7 @@ func (m *Participation) CopyFrom(o *Participation) {
 	m.Writer = o.Writer
 	m.IsLoaded = o.IsLoaded
 	m.Detours = append(m.Detours[:0], o.Detours...)
+	m.Storage = o.Storage
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

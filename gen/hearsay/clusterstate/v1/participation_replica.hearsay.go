@@ -21,11 +21,12 @@ type ParticipationField uint32
 const (
 	// The present writer ID of the member. With 0, it takes no part.
 	ParticipationFieldWriter ParticipationField = 1
-	// Whether it has the state of the cluster.
+	// Whether it has the state of the cluster. Without a writer ID, it closes its store and still hands the state over.
 	ParticipationFieldIsLoaded ParticipationField = 2
 	// The IDs of the neighbours that it cannot call, and of those that it has chosen in their place. Each of them
 	// makes this member a neighbour, too.
 	ParticipationFieldDetours ParticipationField = 3
+	ParticipationFieldStorage ParticipationField = 4
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -37,6 +38,8 @@ func (v ParticipationField) String() string {
 		return "is_loaded"
 	case ParticipationFieldDetours:
 		return "detours"
+	case ParticipationFieldStorage:
+		return "storage"
 	default:
 		return "ParticipationField(" + strconv.Itoa(int(v)) + ")"
 	}
@@ -78,6 +81,12 @@ func (r *ParticipationReplica) SetDetours(value []string) error {
 	return r.WriteField(ParticipationFieldDetours, &Participation{Detours: value})
 }
 
+// SetStorage sets the field storage of this node.
+// The zero value clears the field.
+func (r *ParticipationReplica) SetStorage(value Storage) error {
+	return r.WriteField(ParticipationFieldStorage, &Participation{Storage: value})
+}
+
 // participationType describes Participation to package replica.
 var participationType = replica.Type[Participation]{
 	Name: "hearsay.clusterstate.v1.Participation",
@@ -85,6 +94,7 @@ var participationType = replica.Type[Participation]{
 		{Name: "writer", Number: 1, Slot: 1},
 		{Name: "is_loaded", Number: 2, Slot: 2},
 		{Name: "detours", Number: 3, Slot: 3},
+		{Name: "storage", Number: 4, Slot: 4},
 	},
 	Clone:   (*Participation).Clone,
 	Apply:   (*Participation).applyState,
@@ -101,6 +111,8 @@ func (m *Participation) applyState(c *state.Change) error {
 		m.IsLoaded = false
 	case ParticipationFieldDetours:
 		m.Detours = m.Detours[:0]
+	case ParticipationFieldStorage:
+		m.Storage = 0
 	default:
 		return nil
 	}
@@ -131,6 +143,14 @@ func (m *Participation) appendState(b []byte, number uint32) []byte {
 				b = wire.AppendVarint(append(b, 0x1a), uint64(n))
 			}
 			b = append(b, x...)
+		}
+	case ParticipationFieldStorage:
+		if v := uint64(m.Storage); v != 0 {
+			if v < 0x80 {
+				b = append(b, 0x20, byte(v))
+			} else {
+				b = wire.AppendVarint(append(b, 0x20), v)
+			}
 		}
 	}
 	return b

@@ -27,6 +27,8 @@ type Request struct {
 	HasMore  bool
 	// Whether the sender was still loading when it made the delta.
 	IsLoading bool
+	// Whether the sender closes its store. The receiver may then be the only one that keeps its writes.
+	IsClosing bool
 
 	unknown []byte
 }
@@ -65,6 +67,9 @@ func (m *Request) Size() int {
 		n += 2
 	}
 	if m.IsLoading {
+		n += 2
+	}
+	if m.IsClosing {
 		n += 2
 	}
 	return n
@@ -122,6 +127,9 @@ func (m *Request) AppendTo(b []byte) []byte {
 	}
 	if m.IsLoading {
 		b = append(b, 0x50, 1)
+	}
+	if m.IsClosing {
+		b = append(b, 0x58, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -320,6 +328,19 @@ func (m *Request) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsLoading = false
 	}
+	// is_closing
+	if i+1 < len(b) && b[i] == 0x58 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsClosing = v != 0
+	} else {
+		m.IsClosing = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -454,6 +475,13 @@ func (m *Request) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsLoading = v != 0
+		case 0x58:
+			// is_closing
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsClosing = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -476,6 +504,7 @@ func (m *Request) Reset() {
 	m.Spans = m.Spans[:0]
 	m.HasMore = false
 	m.IsLoading = false
+	m.IsClosing = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -524,6 +553,9 @@ func (m *Request) Equal(o *Request) bool {
 	if m.IsLoading != o.IsLoading {
 		return false
 	}
+	if m.IsClosing != o.IsClosing {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -563,6 +595,7 @@ func (m *Request) CopyFrom(o *Request) {
 	}
 	m.HasMore = o.HasMore
 	m.IsLoading = o.IsLoading
+	m.IsClosing = o.IsClosing
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
