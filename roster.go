@@ -89,16 +89,42 @@ func (r *RosterView[M]) Get(id string) (RosterMember[M], bool) {
 // must not change the slice.
 func (r *RosterView[M]) Changed() []string { return r.changed }
 
+// Stale reports whether the roster is old, because the node has lost contact with the cluster or is catching up. It then
+// still has the members that have fallen silent, with their last state: they may have lost only their gossip with this node.
+func (r *RosterView[M]) Stale() bool { return r.view.Freshness == FreshnessStale }
+
+// stateOf returns the state of a member for the roster that follows r, or nil.
+func (r *RosterView[M]) stateOf(m Member, view *View, replica RosterReplica[M]) *M {
+	if state := replica.Shared(m.ID, uint64(m.Generation)); state != nil {
+		return state
+	}
+	// The replica shares nothing of the dead. A stale roster keeps some, and the replica can be a step ahead of the view.
+	var remains *M
+	if generated, ok := replica.(interface{ Of(string) (*M, bool) }); ok {
+		remains, _ = generated.Of(m.ID)
+	}
+	actual, _ := view.Get(m.ID)
+	isKept := !actual.Status.Live()
+	if before, ok := r.Get(m.ID); ok && before.Generation == m.Generation && (isKept || remains != nil) {
+		last, _ := r.states.Find(m.ID)
+		return last.state
+	}
+	if isKept {
+		return remains
+	}
+	return nil
+}
+
 // next returns the roster for a later view. Only the members with the IDs can have changed.
 func (r *RosterView[M]) next(view *View, replica RosterReplica[M], ids []string) *RosterView[M] {
-	next := &RosterView[M]{view: view, states: r.states, empty: r.empty}
+	next := &RosterView[M]{view: view.LastGood(), states: r.states, empty: r.empty}
 	var states []memberState[M]
 	for _, id := range ids {
 		before, _ := r.view.Get(id)
-		after, _ := view.Get(id)
+		after, _ := next.view.Get(id)
 		var state *M
 		if after.Status.Live() {
-			state = replica.Shared(id, uint64(after.Generation))
+			state = r.stateOf(after, view, replica)
 		}
 		last, _ := r.states.Find(id)
 		if state != last.state {
@@ -115,8 +141,11 @@ func (r *RosterView[M]) next(view *View, replica RosterReplica[M], ids []string)
 }
 
 // Rosters returns an iterator over the live members with their replicated state. It yields
-// the present roster at once, and a new one after each change of a live member or its
+// the present roster, and a new one after each change of a live member or its
 // state. Use it to route work, with Member.Available and Member.Service.
+//
+// Rosters follow the [Freshness] of the node's view. The first one comes as soon as that is no longer pending, so no roster
+// lacks members only because the node has just started. A new one also comes when [RosterView.Stale] changes.
 //
 // A new roster costs time in proportion to the change. In a cluster of thousands, keep it so: read
 // only the members of [RosterView.Changed].
@@ -137,8 +166,12 @@ func Rosters[M any](ctx context.Context, node AnyNode, replica RosterReplica[M])
 		var cursor replicas.Cursor
 		roster, isFirst := &RosterView[M]{view: &View{}, empty: new(M)}, true
 		for view := range node.Views(ctx) {
-			roster = roster.next(view, replica, cursor.Advance(view, replica))
-			if (isFirst || len(roster.changed) > 0) && !yield(roster) {
+			if view.Freshness == FreshnessPending {
+				continue
+			}
+			wasStale := roster.Stale()
+			roster = roster.next(view, replica, cursor.Advance(view.LastGood(), replica))
+			if (isFirst || len(roster.changed) > 0 || roster.Stale() != wasStale) && !yield(roster) {
 				return
 			}
 			isFirst = false

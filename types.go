@@ -17,6 +17,7 @@ type (
 	//		Self        string       // ID of the node that has this view
 	//		ObservedAt  time.Time    // time of the last change, by the clock of this node
 	//		Quarantines []Quarantine // current quarantines; read only
+	//		Freshness   Freshness    // whether the view can be taken for the cluster
 	//	}
 	//
 	//	func (v *View) Len() int                     // number of live members
@@ -24,7 +25,12 @@ type (
 	//	func (v *View) Gone() iter.Seq[Member]       // members that are dead or have left, sorted by ID
 	//	func (v *View) Get(id string) (Member, bool) // a live or gone member
 	//	func (v *View) SharesAddress(m Member) string // ID of another live member with an address of m, or ""
+	//	func (v *View) LastGood() *View              // if the view is stale, with the silent members still live
 	View = membership.View
+
+	// Freshness tells whether a view can be taken for the cluster. Only in a current view does the absence of a member
+	// mean that it is not there. Rosters, cluster state and readiness follow it.
+	Freshness = membership.Freshness
 
 	// Member is a member in a [View]. Its slices are shared; do not change them.
 	//
@@ -42,6 +48,7 @@ type (
 	//		WireMax     uint8      // newest wire version that the member supports
 	//		Accusers    []string   // IDs of the members that accuse it of not answering, sorted
 	//		Evidence    Evidence   // what the accusers found at its address; empty without accusers
+	//		Returning   bool       // it is shown as dead only because it delays its return; calls reach it
 	//	}
 	//
 	//	func (m Member) Available() bool                                       // reports whether it may be given work
@@ -89,6 +96,18 @@ type (
 	//	func (b *ViewBuilder) Apply(update TopologyUpdated) *View // view after an update; nil before the first full update
 	//	func (b *ViewBuilder) View() *View                        // latest view, or nil
 	ViewBuilder = membership.ViewBuilder
+)
+
+// The values of Freshness. A node's view begins as pending, and never becomes so again.
+const (
+	// FreshnessCurrent: the node knows no reason to doubt its view.
+	FreshnessCurrent Freshness = membership.FreshnessCurrent
+	// FreshnessPending: the view has not been current yet. The node is joining, has just begun a cluster and may still
+	// be found by an older one, or misses the members that it had before a restart.
+	FreshnessPending Freshness = membership.FreshnessPending
+	// FreshnessStale: the view has been current. Now no member answers, most members have fallen silent together, or
+	// the node is catching up after that or after a pause.
+	FreshnessStale Freshness = membership.FreshnessStale
 )
 
 // The statuses of a member, in the order in which a member passes through them.

@@ -50,7 +50,9 @@
 //	              restart; shortfall: whom it lacks for one
 //	checklist     whether all members have what was there at some time, in a cluster that keeps changing
 //	visibility    turns the table into views and events; majority counts the living and the dead
-//	lifecycle     joins, reconnects and leaves; duplicate finds other processes with the node's ID
+//	assessor      the freshness of the view; outage: the members that have fallen silent together
+//	lifecycle     joins, reconnects and leaves; duplicate finds other processes with the node's ID, and
+//	              seedsearch the seeds that restart
 //	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead
 //	addresscheck  whether members reach the node's endpoints
 //	agreement     asks members until enough of them have this node's table; tally: which of them do

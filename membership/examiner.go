@@ -58,11 +58,7 @@ type Connectivity struct {
 
 // Connectivity takes constant time.
 func (c *Coordinator) Connectivity() Connectivity {
-	s := &c.isolation
-	return Connectivity{
-		IsCutOff: s.isOn || !s.hasReceived && s.silentPeriods >= c.cfg.tolerancePeriods() && !c.pace.isInCrowd,
-		IsHalved: c.views.majority.halvedBy > 0,
-	}
+	return Connectivity{IsCutOff: c.isCutOff(), IsHalved: c.views.majority.halvedBy > 0}
 }
 
 // Condition is what a node knows about faults besides its view.
@@ -95,6 +91,10 @@ type Condition struct {
 	Unconfirmed []string
 	// Shortfall is the result of Coordinator.Shortfall.
 	Shortfall *Shortfall
+	// Lacked has the sorted IDs of the members whose absence keeps the view from being current. If the node knows none
+	// itself, LackedBy is the ID of a member that does. Both are empty if the view becomes current by itself.
+	Lacked   []string
+	LackedBy string
 }
 
 // Condition sends nothing, and takes time in proportion to the number of members.
@@ -130,6 +130,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 	}
 	found.Blocked, found.LossPercent = c.prober.links.blocked(c.core), c.prober.links.lossPercent(c.afterPeriods(-linkPeriods))
 	found.ExcessiveRoundTrip = c.excessiveRoundTrip(c.lease.isOn)
+	found.Lacked, found.LackedBy = c.assessor.lacked()
 	found.Unconfirmed = c.checklist.unconfirmed()
 	_, found.Differing = c.agreement.compareDigests(c.now)
 	return found

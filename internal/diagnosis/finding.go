@@ -26,6 +26,7 @@ const (
 	Alone          = "alone"
 	CutOff         = "cut_off"
 	Split          = "split"
+	ViewNotCurrent = "view_not_current"
 	NoMajority     = "no_majority"
 	NoOwner        = "no_owner" // package placement reports it
 	Unreachable    = "unreachable"
@@ -55,7 +56,7 @@ const (
 // LocalKinds are the kinds that Find returns, and Kinds all of them.
 var (
 	LocalKinds = []string{
-		NotJoined, Alone, CutOff, Split, NoMajority, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
+		NotJoined, Alone, CutOff, Split, ViewNotCurrent, NoMajority, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
 		Paused, Overloaded, Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
 		NoAnswer, Excluded, PacketLoss, TooFar,
 	}

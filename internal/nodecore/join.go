@@ -109,6 +109,9 @@ func (m *Machine) Join(ctx context.Context, addresses []netip.AddrPort) error {
 		hasAnswer = open.request.Answered()
 		// An answer of another node would have made this one join first.
 		isAlone = err == nil && !m.cfg.Observer && !m.Coordinator.Joined()
+		if err == nil && open.request.IsOwn() {
+			m.Coordinator.AcceptView(now)
+		}
 		j.merges = slices.DeleteFunc(j.merges, func(other *merge) bool { return other == open })
 		m.Coordinator.EndJoin(now, open.request)
 		return nil

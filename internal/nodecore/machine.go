@@ -100,6 +100,9 @@ func New(cfg Config, driver Driver) (*Machine, error) {
 	if cfg.File != nil && !cfg.Observer {
 		m.Coordinator.RememberRun(0, cfg.File.Run)
 		m.keeper.run = m.Coordinator.Run()
+		if m.keeper.expected = cfg.File.expected(); len(m.keeper.expected) > 0 {
+			m.Coordinator.Expect(m.keeper.expected)
+		}
 	}
 	m.Replicas, m.Methods = replicas.New(m.Coordinator), methods.New(m.Coordinator)
 	m.view.Store(&viewVersion{m.Coordinator.View(), make(chan struct{})})

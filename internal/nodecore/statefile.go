@@ -31,6 +31,8 @@ type StateFile struct {
 	view      *membership.View
 	// Run has the members that the next process needs for a majority. It is empty in files of earlier versions.
 	Run membership.Run
+	// Expected has the node and up to maxPeers other members of its last good view. It is empty in files of earlier versions.
+	Expected []string
 	// Dead has the members that were dead at SavedAt.
 	Dead    []hearsayv1.NodeRecord
 	SavedAt time.Time
@@ -42,6 +44,20 @@ func (f StateFile) Peers() []netip.AddrPort {
 		return membership.RejoinAddresses(f.view)
 	}
 	return f.Addresses
+}
+
+// expected returns the members for which the next process waits. The oldest files know them only by their addresses.
+func (f StateFile) expected() (names []string) {
+	switch {
+	case len(f.Expected) > 0:
+		return f.Expected
+	case len(f.Run.Members) > 0:
+		return slices.Concat(f.Run.Members, f.Run.Outlivers)
+	}
+	for _, address := range f.Peers() {
+		names = append(names, address.String())
+	}
+	return names
 }
 
 func (f StateFile) peerCount() int {
@@ -84,6 +100,9 @@ type keeper struct {
 	// mostPeers is the greatest result of peersIn so far, and counted the last view that it has counted.
 	mostPeers int
 	counted   *membership.View
+	// expected is the next StateFile.Expected, from the view expectedIn.
+	expected   []string
+	expectedIn *membership.View
 	// run is the last one that this process has saved.
 	run *membership.Run
 	// isDue: something has happened that must not wait until reviewAt.
@@ -92,7 +111,7 @@ type keeper struct {
 }
 
 // stepStateFile saves the file at once after a new generation, the join, a death, each of the first members, and a
-// change of the Run. All other changes wait for the end of peersInterval.
+// change of the Run or the expected members. All other changes wait for the end of peersInterval.
 func (m *Machine) stepStateFile() {
 	k, c := &m.keeper, m.Coordinator
 	if view := c.View(); view != k.counted && k.mostPeers < maxPeers {
@@ -102,6 +121,9 @@ func (m *Machine) stepStateFile() {
 			k.counted = nil // it would keep outdated members in memory for ever
 		}
 	}
+	if m.cfg.File != nil {
+		k.noteExpected(c.View())
+	}
 	switch {
 	case m.tickedAt >= k.reviewAt:
 		k.reviewAt = m.tickedAt.Add(peersInterval)
@@ -109,6 +131,32 @@ func (m *Machine) stepStateFile() {
 		m.save(!c.MissesLastRun())
 	case k.isDue || c.Run() != k.run || c.Generation().Counter() > k.file.Counter:
 		m.save(false)
+	}
+}
+
+// noteExpected notes the members that the next process should expect. A pending view knows less than the file, and a node
+// that leaves must not drop the members that leave with it.
+func (k *keeper) noteExpected(view *membership.View) {
+	if view == k.expectedIn {
+		return
+	}
+	k.expectedIn = view
+	self, _ := view.Get(view.Self)
+	if view.Freshness == membership.FreshnessPending || self.Status == membership.StatusLeaving || self.Status == membership.StatusRemoved {
+		return
+	}
+	var room [maxPeers + 1]string
+	ids := append(room[:0], view.Self)
+	for m := range view.LastGood().Members() {
+		if len(ids) == len(room) {
+			break
+		}
+		if m.ID != view.Self && m.Status != membership.StatusLeaving {
+			ids = append(ids, m.ID)
+		}
+	}
+	if !slices.Equal(ids, k.expected) {
+		k.expected, k.isDue = slices.Clone(ids), true
 	}
 }
 
@@ -139,7 +187,9 @@ func (m *Machine) save(mayShrink bool) {
 	if hasNewRun {
 		k.run, k.file.Run = run, *run
 	}
-	if hasNewDead || hasNewRun || k.file.Counter != last.Counter || k.file.view != last.view {
+	hasNewExpected := !slices.Equal(k.expected, last.Expected)
+	k.file.Expected = k.expected
+	if hasNewDead || hasNewRun || hasNewExpected || k.file.Counter != last.Counter || k.file.view != last.view {
 		m.driver.Save(k.file)
 	}
 }

@@ -33,6 +33,11 @@ func (c *Cursor) Advance(view *membership.View, replicas ...any) (ids []string) 
 		for m := range view.Members() {
 			ids = append(ids, m.ID)
 		}
+		for m := range view.Gone() {
+			if m.Returning {
+				ids = append(ids, m.ID)
+			}
+		}
 	}
 	for _, m := range view.Changes(c.view) {
 		ids = append(ids, m.ID)

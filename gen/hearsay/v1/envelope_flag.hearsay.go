@@ -31,6 +31,12 @@ const (
 	// way. Such nodes begin a cluster when they agree. Otherwise a joining node
 	// must agree with a member that has joined.
 	EnvelopeFlagCold EnvelopeFlag = 128
+	// The view of the sender has not been current yet, so its table may not be that
+	// of the whole cluster.
+	EnvelopeFlagPending EnvelopeFlag = 256
+	// The view of the sender is not current, because it lacks most of the members
+	// that it knows of.
+	EnvelopeFlagLacksMembers EnvelopeFlag = 512
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -54,6 +60,10 @@ func (v EnvelopeFlag) String() string {
 		return "MissesMembers"
 	case EnvelopeFlagCold:
 		return "Cold"
+	case EnvelopeFlagPending:
+		return "Pending"
+	case EnvelopeFlagLacksMembers:
+		return "LacksMembers"
 	default:
 		return "EnvelopeFlag(" + strconv.Itoa(int(v)) + ")"
 	}

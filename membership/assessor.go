@@ -1,0 +1,259 @@
+package membership
+
+import (
+	"slices"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/records"
+)
+
+// assessor decides the Freshness of the view. It sends nothing, apart from two flags in the header of each envelope.
+//
+// A view first becomes current in one of two ways. Usually the node gets the table of an established member: one whose
+// view has been current, and that lacks no members. A node that meets none may have begun a second cluster beside one that
+// runs. So it waits until that would have found it (seedSearch), and until it has most of the members that it expects.
+//
+// No timer ends a wait for members, because a node cannot tell a long partition from their end. An operator can: with
+// Coordinator.Forget or Coordinator.AcceptView.
+type assessor struct {
+	base
+	agreement *agreement
+
+	doubt          doubt
+	hasBeenCurrent bool
+	outage         outage
+	// expected has the members of the node's last process, including itself, until the view has been current.
+	expected []string
+	// lacker is the key of the last member that has said that it lacks members, until it or an established one says otherwise.
+	lacker uint64
+	// isAccepted: an operator has declared that nobody else runs. That holds until the view is current without it.
+	isAccepted bool
+
+	// foundBy is when an older cluster has found the node at the latest. It is Never before the node has joined.
+	foundBy Instant
+	// hasMetEstablished and hasMetPending tell which kinds of members have sent an envelope while the view was pending.
+	hasMetEstablished, hasMetPending bool
+	// behindSince is when the node has begun to catch up, or Never. hasAgreed: a member has had the same table since.
+	behindSince Instant
+	hasAgreed   bool
+	// steppedAt is the time of the last step.
+	steppedAt Instant
+}
+
+// doubt is the reason why a view is not current.
+type doubt uint8
+
+const (
+	doubtJoining doubt = iota
+	// doubtFounding: the node has met no established member, and one may still find it.
+	doubtFounding
+	// doubtExpecting: the node has at most half as many members as its last process.
+	doubtExpecting
+	// doubtShared: the node has no knowledge of its own, and another member lacks members.
+	doubtShared
+	// doubtCutOff: no member answers.
+	doubtCutOff
+	// doubtMinority: most members have fallen silent in one outage.
+	doubtMinority
+	// doubtCatchingUp: the node has contact, but may not have received yet what it has missed.
+	doubtCatchingUp
+	doubtNone
+)
+
+// lacksMembers reports whether only the return of members that the node knows, or an operator, ends a doubt.
+func (d doubt) lacksMembers() bool {
+	return d == doubtExpecting || d == doubtCutOff || d == doubtMinority
+}
+
+// foundingPeriods is how long a node waits for an older cluster. Its members ask an absent seed in each period, and
+// probe one whose absence they have not noticed within two. The rest is for lost datagrams and handshakes.
+const foundingPeriods = 4
+
+// freshness returns the result of the last step.
+func (a *assessor) freshness() Freshness {
+	switch {
+	case a.doubt == doubtNone:
+		return FreshnessCurrent
+	case a.hasBeenCurrent:
+		return FreshnessStale
+	}
+	return FreshnessPending
+}
+
+// flags returns what the envelopes of a member say about its view.
+func (a *assessor) flags() uint32 {
+	switch {
+	case a.doubt == doubtExpecting, a.doubt == doubtMinority:
+		return uint32(hearsayv1.EnvelopeFlagLacksMembers)
+	case !a.hasBeenCurrent:
+		return uint32(hearsayv1.EnvelopeFlagPending)
+	}
+	return 0
+}
+
+// noteHeader notes the flags and the digest of an envelope, after everything in it was merged.
+func (a *assessor) noteHeader(from *sender) {
+	env := from.envelope
+	if a.doubt == doubtNone && !a.cfg.Observer || isJoiningSender(from) || env.Sender == a.key {
+		return
+	}
+	isEstablished := !hasFlag(from, hearsayv1.EnvelopeFlagPending|hearsayv1.EnvelopeFlagLacksMembers)
+	if hasFlag(from, hearsayv1.EnvelopeFlagLacksMembers) {
+		a.lacker = env.Sender
+	} else if isEstablished || a.lacker == env.Sender {
+		a.lacker = 0
+	}
+	switch {
+	case a.hasBeenCurrent:
+		// Earlier envelopes may have waited in the socket, and be as old as this node's table.
+		a.hasAgreed = a.hasAgreed || a.now >= a.behindSince.Add(a.cfg.GossipInterval) && a.agrees(env.Digest)
+	case isEstablished:
+		a.hasMetEstablished, a.behindSince = true, min(a.behindSince, a.now)
+		a.hasAgreed = a.hasAgreed || a.agrees(env.Digest)
+	default:
+		a.hasMetPending = true
+	}
+}
+
+// step assesses the view. It becomes current only if it isUpToDate with the table. step returns the time of the next call.
+// The waits that it does not name end with the next period.
+func (a *assessor) step(isUpToDate bool) Instant {
+	if a.stage != stageUp && a.stage != stageObserving {
+		return Never
+	}
+	if a.foundBy == Never {
+		a.noteJoined()
+	} else if a.hasBeenCurrent && a.now.Sub(a.steppedAt) > a.cfg.PauseTolerance+a.cfg.ProbeInterval {
+		a.fallBehind()
+	}
+	a.steppedAt = a.now
+	a.outage.count()
+	if a.hasBeenCurrent && (a.doubt.lacksMembers() || a.doubt == doubtShared) {
+		a.fallBehind()
+	}
+	if next := a.findDoubt(); next != doubtNone || isUpToDate {
+		a.doubt = next
+	}
+	if a.doubt == doubtNone {
+		a.noteCurrent()
+	}
+	if a.doubt == doubtFounding && a.now < a.foundBy {
+		return a.foundBy
+	}
+	return Never
+}
+
+// noteJoined begins the wait for an older cluster. A single node on loopback is a trial, and does not wait.
+func (a *assessor) noteJoined() {
+	a.foundBy = a.afterPeriods(foundingPeriods)
+	isOnLoopback := !slices.ContainsFunc(a.cfg.Endpoints, func(e Endpoint) bool { return !e.Address.Addr().IsLoopback() })
+	if isOnLoopback && len(a.table.Peers()) == 0 {
+		a.foundBy = a.now
+	}
+	// A download ends without equal digests. Its source is established if the node has met no other kind.
+	a.hasAgreed = a.hasAgreed || a.hasMetEstablished && !a.hasMetPending
+}
+
+// noteCurrent drops what only a view that is not current needs.
+func (a *assessor) noteCurrent() {
+	if a.behindSince != Never || a.isAccepted {
+		a.outage.end()
+	}
+	a.outage.expire()
+	a.doubt, a.hasBeenCurrent, a.expected, a.behindSince = doubtNone, true, nil, Never
+	a.isAccepted = a.isAccepted && a.isCutOff()
+}
+
+func (a *assessor) fallBehind() { a.behindSince, a.hasAgreed = a.now, false }
+
+// findDoubt returns the first reason that applies.
+func (a *assessor) findDoubt() doubt {
+	isFounder := !a.hasBeenCurrent && !a.hasMetEstablished
+	// An observer gets no accusations, and no operator accepts its view. So it takes the word of the members.
+	reliesOnOthers := a.cfg.Observer || isFounder && len(a.expected) == 0
+	switch {
+	case a.isAccepted:
+	case a.isCutOff():
+		return doubtCutOff
+	case a.outage.isMajor && !a.cfg.Observer:
+		return doubtMinority
+	case isFounder && 2*a.table.LiveCount() <= len(a.expected):
+		return doubtExpecting
+	case reliesOnOthers && a.member(a.lacker) != nil:
+		return doubtShared
+	}
+	switch {
+	case isFounder && a.now < a.foundBy:
+		return doubtFounding
+	case a.behindSince != Never && !a.hasCaughtUp():
+		return doubtCatchingUp
+	}
+	return doubtNone
+}
+
+// hasCaughtUp reports whether the node has what it has missed. An equal table does not prove that while members are still
+// silent: its sender may have been on the same side of a partition. Tables that change all the time are rarely equal, but
+// anti-entropy has repaired them after catchUpPeriods.
+func (a *assessor) hasCaughtUp() bool {
+	switch {
+	case a.hasBeenCurrent && (a.isAccepted || len(a.table.Peers()) == 0 && !a.cfg.Observer):
+		return true // there is nobody to ask
+	case a.hasAgreed && a.outage.absent == 0:
+		return true
+	}
+	return a.behindSince <= a.afterPeriods(-catchUpPeriods) && (a.cfg.Observer || !a.agreement.isAsking())
+}
+
+// forget stops expecting a member, and reports whether the node has missed it.
+func (a *assessor) forget(id string) bool {
+	i := slices.Index(a.expected, id)
+	if i < 0 || a.isPresent(id) {
+		return false
+	}
+	a.expected = slices.Delete(a.expected, i, i+1)
+	return true
+}
+
+func (a *assessor) isPresent(id string) bool {
+	e := a.table.LookupID(id)
+	return id == a.cfg.ID || e != nil && e.Live()
+}
+
+// lacked returns Condition.Lacked and Condition.LackedBy.
+func (a *assessor) lacked() (ids []string, by string) {
+	add := func(e *records.Entry) { ids = append(ids, e.ID()) }
+	switch a.doubt {
+	case doubtExpecting:
+		ids = slices.DeleteFunc(slices.Clone(a.expected), a.isPresent)
+	case doubtCutOff:
+		for _, e := range a.table.Peers() {
+			add(e)
+		}
+		fallthrough
+	case doubtMinority:
+		for _, e := range a.table.Gone() {
+			if a.outage.has(e.ID()) {
+				add(e)
+			}
+		}
+	case doubtShared:
+		if e := a.member(a.lacker); e != nil {
+			by = e.ID()
+		}
+	}
+	slices.Sort(ids)
+	return ids, by
+}
+
+// Expect passes the IDs of members that the node's last process had in the end. Call it before Join. Unless the node
+// meets a member whose view has been current, its own stays pending until it has more than half as many members.
+func (c *Coordinator) Expect(ids []string) {
+	c.assessor.expected = sortedSet(ids, []string{c.cfg.ID})
+}
+
+// AcceptView declares that the members which the node lacks do not run, so that its view can become current without them.
+// They can still return, and they still count for Contact.Majority.
+func (c *Coordinator) AcceptView(now Instant) {
+	c.begin(now)
+	c.assessor.isAccepted = true
+}

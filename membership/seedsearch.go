@@ -1,0 +1,71 @@
+package membership
+
+// seedSearch asks the configured seeds that are absent, often enough to find one that has restarted before it takes
+// itself for a new cluster (foundingPeriods). Such a seed may know no other node, and so it cannot ask.
+//
+// In a small cluster each member asks in each round, because only one of them may have the seed in its configuration. In a
+// larger one, a member takes part in a round by chance, so that a seed gets about seedSeekers Joins at any size.
+type seedSearch struct {
+	// dueAt is the time of the next round, and next the index of the seed with which it begins.
+	dueAt Instant
+	next  int
+}
+
+const (
+	seedSeekers = 24
+	// maxSoughtSeeds limits the Joins of one member in a round. Seeds that restart together find each other, so to find
+	// one of them is enough.
+	maxSoughtSeeds = 3
+)
+
+// searchSeeds runs a round. One begins with each period. A single node on
+// loopback does not wait to be found, so further rounds for such a seed follow in each gossip interval.
+func (l *lifecycle) searchSeeds() {
+	search, seeds := &l.search, l.seeds.list
+	search.dueAt = Never
+	if l.stage != stageUp || !l.hasAbsentSeed() {
+		return
+	}
+	if live := l.view.Len(); live > seedSeekers && l.random.peers.IntN(live) >= seedSeekers {
+		return
+	}
+	asked, isLocal := 0, true
+	for range seeds {
+		search.next = (search.next + 1) % len(seeds)
+		if s := &seeds[search.next]; l.isAbsentSeed(s) {
+			l.contactSeed(s)
+			isLocal = isLocal && s.address.Addr().IsLoopback()
+			if asked++; asked == maxSoughtSeeds {
+				break
+			}
+		}
+	}
+	if isLocal && l.seeds.configuredCount() == 1 {
+		search.dueAt = l.now.Add(l.cfg.GossipInterval)
+	}
+}
+
+func (l *lifecycle) hasAbsentSeed() bool {
+	for i := range l.seeds.list {
+		if l.isAbsentSeed(&l.seeds.list[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// isAbsentSeed reports whether a configured seed is no live member, or is accused of not answering.
+func (l *lifecycle) isAbsentSeed(s *seed) bool {
+	if s.isDiscovered || s.isSelf {
+		return false
+	}
+	if l.isDisconnectedSeed(s, false) {
+		return true
+	}
+	e := l.member(s.key)
+	return l.cfg.Partners && e != nil && e.Accused() // without connections, the probes of its accusers reach it
+}
+
+func (l *seedList) configuredCount() int {
+	return countFunc(l.list, func(s seed) bool { return !s.isDiscovered })
+}
