@@ -99,6 +99,9 @@ func (d *driver) AddFacts(f *diagnosis.Facts) {
 	if err := d.file.failure.Load(); err != nil {
 		f.StateFileError = *err
 	}
+	if foreign := d.file.foreign.Load(); foreign != nil {
+		f.Reported = append(f.Reported, foreign.finding())
+	}
 	f.Transport = d.transport.Info()
 	for _, part := range f.Transport.ByNetwork() {
 		f.Problems = append(f.Problems, part.Problems...)
@@ -143,6 +146,7 @@ func (n *Node) end() {
 		}
 		n.events.Close()
 		n.helpers.Wait()
+		n.file.release()
 	}()
 	limit := time.NewTimer(releaseTimeout)
 	defer limit.Stop()

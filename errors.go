@@ -23,7 +23,7 @@ var (
 	// ErrNodeIDInUse: the node has ended because it did not join. A process at another
 	// address was a member with the same node ID already. Config.Takeover replaces it.
 	ErrNodeIDInUse = nodecore.ErrNodeIDInUse
-	// ErrWrongStateFile: Config.StateFile is a folder, or the file of another node.
+	// ErrWrongStateFile: the state file is a folder, or another running node uses it.
 	ErrWrongStateFile = errors.New("not a state file of this node")
 	// ErrNewerStateFile: a newer version of hearsay has written Config.StateFile.
 	//

@@ -45,11 +45,11 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	cfg.Logger = logqueue.Wrap(cfg.Logger)
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	file, err := openStateFile(cfg, log)
+	resolver, err := cfg.resolver()
 	if err != nil {
 		return nil, err
 	}
-	resolver, err := cfg.resolver()
+	file, err := openStateFile(cfg, log)
 	if err != nil {
 		return nil, err
 	}
@@ -61,6 +61,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		Logger:  cfg.Logger,
 	})
 	if err != nil {
+		file.release()
 		field := "Transport"
 		if len(cfg.AdditionalTransports) > 0 {
 			field = "Transport and AdditionalTransports"
@@ -69,6 +70,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n, err := newNode(ctx, cfg, resolver, file, t, log)
 	if err != nil {
+		file.release()
 		return nil, errors.Join(err, t.Close())
 	}
 	if err := n.begin(ctx); err != nil {
@@ -79,13 +81,10 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 
 // CheckFiles returns the errors that Start would return for files: the state file, and the keys and certificates of
 // the transports. It opens no socket and changes no file, so it works while the node runs. Call Validate first.
+// It accepts a missing DataDir, and does not find out whether Start may create it.
 func (c Config) CheckFiles() error {
 	c = c.withDefaults()
-	_, err := readStateFile(c, func(f *stateFile, cause error) {
-		if c.Logger != nil {
-			c.Logger.Warn("state file not readable: the node will rename it, and start without it", "file", f.path, "error", cause)
-		}
-	})
+	err := checkStateFile(c, cmp.Or(c.Logger, slog.New(slog.DiscardHandler)))
 	for _, opener := range append([]transport.Opener{c.Transport}, c.AdditionalTransports...) {
 		if files, ok := opener.(interface {
 			CheckFiles(transport.LocalNode) error

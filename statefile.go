@@ -5,11 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"log/slog"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -21,7 +17,7 @@ import (
 )
 
 // stateFileName is the name of the file in Config.DataDir.
-const stateFileName = "state.json"
+const stateFileName = "node.state"
 
 // retryInterval is the time after which the node tries again to write the file.
 const retryInterval = time.Minute
@@ -32,7 +28,9 @@ const maxCounter = 1<<32 - 2
 // stateFile stores the counter of the node's generation and the addresses and IDs of other members.
 // Without a path it does nothing.
 type stateFile struct {
-	path string
+	path, dataDir string
+	// release ends the claim on the file.
+	release func()
 	// stateContent is the content of the file when the node started.
 	stateContent
 	// wanted is the latest content that the node wants to save. signal has a capacity of 1, and reports a new one.
@@ -40,6 +38,19 @@ type stateFile struct {
 	signal chan struct{}
 	// failure points to the result of the last write.
 	failure atomic.Pointer[error]
+	// foreign is nil unless the node has found the file of another one.
+	foreign atomic.Pointer[foreignFile]
+}
+
+// newStateFile returns the file of a node's first start.
+func newStateFile(cfg Config) *stateFile {
+	return &stateFile{
+		path:         cfg.StateFile,
+		dataDir:      cfg.DataDir,
+		release:      func() {},
+		stateContent: stateContent{Version: stateVersion, Cluster: cfg.Cluster, NodeID: cfg.NodeID},
+		signal:       make(chan struct{}, 1),
+	}
 }
 
 // stateVersion is the version of the format. A greater one means that this program cannot
@@ -57,9 +68,16 @@ type stateContent struct {
 	// Members and Outlivers are those of membership.Run. Earlier versions ignore them, and drop them when they write.
 	Members   []string `json:"members,omitempty"`
 	Outlivers []string `json:"outlivers,omitempty"`
+	// Expected is that of nodecore.StateFile. Earlier versions drop it, too.
+	Expected []string `json:"expected,omitempty"`
 	// Dead has the members that were dead at the time SavedAt, encoded as a MembershipDelta.
 	Dead    []byte    `json:"dead,omitempty"`
 	SavedAt time.Time `json:"saved_at,omitzero"`
+}
+
+// owner names the node to which the content belongs.
+func (c stateContent) owner() string {
+	return fmt.Sprintf("node %q of cluster %q", c.NodeID, c.Cluster)
 }
 
 // atStart returns the content for the machine, or nil without a file. Damaged dead members are missing.
@@ -73,61 +91,13 @@ func (f *stateFile) atStart() *nodecore.StateFile {
 	}
 	return &nodecore.StateFile{
 		Counter: f.Counter, Addresses: f.Peers, Run: membership.Run{Members: f.Members, Outlivers: f.Outlivers},
-		Dead: dead.Records, SavedAt: f.SavedAt,
+		Expected: f.Expected, Dead: dead.Records, SavedAt: f.SavedAt,
 	}
 }
 
 // maxStateBytes is the largest size of the file: several times the size with the longest names, the
 // most addresses and the most dead members.
 const maxStateBytes = 256 << 10
-
-// openStateFile reads the file. If it does not exist, this is the first start of the node. If it is
-// damaged, the node starts without it, because the other members remember its generation.
-func openStateFile(cfg Config, log *slog.Logger) (*stateFile, error) {
-	if cfg.DataDir != "" {
-		if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
-			return nil, fmt.Errorf("hearsay: DataDir: %w", err)
-		}
-	}
-	return readStateFile(cfg, func(f *stateFile, cause error) { f.setAside(log, cause) })
-}
-
-func readStateFile(cfg Config, onDamage func(*stateFile, error)) (*stateFile, error) {
-	f := &stateFile{
-		path: cfg.StateFile, stateContent: stateContent{Version: stateVersion, Cluster: cfg.Cluster, NodeID: cfg.NodeID},
-		signal: make(chan struct{}, 1),
-	}
-	if f.path == "" {
-		return f, nil
-	}
-	wrong := func(format string, args ...any) (*stateFile, error) {
-		return nil, fmt.Errorf("hearsay: StateFile: "+format, args...)
-	}
-	found, err := os.Stat(f.path)
-	if errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Stat(filepath.Dir(f.path)); err != nil && cfg.DataDir == "" {
-			return wrong("create the directory first: %w", err)
-		}
-		return f, nil
-	}
-	if err != nil {
-		return wrong("%w", err)
-	}
-	if !found.Mode().IsRegular() {
-		return wrong("%w: %s is no regular file: give the name of a file, which the node creates", ErrWrongStateFile, f.path)
-	}
-	kept, err := readState(f.path)
-	switch {
-	case err != nil:
-		onDamage(f, err)
-	case kept.Cluster != f.Cluster || kept.NodeID != f.NodeID:
-		return wrong("%w: %s belongs to node %q of cluster %q: use a separate file for each node", ErrWrongStateFile, f.path, kept.NodeID, kept.Cluster)
-	default:
-		f.stateContent = kept
-		f.Version = stateVersion
-	}
-	return f, nil
-}
 
 func readState(path string) (kept stateContent, err error) {
 	content, err := smallfile.Read(path, maxStateBytes)
@@ -148,26 +118,6 @@ func readState(path string) (kept stateContent, err error) {
 	return kept, nil
 }
 
-// setAside renames a file that the node cannot use. The new name is free, so that no content is
-// lost. If the file cannot be renamed, the node never writes to it.
-func (f *stateFile) setAside(log *slog.Logger, cause error) {
-	name := f.path + ".damaged"
-	for i := 2; ; i++ {
-		if _, err := os.Lstat(name); err != nil {
-			break
-		}
-		name = fmt.Sprintf("%s.damaged-%d", f.path, i)
-	}
-	log = log.With("node", f.NodeID, "file", f.path, "error", cause)
-	const effect = "the node starts without it and learns its generation from the other members"
-	if err := os.Rename(f.path, name); err != nil {
-		log.Warn("state file not readable, and not replaced: "+effect+"; remove the file", "rename_error", err)
-		f.path = ""
-		return
-	}
-	log.Warn("state file not readable, renamed: "+effect, "renamed_to", name)
-}
-
 // want requests a write. It never blocks.
 func (f *stateFile) want(content nodecore.StateFile) {
 	f.wanted.Store(&content)
@@ -181,6 +131,12 @@ func (f *stateFile) want(content nodecore.StateFile) {
 func (f *stateFile) write(state stateContent) error {
 	content, err := json.Marshal(state)
 	if err != nil {
+		return err
+	}
+	if kept, err := readState(f.path); err == nil && kept.owner() != f.owner() { // not every system and version claims it
+		return fmt.Errorf("%s belongs to %s: use a separate file for each node", f.path, kept.owner())
+	}
+	if err := makeDataDir(f.dataDir); err != nil { // the disk may have been full at the start
 		return err
 	}
 	return smallfile.Replace(f.path, append(content, '\n'))
@@ -198,14 +154,16 @@ func (n *Node) keepState() {
 		case <-n.running.Done():
 			isRunning = false
 		}
+		n.file.reviewForeign()
 		latest := written
 		if w := n.file.wanted.Load(); w != nil {
 			dead := hearsayv1.MembershipDelta{Records: w.Dead}
 			latest.Counter, latest.Peers, latest.Dead, latest.SavedAt = w.Counter, w.Peers(), dead.AppendTo(nil), w.SavedAt
-			latest.Members, latest.Outlivers = w.Run.Members, w.Run.Outlivers
+			latest.Members, latest.Outlivers, latest.Expected = w.Run.Members, w.Run.Outlivers, w.Expected
 		}
 		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && bytes.Equal(latest.Dead, written.Dead) &&
-			slices.Equal(latest.Members, written.Members) && slices.Equal(latest.Outlivers, written.Outlivers) {
+			slices.Equal(latest.Members, written.Members) && slices.Equal(latest.Outlivers, written.Outlivers) &&
+			slices.Equal(latest.Expected, written.Expected) {
 			n.file.failure.Store(nil) // the file has what it should
 			continue
 		}

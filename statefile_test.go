@@ -24,8 +24,8 @@ func TestStateFileStoresTheCounter(t *testing.T) {
 		}
 	}
 	entries, err := os.ReadDir(filepath.Dir(path))
-	if err != nil || len(entries) != 1 {
-		t.Errorf("the directory contains %v, %v; want only the file", entries, err)
+	if err != nil || len(entries) != 2 {
+		t.Errorf("the directory contains %v, %v; want only the file and its lock", entries, err)
 	}
 }
 
@@ -76,19 +76,9 @@ func TestDamagedStateFileIsRenamed(t *testing.T) {
 
 func TestWrongStateFileIsAnError(t *testing.T) {
 	folder := t.TempDir()
-	for name, content := range map[string]string{
-		"node":    `{"cluster":"test","node_id":"b","counter":1}`,
-		"cluster": `{"cluster":"prod","node_id":"a","counter":1}`,
-	} {
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for name, want := range map[string]string{"node": `belongs to node "b"`, "cluster": `of cluster "prod"`, "": "is no regular file"} {
-		_, err := openStateFile(stateConfig(filepath.Join(folder, name)), slog.New(slog.DiscardHandler))
-		if !errors.Is(err, ErrWrongStateFile) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "StateFile") {
-			t.Errorf("%q: %v, want %q", name, err, want)
-		}
+	_, err := openStateFile(stateConfig(folder), slog.New(slog.DiscardHandler))
+	if !errors.Is(err, ErrWrongStateFile) || !strings.Contains(err.Error(), "is no regular file") || !strings.Contains(err.Error(), "StateFile") {
+		t.Errorf("with a folder: %v", err)
 	}
 	missing := filepath.Join(folder, "nowhere", "state")
 	if _, err := openStateFile(stateConfig(missing), slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "create the directory first") {
@@ -111,7 +101,7 @@ func TestFailedWriteLeavesNoFile(t *testing.T) {
 		t.Error("write returned no error")
 	}
 	entries, err := os.ReadDir(dir)
-	if err != nil || len(entries) != 1 {
+	if err != nil || len(entries) != 2 {
 		t.Errorf("the directory contains %v, %v; want no new file", entries, err)
 	}
 }

@@ -57,7 +57,7 @@ type Options struct {
 	// Config is nil, all nodes have the defaults.
 	//
 	//  - Zone, Observer, Takeover, QuickReturn, Services, Roles, Labels, AppVersion, Health,
-	//    StateFile and Advertise may differ between nodes.
+	//    DataDir, StateFile and Advertise may differ between nodes.
 	//  - ProbeInterval, GossipInterval, TopologyInterval, PauseTolerance, StateBudget,
 	//    StateMemory and TombstoneRetention must be equal on all nodes.
 	//  - The simulator sets all other fields. They must be empty.
@@ -65,8 +65,8 @@ type Options struct {
 	// No node is reached at the address in Advertise, so it is a mistake in the
 	// configuration, as in 192.0.2.1:7946. Leave it empty for all other nodes.
 	//
-	// The simulator writes no files. If StateFile is not empty, the node keeps the
-	// content of that file across restarts, by the rules of a real node. So after a crash, it can be a minute old.
+	// The simulator writes no files. With a DataDir or StateFile, the node keeps the
+	// content of its state file across restarts, by the rules of a real node. So after a crash, it can be a minute old.
 	Config func(node int) hearsay.Config
 	// Main runs at every start of a node, once the node has begun to join. It corresponds
 	// to the code after hearsay.Start in a program: it opens replicas, creates the service

@@ -1,0 +1,158 @@
+package hearsay
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+)
+
+// lockSuffix ends the name of the lock file, which tells the state file of a running node from one in a cloned image.
+const lockSuffix = ".lock"
+
+// openStateFile claims and reads the file. If it does not exist, this is the first start of the node. If it is damaged or
+// belongs to another node, the node starts without it, because the other members remember its generation.
+func openStateFile(cfg Config, log *slog.Logger) (*stateFile, error) {
+	f := newStateFile(cfg)
+	if f.path == "" {
+		return f, nil
+	}
+	if err := makeDataDir(f.dataDir); isDiskFull(err) {
+		f.failure.Store(&err)
+	} else if err != nil {
+		return nil, dataDirError(err)
+	}
+	if err := f.checkPlace(); err != nil {
+		return nil, err
+	}
+	var rival string
+	if f.release, rival = smallfile.Claim(f.path+lockSuffix, f.owner()); rival != "" {
+		f.release()
+		return nil, f.usedBy(rival)
+	}
+	log = log.With("node", f.NodeID, "file", f.path)
+	switch kept, err := readState(f.path); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		f.setDamagedAside(log.With("error", err))
+	case kept.owner() != f.owner():
+		f.setForeignAside(log, kept.owner())
+	default:
+		f.stateContent = kept
+		f.Version = stateVersion
+	}
+	return f, nil
+}
+
+// checkStateFile is openStateFile without any change.
+func checkStateFile(cfg Config, log *slog.Logger) error {
+	f := newStateFile(cfg)
+	if f.path == "" {
+		return nil
+	}
+	if err := checkDataDir(f.dataDir); err != nil {
+		return err
+	}
+	if err := f.checkPlace(); err != nil {
+		return err
+	}
+	if rival := smallfile.Rival(f.path+lockSuffix, f.owner()); rival != "" {
+		return f.usedBy(rival)
+	}
+	const effect = "the node will rename it, and start without it"
+	switch kept, err := readState(f.path); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		log.Warn("state file not readable: "+effect, "file", f.path, "error", err)
+	case kept.owner() != f.owner():
+		log.Warn("state file of another node: "+effect, "file", f.path, "owner", kept.owner())
+	}
+	return nil
+}
+
+// checkPlace returns an error if no state file can be at the path.
+func (f *stateFile) checkPlace() error {
+	switch found, err := os.Stat(f.path); {
+	case errors.Is(err, fs.ErrNotExist):
+		dir := filepath.Dir(f.path)
+		if _, err := os.Stat(dir); err != nil && dir != filepath.Clean(f.dataDir) {
+			return fmt.Errorf("hearsay: StateFile: create the directory first: %w", err)
+		}
+	case err != nil:
+		return fmt.Errorf("hearsay: StateFile: %w", err)
+	case !found.Mode().IsRegular():
+		return fmt.Errorf("hearsay: StateFile: %w: %s is no regular file: give the name of a file, which the node creates", ErrWrongStateFile, f.path)
+	}
+	return nil
+}
+
+// usedBy returns the error for a file that another running node uses.
+func (f *stateFile) usedBy(rival string) error {
+	field, place := "StateFile", "file"
+	if f.dataDir != "" && f.path == filepath.Join(f.dataDir, stateFileName) {
+		field, place = "DataDir", "directory"
+	}
+	return fmt.Errorf("hearsay: %s: %w: %s belongs to %s, which is running: use a separate %s for each node", field, ErrWrongStateFile, f.path, rival, place)
+}
+
+// setAside renames the file. The new name is free, so that no content is lost.
+func (f *stateFile) setAside(suffix string) (name string, err error) {
+	name = f.path + suffix
+	for i := 2; ; i++ {
+		if _, err := os.Lstat(name); err != nil {
+			return name, os.Rename(f.path, name)
+		}
+		name = fmt.Sprintf("%s%s-%d", f.path, suffix, i)
+	}
+}
+
+const startsWithout = "the node starts without it and learns its generation from the other members"
+
+// setDamagedAside renames a file that the node cannot read. If that fails, the node never writes to it.
+func (f *stateFile) setDamagedAside(log *slog.Logger) {
+	name, err := f.setAside(".damaged")
+	if err != nil {
+		log.Warn("state file not readable, and not replaced: "+startsWithout+"; remove the file", "rename_error", err)
+		f.failure.Store(new(fmt.Errorf("it is damaged, so remove it and restart the node: %w", err)))
+		f.path = ""
+		return
+	}
+	log.Warn("state file not readable, renamed: "+startsWithout, "renamed_to", name)
+}
+
+// setForeignAside renames the file of another node. If that fails, write refuses to replace it.
+func (f *stateFile) setForeignAside(log *slog.Logger, owner string) {
+	name, err := f.setAside(".foreign")
+	if err != nil {
+		log.Warn("state file of another node, not replaced: "+startsWithout+"; remove the file", "owner", owner, "rename_error", err)
+		f.failure.Store(&err)
+		return
+	}
+	log.Warn("state file of another node, renamed: "+startsWithout, "owner", owner, "renamed_to", name)
+	f.foreign.Store(&foreignFile{name, owner})
+}
+
+// foreignFile is the state file of another node, which this process has renamed to path.
+type foreignFile struct{ path, owner string }
+
+func (f *foreignFile) finding() Finding {
+	return Finding{
+		Kind:    diagnosis.StateFile,
+		Problem: fmt.Sprintf("has found the state file of %s, as in a cloned image, and has started without it", f.owner),
+		Remedy:  fmt.Sprintf("if the node ID and the cluster are right, remove %s, and build images without a state file", f.path),
+	}
+}
+
+// reviewForeign ends the finding when the renamed file is gone.
+func (f *stateFile) reviewForeign() {
+	if foreign := f.foreign.Load(); foreign != nil {
+		if _, err := os.Lstat(foreign.path); errors.Is(err, fs.ErrNotExist) {
+			f.foreign.Store(nil)
+		}
+	}
+}
