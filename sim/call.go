@@ -44,7 +44,7 @@ func (n *Node) Call(ctx context.Context, method string, request []byte, members 
 	return n.call(ctx, method, request, func(*hearsay.View) []string { return members })
 }
 
-// CallAll is Call for the live members in the node's view.
+// CallAll is Call for the live members in the node's view, and those that delay their return.
 func (n *Node) CallAll(ctx context.Context, method string, request []byte) ([]hearsay.Answer[[]byte], error) {
 	return n.call(ctx, method, request, methods.Everybody)
 }

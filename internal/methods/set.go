@@ -155,11 +155,19 @@ func distinct(ids []string) []string {
 	})
 }
 
-// Everybody returns the IDs of the live members of a view.
+// Everybody returns the sorted IDs of the members of a view that answer calls: the live ones, and those that delay their return.
 func Everybody(view *membership.View) []string {
 	ids := make([]string, 0, view.Len())
 	for m := range view.Members() {
 		ids = append(ids, m.ID)
+	}
+	for m := range view.Gone() {
+		if m.Returning {
+			ids = append(ids, m.ID)
+		}
+	}
+	if len(ids) > view.Len() {
+		slices.Sort(ids)
 	}
 	return ids
 }
