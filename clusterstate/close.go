@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -15,27 +14,57 @@ import (
 )
 
 // Close ends the store. It waits until one other participant has all that this member has, if there is any, and writes and
-// closes the file. It stops waiting when ctx ends, or all neighbours have failed for 10 s. Call it before the node leaves: if the
-// node ends first, the store only writes its file. For the file, it waits up to 5 s beyond the end of ctx. A second call returns nil.
+// closes the file. It stops waiting when ctx ends, or all neighbours have failed for 10 s. For the file, it waits up to 5 s beyond
+// the end of ctx. The other participant also takes over this process's parts of counters.
 //
-// The other participant also takes over this process's parts of counters. Those of a process that ends without Close keep
-// counting, and each stays an entry.
+// The node's Leave does the same after its handlers of calls have returned, so Close can come before or after it. After it,
+// Close repeats its error. If the node has ended in another way, Close can only write the file. A second call returns nil.
 //
-// The store is closed also after an error, which matches [ErrUnconfirmed] or [ErrFile]. The last participant gets the first one if
-// it has no file, and shows others as dead.
+// The store is closed also after an error, which matches [ErrFile], or [ErrUnconfirmed] if no other member has taken the last
+// changes. The last participant, and one whose node has ended, get ErrUnconfirmed only if they have no file.
 func (s *Store) Close(ctx context.Context) error {
-	var err error
-	if s.beginClose() {
+	s.mu.Lock()
+	isRepeated := s.isReported
+	s.isReported = true
+	s.mu.Unlock()
+	switch {
+	case !isRepeated:
+		return s.stop(ctx)
+	case s.node.Err() != nil:
+		_ = s.endInTime(ctx) // the first call has its error
+		return nil
+	}
+	return wrap(s.await(ctx, func() (bool, error) { return s.ended != nil, nil }))
+}
+
+// stop is the work of Close and of the node's Leave. The first of them hands over, and both get the result.
+func (s *Store) stop(ctx context.Context) error {
+	if s.node.Err() == nil && s.beginClose() {
 		_ = s.publish() // it fails only after the end of the node
-		err = s.handOver(ctx)
-	} else if s.node.Err() == nil {
-		return wrap(s.await(ctx, func() (bool, error) { return s.ended != nil, nil }))
+		s.finishHandover(s.handOver(ctx))
+	}
+	err := s.await(ctx, func() (bool, error) { return s.isHandoverOver, s.handoverErr })
+	switch {
+	case err == nil || errors.Is(err, ErrUnconfirmed):
+	case s.node.Err() != nil:
+		err = s.checkAbandoned()
+	default:
+		err = fmt.Errorf("%w: the handover has not ended: %w", ErrUnconfirmed, err)
 	}
 	return wrap(errors.Join(err, s.endInTime(ctx)))
 }
 
+func (s *Store) finishHandover(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isHandoverOver, s.handoverErr = true, err
+	s.signalProgress()
+}
+
 // fileGrace is the time for which Close waits for the file after the end of its context, which often has ended before.
 const fileGrace = 5 * time.Second
+
+var errDiskHangs = fmt.Errorf("%w: the disk has not answered within %v", ErrFile, fileGrace)
 
 // endInTime is end, but returns if the disk hangs, so that the node can still announce its leave.
 func (s *Store) endInTime(ctx context.Context) error {
@@ -54,7 +83,10 @@ func (s *Store) endInTime(ctx context.Context) error {
 		}
 	}
 	if s.node.Err() == nil {
-		return fmt.Errorf("%w: the disk has not answered within %v", ErrFile, fileGrace)
+		s.hasDiskHung.Store(true)
+	}
+	if s.hasDiskHung.Load() {
+		return errDiskHangs // after the end of the node, no timer would end the wait
 	}
 	return s.end(errClosed)
 }
@@ -66,7 +98,7 @@ func (s *Store) beginClose() bool {
 	if s.refusal != nil {
 		return false
 	}
-	s.refusal = errClosed
+	s.stage, s.refusal, s.ledger.IsClosing = stageHandingOver, errClosed, true
 	s.readParticipants()
 	for _, n := range s.neighbours {
 		n.link.Test() // an idle link may lead to a member that has crashed
@@ -87,8 +119,8 @@ func (s *Store) handOver(ctx context.Context) error {
 	hasParts, answers := len(s.ledger.Parts(last.Writer)) > 0, s.neighbourProblems()
 	s.mu.Unlock()
 	switch {
-	case s.node.Err() != nil:
-		return nil
+	case err != nil && s.node.Err() != nil:
+		return s.checkAbandoned()
 	case err != nil && len(answers) == 0:
 		return fmt.Errorf("%w: no other member has taken the last changes: %w", ErrUnconfirmed, err)
 	case err != nil:
@@ -112,6 +144,9 @@ func (s *Store) findHeir() (heir string, isOver bool, err error) {
 	if !s.ledger.IsLoaded {
 		return "", true, nil
 	}
+	if s.stage == stageEnding {
+		return "", false, errClosed
+	}
 	if len(s.participants) == 0 {
 		return "", true, s.checkLast()
 	}
@@ -125,14 +160,6 @@ func (s *Store) findHeir() (heir string, isOver bool, err error) {
 		}
 	}
 	return "", false, err
-}
-
-// checkLast returns an error if the state ends with this process, although other participants may run.
-func (s *Store) checkLast() error {
-	if dead := s.deadParticipants(); len(dead) > 0 && s.file == nil && s.ledger.Writers() > 0 {
-		return fmt.Errorf("this member has no file, and shows %s as dead", strings.Join(dead, ", "))
-	}
-	return nil
 }
 
 func (s *Store) neighbourProblems() (answers []hearsay.Answer[struct{}]) {
@@ -151,8 +178,12 @@ func (s *Store) handleInherit(_ context.Context, last *clusterstatev1.Write) (*w
 		return nil, s.refusal
 	}
 	defer s.settle()
+	before := s.ledger.Changes()
 	if s.renewAfterGap(); !s.ledger.Inherit(s.node.Now().UnixMilli(), last.Writer, last.Number) {
 		return nil, errors.New("the member has seen other writes of the caller")
+	}
+	if s.custody.saved == before {
+		s.custody.saved = s.ledger.Changes() // the sums are the same
 	}
 	return nil, nil
 }
@@ -160,7 +191,7 @@ func (s *Store) handleInherit(_ context.Context, last *clusterstatev1.Write) (*w
 // end stops all work, and writes and closes the file. Further calls only wait for that.
 func (s *Store) end(cause error) error {
 	s.mu.Lock()
-	s.refusal = cmp.Or(s.refusal, cause)
+	s.stage, s.refusal = stageEnding, cmp.Or(s.refusal, cause)
 	s.dropNeighbours(func(*neighbour) bool { return true })
 	s.hasJoined = false // so that it chooses no others
 	s.mu.Unlock()
@@ -173,8 +204,8 @@ func (s *Store) end(cause error) error {
 	s.ended = cmp.Or(s.ended, cause)
 	s.signalProgress()
 	s.mu.Unlock()
-	for _, stop := range s.stopTimers {
-		stop()
+	for _, detach := range s.detach {
+		detach()
 	}
 	s.report()
 	s.seat.store.CompareAndSwap(s, nil)

@@ -2,10 +2,12 @@ package clusterstate
 
 import "fmt"
 
-// Config has the settings of a store. The zero value keeps the state in memory only.
+// Config has the settings of a store. The zero value keeps the state in the node's data directory, and without one in
+// memory only.
 type Config struct {
 	// File is the name of a file in which the state survives a restart of all members. Its folder must exist. Each
-	// member needs a file of its own, and not all members need one.
+	// member needs a file of its own, and not all members need one. The default is kv.db in hearsay.Config.DataDir, if
+	// that is set.
 	File string
 	// Memory limits the state, in bytes. An entry counts with its key, its value and about 160 more bytes. Beyond the limit,
 	// writes of this member fail with ErrFull. It accepts those of others up to twice the limit. Give all members the same

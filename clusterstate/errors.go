@@ -20,7 +20,7 @@ var (
 	ErrFull = ledger.ErrFull
 )
 
-// Errors of [Store.Wait] and [Store.Close]. None of them undoes a write.
+// Errors of [Store.Wait], [Store.Close] and the node's Leave. None of them undoes a write.
 var (
 	// ErrTooFew: fewer live members keep cluster state than Wait was asked for.
 	ErrTooFew = errors.New("too few members keep cluster state")
@@ -39,6 +39,8 @@ var (
 	// ErrInUse: another store has opened the file.
 	ErrInUse = logfile.ErrInUse
 )
+
+var errViewNotCurrent = errors.New("the node's view is not current, so it may miss members (hearsay doctor says why)")
 
 var errClosed error = closedError{}
 

@@ -1,8 +1,6 @@
 package clusterstate
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"sync"
 	"time"
 )
@@ -47,11 +45,4 @@ func (s *Store) renewAfterGap() {
 	if s.clock.observe(s.node.Now()); s.clock.take() {
 		s.ledger.Renew()
 	}
-}
-
-// randomID asks the kernel, because copies of a process share the state of all generators in its memory.
-func randomID() uint64 {
-	var id [8]byte
-	_, _ = rand.Read(id[:]) // it never fails
-	return binary.LittleEndian.Uint64(id[:])
 }

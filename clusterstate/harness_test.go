@@ -17,6 +17,7 @@ import (
 var (
 	plainField = ledger.Field{Type: 1, Number: 1}
 	sumField   = ledger.Field{Type: 1, Number: 2}
+	randomID   = hearsay.Runtime{}.Rand().Uint64
 )
 
 // rig is a simulated cluster whose tests write entries without handles.
@@ -54,6 +55,24 @@ func newRig(t *testing.T, options sim.Options, configure func(index int) (Config
 }
 
 func withFiles(int) (Config, bool) { return Config{File: "state.db"}, true }
+
+// withFilesOn gives files to the first nodes.
+func withFilesOn(count int) func(int) (Config, bool) {
+	return func(index int) (Config, bool) {
+		if index < count {
+			return withFiles(index)
+		}
+		return Config{}, true
+	}
+}
+
+// reopen gives a running node a new store without a file.
+func (r *rig) reopen(n *sim.Node) {
+	r.t.Helper()
+	s, err := Open(n, Config{})
+	r.must(err)
+	r.stores[n] = s
+}
 
 func openInMemory(node hearsay.AnyNode, config Config, disk *logfile.Memory) (*Store, error) {
 	store, err := inside.Open(node, config, disk)

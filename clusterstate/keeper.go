@@ -48,16 +48,18 @@ type fileDelta struct {
 	changes uint64
 }
 
-// openFile gives a process that is just ending a second to release the file.
-func openFile(name, cluster string, read logfile.Reader) (log logfile.Log, err error) {
+// patiently gives a process that is just ending a second to release the file.
+func patiently(openLog logOpener) logOpener {
 	const attempts = 20
-	for range attempts {
-		if log, err = logfile.Open(name, cluster, read); !errors.Is(err, ErrInUse) {
-			break
+	return func(name, cluster string, read logfile.Reader) (log logfile.Log, err error) {
+		for range attempts {
+			if log, err = openLog(name, cluster, read); !errors.Is(err, ErrInUse) {
+				break
+			}
+			time.Sleep(time.Second / attempts)
 		}
-		time.Sleep(time.Second / attempts)
+		return log, err
 	}
-	return log, err
 }
 
 // loadFile merges a file into an empty ledger.
@@ -111,7 +113,9 @@ func (s *Store) flush() error {
 	k.io.Lock()
 	defer k.io.Unlock()
 	if k.log == nil {
-		return nil
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return k.problem // of the last attempt, which the end of the node may have caused
 	}
 	if k.unwritten != nil {
 		if err := s.append(k.unwritten); err != nil {

@@ -33,6 +33,8 @@ type neighbour struct {
 	link *ledger.Link
 	// isBusy: a function serves the link, or a timer ends its pause.
 	isChosen, isDropped, isBusy bool
+	// isClosing: it has begun to hand its state over.
+	hasFile, isClosing bool
 	// failures counts the calls in a row without a reply.
 	failures int
 	pause    time.Duration
@@ -105,6 +107,7 @@ func (s *Store) noteReply(n *neighbour, request *clusterstatev1.Request, reply *
 	} else {
 		n.failures = 0
 		pause = s.noteOutcome(n, n.link.Handle(request, reply))
+		s.noteCopy(n)
 	}
 	if n.isFailing() != wasFailing {
 		s.needsChoice = true
@@ -149,6 +152,9 @@ func (s *Store) handleSync(ctx context.Context, request *clusterstatev1.Request)
 	defer s.settle()
 	s.renewAfterGap()
 	reply, err := s.ledger.Answer(request)
+	if request.IsClosing {
+		s.noteHandover(hearsay.CallerID(ctx))
+	}
 	switch {
 	case err != nil:
 	case reply.Refusal == clusterstatev1.RefusalFull:

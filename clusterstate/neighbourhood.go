@@ -2,6 +2,7 @@ package clusterstate
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -35,23 +36,41 @@ type neighbourhood struct {
 	// loaded counts the participants that are.
 	loaded     int
 	neighbours []*neighbour
-	// heard has the members that have sent a delta, until the store is loaded.
-	heard   map[string]bool
-	detours []string
+	detours    []string
 	// published is the latest own member state.
 	published clusterstatev1.Participation
+
+	// isFedViewCurrent is about the latest view whose member state is in the replica. The node's View can be a step ahead.
+	// hasCurrentView: both were current when the participants were read.
+	isFedViewCurrent, hasCurrentView bool
 
 	hasJoined, needsChoice, isReviewScheduled bool
 }
 
-// participant is another live member that keeps cluster state.
+// participant is another member that keeps cluster state, and is live or delays its return.
 type participant struct {
-	writer   uint64
-	isLoaded bool
+	writer                uint64
+	storage               clusterstatev1.Storage
+	isLoaded, isReturning bool
 	// namesThis: this member is among its detours.
 	namesThis bool
 	// ahead has its distance from this member on each ring.
 	ahead [rings]uint64
+}
+
+func (p participant) hasFile() bool {
+	return p.storage == clusterstatev1.StorageEmptyFile || p.storage == clusterstatev1.StorageUsedFile
+}
+
+// servesReturning is false for the release d4a7459, which sends nothing to members that delay their return.
+func (p participant) servesReturning() bool { return p.storage != clusterstatev1.StorageUnspecified }
+
+// distance returns how far the participant is from this member in one direction of a ring.
+func (p participant) distance(direction int) uint64 {
+	if direction >= rings {
+		return -p.ahead[direction-rings]
+	}
+	return p.ahead[direction]
 }
 
 func (s *Store) scheduleReview() {
@@ -84,9 +103,13 @@ func (s *Store) readParticipants() {
 	view := s.node.View()
 	for _, id := range s.cursor.Advance(view, s.seat) {
 		if id != s.node.ID() {
-			s.setParticipant(id, s.readParticipant(view, id))
+			m, _ := view.Get(id)
+			state := s.participationOf(m)
+			s.noteSource(id, state)
+			s.setParticipant(id, s.newParticipant(m, state))
 		}
 	}
+	s.hasCurrentView = s.isFedViewCurrent && view.Freshness == hearsay.FreshnessCurrent
 	if !s.hasJoined {
 		return
 	}
@@ -94,10 +117,11 @@ func (s *Store) readParticipants() {
 		s.needsChoice = false
 		s.chooseNeighbours()
 	}
-	if s.ledger.IsLoaded || s.loaded == 0 && s.hasHeardNeighbours() {
-		s.ledger.IsLoaded, s.heard = true, nil
-	}
+	s.reviewLoading(view)
 }
+
+// isViewCurrent reports whether the store can rely on its list of participants.
+func (s *Store) isViewCurrent() bool { return s.hasCurrentView }
 
 // deadParticipants returns the sorted IDs of the participants that the view shows as dead. They may run on the other side
 // of a split.
@@ -110,25 +134,32 @@ func (s *Store) deadParticipants() (ids []string) {
 	return ids
 }
 
-// hasHeardNeighbours reports whether each neighbour within reach has sent all that it has. One that seems to be loading can
-// have a file, or have become loaded a moment ago.
-func (s *Store) hasHeardNeighbours() bool {
-	return !slices.ContainsFunc(s.neighbours, func(n *neighbour) bool { return !s.heard[n.id] && !n.isFailing() })
+// participationOf returns the member state of a member that runs, and otherwise an empty one. The caller must not change it.
+func (s *Store) participationOf(m hearsay.Member) *clusterstatev1.Participation {
+	var state *clusterstatev1.Participation
+	switch {
+	case m.Returning:
+		state, _ = s.seat.Of(m.ID)
+	case m.Status.Live() && m.Status != hearsay.StatusLeaving:
+		state = s.seat.Shared(m.ID, uint64(m.Generation))
+	}
+	if state == nil {
+		return new(clusterstatev1.Participation)
+	}
+	return state
 }
 
-// readParticipant returns the zero value for a member that takes no part.
-func (s *Store) readParticipant(view *hearsay.View, id string) (p participant) {
-	m, _ := view.Get(id)
-	if !m.Status.Live() || m.Status == hearsay.StatusLeaving {
+// newParticipant returns the zero value for a member that takes no part.
+func (s *Store) newParticipant(m hearsay.Member, state *clusterstatev1.Participation) (p participant) {
+	if state.Writer == 0 {
 		return p
 	}
-	state := s.seat.Shared(id, uint64(m.Generation))
-	if state == nil || state.Writer == 0 {
-		return p
+	p = participant{
+		writer: state.Writer, storage: state.Storage, isLoaded: state.IsLoaded, isReturning: m.Returning,
+		namesThis: slices.Contains(state.Detours, s.node.ID()),
 	}
-	p = participant{writer: state.Writer, isLoaded: state.IsLoaded, namesThis: slices.Contains(state.Detours, s.node.ID())}
 	for ring := range rings {
-		p.ahead[ring] = records.RingPosition(ring, wire.Key(id)) - records.RingPosition(ring, wire.Key(s.node.ID()))
+		p.ahead[ring] = records.RingPosition(ring, wire.Key(m.ID)) - records.RingPosition(ring, wire.Key(s.node.ID()))
 	}
 	return p
 }
@@ -144,6 +175,7 @@ func (s *Store) setParticipant(id string, p participant) {
 	if s.participants[id] = p; p.writer == 0 {
 		delete(s.participants, id)
 	}
+	s.custody.noteParticipant(p)
 	if old.isLoaded {
 		s.loaded--
 	}
@@ -180,6 +212,9 @@ func (s *Store) chooseNeighbours() {
 		if id != "" && len(failing) > 0 {
 			reached = append(reached, id)
 		}
+		for _, id := range s.nextReturning(direction) {
+			chosen[id] = true
+		}
 	}
 	s.detours = nil
 	for _, id := range append(reached, passed...) {
@@ -200,7 +235,22 @@ func (s *Store) chooseNeighbours() {
 		if s.neighbour(id) == nil {
 			s.neighbours = append(s.neighbours, &neighbour{id: id, isChosen: true, link: s.ledger.NewLink(s.participants[id].writer)})
 		}
+		s.neighbour(id).hasFile = s.participants[id].hasFile()
 	}
+}
+
+// nextReturning returns the participants in one direction of a ring that delay their return, and that no nearer one serves.
+func (s *Store) nextReturning(direction int) (ids []string) {
+	limit := uint64(math.MaxUint64)
+	for id, p := range s.participants {
+		if p.servesReturning() {
+			limit = min(limit, p.distance(direction))
+		}
+		if p.isReturning {
+			ids = append(ids, id)
+		}
+	}
+	return slices.DeleteFunc(ids, func(id string) bool { return s.participants[id].distance(direction) > limit })
 }
 
 // nextReachable returns the nearest participant in one direction of a ring whose calls do not fail, or "", and those
@@ -210,10 +260,7 @@ func (s *Store) nextReachable(direction int) (id string, failing []string) {
 		var nearest uint64
 		id = ""
 		for candidate, p := range s.participants {
-			distance := p.ahead[direction%rings]
-			if direction >= rings {
-				distance = -distance
-			}
+			distance := p.distance(direction)
 			if distance > passed && (id == "" || distance < nearest) {
 				id, nearest = candidate, distance
 			}
@@ -249,10 +296,15 @@ func (s *Store) tickNeighbours() {
 
 // participation returns the member state that the store should have.
 func (s *Store) participation() *clusterstatev1.Participation {
-	if s.refusal != nil {
+	switch s.stage {
+	case stageReading:
+		return &clusterstatev1.Participation{Storage: clusterstatev1.StorageUnreadFile}
+	case stageHandingOver:
+		return &clusterstatev1.Participation{IsLoaded: s.ledger.IsLoaded}
+	case stageEnding:
 		return new(clusterstatev1.Participation)
 	}
-	return &clusterstatev1.Participation{Writer: s.ledger.ID(), IsLoaded: s.ledger.IsLoaded, Detours: s.detours}
+	return &clusterstatev1.Participation{Writer: s.ledger.ID(), IsLoaded: s.ledger.IsLoaded, Detours: s.detours, Storage: s.storage}
 }
 
 // publish writes the member state if it has changed.

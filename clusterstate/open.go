@@ -4,20 +4,29 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
+	"path/filepath"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/logfile"
+	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 )
 
 // Open makes a node a participant: a member that keeps the cluster state. It reads the file, if there is one, and does not
-// wait for other members. A node has one store at a time, for all types of cluster state.
+// wait for other members. A node has one store at a time, for all types of cluster state. The node's Leave closes it.
+//
+// Call Open right after hearsay.Start. From then on, members without the state wait for this one's file.
 //
 // The error matches [ErrDamaged], [ErrOtherCluster], [ErrInUse], hearsay.ErrObserver, hearsay.ErrOpen if the node has an
 // open store, or hearsay.ErrClosed. It can also be about a setting, or be that of the file system.
-func Open(node hearsay.AnyNode, config Config) (*Store, error) { return open(node, config, openFile) }
+func Open(node hearsay.AnyNode, config Config) (*Store, error) {
+	if dataDir := hearsay.RuntimeOf(node).DataDir(); config.File == "" && dataDir != "" {
+		config.File = filepath.Join(dataDir, logfile.DefaultName)
+		return open(node, config, patiently(logfile.OpenWithFolder))
+	}
+	return open(node, config, patiently(logfile.Open))
+}
 
 func open(node hearsay.AnyNode, config Config, openLog logOpener) (*Store, error) {
 	if err := config.Validate(); err != nil {
@@ -36,13 +45,16 @@ func open(node hearsay.AnyNode, config Config, openLog logOpener) (*Store, error
 		return nil, fmt.Errorf("clusterstate: %w: use the store that is open, which serves all types", hearsay.ErrOpen)
 	}
 	config.Memory = cmp.Or(config.Memory, defaultMemory)
-	s := &Store{node: node, seat: seat, config: config, ledger: ledger.New(writerIDs(node), config.Memory)}
+	s := &Store{node: node, seat: seat, config: config, storage: clusterstatev1.StorageMemory}
+	s.ledger = ledger.New(hearsay.RuntimeOf(node).Rand().Uint64, config.Memory)
+	s.running, s.stopRunning = context.WithCancel(context.Background())
 	if config.File != "" {
-		if s.file, err = loadFile(s.ledger, config.File, node.Cluster(), openLog); err != nil {
-			return nil, wrap(err)
-		}
+		err = s.readFile(openLog)
 	}
-	if err := s.start(); err != nil {
+	if err == nil {
+		err = s.start()
+	}
+	if err != nil {
 		s.end(errClosed)
 		return nil, wrap(err)
 	}
@@ -51,21 +63,28 @@ func open(node hearsay.AnyNode, config Config, openLog logOpener) (*Store, error
 
 type logOpener func(name, cluster string, read logfile.Reader) (logfile.Log, error)
 
-// writerIDs returns the source of writer IDs. That of a simulated node makes its run repeatable.
-func writerIDs(node hearsay.AnyNode) func() uint64 {
-	if simulated, ok := node.(interface{ Rand() *rand.Rand }); ok {
-		return simulated.Rand().Uint64
+// readFile tells the other members that this one may have the state, and then takes the time to find out.
+func (s *Store) readFile(openLog logOpener) (err error) {
+	s.stage = stageReading
+	if err := s.publish(); err != nil {
+		return err
 	}
-	return randomID
+	if s.file, err = loadFile(s.ledger, s.config.File, s.node.Cluster(), openLog); err != nil {
+		return err
+	}
+	s.stage, s.storage = stageOpen, clusterstatev1.StorageEmptyFile
+	if s.ledger.Writers() > 0 {
+		s.storage = clusterstatev1.StorageUsedFile
+	}
+	return nil
 }
 
 // start begins the work of a store.
 func (s *Store) start() error {
-	s.running, s.stopRunning = context.WithCancel(context.Background())
-	s.heard = make(map[string]bool)
+	s.heard, s.sources = make(map[string]bool), make(map[string]bool)
 	s.clock.observe(s.node.Now())
 	s.sweepAt = int(s.ledger.ID() % sweepSeconds)
-	s.stopTimers = []func(){
+	s.detach = []func(){
 		s.node.Every(time.Second, func() { s.clock.observe(s.node.Now()) }), // apart from tick, which waits for a large merge
 		s.node.Every(time.Second, s.tick),
 	}
@@ -77,16 +96,25 @@ func (s *Store) start() error {
 		return err
 	}
 	s.report()
+	s.joinLeave()
 	s.node.Go(s.followViews)
 	s.node.Go(s.awaitJoin)
 	return nil
 }
 
+// joinLeave makes the node's Leave close the store.
+func (s *Store) joinLeave() {
+	s.mu.Lock() // Leave can begin at any time
+	defer s.mu.Unlock()
+	s.detach = append(s.detach, hearsay.RuntimeOf(s.node).OnLeave(s.stop))
+}
+
 // followViews runs until the end of the store or its node.
 func (s *Store) followViews() {
 	defer s.releaseFile() // this alone also runs after a simulated crash
-	for range s.node.Views(s.running) {
+	for view := range s.node.Views(s.running) {
 		s.mu.Lock()
+		s.isFedViewCurrent = view.Freshness == hearsay.FreshnessCurrent
 		s.scheduleReview()
 		s.mu.Unlock()
 	}
@@ -97,7 +125,7 @@ func (s *Store) awaitJoin() {
 	if s.node.WaitJoined(s.running) == nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.hasJoined, s.needsChoice = s.refusal == nil, true
+		s.hasJoined, s.needsChoice = s.stage != stageEnding, true
 		s.scheduleReview()
 	}
 }

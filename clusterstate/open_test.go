@@ -135,3 +135,15 @@ func TestMemberWithTooLittleMemorySaysWhyItIsNotLoaded(t *testing.T) {
 		t.Errorf("WaitLoaded gives %v", err)
 	}
 }
+
+func TestWrappedNodeTakesWriterIDsFromTheSeed(t *testing.T) {
+	writer := func() uint64 {
+		r := newRig(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)}, func(int) (Config, bool) { return Config{}, false })
+		s, err := Open(struct{ hearsay.AnyNode }{r.node(0)}, Config{})
+		r.must(err)
+		return s.ledger.ID()
+	}
+	if first, second := writer(), writer(); first != second {
+		t.Errorf("the runs have the writers %x and %x", first, second)
+	}
+}

@@ -120,13 +120,3 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 	}
 	return findings
 }
-
-func (s *Store) whyNotLoaded() string {
-	switch {
-	case !s.hasJoined:
-		return "the node has not joined"
-	case s.seconds < s.fullUntil:
-		return fmt.Sprintf("it does not fit the %d bytes of this member: give it the same limit as the others", s.config.Memory)
-	}
-	return "no loaded member has sent all of it"
-}

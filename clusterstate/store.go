@@ -22,9 +22,10 @@ type Store struct {
 	// running ends with the store.
 	running     context.Context
 	stopRunning context.CancelFunc
-	stopTimers  []func()
-	clock       gapDetector
-	isLoaded    atomic.Bool
+	// detach has the functions that take its timers and its step of Leave from the node.
+	detach                []func()
+	clock                 gapDetector
+	isLoaded, hasDiskHung atomic.Bool
 	// outward orders what the store tells its node: its participation and its report. It is taken before mu.
 	outward sync.Mutex
 
@@ -32,11 +33,18 @@ type Store struct {
 	mu     sync.Mutex
 	ledger *ledger.Ledger
 	// file is nil without one.
-	file *keeper
+	file    *keeper
+	storage clusterstatev1.Storage
 	neighbourhood
+	loading
 	health
+	custody custody
+	stage   stage
 	// refusal is the error of writes and handlers from the beginning of Close, and ended that of all else after its end.
 	refusal, ended error
+	// handoverErr is the result of the handover, once isHandoverOver. isReported: Close has returned the store's errors.
+	handoverErr                error
+	isHandoverOver, isReported bool
 	// last is the latest write of the process. hasSkipped: a later one has had no effect, because of entries that last
 	// may not cover.
 	last       clusterstatev1.Write
@@ -49,12 +57,28 @@ type Store struct {
 	nextLoneSweep int
 }
 
+// stage is the part of its life in which a store is.
+type stage uint8
+
+const (
+	stageOpen stage = iota
+	// stageReading comes before stageOpen if there is a file.
+	stageReading
+	// stageHandingOver: the ledger changes no more, and the links still send.
+	stageHandingOver
+	// stageEnding: only the file is left to write, or nothing.
+	stageEnding
+)
+
 // IsLoaded reports whether the member has the state of the cluster. See WaitLoaded.
 func (s *Store) IsLoaded() bool { return s.isLoaded.Load() }
 
-// WaitLoaded waits until the member has the state of the cluster: until it has received all that a loaded member has, or
-// has joined, sees no such member, and has all that its neighbours have. Before that, writes fail with [ErrNotLoaded], and reads can lack
-// entries. A store stays loaded. Report a service as ready only afterwards, so that a rolling restart keeps the state.
+// WaitLoaded waits until the member has the state of the cluster: until it has received all that a loaded member has. If there
+// is none, it waits until the node's view is current, the other members have read their files, and it has all that its
+// neighbours have. Before that, writes fail with [ErrNotLoaded], and reads can lack entries. Report a service as ready only
+// afterwards, so that a rolling restart keeps the state.
+//
+// A store stays loaded. While the Freshness of the node's view is not current, its entries may be old.
 //
 // If ctx ends first, the error matches ErrNotLoaded and the cause of ctx.
 func (s *Store) WaitLoaded(ctx context.Context) error {
@@ -113,6 +137,7 @@ func (s *Store) apply(ops []ledger.Op) error {
 		return err
 	}
 	s.last.Writer, s.last.Number, s.hasSkipped = s.ledger.ID(), s.ledger.Head(s.ledger.ID()), false
+	s.custody.written = s.ledger.Changes()
 	s.counts.writes++
 	return nil
 }
@@ -124,6 +149,7 @@ func (s *Store) settle() {
 	}
 	s.isLoaded.Store(s.ledger.IsLoaded)
 	for _, n := range s.neighbours {
+		s.noteCopy(n)
 		s.wake(n)
 	}
 	s.wakeKeeper()

@@ -15,7 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// All makes [Store.Wait] wait for all participants that are live at its call, and stay so.
+// All makes [Store.Wait] wait for all participants that run at its call, until they stop. They include those that delay their return.
 const All = -1
 
 const (
@@ -30,8 +30,8 @@ const (
 // counts, so 1 waits only for the own file. Such a write survives as long as one of these processes does, or its file.
 // Give ctx a timeout.
 //
-// [All] does not wait for members that this one shows as dead, although they may run on the other side of a split. Members
-// without an open store never count.
+// [All] also waits until the node's view is current. It does not wait for members that such a view shows as dead, although they
+// may run on the other side of a split. Members without an open store never count.
 //
 // The error matches [ErrTooFew], [ErrUnconfirmed], [ErrFile], [ErrNotLoaded] or hearsay.ErrClosed, and names the members that
 // are missing. It undoes nothing: the writes still spread.
@@ -44,7 +44,11 @@ func (s *Store) Wait(ctx context.Context, members int) error {
 		return wrap(err)
 	}
 	own := s.requestSync()
-	err = p.run(ctx)
+	if members == All {
+		err = p.runForAll(ctx)
+	} else {
+		err = p.run(ctx)
+	}
 	if fileErr := s.awaitSync(ctx, own); err == nil || errors.Is(fileErr, ErrFile) {
 		if err = fileErr; err != nil && !errors.Is(err, ErrFile) && ctx.Err() != nil {
 			err = fmt.Errorf("%w: the own file is not written yet: %w", ErrUnconfirmed, err)
@@ -57,7 +61,9 @@ func (s *Store) Wait(ctx context.Context, members int) error {
 type poll struct {
 	store *Store
 	write clusterstatev1.Write
-	// members is the argument of Wait. For All, awaited has the other participants at the beginning.
+	// changes is the result of Ledger.Changes after that write.
+	changes uint64
+	// members is the argument of Wait. For All, awaited has the other participants of a current view.
 	members   int
 	awaited   []string
 	confirmed map[string]bool
@@ -80,10 +86,31 @@ func (s *Store) newPoll(members int) (*poll, error) {
 	}
 	p := &poll{store: s, members: members, confirmed: map[string]bool{}, failures: map[string]int{}, causes: map[string]error{}}
 	p.write.CopyFrom(&s.last)
-	if s.readParticipants(); members == All {
-		p.awaited = slices.Sorted(maps.Keys(s.participants))
-	}
+	p.changes = s.custody.written
+	s.readParticipants()
 	return p, nil
+}
+
+// runForAll begins anew whenever the view is not current: the members that it lacks then may well run.
+func (p *poll) runForAll(ctx context.Context) error {
+	s := p.store
+	for {
+		err := s.await(ctx, func() (bool, error) {
+			if s.isViewCurrent() {
+				p.awaited = slices.Sorted(maps.Keys(s.participants))
+			}
+			return s.isViewCurrent(), nil
+		})
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return fmt.Errorf("%w, and still spread (%w): %w", ErrUnconfirmed, err, errViewNotCurrent)
+		case err != nil:
+			return err
+		}
+		if err := p.run(ctx); !errors.Is(err, errViewNotCurrent) {
+			return err
+		}
+	}
 }
 
 func (p *poll) run(ctx context.Context) error {
@@ -112,12 +139,17 @@ func (p *poll) choose() ([]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	isSettled := func(id string) bool { return p.confirmed[id] || s.participants[id].writer == 0 }
+	if len(p.confirmed) > 0 {
+		s.custody.shared = max(s.custody.shared, p.changes)
+	}
 	need := p.members - 1 - len(p.confirmed)
 	if p.members == All {
 		p.awaited = slices.DeleteFunc(p.awaited, isSettled)
 		need = len(p.awaited)
 	}
 	switch ended := cmp.Or(s.ended, s.node.Err()); {
+	case p.members == All && !s.isViewCurrent():
+		return nil, errViewNotCurrent
 	case need == 0:
 		return nil, nil
 	case ended != nil:

@@ -10,6 +10,8 @@ import (
 type Ledger struct {
 	// IsLoaded reports whether the ledger has the state of the cluster. A delta of a loaded ledger sets it.
 	IsLoaded bool
+	// IsClosing makes the requests of links say that the ledger is about to end.
+	IsClosing bool
 
 	id    uint64
 	newID func() uint64

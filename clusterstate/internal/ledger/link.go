@@ -36,6 +36,8 @@ type Link struct {
 	// sending has the pages of the present transfer that are in no request yet. page counts the others.
 	sending        pager
 	transfer, page uint64
+	// sent and delivered are the ledger's Changes at the last delta, and at the last one that the neighbour has merged.
+	sent, delivered uint64
 	// wasLoaded is the ledger's IsLoaded at the last delta, and isReceiverLoaded the neighbour's at the last comparison.
 	wasLoaded, isReceiverLoaded bool
 }
@@ -90,6 +92,14 @@ func (l *Link) IsIdle() bool {
 		!l.isAwaited() && l.sender == l.ledger.id
 }
 
+// Delivered returns a result of Ledger.Changes up to which the neighbour is known to have all changes.
+func (l *Link) Delivered() uint64 {
+	if l.IsIdle() {
+		return l.ledger.changes
+	}
+	return l.delivered
+}
+
 // isAwaited reports whether a neighbour that is loading needs a delta, also an empty one: the first, or the first since this
 // ledger is loaded.
 func (l *Link) isAwaited() bool {
@@ -109,7 +119,7 @@ func (l *Link) Next() *clusterstatev1.Request {
 	if l.open != nil {
 		return l.open
 	}
-	l.open, l.needsTest = &clusterstatev1.Request{Sender: l.sender, Receiver: l.Receiver()}, false
+	l.open, l.needsTest = &clusterstatev1.Request{Sender: l.sender, Receiver: l.Receiver(), IsClosing: l.ledger.IsClosing}, false
 	switch {
 	case l.page > 0:
 		l.putPage()
@@ -119,6 +129,7 @@ func (l *Link) Next() *clusterstatev1.Request {
 		l.askForTurn()
 	default:
 		l.ledger.transfers++
+		l.sent = l.ledger.changes
 		l.sending, l.transfer, l.wasLoaded, l.hasTurn = pager{rest: l.debts.Take()}, l.ledger.transfers, l.ledger.IsLoaded, false
 		l.putPage()
 	}
@@ -178,6 +189,7 @@ func (l *Link) Handle(request *clusterstatev1.Request, reply *clusterstatev1.Rep
 		l.Reset(l.Receiver())
 		return Deferred
 	case request.Transfer != 0 && !request.HasMore:
+		l.delivered = l.sent
 		return Delivered
 	}
 	if ranges > 0 {

@@ -15,6 +15,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
+// DefaultName is the name of the file in a data directory.
+const DefaultName = "kv.db"
+
 // Open opens the log in a file, and gives its pages to read. A missing or empty file is a new log, and a missing one gets
 // mode 0600. The folder must exist and be writable. Open follows symbolic links, and Replace keeps them.
 //
