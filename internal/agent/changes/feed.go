@@ -42,7 +42,7 @@ type attached struct{ hearsay.AnyNode }
 func (attached) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) { return r, nil }
 
 // Follow returns a feed with the changes from now on, of the members that match a filter. It ends with ctx or the node.
-// The error is that of hearsay.AnyNode.WaitSignal.
+// Follow waits while the view is pending. The error is that of hearsay.AnyNode.WaitSignal.
 func Follow(ctx context.Context, node hearsay.AnyNode, filter members.Filter) (*Feed, error) {
 	rosters, err := hearsay.Rosters(ctx, attached{node}, node.Metadata())
 	if err != nil {
@@ -63,7 +63,7 @@ func Follow(ctx context.Context, node hearsay.AnyNode, filter members.Filter) (*
 	return f, nil
 }
 
-// Ready returns a channel that has a value after a change.
+// Ready returns a channel that has a value after a change of a member or of the freshness.
 func (f *Feed) Ready() <-chan struct{} { return f.ready }
 
 // Take returns the net changes since the last call of Take or TakeAll, sorted by ID.
@@ -73,8 +73,8 @@ func (f *Feed) Take() []Change {
 	return f.net.Take()
 }
 
-// TakeAll is Take, and also returns the members after these changes, sorted by ID.
-func (f *Feed) TakeAll() ([]Change, []members.Member) {
+// TakeAll is Take, and also returns the members after these changes.
+func (f *Feed) TakeAll() ([]Change, List) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	present := []members.Member{}
@@ -83,7 +83,14 @@ func (f *Feed) TakeAll() ([]Change, []members.Member) {
 			present = append(present, *m)
 		}
 	}
-	return f.net.Take(), present
+	return f.net.Take(), List{present, members.FreshnessOf(f.roster)}
+}
+
+// Freshness reports whether the members are current or stale.
+func (f *Feed) Freshness() hearsay.Freshness {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return members.FreshnessOf(f.roster)
 }
 
 // shown returns a member as the reader will know it after Take, or nil.
@@ -102,6 +109,9 @@ func (f *Feed) advance(next *roster) (isFirst bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if isFirst = f.roster == nil; !isFirst {
+		if next.Stale() != f.roster.Stale() {
+			f.wakeReader()
+		}
 		for _, id := range next.Changed() {
 			before := f.shown(id)
 			if m, isLive := next.Get(id); isLive && f.isIncomplete(before, m) {
@@ -156,10 +166,14 @@ func (f *Feed) note(id string, before *members.Member, now *roster) {
 		return
 	}
 	if f.net.Add(c) {
-		select {
-		case f.ready <- struct{}{}:
-		default:
-		}
+		f.wakeReader()
+	}
+}
+
+func (f *Feed) wakeReader() {
+	select {
+	case f.ready <- struct{}{}:
+	default:
 	}
 }
 
@@ -168,7 +182,7 @@ func (f *Feed) gone(last members.Member) members.Member {
 	latest, _ := f.node.View().Get(last.ID)
 	switch {
 	case !latest.Status.Live():
-		last.Status = latest.Status
+		last.Status, last.Returning = latest.Status, latest.Returning
 	case last.Status == hearsay.StatusLeaving: // it is back already
 		last.Status = hearsay.StatusRemoved
 	default:

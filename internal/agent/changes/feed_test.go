@@ -131,7 +131,7 @@ func TestMemberEntersAndLeavesFilter(t *testing.T) {
 		r.set(func(m *hearsay.Member) { m.Health = hearsay.HealthUnhealthy })
 		r.want("[left health] [web]")
 		r.set(func(m *hearsay.Member) { m.Services = nil })
-		if all, present := r.feed.TakeAll(); len(all)+len(present) > 0 {
+		if all, present := r.feed.TakeAll(); len(all)+len(present.Members) > 0 {
 			r.Errorf("the feed shows %v and %v", all, present)
 		}
 		r.set(func(m *hearsay.Member) { m.Health = hearsay.HealthHealthy })
@@ -144,7 +144,7 @@ func TestMemberEntersAndLeavesFilter(t *testing.T) {
 func TestNewProcessIsHeldUntilItsMetadataArrives(t *testing.T) {
 	inRig(t, members.Filter{}, func(r *rig) {
 		r.set(func(m *hearsay.Member) { m.Generation++ })
-		if all, present := r.feed.TakeAll(); len(all) > 0 || present[0].Generation != 1 || len(present[0].Roles) != 1 {
+		if all, present := r.feed.TakeAll(); len(all) > 0 || present.Members[0].Generation != 1 || len(present.Members[0].Roles) != 1 {
 			r.Errorf("the feed shows %v and %v", all, present)
 		}
 		r.publish(web)

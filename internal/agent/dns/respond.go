@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/miekg/dns"
+
+	"github.com/hearsay-gossip/hearsay"
 )
 
 const (
@@ -40,13 +42,13 @@ func (z *zone) respond(packet []byte, by route) []byte {
 		return nil // an answer to an answer could begin a loop
 	}
 	answer := new(dns.Msg).SetReply(&query)
+	if options := query.IsEdns0(); options != nil && err == nil {
+		answer.SetEdns0(maxQueryBytes, options.Do())
+	}
 	if err != nil {
 		answer.Question, answer.Rcode = nil, dns.RcodeFormatError
 	} else if answer.Rcode = z.check(&query); answer.Rcode == dns.RcodeSuccess {
-		z.fill(answer, by, sizeFor(&query, by))
-	}
-	if options := query.IsEdns0(); options != nil && err == nil {
-		answer.SetEdns0(maxQueryBytes, options.Do())
+		z.resolve(answer, by, sizeFor(&query, by))
 	}
 	z.fit(answer, by, sizeFor(&query, by))
 	packed, err := answer.Pack()
@@ -72,8 +74,6 @@ func (z *zone) check(query *dns.Msg) int {
 	switch q := query.Question[0]; {
 	case q.Qclass != dns.ClassINET && q.Qclass != dns.ClassANY, q.Qtype == dns.TypeAXFR, q.Qtype == dns.TypeIXFR, !dns.IsSubDomain(z.domain, q.Name):
 		return dns.RcodeRefused
-	case !z.isLoaded.Load():
-		return dns.RcodeServerFailure // a negative answer would make clients drop all members
 	}
 	return dns.RcodeSuccess
 }
@@ -87,6 +87,32 @@ func sizeFor(query *dns.Msg, by route) int {
 		return min(max(int(options.UDPSize()), dns.MinMsgSize), maxDatagramBytes)
 	}
 	return dns.MinMsgSize
+}
+
+// resolve answers a question in the domain. Only a current zone denies a name, because clients then drop all its members.
+func (z *zone) resolve(answer *dns.Msg, by route, size int) {
+	switch z.lastFreshness() {
+	case hearsay.FreshnessPending:
+		answer.Rcode = dns.RcodeServerFailure
+		addExtendedError(answer, by, dns.ExtendedErrorCodeNotReady)
+	case hearsay.FreshnessStale:
+		z.fill(answer, by, size)
+		if answer.Rcode == dns.RcodeNameError {
+			answer.Rcode, answer.Authoritative, answer.Ns = dns.RcodeServerFailure, false, nil
+			addExtendedError(answer, by, dns.ExtendedErrorCodeNoReachableAuthority)
+		} else {
+			addExtendedError(answer, by, dns.ExtendedErrorCodeStaleAnswer)
+		}
+	default:
+		z.fill(answer, by, size)
+	}
+}
+
+// addExtendedError adds a code of RFC 8914, if the client uses EDNS and the answer may be larger than its query.
+func addExtendedError(answer *dns.Msg, by route, code uint16) {
+	if options := answer.IsEdns0(); options != nil && by != overUDP {
+		options.Option = append(options.Option, &dns.EDNS0_EDE{InfoCode: code})
+	}
 }
 
 // fill adds the records to the answer for a question in the domain. They can be more than fit into size.

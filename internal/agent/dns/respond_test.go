@@ -35,7 +35,7 @@ func zoneOf(self string, all ...members.Member) *zone {
 	for _, m := range all {
 		z.set(m.ID, m)
 	}
-	z.isLoaded.Store(true)
+	z.setFreshness(hearsay.FreshnessCurrent)
 	return z
 }
 
@@ -309,4 +309,32 @@ func BenchmarkAmong10000Members(b *testing.B) {
 			zoneOf("a", all...)
 		}
 	})
+}
+
+func TestOnlyACurrentZoneDeniesAName(t *testing.T) {
+	z := sampleZone()
+	for _, c := range []struct {
+		freshness      hearsay.Freshness
+		name           string
+		kind           uint16
+		want, extended string
+	}{
+		{hearsay.FreshnessPending, "a.node", dns.TypeA, "SERVFAIL", "Not Ready"},
+		{hearsay.FreshnessStale, "a.node", dns.TypeA, "NOERROR; 10.0.0.1", "Stale Answer"},
+		{hearsay.FreshnessStale, "a.node", dns.TypeAAAA, "NOERROR; SOA", "Stale Answer"}, // some clients fail if either type does
+		{hearsay.FreshnessStale, "x.node", dns.TypeA, "SERVFAIL", "No Reachable Authority"},
+	} {
+		z.setFreshness(c.freshness)
+		query := question(c.name+".c.test.", c.kind)
+		if answer, _ := ask(t, z, query, overLocalUDP); summary(answer) != c.want {
+			t.Errorf("%+v: %s", c, summary(answer))
+		}
+		query.SetEdns0(1232, false)
+		if answer, _ := ask(t, z, query, overLocalUDP); !strings.Contains(answer.IsEdns0().String(), c.extended) {
+			t.Errorf("%+v: %v", c, answer)
+		}
+		if _, size := ask(t, z, query, overUDP); size > query.Len() {
+			t.Errorf("%+v: another host gets %d bytes", c, size)
+		}
+	}
 }

@@ -58,8 +58,6 @@ type placed struct {
 type zone struct {
 	// domain is in lower case, and ends with a dot. self is the ID of the agent's node.
 	domain, self string
-	// isLoaded is false until the zone has the members of a node that has joined.
-	isLoaded atomic.Bool
 	// turn rotates the records of successive answers.
 	turn atomic.Uint32
 
@@ -69,32 +67,59 @@ type zone struct {
 	names    map[string]int
 	byMember map[string][]placed
 	serial   uint32
+	// freshness is that of the roster from which the records are.
+	freshness hearsay.Freshness
 }
 
 func newZone(domain, self string) *zone {
 	return &zone{
-		domain: dns.CanonicalName(domain), self: self,
+		domain: dns.CanonicalName(domain), self: self, freshness: hearsay.FreshnessPending,
 		sets: make(map[setKey][]entry), names: make(map[string]int), byMember: make(map[string][]placed),
 	}
 }
 
 // follow keeps the zone current until ctx or the node ends.
 func (z *zone) follow(ctx context.Context, node *hearsay.Node) {
-	defer z.isLoaded.Store(false)
-	if node.WaitJoined(ctx) != nil {
-		return
-	}
+	defer z.setFreshness(hearsay.FreshnessPending)
 	rosters, err := hearsay.Rosters(ctx, node, node.Metadata())
 	if err != nil {
 		return // the node has ended
 	}
 	for roster := range rosters {
-		for _, id := range roster.Changed() {
-			m, _ := roster.Get(id)
-			z.set(id, members.Describe(m.Member, m.State))
-		}
-		z.isLoaded.Store(true)
+		z.advance(roster)
 	}
+}
+
+// advance applies the next roster.
+func (z *zone) advance(roster *hearsay.RosterView[hearsay.Metadata]) {
+	ids, freshness := slices.Clone(roster.Changed()), members.FreshnessOf(roster)
+	if freshness != z.lastFreshness() {
+		for m := range roster.Members() {
+			if hasCrashed(m.Member) {
+				ids = append(ids, m.ID)
+			}
+		}
+	}
+	for _, id := range ids {
+		m, _ := roster.Get(id)
+		if roster.Stale() {
+			m.Evidence = "" // a firewall that rejects all gossip looks like closed ports, too
+		}
+		z.set(id, members.Describe(m.Member, m.State))
+	}
+	z.setFreshness(freshness)
+}
+
+func (z *zone) setFreshness(freshness hearsay.Freshness) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	z.freshness = freshness
+}
+
+func (z *zone) lastFreshness() hearsay.Freshness {
+	z.mu.RLock()
+	defer z.mu.RUnlock()
+	return z.freshness
 }
 
 // set replaces the records of a member.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
 	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
@@ -20,11 +21,15 @@ type input struct {
 	IsStart bool             `json:"start"`
 	Changes []changes.Change `json:"changes"`
 	Members []members.Member `json:"members"`
+	// Freshness is stale if Members are the last good ones.
+	Freshness hearsay.Freshness `json:"freshness,omitzero"`
+	// hasNewFreshness: the last run that has succeeded had another one, and the hook wants to know.
+	hasNewFreshness bool
 }
 
 // job returns the run of a hook for an input. No variable has a text of a member.
 func (h Hook) job(in input) program.Job {
-	job := program.Job{Timeout: h.settings.Timeout, Variables: map[program.Variable]string{"EVENT": in.kinds()}}
+	job := program.Job{Timeout: h.settings.Timeout, Variables: map[program.Variable]string{"EVENT": in.kinds(), "FRESHNESS": in.Freshness.String()}}
 	if h.settings.Input == "lines" {
 		job.Input = in.lines(h.filter.Service)
 		return job
@@ -47,6 +52,9 @@ func (in input) kinds() string {
 		if slices.ContainsFunc(in.Changes, func(c changes.Change) bool { return c.Has(kind) }) {
 			kinds = append(kinds, kind)
 		}
+	}
+	if in.hasNewFreshness {
+		kinds = append(kinds, "freshness")
 	}
 	return strings.Join(kinds, " ")
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
 )
 
@@ -28,6 +29,8 @@ type loop struct {
 	// unsent has the changes since the last run that has succeeded.
 	unsent       changes.Net
 	hasSucceeded bool
+	// freshness is that of the last run that has succeeded.
+	freshness hearsay.Freshness
 	// pause is the time until the next attempt, or 0 if the last run has succeeded.
 	pause time.Duration
 }
@@ -41,11 +44,8 @@ func (l *loop) hasEnded() bool {
 	}
 }
 
-// follow runs the program when the node has joined, and after each change, until ctx or the node ends.
+// follow runs the program with the first roster, and after each change, until ctx or the node ends.
 func (l *loop) follow(ctx context.Context) {
-	if l.set.node.WaitJoined(ctx) != nil {
-		return
-	}
 	var err error
 	if l.feed, err = changes.Follow(ctx, l.set.node, l.filter); err != nil {
 		return
@@ -62,13 +62,16 @@ func (l *loop) run() {
 	latest, present := l.feed.TakeAll()
 	l.keep(latest)
 	all := l.unsent.Take()
-	in := input{IsStart: !l.hasSucceeded, Changes: []changes.Change{}, Members: present}
+	in := input{
+		IsStart: !l.hasSucceeded, Changes: []changes.Change{}, Members: present.Members,
+		Freshness: present.Freshness, hasNewFreshness: l.wantsFreshness(present.Freshness),
+	}
 	for _, c := range all {
 		if l.wants(c) {
 			in.Changes = append(in.Changes, c)
 		}
 	}
-	if len(in.Changes) == 0 && l.hasSucceeded && l.pause == 0 {
+	if len(in.Changes) == 0 && !in.hasNewFreshness && l.hasSucceeded && l.pause == 0 {
 		return // the change was undone at once
 	}
 	job := l.job(in)
@@ -78,13 +81,18 @@ func (l *loop) run() {
 	}
 	log := l.set.node.Logger().With("program", l.program.String(), "event", job.Variables["EVENT"])
 	if err == nil {
-		l.hasSucceeded, l.pause = true, 0
+		l.hasSucceeded, l.freshness, l.pause = true, in.Freshness, 0
 		log.Debug("event handler has run", "output", string(result.Output[:min(len(result.Output), maxLoggedBytes)]))
 	} else {
 		l.retry(all)
 		log.Warn("event handler failed", "error", err, "retry_in", l.pause)
 	}
 	l.set.noteRun(l, err)
+}
+
+// wantsFreshness reports whether a freshness starts the program. It never starts one that selects its changes.
+func (l *loop) wantsFreshness(freshness hearsay.Freshness) bool {
+	return len(l.settings.Changes) == 0 && l.hasSucceeded && freshness != l.freshness
 }
 
 // maxLoggedBytes is how much of a program's output is in the log.
@@ -111,7 +119,7 @@ func (l *loop) awaitReason(ctx context.Context) {
 	}
 	for ctx.Err() == nil && l.set.node.WaitSignal(ctx, l.feed.Ready()) == nil {
 		latest := l.feed.Take()
-		isWanted := slices.ContainsFunc(latest, l.wants)
+		isWanted := slices.ContainsFunc(latest, l.wants) || l.wantsFreshness(l.feed.Freshness())
 		if isWanted || l.pause > 0 {
 			l.keep(latest)
 		}

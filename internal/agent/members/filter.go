@@ -124,6 +124,12 @@ func (f Filter) IsZero() bool {
 	return len(f.Role)+len(f.Label)+len(f.Service)+len(f.Zone)+len(f.Status)+len(f.Health) == 0 && !f.Available
 }
 
+// IsDiagnostic reports whether a list with this filter shows the view as it is: the filter has no condition, or asks only
+// for statuses other than up. Any other list can decide where work goes, and so follows the freshness of the view.
+func (f Filter) IsDiagnostic() bool {
+	return f.IsZero() || len(f.Status) > 0 && !slices.Contains(f.Status, hearsay.StatusUp)
+}
+
 // String returns the conditions for a message, such as: role "web", zone "eu-1".
 func (f Filter) String() string {
 	var conditions []string

@@ -47,3 +47,27 @@ func Select(node *hearsay.Node, all iter.Seq[hearsay.Member], f Filter) []Member
 	}
 	return selected
 }
+
+// FreshnessOf returns the freshness of a roster, which is never pending.
+func FreshnessOf(roster *hearsay.RosterView[hearsay.Metadata]) hearsay.Freshness {
+	if roster.Stale() {
+		return hearsay.FreshnessStale
+	}
+	return hearsay.FreshnessCurrent
+}
+
+// Callable iterates over the members that a call is meant for: the live ones, and then those that are returning.
+func Callable(view *hearsay.View) iter.Seq[hearsay.Member] {
+	return func(yield func(hearsay.Member) bool) {
+		for m := range view.Members() {
+			if !yield(m) {
+				return
+			}
+		}
+		for m := range view.Gone() {
+			if m.Returning && !yield(m) {
+				return
+			}
+		}
+	}
+}
