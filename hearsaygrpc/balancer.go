@@ -19,10 +19,12 @@ func init() {
 }
 
 // policy selects a server for each request, among those that are connected. Calls of pick can overlap each other, but no
-// call of add or remove.
+// call of resolved, add or remove.
 type policy interface {
 	// wants reports whether the client needs a connection to a member.
 	wants(m *member) bool
+	// resolved passes each state of the resolver.
+	resolved(state resolver.State)
 	// add adds a server that has become connected, and remove removes it again.
 	add(s *server)
 	remove(s *server)
@@ -81,6 +83,9 @@ type memberBalancer struct {
 func (b *memberBalancer) UpdateClientConnState(state balancer.ClientConnState) error {
 	b.lists++
 	b.resolverErr = nil
+	b.mu.Lock()
+	b.policy.resolved(state.ResolverState)
+	b.mu.Unlock()
 	for _, address := range state.ResolverState.Addresses {
 		key := serverKey{address: address.Addr}
 		if m := memberAt(address); m != nil {

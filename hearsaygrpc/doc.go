@@ -62,6 +62,12 @@
 // overloaded. With 2, 4 and 4 servers, the clients of the first zone stay in it. With 1, 4 and 4, they use all nine.
 // Only servers count that are available and connected. A client without a zone uses all servers.
 //
+// # When the view is not current
+//
+// Until the client's node knows its cluster, requests wait. If the node loses its gossip later, the client keeps the last
+// good servers and owners, and so does a client that is created then. hearsay.View.Freshness and the metric
+// hearsay_view_freshness show both conditions.
+//
 // # Many servers
 //
 // A client connects to all servers of its service, and ignores the other members. With thousands of servers, prefer

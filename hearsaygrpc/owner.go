@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/grpc/balancer"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/status"
 
 	"github.com/hearsay-gossip/hearsay/placement"
@@ -38,12 +39,18 @@ func WithNearestKey(ctx context.Context, key []byte) context.Context {
 type ownerPolicy struct {
 	shards *placement.Shards
 	byID   map[string]*server
+	// lastGood is nil unless the view is stale.
+	lastGood *placement.Table
 }
 
 func newOwnerPolicy() policy { return &ownerPolicy{byID: map[string]*server{}} }
 
 // wants is true also for a member that is not available: it owns the shards that it hands over.
 func (*ownerPolicy) wants(*member) bool { return true }
+
+func (p *ownerPolicy) resolved(state resolver.State) {
+	p.lastGood, _ = state.Attributes.Value(lastGoodKey{}).(*placement.Table)
+}
 
 func (p *ownerPolicy) add(s *server) { p.shards, p.byID[s.id] = s.source.shards, s }
 
@@ -59,15 +66,28 @@ func (p *ownerPolicy) pick(info balancer.PickInfo) (balancer.SubConn, error) {
 	case p.shards == nil:
 		return nil, balancer.ErrNoSubConnAvailable
 	}
+	if p.lastGood != nil {
+		if s := p.firstConnected(p.lastGood.Owners(to.key)); s != nil {
+			return s.connection, nil
+		}
+	}
 	if to.isNearest {
 		if s := p.byID[p.shards.NearestOwner(to.key)]; s != nil {
 			return s.connection, nil
 		}
 	}
-	for _, owner := range p.shards.Owners(to.key) {
-		if s := p.byID[owner]; s != nil {
-			return s.connection, nil
-		}
+	if s := p.firstConnected(p.shards.Owners(to.key)); s != nil {
+		return s.connection, nil
 	}
 	return nil, balancer.ErrNoSubConnAvailable // the request waits for the next change
+}
+
+// firstConnected returns the server of the first owner that is connected, or nil.
+func (p *ownerPolicy) firstConnected(owners []string) *server {
+	for _, owner := range owners {
+		if s := p.byID[owner]; s != nil {
+			return s
+		}
+	}
+	return nil
 }

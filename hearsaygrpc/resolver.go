@@ -37,8 +37,9 @@ func DialOptions(node *hearsay.Node, shards *placement.Shards, more ...grpc.Dial
 }
 
 // NewResolver returns a resolver for grpc.WithResolvers. It finds the available members that offer
-// a service, see hearsay.Config.Services. If the node has joined and there is none, requests fail, unless they have
-// grpc.WaitForReady. DialOptions has this resolver.
+// a service, see hearsay.Config.Services. If there is none, requests fail, unless they have grpc.WaitForReady.
+// While the node's view is pending, all requests wait. While it is stale, the client keeps its last good servers.
+// DialOptions has this resolver.
 //
 // The client gets each change of its servers at once. With more than 256 servers, it gets the next one at the earliest
 // 0.1 ms for each server later: 1 s with 10,000.
@@ -71,11 +72,6 @@ func (b *builder) Build(target resolver.Target, client resolver.ClientConn, _ re
 			r.rest(ctx, r.update(false))
 		}
 	}()
-	go func() {
-		if b.node.WaitJoined(ctx) == nil {
-			r.update(true)
-		}
-	}()
 	if b.shards != nil {
 		go func() {
 			for range b.shards.Tables(ctx) { // requests that wait for an owner then continue
@@ -98,6 +94,7 @@ type memberResolver struct {
 	// view is the one of the last update. addresses has its servers, sorted by ID, and offered the number of its available
 	// members for each service.
 	view      *hearsay.View
+	freshness hearsay.Freshness
 	addresses []resolver.Address
 	offered   map[string]int
 }
@@ -134,23 +131,44 @@ func memberAt(address resolver.Address) *member {
 func (r *memberResolver) update(isForced bool) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	isJoined := r.node.Joined() // before the members are read
-	view, hasNewServers, hasNewOffers := r.node.View(), false, false
+	latest := r.node.View()
+	if latest.Freshness == hearsay.FreshnessPending {
+		return 0
+	}
+	isForced = isForced || r.view == nil || latest.Freshness != r.freshness
+	view, hasNewServers, hasNewOffers := latest.LastGood(), false, false
 	for before, after := range view.Changes(r.view) {
 		hasNewServers = r.setServer(after) || hasNewServers
 		hasNewOffers = r.countOffers(after, 1) || hasNewOffers
 		hasNewOffers = r.countOffers(before, -1) || hasNewOffers
 	}
-	r.view = view
+	r.view, r.freshness = view, latest.Freshness
 	switch {
 	case len(r.addresses) > 0 && (hasNewServers || isForced):
-		_ = r.client.UpdateState(resolver.State{Addresses: slices.Clone(r.addresses)}) // an error only asks for an earlier ResolveNow
+		_ = r.client.UpdateState(r.state()) // an error only asks for an earlier ResolveNow
 		return len(r.addresses)
-	case len(r.addresses) == 0 && isJoined && (hasNewServers || hasNewOffers || isForced):
-		r.client.ReportError(fmt.Errorf("hearsaygrpc: no available member offers the service %q: the members offer %q",
-			r.service, slices.Sorted(maps.Keys(r.offered))))
+	case len(r.addresses) == 0 && (hasNewServers || hasNewOffers || isForced):
+		r.client.ReportError(r.noServerError())
 	}
 	return 0
+}
+
+// lastGoodKey is the key of the attribute with placement.Shards.LastGoodTable, which a state has while the view is stale.
+type lastGoodKey struct{}
+
+func (r *memberResolver) state() resolver.State {
+	state := resolver.State{Addresses: slices.Clone(r.addresses)}
+	if r.shards != nil && r.freshness == hearsay.FreshnessStale {
+		state.Attributes = attributes.New(lastGoodKey{}, r.shards.LastGoodTable())
+	}
+	return state
+}
+
+func (r *memberResolver) noServerError() error {
+	if r.freshness == hearsay.FreshnessStale {
+		return fmt.Errorf("hearsaygrpc: the node's view is stale, and it knows no available member with the service %q: its findings name the cause", r.service)
+	}
+	return fmt.Errorf("hearsaygrpc: no available member offers the service %q: the members offer %q", r.service, slices.Sorted(maps.Keys(r.offered)))
 }
 
 // setServer adds, replaces or removes the address of a member. It reports whether that is a change.

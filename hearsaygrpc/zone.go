@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc/balancer"
+	"google.golang.org/grpc/resolver"
 )
 
 // PolicyZone is the name of the load balancing policy that takes turns among the servers in the zone of the client's
@@ -29,6 +30,8 @@ func newZonePolicy() policy {
 }
 
 func (*zonePolicy) wants(m *member) bool { return m.isAvailable }
+
+func (*zonePolicy) resolved(resolver.State) {}
 
 func (p *zonePolicy) add(s *server) {
 	p.all.add(s)

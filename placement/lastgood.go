@@ -1,0 +1,56 @@
+package placement
+
+import (
+	"github.com/hearsay-gossip/hearsay"
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+// LastGoodTable returns the table by which to route requests that travel outside the gossip. It is [Shards.Table], unless
+// the view is stale and the node has no majority. Then the members that fell silent are still owners, as in
+// hearsay.View.LastGood, and each call computes the table anew. It never tells who holds a shard.
+func (s *Shards) LastGoodTable() *Table {
+	current := s.current.Load()
+	view, isOld := routingView(s.node)
+	if !isOld || current.isLast {
+		return current.Table
+	}
+	s.updating.Lock() // the filter runs in one goroutine at a time
+	defer s.updating.Unlock()
+	return tableIn(view, s.node, s.config, func(m hearsay.Member) *hearsayv1.PlacementState {
+		state, _ := s.replica.Of(m.ID)
+		return state
+	})
+}
+
+// tableIn computes the table for a view whose members may be dead for the node. The filter gets their last metadata.
+func tableIn(view *hearsay.View, node hearsay.AnyNode, config Config, stateOf stateOf) *Table {
+	if accept := config.Filter.Accept; accept != nil {
+		config.Filter.Accept = func(c Candidate) bool {
+			if last, ok := node.Metadata().Of(c.ID); ok {
+				c.Metadata = last
+			}
+			return accept(c)
+		}
+	}
+	s := &Shards{node: nodeWithView{node, view}, config: config, stateOf: stateOf}
+	return newTable(config.Shards, config.Copies, s.readAll(), nil)
+}
+
+// routingView returns the view with the members that probably own the shards, and whether that is the last good one. A node
+// with the majority takes over from silent members, so its own view counts even if it is stale.
+func routingView(node hearsay.AnyNode) (view *hearsay.View, isOld bool) {
+	view = node.View()
+	if view.Freshness != hearsay.FreshnessStale || node.Contact().Majority {
+		return view, false
+	}
+	return view.LastGood(), true
+}
+
+// nodeWithView is a node that shows a fixed view.
+type nodeWithView struct {
+	hearsay.AnyNode
+	view *hearsay.View
+}
+
+// View implements hearsay.AnyNode.
+func (n nodeWithView) View() *hearsay.View { return n.view }
