@@ -22,7 +22,8 @@
 //	view       the JSON form of hearsay.View, which json.Unmarshal reads: version, hash, self,
 //	           observed_at, members, gone, quarantines. Each member has id, generation, status,
 //	           incarnation, version, endpoints, zone, health, wire_min, wire_max, accusers. Each
-//	           quarantine has id, address or prefix, and until
+//	           quarantine has id, address or prefix, and until. freshness is pending or stale, and
+//	           missing if the view is current. A member that delays its return has returning
 //	agreement  members and ratio of hearsay.Agreement; null if the node's loop did not answer
 //	           within a second, or has ended
 //	findings   the problems that the node knows: kind, nodes, problem, remedy; null like agreement
@@ -44,7 +45,8 @@
 // hearsay.Stats. Counters end in _total and start at 0 when the node starts.
 // Units are seconds and bytes. Metrics of transports have the label network,
 // and dropped messages also the label cause. hearsay_members has one series for
-// each status. The handler uses OpenMetrics if the request accepts it, else the
+// each status, and hearsay_view_freshness one for current, pending and stale.
+// The handler uses OpenMetrics if the request accepts it, else the
 // text format 0.0.4.
 //
 // hearsay_convergence_wait_seconds is a histogram. It has the time from a call of

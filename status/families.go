@@ -80,6 +80,7 @@ var nodeFamilies = []family{
 var viewFamilies = []family{
 	{"members", gauge, "Number of members in the node's view by status. It includes the node itself.", addByStatus},
 	{"live_members", gauge, "Number of live members in the node's view by reported health.", addByHealth},
+	{"view_freshness", gauge, "1 for the freshness of the node's view: current, pending (it does not know its cluster yet) or stale (it gives its last good answers).", addFreshness},
 	// A float64 represents integers of up to 53 bits exactly.
 	newGauge("view_hash", "The upper 52 bits of the view's hash. Nodes with the same live members have the same value.",
 		func(s *snapshot) float64 { return float64(s.view.Hash >> 12) }),
@@ -118,6 +119,16 @@ func addByStatus(s *snapshot, add func(float64, ...Label)) {
 	}
 	for status := hearsay.StatusJoining; status <= hearsay.StatusRemoved; status++ {
 		add(float64(counts[status]), Label{"status", status.String()})
+	}
+}
+
+func addFreshness(s *snapshot, add func(float64, ...Label)) {
+	for _, freshness := range []hearsay.Freshness{hearsay.FreshnessCurrent, hearsay.FreshnessPending, hearsay.FreshnessStale} {
+		value := 0.0
+		if freshness == s.view.Freshness {
+			value = 1
+		}
+		add(value, Label{"freshness", freshness.String()})
 	}
 }
 

@@ -88,7 +88,9 @@ func TestReadyNodeStaysReady(t *testing.T) {
 		if err := errors.Join(b.Close(), a.SetHealth(hearsay.HealthDegraded)); err != nil {
 			t.Fatal(err)
 		}
-		requireAnswer(t, status.Handler(a), "/readyz", http.StatusServiceUnavailable, "does not have the data of the other members yet")
+		requireAnswer(t, status.Handler(a), "/readyz", http.StatusOK, "ok")
+		a.Report("clusterstate", hearsay.Report{Gauges: map[string]float64{"loaded": 0}})
+		requireAnswer(t, status.Handler(a), "/readyz", http.StatusServiceUnavailable, "has not loaded")
 		requireAnswer(t, handler, "/readyz", http.StatusOK, "ok")
 	})
 }
