@@ -34,6 +34,10 @@ type Client struct {
 	// if it is a *net.OpError of the operation "dial". Set it before the first request. The default is
 	// the DialContext of a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// OnFreshness gets the freshness of the node's view with each answer, and with each change during KVChanges. The
+	// answers of a stale node are its last good ones. A node of an earlier version counts as current. The function runs
+	// on the goroutine of the request, and may be nil. Set it before the first request.
+	OnFreshness func(hearsay.Freshness)
 
 	address string
 	http    http.Client
@@ -83,6 +87,7 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 	if err != nil {
 		return nil, c.connectionError(ctx, err)
 	}
+	c.reportFreshness(answer.Header.Get(freshnessHeader))
 	if answer.StatusCode == http.StatusOK {
 		return answer, nil
 	}
@@ -244,9 +249,9 @@ func (c *Client) Join(ctx context.Context, addresses ...string) error {
 	return c.post(ctx, "/v1/join", joinRequest{addresses}, nil)
 }
 
-// Leave makes the node announce its leave and end; see Node.Leave. timeout is
-// the maximum time for the announcement; 0 stands for the LeaveTimeout of the
-// node's Config. The node leaves even if ctx ends first.
+// Leave makes the node drain for up to half of timeout, announce its leave and end; see Node.Leave. A timeout of 0
+// stands for the LeaveTimeout of the node's Config. The node leaves even if ctx ends first. If no other member has taken
+// its last writes, the error has CodeUnconfirmed.
 func (c *Client) Leave(ctx context.Context, timeout time.Duration) error {
 	return c.post(ctx, "/v1/leave", leaveRequest{duration(timeout)}, nil)
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
 )
 
@@ -18,10 +19,9 @@ func init() {
 // the client disconnects or the node ends. Each reader has its own buffer,
 // which drops the oldest events if the reader is slow. Changes of members are combined instead.
 func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request) error {
-	query := r.URL.Query()
-	isListed := query.Get("members") == "true"
-	if query.Has("members") && !isListed && query.Get("members") != "false" {
-		return newError(CodeBadRequest, "members is %q: give true or false", query.Get("members"))
+	isListed, err := boolParameter(r, "members")
+	if err != nil {
+		return err
 	}
 	release, err := h.acquireStream(r.Context())
 	if err != nil {
@@ -48,6 +48,10 @@ func (h *handler) writeEvents(ctx context.Context, w http.ResponseWriter, isList
 	writeEvent := func(event Event) bool {
 		h.setWriteDeadline(w)
 		return encoder.Encode(event) == nil && control.Flush() == nil
+	}
+	if isListed && h.node.View().Freshness == hearsay.FreshnessPending {
+		h.setWriteDeadline(w)
+		_ = control.Flush() // the header tells the client why no line comes
 	}
 	for event := range changes.Events(reading, h.node, h.EventBuffer, isListed) {
 		if !writeEvent(Event{At: timeOf(event, time.Now()), Event: event}) {

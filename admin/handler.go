@@ -103,6 +103,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 			return newError(CodeBadRequest, "the parameter %q is unknown or repeated", name)
 		}
 	}
+	h.markFreshness(w)
 	return e.serve(h, w, r)
 }
 
@@ -114,6 +115,7 @@ func (h *handler) setWriteDeadline(w http.ResponseWriter) {
 
 func (h *handler) write(w http.ResponseWriter, code int, document any) {
 	h.setWriteDeadline(w)
+	h.markFreshness(w) // again, because the request may have waited
 	write(w, code, document)
 }
 
@@ -168,3 +170,13 @@ func askLoop[T any](ctx context.Context, h *handler, call func() (T, error)) (T,
 }
 
 func unknownMember(id string) error { return newError(CodeUnknownMember, "unknown member %q", id) }
+
+// boolParameter returns a parameter of a request that is true or false. The default is false.
+func boolParameter(r *http.Request, name string) (bool, error) {
+	query := r.URL.Query()
+	value := query.Get(name)
+	if query.Has(name) && value != "true" && value != "false" {
+		return false, newError(CodeBadRequest, "%s is %q: give true or false", name, value)
+	}
+	return value == "true", nil
+}

@@ -50,10 +50,7 @@ func (c *KVChange) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &line); err != nil {
 		return err
 	}
-	*c = KVChange{KVEntry{Value: line.bytes(), ExpiresAt: line.ExpiresAt, Counter: line.Counter}, line.Removed, line.Complete}
-	if line.Key != nil {
-		c.Entry.Key = *line.Key
-	}
+	*c = line.change()
 	return nil
 }
 
@@ -65,6 +62,14 @@ type kvLine struct {
 	Counter   *int64    `json:"counter,omitempty"`
 	Removed   bool      `json:"removed,omitempty"`
 	Complete  bool      `json:"complete,omitempty"`
+}
+
+func (l kvLine) change() KVChange {
+	c := KVChange{KVEntry{Value: l.bytes(), ExpiresAt: l.ExpiresAt, Counter: l.Counter}, l.Removed, l.Complete}
+	if l.Key != nil {
+		c.Entry.Key = *l.Key
+	}
+	return c
 }
 
 func kvLineOf(c KVChange) kvLine {

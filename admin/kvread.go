@@ -10,20 +10,21 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
 // loadedKV returns the values and counters, if the node has those of the cluster. Before that, a key that is missing
 // here may exist.
-func (h *handler) loadedKV() (*kvv1.KVState, error) {
+func (h *handler) loadedKV(ctx context.Context) (*kvv1.KVState, error) {
 	switch {
 	case h.ClusterState == nil:
 		return nil, newError(CodeNoKV, "this node serves no cluster state: start the agent with -kv; a Go program sets admin.Config.ClusterState")
 	case h.node.Err() != nil:
 		return nil, h.node.Err()
-	case !h.ClusterState.IsLoaded():
-		return nil, newError(CodeNotLoaded, "the node has not loaded the cluster state yet: try again; if this lasts, hearsay doctor names the cause")
+	case !h.ClusterState.IsLoaded(), h.node.View().Freshness == hearsay.FreshnessPending:
+		return nil, newError(CodeNotLoaded, "the node has not loaded the cluster state yet: %s", h.whyNotYet(ctx))
 	}
 	return h.kv, nil
 }
@@ -96,7 +97,7 @@ func (h *handler) serveKV(w http.ResponseWriter, r *http.Request) error {
 	if query.Has("key") && (query.Has("prefix") || query.Get("key") == "") {
 		return newError(CodeBadRequest, "give either a key that is not empty, or a prefix")
 	}
-	kv, err := h.loadedKV()
+	kv, err := h.loadedKV(r.Context())
 	if err != nil {
 		return err
 	}
@@ -141,7 +142,10 @@ func mustEncode(document any) []byte {
 // kvLines returns the endpoint for a function that writes lines about the loaded state. It counts for MaxStreams.
 func kvLines(write func(h *handler, r *http.Request, out stream), parameters ...string) endpoint {
 	return endpoint{parameters: parameters, serve: func(h *handler, w http.ResponseWriter, r *http.Request) error {
-		if _, err := h.loadedKV(); err != nil {
+		if _, err := boolParameter(r, "freshness"); err != nil {
+			return err
+		}
+		if _, err := h.loadedKV(r.Context()); err != nil {
 			return err
 		}
 		release, err := h.acquireStream(r.Context())

@@ -2,11 +2,13 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"net/http"
 	"net/url"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 )
@@ -21,14 +23,45 @@ func (h *handler) writeChanges(r *http.Request, out stream) {
 	values, counters := channelOf(ctx, h.kv.Values.Batches(ctx, isWatched)), channelOf(ctx, h.kv.Counters.Batches(ctx, isWatched))
 	watch := kvWatch{out: out, isValue: make(map[string]bool), sums: make(map[string]int64)}
 	isOpen := watch.sendValues(<-values) && watch.sendCounters(<-counters) && out.writeLine(KVChange{Complete: true})
+	var freshness <-chan hearsay.Freshness
+	if r.URL.Query().Get("freshness") == "true" { // other readers take each line for a key
+		freshness = h.followFreshness(ctx)
+	}
 	for isOpen && out.flush() {
 		select {
 		case batch := <-values:
 			isOpen = watch.sendValues(batch)
 		case batch := <-counters:
 			isOpen = watch.sendCounters(batch)
+		case next := <-freshness:
+			isOpen = out.writeLine(kvStreamLine{Freshness: next.String()})
 		}
 	}
+}
+
+// kvStreamLine is a line of /v1/kv/changes: a change, or only the freshness.
+type kvStreamLine struct {
+	kvLine
+	Freshness string `json:"freshness,omitempty"`
+}
+
+// followFreshness sends the freshness of a view that is no longer pending, and then each new one, until ctx ends.
+func (h *handler) followFreshness(ctx context.Context) <-chan hearsay.Freshness {
+	c := make(chan hearsay.Freshness)
+	go func() {
+		last := hearsay.FreshnessPending
+		for view := range h.node.Views(ctx) {
+			if view.Freshness == last {
+				continue
+			}
+			last = view.Freshness
+			select {
+			case c <- last:
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return c
 }
 
 // channelOf passes on batches until they or ctx end. After that, and only then, the channel yields nil.
@@ -100,13 +133,27 @@ func (w *kvWatch) counterOf(key string) KVChange {
 // The loop ends with ctx, or with an error. That is ErrDisconnected if the node has ended the stream.
 func (c *Client) KVChanges(ctx context.Context, prefix string) iter.Seq2[KVChange, error] {
 	return func(yield func(KVChange, error) bool) {
-		for change, err := range readLines[KVChange](ctx, c, "/v1/kv/changes", url.Values{"prefix": {prefix}}) {
-			if err != nil && ctx.Err() != nil || !yield(change, err) || err != nil {
-				return
-			}
+		err := c.readChanges(ctx, url.Values{"prefix": {prefix}, "freshness": {"true"}}, yield)
+		if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == CodeBadRequest { // of an earlier version
+			err = c.readChanges(ctx, url.Values{"prefix": {prefix}}, yield)
 		}
-		if ctx.Err() == nil {
-			yield(KVChange{}, ErrDisconnected)
+		if err != nil && ctx.Err() == nil {
+			yield(KVChange{}, err)
 		}
 	}
+}
+
+// readChanges yields the changes of one stream. It returns nil only if the loop has ended it.
+func (c *Client) readChanges(ctx context.Context, query url.Values, yield func(KVChange, error) bool) error {
+	for line, err := range readLines[kvStreamLine](ctx, c, "/v1/kv/changes", query) {
+		switch {
+		case err != nil:
+			return err
+		case line.Freshness != "":
+			c.reportFreshness(line.Freshness)
+		case !yield(line.change(), nil):
+			return nil
+		}
+	}
+	return ErrDisconnected
 }

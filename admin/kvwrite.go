@@ -165,7 +165,7 @@ func (h *handler) writeKV(ctx context.Context, body *kvRequest) (_ any, err erro
 		return nil, newError(CodeBadRequest, "timeout is %v: give a positive duration", time.Duration(body.Timeout))
 	}
 	defer func() { h.logWrites(ctx, len(body.Writes), err) }()
-	kv, err := h.loadedKV()
+	kv, err := h.loadedKV(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +216,8 @@ func (h *handler) awaitMembers(ctx context.Context, members int, timeout time.Du
 
 // logWrites logs neither keys nor values, which may be large or secret. Services write often, so a success is for debugging.
 func (h *handler) logWrites(ctx context.Context, writes int, err error) {
-	if err != nil || h.Logger.Enabled(ctx, slog.LevelDebug) {
+	isFailure := err != nil && !errors.Is(err, clusterstate.ErrNotLoaded) // clients repeat such a write until it succeeds
+	if isFailure || h.Logger.Enabled(ctx, slog.LevelDebug) {
 		h.logChange("kv", map[string]int{"writes": writes}, err)
 	}
 }

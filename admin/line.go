@@ -23,6 +23,8 @@ type topologyLine struct {
 	Live       int       `json:"live"`
 	Gone       int       `json:"gone"`
 	Full       bool      `json:"full"`
+	// Freshness is omitted if the view is current.
+	Freshness hearsay.Freshness `json:"freshness,omitzero"`
 	// Changed contains the members. The other lists contain node IDs of members in
 	// Changed.
 	Changed []hearsay.Member `json:"changed"`
@@ -56,7 +58,8 @@ type changedLine struct {
 
 type listedLine struct {
 	header
-	Members []Member `json:"members"`
+	Members   []Member          `json:"members"`
+	Freshness hearsay.Freshness `json:"freshness,omitzero"`
 }
 
 type convergedLine struct {
@@ -160,7 +163,7 @@ func lineOf(at time.Time, event hearsay.Event) any {
 	case MemberChanged:
 		return changedLine{named("member_changed"), e}
 	case changes.List:
-		return listedLine{named("members_listed"), e.Members}
+		return listedLine{named("members_listed"), e.Members, e.Freshness}
 	case hearsay.Converged:
 		return convergedLine{named("converged"), e.Version, hash(e.Hash), e.Members}
 	case hearsay.Isolated:
@@ -204,7 +207,7 @@ func topologyOf(h header, e hearsay.TopologyUpdated) topologyLine {
 	}
 	return topologyLine{
 		header: h, Version: e.View.Version, Hash: hash(e.View.Hash), Self: e.View.Self, ObservedAt: e.View.ObservedAt,
-		Live: e.View.Len(), Gone: gone, Full: e.Full, Changed: e.Changed,
+		Live: e.View.Len(), Gone: gone, Full: e.Full, Freshness: e.View.Freshness, Changed: e.Changed,
 		Joined: idsOf(e.Joined), Restarted: idsOf(e.Restarted), Left: idsOf(e.Left), Dead: idsOf(e.Dead), Quarantines: e.View.Quarantines, Quarantined: e.Quarantined,
 	}
 }
@@ -226,7 +229,7 @@ func (l topologyLine) event() (hearsay.Event, error) {
 		}
 	}
 	e := hearsay.TopologyUpdated{
-		View: &hearsay.View{Version: l.Version, Hash: uint64(l.Hash), Self: l.Self, ObservedAt: l.ObservedAt, Quarantines: l.Quarantines},
+		View: &hearsay.View{Version: l.Version, Hash: uint64(l.Hash), Self: l.Self, ObservedAt: l.ObservedAt, Quarantines: l.Quarantines, Freshness: l.Freshness},
 		Full: l.Full, Changed: l.Changed, Quarantined: l.Quarantined,
 	}
 	for _, m := range l.Changed {
@@ -252,7 +255,9 @@ func (l healthLine) event() (hearsay.Event, error) {
 
 func (l changedLine) event() (hearsay.Event, error) { return l.MemberChanged, nil }
 
-func (l listedLine) event() (hearsay.Event, error) { return changes.List{Members: l.Members}, nil }
+func (l listedLine) event() (hearsay.Event, error) {
+	return changes.List{Members: l.Members, Freshness: l.Freshness}, nil
+}
 
 func (l convergedLine) event() (hearsay.Event, error) {
 	return hearsay.Converged{Version: l.Version, Hash: uint64(l.Hash), Members: l.Members, At: l.At}, nil

@@ -43,6 +43,7 @@ type memberList struct {
 	Hash        hash                 `json:"hash"`
 	Self        string               `json:"self"`
 	ObservedAt  time.Time            `json:"observed_at"`
+	Freshness   hearsay.Freshness    `json:"freshness,omitzero"`
 	Members     []Member             `json:"members"`
 	Gone        []Member             `json:"gone,omitempty"`
 	Quarantines []hearsay.Quarantine `json:"quarantines,omitempty"`
@@ -54,14 +55,24 @@ func (h *handler) members(r *http.Request) (any, error) {
 		return nil, newError(CodeBadRequest, "invalid filter: %v", err)
 	}
 	view := h.node.View()
+	listed := view
+	if !filter.IsDiagnostic() {
+		if view, err = h.knownView(r.Context()); err != nil {
+			return nil, err
+		}
+		listed = view.LastGood()
+	}
 	return memberList{
 		Version: view.Version, Hash: hash(view.Hash), Self: view.Self, ObservedAt: view.ObservedAt, Quarantines: view.Quarantines,
-		Members: members.Select(h.node, view.Members(), filter), Gone: members.Select(h.node, view.Gone(), filter),
+		Freshness: view.Freshness, Members: members.Select(h.node, listed.Members(), filter), Gone: members.Select(h.node, listed.Gone(), filter),
 	}, nil
 }
 
 // FindMembers returns the members that match a filter, with their metadata: the live ones, and then those that are gone.
 // With a node of an earlier version, the error has CodeNotFound.
+//
+// While the node's view is pending, the error has CodePending. While it is stale, the members are those of View.LastGood.
+// Neither applies to an empty filter, or to one whose statuses do not include up.
 func (c *Client) FindMembers(ctx context.Context, filter Filter) ([]Member, error) {
 	if err := filter.Check(); err != nil {
 		return nil, newError(CodeBadRequest, "invalid filter: %v", err)

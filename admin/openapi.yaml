@@ -8,6 +8,8 @@ info:
     The agent refuses unknown fields and parameters. Later versions can add fields, events and codes to answers, so ignore
     those that you do not know. HEAD works wherever GET does.
 
+    While the view of the node is not current, answers have the header `Hearsay-Freshness`, with `pending` or `stale`.
+
     Each operation has two extensions. `x-read-only` tells whether the read-only address serves it. `x-errors` has its
     error codes, besides those of `x-common-errors`.
 servers:
@@ -22,9 +24,11 @@ paths:
     get:
       operationId: listMembers
       summary: List the members, with their addresses and metadata
-      description: A member must match all parameters.
+      description: |
+        A member must match all parameters. While the view is pending, the request fails. While it is stale, the answer has
+        the last good members. Without parameters, or with statuses that do not include up, it always has the view as it is.
       x-read-only: true
-      x-errors: []
+      x-errors: [pending, ended, refused]
       parameters:
         - {name: role, in: query, description: It has all these roles., schema: {$ref: "#/components/schemas/Texts"}}
         - {name: label, in: query, description: "It has all these labels: NAME=VALUE, or NAME for any value.", schema: {$ref: "#/components/schemas/Texts"}}
@@ -235,7 +239,7 @@ paths:
       x-read-only: true
       x-errors: [busy]
       parameters:
-        - {name: members, in: query, description: The second line is the event members_listed., schema: {type: boolean}}
+        - {name: members, in: query, description: The second line is the event members_listed. No line comes while the view is pending., schema: {type: boolean}}
       responses:
         "200":
           description: A stream. The schema is that of each line. The first one is a full topology_updated.
@@ -250,7 +254,7 @@ paths:
       operationId: getOwners
       summary: Find the owners of a key, and whether this node holds it
       x-read-only: true
-      x-errors: [unknown_placement, ended, refused, timeout]
+      x-errors: [pending, unknown_placement, ended, refused, timeout]
       parameters:
         - {name: key, in: query, required: true, allowEmptyValue: true, description: "Any bytes, percent-encoded.", schema: {type: string}}
         - {name: placement, in: query, description: The name of the placement., schema: {type: string, default: ""}}
@@ -271,6 +275,7 @@ paths:
                   holds: {description: This node holds the key. It is false for a placement that is not in the agent's configuration., type: boolean}
                   fence: {description: "The fencing token, which rises with each change of the holder. 0 unless holds is true.", type: integer, format: int64}
                   valid_seconds: {description: "For how long no other member holds the key, counted from before the request. 0 unless holds is true.", type: number}
+                  freshness: {$ref: "#/components/schemas/Freshness"}
               example:
                 {name: jobs, epoch: 70d94fed7b21e1c4, shard: 1, shards: 4, holds: true, fence: 1798279984221, valid_seconds: 0.5,
                  owners: [{id: n1, generation: 1.64b98b18, status: up, incarnation: 0, version: 1, services: [{name: http, address: "127.0.0.1:8080"}]}]}
@@ -281,7 +286,7 @@ paths:
       operationId: listPlacements
       summary: List the owners of all shards
       x-read-only: true
-      x-errors: [ended, refused, timeout]
+      x-errors: [pending, ended, refused, timeout]
       responses:
         "200":
           description: The placements, sorted by name.
@@ -300,6 +305,7 @@ paths:
                         name: {type: string}
                         epoch: {$ref: "#/components/schemas/Hash", description: Equal epochs mean equal owners.}
                         owners: {description: "The IDs of the owners of each shard, the first owner first.", type: array, items: {$ref: "#/components/schemas/TextsOrNull"}}
+                        freshness: {$ref: "#/components/schemas/Freshness"}
               example: {placements: [{name: jobs, epoch: 70d94fed7b21e1c4, owners: [[n1], [n1], [n2], [n2]]}]}
         default: {$ref: "#/components/responses/Error"}
 
@@ -353,7 +359,9 @@ paths:
       summary: Follow values and counters
       x-read-only: true
       x-errors: [no_kv, not_loaded, ended, refused, busy]
-      parameters: [{$ref: "#/components/parameters/prefix"}]
+      parameters:
+        - $ref: "#/components/parameters/prefix"
+        - {name: freshness, in: query, description: "After complete, a line has the freshness of the view, and another one each change of it.", schema: {type: boolean}}
       responses:
         "200":
           description: A stream. The schema is that of each line. The present entries come first, then complete, and then the changes.
@@ -364,6 +372,7 @@ paths:
                   - $ref: "#/components/schemas/Entry"
                   - {type: object, required: [key, removed], properties: {key: {type: string}, removed: {const: true}}}
                   - {type: object, required: [complete], properties: {complete: {const: true}}}
+                  - {type: object, required: [freshness], properties: {freshness: {$ref: "#/components/schemas/Freshness"}}}
               example: {key: signups, counter: 2}
         default: {$ref: "#/components/responses/Error"}
 
@@ -529,6 +538,7 @@ paths:
     get:
       operationId: getMemberState
       summary: Read the replicated state of a member, as it is encoded
+      description: The annex of a placement is left out, because it has a secret.
       x-read-only: true
       x-errors: [unknown_member, ended, refused, timeout]
       parameters: [{name: member, in: query, required: true, description: A node ID., schema: {type: string}}]
@@ -686,9 +696,11 @@ paths:
     post:
       operationId: leave
       summary: Leave the cluster, and end the agent
-      description: An agent with placements first passes its keys on. The leave continues if the client disconnects.
+      description: |
+        The node drains for up to half of the timeout, leaves and ends, as after SIGTERM. The leave continues if the client
+        disconnects. If no other member has taken the last writes, the error is unconfirmed, and the node has ended too.
       x-read-only: false
-      x-errors: [ended, refused, timeout]
+      x-errors: [ended, refused, timeout, unconfirmed]
       requestBody:
         required: true
         content:
@@ -752,6 +764,7 @@ components:
         - {const: bad_host, x-status: 421, description: "Over TCP, the header Host names another host."}
         - {const: refused, x-status: 422, description: "The node has refused the request, and changed nothing."}
         - {const: no_kv, x-status: 501, description: The agent runs without -kv.}
+        - {const: pending, x-status: 503, description: The node does not know its cluster yet. Try again later.}
         - {const: not_loaded, x-status: 503, description: The agent has not loaded the cluster state yet. Try again later.}
         - {const: busy, x-status: 503, description: "Too many requests wait, or too many read streams. Try again later."}
         - {const: timeout, x-status: 504, description: The node has not finished in time. It may still make the change.}
@@ -772,6 +785,10 @@ components:
     Generation: {description: "Names one run of a member, such as 1.64b98b18. It changes when the member restarts.", type: string}
     MemberStatus: {type: string, enum: [unknown, joining, up, suspect, leaving, dead, removed]}
     Health: {type: string, enum: [unreported, healthy, degraded, unhealthy]}
+    Freshness:
+      description: A pending node does not know its cluster yet, and a stale one gives its last good answers. A missing field means current.
+      type: string
+      enum: [current, pending, stale]
 
     Endpoints:
       description: Where a member receives the gossip.
@@ -804,6 +821,7 @@ components:
         wire_max: {description: The newest one., type: integer}
         accusers: {$ref: "#/components/schemas/Texts", description: Up to 7 members that get no answer from it.}
         evidence: {description: What the accusers have found at its address., type: string, enum: [no_answer, closed_port, other_node]}
+        returning: {description: It is dead only because it delays its return. Calls and cluster state reach it., type: boolean}
 
     DescribedMember:
       $ref: "#/components/schemas/Member"
@@ -831,6 +849,7 @@ components:
         hash: {$ref: "#/components/schemas/Hash", description: Two nodes with the same hash show the same live members.}
         self: {description: The ID of this node., type: string}
         observed_at: {$ref: "#/components/schemas/Time"}
+        freshness: {$ref: "#/components/schemas/Freshness"}
         quarantines:
           type: array
           items:
@@ -873,6 +892,7 @@ components:
           required: [members]
           properties:
             event: {const: members_listed}
+            freshness: {$ref: "#/components/schemas/Freshness"}
             members: {type: array, items: {$ref: "#/components/schemas/DescribedMember"}}
         - description: A member has changed. A slow reader gets the net change, and loses none.
           required: [changes, member]

@@ -26,12 +26,17 @@ type Ownership struct {
 	// the request. Both are 0 unless Holds is true. See placement.Shards.Promise.
 	Fence        uint64  `json:"fence"`
 	ValidSeconds float64 `json:"valid_seconds"`
+	// Freshness is stale if the owners may have changed without the node's knowledge. Holds is reliable in any case.
+	Freshness hearsay.Freshness `json:"freshness,omitzero"`
 }
 
 func (h *handler) owners(r *http.Request) (any, error) {
 	query := r.URL.Query()
 	if !query.Has("key") {
 		return nil, newError(CodeBadRequest, "key is missing: give ?key=KEY, which may be empty")
+	}
+	if _, err := h.knownView(r.Context()); err != nil {
+		return nil, err
 	}
 	name := query.Get("placement")
 	table, err := h.table(r.Context(), name)
@@ -42,8 +47,9 @@ func (h *handler) owners(r *http.Request) (any, error) {
 		Name: name, Epoch: epochOf(table), Shard: table.ShardOf([]byte(query.Get("key"))), Shards: table.Shards(), Owners: []hearsay.Member{},
 	}
 	view := h.node.View()
+	o.Freshness = view.Freshness
 	for _, id := range table.OwnersOf(o.Shard) {
-		m, _ := view.Get(id)
+		m, _ := view.LastGood().Get(id)
 		m.ID = id // the view can be newer than the table
 		o.Owners = append(o.Owners, m)
 	}
@@ -55,7 +61,7 @@ func (h *handler) owners(r *http.Request) (any, error) {
 }
 
 // Owners returns the owners of a key in a placement, and whether the node holds it. With a node of an earlier version, the
-// error has CodeNotFound.
+// error has CodeNotFound. While the node's view is pending, it has CodePending.
 func (c *Client) Owners(ctx context.Context, placement string, key []byte) (Ownership, error) {
 	var o Ownership
 	err := c.get(ctx, "/v1/owners", url.Values{"placement": {placement}, "key": {string(key)}}, &o)

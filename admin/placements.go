@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -17,6 +18,8 @@ type Placement struct {
 	Epoch string `json:"epoch"`
 	// Owners has the node IDs of the owners of each shard, the first owner first.
 	Owners [][]string `json:"owners"`
+	// Freshness is stale if the owners may have changed without the node's knowledge.
+	Freshness hearsay.Freshness `json:"freshness,omitzero"`
 }
 
 // placementList is the answer of /v1/placements.
@@ -31,7 +34,7 @@ func (h *handler) tables(ctx context.Context) (map[string]*placement.Table, erro
 		return nil, err
 	}
 	for name, own := range h.Placements.all() {
-		tables[name] = own.Table()
+		tables[name] = own.LastGoodTable()
 	}
 	return tables, nil
 }
@@ -39,7 +42,7 @@ func (h *handler) tables(ctx context.Context) (map[string]*placement.Table, erro
 // table returns the owners of one placement. It computes them only if the node has not opened the placement.
 func (h *handler) table(ctx context.Context, name string) (*placement.Table, error) {
 	if own := h.Placements.all()[name]; own != nil {
-		return own.Table(), h.node.Err()
+		return own.LastGoodTable(), h.node.Err()
 	}
 	tables, err := h.tables(ctx)
 	if err == nil && tables[name] == nil {
@@ -52,13 +55,17 @@ func (h *handler) table(ctx context.Context, name string) (*placement.Table, err
 func epochOf(table *placement.Table) string { return fmt.Sprintf("%016x", table.Epoch()) }
 
 func (h *handler) placements(r *http.Request) (any, error) {
+	view, err := h.knownView(r.Context())
+	if err != nil {
+		return nil, err
+	}
 	tables, err := h.tables(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	list := placementList{Placements: []Placement{}}
 	for _, name := range slices.Sorted(maps.Keys(tables)) {
-		p := Placement{Name: name, Epoch: epochOf(tables[name])}
+		p := Placement{Name: name, Epoch: epochOf(tables[name]), Freshness: view.Freshness}
 		for shard := range tables[name].Shards() {
 			p.Owners = append(p.Owners, tables[name].OwnersOf(shard))
 		}
@@ -68,7 +75,7 @@ func (h *handler) placements(r *http.Request) (any, error) {
 }
 
 // Placements returns the owners of the shards of all placements in the cluster; see
-// placement.Inspect.
+// placement.Inspect. While the node's view is pending, the error has CodePending.
 func (c *Client) Placements(ctx context.Context) ([]Placement, error) {
 	var list placementList
 	err := c.get(ctx, "/v1/placements", nil, &list)

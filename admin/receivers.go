@@ -16,12 +16,12 @@ func init() { httpStatuses[CodeNoMatch] = http.StatusNotFound }
 
 // Receivers selects the members of a call, and limits its time.
 type Receivers struct {
-	// Members has their IDs. nil stands for all live members. An empty list is refused.
+	// Members has their IDs. nil stands for all live or returning members. An empty list is refused.
 	Members []string
 	// Timeout is the time after which the node answers for members that have not. It should end before
 	// the context of the request does. 0 is no limit; see Method.CallEach.
 	Timeout time.Duration
-	// Filter keeps only those of Members that are live and meet it. If there is none, the error has CodeNoMatch. A
+	// Filter keeps only those of Members that are live or returning, and meet it. If there is none, the error has CodeNoMatch. A
 	// node of an earlier version refuses a filter with CodeBadRequest.
 	Filter Filter
 }
@@ -75,16 +75,18 @@ func (h *handler) beginCall(ctx context.Context, to *receivers) (_ context.Conte
 	return ctx, end, nil
 }
 
-// applyFilter sets the members of a call to those that meet its filter.
+// applyFilter sets the members of a call to those that meet its filter. Unless the call only names members, it first
+// waits until the node knows its cluster. Those that a stale node has lost stay receivers, so their answers are failures.
 func (h *handler) applyFilter(ctx context.Context, to *receivers) error {
-	if to.Filter.IsZero() {
+	if to.Filter.IsZero() && to.Members != nil {
 		return nil
 	}
-	if err := h.node.WaitJoined(ctx); err != nil { // before, the node knows only itself
+	view, err := h.awaitKnownView(ctx)
+	if err != nil || to.Filter.IsZero() {
 		return err
 	}
 	var ids []string
-	for _, m := range members.Select(h.node, h.node.Members(), to.Filter) {
+	for _, m := range members.Select(h.node, members.Callable(view.LastGood()), to.Filter) {
 		if to.Members == nil || slices.Contains(to.Members, m.ID) {
 			ids = append(ids, m.ID)
 		}
@@ -96,6 +98,7 @@ func (h *handler) applyFilter(ctx context.Context, to *receivers) error {
 		}
 		return newError(CodeNoMatch, "no live member%s has %v, so nobody was called: hearsay members lists the members", among, to.Filter)
 	}
+	slices.Sort(ids)
 	to.Members = ids
 	return nil
 }

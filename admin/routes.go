@@ -47,7 +47,7 @@ func init() {
 	reading(http.MethodGet, "/v1/open-calls", get((*handler).openCalls))
 	reading(http.MethodGet, "/v1/round-trips", get((*handler).roundTrips))
 	reading(http.MethodGet, "/v1/kv", endpoint{parameters: []string{"key", "prefix"}, serve: (*handler).serveKV})
-	reading(http.MethodGet, "/v1/kv/changes", kvLines((*handler).writeChanges, "prefix"))
+	reading(http.MethodGet, "/v1/kv/changes", kvLines((*handler).writeChanges, "prefix", "freshness"))
 	reading(http.MethodGet, "/v1/kv/export", kvLines((*handler).writeExport))
 	reading(http.MethodPost, "/v1/converge", post("", (*handler).converge))
 

@@ -95,11 +95,13 @@ func nodeCommand(h host, c *cobra.Command, run func(ctx context.Context, node *a
 	return c
 }
 
-// withRemedy adds the remedy to an error of a client.
+// withRemedy adds the remedy or the exit code to an error of a client.
 func withRemedy(address string, err error) error {
 	switch refusal, isRefused := errors.AsType[*admin.Error](err); {
 	case isRefused && refusal.Code == admin.CodeNotFound:
 		return fmt.Errorf("the node runs an earlier version of hearsay, without this command: upgrade it, or use hearsay status\n%w", err)
+	case isNotYet(err):
+		return &codeError{exitNotJoined, err.Error()}
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w\nonly the user of the node's process may connect: run this command as that user, or as a user in the agent's -admin-group", err)
 	case errors.Is(err, admin.ErrUnreachable):

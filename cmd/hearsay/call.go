@@ -19,6 +19,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 )
 
 const (
@@ -99,6 +100,7 @@ func (c *call) run(ctx context.Context, operands []string) (err error) {
 		return err
 	}
 	defer c.node.Close()
+	c.node.OnFreshness = noteStaleness(c.command.ErrOrStderr())
 	if len(operands) > 1 {
 		if c.input, c.isPiped = operands[1], operands[1] == "-"; c.isPiped {
 			if c.input, err = readInput(ctx, c.command.InOrStdin(), fmt.Sprint("a call at most ", hearsay.MaxCallBytes)); err != nil {
@@ -122,7 +124,7 @@ func (c *call) run(ctx context.Context, operands []string) (err error) {
 	case errors.Is(err, hearsay.ErrObserver):
 		return errors.New("the node is an observer, and only members can call: give the address of a member's admin API with -admin")
 	case errors.Is(err, context.DeadlineExceeded): // only the node's refusal matches: ctx has another cause
-		return fmt.Errorf("the node has not joined a cluster, or is too busy to call: hearsay status shows the cause\n%w", err)
+		return fmt.Errorf("the node has not joined a cluster, still waits for members, or is too busy to call: hearsay status shows the cause\n%w", err)
 	}
 	return withRemedy(c.address, err)
 }
@@ -148,9 +150,15 @@ func readInput(ctx context.Context, r io.Reader, limit string) (string, error) {
 }
 
 // describe asks the members for a method, or for all. It takes a quarter of -timeout at most, so that a
-// crashed member leaves time to call the others.
+// crashed member leaves time to call the others. It asks again if the node did not know its cluster in that time.
 func (c *call) describe(ctx context.Context, method string, members []string) (admin.Methods, error) {
-	return c.node.Methods(ctx, method, admin.Receivers{Members: members, Filter: c.filter, Timeout: max(c.timeout/4, 1)})
+	const attempts = 3 // the last quarter is for the call
+	for attempt := 1; ; attempt++ {
+		found, err := c.node.Methods(ctx, method, admin.Receivers{Members: members, Filter: c.filter, Timeout: max(c.timeout/4, 1)})
+		if refusal, ok := errors.AsType[*admin.Error](err); !ok || refusal.Code != admin.CodeTimeout || attempt == attempts {
+			return found, err
+		}
+	}
 }
 
 // list prints the methods, or the messages of one.
@@ -510,7 +518,7 @@ func (c *call) completeMethod(command *cobra.Command, operands []string, _ strin
 func (c *call) completeMember(command *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	return c.complete(command.Context(), func(ctx context.Context, node *admin.Client) (ids []string) {
 		if view, err := node.Members(ctx); err == nil {
-			for m := range view.Members() {
+			for m := range members.Callable(view) {
 				ids = append(ids, m.ID)
 			}
 		}

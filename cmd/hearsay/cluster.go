@@ -45,7 +45,7 @@ the default. The flags for observers then have no effect.
 
 With -config, the command joins the cluster as an observer. No node needs an admin API.
 FILE is the configuration file of any node of the cluster. That node may be running: the
-observer has its own node ID and port, and does not use the node's state file. Members
+observer has its own node ID and port, and does not use the node's files. Members
 neither list nor probe the observer. It contacts the seeds in FILE and the node itself.
 HEARSAY_ variables override FILE, as they do for a node.
 
@@ -111,7 +111,7 @@ func (c *clusterFlags) configuration(environ []string) (hearsay.Config, error) {
 func (c *clusterFlags) makeObserver(s *config.Settings, networks []string) {
 	node := &s.Node
 	node.Seeds = slices.Concat(node.Seeds, withPorts(c.seeds), nodeAddresses(s, networks))
-	node.NodeID, node.Observer, node.StateFile = c.id, true, ""
+	node.NodeID, node.Observer, node.StateFile, node.DataDir = c.id, true, "", ""
 	node.Roles, node.Labels, node.AppVersion, node.Services = nil, nil, "", nil
 	node.Advertise, node.AdvertiseBy = netip.AddrPort{}, nil // they are the addresses of the node
 	s.UDP.Listen, s.QUIC.Listen = c.host.observerAddress(s.UDP.Listen), c.host.observerAddress(s.QUIC.Listen)

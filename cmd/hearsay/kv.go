@@ -19,7 +19,10 @@ value, which has any bytes, or a counter.
 
 Reads are answered by the agent alone, so they can miss the latest writes of other members.
 There are no locks and no compare-and-set: if two members set a key at the same time, one
-value wins on all of them. Put -- before a key or value that begins with a dash.`,
+value wins on all of them. Put -- before a key or value that begins with a dash.
+
+Each command waits for up to -timeout until the agent has loaded the state. While the agent's
+view is stale, the commands use the state that it has, and say so on standard error.`,
 		Example: `  hearsay kv set ban/10.0.0.7 abuse -for 1h -wait all
   hearsay kv get ban/10.0.0.7
   hearsay kv list ban/`,
@@ -42,8 +45,6 @@ func kvError(err error) error {
 	switch refusal.Code {
 	case admin.CodeNotFound:
 		return errors.New("the node runs an earlier version of hearsay, without cluster state: upgrade it, and start it with -kv")
-	case admin.CodeNotLoaded:
-		return &codeError{exitNotJoined, err.Error()}
 	case admin.CodeTooFew, admin.CodeUnconfirmed:
 		return &codeError{exitNotConverged, err.Error()}
 	}

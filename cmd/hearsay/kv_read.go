@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,7 +22,7 @@ const kvEntryFields = "key, and counter, or value (base64 if it is not UTF-8) an
 
 func kvGetCommand(h host) *cobra.Command {
 	var asJSON bool
-	c := nodeCommand(h, &cobra.Command{
+	c := queryCommand(h, &cobra.Command{
 		Use:   "get KEY",
 		Short: "Print the value or counter of a key",
 		Long: `get prints the value of a key, or the sum of a counter. A pipe or a file gets the exact bytes
@@ -77,7 +78,7 @@ func printValue(w io.Writer, e admin.KVEntry, toTerminal bool) (err error) {
 
 func kvListCommand(h host) *cobra.Command {
 	var asJSON bool
-	c := nodeCommand(h, &cobra.Command{
+	c := queryCommand(h, &cobra.Command{
 		Use:   "list [PREFIX]",
 		Short: "List the values and counters",
 		Long: `list prints one line for each key that begins with PREFIX, sorted by key. Keys and values
@@ -128,21 +129,26 @@ state. It fails when the agent ends.`,
 			defer cancel(nil)
 			silence := time.AfterFunc(f.timeout, func() { cancel(fmt.Errorf("no answer within %v", f.timeout)) })
 			defer silence.Stop()
-			for change, err := range node.KVChanges(ctx, strings.Join(operands, "")) {
-				if silence.Stop(); err == nil {
-					err = printChange(c.OutOrStdout(), change, asJSON)
+			node.OnFreshness = noteStaleness(c.ErrOrStderr())
+			err = retryWhileNotYet(ctx, time.Now().Add(f.timeout), func() error {
+				for change, err := range node.KVChanges(ctx, strings.Join(operands, "")) {
+					if err != nil {
+						return err
+					}
+					silence.Stop()
+					if err := printChange(c.OutOrStdout(), change, asJSON); err != nil {
+						return err
+					}
 				}
-				if errors.Is(err, admin.ErrDisconnected) {
-					return fmt.Errorf("the agent has ended, or the output was not read: start the command again\n%w", err)
-				}
-				if err != nil {
-					return withRemedy(f.address, kvError(err))
-				}
+				return nil
+			})
+			if errors.Is(err, admin.ErrDisconnected) {
+				return fmt.Errorf("the agent has ended, or the output was not read: start the command again\n%w", err)
 			}
 			if c.Context().Err() != nil {
 				return nil // interrupted
 			}
-			return context.Cause(ctx)
+			return cmp.Or(withRemedy(f.address, kvError(err)), context.Cause(ctx))
 		},
 	}
 	f.register(c.Flags())
@@ -169,7 +175,7 @@ func printChange(w io.Writer, change admin.KVChange, asJSON bool) error {
 }
 
 func kvExportCommand(h host) *cobra.Command {
-	return nodeCommand(h, &cobra.Command{
+	return queryCommand(h, &cobra.Command{
 		Use:   "export",
 		Short: "Print all cluster state as JSON, also that of your own schemas",
 		Long: `export prints one JSON object in each line: first the values and counters, as list -json does,

@@ -117,7 +117,12 @@ func kvWriteCommand(h host, c *cobra.Command, writesOf func(c *cobra.Command, op
 		}
 		ctx, cancel := context.WithTimeoutCause(c.Context(), limit, fmt.Errorf("not completed within %v", f.timeout))
 		defer cancel()
-		err = node.WriteKV(ctx, wait, f.timeout, writes...)
+		node.OnFreshness = noteStaleness(c.ErrOrStderr())
+		deadline := time.Now().Add(f.timeout)
+		err = retryWhileNotYet(ctx, deadline, func() error {
+			rest := max(time.Until(deadline).Round(time.Millisecond), time.Millisecond)
+			return node.WriteKV(ctx, wait, rest, writes...)
+		})
 		if _, isAnswer := errors.AsType[*admin.Error](err); err != nil && !isAnswer && !errors.Is(err, admin.ErrUnreachable) {
 			return fmt.Errorf("%w\nthe write may have happened", err)
 		}

@@ -35,11 +35,15 @@ func membersCommand(h host) *cobra.Command {
 		Use:   "members",
 		Short: "List the members, and check that all answer and have the same view",
 		Long: `members waits until all members have the same view, and lists them. -role, -label and the
-other filters select the listed members. The summary and the exit code are about all members.` + clusterHelp + answersHelp + `
+other filters select the listed members. The summary and the exit code are about all members.
+
+With a filter, it lists nothing while the node's view is pending, and the last good members while
+it is stale. Without one, or with a -status that omits up, it shows the view as it is.` + clusterHelp + answersHelp + `
 
 Exit codes: 0, all live members have the same view, and no known member is dead; 4, a
 member is dead, does not answer, or has another view; 5, the node at -admin is in no
-cluster; 1, another failure; 2, the command line is invalid.
+cluster, or with a filter its view is still pending; 1, another failure; 2, the command line
+is invalid.
 
 An observer may not know members that were dead before it joined. To require a number of
 members, use "hearsay wait -members N".`,
@@ -57,6 +61,9 @@ members, use "hearsay wait -members N".`,
 			}
 			if err != nil {
 				return err
+			}
+			if found.isLastGood {
+				fmt.Fprintln(c.ErrOrStderr(), staleNote)
 			}
 			if asJSON {
 				err = printJSON(c.OutOrStdout(), found)
@@ -87,6 +94,8 @@ type observation struct {
 	RoundTrips map[string]time.Duration `json:"round_trips,omitzero"`
 	// Members are those members of the view that the filter selects, the live ones first.
 	Members []members.Member `json:"members"`
+	// isLastGood: the view is stale, and Members are from the last good one.
+	isLastGood bool
 	// isWide adds their metadata and services to the table.
 	isWide bool
 	// node is the source of the view.
@@ -108,15 +117,51 @@ func (c *clusterFlags) observe(ctx context.Context, filter members.Filter) (obse
 		return observation{}, err
 	}
 	defer node.Close()
+	if !filter.IsDiagnostic() {
+		waitWhilePending(converging, node)
+	}
 	found, err := c.observeAt(ctx, converging, node)
 	if err != nil {
 		return observation{}, err
 	}
 	querying, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no answer within %v", c.timeout))
 	defer cancel()
-	metadata, err := metadataAt(querying, node)
-	found.Members = selectMembers(found.View, metadata, filter)
+	err = found.findMembers(querying, node, filter)
 	return found, withRemedy(c.admin, err)
+}
+
+// waitWhilePending waits until a node knows its cluster or fails to answer, or ctx ends.
+func waitWhilePending(ctx context.Context, node source) {
+	for ctx.Err() == nil {
+		if status, err := node.Status(ctx); err != nil || status.View.Freshness != hearsay.FreshnessPending {
+			return
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(waitInterval):
+		}
+	}
+}
+
+// findMembers sets the members that a filter selects.
+func (o *observation) findMembers(ctx context.Context, node source, filter members.Filter) (err error) {
+	view := o.View
+	switch {
+	case filter.IsDiagnostic():
+	case view.Freshness == hearsay.FreshnessPending:
+		return &codeError{exitNotJoined, fmt.Sprintf("node %s does not know its cluster yet%s", word(o.node.ID), findingLines(o.Findings))}
+	case view.Freshness == hearsay.FreshnessStale:
+		o.isLastGood = true
+		if client, isRemote := node.(*admin.Client); isRemote { // the JSON of a view lacks the last good one
+			o.Members, err = client.FindMembers(ctx, filter)
+			o.Members = append([]members.Member{}, o.Members...)
+			return err
+		}
+		view = view.LastGood()
+	}
+	metadata, err := metadataAt(ctx, node)
+	o.Members = selectMembers(view, metadata, filter)
+	return err
 }
 
 // metadataAt returns a function that finds the metadata of a member, or nil. It asks a running node in a way that all
@@ -244,6 +289,9 @@ func printMembers(w io.Writer, found observation) error {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "\n%d live, %d gone; view %016x%s\n", found.View.Len(), gone, found.View.Hash, found.convergence())
+	if found.View.Freshness != hearsay.FreshnessCurrent && err == nil {
+		_, err = fmt.Fprintln(w, "the view is", freshnessText(found.View.Freshness))
+	}
 	for _, f := range found.Findings {
 		if f.Kind == diagnosis.Alone && err == nil { // its only member agrees, so no error has this finding
 			_, err = fmt.Fprintln(w, f)
@@ -254,7 +302,9 @@ func printMembers(w io.Writer, found observation) error {
 
 func printMember(w io.Writer, view *hearsay.View, m hearsay.Member) {
 	status := m.Status.String()
-	if len(m.Accusers) > 0 {
+	if m.Returning {
+		status += " (returning)"
+	} else if len(m.Accusers) > 0 {
 		status += " (by " + words(m.Accusers) + evidenceText(view, m) + ")"
 	} else if m.Status == hearsay.StatusSuspect {
 		status += " (answers again)"

@@ -11,7 +11,7 @@ import (
 )
 
 // afterRestart says what becomes of a change at run time.
-const afterRestart = "A restart undoes the change, unless the node is an agent with -changes-file."
+const afterRestart = "A restart undoes the change, unless the node is an agent with -data-dir or -changes-file."
 
 func serviceCommand(h host) *cobra.Command {
 	set := nodeCommand(h, &cobra.Command{

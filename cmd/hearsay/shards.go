@@ -17,7 +17,7 @@ import (
 
 func shardsCommand(h host) *cobra.Command {
 	var asJSON, isWide bool
-	c := nodeCommand(h, &cobra.Command{
+	c := queryCommand(h, &cobra.Command{
 		Use:   "shards [KEY]",
 		Short: "Show which members are responsible for the shards, or for a key",
 		Long: `shards lists the placements that the members of the cluster have opened, and how many shards
@@ -26,7 +26,9 @@ prints the shard and the owners of this key, the first owner first, and with -wi
 services. If the agent holds the key, it adds the fencing token, and for how long that answer is valid.
 
 Placements with a filter of their own are missing, except for the filter by a role. So are
-very large ones, unless the agent takes part in them.`,
+very large ones, unless the agent takes part in them.
+
+If the agent does not know its cluster within -timeout, the exit code is 5.`,
 		Example: `  hearsay shards
   hearsay shards user-17`,
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {

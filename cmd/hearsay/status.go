@@ -80,6 +80,9 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time, checks ...admin.Ch
 	default:
 		row("status", "%s", nodeStatus(&s.Node))
 	}
+	if s.View.Freshness != hearsay.FreshnessCurrent {
+		row("freshness", "%s", freshnessText(s.View.Freshness))
+	}
 	for _, f := range findings {
 		row("problem", "%s", f.Summary())
 		row("", "%s", f.Advice())

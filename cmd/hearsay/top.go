@@ -158,6 +158,9 @@ func (s *topScreen) frame(now time.Time) string {
 	}
 	height := cmp.Or(s.height, topHeight)
 	lines := []string{fmt.Sprintf("%d live members, view %016x of %s, %s", s.view.Len(), s.view.Hash, word(s.view.Self), now.Format("15:04:05")), countByStatus(s.view)}
+	if s.view.Freshness != hearsay.FreshnessCurrent {
+		lines = append(lines, "the view is "+freshnessText(s.view.Freshness))
+	}
 	lines = append(lines, s.problems(height/3)...)
 	changes := s.changes[max(0, len(s.changes)-height/3):]
 	lines = slices.Concat(lines, []string{""}, s.table(now, height-len(lines)-len(changes)-3), []string{""}, changes)
@@ -224,7 +227,9 @@ func (s *topScreen) table(now time.Time, height int) []string {
 			address = m.Endpoints[0].Address.String()
 		}
 		status := m.Status.String()
-		if len(m.Accusers) > 0 {
+		if m.Returning {
+			status += " (returning)"
+		} else if len(m.Accusers) > 0 {
 			status += " (by " + words(m.Accusers) + ")"
 		}
 		fmt.Fprintf(table, "\n%s\t%s\t%s\t%s\t%s\t%s", word(m.ID), status, age, healthColumn(m.Health), word(m.Zone), address)

@@ -110,6 +110,9 @@ func (c *clusterFlags) pageSource(ctx context.Context) (source livepage.Source, 
 // placementsOf reads the first owners of all shards through the admin API of a node.
 func placementsOf(ctx context.Context, client *admin.Client) ([]frame.Placement, error) {
 	placements, err := client.Placements(ctx)
+	if isNotYet(err) {
+		return nil, nil // the page shows the members and the findings meanwhile
+	}
 	var all []frame.Placement
 	for _, p := range placements {
 		first := make([]string, len(p.Owners))

@@ -26,6 +26,8 @@ type waitCondition struct {
 	clusterFlags
 	members int
 	up      []string
+	// freshness is that of the last view that the command has read.
+	freshness hearsay.Freshness
 }
 
 func waitCommand(h host) *cobra.Command {
@@ -34,8 +36,8 @@ func waitCommand(h host) *cobra.Command {
 		Use:   "wait",
 		Short: "Wait until a number of members are up and have the same view",
 		Long: `wait succeeds as soon as at least -members members are up, each -up member is one of
-them, and all live members have the same view. If the node that it asks keeps cluster state,
-it also waits until this node has loaded that.` + clusterHelp + answersHelp + `
+them, and all live members have the same view. It also waits while the view of the node that
+it asks is pending, and until this node has loaded the cluster state if it keeps that.` + clusterHelp + answersHelp + `
 
 Exit codes: 0, success; 4, not within -timeout: the error lists the missing members; 1,
 another failure; 2, the command line is invalid.`,
@@ -44,6 +46,9 @@ another failure; 2, the command line is invalid.`,
 			seen, err := w.run(c.Context())
 			if err != nil {
 				return err
+			}
+			if w.freshness == hearsay.FreshnessStale {
+				fmt.Fprintln(c.ErrOrStderr(), staleNote)
 			}
 			_, err = fmt.Fprintf(c.OutOrStdout(), "%d members have the same view\n", seen.Members)
 			return err
@@ -124,7 +129,7 @@ func (c *waitCondition) isStillMet(ctx context.Context, node source) bool {
 	return err == nil && c.isMet(view)
 }
 
-// view returns the view of a node, or an error if the node is in no cluster, is cut off, or still loads the cluster state.
+// view returns the view of a node, or an error if the node does not know its cluster, is cut off, or still loads the cluster state.
 func (c *waitCondition) view(ctx context.Context, node source) (*hearsay.View, error) {
 	status, err := node.Status(ctx)
 	if err != nil {
@@ -135,6 +140,9 @@ func (c *waitCondition) view(ctx context.Context, node source) (*hearsay.View, e
 	}
 	if isCutOff(status) {
 		return nil, fmt.Errorf("node %s: %s", word(status.Node.ID), cutOffStatus)
+	}
+	if c.freshness = status.View.Freshness; c.freshness == hearsay.FreshnessPending {
+		return nil, fmt.Errorf("node %s does not know its cluster yet", word(status.Node.ID))
 	}
 	if loaded, hasStore := clusterStateOf(status)["loaded"]; hasStore && loaded == 0 {
 		return nil, fmt.Errorf("node %s has not loaded the cluster state yet", word(status.Node.ID))

@@ -97,6 +97,8 @@ type changePrinter struct {
 	// returned is the member that became live last, until its health has changed. The
 	// line about its status contains its health.
 	returned hearsay.Member
+	// freshness is that of the last view.
+	freshness hearsay.Freshness
 }
 
 func (p *changePrinter) print(w io.Writer, e admin.Event) error {
@@ -113,7 +115,7 @@ func (p *changePrinter) print(w io.Writer, e admin.Event) error {
 func (p *changePrinter) text(event hearsay.Event) string {
 	switch e := event.(type) {
 	case hearsay.TopologyUpdated:
-		return viewText(e)
+		return p.topologyText(e)
 	case hearsay.MemberStatusChanged:
 		return p.statusText(e)
 	case hearsay.MemberHealthChanged:
@@ -169,17 +171,35 @@ func choose(condition bool, yes, no string) string {
 	return no
 }
 
+// topologyText describes a full update, a new freshness, and the members that have begun to return.
+func (p *changePrinter) topologyText(e hearsay.TopologyUpdated) string {
+	var parts, returning []string
+	if e.Full {
+		parts = append(parts, viewText(e.View))
+	}
+	for _, m := range e.Changed {
+		if m.Returning {
+			returning = append(returning, m.ID)
+		}
+	}
+	if len(returning) > 0 {
+		parts = append(parts, "returning: "+someWords(returning))
+	}
+	if e.View.Freshness != p.freshness {
+		p.freshness = e.View.Freshness
+		parts = append(parts, "the view is "+freshnessText(p.freshness))
+	}
+	return strings.Join(parts, "; ")
+}
+
 // viewText lists the members of a full update: the first one, and one after lost events.
 // Other events report the changes that follow.
-func viewText(e hearsay.TopologyUpdated) string {
-	if !e.Full {
-		return ""
-	}
+func viewText(view *hearsay.View) string {
 	var live, dead []string
-	for m := range e.View.Members() {
+	for m := range view.Members() {
 		live = append(live, m.ID)
 	}
-	for m := range e.View.Gone() {
+	for m := range view.Gone() {
 		if m.Status == hearsay.StatusDead {
 			dead = append(dead, m.ID)
 		}

@@ -96,6 +96,7 @@ type Member struct {
 	ID         string         `json:"id"`
 	Zone       string         `json:"zone,omitempty"`
 	Status     hearsay.Status `json:"status"`
+	Returning  bool           `json:"returning,omitempty"`
 	Health     hearsay.Health `json:"health,omitempty"`
 	Accusers   []string       `json:"accusers,omitempty"`
 	Address    string         `json:"address,omitempty"`
@@ -245,6 +246,7 @@ func memberOf(id string, views []*hearsay.View) Member {
 	}
 	slices.Sort(accusers)
 	m := Member{ID: id, Zone: best.Zone, Status: best.Status, Health: best.Health, Accusers: slices.Compact(accusers), Generation: best.Generation.String(), worst: worst}
+	m.Returning = best.Returning
 	if len(best.Endpoints) > 0 {
 		m.Address = best.Endpoints[0].Network + " " + best.Endpoints[0].Address.String()
 	}
