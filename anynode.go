@@ -23,7 +23,7 @@ import (
 // A simulated node differs in a few details. Its contexts have no Deadline. A panic in a handler ends the simulation. And
 // when its process has ended, Go does nothing, Joined is false, and Generation is 0.
 //
-// Later versions may add methods. To wrap a node, embed this interface.
+// To wrap a node, embed this interface. [RuntimeOf] has what else a library needs, such as random numbers.
 type AnyNode interface {
 	// ID returns the node ID.
 	ID() string
@@ -56,7 +56,7 @@ type AnyNode interface {
 	// WaitConverged waits until all live members have every change that this node has seen.
 	WaitConverged(ctx context.Context) (Converged, error)
 
-	// AttachReplica is for [Attach].
+	// AttachReplica is for [Attach] and [RuntimeOf].
 	AttachReplica(r Replica) (Replica, error)
 	// Metadata returns the replica with the roles, labels and health of all members.
 	Metadata() *MetadataReplica
@@ -89,7 +89,7 @@ type AnyNode interface {
 	Drain(ctx context.Context) error
 	// OnDrain adds the handover of a library to those that Drain waits for.
 	OnDrain(wait func(ctx context.Context) error) (remove func())
-	// LeaveAndWait finishes the node's calls, announces that it leaves, and ends it.
+	// LeaveAndWait finishes the node's calls, runs the steps of its libraries, announces that it leaves, and ends it.
 	LeaveAndWait(ctx context.Context) error
 	// Err returns the reason for the end of the node, or nil while it runs.
 	Err() error

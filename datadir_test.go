@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
@@ -68,7 +68,7 @@ func requireMissing(t *testing.T, path string) {
 }
 
 func TestDataDirHasTheStateFile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		cfg := dirConfig(t, "a", filepath.Join(t.TempDir(), "lib", "hearsay")+"/")
 		if err := cfg.CheckFiles(); err != nil {
 			t.Fatal(err)
@@ -96,7 +96,7 @@ func TestDataDirHasTheStateFile(t *testing.T) {
 
 func TestStateFileOfAClonedImageIsSetAside(t *testing.T) {
 	for _, clone := range []struct{ id, cluster string }{{"b", "test"}, {"a", "prod"}} {
-		synctest.Test(t, func(t *testing.T) {
+		testenv.Virtual(t, func(t *testing.T) {
 			cfg := dirConfig(t, "a", "")
 			cfg.StateFile = filepath.Join(t.TempDir(), "state")
 			aside := cfg.StateFile + ".foreign"
@@ -126,9 +126,9 @@ func TestStateFileOfAClonedImageIsSetAside(t *testing.T) {
 
 func TestRunningNodeKeepsItsDataDir(t *testing.T) {
 	if runtime.GOOS == "windows" {
-		t.Skip("the state file has no lock there")
+		testenv.NotApplicable(t, "the state file has no lock there")
 	}
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		dir := t.TempDir()
 		other := dirConfig(t, "b", dir)
 		failing := other
@@ -164,7 +164,7 @@ func TestWriteKeepsTheFileOfANodeWithoutALock(t *testing.T) {
 
 func TestFullDiskDoesNotStopTheStart(t *testing.T) {
 	if runtime.GOOS == "windows" {
-		t.Skip("a full disk has another error there")
+		testenv.NotApplicable(t, "a full disk has another error there")
 	}
 	var hasSpace atomic.Bool
 	mkdirAll = func(dir string, mode fs.FileMode) error {
@@ -174,7 +174,7 @@ func TestFullDiskDoesNotStopTheStart(t *testing.T) {
 		return os.MkdirAll(dir, mode)
 	}
 	defer func() { mkdirAll = os.MkdirAll }()
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "data")
 		n := startAndSave(t, dirConfig(t, "a", dir))
 		if text := fileFindings(t, n); !strings.Contains(text, "no space") {

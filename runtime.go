@@ -60,6 +60,15 @@ func (r Runtime) Simulated() bool { return r.core.IsSimulated }
 // simulation. The directory is missing if the disk was full at the start.
 func (r Runtime) DataDir() string { return r.core.DataDir }
 
+// BeforeDrain adds a step that each [Node.Drain] runs before it reports the node as unhealthy, until remove is called. It is
+// for work that must have stopped when other members take it. Other handovers use AnyNode.OnDrain, which comes afterwards.
+func (r Runtime) BeforeDrain(step func(ctx context.Context) error) (remove func()) {
+	if r.core.Machine == nil {
+		return func() {}
+	}
+	return r.core.Machine.BeforeDrain(step)
+}
+
 // OnLeave adds a step in which a library hands over what would end with the node. [Node.Leave] runs it once, with or
 // without an earlier Drain, unless remove is called first, and returns its error.
 //

@@ -153,6 +153,12 @@ func (c *Coordinator) AnswerCall(now Instant, request *CallRequest, response []b
 	}
 }
 
+// DrainMethod makes a node that is about to leave refuse the further calls of one method, as DrainCalls does for all.
+func (c *Coordinator) DrainMethod(method uint32) {
+	c.calls.openReceiver()
+	c.calls.receiver.DrainMethod(method)
+}
+
 // DrainCalls makes the node refuse all further calls of other members, as a step before Leave. The callers learn that no
 // handler has run. It returns the time by which the callers will have fetched the present answers, unless they ask
 // again. Call it repeatedly, and Leave when that time has come and all requests are answered.
@@ -433,7 +439,8 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 	}
 	hasCall := false
 	for ; count < len(messages) && sharesEnvelope(first, &messages[count]) && d.addMessage(&messages[count].Message); count++ {
-		hasCall = hasCall || messages[count].Message.Channel != 0
+		m := &messages[count].Message
+		hasCall = hasCall || m.Channel != 0 && m.Outcome == hearsayv1.CallOutcomeUnspecified
 	}
 	if hasCall && !r.table.HasDoubt() { // this node is new, and the receiver may not have its record yet
 		d.addEntry(r.table.Self())

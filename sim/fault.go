@@ -162,14 +162,14 @@ func (n *Node) kill() {
 }
 
 // Start starts a new process on the node, which runs Options.Main. The process knows
-// nothing of earlier ones, except for the content of its Config.StateFile, if it has
+// nothing of earlier ones, except for the content of its state file, if it has
 // one. Start does nothing if the node runs.
 func (n *Node) Start() {
 	if n.Running() {
 		return
 	}
 	n.cluster.apply("start "+n.ID(), func() error {
-		return n.node.Start(n.config.StateFile != "")
+		return n.node.Start(n.hasStateFile())
 	})
 }
 
@@ -180,8 +180,8 @@ func (n *Node) Restart() {
 	n.cluster.exitCrashed()
 }
 
-// Leave starts a graceful exit. The process finishes its calls, announces the leave and ends a moment
-// later. Running reports true until then.
+// Leave starts a graceful exit. The process finishes its calls, runs the steps of its libraries, announces the leave and
+// ends a moment later. Running reports true until then. The errors of the steps go to the event log; LeaveAndWait returns them.
 func (n *Node) Leave() {
 	n.cluster.apply("leave "+n.ID(), n.node.Leave)
 }

@@ -41,10 +41,12 @@ func newNode(c *Cluster, node *sim.Node, cfg hearsay.Config) *Node {
 	node.Configure(sim.Settings{
 		Zone: cfg.Zone, Observer: cfg.Observer, Takeover: cfg.Takeover, Services: cfg.Services,
 		StartsUnhealthy: cfg.Health == hearsay.HealthUnhealthy, QuickReturn: cfg.QuickReturn,
-		LacksFile: cfg.StateFile == "" && cfg.DataDir == "",
+		LacksFile: !n.hasStateFile(),
 	})
 	return n
 }
+
+func (n *Node) hasStateFile() bool { return n.config.StateFile != "" || n.config.DataDir != "" }
 
 // ID returns the node ID.
 func (n *Node) ID() string { return n.node.ID() }

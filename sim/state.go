@@ -12,7 +12,13 @@ import (
 // process starts without state. The error matches hearsay.ErrClosed if the node does not run.
 func (n *Node) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 	if query, ok := r.(*nodecore.RuntimeQuery); ok {
-		query.Answer = &nodecore.Runtime{Machine: n.machine, Rand: n.Rand(), ProbeInterval: n.config.ProbeInterval, IsSimulated: true}
+		query.Answer = &nodecore.Runtime{
+			Machine:          n.machine,
+			Rand:             n.Rand(),
+			ProbeInterval:    n.config.ProbeInterval,
+			IsSimulated:      true,
+			SimulatedDataDir: n.config.DataDir,
+		}
 		return r, nil
 	}
 	if !n.Running() {

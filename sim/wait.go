@@ -49,7 +49,8 @@ func (n *Node) OnDrain(wait func(ctx context.Context) error) (remove func()) {
 // Leave of hearsay.Node does. It returns nil when one of them has confirmed the announcement, or if
 // no other member stays. Without a confirmation it returns an error that matches
 // hearsay.ErrLeaveUnconfirmed, after five probe intervals or when ctx ends. It sends the announcement
-// also if ctx has already ended. If the process had already ended, it returns the reason.
+// also if ctx has already ended. If the process had already ended, it returns the reason. It also returns the errors of
+// the steps of libraries.
 func (n *Node) LeaveAndWait(ctx context.Context) error {
 	f, err := n.waiting(ctx)
 	if err != nil {

@@ -5,9 +5,11 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"log/slog"
 	"net/netip"
 	"os"
 	"os/signal"
+	"syscall"
 
 	appv1 "example.test/services/gen/app/v1"
 	"github.com/hearsay-gossip/hearsay"
@@ -16,27 +18,27 @@ import (
 
 func main() {
 	id, version := flag.String("id", "n1", "node ID"), flag.String("version", "", "version to publish")
+	dataDir := flag.String("data-dir", "", "directory for the files of this node")
 	transport := udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
 	flag.TextVar(&transport.Listen, "listen", transport.Listen, "address to bind")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	node, err := hearsay.Start(ctx, hearsay.Config{NodeID: *id, Cluster: "demo", Seeds: flag.Args(), Transport: transport})
-	if err != nil {
-		log.Fatal(err)
-	}
+	cfg := hearsay.Config{NodeID: *id, Cluster: "demo", Seeds: flag.Args(), Transport: transport, DataDir: *dataDir, Logger: slog.Default()}
+	node, err := hearsay.Start(ctx, cfg)
+	check(err)
 	fmt.Println("listening at", node.LocalAddr())
 	services, err := hearsay.Attach(node, appv1.NewServiceStateReplica())
-	if err != nil {
-		log.Fatal(err)
-	}
-	if err := services.SetVersion(*version); err != nil {
-		log.Fatal(err)
-	}
-	for change := range services.Changes(ctx) { // ends on an interrupt
+	check(err)
+	check(services.SetVersion(*version))
+	for change := range services.Changes(ctx) { // ends on a signal, or with the node
 		fmt.Println(change.Member, change.Field, change.Value.Version)
 	}
-	if err := node.Leave(context.Background()); err != nil { // or the node had ended before
+	check(node.Leave(context.Background()))
+}
+
+func check(err error) {
+	if err != nil {
 		log.Fatal(err)
 	}
 }

@@ -66,6 +66,8 @@ type Receiver struct {
 	capacity             capacity
 	stall                stall
 	isDraining           bool
+	// drainedMethods are refused already before Drain.
+	drainedMethods []uint32
 	// delayedAcks holds the requests to acknowledge after ackDelay if their handler is still running, oldest first.
 	delayedAcks []delayedAck
 	// expiresAt is not after the deadline of any call that is stored with several fragments.
@@ -139,6 +141,14 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	}
 }
 
+// DrainMethod is Drain for one method.
+func (r *Receiver) DrainMethod(method uint32) { r.drainedMethods = append(r.drainedMethods, method) }
+
+// refuses reports whether new calls of a method are refused because the node leaves.
+func (r *Receiver) refuses(method uint32) bool {
+	return r.isDraining || slices.Contains(r.drainedMethods, method)
+}
+
 // sessionOf returns the session of a process, with room for a slot.
 func (r *Receiver) sessionOf(from Process, slot uint32) *session {
 	caller := r.sessions[from.Key]
@@ -167,7 +177,7 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 	case m.Channel == 0 || m.Number <= caller.lastNumbers[m.Slot]:
 		s.outcome = hearsayv1.CallOutcomeForgotten
 		return s
-	case r.isDraining:
+	case r.refuses(m.Channel):
 		return s
 	case admission == NotYet || !r.capacity.hasBytes(&caller.usage) || admission == Implemented && !r.capacity.hasPlace(&caller.usage, s.method),
 		timeout > 0 && timeout <= r.stall.longestWait(now, r.cfg.Period): // a caller that still waits sends it again
@@ -259,7 +269,10 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 	case hearsayv1.CallOutcomeRunning, hearsayv1.CallOutcomeBusy:
 		m.Run = firstFragment.bits // shows version 2
 	case hearsayv1.CallOutcomeUnimplemented:
-		m.IsOver = r.isDraining
+		m.IsOver = r.refuses(s.method)
+		if m.IsOver && !r.isDraining {
+			m.Channel = s.method // the refusal is only for this method
+		}
 	case hearsayv1.CallOutcomeDone, hearsayv1.CallOutcomeFailed:
 		if fragment > lastFragment(s.response, r.cfg.PieceBytes) {
 			m.Outcome = hearsayv1.CallOutcomeForgotten

@@ -78,7 +78,9 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 		c.addResponseFragment(d, m, Failed)
 	case m.Outcome == hearsayv1.CallOutcomeUnimplemented && m.IsOver:
 		c.end(d, Leaving, nil)
-		c.refuse(p, Leaving)
+		if m.Channel == 0 { // otherwise it still takes the calls of other methods
+			c.refuse(p, Leaving)
+		}
 	case m.Outcome == hearsayv1.CallOutcomeUnimplemented:
 		c.end(d, NoHandler, nil)
 	case now >= d.call.deadline:

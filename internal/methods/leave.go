@@ -12,28 +12,38 @@ func (h handler) isPrivate() bool { return strings.HasPrefix(h.Name, PrivatePref
 func (s *Set) NoteLeave(ctx context.Context) {
 	if j := jobOf(ctx); j != nil {
 		j.isLeaving = true
+		delete(s.awaited, j)
 	}
-	for j := range s.awaited {
-		if j.isLeaving {
-			delete(s.awaited, j)
+}
+
+// DrainPublic refuses further calls of the application's methods, and begins the wait for their running handlers.
+// Private methods still work, because libraries hand over with them.
+func (s *Set) DrainPublic() {
+	for id, h := range s.handlers {
+		if !h.isPrivate() {
+			s.coordinator.DrainMethod(id)
+		}
+	}
+	s.await(func(h handler) bool { return !h.isPrivate() })
+}
+
+// Drain begins the wait for all running handlers.
+func (s *Set) Drain() {
+	s.isDraining = true
+	s.await(func(handler) bool { return true })
+}
+
+func (s *Set) await(filter func(handler) bool) {
+	s.awaited = make(map[*Job]struct{})
+	for j := range s.running {
+		if !j.isLeaving && filter(j.handler) {
+			s.awaited[j] = struct{}{}
 		}
 	}
 }
 
-// ClosePublic returns a function that reports whether the application's handlers that run now have returned or called Leave.
-func (s *Set) ClosePublic() (haveReturned func() bool) {
-	var jobs []*Job
-	for j := range s.running {
-		if !j.handler.isPrivate() {
-			jobs = append(jobs, j)
-		}
-	}
-	return func() bool {
-		for _, j := range jobs {
-			if _, isRunning := s.running[j]; isRunning && !j.isLeaving {
-				return false
-			}
-		}
-		return true
-	}
-}
+// AwaitsHandlers reports whether a handler still runs for which DrainPublic or Drain waits.
+func (s *Set) AwaitsHandlers() bool { return len(s.awaited) > 0 }
+
+// IsDrained reports whether the handlers that ran at Drain have returned. Until then, they may need further calls.
+func (s *Set) IsDrained() bool { return s.isDraining && !s.AwaitsHandlers() }

@@ -48,8 +48,9 @@ type Set struct {
 	handlers map[uint32]handler
 	open     map[*membership.Call]openCall
 	running  map[*Job]struct{}
-	// awaited has the jobs for which a node that leaves waits. It is nil before Drain.
-	awaited map[*Job]struct{}
+	// awaited has the jobs for which a node that leaves waits. isDraining is set by Drain.
+	awaited    map[*Job]struct{}
+	isDraining bool
 }
 
 type handler struct {
@@ -196,22 +197,6 @@ func (s *Set) Answer(now membership.Instant, j *Job) {
 	delete(s.awaited, j)
 	s.coordinator.AnswerCall(now, j.request, j.response, j.hasFailed)
 }
-
-// Drain begins the wait for the running handlers. If ctx is that of a handler, that one waits for the end of the node,
-// and is left out.
-func (s *Set) Drain(ctx context.Context) {
-	if s.awaited == nil {
-		s.awaited = make(map[*Job]struct{})
-		maps.Copy(s.awaited, s.running)
-	}
-	if j := jobOf(ctx); j != nil {
-		j.isLeaving = true
-		delete(s.awaited, j)
-	}
-}
-
-// IsDrained reports whether the handlers that ran at Drain have returned. Until then, they may need further calls.
-func (s *Set) IsDrained() bool { return s.awaited != nil && len(s.awaited) == 0 }
 
 // Unfinished returns the number of the running handlers and open calls that can end before the node does.
 func (s *Set) Unfinished() (handlers, open int) {

@@ -12,7 +12,8 @@ import (
 
 // draining has what Drain waits for.
 type draining struct {
-	waits steps
+	// preparations run before the node reports that it is unhealthy, and waits afterwards.
+	preparations, waits steps
 	// whenIsolated end the waits for convergence, which an isolated node never reaches. Only the loop uses them.
 	whenIsolated []context.CancelCauseFunc
 	// votes are the waits until the others have a majority without this node. Only the loop uses them.
@@ -27,14 +28,21 @@ type voteWait struct {
 // OnDrain is that of hearsay.Node.
 func (m *Machine) OnDrain(wait Step) (remove func()) { return m.draining.waits.add(wait) }
 
+// BeforeDrain is that of hearsay.Runtime.
+func (m *Machine) BeforeDrain(step Step) (remove func()) { return m.draining.preparations.add(step) }
+
 var errIsolated = errors.New("no other member answers")
 
 // Drain is that of hearsay.Node. setHealth is the node's SetHealth.
 func (m *Machine) Drain(ctx context.Context, setHealth func(membership.Health) error) error {
-	if err := setHealth(membership.HealthUnhealthy); err != nil {
-		return m.Err() // nil for an observer, which has no work
+	if err := m.Err(); err != nil {
+		return err
 	}
-	problems := m.draining.waits.run(ctx)
+	problems := m.draining.preparations.run(ctx)
+	if err := setHealth(membership.HealthUnhealthy); err != nil {
+		return errors.Join(append(problems, m.Err())...) // the node has ended, or is an observer, which has no work
+	}
+	problems = append(problems, m.draining.waits.run(ctx)...)
 	return errors.Join(append(problems, m.waitForNewcomers(ctx), m.waitKnown(ctx))...)
 }
 

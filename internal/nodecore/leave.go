@@ -31,7 +31,6 @@ const (
 type leaving struct {
 	isBegun, isAnnounced bool
 	phase                leavePhase
-	haveHandlersReturned func() bool
 	handover             handover
 	// drainUntil limits the wait for calls before the announcement, and lingerUntil the time that callers get after it.
 	drainUntil, lingerUntil membership.Instant
@@ -46,7 +45,7 @@ func (m *Machine) BeginLeave(ctx context.Context, now membership.Instant) {
 		if l.handover.steps.isEmpty() {
 			m.finishCalls()
 		} else {
-			l.haveHandlersReturned = m.Methods.ClosePublic()
+			m.Methods.DrainPublic()
 		}
 	}
 	m.stepLeaving(now)
@@ -55,8 +54,7 @@ func (m *Machine) BeginLeave(ctx context.Context, now membership.Instant) {
 // finishCalls begins the last phase.
 func (m *Machine) finishCalls() {
 	m.leaving.phase = finishingCalls
-	m.Methods.Drain(context.Background())
-	m.Methods.NoteLeave(context.Background())
+	m.Methods.Drain()
 }
 
 // stepLeaving advances the leave, and returns when it must be called again.
@@ -64,7 +62,7 @@ func (m *Machine) stepLeaving(now membership.Instant) (next membership.Instant) 
 	switch l := &m.leaving; l.phase {
 	case awaitingHandlers:
 		callTime := max(l.drainUntil.Sub(now), 0)
-		if callTime > 0 && !l.haveHandlersReturned() {
+		if callTime > 0 && m.Methods.AwaitsHandlers() {
 			return l.drainUntil
 		}
 		l.phase = handingOver

@@ -18,13 +18,17 @@ type Runtime struct {
 	ProbeInterval time.Duration
 	DataDir       string
 	IsSimulated   bool
+	// SimulatedDataDir is Config.DataDir of a simulated node, for test packages that keep files in memory.
+	SimulatedDataDir string
 	// IsEncrypted is a function, because a transport reads its keys again while it runs.
 	IsEncrypted func() bool
 }
 
 // Scheduler has the methods of hearsay.AnyNode with which a machine runs the steps of libraries.
 type Scheduler interface {
+	// Go starts a function that can wait.
 	Go(f func())
+	// WithTimeout returns a context that ends after a time.
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
 }
 
