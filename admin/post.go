@@ -10,7 +10,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/agent/keys"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/agent/stopping"
 )
 
 // post returns the endpoint for a function with a JSON body. Each call is
@@ -148,10 +149,10 @@ type leaveRequest struct {
 	Timeout duration `json:"timeout,omitempty"`
 }
 
-// leave passes on the keys, closes the cluster state, announces the leave and ends the node. It continues if the client
+// leave drains the node, and lets it leave. It continues if the client
 // disconnects, because a node that ended without the announcement would be
 // suspected. It does not count for MaxStreams, so that other requests cannot prevent it.
-func (h *handler) leave(ctx context.Context, body *leaveRequest) (any, error) {
+func (h *handler) leave(_ context.Context, body *leaveRequest) (any, error) {
 	timeout := time.Duration(body.Timeout)
 	if timeout == 0 {
 		timeout = h.LeaveTimeout
@@ -159,19 +160,14 @@ func (h *handler) leave(ctx context.Context, body *leaveRequest) (any, error) {
 	if timeout < 0 || timeout > MaxLeaveTimeout {
 		return nil, newError(CodeBadRequest, "timeout is %v: give a duration above 0 and up to %v", timeout, MaxLeaveTimeout)
 	}
-	ctx, end := context.WithoutCancel(ctx), time.Now().Add(timeout)
-	draining, cancel := context.WithTimeout(ctx, timeout/2)
-	defer cancel()
-	keys.Stop(draining, h.node, h.Placements.all())
-	timeout = max(time.Until(end), timeout/2) // Stop can take longer
-	ctx, cancel = context.WithTimeout(ctx, timeout)
-	defer cancel()
-	if h.ClusterState != nil {
-		closing, cancel := context.WithTimeout(ctx, timeout/2) // the announcement needs time, too
-		defer cancel()
-		if err := h.ClusterState.Close(closing); err != nil {
-			h.Logger.Warn("cluster state closed with an error", "node", h.node.ID(), "error", err)
-		}
+	var err error
+	if agent, ok := h.Agent.(leavingAgent); ok {
+		err = agent.Leave(timeout)
+	} else {
+		err = stopping.Stop(h.node, timeout)
 	}
-	return empty{}, h.node.Leave(ctx)
+	if errors.Is(err, clusterstate.ErrUnconfirmed) {
+		return nil, newError(CodeUnconfirmed, "the node has ended, and its last writes may be lost: %v", err)
+	}
+	return empty{}, err
 }

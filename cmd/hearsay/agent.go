@@ -66,8 +66,8 @@ accept other hosts at port 7946, give -key FILE, with the same file on all nodes
 keygen -file FILE" creates it. -insecure accepts other hosts in plaintext instead.
 
 The agent logs to standard error and runs until it has left the cluster. "hearsay leave", an
-interrupt or SIGTERM make it announce the leave and end. A second signal ends it at once,
-but has no effect within a second of the first.
+interrupt or SIGTERM make it drain, hand over its keys and cluster state, announce the leave
+and end. A second signal ends it at once, but has no effect within a second of the first.
 
 SIGHUP and "hearsay reload" make it apply the services, labels, roles, checks and -on-event
 programs of its configuration again. It reloads changed files of keys and certificates by itself.
@@ -79,12 +79,10 @@ has loaded the state of the other members. With -kv-file, the state survives a s
 
 Exit codes:
   0   the node has left
-  1   it could not start or continue, or no member has confirmed the leave
+  1   it could not start or continue, no member has confirmed the leave, or writes may be lost
   2   the command line is invalid, or the agent has crashed
   3   another process uses the node ID: do not restart the agent
-  78  the configuration is invalid: correct it before you restart the agent
-
-"hearsay leave" and SIGTERM give code 0 when a member has confirmed the leave.`,
+  78  the configuration is invalid: correct it before you restart the agent`,
 		Example: `  hearsay agent
   hearsay agent -join seed-1.example.com -key /etc/hearsay/keys
   hearsay agent -config node.yaml -kv -kv-file /var/lib/hearsay/kv.db
@@ -136,7 +134,7 @@ func (a *agent) register(flags *pflag.FlagSet) {
 		a.logLevel.Set(level)
 		return err
 	})
-	durationVar(flags, &a.leaveTimeout, "leave-timeout", admin.DefaultLeaveTimeout, "the maximum `time` to announce the leave")
+	durationVar(flags, &a.leaveTimeout, "leave-timeout", admin.DefaultLeaveTimeout, "the maximum `time` to drain and leave")
 }
 
 // check checks the flags, and sets the default of -admin.
@@ -345,7 +343,7 @@ func (a *agent) start(c *cobra.Command) (err error) {
 	defer node.Close()
 	r := &runningAgent{node: node, log: log, adminAddress: admin.Address(servers.admin), dial: a.host.dial}
 	r.admin = &admin.Config{Logger: log, LogLevel: &a.logLevel, LeaveTimeout: a.leaveTimeout}
-	defer r.closeParts()
+	defer r.closeParts(a.leaveTimeout / 2)
 	running, endParts := context.WithCancel(context.WithoutCancel(ctx))
 	go func() { <-node.Done(); endParts() }()
 	defer endParts()
@@ -354,16 +352,14 @@ func (a *agent) start(c *cobra.Command) (err error) {
 		r.admin.ClusterState = a.kv.store
 	}
 	if err != nil {
-		_ = a.leave(ctx, r, err) // otherwise the members would take the end for a crash
+		_ = r.stop(err, a.leaveTimeout) // otherwise the members would take the end for a crash
 		return err
 	}
 	values := cfg.settings.Values()
 	reloads := &reloader{agent: a, running: r, first: values, last: values}
-	r.admin.Agent = servedAgent{a.service.publisher, a.service.monitor, reloads}
+	r.admin.Agent = servedAgent{a.service.publisher, a.service.monitor, reloads, r}
 	go reloads.follow(hangUps)
-	// For a node that ends without the agent's own leave:
 	defer a.kv.close(ctx, node, log, a.leaveTimeout)
-	defer r.stopParts(ctx, a.leaveTimeout/2)
 	return a.run(ctx, r, servers)
 }
 
@@ -395,35 +391,14 @@ func (a *agent) run(ctx context.Context, r *runningAgent, servers servers) error
 			}
 		case <-interrupted:
 			interrupted = nil
-			failure = errors.Join(failure, a.leave(ctx, r, context.Cause(ctx)))
-		case err := <-served:
+			_ = r.stop(context.Cause(ctx), a.leaveTimeout) // the outcome has the error
+		case failure = <-served:
 			served = nil
-			failure = errors.Join(failure, err, a.leave(ctx, r, err))
+			_ = r.stop(failure, a.leaveTimeout)
 		}
 	}
 	if stopServing(); served != nil {
 		<-served
 	}
-	if failure == nil && !errors.Is(node.Err(), hearsay.ErrLeft) {
-		failure = node.Err()
-	}
-	return failure
-}
-
-// leave stops the parts, closes the store, announces the leave and ends the node. It succeeds if the node has
-// already left.
-func (a *agent) leave(ctx context.Context, r *runningAgent, reason error) error {
-	node, log := r.node, r.log
-	log.Info("agent leaving", "node", node.ID(), "reason", reason)
-	began := time.Now()
-	// until returns the time until a part of the timeout has passed. A slow step leaves each later one a quarter.
-	until := func(part time.Duration) time.Duration { return max(part-time.Since(began), a.leaveTimeout/4) }
-	r.stopParts(ctx, a.leaveTimeout/2)
-	a.kv.close(ctx, node, log, until(a.leaveTimeout/2))
-	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), until(a.leaveTimeout), fmt.Errorf("not completed within %v", a.leaveTimeout))
-	defer cancel()
-	if err := node.Leave(ctx); err != nil && !errors.Is(err, hearsay.ErrLeft) {
-		return err
-	}
-	return nil
+	return errors.Join(failure, r.outcome())
 }

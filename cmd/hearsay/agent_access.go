@@ -90,5 +90,3 @@ func (p *accessPart) start(_ context.Context, r *runningAgent) error {
 	r.admin.MaxStreams = p.MaxStreams
 	return nil
 }
-
-func (*accessPart) stop(context.Context) {}

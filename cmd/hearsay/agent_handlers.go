@@ -41,7 +41,4 @@ func (p *handlersPart) start(_ context.Context, r *runningAgent) error {
 	return p.set.Start(handlers.Agent{Node: r.node, ID: r.node.ID(), Admin: r.adminAddress, Log: r.log, Dial: new(net.Dialer).DialContext})
 }
 
-// stop does nothing: the leave waits for the handlers that run.
-func (*handlersPart) stop(context.Context) {}
-
-func (p *handlersPart) close() { p.set.Close() }
+func (p *handlersPart) close(context.Context) { p.set.Close() }

@@ -42,8 +42,12 @@ func configuredHooks(c *agentConfig) (all []hooks.Hook, _ error) {
 
 func (p *hooksPart) start(ctx context.Context, r *runningAgent) error {
 	p.runner = program.NewRunner(program.Config{Limit: hooks.MaxRunning, Node: r.node.ID(), Admin: r.adminAddress})
-	p.set = hooks.NewSet(context.WithoutCancel(ctx), r.node, p.runner.Run) // stop ends the programs
+	p.set = hooks.NewSet(context.WithoutCancel(ctx), r.node, p.runner.Run) // Stop ends the programs
 	p.set.Replace(p.configured)
+	r.node.OnDrain(func(ctx context.Context) error {
+		p.set.Stop(ctx) // before the leave, so that a program can still call members and write cluster state
+		return nil
+	})
 	return nil
 }
 
@@ -54,7 +58,9 @@ func (p *hooksPart) reload(c *agentConfig) (apply func(), err error) {
 	return func() { p.set.Replace(all) }, err
 }
 
-func (p *hooksPart) stop(ctx context.Context) {
+func (p *hooksPart) quiesce() { p.set.Replace(nil) }
+
+func (p *hooksPart) close(ctx context.Context) {
 	p.set.Stop(ctx)
 	p.runner.Close()
 }

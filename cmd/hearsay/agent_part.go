@@ -20,17 +20,15 @@ import (
 )
 
 // agentPart connects one capability to the agent. Without its settings, a part does nothing. A part can also be an
-// earlyPart, a reloadingPart or a closingPart.
+// earlyPart, a reloadingPart, a quiescingPart or a closingPart.
 type agentPart interface {
 	// register adds the part's flags.
 	register(flags agentFlags)
 	// prepare checks the part's settings and files, before the node starts or for -check. It binds and starts nothing.
 	prepare(c *agentConfig) error
-	// start starts the part, after the node and before the admin API. ctx ends when the node has ended.
+	// start starts the part, after the node and before the admin API. ctx ends when the node has ended. A part with work
+	// to finish before the leave registers that with the node.
 	start(ctx context.Context, r *runningAgent) error
-	// stop is called once if start has succeeded: before the agent announces the leave, or after the node has ended in
-	// another way. ctx limits the time.
-	stop(ctx context.Context)
 }
 
 // earlyPart has work between the binding of the admin API and the start of the node.
@@ -46,10 +44,16 @@ type reloadingPart interface {
 	reload(c *agentConfig) (apply func(), err error)
 }
 
+// quiescingPart begins work when members change, and must not do so for the agent's own stop.
+type quiescingPart interface {
+	// quiesce is called before the drain, maybe more than once. It does not wait.
+	quiesce()
+}
+
 // closingPart works until the node has ended.
 type closingPart interface {
-	// close is called last, if start has succeeded.
-	close()
+	// close is called last, if start has succeeded. ctx limits the time.
+	close(ctx context.Context)
 }
 
 // parts returns the parts in the order in which they start. Handlers come first, because callers wait for a missing one
@@ -89,11 +93,14 @@ type runningAgent struct {
 	// dial connects to a service.
 	dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-	// mu orders reloads and the stop of the parts.
-	mu sync.Mutex
-	// started are the parts that have started. running counts those at its beginning that have not stopped.
+	// started are the parts that have started.
 	started []agentPart
-	running int
+
+	// mu orders reloads and stops.
+	mu         sync.Mutex
+	isStopping bool
+	// stopFailure is the first error of a stop.
+	stopFailure error
 }
 
 // startParts starts parts until one fails.
@@ -103,38 +110,29 @@ func (r *runningAgent) startParts(ctx context.Context, parts []agentPart) error 
 			return err
 		}
 		r.started = append(r.started, part)
-		r.running++
 	}
 	return nil
-}
-
-// stopParts stops the parts that run, the last one first.
-func (r *runningAgent) stopParts(ctx context.Context, timeout time.Duration) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
-	defer cancel()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for ; r.running > 0; r.running-- {
-		r.started[r.running-1].stop(ctx)
-	}
 }
 
 // unlessStopped applies a reload to the parts.
 func (r *runningAgent) unlessStopped(steps []func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.running > 0 {
+	if !r.isStopping {
 		for _, step := range steps {
 			step()
 		}
 	}
 }
 
-// closeParts ends what the parts have kept for the leave.
-func (r *runningAgent) closeParts() {
+// closeParts ends the parts after the end of the node, the last one first.
+func (r *runningAgent) closeParts(timeout time.Duration) {
+	r.quiesce() // the node may have ended without a stop
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
 	for _, part := range slices.Backward(r.started) {
 		if closer, ok := part.(closingPart); ok {
-			closer.close()
+			closer.close(ctx)
 		}
 	}
 }

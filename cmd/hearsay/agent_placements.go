@@ -15,7 +15,6 @@ import (
 // placementsPart makes the agent take part in placements.
 type placementsPart struct {
 	configs []placement.Config
-	agent   *runningAgent
 }
 
 func (*placementsPart) register(flags agentFlags) {
@@ -51,12 +50,7 @@ func (p *placementsPart) beforeStart(ctx context.Context, c *agentConfig) error 
 }
 
 func (p *placementsPart) start(_ context.Context, r *runningAgent) (err error) {
-	p.agent = r
 	r.admin.Placements = new(admin.OwnPlacements)
 	r.admin.Placements.ByName, err = keys.Open(r.node, p.configs)
 	return err
-}
-
-func (p *placementsPart) stop(ctx context.Context) {
-	keys.Stop(ctx, p.agent.node, p.agent.admin.Placements.ByName)
 }

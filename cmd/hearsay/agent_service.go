@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
@@ -67,7 +68,7 @@ func (p *servicePart) start(_ context.Context, r *runningAgent) error {
 	return nil
 }
 
-func (p *servicePart) stop(context.Context) { p.monitor.Close() }
+func (p *servicePart) close(context.Context) { p.monitor.Close() }
 
 func (*servicePart) reloads(key string) bool {
 	return slices.Contains([]string{"services", "labels", "roles", "app_version", checksKey}, key)
@@ -84,11 +85,17 @@ type servedAgent struct {
 	*publishing.Publisher
 	*checks.Monitor
 	reloader *reloader
+	running  *runningAgent
 }
 
 // SetHealth sets the health that the monitor combines with the checks, and saves it.
 func (a servedAgent) SetHealth(health hearsay.Health) error {
 	return a.Publisher.SetHealth(health, a.Monitor.SetHealth)
+}
+
+// Leave stops the agent as a signal does.
+func (a servedAgent) Leave(timeout time.Duration) error {
+	return a.running.stop(errLeaveRequested, timeout)
 }
 
 // Reload reads the configuration again.

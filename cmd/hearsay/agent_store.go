@@ -94,9 +94,9 @@ func (s *agentStore) open(node *hearsay.Node) (err error) {
 	return err
 }
 
-// close closes the store, if it is open. An error does not prevent the leave.
+// close waits until the store has written its file, if the node has ended without a leave. A leave closes the store itself.
 func (s *agentStore) close(ctx context.Context, node *hearsay.Node, log *slog.Logger, timeout time.Duration) {
-	if s.store == nil {
+	if s.store == nil || errors.Is(node.Err(), hearsay.ErrLeft) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)

@@ -12,8 +12,11 @@ func leaveCommand(h host) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "leave",
 		Short: "Make a running node leave its cluster and end",
-		Long: `leave makes a node announce its leave, and ends it. It returns when a
-member has confirmed the leave, or after -timeout. All then list the node as removed.`,
+		Long: `leave stops a node as SIGTERM stops an agent. The node drains, hands over its keys and
+cluster state, announces its leave, and ends. All members then list it as removed.
+
+The command returns when a member has confirmed the leave, or after -timeout. It fails if
+no member has confirmed the leave, or if the last writes of the node may be lost.`,
 		Example: "  hearsay leave",
 		RunE: func(c *cobra.Command, _ []string) error {
 			node, err := f.connect()

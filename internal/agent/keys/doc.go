@@ -5,6 +5,6 @@
 //
 //	a shard moves                 the placement keeps its claim until the answers have run out
 //	a crash, a pause or a split   an answer is shorter than the lease, and than the wait of the others after a death
-//	a leave                       Stop closes the placements first, which waits for the answers
+//	a leave                       the placement waits for the answers before the node announces it
 //	a restart                     the new process waits for StartDelay before it joins
 package keys

@@ -1,10 +1,7 @@
 package keys
 
 import (
-	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -27,18 +24,4 @@ func Open(node hearsay.AnyNode, configs []placement.Config) (map[string]*placeme
 		opened[config.Name] = shards
 	}
 	return opened, nil
-}
-
-// Stop drains the node until ctx ends, and closes its placements. It returns only when all answers have run out, so the
-// node may leave then, also if the drain has failed.
-func Stop(ctx context.Context, node hearsay.AnyNode, placements map[string]*placement.Shards) {
-	if len(placements) == 0 {
-		return
-	}
-	if err := node.Drain(ctx); err != nil && node.Err() == nil {
-		node.Logger().Warn("leaving before the drain is complete, so some keys have no holder for a moment; give the leave more time", "error", err)
-	}
-	for _, name := range slices.Sorted(maps.Keys(placements)) {
-		placements[name].Close()
-	}
 }

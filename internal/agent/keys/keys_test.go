@@ -112,7 +112,7 @@ func (s *services) restart(n *sim.Node, after time.Duration) {
 // leave ends an agent as a signal does, with a time for the drain.
 func (s *services) leave(n *sim.Node, drain time.Duration, then func()) {
 	n.Go(func() {
-		keys.Stop(n.Context(drain), n, s.placements[n])
+		_ = n.Drain(n.Context(drain))
 		_ = n.LeaveAndWait(n.Context(5 * time.Second))
 		then()
 	})

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/stopping"
+)
+
+// errLeaveRequested is the reason for a stop by "hearsay leave".
+var errLeaveRequested = errors.New("request to the admin API")
+
+// stop drains the node and lets it leave. A signal, a request and a failure all end the agent this way. Several stops may
+// run at once, and the shortest timeout then counts.
+func (r *runningAgent) stop(reason error, timeout time.Duration) error {
+	r.log.Info("agent leaving", "node", r.node.ID(), "reason", reason)
+	r.quiesce()
+	err := stopping.Stop(r.node, timeout)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.stopFailure == nil && !errors.Is(err, hearsay.ErrLeft) {
+		r.stopFailure = err
+	}
+	return err
+}
+
+// quiesce ends reloads, and keeps the parts from reacting to the agent's own stop.
+func (r *runningAgent) quiesce() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isStopping = true
+	for _, part := range r.started {
+		if part, ok := part.(quiescingPart); ok {
+			part.quiesce()
+		}
+	}
+}
+
+// outcome returns nil if the node has left without a loss. The node and all stops must have ended.
+func (r *runningAgent) outcome() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.stopFailure != nil || errors.Is(r.node.Err(), hearsay.ErrLeft) {
+		return r.stopFailure
+	}
+	return r.node.Err()
+}

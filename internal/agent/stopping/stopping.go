@@ -1,0 +1,27 @@
+package stopping
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// Stop drains a node for up to half of the timeout, lets it leave, and returns the result of the leave.
+//
+// An incomplete drain is only logged, because any member that has just crashed causes one. If it has lost data, the leave
+// reports that.
+func Stop(node *hearsay.Node, timeout time.Duration) error {
+	end := time.Now().Add(timeout)
+	draining, cancel := context.WithTimeout(context.Background(), timeout/2)
+	defer cancel()
+	if err := node.Drain(draining); err != nil && node.Err() == nil {
+		node.Logger().Warn("leaving before the drain is complete; if all members run, give the leave more time", "error", err)
+	}
+	rest := max(time.Until(end), timeout/2) // a step of the drain can exceed its time
+	late := fmt.Errorf("not completed within %v: %w", timeout, context.DeadlineExceeded)
+	leaving, cancel := context.WithTimeoutCause(context.Background(), rest, late)
+	defer cancel()
+	return node.Leave(leaving)
+}
