@@ -30,7 +30,7 @@ func serviceSettings() []setting {
 			recordForm[settings.Check]{fields: checkFields, short: shortCheck, check: completeCheck},
 			"The health checks of the service. The member is unhealthy until all have passed, and while one fails. Each has one of `http`, `tcp`, `program` and `ttl`. An entry can also be one text: `web=http://127.0.0.1:8080/health`, `db=tcp://127.0.0.1:5432`, `job=ttl:30s` or `disk=./check-disk`. Flag: `-health-check`."),
 		file("agent.changes_file", func(s *Settings) *string { return &s.agent.Service.ChangesFile },
-			"A file in which the agent keeps the services, labels, roles, version and health that were set while it ran, so that they survive a restart. `{node_id}` stands for the node ID. Flag: `-changes-file`.").withDefault("none"),
+			"A file in which the agent keeps the services, labels, roles, version and health that were set while it ran, so that they survive a restart. `{node_id}` stands for the node ID. Flag: `-changes-file`.").withDefault("`changes.json` in `data_dir`, if that is set"),
 	}
 }
 

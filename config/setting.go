@@ -163,12 +163,20 @@ func choices(key string, words []string, field func(*Settings) *[]string, descri
 // file is the name of a file. A relative name is resolved against the directory
 // of the configuration file.
 func file(key string, field func(*Settings) *string, description string) setting {
+	return pathSetting(key, "file", field, description)
+}
+
+func directory(key string, field func(*Settings) *string, description string) setting {
+	return pathSetting(key, "directory", field, description)
+}
+
+func pathSetting(key, typeName string, field func(*Settings) *string, description string) setting {
 	return setting{
-		key: key, typeName: "file", description: description,
+		key: key, typeName: typeName, description: description,
 		get: func(s *Settings) string { return strconv.Quote(s.expand(*field(s))) },
 		set: func(s *Settings, values []string) error {
 			if values[0] == "" {
-				return fmt.Errorf("the name is empty: name a file")
+				return fmt.Errorf("the name is empty: name a %s", typeName)
 			}
 			*field(s) = s.resolvePath(values[0])
 			return nil

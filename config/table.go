@@ -49,9 +49,11 @@ func nodeSettings() []setting {
 		address("advertise", true, func(s *Settings) *netip.AddrPort { return &s.Node.Advertise },
 			"The address at which other nodes reach this node, if it differs from the bound address. Port 0 stands for the bound port.").
 			withDefault("the bound address. If the node binds all addresses, it finds one at which other members reach it, and follows changes of the host's address"),
+		directory("data_dir", func(s *Settings) *string { return &s.Node.DataDir },
+			"The [data directory](operating.md#the-data-directory), for all files that the node and its libraries write. The node creates it. Each node needs its own. A setting for a single file takes precedence. `{node_id}` stands for the node ID. Flag of the agent: `-data-dir`.").withDefault("none"),
 		file("state_file", func(s *Settings) *string { return &s.Node.StateFile },
 			"A file in which the node stores the addresses of other members, and its generation: a number that must rise with each restart, so that members can tell the new process from the old one. With the file, it also rises if no member remembers the node, and the nodes find each other without seeds if all restart. The file has no replicated state. `{node_id}` stands for the node ID.").
-			withDefault("none. The other members remember the generation"),
+			withDefault("`node.state` in `data_dir`, if that is set. Otherwise only the other members remember the generation"),
 	}
 }
 
