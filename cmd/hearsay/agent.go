@@ -44,8 +44,8 @@ type agent struct {
 	leaveTimeout time.Duration
 	isCheck      bool
 	isStrict     bool
-	kv           agentStore
 
+	kv         storePart
 	service    servicePart
 	handlers   handlersPart
 	placements placementsPart
@@ -65,6 +65,8 @@ Without flags, the node ID is the host name, and only nodes on this host can joi
 accept other hosts at port 7946, give -key FILE, with the same file on all nodes. "hearsay
 keygen -file FILE" creates it. -insecure accepts other hosts in plaintext instead.
 
+With -data-dir, the agent remembers its cluster across restarts, and what was set while it ran.
+
 The agent logs to standard error and runs until it has left the cluster. "hearsay leave", an
 interrupt or SIGTERM make it drain, hand over its keys and cluster state, announce the leave
 and end. A second signal ends it at once, but has no effect within a second of the first.
@@ -75,7 +77,7 @@ programs of its configuration again. It reloads changed files of keys and certif
 With -health-check, the member is unhealthy until all checks have passed, and while one fails.
 
 With -kv, the agent keeps cluster state for "hearsay kv" and the admin API. It is ready when it
-has loaded the state of the other members. With -kv-file, the state survives a stop of all.
+has loaded the state of the other members. With -data-dir, the state survives a stop of all.
 
 Exit codes:
   0   the node has left
@@ -85,7 +87,7 @@ Exit codes:
   78  the configuration is invalid: correct it before you restart the agent`,
 		Example: `  hearsay agent
   hearsay agent -join seed-1.example.com -key /etc/hearsay/keys
-  hearsay agent -config node.yaml -kv -kv-file /var/lib/hearsay/kv.db
+  hearsay agent -config node.yaml -kv -data-dir /var/lib/hearsay
   hearsay agent -set services=http=8080 -health-check web=http://127.0.0.1:8080/health
   hearsay agent -config node.yaml -check -strict
   hearsay agent -config node.yaml -metrics :9746 -web 127.0.0.1:9747`,
@@ -122,7 +124,7 @@ func (a *agent) register(flags *pflag.FlagSet) {
 	flags.StringVar(&a.address, "admin", "", adminHelp)
 	flags.StringVar(&a.metrics, "metrics", "", "serve /metrics, /healthz and /readyz to other hosts at this `address`, such as :9746")
 	flags.StringVar(&a.web, "web", "", "serve the live page to browsers on this host at this `address`, such as "+pageAddress)
-	a.kv.register(flags)
+	agentFlags{flags, &a.settings}.file("data-dir", "data_dir", "keep all files of the agent in this `directory`, which it creates")
 	for _, part := range a.parts() {
 		part.register(agentFlags{flags, &a.settings})
 	}
@@ -196,6 +198,9 @@ func (a *agent) prepare(log *slog.Logger) (*agentConfig, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.files.checkDataDir(); err != nil {
+		return nil, err
+	}
 	for _, part := range a.parts() {
 		err = errors.Join(err, part.prepare(c))
 	}
@@ -222,15 +227,11 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 			return nil, err
 		}
 	}
-	if err := a.kv.checkNode(&s.Node); err != nil {
-		return nil, err
-	}
-	if isSameFile(a.kv.config.File, own.Service.ChangesFile) {
-		return nil, errors.New("-kv-file is the file of changes: give another file")
-	}
 	s.Node.Logger = log
 	node, err := s.Config()
-	return &agentConfig{settings: s, agent: own, node: &node, log: log}, err
+	c := &agentConfig{settings: s, agent: own, node: &node, log: log}
+	c.files = a.files(c)
+	return c, errors.Join(err, c.files.checkDistinct())
 }
 
 // checkLoopback handles a node that listens only to this host. If -join names another host, it
@@ -347,11 +348,7 @@ func (a *agent) start(c *cobra.Command) (err error) {
 	running, endParts := context.WithCancel(context.WithoutCancel(ctx))
 	go func() { <-node.Done(); endParts() }()
 	defer endParts()
-	if err = r.startParts(running, a.parts()); err == nil {
-		err = a.kv.open(node)
-		r.admin.ClusterState = a.kv.store
-	}
-	if err != nil {
+	if err := r.startParts(running, a.parts()); err != nil {
 		_ = r.stop(err, a.leaveTimeout) // otherwise the members would take the end for a crash
 		return err
 	}
@@ -359,7 +356,6 @@ func (a *agent) start(c *cobra.Command) (err error) {
 	reloads := &reloader{agent: a, running: r, first: values, last: values}
 	r.admin.Agent = servedAgent{a.service.publisher, a.service.monitor, reloads, r}
 	go reloads.follow(hangUps)
-	defer a.kv.close(ctx, node, log, a.leaveTimeout)
 	return a.run(ctx, r, servers)
 }
 

@@ -24,7 +24,10 @@ func (a *agent) checkOnly(ctx context.Context, log *slog.Logger, stdout io.Write
 		return invalidConfig(err)
 	}
 	cfg := c.node
-	problems := []error{cfg.CheckFiles(), a.kv.checkFile()}
+	problems := []error{cfg.CheckFiles(), c.files.checkWritable()}
+	if err := c.files.checkPlace(c.files.kv); err != nil {
+		problems = append(problems, fmt.Errorf("-kv-file: %w", err))
+	}
 	if file, ok := cfg.Resolver.(discovery.File); ok {
 		file.Lookup = anyHost{}
 		_, err := file.Resolve(ctx)

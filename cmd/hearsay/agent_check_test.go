@@ -48,7 +48,7 @@ func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
 		{"-key seeds", "seeds:1: the key is not base64", 78},
 		{"-set seeds_file=bad-seeds", "bad-seeds:2: ", 78},
 		{"-set seeds_file=bad-seeds", "bad-seeds:3: ", 78},
-		{"-set state_file=foreign", `belongs to node "n2"`, 78},
+		{"-set state_file=foreign", "state file of another node", 0},
 		{quic, "contains no certificate", 78},
 		{"-admin tcp://192.0.2.1:1", "-admin: ", 78},
 		{"-admin unix:///missing/admin.sock", "must exist", 78},

@@ -57,9 +57,9 @@ type closingPart interface {
 }
 
 // parts returns the parts in the order in which they start. Handlers come first, because callers wait for a missing one
-// only in the node's first second.
+// only in the node's first second. The store follows, because other members wait for its file only when they know of it.
 func (a *agent) parts() []agentPart {
-	return []agentPart{&a.handlers, &a.service, &a.placements, &a.hooks, &a.access}
+	return []agentPart{&a.handlers, &a.kv, &a.service, &a.placements, &a.hooks, &a.access}
 }
 
 // agentConfig is a valid configuration of an agent.
@@ -67,8 +67,9 @@ type agentConfig struct {
 	settings *config.Settings
 	agent    *settings.Agent
 	// node is what the node starts with. Parts may change it.
-	node *hearsay.Config
-	log  *slog.Logger
+	node  *hearsay.Config
+	files agentFiles
+	log   *slog.Logger
 }
 
 // directoryOf returns the folder in which the programs of a setting are found: that of the configuration file, or ""

@@ -29,10 +29,6 @@ func (p *placementsPart) prepare(c *agentConfig) error {
 		}
 		p.configs = append(p.configs, config)
 	}
-	if n := c.node; len(p.configs) > 0 && len(n.Seeds) == 0 && n.Resolver == nil && n.StateFile == "" {
-		c.log.Warn("after a restart without seeds, the agent holds all keys until a member finds it, although others hold them too: " +
-			"give -join with another member, or set state_file")
-	}
 	return nil
 }
 

@@ -126,15 +126,3 @@ func TestAgentDrainsBeforeItLeaves(t *testing.T) {
 		k.agent.requireEnd(t, 0)
 	})
 }
-
-func TestAgentWarnsOfAPlacementWithoutSeeds(t *testing.T) {
-	inBubble(t, func(t *testing.T, h host) {
-		check := []string{"agent", "-check", "-strict", "-placement", "shards=1"}
-		if code, _, errs := h.invoke(t, check...); code == 0 || !strings.Contains(errs, "holds all keys") {
-			t.Errorf("the check ends with %d: %s", code, errs)
-		}
-		if code, _, errs := h.invoke(t, append(check, "-join", "127.0.0.1:7947")...); code != 0 {
-			t.Errorf("with a seed, the check ends with %d: %s", code, errs)
-		}
-	})
-}

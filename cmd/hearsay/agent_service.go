@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -25,32 +24,25 @@ type servicePart struct {
 
 func (*servicePart) register(flags agentFlags) {
 	flags.entries("health-check", checksKey, "check the service, `name=target`: a URL, tcp://host:port, a program, or a time to live such as ttl:30s (repeatable)")
-	flags.file("changes-file", "agent.changes_file", "keep services, labels, roles and health that are set at run time in this `file`, which the agent creates")
+	flags.file("changes-file", "agent.changes_file", "keep services, labels, roles and health that are set at run time in this `file`, which the agent creates (default changes.json in -data-dir)")
 }
 
 func (p *servicePart) prepare(c *agentConfig) (err error) {
 	if p.checks, err = checksOf(c); err != nil {
 		return err
 	}
-	path := c.agent.Service.ChangesFile
-	switch {
-	case path != "" && c.node.Observer:
+	path := c.files.changes
+	if path != "" && c.node.Observer {
 		return errors.New("agent.changes_file: an observer publishes nothing: omit the file, or the setting observer")
-	case isSameFile(path, c.node.StateFile):
-		return errors.New("agent.changes_file is the state_file of the node: give another file")
+	}
+	if err := c.files.checkPlace(path); err != nil {
+		return fmt.Errorf("agent.changes_file: %w", err)
 	}
 	if p.publisher, err = publishing.Open(path, c.node, c.log); err != nil {
 		return fmt.Errorf("agent.changes_file: %w", err)
 	}
 	c.node.Health = checks.FirstHealth(p.checks, p.publisher.Health())
 	return nil
-}
-
-// isSameFile reports whether two names are set, and are the same path.
-func isSameFile(a, b string) bool {
-	first, _ := filepath.Abs(a)
-	second, _ := filepath.Abs(b)
-	return a != "" && b != "" && first == second
 }
 
 func checksOf(c *agentConfig) ([]checks.Check, error) {
@@ -62,13 +54,16 @@ func checksOf(c *agentConfig) ([]checks.Check, error) {
 
 func (p *servicePart) start(_ context.Context, r *runningAgent) error {
 	if err := p.publisher.Start(r.node); err != nil {
-		return fmt.Errorf("agent.changes_file: %w: make room, or let the agent write to the folder", err)
+		return invalidConfig(fmt.Errorf("agent.changes_file: %w", err))
 	}
 	p.monitor = checks.Start(checks.Config{Node: r.node, Checks: p.checks, Reported: p.publisher.Health(), Admin: r.adminAddress, Dial: r.dial})
 	return nil
 }
 
-func (p *servicePart) close(context.Context) { p.monitor.Close() }
+func (p *servicePart) close(context.Context) {
+	p.monitor.Close()
+	p.publisher.Close()
+}
 
 func (*servicePart) reloads(key string) bool {
 	return slices.Contains([]string{"services", "labels", "roles", "app_version", checksKey}, key)

@@ -80,7 +80,7 @@ echo finished >>runs
 			spawn(t, "c", anyPort, "-join", a.bound, "-on-event", "health: sh -c 'if grep -q unhealthy; then touch "+dir+"/stopping; fi'")
 			thisHost().mustRun(t, "wait", "-admin", b.address, "-members", "3", "-timeout", hung)
 			testenv.Eventually(t, "the first run", func() bool { return textOf(runs) != "" })
-			stop(t, thisHost(), b, exitDone)
+			stop(t, thisHost(), b.agentUnderTest, exitDone)
 			if got := textOf(runs); got != "begun\nfinished\n" {
 				t.Errorf("the handler has noted %q", got)
 			}

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
@@ -17,6 +15,8 @@ const (
 	fileFormat   = "hearsay-changes"
 	fileVersion  = 1
 	maxFileBytes = 64 << 20
+	// lockSuffix ends the name of the lock file, which tells the file of a running agent from one in a cloned image.
+	lockSuffix = ".lock"
 )
 
 // content is the content of the file.
@@ -32,18 +32,20 @@ type content struct {
 	Health hearsay.Health `json:"health,omitempty"`
 }
 
+// owner names the node to which the content belongs.
+func (c content) owner() string { return fmt.Sprintf("node %q of cluster %q", c.NodeID, c.Cluster) }
+
+// usedBy returns the error for a file that another running agent uses.
+func usedBy(path, rival string) error {
+	return fmt.Errorf("%s belongs to %s, which is running: give each agent its own -data-dir and -changes-file", path, rival)
+}
+
 // read returns the content of a file, or fresh if there is none yet. It never changes the file.
 func read(path string, fresh content) (content, error) {
-	switch info, err := os.Stat(path); {
-	case errors.Is(err, fs.ErrNotExist):
-		if _, err := os.Stat(filepath.Dir(path)); err != nil {
-			return fresh, fmt.Errorf("%w: create the folder", err)
-		}
-		return fresh, nil
-	case err == nil && !info.Mode().IsRegular():
-		return fresh, fmt.Errorf("%s is no regular file: give the name of a file, which the agent creates", path)
-	}
 	text, err := smallfile.Read(path, maxFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fresh, nil
+	}
 	if err != nil {
 		return fresh, fmt.Errorf("%w: let the agent's user read it, or give another file", err)
 	}
@@ -56,8 +58,6 @@ func read(path string, fresh content) (content, error) {
 		return fresh, fmt.Errorf("%s is damaged, or the file of another program (%w): repair it, %s", path, err, remedy)
 	case c.Format != fileFormat || c.Version < 1:
 		return fresh, fmt.Errorf("%s is no file of changes: give another name, %s", path, remedy)
-	case c.Cluster != fresh.Cluster || c.NodeID != fresh.NodeID:
-		return fresh, fmt.Errorf("%s belongs to node %q of cluster %q: give each node its own file, %s", path, c.NodeID, c.Cluster, remedy)
 	}
 	return c, nil
 }

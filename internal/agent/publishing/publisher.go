@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
 // Publisher publishes the values of one node. After Start, it is safe for concurrent use.
@@ -20,24 +22,36 @@ type Publisher struct {
 	path string
 	log  *slog.Logger
 	node hearsay.AnyNode
+	// release ends the claim on the file.
+	release func()
 
-	mu    sync.Mutex
-	state content
+	mu      sync.Mutex
+	state   content
+	foreign foreignFile
 }
 
 // Open reads the file at path, unless that is empty, and adds its changes to cfg. It writes nothing.
 func Open(path string, cfg *hearsay.Config, log *slog.Logger) (*Publisher, error) {
 	configured := valuesOf(cfg)
-	p := &Publisher{path: path, log: log, state: content{
+	p := &Publisher{path: path, log: log, release: func() {}, state: content{
 		Format: fileFormat, Version: fileVersion, Cluster: cfg.Cluster, NodeID: cfg.NodeID, Configured: configured, Published: configured,
 	}}
 	if path == "" {
 		return p, nil
 	}
-	var err error
-	if p.state, err = read(path, p.state); err != nil {
+	if rival := smallfile.Rival(path+lockSuffix, p.state.owner()); rival != "" {
+		return nil, usedBy(path, rival)
+	}
+	kept, err := read(path, p.state)
+	if err != nil {
 		return nil, err
 	}
+	if kept.owner() != p.state.owner() {
+		log.Warn("file of changes of another node: the agent will rename it, and start without it", "file", path, "owner", kept.owner())
+		p.foreign.owner = kept.owner()
+		return p, nil
+	}
+	p.state = kept
 	v := p.state.Published.edited(p.state.Configured, configured)
 	cfg.Services, cfg.Labels, cfg.Roles, cfg.AppVersion = v.Services, v.Labels, v.Roles, v.Version
 	if err := cfg.Validate(); err != nil {
@@ -57,14 +71,26 @@ func (p *Publisher) Health() hearsay.Health {
 	return p.state.Health
 }
 
-// Start connects the node that has started with the configuration of Open, and writes the file.
+// Start connects the node that has started with the configuration of Open, and writes the file. It fails only if another agent has
+// begun to use the file since.
 func (p *Publisher) Start(node hearsay.AnyNode) error {
 	p.node = node
 	if p.path == "" {
 		return nil
 	}
-	return write(p.path, p.state)
+	var rival string
+	if p.release, rival = smallfile.Claim(p.path+lockSuffix, p.state.owner()); rival != "" {
+		p.release()
+		return usedBy(p.path, rival)
+	}
+	if err := p.save(); err != nil {
+		p.log.Warn("file of changes not written", "error", err)
+	}
+	return nil
 }
+
+// Close leaves the file to other agents.
+func (p *Publisher) Close() { p.release() }
 
 // Reload publishes the values that a new configuration has changed.
 func (p *Publisher) Reload(cfg *hearsay.Config) error {
@@ -162,13 +188,25 @@ func (p *Publisher) save() error {
 	if p.path == "" {
 		return nil
 	}
-	var report hearsay.Report
-	defer func() { p.node.Report("changes", report) }()
-	if err := write(p.path, p.state); err != nil {
-		problem := fmt.Sprintf("the change is published, but a restart would lose it: %v", err)
+	err := p.writeFile()
+	report := hearsay.Report{Findings: p.foreign.findings()}
+	if err != nil {
+		problem := fmt.Sprintf("each change is published, but a restart would lose it: %v", err)
 		const remedy = "make room, or let the agent write to the folder; then run \"hearsay reload\""
-		report.Findings = []hearsay.Finding{{Kind: "changes_not_saved", Problem: problem, Remedy: remedy}}
-		return &admin.Error{Code: admin.CodeNotSaved, Message: problem + ": " + remedy}
+		report.Findings = append(report.Findings, hearsay.Finding{Kind: "changes_not_saved", Problem: problem, Remedy: remedy})
+		err = &admin.Error{Code: admin.CodeNotSaved, Message: problem + ": " + remedy}
 	}
-	return nil
+	p.node.Report("changes", report)
+	return err
+}
+
+// writeFile also catches up on what a full disk has prevented at the start.
+func (p *Publisher) writeFile() error {
+	if dir := hearsay.RuntimeOf(p.node).DataDir(); dir != "" {
+		_ = os.MkdirAll(dir, 0o700) // if the file is there, write fails too
+	}
+	if err := p.foreign.setAside(p.path); err != nil {
+		return err
+	}
+	return write(p.path, p.state)
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +48,7 @@ func start(t *testing.T, path string, cfg *hearsay.Config) (*Publisher, *strings
 	must(t, err)
 	t.Cleanup(func() { _ = node.Close() })
 	must(t, p.Start(node))
+	t.Cleanup(p.Close)
 	return p, log
 }
 
@@ -141,14 +143,44 @@ func TestRefusedChangeHasNoEffectAndUnsavedOneHas(t *testing.T) {
 	})
 }
 
+func TestFileOfAnotherNodeIsSetAside(t *testing.T) {
+	for _, name := range []string{`"a"`, `"test"`} {
+		testenv.Virtual(t, func(t *testing.T) {
+			path, foreign := filepath.Join(t.TempDir(), "changes"), strings.Replace(readText(t, "testdata/version1.json"), name, `"other"`, 1)
+			must(t, os.WriteFile(path, []byte(foreign), 0o600))
+			p, _ := start(t, path, configured(t))
+			requireShown(t, p, "[{http:80}] map[old:1 shard:1] [web] 1.0")
+			requireFindings(t, p, "changes_set_aside")
+			if p.Health() != hearsay.HealthUnreported || readText(t, path+".foreign") != foreign {
+				t.Errorf("the health is %v, or the file has changed", p.Health())
+			}
+			must(t, errors.Join(os.Remove(path+".foreign"), p.Reload(configured(t))))
+			requireFindings(t, p)
+		})
+	}
+}
+
+func TestUnwritableFileDoesNotStopTheStart(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		p, _ := start(t, filepath.Join(t.TempDir(), "missing", "changes"), configured(t))
+		requireFindings(t, p, "changes_not_saved")
+	})
+}
+
+func requireFindings(t *testing.T, p *Publisher, kinds ...string) {
+	t.Helper()
+	found := p.node.(*hearsay.Node).Stats().Libraries["changes"].Findings
+	if !slices.EqualFunc(found, kinds, func(f hearsay.Finding, kind string) bool { return f.Kind == kind }) {
+		t.Errorf("the findings are %v, want %v", found, kinds)
+	}
+}
+
 func TestUnusableFileIsRefusedAndKept(t *testing.T) {
 	valid := readText(t, "testdata/version1.json")
 	for _, test := range [][2]string{
 		{"", "is damaged"}, {valid[:100], "is damaged"}, {"cluster: test", "another program"},
 		{`{"version": 1, "cluster": "test", "node_id": "a"}`, "no file of changes"},
 		{`{"format": "hearsay-changes", "published": 1, "version": 2}`, "version 2 of a newer agent"},
-		{strings.Replace(valid, `"a"`, `"b"`, 1), `belongs to node "b"`},
-		{strings.Replace(valid, `"test"`, `"prod"`, 1), `of cluster "prod"`},
 		{strings.Replace(valid, `"90"`, `"none"`, 1), "do not fit the configuration"},
 	} {
 		path := filepath.Join(t.TempDir(), "changes")

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// agentFiles are the paths of the files that an agent writes. That of a file that it does not have is empty.
+type agentFiles struct {
+	dataDir            string
+	state, changes, kv string
+}
+
+// files gives each file its place. The node and the store find theirs by themselves; the agent only checks these two.
+func (a *agent) files(c *agentConfig) agentFiles {
+	f := agentFiles{dataDir: c.node.DataDir, state: c.node.StateFile, changes: c.agent.Service.ChangesFile, kv: a.kv.config.File}
+	if f.dataDir == "" {
+		return f
+	}
+	if f.state == "" {
+		f.state = filepath.Join(f.dataDir, "node.state")
+	}
+	if f.changes == "" && !c.node.Observer {
+		f.changes = filepath.Join(f.dataDir, "changes.json")
+	}
+	if f.kv == "" && a.kv.isOn {
+		f.kv = filepath.Join(f.dataDir, "kv.db")
+	}
+	return f
+}
+
+// checkDistinct returns an error if two files have the same path.
+func (f agentFiles) checkDistinct() error {
+	switch {
+	case isSameFile(f.kv, f.state):
+		return fmt.Errorf("-kv-file is the state_file of the node, %s: give another file", f.kv)
+	case isSameFile(f.kv, f.changes):
+		return fmt.Errorf("-kv-file is the file of changes, %s: give another file", f.kv)
+	case isSameFile(f.changes, f.state):
+		return fmt.Errorf("agent.changes_file is the state_file of the node, %s: give another file", f.changes)
+	}
+	return nil
+}
+
+// checkPlace returns an error if the agent cannot have a file at a path, unless that is empty. It does not open the file,
+// which a running agent may use.
+func (f agentFiles) checkPlace(path string) error {
+	if path == "" {
+		return nil
+	}
+	switch info, err := os.Stat(path); {
+	case errors.Is(err, fs.ErrNotExist):
+		folder := filepath.Dir(path)
+		if _, err := os.Stat(folder); err != nil && !isSameFile(folder, f.dataDir) {
+			return fmt.Errorf("%w: create the folder", err)
+		}
+	case err != nil:
+		return err
+	case !info.Mode().IsRegular():
+		return fmt.Errorf("%s is no regular file: give the name of a file, which the agent creates", path)
+	}
+	return nil
+}
+
+const dataDirRemedy = "give a directory that this user can create or write to"
+
+// checkDataDir returns an error if the data directory is missing and this user cannot create it, or if it is no directory.
+func (f agentFiles) checkDataDir() error {
+	if f.dataDir == "" {
+		return nil
+	}
+	nearest := f.dataDir
+	info, err := os.Stat(nearest)
+	for errors.Is(err, fs.ErrNotExist) && nearest != filepath.Dir(nearest) {
+		nearest = filepath.Dir(nearest)
+		info, err = os.Stat(nearest)
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("data_dir: %w: %s", err, dataDirRemedy)
+	case !info.IsDir():
+		return fmt.Errorf("data_dir: %s is no directory: %s", nearest, dataDirRemedy)
+	case nearest != f.dataDir && isForbidden(nearest):
+		return fmt.Errorf("data_dir: %s is missing, and this user cannot write to %s: %s", f.dataDir, nearest, dataDirRemedy)
+	}
+	return nil
+}
+
+// checkWritable returns an error if the data directory exists, and this user cannot write to it.
+func (f agentFiles) checkWritable() error {
+	if _, err := os.Stat(f.dataDir); err == nil && isForbidden(f.dataDir) {
+		return fmt.Errorf("data_dir: this user cannot write to %s: %s", f.dataDir, dataDirRemedy)
+	}
+	return nil
+}
+
+// isSameFile reports whether two names are set, and are the same path.
+func isSameFile(a, b string) bool {
+	first, _ := filepath.Abs(a)
+	second, _ := filepath.Abs(b)
+	return a != "" && b != "" && first == second
+}
