@@ -24,6 +24,9 @@ metadata:
 spec:
   serviceName: hearsay
   replicas: 3
+  # A pod that remembers other members is ready only when it has found them, so no pod may wait for
+  # another to start. An update still replaces one pod at a time.
+  podManagementPolicy: Parallel
   selector:
     matchLabels: {app: hearsay}
   template:
@@ -35,12 +38,13 @@ spec:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
-        fsGroup: 65532 # can read the key
+        fsGroup: 65532 # can read the key, and write to the volume
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hearsay
           image: ghcr.io/hearsay-gossip/hearsay:VERSION
-          args: [agent, -key, /etc/hearsay/keys, -join, hearsay, -metrics, ":9746", -log, json]
+          # On SIGTERM the agent drains and leaves, so the pod needs no preStop hook.
+          args: [agent, -key, /etc/hearsay/keys, -data-dir, /var/lib/hearsay, -join, hearsay, -metrics, ":9746", -log, json]
           env:
             # Kubernetes copies this label from the node to the pod since version 1.35.
             # Without the label, the member has no zone.
@@ -55,12 +59,6 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 2
-          lifecycle:
-            preStop:
-              # Returns when all members know that they should not use this one. Kubernetes
-              # then sends SIGTERM, and the agent leaves the cluster.
-              exec:
-                command: [/usr/local/bin/hearsay, health, unhealthy]
           resources:
             requests: {cpu: 50m, memory: 64Mi}
             limits: {memory: 512Mi} # above the setting state_memory
@@ -70,12 +68,19 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: keys, mountPath: /etc/hearsay, readOnly: true}
+            - {name: data, mountPath: /var/lib/hearsay}
             - {name: tmp, mountPath: /tmp} # the socket of the admin API
       volumes:
         - name: keys
           secret: {secretName: hearsay, defaultMode: 0440}
         - name: tmp
           emptyDir: {}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 1Gi}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

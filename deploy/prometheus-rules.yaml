@@ -11,6 +11,15 @@ groups:
           description: Run "hearsay doctor" there, and then on a seed, which names the cause if it refuses the node.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
+      - alert: HearsayViewNotCurrent
+        expr: hearsay_view_freshness{freshness!="current"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The view of {{ $labels.instance }} is {{ $labels.freshness }}, so it gives old answers or none"
+          description: Run "hearsay doctor" there. It names the missing members, and the command for the case that they do not run.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+
       - alert: HearsaySplit
         expr: max by (job) (hearsay_findings{kind="split"}) > 0
         for: 30s
@@ -40,11 +49,11 @@ groups:
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 
       - alert: HearsayFileUnusable
-        expr: hearsay_findings{kind=~"reload_failed|state_file"} > 0
+        expr: hearsay_findings{kind=~"reload_failed|state_file|changes_not_saved"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot load a key or certificate, or write its state file"
+          summary: "{{ $labels.instance }} cannot load a key or certificate, or write one of its files"
           description: Run "hearsay status" there. Copy a lost key file from another node, before a restart.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
 

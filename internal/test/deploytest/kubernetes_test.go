@@ -2,6 +2,7 @@ package deploytest
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -81,9 +82,31 @@ func TestKubernetesManifestsAreValid(t *testing.T) {
 	for _, volume := range set.Spec.Template.Spec.Volumes {
 		volumes[volume.Name] = true
 	}
+	for _, claim := range set.Spec.VolumeClaimTemplates {
+		volumes[claim.Name] = true
+	}
 	for _, mount := range container.VolumeMounts {
 		if !volumes[mount.Name] {
 			t.Errorf("the pod does not have the volume %s", mount.Name)
 		}
+	}
+	checkRestart(t, set.Spec)
+}
+
+// checkRestart checks that pods keep their files, and can return with them.
+func checkRestart(t *testing.T, set apps.StatefulSetSpec) {
+	t.Helper()
+	container := set.Template.Spec.Containers[0]
+	dataDir := container.Args[slices.Index(container.Args, "-data-dir")+1]
+	if !slices.ContainsFunc(set.VolumeClaimTemplates, func(claim core.PersistentVolumeClaim) bool {
+		return slices.Contains(container.VolumeMounts, core.VolumeMount{Name: claim.Name, MountPath: dataDir})
+	}) {
+		t.Error("-data-dir is missing, or is no volume that outlives the pod")
+	}
+	if container.Lifecycle != nil {
+		t.Error("the pod has a hook, but the data directory would keep its drain across the restart")
+	}
+	if set.PodManagementPolicy != apps.ParallelPodManagement {
+		t.Error("after a loss of all pods, the first one and the others would wait for each other")
 	}
 }
