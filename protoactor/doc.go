@@ -6,14 +6,15 @@
 //		Cluster:   "shop",
 //		Transport: udp.Config{Listen: netip.MustParseAddrPort("[::]:7946"), KeyFile: "keys"},
 //		Seeds:     []string{"shop.example.com:7946"},
+//		DataDir:   "/var/lib/shop",
 //	})
 //	…
 //	c := cluster.New(actor.NewActorSystem(), cluster.Configure("shop", protoactor.New(node),
 //		disthash.New(), remote.Configure("10.0.0.7", 8080), cluster.WithKinds(…)))
 //	c.StartMember()
 //	…
+//	err = errors.Join(node.Drain(ctx), server.Shutdown(ctx), node.Leave(ctx))
 //	c.Shutdown(true)
-//	err = node.Leave(ctx)
 //
 // A client calls StartClient. Its node may be an observer.
 //

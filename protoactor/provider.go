@@ -33,14 +33,15 @@ type Provider struct {
 var _ cluster.ClusterProvider = (*Provider)(nil)
 
 // New returns a provider with the members of a node. The node can serve other purposes, too, and the provider does
-// not end it: call Node.Leave after Cluster.Shutdown.
+// not end it. With disthash, Node.Drain and Node.Leave stop the actors before other members activate them.
 //
 // The provider switches off Config.HeartbeatExpiration, and for a client Config.GossipInterval. Cluster.StartMember and
 // StartClient panic with the errors of a provider.
 func New(node *hearsay.Node) *Provider { return &Provider{node: node} }
 
 // StartMember publishes the actor system, and follows those of all members. It waits up to 30 s until the node has
-// joined. It fails if the node is an observer or has an actor system already, if the others cannot connect to
+// joined, and as long again until its view is current.
+// It fails if the node is an observer or has an actor system already, if the others cannot connect to
 // its address, and if one of them has a version of this module that it cannot work with.
 func (p *Provider) StartMember(c *cluster.Cluster) error { return p.start(c, true) }
 
@@ -73,12 +74,16 @@ func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
 		if err := system.Publish(p.node, own); err != nil {
 			return fmt.Errorf("protoactor: %w", err)
 		}
-		withdraw = func() error { return system.Withdraw(p.node) }
+		removeSteps := t.joinStop()
+		withdraw = func() error {
+			removeSteps()
+			return system.Withdraw(p.node)
+		}
 	} else if err := prepareClientShutdown(c); err != nil {
 		return fmt.Errorf("protoactor: %w", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	rosters, err := hearsay.Rosters(ctx, p.node, p.node.Metadata())
+	rosters, err := system.Rosters(ctx, p.node, p.node.Metadata())
 	if err != nil {
 		cancel()
 		return fmt.Errorf("protoactor: %w", errors.Join(err, withdraw()))
@@ -91,6 +96,7 @@ func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
 	following.Go(func() {
 		for roster := range rosters {
 			t.update(roster)
+			t.resume()
 		}
 		if ctx.Err() == nil {
 			<-p.node.Done()
@@ -107,7 +113,7 @@ func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
 		following.Wait()
 		return withdraw()
 	})
-	go p.watchSystem(ctx, c)
+	go p.watchSystem(ctx, t)
 	return nil
 }
 
@@ -126,7 +132,8 @@ const stopCheck = 200 * time.Millisecond
 
 // watchSystem ends the provider with the actor system. Cluster.Shutdown(false) does not call it, and the others would
 // send to the system for as long as the node runs.
-func (p *Provider) watchSystem(ctx context.Context, c *cluster.Cluster) {
+func (p *Provider) watchSystem(ctx context.Context, t *topology) {
+	c := t.cluster
 	ticker := time.NewTicker(stopCheck)
 	defer ticker.Stop()
 	// Cluster.Shutdown(true) stops the system just before it calls the provider. One more tick lets it come first.
@@ -134,6 +141,7 @@ func (p *Provider) watchSystem(ctx context.Context, c *cluster.Cluster) {
 		isStopped = c.ActorSystem.IsStopped()
 		select {
 		case <-ticker.C:
+			t.resume() // the end of an activator has no signal either
 		case <-ctx.Done():
 			return
 		}

@@ -1,8 +1,10 @@
 package protoactor
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,10 +16,16 @@ import (
 	"github.com/hearsay-gossip/hearsay/protoactor/internal/system"
 )
 
-// topology turns the roster of a node into the member list of a cluster. One goroutine at a time calls update and end.
+// topology turns the roster of a node into the member list of a cluster.
 type topology struct {
 	cluster *cluster.Cluster
 	node    *hearsay.Node
+
+	// mu protects the fields below, and orders the calls of set.
+	mu sync.Mutex
+	// systems is the last list. isDrained: drain has stopped the activator.
+	systems   []system.System
+	isDrained bool
 	// returns is the number of the node's returns from the dead at the last update. wasListed: its system was in that list.
 	returns   uint64
 	wasListed bool
@@ -35,16 +43,23 @@ func newTopology(c *cluster.Cluster, node *hearsay.Node) *topology {
 
 // update passes the systems of the available members to the cluster.
 func (t *topology) update(roster *hearsay.RosterView[hearsay.Metadata]) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	systems := t.read(roster)
-	isOwn := func(s system.System) bool { return s.ID == t.cluster.ActorSystem.ID }
 	// While the node is shown as dead, others activate its actors, and a list without it stops the outdated ones. A
 	// slow reader of the roster can miss that time.
 	returns := t.node.Stats().Membership.Returns
 	if returns != t.returns && t.wasListed {
-		t.set(slices.DeleteFunc(slices.Clone(systems), isOwn))
+		t.set(t.withoutOwn(systems))
 	}
-	t.returns, t.wasListed = returns, slices.ContainsFunc(systems, isOwn)
+	t.returns, t.wasListed = returns, slices.ContainsFunc(systems, t.isOwn)
 	t.set(systems)
+}
+
+func (t *topology) isOwn(s system.System) bool { return s.ID == t.cluster.ActorSystem.ID }
+
+func (t *topology) withoutOwn(systems []system.System) []system.System {
+	return slices.DeleteFunc(slices.Clone(systems), t.isOwn)
 }
 
 // read returns the systems of the available members.
@@ -69,6 +84,7 @@ func (t *topology) read(roster *hearsay.RosterView[hearsay.Metadata]) (systems [
 
 // set makes some systems the members of the cluster.
 func (t *topology) set(systems []system.System) {
+	t.systems = systems
 	blocked := t.cluster.GetBlockedMembers()
 	members := make(cluster.Members, len(systems))
 	for i, s := range systems {
@@ -88,10 +104,15 @@ func (t *topology) set(systems []system.System) {
 
 // end stops all actors of a system whose node has ended, because the other members activate them again.
 func (t *topology) end(cause error) {
-	if !t.cluster.ActorSystem.IsStopped() {
-		t.cluster.Logger().Error("the node of hearsay has ended, so the cluster has no members", "error", cause)
-		t.set(nil)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.cluster.ActorSystem.IsStopped() {
+		return
 	}
+	if !errors.Is(cause, hearsay.ErrLeft) {
+		t.cluster.Logger().Error("the node of hearsay has ended, so the cluster has no members", "error", cause)
+	}
+	t.set(nil)
 }
 
 // strayTime is how long an actor may run on a member that does not own it. The member that has asked for it may know

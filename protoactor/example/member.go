@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -42,10 +43,11 @@ type member struct {
 // newMember reads the flags of a member. All its ports are on loopback: between hosts, give udp.Config a KeyFile, and
 // the remote TLS.
 func newMember(args []string) *member {
-	m := &member{node: hearsay.Config{Cluster: "actors"}, remote: remote.Configure("127.0.0.1", 0)}
+	m := &member{node: hearsay.Config{Cluster: "actors", Logger: slog.Default()}, remote: remote.Configure("127.0.0.1", 0)}
 	m.node.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
 	flags := flag.NewFlagSet("member", flag.ExitOnError)
 	flags.StringVar(&m.node.NodeID, "id", "", "name of this member, the same after a restart")
+	flags.StringVar(&m.node.DataDir, "data-dir", "", "directory for the files of this member")
 	flags.StringVar(&m.http, "http", "127.0.0.1:0", "address for HTTP")
 	seeds := flags.String("seeds", "", "gossip addresses of other members, with commas; none starts a new cluster")
 	_ = flags.Parse(args) // it exits
@@ -65,7 +67,7 @@ func (m *member) run(ctx context.Context) error {
 		return err
 	}
 	defer node.Close()
-	if err := node.WaitJoined(ctx); err != nil { // StartMember would wait, too, but not end with ctx
+	if err := waitCurrent(ctx, node); err != nil {
 		return fmt.Errorf("not joined: %w", err)
 	}
 
@@ -89,19 +91,35 @@ func (m *member) run(ctx context.Context) error {
 	case <-ctx.Done():
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
-		err := web.Shutdown(ctx) // first, because its requests need the cluster
-		shutDown(c.Shutdown)
-		if err := node.Leave(ctx); err != nil { // no failure: if all stop at once, none may be there to confirm
-			slog.Warn("leave not confirmed", "error", err)
-		}
-		return err
+		defer shutDown(c.Shutdown)
+		return errors.Join(node.Drain(ctx), web.Shutdown(ctx), leave(ctx, node))
 	case <-node.Done():
 		return node.Err()
 	}
 }
 
+// waitCurrent waits until the node knows its cluster. StartMember would wait, too, but not end with ctx.
+func waitCurrent(ctx context.Context, node *hearsay.Node) error {
+	for view := range node.Views(ctx) {
+		if view.Freshness != hearsay.FreshnessPending {
+			return nil
+		}
+	}
+	return node.WaitSignal(ctx, nil) // says which of the two has ended
+}
+
+// leave only logs a missing confirmation: if all stop at once, no member may be there to give one.
+func leave(ctx context.Context, node *hearsay.Node) error {
+	err := node.Leave(ctx)
+	if errors.Is(err, hearsay.ErrLeaveUnconfirmed) {
+		slog.Warn("leave not confirmed", "error", err)
+		return nil
+	}
+	return err
+}
+
 // shutDown stops a cluster gracefully. In its last step, protoactor-go panics if another member closes a connection at the same
-// instant, as when all stop at once. The actors have stopped by then, and the node must still leave.
+// instant, as when all stop at once. The actors have stopped by then.
 func shutDown(shutdown func(graceful bool)) {
 	defer func() {
 		cause := recover()

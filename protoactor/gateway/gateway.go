@@ -98,7 +98,7 @@ func start(state *State, cfg Config) (*Gateway, error) {
 		return nil, errors.Join(err, listener.Close())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	rosters, err := hearsay.Rosters(ctx, node, node.Metadata())
+	rosters, err := system.Rosters(ctx, node, node.Metadata())
 	if err != nil { // the node has ended, and its label with it
 		cancel()
 		return nil, errors.Join(err, listener.Close())

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	protoactorv1 "github.com/hearsay-gossip/hearsay/protoactor/gateway/internal/gen/hearsay/protoactor/v1"
+	"github.com/hearsay-gossip/hearsay/protoactor/internal/system"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -128,7 +129,7 @@ func (s *State) Get(key string) map[string]*anypb.Any {
 // the latest values. It must not change them. The loop ends with ctx or with the node.
 func (s *State) Watch(ctx context.Context, key string) iter.Seq[map[string]*anypb.Any] {
 	return func(yield func(map[string]*anypb.Any) bool) {
-		changes, err := hearsay.Rosters(ctx, s.node, s.mirror)
+		changes, err := system.Rosters(ctx, s.node, s.mirror)
 		if err != nil {
 			return // the node has ended
 		}

@@ -85,7 +85,8 @@ func hostOf(address string) (string, error) {
 // joinTimeout is how long Join waits.
 const joinTimeout = 30 * time.Second
 
-// Join waits until a node has joined. A member that saw only itself would activate all actors. It fails if a member
+// Join waits until a node has joined, and its view has been current.
+// A member that saw only itself would activate all actors. It fails if a member
 // has a newer format, because the two would place actors differently.
 func Join(node *hearsay.Node, clusterName string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
@@ -99,12 +100,39 @@ func Join(node *hearsay.Node, clusterName string) error {
 	} else if err != nil {
 		return err
 	}
+	if err := waitCurrent(node); err != nil {
+		return err
+	}
 	for id, metadata := range node.Metadata().All() {
 		if _, _, err := Of(metadata, clusterName); errors.Is(err, ErrFormat) {
 			return fmt.Errorf("member %s has %w", id, err)
 		}
 	}
 	return nil
+}
+
+// currentPeriods is the least number of probe intervals for which Join waits for the view. A new cluster needs a few.
+const currentPeriods = 10
+
+// waitCurrent waits until the view of a node is no longer pending.
+func waitCurrent(node *hearsay.Node) error {
+	timeout := max(joinTimeout, currentPeriods*hearsay.RuntimeOf(node).ProbeInterval())
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	for view := range node.Views(ctx) {
+		if view.Freshness != hearsay.FreshnessPending {
+			return nil
+		}
+	}
+	findings, err := node.Findings()
+	if err != nil {
+		return err
+	}
+	problems := []error{fmt.Errorf("the view of the node is not current after %v; to wait longer, read the first of hearsay.Rosters before", timeout)}
+	for _, finding := range findings {
+		problems = append(problems, errors.New(finding.String()))
+	}
+	return errors.Join(problems...)
 }
 
 // Publish publishes the system of a node that has joined, unless the node has one, or the others cannot reach it. The
