@@ -100,22 +100,11 @@ func (f *stateFile) usedBy(rival string) error {
 	return fmt.Errorf("hearsay: %s: %w: %s belongs to %s, which is running: use a separate %s for each node", field, ErrWrongStateFile, f.path, rival, place)
 }
 
-// setAside renames the file. The new name is free, so that no content is lost.
-func (f *stateFile) setAside(suffix string) (name string, err error) {
-	name = f.path + suffix
-	for i := 2; ; i++ {
-		if _, err := os.Lstat(name); err != nil {
-			return name, os.Rename(f.path, name)
-		}
-		name = fmt.Sprintf("%s%s-%d", f.path, suffix, i)
-	}
-}
-
 const startsWithout = "the node starts without it and learns its generation from the other members"
 
 // setDamagedAside renames a file that the node cannot read. If that fails, the node never writes to it.
 func (f *stateFile) setDamagedAside(log *slog.Logger) {
-	name, err := f.setAside(".damaged")
+	name, err := smallfile.SetAside(f.path, ".damaged")
 	if err != nil {
 		log.Warn("state file not readable, and not replaced: "+startsWithout+"; remove the file", "rename_error", err)
 		f.failure.Store(new(fmt.Errorf("it is damaged, so remove it and restart the node: %w", err)))
@@ -127,7 +116,7 @@ func (f *stateFile) setDamagedAside(log *slog.Logger) {
 
 // setForeignAside renames the file of another node. If that fails, write refuses to replace it.
 func (f *stateFile) setForeignAside(log *slog.Logger, owner string) {
-	name, err := f.setAside(".foreign")
+	name, err := smallfile.SetAside(f.path, ".foreign")
 	if err != nil {
 		log.Warn("state file of another node, not replaced: "+startsWithout+"; remove the file", "owner", owner, "rename_error", err)
 		f.failure.Store(&err)
