@@ -41,7 +41,7 @@ func (m *mesh) startDials(now time.Time) {
 			m.processQueue(p, now)
 			continue
 		}
-		p.dialState, p.wasRefused = dialInFlight, false
+		p.dialState, p.wasRefused, p.isAbsent = dialInFlight, false, false
 		a := m.startAttempt(now)
 		timeout, stop := context.WithTimeout(context.Background(), m.config.DialTimeout)
 		ctx, cancel := context.WithCancelCause(timeout)
@@ -159,7 +159,15 @@ func (m *mesh) handleDialFailure(p *peer, err error, now time.Time) {
 		m.processQueue(p, now)
 		return
 	}
-	switch classifyFailure(err) {
+	failure := classifyFailure(err)
+	p.isAbsent = failure == failureSilent || failure == failureUnreachable
+	if isTimeout(err) && now.Sub(p.soughtAt) < m.config.DialTimeout/2 {
+		// QUIC has doubled its pauses, and sent nothing for seconds. To wait for the next search would add to that gap.
+		p.retryAt = now
+		m.processQueue(p, now)
+		return
+	}
+	switch failure {
 	case failureBusy:
 		// The envelopes wait for the next dial until they expire.
 		m.setTimer(p, now)
@@ -228,6 +236,12 @@ const (
 	// or wire versions.
 	failureRefused
 )
+
+// isTimeout reports whether a dial has lasted for DialTimeout.
+func isTimeout(err error) bool {
+	timeout, ok := errors.AsType[net.Error](err)
+	return ok && timeout.Timeout()
+}
 
 // wasAccepted reports whether the error that ended a connection proves that the
 // peer had accepted this node.

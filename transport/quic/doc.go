@@ -60,7 +60,8 @@
 //  1. Dialling. Envelopes wait in the queue of the peer. A node starts with two
 //     handshakes at the same time, and with more when they prove fast. Send refuses an
 //     envelope with ErrQueueFull if its dial would start too late. After a failed dial,
-//     Send returns ErrBackoff for a while.
+//     Send returns ErrBackoff for a while. That does not hold for the Joins with which a
+//     member looks for an absent seed.
 //  2. Unconfirmed. The handshake is complete, but the peer may still reject this node's
 //     certificate or be overloaded. This node keeps a copy of each envelope that it sends.
 //     If the connection ends now, it sends the copies over the next one. The accepting

@@ -35,6 +35,9 @@ type peer struct {
 	// hasWrongIdentity is set when a node other than the expected one answered. The
 	// back-off then continues although the connection to that node works.
 	hasWrongIdentity bool
+	// isAbsent is set when no process has answered the last dial. soughtAt is the time of the last search.
+	isAbsent bool
+	soughtAt time.Time
 
 	// timer fires when the oldest envelope expires or the back-off ends.
 	timer      *time.Timer
@@ -97,6 +100,14 @@ func (p *peer) unbind() {
 	if p.link != nil {
 		p.link.peers = slices.DeleteFunc(p.link.peers, func(other *peer) bool { return other == p })
 		p.link = nil
+	}
+}
+
+// noteSearch ends the back-off from a seed that was absent. After a restart, it waits only a few seconds to be found, and
+// the protocol limits the rate of searches itself.
+func (p *peer) noteSearch(now time.Time) {
+	if p.soughtAt = now; p.isAbsent {
+		p.retryAt = now
 	}
 }
 

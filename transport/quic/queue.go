@@ -8,11 +8,12 @@ import (
 
 // entry is an encoded envelope in a queue.
 type entry struct {
-	payload *[]byte // from newPayload
-	queued  time.Time
-	expect  string // ID of the expected node; empty for any
-	isCall  bool   // the envelope has messages of calls
-	isJoin  bool   // the envelope asks a seed to admit this node
+	payload  *[]byte // from newPayload
+	queued   time.Time
+	expect   string // ID of the expected node; empty for any
+	isCall   bool   // the envelope has messages of calls
+	isJoin   bool   // the envelope asks a seed to admit this node
+	isSearch bool   // it is the Join of a member, which looks for a seed that may have restarted
 }
 
 // queue is the bounded queue of one peer, oldest entry first.

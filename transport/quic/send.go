@@ -38,6 +38,7 @@ func (m *mesh) send(out transport.Outbound) error {
 	payload := newPayload(size)
 	*payload = out.Envelope.AppendTo(*payload)
 	e := entry{payload: payload, queued: time.Now(), expect: out.ExpectedID, isCall: len(out.Envelope.App) > 0, isJoin: out.Envelope.Join != nil}
+	e.isSearch = e.isJoin && out.Envelope.Delta != nil
 	if err := m.enqueue(out.Target, e); err != nil {
 		freePayload(payload)
 		return err
@@ -55,6 +56,9 @@ func (m *mesh) enqueue(target netip.AddrPort, e entry) error {
 	p := m.peerAt(target)
 	if p == nil {
 		return transport.ErrQueueFull
+	}
+	if e.isSearch {
+		p.noteSearch(e.queued)
 	}
 	// The back-off does not apply to a connected peer, or to one that is being
 	// dialled. Without a failure of the peer, retryAt is the time of the next dial only.
