@@ -120,7 +120,7 @@ func (r *roster) wake(name string) {
 
 // followHearsay passes the changes in hearsay to the roster. If that node ends by itself, the original leaves too.
 func (m *Memberlist) followHearsay() {
-	if rosters, err := hearsay.Rosters(m.running, m.node, m.node.Metadata()); err == nil {
+	if rosters, err := hearsay.Rosters(m.running, undoubting{m.node}, m.node.Metadata()); err == nil {
 		for view := range rosters {
 			m.reconcile(false, view.Changed()...)
 		}
