@@ -93,30 +93,26 @@ func (r *RosterView[M]) Changed() []string { return r.changed }
 // still has the members that have fallen silent, with their last state: they may have lost only their gossip with this node.
 func (r *RosterView[M]) Stale() bool { return r.view.Freshness == FreshnessStale }
 
-// stateOf returns the state of a member for the roster that follows r, or nil.
-func (r *RosterView[M]) stateOf(m Member, view *View, replica RosterReplica[M]) *M {
-	if state := replica.Shared(m.ID, uint64(m.Generation)); state != nil {
-		return state
-	}
-	// The replica shares nothing of the dead. A stale roster keeps some, and the replica can be a step ahead of the view.
-	var remains *M
-	if generated, ok := replica.(interface{ Of(string) (*M, bool) }); ok {
-		remains, _ = generated.Of(m.ID)
-	}
-	actual, _ := view.Get(m.ID)
-	isKept := !actual.Status.Live()
-	if before, ok := r.Get(m.ID); ok && before.Generation == m.Generation && (isKept || remains != nil) {
+// lastState returns the state of a member that the next roster has, although the replica has seen it die.
+func (r *RosterView[M]) lastState(m Member, replica RosterReplica[M]) (state *M) {
+	if before, ok := r.Get(m.ID); ok && before.Generation == m.Generation {
 		last, _ := r.states.Find(m.ID)
 		return last.state
 	}
-	if isKept {
-		return remains
+	if generated, ok := replica.(interface{ Of(string) (*M, bool) }); ok {
+		state, _ = generated.Of(m.ID)
 	}
-	return nil
+	return state
+}
+
+// hasEnded reports whether a view shows the process of a member as dead, or has forgotten it.
+func hasEnded(view *View, m Member) bool {
+	shown, ok := view.Get(m.ID)
+	return !ok || shown.Status == StatusDead && shown.Generation == m.Generation
 }
 
 // next returns the roster for a later view. Only the members with the IDs can have changed.
-func (r *RosterView[M]) next(view *View, replica RosterReplica[M], ids []string) *RosterView[M] {
+func (r *RosterView[M]) next(node AnyNode, view *View, replica RosterReplica[M], ids []string) *RosterView[M] {
 	next := &RosterView[M]{view: view.LastGood(), states: r.states, empty: r.empty}
 	var states []memberState[M]
 	for _, id := range ids {
@@ -124,7 +120,11 @@ func (r *RosterView[M]) next(view *View, replica RosterReplica[M], ids []string)
 		after, _ := next.view.Get(id)
 		var state *M
 		if after.Status.Live() {
-			state = r.stateOf(after, view, replica)
+			state = replica.Shared(id, uint64(after.Generation))
+			// A stale roster keeps dead members, and the node can be a step ahead of this loop.
+			if state == nil && (hasEnded(view, after) || hasEnded(node.View(), after)) {
+				state = r.lastState(after, replica)
+			}
 		}
 		last, _ := r.states.Find(id)
 		if state != last.state {
@@ -170,7 +170,7 @@ func Rosters[M any](ctx context.Context, node AnyNode, replica RosterReplica[M])
 				continue
 			}
 			wasStale := roster.Stale()
-			roster = roster.next(view, replica, cursor.Advance(view.LastGood(), replica))
+			roster = roster.next(node, view, replica, cursor.Advance(view.LastGood(), replica))
 			if (isFirst || len(roster.changed) > 0 || roster.Stale() != wasStale) && !yield(roster) {
 				return
 			}

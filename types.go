@@ -12,7 +12,7 @@ type (
 	// returns the latest one.
 	//
 	//	type View struct {
-	//		Version     uint64       // rises with each change of a member
+	//		Version     uint64       // rises with each change of a member or of Freshness
 	//		Hash        uint64       // equal hashes mean equal live members, apart from health and accusers
 	//		Self        string       // ID of the node that has this view
 	//		ObservedAt  time.Time    // time of the last change, by the clock of this node

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"net/netip"
 	"slices"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -36,8 +37,8 @@ type assessor struct {
 	// behindSince is when the node has begun to catch up, or Never. hasAgreed: a member has had the same table since.
 	behindSince Instant
 	hasAgreed   bool
-	// steppedAt is the time of the last step.
-	steppedAt Instant
+	// steppedAt is the time of the last step, and closedAt that of the last closed port of the only other member.
+	steppedAt, closedAt Instant
 }
 
 // doubt is the reason why a view is not current.
@@ -161,7 +162,7 @@ func (a *assessor) noteCurrent() {
 	}
 	a.outage.expire()
 	a.doubt, a.hasBeenCurrent, a.expected, a.behindSince = doubtNone, true, nil, Never
-	a.isAccepted = a.isAccepted && a.isCutOff()
+	a.isAccepted = a.isAccepted && a.getsNoAnswers()
 }
 
 func (a *assessor) fallBehind() { a.behindSince, a.hasAgreed = a.now, false }
@@ -173,7 +174,7 @@ func (a *assessor) findDoubt() doubt {
 	reliesOnOthers := a.cfg.Observer || isFounder && len(a.expected) == 0
 	switch {
 	case a.isAccepted:
-	case a.isCutOff():
+	case a.getsNoAnswers() && !a.hasOutlivedOnlyPeer():
 		return doubtCutOff
 	case a.outage.isMajor && !a.cfg.Observer:
 		return doubtMinority
@@ -189,6 +190,24 @@ func (a *assessor) findDoubt() doubt {
 		return doubtCatchingUp
 	}
 	return doubtNone
+}
+
+// getsNoAnswers reports whether the node is cut off, or only receives. The members then send it its verdict, and no news.
+func (a *assessor) getsNoAnswers() bool {
+	return a.isCutOff() || a.standing != standingLive && a.silences.isSilent(a.now)
+}
+
+// hasOutlivedOnlyPeer reports whether the host of the only other member says that its process has ended. If several hosts
+// say so at once, and nobody answers, a firewall that rejects this node's datagrams is as likely.
+func (a *assessor) hasOutlivedOnlyPeer() bool {
+	return len(a.table.Peers()) == 1 && a.closedAt > a.heardAt
+}
+
+// noteClosedPort notes that no member is at an address, by the word of its host.
+func (a *assessor) noteClosedPort(address netip.AddrPort) {
+	if peers := a.table.Peers(); len(peers) == 1 && peers[0].ListensAt("", address) {
+		a.closedAt = a.now
+	}
 }
 
 // hasCaughtUp reports whether the node has what it has missed. An equal table does not prove that while members are still
@@ -252,8 +271,11 @@ func (c *Coordinator) Expect(ids []string) {
 }
 
 // AcceptView declares that the members which the node lacks do not run, so that its view can become current without them.
-// They can still return, and they still count for Contact.Majority.
+// A node that nobody answers declares them dead. They can still return, and they still count for Contact.Majority.
 func (c *Coordinator) AcceptView(now Instant) {
 	c.begin(now)
-	c.assessor.isAccepted = true
+	c.assessor.isAccepted, c.assessor.outage.acceptedAt = true, c.now
+	if c.assessor.getsNoAnswers() {
+		c.detector.declareAll()
+	}
 }

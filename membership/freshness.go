@@ -51,14 +51,11 @@ func (v *View) LastGood() *View {
 	return v.lastGood
 }
 
-// withFreshness returns a copy of a view. kept are the members for LastGood, sorted by ID.
-func (v *View) withFreshness(f Freshness, kept []viewMember) *View {
-	next := *v
-	next.Freshness, next.lastGood = f, nil
-	if len(kept) > 0 {
-		good, lists := next, v.with(kept)
+// keep sets the members that LastGood adds to a view that is not published yet. They are sorted by ID.
+func (v *View) keep(members []viewMember) {
+	if len(members) > 0 {
+		good, lists := *v, v.with(members)
 		good.live, good.gone = lists.live, lists.gone
-		next.lastGood = &good
+		v.lastGood = &good
 	}
-	return &next
 }

@@ -17,6 +17,8 @@ type outage struct {
 	// peak is the greatest number of live members during the outage, and troubledAt the last time with a suspect or a loss.
 	peak       int
 	troubledAt Instant
+	// acceptedAt is the time of the last Coordinator.AcceptView. Verdicts up to then are no losses.
+	acceptedAt Instant
 
 	// The results of count, for the view counted. absent is the number of lost members that have not answered again.
 	// isMajor: fewer members answer than are silent, and new ones have not replaced these.
@@ -50,6 +52,7 @@ func (o *outage) noteChange(before, after viewMember) {
 	case after.status != StatusDead:
 		delete(o.lost, id)
 	case !before.status.Live(), before.status == StatusLeaving, id == o.cfg.ID:
+	case !e.Live() && o.acceptedAt != 0 && e.VerdictChangedAt() <= o.acceptedAt:
 	case o.isolation.isOn || !after.evidence.isProof():
 		if o.lost == nil {
 			o.lost, o.peak = make(map[string]lostMember), o.view.Len()
@@ -119,7 +122,7 @@ func (o *outage) expire() {
 	}
 }
 
-func (o *outage) end() { *o = outage{core: o.core} }
+func (o *outage) end() { *o = outage{core: o.core, acceptedAt: o.acceptedAt} }
 
 func (o *outage) has(id string) bool {
 	_, ok := o.lost[id]

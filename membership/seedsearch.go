@@ -6,7 +6,7 @@ package membership
 // In a small cluster each member asks in each round, because only one of them may have the seed in its configuration. In a
 // larger one, a member takes part in a round by chance, so that a seed gets about seedSeekers Joins at any size.
 type seedSearch struct {
-	// dueAt is the time of the next round, and next the index of the seed with which it begins.
+	// dueAt is the time of a round before the next period, or Never. next is the index of the seed after which a round begins.
 	dueAt Instant
 	next  int
 }
@@ -18,8 +18,7 @@ const (
 	maxSoughtSeeds = 3
 )
 
-// searchSeeds runs a round. One begins with each period. A single node on
-// loopback does not wait to be found, so further rounds for such a seed follow in each gossip interval.
+// searchSeeds runs a round. One begins with each period.
 func (l *lifecycle) searchSeeds() {
 	search, seeds := &l.search, l.seeds.list
 	search.dueAt = Never
@@ -29,19 +28,24 @@ func (l *lifecycle) searchSeeds() {
 	if live := l.view.Len(); live > seedSeekers && l.random.peers.IntN(live) >= seedSeekers {
 		return
 	}
-	asked, isLocal := 0, true
+	asked := 0
 	for range seeds {
 		search.next = (search.next + 1) % len(seeds)
 		if s := &seeds[search.next]; l.isAbsentSeed(s) {
 			l.contactSeed(s)
-			isLocal = isLocal && s.address.Addr().IsLoopback()
 			if asked++; asked == maxSoughtSeeds {
 				break
 			}
 		}
 	}
-	if isLocal && l.seeds.configuredCount() == 1 {
-		search.dueAt = l.now.Add(l.cfg.GossipInterval)
+	l.hurrySearch()
+}
+
+// hurrySearch adds a round after a gossip interval if the only seed is on loopback. That one does not wait to be found.
+func (l *lifecycle) hurrySearch() {
+	seeds := l.seeds.list
+	if countFunc(seeds, func(s seed) bool { return !s.isDiscovered }) == 1 && seeds[0].address.Addr().IsLoopback() {
+		l.search.dueAt = min(l.search.dueAt, l.now.Add(l.cfg.GossipInterval))
 	}
 }
 
@@ -64,8 +68,4 @@ func (l *lifecycle) isAbsentSeed(s *seed) bool {
 	}
 	e := l.member(s.key)
 	return l.cfg.Partners && e != nil && e.Accused() // without connections, the probes of its accusers reach it
-}
-
-func (l *seedList) configuredCount() int {
-	return countFunc(l.list, func(s seed) bool { return !s.isDiscovered })
 }

@@ -22,6 +22,9 @@ type examination struct {
 	delays diagnosis.Delays
 	// connectivity is the last one that the log has.
 	connectivity membership.Connectivity
+	// hasLoggedLack: the log says that the view lacks members. Otherwise the node looks for that again at lackDueAt.
+	hasLoggedLack bool
+	lackDueAt     membership.Instant
 	// answer is the last report for another node, which is used until answerUntil.
 	answer      []byte
 	answerUntil membership.Instant
@@ -91,12 +94,35 @@ func (m *Machine) examine(now, next membership.Instant, wall time.Time) {
 	if !m.cfg.LogsFindings {
 		return
 	}
+	m.logFreshness(now)
 	if latest := m.Coordinator.Connectivity(); latest != x.connectivity {
 		x.connectivity = latest
 		for _, f := range diagnosis.Find(m.Facts(now)) {
 			if f.Kind == diagnosis.CutOff || f.Kind == diagnosis.Split {
 				m.driver.Log(slog.LevelWarn, f.String(), "finding", f.Kind)
 			}
+		}
+	}
+}
+
+// logFreshness logs when the view does not become current by itself, and the end of that.
+func (m *Machine) logFreshness(now membership.Instant) {
+	x := &m.examination
+	if m.Coordinator.View().Freshness == membership.FreshnessCurrent || !m.joining.hasJoined {
+		if x.hasLoggedLack {
+			m.driver.Log(slog.LevelInfo, "the view is current")
+		}
+		x.hasLoggedLack, x.lackDueAt = false, now.Add(shortfallPeriods*x.period)
+		return
+	}
+	if x.hasLoggedLack || now < x.lackDueAt {
+		return
+	}
+	x.lackDueAt = now.Add(shortfallPeriods * x.period)
+	for _, f := range diagnosis.Find(m.Facts(now)) {
+		if f.Kind == diagnosis.ViewNotCurrent {
+			x.hasLoggedLack = true
+			m.driver.Log(slog.LevelWarn, f.String(), "finding", f.Kind)
 		}
 	}
 }
@@ -108,7 +134,10 @@ func (m *Machine) Facts(now membership.Instant) diagnosis.Facts {
 		IsJoining: !m.joining.hasJoined, Seeds: m.joining.seeds, Advertised: m.Advertised(),
 	}
 	if m.keeper.mostPeers == 0 && !m.keeper.wasLast && !m.cfg.Observer {
-		f.IsFirst, f.LastPeers = true, m.keeper.lastPeers
+		f.IsFirst = true
+		if f.View.Freshness == membership.FreshnessPending { // else it has been told to go on without them
+			f.LastPeers = m.keeper.lastPeers
+		}
 	}
 	if p, ok := m.AddressProblem(); ok {
 		f.Unreachable = &diagnosis.Address{Advertised: p.Advertised, Observed: p.Observed, SharedWith: p.SharedWith}

@@ -40,7 +40,8 @@ type AppMessage struct {
 	Serial uint32
 	// The caller needs nothing more, so the receiver can release the pieces. There
 	// is no answer. In an answer with CALL_OUTCOME_UNIMPLEMENTED: the receiver is
-	// leaving, and takes no more calls.
+	// leaving, and takes no more calls. If that answer has a channel, the receiver
+	// refuses only this method.
 	IsOver bool
 	// A set of pieces in the same block of 64 as piece. Bit i stands for the piece
 	// with the index piece / 64 * 64 + i.

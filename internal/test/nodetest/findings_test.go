@@ -106,11 +106,12 @@ func TestCrashesOfHalfAreNoSplit(t *testing.T) {
 func TestNodeWithoutLinkBlamesItself(t *testing.T) {
 	withPatients(t, 10, func(p *patients) {
 		const text = "n0: gets no answer from any member, so its view of them is unreliable; check the link, address and firewall of this host"
+		const effect = "n0: keeps its last good answers about members, which may be old, because it lacks n1, n2"
 		p.split(1)
 		after(5 * time.Second)
-		p.knows(0, text)
+		p.knows(0, text, effect)
 		after(15 * time.Second)
-		p.diagnoses(0, text)
+		p.diagnoses(0, text, effect)
 		p.diagnoses(1, "n0: dead: no member gets an answer; check its host, process and network; only if it is gone for good: hearsay forget n0")
 		p.network.Heal()
 		after(5 * time.Second)
@@ -118,7 +119,7 @@ func TestNodeWithoutLinkBlamesItself(t *testing.T) {
 		p.diagnoses(1, "n0: was declared dead, runs again, and returns at about 2000-01-01T00:0")
 		after(time.Minute)
 		p.diagnoses(1)
-		if log := p.finalLog(); !strings.Contains(log, text) {
+		if log := p.finalLog(); !strings.Contains(log, text) || !strings.Contains(log, effect) || !strings.Contains(log, "the view is current") {
 			p.Errorf("the log is\n%s", log)
 		}
 	})
