@@ -1,5 +1,7 @@
 package membership
 
+import "github.com/hearsay-gossip/hearsay/internal/records"
+
 // A node counts two majorities. Both compare the live members with those that died in the last recentPeriods, and
 // neither forgets a death while the node is in the minority. They differ in the error that they must avoid:
 //
@@ -122,6 +124,7 @@ func (m *majority) event(live int) MajorityLost {
 
 // electorate is the set of members of which a lease needs a majority. The zero value has only the live ones.
 type electorate struct {
+	table  *records.Table
 	deaths deathList
 	// newcomers are live members that say so in their envelopes. The other side of a split may not know them.
 	newcomers map[string]bool
@@ -141,9 +144,13 @@ func (v *electorate) noteNewcomer(id string, isNewcomer bool) {
 }
 
 // isWon reports whether the members that vote are a majority of all members, and also without the newcomers among
-// them. At most count members vote.
+// them, or lack only workers. At most count members vote.
 func (v *electorate) isWon(view *View, count int, votes func(id string) bool) bool {
-	return 2*count >= view.Len() && v.isMajority(view, votes, nil) && (len(v.newcomers) == 0 || v.isMajority(view, votes, v.newcomers))
+	if 2*count < view.Len() {
+		return false
+	}
+	isMajority := v.isMajority(view, votes, nil) && (len(v.newcomers) == 0 || v.isMajority(view, votes, v.newcomers))
+	return isMajority || v.isWonByContenders(view, votes)
 }
 
 // isMajority reports whether the members that vote are more than half, or half with the smallest ID. Newcomers that

@@ -17,6 +17,13 @@ const FeatureZones = 4
 // arrive before the state that says so.
 const FeatureStartsUnhealthy = 8
 
+// FeatureWorker and FeatureContender are bits of OwnerPart.Features, of which a node sets one. A contender has opened a
+// placement or keeps a lease. A worker has done neither, so it holds nothing.
+const (
+	FeatureWorker    = 16
+	FeatureContender = 32
+)
+
 // FeatureBytes is the size of the features in an owner part.
 const FeatureBytes = 2
 
@@ -25,6 +32,9 @@ const FeatureBytes = 2
 func AddFeatures(id string, part *hearsayv1.OwnerPart, optional uint64) {
 	if part.Zone != "" {
 		optional |= FeatureZones
+	}
+	if optional&FeatureContender == 0 {
+		optional |= FeatureWorker
 	}
 	if part.Features = FeatureDenseState | optional; part.Size() > MaxOwnerBytes(id) {
 		part.Features = 0

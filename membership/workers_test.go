@@ -1,0 +1,50 @@
+package membership
+
+import (
+	"slices"
+	"testing"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/records"
+)
+
+func TestPollThatLacksOnlyWorkers(t *testing.T) {
+	// The first letter of an ID is its kind: a contender, a worker, or a member of an earlier release.
+	features := map[byte]uint64{'c': records.FeatureContender, 'w': records.FeatureWorker, 'r': records.FeatureDenseState}
+	for _, c := range []struct {
+		name                            string
+		voters, silent, dead, newcomers []string
+		want                            bool
+	}{
+		{name: "all contenders", voters: []string{"c1", "c2"}, want: true},
+		{name: "silent worker", voters: []string{"c1", "c2"}, silent: []string{"w1"}, want: true},
+		{name: "one newcomer", voters: []string{"c1", "c2"}, newcomers: []string{"c1"}, want: true},
+		{name: "only newcomers", voters: []string{"c1", "w1"}, newcomers: []string{"c1"}},
+		{name: "silent contender", voters: []string{"c1", "c2"}, silent: []string{"c3"}},
+		{name: "dead contender", voters: []string{"c1", "c2"}, dead: []string{"c3"}},
+		{name: "dead released member", voters: []string{"c1", "c2"}, dead: []string{"r1"}},
+		{name: "live released member", voters: []string{"c1", "c2", "r1"}},
+		{name: "cut off", voters: []string{"c1"}, silent: []string{"w1", "w2"}},
+	} {
+		v := electorate{table: tableOf(t), deaths: deathList{}, newcomers: map[string]bool{}}
+		dead := append(c.dead, "w6", "w7", "w8", "w9")
+		var live []Member
+		for i, id := range slices.Concat(c.voters, c.silent, dead) {
+			merge(t, v.table, id, func(record *hearsayv1.NodeRecord) {
+				part := ownerAt(byte(i+1), hearsayv1.NodeStatusUp)
+				part.Features = features[id[0]]
+				record.Owner = part.AppendTo(nil)
+			})
+			if slices.Contains(dead, id) {
+				v.deaths.note(id, StatusUp, StatusDead, 1, 1)
+			} else {
+				live = append(live, Member{ID: id, Status: StatusUp})
+			}
+			v.noteNewcomer(id, slices.Contains(c.newcomers, id))
+		}
+		view := new(ViewBuilder).Apply(TopologyUpdated{View: &View{}, Full: true, Changed: live})
+		if got := v.isWon(view, view.Len(), func(id string) bool { return slices.Contains(c.voters, id) }); got != c.want {
+			t.Errorf("%s: won is %v, want %v", c.name, got, c.want)
+		}
+	}
+}
