@@ -4,6 +4,8 @@ import (
 	"net/http"
 
 	"github.com/hearsay-gossip/hearsay"
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/state"
 )
 
 // get returns the endpoint for a function that returns a JSON document.
@@ -104,5 +106,28 @@ func (h *handler) state(r *http.Request) (any, error) {
 		return nil, unknownMember(id)
 	}
 	types, err := askLoop(r.Context(), h, func() ([]hearsay.EncodedState, error) { return h.node.StateOf(id) })
+	for i, t := range types {
+		if t.TypeID == placementType {
+			types[i].Message = withoutAnnexes(t.Message)
+		}
+	}
 	return memberState{ID: id, Types: append([]hearsay.EncodedState{}, types...)}, err
+}
+
+// placementType identifies the replicated state of placements.
+var placementType = state.TypeID(hearsayv1.NewPlacementStateReplica().TypeName())
+
+// withoutAnnexes returns the state of placements without what package sharded adds to it. That has the secret with which
+// a node proves that it may pass on requests.
+func withoutAnnexes(encoded []byte) []byte {
+	var published hearsayv1.PlacementState
+	if published.Unmarshal(encoded) != nil {
+		return []byte{}
+	}
+	for _, p := range published.Placements {
+		if p != nil {
+			p.Annex = nil
+		}
+	}
+	return published.AppendTo([]byte{})
 }
