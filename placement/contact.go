@@ -54,8 +54,8 @@ func (s *Shards) noOwner() hearsay.Finding {
 	return f
 }
 
-// vacancyLimit is for how long a placement has no owner before that is a finding. After a start, the state of the
-// members is still on its way.
+// vacancyLimit is for how long a placement has no owner before that is a finding, unless five probe intervals are longer.
+// After a start, the state of the members is still on its way.
 const vacancyLimit = 5 * time.Second
 
 // vacancy is a time in which a placement has no owner.
@@ -74,7 +74,7 @@ func (s *Shards) isLongVacant() bool {
 	if s.vacancy == nil {
 		begun := &vacancy{}
 		s.vacancy = begun
-		s.node.After(vacancyLimit, func() {
+		s.node.After(max(vacancyLimit, 5*s.runtime.ProbeInterval()), func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if s.vacancy == begun && !s.isClosed {

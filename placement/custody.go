@@ -24,6 +24,7 @@ import (
 //   - A2. When a node in contact shows a member as dead, that member loses its contact within Contact.DeathLag.
 //   - A3. If it gets its contact back after others may have taken over, its Contact.Lapses has risen.
 //   - A4. A member that has announced its leave has no contact.
+//   - A5. A process whose ID a new one has taken loses its contact within Contact.Lag.
 //
 // Each member follows these rules:
 //
@@ -32,16 +33,18 @@ import (
 //  2. A claim is confirmed when all live members have acknowledged it, or when it is older than Lag (confirmUpTo).
 //  3. It takes a shard only in contact, if its claim is confirmed, and if it sees no claim of another live member
 //     (Shards.review checks the contact, and take the rest).
-//  4. It takes nothing for Lag after its first contact, and for DeathLag after it has seen a member die (Shards.review).
+//  4. It takes nothing for Lag after its first contact, or after a new process has replaced one with claims, and for
+//     DeathLag after it has seen a member die (waitAfter).
 //  5. Each call of Holds checks the contact, and that Lapses is the same as at the taking (Shards.isValid). After a
 //     lapse, all claims must be confirmed again (restart).
 //
-// Suppose that A holds a shard when B takes it. At that instant, B's view shows A in one of four ways:
+// Suppose that A holds a shard when B takes it. At that instant, B's view shows A in one of five ways:
 //
 //   - Live. A's claim was confirmed before A took the shard, so B has it (rule 2, A1). Then B does not take (rule 3).
 //     If A did not ask B, it showed B as dead or did not know it. Then B has waited and caught up since (rules 4 and 5).
 //   - Dead. B has waited for DeathLag (rule 4), so A has lost its contact (A2), and with it the shard (rule 5, A3).
 //   - Left. Then A has no contact (A4), and holds nothing (rule 5).
+//   - Replaced by a new process. B has waited for Lag (rule 4), so A has lost its contact (A5).
 //   - Not at all. Then A has started less than Lag ago (A1), and has taken nothing yet (rule 4).
 //
 // Each case contradicts the supposition. For a holder that is cut off, with the default settings:

@@ -77,7 +77,8 @@
 // seconds later. A new process holds nothing before [hearsay.Node.Contact] reports a majority, about half a
 // second after its start, so call SetReady after that.
 //
-// To stop a member, call hearsay.Node.Drain, in which the other members take over its shards, and then Leave. If
+// To stop a member, call hearsay.Node.Drain, in which the other members take over its shards, and then Leave. With
+// Config.Handover, Leave also does that by itself, and returns an error if its time does not suffice. If
 // members stop one after the other, wait with [Shards.WaitSettled] before each of them.
 //
 // # Roles and weights

@@ -77,12 +77,13 @@ func (s *Shards) startHolding() {
 	c := newCustody(s.config.Shards, s.handover != nil)
 	c.greatestFence = clockFence(s.node.Now())
 	s.custody.Store(c)
-	s.reviewer = &reviewer{custody: c, others: newClaimCounts(s.config.Shards)}
+	s.reviewer = &reviewer{custody: c, others: newClaimCounts(s.config.Shards), claimants: map[string]bool{}}
 	if err := s.publish(); err != nil { // the size of the state does not change later
 		s.reviewer = nil
 		s.warn("this member holds no shards, because it cannot publish its claims", "error", err)
 		return
 	}
+	s.handleTerms()
 	s.review()
 	s.watchContact()
 }

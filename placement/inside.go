@@ -2,8 +2,10 @@ package placement
 
 import (
 	"bytes"
+	"fmt"
 
 	"github.com/hearsay-gossip/hearsay"
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
@@ -12,6 +14,7 @@ func init() {
 	inside.Start = func(node hearsay.AnyNode, config any, annex []byte) (any, error) {
 		return start(node, config.(Config), annex)
 	}
+	inside.Announce = announce
 	inside.Attach = func(shards any, wake func()) inside.Shards {
 		s := shards.(*Shards)
 		s.startHolding()
@@ -22,6 +25,21 @@ func init() {
 		}
 		return opened{s, new(replicas.Cursor)}
 	}
+}
+
+// loadingName returns the name of the entry that announces a placement. The entry has no rule, so Inspect leaves it out.
+func loadingName(name string) string { return name + "\x00loading" }
+
+// announce is inside.Announce.
+func announce(node hearsay.AnyNode, name string) (withdraw func(), err error) {
+	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
+	if replica != nil {
+		err = replica.SetPlacementsEntry(loadingName(name), &hearsayv1.PlacementSettings{})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("placement: %w", err)
+	}
+	return func() { _ = replica.RemovePlacementsEntry(loadingName(name)) }, nil // it fails only after the end of the node
 }
 
 // opened implements inside.Shards.
@@ -67,6 +85,34 @@ func (o opened) Member(view *hearsay.View, id string) (inside.Member, bool) {
 		return inside.Member{}, false
 	}
 	return inside.Member{Member: m, Shards: int(p.Shards), Ready: p.Ready, Claims: p.Claims, Fence: p.Fence, Annex: p.Annex}, true
+}
+
+// Stage implements inside.Shards.
+func (o opened) Stage(view *hearsay.View, id string) inside.Stage {
+	m, _ := view.Get(id)
+	if !m.Status.Live() {
+		return inside.Gone
+	}
+	switch state, name := o.s.stateOf(m), o.s.config.Name; {
+	case state == nil:
+	case state.Placements[name] != nil:
+		return inside.Open
+	case state.Placements[loadingName(name)] != nil:
+		return inside.Loading
+	}
+	return inside.Silent
+}
+
+// AnnexOfReturning implements inside.Shards.
+func (o opened) AnnexOfReturning(id string) []byte {
+	if m, _ := o.s.node.View().Get(id); !m.Returning {
+		return nil
+	}
+	state, isKnown := o.s.replica.Of(id)
+	if !isKnown || state.Placements[o.s.config.Name] == nil {
+		return nil
+	}
+	return state.Placements[o.s.config.Name].Annex
 }
 
 // Publish implements inside.Shards.

@@ -9,11 +9,9 @@ import (
 // returns the token, and a time in which no other member holds it: at most half a probe interval. Otherwise both are 0.
 // The service counts the time from before its request.
 //
-// After a promise, the shard moves up to 5/8 of a probe interval later, and Close waits as long. The program must do two things:
-//
-//   - It calls Close before the node leaves.
-//   - It waits for 5/8 of a probe interval before it starts its node. Members that see a new process take the shards
-//     of the earlier one at once, and that one may have crashed after a promise.
+// After a promise, the shard moves up to 5/8 of a probe interval later, and Close and the node's Leave wait as long. The
+// program must also wait that long before it starts its node. Members of earlier releases that see a new process take the
+// shards of the previous one at once, and that one may have crashed after a promise.
 func (s *Shards) Promise(shard int) (fence uint64, d time.Duration) {
 	if s.Fence(shard) == 0 {
 		return 0, 0
@@ -36,7 +34,7 @@ type promises struct {
 	endedIn map[int]int
 	// lifetime is the time after which each promise has run out.
 	lifetime time.Duration
-	// haveEnded: Close has begun, so there are no new ones.
+	// haveEnded: Close or Leave has begun, so there are no new ones.
 	haveEnded bool
 }
 

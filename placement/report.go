@@ -12,6 +12,7 @@ type reported struct {
 	table    *Table
 	held     int
 	isVacant bool
+	overlap  *hearsay.Finding
 }
 
 // library is the name under which the placement reports to its node.
@@ -20,7 +21,7 @@ func (s *Shards) library() string { return strings.TrimSuffix("placement/"+s.con
 // report gives the node the settings, which hearsay doctor compares, the findings and the metrics if they may have
 // changed. The caller holds mu.
 func (s *Shards) report() {
-	now := reported{table: s.Table(), isVacant: s.isLongVacant()}
+	now := reported{table: s.Table(), isVacant: s.isLongVacant(), overlap: s.overlaps.found}
 	if r := s.reviewer; r != nil && r.wasInContact {
 		now.held = r.held.count()
 	}
@@ -38,6 +39,9 @@ func (s *Shards) report() {
 	var findings []hearsay.Finding
 	if now.isVacant {
 		findings = append(findings, s.noOwner())
+	}
+	if now.overlap != nil {
+		findings = append(findings, *now.overlap)
 	}
 	s.node.Report(s.library(), hearsay.Report{
 		Findings: findings,

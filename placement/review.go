@@ -15,7 +15,9 @@ type reviewer struct {
 	view *hearsay.View
 	// others has the claims of the other members in the latest review.
 	others *claimCounts
-	// openWaits counts the waits that run after the start or a death. During them, members that this node does
+	// claimants has the other members that have published claims, until a review in contact finds them gone.
+	claimants map[string]bool
+	// openWaits counts the waits that run after the start, a death or a replacement. During them, members that this node does
 	// not reach may still hold shards.
 	openWaits int
 	// wasInContact: the node had contact in the latest review.
@@ -113,6 +115,7 @@ func (s *Shards) watchContact() {
 			s.review()
 			s.wake()
 		}
+		s.noteTerm()
 		s.watchContact()
 	})
 }
@@ -148,20 +151,32 @@ func (s *Shards) reviewAfter(d time.Duration, do func()) {
 	})
 }
 
-// waitAfter returns for how long members that this node does not reach may hold shards: those that have died
-// since the latest review and, at the start, those that this node does not know yet.
+// waitAfter returns for how long members that this node does not reach may hold shards: those that have died or
+// were replaced since the latest review and, at the start, those that this node does not know yet.
 func (r *reviewer) waitAfter(contact hearsay.Contact, view *hearsay.View) time.Duration {
 	if r.view == nil {
 		return max(contact.Lag, contact.DeathLag)
 	}
+	wait := time.Duration(0)
 	for before, m := range view.Changes(r.view) {
+		if r.claimants[before.ID] && isReplaced(before, m) {
+			wait = max(wait, contact.Lag)
+		}
+		if !m.Status.Live() {
+			delete(r.claimants, before.ID)
+		}
 		isNew := m.Status.IsGone() && (before.Status != m.Status || before.Generation != m.Generation || before.Incarnation != m.Incarnation)
 		// A removed member has left, or it was removed while it was running.
 		if isNew && (m.Status == hearsay.StatusDead || before.Status == hearsay.StatusUp || before.Status == hearsay.StatusSuspect) {
-			return contact.DeathLag
+			wait = max(wait, contact.DeathLag)
 		}
 	}
-	return 0
+	return wait
+}
+
+// isReplaced reports whether a new process has taken the ID of one that may still run.
+func isReplaced(before, now hearsay.Member) bool {
+	return before.Status.Live() && before.Status != hearsay.StatusLeaving && now.Generation > before.Generation
 }
 
 // othersClaims returns the shards that other members claim, and notes their fencing tokens. The result is valid until the
@@ -180,6 +195,10 @@ func (s *Shards) othersClaims(view *hearsay.View) bitset {
 			r.greatestFence, r.othersFence = max(r.greatestFence, p.Fence), max(r.othersFence, p.Fence)
 		}
 		claims := p.Claims
+		if len(claims) > 0 && r.others.byMember[id] == nil {
+			r.claimants[id] = true
+			s.compareTerms(id)
+		}
 		if (p.Rule != s.own.rule || p.Shards != s.own.shards) && !ReadySet(claims).isEmpty() {
 			claims = bytes.Repeat([]byte{0xff}, readySize(s.config.Shards))
 		}

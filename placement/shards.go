@@ -21,6 +21,7 @@ var ErrOpen = errors.New("placement: a placement with this name is open on the n
 // the node.
 type Shards struct {
 	node    hearsay.AnyNode
+	runtime hearsay.Runtime
 	self    string
 	replica *hearsayv1.PlacementStateReplica
 	stateOf stateOf
@@ -45,6 +46,7 @@ type Shards struct {
 	isUnpublished bool
 	reviewer      *reviewer // nil until the first call of Holds
 	reported      reported
+	overlaps      overlaps
 	// annex and wake belong to package sharded, see package inside.
 	annex   []byte
 	wake    func()
@@ -100,6 +102,7 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, annex: annex, wake: func() {}, own: settings{
 		ruleVersion, uint32(config.Shards), uint32(config.Copies), uint32(config.Weight), config.Filter.Name,
 	}}
+	s.runtime = hearsay.RuntimeOf(node)
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
 	s.inputs.opened = map[string]settings{}
 	s.current.Store(&snapshot{replaced: make(chan struct{})})
@@ -115,14 +118,20 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 			return nil, fmt.Errorf("placement: %w", err)
 		}
 	}
-	remove := node.OnDrain(s.WaitDrained)
-	s.stop = func() { remove(); stop() }
+	removeDrain, removeLeave := node.OnDrain(s.WaitDrained), s.runtime.OnLeave(s.leave)
+	s.stop = func() {
+		removeDrain()
+		removeLeave()
+		stop()
+	}
 	s.Update()
 	return s, nil
 }
 
 // Close closes the placement on this node. The other members take over its shards. Further
 // calls do nothing. If the node has given a Promise, Close first waits until that has run out.
+//
+// Close hands over no data. A node that stops needs only hearsay.Node.Leave, which does.
 func (s *Shards) Close() {
 	s.endPromises()
 	s.mu.Lock()

@@ -14,10 +14,13 @@ import (
 // It returns the cause of ctx if ctx ends first, and an error that matches hearsay.ErrClosed if
 // the placement is closed.
 func (s *Shards) WaitDrained(ctx context.Context) error {
-	return s.wait(ctx, "the node still owns shards", func(t *Table) bool {
-		isOwner := func(owners []string) bool { return slices.Contains(owners, s.self) }
-		return !s.hasSuccessor(t) || !slices.ContainsFunc(t.owners, isOwner)
-	})
+	return s.wait(ctx, "the node still owns shards", s.isDrained)
+}
+
+// isDrained reports whether this node owns no shard, or no other member can take one.
+func (s *Shards) isDrained(t *Table) bool {
+	isOwner := func(owners []string) bool { return slices.Contains(owners, s.self) }
+	return !s.hasSuccessor(t) || !slices.ContainsFunc(t.owners, isOwner)
 }
 
 // hasSuccessor reports whether another member can take shards.

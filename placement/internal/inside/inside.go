@@ -14,6 +14,8 @@ var (
 	// Start is placement.Start, with a placement.Config and a *placement.Shards. Other members never see the placement
 	// of this one without its annex.
 	Start func(node hearsay.AnyNode, config any, annex []byte) (shards any, err error)
+	// Announce tells the other members that this one is Loading the placement with a name. That makes it no owner.
+	Announce func(node hearsay.AnyNode, name string) (withdraw func(), err error)
 	// Attach returns the inside of a *placement.Shards. From then on, the member keeps each shard that it has taken until
 	// it calls Release, also if it is no longer the first owner. wake is called, under a lock, whenever a result of a
 	// method may have changed. Of the members that have not opened the placement, only this one and the dead ones count.
@@ -36,9 +38,24 @@ type Shards interface {
 	Changed(view *hearsay.View) []string
 	// Member returns a live member of a view, if it has opened the placement.
 	Member(view *hearsay.View, id string) (Member, bool)
+	// Stage returns how far a member of a view has come with the placement.
+	Stage(view *hearsay.View, id string) Stage
+	// AnnexOfReturning returns the annex of a member that delays its return, or nil.
+	AnnexOfReturning(id string) []byte
 	// Publish replaces the annex, and changes the shards for which this member is ready.
 	Publish(annex []byte, ready, unready []int)
 }
+
+// Stage is how far a member has come with a placement.
+type Stage int
+
+// The stages.
+const (
+	Gone    Stage = iota // it is not live
+	Silent               // it has published nothing
+	Loading              // it has called Announce
+	Open                 // it has opened the placement
+)
 
 // Member is a member with what it has published for a placement. Its slices are shared.
 type Member struct {

@@ -1,0 +1,29 @@
+package placement
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// leave is the step of the placement in hearsay.Node.Leave.
+func (s *Shards) leave(ctx context.Context) error {
+	defer s.endPromises()
+	if !s.hasDataToMove() || s.node.SetHealth(hearsay.HealthUnhealthy) != nil {
+		return nil
+	}
+	if err := s.WaitDrained(ctx); err != nil && !errors.Is(err, hearsay.ErrClosed) {
+		return fmt.Errorf("%w: call Drain before Leave, with enough time", err)
+	}
+	return nil
+}
+
+// hasDataToMove reports whether the service has data for other members. Package sharded has a step of its own for that.
+func (s *Shards) hasDataToMove() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	isSharded := s.reviewer != nil && s.reviewer.keepsUntilRelease
+	return s.handover != nil && !isSharded && !s.isDrained(s.Table())
+}
