@@ -77,7 +77,7 @@ func (s *Service) askAll(ctx context.Context, q *request) error {
 		_, hasServer := m.Service(s.config.Service)
 		return !hasServer || !m.Available() && m.copies.isEmpty() // it has drained, and its server may have ended
 	})
-	if !s.node.Observer() {
+	if !s.onlyForwards() {
 		if !s.inside.InContact() {
 			return s.noContact()
 		}
@@ -126,7 +126,7 @@ func (s *Service) askSome(ctx context.Context, q *request, members []*member) ([
 		}
 	}
 	for i, m := range members {
-		parts[i] = &request{routed: q.routed, http: q.http.Clone(ctx), body: q.body, handler: q.handler}
+		parts[i] = &request{routed: q.routed, http: q.http.Clone(ctx), content: q.content, handler: q.handler}
 		for _, name := range []string{"Accept-Encoding", "Range", "If-None-Match", "If-Modified-Since"} { // only whole, plain parts can be joined
 			delete(parts[i].http.Header, name)
 		}

@@ -69,7 +69,25 @@ func (s *Service) checkCaller(ctx context.Context, token []byte) error {
 	if m == nil || m.isReleased() {
 		return refusef("%s does not know %s as a member of the placement yet", s.node.ID(), hearsay.CallerID(ctx))
 	}
-	_, err := s.identity.from(m.annex.PublicKey, func(keys *pairKeys) bool { return subtle.ConstantTimeCompare(keys.token, token) == 1 })
+	return s.checkToken(m.annex, token)
+}
+
+// checkForwarder is checkCaller for a request of a client. A member that delays its return passes these on, too.
+func (s *Service) checkForwarder(ctx context.Context, token []byte) error {
+	err := s.checkCaller(ctx, token)
+	if err == nil {
+		return nil
+	}
+	var annex shardedv1.Annex
+	if encoded := s.inside.AnnexOfReturning(hearsay.CallerID(ctx)); encoded == nil || annex.Unmarshal(encoded) != nil {
+		return err
+	}
+	return s.checkToken(&annex, token)
+}
+
+// checkToken returns an error unless a token is that of the service with an annex.
+func (s *Service) checkToken(annex *shardedv1.Annex, token []byte) error {
+	_, err := s.identity.from(annex.PublicKey, func(keys *pairKeys) bool { return subtle.ConstantTimeCompare(keys.token, token) == 1 })
 	return err
 }
 

@@ -30,7 +30,7 @@ type client struct {
 
 // newClient returns the client for a node and Config.Client, which may be nil.
 func newClient(node hearsay.AnyNode, given *http.Client) (*client, error) {
-	c := &client{node: node, isSimulated: isSimulated(node)}
+	c := &client{node: node, isSimulated: hearsay.RuntimeOf(node).Simulated()}
 	switch {
 	case c.isSimulated && opensSockets(given):
 		return nil, errors.New("sharded: the node is simulated, but Config.Client would open real sockets: set Config.Client to the result of sim.Node.Client")
@@ -55,15 +55,6 @@ func opensSockets(c *http.Client) bool {
 	}
 	_, ok := c.Transport.(*http.Transport)
 	return ok
-}
-
-// isSimulated reports whether the timeouts of a node are not in real time. It only guards against real sockets: the
-// service does the same on both kinds of nodes.
-func isSimulated(node hearsay.AnyNode) bool {
-	ctx, cancel := node.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	_, isReal := ctx.Deadline()
-	return !isReal
 }
 
 // limit returns the context for one request.

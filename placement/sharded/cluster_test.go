@@ -63,6 +63,8 @@ type setup struct {
 	configure func(*Config)
 	// wrap returns the Store of a service. It may be nil.
 	wrap func(*sim.Node, store) Store
+	// options changes the simulation. It may be nil.
+	options func(*sim.Options)
 }
 
 // cluster is a simulated cluster of services. One more node is the client.
@@ -88,10 +90,13 @@ func newCluster(t *testing.T, s setup) (c *cluster, err error) {
 	t.Log("seed", s.seed)
 	s.shards = cmp.Or(s.shards, 16)
 	c = &cluster{setup: s, t: t, services: map[string]*Service{}, stores: map[string]store{}}
-	c.Cluster, err = sim.New(sim.Options{Nodes: s.nodes, Seed: s.seed, Link: s.link, Main: c.start, Config: func(int) hearsay.Config {
+	options := sim.Options{Nodes: s.nodes, Seed: s.seed, Link: s.link, Main: c.start, Config: func(int) hearsay.Config {
 		return hearsay.Config{Services: map[string]string{"http": ":80"}, StateFile: "state"}
-	}})
-	if err != nil {
+	}}
+	if s.options != nil {
+		s.options(&options)
+	}
+	if c.Cluster, err = sim.New(options); err != nil {
 		return nil, err
 	}
 	t.Cleanup(c.Close)
@@ -126,7 +131,7 @@ func (c *cluster) open(n *sim.Node, config Config, store Store) (*Service, error
 }
 
 func (c *cluster) start(n *sim.Node) error {
-	if n.ID() == clientID {
+	if strings.HasPrefix(n.ID(), clientID) {
 		return nil
 	}
 	// With the client of the node, the tests send no packet even if New does not find it.

@@ -15,6 +15,7 @@ import (
 // in memory as a whole.
 const MaxBytes = 16 << 20
 
+// defaultTimeout is Config.Timeout with the default probe interval.
 const defaultTimeout = 10 * time.Second
 
 // Store keeps the data of a service. It must be empty when the service starts, unless it is a [DurableStore].
@@ -45,8 +46,8 @@ type Config struct {
 	// Lifetime returns how long after its last change a key is deleted, or 0 for never. saved is its data, from
 	// Store.Save. The result must be the same on all members. nil means that no key expires.
 	Lifetime func(key string, saved []byte) time.Duration
-	// Timeout limits a request with all its attempts. 0 means 10 seconds, which is longer than the
-	// detection of a crash.
+	// Timeout limits a request with all its attempts. 0 means 10 probe intervals, and at least 10 seconds. That is
+	// longer than the detection of a crash.
 	Timeout time.Duration
 	// Logger gets the problems. nil means the logger of the node.
 	Logger *slog.Logger
@@ -68,18 +69,18 @@ type Config struct {
 }
 
 // withDefaults returns the configuration with its defaults, or all its problems.
-func (c Config) withDefaults(store Store) (Config, error) {
+func (c Config) withDefaults(store Store, times timing) (Config, error) {
 	var problems []error
 	if store == nil {
 		problems = append(problems, errors.New("the Store is nil: pass the value that keeps the data of the service"))
 	}
 	if c.Timeout < 0 {
-		problems = append(problems, fmt.Errorf("Config.Timeout is %v: give a positive time, or 0 for %v", c.Timeout, defaultTimeout))
+		problems = append(problems, fmt.Errorf("Config.Timeout is %v: give a positive time, or 0 for %v", c.Timeout, times.requestTimeout()))
 	}
 	if c.MaxBody < 0 || c.MaxBody > MaxBytes {
 		problems = append(problems, fmt.Errorf("Config.MaxBody is %d: use 1 to %d, or 0 for the most", c.MaxBody, MaxBytes))
 	}
-	c.Timeout, c.MaxBody, c.Scheme = cmp.Or(c.Timeout, defaultTimeout), cmp.Or(c.MaxBody, MaxBytes), cmp.Or(c.Scheme, "http")
+	c.Timeout, c.MaxBody, c.Scheme = cmp.Or(c.Timeout, times.requestTimeout()), cmp.Or(c.MaxBody, MaxBytes), cmp.Or(c.Scheme, "http")
 	if c.Scheme != "http" && c.Scheme != "https" && c.Client == nil { // the transport of a program may know others
 		problems = append(problems, fmt.Errorf(`Config.Scheme is %q: use "http" or "https"`, c.Scheme))
 	}

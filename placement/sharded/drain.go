@@ -12,12 +12,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
-const (
-	// drainInterval is the time between two looks of a member that waits for the end of its handovers.
-	drainInterval = 25 * time.Millisecond
-	// drainPatience is the time after the death of a member in which those that drain wait for its return, if no other can take their data.
-	drainPatience = time.Minute
-)
+// drainInterval is the time between two looks of a member that waits for the end of its handovers.
+const drainInterval = 25 * time.Millisecond
 
 // Stop gives all shards and their data to other members. It returns at once if no other member can take
 // them. On the smaller side of a split it waits, because members on the other side can. After Stop, the
@@ -84,18 +80,8 @@ func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (m
 	if !s.inside.InContact() { // there may be others on the other side of a cut
 		return true, s.noContact()
 	}
-	keys, entries := 0, 0
-	for _, sh := range s.all {
-		sh.mu.Lock()
-		entries += len(sh.byKey)
-		for _, e := range sh.byKey {
-			if !e.isDeleted() {
-				keys++
-			}
-		}
-		sh.mu.Unlock()
-	}
-	if entries == 0 {
+	left := s.stock()
+	if left.entries == 0 {
 		return false, nil
 	}
 	w := s.world.Load()
@@ -107,10 +93,27 @@ func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (m
 	away, latest := s.absences.awayMembers()
 	away = slices.DeleteFunc(away, func(id string) bool { m, _ := w.view.Get(id); return m.Status == hearsay.StatusRemoved }) // the others are dead, or start again
 	if len(away) > 0 {
-		return w.now.Sub(latest) < drainPatience, fmt.Errorf("no member can take its %d keys, because %s does not answer", keys, strings.Join(away, ", "))
+		return w.now.Sub(latest) < s.timing.drainPatience(), fmt.Errorf("no member can take its %d keys, because %s does not answer", left.keys, strings.Join(away, ", "))
 	}
-	if keys > 0 && s.disk == nil {
-		s.log.Warn("no other member can take the data of this one, so it ends with this process", "placement", s.config.Placement.Name, "keys", keys)
+	if left.keys > 0 && s.disk == nil && !s.hasWarnedOfEnd.Swap(true) {
+		s.log.Warn("no other member can take the data of this one, so it ends with this process", "placement", s.config.Placement.Name, "keys", left.keys)
 	}
 	return false, nil
+}
+
+// stock is the data of a member. Its entries are the keys, and the deletions that it remembers.
+type stock struct{ entries, keys int }
+
+func (s *Service) stock() (all stock) {
+	for _, sh := range s.all {
+		sh.mu.Lock()
+		all.entries += len(sh.byKey)
+		for _, e := range sh.byKey {
+			if !e.isDeleted() {
+				all.keys++
+			}
+		}
+		sh.mu.Unlock()
+	}
+	return all
 }

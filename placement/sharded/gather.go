@@ -3,6 +3,8 @@ package sharded
 import (
 	"slices"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay"
 )
 
 // minGather is the time that gathering gets although Placement.Handover has ended.
@@ -13,6 +15,7 @@ func (s *Service) begin(sh *shard, t *tenure, w *world) {
 	hasComplete := t.hasComplete || sh.isComplete(t.lapses) || slices.ContainsFunc(t.followers, func(f *follower) bool {
 		return f.state.IsComplete && f.isPulled // but some of its keys have failed
 	})
+	t.doubt = ""
 	isGathered := t.isGathered(sh, hasComplete)
 	if !isGathered && (s.config.WaitForData || !s.isHandoverOver(sh, t, w)) {
 		return
@@ -32,12 +35,42 @@ func (s *Service) begin(sh *shard, t *tenure, w *world) {
 		t.askAgain(sh, w.now)
 		return
 	}
+	switch {
+	case hasComplete || t.mayBegin:
+	case isNew:
+		t.doubt = w.doubtOfNewService()
+	case !hasAll && !s.isHandoverOver(sh, t, w):
+		t.doubt = w.doubtOfLoss()
+	}
+	if t.doubt != "" {
+		t.askAgain(sh, w.now)
+		return
+	}
 	if !hasAll {
 		sh.applied.add(anyRequest, micros(w.now), w.now)
 		s.reporter.noteBeginning(sh.number, t.missing, w.now)
 	}
 	t.isServing, t.confirmed, sh.hasCopy = true, sh.changes, true
 	s.wake()
+}
+
+// doubtOfNewService returns why the service may have data although no member has reported any, or "".
+func (w *world) doubtOfNewService() string {
+	switch {
+	case w.view.Freshness == hearsay.FreshnessPending:
+		return "it may not know all members yet"
+	case len(w.loading) == 0 && len(w.silent) > 0:
+		return membersOr(w.silent, "") + " may still start the service with data, for which a member gets " + w.timing.startPatience().String()
+	}
+	return w.doubtOfLoss()
+}
+
+// doubtOfLoss returns why data that no member has reported may be about to appear, or "".
+func (w *world) doubtOfLoss() string {
+	if len(w.loading) == 0 {
+		return ""
+	}
+	return "the Store is still being read on " + membersOr(w.loading, "")
 }
 
 // isGathered reports whether the holder has what the other copies have, and they have what it has. So what it reads from now

@@ -23,14 +23,17 @@ import (
 //
 // The handler sees the request of the client, with its RemoteAddr, Host and TLS certificates, but not the values of its
 // context. Middleware around the result of Handler also runs on the holder, and there it sees the first member as the client.
+// It may parse a form, as with FormValue. If it reads the body in another way, it must put the bytes back.
 //
 // The answer is sent as a whole, so the handler cannot flush it or take over the connection. It must not wait for another
 // request of the service, whose key may be in the same shard.
 //
 // The result of Handler returns these statuses by itself:
 //
+//   - 411 Length Required: the body has no length, and middleware may have emptied it. Nothing was done.
 //   - 413 Content Too Large: the request has more than Config.MaxBody bytes.
 //   - 500 Internal Server Error: the handler has panicked, or its answer has more than MaxBytes. Its changes count.
+//     Or middleware has consumed the body.
 //   - 503 Service Unavailable: no member has served the key. Nothing was done.
 //   - 504 Gateway Timeout: a member has got the request, but did not answer or lost the key. The change may or
 //     may not take effect.
@@ -80,9 +83,9 @@ const (
 // request is an HTTP request with its body.
 type request struct {
 	routed
+	content
 	// http is the request as the client has sent it.
 	http    *http.Request
-	body    []byte
 	handler http.Handler
 	// header has what middleware has put into the answer before the handler runs. It may be nil.
 	header http.Header
@@ -99,8 +102,8 @@ func isRead(method string) bool {
 	return method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions
 }
 
-func (s *Service) newRequest(r *http.Request, body []byte, from origin) *request {
-	q := &request{http: r, body: body, from: from}
+func (s *Service) newRequest(r *http.Request, body content, from origin) *request {
+	q := &request{http: r, content: body, from: from}
 	switch {
 	case isRead(r.Method):
 		q.isRepeatable = true
@@ -120,7 +123,7 @@ func (s *Service) newRequest(r *http.Request, body []byte, from origin) *request
 // runHandler sets the answer of a request. A panic becomes one, too: another member would take a closed connection for a
 // crash, and repeat the request.
 func (s *Service) runHandler(ctx context.Context, q *request) {
-	if !s.isSimulated { // there a panic ends the run
+	if !s.runtime.Simulated() { // there a panic ends the run
 		defer func() {
 			if cause := recover(); cause != nil {
 				if cause != http.ErrAbortHandler {
@@ -134,7 +137,16 @@ func (s *Service) runHandler(ctx context.Context, q *request) {
 	if len(q.header) > 0 {
 		a.header = q.header.Clone()
 	}
-	q.handler.ServeHTTP(a, q.withBody(ctx))
+	r := q.withBody(ctx)
+	var consumed *consumedBody
+	if q.isParsedForm {
+		consumed = &consumedBody{}
+		r.Body = consumed
+	}
+	q.handler.ServeHTTP(a, r)
+	if consumed != nil && consumed.isMissed.Load() {
+		a = errorAnswer(http.StatusInternalServerError, "%v", errConsumed)
+	}
 	q.answer = a.complete(q.http.Method)
 }
 
@@ -157,7 +169,7 @@ func (s *Service) accept(w http.ResponseWriter, r *http.Request, serve func(*req
 	case r.Header[resultHeader] != nil:
 		s.acceptUnproven(w, r, serve)
 	default:
-		body, free, problem := s.readBody(r, s.config.MaxBody, &s.clientBodies)
+		body, free, problem := s.readContent(r, s.config.MaxBody, &s.clientBodies)
 		if problem != nil {
 			problem.writeTo(w)
 			return

@@ -3,24 +3,22 @@ package sharded
 import (
 	"crypto/ecdh"
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	mathrand "math/rand/v2"
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 // identity has the secrets with which a service proves who it is.
 //
 // A member publishes a public key and a salt with its placement, so they are as authentic as the gossip. For each direction,
 // two processes derive a key from their X25519 secret and the salt of the receiver. Whoever has it is in the cluster, because
-// only members and observers see the salt. It is good for one sender, one receiver and one placement.
+// only members and observers see the salt: the admin API leaves it out.
+// It is good for one sender, one receiver and one placement.
 type identity struct {
 	private         *ecdh.PrivateKey
 	publicKey, salt []byte
@@ -49,12 +47,9 @@ const (
 
 func newIdentity(node hearsay.AnyNode) *identity {
 	seed := make([]byte, 32+secretBytes+16)
-	if simulated, ok := node.(interface{ Rand() *mathrand.Rand }); ok && isSimulated(node) { // its run must be repeatable
-		for at := 0; at < len(seed); at += 8 {
-			binary.LittleEndian.PutUint64(seed[at:], simulated.Rand().Uint64())
-		}
-	} else {
-		rand.Read(seed)
+	random := hearsay.RuntimeOf(node).Rand()
+	for at := 0; at < len(seed); at += 8 {
+		binary.LittleEndian.PutUint64(seed[at:], random.Uint64())
 	}
 	private, err := ecdh.X25519().NewPrivateKey(seed[:32])
 	if err != nil {
@@ -133,22 +128,4 @@ func macOf(key []byte, parts ...[]byte) []byte {
 		mac.Write(part)
 	}
 	return mac.Sum(nil)
-}
-
-// isEncrypted reports whether a node is known to encrypt on all its networks.
-func isEncrypted(node hearsay.AnyNode) bool {
-	real, ok := node.(interface {
-		Keys() []transport.Key
-		Stats() hearsay.Stats
-	})
-	if !ok {
-		return false
-	}
-	plain := real.Stats().Networks
-	for _, key := range real.Keys() {
-		if key.Use == transport.KeyEncrypts || key.Use == transport.KeyIdentifies {
-			delete(plain, key.Network)
-		}
-	}
-	return len(plain) == 0
 }

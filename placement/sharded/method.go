@@ -165,7 +165,7 @@ func (s *Service) runKeyHandler(k *keyRequest) {
 		return
 	}
 	fail := func(err error) { k.answer = shardedv1.KeyAnswer{HasFailed: true, Response: []byte(reasonOf(err))} }
-	if !s.isSimulated { // there a panic ends the run
+	if !s.runtime.Simulated() { // there a panic ends the run
 		defer func() {
 			if cause := recover(); cause != nil {
 				s.log.Error("the handler of a method has panicked", "method", k.call.Method, "panic", cause, "stack", string(debug.Stack()))
@@ -215,7 +215,7 @@ func (s *Service) handleKeyCall(ctx context.Context, encoded []byte) ([]byte, er
 		return nil, errors.Join(errors.New("this method is for the other members"), err)
 	}
 	k := s.newKeyRequest(call)
-	err := s.checkCaller(ctx, call.Token)
+	err := s.checkForwarder(ctx, call.Token)
 	if err == nil {
 		err = s.serveFor(ctx, &k.routed, call.Operation)
 	}

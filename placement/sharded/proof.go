@@ -109,7 +109,7 @@ func (s *Service) serveProven(r *http.Request, f *shardedv1.Forward, mac []byte,
 	if !isRead(r.Method) && !s.identity.used.add(mac, now) {
 		return nil, nil, inDoubt(refusef("the request has reached %s twice", s.node.ID()))
 	}
-	body, free, problem := s.readBody(r, limit, room)
+	received, free, problem := s.readContent(r, limit, room)
 	if problem != nil {
 		if problem.status == http.StatusRequestEntityTooLarge {
 			return problem.complete(r.Method), nil, nil
@@ -117,10 +117,10 @@ func (s *Service) serveProven(r *http.Request, f *shardedv1.Forward, mac []byte,
 		return nil, nil, refusef("%s", bytes.TrimSpace(problem.body))
 	}
 	defer free()
-	if sum := sha256.Sum256(body); !bytes.Equal(sum[:], f.BodySum) {
+	if sum := sha256.Sum256(received.body); !bytes.Equal(sum[:], f.BodySum) {
 		return nil, nil, refusef("the body of the request has changed on its way to %s", s.node.ID())
 	}
-	q := s.newRequest(asFromClient(r, f.Client), body, fromMember)
+	q := s.newRequest(asFromClient(r, f.Client), received, fromMember)
 	if q.operationOf = f.Operation; f.Operation == nil && room != nil {
 		return nil, nil, refusef("this path is not sharded.Path on %s", s.node.ID())
 	}

@@ -69,7 +69,7 @@ func (s *Service) acceptUnproven(w http.ResponseWriter, r *http.Request, serve f
 		http.Error(w, "the header "+resultHeader+" is for the members of the cluster: remove it", http.StatusMisdirectedRequest)
 		return
 	}
-	body, free, a := s.readBody(r, s.config.MaxBody, &s.memberBodies)
+	body, free, a := s.readContent(r, s.config.MaxBody, &s.memberBodies)
 	result := resultDone
 	if a == nil {
 		defer free()

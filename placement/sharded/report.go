@@ -17,6 +17,7 @@ import (
 // The kinds of findings. docs/troubleshooting.md lists them.
 const (
 	kindDataMissing  = "shard_data_missing"
+	kindNotBegun     = "shard_waits_for_members"
 	kindBeganWithout = "shard_began_without_data"
 	kindKeyFailed    = "shard_key_failed"
 	kindStoreFailed  = "shard_store_failed"
@@ -27,8 +28,6 @@ const (
 )
 
 const (
-	// failureDelay is the time after which a silent follower is a problem. Before, it may have crashed.
-	failureDelay = 10 * time.Second
 	// logInterval is the time between two lines of the log about one kind of problem, and for which a failure of the Store
 	// is a finding.
 	logInterval = time.Minute
@@ -193,6 +192,9 @@ type survey struct {
 	keys    int
 	waiting []int
 	missing []string
+	// doubted has the shards that wait for members that start, and doubt says why one does.
+	doubted []int
+	doubt   string
 	// failedKeys is the number of keys that cannot be copied, and failedKey one of them.
 	failedKeys int
 	failedKey  *keyProblem
@@ -203,7 +205,7 @@ type survey struct {
 }
 
 // add adds a shard. The caller holds its mutex.
-func (v *survey) add(sh *shard, timeout time.Duration, now time.Time) {
+func (v *survey) add(sh *shard, timeout, failureDelay time.Duration, now time.Time) {
 	v.keys += len(sh.byKey)
 	if len(sh.running) > 0 && now.Sub(sh.running[0].began) > timeout {
 		v.stuck = fmt.Sprintf("the handler for the key %.200q has run since %s, and blocks shard %d",
@@ -212,6 +214,9 @@ func (v *survey) add(sh *shard, timeout time.Duration, now time.Time) {
 	t := sh.tenure
 	if t == nil {
 		return
+	}
+	if t.doubt != "" && now.Sub(t.began) > failureDelay {
+		v.doubted, v.doubt = append(v.doubted, sh.number), t.doubt
 	}
 	if t.isWaiting {
 		v.waiting, v.missing = append(v.waiting, sh.number), addSorted(v.missing, t.missing...)
@@ -235,7 +240,7 @@ func (s *Service) report(now time.Time) {
 	var v survey
 	for _, sh := range s.all {
 		sh.mu.Lock()
-		v.add(sh, s.config.Timeout, now)
+		v.add(sh, s.config.Timeout, s.timing.failureDelay(), now)
 		sh.mu.Unlock()
 	}
 	findings := s.findings(&v, now)
@@ -274,6 +279,10 @@ func (s *Service) findings(v *survey, now time.Time) (all []hearsay.Finding) {
 	}
 	if len(v.waiting) > 0 {
 		add(kindDataMissing, s.waitRemedy(v.missing), "the shards %s wait for their data, and refuse all requests", ranges(v.waiting, maxShardsNamed))
+	}
+	if len(v.doubted) > 0 {
+		add(kindNotBegun, "wait for these members; if this lasts, see their logs, and run: hearsay doctor",
+			"this member does not begin the shards %s yet, because %s", ranges(v.doubted, maxShardsNamed), v.doubt)
 	}
 	if ids := s.links.missingIDs(); len(ids) > 0 {
 		add(kindLinkMissing, "open the route and the firewall between them, in both directions",

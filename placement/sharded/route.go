@@ -73,7 +73,7 @@ func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration,
 	if owner == s.node.ID() {
 		return s.serve(ctx, r)
 	}
-	if owner == "" || !s.node.Observer() && !s.inside.InContact() { // after a pause of this member, the client has perhaps gone
+	if owner == "" || !s.onlyForwards() && !s.inside.InContact() { // after a pause of this member, the client has perhaps gone
 		return s.noContact()
 	}
 	w := s.world.Load()
@@ -102,6 +102,9 @@ func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration,
 	}
 	return s.missingLink(owner)
 }
+
+// onlyForwards reports whether this node has no lease and needs none: it is an observer, or delays its return.
+func (s *Service) onlyForwards() bool { return s.node.Observer() || s.world.Load().isReturning }
 
 // serve runs a request on this member.
 func (s *Service) serve(ctx context.Context, r *routed) error {

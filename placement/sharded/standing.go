@@ -16,9 +16,6 @@ type standing struct {
 	accusedAt   time.Time
 }
 
-// accusationLag is the time for which a member can keep its contact although it is accused.
-const accusationLag = 5 * time.Second
-
 // follow returns the Contact.Lapses of the last world in contact before this one, and whether a holder may have shown the
 // member as dead since. A member that is in contact has answered all accusations.
 func (s *standing) follow(w *world) (lapses uint32, mayHaveDied bool) {
@@ -32,7 +29,7 @@ func (s *standing) follow(w *world) (lapses uint32, mayHaveDied bool) {
 	if last == nil {
 		return 0, true
 	}
-	return last.lapses, last.lapses != w.lapses && (!s.accusedAt.Before(last.now.Add(-accusationLag)) || !areMostLive(last.view, w.view))
+	return last.lapses, last.lapses != w.lapses && (!s.accusedAt.Before(last.now.Add(-w.timing.accusationLag())) || !areMostLive(last.view, w.view))
 }
 
 // areMostLive reports whether more than half of the processes that were live in one view are live in a later one.

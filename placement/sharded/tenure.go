@@ -39,6 +39,8 @@ type tenure struct {
 	isWaiting, mayBegin bool
 	missing             []string
 	askedAt             time.Time
+	// doubt says why it does not serve yet although it has gathered: other members may be about to bring data.
+	doubt string
 	// isServing: it runs requests.
 	isServing bool
 	// confirmed is the last change that is confirmed, except for keys that have failed.
@@ -54,14 +56,8 @@ type tenure struct {
 	gaps int
 }
 
-const (
-	// maxInvalid is the time for which requests wait for the return of the lease. After a longer gap, the tenure ends.
-	maxInvalid = 2 * time.Second
-	// takeTimeout limits the message that passes a shard on. Later, the other member takes it anyway.
-	takeTimeout = time.Second
-	// dismissalLag is the time in which the holder learns that a dismissed member publishes no copy.
-	dismissalLag = 5 * time.Second
-)
+// takeTimeout limits the message that passes a shard on. Later, the other member takes it anyway.
+const takeTimeout = time.Second
 
 // setTenure begins or ends the tenure of a shard. fence is its token from before the world was read. The caller of each
 // function with a tenure holds sh.mu, unless the function waits.
@@ -94,7 +90,7 @@ func (s *Service) setFollowers(sh *shard, t *tenure, w *world) {
 	t.followers = slices.DeleteFunc(t.followers, func(f *follower) bool {
 		m := w.member(f.member.ID)
 		isGone := m == nil || m.process != f.member.process
-		if !isGone && (f.isAwaited || w.isOwner(sh.number, m.ID) || w.now.Sub(f.dismissedAt) < dismissalLag) {
+		if !isGone && (f.isAwaited || w.isOwner(sh.number, m.ID) || w.now.Sub(f.dismissedAt) < s.timing.dismissalLag()) {
 			f.update(m)
 			return false
 		}
@@ -116,7 +112,7 @@ func (s *Service) setFollowers(sh *shard, t *tenure, w *world) {
 		if !isKnown {
 			t.followers = slices.Insert(t.followers, at, s.newFollower(m, t))
 		}
-		if f := t.followers[at]; hasCopy && !f.isAwaited && w.now.Sub(f.dismissedAt) >= dismissalLag {
+		if f := t.followers[at]; hasCopy && !f.isAwaited && w.now.Sub(f.dismissedAt) >= s.timing.dismissalLag() {
 			f.isAwaited, f.sent = true, t.confirmed
 		}
 	}
@@ -141,7 +137,7 @@ func (s *Service) review(sh *shard) {
 		if t.invalidSince.IsZero() {
 			t.invalidSince = w.now
 			t.gaps++
-		} else if w.now.Sub(t.invalidSince) > maxInvalid {
+		} else if w.now.Sub(t.invalidSince) > s.timing.maxInvalid() {
 			t.failWaiters(ErrUnconfirmed)
 		}
 		return

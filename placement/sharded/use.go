@@ -132,6 +132,8 @@ func (s *Service) obstacle(sh *shard, op *operation) (mayWait bool, err error) {
 		}
 	}
 	switch {
+	case t.doubt != "":
+		return true, refusef("%s does not begin shard %d yet, because %s", self, sh.number, t.doubt)
 	case !t.isServing:
 		return true, refusef("%s is still getting the data of shard %d%s", self, sh.number, t.delay())
 	case op.isChange && t.openSessions() < needed:

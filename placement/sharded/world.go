@@ -33,10 +33,11 @@ func (s shardSet) union(other []byte) {
 
 // world is the cluster at one time. It is immutable.
 type world struct {
-	now   time.Time
-	self  string
-	view  *hearsay.View
-	table *placement.Table
+	now    time.Time
+	self   string
+	timing timing
+	view   *hearsay.View
+	table  *placement.Table
 	// others has the other live members of the placement, sorted by ID. Of these, and of those in the last world, changed has
 	// the IDs of all that may differ. Worlds share the members that do not.
 	others  []*member
@@ -47,6 +48,10 @@ type world struct {
 	greatestFence, ownFence uint64
 	isInContact             bool
 	lapses                  uint32
+	// isReturning: this member delays its return.
+	isReturning bool
+	// loading and silent have the members that starters awaits.
+	loading, silent []string
 }
 
 // member is another member of the placement.
@@ -80,7 +85,7 @@ func (m *member) store() uint64 {
 
 // newWorld returns the world that follows the last one, which may be nil.
 func (s *Service) newWorld(last *world) *world {
-	w := &world{self: s.node.ID(), claims: newShardSet(len(s.all)), copies: newShardSet(len(s.all))}
+	w := &world{self: s.node.ID(), timing: s.timing, claims: newShardSet(len(s.all)), copies: newShardSet(len(s.all))}
 	if last != nil {
 		*w = *last
 	}
@@ -91,11 +96,13 @@ func (s *Service) newWorld(last *world) *world {
 	w.table, w.view = s.shards.Table(), s.node.View()
 	hasNewSets, ownFence := false, w.ownFence
 	for _, id := range s.inside.Changed(w.view) {
+		stage := s.inside.Stage(w.view, id) // first, so that a member that opens meanwhile is not overlooked
 		published, isOpen := s.inside.Member(w.view, id)
 		if id == w.self {
 			w.ownFence = published.Fence
 			continue
 		}
+		s.starters.note(id, stage, w)
 		before := last.member(id)
 		var m *member
 		if isOpen {
@@ -106,6 +113,9 @@ func (s *Service) newWorld(last *world) *world {
 		w.setMember(id, m)
 		hasNewSets = hasNewSets || m == nil || before == nil || !bytes.Equal(m.claims, before.claims) || !bytes.Equal(m.copies, before.copies)
 	}
+	self, _ := w.view.Get(w.self)
+	w.isReturning = self.Returning
+	w.loading, w.silent = s.starters.awaited(w, s.disk != nil && !s.absences.isEstablished())
 	if hasNewSets {
 		w.uniteSets(len(s.all))
 	}

@@ -1,0 +1,116 @@
+package sharded
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"mime/multipart"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+func echoForm(w http.ResponseWriter, r *http.Request) {
+	_ = r.FormValue("value")
+	fmt.Fprint(w, r.Form["value"])
+	if file, header, err := r.FormFile("file"); err == nil {
+		defer file.Close()
+		size, _ := io.Copy(io.Discard, file)
+		fmt.Fprint(w, header.Filename, size)
+	}
+}
+
+func echoBody(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) }
+
+// bodyCase is a request that middleware looks at. Its answer has a status, and contains a text.
+type bodyCase struct {
+	name, contentType, body string
+	look                    func(*http.Request)
+	handler                 http.HandlerFunc
+	status                  int
+	text                    string
+}
+
+func bodyCases() []bodyCase {
+	const formType, form = "application/x-www-form-urlencoded", "value=b%20c&token=t&value=a"
+	var upload strings.Builder
+	w := multipart.NewWriter(&upload)
+	file, _ := w.CreateFormFile("file", `a "name"`)
+	_, _ = file.Write(make([]byte, 100_000))
+	_, _, _ = w.WriteField("value", "b\r\nc"), w.WriteField("token", "t"), w.Close()
+	uploadType, uploaded := w.FormDataContentType(), `c]a "name"100000`
+
+	parse := func(r *http.Request) { _ = r.FormValue("token") }
+	read := func(count int64) func(*http.Request) {
+		return func(r *http.Request) { _, _ = io.CopyN(io.Discard, r.Body, count) }
+	}
+	parseAndRestore := func(r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		parse(r)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	const refused = http.StatusInternalServerError
+	return []bodyCase{
+		{"form", formType, form, parse, echoForm, http.StatusOK, "[b c a query]"},
+		{"upload", uploadType, upload.String(), parse, echoForm, http.StatusOK, uploaded},
+		{"upload-on-disk", uploadType, upload.String(), func(r *http.Request) { _ = r.ParseMultipartForm(1) }, echoForm, http.StatusOK, uploaded},
+		{"restored-form", formType, form, parseAndRestore, echoBody, http.StatusOK, form},
+		{"restored-upload", uploadType, upload.String(), parseAndRestore, echoBody, http.StatusOK, upload.String()},
+		{"no-form", "text/plain", "text", parse, echoBody, http.StatusOK, "text"},
+		{"empty", "", "", read(100), echoBody, http.StatusOK, ""},
+		{"bytes-of-a-form", formType, "text", parse, echoBody, refused, "Request.Body"},
+		{"invalid-form", formType, "a;b", parse, echoForm, refused, "nothing was done"},
+		{"invalid-upload", uploadType, upload.String()[:1000], parse, echoForm, refused, "nothing was done"},
+		{"read", "text/plain", "text", read(100), echoBody, refused, "nothing was done"},
+		{"read-in-part", "text/plain", "text", read(2), echoBody, refused, "nothing was done"},
+	}
+}
+
+func TestBodyThatMiddlewareHasReadIsNeverLost(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	cases := bodyCases()
+	routes := func(m *server, mux *http.ServeMux) {
+		for _, test := range cases {
+			inner := m.service.Handler(keyInPath, test.handler)
+			mux.HandleFunc("/"+test.name+"/{key}", func(w http.ResponseWriter, r *http.Request) {
+				test.look(r)
+				inner.ServeHTTP(w, r)
+			})
+		}
+	}
+	for _, isHTTP2 := range []bool{false, true} {
+		servers{Routes: routes, TLS: isHTTP2, HTTP2: isHTTP2}.run(t, 2, func(t *testing.T, c *servers) {
+			for _, test := range cases {
+				for role, to := range c.roles("a") {
+					test.check(c, to, role == 0, true)
+					test.check(c, to, role == 0, false)
+				}
+			}
+		})
+	}
+}
+
+func (test bodyCase) check(c *servers, to *server, isHolder, hasLength bool) {
+	r := c.request(http.MethodPost, to, "/"+test.name+"/a?value=query", test.body)
+	if test.contentType != "" {
+		r.Header.Set("Content-Type", test.contentType)
+	}
+	if !hasLength {
+		r.ContentLength, r.Body = -1, io.NopCloser(r.Body)
+	}
+	// HTTP/2 does not show whether a body without a length has been read from.
+	if c.HTTP2 && !hasLength && test.text == "nothing was done" {
+		switch {
+		case test.name != "read-in-part":
+			test.status = http.StatusLengthRequired
+		case isHolder:
+			test.status, test.text = http.StatusOK, "xt" // as without the service
+		default:
+			test.status = http.StatusServiceUnavailable
+		}
+	}
+	if got := replyTo(c.client, r); got.status != test.status || !strings.Contains(got.body, test.text) {
+		c.t.Errorf("%s, HTTP/2 %v, at the holder %v, with a length %v: %v", test.name, c.HTTP2, isHolder, hasLength, got)
+	}
+}

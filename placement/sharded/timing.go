@@ -1,0 +1,33 @@
+package sharded
+
+import "time"
+
+// timing has the times that depend on failure detection and gossip. They grow with a probe interval above a second. They do
+// not shrink with a shorter one, because they also cover handlers and the Store.
+type timing struct{ probeInterval time.Duration }
+
+func (t timing) periods(count time.Duration) time.Duration {
+	return count * max(t.probeInterval, time.Second)
+}
+
+// requestTimeout is the default of Config.Timeout. It is longer than the takeover after a crash.
+func (t timing) requestTimeout() time.Duration { return t.periods(defaultTimeout / time.Second) }
+
+// accusationLag is the time for which a member can keep its contact although it is accused.
+func (t timing) accusationLag() time.Duration { return t.periods(5) }
+
+// dismissalLag is the time in which the holder learns that a dismissed member publishes no copy.
+func (t timing) dismissalLag() time.Duration { return t.periods(5) }
+
+// maxInvalid is the time for which requests wait for the return of the lease. After a longer gap, the tenure ends.
+func (t timing) maxInvalid() time.Duration { return t.periods(2) }
+
+// failureDelay is the time after which a silent member is a problem. Before, it may have crashed.
+func (t timing) failureDelay() time.Duration { return t.periods(10) }
+
+// drainPatience is the time after the death of a member in which those that drain wait for its return, if no other can take
+// their data.
+func (t timing) drainPatience() time.Duration { return t.periods(60) }
+
+// startPatience is the time that a member gets between its join and its call of Start.
+func (t timing) startPatience() time.Duration { return t.periods(60) }
