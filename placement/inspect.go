@@ -13,14 +13,15 @@ import (
 
 // Inspect returns the present tables of all placements in the cluster, by name. It is for tools:
 // the node needs no open placement, because all members publish their settings. If these differ,
-// those of the member with the first ID count.
+// those of the member with the first ID count. While the view is stale, the tables are as those of [Shards.LastGoodTable].
 //
 // Placements are missing if their filter is not one of Role, if their members use another
 // version of this package, or if they are too large: members could publish any settings. The
 // error matches hearsay.ErrClosed after the end of the node.
 func Inspect(node *hearsay.Node) (map[string]*Table, error) {
+	view, _ := routingView(node)
 	states := map[string]*hearsayv1.PlacementState{}
-	for m := range node.View().Members() {
+	for m := range view.Members() {
 		types, err := node.StateOf(m.ID)
 		if err != nil {
 			return nil, fmt.Errorf("placement: %w", err)
@@ -33,7 +34,7 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 		states[m.ID] = published
 	}
 	tables, work := map[string]*Table{}, 0
-	for m := range node.View().Members() {
+	for m := range view.Members() {
 		if states[m.ID] == nil {
 			continue
 		}
@@ -42,13 +43,12 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 			if tables[name] != nil || !ok {
 				continue
 			}
-			cost := (config.Shards + 1024) * max(node.View().Len(), 16*config.Copies)
+			cost := (config.Shards + 1024) * max(view.Len(), 16*config.Copies)
 			if work+cost > maxInspectWork {
 				continue
 			}
 			work += cost
-			s := &Shards{node: node, config: config, stateOf: func(m hearsay.Member) *hearsayv1.PlacementState { return states[m.ID] }}
-			tables[name] = newTable(config.Shards, config.Copies, s.readAll(), nil)
+			tables[name] = tableIn(view, node, config, func(m hearsay.Member) *hearsayv1.PlacementState { return states[m.ID] })
 		}
 	}
 	return tables, nil
