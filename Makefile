@@ -54,7 +54,7 @@ HOSTILE     := membership/hostile_test.go membership/standing_test.go transport/
 MODULES := otel hearsaygrpc hearsayprom protoactor hearsaymemberlist
 
 # The released versions, with which agents and programs must be compatible. The oldest is first.
-RELEASED ?= a4d55d8 7ee42df
+RELEASED ?= a4d55d8 7ee42df d4a7459
 
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
@@ -107,7 +107,7 @@ net-test: ## test clusters of processes in network namespaces; needs Linux and r
 
 modules: otel grpc prom protoactor memberlist ## vet, lint and test the other modules that users fetch, and those that test hearsaymemberlist
 
-compat: ## check names and files of the released versions, and upgrade and downgrade clusters under load
+compat: ## check names and files of the released versions, upgrade and downgrade clusters under load, and test their examples
 	@GO=$(GO) RELEASED="$(RELEASED)" .ci/compat
 
 doctor-test: ## test hearsay doctor in network namespaces, also with a wrong clock and the released version

@@ -10,7 +10,7 @@ import (
 // TestReleasedAPI fails if a program that uses an exported name may no longer compile.
 func TestReleasedAPI(t *testing.T) {
 	testenv.Long(t)
-	today, err := compat.API(".")
+	today, err := compat.API("./...")
 	if err != nil {
 		t.Fatal(err)
 	}

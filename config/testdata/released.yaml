@@ -85,3 +85,5 @@ memory:
   deny: [10.9.0.0/16]
 # Since 7ee42df.
 start_alone_after: 5m
+# Since d4a7459.
+quick_return: true

@@ -18,14 +18,16 @@ import (
 )
 
 // API returns the exported names of packages, one in each line with its type. args are
-// arguments of "go list", such as "./...". Packages that users cannot import are left out,
-// and so are the examples.
+// arguments of "go list", such as "./...". Packages that users cannot import are left out.
 //
 // A struct has one line for itself and one for each exported field, so that a program still
 // compiles after an addition. An interface that users can implement is one line with all its
 // methods.
-func API(args ...string) (Names, error) {
-	packages, err := load(args)
+func API(args ...string) (Names, error) { return APIOf(".", args...) }
+
+// APIOf is API for the module in another folder.
+func APIOf(folder string, args ...string) (Names, error) {
+	packages, err := load(folder, args)
 	if err != nil {
 		return nil, err
 	}
@@ -59,17 +61,17 @@ func relative(importPath string) string {
 	return strings.TrimPrefix(importPath, modulePath+"/")
 }
 
-// isPublic reports whether a package is part of the API.
+// isPublic reports whether a package can be imported by another module.
 func isPublic(name, importPath string) bool {
 	elements := strings.Split(relative(importPath), "/")
-	return name != "main" && !slices.Contains(elements, "internal") && elements[0] != "examples" && elements[0] != "docs"
+	return name != "main" && !slices.Contains(elements, "internal")
 }
 
 // load compiles packages and reads their types.
-func load(args []string) ([]*types.Package, error) {
+func load(folder string, args []string) ([]*types.Package, error) {
 	command := exec.Command("go", append([]string{"list", "-export", "-f", "{{.Name}} {{.ImportPath}} {{.Export}}"}, args...)...)
 	var problems bytes.Buffer
-	command.Stderr = &problems
+	command.Dir, command.Stderr = folder, &problems
 	output, err := command.Output()
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w\n%s", command.Args, err, &problems)

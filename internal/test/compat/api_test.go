@@ -5,6 +5,10 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -19,6 +23,25 @@ func TestReleasedAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	Check(t, today)
+}
+
+// A module that users can fetch needs a TestReleasedAPI of its own, because "./..." ends at each go.mod.
+func TestEachModuleChecksItsNames(t *testing.T) {
+	root := os.DirFS("../../..")
+	must(t, fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.Name() != "go.mod" {
+			return err
+		}
+		folder := path.Dir(name)
+		module, err := fs.ReadFile(root, name)
+		if err != nil || !isPublic("", folder) || !strings.Contains(string(module), "module "+modulePath+"/"+folder+"\n") {
+			return err
+		}
+		if test, _ := fs.ReadFile(root, folder+"/released_test.go"); !strings.Contains(string(test), `compat.API("./...")`) {
+			t.Errorf("no test checks the names of all packages of %s: copy otel/released_test.go", folder)
+		}
+		return nil
+	}))
 }
 
 // packages are checked packages by path.

@@ -11,6 +11,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
+// isFull reports whether "make compat" runs the tests. Other runs leave out the bridge, and the clusters under load
+// of all but the first two releases.
+func isFull() bool { return os.Getenv(releasesVariable) != "" }
+
 // TestMixedClusters runs processes of each release in clusters with those of today.
 func TestMixedClusters(t *testing.T) {
 	testenv.Long(t)
@@ -19,33 +23,55 @@ func TestMixedClusters(t *testing.T) {
 		versions[r] = r.build(t)
 	}
 	today := buildToday(t)
-	// The clusters mostly wait, so all run at once. t.Parallel would run one for each core.
+	// The clusters mostly wait, so they run at once. t.Parallel would run one for each core.
 	var clusters sync.WaitGroup
 	defer clusters.Wait()
 	for r, released := range versions {
-		start := func(name, network string, test func(c *cluster, released, today version)) {
-			clusters.Go(func() {
-				t.Run(string(r)+"/"+name+"/"+network, func(t *testing.T) { test(newCluster(t, r, released, network), released, today) })
-			})
-		}
-		calls := testCallsOfFirstRelease
-		if r != firstRelease {
-			calls = testCalls
-			// The cache of the first release has no package sharded, and loses its entries in an upgrade.
-			start("cache", "udp", testCacheUpgrade)
-			start("copies", "udp", testUpgradeWithCopies)
-			for _, network := range networks {
-				start("restarts", network, testRollingRestarts)
+		for _, s := range r.scenarios() {
+			for _, network := range s.networks {
+				clusters.Go(func() {
+					t.Run(string(r)+"/"+s.name+"/"+network, func(t *testing.T) { s.test(newCluster(t, r, released, network), released, today) })
+				})
 			}
 		}
-		start("kv", "udp", testKVUpgrade)
-		start("dense", "udp", testDenseState)
-		start("services", "udp", testChangedServices)
-		for _, network := range networks {
-			start("agents", network, testAgentUpgrade)
-			start("calls", network, calls)
+		if isFull() {
+			clusters.Wait() // so that the load does not grow with each release
 		}
 	}
+}
+
+type clusterTest func(c *cluster, released, today version)
+
+// scenario is a test that runs in one cluster for each network.
+type scenario struct {
+	name     string
+	networks []string
+	test     clusterTest
+}
+
+// scenarios returns the tests for the features of a release.
+func (r release) scenarios() []scenario {
+	udp := []string{"udp"}
+	list := []scenario{{"agents", networks, testAgentUpgrade}, {"services", udp, testChangedServices}}
+	if r.isEarly() {
+		list = append(list, scenario{"kv", udp, testKVUpgrade}, scenario{"dense", udp, testDenseState})
+	} else {
+		list = append(list, scenario{"kv", networks, testStateUpgrade}, scenario{"files", udp, testAgentFiles})
+	}
+	if r == firstRelease { // its cache has no package sharded, and loses its entries in an upgrade
+		return append(list, scenario{"calls", networks, testCallsOfFirstRelease})
+	}
+	list = append(list, scenario{"calls", networks, testCalls})
+	if r.isEarly() || isFull() {
+		list = append(list,
+			scenario{"cache", udp, testCacheUpgrade},
+			scenario{"copies", udp, testUpgradeWithCopies},
+			scenario{"restarts", networks, testRollingRestarts})
+	}
+	if !r.isEarly() && isFull() {
+		list = append(list, scenario{"bridge-both", udp, bridgeUpgrade("both")}, scenario{"bridge-alone", udp, bridgeUpgrade("alone")})
+	}
+	return list
 }
 
 // nodeIDs are the nodes that have a certificate.
@@ -60,6 +86,7 @@ func settingsOf(id string, more ...string) []string {
 // cluster has the files of some nodes, and the running agents.
 type cluster struct {
 	t       *testing.T
+	release release
 	folder  string
 	network string
 	agents  map[string]*agent
@@ -73,7 +100,7 @@ func newCluster(t *testing.T, r release, released version, network string) *clus
 	folder, err := os.MkdirTemp("", "hearsay") // the path of a socket must be short
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(folder) })
-	c := &cluster{t, folder, network, make(map[string]*agent), nil}
+	c := &cluster{t: t, release: r, folder: folder, network: network, agents: make(map[string]*agent)}
 	must(t, os.WriteFile(c.file(), readFile(t, r.path(filesFolder, network+".yaml")), 0o600))
 	command, certs := released.program("hearsay"), filepath.Join(folder, "certs")
 	run(t, command, "keygen", "-file", filepath.Join(folder, "keys"))

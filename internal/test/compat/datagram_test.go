@@ -8,6 +8,8 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -62,6 +64,13 @@ var encodedMessages = []encodedMessage{
 	encoded[hearsayv1.MethodList]("MethodList"),
 	encoded[hearsayv1.ShardPush]("ShardPush"),
 	encoded[hearsayv1.ShardReply]("ShardReply"),
+	encoded[clusterstatev1.Participation]("clusterstate.Participation"),
+	encoded[clusterstatev1.Entry]("clusterstate.Entry"),
+	encoded[clusterstatev1.Page]("clusterstate.Page"),
+	encoded[clusterstatev1.Request]("clusterstate.Request"),
+	encoded[clusterstatev1.Reply]("clusterstate.Reply"),
+	encoded[clusterstatev1.Write]("clusterstate.Write"),
+	encoded[kvv1.Value]("kv.Value"),
 }
 
 func (r release) messages(t *testing.T) (m messages) {

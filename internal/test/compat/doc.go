@@ -16,17 +16,21 @@
 //	testdata/COMMIT/files            configuration, keys, certificates and the state file of a node
 //	testdata/COMMIT/messages.json    a datagram for each part of an envelope, and the other messages
 //	testdata/COMMIT/shards.json      the HTTP requests of package sharded, in its version 1
-//	testdata/COMMIT/user             the program of a user, with its generated code
+//	testdata/COMMIT/shards.formats   the messages, proofs and notes of its version 2
+//	testdata/COMMIT/agent            the cluster state and the changes file of an agent, and its answers
+//	testdata/COMMIT/user             the program of a user, with its generated code, cluster state and durable shards
 //
 // The tests of this package check each release that has a folder. TestMixedClusters builds these
 // commits from the history of git, and runs their processes beside those of today.
+// The script .ci/released-examples runs the tests of their examples, after testdata/COMMIT/examples.patch if there is one.
 //
 // # Adding a release
 //
 //  1. Let the recorders cover what is new, and commit that. New exported names, flags, routes,
 //     metrics and parts of an envelope need nothing. A new message outside the envelope belongs in
 //     encodedMessages, a new feature of the generator in testdata/user, a new setting in
-//     released.yaml of package config, and a new body in released_test.go of package admin.
+//     released.yaml of package config, a new body in released_test.go of package admin, and a new
+//     file or route of the agent in agentfiles_test.go.
 //  2. Run "make compat-record". It records HEAD in all modules.
 //  3. Commit the new files. They never change afterwards.
 package compat

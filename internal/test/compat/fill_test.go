@@ -79,6 +79,8 @@ func (f *filler) scalar(field protoreflect.FieldDescriptor) protoreflect.Value {
 		return protoreflect.ValueOfUint32(uint32(*f))
 	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
 		return protoreflect.ValueOfUint64(uint64(*f) << 32)
+	case protoreflect.Int32Kind:
+		return protoreflect.ValueOfInt32(int32(*f))
 	case protoreflect.Int64Kind:
 		return protoreflect.ValueOfInt64(-int64(*f) << 32)
 	case protoreflect.StringKind:

@@ -33,6 +33,9 @@ func buildToday(t *testing.T) version {
 	readFolders(t)
 	v := version{"today", t.TempDir()}
 	run(t, "go", "-C", "../../..", "build", "-buildvcs=false", "-o", v.folder, commandPackage, cachePackage, echoPackage, notesPackage, densePackage)
+	if isFull() {
+		v.buildBridge(t, "../../..")
+	}
 	return v
 }
 
@@ -57,6 +60,9 @@ func (r release) build(t *testing.T) version {
 		packages = append(packages, cachePackage, echoPackage, notesPackage)
 	}
 	run(t, "go", append([]string{"-C", source, "build", "-trimpath", "-buildvcs=false", "-o", v.folder}, packages...)...)
+	if isFull() && !r.isEarly() {
+		v.buildBridge(t, source)
+	}
 	return v
 }
 

@@ -32,6 +32,7 @@ func TestRecordRelease(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) { r.recordState(t) })
 	testenv.Virtual(t, func(t *testing.T) { r.recordMessages(t) })
 	writeJSON(t, r.path(shardsFile), shardExchanges(t))
+	must(t, os.WriteFile(r.path(formatsFile), readFile(t, formatsOfToday), 0o666))
 }
 
 // recordFiles lets the command create keys and certificates. Users write the configuration, so it

@@ -21,6 +21,10 @@ type release string
 // firstRelease has neither calls nor package sharded.
 const firstRelease release = "a4d55d8"
 
+// isEarly reports whether a release is one of the first two. They have no cluster state, changes file, durable shards,
+// dense values or bridge from memberlist.
+func (r release) isEarly() bool { return r == firstRelease || r == firstSharded }
+
 // path returns the name of a record.
 func (r release) path(elements ...string) string {
 	return path.Join("testdata", string(r), path.Join(elements...))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,9 +14,14 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// shardsFile has one exchange of each kind between members of package sharded, in version 1 of their protocol. Package sharded
-// has the record of version 2.
+// shardsFile has one exchange of each kind between members of package sharded, in version 1 of their protocol.
 const shardsFile = "shards.json"
+
+// formatsFile describes version 2, which travels in calls. It is a copy of formatsOfToday, which package sharded compares with its code.
+const (
+	formatsFile    = "shards.formats"
+	formatsOfToday = "../../../placement/sharded/testdata/formats.golden"
+)
 
 // firstSharded is the release whose members speak only version 1.
 const firstSharded release = "7ee42df"
@@ -69,6 +75,17 @@ func TestReleasedShardRequests(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestReleasedShardFormats(t *testing.T) {
+	today := slices.Collect(strings.Lines(string(readFile(t, formatsOfToday))))
+	for _, r := range slices.DeleteFunc(releases(t), release.isEarly) {
+		for line := range strings.Lines(string(readFile(t, r.path(formatsFile)))) {
+			if !slices.Contains(today, line) {
+				t.Errorf("members of %s rely on a line that %s has lost: %s", r, formatsOfToday, line)
+			}
+		}
 	}
 }
 

@@ -1,0 +1,145 @@
+//go:build unix
+
+package compat
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// agentFolder has the files of an agent of a release, and what the agent has answered after a start with them.
+const agentFolder = "agent"
+
+const (
+	kvFile      = "kv.db"
+	changesFile = "changes.json"
+	outputsFile = "outputs.json"
+	answersFile = "answers.names"
+)
+
+// TestRecordAgent adds agentFolder to the records of TestRecordRelease.
+func TestRecordAgent(t *testing.T) {
+	testenv.Long(t)
+	r := release(os.Getenv(recordVariable))
+	if r == "" {
+		testenv.NotApplicable(t, "make compat-record records a release")
+	}
+	today := buildToday(t)
+	c := newCluster(t, r, today, "udp")
+	a := c.startWithFiles(today)
+	for _, command := range []string{
+		"kv set text größe", "kv set bytes \xff\xfe", "kv set ban abuse -for 800000h", "kv add signups 7", "kv set removed 1", "kv remove removed",
+		"state set version=1.1 roles=db labels.shard=7", "service set http=80",
+	} {
+		a.operate(strings.Fields(command)...)
+	}
+	a.leave()
+	must(t, os.Mkdir(r.path(agentFolder), 0o777))
+	copyAgentFiles(t, c.folder, r.path(agentFolder))
+	a = c.startWithFiles(today)
+	writeJSON(t, r.path(agentFolder, outputsFile), a.outputs())
+	must(t, os.WriteFile(r.path(agentFolder, answersFile), []byte(a.answers().String()), 0o666))
+}
+
+// testAgentFiles starts an agent of today with the recorded files. It must answer as the released one did.
+func testAgentFiles(c *cluster, _, today version) {
+	copyAgentFiles(c.t, c.release.path(agentFolder), c.folder)
+	a := c.startWithFiles(today)
+	var recorded map[string]string
+	readJSON(c.t, c.release.path(agentFolder, outputsFile), &recorded)
+	for command, want := range recorded {
+		if got := string(a.operate(strings.Fields(command)...)); got != want {
+			c.t.Errorf("hearsay %s prints\n%s\nand printed\n%s", command, got, want)
+		}
+	}
+	for _, problem := range broken(readNames(c.t, c.release.path(agentFolder, answersFile)), a.answers()) {
+		c.t.Error(problem)
+	}
+	a.leave()
+}
+
+func copyAgentFiles(t *testing.T, from, to string) {
+	for _, name := range []string{kvFile, changesFile} {
+		must(t, os.WriteFile(filepath.Join(to, name), readFile(t, filepath.Join(from, name)), 0o600))
+	}
+}
+
+// startWithFiles starts a single agent that has each feature with a file or a route.
+func (c *cluster) startWithFiles(v version) *agent {
+	c.flags = []string{"-kv", "-kv-file", filepath.Join(c.folder, kvFile), "-changes-file", filepath.Join(c.folder, changesFile)}
+	a := c.startAgent("n1", v, v, "agent.checks={name: job, ttl: 24h}", "agent.placements={shards: 4}", "agent.handlers={name: echo, program: cat}")
+	a.operate("wait", "-members", "1")
+	a.operate("renew", "job")
+	testenv.Eventually(c.t, "the agent holds its shards", func() bool {
+		answer, _ := a.request("/v1/owners?key=a", "")
+		return bytes.Contains(bytes.ReplaceAll(answer, []byte(" "), nil), []byte(`"holds":true`))
+	})
+	return a
+}
+
+// outputs returns what the commands print that show the content of the files.
+func (a *agent) outputs() map[string]string {
+	outputs := make(map[string]string)
+	for _, command := range []string{"kv export", "kv list", "state get"} {
+		outputs[command] = string(a.operate(strings.Fields(command)...))
+	}
+	return outputs
+}
+
+// answers returns the fields in the answers of the routes that need an agent. Unknown fields of a body are errors.
+func (a *agent) answers() Names {
+	names := make(Names)
+	for _, r := range []struct{ path, body string }{
+		{"/v1/members", ""},
+		{"/v1/checks", ""},
+		{"/v1/owners?key=a", ""},
+		{"/v1/placements", ""},
+		{"/v1/round-trips", ""},
+		{"/v1/kv?prefix=", ""},
+		{"/v1/kv?key=ban", ""},
+		{"/v1/kv", `{"writes":[{"set":"a","value":"1","for":"1h"},{"set":"b","base64":"/w=="},{"add":"c","amount":2},{"remove":"d"}],"wait":"all","timeout":"1m"}`},
+		{"/v1/call", `{"method":"echo","text":"x","role":["db"],"label":["shard=7"],"service":["http"],"status":["up"],"health":["healthy"],"available":true}`},
+		{"/v1/services", `{"services":{"grpc":"90","http":null}}`},
+		{"/v1/renew", `{"check":"job","output":"late","failing":true}`},
+		{"/v1/reload", `{}`},
+	} {
+		answer, status := a.request(r.path, r.body)
+		if status != http.StatusOK {
+			a.t.Errorf("%s %s: %d %s", r.path, r.body, status, answer)
+		}
+		must(a.t, names.AddJSON(r.path, answer))
+	}
+	return names
+}
+
+// request sends a POST, or without a body a GET.
+func (a *agent) request(path, body string) (answer []byte, status int) {
+	client := http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(a.address, "unix://"))
+		},
+	}}
+	method := http.MethodPost
+	if body == "" {
+		method = http.MethodGet
+	}
+	request, err := http.NewRequestWithContext(testenv.Context(a.t), method, "http://localhost"+path, strings.NewReader(body))
+	must(a.t, err)
+	request.Header.Set("Content-Type", "application/json")
+	response, err := client.Do(request)
+	must(a.t, err)
+	defer response.Body.Close()
+	answer, err = io.ReadAll(response.Body)
+	must(a.t, err)
+	return answer, response.StatusCode
+}
