@@ -61,9 +61,9 @@ const (
 	doubtNone
 )
 
-// lacksMembers reports whether only the return of members that the node knows, or an operator, ends a doubt.
+// lacksMembers reports whether only the return of members, or an operator, ends a doubt.
 func (d doubt) lacksMembers() bool {
-	return d == doubtExpecting || d == doubtCutOff || d == doubtMinority
+	return d == doubtExpecting || d == doubtShared || d == doubtCutOff || d == doubtMinority
 }
 
 // foundingPeriods is how long a node waits for an older cluster. Its members ask an absent seed in each period, and
@@ -129,8 +129,13 @@ func (a *assessor) step(isUpToDate bool) Instant {
 	}
 	a.steppedAt = a.now
 	a.outage.count()
-	if a.hasBeenCurrent && (a.doubt.lacksMembers() || a.doubt == doubtShared) {
+	switch {
+	case !a.doubt.lacksMembers():
+	case a.hasBeenCurrent:
 		a.fallBehind()
+	case len(a.table.Peers()) > 0 && !a.isAccepted:
+		// The cluster begins when enough members are back. These still have to join, and others start with them.
+		a.foundBy = a.afterPeriods(foundingPeriods)
 	}
 	if next := a.findDoubt(); next != doubtNone || isUpToDate {
 		a.doubt = next

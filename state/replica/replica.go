@@ -160,7 +160,7 @@ func (r *Replica[M, F]) Shared(member string, generation uint64) *M {
 }
 
 // All iterates over the live members with known state, sorted by node ID, with a
-// copy of each message. They include this node and suspects. A member that the
+// copy of each message. They include suspects, and this node even while its view shows it as dead. Another member that the
 // node's view shows as dead or removed is in Gone instead.
 //
 // Members that appear during the loop are not included, and members that die

@@ -184,6 +184,22 @@ func TestSimulatedSeedWaitsForTheMembersInItsFile(t *testing.T) {
 	c.want(t, hearsay.FreshnessCurrent, 5, c.Nodes()...)
 }
 
+func TestSimulatedSeedAnswersOnlyWhenReturnedMembersHaveJoined(t *testing.T) {
+	sim.Seeds(t, 5, func(t *testing.T, seed uint64) {
+		c := newRoutedCluster(t, 3, seed)
+		for _, n := range c.Nodes() {
+			n.Crash()
+		}
+		first := c.Nodes()[0]
+		first.Start()
+		succeed(t, c.Run(time.Minute))
+		c.Nodes()[1].Start()
+		c.At(c.Now()+time.Second, c.Nodes()[2].Start)
+		succeed(t, c.Until(func() bool { return c.rosters[first] != nil }, 5*time.Second))
+		c.want(t, hearsay.FreshnessCurrent, 3, first)
+	})
+}
+
 func TestSimulatedSeedExpectsNoMembersThatHaveLeft(t *testing.T) {
 	c := newRoutedCluster(t, 4, testenv.Seed(1))
 	for _, n := range c.Nodes()[1:] {

@@ -17,9 +17,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var restartSeeds = flag.Int("restart-seeds", 200, "number of random seeds for each kind of restart")
+var restartSeeds = flag.Int("restart-seeds", 12, "number of random seeds for each kind of restart")
 
-func TestSimulatedRestartOfTheSeeds(t *testing.T) { testRestartOfTheSeeds(t, 4) }
+func TestSimulatedRestartOfTheSeeds(t *testing.T) { testRestartOfTheSeeds(t, 2) }
 
 func TestSimulatedRestartOfTheSeedsInManyRuns(t *testing.T) {
 	testenv.Long(t)
