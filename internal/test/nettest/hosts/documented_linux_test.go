@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -23,13 +24,11 @@ func TestCommandsOfREADME(t *testing.T) {
 		t.Run(network.name, func(t *testing.T) {
 			t.Parallel()
 			l := newLab(t, 3, network.nic)
-			first := l.hosts[0]
-			keygen, startFirst, startOther := commandsOfREADME(t)
-			first.run(keygen)
-			l.copyKeys("keys")
-			all := []*agent{first.start(strings.Fields(startFirst)...)}
-			for _, h := range l.hosts[1:] {
-				all = append(all, h.start(strings.Fields(strings.Replace(startOther, "HOST", first.name, 1))...))
+			r := recipeOfREADME(t, "udp")
+			r.install(l)
+			var all []*agent
+			for _, h := range l.hosts {
+				all = append(all, h.start(asUser(r.command(h))...))
 			}
 			agentsStayUp(t, all...)
 			for _, a := range all {
@@ -64,7 +63,7 @@ func TestServiceOfSystemd(t *testing.T) {
 }
 
 // The arguments in deploy/kubernetes.yaml form a cluster of pods. The only seed is the name of
-// the service, which has the addresses of all pods.
+// the service, which has the addresses of all pods. They also return with their volumes after a loss of all.
 func TestPodsOfKubernetes(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
@@ -79,11 +78,14 @@ func TestPodsOfKubernetes(t *testing.T) {
 			for _, h := range l.hosts {
 				h.ownNames = h.addresses
 				l.service = append(l.service, h.addresses...)
-				a := h.agent(flags)
-				a.await("that it has joined", a.hasJoined) // then the next pod of a StatefulSet starts
-				all = append(all, a)
+				all = append(all, h.agent(flags))
 			}
 			agentsStayUp(t, all...)
+			endAll(syscall.SIGKILL, all...)
+			for i, h := range l.hosts {
+				all[i] = h.agent(flags)
+			}
+			awaitCurrent(t, all...)
 		})
 	}
 }
@@ -91,20 +93,11 @@ func TestPodsOfKubernetes(t *testing.T) {
 // A change of these files must not wait for a machine with namespaces to show that the tests above
 // can no longer read them.
 func TestDocumentedCommandsAreFound(t *testing.T) {
-	commandsOfREADME(t)
+	for _, transport := range transports {
+		recipeOfREADME(t, transport)
+	}
 	serviceOfSystemd(t)
 	flagsOfKubernetes(t)
-}
-
-// commandsOfREADME returns the commands for a cluster of several hosts.
-func commandsOfREADME(t *testing.T) (keygen, startFirst, startOther string) {
-	t.Helper()
-	commands := documented(t, "README.md", `For a cluster of several hosts.*\n\n(?s:(.*?))\n\n`)
-	lines := regexp.MustCompile(` *(.*?) +#.*`).FindAllStringSubmatch(commands, -1)
-	if len(lines) != 3 {
-		t.Fatalf("README.md has %d commands for a cluster, want keygen, the first agent and the others:\n%s", len(lines), commands)
-	}
-	return lines[0][1], lines[1][1], lines[2][1]
 }
 
 // service is what systemd needs to run an agent.
