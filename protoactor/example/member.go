@@ -92,7 +92,7 @@ func (m *member) run(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
 		defer shutDown(c.Shutdown)
-		return errors.Join(node.Drain(ctx), web.Shutdown(ctx), leave(ctx, node))
+		return errors.Join(node.Drain(ctx), web.Shutdown(ctx), leaveCluster(ctx, node))
 	case <-node.Done():
 		return node.Err()
 	}
@@ -108,8 +108,8 @@ func waitCurrent(ctx context.Context, node *hearsay.Node) error {
 	return node.WaitSignal(ctx, nil) // says which of the two has ended
 }
 
-// leave only logs a missing confirmation: if all stop at once, no member may be there to give one.
-func leave(ctx context.Context, node *hearsay.Node) error {
+// leaveCluster only logs a missing confirmation: if all stop at once, no member may be there to give one.
+func leaveCluster(ctx context.Context, node *hearsay.Node) error {
 	err := node.Leave(ctx)
 	if errors.Is(err, hearsay.ErrLeaveUnconfirmed) {
 		slog.Warn("leave not confirmed", "error", err)
