@@ -187,17 +187,21 @@ func TestLastMemberWithoutAFileReportsWritesThatEndWithIt(t *testing.T) {
 		want          error
 	}{{0, 1, nil}, {0, 2, ErrUnconfirmed}, {1, 0, nil}, {1, 1, ErrUnconfirmed}, {3, 2, nil}} {
 		r := newRig(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, withFilesOn(c.files))
-		var err error
+		var err, closeErr error
 		for i := range r.Nodes() {
 			r.must(err)
 			if i == c.writer {
 				r.write(i, setOp(1, 1))
 				r.must(r.Run(time.Second))
 			}
-			_, err = r.do(i, time.Minute, leaveNode)
+			_, err = r.do(i, time.Minute, func(ctx context.Context, s *Store) error {
+				err := leaveNode(ctx, s)
+				closeErr = s.Close(ctx)
+				return err
+			})
 		}
-		if !errors.Is(err, c.want) {
-			t.Errorf("%+v: Leave gives %v", c, err)
+		if !errors.Is(err, c.want) || !errors.Is(closeErr, c.want) {
+			t.Errorf("%+v: Leave gives %v, and Close %v", c, err, closeErr)
 		}
 	}
 }

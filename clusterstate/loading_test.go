@@ -128,3 +128,21 @@ func TestWaitForAllNeedsACurrentView(t *testing.T) {
 		}
 	})
 }
+
+func TestStoreWithAnOldFileIsLoadedWithThatOfItsNeighbour(t *testing.T) {
+	r := newRig(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)}, withFiles)
+	for i := range 2 {
+		r.fill(i, 1+99*i, 10_000)
+		_, err := r.do(i, time.Minute, closeStore)
+		r.must(err)
+		r.must(r.Run(time.Second))
+	}
+	for _, n := range r.Nodes() {
+		s, err := openInMemory(n, Config{File: "state.db"}, r.disks[n])
+		r.must(err)
+		r.stores[n] = s
+	}
+	if r.must(r.Until(r.store(0).IsLoaded, time.Minute)); r.store(0).snapshot().Len() != 100 {
+		t.Errorf("the member is loaded with %d entries", r.store(0).snapshot().Len())
+	}
+}

@@ -1,6 +1,7 @@
 package clusterstatetest
 
 import (
+	"path/filepath"
 	"runtime"
 	"sync"
 	"weak"
@@ -9,13 +10,19 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 // Open is clusterstate.Open for a simulated node. It writes to no disk: config.File names a file in the memory of the
 // node, which its next process finds again. As with a real file, a crash loses the changes of up to a second, unless
 // Store.Wait has confirmed them. To simulate the loss of a disk, give the next process another name.
+//
+// Without config.File, a node with a hearsay.Config.DataDir has such a file in that directory.
 func Open(n *sim.Node, config clusterstate.Config) (*clusterstate.Store, error) {
+	if dataDir := dataDirOf(n); config.File == "" && dataDir != "" {
+		config.File = filepath.Join(dataDir, logfile.DefaultName)
+	}
 	h := hostOf(n)
 	if h.files[config.File] == nil {
 		h.files[config.File] = new(logfile.Memory)
@@ -27,6 +34,15 @@ func Open(n *sim.Node, config clusterstate.Config) (*clusterstate.Store, error) 
 	store := opened.(*clusterstate.Store)
 	h.store, h.process = weak.Make(store), weak.Make(n.Metadata())
 	return store, nil
+}
+
+// dataDirOf returns Config.DataDir. hearsay.Runtime hides it in a simulation, so that no library writes there.
+func dataDirOf(n *sim.Node) string {
+	var query nodecore.RuntimeQuery
+	if _, _ = n.AttachReplica(&query); query.Answer == nil {
+		return ""
+	}
+	return query.Answer.SimulatedDataDir
 }
 
 // host is what outlives the processes of a node. It does not keep the simulation in memory.

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/clusterstatetest"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -12,7 +13,11 @@ import (
 func TestFilesOutliveProcessesAndEqualWaitsForAll(t *testing.T) {
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		counters, file := map[*sim.Node]*clusterstate.Counter{}, "first.db"
-		c, err := sim.New(sim.Options{Nodes: 4, Seed: seed, Main: func(n *sim.Node) error {
+		var config hearsay.Config
+		if seed%2 == 0 {
+			config.DataDir, file = "data", ""
+		}
+		c, err := sim.New(sim.Options{Nodes: 4, Seed: seed, Config: func(int) hearsay.Config { return config }, Main: func(n *sim.Node) error {
 			if n.Index() == 3 {
 				return nil
 			}

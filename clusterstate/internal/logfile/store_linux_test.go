@@ -18,6 +18,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	testenv.Long(t)
 	if name := os.Getenv(childVariable); name != "" {
 		writeToFullDisk(t, name)
+		startOnFullDisk(t, filepath.Dir(name))
 		return
 	}
 	command := child(t, filepath.Join(t.TempDir(), "state.db"))
@@ -26,6 +27,21 @@ func TestFullDiskLosesNothing(t *testing.T) {
 		testenv.Unavailable(t, "a small disk needs a mount namespace, and so root: %v", err)
 	} else if err != nil {
 		t.Fatalf("%v\n%s", err, output)
+	}
+}
+
+// startOnFullDisk has no room for the data directory. It runs in a mount namespace of its own.
+func startOnFullDisk(t *testing.T, folder string) {
+	must(t, syscall.Mount("tmpfs", folder, "tmpfs", 0, "nr_inodes=1"))
+	ctx, m := testenv.Context(t), startIn(t, filepath.Join(folder, "data"), "n2")
+	last := seriesOf(m.store).advance(t)
+	if err := m.store.Wait(ctx, 1); !errors.Is(err, clusterstate.ErrFile) || !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("without a data directory, Wait returns %v", err)
+	}
+	must(t, syscall.Mount("tmpfs", folder, "tmpfs", syscall.MS_REMOUNT, "nr_inodes=100"))
+	must(t, m.store.Close(ctx))
+	if got := readSeries(t, m.node, ""); got != last {
+		t.Errorf("the file has update %d, want %d", got, last)
 	}
 }
 
