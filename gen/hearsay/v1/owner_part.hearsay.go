@@ -23,7 +23,8 @@ type OwnerPart struct {
 	// A set of bits for features that are independent of the wire version.
 	// 1: the node decodes dense values of replicated state. 2: after a leave and a
 	// restart, it waits for the members that outlived it. 4: it delivers its
-	// writes to each other zone. 8: it has been unhealthy since its start. A node
+	// writes to each other zone. 8: it has been unhealthy since its start. 16: it has
+	// neither opened a placement nor turned its lease on. 32: it has. A node
 	// omits the field if its record has no room for it.
 	Features uint64
 	// The failure domain in which the node runs. Peer selection may prefer the

@@ -201,7 +201,7 @@ var suites = []suite{
 		{"accusers that have restarted", "placement/sharded/standing.go", "func areMostLive(", "return true", "TestLapseCountsIfMostMembersHaveRestarted"},
 		{"proofs are used once", "placement/sharded/proof.go", "func (u *usedProofs) add(", "return true", "TestRecordedChangeDoesNotRunAgain"},
 		{"tokens of calls", "placement/sharded/calls.go", "func (s *Service) checkCaller(", "return nil", "TestOnlyTheServiceCallsItsMethods"},
-		{"https beside plaintext", "placement/sharded/identity.go", "func isEncrypted(", "return true", "TestDataIsAsSecretAsTheBetterChannel"},
+		{"https beside plaintext", "runtime.go", "func (r Runtime) Encrypted(", "return true", "TestDataIsAsSecretAsTheBetterChannel"},
 		{"requests end with their member", "placement/sharded/links.go", "func (l *links) endRequests(", "return", "TestRequestLeavesAFrozenHolder"},
 		{"data that does not match its note", "placement/sharded/durable.go", "func tornVersion(", "return noted", "TestDataThatDoesNotMatchItsNoteIsReplaced"},
 		{"wait for members that start", "placement/sharded/gather.go", "func (w *world) doubtOfNewService(", `return ""`, "TestEmptyMemberWaitsForThoseThatReadTheirDisks"},
