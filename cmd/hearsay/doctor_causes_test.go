@@ -188,7 +188,7 @@ func TestDoctorNamesCredentialsThatAreUsedTooEarly(t *testing.T) {
 		for range 10 {
 			w.pass(17 * time.Second)
 			w.want("peer_refused[n4]", "n4: its messages are refused: it has another key", 1, 2)
-			w.want("cut_off[n4]", "n4 encrypts with the key", 4)
+			w.want("cut_off[n4] view_not_current[n4]", "n4 encrypts with the key", 4)
 		}
 	})
 	inWard(t, "certificate", func(w *ward) {

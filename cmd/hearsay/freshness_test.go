@@ -226,9 +226,10 @@ func TestPendingAgentCanBeInspected(t *testing.T) {
 		h.begin(t, s.atBalancer("ui")...).await(t, "live page")
 		watch := h.begin(t, s.atBalancer("watch")...)
 		watch.await(t, "live members: lb; the view is pending")
+		h.mustRun(t, s.atBalancer("state set labels.rack=7")...)
+		watch.await(t, "member lb: labels rack=7")
 		s.firewall.Open()
 		watch.await(t, "the view is current")
-		watch.await(t, "member w2: roles web")
 	})
 }
 

@@ -24,7 +24,19 @@ var remedies = map[string][]func(*ward){
 	"seeds.go join":                    {lastNode(func(w *ward) string { return w.logs[2].String() })},
 	"internal/diagnosis/seeds.go join": {lastNode(func(w *ward) string { return w.want("not_joined[n2]", "", 2) })},
 	"internal/nodecore/join.go join":   {restartedAlone(func(w *ward) string { return w.logs[2].String() })},
-	"internal/diagnosis/node.go join":  {restartedAlone(func(w *ward) string { return w.want("alone[n2]", "", 2) })},
+	"internal/diagnosis/node.go join":  {restartedAlone(func(w *ward) string { return w.want("alone[n2] view_not_current[n2]", "", 2) })},
+	"internal/diagnosis/freshness.go join": {func(w *ward) {
+		w.startUDP(5)
+		for i := 3; i <= 5; i++ {
+			_ = w.nodes[i].Close()
+		}
+		w.pass(time.Minute)
+		_, text := w.doctor(1)
+		w.host.mustRun(w.T, append(w.commandIn(text, "join"), "-admin", w.admins[1])...)
+		if got := w.nodes[1].View().Freshness; got != gossip.FreshnessCurrent {
+			w.Errorf("the view is %v after the remedy in %s", got, text)
+		}
+	}},
 	"internal/diagnosis/node.go forget": {
 		func(w *ward) { // a silent host
 			w.startUDP(3)

@@ -21,17 +21,16 @@ func (List) GossipEvent() {}
 // Events yields the events of a node, as Node.Events does, and a Change for each change of a member. The first event is
 // that of the node. With isListed, the second one is a List. A slow loop gets net changes, and loses none of them.
 //
-// While the view is pending, a loop with isListed gets nothing. Any other gets the events of the node at once, and each
-// member as joined when that wait ends.
+// A List claims to be complete, so a loop with isListed gets nothing while the view is pending. Any other begins at once.
 func Events(ctx context.Context, node *hearsay.Node, buffer int, isListed bool) iter.Seq[hearsay.Event] {
 	return func(yield func(hearsay.Event) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		if !isListed && node.View().Freshness == hearsay.FreshnessPending {
-			yieldFromPending(ctx, node, buffer, yield)
-			return
+		var followed hearsay.AnyNode = node
+		if !isListed {
+			followed = neverPending{node}
 		}
-		feed, err := Follow(ctx, node, members.Filter{})
+		feed, err := Follow(ctx, followed, members.Filter{})
 		if err != nil { // ctx or the node has ended
 			node.Events(ctx, buffer)(yield)
 			return
@@ -45,48 +44,36 @@ func Events(ctx context.Context, node *hearsay.Node, buffer int, isListed bool) 
 				return
 			}
 		}
-		yieldBoth(events, feed, yield)
-	}
-}
-
-// yieldFromPending is Events for a node that has no roster yet.
-func yieldFromPending(ctx context.Context, node *hearsay.Node, buffer int, yield func(hearsay.Event) bool) {
-	events := forward(ctx, node.Events(ctx, buffer))
-	for event := range events {
-		if !yield(event) {
-			return
-		}
-		if update, ok := event.(hearsay.TopologyUpdated); !ok || update.View.Freshness == hearsay.FreshnessPending {
-			continue
-		}
-		feed, err := Follow(ctx, node, members.Filter{})
-		if err != nil {
-			continue // ctx or the node has ended, and the last events follow
-		}
-		_, present := feed.TakeAll()
-		for _, m := range present.Members {
-			if !yield(Change{Kinds: []string{Joined}, Member: m}) {
-				return
-			}
-		}
-		yieldBoth(events, feed, yield)
-		return
-	}
-}
-
-// yieldBoth yields events and the changes of a feed, until the events end.
-func yieldBoth(events <-chan hearsay.Event, feed *Feed, yield func(hearsay.Event) bool) {
-	for {
-		select {
-		case event, ok := <-events:
-			if !ok || !yield(event) {
-				return
-			}
-		case <-feed.Ready():
-			for _, c := range feed.Take() {
-				if !yield(c) {
+		for {
+			select {
+			case event, ok := <-events:
+				if !ok || !yield(event) {
 					return
 				}
+			case <-feed.Ready():
+				for _, c := range feed.Take() {
+					if !yield(c) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// neverPending is a node that has rosters from its start, for a reader that takes only their changes.
+type neverPending struct{ hearsay.AnyNode }
+
+// Views yields each pending view as a current one.
+func (n neverPending) Views(ctx context.Context) iter.Seq[*hearsay.View] {
+	return func(yield func(*hearsay.View) bool) {
+		for view := range n.AnyNode.Views(ctx) {
+			if view.Freshness == hearsay.FreshnessPending {
+				view = new(*view)
+				view.Freshness = hearsay.FreshnessCurrent
+			}
+			if !yield(view) {
+				return
 			}
 		}
 	}

@@ -34,12 +34,12 @@ func simulateBalancer(t *testing.T, seed uint64, servers int, hooks []Hook) (*si
 		Nodes: servers + 1, Seed: seed,
 		Config: func(i int) hearsay.Config {
 			if i == 0 {
-				return hearsay.Config{NodeID: "lb"}
+				return hearsay.Config{}
 			}
 			return hearsay.Config{Roles: []string{"web"}}
 		},
 		Main: func(n *sim.Node) error {
-			if n.ID() == "lb" {
+			if len(n.Metadata().Own().Roles) == 0 {
 				b.Node, b.set = n, NewSet(t.Context(), n, record)
 				b.set.Replace(hooks)
 			}

@@ -57,7 +57,7 @@ func FuzzTextsStayData(f *testing.F) {
 		if got := decode(t, job).Members; len(got) != 1 || len(got[0].Labels) != 1 || got[0].ID != string([]rune(text)) || strings.Count(string(job.Input), "\n") != 1 {
 			t.Errorf("the input is %s", job.Input)
 		}
-		if len(job.Variables) != 1 || job.Variables["EVENT"] != "labels health" {
+		if len(job.Variables) != 2 || job.Variables["FRESHNESS"] != "current" || job.Variables["EVENT"] != "labels health" {
 			t.Errorf("the variables are %q", job.Variables)
 		}
 	})
