@@ -311,7 +311,7 @@ func TestCallReachesAMemberThatIsReturning(t *testing.T) {
 			return strings.Contains(h.mustRun(t, "status", "-json", "-admin", web), `"returning": true`)
 		})
 		for _, receivers := range [][]string{nil, {"-role", "lb"}, {"-member", "lb"}} {
-			requireAll(t, h.mustRun(t, slices.Concat([]string{"call", "echo", "hello", "-admin", web}, receivers)...), "hello")
+			requireAll(t, h.requireFailure(t, exitDone, "", slices.Concat([]string{"call", "echo", "hello", "-admin", web}, receivers)...), "hello")
 		}
 		requireAll(t, h.requireFailure(t, exitNotConverged, "", "members", "-admin", web), "dead (returning)")
 	})
