@@ -33,7 +33,7 @@ func TestInvalidConfigurationEndsAgentWithItsOwnCode(t *testing.T) {
 		{"folder", []string{"-config", dir}, exitConfig, "is a folder"},
 		{"invalid -set", []string{"-set", "probe_interval=5"}, exitConfig, "has no unit"},
 		{"transport within one process", []string{"-set", "transport=memory"}, exitConfig, "give udp or quic"},
-		{"folder as the state file", []string{"-config", write("state.yaml", id+"state_file: .\n")}, exitConfig, "state_file"},
+		{"folder as the state file", []string{"-config", write("state.yaml", id+"state_file: .\n")}, exitConfig, "is no regular file"},
 		{"missing key", []string{"-config", write("key.yaml", "node_id: a\nudp: {listen: '127.0.0.1:0', key_file: keys}\n")}, exitFailure, "copy the file from another node"},
 		{"unknown flag", []string{"-confg", "x"}, exitUsage, "-config"},
 		{"remote seed without a key", []string{"-join", "192.0.2.1"}, exitUsage, "give -key FILE"},
