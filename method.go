@@ -115,6 +115,7 @@ func (m Method[Request, Response]) Call(ctx context.Context, node Caller, member
 // CallAll is [Method.CallEach] for the live members in the node's view, the node included, sorted by ID. Members
 // that join later are not called. Neither are those that the view shows as dead, although they may run on the other
 // side of a split.
+// It also calls the members that delay their return (Member.Returning).
 func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, request *Request) ([]Answer[*Response], error) {
 	return m.decode(node.CallAll(ctx, m.name, m.encode(request)))
 }

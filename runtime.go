@@ -6,6 +6,8 @@ import (
 	cryptorand "crypto/rand"
 	"encoding/binary"
 	"math/rand/v2"
+	"runtime"
+	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
@@ -35,8 +37,14 @@ func RuntimeOf(node AnyNode) Runtime {
 }
 
 // ifImplemented calls a method of a node. In a mock that embeds a nil AnyNode, the methods that it lacks panic.
+// Such mocks work with the deprecated constructors of placements, which attach nothing.
 func ifImplemented(call func()) {
-	defer func() { _ = recover() }()
+	defer func() {
+		cause := recover()
+		if err, ok := cause.(runtime.Error); cause != nil && (!ok || !strings.Contains(err.Error(), "nil pointer")) {
+			panic(cause)
+		}
+	}()
 	call()
 }
 
