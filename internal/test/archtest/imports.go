@@ -144,7 +144,7 @@ var importRules = []importRule{
 	{from: "status", own: []string{".", "internal/diagnosis", "membership", "transport", "internal/httpserver", "internal/logqueue"},
 		because: "it reads a node through its public methods"},
 	{from: "internal/httpserver", own: []string{"internal/logqueue"}, because: "it knows no node"},
-	{from: "admin", own: []string{".", "internal/agent/...", "internal/httpserver", "clusterstate", "internal/methods", gen, "gen/hearsay/kv/v1", "placement", "state", "status", "transport", "wire", "internal/logqueue"},
+	{from: "admin", own: []string{".", "internal/agent/...", "internal/diagnosis", "internal/httpserver", "clusterstate", "internal/methods", gen, "gen/hearsay/kv/v1", "placement", "state", "status", "transport", "wire", "internal/logqueue"},
 		because: "it controls a node through its public methods"},
 	{from: "internal/agent/dns", own: []string{".", "internal/agent/members"}, third: []string{"github.com/miekg/dns", "golang.org/x/net/ipv4", "golang.org/x/net/ipv6"},
 		because: "only the command links a library for DNS"},
