@@ -39,6 +39,7 @@ var suites = []suite{
 		{"another member after the end of a requested one", "membership/agreement.go", "func (a *agreement) replaceGone(", "return", "TestRequestedJoinGoesOnAfterTheEndOfItsMember"},
 		{"end of vain waits for state", "membership/download.go", "func (l *download) noteVainWait(", "return", "TestNodeJoinsMembersThatAdvertiseWrongAddresses"},
 		{"no download in a crowd with partners", "membership/agreement.go", "func (a *agreement) sparesDownload(", "return false", "TestNodeOfACrowdWithPartnersJoinsWithoutADownload"},
+		{"last member confirms a leave", "membership/lifecycle.go", "func (l *lifecycle) noteLeave(", "return", "TestLastMemberStaysToConfirmALeave"},
 		{"polls of an observer", "membership/lifecycle.go", "func (l *lifecycle) poll(", "return", ""},
 		{"reminders of accusations", "membership/detector.go", "func (d *detector) remind(", "return", ""},
 		{"confirmers", "internal/suspicion/evidence.go", "func IsConfirmer(", "return false", ""},
@@ -124,6 +125,8 @@ var suites = []suite{
 		{"view: word of an operator", "membership/assessor.go", "func (c *Coordinator) AcceptView(", "return", "TestLastSurvivorGetsOut"},
 	}},
 	{"sim", []mechanism{
+		{"handlers before the steps of a leave", "internal/methods/leave.go", "func (s *Set) DrainPublic(", "return", "TestLeaveRunsStepsAfterHandlersAndBeforeTheAnnouncement"},
+		{"steps of a leave", "internal/nodecore/handover.go", "func (m *Machine) runStep(", "return nil", "TestEachLeaveReturnsTheErrorsOfAllSteps"},
 		{"a node stays for late calls", "membership/callrelay.go", "func (r *callRelay) quietAt(", "return 0", "TestLeaveRefusesACallThatIsOnItsWay"},
 		{"callers wait for a member that has left", "membership/callrelay.go", "func (r *callRelay) isLingering(", "return false", "TestRollingRestartsLeaveNoCallInDoubt"},
 		{"a leave waits for large responses", "internal/calls/drain.go", "func (r *Receiver) FetchedAt(", "return r.answeredAt.Add(retry)", "TestLeaveWaitsForAFarCallerOfLargeResponses"},
