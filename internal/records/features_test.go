@@ -8,7 +8,7 @@ import (
 )
 
 func TestFeaturesMakeNoRecordTooLarge(t *testing.T) {
-	for room, want := range []uint64{0, 0, FeatureDenseState | FeatureZones} {
+	for room, want := range []uint64{0, 0, FeatureDenseState | FeatureZones | FeatureWorker} {
 		part := &hearsayv1.OwnerPart{Zone: strings.Repeat("z", MaxOwnerBytes("a")-3-room)}
 		AddFeatures("a", part, 0)
 		if _, err := EncodeOwner("a", part); err != nil || part.Features != want {
