@@ -77,6 +77,9 @@ func (s *Service) undrained() (mayWait bool, problem error) {
 
 // undrainedAsLast is undrained if no other member can take a shard.
 func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (mayWait bool, problem error) {
+	if view.Freshness == hearsay.FreshnessPending && s.stock().entries == 0 { // it has nothing to lose, and may never join
+		return false, nil
+	}
 	if !s.inside.InContact() { // there may be others on the other side of a cut
 		return true, s.noContact()
 	}

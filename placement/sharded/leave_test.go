@@ -59,3 +59,13 @@ func TestServiceThatAllHaveClosedIsNoErrorOfLeave(t *testing.T) {
 		}
 	})
 }
+
+func TestEmptyMemberThatHasNeverJoinedDrainsAtOnce(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 1, copies: 1, shards: 1})
+	n := c.Add("n9")
+	n.CutOff(time.Hour)
+	c.run(5 * time.Second)
+	if err := c.drain(n, time.Second); err != nil {
+		t.Error(err)
+	}
+}

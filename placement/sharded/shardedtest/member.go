@@ -114,7 +114,7 @@ func (m *Member) stop() {
 		if m.isLeaving = true; !m.isDrained {
 			m.run.witness.noteFailure(m, "leaves without a Drain")
 		}
-		_ = n.LeaveAndWait(context.Background()) // an error does not concern the data
+		_ = n.LeaveAndWait(context.Background()) // the witness goes by the result of Drain
 	})
 }
 
