@@ -13,6 +13,7 @@ import (
 type Limiter struct {
 	limit   float64
 	self    string
+	node    hearsay.AnyNode // nil in a limiter of New
 	demands *limiterv1.DemandReplica
 	share   atomic.Uint64 // the bits of a float64
 }
@@ -24,7 +25,7 @@ func Start(node hearsay.AnyNode, limit uint32) (*Limiter, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Limiter{limit: float64(limit), self: node.ID(), demands: demands}
+	l := &Limiter{limit: float64(limit), self: node.ID(), node: node, demands: demands}
 	node.Go(func() {
 		for range demands.Changes(context.Background()) {
 			l.update()
@@ -38,7 +39,19 @@ func (l *Limiter) SetDemand(rate uint32) error { return l.demands.SetRate(rate) 
 
 // Share returns how many requests per second this member may serve now. It is safe for
 // concurrent use and cheap enough to be called for each request.
-func (l *Limiter) Share() float64 { return math.Float64frombits(l.share.Load()) }
+func (l *Limiter) Share() float64 {
+	if l.node != nil && !isCounted(l.node.View()) {
+		return 0
+	}
+	return math.Float64frombits(l.share.Load())
+}
+
+// isCounted reports whether the others leave a share for the member with this view. They do not before it has found them,
+// or while it is shown as dead, as when it catches up after a split. Its replica has its own demand at all times.
+func isCounted(view *hearsay.View) bool {
+	self, _ := view.Get(view.Self)
+	return view.Freshness != hearsay.FreshnessPending && self.Status != hearsay.StatusDead
+}
 
 // update computes the share from the demands of all live members.
 func (l *Limiter) update() {

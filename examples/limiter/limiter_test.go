@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/examples/limiter"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -29,12 +28,11 @@ func (s *simulation) start(n *sim.Node) error {
 	return l.SetDemand(uint32(10 * (n.Index() + 1)))
 }
 
-// total returns the sum of the shares of the nodes that receive requests. Others send none to a node that is
-// dead for them, such as one that catches up after a split.
+// total returns the sum of the shares of the nodes that are running.
 func (s *simulation) total(nodes []*sim.Node) float64 {
 	sum := 0.0
 	for _, n := range nodes {
-		if self, _ := n.View().Get(n.ID()); n.Running() && self.Status != hearsay.StatusDead {
+		if n.Running() {
 			sum += s.limiters[n].Share()
 		}
 	}
@@ -115,6 +113,10 @@ func TestRestartedMemberGetsItsShareAgain(t *testing.T) {
 		s.Node("n0").Restart()
 		if s.limiters[s.Node("n0")] == before {
 			t.Fatal("the limiter from before the restart is still in use")
+		}
+		s.Node("n0").CutOff(2 * time.Second)
+		if err := s.Run(time.Second); err != nil || s.limiters[s.Node("n0")].Share() != 0 {
+			t.Fatalf("a member has a share before it has found the others: %v", err)
 		}
 		s.runUntilShared(t, 15*time.Second, s.Nodes())
 	})
