@@ -59,6 +59,9 @@ func TestNodesAgreeOverEveryTransport(t *testing.T) {
 			if err != nil || !demoOutput.Match(output) {
 				t.Errorf("%v, output:\n%s", err, output)
 			}
+			stopped := start(t, program)
+			stopped.await(t, regexp.MustCompile(`n3 joined`))
+			terminate(t, stopped.Cmd)
 		})
 	}
 }
@@ -128,6 +131,7 @@ func TestHelloShowsJoinAndLeaveOfAnotherProcess(t *testing.T) {
 	second.interrupt(t)
 	first.await(t, regexp.MustCompile(`n2\s+removed`))
 	first.interrupt(t)
+	checkWithSilentSeed(t, program)
 }
 
 // process is a running program whose output the test reads line by line.
@@ -145,7 +149,7 @@ func start(t *testing.T, program string, arguments ...string) *process {
 		t.Fatal(err)
 	}
 	p := &process{Cmd: command, lines: bufio.NewScanner(output)}
-	command.Stderr = os.Stderr
+	command.Stderr = command.Stdout
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -171,9 +175,14 @@ func (p *process) interrupt(t *testing.T) {
 	if err := p.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	for p.lines.Scan() { // Wait requires that all output is read
-	}
+	p.discardOutput() // Wait requires that all output is read
 	if err := p.Wait(); err != nil {
 		t.Errorf("%v after an interrupt: %v", p.Args, err)
+	}
+}
+
+// discardOutput reads until the program ends.
+func (p *process) discardOutput() {
+	for p.lines.Scan() {
 	}
 }

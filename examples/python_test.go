@@ -2,6 +2,7 @@ package examples_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -12,7 +13,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
@@ -42,10 +45,10 @@ func TestPythonServiceBesideAGoMember(t *testing.T) {
 			node, shards := startGoMember(t, opener)
 			port := freePort(t)
 			// A machine that stalls must not make the check fail.
-			changes := strings.NewReplacer("8081", port, "8001", freePort(t), "ttl:5s", "ttl:10m")
+			changes := strings.NewReplacer("8081", port, "8001", freePort(t), "ttl:5s", "ttl:10m", "data/py1", t.TempDir())
 			runBeside(t, agent, append(readmeArguments(t, "hearsay", changes), append(flags,
 				"-join", node.LocalAddr().String(), "-set", "cluster=chat", "-set", "pause_tolerance="+processes.NoDeaths.String())...))
-			runBeside(t, "python3", readmeArguments(t, "python3", changes))
+			service := runBeside(t, "python3", readmeArguments(t, "python3", changes))
 
 			testenv.Eventually(t, "what the service publishes", func() bool {
 				m, _ := node.View().Get("py1")
@@ -70,12 +73,41 @@ func TestPythonServiceBesideAGoMember(t *testing.T) {
 				t.Fatal(err)
 			}
 			awaitAnswer(t, http.MethodGet, port, "/", `{"motto": "hello", "members": {"go": {"language": "go"}, "py1": {"language": "python"}}}`)
+			terminate(t, service)
+			testenv.Eventually(t, "the drain", func() bool {
+				m, _ := node.View().Get("py1")
+				return m.Health == hearsay.HealthUnhealthy
+			})
+			runBeside(t, "python3", readmeArguments(t, "python3", changes))
+			awaitAnswer(t, http.MethodGet, port, "/", `{"motto": "hello", "members": {"go": {"language": "go"}, "py1": {"language": "python"}}}`)
 			if err := node.Leave(testenv.Context(t)); err != nil {
 				t.Fatal(err)
 			}
 			awaitAnswer(t, http.MethodGet, port, "/", `{"motto": "hello", "members": {"py1": {"language": "python"}}}`)
 		})
 	}
+	t.Run("without contact", func(t *testing.T) {
+		t.Parallel()
+		testPythonWithoutContact(t, agent)
+	})
+}
+
+// The seed is silent at first. Then it answers, and then it ignores the agent.
+func testPythonWithoutContact(t *testing.T, agent string) {
+	seed, port := silentSeed(t), freePort(t)
+	changes := strings.NewReplacer("8081", port, "8001", freePort(t), "ttl:5s", "ttl:10m", "data/py1", t.TempDir(), "examples/python", "python")
+	runBeside(t, agent, append(readmeArguments(t, "hearsay", changes), "-listen", "127.0.0.1:0", "-join", seed.LocalAddr().String(), "-set", "cluster=chat"))
+	service := start(t, "python3", readmeArguments(t, "python3", changes)...)
+	service.await(t, regexp.MustCompile(`agent: .*`+seed.LocalAddr().String()))
+	go service.discardOutput()
+	awaitAnswer(t, http.MethodGet, port, "/", `{"error": "the agent has not found its cluster yet: try again"}`)
+	node, _ := startGoMember(t, udp.Config{Conn: seed, Insecure: true})
+	const known = `{"motto": "hello", "members": {"go": {}, "py1": {"language": "python"}}`
+	awaitAnswer(t, http.MethodGet, port, "/", known+`}`)
+	if err := node.Quarantine(hearsay.QuarantineTarget{ID: "py1"}, time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	awaitAnswer(t, http.MethodGet, port, "/", known+`, "freshness": "stale"}`)
 }
 
 // transportsOf returns the transport of the Go member, and the flags for that of the agent.
@@ -140,7 +172,7 @@ func readmeArguments(t *testing.T, program string, changes *strings.Replacer) []
 }
 
 // runBeside runs a program at the root of the repository, until the test ends.
-func runBeside(t *testing.T, program string, arguments []string) {
+func runBeside(t *testing.T, program string, arguments []string) *exec.Cmd {
 	var output strings.Builder
 	process := exec.CommandContext(t.Context(), program, arguments...)
 	process.Dir, process.Stdout, process.Stderr = "..", &output, &output
@@ -152,6 +184,7 @@ func runBeside(t *testing.T, program string, arguments []string) {
 			t.Logf("%s:\n%s", filepath.Base(program), &output)
 		}
 	})
+	return process
 }
 
 func freePort(t *testing.T) string {
@@ -173,6 +206,9 @@ func awaitAnswer(t *testing.T, method, port, path, want string) {
 			t.Fatal(err)
 		}
 		response, err := (&http.Client{Timeout: testenv.Hung}).Do(request)
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			return false // the service is starting
+		}
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -61,6 +61,7 @@ func TestStateOfOneNodeIsPrintedByAnother(t *testing.T) {
 	second.await(t, regexp.MustCompile(`n1 version 1\.0`))
 	second.interrupt(t)
 	first.interrupt(t)
+	checkWithSilentSeed(t, program)
 }
 
 func TestGettingStartedHasItsSteps(t *testing.T) { steps(t) }

@@ -56,16 +56,34 @@ func start(node hearsay.AnyNode, client *http.Client, shards placement.Config) (
 	return s, nil
 }
 
-// handleMembers lists the live members with their number of entries.
+// handleMembers lists the live members with their number of entries. Without contact, it lists the last good ones.
 func (s *server) handleMembers(w http.ResponseWriter, _ *http.Request) {
-	for m := range s.node.Members() {
+	view := s.node.View()
+	if !checkFreshness(w, view) {
+		return
+	}
+	for m := range view.LastGood().Members() {
 		s.stats.View(m.ID, func(stats *cachev1.Stats) { fmt.Fprintln(w, m.ID, m.Status, stats.Entries, "entries") })
 	}
 }
 
 // handleReady is for load balancers. A member that stops is not ready, but still answers.
 func (s *server) handleReady(w http.ResponseWriter, _ *http.Request) {
-	if self, _ := s.node.View().Get(s.node.ID()); !s.isSettled.Load() || !self.Available() {
+	view := s.node.View()
+	if !checkFreshness(w, view) {
+		return
+	}
+	if self, _ := view.Get(s.node.ID()); !s.isSettled.Load() || !self.Available() {
 		http.Error(w, "the member is starting or stopping", http.StatusServiceUnavailable)
 	}
+}
+
+// checkFreshness tells the client how fresh a view is. If it is pending, it answers with an error, and reports false.
+func checkFreshness(w http.ResponseWriter, view *hearsay.View) bool {
+	w.Header().Set("Hearsay-Freshness", view.Freshness.String())
+	if view.Freshness == hearsay.FreshnessPending {
+		http.Error(w, "the member has not found its cluster yet: its log says why", http.StatusServiceUnavailable)
+		return false
+	}
+	return true
 }

@@ -46,3 +46,38 @@ func TestSimulatedValueOutlivesAMemberThatStops(t *testing.T) {
 		t.Errorf("PUT has the status %d, and GET returns %q: %v", put.Code, get.Body, err)
 	}
 }
+
+func TestSimulatedAnswersFollowTheFreshnessOfTheView(t *testing.T) {
+	servers := map[string]*server{}
+	c, err := sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Config: withHTTP, Main: func(n *sim.Node) (err error) {
+		servers[n.ID()], err = start(n, n.Client(), placement.Config{Shards: 16})
+		if err != nil {
+			return err
+		}
+		return servers[n.ID()].stats.SetEntries(1) // only members with state are listed
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	expect := func(freshness string, status, members int) {
+		t.Helper()
+		if err := c.Run(time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		ready, list := httptest.NewRecorder(), httptest.NewRecorder()
+		servers["n1"].handleReady(ready, nil)
+		servers["n1"].handleMembers(list, nil)
+		if got := list.Header().Get("Hearsay-Freshness"); got != freshness || ready.Code != status || list.Code != status {
+			t.Errorf("the answers are %q with %d and %d, want %q with %d", got, ready.Code, list.Code, freshness, status)
+		}
+		if strings.Count(list.Body.String(), "entries") != members {
+			t.Errorf("the %s list is %q, want %d members", freshness, list.Body, members)
+		}
+	}
+	expect("current", http.StatusOK, 3)
+	c.Split([]*sim.Node{c.Node("n1")})
+	expect("stale", http.StatusOK, 3)
+	c.Node("n1").Restart()
+	expect("pending", http.StatusServiceUnavailable, 0)
+}

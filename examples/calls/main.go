@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/examples/internal/demo"
 )
 
 const cluster = "chat"
@@ -32,21 +33,21 @@ var members = []struct{ id, config string }{
 func main() {
 	kind := flag.String("transport", "udp", "udp, quic or memory")
 	flag.Parse()
-	if err := run(*kind); err != nil {
+	if err := demo.UntilSignal(func(ctx context.Context) error { return run(ctx, *kind) }); err != nil {
 		log.Fatal(err)
 	}
 }
 
 // run starts all members in this process. A real process starts one.
-func run(kind string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+func run(ctx context.Context, kind string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	dir, err := os.MkdirTemp("", "hearsay-calls")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	transportOf, err := transports(ctx, kind, dir)
+	transportOf, err := transports(context.WithoutCancel(ctx), kind, dir) // the members still need their network when they stop
 	if err != nil {
 		return err
 	}
@@ -61,12 +62,15 @@ func run(kind string) error {
 		if err != nil {
 			return err
 		}
-		defer node.Close()
+		defer demo.Stop(node)
 		s, err := start(node, filepath.Join(dir, m.id+".json"))
 		if err != nil {
 			return err
 		}
 		if err := os.WriteFile(s.configFile, []byte(m.config), 0o600); err != nil {
+			return err
+		}
+		if err := demo.WaitJoined(ctx, node); err != nil {
 			return err
 		}
 		seeds, servers = append(seeds, node.LocalAddr().String()), append(servers, s)

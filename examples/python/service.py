@@ -6,6 +6,7 @@ import collections
 import http.client
 import http.server
 import json
+import signal
 import socket
 import sys
 import threading
@@ -63,21 +64,44 @@ class Chat:
     def __init__(self, agent, port):
         self.agent, self.port = agent, port
         self.lock = threading.Lock()  # each request has a thread of its own
-        self.members = {}  # by ID
+        self.members = None  # by ID, once the agent has found its cluster
+        self.freshness = None  # "stale" while the members are the last good ones
+        self.reported = set()  # the kinds of the agent's findings
+        self.health_lock = threading.Lock()  # so that the last report is that of drain
+        self.health = "healthy"
         self.visits = collections.Counter()  # of the users that this member owns
 
     def publish(self):
         self.agent.post("/v1/services", services={"http": f"127.0.0.1:{self.port}"})
         self.agent.post("/v1/metadata", labels={"language": "python"})
-        self.agent.post("/v1/health", health="healthy")
+        with self.health_lock:
+            self.agent.post("/v1/health", health=self.health)
+
+    def drain(self):
+        """Returns when all members know that this one takes no more work."""
+        with self.health_lock:
+            self.health = "unhealthy"
+            self.agent.post("/v1/health", health=self.health)
+        if self.members is not None:
+            self.agent.post("/v1/converge")
+
+    def report_findings(self):
+        """Prints each new problem of the agent, such as why it cannot join."""
+        findings = self.agent.get("/v1/status").get("findings") or []
+        for finding in findings:
+            if finding["kind"] not in self.reported:
+                print(f"agent: {finding['problem']}: {finding['remedy']}", file=sys.stderr)
+        self.reported = {finding["kind"] for finding in findings}
 
     def renew(self):
-        """When this process ends, its check runs out, and its member becomes unhealthy."""
+        """When this process crashes, its check runs out, and its member becomes unhealthy."""
         self.agent.post("/v1/renew", check="alive")
 
     def follow_members(self):
         """Returns when the agent ends."""
         for event in self.agent.follow("/v1/events?members=true"):
+            if event["event"] in ("members_listed", "topology_updated"):
+                self.freshness = event.get("freshness")
             if event["event"] == "members_listed":
                 self.publish()  # the agent may have restarted
                 with self.lock:
@@ -92,6 +116,8 @@ class Chat:
 
     def describe(self):
         """Returns the labels of all members, and a value of the cluster state."""
+        if self.members is None:
+            raise AgentError({"code": "pending", "error": "the agent has not found its cluster yet: try again"})
         try:
             motto = self.agent.get("/v1/kv", key="motto").get("value")
         except AgentError as error:
@@ -99,7 +125,10 @@ class Chat:
                 raise
             motto = None
         with self.lock:
-            return {"motto": motto, "members": {name: member["labels"] for name, member in sorted(self.members.items())}}
+            description = {"motto": motto, "members": {name: member["labels"] for name, member in sorted(self.members.items())}}
+        if freshness := self.freshness:
+            description["freshness"] = freshness
+        return description
 
     def visit(self, user):
         """Calls the owner of the user's name, which may be written in Go."""
@@ -121,6 +150,8 @@ class Chat:
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
+    timeout = 10  # seconds for which a silent client can delay the stop
+
     def do_GET(self):
         self.answer(self.server.chat.describe if self.path == "/" else None)
 
@@ -156,19 +187,32 @@ def repeat(job):
         time.sleep(1)
 
 
+def stop(server):
+    """Drains, and then finishes the running requests. The agent leaves when it is stopped itself."""
+    try:
+        server.chat.drain()
+    except FAILURES as error:
+        print(f"drain: {error}; stopping anyway", file=sys.stderr)
+    server.shutdown()
+    server.server_close()
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--admin", required=True, help="the -admin address of the agent")
     parser.add_argument("--port", required=True, type=int, help="the port of this service on 127.0.0.1")
     flags = parser.parse_args()
     server = http.server.ThreadingHTTPServer(("127.0.0.1", flags.port), Handler)
-    server.chat = Chat(Agent(flags.admin), flags.port)
-    for job in (server.chat.follow_members, server.chat.renew):
-        threading.Thread(target=repeat, args=(job,), daemon=True).start()
+    server.daemon_threads = False  # server_close waits for the running requests
+    chat = server.chat = Chat(Agent(flags.admin), flags.port)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
     try:
-        server.serve_forever()
-    except KeyboardInterrupt:
-        pass
+        for job in (chat.follow_members, chat.renew):
+            threading.Thread(target=repeat, args=(job,), daemon=True).start()
+        repeat(chat.report_findings)
+    except KeyboardInterrupt:  # or SIGTERM
+        stop(server)
 
 
 if __name__ == "__main__":

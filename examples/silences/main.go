@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -30,21 +31,22 @@ var (
 
 func main() {
 	file := flag.String("config", "silences.yaml", "configuration file")
-	data := flag.String("data", "", "file in which this member keeps the silences; without it, they end with the last member")
+	dataDir := flag.String("data-dir", "", "directory in which this member keeps the silences; without it, they end with the last member")
+	data := flag.String("data", "", "file for the silences, instead of the one in -data-dir")
 	flag.Usage = func() {
-		fmt.Fprintln(flag.CommandLine.Output(), "usage: silences [-config FILE] [-data FILE] [SETTING=VALUE ...]")
+		fmt.Fprintln(flag.CommandLine.Output(), "usage: silences [-config FILE] [-data-dir DIRECTORY] [-data FILE] [SETTING=VALUE ...]")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	if err := run(ctx, *file, *data, flag.Args()); err != nil {
+	if err := run(ctx, *file, *dataDir, *data, flag.Args()); err != nil {
 		log.Fatal(err)
 	}
 }
 
 // run runs a member until ctx ends.
-func run(ctx context.Context, file, data string, flags []string) error {
+func run(ctx context.Context, file, dataDir, data string, flags []string) error {
 	settings, err := config.Load(file, os.Environ(), flags)
 	if err != nil {
 		return err
@@ -58,6 +60,7 @@ func run(ctx context.Context, file, data string, flags []string) error {
 		return fmt.Errorf("services.http: %w", err)
 	}
 	defer listener.Close()
+	cfg.DataDir = cmp.Or(dataDir, cfg.DataDir)
 	cfg.Logger = slog.Default()
 	node, err := hearsay.Start(ctx, cfg)
 	if err != nil {
@@ -74,7 +77,7 @@ func run(ctx context.Context, file, data string, flags []string) error {
 	case <-ctx.Done():
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
-		return errors.Join(web.Shutdown(ctx), store.Close(ctx), node.Leave(ctx))
+		return errors.Join(node.Drain(ctx), web.Shutdown(ctx), node.Leave(ctx))
 	case <-node.Done():
 		return node.Err()
 	}

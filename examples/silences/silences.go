@@ -60,6 +60,7 @@ func (s *server) list(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, clusterstate.ErrNotLoaded.Error(), http.StatusServiceUnavailable)
 		return
 	}
+	w.Header().Set("Hearsay-Freshness", s.node.View().Freshness.String()) // a stale list can lack the changes of others
 	active := []listed{}
 	for id, silence := range s.board.Silences.All() {
 		if _, isRevoked := s.board.Revocations.Get(id); !isRevoked {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -35,10 +36,10 @@ func endsOf(answer string) map[string]time.Time {
 
 func TestSilencesOutliveAllProcesses(t *testing.T) {
 	testenv.Long(t)
-	for _, transport := range []string{"udp", "quic"} {
+	for transport, dataFlag := range map[string]string{"udp": "-data-dir", "quic": "-data"} {
 		t.Run(transport, func(t *testing.T) {
 			c, dir := processes.New(t, "silences", "/silences", transport, processes.NoDeaths), t.TempDir()
-			c.Flags = func(id string) []string { return []string{"-data", filepath.Join(dir, id)} }
+			c.Flags = func(id string) []string { return []string{dataFlag, filepath.Join(dir, id)} }
 			c.StartAll()
 			members := []string{"silences-0", "silences-1", "silences-2"}
 			change := func(method string, member int, path string) (id string) {
@@ -73,13 +74,13 @@ func TestSilencesOutliveAllProcesses(t *testing.T) {
 			isChanged := func(ends map[string]time.Time) bool {
 				return len(ends) == 4 && ends[expired].IsZero() && ends[kept].Sub(firstEnd) > 24*time.Hour
 			}
-			for _, signal := range []os.Signal{os.Kill, os.Interrupt} {
+			for _, signal := range []os.Signal{os.Kill, syscall.SIGTERM} {
 				for _, member := range c.Members {
 					if err := member.Process.Signal(signal); err != nil {
 						t.Fatal(err)
 					}
-					if err := member.Wait(); err != nil && signal == os.Interrupt {
-						t.Errorf("after an interrupt: %v", err)
+					if err := member.Wait(); err != nil && signal == syscall.SIGTERM {
+						t.Errorf("after SIGTERM: %v", err)
 					}
 				}
 				c.StartAll()

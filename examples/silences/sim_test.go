@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -188,5 +189,30 @@ func TestSimulatedFaultsLoseNoConfirmedChange(t *testing.T) {
 		if len(ids) == 0 {
 			t.Error("no silence was confirmed")
 		}
+	})
+}
+
+func TestSimulatedListFollowsTheFreshnessOfTheView(t *testing.T) {
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+		s := simulate(t, seed)
+		n := s.Node("n1")
+		id := s.expect(http.StatusOK, n, http.MethodPost, "/silences?match=a=b&for=9h")
+		expectList := func(freshness string) {
+			t.Helper()
+			s.check(s.Run(time.Minute))
+			w := httptest.NewRecorder()
+			s.servers[n].list(w, nil)
+			if w.Header().Get("Hearsay-Freshness") != freshness || !strings.Contains(w.Body.String(), id) {
+				t.Errorf("the list is %v %s, want a %s one with %s", w.Header(), w.Body, freshness, id)
+			}
+		}
+		s.Split([]*sim.Node{n})
+		expectList("stale")
+		n.Restart()
+		s.check(s.Run(time.Minute))
+		s.expect(http.StatusServiceUnavailable, n, http.MethodGet, "/silences")
+		s.Heal()
+		s.settle()
+		expectList("current")
 	})
 }

@@ -51,7 +51,11 @@ func Run(open func(id string) (transport.Opener, error)) error {
 	if *isVerbose {
 		log = slog.New(slog.NewTextHandler(os.Stdout, nil))
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	return UntilSignal(func(ctx context.Context) error { return run(ctx, open, log) })
+}
+
+func run(ctx context.Context, open func(id string) (transport.Opener, error), log *slog.Logger) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c := &cluster{
 		startedAt: time.Now(),
@@ -61,11 +65,6 @@ func Run(open func(id string) (transport.Opener, error)) error {
 		views:     make(map[string]*hearsay.View),
 		suspects:  make(map[string]bool),
 	}
-	defer func() {
-		for _, node := range c.nodes {
-			node.Close()
-		}
-	}()
 
 	var seeds []string // none for n1, which starts the cluster; n1 for all others
 	for _, id := range []string{"n1", "n2", "n3", "n4", "n5"} {
@@ -77,11 +76,12 @@ func Run(open func(id string) (transport.Opener, error)) error {
 		if err != nil {
 			return err
 		}
+		defer Stop(node)
 		log = nil
 		c.nodes[id], c.expected[id] = node, hearsay.StatusUp
 		go c.follow(ctx, node)
-		if err := node.WaitJoined(ctx); err != nil {
-			return fmt.Errorf("%s did not join: %w", id, err)
+		if err := WaitJoined(ctx, node); err != nil {
+			return err
 		}
 		if seeds == nil {
 			c.print("n1 started the cluster at %v", node.LocalAddr())

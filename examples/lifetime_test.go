@@ -1,0 +1,76 @@
+package examples_test
+
+import (
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"syscall"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// A service whose seed is silent says so, gives no empty list as an answer, and stops on SIGTERM.
+func TestServicesThatCannotJoin(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	for name, list := range map[string]string{"cache": "/members", "scheduler": "/jobs", "silences": "/silences"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			program := build(t, name)
+			seed, web, dir := silentSeed(t).LocalAddr().String(), "127.0.0.1:"+freePort(t), filepath.Join(t.TempDir(), "data")
+			p := start(t, program, "-config", filepath.Join(name, name+".yaml"), "-data-dir", dir,
+				"seeds="+seed, "udp.listen=127.0.0.1:0", "services=http="+web)
+			p.await(t, regexp.MustCompile(`seed not responding.*`+seed))
+			answer, err := (&http.Client{Timeout: testenv.Hung}).Get("http://" + web + list)
+			if err != nil {
+				t.Fatal(err)
+			}
+			answer.Body.Close()
+			if answer.StatusCode != http.StatusServiceUnavailable {
+				t.Errorf("GET %s: %s", list, answer.Status)
+			}
+			terminate(t, p.Cmd)
+			if files, err := os.ReadDir(dir); len(files) == 0 {
+				t.Errorf("the data directory has no file: %v", err)
+			}
+		})
+	}
+}
+
+// checkWithSilentSeed runs a program whose arguments are its seeds. It must say why it cannot join, and stop on SIGTERM.
+func checkWithSilentSeed(t *testing.T, program string) {
+	t.Helper()
+	seed := silentSeed(t).LocalAddr().String()
+	p := start(t, program, seed)
+	p.await(t, regexp.MustCompile(`seed not responding.*`+seed))
+	terminate(t, p.Cmd)
+}
+
+// silentSeed returns a socket that nothing reads.
+func silentSeed(t *testing.T) *net.UDPConn {
+	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = socket.Close() })
+	return socket
+}
+
+// terminate stops a program as a service manager does, and requires that it exits with status 0.
+func terminate(t *testing.T, program *exec.Cmd) {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		testenv.NotApplicable(t, "Windows has no SIGTERM")
+	}
+	if err := program.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if err := program.Wait(); err != nil {
+		t.Errorf("%v after SIGTERM: %v", program.Args, err)
+	}
+}
