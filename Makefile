@@ -188,6 +188,7 @@ holders: ## look for two holders of a shard and for lost writes in long simulati
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run=Holder -holder-seeds=100
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run='Holder/n(64|300)' -holder-nodes=300
 	TEST_LONG=1 $(GO) test -timeout=0 ./internal/agent/keys -key-seeds=100
+	TEST_LONG=1 $(GO) test -timeout=0 ./internal/test/nodetest -run=RestartOfTheSeedsInManyRuns -restart-seeds=200
 
 state-checker: ## run both checkers of cluster state RUNS (10,000) times; takes 15 minutes
 	$(GO) test -timeout=0 ./clusterstate/internal/ledger ./clusterstate -run='^TestLedgersEqualTheModel$$|^TestGuaranteesHoldUnderFaults$$' -runs=$(RUNS)
