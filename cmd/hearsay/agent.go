@@ -84,7 +84,9 @@ Exit codes:
   1   it could not start or continue, no member has confirmed the leave, or writes may be lost
   2   the command line is invalid, or the agent has crashed
   3   another process uses the node ID: do not restart the agent
-  78  the configuration is invalid: correct it before you restart the agent`,
+  78  the configuration is invalid: correct it before you restart the agent
+
+"hearsay leave" and SIGTERM give the same code.`,
 		Example: `  hearsay agent
   hearsay agent -join seed-1.example.com -key /etc/hearsay/keys
   hearsay agent -config node.yaml -kv -data-dir /var/lib/hearsay

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // requireFiles checks the names in a folder, apart from lock files.
@@ -76,6 +77,14 @@ func TestAgentStartsFromAClonedDataDir(t *testing.T) {
 		if published := h.mustRun(t, "state", "get", "-admin", b.address); strings.Contains(published, "r17") {
 			t.Errorf("the clone publishes %s", published)
 		}
+		for _, name := range []string{"node.state.foreign", "changes.json.foreign"} {
+			if err := os.Remove(filepath.Join(dir, name)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h.mustRun(t, "reload", "-admin", b.address)
+		time.Sleep(time.Minute) // the node looks at its file once a minute
+		h.mustRun(t, "doctor", "-admin", b.address)
 	})
 }
 

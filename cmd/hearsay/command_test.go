@@ -53,7 +53,7 @@ func TestExamplesAreValid(t *testing.T) {
 var deployedCommand = regexp.MustCompile(`(?m)^(?:ExecStart=/usr/local/bin/hearsay|\s+args: \[|\s+command: \[/usr/local/bin/hearsay,)(.+)$`)
 
 func TestDeployedCommandsAreValid(t *testing.T) {
-	for file, count := range map[string]int{"hearsay.service": 1, "kubernetes.yaml": 2} {
+	for file, count := range map[string]int{"hearsay.service": 1, "kubernetes.yaml": 1} {
 		content, err := os.ReadFile("../../deploy/" + file)
 		if err != nil {
 			t.Fatal(err)

@@ -18,7 +18,7 @@ func TestAgentStartsOnAFullDisk(t *testing.T) {
 		a := h.start("sh", "-ec", fmt.Sprintf(`mount -t tmpfs -o size=64k,nr_inodes=%d none /var/lib
 mkdir /var/lib/logs
 for i in $(seq 20); do head -c 64k /dev/zero >/var/lib/logs/$i || true; done 2>/dev/null
-exec hearsay agent -data-dir /var/lib/hearsay`, inodes))
+exec hearsay agent -kv -data-dir /var/lib/hearsay`, inodes))
 		a.await("that it has joined", a.hasJoined)
 		testenv.Eventually(t, "a finding for each file", func() bool {
 			findings := h.run("hearsay doctor")

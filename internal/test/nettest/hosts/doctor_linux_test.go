@@ -88,7 +88,7 @@ var situations = map[string]func(*ward){
 	"two hosts with one address": func(w *ward) {
 		a := w.n4.takeOver(w.lab.hosts[2], func() *agent { return w.try() })
 		w.want("shared_address[n3]", "same address as n4", w.healthy[0], w.healthy[1], a)
-		w.want("cut_off[n3]", "address", w.healthy[2])
+		w.want("cut_off[n3] view_not_current[n3]", "address", w.healthy[2])
 	},
 	"two hosts with one address over QUIC": func(w *ward) {
 		a := w.n4.takeOver(w.lab.hosts[2], func() *agent { return w.try() })
@@ -152,7 +152,7 @@ var situations = map[string]func(*ward){
 		a := w.admit("-set udp.key_file=own")
 		w.must(udp.WriteKeyFile(own, next, keys[0]))
 		w.want("peer_refused[n4]", "it has another key", w.healthy...)
-		w.want("cut_off[n4]", "n4 encrypts with the key", a)
+		w.want("cut_off[n4] view_not_current[n4]", "n4 encrypts with the key", a)
 	},
 	"QUIC node, UDP seed": func(w *ward) {
 		w.transport = "quic"
@@ -183,7 +183,7 @@ var situations = map[string]func(*ward){
 		a := w.admit()
 		w.n4.iptables("-A INPUT -p udp -j DROP")
 		w.want("unreachable[n4]", "firewall", w.healthy...)
-		w.want("cut_off[n4]", "firewall", a)
+		w.want("cut_off[n4] view_not_current[n4]", "firewall", a)
 	},
 	"small MTU": func(w *ward) {
 		a := w.admit()
@@ -304,7 +304,7 @@ func blockedPair(w *ward) {
 func linkDown(w *ward) {
 	a := w.admit()
 	w.n4.setLink("down")
-	w.want("cut_off[n4]", "check the link", a)
+	w.want("cut_off[n4] view_not_current[n4]", "check the link", a)
 	w.want("dead[n4]", "check its host", w.healthy...)
 }
 
