@@ -9,6 +9,7 @@ import (
 // the view is stale and the node has no majority. Then the members that fell silent are still owners, as in
 // hearsay.View.LastGood, and each call computes the table anew. It never tells who holds a shard.
 func (s *Shards) LastGoodTable() *Table {
+	s.update(false) // the caller may have seen a current view that the placement has not read yet
 	current := s.current.Load()
 	view, isOld := routingView(s.node)
 	if !isOld || current.isLast {
