@@ -60,7 +60,7 @@ func TestSimulatedAnswersFollowTheFreshnessOfTheView(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	expect := func(freshness string, status, members int) {
+	expect := func(freshness string, status, listed int) {
 		t.Helper()
 		if err := c.Run(time.Minute); err != nil {
 			t.Fatal(err)
@@ -71,8 +71,8 @@ func TestSimulatedAnswersFollowTheFreshnessOfTheView(t *testing.T) {
 		if got := list.Header().Get("Hearsay-Freshness"); got != freshness || ready.Code != status || list.Code != status {
 			t.Errorf("the answers are %q with %d and %d, want %q with %d", got, ready.Code, list.Code, freshness, status)
 		}
-		if strings.Count(list.Body.String(), "entries") != members {
-			t.Errorf("the %s list is %q, want %d members", freshness, list.Body, members)
+		if strings.Count(list.Body.String(), "entries") != listed {
+			t.Errorf("the %s list is %q, want %d members", freshness, list.Body, listed)
 		}
 	}
 	expect("current", http.StatusOK, 3)
