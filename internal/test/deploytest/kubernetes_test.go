@@ -99,7 +99,7 @@ func checkRestart(t *testing.T, set apps.StatefulSetSpec) {
 	container := set.Template.Spec.Containers[0]
 	dataDir := container.Args[slices.Index(container.Args, "-data-dir")+1]
 	if !slices.ContainsFunc(set.VolumeClaimTemplates, func(claim core.PersistentVolumeClaim) bool {
-		return slices.Contains(container.VolumeMounts, core.VolumeMount{Name: claim.Name, MountPath: dataDir})
+		return slices.ContainsFunc(container.VolumeMounts, func(m core.VolumeMount) bool { return m.Name == claim.Name && m.MountPath == dataDir })
 	}) {
 		t.Error("-data-dir is missing, or is no volume that outlives the pod")
 	}
