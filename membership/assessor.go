@@ -6,6 +6,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/suspicion"
 )
 
 // assessor decides the Freshness of the view. It sends nothing, apart from two flags in the header of each envelope.
@@ -197,9 +198,17 @@ func (a *assessor) findDoubt() doubt {
 	return doubtNone
 }
 
-// getsNoAnswers reports whether the node is cut off, or only receives. The members then send it its verdict, and no news.
+// getsNoAnswers reports whether the node is cut off, or only receives. Members that do not hear it send it no news.
+// Unless they have declared it dead, a few probes without an answer may have met only members that have crashed.
 func (a *assessor) getsNoAnswers() bool {
-	return a.isCutOff() || a.standing != standingLive && a.silences.isSilent(a.now)
+	switch silence := a.silences.current(a.now).length; {
+	case a.isCutOff():
+		return true
+	case silence == 0 || a.cfg.Observer || a.pace.isInCrowd || len(a.table.Peers()) == 0:
+		return false
+	default:
+		return a.standing != standingLive || int(silence/a.cfg.ProbeInterval) >= suspicion.LonePeriods(a.cfg.tolerancePeriods())
+	}
 }
 
 // hasOutlivedOnlyPeer reports whether the host of the only other member says that its process has ended. If several hosts
@@ -280,7 +289,7 @@ func (c *Coordinator) Expect(ids []string) {
 func (c *Coordinator) AcceptView(now Instant) {
 	c.begin(now)
 	c.assessor.isAccepted, c.assessor.outage.acceptedAt = true, c.now
-	if c.assessor.getsNoAnswers() {
+	if c.hasRecord() && c.assessor.getsNoAnswers() {
 		c.detector.declareAll()
 	}
 }

@@ -40,6 +40,7 @@ type ownRecord struct {
 	absence     Absence
 	// The delay runs only while it is out.
 	delay returnDelay
+	need  returnNeed
 }
 
 // ownerPartOf returns the owner part of the node's record under a status.

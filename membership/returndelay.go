@@ -84,14 +84,14 @@ func (d *returnDelay) mustCatchUp(now, agreedAt Instant) bool {
 }
 
 // step reports whether the delay is over and the node has caught up. isSilent:
-// no other member answers this node, so the delay starts again. isJoint: many members
-// return together. It returns the time of the next call.
-func (d *returnDelay) step(now, agreedAt Instant, isSilent, isJoint bool) (next Instant, hasEnded bool) {
+// no other member answers this node, so the delay starts again. isWaived: many members
+// return together, or the cluster needs this one. It returns the time of the next call.
+func (d *returnDelay) step(now, agreedAt Instant, isSilent, isWaived bool) (next Instant, hasEnded bool) {
 	switch {
 	case isSilent:
 		d.diedAt = now
 		d.restart(now)
-	case isJoint:
+	case isWaived:
 		d.liveAt, d.count = min(d.liveAt, max(now, d.diedAt.Add(d.catchUpTime()))), 0
 	}
 	switch {

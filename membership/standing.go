@@ -236,7 +236,7 @@ func (o *ownRecord) stepStanding(wall time.Time) Instant {
 		return Never
 	}
 	agreedAt := o.agreement.lastAgreedAt()
-	next, hasEnded := o.delay.step(o.now, agreedAt, o.silences.isSilent(o.now), o.isJointReturn())
+	next, hasEnded := o.delay.step(o.now, agreedAt, o.silences.isSilent(o.now), o.isJointReturn() || o.isNeeded())
 	if hasEnded {
 		o.apply(onCaughtUp, nil)
 	} else if o.delay.mustCatchUp(o.now, agreedAt) {

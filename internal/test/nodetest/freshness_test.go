@@ -119,6 +119,16 @@ func TestSimulatedLossOfOneDirectionKeepsTheRoster(t *testing.T) {
 	})
 }
 
+func TestSimulatedPairWithOneDirectionIsStaleOnBothSides(t *testing.T) {
+	c := newRoutedCluster(t, 2, testenv.Seed(1))
+	c.Cut(c.Nodes()[1], c.Nodes()[0])
+	succeed(t, c.Run(20*time.Second))
+	c.want(t, hearsay.FreshnessStale, 2, c.Nodes()...)
+	c.Heal()
+	succeed(t, c.Run(10*time.Second))
+	c.want(t, hearsay.FreshnessCurrent, 2, c.Nodes()...)
+}
+
 func TestSimulatedStaleRosterFollowsWhatTheNodeStillLearns(t *testing.T) {
 	c := newRoutedCluster(t, 7, testenv.Seed(1))
 	n := c.Nodes()

@@ -167,3 +167,31 @@ func succeed(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
+
+func TestSimulatedMemberEndsItsDelayWhenItIsNeeded(t *testing.T) {
+	for name, change := range map[string]func(first, second *sim.Node){
+		"one crashes":  func(first, _ *sim.Node) { first.Crash() },
+		"both restart": func(first, second *sim.Node) { first.Restart(); second.Restart() },
+		"both leave":   func(first, second *sim.Node) { first.Leave(); second.Leave() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
+				r := newRestartTrial(t, sim.Options{Nodes: 3, SeedNodes: 2, Seed: seed}, false)
+				r.Always("one holder", r.holders.Check)
+				flapping := r.others[0]
+				for range 4 { // the last delay is four minutes
+					succeed(t, r.Run(40*time.Second))
+					r.Split(r.others)
+					succeed(t, r.Run(12*time.Second))
+					r.Heal()
+				}
+				succeed(t, r.Run(time.Minute))
+				if self, _ := flapping.View().Get(flapping.ID()); !self.Returning {
+					t.Fatalf("the member is not needed, but is %v", self.Status)
+				}
+				change(r.seeds[0], r.seeds[1])
+				succeed(t, r.Until(func() bool { return flapping.Contact().Majority }, time.Minute))
+			})
+		})
+	}
+}

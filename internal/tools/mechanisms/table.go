@@ -122,6 +122,7 @@ var suites = []suite{
 		{"view: minority", "membership/assessor.go", "func (a *assessor) findDoubt(", "a.outage.isMajor = false", "TestSimulatedLossOfGossipKeepsTheRoster"},
 		{"view: end of an outage", "membership/outage.go", "func (o *outage) expire(", "return", "TestSimulatedCrashesOneByOneDoNotAddUp"},
 		{"view: catching up", "membership/assessor.go", "func (a *assessor) hasCaughtUp(", "return true", "TestSimulatedPauseLeavesTheViewStaleUntilItHasCaughtUp"},
+		{"return of a needed member", "membership/returnneed.go", "func (o *ownRecord) isNeeded(", "return false", "TestSimulatedMemberEndsItsDelayWhenItIsNeeded"},
 		{"view: word of an operator", "membership/assessor.go", "func (c *Coordinator) AcceptView(", "return", "TestLastSurvivorGetsOut"},
 	}},
 	{"sim", []mechanism{
