@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261226132607-e9bfecfdb10f
+	github.com/hearsay-gossip/hearsay v0.0.0-20261227125712-406e0178d3de
 	google.golang.org/grpc v1.86.0
 )
 
