@@ -363,3 +363,19 @@ func TestLastSurvivorGetsOut(t *testing.T) {
 		})
 	}
 }
+
+func TestLastSurvivorGetsOutWhileItDelaysItsReturn(t *testing.T) {
+	withPatients(t, 3, func(p *patients) {
+		n := p.nodes[0]
+		p.split(1)
+		after(12 * time.Second)
+		p.network.Heal()
+		await(p, n, "its death", hasStatus(n.ID(), hearsay.StatusDead))
+		after(2 * time.Second)
+		_, _ = p.nodes[1].Close(), p.nodes[2].Close()
+		after(time.Minute)
+		succeed(p.T, n.Join(p.Context(), n.LocalAddr().String()))
+		after(8 * time.Second)
+		wantFreshness(p.T, n, hearsay.FreshnessCurrent, 1)
+	})
+}
