@@ -15,17 +15,16 @@ import (
 // placementType is the type of the state in which a member publishes its placements.
 var placementType = state.TypeID("hearsay.v1.PlacementState")
 
-// announceContender publishes that this node has become a contender, and reports whether its record has changed.
-func (l *lease) announceContender() (hasChanged bool) {
+// announceContender publishes that this node has become a contender. It comes first in a tick, so that the updates and the
+// view of that tick have the record.
+func (l *lease) announceContender() {
 	if l.cfg.features&records.FeatureContender != 0 || !l.isOn && !l.hasNewPlacement() {
-		return false
+		return
 	}
 	l.cfg.features |= records.FeatureContender
-	if l.stage == stageStopped || !l.hasRecord() || !l.table.Self().Live() {
-		return false
+	if l.hasRecord() && l.table.Self().Live() {
+		l.own.publishStatus()
 	}
-	l.own.publishStatus()
-	return true
 }
 
 // hasNewPlacement reports whether the node's state has changed since the last call, and has a placement.
