@@ -65,7 +65,8 @@ func TestReleasedShardRequests(t *testing.T) {
 	for _, r := range slices.DeleteFunc(releases(t), func(r release) bool { return r == firstRelease }) {
 		t.Run(string(r), func(t *testing.T) {
 			released := r.exchanges(t)
-			sent, answered := shardRequests(t, released), shardAnswers(t, released)
+			// A push repeats a number of the last answer, and each release was recorded with the answers of firstSharded.
+			sent, answered := shardRequests(t, firstSharded.exchanges(t)), shardAnswers(t, released)
 			for kind, e := range released {
 				if !sent[kind].hasRequest(e) {
 					t.Errorf("the %s is\n%+v, and was\n%+v", kind, sent[kind], e)
