@@ -13,7 +13,7 @@ import (
 type Resolver interface {
 	// Resolve returns the current addresses without duplicates. It may return
 	// addresses together with an error: the addresses are then valid and
-	// incomplete. It returns soon after ctx has ended.
+	// incomplete. It returns soon after ctx is done.
 	Resolve(ctx context.Context) ([]netip.AddrPort, error)
 }
 

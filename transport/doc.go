@@ -2,7 +2,7 @@
 // [Transport] interface, its errors and counters, and the parts that all
 // implementations share.
 //
-// The implementations are in the folders udp, quic and memory. Package multi
+// The implementations are in the packages udp, quic and memory. Package multi
 // combines several of them. All pass the same conformance suite, package
 // transporttest.
 //
@@ -66,6 +66,6 @@
 // decodes into reused memory and provides the bounded queue, Ready and the
 // counters. [LocalNode] and [Filter] contain the rules that all transports
 // share; [LocalNode.ResolveOutbound] applies them to an envelope to send. If the
-// socket fails for good, call [Inbox.End], which ends the node with the cause. The
+// socket fails permanently, call [Inbox.End], which stops the node with the cause. The
 // example of package transporttest is a complete transport on one page.
 package transport

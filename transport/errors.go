@@ -29,7 +29,7 @@ var (
 	// Send after the backoff time tries again.
 	ErrBackoff = errors.New("transport: backing off")
 	// ErrClosed means that the transport is closed. It wraps net.ErrClosed. If Poll
-	// returns it before Close, the transport has ended because of a failure, which the
+	// returns it before Close, the transport has stopped because of a failure, which the
 	// error names.
 	ErrClosed = fmt.Errorf("transport: %w", net.ErrClosed)
 )
@@ -38,7 +38,7 @@ var (
 type endedError struct{ cause error }
 
 func (e *endedError) Error() string {
-	return fmt.Sprintf("transport: ended by a failure, start the node again: %v", e.cause)
+	return fmt.Sprintf("transport: stopped by a failure, restart the node: %v", e.cause)
 }
 
 func (e *endedError) Unwrap() []error { return []error{ErrClosed, e.cause} }

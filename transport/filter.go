@@ -7,7 +7,7 @@ import (
 )
 
 // Filter permits or excludes addresses. A transport drops each datagram from an
-// excluded source before it reads the content, and Send refuses excluded
+// excluded source before it reads the content, and Send rejects excluded
 // targets. The zero Filter permits every address.
 //
 // Do not change the slices after you have opened a transport with the filter:

@@ -7,17 +7,17 @@ type Key struct {
 	// Network is the network that uses the key, such as "udp".
 	Network string `json:"network"`
 	// NodeID is the owner of a certificate. It is empty for a key that all members
-	// share, and for an authority.
+	// share, and for a CA.
 	NodeID string `json:"node_id,omitempty"`
 	// Fingerprint identifies the key: 8 hexadecimal digits of a hash.
 	Fingerprint string `json:"fingerprint"`
 	// Use is the purpose of the key.
 	Use KeyUse `json:"use"`
-	// ExpiresAt is the end of a certificate. It is zero for a key without an end. For the node's own
-	// certificate it is the earliest end in its chain, because the certificate is useless after that.
+	// ExpiresAt is when a certificate expires, or zero for a key that never does. For the node's
+	// own certificate it is the earliest expiry in the chain.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
-	// Authority is the name of the certificate authority that ends at ExpiresAt. It is empty if
-	// ExpiresAt is the end of a node's certificate itself.
+	// Authority is the name of the CA that expires at ExpiresAt. It is empty if ExpiresAt refers
+	// to the node's certificate itself.
 	Authority string `json:"authority,omitempty"`
 }
 

@@ -19,12 +19,12 @@ type ProblemKind uint8
 
 // The kinds of problems.
 const (
-	// ProblemPeer: peers have another cluster name, key, authority, transport or wire version.
+	// ProblemPeer: peers have a different cluster name, key, CA, transport or wire version.
 	ProblemPeer ProblemKind = iota
 	// ProblemSize: datagrams are too large for the path to peers.
 	ProblemSize
 	// ProblemReload: a file of keys or certificates is missing or damaged. The transport uses its earlier content.
 	ProblemReload
-	// ProblemExpiry: the certificate has ended, or ends soon.
+	// ProblemExpiry: the certificate has expired, or expires soon.
 	ProblemExpiry
 )

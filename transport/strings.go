@@ -5,7 +5,7 @@ import "github.com/hearsay-gossip/hearsay/wire"
 // maxProbeBytes is the greatest encoded size of an envelope that counts as a probe or an ack, which have no strings.
 const maxProbeBytes = 48
 
-// stringCache is the string cache of an inbox. Gossip names the same nodes again and again, but a quiet cluster names
+// stringCache is the string cache of an inbox. Gossip names the same nodes again and again, but an idle cluster names
 // none. So the cache is released after spareWindow probes and acks in a row.
 type stringCache struct {
 	cache    *wire.StringCache

@@ -29,7 +29,7 @@ type Transport interface {
 	// Poll moves up to len(dst) items that have arrived into dst, oldest first,
 	// and returns their number. It does not block: if nothing has arrived, it
 	// returns 0 and nil. After Close it returns 0 and ErrClosed. It does the same if
-	// the transport has ended by itself, and the error then also names the cause.
+	// the transport has failed, and the error then also names the cause.
 	//
 	// The envelopes and everything that they refer to are valid until the next
 	// Poll, which reuses their memory. Strings are the exception: the caller
@@ -53,7 +53,7 @@ type Transport interface {
 	Info() Info
 
 	// Close closes the transport's socket and returns when its goroutines have
-	// ended. It first sends the queued envelopes, for up to about a second. The
+	// exited. It first sends the queued envelopes, for up to about a second. The
 	// leave message of a node then reaches its peers. Further calls return nil.
 	Close() error
 }

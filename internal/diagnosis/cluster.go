@@ -102,9 +102,9 @@ func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis
 		case len(a.Report) > 0 && r.Unmarshal(a.Report) == nil:
 			reports[a.ID] = r
 		case a.HasAnswered:
-			l.add(SettingsDiffer, "runs another version of hearsay, which gives no report", remedyFor(SettingVersion), a.ID)
+			l.add(SettingsDiffer, "runs another version of hearsay, which sends no report", remedyFor(SettingVersion), a.ID)
 		case a.ProbeAnswers >= minProbeAnswers:
-			l.add(SmallMTU, "gets small datagrams from "+f.View.Self+", but no large ones", f.mtuRemedy(m), a.ID)
+			l.add(SmallMTU, "receives small datagrams from "+f.View.Self+", but no large ones", f.mtuRemedy(m), a.ID)
 		case isInContact && m.Status.Live() && m.Status != membership.StatusLeaving && f.excludes(m) == "" && f.LossPercent == 0:
 			l = append(l, noAnswer(a.ID, f.View.Self))
 		}
@@ -154,7 +154,7 @@ func (l *findings) addReport(id string, r *hearsayv1.Report) {
 		l.add(found.Kind, found.Problem, found.Remedy, found.Node)
 	}
 	if r.IsCut {
-		l.add(Incomplete, "has more to report than fits a datagram", "run hearsay doctor there", id)
+		l.add(Incomplete, "has more to report than fits in a datagram", "run hearsay doctor there", id)
 	}
 }
 
@@ -163,11 +163,11 @@ func remedyFor(setting string) string {
 	case SettingVersion:
 		return "finish the upgrade; until then, the versions work together"
 	case settingAuthorities:
-		return "give all hosts the same quic.ca_file before any node gets a certificate from a new authority; hearsay keys -all lists the authorities"
+		return "give all hosts the same quic.ca_file before any node gets a certificate from a new CA; hearsay keys -all lists the CAs"
 	case settingKeys:
 		return "finish the rotation: give all hosts the newest key file, and the same udp.plaintext; hearsay keys -all lists the keys"
 	}
-	return "use one value on all members"
+	return "use the same value on all members"
 }
 
 // compareSettings names the members that do not have the most frequent value of a setting.

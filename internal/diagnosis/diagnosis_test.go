@@ -33,7 +33,7 @@ func TestOneOfThreeDiffers(t *testing.T) {
 		"[c: the use of keys is [1 encrypts, 2 decrypts], but [1 encrypts] on a, b; finish the rotation": func(f *Facts, _ map[string]string) {
 			f.Keys = append(f.Keys, transport.Key{Fingerprint: "2", Use: transport.KeyDecrypts})
 		},
-		"[c: did not run for 6s, until 2001-09-09T01:46:40Z; look for swapping": func(f *Facts, _ map[string]string) {
+		"[c: was paused for 6s, until 2001-09-09T01:46:40Z; look for swapping": func(f *Facts, _ map[string]string) {
 			f.Delays.Note(f.Now, 6*time.Second, time.Second, 3*time.Second)
 		},
 	} {
@@ -89,7 +89,7 @@ func FuzzReportIsSafeToPrint(f *testing.F) {
 }
 
 func TestManualHasAllKinds(t *testing.T) {
-	page, err := os.ReadFile("../../docs/troubleshooting.md")
+	page, err := os.ReadFile("../../docs/reference/findings.md")
 	for _, kind := range Kinds {
 		if !strings.Contains(string(page), "\n| `"+kind+"` |") {
 			t.Errorf("no row for %s: %v", kind, err)

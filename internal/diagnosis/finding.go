@@ -20,7 +20,7 @@ type Finding struct {
 	Remedy  string `json:"remedy"`
 }
 
-// The kinds of findings. docs/troubleshooting.md describes each one.
+// The kinds of findings. docs/reference/findings.md describes each one.
 const (
 	NotJoined      = "not_joined"
 	Alone          = "alone"

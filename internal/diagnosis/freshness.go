@@ -4,9 +4,9 @@ import "github.com/hearsay-gossip/hearsay/membership"
 
 // findLackedMembers reports a view that does not become current by itself.
 func (f *Facts) findLackedMembers(l *findings) {
-	effect := "keeps its last good answers about members, which may be old"
+	effect := "serves its last good member list, which may be stale"
 	if f.View.Freshness == membership.FreshnessPending {
-		effect = "is not ready, and gives no answers about members or cluster state yet"
+		effect = "is not ready, and cannot serve members or cluster state yet"
 	}
 	remedy := "start them, or repair the network"
 	switch {
@@ -15,7 +15,7 @@ func (f *Facts) findLackedMembers(l *findings) {
 			"follow the finding of "+f.LackedBy+"; to see it, run: hearsay doctor", f.View.Self)
 	case len(f.Lacked) > 0:
 		if f.Advertised.IsValid() {
-			remedy += "; only if they do not run, go on without them by running there: " + JoinCommand(f.Advertised)
+			remedy += "; only if they are down, continue without them by running on that node: " + JoinCommand(f.Advertised)
 		}
 		l.add(ViewNotCurrent, effect+", because it lacks "+List(f.Lacked), remedy, f.View.Self)
 	}

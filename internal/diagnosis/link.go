@@ -23,7 +23,7 @@ func (f *Facts) findInLinks(l *findings) {
 		}
 	}
 	if f.LossPercent > 0 {
-		l.add(PacketLoss, fmt.Sprintf("loses packets: %d %% of its recent probes had to be repeated", f.LossPercent),
+		l.add(PacketLoss, fmt.Sprintf("loses packets: %d %% of its recent probes had to be retried", f.LossPercent),
 			"check the link of this host for errors, congestion and rate limits; if many nodes have this finding, check the network", self)
 	}
 	if f.ExcessiveRoundTrip > 0 {
@@ -55,7 +55,7 @@ func (f *Facts) excludes(m membership.Member) (network string) {
 	return network
 }
 
-// twinsPrefix begins the problem of two running members with one address.
+// twinsPrefix begins the problem of two running members with one address. Peers compare it, so it must not change.
 const twinsPrefix = "both advertise the address "
 
 // completeSharedAddresses adds the other running members at an address that one has reported as shared. A report names
@@ -96,7 +96,7 @@ func (f *Facts) findSharedAddresses(l *findings) {
 }
 
 // refusedPrefix begins the problem of a member that others refuse. That explains its other findings, which the same kind
-// does not for the node that refuses.
+// does not for the node that refuses. Peers compare it, so it must not change.
 const refusedPrefix = "its messages are refused: "
 
 // findRefused adds a problem with peers. It names the members among them, and the addresses of the others.

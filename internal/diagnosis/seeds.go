@@ -14,7 +14,7 @@ func JoinCommand(address netip.AddrPort) string { return "hearsay join " + argum
 func (f *Facts) findWhyNotJoined(l *findings) {
 	problem, remedy := f.whyNoSeed()
 	if f.Advertised.IsValid() && f.SeedError == nil && !f.isConfinedToHost() {
-		remedy += "; only if no other node of the cluster runs, start it there: " + JoinCommand(f.Advertised)
+		remedy += "; only if no other node is running, bootstrap the cluster on that node: " + JoinCommand(f.Advertised)
 	}
 	l.add(NotJoined, "has not joined: "+problem, remedy, f.View.Self)
 }
@@ -22,13 +22,13 @@ func (f *Facts) findWhyNotJoined(l *findings) {
 // findWhyAlone examines a node that has started a cluster although it has seeds, and has never seen another member.
 func (f *Facts) findWhyAlone(l *findings) {
 	problem, remedy := f.whyNoSeed()
-	l.add(Alone, "is a cluster of its own: "+problem, "start the seeds, or correct the setting seeds; if they run: "+remedy, f.View.Self)
+	l.add(Alone, "is a cluster of its own: "+problem, "start the seeds, or correct the seeds setting; if they are running: "+remedy, f.View.Self)
 }
 
 // whyNoSeed says why a node has no contact with its seeds.
 func (f *Facts) whyNoSeed() (problem, remedy string) {
 	if f.SeedError != nil {
-		return strings.ReplaceAll(f.SeedError.Error(), "\n", "; "), "correct the setting seeds, or the network of this host"
+		return strings.ReplaceAll(f.SeedError.Error(), "\n", "; "), "correct the seeds setting, or the network of this host"
 	}
 	if f.isConfinedToHost() {
 		network := f.Transport.Networks[0]

@@ -39,7 +39,7 @@
 //
 //   - A [Link] has a latency, jitter, loss and duplication. Jitter also reorders.
 //     SetLink sets the link between two nodes, or all links of a node.
-//   - Cut stops one direction, and Partition splits the network into groups. Heal ends
+//   - Cut stops one direction, and Partition splits the network into groups. Heal undoes
 //     both.
 //   - Hold delays envelopes until Release.
 //   - Closing a transport simulates a crash. Its address can be opened again.

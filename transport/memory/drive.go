@@ -7,7 +7,7 @@ import (
 )
 
 // Drive advances the network with the wall clock, once per interval. It blocks
-// until ctx ends and returns the error of ctx. The network's time continues
+// until ctx is done and returns the error of ctx. The network's time continues
 // from its current value. Programs that run nodes in real time use it; tests
 // and simulators call Advance themselves.
 func Drive(ctx context.Context, network *Network, interval time.Duration) error {

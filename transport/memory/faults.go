@@ -31,7 +31,7 @@ func (n *Network) ResetLink(from, to netip.AddrPort) {
 // ChooseLinks makes the network ask choose for the link of each envelope that no
 // SetLink matches, for example to put the nodes into distant regions. choose
 // returns a valid link, or false for NetworkConfig.Link. It must not call the
-// network or Send. ChooseLinks(nil) ends the calls.
+// network or Send. ChooseLinks(nil) removes the callback.
 func (n *Network) ChooseLinks(choose func(from, to netip.AddrPort) (Link, bool)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -230,7 +230,7 @@ func (n *Network) Stats() NetworkStats {
 // Tap makes the network call observe with each envelope that Send accepts,
 // before a link can lose it. Tests use it to inspect envelopes and to copy them
 // for Inject. payload is valid during the call only. observe must not call the
-// network or Send. Tap(nil) ends the calls.
+// network or Send. Tap(nil) removes the callback.
 func (n *Network) Tap(observe func(from, to netip.AddrPort, payload []byte)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

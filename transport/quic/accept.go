@@ -69,7 +69,7 @@ func (m *mesh) removeHandshake(h *handshake) {
 }
 
 // accept accepts connections until the listener is closed. quic-go also closes it when the
-// socket fails for good, and the node can then neither send nor receive. accept receives a connection when
+// socket fails permanently, and the node can then neither send nor receive. accept receives a connection when
 // the ClientHello is complete, so that the handshake can be ended for another one. It must
 // not block, because quic-go queues 32 connections and refuses further ones.
 func (m *mesh) accept() {

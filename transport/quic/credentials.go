@@ -66,7 +66,7 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 	roots := parseAuthorities(caPEM)
 	if len(roots) == 0 {
 		return nil, &CertificateError{"CAFile", c.CAFile, errors.New("contains no certificate"),
-			"give the PEM certificate of the authority that issued the nodes' certificates"}
+			"give the PEM certificate of the CA that issued the nodes' certificates"}
 	}
 	leaf, err := parseLeaf(c.CertFile, certPEM)
 	if err != nil {
@@ -223,7 +223,7 @@ func checkLeaf(c Config, pair tls.Certificate, roots []*x509.Certificate, cluste
 		return refuse(fmt.Errorf("certificate expired on %v", leaf.NotAfter), issue)
 	}
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		return refuse(err, "add the certificate of the authority that issued it to CAFile")
+		return refuse(err, "add the certificate of the CA that issued it to CAFile")
 	}
 	return refuse(err, issue)
 }

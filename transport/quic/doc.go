@@ -13,24 +13,24 @@
 //
 // # Certificates
 //
-// A node's certificate contains its ID and its cluster. Every certificate of an
-// authority in CAFile gives access to the cluster. For development, create them with:
+// A node's certificate contains its ID and its cluster. Any certificate authority (CA) in
+// CAFile can grant access to the cluster. For development, create certificates with:
 //
 //	hearsay cert ca   -cluster prod -dir certs
 //	hearsay cert node -cluster prod -dir certs -id node-1 -id node-2
 //
-// In production, use your own authority. The certificate of node-1 needs the URI SAN
+// In production, use your own CA. The certificate of node-1 needs the URI SAN
 // hearsay://prod/node-1, the DNS SAN prod.hearsay, and key usage for server and client
 // authentication. Package identity describes these names. Certificates contain no
 // address, so a node may move.
 //
 // The node checks the files for changes at each Config.ReloadInterval, and logs a
-// warning before its certificate or an authority above it expires. A connection is closed when the peer's
-// certificate expires or its authority is removed from CAFile. To replace an authority:
+// warning before its certificate or a CA above it expires. A connection is closed when the peer's
+// certificate expires or its CA is removed from CAFile. To replace a CA:
 //
-//  1. Put the old and the new authority into every CAFile.
+//  1. Put the old and the new CA into every CAFile.
 //  2. Issue new certificates for all nodes.
-//  3. Remove the old authority from every CAFile.
+//  3. Remove the old CA from every CAFile.
 //
 // Keep the private key when you restart a node. It is the source of the key for
 // stateless resets, which inform the peers at once that the old connections are
@@ -58,15 +58,15 @@
 // The states of a connection are:
 //
 //  1. Dialling. Envelopes wait in the queue of the peer. A node starts with two
-//     handshakes at the same time, and with more when they prove fast. Send refuses an
+//     handshakes at the same time, and with more when they prove fast. Send rejects an
 //     envelope with ErrQueueFull if its dial would start too late. After a failed dial,
 //     Send returns ErrBackoff for a while. That does not hold for the Joins with which a
 //     member looks for an absent seed.
 //  2. Unconfirmed. The handshake is complete, but the peer may still reject this node's
 //     certificate or be overloaded. This node keeps a copy of each envelope that it sends.
-//     If the connection ends now, it sends the copies over the next one. The accepting
+//     If the connection closes now, it sends the copies over the next one. The accepting
 //     node confirms the connection at once with an empty datagram.
-//  3. Active. Any packet from the peer confirms the connection. It ends after
+//  3. Active. Any packet from the peer confirms the connection. It is closed after
 //     the idle timeout, by Forget or Close, when a certificate expires, or when the node
 //     exceeds MaxConnections.
 //  4. Superseded. If both nodes dial at the same time, they keep the connection that
@@ -81,7 +81,7 @@
 // If nothing arrives over a connection for two seconds although this node sends, the node
 // dials the peer again, and the new connection replaces the old one. This happens after a
 // change of an address, and after a failure of the network. A peer that has answered late within
-// the last minute gets up to twelve seconds more. If a dial finds another node than the one
+// the last minute gets up to twelve seconds more. If a dial finds a node other than the one
 // that is connected at the address, the next dial waits for a back-off, as after a failure.
 //
 // Close sends all accepted envelopes first. It takes a round trip, and at most a second
@@ -90,15 +90,13 @@
 // # Failures of this host
 //
 // No error of the socket closes a connection: neither ICMP errors, nor a full interface queue
-// or firewall table, nor an interface without a link. The packet is lost, and QUIC repeats
+// or firewall table, nor an interface without a link. The packet is lost, and QUIC retransmits
 // streams and handshakes. Without a route to a peer, the node dials again every BackoffMin.
 //
 // # Cost
 //
-// A connection costs about 50 KiB and 4 goroutines on each end. A handshake costs
-// about 1.5 ms of CPU for both ends together. A gossip message costs 0.1 to 0.2 ms
-// of CPU, which is 4 to 7 times the cost over UDP. A node that exchanges 15
-// messages a second uses 0.15 to 0.3% of a core.
+// Each connection needs memory and goroutines on both sides, and a message takes more CPU
+// time than over UDP. See docs/benchmarks for measurements.
 //
 // On Linux, the first envelope that arrives with 16 KiB of calls lets the kernel deliver trains of
 // packets (UDP_GRO), which needs 128 KiB of buffers until Close. The node never sets this option on
@@ -106,7 +104,6 @@
 //
 // A node that has sent a small envelope of a call keeps one more goroutine until Close.
 //
-// docs/measurements.md has the cost of whole clusters.
 // Config.IdleTimeout describes how long idle connections are
 // kept. They send no keep-alive packets unless Config.KeepAlive is set.
 //
@@ -142,18 +139,18 @@
 // peer delays no other. The last two Joins do not expire while their seed is being dialled.
 //
 // Each connection sends one stream at a time, and datagrams pass it. While large envelopes wait
-// for a slow link, Send refuses further ones with ErrQueueFull: they would mostly repeat what is
-// on its way. At most four times MaxEnvelopeBytes wait.
+// for a slow link, Send rejects further ones with ErrQueueFull: they would mostly duplicate what is
+// in flight. At most four times MaxEnvelopeBytes wait.
 //
 // Large envelopes of calls have a queue of their own on each connection, with the same bound, and
-// are refused only when that is full. They take no room in the queue of a connected peer, and a
+// are rejected only when that is full. They take no room in the queue of a connected peer, and a
 // large envelope of the protocol waits only for the one that is being sent. They are discarded
-// when the connection ends, because the caller repeats them.
+// when the connection closes, because the caller retransmits them.
 //
-// HandshakeRate limits the incoming handshakes without proof of the client's address. With a
-// proof, one address may start 50 per second. At most 1,280 incoming handshakes are in
-// progress, and 256 of these places are for addresses at which a member is known. If the places
-// for unknown addresses are taken, the oldest handshake of the address with the most gives way.
+// HandshakeRate limits incoming handshakes from unvalidated addresses. A validated address
+// may start 50 per second. At most 1,280 incoming handshakes can be in progress, and 256 of
+// these slots are reserved for the addresses of known members. When the other slots are
+// full, the node evicts the oldest handshake of the address that has the most.
 // Packets from addresses that Filter excludes are dropped before QUIC processes them.
 //
 // quic-go requests socket buffers of 7 MiB. If the system grants less, it writes one

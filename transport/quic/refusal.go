@@ -13,7 +13,7 @@ import (
 // tooLarge is the log message about a network that cannot carry QUIC.
 const tooLarge = "packets not sent: the interface to the peer has an MTU below 1,280 bytes, which QUIC needs"
 
-// Log messages about refused handshakes. docs/troubleshooting.md lists them.
+// Log messages about refused handshakes. docs/operate/troubleshoot-joining.md lists them.
 const (
 	otherCluster  = "handshake refused: the peer belongs to another cluster"
 	refusedPeer   = "handshake refused: the peer's certificate or wire version is not accepted"
@@ -24,10 +24,10 @@ const (
 const otherTransport = "packets dropped: they are not QUIC, and this port has the transport quic"
 
 var knownProblems = []transport.Problem{
-	{Text: otherTransport, Remedy: "give the senders the same setting transport, or a seed with the port of udp.listen"},
-	{Text: otherCluster, Remedy: "if the peers belong here, give all the same setting cluster; else correct the seeds"},
-	{Text: refusedPeer, PeerText: "its certificate or wire version is not accepted", Remedy: "renew the certificate of the peer, add its authority to quic.ca_file, or correct a clock"},
-	{Text: refusedByPeer, Remedy: "run hearsay doctor on the peer, which has the reason"},
+	{Text: otherTransport, Remedy: "give the senders the same transport setting, or a seed with the port of udp.listen"},
+	{Text: otherCluster, Remedy: "if the peers belong here, give all nodes the same cluster name; otherwise correct the seeds"},
+	{Text: refusedPeer, PeerText: "its certificate or wire version is not accepted", Remedy: "renew the certificate of the peer, add its CA to quic.ca_file, or correct a clock"},
+	{Text: refusedByPeer, Remedy: "run hearsay doctor on the peer to see the reason"},
 	{Kind: transport.ProblemSize, Text: tooLarge, Remedy: "raise the MTU, or use UDP with a smaller udp.max_datagram_bytes"},
 }
 

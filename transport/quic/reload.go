@@ -158,7 +158,7 @@ func reloadProblem(err error) transport.Problem {
 	} else if path, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrPermission) {
 		remedy = secretfile.AccessRemedy(path.Path)
 	}
-	return transport.Problem{Kind: transport.ProblemReload, Text: "cannot load its certificate files, and would not start again: " + cause, Remedy: remedy}
+	return transport.Problem{Kind: transport.ProblemReload, Text: "cannot load its certificate files, and would fail to restart: " + cause, Remedy: remedy}
 }
 
 // warnBeforeExpiry logs one warning when a certificate of the chain should have been renewed, and one when it has expired.

@@ -30,7 +30,7 @@
 //   - Isolation: other clusters, unsupported wire versions and hostile bytes are dropped and
 //     counted.
 //   - Lifetime: restarts, Forget, counters, and concurrent use. Close must send the accepted
-//     envelopes and end all goroutines.
+//     envelopes and stop all goroutines.
 //
 // Run the suite with the race detector too. It never sleeps: it waits for
 // Ready, or the harness advances the time. Random tests log their seed, to which

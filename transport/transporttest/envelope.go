@@ -19,7 +19,7 @@ func LocalNode(id string) transport.LocalNode {
 }
 
 // ProbeEnvelope returns an envelope with a header and a probe, the most
-// frequent envelope in a quiet cluster. Tests can use sequence as they like.
+// frequent envelope in an idle cluster. Tests can use sequence as they like.
 func ProbeEnvelope(sender string, sequence uint32) *hearsayv1.Envelope {
 	return &hearsayv1.Envelope{
 		Sender: wire.Key(sender), Generation: 1, Incarnation: 2, Sequence: sequence,

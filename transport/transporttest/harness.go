@@ -49,7 +49,7 @@ type Harness struct {
 
 	// Synctest runs each test in its own bubble of testing/synctest, where a
 	// slow machine changes no result, and Send must take no time at all. The
-	// transport must use no socket of the system. Time in a bubble stands still
+	// transport must use no socket of the system. Time in a bubble does not advance
 	// while a goroutine waits for a mutex, so its holder must not wait for a
 	// timer. Certificates must be valid on 1 January 2000. With the race
 	// detector, the process uses one core during such a test.

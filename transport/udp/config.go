@@ -89,7 +89,7 @@ type Config struct {
 	// A *net.UDPConn is used like a socket that the transport has opened. With any
 	// other type, the transport calls only ReadFrom, WriteTo, LocalAddr and Close.
 	// Then each datagram costs a call and an allocation, and neither notices nor
-	// DropKernel are available. Close must end a ReadFrom or WriteTo that waits.
+	// DropKernel are available. Close must unblock a pending ReadFrom or WriteTo.
 	// Deadlines are not used.
 	Conn net.PacketConn
 	// KeyFile is the name of a file with the keys of the cluster. "hearsay keygen"
@@ -107,7 +107,7 @@ type Config struct {
 	Insecure bool
 	// Plaintext selects whether a node with keys sends and accepts plaintext. Use it only
 	// to encrypt a running cluster; the package documentation lists the steps. Until all
-	// nodes refuse plaintext, anyone who can reach a port can act as a member. Default
+	// nodes reject plaintext, anyone who can reach a port can act as a member. Default
 	// PlaintextRefuse.
 	Plaintext Plaintext
 	// Senders is the number of senders whose datagrams are remembered, so that a replayed

@@ -18,7 +18,7 @@
 // if both clusters use the same key. Source addresses are not authenticated, because
 // NAT changes them.
 //
-// All members share the key, so a node that has the key can speak for any member. If
+// All members share the key, so a node that has the key can impersonate any member. If
 // members must not be able to do that, use the QUIC transport.
 //
 // A node drops a datagram that it has received before. It accepts a datagram that an
@@ -75,7 +75,7 @@
 //
 // # Format
 //
-// docs/wire.md describes a datagram byte by byte. The header of a plaintext datagram
+// docs/internals/wire-format.md describes a datagram byte by byte. The header of a plaintext datagram
 // has 5 bytes: the wire version with flags, and a tag of the cluster. Sealing adds 33
 // bytes: a part of the key's ID, a session ID, a counter, and an authentication tag.
 //
@@ -112,12 +112,11 @@
 //
 // # Sending
 //
-// Send seals the envelope, appends it to a queue and returns within about 1 µs. A writer
-// goroutine writes the queue, on Linux in batches of 32 datagrams. On Linux, the first
-// Send after a Poll that returned at most one inbound writes its datagram itself, unless
-// that would have to wait or the datagram is a piece of a large call. This takes 4 µs, or up
-// to 20 µs in a process that was idle. If the system refuses a datagram, it counts as
-// transport.DropSend. Close writes the queue before it closes the socket.
+// Send seals the envelope, appends it to a queue and returns. A writer goroutine drains the
+// queue, on Linux in batches of 32 datagrams. To reduce latency on Linux, the first Send
+// after a Poll that returned at most one item writes its datagram directly, unless the write
+// would block or the datagram is part of a large call. A datagram that the system rejects
+// counts as transport.DropSend. Close flushes the queue before it closes the socket.
 //
 // # Bursts
 //
@@ -129,7 +128,7 @@
 // On Linux, 4 to 32 datagrams in a row with one target and one size pass the network stack
 // together, as a train (UDP_SEGMENT). The last one may be shorter. The datagrams on the wire are
 // the same, but a packet capture or a firewall on the sender's host sees a train as one large
-// packet. If the kernel refuses a train, as it may over IPsec, its datagrams are sent one by one.
+// packet. If the kernel rejects a train, as it may over IPsec, its datagrams are sent one by one.
 //
 // After the first 16 datagrams in a row with one source and one size of at least 512 bytes, the
 // transport also receives trains whole (UDP_GRO). From then on its buffers take 256 KiB, and a
@@ -145,10 +144,10 @@
 //
 // # Cost
 //
-// A transport runs two goroutines, and a third one with a key file. An idle transport
-// takes about 50 KB of memory, and 1.3 KB for each sender. Sending and receiving do not
-// allocate in a steady state. The memory of a burst is kept until the garbage collector finds it
-// unused. Sealing takes about a tenth of the time of the system call for a single datagram.
+// A transport runs two goroutines, and a third to watch a key file. It keeps a small amount
+// of state for each sender. Sending and receiving do not allocate in a steady state. Memory
+// allocated for a burst is kept until the garbage collector finds it unused. See
+// docs/benchmarks for measurements.
 //
 // BenchmarkRoundTrip and BenchmarkPacedRoundTrip compare it with bare sockets. BenchmarkBurst
 // measures the CPU time for each datagram of a burst.

@@ -94,6 +94,6 @@ func (f *keyFile) problemOf(err error) *transport.Problem {
 		cause = path.Err.Error()
 	}
 	return &transport.Problem{
-		Kind: transport.ProblemReload, Text: "cannot load its key file " + f.name + ", and would not start again: " + cause, Remedy: remedy,
+		Kind: transport.ProblemReload, Text: "cannot load its key file " + f.name + ", and would fail to restart: " + cause, Remedy: remedy,
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/frame"
 )
 
-// Log messages about peers with another configuration. docs/troubleshooting.md lists them.
+// Log messages about peers with another configuration. docs/operate/troubleshoot-joining.md lists them.
 const (
 	otherCluster      = "datagrams dropped: they come from another cluster or program"
 	otherVersion      = "datagrams dropped: this node does not support their wire version"
@@ -22,10 +22,10 @@ const (
 const tooLarge = "datagram is too large for the path to its target: lower MaxDatagramBytes on every node"
 
 var knownProblems = []transport.Problem{
-	{Text: otherCluster, Remedy: "if the senders belong here, give them the same setting cluster; else remove this address from their seeds"},
-	{Text: otherTransport, Remedy: "give the senders the same setting transport, or a seed with the port of quic.listen"},
-	{Text: otherVersion, PeerText: "it has another wire version", Remedy: "run the same release on the senders; hearsay version prints it"},
-	{Text: otherKey, PeerText: "it has another key", Remedy: "use one key file on all hosts: copy that of a node that has joined, or during a rotation the one with the new key; to list the keys, run: hearsay keys"},
+	{Text: otherCluster, Remedy: "if the senders belong here, give them the same cluster name; otherwise remove this address from their seeds"},
+	{Text: otherTransport, Remedy: "give the senders the same transport setting, or a seed with the port of quic.listen"},
+	{Text: otherVersion, PeerText: "it uses a different wire version", Remedy: "run the same release on the senders; hearsay version prints it"},
+	{Text: otherKey, PeerText: "it uses a different key", Remedy: "use one key file on all hosts: copy that of a node that has joined, or during a rotation the one with the new key; to list the keys, run: hearsay keys"},
 	{Text: refusedPlaintext, PeerText: "it does not encrypt", Remedy: "copy the key file to the senders, and set udp.key_file there"},
 	{Text: sealedWithoutKeys, Remedy: "copy the key file of the senders to this host, and set udp.key_file"},
 	{Kind: transport.ProblemSize, Text: tooLarge, Remedy: "raise the MTU to 1,280 bytes, or lower udp.max_datagram_bytes"},

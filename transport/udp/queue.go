@@ -16,7 +16,7 @@ const (
 	// minSpare is the number of spare datagrams that are never released: a probe and an ack.
 	minSpare = 2
 	// initialBytes is the capacity of a new datagram. It is enough for the probes
-	// and acks of a quiet cluster.
+	// and acks of an idle cluster.
 	initialBytes = 256
 	// initialPieceBytes is the same for contentPiece. It is enough for every datagram.
 	initialPieceBytes = 1536

@@ -14,7 +14,7 @@ import (
 )
 
 // replayWindow is the number of datagrams in which a late datagram is still accepted
-// (docs/wire.md).
+// (docs/internals/wire-format.md).
 const replayWindow = 960
 
 // receiveModel contains a receiver, members that send to it, and a simple model of
@@ -54,7 +54,7 @@ func (m *receiveModel) restartReceiver(t rapid.TB) {
 	m.highest, m.accepted = map[uint64]uint64{}, map[int]bool{}
 }
 
-// send makes a member seal an envelope. docs/wire.md has the offsets of the header.
+// send makes a member seal an envelope. docs/internals/wire-format.md has the offsets of the header.
 func (m *receiveModel) send(from *member) {
 	m.sequence++
 	envelope := transporttest.ProbeEnvelope("b", m.sequence)

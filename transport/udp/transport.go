@@ -77,7 +77,7 @@ func (t *Transport) start() {
 //
 // One datagram after each Poll is written by Send itself, if Poll returned at most
 // one inbound, the queue is empty, and the system accepts the datagram without
-// waiting. In a quiet cluster a driver sends one datagram after each Poll: a probe or
+// waiting. In an idle cluster a driver sends one datagram after each Poll: a probe or
 // an ack. To wake the writer for it would cost more than the system call. A busy
 // driver sends many, and the writer goroutine then makes the system calls in parallel
 // with it. A datagram that App messages fill is always left to the writer: more will

@@ -41,7 +41,7 @@ func AccessRemedy(file string) string {
 		return remedy
 	}
 	if _, err := os.Stat(file); err != nil {
-		return fmt.Sprintf("let the node's user, %d, enter the folders above it", os.Geteuid())
+		return fmt.Sprintf("let the node's user, %d, access its parent directories", os.Geteuid())
 	}
 	if !plainName.MatchString(file) {
 		file = "'" + strings.ReplaceAll(file, "'", `'\''`) + "'"

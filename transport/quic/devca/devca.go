@@ -34,7 +34,7 @@ type Options struct {
 	// Validity is the time from now until the certificate expires, or from
 	// NotBefore if that is set. The zero value means DefaultCAValidity or
 	// DefaultNodeValidity. A node's certificate expires no later than its
-	// authority's.
+	// CA's.
 	Validity time.Duration
 }
 
@@ -61,7 +61,7 @@ type Pair struct {
 	Key         *ecdsa.PrivateKey
 }
 
-// New creates the authority of a cluster.
+// New creates the CA of a cluster.
 func New(cluster string, options Options) (*Authority, error) {
 	if n := len(cluster); n < 1 || n > transport.MaxNameBytes {
 		return nil, fmt.Errorf("cluster name has %d bytes: give 1 to %d", n, transport.MaxNameBytes)
@@ -75,8 +75,8 @@ func New(cluster string, options Options) (*Authority, error) {
 		BasicConstraintsValid: true,
 		MaxPathLenZero:        true,
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-		// The authority's own certificate contains the cluster, so that Read can
-		// reject the authority of another cluster.
+		// The CA's own certificate contains the cluster, so that Read can
+		// reject the CA of another cluster.
 		DNSNames: []string{identity.ServerName(cluster)},
 	}
 	pair, err := sign("ca", template, nil)

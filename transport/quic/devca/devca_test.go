@@ -151,7 +151,7 @@ func TestReadRejectsNodeCertificate(t *testing.T) {
 	if err := node.Write(dir, false); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := devca.Read("prod", dir); err == nil || !strings.Contains(err.Error(), "authority") {
+	if _, err := devca.Read("prod", dir); err == nil || !strings.Contains(err.Error(), "not a CA certificate") {
 		t.Errorf("Read accepted a node's certificate: %v", err)
 	}
 }

@@ -8,6 +8,6 @@
 // The command "hearsay cert" does the same.
 //
 // Do not use it in production, because the private keys are plain files with mode 0600.
-// Use your own authority there, and issue certificates with the names that package
+// Use your own CA there, and issue certificates with the names that package
 // identity describes, for both client and server authentication. Keys are ECDSA P-256.
 package devca

@@ -18,14 +18,14 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
 
-// maxBytes is the largest size of the files of an authority.
+// maxBytes is the largest size of the files of a CA.
 const maxBytes = 64 << 10
 
 // ErrExists means that Write would overwrite a file. No file was changed.
 var ErrExists = errors.New("already exists")
 
 // FileName converts a node ID to the name of the node's files, without extension. The
-// result is one path element, is not hidden, and differs from the authority's name.
+// result is one path element, is not hidden, and differs from the CA's name.
 func FileName(nodeID string) string {
 	name := url.PathEscape(nodeID)
 	if strings.HasPrefix(name, ".") {
@@ -57,7 +57,7 @@ func (p Pair) KeyPEM() ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
 
-// Write writes the authority's certificate and key to dir.
+// Write writes the CA's certificate and key to dir.
 func (a *Authority) Write(dir string, overwrite bool) error { return a.Pair.Write(dir, overwrite) }
 
 // Write writes the certificate and the key to dir. New files have mode 0600; existing
@@ -88,20 +88,20 @@ func (p Pair) Write(dir string, overwrite bool) error {
 	return smallfile.Replace(p.CertFile(dir), p.CertPEM())
 }
 
-// Read reads the authority of a cluster from dir.
+// Read reads the CA of a cluster from dir.
 func Read(cluster, dir string) (*Authority, error) {
 	pair := Pair{Name: "ca"}
 	certificate, err := smallfile.ReadText(pair.CertFile(dir), maxBytes)
 	if err != nil {
-		return nil, fmt.Errorf("authority in %s: %w", dir, err)
+		return nil, fmt.Errorf("CA in %s: %w", dir, err)
 	}
 	private, err := smallfile.ReadText(pair.KeyFile(dir), maxBytes)
 	if err != nil {
-		return nil, fmt.Errorf("authority in %s: %w", dir, err)
+		return nil, fmt.Errorf("CA in %s: %w", dir, err)
 	}
 	loaded, err := tls.X509KeyPair(certificate, private)
 	if err != nil {
-		return nil, fmt.Errorf("authority in %s: %w", dir, err)
+		return nil, fmt.Errorf("CA in %s: %w", dir, err)
 	}
 	pair.Certificate = loaded.Leaf
 	key, isECDSA := loaded.PrivateKey.(*ecdsa.PrivateKey)
@@ -109,7 +109,7 @@ func Read(cluster, dir string) (*Authority, error) {
 	case !isECDSA:
 		return nil, fmt.Errorf("%s is not an ECDSA key", pair.KeyFile(dir))
 	case !pair.Certificate.IsCA:
-		return nil, fmt.Errorf("%s is not the certificate of an authority", pair.CertFile(dir))
+		return nil, fmt.Errorf("%s is not a CA certificate", pair.CertFile(dir))
 	case !slices.Contains(pair.Certificate.DNSNames, identity.ServerName(cluster)):
 		return nil, fmt.Errorf("%s is for %q, not for cluster %q (%s)", pair.CertFile(dir),
 			pair.Certificate.DNSNames, cluster, identity.ServerName(cluster))

@@ -7,7 +7,7 @@
 //	<cluster label>.hearsay
 //
 // is the server name for which its peers verify the certificate. TLS therefore rejects
-// a certificate of another cluster, even from the same authority.
+// a certificate of another cluster, even from the same CA.
 //
 // The cluster label is the cluster's name if that is a DNS label without the prefix
 // "x-": 1 to 63 characters of a-z, 0-9 and "-", without "-" at either end. For any

@@ -83,7 +83,7 @@ var situations = map[string]func(*ward){
 	},
 	"address translation": func(w *ward) {
 		a := w.start(w.n4.container(1), w.advertise(netip.MustParseAddr("172.17.0.2")), w.join(w.lab.hosts[0]))
-		w.want("unreachable[n4-app]", "address translation", w.with(a)...)
+		w.want("unreachable[n4-app]", "NAT", w.with(a)...)
 	},
 	"two hosts with one address": func(w *ward) {
 		a := w.n4.takeOver(w.lab.hosts[2], func() *agent { return w.try() })
@@ -151,7 +151,7 @@ var situations = map[string]func(*ward){
 		w.must(udp.WriteKeyFile(own, keys[0], next))
 		a := w.admit("-set udp.key_file=own")
 		w.must(udp.WriteKeyFile(own, next, keys[0]))
-		w.want("peer_refused[n4]", "it has another key", w.healthy...)
+		w.want("peer_refused[n4]", "it uses a different key", w.healthy...)
 		w.want("cut_off[n4] view_not_current[n4]", "n4 encrypts with the key", a)
 	},
 	"QUIC node, UDP seed": func(w *ward) {
@@ -201,7 +201,7 @@ var situations = map[string]func(*ward){
 	},
 	"crashed process": func(w *ward) {
 		w.admit().kill()
-		w.want("dead[n4]", "the process does not run", w.healthy...)
+		w.want("dead[n4]", "the process is not running", w.healthy...)
 	},
 	"crashed host": func(w *ward) {
 		a := w.admit()
@@ -214,7 +214,7 @@ var situations = map[string]func(*ward){
 		a.signal(syscall.SIGSTOP)
 		w.want("dead[n4]", "process", w.healthy[0])
 		a.signal(syscall.SIGCONT)
-		w.want("paused[n4]", "did not run for", w.with(a)...)
+		w.want("paused[n4]", "was paused for", w.with(a)...)
 	},
 	"overloaded host": func(w *ward) {
 		a := w.admit()
