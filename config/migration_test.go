@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// docs/moving.md begins with a complete file. Each further example contains the
+// docs/operate/switch-transport.md begins with a complete file. Each further example contains the
 // changed lines.
 func TestMigrationStepsAreValid(t *testing.T) {
-	page, err := os.ReadFile("../docs/moving.md")
+	page, err := os.ReadFile("../docs/operate/switch-transport.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ metadata:
   name: hearsay
   labels: {app: hearsay}
 spec:
-  # The name resolves to the addresses of all pods, also of those that have not joined yet.
+  # The name resolves to the addresses of all pods, including those that have not joined yet.
   clusterIP: None
   publishNotReadyAddresses: true
   selector: {app: hearsay}

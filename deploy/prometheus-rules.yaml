@@ -8,26 +8,26 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has not joined its cluster, or no other member answers it"
-          description: Run "hearsay doctor" there, and then on a seed, which names the cause if it refuses the node.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          description: Run "hearsay doctor" on that node, and then on a seed, which names the cause if it rejects the node.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayViewNotCurrent
         expr: hearsay_view_freshness{freshness!="current"} == 1
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "The view of {{ $labels.instance }} is {{ $labels.freshness }}, so it gives old answers or none"
-          description: Run "hearsay doctor" there. It names the missing members, and the command for the case that they do not run.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          summary: "The view of {{ $labels.instance }} is {{ $labels.freshness }}, so it serves stale data or none"
+          description: Run "hearsay doctor" on that node. It names the missing members, and the command to use if they are down.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsaySplit
         expr: max by (job) (hearsay_findings{kind="split"}) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "The network of {{ $labels.job }} is probably split"
+          summary: "The network of {{ $labels.job }} is probably partitioned"
           description: Run "hearsay doctor" to list the other side. Repair the network, and do not forget members that still run.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayNoMajority
         # A node that holds shards all the same has HoldWithoutMajority or MajorityTimeout.
@@ -36,8 +36,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} lacks members for a majority, and holds no shards"
-          description: Run "hearsay doctor" there. It names the missing members, and the "hearsay forget" command for the case that they do not run.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          description: Run "hearsay doctor" on that node. It names the missing members, and the "hearsay forget" command to use if they are down.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayNoOwner
         expr: max by (job) (hearsay_findings{kind="no_owner"}) > 0
@@ -46,7 +46,7 @@ groups:
         annotations:
           summary: "No member of {{ $labels.job }} may own the shards of a placement"
           description: Run "hearsay doctor". It names the placement and its filter.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayFileUnusable
         expr: hearsay_findings{kind=~"reload_failed|state_file|changes_not_saved"} > 0
@@ -54,8 +54,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot load a key or certificate, or write one of its files"
-          description: Run "hearsay status" there. Copy a lost key file from another node, before a restart.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          description: Run "hearsay status" on that node. Copy a lost key file from another node, before a restart.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayViewsDiffer
         expr: max by (job) (hearsay_view_hash) != min by (job) (hearsay_view_hash)
@@ -63,27 +63,27 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The nodes of {{ $labels.job }} see different members"
-          description: Run "hearsay doctor". It tells a split from a quarantine.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          description: Run "hearsay doctor". It distinguishes a partition from a quarantine.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayDataDiffers
-        # hearsay_view_hash covers only the members. This covers their health and replicated state, too.
+        # hearsay_view_hash covers only the members. This covers their health and member state, too.
         expr: max by (job) (hearsay_findings{kind="views_differ"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The nodes of {{ $labels.job }} have different data, although nothing changes"
+          summary: "The nodes of {{ $labels.job }} have different data, although no update is in flight"
           description: Run "hearsay doctor". It finds a path that loses large datagrams, or a quarantine.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayLinkFaulty
         expr: max by (job, instance) (hearsay_findings{kind=~"no_answer|excluded|packet_loss"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} loses packets, or does not reach a member that runs"
+          summary: "{{ $labels.instance }} loses packets, or cannot reach a running member"
           description: Run "hearsay doctor". It names the hosts. Check their links, their firewalls, and allow and deny.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayMemberDead
         expr: max by (job) (hearsay_members{status="dead"}) > 0
@@ -92,15 +92,15 @@ groups:
         annotations:
           summary: "Dead members of {{ $labels.job }}: {{ $value }}"
           description: Run "hearsay doctor" to list them, each with the cause.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayCertificateExpires
         expr: hearsay_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         labels: {severity: critical}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: Replace the certificate file. The node reloads it.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayUnauthenticated
         expr: sum by (job, instance) (rate(hearsay_transport_dropped_total{cause="unauthenticated"}[5m])) > 0
@@ -109,7 +109,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} receives messages that it cannot authenticate"
           description: A key or certificate is wrong, or an attacker sends them. The log of the node has their addresses.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayOverloaded
         expr: sum by (job, instance) (rate(hearsay_transport_dropped_total{cause=~"inbox_full|kernel|rate_limited"}[5m])) > 0
@@ -118,7 +118,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} drops messages"
           description: The node has too little CPU time, or unknown addresses flood it.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayUpdatesLate
         expr: histogram_quantile(0.9, sum by (job, le) (rate(hearsay_convergence_wait_seconds_bucket[1h]))) > 5
@@ -126,16 +126,16 @@ groups:
         annotations:
           summary: "Updates take {{ $value | humanizeDuration }} to reach all members of {{ $labels.job }}"
           description: Check the network between the members, and alerts about single nodes.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayStateIncomplete
         expr: hearsay_state_gaps > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Members whose replicated state {{ $labels.instance }} has only in part: {{ $value }}"
-          description: Increase the setting state_memory if the log has a warning about it.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          summary: "Members whose state is incomplete on {{ $labels.instance }}: {{ $value }}"
+          description: Increase state_memory if the log has a warning about it.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayShardDataMissing
         expr: >-
@@ -146,16 +146,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lacks the data of some shards"
           description: Run hearsay doctor. It names the shards, and the members that had their data.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayClusterStateBehind
         expr: hearsay_findings{kind=~"clusterstate-not-loaded|clusterstate-differs"} > 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has not loaded the cluster state, or cannot pass its changes on"
+          summary: "{{ $labels.instance }} has not loaded the cluster state, or cannot replicate its changes"
           description: Run "hearsay doctor". It names the other member, and the cause.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayClusterStateFull
         expr: max by (job) (hearsay_findings{kind="clusterstate-full"}) > 0
@@ -164,13 +164,13 @@ groups:
         annotations:
           summary: "The cluster state of {{ $labels.job }} is full, or nearly so"
           description: Remove entries, or raise the limit on all members.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayClusterStateFile
         expr: hearsay_findings{kind="clusterstate-file"} > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot write the file of the cluster state"
-          description: Run "hearsay status" there. Free space on the disk, or repair it.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/troubleshooting.md#alerts
+          summary: "{{ $labels.instance }} cannot write its cluster state file"
+          description: Run "hearsay status" on that node. Free space on the disk, or repair it.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md

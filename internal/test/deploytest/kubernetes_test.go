@@ -54,11 +54,11 @@ func TestKubernetesManifestsAreValid(t *testing.T) {
 		if len(rule.Ports) == 0 {
 			admitsMembers = from.NamespaceSelector == nil && maps.Equal(from.PodSelector.MatchLabels, policy.Spec.PodSelector.MatchLabels)
 		} else if name := rule.Ports[0].Port.StrVal; name != "" {
-			admitsClients = strings.Contains(read(t, "README.md"), "{name: "+name+", containerPort:")
+			admitsClients = strings.Contains(read(t, "../docs/operate/kubernetes.md"), "{name: "+name+", containerPort:")
 		}
 	}
 	if !admitsMembers || !admitsClients {
-		t.Errorf("the policy admits members at all ports: %v; clients at the port that README.md names: %v", admitsMembers, admitsClients)
+		t.Errorf("the policy admits members at all ports: %v; clients at the port that kubernetes.md names: %v", admitsMembers, admitsClients)
 	}
 	if set.Spec.ServiceName != service.Name {
 		t.Errorf("serviceName is %q, want %q", set.Spec.ServiceName, service.Name)

@@ -39,7 +39,7 @@ func TestCommandsOfREADME(t *testing.T) {
 	}
 }
 
-// The service of systemd with the configuration in deploy/README.md forms a cluster. The first
+// The service of systemd with the configuration in docs/operate/systemd.md forms a cluster. The first
 // host has Debian's /etc/hosts and is its own seed.
 func TestServiceOfSystemd(t *testing.T) {
 	testenv.Long(t)
@@ -111,7 +111,7 @@ func serviceOfSystemd(t *testing.T) service {
 	setting := func(name string) string { return documented(t, "deploy/hearsay.service", name+`=(.*)`) }
 	return service{
 		command: setting("ExecStart"), user: setting("User"),
-		config:  documented(t, "deploy/README.md", "(?s:```yaml\n(seeds.*?)```)"),
+		config:  documented(t, "docs/operate/systemd.md", "(?s:```yaml\n(seeds.*?)```)"),
 		folders: []string{"run/" + setting("RuntimeDirectory"), "var/lib/" + setting("StateDirectory")},
 	}
 }
