@@ -14,23 +14,23 @@ import (
 // handlerSettings are the agent's settings for the handlers of calls.
 func handlerSettings() []setting {
 	schema := file("agent.schema", func(s *Settings) *string { return &s.agent.Handlers.Schema },
-		"The folder with the .proto files of your services. Handlers of their rpcs, and `/v1/call`, use JSON. The flag is `-schema`.").withDefault("none")
-	schema.typeName = "folder"
+		"Directory of your services' .proto files. Handlers and `/v1/call` use JSON for the RPCs defined there. Flag: `-schema`.").withDefault("none")
+	schema.typeName = "directory"
 	return []setting{
 		records("agent.handlers", func(s *Settings) *[]settings.Handler { return &s.agent.Handlers.List },
 			recordForm[settings.Handler]{fields: handlerFields, short: splitHandler, check: checkHandler},
-			"The methods that the agent handles for other members. A short entry is `NAME=PROGRAM` or `NAME=URL`. The flag is `-handle`."),
+			"Methods that other members can call on this agent. Short form: `NAME=PROGRAM` or `NAME=URL`. Flag: `-handle`."),
 		schema,
 	}
 }
 
 func handlerFields(h *settings.Handler) []setting {
 	return []setting{
-		text("name", 1, 256, at(&h.Name), "The method, such as `config/reload`, or an rpc or a service of `agent.schema`.").required(),
-		text("program", 1, 4096, at(&h.Program), "The program that runs for each call, with its arguments.").withDefault("none"),
-		text("url", 1, 4096, at(&h.URL), "Instead of a program: the URL on this host that gets each call, such as `http://127.0.0.1:8080/reload`.").withDefault("none"),
-		duration("timeout", 10*time.Millisecond, 24*time.Hour, 30*time.Second, at(&h.Timeout), "The longest time for one call. An earlier deadline of the caller applies, too."),
-		number("limit", "processes", 1, 256, 8, at(&h.Limit), "How often the program runs at the same time. Further calls wait."),
+		text("name", 1, 256, at(&h.Name), "The method name, such as `config/reload`, or an RPC or service from `agent.schema`.").required(),
+		text("program", 1, 4096, at(&h.Program), "Program to run for each call, with its arguments.").withDefault("none"),
+		text("url", 1, 4096, at(&h.URL), "Local URL to forward each call to, such as `http://127.0.0.1:8080/reload`. An alternative to `program`.").withDefault("none"),
+		duration("timeout", 10*time.Millisecond, 24*time.Hour, 30*time.Second, at(&h.Timeout), "Time limit for one call. The caller's deadline applies if it is earlier."),
+		number("limit", "processes", 1, 256, 8, at(&h.Limit), "Maximum number of concurrent runs of the program. Additional calls wait."),
 	}
 }
 

@@ -15,19 +15,18 @@ func hookSettings() []setting {
 	return []setting{
 		records("agent.on_event", func(s *Settings) *[]settings.Hook { return &s.agent.Hooks.OnEvent },
 			recordForm[settings.Hook]{fields: hookFields, short: shortHook},
-			"The event handlers: programs that run when members change, as with `-on-event`. An entry can also be one text, "+
-				"such as \"role=web,health: ./alert\"."),
+			"Event handlers: programs to run when members change. Short form: `\"role=web,health: ./alert\"`. Flag: `-on-event`."),
 	}
 }
 
 func hookFields(h *settings.Hook) []setting {
 	return []setting{
-		text("program", 1, 4096, at(&h.Program), "The program and its arguments. No shell runs it.").required(),
-		choices("changes", settings.ChangeKinds(), at(&h.Changes), "The kinds of change that start the program.").withDefault("all"),
+		text("program", 1, 4096, at(&h.Program), "The program and its arguments, executed without a shell.").required(),
+		choices("changes", settings.ChangeKinds(), at(&h.Changes), "Kinds of change that trigger the program.").withDefault("all"),
 		list("members", "list of conditions", acceptAny, at(&h.Members),
-			"The conditions that a member must meet, such as role=web, label=shard=7 or available. The program sees no other members.").asText().withDefault("all"),
-		choice("input", []string{"json", "lines"}, at(&h.Input), "The format of the program's standard input.").withValue("json"),
-		duration("timeout", 100*time.Millisecond, time.Hour, time.Minute, at(&h.Timeout), "The time after which the program is killed. That counts as a failure."),
+			"Filters that select the members the program sees, such as `role=web`, `label=shard=7` or `available`.").asText().withDefault("all"),
+		choice("input", []string{"json", "lines"}, at(&h.Input), "Format of the program's standard input.").withValue("json"),
+		duration("timeout", 100*time.Millisecond, time.Hour, time.Minute, at(&h.Timeout), "Time after which the program is killed and the run counts as failed."),
 	}
 }
 

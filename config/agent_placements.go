@@ -15,11 +15,11 @@ func placementSettings() []setting {
 	return []setting{records("agent.placements", func(s *Settings) *[]settings.Placement { return &s.agent.Placements.All }, recordForm[settings.Placement]{
 		fields: func(p *settings.Placement) []setting {
 			return []setting{
-				text("name", 0, 64, at(&p.Name), "The name of the placement. A cluster with only one needs none.").withDefault("none"),
+				text("name", 0, 64, at(&p.Name), "Name of the placement. Optional if the cluster has only one.").withDefault("none"),
 				number("shards", "", 1, 1<<20, 0, at(&p.Shards), "The number of shards, such as 4096 for up to 50 members.").withDefault("").required(),
-				number("copies", "", 1, 16, 1, at(&p.Copies), "The number of owners of each shard."),
-				number("weight", "", 1, 1000, 100, at(&p.Weight), "The share of this member, relative to the weights of the others."),
-				text("role", 0, 59, at(&p.Role), "Only members with this role own shards. Without it, all members that take part do.").withDefault("none"),
+				number("copies", "", 1, 16, 1, at(&p.Copies), "Replication factor: the number of owners per shard."),
+				number("weight", "", 1, 1000, 100, at(&p.Weight), "This member's share of the shards, relative to the other members' weights."),
+				text("role", 0, 59, at(&p.Role), "Restricts ownership to members with this role.").withDefault("none"),
 			}
 		},
 		short: placementFields,
@@ -29,7 +29,8 @@ func placementSettings() []setting {
 			}
 			return nil
 		},
-	}, "The placements in which the agent owns and holds keys for its service. All fields but weight must be equal on all members.")}
+	}, "Placements in which the agent owns shards and holds leases on behalf of its service. Every field except `weight` "+
+		"must be the same on all members. Flag: `-placement`.")}
 }
 
 // placementFields reads an entry like name=jobs,shards=64.

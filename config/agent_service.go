@@ -28,22 +28,25 @@ func serviceSettings() []setting {
 	return []setting{
 		records("agent.checks", func(s *Settings) *[]settings.Check { return &s.agent.Service.Checks },
 			recordForm[settings.Check]{fields: checkFields, short: shortCheck, check: completeCheck},
-			"The health checks of the service. The member is unhealthy until all have passed, and while one fails. Each has one of `http`, `tcp`, `program` and `ttl`. An entry can also be one text: `web=http://127.0.0.1:8080/health`, `db=tcp://127.0.0.1:5432`, `job=ttl:30s` or `disk=./check-disk`. Flag: `-health-check`."),
+			"Health checks, each with exactly one of `http`, `tcp`, `program` and `ttl`. The member is unhealthy until all have "+
+				"passed, and whenever one fails. Short forms: `web=http://127.0.0.1:8080/health`, `db=tcp://127.0.0.1:5432`, "+
+				"`job=ttl:30s`, `disk=./check-disk`. Flag: `-health-check`."),
 		file("agent.changes_file", func(s *Settings) *string { return &s.agent.Service.ChangesFile },
-			"A file in which the agent keeps the services, labels, roles, version and health that were set while it ran, so that they survive a restart. `{node_id}` stands for the node ID. Flag: `-changes-file`.").withDefault("`changes.json` in `data_dir`, if that is set"),
+			"File that persists run-time changes to services, labels, roles, version and health across restarts. May contain "+
+				"`{node_id}`. Flag: `-changes-file`.").withDefault("`changes.json` in `data_dir`, if that is set"),
 	}
 }
 
 func checkFields(c *settings.Check) []setting {
 	return []setting{
 		parsed("name", "text", parseCheckName, at(&c.Name), "The name of the check: up to 64 letters, digits, dots, hyphens and underscores.").required(),
-		parsed("http", "URL", parseCheckURL, at(&c.HTTP), "The check passes if a GET request has a status of 200 to 299. It follows no redirect, and uses no proxy.").withDefault("none"),
-		parsed("tcp", "host:port", parseCheckAddress, at(&c.TCP), "The check passes if it can connect. A port alone is on 127.0.0.1.").withDefault("none"),
-		text("program", 1, 4096, at(&c.Program), "The check passes if this program ends with code 0. No shell runs it.").withDefault("none"),
-		duration("ttl", 100*time.Millisecond, 7*24*time.Hour, 0, at(&c.TTL), "The check passes for this time to live after each `hearsay renew`.").withDefault("none"),
-		duration("interval", 100*time.Millisecond, 24*time.Hour, 0, at(&c.Interval), "The time from the start of one attempt to that of the next. Attempts never overlap.").withDefault(formatDuration(defaultCheckInterval)),
-		duration("timeout", 10*time.Millisecond, time.Hour, 0, at(&c.Timeout), "The time after which an attempt has failed.").withDefault("`interval`, within 1s to 10s"),
-		number("failures", "attempts", 1, 100, 0, at(&c.Failures), "A check that has passed fails when so many attempts in a row have failed.").withDefault(strconv.Itoa(defaultCheckFailures)),
+		parsed("http", "URL", parseCheckURL, at(&c.HTTP), "Passes if a GET request returns a 2xx status. Redirects are not followed, and no proxy is used.").withDefault("none"),
+		parsed("tcp", "host:port", parseCheckAddress, at(&c.TCP), "Passes if a TCP connection succeeds. A bare port refers to 127.0.0.1.").withDefault("none"),
+		text("program", 1, 4096, at(&c.Program), "Passes if this program, executed without a shell, exits with code 0.").withDefault("none"),
+		duration("ttl", 100*time.Millisecond, 7*24*time.Hour, 0, at(&c.TTL), "Passes for this long after each `hearsay renew`.").withDefault("none"),
+		duration("interval", 100*time.Millisecond, 24*time.Hour, 0, at(&c.Interval), "Time between the starts of consecutive attempts. Attempts never overlap.").withDefault(formatDuration(defaultCheckInterval)),
+		duration("timeout", 10*time.Millisecond, time.Hour, 0, at(&c.Timeout), "Time limit for one attempt.").withDefault("`interval`, within 1s to 10s"),
+		number("failures", "attempts", 1, 100, 0, at(&c.Failures), "Number of consecutive failed attempts after which a passing check fails.").withDefault(strconv.Itoa(defaultCheckFailures)),
 	}
 }
 
@@ -60,7 +63,7 @@ func shortCheck(text string) (map[string]string, error) {
 		return map[string]string{"name": name, strings.ToLower(scheme): strings.TrimPrefix(rest, "//")}, nil
 	}
 	if _, err := netip.ParseAddrPort(target); err == nil {
-		return nil, fmt.Errorf("%s is an address, and no program: write %s=tcp://%[1]s, or give a URL", target, notation.Abridge(name))
+		return nil, fmt.Errorf("%s is an address, not a program: write %s=tcp://%[1]s, or give a URL", target, notation.Abridge(name))
 	}
 	return map[string]string{"name": name, "program": target}, nil
 }
@@ -86,7 +89,7 @@ var checkName = regexp.MustCompile(`^\w[\w.-]{0,63}$`)
 
 func parseCheckName(name string) (string, error) {
 	if !checkName.MatchString(name) {
-		return "", fmt.Errorf("%q is no name for a check: give up to 64 letters, digits, dots, hyphens and underscores, such as web", notation.Abridge(name))
+		return "", fmt.Errorf("%q is not a valid check name: give up to 64 letters, digits, dots, hyphens and underscores, such as web", notation.Abridge(name))
 	}
 	return name, nil
 }
@@ -108,7 +111,7 @@ func parseCheckAddress(text string) (string, error) {
 		port = text
 	}
 	if host = cmp.Or(host, "127.0.0.1"); !isCheckPort(port) || !notation.IsHost(host) {
-		return "", fmt.Errorf("%q is no port, and no host with a port: write it like 5432 or 10.0.0.7:5432", notation.Abridge(text))
+		return "", fmt.Errorf("%q is neither a port nor host:port: write it like 5432 or 10.0.0.7:5432", notation.Abridge(text))
 	}
 	return net.JoinHostPort(host, port), nil
 }

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -9,6 +8,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // check reports missing settings, and the problems that the packages behind the
@@ -72,7 +73,7 @@ func (r *reader) reportPackage(name, section string, err error) {
 		if !isSet {
 			at.Problem = Problem{Source: name, Field: row.key}
 		}
-		r.reportSetting(row.key, at.Problem, message)
+		r.reportSetting(row.key, at.Problem, notation.RenameFields(message, r.keysByField(section)))
 	}
 }
 
@@ -116,18 +117,21 @@ func (r *reader) settingOf(section, text string) (setting, string, bool) {
 	return best, rest, end > 0
 }
 
-// initialisms are the words of keys that Go writes in capitals.
-var initialisms = map[string]string{"ca": "CA", "id": "ID"}
+// keysByField maps the Go fields of a section to their settings.
+func (r *reader) keysByField(section string) map[string]string {
+	keys := map[string]string{"Resolver": "seeds_file"}
+	for _, row := range r.table {
+		if row.section() == section {
+			keys[notation.GoField(row.key)] = row.key
+		}
+	}
+	return keys
+}
 
 // goField matches the name of the setting's Go field as a word:
 // MaxDatagramBytes for udp.max_datagram_bytes.
 func (s setting) goField() *regexp.Regexp {
-	key := strings.TrimPrefix(s.key, s.section()+".")
-	name := ""
-	for word := range strings.SplitSeq(key, "_") {
-		name += cmp.Or(initialisms[word], strings.ToUpper(word[:1])+word[1:])
-	}
-	return regexp.MustCompile(`\b` + name + `\b`)
+	return regexp.MustCompile(`\b` + notation.GoField(s.key) + `\b`)
 }
 
 // lowerFirst returns a sentence with a small first letter, unless its first

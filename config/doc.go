@@ -37,7 +37,7 @@
 //	hearsay:
 //	  seeds: [seed-1.example.com:7946]
 //
-// The section agent is for the command "hearsay agent". Load refuses it, because a program
+// The section agent is for the command "hearsay agent". Load rejects it, because a program
 // would not run its handlers and checks.
 //
 // # Sources
@@ -57,6 +57,6 @@
 //	node.yaml:6: udp.listen: "n1:7946" is not an IP address with a port: …
 //	environment: HEARSAY_PROBE_INTERVAL: 1 has no unit: write 1s or 1ms
 //
-// docs/configuration.md lists all settings and spellings. It is generated from the table that
+// docs/reference/configuration.md lists all settings and spellings. It is generated from the table that
 // this package uses to read them.
 package config

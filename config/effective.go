@@ -9,21 +9,21 @@ import (
 	"strings"
 )
 
-// Value is the value of one setting, for people to read.
+// Value is the effective value of a setting, formatted for display.
 type Value struct {
 	// Key is the name of the setting, such as "udp.listen".
 	Key string
-	// Text is the value as it was understood, with texts and file names in quotes. It describes a
-	// default that the node computes later.
+	// Text is the parsed value, with strings and file names in quotes. If the node computes the default at
+	// run time, Text describes that default instead.
 	Text string
-	// Source is a file with a line, the name of a variable, "flag" or "default".
+	// Source is "file:line", the name of an environment variable, "flag" or "default".
 	Source string
 }
 
 const sourceDefault = "default"
 
-// Values returns the settings of the node and of the transports that it uses, in the order of the
-// documentation. None is a secret: settings only name the files of keys.
+// Values returns the settings of the node and its active transports, in the order of the configuration
+// reference. They contain no secrets, because settings refer to keys only by file name.
 func (s *Settings) Values() []Value {
 	var all []Value
 	for _, row := range tableFor(s.isForAgent) {

@@ -8,7 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
 )
 
-// Problem is one problem of a configuration.
+// Problem is a single error or warning in a configuration.
 type Problem struct {
 	// Source is the name of the file, "environment" or "flag".
 	Source string

@@ -66,10 +66,10 @@ x.yaml:8: udp.plaintext: is set without keys: …`},
 x.yaml:8: udp.plaintext: "allow" …`},
 
 	{name: "a transport whose section is missing", source: "cluster: demo\nnode_id: n1\ntransport: quic\n", want: `
-x.yaml: quic.listen: is missing: the address of the node's UDP socket, …
-x.yaml: quic.cert_file: is missing: the node's certificate for mutual TLS (mTLS), …
-x.yaml: quic.key_file: is missing: the private key of the certificate, PEM. …
-x.yaml: quic.ca_file: is missing: the certificates of the authorities …`},
+x.yaml: quic.listen: is missing: the UDP address to bind …
+x.yaml: quic.cert_file: is missing: the node's certificate for mutual TLS, …
+x.yaml: quic.key_file: is missing: the private key of the certificate, in PEM format. …
+x.yaml: quic.ca_file: is missing: the certificates of the CAs …`},
 
 	{name: "contradictory settings", source: `cluster: demo
 node_id: n1
@@ -83,7 +83,7 @@ udp:
   receive_max_bytes: 1000
 `, want: `
 x.yaml:4: gossip_interval: …
-x.yaml:10: udp.receive_max_bytes: is 1000: give 1400 to 9000, or 0 for the default`},
+x.yaml:10: udp.receive_max_bytes: is 1000: give 1400 to 9000`},
 
 	{name: "wrong types", source: `cluster: [demo]
 node_id: {id: n1}

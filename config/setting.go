@@ -253,7 +253,7 @@ func fraction(key string, field func(*Settings) *float64, description string) se
 // listen is the address to which a transport is bound. Without a port it has DefaultPort. A port
 // without an IP address stands for all addresses.
 func listen(section string, field func(*Settings) *netip.AddrPort, description string) setting {
-	row := address(section+".listen", true, field, description+" Without a port, it is 7946.")
+	row := address(section+".listen", true, field, description+" The default port is 7946.")
 	parse := row.set
 	row.set = func(s *Settings, values []string) error {
 		text := values[0]

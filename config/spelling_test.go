@@ -144,9 +144,9 @@ func TestLeftoversOfTemplatesAndOtherLayoutsAreNamed(t *testing.T) {
 func TestSettingsWithoutTheirEffectAreLoggedOnce(t *testing.T) {
 	for source, want := range map[string]string{
 		"quic:\n  listen: 7947\n  ca_file: ca":            "node.yaml:2: quic.listen: the settings of quic have no effect, because the node runs over udp: to use them, write transport: quic",
-		"zone: ${ZONE}":                                   "nothing in it is replaced",
+		"zone: ${ZONE}":                                   "placeholders are not expanded",
 		"cluster: “prod”":                                 "without them, write prod",
-		"seeds: [10.0.0.256]":                             "no host name",
+		"seeds: [10.0.0.256]":                             "neither a host name",
 		"hearsay:\ncluster: prod":                         "indent the settings",
 		"roles: ['\"a']":                                  "is one entry",
 		"udp.listen: localhost\nudp: {listen: localhost}": "replaces the value on line 1",

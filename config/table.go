@@ -21,38 +21,48 @@ func table() []setting {
 func nodeSettings() []setting {
 	return []setting{
 		text("cluster", 1, 64, func(s *Settings) *string { return &s.Node.Cluster },
-			"The name of the cluster. The node drops messages of other clusters.").withValue("hearsay"),
+			"Cluster name. Messages from other clusters are dropped.").withValue("hearsay"),
 		text("node_id", 1, 64, func(s *Settings) *string { return &s.Node.NodeID },
-			"The unique node ID. No other node of the cluster may have it, and it must stay the same across restarts.").withDefault("the host name"),
+			"Node ID. It must be unique in the cluster and stable across restarts. Agent flag: `-id`.").withDefault("the host name"),
 		text("zone", 0, 64, func(s *Settings) *string { return &s.Node.Zone },
-			"Where the node runs, such as a data centre. All members see it.").withDefault("none"),
+			"Location of the node, such as a data centre or availability zone. Visible to all members.").withDefault("none"),
 		namedAddresses("services", func(s *Settings) *map[string]string { return &s.Node.Services },
-			"The services that the application offers on this node, each with its port or address, such as `http: 8080`. All members see them. Without an IP address, a service has the one at which other nodes reach this node. Use short names, because the node's record has at most 256 bytes."),
+			"Services that this node offers to other members, each with a port or address, such as `http: 8080`. A bare port "+
+				"uses the node's advertised IP address. Keep names short: they count towards the [size limit](limits.md) of the "+
+				"member record."),
 		boolean("observer", func(s *Settings) *bool { return &s.Node.Observer },
-			"Starts an observer. It receives all updates but is not a member, and no member sees it. It needs `seeds`."),
+			"Runs the node as an observer, which receives all updates but is invisible to members. Requires `seeds`."),
 		boolean("takeover", func(s *Settings) *bool { return &s.Node.Takeover },
-			"Replaces a running process with the same `node_id`. By default, the node does not join if such a process answers at another address ([details](operating.md#node-ids))."),
+			"Replaces a running process that has the same [node ID](../operate/node-ids.md). By default, the node does not join "+
+				"if such a process responds at another address."),
 		choice("transport", transportNames, func(s *Settings) *string { return &s.Transport },
-			"The transport for gossip. The section of the same name configures it. Sections of other transports are checked and have no effect.").withValue("udp"),
+			"Transport to use, configured by the section of the same name. Sections for unused transports are validated but have no effect.").withValue("udp"),
 		choices("additional_transports", additionalTransportNames, func(s *Settings) *[]string { return &s.AdditionalTransports },
-			"Further transports on which the node listens, while you migrate the cluster to another transport ([steps](moving.md)). The node uses them for members that do not listen on `transport`. Their sections configure them."),
+			"Extra transports to listen on while [switching transports](../operate/switch-transport.md), each configured by its "+
+				"own section. They are used to reach members that do not listen on `transport`."),
 		list("seeds", "list of host:port", parseSeed, func(s *Settings) *[]string { return &s.Node.Seeds },
-			"The nodes that this node contacts to join the cluster: IP addresses, or DNS names for service discovery. One running seed is enough. Without a port, it is 7946. The node's own address may be in the list. Without any other seed, the node starts a new cluster."),
+			"IP addresses or DNS names to contact when joining; the default port is 7946. One running seed is enough, and the "+
+				"list may include the node itself. A node with no other seed starts a new cluster. Agent flag: `-join`."),
 		file("seeds_file", func(s *Settings) *string { return &s.SeedsFile },
-			"A file with further seeds, one per line. To update it, rename a new file over it.").withDefault("none"),
+			"File of additional seeds, one per line. Update it atomically, by renaming a new file over it.").withDefault("none"),
 		duration("seed_interval", hearsay.MinSeedInterval, hearsay.MaxSeedInterval, hearsay.DefaultSeedInterval,
 			func(s *Settings) *time.Duration { return &s.Node.SeedInterval },
-			"The time after which the node resolves the names in `seeds` again and reads `seeds_file` again. It varies by up to half."),
+			"How often to resolve the names in `seeds` and reread `seeds_file`, with up to 50% jitter."),
 		duration("start_alone_after", time.Second, hearsay.MaxStartAloneAfter, 0,
 			func(s *Settings) *time.Duration { return &s.Node.StartAloneAfter },
-			"The time after which a node that has not joined starts a cluster without its seeds, so that the last remaining node can start again. Nodes that are separated at their start then form several clusters, which merge when they reach each other ([details](operating.md#start-the-last-node-alone)).").withDefault("none. The node waits for a seed"),
+			"How long to wait for a seed before [starting a cluster alone](../operate/bootstrap.md), which lets the last "+
+				"surviving node restart. Nodes that start during a partition then form separate clusters, which merge when it heals.").withDefault("none. The node waits for a seed"),
 		address("advertise", true, func(s *Settings) *netip.AddrPort { return &s.Node.Advertise },
-			"The address at which other nodes reach this node, if it differs from the bound address. Port 0 stands for the bound port.").
-			withDefault("the bound address. If the node binds all addresses, it finds one at which other members reach it, and follows changes of the host's address"),
+			"Address that other nodes use to reach this node, if it differs from the bound address. Port 0 means the bound port.").
+			withDefault("the bound address. With a wildcard address, the node detects a reachable one and tracks changes to it"),
 		directory("data_dir", func(s *Settings) *string { return &s.Node.DataDir },
-			"The [data directory](operating.md#the-data-directory), for all files that the node and its libraries write. The node creates it. Each node needs its own. A setting for a single file takes precedence. `{node_id}` stands for the node ID. Flag of the agent: `-data-dir`.").withDefault("none"),
+			"[Data directory](../operate/data-directory.md) for all files that the node and its libraries write, created if "+
+				"necessary. Each node needs its own. Settings for individual files take precedence. May contain `{node_id}`. Agent "+
+				"flag: `-data-dir`.").withDefault("none"),
 		file("state_file", func(s *Settings) *string { return &s.Node.StateFile },
-			"A file in which the node stores the addresses of other members, and its generation: a number that must rise with each restart, so that members can tell the new process from the old one. With the file, it also rises if no member remembers the node, and the nodes find each other without seeds if all restart. The file has no replicated state. `{node_id}` stands for the node ID.").
+			"File that stores peer addresses and the node's generation, a number that distinguishes a restarted process from its"+
+				" predecessor. With it, nodes find each other without seeds after a full restart, and the generation increases even "+
+				"if no peer remembers it. It holds no member state. May contain `{node_id}`.").
 			withDefault("`node.state` in `data_dir`, if that is set. Otherwise only the other members remember the generation"),
 	}
 }
@@ -62,18 +72,19 @@ func nodeSettings() []setting {
 func stateSettings() []setting {
 	return []setting{
 		list("roles", "list of text", acceptAny, func(s *Settings) *[]string { return &s.Node.Roles },
-			"The roles of the node. All members see them, and the application can change them.").asText(),
+			"Initial roles of the node. Visible to all members.").asText(),
 		namedTexts("labels", func(s *Settings) *map[string]string { return &s.Node.Labels },
-			"Further properties of the node, each with a name. All members see them, and the application can change them."),
+			"Initial key-value labels of the node. Visible to all members."),
 		text("app_version", 0, 256, func(s *Settings) *string { return &s.Node.AppVersion },
-			"The version of the application. All members see it.").withDefault("none"),
+			"Application version. Visible to all members.").withDefault("none"),
 		size("state_budget", membership.MinStateBudget, membership.MaxStateBudget, membership.DefaultStateBudget, func(s *Settings) *int { return &s.Node.StateBudget },
-			"The largest size of the replicated state that the node publishes, with roles and labels."),
+			"Maximum size of the member state that this node publishes, including roles and labels."),
 		size("state_memory", membership.MinStateMemory, membership.MaxStateMemory, membership.DefaultStateMemory, func(s *Settings) *int { return &s.Node.StateMemory },
-			"The largest memory for the replicated state of all other members. Beyond it, the node holds a part of the state and logs a warning."),
+			"Memory limit for the state of all other members. Above it, the node keeps only part of that state and logs a warning."),
 		duration("tombstone_retention", membership.MinTombstoneRetention, membership.MaxTombstoneRetention, membership.DefaultTombstoneRetention,
 			func(s *Settings) *time.Duration { return &s.Node.TombstoneRetention },
-			"How long the node keeps a tombstone, the marker that tells others that a field or map entry of its replicated state was deleted. A node that was away for longer receives the whole state again."),
+			"How long to keep tombstones for deleted fields and map entries of member state. A peer that was away for longer "+
+				"receives the full state again."),
 	}
 }
 
@@ -83,20 +94,22 @@ func protocolSettings() []setting {
 	return []setting{
 		duration("tick_interval", gossiper.MinTickInterval, gossiper.MaxTickInterval, gossiper.DefaultTickInterval,
 			func(s *Settings) *time.Duration { return &s.Node.TickInterval },
-			"The longest time for which the node's event loop sleeps while it has nothing to do. Received messages and timers wake it earlier, so this setting does not delay probes or gossip."),
+			"Maximum sleep of the idle event loop. Messages and timers wake it earlier, so this does not delay probes or gossip."),
 		duration("probe_interval", membership.MinProbeInterval, membership.MaxProbeInterval, membership.DefaultProbeInterval,
 			func(s *Settings) *time.Duration { return &s.Node.ProbeInterval },
-			"The time between two probes for failure detection. In each interval the node probes one member."),
+			"Interval between failure-detection probes. The node probes one member per interval."),
 		duration("gossip_interval", membership.MinGossipInterval, membership.MaxProbeInterval, 0,
 			func(s *Settings) *time.Duration { return &s.Node.GossipInterval },
-			"The time between two gossip rounds, at most `probe_interval`. The node publishes its events at the same interval.").withDefault("a fifth of `probe_interval`"),
+			"Interval between gossip rounds, and between deliveries of events. Must not exceed `probe_interval`.").withDefault("a fifth of `probe_interval`"),
 		duration("topology_interval", membership.MinGossipInterval, membership.MaxTopologyInterval, 0,
 			func(s *Settings) *time.Duration { return &s.Node.TopologyInterval },
-			"The shortest time between two `TopologyUpdated` events, which tell the application that the member list has changed. All changes within this time are combined into one event (debouncing).").withDefault("`gossip_interval`"),
+			"Minimum interval between `TopologyUpdated` events. Membership changes within it are combined into one event.").withDefault("`gossip_interval`"),
 		duration("pause_tolerance", membership.MinProbeInterval, membership.MaxPauseIntervals*membership.MaxProbeInterval, 0,
 			func(s *Settings) *time.Duration { return &s.Node.PauseTolerance },
-			"The suspicion timeout of failure detection: how long a member may stay silent after the first accusation before it is declared dead. It is 1 to 100 times `probe_interval`.").withDefault("3 times `probe_interval`"),
+			"Suspicion timeout: how long a member may stay silent after it is first suspected before it is declared dead. Must "+
+				"be 1 to 100 times `probe_interval`.").withDefault("3 times `probe_interval`"),
 		boolean("quick_return", func(s *Settings) *bool { return &s.Node.QuickReturn },
-			"Makes the node return at once when it learns that it was declared dead. By default it [stays out for a while](troubleshooting.md#a-member-runs-but-is-shown-as-dead), so that a bad link does not move work back and forth."),
+			"Rejoins immediately after being declared dead. By default the node [backs off "+
+				"first](../operate/troubleshoot-network.md), so that a flapping link does not move work back and forth."),
 	}
 }

@@ -70,7 +70,7 @@ func (r *reader) warnAboutText(s setting, value string, at Problem) {
 	}
 	switch {
 	case placeholder.MatchString(value):
-		r.warn(at, "%q is used as it stands, and nothing in it is replaced: write the value, or set %s", notation.Abridge(value), s.variable())
+		r.warn(at, "%q is used literally, because placeholders are not expanded: write the value, or set %s", notation.Abridge(value), s.variable())
 	case commentAt != nil:
 		r.warn(at, "%q is used with what looks like a comment, %q: put comments on lines of their own", notation.Abridge(entry), notation.Abridge(strings.TrimSpace(entry[commentAt[0]:])))
 	case notation.Trim(value) != value:
@@ -88,7 +88,7 @@ func (r *reader) warnAboutText(s setting, value string, at Problem) {
 	case strings.Contains(s.typeName, ":port") && portInAddress.MatchString(value):
 		r.warn(at, "%q is an IPv6 address without a port: with one, write %q", value, portInAddress.ReplaceAllString(value, "[$1]:$2"))
 	case s.key == "seeds" && !notation.IsHost(host):
-		r.warn(at, "%q is no host name and no IP address: write it like seed-1.example.com or 10.0.0.7:7946", notation.Abridge(host))
+		r.warn(at, "%q is neither a host name nor an IP address: write it like seed-1.example.com or 10.0.0.7:7946", notation.Abridge(host))
 	}
 }
 

@@ -24,8 +24,8 @@ const adminVariable = "HEARSAY_ADMIN"
 const defaultTimeout = 10 * time.Second
 
 // adminHelp describes -admin.
-const adminHelp = `the ` + "`address`" + ` of the node's admin API, unix:///path/of/a/socket or tcp://127.0.0.1:port (default $` +
-	adminVariable + `, else the socket of the agent on this host)`
+const adminHelp = "`address` of the node's admin API: unix:///path/to/socket or tcp://127.0.0.1:port (default $" +
+	adminVariable + ", or else the local agent's socket)"
 
 // adminAddress returns the address in -admin or its default. With create, the folder of the
 // default exists afterwards.
@@ -43,6 +43,14 @@ func adminAddress(flag string, create bool) (string, error) {
 	return address, nil
 }
 
+// adminSource names the origin of an admin address, for error messages.
+func adminSource(address string) string {
+	if address == os.Getenv(adminVariable) {
+		return adminVariable
+	}
+	return "-admin"
+}
+
 // nodeFlags are the flags of a command that uses the admin API of a running node.
 type nodeFlags struct {
 	host    host
@@ -52,7 +60,7 @@ type nodeFlags struct {
 
 func (f *nodeFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.address, "admin", "", adminHelp)
-	durationVar(flags, &f.timeout, "timeout", defaultTimeout, "the maximum `time` of the command")
+	durationVar(flags, &f.timeout, "timeout", defaultTimeout, "maximum `time` to wait for the command to complete")
 }
 
 // connect returns a client of the node. The caller closes it.
@@ -71,7 +79,7 @@ func (f *nodeFlags) connect() (*admin.Client, error) {
 func (h host) newClient(address string) (*admin.Client, error) {
 	client, err := admin.NewClient(address)
 	if err != nil {
-		return nil, usagef("-admin: %v", err)
+		return nil, usagef("%s: %v", adminSource(address), err)
 	}
 	client.Dial = h.dial
 	return client, nil
@@ -125,7 +133,7 @@ func awaitAllMembers(ctx context.Context, node *admin.Client, stdout io.Writer, 
 		defer cancel()
 		if status, failed := node.Status(asking); failed == nil {
 			return fmt.Errorf("%s, but not all members have confirmed it: %w%s", change, context.Cause(ctx),
-				cmp.Or(findingLines(explain(later, node, status)), "\nno member knows a problem; give a longer -timeout"))
+				cmp.Or(findingLines(explain(later, node, status)), "\nno member reports a problem; give a longer -timeout"))
 		}
 	}
 	if err != nil {

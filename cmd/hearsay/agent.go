@@ -33,6 +33,7 @@ type agent struct {
 	file string
 	// settings override the file, in the order of the command line.
 	settings []string
+	names    settingNames
 	// udpFlag is the name of a flag that sets UDP, or empty if there is none.
 	udpFlag      string
 	seeds        []string
@@ -57,36 +58,36 @@ func agentCommand(h host) *cobra.Command {
 	a := agent{host: h}
 	c := &cobra.Command{
 		Use:   "agent",
-		Short: "Run a node as a process",
-		Long: `agent runs a member of the cluster in its own process. Use it for services that do not
-import the library.
+		Short: "Run a node as a standalone process",
+		Long: `Runs a cluster member in its own process, for services that do not embed the Go library.
 
-Without flags, the node ID is the host name, and only nodes on this host can join. To
-accept other hosts at port 7946, give -key FILE, with the same file on all nodes. "hearsay
-keygen -file FILE" creates it. -insecure accepts other hosts in plaintext instead.
+By default, the node ID is the host name and only nodes on this host can join. To accept other
+hosts on port 7946, create a key file with "hearsay keygen -file FILE", copy it to every node
+and pass it with -key. Alternatively, -insecure accepts other hosts without encryption.
 
-With -data-dir, the agent remembers its cluster across restarts, and what was set while it ran.
+With -data-dir, the agent remembers its peers and any changes made at run time across restarts.
+With -health-check, the member is unhealthy until every check has passed, and whenever one
+fails.
 
-The agent logs to standard error and runs until it has left the cluster. "hearsay leave", an
-interrupt or SIGTERM make it drain, hand over its keys and cluster state, announce the leave
-and end. A second signal ends it at once, but has no effect within a second of the first.
+With -kv, the agent replicates cluster state for "hearsay kv" and the admin API, and becomes
+ready once it has loaded the state from its peers. Add -data-dir so that the state survives a
+shutdown of the whole cluster.
 
-SIGHUP and "hearsay reload" make it apply the services, labels, roles, checks and -on-event
-programs of its configuration again. It reloads changed files of keys and certificates by itself.
+SIGHUP or "hearsay reload" reloads the services, labels, roles, health checks and event handlers
+from the configuration. Key and certificate files are reloaded automatically when they change.
 
-With -health-check, the member is unhealthy until all checks have passed, and while one fails.
-
-With -kv, the agent keeps cluster state for "hearsay kv" and the admin API. It is ready when it
-has loaded the state of the other members. With -data-dir, the state survives a stop of all.
+The agent logs to standard error. On SIGINT, SIGTERM or "hearsay leave", it drains, hands over
+its shards and cluster state, leaves the cluster and exits. A second signal terminates it
+immediately, unless it arrives within a second of the first.
 
 Exit codes:
-  0   the node has left
-  1   it could not start or continue, no member has confirmed the leave, or writes may be lost
-  2   the command line is invalid, or the agent has crashed
-  3   another process uses the node ID: do not restart the agent
-  78  the configuration is invalid: correct it before you restart the agent
+  0   The node left the cluster
+  1   Startup or runtime failure, unconfirmed leave, or possible loss of writes
+  2   Invalid command line, or the agent crashed
+  3   Another process uses the node ID; do not restart the agent
+  78  Invalid configuration; correct it before restarting the agent
 
-"hearsay leave" and SIGTERM give the same code.`,
+The exit code is the same whether the agent is stopped by "hearsay leave" or by SIGTERM.`,
 		Example: `  hearsay agent
   hearsay agent -join seed-1.example.com -key /etc/hearsay/keys
   hearsay agent -config node.yaml -kv -data-dir /var/lib/hearsay
@@ -99,46 +100,48 @@ Exit codes:
 	return c
 }
 
-func (a *agent) register(flags *pflag.FlagSet) {
+func (a *agent) register(set *pflag.FlagSet) {
+	a.names.shorthands = make(map[string]string)
+	flags := agentFlags{set, &a.settings, &a.names}
 	udp := func(name, key string) func(string) error {
 		return func(value string) error {
 			a.settings, a.udpFlag = append(a.settings, key+"="+value), name
 			return nil
 		}
 	}
-	flags.Func("join", "the address of a node of the cluster, `host` or host:port (repeatable)", addSeeds(&a.seeds))
-	flags.Func("key", "the `file` of the cluster's keys: accept other hosts, with encryption", func(name string) error {
+	flags.define("join", "seeds", "seed node to join, as `host` or host:port (repeatable)", addSeeds(&a.seeds))
+	flags.define("key", "udp.key_file", "accept other hosts, and encrypt traffic with the keys in this `file`", func(name string) error {
 		path, err := filepath.Abs(name) // settings are relative to the configuration file
 		a.settings, a.udpFlag = append(a.settings, "udp.key_file="+path, "udp.insecure=false"), "key"
 		return err
 	})
-	flags.BoolFunc("insecure", "accept other hosts without encryption: every host that reaches the port can take part", udp("insecure", "udp.insecure"))
-	flags.Func("id", "the unique `node ID` (default the host name)", func(id string) error {
-		a.settings = append(a.settings, "node_id="+id)
-		return nil
-	})
-	flags.Func("listen", "the UDP `address` to bind, such as 10.0.0.1:7946, or :7946 for all addresses", udp("listen", "udp.listen"))
-	flags.StringVar(&a.file, "config", "", "the configuration `file`; other flags override it")
-	flags.Func("set", "any other setting that overrides the file, `key=value`, such as zone=eu-1 (repeatable)", func(pair string) error {
+	flags.BoolFunc("insecure", "accept other hosts without encryption; any host that can reach the port can join",
+		flags.shorthand("insecure", "udp.insecure", udp("insecure", "udp.insecure")))
+	flags.setting("id", "node_id", "unique `ID` of the node (default: the host name)")
+	flags.define("listen", "udp.listen", "UDP `address` to bind, such as 10.0.0.1:7946, or :7946 for all interfaces", udp("listen", "udp.listen"))
+	flags.StringVar(&a.file, "config", "", "YAML configuration `file`; environment variables and other flags override it")
+	flags.Func("set", "override any setting, as `key=value`, such as zone=eu-1 (repeatable)", func(pair string) error {
+		key, _, _ := strings.Cut(pair, "=")
+		a.names.record(key, "-set "+key)
 		a.settings = append(a.settings, pair)
 		return nil
 	})
 	flags.StringVar(&a.address, "admin", "", adminHelp)
 	flags.StringVar(&a.metrics, "metrics", "", "serve /metrics, /healthz and /readyz to other hosts at this `address`, such as :9746")
-	flags.StringVar(&a.web, "web", "", "serve the live page to browsers on this host at this `address`, such as "+pageAddress)
-	agentFlags{flags, &a.settings}.file("data-dir", "data_dir", "keep all files of the agent in this `directory`, which it creates")
+	flags.StringVar(&a.web, "web", "", "serve the web UI at this loopback `address`, such as "+pageAddress)
+	flags.file("data-dir", "data_dir", "store the agent's files in this `directory`, creating it if necessary")
 	for _, part := range a.parts() {
-		part.register(agentFlags{flags, &a.settings})
+		part.register(flags)
 	}
-	flags.BoolVar(&a.isCheck, "check", false, "check the configuration and the files that it names, print each setting with its source, and do not start: exit code 0 or 78, or 2 for an invalid command line")
-	flags.BoolVar(&a.isStrict, "strict", false, "with -check: end with code 78 also if there is a warning")
-	flags.StringVar(&a.logFormat, "log", "text", "the `format` of the log: text or json")
-	flags.Func("log-level", "the lowest `level` in the log: debug, info, warn or error (default info)", func(text string) error {
+	flags.BoolVar(&a.isCheck, "check", false, "validate the configuration and the files it refers to, print each setting with its source, and exit without starting a node")
+	flags.BoolVar(&a.isStrict, "strict", false, "with -check, treat warnings as errors (exit code 78)")
+	flags.StringVar(&a.logFormat, "log", "text", "log `format`: text or json")
+	flags.Func("log-level", "minimum `level` to log: debug, info, warn or error (default info)", func(text string) error {
 		level, err := parseLevel(text)
 		a.logLevel.Set(level)
 		return err
 	})
-	durationVar(flags, &a.leaveTimeout, "leave-timeout", admin.DefaultLeaveTimeout, "the maximum `time` to drain and leave")
+	durationVar(set, &a.leaveTimeout, "leave-timeout", admin.DefaultLeaveTimeout, "maximum `time` to drain and leave the cluster")
 }
 
 // check checks the flags, and sets the default of -admin.
@@ -150,7 +153,7 @@ func (a *agent) check() (err error) {
 		return usagef("-leave-timeout %v: give a duration above 0 and up to %v", a.leaveTimeout, admin.MaxLeaveTimeout)
 	}
 	if a.isStrict && !a.isCheck {
-		return usagef("-strict is for a check: give -check -strict")
+		return usagef("-strict requires -check")
 	}
 	if err := a.kv.checkFlags(); err != nil {
 		return err
@@ -197,6 +200,9 @@ func loadAgentSettings(file string, environ, flags []string) (*config.Settings, 
 // prepare reads the configuration, and prepares the parts.
 func (a *agent) prepare(log *slog.Logger) (*agentConfig, error) {
 	c, err := a.configuration(log)
+	if c != nil {
+		a.names.values = c.settings.Values()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -212,12 +218,17 @@ func (a *agent) prepare(log *slog.Logger) (*agentConfig, error) {
 // configuration reads the configuration.
 func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	s, own, err := a.load()
-	if invalid, ok := errors.AsType[*config.Error](err); ok && slices.ContainsFunc(invalid.Problems, func(p config.Problem) bool { return p.Field == "udp.key_file" }) {
-		return nil, fmt.Errorf("%w\nto accept other hosts, give -key FILE, or -insecure for plaintext", err)
+	if invalid, ok := errors.AsType[*config.Error](err); ok {
+		needsKey := slices.ContainsFunc(invalid.Problems, func(p config.Problem) bool { return p.Field == "udp.key_file" })
+		a.names.nameFlags(invalid.Problems)
+		if needsKey {
+			return nil, fmt.Errorf("%w\nto accept other hosts, give -key FILE, or -insecure for plaintext", err)
+		}
 	}
 	if err != nil {
 		return nil, err
 	}
+	a.names.nameFlags(s.Warnings)
 	if s.Transport == "memory" {
 		return nil, errors.New("transport is memory: it connects nodes within one process only; give udp or quic")
 	}
@@ -310,6 +321,7 @@ func (a *agent) start(c *cobra.Command) (err error) {
 			}
 		}()
 	}
+	defer func() { err = a.names.reword(err) }()
 	if a.isCheck {
 		return a.checkOnly(ctx, log, c.OutOrStdout())
 	}
@@ -368,7 +380,7 @@ func (a *agent) run(ctx context.Context, r *runningAgent, servers servers) error
 	log.Info("agent started", "node", node.ID(), "address", node.LocalAddr(), "admin", r.adminAddress,
 		"metrics", servers.metricsAddress(), "version", version, "commit", commit, "wire", transport.MaxWireVersion)
 	if servers.web != nil {
-		log.Info("live page", "url", pageURL(servers.web))
+		log.Info("web UI", "url", pageURL(servers.web))
 	}
 	joined := make(chan error, 1)
 	go func() { joined <- node.WaitJoined(context.Background()) }() // returns when the node has joined or ended

@@ -23,12 +23,12 @@ type accessPart struct {
 
 func (p *accessPart) register(flags agentFlags) {
 	p.flags = flags
-	flags.setting("dns", "agent.dns", "answer DNS queries for the available members at this `address`; a port alone, such as 8600, is for this host only")
-	flags.setting("dns-domain", "agent.dns_domain", "the `domain` of the names of -dns (default hearsay.internal)")
-	flags.setting("admin-group", "agent.admin_group", "let the users of this `group` use the socket of the admin API")
-	flags.setting("read-only", "agent.read_only", "serve the admin API also at this `address`, and refuse all changes there")
-	flags.setting("read-only-group", "agent.read_only_group", "let the users of this `group` use the socket of -read-only")
-	flags.setting("max-streams", "agent.max_streams", "the `number` of clients that may read streams at each address of the admin API (default 16)")
+	flags.setting("dns", "agent.dns", "serve DNS records for available members at this `address`; a bare port, such as 8600, binds to loopback")
+	flags.setting("dns-domain", "agent.dns_domain", "DNS `domain` to serve with -dns (default hearsay.internal)")
+	flags.setting("admin-group", "agent.admin_group", "give this Unix `group` access to the admin socket")
+	flags.setting("read-only", "agent.read_only", "serve a read-only admin API at this additional `address`")
+	flags.setting("read-only-group", "agent.read_only_group", "give this Unix `group` access to the -read-only socket")
+	flags.setting("max-streams", "agent.max_streams", "maximum `number` of streaming clients per admin API address (default 16)")
 }
 
 func (p *accessPart) prepare(c *agentConfig) error {
@@ -46,7 +46,7 @@ func (p *accessPart) prepare(c *agentConfig) error {
 func (p *accessPart) checkReadOnly(mainAddress string) error {
 	switch {
 	case p.ReadOnly == "" && p.ReadOnlyGroup != "":
-		return errors.New("-read-only-group is for the socket of -read-only: give that, too")
+		return errors.New("-read-only-group requires -read-only")
 	case p.ReadOnly == "":
 		return nil
 	case p.ReadOnly == mainAddress && !strings.HasSuffix(p.ReadOnly, ":0"):
@@ -72,7 +72,7 @@ func socketGroup(c *agentConfig, flag, name, addressFlag, address string) (*int,
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	if folder := closedFolder(address, group); folder != "" {
-		c.log.Warn("the group cannot reach its socket: let it pass the folder (chmod o+x), or put the socket elsewhere", "group", name, "folder", folder)
+		c.log.Warn("the group cannot reach its socket: let it traverse the directory (chmod o+x), or put the socket elsewhere", "group", name, "folder", folder)
 	}
 	return &group, nil
 }
@@ -81,7 +81,7 @@ func socketGroup(c *agentConfig, flag, name, addressFlag, address string) (*int,
 func (*accessPart) logNames(c *agentConfig) {
 	for _, name := range slices.Concat([]string{c.node.NodeID}, c.node.Roles, slices.Sorted(maps.Keys(c.node.Services))) {
 		if label := dns.Label(name); label != name {
-			c.log.Info("a name has another spelling in DNS", "name", name, "label", label)
+			c.log.Info("a name is spelled differently in DNS", "name", name, "label", label)
 		}
 	}
 }

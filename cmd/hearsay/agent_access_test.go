@@ -115,9 +115,9 @@ func TestReadOnlyAddressOfAgent(t *testing.T) {
 func TestInvalidAccessSettings(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		for flags, want := range map[string]string{
-			"-dns example.com:53": "give a port such as 8600", "-dns 127.0.0.1": "is no address", "-dns 65536": "is no address",
-			"-dns-domain a..b": "is no domain", "-dns-domain .": "is no domain", "-max-streams 0": "agent.max_streams",
-			"-admin-group 0": "every user of the host can use the port", "-read-only-group 0": "give that, too",
+			"-dns example.com:53": "give a port such as 8600", "-dns 127.0.0.1": "is not an address", "-dns 65536": "is not an address",
+			"-dns-domain a..b": "is not a domain", "-dns-domain .": "is not a domain", "-max-streams 0": "-max-streams: 0 is out of range",
+			"-admin-group 0": "every user of the host can use the port", "-read-only-group 0": "requires -read-only",
 			"-read-only tcp://192.0.2.1:80": "not a loopback address", "-read-only tcp://127.0.0.1:8001": "give another address",
 		} {
 			args := agentArgs(t, "a", "tcp://127.0.0.1:8001", append(strings.Fields(flags), "-check"))

@@ -9,10 +9,13 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
+	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // checkOnly checks what a start would read, and prints the result. It binds no address and changes no file, so
@@ -24,17 +27,18 @@ func (a *agent) checkOnly(ctx context.Context, log *slog.Logger, stdout io.Write
 		return invalidConfig(err)
 	}
 	cfg := c.node
-	problems := []error{cfg.CheckFiles(), c.files.checkWritable()}
+	problems := []error{checkNodeFiles(*cfg), c.files.checkWritable()}
 	if err := c.files.checkPlace(c.files.kv); err != nil {
 		problems = append(problems, fmt.Errorf("-kv-file: %w", err))
 	}
 	if file, ok := cfg.Resolver.(discovery.File); ok {
 		file.Lookup = anyHost{}
-		_, err := file.Resolve(ctx)
-		problems = append(problems, err)
+		if _, err := file.Resolve(ctx); err != nil {
+			problems = append(problems, fmt.Errorf("seeds_file: %w", err))
+		}
 	}
 	if err := admin.CheckAddress(a.address); err != nil && a.address != "" {
-		problems = append(problems, fmt.Errorf("-admin: %w", err))
+		problems = append(problems, fmt.Errorf("%s: %w", adminSource(a.address), err))
 	}
 	if _, port, _ := net.SplitHostPort(a.web); port != "" && port != "0" && (a.metrics == a.web || a.metrics == ":"+port || a.address == "tcp://"+a.web) {
 		problems = append(problems, fmt.Errorf("-web has the port %s of -metrics or -admin: give another one", port))
@@ -50,6 +54,27 @@ func (a *agent) checkOnly(ctx context.Context, log *slog.Logger, stdout io.Write
 	}
 	_, err = fmt.Fprintf(stdout, "the configuration of node %q in cluster %q is valid\n", cfg.NodeID, cfg.Cluster)
 	return err
+}
+
+// checkNodeFiles is cfg.CheckFiles, with errors that name the setting of the UDP keys.
+func checkNodeFiles(cfg hearsay.Config) error {
+	openers := append([]transport.Opener{cfg.Transport}, cfg.AdditionalTransports...)
+	for i, opener := range openers {
+		if c, ok := opener.(udp.Config); ok {
+			openers[i] = namedKeyFile{c}
+		}
+	}
+	cfg.Transport, cfg.AdditionalTransports = openers[0], openers[1:]
+	return cfg.CheckFiles()
+}
+
+type namedKeyFile struct{ udp.Config }
+
+func (c namedKeyFile) CheckFiles(node transport.LocalNode) error {
+	if err := c.Config.CheckFiles(node); err != nil {
+		return fmt.Errorf("udp.key_file: %w", err)
+	}
+	return nil
 }
 
 // printValues prints one line for each setting, the defaults last.
@@ -89,7 +114,7 @@ type anyHost struct{ discovery.Lookup }
 
 func (anyHost) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
 	if !notation.IsHost(host) {
-		return nil, errors.New("it is no host name and no IP address: write it like seed-1.example.com or 10.0.0.7:7946")
+		return nil, errors.New("it is neither a host name nor an IP address: write it like seed-1.example.com or 10.0.0.7:7946")
 	}
 	if isRemote(host) {
 		return []netip.Addr{netip.MustParseAddr("2001:db8::1")}, nil // stands for any other host, and is never contacted

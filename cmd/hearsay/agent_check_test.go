@@ -43,7 +43,7 @@ func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
 		{"-set seeds=a.invalid", "a seed is on another host, but the agent listens on", 0},
 		{"-set seeds=a.invalid -listen 127.0.0.1:7946", "but without a key the agent reaches only this host", 0},
 		{"-set seeds_file=seeds -strict", "a seed is on another host", 78},
-		{"-strict -check=false", "give -check -strict", 2},
+		{"-strict -check=false", "-strict requires -check", 2},
 		{"-set quic.listen=7947", "write transport: quic", 0},
 		{"-key seeds", "seeds:1: the key is not base64", 78},
 		{"-set seeds_file=bad-seeds", "bad-seeds:2: ", 78},

@@ -38,7 +38,7 @@ func (f agentFiles) checkDistinct() error {
 	case isSameFile(f.kv, f.state):
 		return fmt.Errorf("-kv-file is the state_file of the node, %s: give another file", f.kv)
 	case isSameFile(f.kv, f.changes):
-		return fmt.Errorf("-kv-file is the file of changes, %s: give another file", f.kv)
+		return fmt.Errorf("-kv-file is the changes file, %s: give another file", f.kv)
 	case isSameFile(f.changes, f.state):
 		return fmt.Errorf("agent.changes_file is the state_file of the node, %s: give another file", f.changes)
 	}
@@ -55,19 +55,19 @@ func (f agentFiles) checkPlace(path string) error {
 	case errors.Is(err, fs.ErrNotExist):
 		folder := filepath.Dir(path)
 		if _, err := os.Stat(folder); err != nil && !isSameFile(folder, f.dataDir) {
-			return fmt.Errorf("%w: create the folder", err)
+			return fmt.Errorf("%w: create the directory", err)
 		}
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
-		return fmt.Errorf("%s is no regular file: give the name of a file, which the agent creates", path)
+		return fmt.Errorf("%s is not a regular file: give the name of a file, which the agent creates", path)
 	}
 	return nil
 }
 
 const dataDirRemedy = "give a directory that this user can create or write to"
 
-// checkDataDir returns an error if the data directory is missing and this user cannot create it, or if it is no directory.
+// checkDataDir returns an error if the data directory is missing and this user cannot create it, or if it is not a directory.
 func (f agentFiles) checkDataDir() error {
 	if f.dataDir == "" {
 		return nil
@@ -82,7 +82,7 @@ func (f agentFiles) checkDataDir() error {
 	case err != nil:
 		return fmt.Errorf("data_dir: %w: %s", err, dataDirRemedy)
 	case !info.IsDir():
-		return fmt.Errorf("data_dir: %s is no directory: %s", nearest, dataDirRemedy)
+		return fmt.Errorf("data_dir: %s is not a directory: %s", nearest, dataDirRemedy)
 	case nearest != f.dataDir && isForbidden(nearest):
 		return fmt.Errorf("data_dir: %s is missing, and this user cannot write to %s: %s", f.dataDir, nearest, dataDirRemedy)
 	}

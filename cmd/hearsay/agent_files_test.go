@@ -95,12 +95,12 @@ func TestAgentRefusesFilesThatCannotWork(t *testing.T) {
 			t.Fatal(err)
 		}
 		for flags, want := range map[string]string{
-			"-data-dir file":                         "is no directory",
+			"-data-dir file":                         "is not a directory",
 			"-data-dir file/data":                    "give a directory",
 			"-data-dir d -changes-file d/node.state": "give another file",
 			"-data-dir d -kv -changes-file d/kv.db":  "give another file",
 			"-data-dir d -kv -kv-file d/node.state":  "give another file",
-			"-data-dir d -changes-file missing/file": "create the folder",
+			"-data-dir d -changes-file missing/file": "create the directory",
 		} {
 			for _, check := range []string{"", " -check"} {
 				h.requireFailure(t, exitConfig, want, agentArgs(t, "a", anyPort, strings.Fields(flags+check))...)

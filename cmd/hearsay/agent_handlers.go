@@ -16,8 +16,8 @@ type handlersPart struct {
 }
 
 func (*handlersPart) register(flags agentFlags) {
-	flags.entries("handle", "agent.handlers", "answer the calls of a method with a program, `name=program`, or with a service on this host, name=http://127.0.0.1:port/path (repeatable)")
-	flags.file("schema", "agent.schema", "the `folder` with .proto files: handlers of their rpcs take and give JSON")
+	flags.entries("handle", "agent.handlers", "handle calls to a method with a program (`name=program`) or a local HTTP service (name=http://127.0.0.1:port/path) (repeatable)")
+	flags.file("schema", "agent.schema", "`directory` of .proto files; handlers for their RPCs receive and return JSON")
 }
 
 func (p *handlersPart) prepare(c *agentConfig) (err error) {
@@ -32,8 +32,10 @@ func (p *handlersPart) prepare(c *agentConfig) (err error) {
 			return fmt.Errorf("agent.schema: %w", err)
 		}
 	}
-	p.set, err = handlers.New(s.List, c.directoryOf("agent.handlers"), p.schema)
-	return err
+	if p.set, err = handlers.New(s.List, c.directoryOf("agent.handlers"), p.schema); err != nil {
+		return fmt.Errorf("agent.handlers: %w", err)
+	}
+	return nil
 }
 
 func (p *handlersPart) start(_ context.Context, r *runningAgent) error {

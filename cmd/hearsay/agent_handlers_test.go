@@ -28,8 +28,8 @@ func TestCheckRefusesInvalidHandlers(t *testing.T) {
 			"does not exist":                 {"-handle", "m=./missing a,b"},
 			"does not begin with http://":    {"-handle", "m=https://127.0.0.1"},
 			"could run the handlers":         {"-handle", valid, "-insecure"},
-			"an observer is no member":       {"-handle", valid, "-set", "observer=true", "-join", "127.0.0.1:1"},
-			"agent.schema: open":             {"-schema", "missing"},
+			"an observer is not a member":    {"-handle", valid, "-set", "observer=true", "-join", "127.0.0.1:1"},
+			"-schema: open":                  {"-schema", "missing"},
 			"write chat.v1.Chat/CountOnline": {"-schema", chatSchema, "-handle", "chat.v1.Chat/Count=true"},
 		} {
 			h.requireFailure(t, exitConfig, want, append([]string{"agent", "-check", "-id", "a"}, args...)...)
@@ -59,7 +59,7 @@ func TestAgentsHandleCalls(t *testing.T) {
 	requireAll(t, h.mustRun(t, call("who", "$(exit 1)")...), "a,who,b,$(exit 1)\n")
 	requireAll(t, h.mustRun(t, call("members")...), a.bound)
 	requireAll(t, h.mustRun(t, call("chat.v1.Chat/CountOnline")...), `{"value":2}`)
-	h.requireFailure(t, exitFailure, "the program sh has ended with exit code 3: broken", call("fail")...)
+	h.requireFailure(t, exitFailure, "the program sh failed with exit code 3: broken", call("fail")...)
 
 	answer, err := http.Post(strings.Replace(a.address, "tcp", "http", 1)+"/v1/call", "application/json",
 		strings.NewReader(`{"method":"chat.v1.Chat/CountVisit","json":{"name":"x"},"role":["web"]}`))

@@ -18,7 +18,7 @@ type hooksPart struct {
 }
 
 func (*hooksPart) register(flags agentFlags) {
-	flags.entries("on-event", hooksKey, "run a `program` when members change; 'FILTER: PROGRAM' selects changes and members, such as 'joined,left,role=web: ./reload' (repeatable)")
+	flags.entries("on-event", hooksKey, "run a `program` when members change; add a filter to select changes and members, as in 'joined,left,role=web: ./reload' (repeatable)")
 }
 
 func (p *hooksPart) prepare(c *agentConfig) (err error) {
@@ -33,7 +33,7 @@ func configuredHooks(c *agentConfig) (all []hooks.Hook, _ error) {
 			err = hook.Check()
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s (-on-event), entry %d: %w", hooksKey, i+1, err)
+			return nil, fmt.Errorf("%s: entry %d: %w", hooksKey, i+1, err)
 		}
 		all = append(all, hook)
 	}

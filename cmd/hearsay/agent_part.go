@@ -143,11 +143,26 @@ type agentFlags struct {
 	*pflag.FlagSet
 	// settings override the file, in the order of the command line.
 	settings *[]string
+	names    *settingNames
+}
+
+// shorthand notes that a flag stands for a key. It returns set, extended to record each use for error messages.
+func (f agentFlags) shorthand(name, key string, set func(string) error) func(string) error {
+	f.names.shorthands[key] = "-" + name
+	return func(value string) error {
+		f.names.record(key, "-"+name)
+		return set(value)
+	}
+}
+
+// define defines a flag that stands for a key and takes a value.
+func (f agentFlags) define(name, key, help string, set func(string) error) {
+	f.Func(name, help, f.shorthand(name, key, set))
 }
 
 // setting defines a flag for a setting with one value.
 func (f agentFlags) setting(name, key, help string) {
-	f.Func(name, help, func(value string) error {
+	f.define(name, key, help, func(value string) error {
 		*f.settings = append(*f.settings, key+"="+value)
 		return nil
 	})
@@ -155,7 +170,7 @@ func (f agentFlags) setting(name, key, help string) {
 
 // file defines a flag for the name of a file. Unlike a setting, it is relative to the working directory.
 func (f agentFlags) file(name, key, help string) {
-	f.Func(name, help, func(value string) error {
+	f.define(name, key, help, func(value string) error {
 		if value == "" {
 			return errors.New("the name is empty")
 		}
@@ -169,7 +184,7 @@ func (f agentFlags) file(name, key, help string) {
 func (f agentFlags) entries(name, key, help string) {
 	var entries []string
 	index := 0
-	f.Func(name, help, func(value string) error {
+	f.define(name, key, help, func(value string) error {
 		if entries = append(entries, value); len(entries) == 1 {
 			index, *f.settings = len(*f.settings), append(*f.settings, "")
 		}

@@ -18,7 +18,7 @@ type placementsPart struct {
 }
 
 func (*placementsPart) register(flags agentFlags) {
-	flags.entries("placement", "agent.placements", "own and hold keys in a placement with these `fields`, such as name=jobs,shards=4096,copies=2,weight=100,role=worker (repeatable)")
+	flags.entries("placement", "agent.placements", "take part in the placement described by these `fields`, such as name=jobs,shards=4096,copies=2,weight=100,role=worker (repeatable)")
 }
 
 func (p *placementsPart) prepare(c *agentConfig) error {
@@ -41,7 +41,7 @@ func (p *placementsPart) beforeStart(ctx context.Context, c *agentConfig) error 
 	case <-time.After(keys.StartDelay(cmp.Or(c.node.ProbeInterval, membership.DefaultProbeInterval))):
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("stopped before the node has started: %w", context.Cause(ctx))
+		return fmt.Errorf("stopped before the node started: %w", context.Cause(ctx))
 	}
 }
 

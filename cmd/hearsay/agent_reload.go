@@ -49,7 +49,7 @@ func (l *reloader) reload() (admin.Reloaded, error) {
 		log.Error("configuration not reloaded, nothing has changed", "error", err)
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		report.Findings = append(report.Findings, hearsay.Finding{
-			Kind: "reload_failed", Problem: fmt.Sprintf("the agent has refused its new configuration, and runs with the earlier one: %.200s", first),
+			Kind: "reload_failed", Problem: fmt.Sprintf("the agent rejected its new configuration and is still using the previous one: %.200s", first),
 			Remedy: "correct it, and run \"hearsay reload\"",
 		})
 		err = fmt.Errorf("nothing has changed: %w", err)
@@ -59,7 +59,7 @@ func (l *reloader) reload() (admin.Reloaded, error) {
 			log.Warn("some settings have no effect until the agent restarts", "settings", l.needRestart)
 		}
 		if err = notSaved; err != nil {
-			log.Warn("file of changes not written", "error", err)
+			log.Warn("changes file not written", "error", err)
 		}
 	}
 	if len(l.needRestart) > 0 {
@@ -78,6 +78,9 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 	if err != nil {
 		return result, nil, err
 	}
+	names := l.agent.names
+	names.values = c.settings.Values()
+	defer func() { err = names.reword(err) }()
 	var parts []reloadingPart
 	var steps []func()
 	for _, part := range l.agent.parts() {
@@ -109,7 +112,7 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 // empty. That would be valid, and remove all services and checks.
 func (l *reloader) read() (*agentConfig, error) {
 	if info, err := os.Stat(l.agent.file); err == nil && (!info.Mode().IsRegular() || isBlank(l.agent.file)) {
-		return nil, fmt.Errorf("%s is empty, or no regular file: give the agent a file with settings or a comment", l.agent.file)
+		return nil, fmt.Errorf("%s is empty, or not a regular file: give the agent a file with settings or a comment", l.agent.file)
 	}
 	c, err := l.agent.configuration(l.running.log)
 	if err == nil {

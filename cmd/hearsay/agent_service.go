@@ -23,8 +23,8 @@ type servicePart struct {
 }
 
 func (*servicePart) register(flags agentFlags) {
-	flags.entries("health-check", checksKey, "check the service, `name=target`: a URL, tcp://host:port, a program, or a time to live such as ttl:30s (repeatable)")
-	flags.file("changes-file", "agent.changes_file", "keep services, labels, roles and health that are set at run time in this `file`, which the agent creates (default changes.json in -data-dir)")
+	flags.entries("health-check", checksKey, "add a health check, as `name=target`; the target is a URL, tcp://host:port, a program, or a TTL such as ttl:30s (repeatable)")
+	flags.file("changes-file", "agent.changes_file", "persist run-time changes to services, labels, roles and health in this `file` (default changes.json in -data-dir)")
 }
 
 func (p *servicePart) prepare(c *agentConfig) (err error) {
@@ -33,7 +33,7 @@ func (p *servicePart) prepare(c *agentConfig) (err error) {
 	}
 	path := c.files.changes
 	if path != "" && c.node.Observer {
-		return errors.New("agent.changes_file: an observer publishes nothing: omit the file, or the setting observer")
+		return errors.New("agent.changes_file: an observer publishes nothing: omit the file, or the observer setting")
 	}
 	if err := c.files.checkPlace(path); err != nil {
 		return fmt.Errorf("agent.changes_file: %w", err)
@@ -47,9 +47,13 @@ func (p *servicePart) prepare(c *agentConfig) (err error) {
 
 func checksOf(c *agentConfig) ([]checks.Check, error) {
 	if len(c.agent.Service.Checks) > 0 && c.node.Observer {
-		return nil, errors.New(checksKey + ": an observer has no health: omit the checks, or the setting observer")
+		return nil, errors.New(checksKey + ": an observer has no health: omit the checks, or the observer setting")
 	}
-	return checks.Prepare(c.agent.Service.Checks, c.directoryOf(checksKey))
+	prepared, err := checks.Prepare(c.agent.Service.Checks, c.directoryOf(checksKey))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", checksKey, err)
+	}
+	return prepared, nil
 }
 
 func (p *servicePart) start(_ context.Context, r *runningAgent) error {

@@ -94,7 +94,7 @@ func TestAgentReloadsAndKeepsChanges(t *testing.T) {
 			a.signal(syscall.SIGHUP)
 			a.await(t, "not reloaded.*"+cause)
 			h.requireFailure(t, exitFailure, cause, "reload")
-			requireAll(t, h.mustRun(t, "status"), "refused its new configuration")
+			requireAll(t, h.mustRun(t, "status"), "rejected its new configuration")
 			requireAll(t, h.mustRun(t, "state", "get"), "x=2", "y=2")
 		}
 

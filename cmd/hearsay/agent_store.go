@@ -20,14 +20,14 @@ type storePart struct {
 }
 
 func (s *storePart) register(flags agentFlags) {
-	flags.BoolVar(&s.isOn, "kv", false, "keep cluster state: values and counters that any member writes")
-	flags.Func("kv-file", "with -kv: also keep the cluster state in this `file`, which the agent creates (default kv.db in -data-dir)", func(name string) error {
+	flags.BoolVar(&s.isOn, "kv", false, "replicate cluster state: values and counters that any member can write")
+	flags.Func("kv-file", "with -kv, persist the cluster state in this `file` (default kv.db in -data-dir)", func(name string) error {
 		if s.config.File = name; name == "" { // a variable that is not set must not turn the file off
 			return errors.New("the name is empty")
 		}
 		return nil
 	})
-	flags.Func("kv-memory", "with -kv: refuse writes when the cluster state has this `size` in memory (default 256MiB)", func(text string) error {
+	flags.Func("kv-memory", "with -kv, reject writes once the cluster state reaches this `size` in memory (default 256MiB)", func(text string) error {
 		size, err := notation.Bytes(text)
 		if s.config.Memory = int(min(size, math.MaxInt)); err == nil && (size <= 0 || s.config.Validate() != nil) {
 			err = errors.New("give at least 64KiB")
@@ -38,14 +38,14 @@ func (s *storePart) register(flags agentFlags) {
 
 func (s *storePart) checkFlags() error {
 	if !s.isOn && (s.config.File != "" || s.config.Memory != 0) {
-		return usagef("-kv-file and -kv-memory are for cluster state: give -kv, too")
+		return usagef("-kv-file and -kv-memory require -kv")
 	}
 	return nil
 }
 
 func (s *storePart) prepare(c *agentConfig) error {
 	if s.isOn && c.node.Observer {
-		return errors.New("-kv: an observer is no member, and keeps no cluster state: omit -kv, or the setting observer")
+		return errors.New("-kv: an observer cannot replicate cluster state: omit -kv, or the observer setting")
 	}
 	return nil
 }

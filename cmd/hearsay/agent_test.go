@@ -130,7 +130,7 @@ func TestCommandsOperateClusterOfAgents(t *testing.T) {
 		first.signal(syscall.SIGHUP)
 		first.await(t, "configuration reloaded")
 		first.signal(syscall.SIGTERM)
-		watched.await(t, `the node has ended: hearsay: the node has left`)
+		watched.await(t, `the node has stopped: the node has left`)
 		first.requireEnd(t, exitDone)
 		if code, _, errs := h.invoke(t, "status"); code != exitFailure || !strings.Contains(errs, "no agent is running here") {
 			t.Errorf("without an agent: %d, %s", code, errs)
@@ -171,7 +171,7 @@ func TestSecondAgentWithOneNodeIDExitsWithCode3(t *testing.T) {
 		first.await(t, "agent joined")
 		second := h.startAgent(t, "x", "-set", "seeds="+seed.bound)
 		second.requireEnd(t, exitSuperseded)
-		requireAll(t, second.errs.String(), "hearsay agent: hearsay: another process uses this node ID: it answers at "+first.bound)
+		requireAll(t, second.errs.String(), "hearsay agent: another process uses this node ID: it answers at "+first.bound)
 		requireAll(t, h.mustRun(t, "status", "-admin", first.address), "x of cluster test", "joined", "2 up")
 
 		third := h.startAgent(t, "x", "-set", "seeds="+seed.bound, "-set", "takeover=true")

@@ -52,18 +52,18 @@ func callCommand(h host) *cobra.Command {
 	c := call{nodeFlags: nodeFlags{host: h}}
 	c.command = &cobra.Command{
 		Use:   "call [METHOD] [REQUEST|-]",
-		Short: "Call a method of the members, or list the methods",
-		Long: `call makes a node call a method of all members that handle it, and prints one line for each
-answer. The exit code is 1 if an answer is an error. Members without the method, such as plain
-agents, are no error unless -member names them. Without METHOD, call lists the methods.
+		Short: "Call a method on members, or list the available methods",
+		Long: `Calls METHOD on every member that handles it and prints one line per response. The exit code is
+1 if any call fails. Members that do not handle the method are skipped, which is an error only
+if you name them with -member. Without METHOD, the command lists the available methods.
 
--role, -label and -zone choose the receivers. If no live member matches, nobody is called, and the
-exit code is 1.
+Use -role, -label and -zone to select members. If no live member matches, no call is made and
+the exit code is 1.
 
-The request is JSON in the mapping of protobuf. "-" reads it from standard input, and the default
-is an empty message. The members supply the schemas. If the request does not fit one of them, no
-member is called. A method without a schema receives the text as it is, and -raw prints its
-response as it is.`,
+REQUEST is a message in protobuf's JSON mapping, or "-" to read it from standard input. It
+defaults to an empty message. The request is validated against each member's schema first; if
+any rejects it, no member is called. A method without a schema receives the request verbatim,
+and -raw prints its response verbatim.`,
 		Example: `  hearsay call
   hearsay call app.v1.Cache/Drop '{"name":"x"}'
   hearsay call config/reload -member n2 -member n3 -timeout 1m
@@ -75,11 +75,11 @@ response as it is.`,
 	}
 	flags := c.command.Flags()
 	c.register(flags)
-	flags.StringArrayVar(&c.members, "member", nil, "call only the member with this `ID`; can be repeated")
+	flags.StringArrayVar(&c.members, "member", nil, "call only the member with this `ID` (repeatable)")
 	filterFlags(flags, &c.filter, callFilterKeys...)
-	flags.BoolVar(&c.isRaw, "raw", false, "print only the responses, without members and quotes; errors go to standard error")
-	flags.BoolVar(&c.isList, "list", false, "call nothing: list the methods, or show the request and the response of METHOD")
-	flags.BoolVar(&c.asJSON, "json", false, "print a JSON array of objects: member, and response, bytes (base64) with text if they are UTF-8, or failure, error and not_called; for a list, the answer of /v1/methods")
+	flags.BoolVar(&c.isRaw, "raw", false, "print only the responses, without member IDs or quotes; errors go to standard error")
+	flags.BoolVar(&c.isList, "list", false, "list the methods, or show the request and response types of METHOD, without calling it")
+	flags.BoolVar(&c.asJSON, "json", false, "print a JSON array with one object per member: member, plus either response, or bytes (base64) and text (if UTF-8), or failure, error and not_called; when listing, print the response of /v1/methods")
 	_ = c.command.RegisterFlagCompletionFunc("member", c.completeMember) // fails only for an unknown flag
 	return c.command
 }
@@ -103,7 +103,7 @@ func (c *call) run(ctx context.Context, operands []string) (err error) {
 	c.node.OnFreshness = noteStaleness(c.command.ErrOrStderr())
 	if len(operands) > 1 {
 		if c.input, c.isPiped = operands[1], operands[1] == "-"; c.isPiped {
-			if c.input, err = readInput(ctx, c.command.InOrStdin(), fmt.Sprint("a call at most ", hearsay.MaxCallBytes)); err != nil {
+			if c.input, err = readInput(ctx, c.command.InOrStdin(), fmt.Sprint("a call is limited to ", hearsay.MaxCallBytes)); err != nil {
 				return err
 			}
 		}
@@ -374,7 +374,7 @@ func (c *call) encode(methods []admin.Method) (map[string][]string, error) {
 		}
 		switch {
 		case err == nil && len(request) > hearsay.MaxCallBytes:
-			return nil, fmt.Errorf("the request has %d bytes, and a call at most %d", len(request), hearsay.MaxCallBytes)
+			return nil, fmt.Errorf("the request has %d bytes, and a call is limited to %d", len(request), hearsay.MaxCallBytes)
 		case err == nil:
 			receivers[string(request)], fitting = append(receivers[string(request)], m.Members...), append(fitting, m.Members...)
 		case unfit == nil:
@@ -390,9 +390,9 @@ func (c *call) encode(methods []admin.Method) (map[string][]string, error) {
 			someWords(unfit.Members), cause, c.again(fitting, c.method, c.input))
 	}
 	if corrected, ok := request.correct(c.input); ok && len(corrected) < maxShownRequest {
-		return nil, usagef("the request is no %v: %s; did you mean this?\n  %s", request, cause, c.again(c.members, c.method, corrected))
+		return nil, usagef("the request is not a valid %v: %s; did you mean this?\n  %s", request, cause, c.again(c.members, c.method, corrected))
 	}
-	return nil, usagef("the request is no %v: %s; put your values into this one:\n  %s", request, cause, c.again(c.members, c.method, request.example()))
+	return nil, usagef("the request is not a valid %v: %s; use this template:\n  %s", request, cause, c.again(c.members, c.method, request.example()))
 }
 
 // maxShownRequest is the length up to which an error repeats a request.
@@ -435,7 +435,7 @@ func decodeAnswer(a admin.Answer, response message) answer {
 	default:
 		var err error
 		if decoded.Response, err = response.typed.Decode(a.Response); err != nil {
-			decoded.Failure, decoded.Error = admin.FailureInvalid, fmt.Sprintf("the handler has run, but its response is no %v: %v", response, err)
+			decoded.Failure, decoded.Error = admin.FailureInvalid, fmt.Sprintf("the handler has run, but its response is not a valid %v: %v", response, err)
 		}
 	}
 	return decoded

@@ -88,14 +88,14 @@ func TestCall(t *testing.T) {
 		{"plain bytes and JSON", []string{"mixed", `"x"`}, 1, "", "some members take plain bytes"},
 		{"schema of each member", []string{"changed"}, 0, "b  " + strings.Replace(endpoint, "udp", "", 1) + "\nc  \"\"\n", ""},
 		{"timeout", []string{"hang", "-timeout", "1s"}, 1, "b  \"\"\nc  error: the member has not answered in time; the handler may have run\n", ""},
-		{"too large", []string{"plain", strings.Repeat("x", gossip.MaxCallBytes+1)}, 1, "", "a call at most 262144"},
+		{"too large", []string{"plain", strings.Repeat("x", gossip.MaxCallBytes+1)}, 1, "", "a call is limited to 262144"},
 		{"fields", []string{"-list", "text"}, 0, "METHOD  REQUEST                         RESPONSE                        MEMBERS\n" +
 			`text    google.protobuf.StringValue ""  google.protobuf.StringValue ""  b c` + "\n", ""},
 		{"list of none", []string{"-member", "a"}, 0, "these members handle no method\n", ""},
 		{"raw bytes", []string{"plain", "a\xff", "-raw"}, 0, "a\xff", ""},
 		{"raw JSON", []string{"text", `"x"`, "-raw"}, 1, `"x"` + "\n", "c  error: a"},
 		{"text in JSON", []string{"plain", "x", "-json"}, 0, "[\n  {\n    \"member\": \"b\",\n    \"bytes\": \"eA==\",\n    \"text\": \"x\"\n  }\n]\n", ""},
-		{"only spaces", []string{"text", " "}, 2, "", "it has only spaces"},
+		{"only spaces", []string{"text", " "}, 2, "", "it contains only white space"},
 		{"filter", []string{"plain", "x", "-zone", "eu"}, 0, `b  "x"` + "\n", "not called: a c"},
 		{"filter without match", []string{"plain", "-role", "db"}, 1, "", `no live member has role "db", so nobody was called`},
 		{"remedy with filter", []string{"plian", "-zone", "eu"}, 1, "", "hearsay call -zone eu plain"},
@@ -165,8 +165,8 @@ func TestRemediesOfCallWork(t *testing.T) {
 			{[]string{"unheard-of"}, "to list the methods", "METHOD"},
 			{[]string{"plain", "-member", "c", "--", "-it's"}, "plain is handled by b, not by c", `b  "-it's"`},
 			{[]string{"net/echo", `{"prot": 7}`}, `unknown field "prot"`, `"port":7`},
-			{[]string{"net/echo", `{"colour":7}`}, "put your values into this one", `"port":0`},
-			{[]string{"text", "it's", "-member", "b"}, "the request is no google.protobuf.StringValue", `b  "it's"`},
+			{[]string{"net/echo", `{"colour":7}`}, "use this template", `"port":0`},
+			{[]string{"text", "it's", "-member", "b"}, "the request is not a valid google.protobuf.StringValue", `b  "it's"`},
 			{[]string{"changed", `{"port":7}`}, "does not fit that of c", `"port":7`},
 		} {
 			c.echoes.Store(0)

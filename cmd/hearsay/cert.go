@@ -16,10 +16,10 @@ import (
 func certCommand() *cobra.Command {
 	return newParent(&cobra.Command{
 		Use:   "cert COMMAND",
-		Short: "Create certificates for mutual TLS (mTLS), for development",
-		Long: `cert creates certificates for QUIC, which authenticates nodes with mutual TLS (mTLS).
-The certificate of a node contains its node ID and the name of the cluster. Copy its two
-files and ca.pem to the node. Never copy ca.key: with it, anyone can add nodes to the
+		Short: "Create development certificates for mutual TLS (mTLS)",
+		Long: `Creates certificates for the QUIC transport, which authenticates nodes with mutual TLS. A node's
+certificate contains its node ID and the cluster name. Each node needs its own certificate and
+private key, plus ca.pem. Never distribute ca.key: anyone who has it can add nodes to the
 cluster.`,
 		Example: `  hearsay cert ca -cluster prod -dir certs
   hearsay cert node -cluster prod -id n1 -id n2 -dir certs`,
@@ -34,10 +34,10 @@ type certFlags struct {
 }
 
 func (c *certFlags) register(flags *pflag.FlagSet, validity time.Duration) {
-	flags.StringVar(&c.cluster, "cluster", "", "the `name` of the cluster, as in the configuration of its nodes (required)")
-	flags.StringVar(&c.dir, "dir", ".", "the `directory` of the files; created if it is missing")
-	durationVar(flags, &c.validity, "validity", validity, "the validity of the certificate, such as 24h")
-	flags.BoolVar(&c.force, "force", false, "replace files that exist; they keep their owner and mode")
+	flags.StringVar(&c.cluster, "cluster", "", "cluster `name`, as configured on the nodes (required)")
+	flags.StringVar(&c.dir, "dir", ".", "`directory` for certificates and keys; created if necessary")
+	durationVar(flags, &c.validity, "validity", validity, "how long the certificate is valid, such as 24h")
+	flags.BoolVar(&c.force, "force", false, "overwrite existing files, preserving their owner and mode")
 }
 
 func (c *certFlags) check() error {
@@ -54,8 +54,8 @@ func certCACommand() *cobra.Command {
 	var f certFlags
 	c := &cobra.Command{
 		Use:     "ca",
-		Short:   "1. Create the authority of a cluster, once",
-		Long:    "ca creates the certificate authority that signs the certificates of all nodes.",
+		Short:   "1. Create the cluster's CA",
+		Long:    "Creates the CA that signs the node certificates. Run it once per cluster.",
 		Example: "  hearsay cert ca -cluster prod -dir certs",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := f.check(); err != nil {
@@ -63,11 +63,11 @@ func certCACommand() *cobra.Command {
 			}
 			ca, err := devca.New(f.cluster, devca.Options{Validity: f.validity})
 			if err != nil {
-				return err
+				return fmt.Errorf("-cluster: %w", err)
 			}
 			err = write(c, ca.Pair, f)
 			if errors.Is(err, devca.ErrExists) {
-				return fmt.Errorf("%w, and destroys the key of the present authority: to change the authority of a running cluster, give another -dir", err)
+				return fmt.Errorf("%w, and destroys the key of the current CA: to change the CA of a running cluster, give another -dir", err)
 			}
 			if err != nil {
 				return err
@@ -86,13 +86,13 @@ func certNodeCommand() *cobra.Command {
 	var ids []string
 	c := &cobra.Command{
 		Use:     "node",
-		Short:   "2. Create the certificate of each node",
-		Long:    "node creates certificates for nodes, signed by the authority in the same folder.",
+		Short:   "2. Create a certificate for each node",
+		Long:    "Creates node certificates, signed by the CA in the same directory.",
 		Example: "  hearsay cert node -cluster prod -id n1 -id n2 -dir certs",
 		RunE:    func(c *cobra.Command, _ []string) error { return issue(c, f, ids) },
 	}
 	f.register(c.Flags(), devca.DefaultNodeValidity)
-	c.Flags().StringArrayVar(&ids, "id", nil, "a `node ID`, as in the configuration of the node (required, repeatable)")
+	c.Flags().StringArrayVar(&ids, "id", nil, "node `ID`, as configured on the node (required, repeatable)")
 	return c
 }
 
@@ -106,22 +106,22 @@ func issue(c *cobra.Command, f certFlags, ids []string) error {
 	}
 	ca, err := devca.Read(f.cluster, f.dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w; create the authority first: hearsay cert ca -cluster %q -dir %q", err, f.cluster, f.dir)
+		return fmt.Errorf("%w; create the CA first: hearsay cert ca -cluster %q -dir %q", err, f.cluster, f.dir)
 	}
 	if err != nil {
 		return err
 	}
 	end := ca.Pair.Certificate.NotAfter
 	if time.Now().After(end) {
-		return fmt.Errorf("the authority in %s has expired at %s: create a new one with \"hearsay cert ca\" in another -dir", f.dir, end.Format(time.RFC3339))
+		return fmt.Errorf("the CA in %s has expired at %s: create a new one with \"hearsay cert ca\" in another -dir", f.dir, end.Format(time.RFC3339))
 	}
 	if time.Until(end) < f.validity {
-		fmt.Fprintf(c.OutOrStdout(), "the authority expires at %s, and no certificate is valid for longer\n", end.Format(time.RFC3339))
+		fmt.Fprintf(c.OutOrStdout(), "the CA expires at %s, and no certificate is valid for longer\n", end.Format(time.RFC3339))
 	}
 	for _, id := range ids {
 		node, err := ca.Issue(id, devca.Options{Validity: f.validity})
 		if err != nil {
-			return err
+			return fmt.Errorf("-id: %w", err)
 		}
 		if err := write(c, node, f); err != nil {
 			return err

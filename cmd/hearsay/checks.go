@@ -15,9 +15,9 @@ func checksCommand(h host) *cobra.Command {
 	var asJSON bool
 	c := nodeCommand(h, &cobra.Command{
 		Use:   "checks",
-		Short: "List the health checks of an agent",
-		Long: `checks prints the state and the last output of each health check of an agent. A check is
-pending until its first result, and then passing or failing.`,
+		Short: "List an agent's health checks",
+		Long: `Prints the state and latest output of each health check. A check is pending until its first
+result, and either passing or failing after that.`,
 		Example: "  hearsay checks",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		all, err := node.Checks(ctx)
@@ -42,15 +42,15 @@ func renewCommand(h host) *cobra.Command {
 	var output string
 	c := nodeCommand(h, &cobra.Command{
 		Use:   "renew CHECK",
-		Short: "Let a health check pass for its time to live",
-		Long: `renew tells an agent that its service works. CHECK is the name of a check with a time to live,
-such as that of "hearsay agent -health-check job=ttl:30s". The check fails, and the member
-becomes unhealthy, if it is not renewed within that time. renew prints nothing.`,
+		Short: "Renew a TTL health check",
+		Long: `Tells the agent that its service is working. CHECK names a time-to-live (TTL) check, such as the
+one defined by "hearsay agent -health-check job=ttl:30s". If the check is not renewed within its
+TTL, it fails and the member becomes unhealthy. The command prints nothing on success.`,
 		Example: "  hearsay renew job\n  hearsay renew job -fail -output overloaded",
 	}, func(ctx context.Context, node *admin.Client, _ io.Writer, operands []string) error {
 		return node.Renew(ctx, operands[0], isFailing, output)
 	})
-	c.Flags().BoolVar(&isFailing, "fail", false, "let the check fail at once")
-	c.Flags().StringVar(&output, "output", "", "the `text` to show as the output of the check")
+	c.Flags().BoolVar(&isFailing, "fail", false, "mark the check as failing immediately")
+	c.Flags().StringVar(&output, "output", "", "`text` to show as the check's output")
 	return c
 }

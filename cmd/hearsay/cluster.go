@@ -28,6 +28,7 @@ import (
 // as an observer, with the configuration file of a node, or uses the admin API
 // of a running node.
 type clusterFlags struct {
+	names             settingNames
 	host              host
 	file, id          string
 	certFile, keyFile string
@@ -40,16 +41,15 @@ type clusterFlags struct {
 
 const clusterHelp = `
 
-With -admin, the command reads the view of a running node through its admin API. This is
-the default. The flags for observers then have no effect.
+By default, the command reads a running node's view through its admin API (-admin), and the
+observer flags are ignored.
 
-With -config, the command joins the cluster as an observer. No node needs an admin API.
-FILE is the configuration file of any node of the cluster. That node may be running: the
-observer has its own node ID and port, and does not use the node's files. Members
-neither list nor probe the observer. It contacts the seeds in FILE and the node itself.
-HEARSAY_ variables override FILE, as they do for a node.
+With -config, the command joins the cluster as an observer instead, so no admin API is needed.
+Pass the configuration file of any node, even a running one: the observer uses its own node ID
+and port, and leaves the node's data untouched. It contacts that node and its seeds. Members
+neither list nor probe an observer. HEARSAY_ environment variables override the file as usual.
 
-With QUIC, an observer needs its own certificate. Create one with the cluster's authority:
+Over QUIC, an observer needs its own certificate, signed by the cluster's CA:
 
   hearsay cert node -cluster NAME -id ops -dir DIR
   hearsay members -config FILE -id ops -cert DIR/ops.pem -key DIR/ops.key
@@ -58,13 +58,13 @@ Observers that run at the same time need different certificates.`
 
 // register adds the flags. The field timeout has the default of -timeout.
 func (c *clusterFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&c.file, "config", "", "the configuration `file` of a node: join as an observer")
+	flags.StringVar(&c.file, "config", "", "join as an observer, using a node's configuration `file`")
 	flags.StringVar(&c.admin, "admin", "", adminHelp)
-	flags.StringVar(&c.id, "id", "", "the unique `node ID` of the observer; with QUIC, that of its certificate (default observer- and random digits)")
-	flags.StringVar(&c.certFile, "cert", "", "with QUIC, the `file` of the observer's certificate, PEM (default quic.cert_file, with -id for {node_id})")
-	flags.StringVar(&c.keyFile, "key", "", "with QUIC, the `file` of its private key, PEM (default quic.key_file, with -id for {node_id})")
-	flags.Func("seed", "a further seed for the observer, `host` or host:port (repeatable)", addSeeds(&c.seeds))
-	durationVar(flags, &c.timeout, "timeout", cmp.Or(c.timeout, defaultTimeout), "the maximum `time` to wait for the cluster")
+	flags.StringVar(&c.id, "id", "", "unique node `ID` of the observer; over QUIC it must match the certificate (default: observer- and a random suffix)")
+	flags.StringVar(&c.certFile, "cert", "", "PEM `file` with the observer's QUIC certificate (default quic.cert_file, with -id as {node_id})")
+	flags.StringVar(&c.keyFile, "key", "", "PEM `file` with the observer's QUIC private key (default quic.key_file, with -id as {node_id})")
+	flags.Func("seed", "additional seed for the observer, as `host` or host:port (repeatable)", addSeeds(&c.seeds))
+	durationVar(flags, &c.timeout, "timeout", cmp.Or(c.timeout, defaultTimeout), "maximum `time` to wait for the cluster")
 }
 
 // check checks the flags, and sets the default of -admin.
@@ -103,7 +103,24 @@ func (c *clusterFlags) configuration(environ []string) (hearsay.Config, error) {
 	if len(s.Node.Seeds) == 0 && s.SeedsFile == "" {
 		return hearsay.Config{}, usagef("%s has no seeds, and its node has no fixed port: give -seed host:port", c.file)
 	}
-	return s.Config()
+	c.recordFlags()
+	c.names.values = s.Values()
+	cfg, err := s.Config()
+	return cfg, c.names.reword(err)
+}
+
+// recordFlags notes which settings the observer's flags override.
+func (c *clusterFlags) recordFlags() {
+	c.names.record("node_id", "-id")
+	if len(c.seeds) > 0 {
+		c.names.record("seeds", "-seed")
+	}
+	if c.certFile != "" {
+		c.names.record("quic.cert_file", "-cert")
+	}
+	if c.keyFile != "" {
+		c.names.record("quic.key_file", "-key")
+	}
 }
 
 // makeObserver changes the settings of a node to the settings of an observer
@@ -188,9 +205,10 @@ func (c *clusterFlags) join(ctx context.Context) (*hearsay.Node, error) {
 		return nil, err
 	}
 	node, err := c.host.start(ctx, cfg)
+	err = c.names.reword(err)
 	if _, ok := errors.AsType[*quic.CertificateError](err); ok {
 		return nil, fmt.Errorf("%w\nan observer needs its own certificate: run hearsay cert node -cluster %q -id %q "+
-			"where the authority's key is, and then give -id %s; give -cert and -key too if quic.cert_file does not contain {node_id}",
+			"on the host with the CA key, and then give -id %s; give -cert and -key too if quic.cert_file does not contain {node_id}",
 			err, cfg.Cluster, cfg.NodeID, cfg.NodeID)
 	}
 	if err != nil {
@@ -217,9 +235,9 @@ func joinHints(s transport.Stats) string {
 	}
 	dropped := func(cause transport.DropCause) bool { return s.Dropped[cause] > 0 }
 	add(dropped(transport.DropWrongCluster), "a node of another cluster answers")
-	add(dropped(transport.DropUnauthenticated), "the answers are encrypted with another key, or the certificate is wrong")
-	add(dropped(transport.DropVersion), "the answers have another protocol version")
-	add(dropped(transport.DropFiltered), "the settings allow and deny exclude the answers")
+	add(dropped(transport.DropUnauthenticated), "the responses are encrypted with a different key, or the certificate is wrong")
+	add(dropped(transport.DropVersion), "the responses use a different protocol version")
+	add(dropped(transport.DropFiltered), "the allow and deny settings block the responses")
 	add(s.HandshakesFailed > 0, fmt.Sprintf("%d handshakes have failed: no node is running there, or a certificate is wrong", s.HandshakesFailed))
 	add(s.Notices > 0 && s.HandshakesFailed == 0, "the port is closed")
 	if len(hints) == 0 {

@@ -145,8 +145,8 @@ func TestJoinHints(t *testing.T) {
 	for want, stats := range map[string]transport.Stats{
 		"the same keys and cluster name": {},
 		"another cluster":                drop(transport.DropWrongCluster),
-		"with another key":               drop(transport.DropUnauthenticated),
-		"another protocol version":       drop(transport.DropVersion),
+		"with a different key":           drop(transport.DropUnauthenticated),
+		"different protocol version":     drop(transport.DropVersion),
 		"allow and deny":                 drop(transport.DropFiltered),
 		"2 handshakes have failed":       {HandshakesFailed: 2, Notices: 2},
 		"the port is closed":             {Notices: 1},

@@ -12,10 +12,10 @@ func rootCommand(h host) *cobra.Command {
 	root := newParent(&cobra.Command{
 		Use:   "hearsay COMMAND",
 		Short: "Run and operate nodes of a hearsay cluster",
-		Long: `hearsay runs and operates nodes of a cluster that needs no server. The node of an agent is a
-member of the cluster, like a node within a program.
+		Long: `hearsay runs and operates the nodes of a gossip cluster. Standalone agents and nodes embedded in
+Go programs can be members of the same cluster.
 
-"hearsay help COMMAND" describes a command.`,
+Run "hearsay help COMMAND" for details of a command.`,
 		Example: `  # Start a node on this host.
   hearsay agent
   # Join the cluster of another host.
@@ -67,15 +67,15 @@ func newParent(parent *cobra.Command, commands ...*cobra.Command) *cobra.Command
 
 // unknownCommand returns the error for a name that is no subcommand of c.
 func unknownCommand(c *cobra.Command, name string) error {
-	return usagef("unknown command %q%s; see \"%s -help\"", name, didYouMean(c.SuggestionsFor(name)), c.CommandPath())
+	return usagef("unknown command %q%s; see \"%s -help\"", name, didYouMean(suggestCommands(c, name)), c.CommandPath())
 }
 
 // helpCommand replaces cobra's own one, which succeeds for an unknown command.
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "help [COMMAND]...",
-		Short:   "Describe a command",
-		Long:    "help prints the help of a command, like the flag -help.",
+		Short:   "Show help for a command",
+		Long:    "Prints the help for a command, like the -help flag.",
 		Example: "  hearsay help agent\n  hearsay help state set",
 		RunE: func(c *cobra.Command, names []string) error {
 			described, unknown, _ := c.Root().Find(names)

@@ -5,8 +5,8 @@ import "github.com/spf13/cobra"
 func completionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion bash|zsh|fish",
-		Short: "Print the completion script of a shell",
-		Long:  "completion prints a script that makes a shell complete the commands and flags of hearsay.",
+		Short: "Print a shell completion script",
+		Long:  "Prints a script that enables tab completion of hearsay's commands and flags.",
 		Example: `  source <(hearsay completion bash)
   hearsay completion zsh > "${fpath[1]}/_hearsay"
   hearsay completion fish > ~/.config/fish/completions/hearsay.fish`,

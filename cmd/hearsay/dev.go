@@ -55,20 +55,20 @@ func devCommand(h host) *cobra.Command {
 	d := dev{host: h}
 	c := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a cluster in this process, with the live page",
-		Long: `dev starts several nodes in one process, and serves the live page until interrupted. It needs
-no file. In the page, you can kill nodes and start them again. The nodes use only this host.
+		Short: "Run a local demo cluster with the web UI",
+		Long: `Starts several nodes in one process and serves the web UI until interrupted. You can kill and
+restart nodes from the UI. No configuration is needed, and all traffic stays on this host.
 
-With -transport udp, an agent on this host can join the cluster:
+With -transport udp, a local agent can join the cluster:
 
   hearsay agent -listen 127.0.0.1:0 -join ADDRESS
 
-Through this agent, you can call a method of the nodes, and watch the call in the page:
+You can then call a method through that agent and follow the call in the UI:
 
   hearsay call dev/wait '"5s"'
 
-With -simulator, the cluster runs in the page and in virtual time. There you can also split
-the network. "make sim-page" in the repository of hearsay writes the files.`,
+With -simulator, the cluster runs inside the browser in virtual time, and you can also partition
+the network. Build the simulator's files with "make sim-page" in the hearsay repository.`,
 		Example: `  hearsay dev
   hearsay dev -nodes 30 -transport quic`,
 		RunE: func(c *cobra.Command, _ []string) error { return d.run(c.Context(), c.OutOrStdout(), c.ErrOrStderr()) },
@@ -78,11 +78,11 @@ the network. "make sim-page" in the repository of hearsay writes the files.`,
 }
 
 func (d *dev) register(flags *pflag.FlagSet) {
-	flags.IntVar(&d.nodes, "nodes", 8, "the `number` of nodes")
-	flags.IntVar(&d.shards, "shards", 256, "the `number` of shards that the nodes distribute, or 0")
-	flags.StringVar(&d.transport, "transport", udp.NetworkName, "the transport: udp, quic or memory")
-	flags.StringVar(&d.address, "web", pageAddress, "the loopback `address` of the page")
-	flags.StringVar(&d.simulator, "simulator", "", "simulate the cluster with the files in this `folder`, such as dist/simulator")
+	flags.IntVar(&d.nodes, "nodes", 8, "`number` of nodes")
+	flags.IntVar(&d.shards, "shards", 256, "`number` of shards to distribute among the nodes; 0 for none")
+	flags.StringVar(&d.transport, "transport", udp.NetworkName, "`name` of the transport: udp, quic or memory")
+	flags.StringVar(&d.address, "web", pageAddress, "loopback `address` of the web UI")
+	flags.StringVar(&d.simulator, "simulator", "", "serve the browser simulator from this `directory`, such as dist/simulator")
 }
 
 // run starts the nodes, and serves them until ctx ends.
@@ -119,7 +119,7 @@ func (d *dev) run(ctx context.Context, stdout, stderr io.Writer) error {
 			return err
 		}
 	}
-	fmt.Fprintf(stdout, "%d nodes over %s, the first one at %v\nlive page: %s\n", d.nodes, d.transport, cluster.nodes[0].LocalAddr(), pageURL(listener))
+	fmt.Fprintf(stdout, "%d nodes over %s, the first one at %v\nweb UI: %s\n", d.nodes, d.transport, cluster.nodes[0].LocalAddr(), pageURL(listener))
 	return admin.Serve(ctx, listener, livepage.Handler(cluster.sample, func(action string) error { return cluster.act(ctx, action) }))
 }
 

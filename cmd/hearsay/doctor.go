@@ -22,12 +22,16 @@ func doctorCommand(h host) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "doctor",
-		Short: "Ask all members what is wrong, and print what helps",
-		Long: `doctor asks all members for their problems, and compares their settings, versions, keys and
-clocks. It prints each problem with the nodes that have it, and the remedy. It changes nothing.` + clusterHelp + `
+		Short: "Diagnose cluster problems and suggest remedies",
+		Long: `Collects findings from all members and compares their settings, versions, keys and clocks. Each
+problem is printed with the affected nodes and a remedy. The command is read-only.` + clusterHelp + `
 
-Exit codes: 0, nothing is wrong; 4, there is a problem; 5, the node at -admin is in no
-cluster; 1, another failure; 2, the command line is invalid.`,
+Exit codes:
+  0  No problems found.
+  1  Any other failure.
+  2  Invalid command line.
+  4  At least one problem found.
+  5  The node at -admin is not in a cluster.`,
 		Example: "  hearsay doctor\n  hearsay doctor -config node.yaml -json",
 		RunE: func(c *cobra.Command, _ []string) error {
 			d, err := f.diagnose(c.Context())
@@ -61,7 +65,7 @@ func (c *clusterFlags) diagnose(ctx context.Context) (hearsay.Diagnosis, error) 
 	case err != nil && c.admin != "" && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return d, fmt.Errorf("%w\nthe process may be paused: check it with ps, or run hearsay doctor on another host", err)
 	case errors.Is(err, admin.ErrUnreachable):
-		return d, fmt.Errorf("%w\nif the agent has ended, its log has the reason; hearsay doctor -config FILE needs no agent", withRemedy(c.admin, err))
+		return d, fmt.Errorf("%w\nif the agent has stopped, its log has the reason; hearsay doctor -config FILE needs no agent", withRemedy(c.admin, err))
 	}
 	return d, withRemedy(c.admin, err)
 }

@@ -142,7 +142,7 @@ func TestDoctorNamesSeedsThatNeverAnswered(t *testing.T) {
 		w.start(3, w.udp(3), func(c *gossip.Config) { c.Seeds, c.StartAloneAfter = []string{"10.0.0.11:7946"}, 10*time.Second })
 		for range 10 {
 			w.pass(time.Minute)
-			w.want("alone[n3]", "no seed has answered at 10.0.0.11:7946; start the seeds, or correct the setting seeds", 3)
+			w.want("alone[n3]", "no seed has answered at 10.0.0.11:7946; start the seeds, or correct the seeds setting", 3)
 		}
 		w.host.mustRun(w.T, "join", "-admin", w.admins[3], "10.0.0.1")
 		w.want("", "", 1, 3)
@@ -187,7 +187,7 @@ func TestDoctorNamesCredentialsThatAreUsedTooEarly(t *testing.T) {
 		w.pass(30 * time.Second)
 		for range 10 {
 			w.pass(17 * time.Second)
-			w.want("peer_refused[n4]", "n4: its messages are refused: it has another key", 1, 2)
+			w.want("peer_refused[n4]", "n4: its messages are refused: it uses a different key", 1, 2)
 			w.want("cut_off[n4] view_not_current[n4]", "n4 encrypts with the key", 4)
 		}
 	})

@@ -14,6 +14,9 @@ type durationValue time.Duration
 func durationVar(flags *pflag.FlagSet, d *time.Duration, name string, value time.Duration, usage string) {
 	*d = value
 	flags.Var((*durationValue)(d), name, usage)
+	if value == 0 {
+		flags.Lookup(name).DefValue = "0" // the help omits this default, but would print "0s"
+	}
 }
 
 func (d *durationValue) Set(text string) error {

@@ -30,10 +30,10 @@ func TestInvalidConfigurationEndsAgentWithItsOwnCode(t *testing.T) {
 		{"unknown setting", []string{"-config", write("typo.yaml", "nod_id: x\n")}, exitConfig, `did you mean "node_id"?`},
 		{"no YAML", []string{"-config", write("syntax.yaml", "a: [b")}, exitConfig, "not YAML"},
 		{"missing file", []string{"-config", filepath.Join(dir, "missing.yaml")}, exitConfig, "does not exist"},
-		{"folder", []string{"-config", dir}, exitConfig, "is a folder"},
+		{"folder", []string{"-config", dir}, exitConfig, "is a directory"},
 		{"invalid -set", []string{"-set", "probe_interval=5"}, exitConfig, "has no unit"},
 		{"transport within one process", []string{"-set", "transport=memory"}, exitConfig, "give udp or quic"},
-		{"folder as the state file", []string{"-config", write("state.yaml", id+"state_file: .\n")}, exitConfig, "is no regular file"},
+		{"folder as the state file", []string{"-config", write("state.yaml", id+"state_file: .\n")}, exitConfig, "is not a regular file"},
 		{"missing key", []string{"-config", write("key.yaml", "node_id: a\nudp: {listen: '127.0.0.1:0', key_file: keys}\n")}, exitFailure, "copy the file from another node"},
 		{"unknown flag", []string{"-confg", "x"}, exitUsage, "-config"},
 		{"remote seed without a key", []string{"-join", "192.0.2.1"}, exitUsage, "give -key FILE"},
@@ -54,13 +54,13 @@ func TestUnitHelpAndDocumentationHaveTheSameExitCodes(t *testing.T) {
 		}
 		return string(content)
 	}
-	_, documented, _ := strings.Cut(read("docs/troubleshooting.md"), "Exit codes of the agent:")
-	documented, _, _ = strings.Cut(documented, "Exit codes of `members`")
+	_, documented, _ := strings.Cut(read("docs/reference/exit-codes.md"), "## Agent")
+	documented, _, _ = strings.Cut(documented, "\n## ")
 	rows := regexp.MustCompile(`(?m)^\| (\d+) \| (.+?) \| (.*)\|$`).FindAllStringSubmatch(documented, -1)
 	var described, final []string
 	for _, row := range rows {
 		described = append(described, row[1]+" "+row[2])
-		if row[1] != "0" && !strings.Contains(row[3], "restarts") {
+		if row[1] != "0" && !strings.Contains(row[3], "Restarts") {
 			final = append(final, row[1])
 		}
 	}
@@ -71,7 +71,7 @@ func TestUnitHelpAndDocumentationHaveTheSameExitCodes(t *testing.T) {
 		helped = append(helped, strings.Join(strings.Fields(line), " "))
 	}
 	if len(described) != 5 || !slices.Equal(described, helped) {
-		t.Errorf("the help has\n%q\nand docs/troubleshooting.md\n%q", helped, described)
+		t.Errorf("the help has\n%q\nand docs/reference/exit-codes.md\n%q", helped, described)
 	}
 
 	unit := read("deploy/hearsay.service")
@@ -83,9 +83,9 @@ func TestUnitHelpAndDocumentationHaveTheSameExitCodes(t *testing.T) {
 		t.Fatal("hearsay.service has no start limit")
 	}
 	if want := "up to " + burst[2] + " times in " + burst[1] + " minutes"; !strings.Contains(documented, want) {
-		t.Errorf("docs/troubleshooting.md has no %q", want)
+		t.Errorf("docs/reference/exit-codes.md has no %q", want)
 	}
-	if want := burst[2] + " starts within " + burst[1] + " minutes"; !strings.Contains(strings.Join(strings.Fields(read("deploy/README.md")), " "), want) {
-		t.Errorf("deploy/README.md has no %q", want)
+	if want := burst[2] + " starts within " + burst[1] + " minutes"; !strings.Contains(strings.Join(strings.Fields(read("docs/operate/systemd.md")), " "), want) {
+		t.Errorf("docs/operate/systemd.md has no %q", want)
 	}
 }

@@ -8,13 +8,13 @@ import (
 
 // filterHelp describes the flag for each of members.Keys.
 var filterHelp = map[string]string{
-	"role":      "only members with this `role` (repeatable: with all of them)",
-	"label":     "only members with this label, `name=value`, or name for any value (repeatable: with all of them)",
-	"service":   "only members with a service of this `name` (repeatable: with all of them)",
-	"zone":      "only members in this `zone` (repeatable: in one of them)",
-	"status":    "only members with this `status`, such as dead or suspect,dead",
-	"health":    "only members with this `health`, such as unhealthy or healthy,unreported",
-	"available": "only members that may be given work: up or suspect, and not unhealthy",
+	"role":      "select members with this `role` (repeatable; all must match)",
+	"label":     "select members with this label, as `name=value`, or just name for any value (repeatable; all must match)",
+	"service":   "select members that offer the service with this `name` (repeatable; all must match)",
+	"zone":      "select members in this `zone` (repeatable; any may match)",
+	"status":    "select members with this `status`, such as dead or suspect,dead",
+	"health":    "select members with this `health`, such as unhealthy or healthy,unreported",
+	"available": "select members that can take work: up or suspect, and not unhealthy",
 }
 
 // filterFlags adds a flag for each of the keys, which are from members.Keys.

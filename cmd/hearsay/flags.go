@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,10 +30,33 @@ func useOneDash(root *cobra.Command) {
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		suggestion := ""
 		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-			suggestion = didYouMean(similarFlags(c, unknown.GetSpecifiedName()))
+			suggestion = didYouMean(suggestFlags(c, unknown.GetSpecifiedName()))
 		}
-		return usagef("%s%s; see \"%s -help\"", strings.ReplaceAll(err.Error(), "--", "-"), suggestion, c.CommandPath())
+		return usagef("%s%s; see \"%s -help\"", flagProblem(err), suggestion, c.CommandPath())
 	})
+}
+
+// flagProblem describes an invalid flag, without the names of the Go functions that parsed it.
+func flagProblem(err error) string {
+	text := err.Error()
+	if invalid, ok := errors.AsType[*strconv.NumError](err); ok {
+		advice := "give a whole number"
+		switch {
+		case errors.Is(invalid, strconv.ErrRange):
+			advice = "the number is out of range"
+		case invalid.Func == "ParseBool":
+			advice = "give true or false"
+		case invalid.Func == "ParseFloat":
+			advice = "give a number"
+		case invalid.Func == "ParseUint":
+			advice = "give a non-negative whole number"
+		}
+		text = strings.Replace(text, invalid.Error(), advice, 1)
+	}
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		return "unknown flag: -" + unknown.GetSpecifiedName()
+	}
+	return strings.ReplaceAll(text, "--", "-")
 }
 
 // printUsage prints the help of a command after its description. cobra's own function

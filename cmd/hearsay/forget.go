@@ -15,12 +15,13 @@ import (
 func forgetCommand(h host) *cobra.Command {
 	return nodeCommand(h, &cobra.Command{
 		Use:   "forget ID...",
-		Short: "Remove dead members on all nodes",
-		Long: `forget removes dead members from the views of all nodes. Use it if their hosts
-are gone for good. A member that still runs joins again.
+		Short: "Remove dead members from the cluster",
+		Long: `Removes dead members from every node's view. Use it when their hosts are permanently gone. A
+member that is in fact still running will rejoin.
 
-It also ends this node's wait for members of its last run. Forgotten members no
-longer count for a majority: if they run behind a split, both sides hold shards.`,
+It also stops this node from waiting for those members if they are in its saved membership.
+Forgotten members do not count towards a majority, so if they are still running on the other
+side of a partition, both sides will hold shards.`,
 		Example: "  hearsay forget n4",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		var removed []string

@@ -73,7 +73,7 @@ func (c *holding) dropNames(id string) {
 	}
 }
 
-var forgetAdvice = regexp.MustCompile(`(?m)^(\S+?)[,:].*\[no_majority]\n.*run there: hearsay (forget .*)$`)
+var forgetAdvice = regexp.MustCompile(`(?m)^(\S+?)[,:].*\[no_majority]\n.*run on that node: hearsay (forget .*)$`)
 
 func TestCommandOfDoctorEndsTheWaitForAMajority(t *testing.T) {
 	for _, test := range []struct {
@@ -90,12 +90,12 @@ func TestCommandOfDoctorEndsTheWaitForAMajority(t *testing.T) {
 		}},
 		{"two of four", "c", "members -a, b ", false, func(c *holding) { c.begin("-a", "b", "c", "d"); c.crash("-a", "b") }},
 		{"one of three is left", "c", "members a, b ", false, func(c *holding) { c.begin("a", "b", "c"); c.crash("a", "b") }},
-		{"minority of the last run", "a", "last run: c, d, e ", true, func(c *holding) {
+		{"minority of the last run", "a", "state file: c, d, e ", true, func(c *holding) {
 			c.begin("a", "b", "c", "d", "e")
 			c.crash("a", "b", "c", "d", "e")
 			c.begin("a", "b")
 		}},
-		{"the first two that left", "b", "last run: c, d, e ", true, func(c *holding) {
+		{"the first two that left", "b", "state file: c, d, e ", true, func(c *holding) {
 			c.begin("a", "b", "c", "d", "e")
 			for _, id := range []string{"a", "b", "c", "d", "e"} {
 				if err := c.nodes[id].Leave(c.t.Context()); err != nil {
@@ -105,7 +105,7 @@ func TestCommandOfDoctorEndsTheWaitForAMajority(t *testing.T) {
 			}
 			c.begin("a", "b")
 		}},
-		{"state files of a released version", "a", "last run: 127.0.0.1:", true, func(c *holding) {
+		{"state files of a released version", "a", "state file: 127.0.0.1:", true, func(c *holding) {
 			c.begin("a", "b", "c", "d", "e")
 			c.crash("a", "b", "c", "d", "e")
 			c.dropNames("a")

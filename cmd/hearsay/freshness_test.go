@@ -223,7 +223,7 @@ func TestPendingAgentCanBeInspected(t *testing.T) {
 			_, out, _ := h.invoke(t, s.atBalancer(command)...)
 			requireAll(t, out, want)
 		}
-		h.begin(t, s.atBalancer("ui")...).await(t, "live page")
+		h.begin(t, s.atBalancer("ui")...).await(t, "web UI")
 		watch := h.begin(t, s.atBalancer("watch")...)
 		watch.await(t, "live members: lb; the view is pending")
 		h.mustRun(t, s.atBalancer("state set labels.rack=7")...)

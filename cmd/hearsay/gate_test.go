@@ -73,7 +73,7 @@ func TestMembersOfNodeWithoutClusterHasItsOwnExitCode(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		silent := testnode.Socket(t)
 		p := h.startAgent(t, "x", "-set", "seeds="+silent.LocalAddr().String())
-		h.requireFailure(t, exitNotJoined, "node x is in no cluster", "members", "-admin", p.address, "-timeout", "100ms")
+		h.requireFailure(t, exitNotJoined, "node x is not in a cluster", "members", "-admin", p.address, "-timeout", "100ms")
 		h.requireFailure(t, exitNotConverged, "node x: joining", "wait", "-admin", p.address, "-timeout", "100ms")
 	})
 }

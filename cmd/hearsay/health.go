@@ -16,10 +16,10 @@ import (
 func healthCommand(h host) *cobra.Command {
 	return nodeCommand(h, &cobra.Command{
 		Use:   "health unreported|healthy|degraded|unhealthy",
-		Short: "Report the health of a running node, for example to drain it",
-		Long: `health reports the health of the application on a node to all members. The node
-stays a member. Other services should not use an unhealthy node, so unhealthy drains it.
-An agent with health checks publishes the worse of this health and their result.
+		Short: "Set a node's health, for example to drain it",
+		Long: `Publishes the health of a node's application to all members. Setting it to unhealthy drains the
+node: it remains a member, but is not listed as available for work. An agent with health checks
+publishes this value or the result of its checks, whichever is worse.
 ` + afterRestart,
 		Example:   "  hearsay health unhealthy",
 		ValidArgs: []string{"unreported", "healthy", "degraded", "unhealthy"},

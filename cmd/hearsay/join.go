@@ -14,14 +14,15 @@ import (
 func joinCommand(h host) *cobra.Command {
 	return nodeCommand(h, &cobra.Command{
 		Use:   "join ADDRESS...",
-		Short: "Merge the cluster of a running node with another one",
-		Long: `join merges the cluster of this node with the clusters of the nodes at the addresses. All
-nodes must have the same cluster name and keys. An address is HOST or HOST:PORT. To start a
-node that joins a cluster, use "hearsay agent -join".
+		Short: "Merge a running node's cluster with another",
+		Long: `Contacts the nodes at the given addresses (HOST or HOST:PORT) and merges their clusters with
+this node's. All nodes must use the same cluster name and keys. To start a new node that joins a
+cluster, use "hearsay agent -join" instead.
 
-A node that misses most of its members waits for them: its view is pending or stale. If they
-are gone for good, give the node's own address. It then goes on with the members that it has.
-Do not do that while the others may still run: both sides would act as the cluster.`,
+A node that cannot reach most of its known members waits for them, with a pending or stale view.
+If they are permanently gone, pass the node's own address to make it continue with the remaining
+members. Do not do this while the others might still be running, or both sides will act as the
+cluster.`,
 		Example: "  hearsay join seed-1.example.com",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, addresses []string) error {
 		err := node.Join(ctx, withPorts(addresses)...)

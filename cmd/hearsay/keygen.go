@@ -17,32 +17,37 @@ func keygenCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "keygen",
-		Short: "Create and rotate the keys that encrypt UDP",
-		Long: `keygen creates a key that all nodes of a cluster share. The first key of a file encrypts,
-and all keys decrypt. To rotate the key, run add, use and retire in this order. After each
-step, copy the file to every node and wait until all nodes have reloaded it
-(udp.reload_interval). Each step prints the next command. The file keeps its owner and mode.`,
+		Short: "Create and rotate UDP encryption keys",
+		Long: `Creates a key for all nodes of a cluster to share. Nodes encrypt with the first key in a key
+file (the primary key) and can decrypt with any of them.
+
+To rotate the key, run add, use and retire, in that order. After each step, copy the file to
+every node and wait until all have reloaded it (udp.reload_interval). Each step prints the next
+command, and preserves the file's owner and mode.`,
 		Example: `  hearsay keygen -file keys
   hearsay keygen add -file keys -once`,
 		RunE: func(c *cobra.Command, _ []string) error { return createKey(c.OutOrStdout(), file) },
 	}
-	c.Flags().StringVar(&file, "file", "", "the key `file` to create; without it, the key is printed")
+	c.Flags().StringVar(&file, "file", "", "key `file` to create (default: print the key)")
 	var isOnce bool
 	var name string
-	add := rotationCommand("add", " -once", "1. Add a new key, for decryption",
-		"add adds a new key to a file. Nodes then decrypt with it. Without -once, each run adds another key.",
+	add := rotationCommand("add", " -once", "1. Add a new key for decryption",
+		`Adds a new key to the file, so that nodes can decrypt with it. Without -once, every run adds
+another key.`,
 		func(r *rotation) error { return r.add(isOnce) })
-	add.Flags().BoolVar(&isOnce, "once", false, "add no key if the file has a new one already, so that the command can be repeated")
+	add.Flags().BoolVar(&isOnce, "once", false, "do nothing if the file already has a new key, so that the command is safe to retry")
 	use := rotationCommand("use", " -key 1a2b3c4d", "2. Encrypt with the new key",
-		"use moves a key to the front of the file. Nodes then encrypt with it. Without -key, it swaps\ntwo keys, and a second run swaps them back.",
+		`Makes a key the primary key, which nodes encrypt with. Without -key, it swaps the file's two
+keys, so running it again swaps them back.`,
 		func(r *rotation) error { return r.use(name) })
-	use.Flags().StringVar(&name, "key", "", "the `name` of the key, so that the command can be repeated; optional if there are two keys")
-	retire := rotationCommand("retire", " -keep 1a2b3c4d", "3. Remove all keys but the encrypting one",
-		"retire removes the old keys from a file. With -keep, it fails unless this key encrypts, and can\nbe repeated.",
+	use.Flags().StringVar(&name, "key", "", "`name` of the key to use, which makes the command safe to retry; optional if there are two keys")
+	retire := rotationCommand("retire", " -keep 1a2b3c4d", "3. Remove all keys except the primary key",
+		`Removes the old keys from the file. With -keep, the command fails unless the named key is the
+primary key, and is safe to retry.`,
 		func(r *rotation) error { return r.retire(name) })
-	retire.Flags().StringVar(&name, "keep", "", "the `name` of the key that must remain")
+	retire.Flags().StringVar(&name, "keep", "", "`name` of the key to keep")
 	c.AddCommand(add, use, retire,
-		rotationCommand("list", "", "List the names of the keys", "list prints the name of each key. The name is a part of a hash.", nil))
+		rotationCommand("list", "", "List the names of the keys", "Prints the name of each key in the file. A name is a truncated hash, not a secret.", nil))
 	return c
 }
 
@@ -78,7 +83,7 @@ func rotationCommand(name, exampleFlags, summary, description string, step func(
 			return (&rotation{file: file, stdout: c.OutOrStdout(), stderr: c.ErrOrStderr()}).run(step)
 		},
 	}
-	c.Flags().StringVar(&file, "file", "", "the key `file` (required)")
+	c.Flags().StringVar(&file, "file", "", "key `file` (required)")
 	return c
 }
 

@@ -20,15 +20,14 @@ func keysCommand(h host) *cobra.Command {
 	var asJSON, isAll bool
 	c := nodeCommand(h, &cobra.Command{
 		Use:   "keys",
-		Short: "List the keys and certificates that a running node knows",
-		Long: `keys lists the keys of a node and the end of each certificate, without any secret. With
-QUIC, it also lists the authorities that the node trusts, and the certificates of the members
-to which it has a connection. With -all, it asks each member for its own keys and authorities,
-and ends with code 4 if one does not answer.
+		Short: "List a running node's keys and certificates",
+		Long: `Lists a node's keys and the expiry dates of its certificates, without revealing any secret. Over
+QUIC, it also lists the trusted CAs and the certificates of connected peers. With -all, it asks
+every member for its own keys and CAs, and exits with code 4 if any member does not respond.
 
-KEY is a part of a hash. It is the name of a UDP key in "hearsay keygen list", and the begin
-of the SHA-256 fingerprint of a certificate. A node's own certificate EXPIRES at the earliest
-end in its chain. If that is the end of a certificate authority, AUTHORITY has its name.`,
+KEY is the name of a UDP key, as shown by "hearsay keygen list", or the beginning of a
+certificate's SHA-256 fingerprint. For a node's own certificate, EXPIRES is the earliest expiry
+in the chain. If a CA expires first, the AUTHORITY column names it.`,
 		Example: "  hearsay keys",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		status, err := node.Status(ctx)
@@ -96,9 +95,9 @@ func validity(key transport.Key) string {
 	case key.ExpiresAt.IsZero():
 		return ""
 	case key.Use == transport.KeyCertifies:
-		return " nodes until " + expiry(key) + ", as the authority " + word(key.Authority)
+		return " nodes until " + expiry(key) + ", as the CA " + word(key.Authority)
 	case key.Authority != "":
-		return " the node until " + expiry(key) + ", when its authority " + word(key.Authority) + " expires"
+		return " the node until " + expiry(key) + ", when its CA " + word(key.Authority) + " expires"
 	}
 	return " the node until " + expiry(key)
 }

@@ -58,7 +58,7 @@ func TestAuthorityIsWatchedAndReplaced(t *testing.T) {
 		if out := line("keys -all"); len(regexp.MustCompile(`(identifies|certifies) +2000-01-01T00:02:00Z +`+name).FindAllString(out, -1)) != 6 {
 			t.Errorf("keys -all:\n%s", out)
 		}
-		requireAll(t, line("status"), "when its authority "+name+" expires")
+		requireAll(t, line("status"), "when its CA "+name+" expires")
 		requireAll(t, line("status -metrics"), "hearsay_authority_expiry_timestamp_seconds{authority="+name)
 
 		install("a-ca.pem", "old/ca.pem", "new/ca.pem")

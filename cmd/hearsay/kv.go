@@ -12,17 +12,18 @@ import (
 func kvCommand(h host) *cobra.Command {
 	return newParent(&cobra.Command{
 		Use:   "kv COMMAND",
-		Short: "Read and write values and counters that all members share",
-		Long: `kv reads and writes cluster state through an agent that runs with -kv. Any member can write
-any key, and a key outlives its writer. A key is text of at most 256 bytes. It is either a
-value, which has any bytes, or a counter.
+		Short: "Read and write shared values and counters",
+		Long: `Reads and writes cluster state through an agent started with -kv. Any member can write any key,
+and keys outlive the member that wrote them. A key is a string of up to 256 bytes, and holds
+either a value (arbitrary bytes) or a counter. Put -- before a key or value that begins with a
+dash.
 
-Reads are answered by the agent alone, so they can miss the latest writes of other members.
-There are no locks and no compare-and-set: if two members set a key at the same time, one
-value wins on all of them. Put -- before a key or value that begins with a dash.
+Reads are served from the agent's local replica, so they can miss recent writes by other
+members. There are no locks and no compare-and-set: if two members set a key concurrently, all
+members converge on one of the values.
 
-Each command waits for up to -timeout until the agent has loaded the state. While the agent's
-view is stale, the commands use the state that it has, and say so on standard error.`,
+Each command waits up to -timeout for the agent to load the state. While the agent's view is
+stale, commands use its local state and print a warning to standard error.`,
 		Example: `  hearsay kv set ban/10.0.0.7 abuse -for 1h -wait all
   hearsay kv get ban/10.0.0.7
   hearsay kv list ban/`,
@@ -31,7 +32,7 @@ view is stale, the commands use the state that it has, and say so on standard er
 
 func checkKey(key string) error {
 	if key == "" || !utf8.ValidString(key) {
-		return usagef("KEY %q: give a text in UTF-8 that is not empty", key)
+		return usagef("KEY %q: give a non-empty UTF-8 string", key)
 	}
 	return nil
 }

@@ -18,19 +18,21 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 )
 
-const kvEntryFields = "key, and counter, or value (base64 if it is not UTF-8) and expires_at"
+const kvEntryFields = "key, plus either counter, or value (base64 if not UTF-8) and expires_at"
 
 func kvGetCommand(h host) *cobra.Command {
 	var asJSON bool
 	c := queryCommand(h, &cobra.Command{
 		Use:   "get KEY",
-		Short: "Print the value or counter of a key",
-		Long: `get prints the value of a key, or the sum of a counter. A pipe or a file gets the exact bytes
-of a value, without a further line break. A terminal gets a value in quotes if it is not
-printable.
+		Short: "Print a value or counter",
+		Long: `Prints a key's value or a counter's total. When the output is a pipe or file, the value is
+written exactly, with no trailing newline. On a terminal, unprintable values are quoted.
 
-Exit codes: 0, success; 1, there is no such key; 5, any failure, for example if no agent runs
-or it has not loaded the state; 2, the command line is invalid.`,
+Exit codes:
+  0  Success.
+  1  The key does not exist.
+  2  Invalid command line.
+  5  Any other failure, such as an agent that is down or has not loaded the state.`,
 		Example: "  hearsay kv get flags/checkout\n  hearsay kv get logo > logo.png",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		if err := checkKey(operands[0]); err != nil {
@@ -81,8 +83,8 @@ func kvListCommand(h host) *cobra.Command {
 	c := queryCommand(h, &cobra.Command{
 		Use:   "list [PREFIX]",
 		Short: "List the values and counters",
-		Long: `list prints one line for each key that begins with PREFIX, sorted by key. Keys and values
-with spaces or special characters are in quotes.`,
+		Long: `Prints the keys that begin with PREFIX and their values, one per line, sorted by key. Keys and
+values that contain spaces or special characters are quoted.`,
 		Example: "  hearsay kv list\n  hearsay kv list ban/ -json",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		entries, err := node.ListKV(ctx, strings.Join(operands, ""))
@@ -114,10 +116,10 @@ func kvWatchCommand(h host) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "watch [PREFIX]",
-		Short: "Print the values and counters, and then their changes, until interrupted",
-		Long: `watch prints one line for each key that begins with PREFIX, and then one for each change,
-removal and expiry. If a key changes faster than the output is read, it skips to the latest
-state. It fails when the agent ends.`,
+		Short: "Stream changes to values and counters",
+		Long: `Prints the keys that begin with PREFIX, then a line for each change, removal or expiry until
+interrupted. If a key changes faster than the output is read, intermediate values are skipped.
+The command fails if the agent stops.`,
 		Example: "  hearsay kv watch\n  hearsay kv watch flags/ -json",
 		RunE: func(c *cobra.Command, operands []string) error {
 			node, err := f.connect()
@@ -143,7 +145,7 @@ state. It fails when the agent ends.`,
 				return nil
 			})
 			if errors.Is(err, admin.ErrDisconnected) {
-				return fmt.Errorf("the agent has ended, or the output was not read: start the command again\n%w", err)
+				return fmt.Errorf("the agent has stopped, or the output was not read: start the command again\n%w", err)
 			}
 			if c.Context().Err() != nil {
 				return nil // interrupted
@@ -152,8 +154,8 @@ state. It fails when the agent ends.`,
 		},
 	}
 	f.register(c.Flags())
-	c.Flags().Lookup("timeout").Usage = "the maximum `time` until the agent answers"
-	c.Flags().BoolVar(&asJSON, "json", false, "print each change as a JSON object: "+kvEntryFields+`, or removed; {"complete":true} follows the present keys`)
+	c.Flags().Lookup("timeout").Usage = "maximum `time` to wait for the agent to respond"
+	c.Flags().BoolVar(&asJSON, "json", false, "print each change as a JSON object: "+kvEntryFields+", or removed; {\"complete\":true} follows the initial listing")
 	return c
 }
 
@@ -177,12 +179,13 @@ func printChange(w io.Writer, change admin.KVChange, asJSON bool) error {
 func kvExportCommand(h host) *cobra.Command {
 	return queryCommand(h, &cobra.Command{
 		Use:   "export",
-		Short: "Print all cluster state as JSON, also that of your own schemas",
-		Long: `export prints one JSON object in each line: first the values and counters, as list -json does,
-and then the entries of all other types. The agent does not know their schemas, so it prints
-type and field as numbers, and key and value in base64. If the command fails, its output is
-incomplete; a large state may need a longer -timeout. For a backup that an agent can open,
-copy the file of -kv-file.`,
+		Short: "Export all cluster state as JSON, including custom types",
+		Long: `Prints one JSON object per line: first the values and counters, in the format of "list -json",
+then the entries of all other types. The agent does not know the schemas of those types, so type
+and field are numbers, and key and value are base64.
+
+If the command fails, the output is incomplete; a large state may need a longer -timeout. An
+agent cannot load an export. For a restorable backup, copy the agent's -kv-file.`,
 		Example: "  hearsay kv export > state.ndjson",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		for line, err := range node.ExportKV(ctx) {

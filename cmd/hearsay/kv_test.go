@@ -74,7 +74,7 @@ ban  value    ` + time.Now().Add(time.Minute).UTC().Format(time.RFC3339)[:15]
 		h.requireFailure(t, exitNotConverged, "is not undone", "kv", "add", "n", "1", "-wait", "all", "-timeout", "10ms", "-admin", b.address)
 		h.requireValue(t, b, "n", "2\n")
 		b.signal(syscall.SIGTERM)
-		watch.await(t, "the agent has ended")
+		watch.await(t, "the agent has stopped")
 		watch.requireEnd(t, exitFailure)
 	})
 }
@@ -168,7 +168,7 @@ func TestAgentIsReadyWhenItHasLoadedTheState(t *testing.T) {
 			h.kv(t, a, "set", fmt.Sprint(i), strings.Repeat("x", 60_000))
 		}
 		b := h.startAgent(t, "b", "-join", a.bound, "-kv", "-kv-memory", "64KiB", "-metrics", "127.0.0.1:0", "-web", "127.0.0.1:0")
-		page := pageForm.FindString(b.await(t, "live page"))
+		page := pageForm.FindString(b.await(t, "web UI"))
 		b.await(t, "agent joined")
 		h.requireFailure(t, exitNotConverged, "has not loaded the cluster state", "wait", "-admin", b.address, "-timeout", "35s")
 		requireStatus(t, testnode.Client(t), "http://"+b.metrics+"/readyz", http.StatusServiceUnavailable)
@@ -221,7 +221,7 @@ func TestAgentEndsWithAFileThatItCannotUse(t *testing.T) {
 		h.mustRun(t, "leave", "-admin", a.address)
 		a.requireEnd(t, exitDone)
 		requireEnd(exitConfig, "another cluster", "-set", "cluster=other")
-		requireEnd(exitConfig, "an observer is no member", "-set", "observer=true", "-join", "127.0.0.1:1")
+		requireEnd(exitConfig, "an observer cannot replicate cluster state", "-set", "observer=true", "-join", "127.0.0.1:1")
 		requireEnd(exitConfig, "give another file", "-set", "state_file="+file)
 		if err := os.WriteFile(file, []byte(strings.Repeat("no cluster state\n", 10)), 0o600); err != nil {
 			t.Fatal(err)

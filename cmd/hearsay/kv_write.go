@@ -18,19 +18,24 @@ import (
 
 const kvWriteHelp = `
 
-The command prints nothing. It returns when the agent has the write, and the other members get
-it soon after. With -wait, it returns when they have it, in their files too.
+The command prints nothing on success. It returns once the local agent has applied the write,
+which then replicates in the background. With -wait, it returns once the other members have the
+write too, on disk if they persist their state.
 
-Exit codes: 0, success; 4, the write has happened and is not undone, but -wait has failed; 5,
-the agent has not loaded the state; 1, another failure; 2, the command line is invalid.`
+Exit codes:
+  0  Success.
+  1  Any other failure.
+  2  Invalid command line.
+  4  The write was applied and is not rolled back, but -wait failed.
+  5  The agent has not loaded the state.`
 
 func kvSetCommand(h host) *cobra.Command {
 	var lifetime time.Duration
 	c := kvWriteCommand(h, &cobra.Command{
 		Use:   "set KEY VALUE",
 		Short: "Set the value of a key",
-		Long: `set sets the value of a key. If VALUE is -, it reads the exact bytes from standard input. Key
-and value can have almost 64 KiB together. It refuses a key that is a counter.` + kvWriteHelp,
+		Long: `Sets a key's value. If VALUE is "-", the exact bytes are read from standard input. The key and
+value together are limited to just under 64 KiB. The command fails if the key holds a counter.` + kvWriteHelp,
 		Example: `  hearsay kv set flags/checkout on
   hearsay kv set ban/10.0.0.7 abuse -for 1h -wait all
   cat logo.png | hearsay kv set logo -`,
@@ -40,7 +45,7 @@ and value can have almost 64 KiB together. It refuses a key that is a counter.` 
 		}
 		value := operands[1]
 		if value == "-" {
-			if value, err = readInput(c.Context(), c.InOrStdin(), "a value less than 64 KiB"); err != nil {
+			if value, err = readInput(c.Context(), c.InOrStdin(), "a value must be smaller than 64 KiB"); err != nil {
 				return nil, err
 			}
 			if value == "" { // a failed step of a script must not erase the value
@@ -49,7 +54,7 @@ and value can have almost 64 KiB together. It refuses a key that is a counter.` 
 		}
 		return []admin.KVWrite{admin.KVSet(operands[0], []byte(value), lifetime)}, checkKey(operands[0])
 	})
-	durationVar(c.Flags(), &lifetime, "for", 0, "the `time` after which the value expires; without it, the value stays")
+	durationVar(c.Flags(), &lifetime, "for", 0, "expire the value after this `time` (default: never)")
 	return c
 }
 
@@ -57,8 +62,8 @@ func kvRemoveCommand(h host) *cobra.Command {
 	return kvWriteCommand(h, &cobra.Command{
 		Use:   "remove KEY...",
 		Short: "Remove values or counters",
-		Long: `remove removes keys, all at one instant. A key need not exist. A write that the agent has not
-received yet survives the removal.` + kvWriteHelp,
+		Long: `Removes the given keys atomically. Keys that do not exist are ignored. A concurrent write that
+the agent has not yet received survives the removal.` + kvWriteHelp,
 		Example: "  hearsay kv remove ban/10.0.0.7",
 	}, func(_ *cobra.Command, keys []string) (writes []admin.KVWrite, _ error) {
 		for _, key := range keys {
@@ -75,8 +80,8 @@ func kvAddCommand(h host) *cobra.Command {
 	return kvWriteCommand(h, &cobra.Command{
 		Use:   "add KEY AMOUNT",
 		Short: "Add to a counter",
-		Long: `add adds a whole number, which can be negative, to a counter. A new counter begins at 0. What
-members add at the same time is summed up. It refuses a key that is a value.` + kvWriteHelp,
+		Long: `Adds an integer, which may be negative, to a counter. A new counter starts at 0, and concurrent
+additions by different members all count. The command fails if the key holds a value.` + kvWriteHelp,
 		Example: "  hearsay kv add signups 1\n  hearsay kv add seats -2 -wait 2",
 	}, func(_ *cobra.Command, operands []string) ([]admin.KVWrite, error) {
 		amount, err := notation.Int(operands[1])
@@ -91,7 +96,7 @@ members add at the same time is summed up. It refuses a key that is a value.` + 
 func kvWriteCommand(h host, c *cobra.Command, writesOf func(c *cobra.Command, operands []string) ([]admin.KVWrite, error)) *cobra.Command {
 	f, wait := nodeFlags{host: h}, 0
 	f.register(c.Flags())
-	c.Flags().Func("wait", "wait until this `number` of members have the write, the agent included, or with \"all\" each live member that keeps cluster state", func(text string) error {
+	c.Flags().Func("wait", "wait until this `number` of members, including the agent, have the write; \"all\" waits for every live member that replicates cluster state", func(text string) error {
 		n, err := strconv.ParseUint(text, 10, 31)
 		if wait = int(n); strings.EqualFold(text, "all") {
 			wait = clusterstate.All

@@ -5,20 +5,26 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"github.com/hearsay-gossip/hearsay/admin"
 )
 
 func leaveCommand(h host) *cobra.Command {
 	f := nodeFlags{host: h}
 	c := &cobra.Command{
 		Use:   "leave",
-		Short: "Make a running node leave its cluster and end",
-		Long: `leave stops a node as SIGTERM stops an agent. The node drains, hands over its keys and
-cluster state, announces its leave, and ends. All members then list it as removed.
+		Short: "Make a node leave its cluster and stop",
+		Long: `Stops a node gracefully, as SIGTERM does for an agent. The node drains, hands over its shards
+and cluster state, announces that it is leaving, and stops. Other members then list it as
+removed.
 
-The command returns when a member has confirmed the leave, or after -timeout. It fails if
-no member has confirmed the leave, or if the last writes of the node may be lost.`,
+The command returns once a member has confirmed the leave, or after -timeout. It fails if there
+was no confirmation, or if the node's latest writes may have been lost.`,
 		Example: "  hearsay leave",
 		RunE: func(c *cobra.Command, _ []string) error {
+			if f.timeout > admin.MaxLeaveTimeout {
+				return fmt.Errorf("-timeout %v: give a duration above 0 and up to %v", f.timeout, admin.MaxLeaveTimeout)
+			}
 			node, err := f.connect()
 			if err != nil {
 				return err

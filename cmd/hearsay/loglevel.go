@@ -15,9 +15,10 @@ import (
 
 func logLevelCommand(h host) *cobra.Command {
 	return nodeCommand(h, &cobra.Command{
-		Use:       "log-level debug|info|warn|error",
-		Short:     "Change the log level of a running node",
-		Long:      `log-level changes which lines an agent logs, until it restarts. "hearsay agent -log-level" sets the first level.`,
+		Use:   "log-level debug|info|warn|error",
+		Short: "Change the log level of a running node",
+		Long: `Changes an agent's log level until it restarts. To set the initial level, use "hearsay agent
+-log-level".`,
 		Example:   "  hearsay log-level debug",
 		ValidArgs: []string{"debug", "info", "warn", "error"},
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {

@@ -95,7 +95,7 @@ func run(ctx context.Context, h host, args []string, stdout, stderr io.Writer) i
 		stderr = impatient{stderr}
 	}
 	if !errors.Is(err, errLogged) {
-		fmt.Fprintf(escaped{stderr}, "%s: %v\n", command.CommandPath(), err)
+		fmt.Fprintf(escaped{stderr}, "%s: %s\n", command.CommandPath(), withoutPrefixes(err.Error()))
 	}
 	if failure, ok := errors.AsType[*codeError](err); ok {
 		return failure.code

@@ -11,9 +11,9 @@ import (
 
 func manCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "man FOLDER",
-		Short:   "Write the manual pages to a folder",
-		Long:    "man writes one manual page for each command, with the text of its help.",
+		Use:     "man DIRECTORY",
+		Short:   "Write man pages to a directory",
+		Long:    "Writes a man page for each command, generated from its help, to an existing directory.",
 		Example: "  hearsay man /usr/local/share/man/man1",
 		RunE:    func(c *cobra.Command, operands []string) error { return writeManual(c.Root(), operands[0]) },
 	}

@@ -23,9 +23,9 @@ import (
 // answersHelp is part of the help of commands that check the members.
 const answersHelp = `
 
-Use -config in scripts: each live member must then answer this command. With -admin,
-earlier answers to that node also count, so a crash within the last few seconds may not be
-noticed. After -timeout, the command takes up to 4 seconds to name the cause.`
+In scripts, prefer -config, which requires a fresh response from every live member. With -admin,
+responses that the node received earlier also count, so a crash in the last few seconds can go
+unnoticed. After -timeout, the command spends up to 4 more seconds diagnosing the cause.`
 
 func membersCommand(h host) *cobra.Command {
 	f := clusterFlags{host: h}
@@ -33,20 +33,23 @@ func membersCommand(h host) *cobra.Command {
 	var filter members.Filter
 	c := &cobra.Command{
 		Use:   "members",
-		Short: "List the members, and check that all answer and have the same view",
-		Long: `members waits until all members have the same view, and lists them. -role, -label and the
-other filters select the listed members. The summary and the exit code are about all members.
+		Short: "List the members and check that their views agree",
+		Long: `Waits until all members have the same view, then lists them. Filters such as -role and -label
+restrict the listing, but the summary and exit code always cover the whole cluster.
 
-With a filter, it lists nothing while the node's view is pending, and the last good members while
-it is stale. Without one, or with a -status that omits up, it shows the view as it is.` + clusterHelp + answersHelp + `
+A filtered listing is empty while the node's view is pending, and shows the last known good
+members while the view is stale. Without a filter, or with a -status that excludes up, the
+command shows the node's actual view.` + clusterHelp + answersHelp + `
 
-Exit codes: 0, all live members have the same view, and no known member is dead; 4, a
-member is dead, does not answer, or has another view; 5, the node at -admin is in no
-cluster, or with a filter its view is still pending; 1, another failure; 2, the command line
-is invalid.
+Exit codes:
+  0  All live members have the same view, and no known member is dead.
+  1  Any other failure.
+  2  Invalid command line.
+  4  A member is dead, does not respond, or has a different view.
+  5  The node at -admin is not in a cluster, or (with a filter) its view is still pending.
 
-An observer may not know members that were dead before it joined. To require a number of
-members, use "hearsay wait -members N".`,
+An observer may not know about members that died before it joined. To require a minimum cluster
+size, use "hearsay wait -members N".`,
 		Example: `  hearsay members
   hearsay members -wide -role web -available
   hearsay members -rtt
@@ -76,8 +79,8 @@ members, use "hearsay wait -members N".`,
 	}
 	f.register(c.Flags())
 	filterFlags(c.Flags(), &filter, members.Keys...)
-	c.Flags().BoolVar(&isWide, "wide", false, "add the roles, services and labels of each member, and the version of its application")
-	c.Flags().BoolVar(&withRoundTrips, "rtt", false, "add the round trip from the node at -admin to each live member")
+	c.Flags().BoolVar(&isWide, "wide", false, "also show each member's roles, services, labels and application version")
+	c.Flags().BoolVar(&withRoundTrips, "rtt", false, "also show the round-trip time from the node at -admin to each live member")
 	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: converged, agreement, findings, the whole view as in status.JSON, the selected members with their roles and labels, and with -rtt round_trips in nanoseconds")
 	return c
 }
@@ -243,7 +246,7 @@ func (c *clusterFlags) roundTrips(ctx context.Context) (map[string]time.Duration
 // the error names the problem and the remedy, and has its exit code.
 func (o *observation) problem() error {
 	if !isInCluster(&o.node) {
-		return &codeError{exitNotJoined, fmt.Sprintf("node %s is in no cluster (%s): check its log, seeds, keys and cluster name%s",
+		return &codeError{exitNotJoined, fmt.Sprintf("node %s is not in a cluster (%s): check its log, seeds, keys and cluster name%s",
 			word(o.node.ID), nodeStatus(&o.node), findingLines(o.Findings))}
 	}
 	isDead := slices.ContainsFunc(slices.Collect(o.View.Gone()), func(m hearsay.Member) bool { return m.Status == hearsay.StatusDead })
@@ -266,7 +269,7 @@ func (o *observation) problem() error {
 		return &codeError{exitNotConverged, "not all members are live" + findingLines(o.Findings)}
 	}
 	return &codeError{exitNotConverged, fmt.Sprintf("not all members have confirmed the view within %v%s", o.timeout,
-		cmp.Or(findingLines(o.Findings), ": no member knows a problem; give a longer -timeout"))}
+		cmp.Or(findingLines(o.Findings), ": no member reports a problem; give a longer -timeout"))}
 }
 
 // printMembers prints one line for each member, the live ones first, and a

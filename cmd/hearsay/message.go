@@ -41,7 +41,7 @@ func (m message) encode(text string) ([]byte, error) {
 		return []byte(text), nil
 	}
 	if strings.TrimSpace(text) == "" { // a failed step of a script must not make a call
-		return nil, errors.New("it has only spaces")
+		return nil, errors.New("it contains only white space")
 	}
 	return m.typed.Encode([]byte(text))
 }

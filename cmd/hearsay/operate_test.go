@@ -97,7 +97,7 @@ health      healthy
 members     1 joining, 1 up, 1 suspect, 1 leaving, 1 dead, 1 removed
 view        09abcdef01234567, version 12, unchanged for 1m30s
 agreement   2 of 3 recently active members have the same view
-suspect     b, accused by a c
+suspect     b, suspected by a c
 quarantine  "x y" until 2026-11-22T12:00:00Z
 `
 	if out.String() != want {

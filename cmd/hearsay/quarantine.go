@@ -22,9 +22,9 @@ func quarantineCommand(h host) *cobra.Command {
 	var d time.Duration
 	c := nodeCommand(h, &cobra.Command{
 		Use:   "quarantine",
-		Short: "Make one node ignore a member or addresses for a time",
-		Long: `quarantine makes a node ignore a member, an address or a range of addresses. Other
-nodes still see the member. Repeat the command on each node that you want to protect.`,
+		Short: "Make a node temporarily ignore a member or addresses",
+		Long: `Makes one node ignore a member, an address or an address range. Other nodes are unaffected, so
+run the command on every node that you want to protect.`,
 		Example: `  hearsay quarantine -for 1h -id n4
   hearsay quarantine -for 10m -prefix 10.1.0.0/16`,
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
@@ -41,7 +41,7 @@ nodes still see the member. Repeat the command on each node that you want to pro
 		return err
 	})
 	registerTarget(c.Flags(), &target)
-	durationVar(c.Flags(), &d, "for", 0, "the `duration` of the quarantine (required)")
+	durationVar(c.Flags(), &d, "for", 0, "`duration` of the quarantine (required)")
 	return c
 }
 
@@ -49,8 +49,8 @@ func releaseCommand(h host) *cobra.Command {
 	var target hearsay.QuarantineTarget
 	c := nodeCommand(h, &cobra.Command{
 		Use:     "release",
-		Short:   "End a quarantine early",
-		Long:    "release ends a quarantine of a node. Give the same target as for quarantine.",
+		Short:   "Lift a quarantine early",
+		Long:    `Lifts a quarantine on one node. Specify the same target that you passed to "hearsay quarantine".`,
 		Example: "  hearsay release -id n4",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		if err := checkTarget(target); err != nil {
@@ -68,8 +68,8 @@ func releaseCommand(h host) *cobra.Command {
 
 // registerTarget adds the flags for the target of a quarantine.
 func registerTarget(flags *pflag.FlagSet, target *hearsay.QuarantineTarget) {
-	flags.StringVar(&target.ID, "id", "", "the `node ID` of a member")
-	flags.Func("address", "an `address` with its port", func(text string) (err error) {
+	flags.StringVar(&target.ID, "id", "", "node `ID` of a member")
+	flags.Func("address", "IP `address` and port", func(text string) (err error) {
 		target.Address, err = netip.ParseAddrPort(text)
 		ip, missing := netip.ParseAddr(strings.Trim(text, "[]"))
 		switch {
@@ -81,7 +81,7 @@ func registerTarget(flags *pflag.FlagSet, target *hearsay.QuarantineTarget) {
 		}
 		return errors.New("it is not an IP address with a port: write it like 10.0.0.5:7946 or [fd00::5]:7946")
 	})
-	flags.Func("prefix", "a `prefix` of addresses, such as 10.0.0.0/8, or one address", func(text string) (err error) {
+	flags.Func("prefix", "CIDR `prefix`, such as 10.0.0.0/8, or a single IP address", func(text string) (err error) {
 		if ip, notAddress := netip.ParseAddr(strings.Trim(text, "[]")); notAddress == nil {
 			target.Prefix, err = ip.WithZone("").Prefix(ip.BitLen())
 			return err

@@ -13,12 +13,12 @@ import (
 func reloadCommand(h host) *cobra.Command {
 	return nodeCommand(h, &cobra.Command{
 		Use:   "reload",
-		Short: "Make an agent read its configuration again",
-		Long: `reload makes an agent apply the services, labels, roles, version, checks and -on-event programs
-of its configuration, as SIGHUP does. It names the changed settings that need a restart.
-An invalid configuration changes nothing, and gives exit code 1.
+		Short: "Reload an agent's configuration",
+		Long: `Reloads an agent's services, labels, roles, version, health checks and event handlers from its
+configuration, as SIGHUP does, and lists any changed settings that require a restart. If the
+configuration is invalid, nothing changes and the exit code is 1.
 
-A value that was set at run time stays, unless the configuration has changed that value since.`,
+A value set at run time is kept, unless that value has since been changed in the configuration.`,
 		Example: "  hearsay reload",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		result, err := node.Reload(ctx)

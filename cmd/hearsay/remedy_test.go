@@ -52,7 +52,7 @@ var remedies = map[string][]func(*ward){
 			w.want("shared_address[n3]", "", 1)
 			w.must(w.nodes[4].Leave(w.Context()))
 			w.pass(5 * time.Second)
-			w.cures(w.want("dead[n3]", "the process does not run", 1), "forget")
+			w.cures(w.want("dead[n3]", "the process is not running", 1), "forget")
 		},
 		func(w *ward) { // a replacement at the same address
 			w.startUDP(3)

@@ -105,7 +105,7 @@ func (r *rotation) command(step, flag, key string) string {
 func (r *rotation) add(isOnce bool) error {
 	switch {
 	case isOnce && len(r.keys) > 1 && r.newest == "":
-		return fmt.Errorf("has %d keys, and does not tell which is new: to end the last rotation with the key that encrypts, run: %s", len(r.keys), r.command("retire", "-keep", r.name(0)))
+		return fmt.Errorf("has %d keys, and none is marked as new: to finish the previous rotation with the primary key, run: %s", len(r.keys), r.command("retire", "-keep", r.name(0)))
 	case isOnce && len(r.keys) > 1:
 		return nil
 	case len(r.keys) == udp.MaxKeys:

@@ -48,7 +48,7 @@ func TestSecondUseSwapsBackAndSaysSo(t *testing.T) {
 	if err := udp.WriteKeyFile("keys", keys...); err != nil {
 		t.Fatal(err)
 	}
-	h.requireFailure(t, exitFailure, "does not tell which is new", "keygen", "add", "-file", "keys", "-once")
+	h.requireFailure(t, exitFailure, "none is marked as new", "keygen", "add", "-file", "keys", "-once")
 }
 
 func TestCommandsKeepModeOfFiles(t *testing.T) {

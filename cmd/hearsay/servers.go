@@ -39,7 +39,7 @@ func (a *agent) listen(ctx context.Context) (s servers, err error) {
 	if s.admin, err = a.host.listenAdmin(ctx, a.address, a.access.group); errors.Is(err, admin.ErrInUse) {
 		return s, fmt.Errorf("an agent is running on this host: to start a second one, give other values for -id, -listen and -admin\n%w", err)
 	} else if err != nil {
-		return s, fmt.Errorf("-admin: %w", err)
+		return s, fmt.Errorf("%s: %w", adminSource(a.address), err)
 	}
 	if a.access.ReadOnly != "" {
 		if s.readOnly, err = a.host.listenAdmin(ctx, a.access.ReadOnly, a.access.readOnlyGroup); err != nil {

@@ -11,13 +11,13 @@ import (
 )
 
 // afterRestart says what becomes of a change at run time.
-const afterRestart = "A restart undoes the change, unless the node is an agent with -data-dir or -changes-file."
+const afterRestart = "The change is lost on restart, unless the node is an agent with -data-dir or -changes-file."
 
 func serviceCommand(h host) *cobra.Command {
 	set := nodeCommand(h, &cobra.Command{
 		Use:     "set NAME=ADDRESS...",
-		Short:   "Publish services of a node",
-		Long:    "set adds services to a node, or changes them. An ADDRESS is a port, or an IP address with a port.\n" + afterRestart,
+		Short:   "Add or update a node's services",
+		Long:    "Adds or updates services on a node. ADDRESS is a port, or an IP address and port.\n" + afterRestart,
 		Example: "  hearsay service set http=8080 grpc=10.0.0.7:9090",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		changes := make(map[string]string)
@@ -34,8 +34,8 @@ func serviceCommand(h host) *cobra.Command {
 	})
 	unset := nodeCommand(h, &cobra.Command{
 		Use:     "unset NAME...",
-		Short:   "Remove services of a node",
-		Long:    "unset removes services of a node.\n" + afterRestart,
+		Short:   "Remove services from a node",
+		Long:    "Removes services from a node.\n" + afterRestart,
 		Example: "  hearsay service unset grpc",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		changes := make(map[string]string)
@@ -52,7 +52,7 @@ func serviceCommand(h host) *cobra.Command {
 	return newParent(&cobra.Command{
 		Use:     "service COMMAND",
 		Short:   "Change the services of a running node",
-		Long:    `service changes the services that a node publishes. "hearsay members" shows them.`,
+		Long:    `Changes the services that a node publishes. To list them, run "hearsay members -wide".`,
 		Example: "  hearsay service set http=8080",
 	}, set, unset)
 }

@@ -19,16 +19,16 @@ func shardsCommand(h host) *cobra.Command {
 	var asJSON, isWide bool
 	c := queryCommand(h, &cobra.Command{
 		Use:   "shards [KEY]",
-		Short: "Show which members are responsible for the shards, or for a key",
-		Long: `shards lists the placements that the members of the cluster have opened, and how many shards
-each member owns. FIRST counts the shards of which it is the first owner. With KEY, shards
-prints the shard and the owners of this key, the first owner first, and with -wide their
-services. If the agent holds the key, it adds the fencing token, and for how long that answer is valid.
+		Short: "Show shard ownership, or the owners of a key",
+		Long: `Lists the cluster's placements and the number of shards that each member owns. FIRST counts the
+shards for which the member is the first owner.
 
-Placements with a filter of their own are missing, except for the filter by a role. So are
-very large ones, unless the agent takes part in them.
+With KEY, it prints the key's shard and its owners in order. If the agent is the leaseholder, it
+also prints the fencing token and how long the lease remains valid.
 
-If the agent does not know its cluster within -timeout, the exit code is 5.`,
+Placements that filter members by anything other than a role are not shown. Very large
+placements are shown only if the agent takes part in them. The exit code is 5 if the agent's
+view is still pending after -timeout.`,
 		Example: `  hearsay shards
   hearsay shards user-17`,
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
@@ -51,8 +51,8 @@ If the agent does not know its cluster within -timeout, the exit code is 5.`,
 		}
 		return nil
 	})
-	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array: each placement with name, epoch, and the owners of each shard; with KEY, the answer of /v1/owners for each")
-	c.Flags().BoolVar(&isWide, "wide", false, "with KEY: also print the services of each owner")
+	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array of placements, each with its name, epoch and shard owners; with KEY, print the response of /v1/owners for each placement")
+	c.Flags().BoolVar(&isWide, "wide", false, "with KEY, also print each owner's services")
 	return c
 }
 

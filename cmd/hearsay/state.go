@@ -17,27 +17,27 @@ import (
 )
 
 // metadataNames describes the operands of "state set" and "state unset".
-const metadataNames = `A NAME is version, roles (a list with commas), or the name of a label after "labels.", such
-as labels.shard.
+const metadataNames = `NAME is version, roles (a comma-separated list), or "labels." followed by a label name, such as
+labels.shard.
 ` + afterRestart
 
 func stateCommand(h host) *cobra.Command {
 	return newParent(&cobra.Command{
 		Use:     "state COMMAND",
-		Short:   "Read and change the metadata and replicated state of members",
-		Long:    "state reads the state that members publish, and changes the metadata of a node.",
+		Short:   "Inspect member state and change a node's metadata",
+		Long:    "Reads the state that members publish, and changes a node's version, roles and labels.",
 		Example: "  hearsay state get",
 	}, stateGetCommand(h), stateDumpCommand(h),
 		stateChangeCommand(h, &cobra.Command{
 			Use:     "set NAME=VALUE...",
 			Short:   "Change the metadata of a node",
-			Long:    "set changes the metadata that a node publishes.\n\n" + metadataNames,
+			Long:    "Changes the metadata that a node publishes.\n\n" + metadataNames,
 			Example: "  hearsay state set labels.shard=7 version=1.4.2",
 		}, addSet),
 		stateChangeCommand(h, &cobra.Command{
 			Use:     "unset NAME...",
-			Short:   "Remove metadata of a node",
-			Long:    "unset removes metadata that a node publishes.\n\n" + metadataNames,
+			Short:   "Remove metadata from a node",
+			Long:    "Removes metadata that a node publishes.\n\n" + metadataNames,
 			Example: "  hearsay state unset labels.shard",
 		}, addUnset))
 }
@@ -45,9 +45,10 @@ func stateCommand(h host) *cobra.Command {
 func stateGetCommand(h host) *cobra.Command {
 	var asJSON bool
 	c := nodeCommand(h, &cobra.Command{
-		Use:     "get [ID]",
-		Short:   "Print the metadata of all members, or of one",
-		Long:    "get prints the health, the version, the roles and the labels of members.",
+		Use:   "get [ID]",
+		Short: "Print the metadata of all members, or of one",
+		Long: `Prints the health, version, roles and labels of every member, or of the member with the given
+ID.`,
 		Example: "  hearsay state get n2",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		all := make([]admin.Metadata, 1)
@@ -151,10 +152,10 @@ func stateDumpCommand(h host) *cobra.Command {
 	var name string
 	c := nodeCommand(h, &cobra.Command{
 		Use:   "dump ID",
-		Short: "Print the replicated state of a member",
-		Long: `dump lists the types of state that a member publishes. A node stores the state of all
-schemas, also of those that it does not know. SLOTS is the number of fields and map
-entries that are set. With -type, dump writes the state of one type as an encoded message.`,
+		Short: "Print the state that a member publishes",
+		Long: `Lists the types of member state that a member publishes, including types whose schema the local
+node does not know. SLOTS is the number of fields and map entries that are set. With -type, it
+writes the state of that type as a binary protobuf message.`,
 		Example: `  hearsay state dump n2
   hearsay state dump n2 -type app.v1.ServiceState |
     protoc -I schema -I third_party --decode=app.v1.ServiceState app/v1/service.proto`,
@@ -176,7 +177,7 @@ entries that are set. With -type, dump writes the state of one type as an encode
 		_, err = stdout.Write(types[i].Message)
 		return err
 	})
-	c.Flags().StringVar(&name, "type", "", "write the encoded message of this type; give its full `name` in the schema")
+	c.Flags().StringVar(&name, "type", "", "write the state of the type with this fully qualified `name` as binary protobuf")
 	return c
 }
 

@@ -22,9 +22,9 @@ func statusCommand(h host) *cobra.Command {
 	var asJSON, metrics bool
 	c := nodeCommand(h, &cobra.Command{
 		Use:   "status",
-		Short: "Print the status of a running node and its view of the cluster",
-		Long: `status prints whether a node has joined, its addresses, and the members that it sees.
-It lists the problems that this node knows, each with its remedy. "hearsay doctor" asks all members.`,
+		Short: "Show a node's status and its view of the cluster",
+		Long: `Shows whether a node has joined, its addresses, the members it sees, and any problems it has
+detected, each with a remedy. To check all members, use "hearsay doctor".`,
 		Example: "  hearsay status",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		if metrics {
@@ -45,8 +45,8 @@ It lists the problems that this node knows, each with its remedy. "hearsay docto
 		checks, _ := node.Checks(ctx) // a node of an earlier version has none
 		return printStatus(stdout, status, time.Now(), checks...)
 	})
-	c.Flags().BoolVar(&asJSON, "json", false, "print the JSON document of package status, with all counters")
-	c.Flags().BoolVar(&metrics, "metrics", false, "print the metrics in the text format of Prometheus")
+	c.Flags().BoolVar(&asJSON, "json", false, "print the full status as JSON, including all counters (see package status)")
+	c.Flags().BoolVar(&metrics, "metrics", false, "print metrics in the Prometheus text format")
 	return c
 }
 
@@ -120,7 +120,7 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time, checks ...admin.Ch
 	}
 	suspects := slices.DeleteFunc(slices.Collect(s.View.Members()), func(m hearsay.Member) bool { return len(m.Accusers) == 0 })
 	for _, m := range suspects[:min(len(suspects), maxSuspectRows)] {
-		row("suspect", "%s, accused by %s", word(m.ID), words(m.Accusers))
+		row("suspect", "%s, suspected by %s", word(m.ID), words(m.Accusers))
 	}
 	if len(suspects) > maxSuspectRows {
 		row("suspect", "and %d more: hearsay members -status suspect", len(suspects)-maxSuspectRows)

@@ -34,10 +34,9 @@ func topCommand(h host) *cobra.Command {
 	f := clusterFlags{host: h}
 	c := &cobra.Command{
 		Use:   "top",
-		Short: "Show the members and their last changes in the terminal, live",
-		Long: `top shows the problems of a running cluster, its members, the sick ones first, and the last
-changes. It updates the screen after each change and once per second, until it is
-interrupted (Ctrl-C).` + clusterHelp,
+		Short: "Monitor the cluster in the terminal",
+		Long: `Shows the cluster's problems, its members (those in trouble first) and recent changes. The
+screen refreshes on every change and once a second. Press Ctrl-C to exit.` + clusterHelp,
 		Example: `  hearsay top
   hearsay top -config node.yaml`,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -22,7 +22,7 @@ func TestTopShowsMembersAndLastChanges(t *testing.T) {
 	s.apply(admin.Event{At: at.Add(time.Second), Event: gossip.MemberStatusChanged{Member: b, From: gossip.StatusUp}})
 	frame := s.frame(at.Add(90 * time.Second))
 	requireAll(t, frame, fmt.Sprintf("%d live members, view %016x", view.Len(), view.Hash),
-		"suspect (by a c)  1m29s", `"\x1b[31mred"`, "10:00:01  member b: status suspect, was up; accused by a c")
+		"suspect (by a c)  1m29s", `"\x1b[31mred"`, "10:00:01  member b: status suspect, was up; suspected by a c")
 	if strings.Contains(frame, "\x1b") {
 		t.Error("the frame contains a control sequence of a member")
 	}
@@ -83,7 +83,7 @@ func TestStatusAndWaitGroupManySuspects(t *testing.T) {
 	if err := printStatus(&out, &admin.Status{View: view}, time.Time{}); err != nil {
 		t.Fatal(err)
 	}
-	requireAll(t, out.String(), "n007, accused by a\nsuspect   and 492 more: hearsay members -status suspect\n")
+	requireAll(t, out.String(), "n007, suspected by a\nsuspect   and 492 more: hearsay members -status suspect\n")
 	w := waitCondition{members: 501, up: []string{"x"}}
 	if got, want := w.missing(view), "1 members are up, 501 are required; n000, n001, n002, n003, n004, n005, n006, n007 and 492 more are suspect; x is unknown"; got != want {
 		t.Errorf("got %q, want %q", got, want)

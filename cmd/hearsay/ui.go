@@ -16,7 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
 )
 
-// pageAddress is the usual address of the live page.
+// pageAddress is the usual address of the web UI.
 const pageAddress = "127.0.0.1:9747"
 
 func uiCommand(h host) *cobra.Command {
@@ -24,9 +24,9 @@ func uiCommand(h host) *cobra.Command {
 	var address string
 	c := &cobra.Command{
 		Use:   "ui",
-		Short: "Show a running cluster in the browser",
-		Long: `ui serves the live page until interrupted: the members by zone, suspicions, and changes as
-they happen. The page changes nothing. Only browsers on this host can open it.` + clusterHelp,
+		Short: "Serve the web UI for a running cluster",
+		Long: `Serves the web UI until interrupted. It shows the members by zone, suspicions, and changes as
+they happen. The UI is read-only and is reachable only from this host.` + clusterHelp,
 		Example: `  hearsay ui
   hearsay ui -config node.yaml`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -43,16 +43,16 @@ they happen. The page changes nothing. Only browsers on this host can open it.` 
 				return err
 			}
 			defer stop()
-			fmt.Fprintln(c.OutOrStdout(), "live page:", pageURL(listener))
+			fmt.Fprintln(c.OutOrStdout(), "web UI:", pageURL(listener))
 			return admin.Serve(c.Context(), listener, livepage.Handler(source, nil))
 		},
 	}
 	f.register(c.Flags())
-	c.Flags().StringVar(&address, "web", pageAddress, "the loopback `address` of the page")
+	c.Flags().StringVar(&address, "web", pageAddress, "loopback `address` of the web UI")
 	return c
 }
 
-// listenPage opens the listener of the live page. Its address must be a loopback one.
+// listenPage opens the listener of the web UI. Its address must be a loopback one.
 func (h host) listenPage(ctx context.Context, address string) (net.Listener, error) {
 	if err := checkPageAddress(address); err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func checkPageAddress(address string) error {
 	return nil
 }
 
-// pageURL returns the URL of a live page.
+// pageURL returns the URL of a web UI.
 func pageURL(listener net.Listener) string { return "http://" + listener.Addr().String() + "/" }
 
 // pageSource returns the source of the page: an observer in this process, or a running
@@ -133,7 +133,7 @@ func sampleOf(ctx context.Context, client *admin.Client) (frame.Sample, error) {
 		return frame.Sample{}, err
 	}
 	if status.Node.Ended != "" {
-		return frame.Sample{}, fmt.Errorf("node %s has ended: %s", status.Node.ID, status.Node.Ended)
+		return frame.Sample{}, fmt.Errorf("node %s has stopped: %s", status.Node.ID, status.Node.Ended)
 	}
 	var stats struct {
 		Transport  frame.Traffic

@@ -14,8 +14,8 @@ func versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version, the commit and the wire version",
-		Long: `version prints the version of this command, the commit from which it was built,
-and the version of the datagrams. Nodes with equal wire versions can form a cluster.`,
+		Long: `Prints the version of this binary, the commit it was built from, and its wire protocol version.
+Nodes with the same wire version can form a cluster.`,
 		Example: "  hearsay version",
 		RunE: func(c *cobra.Command, _ []string) error {
 			version, commit := buildVersion()

@@ -34,13 +34,16 @@ func waitCommand(h host) *cobra.Command {
 	w := waitCondition{clusterFlags: clusterFlags{host: h, timeout: defaultWaitTimeout}}
 	c := &cobra.Command{
 		Use:   "wait",
-		Short: "Wait until a number of members are up and have the same view",
-		Long: `wait succeeds as soon as at least -members members are up, each -up member is one of
-them, and all live members have the same view. It also waits while the view of the node that
-it asks is pending, and until this node has loaded the cluster state if it keeps that.` + clusterHelp + answersHelp + `
+		Short: "Wait until enough members are up and their views agree",
+		Long: `Waits until at least -members members are up, including every member named with -up, and all
+live members have the same view. It also waits while the queried node's view is pending and, if
+that node replicates cluster state, until the state is loaded.` + clusterHelp + answersHelp + `
 
-Exit codes: 0, success; 4, not within -timeout: the error lists the missing members; 1,
-another failure; 2, the command line is invalid.`,
+Exit codes:
+  0  The conditions hold.
+  1  Any other failure.
+  2  Invalid command line.
+  4  Timed out; the error lists the missing members.`,
 		Example: "  hearsay wait -members 3 -up n1 -config node.yaml",
 		RunE: func(c *cobra.Command, _ []string) error {
 			seen, err := w.run(c.Context())
@@ -55,8 +58,8 @@ another failure; 2, the command line is invalid.`,
 		},
 	}
 	w.register(c.Flags())
-	c.Flags().IntVar(&w.members, "members", 1, "the minimum `number` of members that are up")
-	c.Flags().StringArrayVar(&w.up, "up", nil, "the `node ID` of a member that must be up (repeatable)")
+	c.Flags().IntVar(&w.members, "members", 1, "minimum `number` of members that must be up")
+	c.Flags().StringArrayVar(&w.up, "up", nil, "node `ID` of a member that must be up (repeatable)")
 	return c
 }
 

@@ -26,10 +26,10 @@ func watchCommand(h host) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "watch",
-		Short: "Print the changes of a running cluster until interrupted",
-		Long: `watch prints the live members, and then a line for each change of a member's status, health,
-roles, labels, services or version. With -json it prints every event of the node; the event
-member_changed has the whole member.` + clusterHelp,
+		Short: "Stream membership changes",
+		Long: `Prints the live members, then a line whenever a member's status, health, roles, labels, services
+or version changes, until interrupted. With -json, it prints all of the node's events; a
+member_changed event contains the complete member.` + clusterHelp,
 		Example: `  hearsay watch
   hearsay watch -config node.yaml -json`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -130,7 +130,7 @@ func (p *changePrinter) text(event hearsay.Event) string {
 	case hearsay.Isolated:
 		return choose(e.Recovered, "a member answers again: the node is no longer isolated", "isolated: no other member answers")
 	case hearsay.MajorityLost:
-		return choose(e.Recovered, "at least half of the members are live again", "fewer than half of the members are live, probably because of a network split") +
+		return choose(e.Recovered, "at least half of the members are live again", "fewer than half of the members are live, probably because of a network partition") +
 			fmt.Sprintf(": %d of %d", e.Live, e.Known)
 	case hearsay.ReturnDelayed:
 		return "declared dead after a silence; this node returns at " + e.Until.Format("15:04:05")
@@ -157,7 +157,7 @@ func (p *changePrinter) text(event hearsay.Event) string {
 	case hearsay.Lagged:
 		return fmt.Sprintf("%d events were missed because the output was too slow", e.Missed)
 	case admin.Ended:
-		return "the node has ended: " + e.Reason
+		return "the node has stopped: " + withoutPrefixes(e.Reason)
 	case admin.Unknown:
 		return "unknown event: " + word(string(e.Text))
 	}
@@ -219,7 +219,7 @@ func (p *changePrinter) statusText(e hearsay.MemberStatusChanged) string {
 	}
 	text := fmt.Sprintf("member %s: status %v, was %v", word(e.Member.ID), e.Member.Status, e.From)
 	if len(e.Member.Accusers) > 0 {
-		text += "; accused by " + words(e.Member.Accusers)
+		text += "; suspected by " + words(e.Member.Accusers)
 	}
 	if e.Member.Health != hearsay.HealthUnreported && !e.From.Live() {
 		p.returned = e.Member

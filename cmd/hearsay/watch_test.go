@@ -29,7 +29,7 @@ func TestEventTexts(t *testing.T) {
 		text  string
 	}{
 		{gossip.TopologyUpdated{View: view, Full: true}, `live members: "\x1b[31mred" a b c; dead: d`},
-		{gossip.MemberStatusChanged{Member: b, From: gossip.StatusUp}, "member b: status suspect, was up; accused by a c"},
+		{gossip.MemberStatusChanged{Member: b, From: gossip.StatusUp}, "member b: status suspect, was up; suspected by a c"},
 		{gossip.MemberStatusChanged{Member: gossip.Member{ID: "x\n"}, From: gossip.StatusDead}, `member "x\n": status unknown, was dead`},
 		{gossip.MemberHealthChanged{Member: c, From: gossip.HealthHealthy}, "member c: health degraded, was healthy"},
 		{admin.MemberChanged{Kinds: []string{"joined"}, Member: old}, "member b: roles web; labels a=1 b=2"},
@@ -38,7 +38,7 @@ func TestEventTexts(t *testing.T) {
 			`member b: roles -, was web; labels "b=x\n", was b=2; services http=10.0.0.9:7946, was -; version 1.2, was -`},
 		{gossip.Isolated{}, "isolated: no other member answers"},
 		{gossip.Isolated{Recovered: true}, "a member answers again: the node is no longer isolated"},
-		{gossip.MajorityLost{Live: 2, Known: 5}, "fewer than half of the members are live, probably because of a network split: 2 of 5"},
+		{gossip.MajorityLost{Live: 2, Known: 5}, "fewer than half of the members are live, probably because of a network partition: 2 of 5"},
 		{gossip.MajorityLost{Live: 3, Known: 5, Recovered: true}, "at least half of the members are live again: 3 of 5"},
 		{gossip.ReturnDelayed{Until: at}, "declared dead after a silence; this node returns at 10:00:00"},
 		{gossip.SeedBusy{}, "many nodes join at once, and are sent to other members"},
@@ -50,7 +50,7 @@ func TestEventTexts(t *testing.T) {
 		{gossip.Superseded{Generation: 1 << 60, Address: address}, "another process at 10.0.0.9:7946 uses this node's ID"},
 		{gossip.Evicted{Old: 1, New: 2}, "removed by another node; rejoined with a new generation"},
 		{gossip.Lagged{Missed: 7}, "7 events were missed because the output was too slow"},
-		{admin.Ended{Reason: "hearsay: the node has left"}, "the node has ended: hearsay: the node has left"},
+		{admin.Ended{Reason: "hearsay: the node has left"}, "the node has stopped: the node has left"},
 		{admin.Unknown{Name: "x", Text: []byte(`{"event":"x"}`)}, `unknown event: "{\"event\":\"x\"}"`},
 	} {
 		var line strings.Builder

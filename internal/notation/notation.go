@@ -92,7 +92,7 @@ func checkMarks(value string, isWhole bool) error {
 	if !isWhole && strings.Count(number, ",") == 1 {
 		advice += " or " + strings.Replace(value, ",", ".", 1)
 	}
-	return fmt.Errorf("%q depends on the country: write %s", Abridge(value), Abridge(advice))
+	return fmt.Errorf("%q is ambiguous across locales: write %s", Abridge(value), Abridge(advice))
 }
 
 // whole returns a number without its fraction.
@@ -150,7 +150,7 @@ func Bytes(value string) (int64, error) {
 	}
 	power := slices.Index([]string{"", "K", "M", "G"}, unit[1])
 	if power > 0 && unit[2] == "" {
-		return 0, fmt.Errorf("%q can count in 1024 or in 1000: write %s%siB or %s", Abridge(value),
+		return 0, fmt.Errorf("%q could be a binary or a decimal size: write %s%siB or %s", Abridge(value),
 			Trim(strings.TrimSuffix(value, name)), unit[1], times(number, []int64{1, 1e3, 1e6, 1e9}[power]).FloatString(0))
 	}
 	return whole(times(number, 1<<(10*power)))

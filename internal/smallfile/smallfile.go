@@ -33,7 +33,7 @@ func Read(name string, limit int) ([]byte, error) {
 // folderError is syscall.EISDIR with a text for users.
 type folderError struct{}
 
-func (folderError) Error() string { return "it is a folder, not a file" }
+func (folderError) Error() string { return "it is a directory, not a file" }
 func (folderError) Unwrap() error { return syscall.EISDIR }
 
 func read(file *os.File, limit int) ([]byte, error) {
@@ -50,7 +50,7 @@ func read(file *os.File, limit int) ([]byte, error) {
 	content, err := io.ReadAll(io.LimitReader(file, int64(limit)+1))
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, fmt.Errorf("it is a pipe or a terminal, and its end did not come within %v", patience)
+		return nil, fmt.Errorf("it is a pipe or a terminal, and did not reach end of file within %v", patience)
 	case err != nil:
 		return nil, err
 	case len(content) > limit:

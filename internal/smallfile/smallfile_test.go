@@ -29,7 +29,7 @@ func TestReadLimitsTheSize(t *testing.T) {
 }
 
 func TestReadRefusesFolder(t *testing.T) {
-	requireError(t, t.TempDir(), 100, "is a folder")
+	requireError(t, t.TempDir(), 100, "is a directory")
 	if _, err := smallfile.Read(filepath.Join(t.TempDir(), "missing"), 100); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a missing file: %v", err)
 	}

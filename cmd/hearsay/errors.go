@@ -1,0 +1,131 @@
+package main
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/config"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
+)
+
+// The libraries word their errors for Go programmers, with package prefixes and field names. This file rewords them for
+// the command line. It works on text, because many errors arrive through the admin API, possibly from another release.
+
+// libraryPrefixes only say which layer an error passed through.
+var libraryPrefixes = []string{
+	"hearsay", "admin", "clusterstate", "discovery", "membership", "placement", "quic", "udp",
+	"Transport", "AdditionalTransports", "AdditionalTransports[0]", "Config.Services", "Services", "join", "quarantine",
+}
+
+// userText matches a quote or a position in a file. What follows it may be the user's own text, such as a YAML key.
+var userText = regexp.MustCompile(`"|:\d+$`)
+
+// withoutPrefixes removes the libraries' prefixes from each line of an error.
+func withoutPrefixes(text string) string {
+	var result strings.Builder
+	for line := range strings.Lines(text) {
+		for {
+			part, rest, found := strings.Cut(line, ": ")
+			if !found || userText.MatchString(part) {
+				break
+			}
+			if line = rest; !slices.Contains(libraryPrefixes, part) {
+				result.WriteString(part + ": ")
+			}
+		}
+		result.WriteString(line)
+	}
+	return result.String()
+}
+
+// rewordedError replaces the text of an error, and keeps its identity and exit code.
+type rewordedError struct {
+	error
+	text string
+}
+
+func (e rewordedError) Error() string { return e.text }
+func (e rewordedError) Unwrap() error { return e.error }
+
+// settingNames knows how the user spelled each setting: as a YAML key, an environment variable or a flag.
+type settingNames struct {
+	// values is empty until the configuration has been loaded.
+	values []config.Value
+	// used has the flags that set each key, in order, such as "-listen" or "-set udp.listen".
+	used map[string][]string
+	// shorthands has the flag that stands for a key, whether or not it was used.
+	shorthands map[string]string
+}
+
+// record notes that a flag has set a key.
+func (n *settingNames) record(key, flag string) {
+	if n.used == nil {
+		n.used = make(map[string][]string)
+	}
+	n.used[key] = append(slices.DeleteFunc(n.used[key], func(f string) bool { return f == flag }), flag)
+}
+
+// nameFlags makes the problems of flags name those flags instead of their keys.
+func (n settingNames) nameFlags(problems []config.Problem) {
+	for i, p := range problems {
+		if flags := n.used[p.Field]; p.Source == "flag" && p.Line == 0 && flags != nil {
+			problems[i].Source, problems[i].Field = strings.Join(flags, " or "), ""
+		}
+	}
+}
+
+// typed returns the name under which a setting got its value.
+func (n settingNames) typed(v config.Value) string {
+	switch flags := n.used[v.Key]; {
+	case flags != nil:
+		return flags[len(flags)-1]
+	case strings.HasPrefix(v.Source, "HEARSAY_"):
+		return v.Source
+	case v.Source == "default":
+		return cmp.Or(n.shorthands[v.Key], v.Key)
+	}
+	return v.Key
+}
+
+var (
+	// aboutQUIC tells QUIC's errors from UDP's, whose fields have the same names.
+	aboutQUIC = regexp.MustCompile(`\bquic: |\b(Cert|Key|CA)File `)
+	// subject matches the first word of a line, where the agent's own errors name their setting.
+	subject = regexp.MustCompile(`^[^\s:,]*`)
+)
+
+// reword makes an error name settings as the user typed them.
+func (n settingNames) reword(err error) error {
+	if err == nil || n.values == nil {
+		return err
+	}
+	var text strings.Builder
+	for line := range strings.Lines(err.Error()) {
+		text.WriteString(n.rewordLine(line))
+	}
+	return rewordedError{err, text.String()}
+}
+
+func (n settingNames) rewordLine(line string) string {
+	transport := "udp"
+	if aboutQUIC.MatchString(line) {
+		transport = "quic"
+	}
+	line = withoutPrefixes(line)
+	first := subject.FindString(line)
+	fields := make(map[string]string)
+	for _, v := range n.values {
+		section, _, hasSection := strings.Cut(v.Key, ".")
+		if field := notation.GoField(v.Key); !hasSection || section == transport && fields[field] == "" {
+			fields[field] = n.typed(v)
+		}
+		// A key such as "cluster" is also an ordinary word.
+		isKey := first == v.Key && (strings.ContainsAny(first, "._") || strings.HasPrefix(line, first+":"))
+		if isKey || first != "" && first == n.shorthands[v.Key] {
+			line = n.typed(v) + line[len(first):]
+		}
+	}
+	return notation.RenameFields(line, fields)
+}
