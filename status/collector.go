@@ -34,8 +34,8 @@ type Label struct{ Name, Value string }
 // metrics library. Each call returns the same metrics in the same order, with new samples.
 // A histogram consists of three counters: _bucket, _sum and _count.
 //
-// The function can be called concurrently, also after the end of the node. If the node's
-// loop hangs, it returns after a second, or when ctx ends.
+// The function can be called concurrently, even after the node has stopped. If the node's
+// loop hangs, it returns after a second, or when ctx is done.
 func Collector(node *hearsay.Node) func(ctx context.Context) []Metric {
 	s := newSource(node)
 	return func(ctx context.Context) []Metric { return metricsOf(s.snapshot(ctx)) }

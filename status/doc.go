@@ -18,14 +18,14 @@
 // The names in the document are stable:
 //
 //	node       id, cluster, generation, addresses (the bound ones, by network), observer,
-//	           joined, isolated, and ended: the reason, once the node has ended
+//	           joined, isolated, and ended: the reason, once the node has stopped
 //	view       the JSON form of hearsay.View, which json.Unmarshal reads: version, hash, self,
 //	           observed_at, members, gone, quarantines. Each member has id, generation, status,
 //	           incarnation, version, endpoints, zone, health, wire_min, wire_max, accusers. Each
 //	           quarantine has id, address or prefix, and until. freshness is pending or stale, and
 //	           missing if the view is current. A member that delays its return has returning
 //	agreement  members and ratio of hearsay.Agreement; null if the node's loop did not answer
-//	           within a second, or has ended
+//	           within a second, or has stopped
 //	findings   the problems that the node knows: kind, nodes, problem, remedy; null like agreement
 //	keys       keys and certificates of the node, and the certificates of members to which it
 //	           has a QUIC connection: network, node_id, fingerprint, use, expires_at
@@ -53,9 +53,9 @@
 // Node.WaitConverged until all live members have confirmed every change. After a change,
 // this is an upper bound for the time that the change took to reach them. Without calls,
 // there are no samples, because a node cannot know this time without probes. The probes
-// take about 0.2 s with 30 members, and 2 s with hundreds.
+// take longer in larger clusters.
 //
-// The folder deploy of the repository has alerts for Prometheus and a dashboard for Grafana.
+// docs/reference/metrics.md lists every metric. The deploy directory has Prometheus alerts and a Grafana dashboard.
 //
 // # For other hosts
 //
@@ -73,8 +73,8 @@
 //
 // # Concurrency
 //
-// Both handlers serve any number of requests at the same time, also after the
-// node has ended. They read snapshots. Only the agreement needs the node's
+// Both handlers serve any number of requests at the same time, even after the
+// node has stopped. They read snapshots. Only the agreement needs the node's
 // loop; the handlers wait for it one request at a time, and at most a second.
 // They therefore also work if the loop hangs.
 package status

@@ -37,20 +37,20 @@ var nodeFamilies = []family{
 	{"node", info, "The node ID and the name of the cluster.", func(s *snapshot, add func(float64, ...Label)) {
 		add(1, Label{"cluster", s.cluster}, Label{"node", s.id})
 	}},
-	newGauge("generation", "The counter of the node's generation. It rises with each restart.",
+	newGauge("generation", "The node's generation counter, which increases with every restart.",
 		func(s *snapshot) float64 { return float64(s.generation.Counter()) }),
-	newFlag("running", "1 until the node has ended.", func(s *snapshot) bool { return s.ended == nil }),
+	newFlag("running", "1 until the node stops.", func(s *snapshot) bool { return s.ended == nil }),
 	newFlag("joined", "1 if the node has joined its cluster.", func(s *snapshot) bool { return s.joined }),
 	newFlag("isolated", "1 while no other member answers this node. It then shows all other members as dead.",
 		func(s *snapshot) bool { return s.isolated }),
-	newFlag("address_unreachable", "1 while members answer this node, but do not reach it at the address that it advertises.",
+	newFlag("address_unreachable", "1 while members answer this node but cannot reach it at its advertised address.",
 		func(s *snapshot) bool { return s.unreachable != nil }),
-	{"key", info, "The keys, the certificate and the trusted authorities of the node, by fingerprint.", func(s *snapshot, add func(float64, ...Label)) {
+	{"key", info, "The node's keys, certificate and trusted CAs, by fingerprint.", func(s *snapshot, add func(float64, ...Label)) {
 		for _, key := range s.ownKeys() {
 			add(1, Label{"fingerprint", key.Fingerprint}, Label{"network", key.Network}, Label{"use", string(key.Use)})
 		}
 	}},
-	{"certificate_expiry_timestamp_seconds", gauge, "Unix time at which the node's certificate ends, or an authority above it if that is earlier.",
+	{"certificate_expiry_timestamp_seconds", gauge, "Unix time at which the node's certificate expires, or a CA in its chain if that is earlier.",
 		func(s *snapshot, add func(float64, ...Label)) {
 			for _, key := range s.ownKeys() {
 				if !key.ExpiresAt.IsZero() && key.Use != transport.KeyCertifies {
@@ -58,7 +58,7 @@ var nodeFamilies = []family{
 				}
 			}
 		}},
-	{"authority_expiry_timestamp_seconds", gauge, "Unix time at which a certificate authority ends: each trusted one (use certifies), and one that limits the node's certificate (identifies).",
+	{"authority_expiry_timestamp_seconds", gauge, "Unix time at which a CA expires: every trusted CA (use=certifies), and one that expires before the node's certificate (use=identifies).",
 		func(s *snapshot, add func(float64, ...Label)) {
 			for _, key := range s.ownKeys() {
 				if key.Authority != "" {
@@ -67,10 +67,10 @@ var nodeFamilies = []family{
 				}
 			}
 		}},
-	{"findings", gauge, "Number of nodes for which this node knows a problem, by kind. hearsay doctor prints the remedy.", addFindings},
-	{"library_value", gauge, "A value that a library on the node reports, such as shards_held of placement.",
+	{"findings", gauge, "Number of nodes affected by a finding on this node, by kind. hearsay doctor prints the remedy.", addFindings},
+	{"library_value", gauge, "A gauge reported by a library on the node, such as placement's shards_held.",
 		addReported(func(r hearsay.Report) map[string]float64 { return r.Gauges })},
-	{"library_events", counter, "Number of events that a library on the node has counted.",
+	{"library_events", counter, "A counter reported by a library on the node.",
 		addReported(func(r hearsay.Report) map[string]float64 { return r.Counters })},
 	newGauge("quarantines", "Number of quarantines in force on this node.",
 		func(s *snapshot) float64 { return float64(len(s.view.Quarantines)) }),
@@ -80,7 +80,7 @@ var nodeFamilies = []family{
 var viewFamilies = []family{
 	{"members", gauge, "Number of members in the node's view by status. It includes the node itself.", addByStatus},
 	{"live_members", gauge, "Number of live members in the node's view by reported health.", addByHealth},
-	{"view_freshness", gauge, "1 for the freshness of the node's view: current, pending (it does not know its cluster yet) or stale (it gives its last good answers).", addFreshness},
+	{"view_freshness", gauge, "1 for the state of the node's view: current, pending (cluster not known yet) or stale (serving the last good data).", addFreshness},
 	// A float64 represents integers of up to 53 bits exactly.
 	newGauge("view_hash", "The upper 52 bits of the view's hash. Nodes with the same live members have the same value.",
 		func(s *snapshot) float64 { return float64(s.view.Hash >> 12) }),
@@ -99,7 +99,7 @@ var viewFamilies = []family{
 				add(s.agreement.Ratio)
 			}
 		}},
-	{"agreement_members", gauge, "Number of members that sent a datagram to this node in the last ten probe intervals, at most 128, without those that a change may not have reached.",
+	{"agreement_members", gauge, "Members heard from in the last ten probe intervals, at most 128. Excludes those that a recent change may not have reached.",
 		func(s *snapshot, add func(float64, ...Label)) {
 			if s.agreement != nil {
 				add(float64(s.agreement.Members))

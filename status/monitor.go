@@ -23,7 +23,7 @@ const writeTimeout = 10 * time.Second
 //	/readyz   200 as soon as the node's view has been current, and it has loaded the
 //	          cluster state if it has opened a store; else 503 with the reason
 //
-// A ready node stays ready until it ends, because a failure of the gossip would otherwise make all nodes unready at
+// A ready node stays ready until it stops, because a failure of the gossip would otherwise make all nodes unready at
 // once. While its view is stale, a second line of the answer says so.
 func Handler(node *hearsay.Node) http.Handler {
 	mux := http.NewServeMux()
