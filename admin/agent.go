@@ -8,7 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-// CodeNotSaved: an agent has made the change, but could not write it to its file of changes.
+// CodeNotSaved: the agent made the change, but could not write it to its changes file.
 const CodeNotSaved Code = "not_saved"
 
 func init() {
@@ -39,7 +39,7 @@ type Check struct {
 	Name string `json:"name"`
 	// Kind is "http", "tcp", "program" or "ttl".
 	Kind string `json:"kind"`
-	// State is "pending" until the first result, and then "passing" or "failing". Since is its beginning.
+	// State is "pending" until the first result, then "passing" or "failing". Since is when that state began.
 	State string    `json:"state"`
 	Since time.Time `json:"since"`
 	// Output is the beginning of the last output or error: one line of printable text, at most 512 bytes.
@@ -77,27 +77,27 @@ func (h *handler) renew(ctx context.Context, body *renewRequest) (any, error) {
 	case body.Check == "":
 		return nil, newError(CodeBadRequest, "check is missing: give the name of a check with a time to live")
 	case h.Agent == nil:
-		return nil, newError(CodeRefused, "the node is no agent, and has no checks: use /v1/health")
+		return nil, newError(CodeRefused, "the node is not an agent and has no checks: use /v1/health")
 	}
 	return h.runOnLoop(ctx, func() error { return h.Agent.Renew(body.Check, body.Failing, body.Output) })
 }
 
-// Renew lets a check of an agent pass for its time to live, or fail at once.
+// Renew marks a TTL check as passing for another TTL, or fails it immediately.
 func (c *Client) Renew(ctx context.Context, check string, isFailing bool, output string) error {
 	return c.post(ctx, "/v1/renew", renewRequest{check, isFailing, output}, nil)
 }
 
-// Reloaded is the result of a reload. It has names of settings, such as "labels".
+// Reloaded is the result of a reload. It lists settings by name, such as "labels".
 type Reloaded struct {
 	// Changed are the settings whose new values the agent has applied.
 	Changed []string `json:"changed"`
-	// NeedRestart are the settings that differ from those with which the agent runs.
+	// NeedRestart are the changed settings that only take effect after a restart.
 	NeedRestart []string `json:"need_restart"`
 }
 
 func (h *handler) reload(ctx context.Context, _ *empty) (any, error) {
 	if h.Agent == nil {
-		return nil, newError(CodeRefused, "the node is no agent, and cannot read its configuration again: restart its program")
+		return nil, newError(CodeRefused, "the node is not an agent and cannot reload its configuration: restart its program")
 	}
 	return askLoop(ctx, h, h.Agent.Reload)
 }

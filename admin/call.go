@@ -17,7 +17,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Failure is the reason why a call has no response of a member. Failures are stable; messages are not.
+// Failure is the reason a member gave no response to a call. Failures are stable; messages are not.
 type Failure string
 
 // The failures.
@@ -40,7 +40,7 @@ type Answer struct {
 	// Response is the encoded response, if Failure is empty.
 	Response []byte  `json:"response,omitempty"`
 	Failure  Failure `json:"failure,omitempty"`
-	// Error describes the failure. It can contain any text of the member.
+	// Error describes the failure. It can contain arbitrary text supplied by the member.
 	Error string `json:"error,omitempty"`
 	// NotCalled reports whether it is certain that the handler has not run; see hearsay.ErrNotCalled.
 	NotCalled bool `json:"not_called,omitempty"`
@@ -76,7 +76,7 @@ func (r *callRequest) check() error {
 	case r.Method == "":
 		return newError(CodeBadRequest, "method is missing: give one of the names in /v1/methods")
 	case strings.HasPrefix(r.Method, methods.PrivatePrefix):
-		return newError(CodeBadRequest, "%q is for the members only: give one of the names in /v1/methods", r.Method)
+		return newError(CodeBadRequest, "%q is for internal use by members only: give one of the names in /v1/methods", r.Method)
 	case r.Request != nil && (r.Text != nil || r.JSON != nil), r.Text != nil && r.JSON != nil:
 		return newError(CodeBadRequest, "the request has several forms: give one of request, text and json")
 	}
@@ -85,7 +85,7 @@ func (r *callRequest) check() error {
 
 func checkSize(request []byte) error {
 	if len(request) > hearsay.MaxCallBytes {
-		return newError(CodeTooLarge, "the request has %d bytes, and a call at most %d", len(request), hearsay.MaxCallBytes)
+		return newError(CodeTooLarge, "the request has %d bytes, but the limit for a call is %d", len(request), hearsay.MaxCallBytes)
 	}
 	return nil
 }
@@ -171,10 +171,10 @@ type Method struct {
 	Members []string `json:"members"`
 }
 
-// Methods is the answer of members to the question which methods they handle.
+// Methods lists the methods that members handle.
 type Methods struct {
-	// Methods are sorted by name. If members describe a method differently, it has one entry for each
-	// description, that of the most members first.
+	// Methods are sorted by name. If members describe a method differently, each description gets an entry, the most
+	// common one first.
 	Methods []Method `json:"methods"`
 	// Without has the IDs of the members that handle none of them.
 	Without []string `json:"without"`

@@ -14,8 +14,8 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-// Converter converts the messages of calls between protobuf and JSON. The agent has one. This package has none, because
-// each program that serves the API would link protobuf. It must be safe for concurrent use.
+// Converter converts call messages between protobuf and JSON. The agent supplies one. This package does not, because
+// every program that serves the API would then link the protobuf runtime. It must be safe for concurrent use.
 type Converter interface {
 	// Describe returns the types of a method, if the converter knows them. Otherwise the node asks the receivers.
 	Describe(name string) (m Method, ok bool)
@@ -37,7 +37,7 @@ type typedCall struct {
 // callWithJSON calls no member unless the request fits the types of all.
 func (h *handler) callWithJSON(ctx context.Context, body *callRequest) (any, error) {
 	if h.Converter == nil {
-		return nil, newError(CodeBadRequest, "this node cannot convert JSON, because it is a Go program without admin.Config.Converter: "+
+		return nil, newError(CodeBadRequest, "this node cannot convert JSON, because it is a Go program without a JSON converter: "+
 			"give the encoded message in request, or send the request to an agent")
 	}
 	found, err := h.typesOf(ctx, body)
@@ -113,7 +113,7 @@ func (h *handler) encode(m Method, text []byte) (c typedCall, err error) {
 			if len(m.Members) > 0 {
 				whose = fmt.Sprintf(" for %q", m.Members[0])
 			}
-			return c, newError(CodeBadRequest, "json is no %s%s, so nobody was called: %v", m.RequestType, whose, err)
+			return c, newError(CodeBadRequest, "json is not a valid %s%s, so nobody was called: %v", m.RequestType, whose, err)
 		}
 	}
 	return c, checkSize(c.request)
@@ -136,7 +136,7 @@ func (c typedCall) decoded() []memberAnswer {
 			text = []byte("null")
 		}
 		if err = cmp.Or(err, checkJSON(text)); err != nil {
-			a.Failure, a.Error = FailureInvalid, "the handler has run, but its response cannot be given as JSON: "+err.Error()
+			a.Failure, a.Error = FailureInvalid, "the handler has run, but its response cannot be converted to JSON: "+err.Error()
 		} else {
 			a.JSON, a.Response = text, nil
 		}

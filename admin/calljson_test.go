@@ -60,10 +60,10 @@ func TestCallTakesTextAndJSON(t *testing.T) {
 			t.Fatal(err)
 		}
 		handler := Handler(nodes[0], Config{Converter: typeNamer{}})
-		requireAnswer(t, handler, `{"method":"m","json":0}`, `json is no google.protobuf.BoolValue for \"c\", so nobody was called`)
+		requireAnswer(t, handler, `{"method":"m","json":0}`, `json is not a valid google.protobuf.BoolValue for \"c\", so nobody was called`)
 		requireAnswer(t, handler, `{"method":"m","json":1,"text":""}`, "give one of request, text and json")
 		requireAnswer(t, handler, `{"method":"m","text":"`+strings.Repeat("x", hearsay.MaxCallBytes+1)+`"}`, `"too_large"`)
-		requireAnswer(t, Handler(nodes[0], Config{}), `{"method":"m","json":1}`, "without admin.Config.Converter")
+		requireAnswer(t, Handler(nodes[0], Config{}), `{"method":"m","json":1}`, "without a JSON converter")
 		if calls.Load() > 0 {
 			t.Errorf("refused requests have made %d calls", calls.Load())
 		}

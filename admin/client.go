@@ -23,10 +23,9 @@ const maxAnswerBytes = 256 << 20
 // waits for longer.
 const idleTimeout = 30 * time.Second
 
-// Client is a client of the admin API of a node. It is safe for concurrent use.
-// Its methods return an *Error if the node has answered with an error, and
-// ErrUnreachable if no process serves the address. If the context has ended,
-// they return its cause.
+// Client is a client for a node's admin API. It is safe for concurrent use. Its methods return an *Error if the node
+// responds with an error, ErrUnreachable if no process serves the address, and the context's cause if the context is
+// done.
 type Client struct {
 	// Dial opens the connections to the node. network is "unix" or "tcp", and address is the path or
 	// the host and port. Use it to reach a node on another host through a tunnel, for example with the
@@ -34,9 +33,9 @@ type Client struct {
 	// if it is a *net.OpError of the operation "dial". Set it before the first request. The default is
 	// the DialContext of a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// OnFreshness gets the freshness of the node's view with each answer, and with each change during KVChanges. The
-	// answers of a stale node are its last good ones. A node of an earlier version counts as current. The function runs
-	// on the goroutine of the request, and may be nil. Set it before the first request.
+	// OnFreshness, if not nil, receives the freshness of the node's view with every response, and whenever it changes
+	// during KVChanges. A stale node responds with its last good data. A node of an earlier release counts as current. The
+	// function runs on the request's goroutine. Set it before the first request.
 	OnFreshness func(hearsay.Freshness)
 
 	address string
@@ -153,7 +152,7 @@ func (c *Client) call(ctx context.Context, method, path string, query url.Values
 		return err
 	}
 	if err := json.Unmarshal(text, document); err != nil {
-		return fmt.Errorf("admin: invalid answer of %s to %s: %w", c.address, path, err)
+		return fmt.Errorf("admin: invalid response from %s to %s: %w", c.address, path, err)
 	}
 	return nil
 }
@@ -199,7 +198,7 @@ func (c *Client) MetadataOf(ctx context.Context, id string) (Metadata, error) {
 	return m, err
 }
 
-// StateOf returns the replicated state of a member; see Node.StateOf. If the
+// StateOf returns the member state of a member; see Node.StateOf. If the
 // member is unknown, the error has CodeUnknownMember.
 func (c *Client) StateOf(ctx context.Context, id string) ([]hearsay.EncodedState, error) {
 	var document memberState
@@ -230,13 +229,13 @@ func (c *Client) Quarantine(ctx context.Context, b hearsay.QuarantineTarget, d t
 	return c.post(ctx, "/v1/quarantine", quarantineRequest{b, duration(d)}, nil)
 }
 
-// Release ends a quarantine; see Node.Release.
+// Release lifts a quarantine; see Node.Release.
 func (c *Client) Release(ctx context.Context, b hearsay.QuarantineTarget) error {
 	return c.post(ctx, "/v1/release", b, nil)
 }
 
 // WaitConverged waits until the node has joined and all live members have the
-// same view, or until ctx ends.
+// same view, or until ctx is done.
 func (c *Client) WaitConverged(ctx context.Context) (hearsay.Converged, error) {
 	var answer convergeAnswer
 	err := c.post(ctx, "/v1/converge", empty{}, &answer)
@@ -244,14 +243,14 @@ func (c *Client) WaitConverged(ctx context.Context) (hearsay.Converged, error) {
 }
 
 // Join merges the clusters of the nodes at the addresses with that of the node; see
-// Node.Join. It ends with ctx.
+// Node.Join. It returns when ctx is done.
 func (c *Client) Join(ctx context.Context, addresses ...string) error {
 	return c.post(ctx, "/v1/join", joinRequest{addresses}, nil)
 }
 
-// Leave makes the node drain for up to half of timeout, announce its leave and end; see Node.Leave. A timeout of 0
-// stands for the LeaveTimeout of the node's Config. The node leaves even if ctx ends first. If no other member has taken
-// its last writes, the error has CodeUnconfirmed.
+// Leave makes the node drain for up to half of timeout, announce that it is leaving, and stop; see Node.Leave. A
+// timeout of 0 selects the node's Config.LeaveTimeout. The node leaves even if ctx is done first. If no other member
+// received its last writes, the error has CodeUnconfirmed.
 func (c *Client) Leave(ctx context.Context, timeout time.Duration) error {
 	return c.post(ctx, "/v1/leave", leaveRequest{duration(timeout)}, nil)
 }

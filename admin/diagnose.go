@@ -34,7 +34,7 @@ func (h *handler) setLogLevel(_ context.Context, body *logLevelRequest) (any, er
 	case body.Level == nil:
 		return nil, newError(CodeBadRequest, "level is missing: give debug, info, warn or error")
 	case h.LogLevel == nil:
-		return nil, newError(CodeBadRequest, "this program has a fixed log level: it must set admin.Config.LogLevel")
+		return nil, newError(CodeBadRequest, "this program has a fixed log level: its admin API was set up without a level to change")
 	}
 	h.LogLevel.Set(*body.Level)
 	return empty{}, nil

@@ -37,13 +37,13 @@
 //
 // # Endpoints
 //
-// README.md in this folder has a request and an answer for each job, and openapi.yaml describes all endpoints with their
+// docs/agent/http-api.md has examples, and openapi.yaml in this directory describes all endpoints with their
 // fields and errors. In Go, an error is an [Error] with one of the Code constants, and a line of the stream of events is an [Event].
 //
 // Some endpoints need a field of [Config]. With ClusterState, /v1/kv serves the values and counters of the message
 // hearsay.kv.v1.KV, which Go programs use through kvv1.NewKVState.
 //
-// The log has each requested change. It has the method of a call but not its request, and neither keys nor values of successful
+// Every requested change is logged. The log names a call's method but omits its request, and omits the keys and values of successful
 // writes.
 //
 // # Concurrency

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
@@ -46,12 +47,12 @@ const (
 	CodeNotQuarantined Code = "not_quarantined"
 	// CodeObserver is hearsay.ErrObserver.
 	CodeObserver Code = "observer"
-	// CodeRefused: the node has refused the change, for example because it exceeds
+	// CodeRefused: the node rejected the change, for example because it exceeds
 	// the state budget. No change was made.
 	CodeRefused Code = "refused"
-	// CodeEnded is hearsay.ErrClosed: the node has ended.
+	// CodeEnded is hearsay.ErrClosed: the node has stopped.
 	CodeEnded Code = "ended"
-	// CodeBusy: too many requests wait, or too many read streams.
+	// CodeBusy: too many requests are waiting, or too many streams are open.
 	CodeBusy Code = "busy"
 	// CodeTimeout: the request was not completed in time. The change may still be
 	// made.
@@ -64,10 +65,10 @@ const (
 	CodeUnknownKey Code = "unknown_key"
 	// CodeFull is clusterstate.ErrFull.
 	CodeFull Code = "full"
-	// CodeTooFew is clusterstate.ErrTooFew. The writes have happened, and are not undone.
+	// CodeTooFew is clusterstate.ErrTooFew. The writes were applied and are not rolled back.
 	CodeTooFew Code = "too_few"
 	// CodeUnconfirmed: the wait for other members has failed for another reason. It matches clusterstate.ErrUnconfirmed.
-	// The writes have happened, and are not undone.
+	// The writes were applied and are not rolled back.
 	CodeUnconfirmed Code = "unconfirmed"
 )
 
@@ -137,11 +138,16 @@ func errorOf(err error) *Error {
 	}
 	for _, code := range []Code{CodeNotDead, CodeInvalidQuarantine, CodeNotQuarantined, CodeObserver, CodeEnded, CodeNotLoaded, CodeFull, CodeTimeout} {
 		if errors.Is(err, sentinels[code]) {
-			return &Error{Code: code, Message: err.Error()}
+			return &Error{Code: code, Message: messageOf(err)}
 		}
 	}
 	if errors.Is(err, context.Canceled) { // the client has disconnected, or the server is stopping
-		return &Error{Code: CodeTimeout, Message: err.Error()}
+		return &Error{Code: CodeTimeout, Message: messageOf(err)}
 	}
-	return &Error{Code: CodeRefused, Message: err.Error()}
+	return &Error{Code: CodeRefused, Message: messageOf(err)}
 }
+
+var packagePrefixes = regexp.MustCompile(`^((hearsay|membership|clusterstate|state|replica): )+`)
+
+// messageOf returns the text of an error without its Go package prefix, which means nothing to an HTTP client.
+func messageOf(err error) string { return packagePrefixes.ReplaceAllString(err.Error(), "") }

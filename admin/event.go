@@ -32,7 +32,7 @@ type Event struct {
 //	}
 type MemberChanged = changes.Change
 
-// Ended is the last event of a stream. It reports why the node has ended.
+// Ended is the last event of a stream. It reports why the node has stopped.
 type Ended struct{ Reason string }
 
 // Unknown is an event of a newer node, for which this version has no type.

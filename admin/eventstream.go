@@ -35,7 +35,7 @@ func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) writeEvents(ctx context.Context, w http.ResponseWriter, isListed bool) {
-	// If the node has ended, ctx does not stop the stream: a server that stops
+	// If the node has stopped, ctx does not stop the stream: a server that stops
 	// with its node still sends the last events.
 	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()

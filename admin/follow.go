@@ -14,8 +14,8 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-// ErrDisconnected: a stream of events has ended without Ended, or a stream of changes has
-// ended. The reader was too slow, or the server has stopped.
+// ErrDisconnected: an event stream closed without an Ended event, or a stream of key changes closed. Either the reader
+// was too slow or the server stopped.
 var ErrDisconnected = errors.New("admin: the stream of events was interrupted")
 
 // Events returns an iterator over the events of the node, like Node.Events. The
@@ -23,7 +23,7 @@ var ErrDisconnected = errors.New("admin: the stream of events was interrupted")
 // Each TopologyUpdated has the complete View. A MemberChanged reports each change
 // of a member with its roles and labels.
 //
-// The loop ends with ctx. If the node has ended, the last event is Ended. An
+// The loop stops when ctx is done. If the node has stopped, the last event is Ended. An
 // error comes with a zero Event and ends the loop.
 func (c *Client) Events(ctx context.Context) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
@@ -86,7 +86,7 @@ func readLines[T any](ctx context.Context, c *Client, path string, query url.Val
 		for lines.Scan() && lines.Err() == nil { // after an error, the line may be a part of one
 			var line T
 			if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
-				yield(none, fmt.Errorf("admin: invalid answer of %s to %s: %w", c.address, path, err))
+				yield(none, fmt.Errorf("admin: invalid response from %s to %s: %w", c.address, path, err))
 				return
 			}
 			if !yield(line, nil) {

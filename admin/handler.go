@@ -41,9 +41,9 @@ type handler struct {
 // another path.
 func Handler(node *hearsay.Node, cfg Config) http.Handler { return newHandler(node, cfg, endpoints) }
 
-// ReadOnlyHandler is Handler without the endpoints that change something or make the node call other members. It answers
-// them with CodeReadOnly. Its clients can read all that the node knows: members, metadata, replicated state, cluster
-// state, findings and metrics. Each handler has its own places for Config.MaxStreams.
+// ReadOnlyHandler is like Handler, but responds with CodeReadOnly to requests that change something or call other
+// members. Its clients can read everything the node knows: members, metadata, member state, cluster state, findings and
+// metrics. Config.MaxStreams applies to each handler separately.
 func ReadOnlyHandler(node *hearsay.Node, cfg Config) http.Handler {
 	return newHandler(node, cfg, readingEndpoints)
 }

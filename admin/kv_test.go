@@ -402,8 +402,8 @@ func TestLeaveHandsOverTheClusterState(t *testing.T) {
 	})
 }
 
-func TestKVRequestOfTheReadmeHasItsAnswers(t *testing.T) {
-	page, err := os.ReadFile("README.md")
+func TestKVRequestOfTheManualHasItsAnswers(t *testing.T) {
+	page, err := os.ReadFile("../docs/agent/key-value.md")
 	must(t, err)
 	testenv.Virtual(t, func(t *testing.T) {
 		k := keepers(t, Config{}, "a")[0]
@@ -412,7 +412,7 @@ func TestKVRequestOfTheReadmeHasItsAnswers(t *testing.T) {
 		for _, answer := range []*http.Response{sendBody(t, k.handler, "/v1/kv", string(body)),
 			request(t, k.handler, http.MethodGet, "/v1/kv?key=signups", "", ""), request(t, k.handler, http.MethodGet, "/v1/kv", "", "")} {
 			if text := bodyOf(t, answer); !bytes.Contains(times.ReplaceAll(page, nil), fmt.Appendf(nil, "```json%s```", times.ReplaceAll(text, nil))) {
-				t.Errorf("README.md does not show %s", text)
+				t.Errorf("key-value.md does not show %s", text)
 			}
 		}
 	})

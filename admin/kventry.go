@@ -14,7 +14,7 @@ type KVEntry struct {
 	Key string
 	// Value is nil for a counter. An empty value is not nil.
 	Value []byte
-	// ExpiresAt is the time at which the value ends, or zero.
+	// ExpiresAt is when the value expires, or zero if it does not.
 	ExpiresAt time.Time
 	// Counter is nil for a value.
 	Counter *int64
@@ -37,7 +37,7 @@ type KVChange struct {
 	Entry KVEntry
 	// Removed reports that the key was removed or has expired. Entry then has only the key.
 	Removed bool
-	// Complete reports that the stream has had all keys that existed at its start. Entry is then empty.
+	// Complete reports that the stream has delivered every key that existed when it opened. Entry is then empty.
 	Complete bool
 }
 

@@ -20,7 +20,7 @@ import (
 func (h *handler) loadedKV(ctx context.Context) (*kvv1.KVState, error) {
 	switch {
 	case h.ClusterState == nil:
-		return nil, newError(CodeNoKV, "this node serves no cluster state: start the agent with -kv; a Go program sets admin.Config.ClusterState")
+		return nil, newError(CodeNoKV, "this node serves no cluster state: start the agent with -kv, or in a Go program pass the store to the admin API")
 	case h.node.Err() != nil:
 		return nil, h.node.Err()
 	case !h.ClusterState.IsLoaded(), h.node.View().Freshness == hearsay.FreshnessPending:
@@ -197,7 +197,7 @@ func (c *Client) GetKV(ctx context.Context, key string) (KVEntry, error) {
 	return e, err
 }
 
-// ListKV returns the entries whose keys begin with a prefix. They are of one instant, and sorted by key.
+// ListKV returns a snapshot of the entries whose keys begin with a prefix, sorted by key.
 func (c *Client) ListKV(ctx context.Context, prefix string) ([]KVEntry, error) {
 	var list kvList
 	err := c.get(ctx, "/v1/kv", url.Values{"prefix": {prefix}}, &list)

@@ -45,7 +45,7 @@ type kvStreamLine struct {
 	Freshness string `json:"freshness,omitempty"`
 }
 
-// followFreshness sends the freshness of a view that is no longer pending, and then each new one, until ctx ends.
+// followFreshness sends the freshness of a view that is no longer pending, and then each new one, until ctx is done.
 func (h *handler) followFreshness(ctx context.Context) <-chan hearsay.Freshness {
 	c := make(chan hearsay.Freshness)
 	go func() {
@@ -130,7 +130,7 @@ func (w *kvWatch) counterOf(key string) KVChange {
 // KVChanges returns an iterator over the keys that begin with a prefix: first the present ones, then a change with
 // Complete, and then each key that changes or expires. A slow reader skips to the latest state of a key.
 //
-// The loop ends with ctx, or with an error. That is ErrDisconnected if the node has ended the stream.
+// The loop stops when ctx is done, or with an error. That is ErrDisconnected if the node has stopped the stream.
 func (c *Client) KVChanges(ctx context.Context, prefix string) iter.Seq2[KVChange, error] {
 	return func(yield func(KVChange, error) bool) {
 		err := c.readChanges(ctx, url.Values{"prefix": {prefix}, "freshness": {"true"}}, yield)

@@ -20,7 +20,8 @@ import (
 // KVWrite is one change of a key, for Client.WriteKV. KVSet, KVRemove and KVAdd return one.
 type KVWrite struct{ write kvWrite }
 
-// KVSet sets the value of a key that is no counter. It expires after lifetime, by the node's clock; with 0, never.
+// KVSet sets the value of a key that is not a counter. The value expires after lifetime, by the node's clock, or never
+// if lifetime is 0.
 func KVSet(key string, value []byte, lifetime time.Duration) KVWrite {
 	w := kvWrite{Set: new(exactText(key)), kvValue: kvValueOf(append([]byte{}, value...))}
 	if lifetime != 0 {
@@ -86,11 +87,11 @@ func (w *kvWrite) apply(tx *kvv1.KVState, now time.Time) error {
 	_, isValue := tx.Values.Get(key)
 	switch {
 	case w.Add != nil && isValue:
-		return newError(CodeRefused, "%q is a value, and no counter: remove it first, or use another key", key)
+		return newError(CodeRefused, "%q is a value, not a counter: remove it first, or use another key", key)
 	case w.Add != nil:
 		return tx.Counters.Add(key, *w.Amount)
 	case !isValue && tx.Counters.Has(key):
-		return newError(CodeRefused, "%q is a counter, and no value: add to it, remove it first, or use another key", key)
+		return newError(CodeRefused, "%q is a counter, not a value: add to it, remove it first, or use another key", key)
 	}
 	value := &kvv1.Value{Data: w.bytes()}
 	if w.For != nil {
@@ -193,7 +194,7 @@ func applyAll(kv *kvv1.KVState, writes kvWrites) error {
 		return nil
 	})
 	if errors.Is(err, clusterstate.ErrTooLarge) {
-		return newError(CodeTooLarge, "%v", err)
+		return newError(CodeTooLarge, "%s", messageOf(err))
 	}
 	return err
 }
@@ -211,7 +212,7 @@ func (h *handler) awaitMembers(ctx context.Context, members int, timeout time.Du
 	if errors.Is(err, clusterstate.ErrTooFew) {
 		code = CodeTooFew
 	}
-	return newError(code, "the write has happened on this node and is not undone, but the wait has failed: %v", err)
+	return newError(code, "the write has happened on this node and is not undone, but the wait has failed: %s", messageOf(err))
 }
 
 // logWrites logs neither keys nor values, which may be large or secret. Services write often, so a success is for debugging.
@@ -222,12 +223,13 @@ func (h *handler) logWrites(ctx context.Context, writes int, err error) {
 	}
 }
 
-// WriteKV makes all writes or none, in their order. Unless wait is 0, it then waits until so many members have them, the
-// node included; clusterstate.All stands for all that keep cluster state. Without writes, it waits for the earlier ones.
-// timeout limits the wait, and should end before ctx does; 0 stands for the RequestTimeout of the node's Config.
+// WriteKV applies the writes atomically and in order. Unless wait is 0, it then waits until that many members have
+// them, including the node itself; clusterstate.All means every member that keeps cluster state. With no writes, it
+// waits for earlier ones. timeout limits the wait and should expire before ctx does; 0 selects the node's
+// Config.RequestTimeout.
 //
-// After an error with CodeTooFew or CodeUnconfirmed, the writes have happened and are not undone. After any other *Error,
-// they have not. If there is no answer, they may have.
+// After an error with CodeTooFew or CodeUnconfirmed, the writes were applied and are not rolled back. After any other
+// *Error, they were not applied. If there is no response, the outcome is unknown.
 func (c *Client) WriteKV(ctx context.Context, wait int, timeout time.Duration, writes ...KVWrite) error {
 	body := kvRequest{Wait: confirmations(wait), Timeout: duration(timeout)}
 	for _, w := range writes {

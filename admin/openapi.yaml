@@ -1,14 +1,14 @@
 openapi: 3.1.0
 info:
-  title: The admin API of hearsay
+  title: hearsay admin API
   version: "1"
   description: |
-    A service talks to the agent on its host with this API. README.md beside this file has an example for each job.
+    Services use this API to talk to the agent on their host. See docs/agent/http-api.md for examples.
 
-    The agent refuses unknown fields and parameters. Later versions can add fields, events and codes to answers, so ignore
+    The agent rejects unknown fields and parameters. Later versions can add fields, events and codes to responses, so ignore
     those that you do not know. HEAD works wherever GET does.
 
-    While the view of the node is not current, answers have the header `Hearsay-Freshness`, with `pending` or `stale`.
+    While the view of the node is not current, responses carry the header `Hearsay-Freshness`, with `pending` or `stale`.
 
     Each operation has two extensions. `x-read-only` tells whether the read-only address serves it. `x-errors` has its
     error codes, besides those of `x-common-errors`.
@@ -25,8 +25,8 @@ paths:
       operationId: listMembers
       summary: List the members, with their addresses and metadata
       description: |
-        A member must match all parameters. While the view is pending, the request fails. While it is stale, the answer has
-        the last good members. Without parameters, or with statuses that do not include up, it always has the view as it is.
+        A member must match all parameters. While the view is pending, the request fails. While it is stale, the response has
+        the last good members. Without parameters, or with statuses that do not include up, it always shows the raw view.
       x-read-only: true
       x-errors: [pending, ended, refused]
       parameters:
@@ -35,8 +35,8 @@ paths:
         - {name: service, in: query, description: It has all these services., schema: {$ref: "#/components/schemas/Texts"}}
         - {name: zone, in: query, description: It is in one of these zones., schema: {$ref: "#/components/schemas/Texts"}}
         - {name: status, in: query, description: It has one of these statuses., schema: {type: array, items: {$ref: "#/components/schemas/MemberStatus"}}}
-        - {name: health, in: query, description: It has one of these healths., schema: {type: array, items: {$ref: "#/components/schemas/Health"}}}
-        - {name: available, in: query, description: "It may be given work: it is up or suspect, and not unhealthy.", schema: {type: boolean}}
+        - {name: health, in: query, description: Its health is one of these., schema: {type: array, items: {$ref: "#/components/schemas/Health"}}}
+        - {name: available, in: query, description: "It can take work: it is up or suspect, and not unhealthy.", schema: {type: boolean}}
       responses:
         "200":
           description: The members that match, sorted by ID.
@@ -112,7 +112,7 @@ paths:
         content:
           application/json:
             schema:
-              description: Fields that are missing stay as they are.
+              description: Omitted fields are unchanged.
               type: object
               properties:
                 roles: {$ref: "#/components/schemas/Texts", description: Replaces all roles.}
@@ -155,7 +155,7 @@ paths:
               required: [services]
               properties:
                 services:
-                  description: Sets these services, each to a port or to an IP address with a port. null removes one. The others stay.
+                  description: Sets these services, each to a port or to an IP address with a port. null removes one. Other services are unchanged.
                   type: object
                   additionalProperties: {type: [string, "null"]}
             example: {services: {http: "8080", grpc: "10.0.0.7:9090", old: null}}
@@ -171,7 +171,7 @@ paths:
       x-errors: []
       responses:
         "200":
-          description: The checks of the configuration.
+          description: The configured checks.
           content:
             application/json:
               schema:
@@ -188,15 +188,15 @@ paths:
                         kind: {type: string, enum: [http, tcp, program, ttl]}
                         state: {type: string, enum: [pending, passing, failing]}
                         since: {$ref: "#/components/schemas/Time", description: When the state began.}
-                        output: {description: Up to 512 bytes about the last result., type: string}
+                        output: {description: Up to 512 bytes of the last output., type: string}
               example: {checks: [{name: alive, kind: ttl, state: passing, since: "2026-12-26T10:13:04.221082977Z", output: 12 jobs done}]}
         default: {$ref: "#/components/responses/Error"}
 
   /v1/renew:
     post:
       operationId: renewCheck
-      summary: Renew a health check that has a time to live
-      description: A check that is unknown, or of another kind, is refused.
+      summary: Renew a TTL health check
+      description: A check that is unknown, or of another kind, is rejected.
       x-read-only: false
       x-errors: [ended, refused, timeout]
       requestBody:
@@ -208,8 +208,8 @@ paths:
               required: [check]
               properties:
                 check: {description: Its name., type: string}
-                output: {description: A text for people., type: string}
-                failing: {description: The check fails at once., type: boolean}
+                output: {description: Human-readable output., type: string}
+                failing: {description: Fails the check immediately., type: boolean}
             example: {check: alive, output: 12 jobs done}
       responses:
         "200": {$ref: "#/components/responses/Done"}
@@ -239,10 +239,10 @@ paths:
       x-read-only: true
       x-errors: [busy]
       parameters:
-        - {name: members, in: query, description: The second line is the event members_listed. No line comes while the view is pending., schema: {type: boolean}}
+        - {name: members, in: query, description: The second line is the event members_listed. Nothing is sent while the view is pending., schema: {type: boolean}}
       responses:
         "200":
-          description: A stream. The schema is that of each line. The first one is a full topology_updated.
+          description: A stream. The schema describes one line. The first one is a full topology_updated.
           content:
             application/x-ndjson:
               schema: {$ref: "#/components/schemas/Event"}
@@ -270,11 +270,11 @@ paths:
                   name: {type: string}
                   epoch: {$ref: "#/components/schemas/Hash", description: Equal epochs mean equal owners.}
                   shard: {description: The shard of the key., type: integer}
-                  shards: {description: The number of all shards., type: integer}
-                  owners: {description: The first owner first. It is empty if no member may own shards., type: array, items: {$ref: "#/components/schemas/Member"}}
+                  shards: {description: The total number of shards., type: integer}
+                  owners: {description: The primary comes first. Empty if no member may own shards., type: array, items: {$ref: "#/components/schemas/Member"}}
                   holds: {description: This node holds the key. It is false for a placement that is not in the agent's configuration., type: boolean}
-                  fence: {description: "The fencing token, which rises with each change of the holder. 0 unless holds is true.", type: integer, format: int64}
-                  valid_seconds: {description: "For how long no other member holds the key, counted from before the request. 0 unless holds is true.", type: number}
+                  fence: {description: "The fencing token, which increases whenever the leaseholder changes. 0 unless holds is true.", type: integer, format: int64}
+                  valid_seconds: {description: "The length of the lease, measured from before the request was sent. 0 unless holds is true.", type: number}
                   freshness: {$ref: "#/components/schemas/Freshness"}
               example:
                 {name: jobs, epoch: 70d94fed7b21e1c4, shard: 1, shards: 4, holds: true, fence: 1798279984221, valid_seconds: 0.5,
@@ -304,7 +304,7 @@ paths:
                       properties:
                         name: {type: string}
                         epoch: {$ref: "#/components/schemas/Hash", description: Equal epochs mean equal owners.}
-                        owners: {description: "The IDs of the owners of each shard, the first owner first.", type: array, items: {$ref: "#/components/schemas/TextsOrNull"}}
+                        owners: {description: "The IDs of the owners of each shard, primary first.", type: array, items: {$ref: "#/components/schemas/TextsOrNull"}}
                         freshness: {$ref: "#/components/schemas/Freshness"}
               example: {placements: [{name: jobs, epoch: 70d94fed7b21e1c4, owners: [[n1], [n1], [n2], [n2]]}]}
         default: {$ref: "#/components/responses/Error"}
@@ -316,7 +316,7 @@ paths:
       x-read-only: true
       x-errors: [unknown_key, no_kv, not_loaded, ended, refused]
       parameters:
-        - {name: key, in: query, description: Only this key. It excludes prefix., schema: {type: string}}
+        - {name: key, in: query, description: Only this key. Cannot be combined with prefix., schema: {type: string}}
         - $ref: "#/components/parameters/prefix"
       responses:
         "200":
@@ -331,8 +331,8 @@ paths:
         default: {$ref: "#/components/responses/Error"}
     post:
       operationId: writeKeys
-      summary: Make all these writes or none, in their order
-      description: After too_few and unconfirmed, the writes have happened. After any other error, nothing was written.
+      summary: Apply writes atomically and in order
+      description: After too_few and unconfirmed, the writes were applied. After any other error, nothing was written.
       x-read-only: false
       x-errors: [no_kv, not_loaded, full, too_few, unconfirmed, ended, refused, busy]
       requestBody:
@@ -345,9 +345,9 @@ paths:
               properties:
                 writes: {type: array, items: {$ref: "#/components/schemas/Write"}}
                 wait:
-                  description: Answer when so many members have the writes, this one included.
+                  description: Respond once this many members have the writes, this one included.
                   oneOf: [{type: integer}, {const: all}]
-                timeout: {$ref: "#/components/schemas/Duration", description: The longest time for wait., default: 10s}
+                timeout: {$ref: "#/components/schemas/Duration", description: The timeout for wait., default: 10s}
             example: {writes: [{set: ban/10.0.0.7, value: abuse, for: 1h}, {add: signups, amount: 1}, {remove: logo}], wait: all}
       responses:
         "200": {$ref: "#/components/responses/Done"}
@@ -361,10 +361,10 @@ paths:
       x-errors: [no_kv, not_loaded, ended, refused, busy]
       parameters:
         - $ref: "#/components/parameters/prefix"
-        - {name: freshness, in: query, description: "After complete, a line has the freshness of the view, and another one each change of it.", schema: {type: boolean}}
+        - {name: freshness, in: query, description: "After complete, report the freshness of the view and every change to it.", schema: {type: boolean}}
       responses:
         "200":
-          description: A stream. The schema is that of each line. The present entries come first, then complete, and then the changes.
+          description: A stream. The schema describes one line. The existing entries come first, then complete, and then the changes.
           content:
             application/x-ndjson:
               schema:
@@ -384,7 +384,7 @@ paths:
       x-errors: [no_kv, not_loaded, ended, refused, busy]
       responses:
         "200":
-          description: A stream that ends. The schema is that of each line. Values and counters come first.
+          description: A finite stream. The schema describes one line. Values and counters come first.
           content:
             application/x-ndjson:
               schema: {oneOf: [{$ref: "#/components/schemas/Entry"}, {$ref: "#/components/schemas/RawEntry"}]}
@@ -394,7 +394,7 @@ paths:
   /v1/call:
     post:
       operationId: call
-      summary: Call a method of members
+      summary: Call a method on members
       x-read-only: false
       x-errors: [no_match, observer, ended, refused, busy, timeout]
       requestBody:
@@ -407,7 +407,7 @@ paths:
               required: [method]
               properties:
                 method: {type: string}
-                json: {description: "The request as JSON. For a method with a schema, it has protobuf's mapping."}
+                json: {description: "The request as JSON. For a method with a schema, it follows the protobuf JSON mapping."}
                 text: {description: The request as text., type: string}
                 request: {$ref: "#/components/schemas/Bytes", description: The encoded request.}
             example: {method: echo, text: hi, role: [web], timeout: 5s}
@@ -456,7 +456,7 @@ paths:
                         name: {type: string}
                         request_type: {description: "The full name of the message, or empty for plain bytes.", type: string}
                         response_type: {type: string}
-                        request_schema: {$ref: "#/components/schemas/Bytes", description: An encoded FileDescriptorSet. It is missing for a well-known type.}
+                        request_schema: {$ref: "#/components/schemas/Bytes", description: An encoded FileDescriptorSet. Omitted for a well-known type.}
                         response_schema: {$ref: "#/components/schemas/Bytes"}
                         members: {$ref: "#/components/schemas/Texts", description: The members that handle it.}
                   without: {$ref: "#/components/schemas/Texts", description: The members that handle none of them.}
@@ -537,8 +537,8 @@ paths:
   /v1/state:
     get:
       operationId: getMemberState
-      summary: Read the replicated state of a member, as it is encoded
-      description: The annex of a placement is left out, because it has a secret.
+      summary: Read a member's state in encoded form
+      description: The annex of a placement is omitted because it contains a secret.
       x-read-only: true
       x-errors: [unknown_member, ended, refused, timeout]
       parameters: [{name: member, in: query, required: true, description: A node ID., schema: {type: string}}]
@@ -567,7 +567,7 @@ paths:
   /v1/diagnose:
     post:
       operationId: diagnose
-      summary: Ask all members what is wrong
+      summary: Collect findings from all members
       x-read-only: false
       x-errors: [ended, refused, busy, timeout]
       requestBody: {$ref: "#/components/requestBodies/Empty"}
@@ -589,8 +589,8 @@ paths:
   /v1/reload:
     post:
       operationId: reload
-      summary: Read the configuration again, as SIGHUP does
-      description: An invalid configuration is refused, and changes nothing.
+      summary: Reload the configuration, as SIGHUP does
+      description: An invalid configuration is rejected, and changes nothing.
       x-read-only: false
       x-errors: [ended, refused, timeout, not_saved]
       requestBody: {$ref: "#/components/requestBodies/Empty"}
@@ -611,7 +611,7 @@ paths:
   /v1/log-level:
     post:
       operationId: setLogLevel
-      summary: Set the lowest level in the log
+      summary: Set the log level
       x-read-only: false
       x-errors: []
       requestBody:
@@ -679,7 +679,7 @@ paths:
   /v1/release:
     post:
       operationId: release
-      summary: End a quarantine
+      summary: Lift a quarantine
       x-read-only: false
       x-errors: [invalid_quarantine, not_quarantined, ended, refused, timeout]
       requestBody:
@@ -695,10 +695,10 @@ paths:
   /v1/leave:
     post:
       operationId: leave
-      summary: Leave the cluster, and end the agent
+      summary: Leave the cluster and stop the agent
       description: |
-        The node drains for up to half of the timeout, leaves and ends, as after SIGTERM. The leave continues if the client
-        disconnects. If no other member has taken the last writes, the error is unconfirmed, and the node has ended too.
+        The node drains for up to half of the timeout, leaves and stops, as after SIGTERM. The leave continues if the client
+        disconnects. If no other member has received the last writes, the error is unconfirmed, and the node has still stopped.
       x-read-only: false
       x-errors: [ended, refused, timeout, unconfirmed]
       requestBody:
@@ -725,10 +725,10 @@ components:
 
   responses:
     Done:
-      description: The node has done it.
+      description: Success.
       content: {application/json: {schema: {$ref: "#/components/schemas/Empty"}, example: {}}}
     Error:
-      description: An error, with the status that its code has.
+      description: An error, whose code determines the HTTP status.
       content:
         application/json:
           schema:
@@ -736,7 +736,7 @@ components:
             required: [code, error]
             properties:
               code: {$ref: "#/components/schemas/Code"}
-              error: {description: A message for people. It can change., type: string}
+              error: {description: A human-readable message that can change between releases., type: string}
           example: {code: not_dead, error: 'hearsay: not a dead member: "n2"'}
 
   schemas:
@@ -745,7 +745,7 @@ components:
       type: string
       oneOf:
         - {const: bad_request, x-status: 400, description: The body or a parameter is invalid.}
-        - {const: invalid_quarantine, x-status: 400, description: The target or the time of a quarantine is invalid.}
+        - {const: invalid_quarantine, x-status: 400, description: The target or the duration of the quarantine is invalid.}
         - {const: foreign_origin, x-status: 403, description: A web page has sent the request.}
         - {const: read_only, x-status: 403, description: The read-only address does not serve the operation.}
         - {const: not_found, x-status: 404, description: There is no such path. The agent may have an earlier version.}
@@ -753,22 +753,22 @@ components:
         - {const: unknown_key, x-status: 404, description: The key has neither a value nor a counter.}
         - {const: unknown_placement, x-status: 404, description: "No member has opened the placement, or the node cannot compute its owners."}
         - {const: no_match, x-status: 404, description: No live member matches the filter. Nobody was called.}
-        - {const: method_not_allowed, x-status: 405, description: The path needs a method in the header Allow.}
+        - {const: method_not_allowed, x-status: 405, description: Use one of the methods in the Allow header.}
         - {const: not_dead, x-status: 409, description: The member is not dead.}
         - {const: not_quarantined, x-status: 409, description: There is no such quarantine.}
         - {const: observer, x-status: 409, description: The node is only an observer.}
-        - {const: ended, x-status: 409, description: The node has ended.}
-        - {const: too_few, x-status: 409, description: Fewer live members keep cluster state than wait asks for. The writes have happened.}
+        - {const: ended, x-status: 409, description: The node has stopped.}
+        - {const: too_few, x-status: 409, description: Fewer live members keep cluster state than wait asks for. The writes were applied.}
         - {const: too_large, x-status: 413, description: "The body, the request of a call, a key or a value is too large."}
         - {const: content_type, x-status: 415, description: The body is not marked as application/json.}
         - {const: bad_host, x-status: 421, description: "Over TCP, the header Host names another host."}
-        - {const: refused, x-status: 422, description: "The node has refused the request, and changed nothing."}
+        - {const: refused, x-status: 422, description: "The node rejected the request and changed nothing."}
         - {const: no_kv, x-status: 501, description: The agent runs without -kv.}
         - {const: pending, x-status: 503, description: The node does not know its cluster yet. Try again later.}
         - {const: not_loaded, x-status: 503, description: The agent has not loaded the cluster state yet. Try again later.}
-        - {const: busy, x-status: 503, description: "Too many requests wait, or too many read streams. Try again later."}
+        - {const: busy, x-status: 503, description: "Too many requests are waiting, or too many streams are open. Try again later."}
         - {const: timeout, x-status: 504, description: The node has not finished in time. It may still make the change.}
-        - {const: unconfirmed, x-status: 504, description: The wait for other members has failed. The writes have happened.}
+        - {const: unconfirmed, x-status: 504, description: The wait for other members has failed. The writes were applied.}
         - {const: full, x-status: 507, description: The cluster state has reached its memory limit.}
         - {const: not_saved, x-status: 507, description: "The change is published, but the agent cannot write the file that keeps it across restarts."}
 
@@ -782,11 +782,11 @@ components:
     Nanoseconds: {type: integer, format: int64}
     Hash: {type: string, pattern: "^[0-9a-f]{16}$"}
     Address: {description: "An IP address with a port, such as 10.0.0.1:7946 or [fd00::1]:7946.", type: string}
-    Generation: {description: "Names one run of a member, such as 1.64b98b18. It changes when the member restarts.", type: string}
+    Generation: {description: "Identifies one process of a member, such as 1.64b98b18. It changes when the member restarts.", type: string}
     MemberStatus: {type: string, enum: [unknown, joining, up, suspect, leaving, dead, removed]}
     Health: {type: string, enum: [unreported, healthy, degraded, unhealthy]}
     Freshness:
-      description: A pending node does not know its cluster yet, and a stale one gives its last good answers. A missing field means current.
+      description: A pending node does not know its cluster yet, and a stale one serves its last good data. A missing field means current.
       type: string
       enum: [current, pending, stale]
 
@@ -808,7 +808,7 @@ components:
         id: {type: string}
         generation: {$ref: "#/components/schemas/Generation"}
         status: {$ref: "#/components/schemas/MemberStatus"}
-        incarnation: {description: Rises when the member refutes a suspicion or a report of its death., type: integer}
+        incarnation: {description: Increases when the member refutes a suspicion or a report of its death., type: integer}
         version: {description: Counts the changes of its entry within a generation., type: integer}
         endpoints: {$ref: "#/components/schemas/Endpoints"}
         services:
@@ -816,11 +816,11 @@ components:
           type: array
           items: {type: object, required: [name, address], properties: {name: {type: string}, address: {$ref: "#/components/schemas/Address"}}}
         zone: {type: string}
-        health: {$ref: "#/components/schemas/Health", description: It is missing if the application has reported none.}
+        health: {$ref: "#/components/schemas/Health", description: Omitted if the application has reported none.}
         wire_min: {description: The oldest version of the wire format that it understands., type: integer}
         wire_max: {description: The newest one., type: integer}
-        accusers: {$ref: "#/components/schemas/Texts", description: Up to 7 members that get no answer from it.}
-        evidence: {description: What the accusers have found at its address., type: string, enum: [no_answer, closed_port, other_node]}
+        accusers: {$ref: "#/components/schemas/Texts", description: Up to 7 members that suspect it.}
+        evidence: {description: What the suspecting members found at its address., type: string, enum: [no_answer, closed_port, other_node]}
         returning: {description: It is dead only because it delays its return. Calls and cluster state reach it., type: boolean}
 
     DescribedMember:
@@ -845,7 +845,7 @@ components:
       type: object
       required: [version, hash, self, observed_at]
       properties:
-        version: {description: Rises with each change of this node's list. Each node counts differently., type: integer, format: int64}
+        version: {description: Increases with each change of this node's list. Each node counts differently., type: integer, format: int64}
         hash: {$ref: "#/components/schemas/Hash", description: Two nodes with the same hash show the same live members.}
         self: {description: The ID of this node., type: string}
         observed_at: {$ref: "#/components/schemas/Time"}
@@ -879,7 +879,7 @@ components:
       required: [advertised, observed]
       properties:
         advertised: {$ref: "#/components/schemas/Endpoints"}
-        observed: {$ref: "#/components/schemas/Address", description: The sender of its datagrams as others see it.}
+        observed: {$ref: "#/components/schemas/Address", description: The source address of its datagrams as others see it.}
         shared_with: {description: A member that advertises the same address., type: string}
 
     Event:
@@ -903,7 +903,7 @@ components:
               type: array
               items: {type: string, enum: [joined, left, died, restarted, labels, roles, services, health, version, addresses, status]}
             member: {$ref: "#/components/schemas/DescribedMember"}
-            before: {$ref: "#/components/schemas/DescribedMember", description: It is missing for joined.}
+            before: {$ref: "#/components/schemas/DescribedMember", description: Omitted for joined.}
         - $ref: "#/components/schemas/ViewHeader"
           description: The members have changed, not counting their metadata.
           required: [live, gone, full, changed, joined, left, dead]
@@ -950,7 +950,7 @@ components:
           properties: {event: {const: seed_unresponsive}, address: {$ref: "#/components/schemas/Address"}}
         - description: Many nodes join through this one at once.
           properties: {event: {const: seed_busy}}
-        - description: This node refuses state of other members, because state_memory is too small.
+        - description: This node rejects the state of other members because state_memory is too small.
           required: [limit]
           properties: {event: {const: state_memory_exceeded}, limit: {type: integer}}
         - description: A message could not be sent.
@@ -965,7 +965,7 @@ components:
         - description: This reader was too slow, and has lost events. A full topology_updated follows.
           required: [missed]
           properties: {event: {const: lagged}, missed: {type: integer}}
-        - description: The node has ended. This is the last line.
+        - description: The node has stopped. This is the last line.
           required: [reason]
           properties: {event: {const: ended}, reason: {type: string}}
 
@@ -990,7 +990,7 @@ components:
         field: {type: integer}
         key_base64: {$ref: "#/components/schemas/Bytes"}
         base64: {$ref: "#/components/schemas/Bytes"}
-        writer: {description: A number of 64 bits that names the writing process., type: string}
+        writer: {description: A 64-bit number that identifies the writing process., type: string}
         written_ms: {description: Milliseconds since 1970., type: integer, format: int64}
         expires_ms: {type: integer, format: int64}
 
@@ -1016,7 +1016,7 @@ components:
       description: The receivers are the live members that match all fields, which mean the same as the parameters of /v1/members.
       type: object
       properties:
-        members: {$ref: "#/components/schemas/Texts", description: Node IDs. An empty list is refused.}
+        members: {$ref: "#/components/schemas/Texts", description: Node IDs. An empty list is rejected.}
         role: {$ref: "#/components/schemas/Texts"}
         label: {$ref: "#/components/schemas/Texts"}
         service: {$ref: "#/components/schemas/Texts"}
@@ -1034,7 +1034,7 @@ components:
         member: {type: string}
         json: {description: Any JSON value.}
         text: {type: string}
-        response: {$ref: "#/components/schemas/Bytes", description: Also for a response to text that is not UTF-8. It is missing if it is empty.}
+        response: {$ref: "#/components/schemas/Bytes", description: Also for a response to text that is not UTF-8. Omitted if it is empty.}
         failure: {type: string, enum: [handler, no_handler, gone, no_answer, invalid_response]}
         error: {description: Describes the failure., type: string}
         not_called: {description: "The handler has certainly not run, so a retry is safe.", type: boolean}
@@ -1062,7 +1062,7 @@ components:
           fingerprint: {type: string}
           use: {type: string, enum: [encrypts, decrypts, identifies, certifies]}
           expires_at: {$ref: "#/components/schemas/Time"}
-          authority: {description: "The authority that ends at expires_at, if it ends before the certificate.", type: string}
+          authority: {description: "The CA that expires at expires_at, if it expires before the certificate.", type: string}
 
     NodeStatus:
       type: object
@@ -1081,7 +1081,7 @@ components:
             isolated: {type: boolean}
             seed_error: {description: Why the node cannot contact some of its seeds., type: string}
             unreachable: {$ref: "#/components/schemas/Unreachable"}
-            ended: {description: Why the node has ended., type: string}
+            ended: {description: Why the node has stopped., type: string}
         view:
           $ref: "#/components/schemas/ViewHeader"
           required: [members]
@@ -1089,12 +1089,12 @@ components:
             members: {type: [array, "null"], items: {$ref: "#/components/schemas/Member"}}
             gone: {type: array, items: {$ref: "#/components/schemas/Member"}}
         agreement:
-          description: It is null if the node has not answered in time, or has ended.
+          description: It is null if the node has not answered in time, or has stopped.
           type: [object, "null"]
           required: [members, ratio]
           properties:
-            members: {description: The number of members that this node has heard recently., type: integer}
-            ratio: {description: The part of them that have the same members and state., type: number}
+            members: {description: The number of members that this node has heard from recently., type: integer}
+            ratio: {description: The fraction of them that have the same members and state., type: number}
         findings: {$ref: "#/components/schemas/Findings"}
         keys: {$ref: "#/components/schemas/Keys"}
         stats: {description: "The counters of the node, in nested objects. Monitoring uses /v1/metrics instead.", type: object, additionalProperties: true}

@@ -18,12 +18,12 @@ type Ownership struct {
 	// Shard is the shard of the key, and Shards the number of all shards.
 	Shard  int `json:"shard"`
 	Shards int `json:"shards"`
-	// Owners has the first owner first. It is empty if no member may own shards.
+	// Owners lists the owners, primary first. It is empty if no member is eligible to own shards.
 	Owners []hearsay.Member `json:"owners"`
 	// Holds reports whether the node holds the key. It is false for a placement that is not in Config.Placements.
 	Holds bool `json:"holds"`
-	// Fence is the fencing token, and ValidSeconds the time in which no other member holds the key, counted from before
-	// the request. Both are 0 unless Holds is true. See placement.Shards.Promise.
+	// Fence is the fencing token. ValidSeconds is the length of the lease, measured from before the request was sent: no
+	// other member holds the key during that time. Both are 0 unless Holds is true. See placement.Shards.Promise.
 	Fence        uint64  `json:"fence"`
 	ValidSeconds float64 `json:"valid_seconds"`
 	// Freshness is stale if the owners may have changed without the node's knowledge. Holds is reliable in any case.

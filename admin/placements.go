@@ -16,7 +16,7 @@ type Placement struct {
 	Name string `json:"name"`
 	// Epoch has 16 hexadecimal digits.
 	Epoch string `json:"epoch"`
-	// Owners has the node IDs of the owners of each shard, the first owner first.
+	// Owners has the node IDs of the owners of each shard, primary first.
 	Owners [][]string `json:"owners"`
 	// Freshness is stale if the owners may have changed without the node's knowledge.
 	Freshness hearsay.Freshness `json:"freshness,omitzero"`

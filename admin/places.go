@@ -26,7 +26,7 @@ func (h *handler) acquireStream(ctx context.Context) (release func(), err error)
 	if release, ok := h.streams.take(ctx); ok {
 		return release, nil
 	}
-	return nil, newError(CodeBusy, "%d clients already read streams: try again later, or raise -max-streams of the agent (admin.Config.MaxStreams)", cap(h.streams))
+	return nil, newError(CodeBusy, "%d clients are already reading streams: try again later, or raise the agent's -max-streams", cap(h.streams))
 }
 
 // acquireCommand takes a place for a request that waits for other members. ctx is that of the request.
@@ -34,5 +34,5 @@ func (h *handler) acquireCommand(ctx context.Context) (release func(), err error
 	if release, ok := h.commands.take(ctx); ok {
 		return release, nil
 	}
-	return nil, newError(CodeBusy, "%d requests already wait: try again later, or raise -max-streams of the agent (admin.Config.MaxStreams)", cap(h.commands))
+	return nil, newError(CodeBusy, "%d requests are already waiting: try again later, or raise the agent's -max-streams", cap(h.commands))
 }

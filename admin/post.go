@@ -167,7 +167,7 @@ func (h *handler) leave(_ context.Context, body *leaveRequest) (any, error) {
 		err = stopping.Stop(h.node, timeout)
 	}
 	if errors.Is(err, clusterstate.ErrUnconfirmed) {
-		return nil, newError(CodeUnconfirmed, "the node has ended, and its last writes may be lost: %v", err)
+		return nil, newError(CodeUnconfirmed, "the node has stopped, and its last writes may be lost: %s", messageOf(err))
 	}
 	return empty{}, err
 }

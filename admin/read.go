@@ -114,7 +114,7 @@ func (h *handler) state(r *http.Request) (any, error) {
 	return memberState{ID: id, Types: append([]hearsay.EncodedState{}, types...)}, err
 }
 
-// placementType identifies the replicated state of placements.
+// placementType identifies the member state of placements.
 var placementType = state.TypeID(hearsayv1.NewPlacementStateReplica().TypeName())
 
 // withoutAnnexes returns the state of placements without what package sharded adds to it. That has the secret with which

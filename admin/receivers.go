@@ -9,20 +9,20 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 )
 
-// CodeNoMatch means that no live member meets the filter of a call. Nobody was called.
+// CodeNoMatch means that no live member matches the filter of a call, so none was called.
 const CodeNoMatch Code = "no_match"
 
 func init() { httpStatuses[CodeNoMatch] = http.StatusNotFound }
 
 // Receivers selects the members of a call, and limits its time.
 type Receivers struct {
-	// Members has their IDs. nil stands for all live or returning members. An empty list is refused.
+	// Members lists their IDs. nil means all live or returning members. An empty list is rejected.
 	Members []string
-	// Timeout is the time after which the node answers for members that have not. It should end before
-	// the context of the request does. 0 is no limit; see Method.CallEach.
+	// Timeout is how long the node waits before it reports the remaining members as not answering. It should expire before
+	// the request's context does. 0 means no limit; see Method.CallEach.
 	Timeout time.Duration
-	// Filter keeps only those of Members that are live or returning, and meet it. If there is none, the error has CodeNoMatch. A
-	// node of an earlier version refuses a filter with CodeBadRequest.
+	// Filter narrows Members to those that are live or returning and match it. If none does, the error has CodeNoMatch. A
+	// node of an earlier release rejects a filter with CodeBadRequest.
 	Filter Filter
 }
 

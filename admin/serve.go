@@ -16,16 +16,13 @@ import (
 // own. So a burst of clients waits in the queue of the listener, and disconnects no command.
 const connectionGrace = 250 * time.Millisecond
 
-// Serve serves the handler on a listener from Listen until ctx ends. It then
-// ends the streams of events, completes the other running requests and closes
-// the listener. It returns nil, or the error of the listener.
+// Serve serves the handler on a listener from Listen until ctx is done. It then closes the event streams, lets other
+// requests finish and closes the listener. It returns nil or the listener's error.
 //
-// Serve accepts Unix sockets and loopback addresses; for other listeners it
-// returns ErrNotLoopback. A request over TCP must have localhost or a loopback
-// address in its Host header. This protects against web pages that reach the
-// API under their own host name. At most 64 connections are open at the same
-// time, apart from those of the requests that count for Config.MaxStreams. A
-// further one replaces the connection that has had no request for the longest time.
+// Serve accepts Unix sockets and loopback addresses, and returns ErrNotLoopback for other listeners. To prevent DNS
+// rebinding, a request over TCP must have localhost or a loopback address in its Host header. At most 64 connections
+// are open at once, not counting those that Config.MaxStreams limits. A new connection beyond that replaces the one
+// that has been idle longest.
 func Serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
 	if tcp, ok := listener.Addr().(*net.TCPAddr); ok {
 		if !tcp.IP.IsLoopback() {

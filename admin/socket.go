@@ -36,9 +36,10 @@ func Listen(ctx context.Context, address string) (net.Listener, error) {
 	return ListenForGroup(ctx, address, -1)
 }
 
-// ListenForGroup is Listen for a socket that the users of a group can use, too (mode 0660). The file never has another
-// group or mode. The process must be in the group, or run as root. The group must be able to pass the directories above
-// the socket, which ListenForGroup does not change. A negative gid is no group. With a group, a port is ErrAddress.
+// ListenForGroup is like Listen, but also gives a group access to the socket (mode 0660). The file is never visible
+// with another group or mode. The process must belong to the group or run as root. The group needs search permission on
+// the socket's parent directories, which ListenForGroup does not change. A negative gid means no group. Combining a
+// group with a TCP address returns ErrAddress.
 func ListenForGroup(ctx context.Context, address string, gid int) (net.Listener, error) {
 	network, target, err := parseAddress(address)
 	if err != nil {
@@ -67,7 +68,7 @@ func CheckAddress(address string) error {
 		return fmt.Errorf("admin: the directory of the socket must exist and be writable: %w", err)
 	}
 	if found, err := os.Lstat(target); err == nil && (found.Mode().IsRegular() || found.IsDir()) {
-		return fmt.Errorf("%w: %s exists and is no socket: choose another path", ErrAddress, target)
+		return fmt.Errorf("%w: %s exists and is not a socket: choose another path", ErrAddress, target)
 	}
 	return checkLength(target, len(target))
 }
@@ -136,7 +137,7 @@ func moveSocket(bound, path string, gid int) (fs.FileInfo, error) {
 	mode := fs.FileMode(0o600)
 	if gid >= 0 {
 		if err := os.Lchown(bound, -1, gid); err != nil {
-			return nil, fmt.Errorf("admin: the socket cannot get the group %d: add the user of this process to the group: %w", gid, err)
+			return nil, fmt.Errorf("admin: cannot assign the socket to the group %d: add the user of this process to the group: %w", gid, err)
 		}
 		mode = 0o660
 	}

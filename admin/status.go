@@ -15,7 +15,7 @@ type Status struct {
 	// Agreement is nil if the node's loop did not answer, or if the node has
 	// ended.
 	Agreement *hearsay.Agreement `json:"agreement"`
-	// Findings are those of Node.Findings. They are nil like Agreement, and from a node of an earlier version.
+	// Findings is the result of Node.Findings. It is nil whenever Agreement is, and for a node of an earlier release.
 	Findings []hearsay.Finding `json:"findings"`
 	// Keys are the keys and certificates that the node uses, and the certificates of the
 	// members to which it has a QUIC connection.
@@ -49,6 +49,6 @@ type Identity struct {
 	SeedError string `json:"seed_error"`
 	// Unreachable describes why other members do not reach the node. It is nil if they do.
 	Unreachable *Unreachable `json:"unreachable"`
-	// Ended is the reason why the node has ended, or empty if it is running.
+	// Ended is the reason why the node has stopped, or empty if it is running.
 	Ended string `json:"ended"`
 }

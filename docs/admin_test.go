@@ -6,13 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 	"github.com/hearsay-gossip/hearsay/internal/test/openapi"
 )
 
 // The tables of the page have all that the API can send or accept. The tests of package admin hold the OpenAPI file
 // against the code, and those of cmd/hearsay run the examples of the page.
 func TestAdminPageIsComplete(t *testing.T) {
-	page := read(t, "../admin/README.md")
+	page := manual.ReadFile(t, "docs/reference/http-api.md")
 	d, err := openapi.Read("../admin/openapi.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -21,7 +22,7 @@ func TestAdminPageIsComplete(t *testing.T) {
 	for name, operation := range d.Operations() {
 		wanted = append(wanted, "\n\\| `"+name+"[`?]")
 		if isNamed := strings.HasPrefix(name, "GET ") || name == "POST /v1/converge"; operation.Get("x-read-only").Value != isNamed {
-			t.Errorf("admin/README.md is wrong about %s at the read-only address", name)
+			t.Errorf("reference/http-api.md is wrong about %s at the read-only address", name)
 		}
 	}
 	for code, status := range d.Statuses() {
@@ -30,7 +31,7 @@ func TestAdminPageIsComplete(t *testing.T) {
 	for _, event := range d.Get("components", "schemas", "Event", "oneOf").List() {
 		wanted = append(wanted, "\n\\| `"+event.Get("properties", "event", "const").Text()+"`")
 	}
-	for _, failure := range regexp.MustCompile(`Failure = "([a-z_]+)"`).FindAllStringSubmatch(read(t, "../admin/call.go"), -1) {
+	for _, failure := range regexp.MustCompile(`Failure = "([a-z_]+)"`).FindAllStringSubmatch(manual.ReadFile(t, "admin/call.go"), -1) {
 		wanted = append(wanted, "`"+failure[1]+"`")
 		if err := d.Validate(d.Get("components", "schemas", "Answer", "properties", "failure"), failure[1]); err != nil {
 			t.Errorf("admin/openapi.yaml: %v", err)
@@ -38,7 +39,7 @@ func TestAdminPageIsComplete(t *testing.T) {
 	}
 	for _, pattern := range wanted {
 		if !regexp.MustCompile(pattern).MatchString(page) {
-			t.Errorf("admin/README.md has no match for %q", pattern)
+			t.Errorf("reference/http-api.md has no match for %q", pattern)
 		}
 	}
 }

@@ -167,7 +167,7 @@ func readmeArguments(t *testing.T, program string, changes *strings.Replacer) []
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := regexp.MustCompile(`(?m)^    ` + program + ` .*(\n     .*)*`).Find(page)
+	command := regexp.MustCompile(`(?m)^` + program + ` .*(\n .*)*`).Find(page)
 	return strings.Fields(changes.Replace(strings.ReplaceAll(string(command), `\`, "")))[1:]
 }
 

@@ -24,8 +24,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/status"
 )
 
-// NewCollector returns a collector that reads the node once in each scrape. After the end of the node, it
-// has the last values. A program that starts its node again unregisters the old collector before it registers the new one.
+// NewCollector returns a collector that reads the node once per scrape. After the node stops, it reports the last
+// values. A program that restarts its node must unregister the old collector before registering the new one.
 func NewCollector(node *hearsay.Node) prometheus.Collector { return &collector{status.Collector(node)} }
 
 type collector struct {

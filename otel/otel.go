@@ -33,12 +33,12 @@ import (
 // scope is the name of the meter.
 const scope = "github.com/hearsay-gossip/hearsay/otel"
 
-// Register creates an instrument for each metric of a node. Each collection reads the node
-// once, and between collections there is no cost. After the end of the node, collections
-// return the last values. To stop the export, call Unregister of the result.
+// Register creates an instrument for each of a node's metrics. Each collection reads the node once, and nothing runs
+// between collections. After the node stops, collections return its last values. To stop exporting, call Unregister on
+// the result.
 //
-// Each sample and the scope have the attribute hearsay.node, the node ID. So the series of two nodes differ,
-// also in one process, and behind a receiver of OTLP that drops the scope.
+// Every sample and the scope carry the node ID in the attribute hearsay.node. This keeps the series of two nodes apart,
+// even within one process or behind an OTLP receiver that drops the scope.
 func Register(provider metric.MeterProvider, node *hearsay.Node) (metric.Registration, error) {
 	id := attribute.String("hearsay.node", node.ID())
 	meter := provider.Meter(scope, metric.WithInstrumentationAttributes(id))

@@ -74,7 +74,7 @@ func TestEventHandlerIsReloadedAndItsFailureIsReported(t *testing.T) {
 	testenv.Eventually(t, "the finding", func() bool {
 		return strings.Contains(h.mustRun(t, "status", "-json", "-admin", a.address, "-timeout", hung), `"event_handler"`)
 	})
-	failure := regexp.MustCompile(`event handler failed.*not ended within 100ms`)
+	failure := regexp.MustCompile(`event handler failed.*did not exit within 100ms`)
 	testenv.Eventually(t, "the line in the log, which travels through a pipe", func() bool { return failure.MatchString(a.printed.String()) })
 
 	putScript(t, file, node+"agent: {on_event: ['labels: ./record']}\n")
@@ -103,8 +103,8 @@ func TestAgentRefusesEventHandlerThatCannotRun(t *testing.T) {
 
 func TestManualShowsTheLoadBalancerOfTheTest(t *testing.T) {
 	for _, want := range []string{"```sh\n" + textOf(balancerScript) + "```", "'" + balancerFilter + ": "} {
-		if !strings.Contains(textOf("README.md"), want) {
-			t.Errorf("README.md does not show\n%s", want)
+		if !strings.Contains(textOf("../../docs/agent/load-balancers.md"), want) {
+			t.Errorf("load-balancers.md does not show\n%s", want)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -13,13 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 	"github.com/hearsay-gossip/hearsay/internal/test/openapi"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 var (
-	// manualStep matches a command of admin/README.md with its further lines, or a block with an answer.
-	manualStep = regexp.MustCompile("(?m)^    ((?:curl|hearsay) .*(?:\n     .*)*)|^```(jsonl?)\n([^`]*)```")
+	// manualStep matches a command of the manual with its further lines, or a block with an answer.
+	manualStep = regexp.MustCompile("(?m)^((?:curl|hearsay) .*(?:\n .*)*)|^```(jsonl?)\n([^`]*)```")
 	manualWord = regexp.MustCompile(`'[^']*'|[^\s\\]+`)
 	// varyingFields have other values in each run. So has a version that is a number.
 	varyingFields = []string{"at", "observed_at", "expires_at", "since", "hash", "generation", "round_trip", "fence"}
@@ -42,24 +42,21 @@ type manualRun struct {
 	exchanges []*exchange
 }
 
-// The test runs the commands of admin/README.md in their order. Each request and each answer, real or shown, must fit
+// The test runs the commands of the manual in their order. Each request and each answer, real or shown, must fit
 // admin/openapi.yaml, and each operation must succeed once.
 func TestManualOfTheAPI(t *testing.T) {
 	testenv.Long(t)
 	if _, err := exec.LookPath("cat"); err != nil {
 		testenv.Unavailable(t, "the handler in the manual needs cat: %v", err)
 	}
-	page, err := os.ReadFile("../../admin/README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	examples := apiExamples(t)
 	api, err := openapi.Read("../../admin/openapi.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	inBubble(t, func(t *testing.T, h host) {
 		m := &manualRun{t: t, api: api, client: &http.Client{Transport: &http.Transport{DialContext: h.dial, DisableKeepAlives: true}}}
-		for _, step := range manualStep.FindAllStringSubmatch(strings.ReplaceAll(string(page), "\r", ""), -1) {
+		for _, step := range manualStep.FindAllStringSubmatch(strings.ReplaceAll(examples, "\r", ""), -1) {
 			var args []string
 			for _, word := range manualWord.FindAllString(step[1], -1) {
 				args = append(args, strings.Trim(word, "'"))
@@ -82,6 +79,19 @@ func TestManualOfTheAPI(t *testing.T) {
 		}
 		m.checkAll()
 	})
+}
+
+// apiExamples returns the walkthrough, the sections of other pages that continue it, and the reference.
+func apiExamples(t *testing.T) string {
+	text := manual.ReadFile(t, "docs/agent/http-api.md")
+	for _, page := range []string{"calls.md", "shards.md", "key-value.md"} {
+		_, section, ok := strings.Cut(manual.ReadFile(t, "docs/agent/"+page), "## Use the HTTP API")
+		if !ok {
+			t.Fatalf("%s has no section about the HTTP API", page)
+		}
+		text += section
+	}
+	return text + manual.ReadFile(t, "docs/reference/http-api.md")
 }
 
 func startAndKillN3(t *testing.T, h host) {
@@ -184,6 +194,6 @@ func (m *manualRun) checkAll() {
 		}
 	}
 	for name := range missing {
-		m.t.Errorf("admin/README.md has no request for %s that succeeds", name)
+		m.t.Errorf("the manual has no request for %s that succeeds", name)
 	}
 }

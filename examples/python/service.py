@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A server of a chat, behind a hearsay agent. It counts the visits of each user at the member that owns the name."""
+"""A chat server behind a hearsay agent. It counts the visits of each user at the member that owns the name."""
 
 import argparse
 import collections
@@ -22,7 +22,7 @@ class AgentError(Exception):
         self.code = answer["code"]
 
 
-# What a request can raise: the agent refuses it, is not there, or ends meanwhile.
+# What a request can raise: the agent rejects it, is not running, or exits meanwhile.
 FAILURES = (AgentError, OSError, http.client.HTTPException, json.JSONDecodeError)
 
 
@@ -94,11 +94,11 @@ class Chat:
         self.reported = {finding["kind"] for finding in findings}
 
     def renew(self):
-        """When this process crashes, its check runs out, and its member becomes unhealthy."""
+        """When this process crashes, its check expires, and its member becomes unhealthy."""
         self.agent.post("/v1/renew", check="alive")
 
     def follow_members(self):
-        """Returns when the agent ends."""
+        """Returns when the agent exits."""
         for event in self.agent.follow("/v1/events?members=true"):
             if event["event"] in ("members_listed", "topology_updated"):
                 self.freshness = event.get("freshness")
@@ -178,7 +178,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 def repeat(job):
-    """Runs a job again a second after it has ended, so the agent can start later than the service, and restart."""
+    """Runs a job again a second after it returns, so the agent can start later than the service, and restart."""
     while True:
         try:
             job()

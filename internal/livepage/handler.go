@@ -73,7 +73,7 @@ func Handler(source Source, act func(action string) error) http.Handler {
 func Simulator(folder string) (http.Handler, error) {
 	files := os.DirFS(folder)
 	if _, err := fs.Stat(files, "simulator.wasm"); err != nil {
-		return nil, fmt.Errorf("no simulator in %s: run make sim-page, and give the folder dist/simulator: %w", folder, err)
+		return nil, fmt.Errorf("no simulator in %s: run make sim-page, and give the directory dist/simulator: %w", folder, err)
 	}
 	return sameOrigin(simulatorPolicy, http.FileServerFS(files)), nil
 }

@@ -31,7 +31,7 @@ func Events(ctx context.Context, node *hearsay.Node, buffer int, isListed bool) 
 			followed = neverPending{node}
 		}
 		feed, err := Follow(ctx, followed, members.Filter{})
-		if err != nil { // ctx or the node has ended
+		if err != nil { // ctx or the node has stopped
 			node.Events(ctx, buffer)(yield)
 			return
 		}

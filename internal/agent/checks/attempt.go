@@ -107,7 +107,7 @@ func (m *Monitor) get(ctx context.Context, target string) (output string, err er
 	output = strings.TrimSuffix("HTTP "+answer.Status+": "+string(body), ": ")
 	switch class := answer.StatusCode / 100; {
 	case class == 3:
-		return "", fmt.Errorf("HTTP %s: a check follows no redirect: give the final URL", answer.Status)
+		return "", fmt.Errorf("HTTP %s: checks do not follow redirects: give the final URL", answer.Status)
 	case class != 2:
 		return "", errors.New(output)
 	case err != nil:

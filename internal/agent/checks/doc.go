@@ -1,8 +1,8 @@
-// Package checks runs the health checks of an agent, and publishes the health of its member.
+// Package checks runs an agent's health checks and publishes the member's health.
 //
-// That health is the worst of three: the verdict of the checks, what an operator or the service has reported, and
-// unhealthy once the node drains. So none of them can undo another.
+// The published health is the worst of three sources, so none can override another: the result of the checks, the
+// health that an operator or the service reported, and unhealthy once the node is draining.
 //
-// A check is pending until its first result. Meanwhile it has the verdict that the checks had when it was added:
-// unhealthy at the start of the agent. So a reload takes no working member out, and brings no broken one back.
+// A check is pending until its first result. Until then it inherits the overall result from the time it was added,
+// which is unhealthy at startup. A reload therefore neither removes a working member nor restores a broken one.
 package checks

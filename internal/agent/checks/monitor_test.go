@@ -130,7 +130,7 @@ func TestOutputOfAServiceStaysShortText(t *testing.T) {
 		})
 		r := start(t)
 		for path, want := range map[string]string{
-			"/": "passing HTTP 200 OK: a ?[2J?\ufffd? éé", "/moved": "failing HTTP 302 Found: a check follows no redirect", "/slow": "failing no answer within 1s",
+			"/": "passing HTTP 200 OK: a ?[2J?\ufffd? éé", "/moved": "failing HTTP 302 Found: checks do not follow redirects", "/slow": "failing no answer within 1s",
 		} {
 			r.Replace([]Check{repeated(settings.Check{HTTP: "http://" + address + path})})
 			time.Sleep(1500 * time.Millisecond)

@@ -1,4 +1,4 @@
-// Package dns answers DNS queries for the available members of a cluster, over UDP and TCP. It is the authority for one
+// Package dns answers DNS queries for the available members of a cluster, over UDP and TCP. It is authoritative for one
 // domain, and forwards nothing. These names exist below the domain, as long as an available member belongs to them:
 //
 //	SERVICE.service    A, AAAA, SRV   the members with a service
@@ -8,7 +8,7 @@
 //
 // The first two forms also exist below ROLE.role. The target of an SRV record is ID.node. If the service has another
 // IP address than its member, the target is SERVICE.service.ID.node. [Label] spells each part. A suspect
-// loses its names early if its process has evidently ended.
+// loses its names early if its process has evidently exited.
 //
 // A zone has the records, and follows the changes of the members. So the time of a query depends on the size of its
 // answer, and not on that of the cluster. respond turns a query into its answer, and [Sockets] carry both. The package

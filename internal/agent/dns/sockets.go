@@ -81,7 +81,7 @@ func (s *Sockets) Addr() net.Addr { return s.udp.LocalAddr() }
 // Close closes the sockets.
 func (s *Sockets) Close() error { return errors.Join(s.udp.Close(), s.tcp.Close()) }
 
-// Serve answers the queries for a domain with the members of a node until ctx ends. It then closes the sockets.
+// Serve answers the queries for a domain with the members of a node until ctx is done. It then closes the sockets.
 func (s *Sockets) Serve(ctx context.Context, node *hearsay.Node, domain string) {
 	z := newZone(domain, node.ID())
 	var following sync.WaitGroup
@@ -109,7 +109,7 @@ func (s *Sockets) serve(ctx context.Context, z *zone) {
 	running.Wait()
 }
 
-// repeat calls step until ctx ends.
+// repeat calls step until ctx is done.
 func repeat(ctx context.Context, step func() error) {
 	for ctx.Err() == nil {
 		if step() != nil {

@@ -83,7 +83,7 @@ func (z *zone) follow(ctx context.Context, node *hearsay.Node) {
 	defer z.setFreshness(hearsay.FreshnessPending)
 	rosters, err := hearsay.Rosters(ctx, node, node.Metadata())
 	if err != nil {
-		return // the node has ended
+		return // the node has stopped
 	}
 	for roster := range rosters {
 		z.advance(roster)

@@ -105,7 +105,7 @@ func TestCallerGetsResponseOrCauseOfService(t *testing.T) {
 		})
 		for request, want := range map[string]string{
 			"\xff": "POST /path application/octet-stream m caller%20%C3%A9 3.000 \xff\n",
-			"fail": "status 418: broken", "move": "follows no redirect", "flood": "the response has more than 262144 bytes", "cut": "unexpected EOF",
+			"fail": "status 418: broken", "move": "does not follow redirects", "flood": "the response has more than 262144 bytes", "cut": "unexpected EOF",
 			"hang": "no answer within 3s, the timeout of the handler",
 		} {
 			requirePart(t, outcome(t.Context(), caller, "m", request), want)

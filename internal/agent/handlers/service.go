@@ -112,7 +112,7 @@ func (s *service) post(ctx context.Context, c call) ([]byte, error) {
 func failureOf(answer *http.Response) error {
 	var text []byte
 	if kind := answer.StatusCode / 100; kind == 3 {
-		text = []byte("the agent follows no redirect: give the final URL")
+		text = []byte("the agent does not follow redirects: give the final URL")
 	} else if kind != 1 { // the body of a switched protocol does not end with the context
 		text, _ = io.ReadAll(io.LimitReader(answer.Body, maxFailureBytes)) // the status is the cause
 	}

@@ -38,7 +38,7 @@ type call struct {
 type target interface {
 	// open prepares the target for the calls of a node.
 	open(agent Agent)
-	// answer returns the response to a call. It ends with ctx.
+	// answer returns the response to a call. It returns when ctx is done.
 	answer(ctx context.Context, c call) ([]byte, error)
 	close()
 }

@@ -1,6 +1,6 @@
-// Package hooks runs the event handlers of an agent: programs that get the changes of the members, and the present members.
+// Package hooks runs an agent's event handlers: programs that receive membership changes and the current members.
 //
-// A [Hook] is the configuration of one handler. Each one has a loop that reads a feed of package changes, and runs the
-// program once at a time. So a slow program delays no other one, and gets net changes. The [Set] starts and ends the loops,
-// and reports their failures.
+// A [Hook] configures one handler. Each has its own loop, which reads a feed from package changes and runs one instance
+// of the program at a time. A slow program therefore receives net changes and delays no other handler. The [Set] starts
+// and stops the loops and reports their failures.
 package hooks

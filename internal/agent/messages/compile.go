@@ -65,7 +65,7 @@ func compile(folder fs.FS) (files []protoreflect.FileDescriptor, err error) {
 		return nil, slices.Clone(found)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: give the folder at which the paths of the imports begin, with all imported files", err)
+		return nil, fmt.Errorf("%w: give the directory that import paths are relative to; it must contain all imported files", err)
 	}
 	for _, file := range linked {
 		files = append(files, file)
@@ -87,7 +87,7 @@ func protoFiles(folder fs.FS) (names []string, err error) {
 		return err
 	})
 	if err == nil && len(names) == 0 {
-		err = errors.New("there is no .proto file: give the folder with them")
+		err = errors.New("there is no .proto file: give the directory that contains the schema")
 	}
 	return names, err
 }

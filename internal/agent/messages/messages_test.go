@@ -58,7 +58,7 @@ func TestTypesEqualGeneratedOnes(t *testing.T) {
 
 func TestLoadNamesProblem(t *testing.T) {
 	for source, want := range map[string]string{"syntax = 7;": string(filepath.Separator) + "a.proto:1:", `syntax = "proto3";`: "no file has a service",
-		`syntax = "proto3"; import "b/b.proto";`: "the paths of the imports"} {
+		`syntax = "proto3"; import "b/b.proto";`: "that import paths are relative to"} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "a.proto"), []byte(source), 0o600); err != nil {
 			t.Fatal(err)
@@ -66,7 +66,7 @@ func TestLoadNamesProblem(t *testing.T) {
 		_, err := Load(dir)
 		requireError(t, err, want)
 		_, err = Load(filepath.Join(dir, "a.proto"))
-		requireError(t, err, "give the folder")
+		requireError(t, err, "give the directory")
 	}
 }
 
@@ -82,7 +82,7 @@ func TestFindTellsRPCsFromPlainMethods(t *testing.T) {
 		requireError(t, err, want)
 	}
 	_, err := schemaOf(t, "message M { int32 "+strings.Repeat("x", 150_000)+" = 1; } service A { rpc Get(M) returns (M); }").Find("app.v1.A")
-	requireError(t, err, "a folder of their own")
+	requireError(t, err, "a directory of their own")
 }
 
 func TestSmallMessageCannotGiveHugeJSON(t *testing.T) {

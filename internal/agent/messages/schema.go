@@ -35,7 +35,7 @@ type Schema struct {
 // Load reads the .proto files below a folder. Their imports are relative to it.
 func Load(dir string) (Schema, error) {
 	if _, err := os.ReadDir(dir); err != nil {
-		return Schema{}, fmt.Errorf("%w: give the folder with the .proto files", err)
+		return Schema{}, fmt.Errorf("%w: give the directory with the .proto files", err)
 	}
 	s, err := parse(smallfile.Folder(dir, maxFileBytes))
 	if found, ok := errors.AsType[problems](err); ok {
@@ -115,7 +115,7 @@ func (m Method) check() error {
 	case m.hasStream:
 		return fmt.Errorf("%s has a stream, but a call has one request and one response: handle only the other rpcs, each by its name", m.Name)
 	case size > hearsay.MaxCallBytes:
-		return fmt.Errorf("the description of %s has %d bytes, and callers can read %d: move its messages to a folder of their own", m.Name, size, hearsay.MaxCallBytes)
+		return fmt.Errorf("the description of %s has %d bytes, and callers can read %d: move its messages to a directory of their own", m.Name, size, hearsay.MaxCallBytes)
 	}
 	return nil
 }

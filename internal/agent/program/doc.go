@@ -1,9 +1,9 @@
 // Package program runs the programs that the configuration of an agent names: handlers of calls, hooks and checks.
 //
-// No shell takes part. The path and the arguments come from the configuration only. What other members say reaches
-// a program on its standard input, or as the value of a variable whose name begins with [Prefix].
+// No shell is involved. The path and the arguments come from the configuration only. What other members say reaches
+// a program on its standard input, or as the value of an environment variable whose name begins with [Prefix].
 //
-// A program runs in a process group of its own, or on Windows in a job. When it ends, for whatever reason, the other
+// A program runs in a process group of its own, or on Windows in a job. When it exits, for whatever reason, the other
 // processes in the group are killed. On Linux and Windows, the system kills them even if the agent is killed, unless that
 // happens between the start of a program and the first byte of its input. A process escapes with setsid. It also
 // does with setpgid, except on Linux while the agent runs.

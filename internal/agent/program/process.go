@@ -95,7 +95,7 @@ func (p *process) follow(ctx context.Context, input []byte, maxOutput int) (Resu
 
 	err := p.wait(ctx, exited, drained, written)
 	p.group.kill()
-	// A process that has left the group can hold the pipes for ever, and one in a system call can survive the kill.
+	// A process that has left the group can hold the pipes indefinitely, and one in a system call can survive the kill.
 	limit, cancel := context.WithTimeout(context.Background(), outputDelay)
 	defer cancel()
 	for _, event := range []<-chan struct{}{exited, drained} {
@@ -126,11 +126,11 @@ func (p *process) wait(ctx context.Context, exited, drained, written <-chan stru
 	case ctx.Err() != nil:
 		return fmt.Errorf("was stopped: %w", context.Cause(ctx))
 	case state == nil:
-		return errors.New("has ended with an unknown result")
+		return errors.New("exited with an unknown result")
 	case !state.Success():
 		return &ExitError{state.ExitCode(), state.String()}
 	case isHeld:
-		return errors.New("has ended, but a process that it started holds its output: wait for that process, or let a service manager start it")
+		return errors.New("exited, but a process that it started holds its output open: wait for that process, or let a service manager start it")
 	}
 	return nil
 }

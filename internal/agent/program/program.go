@@ -40,7 +40,7 @@ func Parse(text, dir string) (Program, error) {
 	case len(words) == 0 || words[0] == "":
 		return Program{}, errors.New("the program is empty: give a path and its arguments, such as /usr/local/bin/reload --quiet")
 	case assignment.MatchString(text):
-		return Program{}, fmt.Errorf("%q sets a variable only in a shell: write env before it", words[0])
+		return Program{}, fmt.Errorf("%q sets an environment variable only in a shell: write env before it", words[0])
 	}
 	return Program{strings.TrimSpace(text), words, dir}, nil
 }
@@ -73,7 +73,7 @@ func split(text string) (words []string, _ error) {
 		}
 	}
 	if quote != 0 {
-		return nil, fmt.Errorf("the quote %c has no end: add the second one", quote)
+		return nil, fmt.Errorf("the quote %c is not closed: add the closing quote", quote)
 	}
 	if word != nil {
 		words = append(words, string(word))
@@ -109,9 +109,9 @@ func checkInterpreter(path string) error {
 	command, isScript := strings.CutPrefix(line, "#!")
 	switch words := strings.Fields(command); {
 	case !isScript && n > 0 && !bytes.Contains(start[:n], []byte{0}):
-		return fmt.Errorf("the program %s is a text without an interpreter: begin it with a line such as #!/bin/sh", path)
+		return fmt.Errorf("the program %s is a script without an interpreter: begin it with a line such as #!/bin/sh", path)
 	case isScript && strings.HasSuffix(line, "\r"):
-		return fmt.Errorf("the lines of the program %s end with CR: save it with the line ends of Unix", path)
+		return fmt.Errorf("the lines of the program %s end with CR: save it with Unix line endings", path)
 	case isScript && len(words) > 0 && filepath.IsAbs(words[0]):
 		if _, err := exec.LookPath(words[0]); err != nil {
 			return fmt.Errorf("the program %s needs the interpreter %q: install it, or correct the first line", path, words[0])
@@ -141,7 +141,7 @@ func (p Program) find() (path string, err error) {
 	case statErr != nil:
 		return "", fmt.Errorf("the program cannot be found: %w", statErr)
 	case info.IsDir():
-		return "", fmt.Errorf("the program %s is a folder: give the path of a file", path)
+		return "", fmt.Errorf("the program %s is a directory: give the path of a file", path)
 	}
 	return "", fmt.Errorf("the agent may not execute the program %s: run chmod +x on it, or write its interpreter before it", path)
 }

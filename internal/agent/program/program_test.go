@@ -25,7 +25,7 @@ func TestParseSplitsWords(t *testing.T) {
 }
 
 func TestParseRefusesSyntaxOfShell(t *testing.T) {
-	refusals := map[string]string{"": "empty", `"" a`: "empty", "a 'b": "has no end", "A=1 b": "write env", "a '\x00'": "zero byte"}
+	refusals := map[string]string{"": "empty", `"" a`: "empty", "a 'b": "is not closed", "A=1 b": "write env", "a '\x00'": "zero byte"}
 	for _, text := range []string{"a | b", "a;b", "a &", "a >b", "a <b", "a $B", "a `b`", "(a)", "a *", "~/a", "a # b", "a\nb"} {
 		refusals[text] = "sh -c"
 	}
@@ -49,7 +49,7 @@ func TestCheckNamesCause(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for text, want := range map[string]string{"./good": "", "./plain": "chmod +x", "./gone": "does not exist", "good": "such as ./good", "'" + dir + "'": "is a folder"} {
+	for text, want := range map[string]string{"./good": "", "./plain": "chmod +x", "./gone": "does not exist", "good": "such as ./good", "'" + dir + "'": "is a directory"} {
 		p, err := Parse(text, dir)
 		if err != nil {
 			t.Fatal(err)

@@ -32,7 +32,7 @@ type Runner struct {
 	close  func()
 }
 
-var errClosed = errors.New("the agent is ending")
+var errClosed = errors.New("the agent is stopping")
 
 // NewRunner returns a runner. It starts nothing.
 func NewRunner(cfg Config) *Runner {
@@ -77,9 +77,9 @@ type ExitError struct {
 // Error returns the exit code or the signal.
 func (e *ExitError) Error() string {
 	if e.Code < 0 {
-		return "has ended with the " + e.state
+		return "was terminated by " + e.state
 	}
-	return fmt.Sprintf("has ended with exit code %d", e.Code)
+	return fmt.Sprintf("failed with exit code %d", e.Code)
 }
 
 // Run waits for a free place, and runs a program until it or ctx ends. An error has the path, the cause and the end of
@@ -97,7 +97,7 @@ func (r *Runner) Run(ctx context.Context, p Program, job Job) (Result, error) {
 		return Result{}, err
 	}
 	if job.Timeout > 0 {
-		defer time.AfterFunc(job.Timeout, func() { cancel(fmt.Errorf("it has not ended within %v", job.Timeout)) }).Stop()
+		defer time.AfterFunc(job.Timeout, func() { cancel(fmt.Errorf("it did not exit within %v", job.Timeout)) }).Stop()
 	}
 	result, err := running.follow(ctx, job.Input, cmp.Or(job.MaxOutput, DefaultMaxOutput))
 	if err == nil {

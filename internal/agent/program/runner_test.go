@@ -80,8 +80,8 @@ func TestEachEndHasCauseAndLeavesNoChild(t *testing.T) {
 	for lines, want := range map[string]string{
 		"true":                                  "",
 		"seq 1000 >&2; echo broken >&2; exit 3": "1000\nbroken",
-		"exit 3":                                "the program sh has ended with exit code 3",
-		"kill -9 $$":                            "has ended with the signal: killed",
+		"exit 3":                                "the program sh failed with exit code 3",
+		"kill -9 $$":                            "was terminated by signal: killed",
 		"yes":                                   "more than 10 bytes to standard output",
 		"printf 12345678901":                    "more than 10 bytes to standard output",
 		"yes >&2":                               "more than 1048576 bytes to standard error",
@@ -101,7 +101,7 @@ func TestEachEndHasCauseAndLeavesNoChild(t *testing.T) {
 func TestProgramThatHangsIsKilled(t *testing.T) {
 	testenv.Long(t)
 	_, err := NewRunner(Config{}).Run(testenv.Context(t), script(t, "sleep 200"), Job{Input: make([]byte, 4<<20), Timeout: time.Millisecond})
-	requireCause(t, err, "has not read its input, and was stopped: it has not ended within 1ms")
+	requireCause(t, err, "has not read its input, and was stopped: it did not exit within 1ms")
 }
 
 func TestScriptWithoutInterpreterHasRemedy(t *testing.T) {
@@ -166,9 +166,9 @@ func TestCloseEndsPrograms(t *testing.T) {
 	r.Close()
 	testenv.Receive(t, "the end of the child", ended)
 	testenv.Receive(t, "the end of the run", returned)
-	requireCause(t, first, "the agent is ending")
+	requireCause(t, first, "the agent is stopping")
 	_, err := r.Run(t.Context(), p, Job{})
-	requireCause(t, err, "has not started: the agent is ending")
+	requireCause(t, err, "has not started: the agent is stopping")
 }
 
 func TestChildrenEndWithKilledAgent(t *testing.T) {

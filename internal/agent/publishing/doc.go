@@ -1,7 +1,6 @@
-// Package publishing decides which services, labels, roles and version an agent publishes: those of its configuration,
-// or those that were set while it ran. It can keep the latter in a file.
+// Package publishing decides which services, labels, roles and version an agent publishes: the configured ones, or
+// those set at run time. It can save the latter in the changes file.
 //
-// Of the two, the later one counts, for each label and each service by itself. The package needs no clock for that. It
-// keeps the configured values beside the published ones, and a reload or a restart publishes each value that the
-// configuration has changed since.
+// The more recent value wins, separately for each label and service. This needs no clock: the package remembers the
+// configured values, and a reload or restart publishes those that have been edited since.
 package publishing

@@ -57,7 +57,7 @@ func read(path string, fresh content) (content, error) {
 	case err != nil:
 		return fresh, fmt.Errorf("%s is damaged, or the file of another program (%w): repair it, %s", path, err, remedy)
 	case c.Format != fileFormat || c.Version < 1:
-		return fresh, fmt.Errorf("%s is no file of changes: give another name, %s", path, remedy)
+		return fresh, fmt.Errorf("%s is not a changes file: give another name, %s", path, remedy)
 	}
 	return c, nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
-// foreignFile is a file of changes that belongs to another node, as on a cloned host. The zero value stands for none.
+// foreignFile is a changes file that belongs to another node, as on a cloned host. The zero value stands for none.
 type foreignFile struct {
 	owner string
 	// renamedTo is empty while the file has the place of the own one.
@@ -40,7 +40,7 @@ func (f *foreignFile) findings() []hearsay.Finding {
 	}
 	return []hearsay.Finding{{
 		Kind:    "changes_set_aside",
-		Problem: fmt.Sprintf("has found the file of changes of %s, as in a cloned image, and has started without it", f.owner),
+		Problem: fmt.Sprintf("has found the changes file of %s, as in a cloned image, and has started without it", f.owner),
 		Remedy:  fmt.Sprintf("if the node ID and the cluster are right, remove %s, and run \"hearsay reload\"", f.renamedTo),
 	}}
 }

@@ -47,7 +47,7 @@ func Open(path string, cfg *hearsay.Config, log *slog.Logger) (*Publisher, error
 		return nil, err
 	}
 	if kept.owner() != p.state.owner() {
-		log.Warn("file of changes of another node: the agent will rename it, and start without it", "file", path, "owner", kept.owner())
+		log.Warn("changes file of another node: the agent will rename it, and start without it", "file", path, "owner", kept.owner())
 		p.foreign.owner = kept.owner()
 		return p, nil
 	}
@@ -59,7 +59,7 @@ func Open(path string, cfg *hearsay.Config, log *slog.Logger) (*Publisher, error
 	}
 	p.adopt(configured, v)
 	if p.state.Health != hearsay.HealthUnreported {
-		log.Info("the health from before the restart stays; to end that, run \"hearsay health unreported\"", "health", p.state.Health, "file", path)
+		log.Info("the health from before the restart stays; to clear it, run \"hearsay health unreported\"", "health", p.state.Health, "file", path)
 	}
 	return p, nil
 }
@@ -84,7 +84,7 @@ func (p *Publisher) Start(node hearsay.AnyNode) error {
 		return usedBy(p.path, rival)
 	}
 	if err := p.save(); err != nil {
-		p.log.Warn("file of changes not written", "error", err)
+		p.log.Warn("changes file not written", "error", err)
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func (p *Publisher) save() error {
 	report := hearsay.Report{Findings: p.foreign.findings()}
 	if err != nil {
 		problem := fmt.Sprintf("each change is published, but a restart would lose it: %v", err)
-		const remedy = "make room, or let the agent write to the folder; then run \"hearsay reload\""
+		const remedy = "free disk space, or let the agent write to the directory; then run \"hearsay reload\""
 		report.Findings = append(report.Findings, hearsay.Finding{Kind: "changes_not_saved", Problem: problem, Remedy: remedy})
 		err = &admin.Error{Code: admin.CodeNotSaved, Message: problem + ": " + remedy}
 	}

@@ -179,7 +179,7 @@ func TestUnusableFileIsRefusedAndKept(t *testing.T) {
 	valid := readText(t, "testdata/version1.json")
 	for _, test := range [][2]string{
 		{"", "is damaged"}, {valid[:100], "is damaged"}, {"cluster: test", "another program"},
-		{`{"version": 1, "cluster": "test", "node_id": "a"}`, "no file of changes"},
+		{`{"version": 1, "cluster": "test", "node_id": "a"}`, "not a changes file"},
 		{`{"format": "hearsay-changes", "published": 1, "version": 2}`, "version 2 of a newer agent"},
 		{strings.Replace(valid, `"90"`, `"none"`, 1), "do not fit the configuration"},
 	} {

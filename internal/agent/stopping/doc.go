@@ -1,4 +1,4 @@
-// Package stopping has the stop of a node that an operator requests, with a signal or through the admin API.
+// Package stopping shuts a node down when an operator asks for it, with a signal or through the admin API.
 //
-// It only divides the time. What has to be done is in the steps that libraries have registered with the node.
+// It only divides up the timeout. The work is done by the shutdown steps that libraries have registered with the node.
 package stopping

@@ -24,7 +24,7 @@ export class Page {
     this.rings = titles.map(() => new Ring(select));
     find("rings").replaceChildren(...this.rings.map((ring, i) =>
       html("figure", {}, ...titles[i] ? [html("figcaption", {}, html("b", { textContent: titles[i] }), html("span"))] : [], ring.element)));
-    find("legend").replaceChildren(...[["up", "up"], ["suspect", "suspect"], ["dead", "dead"], ["removed", "left"], ["health", "reports bad health"]]
+    find("legend").replaceChildren(...[["up", "up"], ["suspect", "suspect"], ["dead", "dead"], ["removed", "left"], ["health", "degraded or unhealthy"]]
       .map(([status, text]) => html("li", {}, icon(status, "group-0"), text)));
     find("changes").replaceChildren();
     this.showMember();
@@ -59,7 +59,7 @@ export class Page {
       this.placement = 0;
       find("shards").replaceChildren(...placements.length ? [icon("shards"), "shards"] : [], ...placements.length > 1 ? [html("select",
         { ariaLabel: "Placement", onchange: e => { this.placement = e.target.selectedIndex; this.show(this.frames.map(f => ({ ...f, changes: [] }))); } },
-        ...placements.map(p => html("option", { textContent: p.name || "without a name" })))] : []);
+        ...placements.map(p => html("option", { textContent: p.name || "unnamed" })))] : []);
     }
     this.placements = placements;
   }

@@ -171,7 +171,7 @@ export class Ring {
   summarize({ members, groups, self }) {
     const having = status => members.filter(m => m.status === status).map(m => m.id);
     const suspects = having("suspect"), dead = having("dead"), live = members.length - dead.length - having("removed").length;
-    let count = live, summary = live === 1 ? "member" : "members", detail = self ? "" : "all see the same";
+    let count = live, summary = live === 1 ? "member" : "members", detail = self ? "" : "all views agree";
     if (groups.length > 1) {
       [count, summary] = [groups.length, "groups see different members"];
       detail = groups.slice(0, 4).map((g, i) => `${letters[i]}: ${plural(g.length, "node")}`).join("  ·  ");

@@ -1,6 +1,6 @@
-// Package simulation runs a simulated cluster for the live page. It compiles to
+// Package simulation runs a simulated cluster for the web UI. It compiles to
 // WebAssembly: package wasm is the program in the browser, and the folder page has the
-// files that replace those of the live page. "make sim-page" builds the whole page.
+// files that replace those of the web UI. "make sim-page" builds the whole page.
 package simulation
 
 import (

@@ -1,4 +1,4 @@
-// This file replaces main.js of the live page. It shows a simulated cluster, which runs the
+// This file replaces main.js of the web UI. It shows a simulated cluster, which runs the
 // real code in virtual time. The address of the page has the seed and all actions, so that a
 // copy of the address repeats the run.
 
@@ -6,7 +6,7 @@ import "./wasm_exec.js";
 import { html } from "./marks.js";
 import { Page } from "./page.js";
 
-const modes = [["kill", "Kill", "Kill a process, or start it again"], ["pause", "Pause", "Pause a process, or resume it"], ["cut", "Cut off", "Move a node to the other side of a split"]];
+const modes = [["kill", "Kill", "Kill a process, or start it again"], ["pause", "Pause", "Pause a process, or resume it"], ["cut", "Cut off", "Move a node to the other side of a partition"]];
 const speeds = [[0.1, "1/10 speed"], [0.25, "1/4 speed"], [1, "real time"], [4, "4 times"], [16, "16 times"]];
 const precision = 10; // milliseconds
 const longestTick = 0.05; // seconds. A slow browser simulates slowly instead of in jumps
@@ -41,7 +41,7 @@ class Simulator {
   restart() {
     this.now = this.pending = 0;
     this.done = 0; // the number of performed actions
-    const titles = this.compares ? ["as over UDP", "with partners, as over QUIC"] : [""];
+    const titles = this.compares ? ["as over UDP", "with overlay peers, as over QUIC"] : [""];
     this.page = new Page({ name: "simulated cluster", titles, time: at => `${(at / 1000).toFixed(2)} s`, choose: id => this.act(`${this.mode} ${id}`) });
     this.page.connection("", "");
     this.setLoss(0);
@@ -159,12 +159,12 @@ class Simulator {
     controls.replaceChildren(
       html("div", {}, this.runButton, button("Next change", () => this.step(), "."), speed, this.clock),
       html("div", {}, html("label", { textContent: "Click a node to" }), ...choices),
-      html("div", {}, button("Split", () => this.act("split"), "Split the network into halves"), button("Heal", () => this.act("heal"))),
+      html("div", {}, button("Partition", () => this.act("split"), "Partition the network into halves"), button("Heal", () => this.act("heal"))),
       html("div", {}, html("label", { htmlFor: "loss", textContent: "Loss" }), this.loss, this.lost));
     document.getElementById("settings").replaceChildren(
       number("seed", "Seed", 1, 2 ** 31), number("nodes", "Nodes", 2, 200),
-      html("div", {}, compare, html("label", { htmlFor: "compare", textContent: "Partners beside it" })),
-      html("div", {}, button("Repeat", () => this.restart(), "Repeat the run with the same actions"),
+      html("div", {}, compare, html("label", { htmlFor: "compare", textContent: "Compare with QUIC" })),
+      html("div", {}, button("Replay", () => this.restart(), "Replay the run with the same actions"),
         button("Clear", () => { this.actions = []; this.restart(); }, "Start again without actions")));
     document.addEventListener("keydown", e => {
       if (e.target !== document.body) return;
