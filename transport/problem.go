@@ -7,7 +7,7 @@ type Problem struct {
 	Kind ProblemKind
 	// Text says what is wrong, and Remedy what helps.
 	Text, Remedy string
-	// PeerText replaces Text for a peer that is a known member, such as "it has another key". It is empty if the fault may
+	// PeerText replaces Text for a peer that is a known member, such as "it uses a different key". It is empty if the fault may
 	// be this node's, or if another process may have the member's address.
 	PeerText string
 	// Peers has the addresses of some of the peers concerned. An attacker can forge them.

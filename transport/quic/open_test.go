@@ -47,7 +47,7 @@ func TestOpenNamesInvalidFileAndRemedy(t *testing.T) {
 		{"no certificate file", func(c *quic.Config) { c.CertFile += ".gone" }, "CertFile", "hearsay cert", fs.ErrNotExist},
 		{"no key file", func(c *quic.Config) { c.KeyFile += ".gone" }, "KeyFile", "hearsay cert", fs.ErrNotExist},
 		{"no authority file", func(c *quic.Config) { c.CAFile += ".gone" }, "CAFile", "hearsay cert", fs.ErrNotExist},
-		{"a directory", func(c *quic.Config) { c.CertFile = t.TempDir() }, "CertFile", "is a folder", syscall.EISDIR},
+		{"a directory", func(c *quic.Config) { c.CertFile = t.TempDir() }, "CertFile", "is a directory", syscall.EISDIR},
 		{"certificate is garbage", func(c *quic.Config) { c.CertFile = garbage }, "CertFile", "BEGIN CERTIFICATE", nil},
 		{"certificate is broken", func(c *quic.Config) { c.CertFile = broken }, "CertFile", "BEGIN CERTIFICATE", nil},
 		{"certificate is a key", func(c *quic.Config) { c.CertFile = c.KeyFile }, "CertFile", "contains no certificate", nil},
