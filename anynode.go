@@ -8,22 +8,23 @@ import (
 	"time"
 )
 
-// AnyNode is a real node, [*Node], or a simulated one of package sim. A service or a library that accepts an AnyNode
-// is written once, and its tests run the same code in virtual time, with crashes and splits.
+// AnyNode is either a real [*Node] or a simulated node from package sim. Code that accepts an AnyNode runs
+// unchanged in production and in tests, where time is virtual and the test injects crashes and partitions.
 //
-// Node has the full description of each method. A simulation runs one function at a time, so code for both kinds follows
-// four rules:
+// The methods are documented in full on Node. A simulation runs one function at a time, so code that supports both
+// kinds of node must follow four rules:
 //
-//   - It takes the time from Now, After, Every and WithTimeout, and starts goroutines with Go.
-//   - It waits only in a function of Go, or in a handler of a call or an HTTP request.
-//   - It waits only through the node: with WaitSignal, the other methods that take a context, and loops over events,
-//     changes and rosters. It holds no mutex while it waits.
-//   - It gets an HTTP client from its caller, and gives its http.Handler to the caller.
+//   - Use Now, After, Every and WithTimeout for time, and start goroutines with Go.
+//   - Block only in a function started by Go, or in a call or HTTP handler.
+//   - Block only through the node: in WaitSignal, the other methods that take a context, and loops over events,
+//     changes and rosters. Do not hold a mutex while blocked.
+//   - Accept an HTTP client from the caller, and return an http.Handler instead of listening.
 //
-// A simulated node differs in a few details. Its contexts have no Deadline. A panic in a handler ends the simulation. And
-// when its process has ended, Go does nothing, Joined is false, and Generation is 0.
+// A simulated node differs in a few details. Its contexts have no Deadline, and a panic in a handler fails the
+// simulation. Once its process has stopped, Go does nothing, Joined is false, and Generation is 0.
 //
-// To wrap a node, embed this interface. [RuntimeOf] has what else a library needs, such as random numbers.
+// To wrap a node, embed this interface. [RuntimeOf] provides the rest of what a library needs, such as random
+// numbers.
 type AnyNode interface {
 	// ID returns the node ID.
 	ID() string
@@ -45,7 +46,7 @@ type AnyNode interface {
 	RoundTrip(id string) (roundTrip time.Duration, ok bool)
 	// Nearest returns up to k live members for which filter is true, the nearest first.
 	Nearest(k int, filter func(Member) bool) []Member
-	// Views yields the view after each change of a member or of replicated state.
+	// Views yields the view after each change of a member or of member state.
 	Views(ctx context.Context) iter.Seq[*View]
 	// Events yields the events of the node.
 	Events(ctx context.Context, buffer int) iter.Seq[Event]
@@ -73,11 +74,11 @@ type AnyNode interface {
 	After(d time.Duration, do func()) (stop func())
 	// Every calls do at an interval. do must not wait.
 	Every(interval time.Duration, do func()) (stop func())
-	// WithTimeout returns a context that ends after a time.
+	// WithTimeout returns a context that expires after a duration on the node's clock.
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
 	// Go starts a function that can wait.
 	Go(f func())
-	// WaitSignal waits until it receives from a channel, or ctx or the node ends.
+	// WaitSignal waits until it receives from a channel, or ctx is done or the node stops.
 	WaitSignal(ctx context.Context, signal <-chan struct{}) error
 
 	// Logger returns the logger of the node.
@@ -89,22 +90,22 @@ type AnyNode interface {
 	Drain(ctx context.Context) error
 	// OnDrain adds the handover of a library to those that Drain waits for.
 	OnDrain(wait func(ctx context.Context) error) (remove func())
-	// LeaveAndWait finishes the node's calls, runs the steps of its libraries, announces that it leaves, and ends it.
+	// LeaveAndWait finishes the node's calls, runs its libraries' leave hooks, announces its departure and stops it.
 	LeaveAndWait(ctx context.Context) error
-	// Err returns the reason for the end of the node, or nil while it runs.
+	// Err returns the reason why the node stopped, or nil while it runs.
 	Err() error
 }
 
-// Views returns an iterator over the views of the node. It yields the present view at once, and the latest one after
-// each change of a member or of any replicated state. The replicas already have these changes. A slow loop delays
-// nothing: it skips views. The loop ends with ctx or with the node.
+// Views returns an iterator over the views of the node. It yields the current view at once, and the latest one
+// after each change of a member or of any member state. The replicas already have these changes. A slow loop never
+// blocks the node: it skips views. The loop exits when ctx is done or the node stops.
 func (n *Node) Views(ctx context.Context) iter.Seq[*View] { return n.core.Views(ctx) }
 
 // Now is time.Now.
 func (*Node) Now() time.Time { return time.Now() }
 
-// After calls do once after a time, unless stop is called first or the node has ended. do must not wait: it can start
-// a function that does with Go.
+// After calls do once after a time, unless stop is called first or the node has stopped. do must not wait: it can
+// start a function that does with Go.
 func (n *Node) After(d time.Duration, do func()) (stop func()) {
 	timer := time.AfterFunc(d, func() {
 		if n.running.Err() == nil {
@@ -114,8 +115,8 @@ func (n *Node) After(d time.Duration, do func()) (stop func()) {
 	return func() { timer.Stop() }
 }
 
-// Every calls do at an interval, until stop is called or the node ends. The first call is one interval from now, and
-// calls never overlap. As with After, do must not wait. Every panics if the interval is 0 or less.
+// Every calls do at an interval, until stop is called or the node stops. The first call is one interval from now,
+// and calls never overlap. As with After, do must not wait. Every panics if the interval is 0 or less.
 func (n *Node) Every(interval time.Duration, do func()) (stop func()) {
 	if interval <= 0 {
 		panic(fmt.Sprintf("hearsay: Every(%v): give an interval above 0", interval))
@@ -146,8 +147,8 @@ func (*Node) WithTimeout(ctx context.Context, d time.Duration) (context.Context,
 // Go runs a function on a goroutine of its own. The end of the node does not wait for it.
 func (*Node) Go(f func()) { go f() }
 
-// WaitSignal waits until it receives from a channel, and returns nil. If the node ends first it returns [Node.Err],
-// and if ctx ends first its cause. With a nil channel, it waits only for these two.
+// WaitSignal waits until it receives from a channel, and returns nil. If the node stops first it returns
+// [Node.Err], and if ctx is done first its cause. With a nil channel, it waits only for these two.
 //
 // The sender closes the channel, or sends to its buffer. In a simulation, a send that blocks would stop the whole run.
 func (n *Node) WaitSignal(ctx context.Context, signal <-chan struct{}) error {

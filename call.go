@@ -14,14 +14,14 @@ const MaxCallBytes = membership.MaxCallBytes
 var (
 	// ErrGone: the member has died, is leaving, has left or restarted, or there is none with this ID.
 	ErrGone = methods.ErrGone
-	// ErrNoAnswer: the context or the node has ended before the answer came, or the member cannot be reached.
+	// ErrNoAnswer: the context was done or the node stopped before a response arrived, or the member is unreachable.
 	ErrNoAnswer = methods.ErrNoAnswer
 	// ErrNoHandler: the member has no handler for the method, or a version of hearsay without calls.
 	ErrNoHandler = methods.ErrNoHandler
 	// ErrTooLarge: the request has more than MaxCallBytes.
 	ErrTooLarge = membership.ErrCallTooLarge
-	// ErrNotCalled matches besides the cause if it is certain that the handler has not run, and will not. After
-	// all other errors it may have. The error of a whole call matches only if that of each answer does.
+	// ErrNotCalled matches, in addition to the cause, when the handler has definitely not run and never will. After
+	// any other error it may have run. The combined error of a call matches only if every answer does.
 	ErrNotCalled = methods.ErrNotCalled
 	// ErrHandled: the node already has a handler for the method.
 	ErrHandled = methods.ErrHandled
@@ -102,7 +102,7 @@ func (n *Node) CallAll(ctx context.Context, method string, request []byte) ([]An
 }
 
 // OpenCalls returns the calls for whose answers the node waits, and those of other members that it handles, the
-// oldest first. The error matches [ErrClosed] after the end of the node.
+// oldest first. The error matches [ErrClosed] after the node has stopped.
 func (n *Node) OpenCalls() ([]OpenCall, error) {
 	var open []OpenCall
 	err := n.do(func(now membership.Instant) error { open = n.core.Methods.Open(now, n.ID()); return nil })

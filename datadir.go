@@ -22,7 +22,7 @@ func checkDataDir(dir string) error {
 	case err != nil:
 		return dataDirError(err)
 	case !found.IsDir():
-		return dataDirError(fmt.Errorf("%s is no directory", dir))
+		return dataDirError(fmt.Errorf("%s is not a directory", dir))
 	}
 	return nil
 }

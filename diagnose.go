@@ -11,7 +11,7 @@ import (
 // Finding is a problem of some nodes, with its remedy. Its method String returns it as one line.
 //
 //	type Finding struct {
-//		Kind    string   // such as "split"; docs/troubleshooting.md lists all but those of libraries
+//		Kind    string   // such as "split"; docs/reference/findings.md lists all but those of libraries
 //		Nodes   []string // the IDs of the nodes that have the problem
 //		Problem string   // for people; the text may change between versions
 //		Remedy  string
@@ -30,7 +30,7 @@ type Diagnosis = diagnosis.Diagnosis
 // Report is what a library tells the operators of a node, with [Node.Report].
 //
 //	type Report struct {
-//		Findings []Finding          // the present problems; one without Nodes is about this node
+//		Findings []Finding          // the current problems; one without Nodes is about this node
 //		Settings map[string]string  // values that must be equal on all members, by a name that no other library uses
 //		Gauges   map[string]float64 // the metric hearsay_library_value, by name
 //		Counters map[string]float64 // the metric hearsay_library_events_total, by name
@@ -44,7 +44,7 @@ type Report = nodecore.Report
 func (n *Node) Report(library string, report Report) { n.core.Report(library, report) }
 
 // Findings returns the problems that this node knows, its own and those of other members. It sends nothing.
-// The error matches [ErrClosed] after the end of the node.
+// The error matches [ErrClosed] after the node has stopped.
 func (n *Node) Findings() ([]Finding, error) {
 	var facts diagnosis.Facts
 	if err := n.do(func(now membership.Instant) error { facts = n.core.Facts(now); return nil }); err != nil {
@@ -56,5 +56,5 @@ func (n *Node) Findings() ([]Finding, error) {
 // Diagnose asks all members for their findings, and compares their settings, versions, keys and clocks. That costs two
 // datagrams for each member, and takes about three probe intervals if one does not answer.
 //
-// It returns the cause of ctx if ctx ends first, and [Node.Err] if the node ends.
+// It returns the cause of ctx if ctx is done first, and [Node.Err] if the node stops.
 func (n *Node) Diagnose(ctx context.Context) (Diagnosis, error) { return n.core.Diagnose(ctx) }

@@ -154,7 +154,7 @@ func (n *Node) end() {
 	case <-released:
 	case <-limit.C:
 		n.events.Close()
-		n.Logger().Warn("node ends without waiting longer for a file, its resolver or its log; "+
+		n.Logger().Warn("node stops without waiting longer for a file, its resolver or its log; "+
 			"check the disks of the state file, keys and certificates", "waited", releaseTimeout)
 	}
 	logqueue.Flush(n.log)

@@ -11,19 +11,19 @@ import (
 // Errors of a node. Test for them with errors.Is. A method that returns one of them has
 // changed nothing.
 var (
-	// ErrClosed: the node has ended, for any reason. It matches net.ErrClosed.
+	// ErrClosed: the node has stopped, for any reason. It matches net.ErrClosed.
 	ErrClosed = nodecore.ErrClosed
-	// ErrLeft: the node has ended because of Leave, and the other members know.
+	// ErrLeft: the node has stopped because of Leave, and the other members know.
 	ErrLeft = nodecore.ErrLeft
-	// ErrLeaveUnconfirmed: the node has ended because of Leave, but no other member has confirmed
-	// that it knows. The others may detect a crash.
+	// ErrLeaveUnconfirmed: the node has stopped because of Leave, but no other member has
+	// confirmed that it knows. The others may detect a crash.
 	ErrLeaveUnconfirmed = nodecore.ErrLeaveUnconfirmed
-	// ErrSuperseded: the node has ended because a newer process uses the same node ID.
+	// ErrSuperseded: the node has stopped because a newer process uses the same node ID.
 	ErrSuperseded = nodecore.ErrSuperseded
-	// ErrNodeIDInUse: the node has ended because it did not join. A process at another
+	// ErrNodeIDInUse: the node has stopped because it did not join. A process at another
 	// address was a member with the same node ID already. Config.Takeover replaces it.
 	ErrNodeIDInUse = nodecore.ErrNodeIDInUse
-	// ErrWrongStateFile: the state file is a folder, or another running node uses it.
+	// ErrWrongStateFile: the state file is a directory, or another running node uses it.
 	ErrWrongStateFile = errors.New("not a state file of this node")
 	// ErrNewerStateFile: a newer version of hearsay has written Config.StateFile.
 	//

@@ -14,7 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// docs/calls.md shows the declarations of this file.
+// docs/guides/calls.md shows the declarations of this file.
 
 var forget = hearsay.NewMethod[wire.StringValue, wire.Empty]("users/forget")
 
@@ -61,8 +61,8 @@ var reload = hearsay.NewMethod[wire.Empty, wire.Empty]("config/reload")
 func reloadAll(ctx context.Context, node *hearsay.Node) error {
 	answers, err := reload.CallAll(ctx, node, nil)
 	for _, a := range answers {
-		if refusal, ok := errors.AsType[*hearsay.HandlerError](a.Err); ok {
-			fmt.Println(a.Member, "keeps its old configuration:", refusal.Text)
+		if failure, ok := errors.AsType[*hearsay.HandlerError](a.Err); ok {
+			fmt.Println(a.Member, "keeps its old configuration:", failure.Text)
 		} else if a.Err != nil {
 			fmt.Println(a.Member, "has not confirmed:", a.Err)
 		}

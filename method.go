@@ -23,8 +23,8 @@ import (
 //	_, err = forget.CallAll(ctx, node, &wire.StringValue{Value: id}) // "n7: the member has not answered in time"
 //
 // Each receiver handles a call at most once, and the caller gets exactly one answer for each: a response or an
-// error. Calls have no order and are not stored. Data that must reach all members in the end belongs in
-// replicated state.
+// error. Calls are unordered and are not stored. Data that must eventually reach all members belongs in member
+// state.
 //
 // A decoded request or response can take 32 MiB of memory, and have 10,000 nested messages.
 //
@@ -65,8 +65,8 @@ var DescribeMethods = NewMethod[wire.StringValue, hearsayv1.MethodList](methods.
 // Name returns the name of the method.
 func (m Method[Request, Response]) Name() string { return m.name }
 
-// Cancelable returns the method for a handler that should stop when nobody waits for its response. The context of the
-// handler then also ends when the caller cancels the call, or is gone. Callers need not know:
+// Cancelable returns the method for a handler that should stop when nobody waits for its response. The context of
+// the handler is then also cancelled when the caller cancels the call, or is gone. Callers need not know:
 //
 //	err := search.Cancelable().Handle(node, handler)
 func (m Method[Request, Response]) Cancelable() Method[Request, Response] {
@@ -77,11 +77,11 @@ func (m Method[Request, Response]) Cancelable() Method[Request, Response] {
 // Handle makes a node handle the calls of the method. Call it right after [Start]: other members can call the node
 // as soon as it has joined, and wait for a missing handler only in its first second.
 //
-// Each call runs on a goroutine of its own, up to 256 of other members at a time for each method; further calls wait.
-// The context has the deadline of the caller and its [CallerID], and ends with the node. If the caller cancels, the
-// handler continues, unless the method is [Method.Cancelable]. A nil response is an empty one.
-// An error or a panic becomes a [HandlerError] at the caller, and a panic is logged, too. The handler may call all
-// methods of the node. [Node.Leave] waits for it. After Close, the caller gets [ErrGone].
+// Each call runs on a goroutine of its own, up to 256 of other members at a time for each method; further calls
+// wait. The context has the deadline of the caller and its [CallerID], and is cancelled when the node stops. If
+// the caller cancels, the handler continues, unless the method is [Method.Cancelable]. A nil response is an empty
+// one. An error or a panic becomes a [HandlerError] at the caller, and a panic is logged, too. The handler may
+// call all methods of the node. [Node.Leave] waits for it. After Close, the caller gets [ErrGone].
 //
 // The error matches [ErrHandled], [ErrObserver] or [ErrClosed].
 func (m Method[Request, Response]) Handle(node Caller, handler func(ctx context.Context, request *Request) (*Response, error)) error {
@@ -113,9 +113,8 @@ func (m Method[Request, Response]) Call(ctx context.Context, node Caller, member
 }
 
 // CallAll is [Method.CallEach] for the live members in the node's view, the node included, sorted by ID. Members
-// that join later are not called. Neither are those that the view shows as dead, although they may run on the other
-// side of a split.
-// It also calls the members that delay their return (Member.Returning).
+// that join later are not called. Neither are those that the view shows as dead, although they may run on the
+// other side of a partition. It also calls the members that delay their return (Member.Returning).
 func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, request *Request) ([]Answer[*Response], error) {
 	return m.decode(node.CallAll(ctx, m.name, m.encode(request)))
 }
@@ -123,13 +122,15 @@ func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, req
 // CallEach calls the method on some members at the same time, and returns one answer for each, in their order. An ID
 // that is repeated counts once. A nil request is an empty one. A node that has not joined waits for that first.
 //
-// It returns when each member has answered or is gone, or when ctx ends. Without a deadline it also gives up on
-// a live member that gives no sign for 10 probe intervals. A handler that runs is a sign.
+// It returns when each member has answered or is gone, or when ctx is done. Without a deadline it also gives up on
+// a live member that is silent for 10 probe intervals. A member whose handler is still running does not count as
+// silent.
 //
-// The error is nil if all answers have a response. Otherwise it names the members, and matches the errors of all answers:
-// [ErrGone], [ErrNoAnswer] with the cause of ctx, [ErrNoHandler], a [HandlerError], or that of the decoder. If the call
-// cannot begin there are no answers, and the error matches [ErrNotCalled] and one of [ErrTooLarge], [ErrObserver], [ErrClosed]
-// and the cause of ctx. So the answers are valid also with an error:
+// The error is nil if all answers have a response. Otherwise it names the members, and matches the errors of all
+// answers: [ErrGone], [ErrNoAnswer] with the cause of ctx, [ErrNoHandler], a [HandlerError], or that of the
+// decoder. If the call cannot begin there are no answers, and the error matches [ErrNotCalled] and one of
+// [ErrTooLarge], [ErrObserver], [ErrClosed] and the cause of ctx. The answers are valid even if the error is not
+// nil:
 //
 //	answers, err := count.CallAll(ctx, node, nil)
 //	if len(answers) == 0 {

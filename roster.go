@@ -9,12 +9,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/internal/sortedlist"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
-// RosterMember is a live member with its replicated state.
+// RosterMember is a live member with its state.
 type RosterMember[M any] struct {
 	Member
 	// State is the member's state. It is empty until this node has received it. It is
@@ -29,7 +30,7 @@ type RosterReplica[M any] interface {
 	Shared(member string, generation uint64) *M
 }
 
-// RosterView is a roster: the live members with their replicated state, at one time. It is immutable, so any goroutine
+// RosterView is a roster: the live members with their state, at one time. It is immutable, so any goroutine
 // may keep and read it.
 //
 // The members include this node, unless it is an observer. All of them are from one view. The state of a member is from
@@ -89,8 +90,9 @@ func (r *RosterView[M]) Get(id string) (RosterMember[M], bool) {
 // must not change the slice.
 func (r *RosterView[M]) Changed() []string { return r.changed }
 
-// Stale reports whether the roster is old, because the node has lost contact with the cluster or is catching up. It then
-// still has the members that have fallen silent, with their last state: they may have lost only their gossip with this node.
+// Stale reports whether the roster may be out of date, because the node has lost contact with the cluster or is
+// catching up. A stale roster keeps unresponsive members and their last state, because their services may still be
+// reachable.
 func (r *RosterView[M]) Stale() bool { return r.view.Freshness == FreshnessStale }
 
 // lastState returns the state of a member that the next roster has, although the replica has seen it die.
@@ -140,9 +142,9 @@ func (r *RosterView[M]) next(node AnyNode, view *View, replica RosterReplica[M],
 	return next
 }
 
-// Rosters returns an iterator over the live members with their replicated state. It yields
-// the present roster, and a new one after each change of a live member or its
-// state. Use it to route work, with Member.Available and Member.Service.
+// Rosters returns an iterator over the live members with their state. It yields the current roster, and a
+// new one after each change of a live member or its state. Use it to route work, with Member.Available and
+// Member.Service.
 //
 // Rosters follow the [Freshness] of the node's view. The first one comes as soon as that is no longer pending, so no roster
 // lacks members only because the node has just started. A new one also comes when [RosterView.Stale] changes.
@@ -150,17 +152,16 @@ func (r *RosterView[M]) next(node AnyNode, view *View, replica RosterReplica[M],
 // A new roster costs time in proportion to the change. In a cluster of thousands, keep it so: read
 // only the members of [RosterView.Changed].
 //
-// A slow loop delays nothing. It skips to the latest roster. The loop ends with ctx or with
-// the node.
+// A slow loop never blocks the node. It skips to the latest roster. The loop exits when ctx is done or the node
+// stops.
 //
-// Rosters attaches the replica, unless that has been done. The error matches [ErrNotOpen] if the replica
-// belongs to another node, or the node has another one for the type. It matches [ErrClosed] after the end
-// of the node.
+// Rosters attaches the replica, unless that has been done. The error matches [ErrNotOpen] if the replica belongs
+// to another node, or the node has another one for the type. It matches [ErrClosed] after the node has stopped.
 func Rosters[M any](ctx context.Context, node AnyNode, replica RosterReplica[M]) (iter.Seq[*RosterView[M]], error) {
 	if attached, err := node.AttachReplica(replica); errors.Is(err, ErrClosed) {
 		return nil, err
 	} else if attached == nil || attached != replica {
-		return nil, fmt.Errorf("%w: %w", ErrNotOpen, err)
+		return nil, fmt.Errorf("%w: %w", ErrNotOpen, errortext.Cause(err))
 	}
 	return func(yield func(*RosterView[M]) bool) {
 		var cursor replicas.Cursor

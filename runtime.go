@@ -20,8 +20,8 @@ import (
 // directory, which runs no steps.
 type Runtime struct{ core nodecore.Runtime }
 
-// RuntimeOf returns the runtime of a real or simulated node, or of a wrapper that embeds one. It does not wait, and also
-// works after the end of the node.
+// RuntimeOf returns the runtime of a real or simulated node, or of a wrapper that embeds one. It does not wait,
+// and also works after the node has stopped.
 //
 // It asks through AttachReplica, so a wrapper that overrides this method must pass on the replicas that it does not know.
 // A mock gets the zero Runtime, except that it counts as simulated if the contexts of its WithTimeout have no deadline.
@@ -77,14 +77,15 @@ func (r Runtime) BeforeDrain(step func(ctx context.Context) error) (remove func(
 	return r.core.Machine.BeforeDrain(step)
 }
 
-// OnLeave adds a step in which a library hands over what would end with the node. [Node.Leave] runs it once, with or
-// without an earlier Drain, unless remove is called first, and returns its error.
+// OnLeave registers a step in which a library hands over data that would be lost when the node stops. Unless
+// remove is called first, [Node.Leave] runs the step once and returns its error, whether or not Drain was called.
 //
-// The steps run one at a time. As with defer, the latest comes first, so a step can use the libraries that were there
-// before it. They run after the handlers of calls have returned, and before the announcement. A step can call other members.
+// Steps run one at a time, in reverse order of registration, so a step can use libraries that were started
+// earlier. They run after call handlers have returned and before the departure is announced. A step can call other
+// members.
 //
-// A step also runs if ctx has ended. It must then return soon, with an error if anything is lost. It does not run if the node
-// ends in another way, or if Leave is past its steps.
+// A step runs even if ctx is done. It must then return promptly, with an error if anything is lost. It does not
+// run if the node stops without Leave, or if Leave has already run its steps.
 func (r Runtime) OnLeave(step func(ctx context.Context) error) (remove func()) {
 	if r.core.Machine == nil {
 		return func() {}

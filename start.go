@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/address"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/logqueue"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -26,12 +27,12 @@ import (
 const routeTimeout = 3 * time.Second
 
 // Start opens the transport and starts to join the cluster. It does not wait until the
-// node has joined; see [Node.WaitJoined]. The end of ctx cancels Start, but not a
-// running node.
+// node has joined; see [Node.WaitJoined]. Cancelling ctx aborts Start, but does not affect
+// a running node.
 //
-// An error names the invalid field and the remedy. No goroutine or socket remains after
-// an error. Seeds that do not answer and names that do not resolve are no errors,
-// because the node tries again.
+// An error names the invalid field and the remedy. No goroutine or socket remains after an
+// error. Seeds that do not answer and names that do not resolve are not errors, because
+// the node tries again.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("hearsay: start: %w", context.Cause(ctx))
@@ -62,11 +63,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	})
 	if err != nil {
 		file.release()
-		field := "Transport"
-		if len(cfg.AdditionalTransports) > 0 {
-			field = "Transport and AdditionalTransports"
-		}
-		return nil, fmt.Errorf("hearsay: %s: %w", field, err)
+		return nil, cfg.openError(err)
 	}
 	n, err := newNode(ctx, cfg, resolver, file, t, log)
 	if err != nil {
@@ -74,9 +71,22 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, errors.Join(err, t.Close())
 	}
 	if err := n.begin(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("hearsay: start: %w", err), n.Close())
+		return nil, errors.Join(fmt.Errorf("hearsay: start: %w", errortext.Cause(err)), n.Close())
 	}
 	return n, nil
+}
+
+// openError makes the error from opening a transport say where it comes from. The prefix of a built-in transport
+// already does, and tells which of several has failed.
+func (c Config) openError(err error) error {
+	if name, _, _ := strings.Cut(err.Error(), ": "); name == "udp" || name == "quic" || name == "memory" {
+		return err
+	}
+	field := "Transport"
+	if len(c.AdditionalTransports) > 0 {
+		field = "Transport and AdditionalTransports"
+	}
+	return fmt.Errorf("hearsay: %s: %w", field, errortext.Cause(err))
 }
 
 // CheckFiles returns the errors that Start would return for files: the state file, and the keys and certificates of
@@ -100,7 +110,7 @@ func (c Config) resolver() (discovery.Resolver, error) {
 	seeds, err := discovery.Seeds(c.Seeds...)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("hearsay: Seeds: %w", err)
+		return nil, fmt.Errorf("hearsay: Seeds: %w", errortext.Cause(err))
 	case c.Resolver == nil:
 		return seeds, nil
 	case len(c.Seeds) == 0:
@@ -138,12 +148,12 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 	addresses := address.New(address.System{}, networks, seeds)
 	core := nodecore.Config{Config: cfg.coordinator(info, addresses.Endpoints()), File: file.atStart(), LogsFindings: cfg.Logger != nil}
 	if n.core, err = nodecore.New(core, n.driver()); err != nil {
-		return nil, fmt.Errorf("hearsay: %w", err)
+		return nil, fmt.Errorf("hearsay: %w", errortext.Cause(err))
 	}
 	n.core.Addresses = addresses
 	n.core.SetScheduler(n)
 	if n.metadata, err = cfg.metadata(); err != nil {
-		return nil, fmt.Errorf("hearsay: Roles, Labels and AppVersion: %w", err)
+		return nil, fmt.Errorf("hearsay: Roles, Labels and AppVersion: %w", errortext.Cause(err))
 	}
 	n.events = gossiper.NewStream(n.core.Coordinator.View())
 	n.gossiper, err = gossiper.New(gossiper.Config{

@@ -86,7 +86,7 @@ func (f *stateFile) checkPlace() error {
 	case err != nil:
 		return fmt.Errorf("hearsay: StateFile: %w", err)
 	case !found.Mode().IsRegular():
-		return fmt.Errorf("hearsay: StateFile: %w: %s is no regular file: give the name of a file, which the node creates", ErrWrongStateFile, f.path)
+		return fmt.Errorf("hearsay: StateFile: %w: %s is not a regular file: give the name of a file, which the node creates", ErrWrongStateFile, f.path)
 	}
 	return nil
 }

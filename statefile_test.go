@@ -77,7 +77,7 @@ func TestDamagedStateFileIsRenamed(t *testing.T) {
 func TestWrongStateFileIsAnError(t *testing.T) {
 	folder := t.TempDir()
 	_, err := openStateFile(stateConfig(folder), slog.New(slog.DiscardHandler))
-	if !errors.Is(err, ErrWrongStateFile) || !strings.Contains(err.Error(), "is no regular file") || !strings.Contains(err.Error(), "StateFile") {
+	if !errors.Is(err, ErrWrongStateFile) || !strings.Contains(err.Error(), "is not a regular file") || !strings.Contains(err.Error(), "StateFile") {
 		t.Errorf("with a folder: %v", err)
 	}
 	missing := filepath.Join(folder, "nowhere", "state")

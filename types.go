@@ -13,11 +13,11 @@ type (
 	//
 	//	type View struct {
 	//		Version     uint64       // rises with each change of a member or of Freshness
-	//		Hash        uint64       // equal hashes mean equal live members, apart from health and accusers
+	//		Hash        uint64       // equal hashes mean equal live members, apart from health and suspicions
 	//		Self        string       // ID of the node that has this view
 	//		ObservedAt  time.Time    // time of the last change, by the clock of this node
 	//		Quarantines []Quarantine // current quarantines; read only
-	//		Freshness   Freshness    // whether the view can be taken for the cluster
+	//		Freshness   Freshness    // whether the view can be trusted
 	//	}
 	//
 	//	func (v *View) Len() int                     // number of live members
@@ -28,8 +28,8 @@ type (
 	//	func (v *View) LastGood() *View              // if the view is stale, with the silent members still live
 	View = membership.View
 
-	// Freshness tells whether a view can be taken for the cluster. Only in a current view does the absence of a member
-	// mean that it is not there. Rosters, cluster state and readiness follow it.
+	// Freshness reports whether a view can be trusted. Only in a current view does a missing member mean that the
+	// member is really absent. Rosters, cluster state and readiness all depend on it.
 	Freshness = membership.Freshness
 
 	// Member is a member in a [View]. Its slices are shared; do not change them.
@@ -46,8 +46,8 @@ type (
 	//		Health      Health     // health of the application; HealthUnreported if the member is not live
 	//		WireMin     uint8      // oldest wire version that the member supports
 	//		WireMax     uint8      // newest wire version that the member supports
-	//		Accusers    []string   // IDs of the members that accuse it of not answering, sorted
-	//		Evidence    Evidence   // what the accusers found at its address; empty without accusers
+	//		Accusers    []string   // IDs of the members that suspect it of having failed, sorted
+	//		Evidence    Evidence   // what the suspecting members found at its address; empty if not suspect
 	//		Returning   bool       // it is shown as dead only because it delays its return; calls reach it
 	//	}
 	//
@@ -118,7 +118,7 @@ const (
 	StatusJoining Status = membership.StatusJoining
 	// StatusUp: the member takes part fully.
 	StatusUp Status = membership.StatusUp
-	// StatusSuspect: other members accuse it of not answering. It may refute.
+	// StatusSuspect: other members suspect it of having failed. It can refute the suspicion.
 	StatusSuspect Status = membership.StatusSuspect
 	// StatusLeaving: the member has announced that it leaves.
 	StatusLeaving Status = membership.StatusLeaving
@@ -147,7 +147,7 @@ const (
 	// AbsenceUnreachable: no member reached this node at the address that it publishes.
 	AbsenceUnreachable Absence = membership.AbsenceUnreachable
 	// AbsenceUnnoticed: this node has noticed nothing. Its host was suspended, some members did not reach
-	// it, or it was on the smaller side of a split.
+	// it, or it was on the smaller side of a partition.
 	AbsenceUnnoticed Absence = membership.AbsenceUnnoticed
 )
 
@@ -214,8 +214,8 @@ type (
 	Isolated = membership.Isolated
 
 	// MajorityLost reports that this node sees fewer than half of the members that it knew
-	// recently, so it is probably on the smaller side of a network split. When it sees half
-	// of them again, a second event has Recovered set.
+	// recently, so it is probably on the smaller side of a network partition. When it sees
+	// half of them again, a second event has Recovered set.
 	//
 	//	type MajorityLost struct {
 	//		Live      int  // live members
@@ -243,7 +243,7 @@ type (
 	//	}
 	Returned = membership.Returned
 
-	// Absence is why other members have declared this node dead, as it knows it.
+	// Absence is the reason why other members declared this node dead, as far as the node can tell.
 	Absence = membership.Absence
 
 	// FallbackRouteUsed reports that a member answers only on another network than the
@@ -267,13 +267,13 @@ type (
 	SeedUnresponsive = membership.SeedUnresponsive
 
 	// SeedBusy reports that many nodes join through this one at the same time. It sends them to
-	// other members. There is one event for each such time.
+	// other members. There is one event per burst.
 	//
 	//	type SeedBusy struct{}
 	SeedBusy = membership.SeedBusy
 
-	// StateMemoryExceeded reports that this node refuses replicated state of other members,
-	// because [Config].StateMemory is too small.
+	// StateMemoryExceeded reports that this node rejects the state of other members, because
+	// [Config].StateMemory is too small.
 	//
 	//	type StateMemoryExceeded struct {
 	//		Limit int // Config.StateMemory in bytes
@@ -297,9 +297,9 @@ type (
 	//	}
 	Evicted = membership.Evicted
 
-	// Superseded reports that another process uses the ID of this node. The node ends
-	// with [ErrSuperseded] if the other process is newer, and with [ErrNodeIDInUse] if it
-	// was a member before this node joined.
+	// Superseded reports that another process uses the ID of this node. The node stops with
+	// [ErrSuperseded] if the other process is newer, and with [ErrNodeIDInUse] if it was a
+	// member before this node joined.
 	//
 	//	type Superseded struct {
 	//		Generation Generation     // generation of the other process
@@ -333,7 +333,7 @@ type (
 	//
 	//	type Quarantine struct {
 	//		QuarantineTarget
-	//		Until time.Time // time of its end, by the clock of this node
+	//		Until time.Time // time at which it expires, by the clock of this node
 	//	}
 	Quarantine = membership.Quarantine
 

@@ -99,8 +99,8 @@ func (s *Stream[E]) publish(e E) {
 //  2. the remaining events, the first one with state converted by Config.Full;
 //  3. the retained event, converted, if no remaining event has state.
 //
-// The loop ends at once when ctx ends. After Close it ends when it has received
-// all earlier events. No goroutine and no memory remain.
+// The loop exits at once when ctx is done. After Close it ends when it has received all
+// earlier events. No goroutine and no memory remain.
 func (s *Stream[E]) Subscribe(ctx context.Context, buffer int) iter.Seq[E] {
 	if buffer < 1 {
 		buffer = DefaultBuffer

@@ -10,11 +10,10 @@
 //
 // # The loop
 //
-// Start runs Step in a loop. The loop takes a step when the transport has
-// received something, so an ack is processed after one network round trip. It
-// also takes a step for each function passed to Do, and at the coordinator's
-// next deadline. In a quiet cluster that is a few steps per second, each
-// without an allocation.
+// Start runs Step in a loop. The loop takes a step when the transport has received
+// something, so an ack is processed after one network round trip. It also takes a step for
+// each function passed to Do, and at the coordinator's next deadline. In an idle cluster
+// that is a few steps per second, each without an allocation.
 //
 //	g, err := gossiper.New(gossiper.Config{
 //		Transport:    t,
@@ -41,8 +40,8 @@
 // receives it too. The number of these events is not limited: there is one for
 // each failed attempt. The loop logs them at debug level only.
 //
-// The loop ends for three reasons: Stop, a closed transport, and a coordinator
-// that has stopped.
+// The loop exits for three reasons: Stop, a closed transport, and a coordinator that has
+// stopped.
 //
 // # Concurrency
 //

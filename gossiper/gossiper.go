@@ -66,12 +66,12 @@ func (g *Gossiper) At(now time.Time) membership.Instant {
 	return membership.Instant(now.Sub(g.startedAt))
 }
 
-// Done returns a channel that is closed when the loop has ended.
+// Done returns a channel that is closed when the loop has stopped.
 func (g *Gossiper) Done() <-chan struct{} { return g.done }
 
-// Err returns the reason for which the loop has ended by itself:
-// ErrTransportClosed, with the cause, or ErrCoordinatorStopped. It returns nil while
-// the loop runs and after Stop.
+// Err returns the reason for which the loop has stopped by itself: ErrTransportClosed,
+// with the cause, or ErrCoordinatorStopped. It returns nil while the loop runs and after
+// Stop.
 func (g *Gossiper) Err() error {
 	select {
 	case <-g.done:

@@ -29,7 +29,7 @@ type Coordinator interface {
 	// View returns the current view. It returns the same pointer until the view
 	// changes.
 	View() *membership.View
-	// Stopped reports whether the coordinator has ended for good.
+	// Stopped reports whether the coordinator has stopped permanently.
 	Stopped() bool
 }
 
@@ -52,6 +52,6 @@ type Ticker interface {
 	// Reset makes the next tick come after d and discards a tick that is
 	// waiting.
 	Reset(d time.Duration)
-	// Stop ends the ticks.
+	// Stop turns the ticker off.
 	Stop()
 }

@@ -23,9 +23,9 @@ const (
 // After each step the ticker is set to the coordinator's next deadline, but at
 // most to TickInterval. After a failed send it is at most 10 ms.
 //
-// Protocol time is the time since Start on the system's monotonic clock. The
-// loop ends after Stop, when the transport is closed, or when the coordinator
-// has stopped. Err returns the reason.
+// Protocol time is the time since Start on the system's monotonic clock. The loop exits
+// after Stop, when the transport is closed, or when the coordinator has stopped. Err
+// returns the reason.
 //
 // A second Start returns ErrStarted while the loop runs and ErrStopped after
 // its end.
@@ -45,9 +45,9 @@ func (g *Gossiper) Start() error {
 	return nil
 }
 
-// Stop ends the loop after the current step and returns when the loop has
-// ended. It may be called any number of times, from any goroutine except the
-// driver's. Before Start it returns ErrNotStarted and changes nothing.
+// Stop makes the loop exit after the current step, and waits until it has done so. It may
+// be called any number of times, from any goroutine except the driver's. Before Start it
+// returns ErrNotStarted and changes nothing.
 func (g *Gossiper) Stop() error {
 	g.mu.Lock()
 	isStarted := g.isStarted

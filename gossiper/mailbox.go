@@ -24,9 +24,8 @@ type command struct {
 // has ended: the resulting envelopes are sent and the view is stored. do may
 // use the coordinator, must not block, and must not call Do or Stop.
 //
-// An error means that do has not run and never will. It is ErrStopped after the
-// end of the loop, or the cause of ctx if ctx ends first. Before Start, Do
-// blocks.
+// An error means that do has not run and never will. It is ErrStopped after the end of the
+// loop, or the cause of ctx if ctx is done first. Before Start, Do blocks.
 func (g *Gossiper) Do(ctx context.Context, do func(now membership.Instant)) error {
 	c := &command{do: do, done: make(chan struct{})}
 	if err := g.enqueue(ctx, c); err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -78,7 +79,7 @@ func (g *Gossiper) poll(now membership.Instant) error {
 			return &transportFailure{err}
 		case err != nil:
 			g.counts.pollsFailed.Add(1)
-			g.errs = append(g.errs, fmt.Errorf("gossiper: poll: %w", err))
+			g.errs = append(g.errs, fmt.Errorf("gossiper: poll: %w", errortext.Cause(err)))
 			return nil
 		case n < len(g.inbox):
 			return nil

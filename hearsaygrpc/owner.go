@@ -28,9 +28,9 @@ func WithKey(ctx context.Context, key []byte) context.Context {
 	return context.WithValue(ctx, contextKey{}, route{key: key})
 }
 
-// WithNearestKey returns a context for a read that any copy of a key may answer, so the result may be stale. The policy
-// "hearsay_owner" sends it to placement.Shards.NearestOwner. If that owner is not connected, the request goes where WithKey
-// would send it.
+// WithNearestKey returns a context for a read that any replica of a key may answer, so the result may be stale.
+// The policy "hearsay_owner" sends it to placement.Shards.NearestOwner. If that owner is not connected, the
+// request goes where WithKey would send it.
 func WithNearestKey(ctx context.Context, key []byte) context.Context {
 	return context.WithValue(ctx, contextKey{}, route{key: key, isNearest: true})
 }

@@ -23,7 +23,8 @@ const Scheme = "hearsay"
 
 // DialOptions returns the options for grpc.NewClient with a target such as "hearsay:///users", followed by more:
 // the resolver, and the policy "hearsay_owner" with a placement or "round_robin" if shards is nil. Members are
-// reached directly, also if HTTPS_PROXY is set. A service config in more selects another policy, such as PolicyZone.
+// reached directly, even if HTTPS_PROXY is set. A service config in more selects another policy, such as
+// PolicyZone.
 func DialOptions(node *hearsay.Node, shards *placement.Shards, more ...grpc.DialOption) []grpc.DialOption {
 	policy := PolicyOwner
 	if shards == nil {
@@ -63,7 +64,7 @@ func (b *builder) Build(target resolver.Target, client resolver.ClientConn, _ re
 		return nil, errors.New("hearsaygrpc: the target has no service: write it like hearsay:///users")
 	}
 	if err := b.node.Err(); err != nil {
-		return nil, fmt.Errorf("hearsaygrpc: %w", err)
+		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	r := &memberResolver{builder: b, service: target.Endpoint(), client: client, stop: stop, offered: map[string]int{}}

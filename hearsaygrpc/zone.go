@@ -8,10 +8,10 @@ import (
 	"google.golang.org/grpc/resolver"
 )
 
-// PolicyZone is the name of the load balancing policy that takes turns among the servers in the zone of the client's
-// node. While that zone has less than half the mean number of servers in a zone, it takes turns among all servers.
+// PolicyZone is the name of the load balancing policy that uses round robin over the servers in the client node's
+// zone. While that zone has fewer than half the average number of servers per zone, it uses all servers.
 //
-// Only servers count that are available and connected. Those without a zone count as one zone. A client whose node has no
+// Only available, connected servers are counted. Servers without a zone form one zone. A client whose node has no
 // zone uses all servers.
 const PolicyZone = "hearsay_zone"
 

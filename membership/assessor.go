@@ -278,8 +278,9 @@ func (a *assessor) lacked() (ids []string, by string) {
 	return ids, by
 }
 
-// Expect passes the IDs of members that the node's last process had in the end. Call it before Join. Unless the node
-// meets a member whose view has been current, its own stays pending until it has more than half as many members.
+// Expect passes the IDs of members that the node's previous process knew when it stopped. Call it before Join.
+// Unless the node meets a member whose view has been current, its own stays pending until it has more than half as
+// many members.
 func (c *Coordinator) Expect(ids []string) {
 	c.assessor.expected = sortedSet(ids, []string{c.cfg.ID})
 }

@@ -44,7 +44,7 @@ type awaitedMember struct {
 	address netip.AddrPort
 }
 
-// Types of calls. docs/calls.md describes their guarantees.
+// Types of calls. docs/reference/call-guarantees.md describes their guarantees.
 type (
 	// Call is a call of some members, with one result for each. The coordinator changes it until IsOver.
 	//
@@ -121,7 +121,7 @@ func callTooLarge(kind string, payload []byte) error {
 		ErrCallTooLarge, kind, len(payload), MaxCallBytes)
 }
 
-// CancelCall ends a call at the members that have not answered.
+// CancelCall cancels a call at the members that have not answered.
 func (c *Coordinator) CancelCall(now Instant, call *Call) {
 	c.begin(now)
 	c.calls.caller.Cancel(call)
@@ -139,8 +139,8 @@ func (c *Coordinator) TakeCalls() (over []*Call, requests []*CallRequest) {
 	return over, requests
 }
 
-// AnswerCall ends a request with a response, which it keeps, or with the text of an error if hasFailed. The caller
-// gets an error instead of a response above MaxCallBytes.
+// AnswerCall completes a request with a response, which it keeps, or with the text of an error if hasFailed. The
+// caller gets an error instead of a response above MaxCallBytes.
 func (c *Coordinator) AnswerCall(now Instant, request *CallRequest, response []byte, hasFailed bool) {
 	c.begin(now)
 	if len(response) > MaxCallBytes {

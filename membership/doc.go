@@ -3,7 +3,7 @@
 //
 // Most programs need only its public types, which package hearsay re-exports: Member,
 // View, Event. Package gossiper drives a Coordinator with a transport and a ticker. The
-// rules of the protocol, with their reasons, are in docs/protocol.md.
+// rules of the protocol, with their reasons, are in docs/internals/protocol.md.
 //
 // # Driving a coordinator
 //
@@ -31,10 +31,9 @@
 //
 // # Limits and errors
 //
-// Everything that a coordinator holds is bounded: the record table, the broadcast queue,
-// probes, questions, seeds, events and the outbox. Input that breaks a rule is refused and
-// counted in Stats. It never panics, and no length that a peer sends decides an
-// allocation.
+// Everything that a coordinator holds is bounded: the record table, the broadcast queue, probes, questions, seeds,
+// events and the outbox. Input that breaks a rule is rejected and counted in Stats. It never panics, and no length
+// that a peer sends decides an allocation.
 //
 // Config.Validate returns all invalid fields at once. A method that returns an error has
 // changed nothing.
@@ -57,13 +56,13 @@
 //	addresscheck  whether members reach the node's endpoints
 //	agreement     asks members until enough of them have this node's table; tally: which of them do
 //	download      fetches a whole table, page by page
-//	staterelay    replicated state
-//	detector      accuses members and declares deaths
+//	staterelay    member state
+//	detector      suspects members and declares deaths
 //	reconciler    compares two tables
 //	observer      gives up records that no member confirms, on an observer
 //	prober        direct and indirect probes; linklog: those that needed a second attempt
 //	courier       delivers the node's writes to the other zones
-//	greeter       makes neighbours partners, at the pace of their answers
+//	greeter       connects to overlay peers, paced by their responses
 //	broadcaster   passes updates on
 //	peers         whom to send to, and at which address; quarantine: whom not; zonemap: in which zone
 //	distance      round trips by member and zone, and the waits that follow from them

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Freshness tells whether a view can be taken for the cluster. Only in a current view does the absence of a member
-// mean that it is not there.
+// Freshness tells whether a view can be trusted. Only in a current view does the absence of a member mean that it
+// is not there.
 type Freshness uint8
 
 // The values of Freshness. A node's view begins as pending, and never becomes so again.

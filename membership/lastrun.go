@@ -8,8 +8,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/records"
 )
 
-// Run is what the next process of a node must know about this one's cluster, whose members may then run behind a split.
-// The slices are sorted, and never change. In a cluster of more than 33 members, they have the first 33 IDs.
+// Run is the saved membership: what a node must remember across a restart, because its former peers may by then be
+// behind a partition. The slices are sorted and immutable. In a cluster of more than 33 members, they hold the
+// first 33 IDs.
 type Run struct {
 	// Members has the IDs of the members that count, including the node itself.
 	Members []string

@@ -11,7 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// lateSignBound is the formula of docs/placement.md: an upper bound for the probability that a member of the smaller side
+// lateSignBound is the formula of docs/internals/leases.md: an upper bound for the probability that a member of the smaller side
 // still has the majority Contact.Lag after a random split of n members.
 func lateSignBound(n, side int) float64 {
 	stays := float64(side-1) / float64(n-1)
@@ -77,9 +77,9 @@ func TestLateSignOfASplitIsAsLikelyAsDerived(t *testing.T) {
 	}
 }
 
-var allSplits = flag.Bool("all-splits", false, "simulate all splits of the table in docs/placement.md, and not a twentieth")
+var allSplits = flag.Bool("all-splits", false, "simulate all splits of the table in docs/internals/leases.md, and not a twentieth")
 
-// The rows are those of the table in docs/placement.md.
+// The rows are those of the table in docs/internals/leases.md.
 var lateSignRows = []struct {
 	n, side, runs int
 	bound         string

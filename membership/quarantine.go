@@ -30,7 +30,7 @@ type QuarantineTarget struct {
 // Quarantine is a quarantine in force.
 type Quarantine struct {
 	QuarantineTarget
-	// Until is the wall-clock time of its end.
+	// Until is the wall-clock time at which it expires.
 	Until time.Time `json:"until"`
 }
 
@@ -55,7 +55,7 @@ func (t QuarantineTarget) normal() (QuarantineTarget, error) {
 	fields := countFunc([]bool{t.ID != "", t.Address != netip.AddrPort{}, t.Prefix != netip.Prefix{}}, func(isSet bool) bool { return isSet })
 	switch {
 	case fields != 1:
-		return t, fmt.Errorf("%w: set one of ID, Address and Prefix", ErrInvalidQuarantine)
+		return t, fmt.Errorf("%w: set exactly one of ID, address and prefix", ErrInvalidQuarantine)
 	case t.ID != "":
 		if records.CheckID(t.ID) != nil {
 			return t, fmt.Errorf("%w: ID %q must have 1 to %d bytes of UTF-8", ErrInvalidQuarantine, t.ID, records.MaxIDBytes)
@@ -117,7 +117,7 @@ func (c *Coordinator) Quarantine(now Instant, target QuarantineTarget, d time.Du
 	return nil
 }
 
-// Release ends the quarantine of a target early. It reports whether there was one.
+// Release lifts the quarantine of a target early. It reports whether there was one.
 func (c *Coordinator) Release(now Instant, target QuarantineTarget) bool {
 	c.begin(now)
 	target, err := target.normal()

@@ -8,12 +8,13 @@ import (
 // Shortfall names the members for lack of which a node has no Contact.Majority. It is immutable.
 type Shortfall struct {
 	// Missing has the IDs of these members, sorted. Their return ends the shortfall, and so does Forget for each. Of
-	// the members of a last run, the node may know only addresses, which Forget accepts too.
+	// the members of a saved membership, the node may know only addresses, which Forget accepts too.
 	Missing []string
-	// Waiting has live members that miss members of their own last run, sorted, if they alone are the cause.
+	// Waiting has live members that miss members of their own saved membership, sorted, if they alone are
+	// the cause.
 	Waiting []string
-	// Limit is the time from the node's start after which it stops waiting for its last run. It is 0 if the node does not
-	// wait for that.
+	// Limit is the time from the node's start after which it stops waiting for its saved membership. It is 0 if the
+	// node does not wait for that.
 	Limit time.Duration
 }
 

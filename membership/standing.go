@@ -23,7 +23,7 @@ import (
 //     the same, or after five periods, it publishes Up, emits Returned, and is live.
 //
 // Any member can forge a verdict. That costs a refutation, and the shortest delay if the member also claims that its
-// users have seen the death. It can repeat that after each return (SECURITY.md). Only what the node has observed itself
+// users have seen the death. It can repeat that after each return (docs/reference/threat-model.md). Only what the node has observed itself
 // causes a longer delay: no answers, or no probes. An accusation restarts such a delay, up to 480 periods after the
 // death, and new endpoints shorten it.
 type standing uint8

@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
-// HandleCalls adds the handler of a method until the process ends, as the method of hearsay.Node does. Call it, or
-// hearsay.Method.Handle, in Options.Main. Each call runs as a function of Node.Go, so the handler can wait, and a
-// panic ends the run.
+// HandleCalls adds the handler of a method until the process stops, as the method of hearsay.Node does. Call it,
+// or hearsay.Method.Handle, in Options.Main. Each call runs as a function started by Node.Go, so the handler can
+// wait, and a panic fails the run.
 func (n *Node) HandleCalls(method hearsay.Signature, handler hearsay.Handler) error {
 	if n.machine == nil {
 		return hearsay.ErrClosed
@@ -37,9 +38,9 @@ func (p *process) Called(job *methods.Job, now membership.Instant, answer func()
 	})
 }
 
-// Call calls a method of some members, as the method of hearsay.Node does. Time passes until it returns. The test can
-// call it like any function, between two calls of Run. A service calls it in a function of Node.Go, or in a handler
-// of a call or request.
+// Call calls a method of some members, as the method of hearsay.Node does. Time passes until it returns. The test
+// can call it like any function, between two calls of Run. A service calls it in a function started by Node.Go, or
+// in a handler of a call or request.
 func (n *Node) Call(ctx context.Context, method string, request []byte, members ...string) ([]hearsay.Answer[[]byte], error) {
 	return n.call(ctx, method, request, func(*hearsay.View) []string { return members })
 }
@@ -70,7 +71,7 @@ func (n *Node) call(ctx context.Context, method string, request []byte, members 
 		return nil, failure
 	}
 	if !hasReturned {
-		return nil, fmt.Errorf("sim: %v: call %q: %w", n, method, p.machine.Err())
+		return nil, fmt.Errorf("sim: %v: call %q: %w", n, method, errortext.Cause(p.machine.Err()))
 	}
 	return answers, err
 }

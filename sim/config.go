@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
@@ -44,7 +45,7 @@ func validateConfig(node int, cfg, first hearsay.Config) error {
 		// Validate requires the reserved fields.
 		cfg.NodeID, cfg.Cluster, cfg.Transport, cfg.Seeds = "n", "sim", memory.Config{}, []string{"10.0.0.1:7946"}
 		if err := cfg.Validate(); err != nil {
-			problems = append(problems, fmt.Errorf("Config(%d): %w", node, err))
+			problems = append(problems, fmt.Errorf("Config(%d): %w", node, errortext.Cause(err)))
 		}
 	}
 	return errors.Join(problems...)

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Context returns a context that ends after a time. To wait for a time, use it with a condition that
-// never holds:
+// Context returns a context that expires after a time. To wait for a time, use it with a condition
+// that never holds:
 //
 //	err := n.Await(n.Context(time.Second), func() bool { return false })
 func (n *Node) Context(timeout time.Duration) context.Context {
@@ -15,9 +15,9 @@ func (n *Node) Context(timeout time.Duration) context.Context {
 	return ctx
 }
 
-// WithTimeout is context.WithTimeout in virtual time. The methods that wait refuse the original,
-// because it ends in real time. The result has no Deadline, which would be a real time. Contexts that are derived from the result end with context.Canceled.
-// Their context.Cause is context.DeadlineExceeded.
+// WithTimeout is context.WithTimeout in virtual time. The methods that wait reject the original, because it
+// expires in real time. The result has no Deadline, which would be a real time. Contexts that are derived from the
+// result end with context.Canceled. Their context.Cause is context.DeadlineExceeded.
 func (n *Node) WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	n.cluster.sim.AfterFunc(max(timeout, 0), func() error { cancel(context.DeadlineExceeded); return nil })

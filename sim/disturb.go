@@ -16,8 +16,8 @@ const (
 )
 
 // Disturb causes random faults from now on, until a time has passed. Each fault concerns a random
-// node, and lasts 100 ms to 5 minutes. Several faults can overlap. All of them have ended in the end,
-// but the nodes may not agree yet.
+// node, and lasts 100 ms to 5 minutes. Several faults can overlap. All are over when the time has
+// passed, but the nodes may not agree yet.
 //
 //	c.Disturb(time.Hour, (*sim.Node).Pause, (*sim.Node).CutOff, (*sim.Node).CrashFor)
 //
@@ -49,7 +49,8 @@ func (c *Cluster) randomDisturbance() time.Duration {
 	return time.Duration(float64(minDisturbance) * math.Pow(float64(maxDisturbance/minDisturbance), c.Rand().Float64()))
 }
 
-// CrashFor ends the process of the node without a message, and starts the next one after a time.
+// CrashFor kills the process of the node without a message, and starts the next one after a
+// time.
 func (n *Node) CrashFor(d time.Duration) {
 	if n.Running() {
 		n.Crash()

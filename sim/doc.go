@@ -1,6 +1,6 @@
-// Package sim tests services that use hearsay, on simulated clusters. A test can crash,
-// pause and restart nodes, split the network and lose packets. The clusters run the real
-// protocol code in virtual time, on one goroutine: an hour takes seconds.
+// Package sim tests services that use hearsay, on simulated clusters. A test can crash, pause and restart nodes,
+// partition the network and lose packets. The clusters run the real protocol code in virtual time, on one
+// goroutine: an hour takes seconds.
 //
 // # A small test
 //
@@ -89,8 +89,8 @@
 //     [Cluster.Heal] ends them all.
 //   - Random faults, for as long as the test wants: [Cluster.Disturb].
 //
-// Faults return no error. If a fault is invalid, such as a split with a node on two sides, the
-// next Run or Until returns the error.
+// Faults return no error. If a fault is invalid, such as a partition with a node on two sides, the next Run or
+// Until returns the error.
 //
 // # Zones
 //
@@ -111,19 +111,18 @@
 // holds the lock". The simulator also checks the rules of the protocol. The first broken rule
 // ends the run, and Run or Until returns a [Failure].
 //
-// # Repeat a failure
+// # Reproducing a failure
 //
-// A Failure names the seed of its run, and so does the error of an unmet condition. The same
-// Options with the same Seed repeat the run exactly. [Seeds] runs a test with many seeds, each as
-// a subtest:
+// A Failure names the seed of its run, and so does the error of an unmet condition. The same Options with the same
+// Seed reproduce the run exactly. [Seeds] runs a test with many seeds, each as a subtest:
 //
 //	sim.Seeds(t, 100, func(t *testing.T, seed uint64) {
 //		c, err := sim.New(sim.Options{Nodes: 5, Seed: seed, Main: serve})
 //		…
 //	})
 //
-// A failure shows the last events of its run, and the command that repeats it. Set [Options].Log
-// to see the whole event log. [Sometimes] checks that the test reaches rare states.
+// A failure shows the last events of its run, and the command that reproduces it. Set [Options].Log to see the
+// whole event log. [Sometimes] checks that the test reaches rare states.
 //
 // More seeds find more bugs. The environment variable TEST_SEED_SHIFT adds a number to every seed
 // of Seeds, for example another one each night:

@@ -10,8 +10,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/state/replica"
 )
 
-// Events returns the events of the node, as the method of hearsay.Node does. Range over them in a function of Node.Go.
-// No event is ever lost, so buffer has no effect, and there are no Lagged events.
+// Events returns the events of the node, as the method of hearsay.Node does. Range over them in a function started
+// by Node.Go. No event is ever lost, so buffer has no effect, and there are no Lagged events.
 func (n *Node) Events(ctx context.Context, buffer int) iter.Seq[hearsay.Event] {
 	return func(yield func(hearsay.Event) bool) {
 		p := n.process
@@ -45,7 +45,8 @@ func (q *eventQueue) take() hearsay.Event {
 	return event
 }
 
-// Views returns the views of the node, as the method of hearsay.Node does. Range over them in a function of Node.Go.
+// Views returns the views of the node, as the method of hearsay.Node does. Range over them in a function started
+// by Node.Go.
 func (n *Node) Views(ctx context.Context) iter.Seq[*hearsay.View] {
 	if n.machine == nil {
 		return func(func(*hearsay.View) bool) {}
@@ -56,7 +57,7 @@ func (n *Node) Views(ctx context.Context) iter.Seq[*hearsay.View] {
 // OnEvent calls handle for each event of the node from now on, after the step that has published it. handle cannot
 // wait, and is not called after a crash. OnEvent does nothing if the node does not run.
 //
-// Deprecated: Range over Node.Events in a function of Node.Go. That also works on a real node.
+// Deprecated: Range over Node.Events in a function started by Node.Go. That also works on a real node.
 func (n *Node) OnEvent(handle func(hearsay.Event)) {
 	if p := n.process; p != nil {
 		queue := p.subscribe()
@@ -73,7 +74,7 @@ func (n *Node) OnEvent(handle func(hearsay.Event)) {
 // OnChange calls handle for each change of a replica that is attached to the node, like a loop over the replica's
 // Changes. OnChange does nothing if the node does not run.
 //
-// Deprecated: Range over the replica's Changes in a function of Node.Go. That also works on a real node.
+// Deprecated: Range over the replica's Changes in a function started by Node.Go. That also works on a real node.
 func OnChange[M any, F ~uint32](n *Node, r *replica.Replica[M, F], handle func(replica.Change[M, F])) {
 	if p := n.process; p != nil {
 		next, _ := r.Follow() // ends when the process closes the replica

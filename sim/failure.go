@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 )
 
@@ -16,8 +17,8 @@ var (
 	// ErrConditionNotMet: the condition of Until did not hold in time. The run can
 	// continue.
 	ErrConditionNotMet = errors.New("condition not met")
-	// ErrReentered: Run, Until or Check was called during a run, by a Main, a timer,
-	// an event handler or a rule. The run has ended.
+	// ErrReentered: Run, Until or Check was called during a run, by a Main, a timer, an event
+	// handler or a rule. The run has stopped.
 	ErrReentered = errors.New("sim: Run, Until or Check was called during a run: call them only from the test, and use After or Go in a service")
 )
 
@@ -26,7 +27,7 @@ var (
 // the protocol, and you have found a bug in hearsay. Please report it with the test
 // and the seed.
 type Failure struct {
-	// Seed is Options.Seed of the run. It repeats the failure.
+	// Seed is Options.Seed of the run. It reproduces the failure.
 	Seed uint64
 	// Rule is the name of the broken rule. It is "panic" after a panic, and "progress"
 	// if work at one instant does not end.
@@ -64,7 +65,7 @@ func (c *Cluster) wrap(err error) error {
 	if inner, ok := errors.AsType[*sim.Failure](err); ok {
 		return &Failure{Seed: c.options.Seed, Rule: inner.Checker, Node: inner.Node, At: inner.At, Err: inner.Err, Events: c.sim.Log().Recent()}
 	}
-	return fmt.Errorf("sim: seed %d: after %v: %w", c.options.Seed, c.Now(), err)
+	return fmt.Errorf("sim: seed %d: after %v: %w", c.options.Seed, c.Now(), errortext.Cause(err))
 }
 
 // ruleFailure returns the Failure for a rule that is broken now.

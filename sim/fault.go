@@ -31,8 +31,8 @@ func (c *Cluster) checkOwned(nodes ...*Node) error {
 }
 
 // Split divides the network into sides that cannot reach each other. Nodes that are on
-// none of the given sides form one more side. It replaces an earlier split, and Heal
-// ends it. A node on two sides is an error, which the next Run returns.
+// none of the given sides form one more side. It replaces an earlier partition, and Heal
+// undoes it. A node on two sides is an error, which the next Run returns.
 func (c *Cluster) Split(sides ...[]*Node) {
 	c.apply("split "+sidesText(sides), func() error {
 		named := map[*Node]bool{}
@@ -68,7 +68,7 @@ func sidesText(sides [][]*Node) string {
 }
 
 // Cut drops all datagrams from one node to another. The other direction still works. nil
-// stands for all nodes. Restore or Heal ends it.
+// stands for all nodes. Restore or Heal undoes it.
 func (c *Cluster) Cut(from, to *Node) {
 	c.apply(fmt.Sprintf("cut %v to %v", from, to), func() error {
 		if err := c.checkOwned(from, to); err != nil {
@@ -80,7 +80,7 @@ func (c *Cluster) Cut(from, to *Node) {
 	})
 }
 
-// Restore ends the Cut with the same arguments.
+// Restore undoes the Cut with the same arguments.
 func (c *Cluster) Restore(from, to *Node) {
 	c.apply(fmt.Sprintf("restore %v to %v", from, to), func() error {
 		if err := c.checkOwned(from, to); err != nil {
@@ -96,10 +96,9 @@ func (c *Cluster) Restore(from, to *Node) {
 type direction struct{ from, to netip.AddrPort }
 
 // SetLink sets latency, loss and duplication between two nodes, in this direction only.
-// nil stands for all nodes. If several links apply, the one for both nodes wins, then
-// the one for the sender, then the one for the receiver. It affects envelopes that are
-// sent from now on. Heal ends it. An invalid link is an error, which the next Run
-// returns.
+// nil stands for all nodes. If several links apply, the one for both nodes wins, then the
+// one for the sender, then the one for the receiver. It affects envelopes that are sent
+// from now on. Heal undoes it. An invalid link is an error, which the next Run returns.
 func (c *Cluster) SetLink(from, to *Node, link Link) {
 	c.apply(fmt.Sprintf("link %v to %v: %+v", from, to, link), func() error {
 		if err := c.checkOwned(from, to); err != nil {
@@ -116,7 +115,7 @@ func (c *Cluster) SetLink(from, to *Node, link Link) {
 	})
 }
 
-// Heal ends the split, every Cut and every SetLink. It does not affect envelopes in
+// Heal undoes the partition, every Cut and every SetLink. It does not affect envelopes in
 // flight.
 func (c *Cluster) Heal() {
 	c.apply("heal", func() error {
@@ -180,8 +179,9 @@ func (n *Node) Restart() {
 	n.cluster.exitCrashed()
 }
 
-// Leave starts a graceful exit. The process finishes its calls, runs the steps of its libraries, announces the leave and
-// ends a moment later. Running reports true until then. The errors of the steps go to the event log; LeaveAndWait returns them.
+// Leave starts a graceful exit. The process finishes its calls, runs the steps of its libraries, announces the
+// leave and exits a moment later. Running reports true until then. The errors of the steps go to the event log;
+// LeaveAndWait returns them.
 func (n *Node) Leave() {
 	n.cluster.apply("leave "+n.ID(), n.node.Leave)
 }
@@ -207,12 +207,12 @@ func (n *Node) Paused() bool { return n.node.PausedUntil() > n.cluster.Now() }
 
 // Block blocks input and output of the node while its timers run, as with a hanging
 // network card or a full disk. The node delays its outgoing datagrams, and does not read
-// incoming ones. Unblock ends it.
+// incoming ones. Unblock undoes it.
 func (n *Node) Block() {
 	n.cluster.apply("block "+n.ID(), func() error { n.node.Block(); return nil })
 }
 
-// Unblock ends Block. The node sends and reads everything that has waited.
+// Unblock undoes Block. The node sends and reads everything that has waited.
 func (n *Node) Unblock() {
 	n.cluster.apply("unblock "+n.ID(), func() error { n.node.Unblock(); return nil })
 }

@@ -29,7 +29,7 @@ type function struct {
 //
 //	n.Go(func() {
 //		if err := n.WaitJoined(context.Background()); err != nil {
-//			return // the node has ended
+//			return // the node has stopped
 //		}
 //		…
 //	})
@@ -66,8 +66,8 @@ func (p *process) start(f func()) {
 // Await waits until a condition holds. It calls condition at once, and then after every instant at
 // which an event happened, but not again after a result of true. So condition may take a free lock.
 //
-// Await returns the cause of ctx if ctx ends first, and an error that matches hearsay.ErrClosed if the
-// process ends first. Create ctx with Node.Context or Node.WithTimeout if it needs a time limit.
+// Await returns the cause of ctx if ctx is done first, and an error that matches hearsay.ErrClosed if
+// the process stops first. Create ctx with Node.Context or Node.WithTimeout if it needs a time limit.
 func (n *Node) Await(ctx context.Context, condition func() bool) error {
 	f, err := n.waiting(ctx)
 	if err != nil {
@@ -100,7 +100,7 @@ func (n *Node) waiting(ctx context.Context) (*function, error) {
 		return nil, fmt.Errorf("sim: %v: %w", n, errOutside)
 	}
 	if _, isReal := ctx.Deadline(); isReal {
-		return nil, fmt.Errorf("sim: %v: the context ends in real time, which does not pass here: use Node.Context or Node.WithTimeout", n)
+		return nil, fmt.Errorf("sim: %v: the context expires in real time, which does not pass here: use Node.Context or Node.WithTimeout", n)
 	}
 	if f.process.countCall("a function waits in a loop for something that has happened, or after the end of the process"); c.runErr != nil {
 		f.Exit()

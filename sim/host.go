@@ -8,8 +8,8 @@ import (
 )
 
 // Sleep suspends the host of the node for a time, as a laptop does. Unlike during a Pause, the
-// monotonic clock stands still, so the process does not notice the time, and datagrams to the host are
-// lost. The wall clock goes on.
+// monotonic clock stops, so the process does not notice the time, and datagrams to the host are lost.
+// The wall clock goes on.
 func (n *Node) Sleep(d time.Duration) { n.stopFor("sleep", d, n.node.Sleep) }
 
 // ChangeAddress gives the host of the node another address, as a DHCP server or another network does.

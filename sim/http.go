@@ -15,9 +15,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 )
 
-// Handle makes a handler serve the HTTP requests to the node, until the process ends. Call it in
-// Options.Main, in place of http.Serve. Each request runs as a function of Node.Go, so the handler can
-// wait, and a panic ends the run. Handle does nothing if the node does not run.
+// Handle makes a handler serve the HTTP requests to the node, until the process stops. Call it in
+// Options.Main, in place of http.Serve. Each request runs as a function started by Node.Go, so the
+// handler can wait, and a panic fails the run. Handle does nothing if the node does not run.
 func (n *Node) Handle(handler http.Handler) {
 	if n.process != nil {
 		n.process.web = handler
@@ -29,12 +29,12 @@ func (n *Node) Handle(handler http.Handler) {
 //
 //	response, err := n.Client().Get("http://n2/status")
 //
-// Requests and answers take the links between the nodes, with their latency, loss, splits and cuts. In
-// a function of Node.Go, time passes until the answer arrives. A request without an answer fails after
-// a second, or when its context ends. The target may have handled it: the answer was lost. A paused
-// target handles it later, with a context that has ended. While the handler of a reachable target works,
-// only the context limits the time. If the request never reached the target, the error matches a *net.OpError with the Op
-// "dial", as on real sockets.
+// Requests and answers take the links between the nodes, with their latency, loss, partitions and cuts. In a
+// function started by Node.Go, time passes until the answer arrives. A request without an answer fails after a
+// second, or when its context is done. The target may have handled it: the answer was lost. A paused target
+// handles it later, with a cancelled context. While the handler of a reachable target works, only the context
+// limits the time. If the request never reached the target, the error matches a *net.OpError with the Op "dial",
+// as on real sockets.
 //
 // Elsewhere, such as in the test or in a timer, a request takes no time, and its handler cannot wait. It
 // fails at once without an answer.

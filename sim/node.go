@@ -129,7 +129,7 @@ func (n *Node) Nearest(k int, filter func(hearsay.Member) bool) []hearsay.Member
 // until the time at which it must have asked again.
 func (n *Node) Contact() hearsay.Contact { return n.node.Contact() }
 
-// Err returns nil while the node runs, and else the reason for the end of its last process, as the method of
+// Err returns nil while the node runs, and else the reason why its last process stopped, as the method of
 // hearsay.Node does.
 func (n *Node) Err() error {
 	if n.machine == nil {

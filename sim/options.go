@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/internal/sim/check"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
@@ -68,9 +69,9 @@ type Options struct {
 	// The simulator writes no files. With a DataDir or StateFile, the node keeps the
 	// content of its state file across restarts, by the rules of a real node. So after a crash, it can be a minute old.
 	Config func(node int) hearsay.Config
-	// Main runs at every start of a node, once the node has begun to join. It corresponds
-	// to the code after hearsay.Start in a program: it opens replicas, creates the service
-	// and registers handlers and timers. An error ends the run.
+	// Main runs at every start of a node, once the node has begun to join. It corresponds to
+	// the code after hearsay.Start in a program: it opens replicas, creates the service and
+	// registers handlers and timers. An error fails the run.
 	Main func(n *Node) error
 	// Log receives the event log: one line per event, fault and state write. If Log is
 	// nil, the log is discarded, but Cluster.Hash still includes every line.
@@ -101,7 +102,7 @@ func (o Options) resolve() (sim.Options, []hearsay.Config, error) {
 	}
 	problems = append(problems, inner.Validate())
 	if err := errors.Join(problems...); err != nil {
-		return sim.Options{}, nil, fmt.Errorf("sim: %w", err)
+		return sim.Options{}, nil, fmt.Errorf("sim: %w", errortext.Cause(err))
 	}
 	return inner, configs, nil
 }

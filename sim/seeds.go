@@ -11,7 +11,7 @@ import (
 )
 
 // Seeds runs a test with the seeds 0 to count-1, each as a subtest. Pass the seed to
-// [Options].Seed. The subtests may call t.Parallel. A failed one logs the command that repeats
+// [Options].Seed. The subtests may call t.Parallel. A failed one logs the command that reproduces
 // it.
 //
 // The environment variable TEST_SEED_SHIFT adds its number to every seed, so that a nightly job can

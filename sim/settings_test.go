@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// BenchmarkDetectionBySetting has the table of this name in docs/measurements.md, in virtual time.
+// BenchmarkDetectionBySetting produces the detection times by setting in docs/benchmarks, in virtual time.
 func BenchmarkDetectionBySetting(b *testing.B) {
 	const nodes, ms = 32, time.Millisecond
 	for _, setting := range [][2]time.Duration{{200 * ms, 600 * ms}, {200 * ms, 3000 * ms}, {500 * ms, 1500 * ms}, {1000 * ms, 3000 * ms}, {1000 * ms, 10000 * ms}, {5000 * ms, 15000 * ms}} {

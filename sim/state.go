@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 )
 
@@ -22,7 +23,7 @@ func (n *Node) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 		return r, nil
 	}
 	if !n.Running() {
-		return nil, fmt.Errorf("sim: %v does not run: %w", n, n.Err())
+		return nil, fmt.Errorf("sim: %v does not run: %w", n, errortext.Cause(n.Err()))
 	}
 	return n.machine.Attach(r)
 }
@@ -58,7 +59,7 @@ func (n *Node) SetHealth(health hearsay.Health) error { return nodecore.SetHealt
 // begins with those of Options.Config. The error matches hearsay.ErrClosed if the node does not run.
 func (n *Node) UpdateServices(changes map[string]string) error {
 	if !n.Running() {
-		return fmt.Errorf("sim: %v does not run: %w", n, n.Err())
+		return fmt.Errorf("sim: %v does not run: %w", n, errortext.Cause(n.Err()))
 	}
 	return n.machine.UpdateServices(changes)
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // After calls do once after a time, like time.AfterFunc. It does not call do if the
-// process ends first, or if stop is called. If the process is paused at that time, do
+// process stops first, or if stop is called. If the process is paused at that time, do
 // runs at the end of the pause.
 func (n *Node) After(d time.Duration, do func()) (stop func()) {
 	p := n.process
@@ -30,9 +30,9 @@ func (n *Node) After(d time.Duration, do func()) (stop func()) {
 	return func() { isStopped = true }
 }
 
-// Every calls do at the given interval, like a time.Ticker, until the process ends or
-// stop is called. The first call is one interval from now. After a pause, do runs once
-// for all intervals in the pause. Every panics if interval is 0 or less.
+// Every calls do at the given interval, like a time.Ticker, until the process stops or
+// stop is called. The first call is one interval from now. After a pause, do runs once for
+// all intervals in the pause. Every panics if interval is 0 or less.
 func (n *Node) Every(interval time.Duration, do func()) (stop func()) {
 	if interval <= 0 {
 		panic(fmt.Sprintf("sim: Every(%v): give an interval above 0", interval))

@@ -8,7 +8,8 @@ import (
 )
 
 // WaitJoined waits until the node has joined and its view shows all members, as the method of
-// hearsay.Node does. It returns the cause of ctx if ctx ends first, and the reason if the process ends.
+// hearsay.Node does. It returns the cause of ctx if ctx is done first, and the reason if the process
+// stops.
 func (n *Node) WaitJoined(ctx context.Context) error {
 	f, err := n.waiting(ctx)
 	if err != nil {
@@ -17,9 +18,9 @@ func (n *Node) WaitJoined(ctx context.Context) error {
 	return f.process.machine.WaitJoined(ctx)
 }
 
-// WaitConverged waits until all live members have received every change that this node has seen, as
-// the method of hearsay.Node does. It returns the cause of ctx if ctx ends first, and the reason if the
-// process ends.
+// WaitConverged waits until all live members have received every change that this node has seen, as the
+// method of hearsay.Node does. It returns the cause of ctx if ctx is done first, and the reason if the
+// process stops.
 func (n *Node) WaitConverged(ctx context.Context) (hearsay.Converged, error) {
 	f, err := n.waiting(ctx)
 	if err != nil {
@@ -37,7 +38,8 @@ func (n *Node) Drain(ctx context.Context) error {
 	return f.process.machine.Drain(ctx, n.SetHealth)
 }
 
-// OnDrain adds a function that Drain calls until the process ends, as the method of hearsay.Node does.
+// OnDrain adds a function that Drain calls until the process stops, as the method of hearsay.Node
+// does.
 func (n *Node) OnDrain(wait func(ctx context.Context) error) (remove func()) {
 	if !n.Running() {
 		return func() {}
@@ -45,12 +47,11 @@ func (n *Node) OnDrain(wait func(ctx context.Context) error) (remove func()) {
 	return n.machine.OnDrain(wait)
 }
 
-// LeaveAndWait finishes the calls of the node, announces that it leaves, and ends its process, as the method
-// Leave of hearsay.Node does. It returns nil when one of them has confirmed the announcement, or if
-// no other member stays. Without a confirmation it returns an error that matches
-// hearsay.ErrLeaveUnconfirmed, after five probe intervals or when ctx ends. It sends the announcement
-// also if ctx has already ended. If the process had already ended, it returns the reason. It also returns the errors of
-// the steps of libraries.
+// LeaveAndWait finishes the calls of the node, announces that it leaves, and stops its process, as the method
+// Leave of hearsay.Node does. It returns nil when one of them has confirmed the announcement, or if no other
+// member stays. Without a confirmation it returns an error that matches hearsay.ErrLeaveUnconfirmed, after five
+// probe intervals or when ctx is done. It sends the announcement even if ctx is already done. If the process had
+// already stopped, it returns the reason. It also returns the errors of the steps of libraries.
 func (n *Node) LeaveAndWait(ctx context.Context) error {
 	f, err := n.waiting(ctx)
 	if err != nil {

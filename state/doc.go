@@ -18,12 +18,11 @@
 //
 // # Versions
 //
-// A store is a set of slots. A slot is a field of a message or, if the field is
-// a map, one entry of it. Each write increments one counter, and the slot gets
-// the count as its version. Of two contents of a slot, the one with the greater
-// version wins. Deltas may therefore be lost, repeated and reordered.
-// Overwritten contents are gone: the amount of data to send depends on the
-// number of slots, not on the number of writes.
+// A store is a set of slots. A slot is a field of a message or, if the field is a map, one
+// entry of it. Each write increments one counter, and the slot gets the count as its
+// version. Of two contents of a slot, the one with the greater version wins. Deltas may
+// therefore be lost, duplicated and reordered. Overwritten contents are gone: the amount
+// of data to send depends on the number of slots, not on the number of writes.
 //
 // A change is applied as soon as it arrives. The contiguous version is the
 // version up to which a store holds every change. A delta names the range of
@@ -41,8 +40,8 @@
 //
 // # Limits
 //
-// A store has a limit in bytes. The owner's writes fail beyond it. Received
-// changes beyond it are refused, and the contiguous version does not pass them.
+// A store has a limit in bytes. The owner's writes fail beyond it. Received changes beyond
+// it are rejected, and the contiguous version does not pass them.
 //
 // The package is pure: it has no clock, no lock and no randomness. Equal calls
 // give equal stores and equal deltas. A Store is not safe for concurrent use.

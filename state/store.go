@@ -17,8 +17,7 @@ type Config struct {
 	Limit int
 }
 
-// Store is the replicated state of one member in one generation, as one node
-// holds it.
+// Store is the state of one member in one generation, as one node holds it.
 type Store struct {
 	cfg       Config
 	registers registerSet

@@ -1,4 +1,3 @@
-// Package errortext limits the text of errors that list the problems of an input.
 package errortext
 
 import (

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/calls"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -49,7 +50,7 @@ func (e *matching) Unwrap() []error      { return e.others }
 
 // NotCalled returns the error of a call that has not begun.
 func NotCalled(method string, cause error) error {
-	return &matching{fmt.Sprintf("hearsay: call %q: %v", method, cause), []error{cause}, true}
+	return &matching{fmt.Sprintf("hearsay: call %q: %v", method, errortext.Cause(cause)), []error{cause}, true}
 }
 
 // Answers returns the answers to a call, and the result of Join. The call is over, or its node has ended. cause is the

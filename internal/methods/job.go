@@ -49,7 +49,7 @@ const maxErrorBytes = 1000
 // If the handler has panicked, problem has the value and the stack. Otherwise one bad request to all members would
 // end them all.
 func (j *Job) Run(ctx context.Context, finish func(problem error)) {
-	err := errors.New("the handler has ended its goroutine")
+	err := errors.New("the handler called runtime.Goexit")
 	defer func() {
 		var problem error
 		if cause := recover(); cause != nil {

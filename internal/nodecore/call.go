@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -12,7 +13,7 @@ import (
 // HandleCalls is that of hearsay.Node.
 func (m *Machine) HandleCalls(method methods.Signature, handler methods.Handler) error {
 	if m.cfg.Observer {
-		return fmt.Errorf("hearsay: handle %q: %w", method.Name, membership.ErrObserver)
+		return fmt.Errorf("hearsay: handle %q: %w", method.Name, errortext.Cause(membership.ErrObserver))
 	}
 	return m.driver.Do(context.Background(), func(membership.Instant) error { return m.Methods.Handle(method, handler) })
 }

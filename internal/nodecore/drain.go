@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -61,7 +62,7 @@ func (m *Machine) waitForNewcomers(ctx context.Context) error {
 		return nil
 	}
 	if err := m.driver.WaitSignal(ctx, done); err != nil {
-		return fmt.Errorf("hearsay: the members that have just started still need the vote of this one: %w", err)
+		return fmt.Errorf("hearsay: newly started members still need this node's vote: %w", errortext.Cause(err))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -80,7 +81,7 @@ func (m *Machine) runStep(step Step) error {
 	grace, cancel := h.scheduler.WithTimeout(context.Background(), stepGrace)
 	defer cancel()
 	if err := m.driver.WaitSignal(grace, done); err != nil {
-		return fmt.Errorf("hearsay: a step of OnLeave still runs %v after the end of its context, so its work may be lost: %w", stepGrace, err)
+		return fmt.Errorf("hearsay: an OnLeave step is still running %v after its context was done, so its work may be lost: %w", stepGrace, errortext.Cause(err))
 	}
 	return result
 }

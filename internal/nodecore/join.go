@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/address"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -61,7 +62,7 @@ func (m *Machine) stepJoining() {
 		j.hasJoined, m.keeper.isDue = true, true
 		close(m.joined)
 		if last := m.keeper.lastPeers; len(last) > 0 && !m.keeper.wasLast && m.Coordinator.View().Len() <= 1 && !m.cfg.Observer {
-			m.driver.Log(slog.LevelWarn, "no member of the last run answers, so this node has started a cluster alone; "+
+			m.driver.Log(slog.LevelWarn, "no saved member responds, so this node has started a cluster alone; "+
 				"if the others run, merge the clusters: "+diagnosis.JoinCommand(last[0]), "last_members", address.Sample(last))
 		}
 	}
@@ -124,9 +125,9 @@ func (m *Machine) Join(ctx context.Context, addresses []netip.AddrPort) error {
 	case ended != nil:
 		return ended
 	case hasAnswer:
-		return fmt.Errorf("hearsay: join: the clusters are not merged yet: %w", err)
+		return fmt.Errorf("hearsay: join: the clusters are not merged yet: %w", errortext.Cause(err))
 	}
-	return fmt.Errorf("hearsay: join: no node answers at %v: %w", addresses, err)
+	return fmt.Errorf("hearsay: join: no node answers at %v: %w", addresses, errortext.Cause(err))
 }
 
 // StartCluster makes a node that has not joined start a cluster although it has seeds. When it has

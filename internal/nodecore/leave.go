@@ -85,7 +85,7 @@ func (m *Machine) announceAfterCalls(now membership.Instant) (next membership.In
 	case isBusy && now < l.drainUntil:
 		return l.drainUntil
 	case isBusy:
-		m.driver.Log(slog.LevelWarn, "leaving before all calls have ended", "running_handlers", handlers, "open_calls", open)
+		m.driver.Log(slog.LevelWarn, "leaving before all calls have finished", "running_handlers", handlers, "open_calls", open)
 	case now < min(fetchedAt, l.drainUntil):
 		return min(fetchedAt, l.drainUntil)
 	}

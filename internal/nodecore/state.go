@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
@@ -95,7 +96,7 @@ func NewMetadata(roles []string, labels map[string]string, version string, healt
 	var problems []error
 	check := func(field string, err error) {
 		if err != nil {
-			problems = append(problems, fmt.Errorf("%s: %w", field, err))
+			problems = append(problems, fmt.Errorf("%s: %w", field, errortext.Cause(err)))
 		}
 	}
 	check("Roles", r.SetRoles(roles))
@@ -111,7 +112,7 @@ func NewMetadata(roles []string, labels map[string]string, version string, healt
 func (m *Machine) UpdateServices(changes map[string]string) error {
 	return m.driver.Do(context.Background(), func(now membership.Instant) error {
 		if err := m.Coordinator.UpdateServices(now, changes); err != nil {
-			return fmt.Errorf("hearsay: the services have not changed: %w", err)
+			return fmt.Errorf("hearsay: the services have not changed: %w", errortext.Cause(err))
 		}
 		return nil
 	})

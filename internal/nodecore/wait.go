@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -13,7 +14,7 @@ import (
 func (m *Machine) wait(ctx context.Context, problem string, signal <-chan struct{}) error {
 	err := m.driver.WaitSignal(ctx, signal)
 	if err != nil && !errors.As(err, new(endError)) {
-		return fmt.Errorf("hearsay: %s: %w", problem, err)
+		return fmt.Errorf("hearsay: %s: %w", problem, errortext.Cause(err))
 	}
 	return err
 }

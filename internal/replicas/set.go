@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
@@ -57,7 +58,7 @@ func (s *Set) Open(now membership.Instant, r Replica, host replica.Host) error {
 	s.feedChanges() // r must not receive these changes again after the known state
 	written, err := r.Attach(host)
 	if err != nil {
-		return fmt.Errorf("hearsay: %s: %w", r.TypeName(), err)
+		return fmt.Errorf("hearsay: %s: %w", r.TypeName(), errortext.Cause(err))
 	}
 	r.Feed(s.knownState(host.Self(), r.TypeID()))
 	if s.open == nil {
@@ -67,7 +68,7 @@ func (s *Set) Open(now membership.Instant, r Replica, host replica.Host) error {
 	if err := s.Write(now, written); err != nil {
 		delete(s.open, r.TypeID())
 		r.Close() // ends the loops over its changes, which the node no longer closes
-		return fmt.Errorf("hearsay: %s: %w", r.TypeName(), err)
+		return fmt.Errorf("hearsay: %s: %w", r.TypeName(), errortext.Cause(err))
 	}
 	s.feedChanges() // the next setter of r must see what was written
 	return nil

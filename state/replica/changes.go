@@ -27,16 +27,16 @@ type Change[M any, F ~uint32] struct {
 	Value *M
 }
 
-// Changes returns an iterator over the changes of all members, live and gone. A
-// loop first receives the present state as changes, then each change from then on.
-// The loop ends with ctx, or when the node has ended and all changes are delivered.
+// Changes returns an iterator over the changes of all members, live and gone. A loop first
+// receives the current state as changes, then each change from then on. The loop exits
+// when ctx is done, or when the node has stopped and all changes are delivered.
 //
 // The death of a member changes only the fields that the schema hides or drops
 // (when_dead). To react to every death and return, use the events of the node.
 //
-// A slow loop delays nothing. It receives the latest content of each field. If
-// a field changes several times before the loop continues, it yields one
-// change. An entry that was added and removed yields none.
+// A slow loop never blocks the node. It receives the latest content of each field. If a
+// field changes several times before the loop continues, it yields one change. An entry
+// that was added and removed yields none.
 func (r *Replica[M, F]) Changes(ctx context.Context) iter.Seq[Change[M, F]] {
 	return func(yield func(Change[M, F]) bool) {
 		s := r.subscribe()

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/decoding"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -149,5 +150,5 @@ func (r *Replica[M, F]) invalid(ch *state.Change, reason error) error {
 	if tag, _ := wire.Tag(ch.Value, 0); r.typ.ofSlot(uint32(tag>>3)) != nil {
 		f = r.typ.field(uint32(tag >> 3)) // the slot of a oneof contains the field that is set
 	}
-	return fmt.Errorf("%w: %s.%s: %w", ErrInvalid, r.typ.Name, f.Name, reason)
+	return fmt.Errorf("%w: %s.%s: %w", ErrInvalid, r.typ.Name, f.Name, errortext.Cause(reason))
 }

@@ -1,8 +1,7 @@
-// Package replica is the runtime of generated replicas: typed views of
-// replicated state (package state), safe for concurrent use.
+// Package replica is the runtime of generated replicas: typed views of member state
+// (package state), safe for concurrent use.
 //
-// A schema marks a message as replicated state, and the generator creates a
-// replica for it:
+// A schema marks a message as member state, and the generator creates a replica for it:
 //
 //	services := appv1.NewServiceStateReplica()
 //	if _, err := hearsay.Attach(node, services); err != nil { … }
@@ -17,7 +16,7 @@
 //			return id, s.Port
 //		}
 //	}
-//	for change := range services.Changes(ctx) {   // the present state, then each change
+//	for change := range services.Changes(ctx) {   // the current state, then each change
 //		fmt.Println(change.Member, change.Field, change.Value)
 //	}
 //
@@ -36,14 +35,14 @@
 //
 // # Limits of decoding
 //
-// A value is a field, or an entry of a map. It is dense if it exceeds the default
-// limits of package wire, such as a long list of nearly empty messages. All dense
-// values of a member in one replica can take 32 MiB of memory, and each can have
-// 10,000 nested messages. Setters refuse more with ErrInvalid.
+// A value is a field, or an entry of a map. It is dense if it exceeds the default limits
+// of package wire, such as a long list of nearly empty messages. All dense values of a
+// member in one replica can take 32 MiB of memory, and each can have 10,000 nested
+// messages. Setters reject more with ErrInvalid.
 //
-// The versions a4d55d8 and 7ee42df decode no dense values. While such a member is
-// live, setters and Attach refuse them with an ErrInvalid that names the member.
-// docs/schema.md has the details.
+// Releases 0.1 and 0.2 cannot decode dense values. While such a member is live, setters
+// and Attach reject them with an ErrInvalid that names the member. docs/reference/limits.md has the
+// details.
 //
 // # Without a node
 //
@@ -54,7 +53,7 @@
 //
 // # Concurrency
 //
-// All methods of a Replica are safe for concurrent use, also in the body of a
+// All methods of a Replica are safe for concurrent use, even in the body of a
 // loop over Changes. A function that is passed to Update or View must not call
 // the replica. Returned messages are copies, and the caller may change them.
 package replica

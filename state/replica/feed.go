@@ -20,8 +20,8 @@ const (
 	Reset
 	// Alive: the node's view shows the member as live. All its fields are visible.
 	Alive
-	// Died: the view shows the member as dead or removed. Its fields with Hide are
-	// hidden, also if they change later.
+	// Died: the view shows the member as dead or removed. Its fields with Hide are hidden,
+	// even if they change later.
 	Died
 	// Hidden: the view does not have the member any more. It is quarantined or
 	// forgotten. All its fields are hidden, as before the first Alive or Died.
@@ -40,10 +40,10 @@ type Update struct {
 	Change state.Change
 }
 
-// Attach makes host store this node's state from now on. It returns the changes
-// that write the present state to the host. The host then feeds the status and the
-// known state of all members. Hosts call Attach once; a second call returns
-// ErrAttached. The error is ErrInvalid if a member could not decode the present state.
+// Attach makes host store this node's state from now on. It returns the changes that write
+// the current state to the host. The host then feeds the status and the known state of all
+// members. Hosts call Attach once; a second call returns ErrAttached. The error is
+// ErrInvalid if a member could not decode the current state.
 func (r *Replica[M, F]) Attach(host Host) ([]state.Change, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,8 +90,8 @@ func (r *Replica[M, F]) Feed(updates []Update) {
 	}
 }
 
-// Close ends all loops over Changes after their pending changes. Hosts call it
-// when the node ends. The replica remains readable.
+// Close ends all loops over Changes after their pending changes. Hosts call it when the
+// node stops. The replica remains readable.
 func (r *Replica[M, F]) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

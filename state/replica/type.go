@@ -20,7 +20,7 @@ const (
 	Drop
 )
 
-// Field describes a field of replicated state, as its schema defines it.
+// Field describes a field of member state, as its schema defines it.
 type Field struct {
 	Name   string
 	Number uint32

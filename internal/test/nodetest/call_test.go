@@ -204,7 +204,7 @@ func TestFailedHandlersGiveAnErrorAndKeepTheNode(t *testing.T) {
 		// The caller must not conclude that this handler has not run.
 		"does not handle":                       func() error { return errors.Join(hearsay.ErrNoHandler, hearsay.ErrNotCalled) },
 		"the handler has panicked: ouch":        func() error { panic("ouch") },
-		"the handler has ended its goroutine":   func() error { runtime.Goexit(); return nil },
+		"the handler called runtime.Goexit":     func() error { runtime.Goexit(); return nil },
 		"<nil>":                                 func() error { return (*nilError)(nil) },
 		"x" + strings.Repeat("é", 499) + "\x00": func() error { return errors.New("x" + strings.Repeat("é", 1<<20)) },
 	}

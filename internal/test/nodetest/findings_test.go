@@ -82,7 +82,7 @@ func (p *patients) finalLog() string {
 
 func TestHalvesReportASplit(t *testing.T) {
 	withPatients(t, 6, func(p *patients) {
-		const text = ": probably a split: 3 of 6 members do not answer; check the network between them and the others; do not forget members that still run, they return when it heals"
+		const text = ": probably a partition: 3 of 6 members do not answer; check the network between them and the others; do not forget members that still run: they return when the partition heals"
 		p.split(3)
 		after(time.Minute)
 		p.diagnoses(0, "n3, n4, n5"+text)
@@ -99,24 +99,24 @@ func TestCrashesOfHalfAreNoSplit(t *testing.T) {
 			_ = n.Close()
 		}
 		after(30 * time.Second)
-		p.diagnoses(0, "n3, n4, n5: dead: the host answers, but the process does not run; start it again")
+		p.diagnoses(0, "n3, n4, n5: dead: the host answers, but the process is not running; start it again")
 	})
 }
 
 func TestNodeWithoutLinkBlamesItself(t *testing.T) {
 	withPatients(t, 10, func(p *patients) {
 		const text = "n0: gets no answer from any member, so its view of them is unreliable; check the link, address and firewall of this host"
-		const effect = "n0: keeps its last good answers about members, which may be old, because it lacks n1, n2"
+		const effect = "n0: serves its last good member list, which may be stale, because it lacks n1, n2"
 		p.split(1)
 		after(5 * time.Second)
 		p.knows(0, text, effect)
 		after(15 * time.Second)
 		p.diagnoses(0, text, effect)
-		p.diagnoses(1, "n0: dead: no member gets an answer; check its host, process and network; only if it is gone for good: hearsay forget n0")
+		p.diagnoses(1, "n0: dead: no member gets an answer; check its host, process and network; only if it is permanently gone: hearsay forget n0")
 		p.network.Heal()
 		after(5 * time.Second)
-		p.knows(1, "n0: was declared dead, runs again, and waits before it returns; it returns by itself")
-		p.diagnoses(1, "n0: was declared dead, runs again, and returns at about 2000-01-01T00:0")
+		p.knows(1, "n0: was declared dead, is running again, and waits before it returns; it returns automatically")
+		p.diagnoses(1, "n0: was declared dead, is running again, and returns at about 2000-01-01T00:0")
 		after(time.Minute)
 		p.diagnoses(1)
 		if log := p.finalLog(); !strings.Contains(log, text) || !strings.Contains(log, effect) || !strings.Contains(log, "the view is current") {
@@ -147,7 +147,7 @@ func TestQuarantineIsNamedOnOtherHosts(t *testing.T) {
 		}
 		after(10 * time.Second)
 		p.diagnoses(0, "n1: has n2 in quarantine until 2000-01-01T01:00:")
-		p.knows(0, "n1: has another view than n0; run hearsay doctor there")
+		p.knows(0, "n1: has a different view from n0; run hearsay doctor there")
 	})
 }
 
@@ -159,7 +159,7 @@ func TestDiagnoseComparesPlacements(t *testing.T) {
 			}
 		}
 		after(time.Second)
-		p.diagnoses(3, `n2: placement "jobs" is {Shards: 128, Copies: 1, Filter: "", rule 1}, but {Shards: 64, Copies: 1, Filter: "", rule 1} on n0, n1; use one value on all members`)
+		p.diagnoses(3, `n2: placement "jobs" is {Shards: 128, Copies: 1, Filter: "", rule 1}, but {Shards: 64, Copies: 1, Filter: "", rule 1} on n0, n1; use the same value on all members`)
 	})
 }
 

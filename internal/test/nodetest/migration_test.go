@@ -244,7 +244,7 @@ func TestStartOpensAllTransportsOrNone(t *testing.T) {
 		cfg := hearsay.Config{
 			NodeID: "a", Cluster: cluster, Transport: address, AdditionalTransports: []transport.Opener{memory.Config{Network: network}},
 		}
-		if _, err := hearsay.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), `Transport and AdditionalTransports: multi: Transports[1] has the network "memory"`) {
+		if _, err := hearsay.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), `Transport and AdditionalTransports: Transports[1] has the network "memory"`) {
 			t.Errorf("two transports of one kind: %v", err)
 		}
 		cfg.AdditionalTransports, cfg.AdvertiseBy = nil, map[string]netip.AddrPort{"udp": netip.MustParseAddrPort("10.0.0.1:1")}

@@ -127,6 +127,6 @@ func TestNodeMissesMembersOfLastRun(t *testing.T) {
 		if err := run().WaitJoined(testenv.Context(t)); err != nil {
 			t.Fatal(err)
 		}
-		j.await(t, "level=WARN", "no member of the last run answers", b.LocalAddr().String())
+		j.await(t, "level=WARN", "no saved member responds", b.LocalAddr().String())
 	})
 }
