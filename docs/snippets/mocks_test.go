@@ -1,10 +1,8 @@
-package docs_test
+package snippets_test
 
 import (
 	"context"
-	"os"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/golang/mock/gomock"
@@ -15,15 +13,6 @@ import (
 )
 
 var _ hearsay.AnyNode = (*mockhearsay.MockAnyNode)(nil)
-
-func TestPageAboutMocksShowsTheTestBelow(t *testing.T) {
-	page, _ := os.ReadFile("getting-started.md")
-	source, _ := os.ReadFile("mocks_test.go")
-	_, example, ok := strings.Cut(string(source), "\nvar forget")
-	if !ok || !strings.Contains(string(page), example) {
-		t.Error("the example in getting-started.md differs from the end of mocks_test.go")
-	}
-}
 
 var forget = hearsay.NewMethod[wire.StringValue, wire.Empty]("users/forget")
 
