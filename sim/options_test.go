@@ -47,11 +47,11 @@ func TestInvalidOptionsAreRejected(t *testing.T) {
 			}
 		})},
 		"Config(1): ProbeInterval = 2s, but Config(0) has 1s": {Nodes: 2, Config: config(func(i int, c *hearsay.Config) { c.ProbeInterval = time.Duration(i+1) * time.Second })},
-		"Config(0): Zone is":                         {Nodes: 2, Config: config(func(_ int, c *hearsay.Config) { c.Zone = strings.Repeat("z", 65) })},
-		"PauseTolerance":                                      {Nodes: 2, Config: config(func(_ int, c *hearsay.Config) { c.PauseTolerance = time.Hour })},
-		"Config: stopped after 3":                             {Nodes: 9, Config: config(func(_ int, c *hearsay.Config) { c.Cluster = "prod" })},
-		"Config(2): Observer is set: an observer":             {Nodes: 3, SeedNodes: 1, Converged: true, Config: config(func(i int, c *hearsay.Config) { c.Observer = i == 2 })},
-		"Config(0): Observer is set: node 0 is a see":         {Nodes: 3, Config: config(func(_ int, c *hearsay.Config) { c.Observer = true })},
+		"Config(0): Zone is":                          {Nodes: 2, Config: config(func(_ int, c *hearsay.Config) { c.Zone = strings.Repeat("z", 65) })},
+		"PauseTolerance":                              {Nodes: 2, Config: config(func(_ int, c *hearsay.Config) { c.PauseTolerance = time.Hour })},
+		"Config: stopped after 3":                     {Nodes: 9, Config: config(func(_ int, c *hearsay.Config) { c.Cluster = "prod" })},
+		"Config(2): Observer is set: an observer":     {Nodes: 3, SeedNodes: 1, Converged: true, Config: config(func(i int, c *hearsay.Config) { c.Observer = i == 2 })},
+		"Config(0): Observer is set: node 0 is a see": {Nodes: 3, Config: config(func(_ int, c *hearsay.Config) { c.Observer = true })},
 	} {
 		err := o.Validate()
 		if err == nil || !strings.HasPrefix(err.Error(), "sim: ") || !strings.Contains(err.Error(), want) {
