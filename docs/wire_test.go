@@ -31,17 +31,17 @@ func read(t *testing.T, name string) string {
 	return strings.ReplaceAll(string(content), "\r\n", "\n")
 }
 
-// wire.md shows the bytes that the UDP transport sends.
+// wire-format.md shows the bytes that the UDP transport sends.
 func TestWirePageShowsSentDatagrams(t *testing.T) {
-	page := read(t, "wire.md")
+	page := read(t, "internals/wire-format.md")
 	for name, sent := range map[string]struct {
 		node     string
 		envelope hearsayv1.Envelope
 	}{
-		"probe": {"n1", hearsayv1.Envelope{
+		"Probe": {"n1", hearsayv1.Envelope{
 			Sender: wire.Key("n1"), Generation: 0x0a0b0c0d, Sequence: 0x11223344, Digest: 0x8877665544332211, Probe: wire.Key("n2"),
 		}},
-		"ack": {"n2", hearsayv1.Envelope{
+		"Ack": {"n2", hearsayv1.Envelope{
 			Sender: wire.Key("n2"), Generation: 0x0e0f1011, Digest: 0x8877665544332211, Ack: 0x11223344,
 		}},
 	} {
@@ -59,28 +59,29 @@ func TestWirePageStatesEnvelopeSizes(t *testing.T) {
 	probe := hearsayv1.Envelope{Sender: 1, Generation: 1, Sequence: 1, Digest: 1, Probe: 1}
 	ack := hearsayv1.Envelope{Sender: 1, Generation: 1, Digest: 1, Ack: 1}
 	for _, test := range []struct {
-		envelope       hearsayv1.Envelope
-		quiet, refuted int
+		envelope      hearsayv1.Envelope
+		idle, refuted int
 	}{{probe, 37, 42}, {ack, 28, 33}} {
-		if size := test.envelope.Size(); size != test.quiet {
-			t.Errorf("the envelope has %d bytes, wire.md states %d", size, test.quiet)
+		if size := test.envelope.Size(); size != test.idle {
+			t.Errorf("the envelope has %d bytes, wire-format.md states %d", size, test.idle)
 		}
 		test.envelope.Incarnation = 1
 		if size := test.envelope.Size(); size != test.refuted {
-			t.Errorf("with an incarnation, the envelope has %d bytes, wire.md states %d", size, test.refuted)
+			t.Errorf("with an incarnation, the envelope has %d bytes, wire-format.md states %d", size, test.refuted)
 		}
 	}
 }
 
 var hexLine = regexp.MustCompile(`^(?:[0-9a-f]{2} ?)+`)
 
-// shown returns the bytes of a hex block of a page.
+// shown returns the bytes of the first hex block after a heading.
 func shown(t *testing.T, page, name string) []byte {
 	t.Helper()
-	_, rest, found := strings.Cut(page, "```hex "+name+"\n")
+	_, section, _ := strings.Cut(page, "### "+name+"\n")
+	_, rest, found := strings.Cut(section, "```hex\n")
 	block, _, closed := strings.Cut(rest, "```")
 	if !found || !closed {
-		t.Fatalf("wire.md has no hex block %q", name)
+		t.Fatalf("wire-format.md has no hex block %q", name)
 	}
 	var all []byte
 	for line := range strings.Lines(block) {
@@ -93,7 +94,7 @@ func shown(t *testing.T, page, name string) []byte {
 	return all
 }
 
-// The description in wire.md is sufficient to decrypt a datagram, without the code of
+// The description in wire-format.md is sufficient to decrypt a datagram, without the code of
 // the transport.
 func TestWirePageDescribesEncryption(t *testing.T) {
 	envelope := hearsayv1.Envelope{Sender: wire.Key("n1"), Generation: 7, Sequence: 8, Digest: 9, Probe: wire.Key("n2")}
@@ -130,7 +131,7 @@ func TestWirePageDescribesEncryption(t *testing.T) {
 		t.Errorf("the datagram decrypts to % x", plain)
 	}
 	if len(sealed) != 75 {
-		t.Errorf("the datagram has %d bytes, wire.md states 75", len(sealed))
+		t.Errorf("the datagram has %d bytes, wire-format.md states 75", len(sealed))
 	}
 }
 
