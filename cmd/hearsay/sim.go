@@ -52,17 +52,17 @@ func (f *simFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.scenario, "scenario", "", "`name` of the scenario, with parameters: crash:times=3,gap=20s")
 	flags.IntVar(&f.nodes, "nodes", 0, "number of nodes; 0 means the default of the scenario. With -report: size of the largest cluster")
 	flags.StringVar(&f.seeds, "seeds", "1", "`seed` or range of seeds: 1-20. With -report: a range sets the number of seeds")
-	flags.StringVar(&f.detector, "detector", "", "failure detector: "+strings.Join(detectors, ", ")+"; empty means the default one. lifeguard and swim print frozen results. With -report: one or several, separated by commas")
+	flags.StringVar(&f.detector, "detector", "", "failure detector: "+strings.Join(detectors, ", ")+"; empty means the default one. lifeguard and swim print recorded results. With -report: one or several, separated by commas")
 	flags.BoolVar(&f.json, "json", false, "print one JSON object for each run")
 	flags.StringVar(&f.log, "log", "", "write the event log to this `file`; needs a single seed. A failed run always writes its log")
 	flags.BoolVar(&f.packets, "packets", false, "add a line for each datagram to -log")
 	flags.IntVar(&f.parallel, "parallel", runtime.GOMAXPROCS(0), "number of concurrent runs")
-	flags.BoolVar(&f.unchecked, "unchecked", false, "do not check the rules, to measure speed")
+	flags.BoolVar(&f.unchecked, "unchecked", false, "skip the invariant checks, to measure speed")
 	flags.BoolVar(&f.keepGoing, "keep-going", false, "continue with the next seed after a failure")
-	flags.BoolVar(&f.progress, "progress", false, "show a progress bar even if stderr is no terminal")
-	flags.StringVar(&f.report, "report", "", "run the scenarios of docs/protocol-results.md, and write the results to this Markdown `file`")
-	flags.StringVar(&f.rows, "rows", "", "keep the result of each run of the report in this `folder`, and make only the missing runs")
-	flags.BoolVar(&f.stored, "stored", false, "write -report from the results in -rows, without any run")
+	flags.BoolVar(&f.progress, "progress", false, "show a progress bar even if stderr is not a terminal")
+	flags.StringVar(&f.report, "report", "", "run the benchmark scenarios, write their results to this Markdown `file`, and check the pass criteria")
+	flags.StringVar(&f.rows, "rows", "", "save the report's results in this `directory`, and skip runs that are already saved")
+	flags.BoolVar(&f.stored, "stored", false, "write -report from the results in -rows, without running anything")
 	flags.StringVar(&f.only, "only", "", "restrict the report to sections whose title contains this `text`, or one of several texts separated by commas")
 }
 
@@ -130,8 +130,11 @@ func simCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sim",
 		Short: "Simulate clusters in virtual time",
-		Long: `sim runs the protocol on clusters in virtual time, with faults, and checks the results.
-Equal seeds give equal runs.`,
+		Long: `Runs simulated clusters in virtual time, injects faults, and checks the protocol's invariants.
+The same seed always produces the same run.
+
+The exit code is 1 if a run fails, or if -report misses a pass criterion. Criteria that depend
+on the machine or the number of seeds are advisory, and do not affect it.`,
 		Example: `  # List all scenarios.
   hearsay sim -list
   # Kill 20 processes one after the other, in 20 clusters of 128 nodes.
@@ -140,7 +143,7 @@ Equal seeds give equal runs.`,
   hearsay sim -scenario split:share=0.25 -nodes 32 -seeds 7 -log split.log
   # Run 1,000 clusters with random options and faults.
   hearsay sim -scenario swarm -seeds 1-1000
-  # Write two sections of docs/protocol-results.md, with small clusters and few seeds.
+  # Write part of the benchmark report, with small clusters and few seeds.
   hearsay sim -report results.md -only quiet,crash -nodes 16 -seeds 1-2`,
 		PreRunE: func(*cobra.Command, []string) error { return f.validate() },
 		RunE:    func(c *cobra.Command, _ []string) error { return f.run(c.Context(), c.OutOrStdout(), c.ErrOrStderr()) },

@@ -114,7 +114,7 @@ func formatResult(r scenario.Result) string {
 		parts = append(parts, fmt.Sprintf("%d false deaths of healthy members (%d shown by healthy nodes) and %d of impaired ones", d.Healthy, d.ByHealthy, d.Impaired))
 	}
 	if z := r.Zones; z != nil {
-		parts = append(parts, fmt.Sprintf("a quiet node sends %.2f packets per second, and %.0f B to other zones", z.QuietPackets, z.QuietBytesAcross))
+		parts = append(parts, fmt.Sprintf("an idle node sends %.2f packets per second, and %.0f B to other zones", z.QuietPackets, z.QuietBytesAcross))
 		if len(r.Updates) > 0 {
 			parts = append(parts, fmt.Sprintf("a write sends %.0f B between zones, and reaches all in %v (slowest %v)",
 				z.WriteBytesAcross, seconds(z.WriteMedian), seconds(z.WriteSlowest)))

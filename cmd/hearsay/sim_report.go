@@ -16,8 +16,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim/report"
 )
 
-// writeReport performs the runs whose results are missing, and writes the
-// report.
+// writeReport performs the runs whose results are missing, writes the report,
+// and checks the pass criteria.
 func (f *simFlags) writeReport(ctx context.Context, stdout, stderr io.Writer) error {
 	o, err := f.reportOptions()
 	if err != nil {
@@ -48,8 +48,9 @@ func (f *simFlags) writeReport(ctx context.Context, stdout, stderr io.Writer) er
 	if err := errors.Join(r.Write(file), file.Close()); err != nil {
 		return err
 	}
+	verdict := r.Check(stdout)
 	_, err = fmt.Fprintf(stdout, "wrote %s\n", f.report)
-	return err
+	return errors.Join(verdict, err)
 }
 
 func (f *simFlags) reportOptions() (report.Options, error) {

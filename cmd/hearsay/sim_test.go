@@ -117,7 +117,7 @@ func TestSimReportFromStoredRows(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(rows, "rows.jsonl")); err != nil {
 		t.Error(err)
 	}
-	code, _, stderr := simulate("-rows", rows, "-report", name, "-stored", "-only", "quiet,crash", "-detector", "hearsay", "-nodes", "16", "-seeds", "1-2")
+	code, stdout, stderr := simulate("-rows", rows, "-report", name, "-stored", "-only", "quiet,crash", "-detector", "hearsay", "-nodes", "16", "-seeds", "1-2")
 	if code != exitDone {
 		t.Fatalf("exit code %d: %s", code, stderr)
 	}
@@ -125,8 +125,24 @@ func TestSimReportFromStoredRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(text), "| n = 16 | hearsay | 2.00 | 65") || !strings.Contains(string(text), "not run") {
+	if !strings.Contains(string(text), "| n = 16 | hearsay | 2.00 | 65") || !strings.Contains(stdout, "not run") {
 		t.Errorf("got\n%s", text)
+	}
+}
+
+func TestSimReportFailsOnMissedCriterion(t *testing.T) {
+	dir := t.TempDir()
+	const slow = `{"scenario":"crash:times=25,gap=20s","nodes":2,"detector":"hearsay","seed":1,"result":%s}`
+	result, err := json.Marshal(scenario.Result{OK: true, Detection: []float64{6}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "rows.jsonl"), fmt.Appendf(nil, slow, result), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	code, stdout, stderr := simulate("-rows", dir, "-stored", "-report", filepath.Join(dir, "results.md"))
+	if code != 1 || !strings.Contains(stdout, "hearsay: ✗ 6 s") || !strings.Contains(stderr, "missed pass criteria: 1;") {
+		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
 	}
 }
 
@@ -158,12 +174,15 @@ func TestSimPrintsFrozenResults(t *testing.T) {
 		}
 	}
 	name := filepath.Join(t.TempDir(), "results.md")
-	code, _, stderr := simulate("-detector", "lifeguard,swim", "-report", name)
+	code, stdout, stderr := simulate("-detector", "lifeguard,swim", "-report", name)
 	text, err := os.ReadFile(name)
 	if code != exitDone || err != nil {
 		t.Fatalf("exit code %d, %v: %s", code, err, stderr)
 	}
-	for _, want := range []string{"| ✗ **4.82 / 8.33 / 12.4 s** |", "| n = 128 | lifeguard | 500 | 8.33 /", "| C = 32, D = 16s | 14 (0) / "} {
+	if want := "lifeguard: ✗ 4.82 / 8.33 / 12.4 s\n"; !strings.Contains(stdout, want) {
+		t.Errorf("the output lacks %q", want)
+	}
+	for _, want := range []string{"| n = 128 | lifeguard | 500 | 8.33 /", "| C = 32, D = 16s | 14 (0) / "} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the report lacks %q", want)
 		}

@@ -10,7 +10,7 @@
 //	c.At(20*time.Second, fault.Crash("n05"))
 //	err = c.Run(time.Minute)
 //
-// A [Fault] is an entry of the timeline: a crash, a pause, packet loss, a split or
+// A [Fault] is an entry of the timeline: a crash, a pause, packet loss, a partition or
 // a clock that jumps. Package fault makes them.
 //
 // A [Checker] is a rule that must hold. Checkers look at a node after every step in
@@ -20,5 +20,5 @@
 //
 // Package scenario combines options, a timeline and expectations under a name, and
 // `hearsay sim` runs them by that name. Package report writes
-// docs/protocol-results.md from many such runs.
+// docs/benchmarks/simulations.md from many such runs.
 package sim

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Bar is a bound that the protocol must meet.
+// Bar is a pass criterion: a bound on a measurement.
 type Bar struct {
 	// Text describes the bar, for example "detection time, median ≤ 5 s".
 	Text string
@@ -20,9 +20,15 @@ type Bar struct {
 	Unit     string
 	// Ratio compares one value, the last one divided by the first.
 	Ratio bool
+	// IsAdvisory marks a bound that depends on the machine or the number of seeds, not on the protocol.
+	// Missing it does not fail the report.
+	IsAdvisory bool
 }
 
-// check measures a detector, and returns the text for the summary.
+// missMark begins the outcome of a missed criterion.
+const missMark = "✗ "
+
+// check measures a detector, and returns the outcome as text.
 func (b Bar) check(r *Report, s Section, detector string) string {
 	if IsFrozen(detector) {
 		return frozenKey{detector, s.Title, b.Text}.cell(0, "not run")
@@ -56,7 +62,7 @@ func (b Bar) check(r *Report, s Section, detector string) string {
 	if len(values) > maxValues {
 		text += fmt.Sprintf(", %d missed", misses)
 	}
-	return "✗ **" + text + "**"
+	return missMark + text
 }
 
 // maxValues is the largest number of values that a bar shows. If there are

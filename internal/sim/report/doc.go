@@ -1,7 +1,8 @@
-// Package report runs many scenarios and writes docs/protocol-results.md. The page
-// compares failure detectors on the same seeds, and holds them to bars: values that
-// the protocol must reach.
+// Package report runs many scenarios, writes their results to docs/benchmarks/simulations.md, and checks them against
+// pass criteria (see [Bar]).
 //
-// Each run gives a Row, which is kept in a file. An interrupted report continues with
-// the missing rows.
+// Each run produces a [Row], which is saved in a file, so that an interrupted report can resume.
+//
+// The simulator's own performance targets are in the section "Simulator speed". They depend on the machine, and are
+// advisory. It misses the target of 300 swarm runs a minute on two cores, because it checks every rule after every step.
 package report

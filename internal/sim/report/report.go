@@ -23,7 +23,7 @@ type Options struct {
 	Detectors []string
 	// Seeds is the number of seeds for each cell of a table. 0 means the usual number of its line.
 	Seeds int
-	// IsShort leaves out the tables of the sections that are not for users.
+	// IsShort omits the sections that are not for users from the page. They still run, and are checked.
 	IsShort bool
 	// MaxNodes leaves out lines with larger clusters. 10,000 nodes need 14 GB.
 	MaxNodes int
@@ -42,7 +42,7 @@ type Report struct {
 	rows map[Run]Row
 }
 
-// Open returns a report with the rows from a folder, which it creates if necessary.
+// Open returns a report with the rows from a directory, which it creates if necessary.
 // If dir is empty, the report keeps no rows.
 func Open(dir string, o Options) (*Report, error) {
 	r := &Report{options: o, rows: make(map[Run]Row)}

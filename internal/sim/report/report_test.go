@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -68,8 +69,7 @@ func TestPageHasEveryCell(t *testing.T) {
 	}
 	page := mustRun(t, o, "")
 	for _, want := range []string{
-		"## Crashes", "| three |", "| five |", "| 2 |", "| 1 |", "## Splits", "| split |", "|  | one | two | runs |", "| 4 |",
-		"[Crashes](#crashes) | detection ≤ 1 min | ✓ ", "| detection ≤ 1 ms | ✗ **",
+		"## Crashes", "| three |", "| five |", "| 2 |", "| 1 |", "## Splits", "| split |", "| Case | one | two | Runs |", "| 4 |",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("no %q in\n%s", want, page)
@@ -83,11 +83,52 @@ func TestPageHasEveryCell(t *testing.T) {
 func TestShortPageHasUsualSeedsAndOnlyTheTablesForUsers(t *testing.T) {
 	o := smallReport()
 	o.Seeds, o.IsShort, o.Sections[0].IsForUsers, o.Sections[1].Seeds = 0, true, true, 1
-	page := mustRun(t, o, "")
-	for text, want := range map[string]bool{"| three |": true, "| 3 |": true, "About splits.\n\n2 runs": true, "| split |": false} {
+	dir := t.TempDir()
+	page := mustRun(t, o, dir)
+	if printed, _ := check(t, o, dir); !strings.Contains(printed, "Splits\n  2 runs") {
+		t.Errorf("the omitted section was not checked:\n%s", printed)
+	}
+	for text, want := range map[string]bool{"| three |": true, "| 3 |": true, "About splits": false, "✓": false, "| split |": false} {
 		if strings.Contains(page, text) != want {
 			t.Errorf("%q is not %v in\n%s", text, want, page)
 		}
+	}
+}
+
+// check checks the rows that are saved in dir.
+func check(t *testing.T, o Options, dir string) (string, error) {
+	t.Helper()
+	r, err := Open(dir, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var printed strings.Builder
+	err = r.Check(&printed)
+	return printed.String(), err
+}
+
+func TestMissedCriterionFailsUnlessAdvisory(t *testing.T) {
+	dir, o := t.TempDir(), smallReport()
+	mustRun(t, o, dir)
+	for isAdvisory, miss := range map[bool]string{false: "1 ms\n    hearsay: ✗ ", true: "1 ms (advisory)\n    hearsay: ✗ "} {
+		o.Sections[0].Bars[1].IsAdvisory = isAdvisory
+		printed, err := check(t, o, dir)
+		if (err == nil) != isAdvisory || !strings.Contains(printed, miss) || !strings.Contains(printed, "1 min\n    hearsay: ✓ ") {
+			t.Errorf("advisory %t: got %v and\n%s", isAdvisory, err, printed)
+		}
+	}
+}
+
+// The runs take too long for a test, so this compares everything but their results.
+func TestPublishedPageHasTheGeneratedForm(t *testing.T) {
+	published, err := os.ReadFile("../../../docs/benchmarks/simulations.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, _ := Open("", Options{Sections: Sections(), Detectors: Detectors, IsShort: true, MaxNodes: math.MaxInt})
+	results := regexp.MustCompile(`\| hearsay \|.*`)
+	if results.ReplaceAllString(string(published), "") != results.ReplaceAllString(mustWrite(t, r), "") {
+		t.Error(`docs/benchmarks/simulations.md is out of date: run "make sim-report"`)
 	}
 }
 
@@ -134,7 +175,7 @@ func TestRowsOfAnotherVersionAreDiscarded(t *testing.T) {
 	}
 }
 
-func TestPageShowsFailures(t *testing.T) {
+func TestReportShowsFailures(t *testing.T) {
 	o := smallReport()
 	r, _ := Open("", o)
 	c := o.cells(o.Sections[0])[0]
@@ -143,7 +184,11 @@ func TestPageShowsFailures(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	page := mustWrite(t, r)
+	var printed strings.Builder
+	if err := r.Check(&printed); err == nil {
+		t.Error("a report with a failed run passes")
+	}
+	page := mustWrite(t, r) + printed.String()
 	for _, want := range []string{"2, **1 failed**", "failed: it broke (`command`)", "not run"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("no %q in\n%s", want, page)
@@ -212,9 +257,9 @@ func TestBarComparesWorstValue(t *testing.T) {
 		want string
 	}{
 		{Bar{Of: detection.max, Max: 4, Unit: "s"}, "✓ 2 / 4 s, 1 not run"},
-		{Bar{Of: detection.max, Max: 3}, "✗ **2 / 4, 1 not run**"},
+		{Bar{Of: detection.max, Max: 3}, "✗ 2 / 4, 1 not run"},
 		{Bar{Of: detection.max, Max: 3, Lines: []string{"a"}}, "✓ 2"},
-		{Bar{Of: detection.median, Min: 2, Lines: []string{"a", "b"}}, "✗ **1 / 3**"},
+		{Bar{Of: detection.median, Min: 2, Lines: []string{"a", "b"}}, "✗ 1 / 3"},
 		{Bar{Of: detection.max, Lines: []string{"c"}}, "not run"},
 		{Bar{Of: detection.median, Ratio: true, Lines: []string{"a", "b"}, Max: 3, Unit: "×"}, "✓ 3 ×"},
 		{Bar{Of: detection.median, Ratio: true, Lines: []string{"a", "c"}, Max: 3}, "not run"},

@@ -20,7 +20,7 @@ type Section struct {
 	Bars     []Bar
 	// Seeds is the usual number of seeds of each line. 0 means usualSeeds.
 	Seeds int
-	// IsForUsers: the page always has the table.
+	// IsForUsers: the page always has this section.
 	IsForUsers bool
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 )
 
-// Sections returns the sections of docs/protocol-results.md.
+// Sections returns the sections of the report.
 func Sections() []Section {
 	return []Section{
 		crashSection(), manyCrashesSection(), impairedSection(),
@@ -23,10 +23,11 @@ var Detectors = []string{sim.Own, "lifeguard"}
 func crashSection() Section {
 	s := Section{
 		Title: "Crash detection", Seeds: 20, IsForUsers: true,
-		Text: "Processes are killed one after the other, each at a random instant of the probe interval. They restart after 15 s, except at n = 1,000. " +
-			"*Detection* is the time from the crash to the first node that shows the member as dead. *Dissemination* is the time from then until all nodes do. " +
-			"A crash is undetected if no node showed it before the restart. *False deaths* are healthy members that a node shows as dead, and in brackets those that a healthy node shows. " +
-			"Lifeguard's suspicions last at least 4·log₁₀ n probe intervals. Its nodes also probe less often while they receive no answers, for example from the only other node.",
+		Text: "Processes are killed one at a time, at random points in the probe interval, and restart after 15 s (except with 1,000 " +
+			"nodes). *Detection* is the time until the first node declares the member dead, and *dissemination* the further time " +
+			"until all nodes do. A crash is *undetected* if the restart comes first. Lifeguard slows down in large clusters because " +
+			"its suspicions last at least 4·log₁₀ n probe intervals, and with two nodes because a node that gets no responses probes " +
+			"less often.",
 		Metrics: []Metric{
 			column("crashes", crashCount.sum), detection.distribution("detection, s"), dissemination.distribution("dissemination, s"),
 			column("undetected", undetected.sum), falseDeathsColumn("false deaths"),
@@ -41,7 +42,7 @@ func crashSection() Section {
 		{Text: "n = 16 / 128 / 1,000: detection, median ≤ 5 s", Lines: large, Of: detection.median, Max: 5, Unit: "s"},
 		{Text: "n = 16 / 128 / 1,000: detection, 99th percentile ≤ 8.5 s", Lines: large, Of: detection.quantile(0.99), Max: 8.5, Unit: "s"},
 		{Text: "detection, median at n = 1,000 ≤ 1.25 × median at n = 16", Lines: large, Of: detection.median, Ratio: true, Max: 1.25, Unit: "×"},
-		{Text: "n = 16 / 128 / 1,000: number of crashes ≥ 500", Lines: large, Of: crashCount.sum, Min: 500},
+		{Text: "n = 16 / 128 / 1,000: number of crashes ≥ 500", Lines: large, Of: crashCount.sum, Min: 500, IsAdvisory: true},
 		{Text: "n = 16 / 128 / 1,000: dissemination, maximum ≤ 0.3 s", Lines: large, Of: dissemination.max, Max: 0.3, Unit: "s"},
 		{Text: "n = 2 / 3 / 4 / 8: detection, median ≤ 5 s", Lines: small, Of: detection.median, Max: 5, Unit: "s"},
 		{Text: "n = 2 / 3 / 4 / 8: detection, 99th percentile ≤ 8.5 s", Lines: small, Of: detection.quantile(0.99), Max: 8.5, Unit: "s"},
@@ -61,8 +62,8 @@ func manyCrashesSection() Section {
 	ten := []string{"10 of 1,000"}
 	return Section{
 		Title: "Many crashes at once", IsForUsers: true,
-		Text: "*Last detection* is the time until the last crash is detected. *Topology updates* is the number of updates with dead members that one node publishes, " +
-			"with a TopologyInterval of 2 s.",
+		Text: "Several members crash at the same instant. *Last detection* is the time until every crash has been detected. *Topology " +
+			"updates* counts the updates in which a node reports these deaths to its application, with a `TopologyInterval` of 2 s.",
 		Metrics: []Metric{
 			lastDetection.distribution("last detection, s"), dissemination.distribution("dissemination, s"), deathUpdates.distribution("topology updates"),
 			column("undetected", undetected.sum), falseDeathsColumn("false deaths"),

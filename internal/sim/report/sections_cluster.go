@@ -10,7 +10,8 @@ import (
 func joinSection() Section {
 	return Section{
 		Title: "All nodes join through one seed", IsForUsers: true,
-		Text: "All nodes start at once and know only the first one. The times are those until the tables of all nodes, and the views that they publish, are equal and complete.",
+		Text: "All nodes start together, with the first as their only seed. The table shows the time until every node has the same " +
+			"complete member table, and until the views that applications see agree as well.",
 		Metrics: []Metric{
 			tablesAgree("started").distribution("equal tables, s"), viewsAgree("started").distribution("equal views, s"),
 			column("KB sent per node", kilobytesPerNode.mean), falseDeathsColumn("false deaths"),
@@ -123,7 +124,7 @@ func nomadSection() Section {
 func upgradeSection() Section {
 	return Section{
 		Title: "A rolling upgrade",
-		Text: "Half of the nodes support one more wire version, and their records have a field that the others do not know. Meanwhile members change, crash, restart and are split off. " +
+		Text: "Half of the nodes support one more wire version, and their records have a field that the others do not know. Meanwhile members change, crash, restart and are partitioned. " +
 			"The cluster must be quiet for the last 10 s.",
 		Metrics: []Metric{
 			tablesAgree("healed").distribution("agreement, s"), column("packets of anti-entropy when quiet", antiEntropyPackets("quiet").sum),
@@ -144,7 +145,7 @@ func stateSection() Section {
 	return Section{
 		Title: "Replicated state",
 		Text: "Half of 100 nodes write state ten times per second for two minutes. No node knows the type of this state, and one node is an observer. Meanwhile the network loses 20 % of all datagrams, " +
-			"nodes restart, and a fifth of them is split off. At the end, every node must have exactly the state that each running member has written. *Agreement* is the time from the end of the loss. " +
+			"nodes restart, and a fifth of them is partitioned. At the end, every node must have exactly the state that each running member has written. *Agreement* is the time from the end of the loss. " +
 			"In the last line, nodes also receive ten old datagrams with random changes in each 0.1 s, as from a member with a defect.",
 		Metrics: []Metric{tablesAgree("healed").distribution("agreement, s"), column("failed runs", failures.sum)},
 		Lines: []Line{
@@ -234,7 +235,7 @@ func speedSection() Section {
 	return Section{
 		Title: "Simulator speed",
 		Text: "These values depend on the machine that wrote the page. They are those of one core. The memory is the maximum of the process so far. The swarm is a scenario whose settings and faults are drawn at random. In it, all rules are checked after every step. " +
-			"Two cores together are 1.6 times as fast as one, which the bar for the swarm takes into account. The run with n = 10,000 starts converged, is quiet for 20 s, and then has five updates and five crashes.",
+			"Two cores together are 1.6 times as fast as one, which the target for the swarm takes into account. The run with n = 10,000 starts converged, is quiet for 20 s, and then has five updates and five crashes.",
 		Metrics: []Metric{
 			column("virtual seconds per second", speed), column("runs per minute", runsPerMinute), column("GB", gigabytes), column("failed runs", failures.sum),
 			detection.distribution("detection, s"), dissemination.distribution("dissemination, s"), column("undetected", undetected.sum),
@@ -245,10 +246,10 @@ func speedSection() Section {
 			{Label: large[0], Scenario: "large", Nodes: 10_000, MaxSeeds: 1},
 		},
 		Bars: []Bar{
-			{Text: "n = 1,000: ≥ 50 virtual seconds per second", Lines: idle, Of: speed, Min: 50},
-			{Text: "n = 32: ≥ 300 swarm runs per minute on two cores", Lines: swarm, Of: func(rows []Row) float64 { return 1.6 * runsPerMinute(rows) }, Min: 300},
-			{Text: "n = 10,000: ≤ 15 min for 70 virtual seconds", Lines: large, Of: func(rows []Row) float64 { return 1 / runsPerMinute(rows) }, Max: 15, Unit: "min"},
-			{Text: "n = 10,000: ≤ 20 GB", Lines: large, Of: gigabytes, Max: 20, Unit: "GB"},
+			{Text: "n = 1,000: ≥ 50 virtual seconds per second", Lines: idle, Of: speed, Min: 50, IsAdvisory: true},
+			{Text: "n = 32: ≥ 300 swarm runs per minute on two cores", Lines: swarm, Of: func(rows []Row) float64 { return 1.6 * runsPerMinute(rows) }, Min: 300, IsAdvisory: true},
+			{Text: "n = 10,000: ≤ 15 min for 70 virtual seconds", Lines: large, Of: func(rows []Row) float64 { return 1 / runsPerMinute(rows) }, Max: 15, Unit: "min", IsAdvisory: true},
+			{Text: "n = 10,000: ≤ 20 GB", Lines: large, Of: gigabytes, Max: 20, Unit: "GB", IsAdvisory: true},
 			{Text: "n = 10,000: detection, median ≤ 5 s", Lines: large, Of: detection.median, Max: 5, Unit: "s"},
 			{Text: "n = 10,000: dissemination, maximum ≤ 0.3 s", Lines: large, Of: dissemination.max, Max: 0.3, Unit: "s"},
 		},

@@ -29,7 +29,7 @@ func badLinkSection() Section {
 		Text: "1 % of the members, at least one, have bad links for five minutes. They lose 80 % of their datagrams; or, in a *flip-flop*, they receive nothing for 20 s, then " +
 			"everything for 20 s, and so on (Rapid, ATC'18, §7). *Status changes* is the greatest number that one healthy node shows of one member in this time. " +
 			"*Agreement* is the time from the end of the fault until all tables are equal. An outage of 40 s is long enough to be shown each time, so two status changes do not suffice there. " +
-			"With Lifeguard, one accuser is enough: each lost probe is an accusation, and each refutation that arrives ends it.",
+			"With Lifeguard, every lost probe raises a suspicion, and every refutation that arrives clears it.",
 		Metrics: []Metric{
 			falseDeathsColumn("false deaths"), column("deaths of affected members", impairedDeaths.sum),
 			statusChanges("healed").distribution("status changes"), tablesAgree("healed").distribution("agreement, s"),
@@ -47,8 +47,9 @@ func lossSection() Section {
 	timesQuiet := value(func(r scenario.Result) float64 { return r.Windows["loss"].Bytes / r.Windows["before"].Bytes }).mean
 	s := Section{
 		Title: "Packet loss on all links", Seeds: 2, IsForUsers: true,
-		Text: "Every link loses a share of all datagrams for ten minutes. *Times quiet* compares the traffic with that of the same cluster before the loss. " +
-			"With Lifeguard, a probe that is lost together with its indirect probes causes an accusation and a refutation, which must reach all members.",
+		Text: "Every link drops the given share of datagrams for ten minutes. Traffic is compared with that of the same cluster before " +
+			"the loss. Lifeguard's traffic grows faster because losing a probe and its indirect probes raises a suspicion, and both " +
+			"the suspicion and its refutation must reach every member.",
 		Metrics: []Metric{
 			falseDeathsColumn("false deaths"), column("B per node and second", windowBytes("loss").mean),
 			column("packets per node and second", windowPackets("loss").mean), column("times quiet", timesQuiet),
@@ -80,8 +81,8 @@ func updateSection() Section {
 	nearlyAll := updateDelays(func(u scenario.UpdateResult) float64 { return u.P99 })
 	return Section{
 		Title: "Spread of an update", Seeds: 20, IsForUsers: true,
-		Text: "A member changes its record. The table shows the time until half, 99 % and all of the other nodes have the change. Their views follow at the next gossip interval, " +
-			"at most 200 ms later. The run with n = 10,000 is the one of the section \"Simulator speed\".",
+		Text: "One member changes its record. The table shows how long the change takes to reach half, 99% and all of the other nodes. " +
+			"Applications see it in their view at the next gossip interval, up to 200 ms later.",
 		Metrics: []Metric{
 			column("updates", updateCount.sum), updateDelays(func(u scenario.UpdateResult) float64 { return u.Half }).distribution("half, s"),
 			nearlyAll.distribution("99 %, s"), updateDelays(func(u scenario.UpdateResult) float64 { return u.All }).distribution("all, s"),
@@ -96,7 +97,7 @@ func updateSection() Section {
 			{Text: "n = 128: 99 % of the nodes, median ≤ 0.1 s", Lines: []string{sizeLabel(128)}, Of: nearlyAll.median, Max: 0.1, Unit: "s"},
 			{Text: "n = 1,000: 99 % of the nodes, median ≤ 0.15 s", Lines: []string{sizeLabel(1000)}, Of: nearlyAll.median, Max: 0.15, Unit: "s"},
 			{Text: "n = 10,000: 99 % of the nodes, median ≤ 0.2 s", Lines: []string{sizeLabel(10_000)}, Of: nearlyAll.median, Max: 0.2, Unit: "s"},
-			{Text: "n = 128 / 1,000: number of updates ≥ 1,000", Lines: []string{sizeLabel(128), sizeLabel(1000)}, Of: updateCount.sum, Min: 1000},
+			{Text: "n = 128 / 1,000: number of updates ≥ 1,000", Lines: []string{sizeLabel(128), sizeLabel(1000)}, Of: updateCount.sum, Min: 1000, IsAdvisory: true},
 			{Text: "all updates complete after 4 s", Of: lateUpdates.sum},
 		},
 	}

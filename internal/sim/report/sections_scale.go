@@ -23,12 +23,12 @@ func zoneSection() Section {
 	slowest := ofZones(func(z *scenario.ZonesResult) float64 { return z.WriteSlowest })
 	s := Section{
 		Title: "Three zones", Seeds: 5, IsForUsers: true,
-		Text: "129 members form three equal zones, with a round trip of 1 ms inside, and that of the line between them. The cluster is quiet, " +
-			"then members write 1,000 bytes one after the other, then two crash. With *leases*, each member keeps one, as for `Shards.Holds`. " +
-			"The bars for the time of a write are the times without the spreading by zone.",
+		Text: "The cluster has 129 members in three equal zones. The round-trip time is 1 ms within a zone; the first column gives it " +
+			"between zones. After an idle period, members take turns to write 1,000 bytes, and then two crash. Write latency is the " +
+			"time to reach every member. In the *leases* case, each member also maintains a lease, as it does for `Shards.Holds`.",
 		Metrics: []Metric{
-			column("quiet: packets per node and second", packets.mean), column("write: B to other zones, from all nodes", across.mean),
-			column("all have it, s: median", median.mean), column("slowest", slowest.max),
+			column("quiet: packets per node and second", packets.mean), column("cross-zone bytes per write", across.mean),
+			column("write latency, s: median", median.mean), column("write latency, s: max", slowest.max),
 			detection.distribution("detection, s"), falseDeathsColumn("false deaths"),
 		},
 	}
@@ -38,6 +38,7 @@ func zoneSection() Section {
 	}
 	near, between, far := line("2 ms", "rtt=2ms"), line("80 ms", "rtt=80ms"), line("250 ms", "rtt=250ms")
 	leases, lossy := line("250 ms, leases", "rtt=250ms,holds=true"), line("80 ms, 20 % loss between zones", "loss=0.2,writes=20")
+	// The bounds on write latency are the latencies without zone-aware gossip.
 	s.Bars = []Bar{
 		{Text: "250 ms, without / with leases: ≤ 2.2 packets per node and second", Lines: []string{far, leases}, Of: packets.max, Max: 2.2, Unit: "/s"},
 		{Text: "2 / 80 / 250 ms: a write sends ≤ 5,000 B to other zones", Lines: []string{near, between, far}, Of: across.mean, Max: 5000, Unit: "B"},
@@ -54,9 +55,9 @@ func churnSection() Section {
 	var waits values = func(r scenario.Result) []float64 { return r.ConvergenceWaits }
 	s := Section{
 		Title: "Steady restarts", Seeds: 1, IsForUsers: true,
-		Text: "For 40 s, members leave and start again 2 s later, and two crash. What a node sends depends mainly on the restarts in a second: " +
-			"1.7 are 1 % of 10,000 members in a minute. In the last line, random members also write 100 bytes, 20 times a second in all. " +
-			"One node calls `WaitConverged` at the beginning, which must return while the restarts go on.",
+		Text: "For 40 s, members keep leaving and restarting 2 s later, and two crash. Traffic depends mainly on the restart rate; 1.7 " +
+			"restarts a second corresponds to 1% of 10,000 members a minute. The last case adds 20 writes of 100 bytes a second, from " +
+			"random members. One node calls `WaitConverged` at the start, and it returns while the restarts continue.",
 		Metrics: []Metric{
 			column("packets per node and second", windowPackets("churn").mean), column("B per node and second", windowBytes("churn").mean),
 			column("slowest join, s", joins.max), column("slowest detection, s", detection.max), column("`WaitConverged`, s", waits.max),

@@ -19,12 +19,12 @@ func anomalies() []Scenario {
 	}
 	return []Scenario{
 		{
-			Name: "blocked", Summary: "the input and output of C nodes block for D, again and again, while their timers run (Lifeguard)",
+			Name: "blocked", Summary: "the input and output of C nodes block for D, repeatedly, while their timers run (Lifeguard)",
 			Nodes: 128, MinNodes: 2, Params: lifeguard,
 			Plan: func(p *Plan, a Args) { anomaly(p, a, fault.Block("impaired", a.Duration("d"))) },
 		},
 		{
-			Name: "paused", Summary: "the processes of C nodes pause for D, again and again",
+			Name: "paused", Summary: "the processes of C nodes pause for D, repeatedly",
 			Nodes: 128, MinNodes: 2, Params: lifeguard,
 			Plan: func(p *Plan, a Args) { anomaly(p, a, fault.Pause("impaired", a.Duration("d"))) },
 		},

@@ -21,7 +21,7 @@ func calls() []Scenario {
 			Plan:   callAll,
 		},
 		{
-			Name: "calls-faults", Summary: "members call each other and cancel, during loss, crashes, leaves, restarts, pauses, splits and replays",
+			Name: "calls-faults", Summary: "members call each other and cancel, during loss, crashes, leaves, restarts, pauses, partitions and replays",
 			Nodes: 32, MinNodes: 8,
 			Params: []Param{loss, {Name: "every", Default: 100 * time.Millisecond, Min: time.Millisecond, Help: "time between two calls of all members"}},
 			Plan:   callsWithFaults,

@@ -28,7 +28,7 @@ func costs() []Scenario {
 			Plan: updates,
 		},
 		{
-			Name: "write", Summary: "nodes write a value of their replicated state one after the other, or several at once",
+			Name: "write", Summary: "nodes write a value of their member state one after the other, or several at once",
 			Nodes: 32, MinNodes: 2,
 			Params: []Param{
 				{Name: "bytes", Default: 300, Min: 8, Max: 1 << 20, Help: "size of the value"},
@@ -53,7 +53,7 @@ func costs() []Scenario {
 			Plan:   idle,
 		},
 		{
-			Name: "large", Summary: "a converged cluster with a quiet phase, updates and crashes in one run, for very large clusters",
+			Name: "large", Summary: "a converged cluster with an idle phase, updates and crashes in one run, for very large clusters",
 			Nodes: 10_000, MinNodes: 16,
 			Params: []Param{
 				{Name: "updates", Default: 5, Min: 1, Max: 100, Help: "number of updates"},

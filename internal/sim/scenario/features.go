@@ -12,7 +12,7 @@ import (
 func features() []Scenario {
 	return []Scenario{
 		{
-			Name: "observers", Summary: "some nodes are observers, while members change, crash and are split off",
+			Name: "observers", Summary: "some nodes are observers, while members change, crash and are partitioned",
 			Nodes: 16, MinNodes: 6,
 			Params: []Param{{Name: "count", Default: 3, Min: 1, Help: "number of observers; at least three nodes are members"}},
 			Plan:   observers,
@@ -24,11 +24,11 @@ func features() []Scenario {
 			Plan:   quarantine,
 		},
 		{
-			Name: "await-converged", Summary: "two nodes await convergence, while members change, crash and are split off",
+			Name: "await-converged", Summary: "two nodes await convergence, while members change, crash and are partitioned",
 			Nodes: 16, MinNodes: 4, Plan: awaitConverged,
 		},
 		{
-			Name: "state", Summary: "half of the nodes write state of an unknown type during loss, splits and restarts, and all nodes must end up with the same state",
+			Name: "state", Summary: "half of the nodes write state of an unknown type during loss, partitions and restarts, and all nodes must end up with the same state",
 			Nodes: 100, MinNodes: 8,
 			Params: []Param{
 				{Name: "for", Default: 2 * time.Minute, Min: 30 * time.Second, Help: "time during which nodes write"},

@@ -20,11 +20,11 @@ func hosts() []Scenario {
 			Plan: wrongAddress,
 		},
 		{
-			Name: "translation", Summary: "nodes are behind address translations, and know only their private addresses",
+			Name: "translation", Summary: "nodes are behind NAT, and know only their private addresses",
 			Nodes: 16, MinNodes: 4,
 			Params: []Param{
 				{Name: "c", Default: 2, Min: 1, Help: "number of these nodes"},
-				{Name: "mapped", Default: true, Help: "others reach the nodes at the external address; otherwise only answers pass"},
+				{Name: "mapped", Default: true, Help: "others reach the nodes at the external address; otherwise only responses pass"},
 				{Name: "port", Default: false, Help: "the external port differs from the port of the node"},
 				{Name: "for", Default: 10 * time.Minute, Min: time.Second, Help: "duration"},
 			},
@@ -53,7 +53,7 @@ func hosts() []Scenario {
 			Nodes: 16, MinNodes: 3, Plan: firstInterface,
 		},
 		{
-			Name: "sleep", Summary: "hosts sleep, and their monotonic clocks stand still",
+			Name: "sleep", Summary: "hosts sleep, and their monotonic clocks stop",
 			Nodes: 16, MinNodes: 3,
 			Params: []Param{
 				{Name: "c", Default: 1, Min: 1, Help: "number of hosts"},

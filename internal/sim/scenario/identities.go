@@ -11,7 +11,7 @@ import (
 func identities() []Scenario {
 	return []Scenario{
 		{
-			Name: "nomad", Summary: "one member changes its address, or restarts, again and again",
+			Name: "nomad", Summary: "one member changes its address, or restarts, repeatedly",
 			Nodes: 16, MinNodes: 3,
 			Params: []Param{
 				{Name: "times", Default: 1000, Min: 1, Max: 30_000, Help: "number of changes"},

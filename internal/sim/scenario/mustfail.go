@@ -12,7 +12,7 @@ import (
 func mustFail() []Scenario {
 	return []Scenario{
 		{
-			Name: "must-fail", Summary: "proves that expectations can fail: a split never heals, and convergence is expected",
+			Name: "must-fail", Summary: "proves that expectations can fail: a partition never heals, and convergence is expected",
 			Nodes: 8, MinNodes: 2, MustFail: true,
 			Plan: func(p *Plan, a Args) {
 				p.Options.Groups = []sim.Group{{Name: "away", Share: 0.5}}

@@ -11,17 +11,17 @@ import (
 func splits() []Scenario {
 	return []Scenario{
 		{
-			Name: "split", Summary: "the network splits into two sides, and heals",
+			Name: "split", Summary: "the network is partitioned into two sides, and heals",
 			Nodes: 32, MinNodes: 2,
 			Params: []Param{
 				{Name: "share", Default: 0.5, Min: 0.0, Max: 0.99, Help: "share of the nodes on one side"},
-				{Name: "for", Default: time.Minute, Min: time.Second, Help: "duration of the split"},
-				{Name: "again", Default: false, Help: "split again while the cluster heals, into other sides"},
+				{Name: "for", Default: time.Minute, Min: time.Second, Help: "duration of the partition"},
+				{Name: "again", Default: false, Help: "partition the cluster differently while it heals"},
 			},
 			Plan: splitInTwo,
 		},
 		{
-			Name: "multi-split", Summary: "the network splits into four sides, nodes crash on one, and it heals",
+			Name: "multi-split", Summary: "the network is partitioned into four sides, nodes crash on one, and it heals",
 			Nodes: 32, MinNodes: 8, Plan: splitInFour,
 		},
 		{

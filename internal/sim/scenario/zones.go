@@ -13,7 +13,7 @@ import (
 // zones returns the scenario with long links.
 func zones() []Scenario {
 	return []Scenario{{
-		Name: "zones", Summary: "a cluster in distant zones is quiet, then nodes write one after the other, then processes are killed",
+		Name: "zones", Summary: "a cluster in distant zones is idle, then nodes write one after the other, then processes are killed",
 		Nodes: 129, MinNodes: 2,
 		Params: []Param{
 			{Name: "zones", Default: 3, Min: 2, Max: 1000, Help: "number of zones"},
@@ -22,7 +22,7 @@ func zones() []Scenario {
 			{Name: "rtt", Default: 80 * time.Millisecond, Min: time.Millisecond, Help: "round trip between two zones; within a zone it is 1ms"},
 			{Name: "loss", Default: 0.0, Min: 0.0, Max: 0.9, Help: "share of datagrams between zones that are lost"},
 			{Name: "holds", Default: false, Help: "all nodes keep a lease, as for Shards.Holds"},
-			{Name: "for", Default: 30 * time.Second, Min: time.Second, Help: "length of the quiet phase"},
+			{Name: "for", Default: 30 * time.Second, Min: time.Second, Help: "length of the idle phase"},
 			{Name: "writes", Default: 5, Min: 0, Help: "number of writes"},
 			{Name: "bytes", Default: 1000, Min: 8, Max: 1 << 20, Help: "size of a written value"},
 			{Name: "cut", Default: false, Help: "at the end, the last zone is cut off from the others"},
@@ -87,7 +87,7 @@ const calmStep = 100 * time.Millisecond
 
 // expectCalm checks for a time that no node accuses a member, and that each has its lease if they keep one.
 func expectCalm(d time.Duration, hasLeases bool) sim.Fault {
-	return sim.Fault{Name: "watch the quiet phase", Apply: func(c *sim.Cluster) error {
+	return sim.Fault{Name: "watch the idle phase", Apply: func(c *sim.Cluster) error {
 		before := accusations(c)
 		for after := time.Duration(0); hasLeases && after < d; after += calmStep {
 			c.AfterFunc(after, func() error { return c.Expect("leases", allHaveLeases(c)) })
