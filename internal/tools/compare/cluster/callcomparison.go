@@ -16,13 +16,13 @@ var callVariants = []variant{
 }
 
 var callRows = []row{
-	{laterCallBytes, "300 bytes to all of 128: UDP payload for each delivery, × the message (bars: 1.35, encrypted 1.6)", 1},
+	{laterCallBytes, "300 bytes to all of 128: UDP payload for each delivery, × the message (targets: 1.35, encrypted 1.6)", 1},
 	{firstCallBytes, "the same for the first message of a node", 1},
-	{askAnswered, "ask all of 16: the last response arrives after, ms (bar: 5)", milli},
+	{askAnswered, "ask all of 16: the last response arrives after, ms (target: 5)", milli},
 	{askClosed, "the query ends after, ms", milli},
-	{burstShare, "3,000 messages of 100 bytes to all of 16 at once: arrive within 10 s, % (bar: 100)", 1e-2},
+	{burstShare, "3,000 messages of 100 bytes to all of 16 at once: arrive within 10 s, % (target: 100)", 1e-2},
 	{burstTime, "the last of these arrives after, s", 1},
-	{smallCall, "100 bytes to one member: acknowledged, or received from memberlist's SendReliable, µs (bar: 3 ×)", micro},
+	{smallCall, "100 bytes to one member: acknowledged, or received from memberlist's SendReliable, µs (target: 3 ×)", micro},
 	{largeCall, "10 KB, µs", micro},
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"sync"
@@ -20,6 +21,8 @@ type plan struct {
 	Quiet time.Duration
 	// Updates, Leaves and Crashes are the numbers of these events.
 	Updates, Leaves, Crashes int
+	// SkipWrites omits the large updates that otherwise follow the small ones.
+	SkipWrites bool
 	// Calls replaces all other measurements, unless it is empty.
 	Calls callPlan
 }
@@ -31,6 +34,13 @@ const (
 	updateLimit = 4 * time.Second
 	leaveLimit  = 10 * time.Second
 	crashLimit  = 40 * time.Second
+)
+
+// The default intervals of both libraries. Updates and crashes wait for a random part of one, because the previous
+// step tends to finish on a tick, which would give every sample the same phase.
+const (
+	gossipInterval = 200 * time.Millisecond
+	probeInterval  = time.Second
 )
 
 // updateBytes is the size of the value in an update, and writeBytes that in a large one.
@@ -82,11 +92,12 @@ func runCluster(p plan) (samples, error) {
 		e.quiet(idle)
 	}
 	for i := range p.Updates {
+		time.Sleep(rand.N(gossipInterval))
 		if err := e.update(i); err != nil {
 			return nil, err
 		}
 	}
-	if p.Updates > 0 && p.Library != nameMemberlist { // its metadata has at most 512 bytes
+	if !p.SkipWrites && p.Library != nameMemberlist { // its metadata has at most 512 bytes
 		for i := range min(p.Updates, 3) {
 			if err := e.write(i); err != nil {
 				return nil, err
@@ -102,6 +113,7 @@ func runCluster(p plan) (samples, error) {
 		e.results.add(leavePackets, packets)
 	}
 	if p.Crashes > 0 {
+		time.Sleep(rand.N(probeInterval))
 		e.crash()
 	}
 	if ran, waited := processStarved(); ran > 0 {

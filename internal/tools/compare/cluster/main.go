@@ -8,7 +8,9 @@
 // encrypted, and hearsay also over QUIC.
 //
 // The variants take turns in several rounds, and the tables show medians. Every round
-// measures how the nodes join. The first round also measures everything else.
+// measures how the nodes join. The first round also measures everything else. With -repeat, every
+// round also measures updates and crashes. With -data, the samples are saved after each size, for
+// "make plots"; docs/benchmarks/membership.md shows the command behind the published results.
 //
 //	go run ./cluster -calls
 //
@@ -20,6 +22,13 @@
 //	go run ./cluster -profile udp/large    # a CPU profile of one of its cells, in cpu.out
 //
 // The columns are grpc, udp and quic, and the rows small, large, requests and responses.
+//
+// # Performance targets
+//
+// Relative to gRPC, a small call takes at most 0.6 times the CPU over UDP, and no more over QUIC. A
+// large call takes at most 3 times the CPU, and a transfer reaches a third of the throughput. Not all
+// of these are reached: see docs/benchmarks/calls.md. The row labels give the targets beside serf.
+// Targets do not affect the exit code.
 package main
 
 import (
@@ -48,6 +57,13 @@ func main() {
 	flag.IntVar(&c.full.Crashes, "crashes", 3, "number of nodes that crash, at the same time")
 	flag.StringVar(&c.only, "only", "", `run one variant, such as "hearsay" or "hearsay, QUIC"`)
 	flag.BoolVar(&c.oneByOne, "one-by-one", true, "also let the nodes join one after the other")
+	flag.BoolVar(&c.encrypted, "encrypted", false, "skip the plaintext variants")
+	flag.BoolVar(&c.repeat, "repeat", false, "measure updates and crashes in every round, not only the first")
+	flag.Func("detail", "measure idle cost, large updates and leaves only at these `sizes` (default all)", func(list string) (err error) {
+		c.detailed, err = parseSizes(list)
+		return err
+	})
+	flag.StringVar(&c.data, "data", "", "write all samples to this JSON `file`")
 	calls := flag.Bool("calls", false, "compare calls with the messages of serf and memberlist, and with gRPC")
 	speed := flag.Bool("speed", false, "only compare calls with gRPC")
 	profile := flag.String("profile", "", "write a CPU profile of one cell of -speed: grpc, udp or quic, a slash, and small, large, requests or responses")
@@ -56,9 +72,10 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	err := c.setSizes(*sizes)
-	switch {
+	var err error
+	switch c.sizes, err = parseSizes(*sizes); {
 	case err != nil:
+		err = fmt.Errorf("-n %s: %w", *sizes, err)
 	case c.only != "" && !slices.ContainsFunc(variants, func(v variant) bool { return v.String() == c.only }):
 		err = fmt.Errorf("-only %q: give one of %q", c.only, variants)
 	case *planned != "":
@@ -83,32 +100,37 @@ func main() {
 
 // comparison describes all runs.
 type comparison struct {
-	sizes    []int
-	rounds   int
-	only     string
-	oneByOne bool
-	// full is the plan of the first round. The other rounds only start the nodes.
+	sizes     []int
+	rounds    int
+	only      string
+	oneByOne  bool
+	encrypted bool
+	repeat    bool
+	detailed  []int // nil means all sizes
+	data      string
+	// full is the plan of the first round at the detailed sizes.
 	full plan
 }
 
 // minSize is the minimum number of nodes. Some must remain to see the others leave.
 const minSize = 4
 
-func (c *comparison) setSizes(list string) error {
+func parseSizes(list string) (sizes []int, _ error) {
 	for word := range strings.SplitSeq(list, ",") {
 		n, err := strconv.Atoi(strings.TrimSpace(word))
 		if err != nil || n < minSize {
-			return fmt.Errorf("-n %s: give numbers from %d, such as 16,128", list, minSize)
+			return nil, fmt.Errorf("give numbers from %d, such as 16,128", minSize)
 		}
-		c.sizes = append(c.sizes, n)
+		sizes = append(sizes, n)
 	}
-	return nil
+	return sizes, nil
 }
 
 // run prints a table for each size. If it is interrupted, it prints the results so far.
 func (c *comparison) run(ctx context.Context) error {
 	defer fmt.Println(environment(nameMemberlist))
 	begin := time.Now()
+	data := newDataFile(os.Args[1:], begin)
 	for _, n := range c.sizes {
 		results := map[variant]samples{}
 		for _, v := range variants {
@@ -124,6 +146,10 @@ func (c *comparison) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		data.add(n, results)
+		if err := data.write(c.data); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -132,7 +158,7 @@ func (c *comparison) run(ctx context.Context) error {
 func (c *comparison) runSize(n int, run func(variant, plan) error) error {
 	for round := range c.rounds {
 		for _, v := range variants {
-			if c.only != "" && c.only != v.String() {
+			if c.only != "" && c.only != v.String() || c.encrypted && !v.sealed && v.library != nameQUIC {
 				continue
 			}
 			err := run(v, c.plan(v, n, round))
@@ -150,10 +176,13 @@ func (c *comparison) runSize(n int, run func(variant, plan) error) error {
 // plan returns the plan of a variant in a round.
 func (c *comparison) plan(v variant, n, round int) plan {
 	p := plan{}
-	if round == 0 {
+	switch {
+	case round == 0 && (c.detailed == nil || slices.Contains(c.detailed, n)):
 		p = c.full
-		p.Leaves, p.Crashes = min(p.Leaves, n/minSize), min(p.Crashes, n/minSize)
+	case round == 0 || c.repeat:
+		p = plan{Updates: c.full.Updates, Crashes: c.full.Crashes, SkipWrites: true}
 	}
+	p.Leaves, p.Crashes = min(p.Leaves, n/minSize), min(p.Crashes, n/minSize)
 	p.Library, p.Sealed, p.Size = v.library, v.sealed, n
 	return p
 }

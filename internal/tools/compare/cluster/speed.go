@@ -42,10 +42,10 @@ type speedRow struct {
 const bulkBytes = 250_000
 
 var speedRows = []speedRow{
-	{"small", "100 bytes each way: CPU for each call, µs (bars: 0.6 ×, QUIC 1 ×)", 100, 100, 4000, 1, false},
-	{"large", "250,000 bytes each way: CPU for each call, µs (bar: 3 ×)", bulkBytes, bulkBytes, 100, 1, false},
-	{"requests", "100 MB in requests of 250,000 bytes, 8 at a time, MB/s (bar: 0.33 ×)", bulkBytes, 0, 400, 8, true},
-	{"responses", "the same in responses, MB/s (bar: 0.33 ×)", 0, bulkBytes, 400, 8, true},
+	{"small", "100 bytes each way: CPU for each call, µs (targets: 0.6 ×, QUIC 1 ×)", 100, 100, 4000, 1, false},
+	{"large", "250,000 bytes each way: CPU for each call, µs (target: 3 ×)", bulkBytes, bulkBytes, 100, 1, false},
+	{"requests", "100 MB in requests of 250,000 bytes, 8 at a time, MB/s (target: 0.33 ×)", bulkBytes, 0, 400, 8, true},
+	{"responses", "the same in responses, MB/s (target: 0.33 ×)", 0, bulkBytes, 400, 8, true},
 }
 
 const (

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"path"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -41,11 +42,11 @@ const milli, micro = 1e-3, 1e-6
 var rows = []row{
 	{joinTime, "all nodes join through one seed: all see all members after, s", 1},
 	{joinPackets, "UDP payload until then, KB", 1e3},
-	{settledPackets, "UDP payload until the cluster is quiet, KB", 1e3},
-	{settledStreams, "TCP payload until the cluster is quiet, KB", 1e3},
-	{settledCPU, "CPU until the cluster is quiet, ms", milli},
+	{settledPackets, "UDP payload until the cluster is idle, KB", 1e3},
+	{settledStreams, "TCP payload until the cluster is idle, KB", 1e3},
+	{settledCPU, "CPU until the cluster is idle, ms", milli},
 	{serialTime, "the nodes join one by one: all see all members after, s", 1},
-	{serialPackets, "datagrams until the cluster is quiet", 1},
+	{serialPackets, "datagrams until the cluster is idle", 1},
 	{updateHalf, "an update of 100 bytes reaches half of the members, ms", milli},
 	{updateMost, "99 % of the members, ms", milli},
 	{updateAll, "all members, ms", milli},
@@ -56,7 +57,7 @@ var rows = []row{
 	{leavePackets, "datagrams", 1},
 	{crashFirst, "a node crashes: first declared dead after, s", 1},
 	{crashRest, "then shown as dead by all after, ms (resolution 2 ms)", milli},
-	{quietPackets, "quiet cluster, per node: datagrams per s", 1},
+	{quietPackets, "idle cluster, per node: datagrams per s", 1},
 	{quietBytes, "UDP payload per s, B", 1},
 	{quietStreams, "TCP payload per s, B", 1},
 	{quietCPU, "CPU per s, ms", milli},
@@ -105,7 +106,7 @@ func (r row) cell(s sample) string {
 	text := "–"
 	if middle := s.median(); !math.IsNaN(middle) {
 		text = digits(middle / r.unit)
-		if r.metric == firstCallBytes || r.metric == laterCallBytes { // their bars have two places
+		if r.metric == firstCallBytes || r.metric == laterCallBytes { // their targets have two places
 			text = strconv.FormatFloat(middle/r.unit, 'f', 2, 64)
 		}
 	}
@@ -132,12 +133,12 @@ func digits(x float64) string {
 	return strconv.FormatFloat(x, 'f', places, 64)
 }
 
-// environment returns the versions of some libraries of hashicorp, and the machine on which the numbers depend.
+// environment returns the versions of some libraries, and the machine on which the numbers depend.
 func environment(libraries ...string) string {
 	var versions string
 	if build, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range build.Deps {
-			if name := strings.TrimPrefix(m.Path, "github.com/hashicorp/"); slices.Contains(libraries, name) {
+			if name := path.Base(m.Path); slices.Contains(libraries, name) {
 				versions += name + " " + m.Version + ", "
 			}
 		}

@@ -1,6 +1,6 @@
 // Command events measures how soon a changed label starts the event handlers of all agents, for hearsay and for serf.
 // Both run as processes with their defaults, side by side on loopback, and start the same shell script. It fails if
-// hearsay misses its bar.
+// hearsay misses its performance target: every handler starts within 500 ms.
 package main
 
 import (
@@ -67,7 +67,7 @@ func run(ctx context.Context, agents, rounds int) error {
 	}
 	fmt.Println("\nThe agent of serf waits for a second without changes before it starts a handler.")
 	if worst := slices.Max(clusters[0].last); worst > bar {
-		return fmt.Errorf("hearsay has taken %v, and the bar is %v", worst, bar)
+		return fmt.Errorf("hearsay has taken %v, and the target is %v", worst, bar)
 	}
 	return nil
 }

@@ -145,7 +145,7 @@ func (c *cluster) directRow() row {
 func (c *cluster) rows() []row {
 	holder, other, network := c.members[0], c.members[1], strings.ToUpper(c.network)
 	return []row{
-		{name: c.network + "/typed", label: network + ": typed, at the holder (bar: 2 ×)", change: holder.set, keys: c.keys},
+		{name: c.network + "/typed", label: network + ": typed, at the holder (target: 2 ×)", change: holder.set, keys: c.keys},
 		{name: c.network + "/typed-other", label: network + ": typed, at another member", change: other.set, keys: c.keys},
 		{name: c.network + "/http", label: network + ": HTTP, at the holder", change: holder.put("/keys/"), keys: c.keys},
 		{name: c.network + "/http-other", label: network + ": HTTP, at another member", change: other.put("/keys/"), keys: c.keys},

@@ -1,5 +1,5 @@
 // Command sharded measures the CPU time of a confirmed change in package sharded, beside a direct HTTP request without
-// a copy, and beside Redis with one replica and WAIT 1. It needs the program redis-server.
+// replication, and beside Redis with one replica and WAIT 1. It needs the program redis-server.
 //
 //	go run ./sharded
 //	taskset -c 0 go run ./sharded             # on one core
@@ -8,6 +8,9 @@
 // Each change sets one of 2,000 keys to 100 new bytes. Three members and all clients are in this process, on loopback. The
 // CPU time is that of this process, and for Redis also that of its two servers. The rows take turns in several rounds,
 // and the table shows medians.
+//
+// The performance target is that a typed change at the leaseholder takes at most twice the CPU time of the direct HTTP
+// request. A single client reaches it only over UDP on one core: see docs/benchmarks/sharding.md.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Command state measures package clusterstate. It prints each figure beside its bar, and compares four of them with the
+// Command state measures package clusterstate. It prints each figure beside its target, and compares four of them with the
 // key-value store of grafana/dskit on memberlist, which Mimir, Loki and Tempo use.
 //
 //	go run ./state                               # all parts
@@ -7,7 +7,18 @@
 //
 // An entry has a key of 16 bytes, and a value of 100 random bytes. dskit compresses its messages, so values that repeat
 // would favour it. All members run in one process. The parts dskit, joins and reads need a machine without other load.
-// A missed bar is marked in its row and listed at the end, and does not change the exit code.
+//
+// # Performance targets
+//
+// The column "bar" has the targets. A miss is marked in its row and listed at the end, and does not change the exit code.
+//
+//   - An idle member sends no more than one without a store.
+//   - Among up to 128 members, a write costs 1,000 bytes per member and arrives within 25 ms. For a value of 1,000 bytes,
+//     the targets are 2,200 bytes and 60 ms.
+//   - At 1,000 and 10,000 writes a second, a write costs 280 and 200 bytes per member.
+//   - A join takes 1 s per 100,000 entries. Ten times the entries take at most 12 times the time and memory.
+//   - An entry has 160 bytes of overhead, and a read takes at most twice as long as in a sync.Map.
+//   - Two identical members reconcile in one call. They miss this, with three calls, while both are still loading.
 package main
 
 import (

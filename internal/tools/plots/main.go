@@ -1,0 +1,82 @@
+// Command plots draws the benchmark plots, and fills in the generated tables of README.md and
+// docs/benchmarks/membership.md. Run it from the repository root with "make plots".
+//
+// It measures nothing. Its input is docs/benchmarks/membership.json, which internal/tools/compare/cluster writes.
+package main
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+)
+
+const (
+	dataPath   = "docs/benchmarks/membership.json"
+	pagePath   = "docs/benchmarks/membership.md"
+	readmePath = "README.md"
+)
+
+func main() {
+	if err := run(); err != nil {
+		fmt.Fprintln(os.Stderr, "plots:", err)
+		os.Exit(1)
+	}
+}
+
+func run() error {
+	files, err := generate(os.DirFS("."))
+	if err != nil {
+		return err
+	}
+	for path, text := range files {
+		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// generate returns the content of every file that depends on the data, by path.
+func generate(repository fs.FS) (map[string]string, error) {
+	d, err := readData(repository)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dataPath, err)
+	}
+	files := map[string]string{
+		"docs/images/detection-time.svg": plot(d, detection, "Time to detect a crash"),
+		"docs/images/update-latency.svg": plot(d, update, "Time for an update to reach all nodes"),
+	}
+	for _, path := range []string{readmePath, pagePath} {
+		text, err := fs.ReadFile(repository, path)
+		if err != nil {
+			return nil, err
+		}
+		files[path] = string(text)
+	}
+	for _, region := range []struct{ path, name, text string }{
+		{readmePath, "headline", metricTable(d, headlineNodes, headline)},
+		{pagePath, "detection", sizeTable(d, detection)},
+		{pagePath, "update", sizeTable(d, update)},
+		{pagePath, "join", sizeTable(d, join)},
+		{pagePath, "details", detailTables(d)},
+		{pagePath, "run", provenance(d)},
+	} {
+		if files[region.path], err = fill(files[region.path], region.name, region.text); err != nil {
+			return nil, fmt.Errorf("%s: %w", region.path, err)
+		}
+	}
+	return files, nil
+}
+
+// fill replaces the text between the markers of a generated region.
+func fill(page, name, text string) (string, error) {
+	const prefix, end = "<!-- begin generated: ", "<!-- end generated -->"
+	begin := prefix + name + " -->"
+	before, rest, _ := strings.Cut(page, begin)
+	old, after, ok := strings.Cut(rest, end)
+	if !ok || strings.Contains(old, prefix) {
+		return "", fmt.Errorf("want %s, followed by %s", begin, end)
+	}
+	return before + begin + "\n\n" + text + "\n" + end + after, nil
+}

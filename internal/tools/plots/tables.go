@@ -1,0 +1,129 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// metric says how to show a measured quantity.
+type metric struct {
+	key, label, unit string
+	scale            float64 // converts a sample to the unit
+	isTraffic        bool
+}
+
+const headlineNodes = 128
+
+var (
+	detection   = metric{"crash first", "Crash detection", "s", 1, false}
+	update      = metric{"update 100", "Update reaches all nodes", "ms", 1e3, false}
+	join        = metric{"join", "All nodes join at once", "s", 1, false}
+	idleTraffic = metric{"quiet packet bytes", "Idle traffic per node", "B/s", 1, true}
+	heap        = metric{"quiet heap", "Heap per node", "KB", 1e-3, false}
+
+	headline = []metric{detection, update, join, idleTraffic, heap}
+	details  = []metric{
+		{"settled packet bytes", "Join: total UDP traffic", "KB", 1e-3, true},
+		{"settled stream bytes", "Join: total TCP traffic", "KB", 1e-3, false},
+		{"settled CPU", "Join: total CPU time", "ms", 1e3, false},
+		{"update 50", "Update reaches half the nodes", "ms", 1e3, false},
+		{"write 100", "1,000-byte update reaches all nodes", "ms", 1e3, false},
+		{"write bytes", "1,000-byte update: traffic per node", "B", 1, true},
+		{"leave known", "Leave reaches all nodes", "ms", 1e3, false},
+		{"leave gone", "Leaver is removed from all lists", "ms", 1e3, false},
+		{"crash rest", "Detected crash reaches all nodes", "ms", 1e3, false},
+		idleTraffic,
+		{"quiet packets", "Idle datagrams per node per second", "", 1, true},
+		{"quiet CPU", "Idle CPU per node", "ms/s", 1e3, false},
+		{"quiet allocated", "Idle allocation per node", "KB/s", 1e-3, false},
+		{"quiet goroutines", "Goroutines per node", "", 1, false},
+		heap,
+		{"starved", "Runnable time waiting for a core", "%", 100, false},
+	}
+)
+
+// number formats a value in the metric's unit, with two significant digits below 100.
+func (m metric) number(value float64) string {
+	value *= m.scale
+	places := 0
+	for limit := 9.95; value > 0 && value < limit; limit /= 10 {
+		places++
+	}
+	return strconv.FormatFloat(value, 'f', places, 64)
+}
+
+// cell formats the median, optionally the range, and any timeouts.
+func (m metric) cell(s sample, withRange bool) string {
+	if s.count() == 0 {
+		return "–"
+	}
+	timeouts := fmt.Sprintf("%d of %d timed out", s.Late, s.count())
+	low, median, _ := s.spread()
+	if math.IsInf(median, 1) {
+		return timeouts
+	}
+	text := strings.TrimSpace(m.number(median) + " " + m.unit)
+	if withRange && len(s.Values) > 1 {
+		text += fmt.Sprintf(" (%s–%s)", m.number(low), m.number(slices.Max(s.Values)))
+	}
+	if s.Late > 0 {
+		text += "; " + timeouts
+	}
+	return text
+}
+
+// row returns a table row with some leading cells, and one more for each series.
+func row(cell func(series) string, cells ...string) string {
+	for _, s := range allSeries {
+		cells = append(cells, cell(s))
+	}
+	return "| " + strings.Join(cells, " | ") + " |\n"
+}
+
+func header(cells ...string) string {
+	return row(func(s series) string { return s.label }, cells...) +
+		"|---|" + strings.Repeat("---:|", len(cells)+len(allSeries)-1) + "\n"
+}
+
+// sizeTable shows one metric at every cluster size.
+func sizeTable(d data, m metric) string {
+	table := header("Nodes", "Samples")
+	for _, nodes := range d.sizes() {
+		table += row(func(s series) string { return m.cell(d.sample(s, nodes, m), true) },
+			strconv.Itoa(nodes), strconv.Itoa(d.sample(allSeries[0], nodes, m).count()))
+	}
+	return table
+}
+
+// metricTable shows several metrics at one cluster size.
+func metricTable(d data, nodes int, metrics []metric) string {
+	table := header(fmt.Sprintf("Median, %d nodes, encrypted", nodes))
+	for _, m := range metrics {
+		table += row(func(s series) string {
+			if m.isTraffic && s.undercounts {
+				return "not measured"
+			}
+			return m.cell(d.sample(s, nodes, m), false)
+		}, m.label)
+	}
+	return table
+}
+
+// detailTables returns a table for each size at which the idle cluster was measured.
+func detailTables(d data) string {
+	var tables []string
+	for _, nodes := range d.sizes() {
+		if d.require(nodes, heap) == nil {
+			tables = append(tables, metricTable(d, nodes, details))
+		}
+	}
+	return strings.Join(tables, "\n")
+}
+
+func provenance(d data) string {
+	return fmt.Sprintf("Measured on %s with %s (%s):\n\n```sh\n(cd internal/tools/compare && %s)\nmake plots\n```\n",
+		d.Date, d.Environment, d.Processor, d.Command)
+}
