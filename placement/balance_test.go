@@ -51,7 +51,7 @@ func measure(members, shards, maxWeight, seeds int, first uint64) (s spread) {
 
 func TestLoadIsBalanced(t *testing.T) { checkSpread(t, testenv.Seed(0), false) }
 
-// tableSeed is the first seed of the table in docs/placement.md.
+// tableSeed is the first seed of the table in docs/benchmarks/placement.md.
 const tableSeed = 0
 
 // The moves are means, so they need all seeds.
@@ -60,7 +60,7 @@ func TestLoadIsBalancedAndLeaveMovesFewShards(t *testing.T) {
 	checkSpread(t, tableSeed, true)
 }
 
-// The rows with a maximum weight of 1 are the table in docs/placement.md.
+// The rows with a maximum weight of 1 are the table in docs/benchmarks/placement.md.
 func checkSpread(t *testing.T, firstSeed uint64, hasAllSeeds bool) {
 	for _, c := range []struct {
 		members, shards, maxWeight, seeds int

@@ -13,21 +13,19 @@ import (
 type Change struct {
 	// Shard is the number of the shard.
 	Shard int
-	// From has the IDs of the previous owners, and To those of the present ones. The first
-	// owner is first. Callers must not change the slices.
+	// From and To are the IDs of the previous and current owners, starting with the first owner. Do not modify them.
 	From, To []string
-	// Missing is the number of copies without an owner, because there are too few members.
+	// Missing is the number of replicas that are unassigned because there are too few members.
 	Missing int
 	// Epoch is the epoch of To.
 	Epoch uint64
 }
 
-// Changes returns an iterator over the changes of owners. A loop first receives the present
-// owners of all shards, with an empty From, and then each change. The loop ends with ctx, or
-// after the last changes when the placement ends.
+// Changes returns an iterator over ownership changes. It first yields the current owners of every shard, with an
+// empty From. It stops when ctx is done, or after the final changes when the placement is closed.
 //
-// A slow loop delays nothing. If the owners of a shard change several times before the loop
-// continues, it yields one change. It yields none if they change back.
+// A slow consumer does not block the placement. Changes to a shard are coalesced while it is busy, and dropped if
+// they cancel out.
 func (s *Shards) Changes(ctx context.Context) iter.Seq[Change] {
 	return func(yield func(Change) bool) {
 		f := s.follow()
@@ -45,8 +43,8 @@ func (s *Shards) Changes(ctx context.Context) iter.Seq[Change] {
 	}
 }
 
-// Tables returns an iterator over the tables of the placement. A loop first receives the present
-// one, and then the latest one after each change. It ends like a loop over Changes.
+// Tables returns an iterator that yields the current table, and then the latest one after each change. It stops
+// under the same conditions as Changes.
 func (s *Shards) Tables(ctx context.Context) iter.Seq[*Table] {
 	return func(yield func(*Table) bool) {
 		for ctx.Err() == nil {

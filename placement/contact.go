@@ -12,7 +12,7 @@ import (
 func (s *Shards) explain() string {
 	current := s.current.Load()
 	if current.isLast {
-		return s.self + ": has closed the placement, or has ended; ask another member"
+		return s.self + ": has closed the placement or stopped; ask another member"
 	}
 	if !s.node.Observer() {
 		switch contact := s.node.Contact(); {
@@ -21,7 +21,7 @@ func (s *Shards) explain() string {
 			return contact.Problem
 		default:
 			return s.self + ": has no contact with a majority at the moment: it has just started, or members do not answer; " +
-				"if this lasts, run there: hearsay doctor"
+				"if this persists, run on that node: hearsay doctor"
 		}
 	}
 	if !current.hasOwners() {

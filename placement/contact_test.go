@@ -38,7 +38,7 @@ func TestMissingMajorityIsExplained(t *testing.T) {
 		for _, wait := range []time.Duration{time.Minute, 11 * time.Minute} { // then the death has expired for a new member
 			h.run(wait)
 			for _, id := range []string{"n1", "replacement"} {
-				want := id + ": has no majority without the dead members n0; start them, or repair the network; only if they do not run, run there: hearsay forget n0"
+				want := id + ": has no majority without the dead members n0; start them, or repair the network; only if they are down, run on that node: hearsay forget n0"
 				explained, found, lines := h.shards[id].Explain(), findingOf(h.Node(id), "no_majority"), strings.Count(log.String(), want)
 				if h.held() > 0 || explained != want || found != want || lines != 1 {
 					t.Errorf("%d shards are held; %s says %q, finds %q, and has logged that %d times", h.held(), id, explained, found, lines)
@@ -133,7 +133,7 @@ func TestMajorityTimeoutEndsTheWait(t *testing.T) {
 					t.Fatal("a shard is held before the timeout")
 				}
 				h.await(30*time.Second, "after the timeout", h.areAllHeld) // a lone survivor needs 15 periods for its verdicts
-				if !strings.Contains(log.String(), "MajorityTimeout is over") {
+				if !strings.Contains(log.String(), "MajorityTimeout has expired") {
 					t.Error("the log has no warning")
 				}
 				h.Add("later") // it knows the age of the deaths, or other members vouch for it

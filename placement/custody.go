@@ -16,8 +16,8 @@ import (
 // takeover, but never becomes a second holder.
 //
 // It assumes what the node's lease promises through hearsay.Contact. membership/lease.go gives the reasons, and
-// docs/placement.md the limits, such as the drift of clocks. A node is in contact while Contact.Majority is true. By
-// default, Lag is 3 s and DeathLag 1 s.
+// docs/reference/placement-guarantees.md the limits, such as clock drift. A node is in contact while
+// Contact.Majority is true. By default, Lag is 3 s and DeathLag 1 s.
 //
 //   - A1. A node in contact knows every process that started, and every claim that was published, more than
 //     Contact.Lag ago.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/legacy"
 )
 
@@ -29,7 +30,7 @@ func NewReplica() *Replica { return hearsayv1.NewPlacementStateReplica() }
 // Deprecated: Use Start, which also accepts a simulated node.
 func Open(node *hearsay.Node, replica *Replica, config Config) (*Shards, error) {
 	if _, err := hearsay.Roster(context.Background(), node, replica); err != nil {
-		return nil, fmt.Errorf("placement: %w", err)
+		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
 	return Start(node, config)
 }

@@ -1,11 +1,6 @@
-// Package placement decides which member of a cluster is responsible for a key. Members with the
-// same view compute the same owners, and exchange no messages for it. Members have different views
-// for a moment after each change, and each side of a split owns all keys. If two members must not act
-// for a key at the same time, ask [Shards.Holds]: at most one member of a cluster holds a key.
+// Package placement assigns keys to the members of a cluster, and provides leases for leader election.
 //
-// # Use
-//
-// The keys are distributed over a fixed number of shards, and the shards over the members:
+// Keys are hashed to a fixed number of shards. Each member computes the owners of every shard from its own view:
 //
 //	shards, err := placement.Start(node, placement.Config{Shards: 4096, Copies: 3})
 //	if err != nil {
@@ -14,95 +9,33 @@
 //	owner := shards.Owner(key)   // the node ID of the first owner
 //	owners := shards.Owners(key) // three owners, in different zones if possible
 //
-// All members that have opened the placement own shards while [hearsay.Member.Available] is
-// true. So a suspect keeps its shards, and an unhealthy or leaving member loses them.
+// A member that has started the placement owns shards while [hearsay.Member.Available] is true. Suspects keep their
+// shards; unhealthy and leaving members lose them. A [Filter] restricts ownership further.
 //
-// [Shards.NearestOwner] selects an owner in the node's zone, for reads that may be stale.
+// Ownership is eventually consistent. Members disagree briefly after a change, and each side of a partition assigns
+// all shards to itself. Members with the same [Shards.Epoch] agree.
 //
-// A placement is for up to about 1,000 members. The cluster can have more, which do not open it.
+// # Leases
 //
-// # Epochs
+// For mutual exclusion, use [Shards.Holds] or [Shards.Fence]. A shard's first owner holds a lease on it while it is
+// in contact with a majority. A placement with one shard elects a leader, as the LeaderElection example shows.
 //
-// [Shards.Epoch] is a hash of everything that determines the owners. Equal epochs mean equal
-// owners, at any member and any time. Send it with a request. If the receiver has another
-// epoch, one of the two has an old view, and the sender tries again a moment later.
+// Leases are off until the first call to one of these methods, which always reports no lease. Make that call right
+// after Start.
 //
-// # One holder for each key
+// Leases are not consensus: they rest on the assumptions in docs/reference/placement-guarantees.md. A process can
+// also be paused between checking its lease and writing, so send the fencing token with every write.
 //
-// A service that writes to a shared resource, or runs jobs, checks that this member holds the key:
+// # Moving data
 //
-//	if !shards.Holds(key) {
-//		return errMoved // the client asks the owner, or tries again
-//	}
+// Package placement/sharded replicates data and routes requests for you. To move data yourself, set Config.Handover,
+// follow [Shards.Changes], and call [Shards.SetReady] when a shard is loaded. [Shards.Release] and [Shards.Take]
+// hand over its lease. docs/guides/placement.md describes the steps.
 //
-// The holder is the first owner of the key. After a change, there is none for a moment, and at most one
-// at any time: a member that is paused or cut off stops holding its keys before another one takes them.
-//
-// The process can still stop between the check and the act, and act minutes later. So a shared resource
-// compares fencing tokens. [Shards.Fence] returns a greater one for each new holder:
-//
-//	fence := shards.Fence(shards.Table().ShardOf(key))
-//	if fence == 0 {
-//		return errMoved
-//	}
-//	result, err := db.ExecContext(ctx, `UPDATE accounts SET balance = $1, fence = $2
-//		WHERE id = $3 AND fence <= $2`, balance, int64(fence), key) // no row: there is a later holder
-//
-// Without such a check, a single late write is possible after a pause.
-//
-// [Shards.Promise] gives the same answer for a service in another process, with the time for which it stays true.
-//
-// # Data that moves with its shard
-//
-// Package placement/sharded moves the data and the requests of a service. This is the mechanism below it.
-//
-// A service that keeps data for its shards follows their owners:
-//
-//	for change := range shards.Changes(ctx) { // first, the owners of all shards
-//		switch {
-//		case !slices.Contains(change.To, node.ID()):
-//			service.Drop(change.Shard)
-//		case !slices.Contains(change.From, node.ID()):
-//			service.Load(change.Shard, change.To[0])
-//			shards.SetReady(change.Shard)
-//		}
-//	}
-//
-// With Config.Handover, the previous owner remains the first owner until the new one has called
-// [Shards.SetReady]. The new owner loads the data from change.To[0]. If this is the new owner
-// itself, no member has the data. Without Config.Handover, the new owner is the first one at once.
-//
-// If the service uses Holds, the previous holder calls [Shards.Release] when it has passed on its last
-// change, and the new owner [Shards.Take] with the result. If it does not, the new owner holds the shard 3
-// seconds later. A new process holds nothing before [hearsay.Node.Contact] reports a majority, about half a
-// second after its start, so call SetReady after that.
-//
-// To stop a member, call hearsay.Node.Drain, in which the other members take over its shards, and then Leave. With
-// Config.Handover, Leave also does that by itself, and returns an error if its time does not suffice. If
-// members stop one after the other, wait with [Shards.WaitSettled] before each of them.
-//
-// # Roles and weights
-//
-// A [Filter] limits the owners to some members, such as those with a role. Config.Weight gives
-// a member a larger or smaller share.
-//
-// A placement with one shard selects a leader:
-//
-//	leader, err := placement.Start(node, placement.Config{
-//		Name: "scheduler", Shards: 1, Filter: placement.Role("scheduler"),
-//	})
-//	…
-//	isLeader := leader.Holds(nil)
-//
-// # Change the settings
-//
-// All members need equal settings. A member with others is in the log, or reported to
-// Config.OnMismatch. It takes no shard that another member holds. To change
-// the number of shards, open a second placement with another name and the new number. Move
-// the data while both are open. Close the old placement after all members use the new one.
+// To stop a member, call hearsay.Node.Drain, which waits for others to take over its shards, and then Leave.
 //
 // # Testing
 //
-// [Start] also accepts a node of package sim. Package placementtest has checks for such tests: they detect
-// two owners of a shard in one epoch, two holders, and the loss of an acknowledged write.
+// [Start] also accepts a node from package sim. Package placementtest detects conflicting owners, overlapping leases
+// and lost writes in such simulations.
 package placement

@@ -5,31 +5,29 @@ import "github.com/hearsay-gossip/hearsay"
 // maxFence is above all valid fencing tokens. Databases store them as signed numbers.
 const maxFence = 1 << 62
 
-// Holds reports whether this node holds the shard of a key. At most one member of a cluster holds a shard
-// at any time. So a service that checks Holds before it acts for a key does not compete with another
-// member, also after a pause, and on the smaller side of a split.
+// Holds reports whether this node holds the lease on a key's shard. At most one member does at any time, even across
+// pauses and partitions, under the assumptions in docs/reference/placement-guarantees.md. A process can still be
+// paused between the check and its next action; Shards.Fence protects against that.
 //
-// A process can stop between the check and the act. Shards.Fence protects a resource from that.
+// A member only starts acquiring leases on its first call to Holds, HoldsShard, Fence or Take, so the first result
+// is always false. Call one of them right after Start.
 //
-// The first call of Holds, HoldsShard, Fence or Take turns this on, and returns false. A member then
-// takes its shards as soon as no other member can hold them: docs/placement.md has the times. Holds takes
-// less than 0.2 µs and does not allocate.
+// Holds does not allocate, and is cheap enough to call on every request.
 func (s *Shards) Holds(key []byte) bool {
 	t := s.Table()
 	return s.fence(t, t.ShardOf(key)) != 0
 }
 
-// HoldsShard is Holds for the number of a shard.
+// HoldsShard is like Holds, but takes a shard number.
 func (s *Shards) HoldsShard(shard int) bool { return s.Fence(shard) != 0 }
 
-// Fence returns the fencing token of a shard that this node holds, and else 0. A resource that stores the
-// greatest token it has seen, and refuses smaller ones, is safe from a holder that acts too late:
+// Fence returns the fencing token of a shard, or 0 if this node does not hold its lease. To guard against a former
+// leaseholder, have your storage reject tokens lower than the highest it has seen:
 //
 //	UPDATE accounts SET balance = $1, fence = $2 WHERE id = $3 AND fence <= $2
 //
-// The token rises with each change of the holder. There is one exception, because no server gives the
-// tokens: the new holder has not received the token of the previous one, which crashed or lost contact, and its
-// clock is behind by more than the takeover took.
+// The token increases whenever the leaseholder changes. If the previous token was lost in a crash or partition, the
+// next one comes from the wall clock, so keep clock skew below the failover time.
 func (s *Shards) Fence(shard int) uint64 {
 	if shard < 0 || shard >= s.config.Shards {
 		return 0
@@ -88,17 +86,15 @@ func (s *Shards) startHolding() {
 	s.watchContact()
 }
 
-// Release ends the hold of this node in favour of another owner, and returns the fencing token. Send it to
-// that owner, which passes it to Take. So a shard changes its holder within milliseconds. From now on, the
-// service must not change the data of the shard.
+// Release gives up this node's lease in favour of another owner, and returns the fencing token. Send the token to
+// that owner, which passes it to Take to skip the usual wait. Do not modify the shard's data after calling Release.
 //
-// The result is 0 if this node does not hold the shard. For a few seconds after another member has become
-// the first owner, Release still returns the token. So a service can follow the owners, and then release
-// their shards. It can also repeat a call for the same owner. If this node is still the first owner after
-// these seconds, it takes the shard again.
+// Release returns 0 if this node does not hold the lease. It still returns the token for a few seconds after another
+// member has become the first owner, so you can call it in response to a Change, and retry it for the same owner. If
+// this node is still the first owner after that period, it reacquires the lease.
 //
-// The result is also 0 if the shard has had another holder within the last 5 seconds, and this node has got it
-// without Take. The hold ends nevertheless, and the other owner takes the shard by itself, within 3 seconds.
+// Release also returns 0 if this node acquired the lease without Take, and another member held it within the last 5
+// seconds. The lease is given up anyway, and the other owner acquires it after the usual wait.
 func (s *Shards) Release(shard int, to string) (fence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,10 +110,9 @@ func (s *Shards) Release(shard int, to string) (fence uint64) {
 	return fence
 }
 
-// Take makes this node hold a shard that its previous holder has released to it, with the result of
-// Release. It does so as soon as this node is the first owner and has received that the previous holder
-// gave up the shard. Call it within a second of Release, or not at all: later, other members may have held
-// the shard since.
+// Take accepts a lease, given the token that Release returned on the previous leaseholder. The lease starts once
+// this node is the first owner and has learned of the release. Call Take within a second of Release or not at all:
+// any later, another member may have held the lease in between.
 func (s *Shards) Take(shard int, fence uint64) {
 	if shard < 0 || shard >= s.config.Shards || fence == 0 || fence >= maxFence {
 		return

@@ -119,7 +119,7 @@ const (
 	splitTime = crashTime + (3+3)*time.Second
 )
 
-// The usual times are those of the table in docs/placement.md.
+// The times of planned changes are those in docs/benchmarks/placement.md.
 func TestTimeWithoutHolder(t *testing.T) {
 	for _, c := range []struct {
 		name           string

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
@@ -37,7 +38,7 @@ func announce(node hearsay.AnyNode, name string) (withdraw func(), err error) {
 		err = replica.SetPlacementsEntry(loadingName(name), &hearsayv1.PlacementSettings{})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("placement: %w", err)
+		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
 	return func() { _ = replica.RemovePlacementsEntry(loadingName(name)) }, nil // it fails only after the end of the node
 }

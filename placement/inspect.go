@@ -8,23 +8,23 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// Inspect returns the present tables of all placements in the cluster, by name. It is for tools:
-// the node needs no open placement, because all members publish their settings. If these differ,
-// those of the member with the first ID count. While the view is stale, the tables are as those of [Shards.LastGoodTable].
+// Inspect returns the current table of every placement in the cluster, by name. It is meant for tools, and works
+// from the settings that members publish, so the node needs no placement of its own. If members disagree, the one
+// with the lowest ID wins. While the view is stale, the tables match [Shards.LastGoodTable].
 //
-// Placements are missing if their filter is not one of Role, if their members use another
-// version of this package, or if they are too large: members could publish any settings. The
-// error matches hearsay.ErrClosed after the end of the node.
+// Inspect omits placements that have a filter other than Role, use another version of the algorithm, or are too
+// large to compute safely. The error matches hearsay.ErrClosed if the node has stopped.
 func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 	view, _ := routingView(node)
 	states := map[string]*hearsayv1.PlacementState{}
 	for m := range view.Members() {
 		types, err := node.StateOf(m.ID)
 		if err != nil {
-			return nil, fmt.Errorf("placement: %w", err)
+			return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 		}
 		i := slices.IndexFunc(types, func(t hearsay.EncodedState) bool { return t.TypeID == stateType })
 		published := &hearsayv1.PlacementState{}

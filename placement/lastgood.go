@@ -5,9 +5,9 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
 
-// LastGoodTable returns the table by which to route requests that travel outside the gossip. It is [Shards.Table], unless
-// the view is stale and the node has no majority. Then the members that fell silent are still owners, as in
-// hearsay.View.LastGood, and each call computes the table anew. It never tells who holds a shard.
+// LastGoodTable returns the table for routing requests that do not use the node's transport. It equals
+// [Shards.Table] unless the view is stale and the node has no majority. In that case unreachable members remain
+// owners, as in hearsay.View.LastGood, and every call recomputes the table. It says nothing about leases.
 func (s *Shards) LastGoodTable() *Table {
 	s.update(false) // the caller may have seen a current view that the placement has not read yet
 	current := s.current.Load()

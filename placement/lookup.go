@@ -8,9 +8,9 @@ func (s *Shards) Table() *Table { return s.current.Load().Table }
 // takes one atomic load and does not allocate.
 func (s *Shards) Owner(key []byte) string { return s.current.Load().Owner(key) }
 
-// Owners returns the IDs of the owners of a key, the first owner first. They are in different
-// zones, unless there are more copies than zones. There are fewer than Config.Copies if there
-// are fewer members, and one more during a handover. Callers must not change the slice.
+// Owners returns the IDs of a key's owners, starting with the first owner. They are in different zones where
+// possible. There are fewer than Config.Copies if there are too few members, and one more during a handover. Do not
+// modify the slice.
 func (s *Shards) Owners(key []byte) []string { return s.current.Load().Owners(key) }
 
 // Epoch returns a hash of everything that determines the owners. Members with equal epochs

@@ -7,12 +7,12 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-// NearestOwner returns the ID of the owner of a key that is best for a read from this node, or "" if there is no owner.
-// Its copy can be older than that of the first owner, so the read may be stale. Package sharded never uses it.
+// NearestOwner returns the ID of the best owner to read a key from, or "" if there is none. That replica can lag
+// behind the first owner, so the read may be stale. Package sharded never uses it.
 //
-// Of the owners that have the data, it prefers those in the node's zone, and then the least hearsay.Node.RoundTrip. A node
-// without a zone compares only round trips. A suspect comes after all others. If no owner has the data yet (see
-// Config.Handover), the result is that of Owner.
+// Among the owners that have the data, it prefers non-suspects, then those in the node's zone (if it has one), then
+// the lowest hearsay.Node.RoundTrip. If no owner has the data yet (see Config.Handover), it returns the same as
+// Owner.
 //
 // NearestOwner does not allocate.
 func (s *Shards) NearestOwner(key []byte) string {

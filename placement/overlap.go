@@ -134,9 +134,9 @@ func (s *Shards) compareTerms(id string) {
 func (s *Shards) reportOverlap(other string) {
 	f := &hearsay.Finding{
 		Kind: "two_holders", Nodes: []string{s.self},
-		Problem: fmt.Sprintf("placement %q has had two holders: %s and %s held a shard at the same time while they were apart, "+
-			"so the changes of one side may be lost, in all shards", s.config.Name, s.self, other),
-		Remedy: "check the data of the service; docs/placement.md lists the causes under Guarantees",
+		Problem: fmt.Sprintf("placement %q has had two leaseholders: %s and %s held a shard at the same time during a partition, "+
+			"so one side's writes to any shard may be lost", s.config.Name, s.self, other),
+		Remedy: "check the service's data; docs/reference/placement-guarantees.md lists the causes",
 	}
 	s.overlaps.found = f
 	s.warn(f.String(), "finding", f.Kind)

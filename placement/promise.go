@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// Promise is Fence for a service in another process, which receives the answer late. If this node holds the shard, it
-// returns the token, and a time in which no other member holds it: at most half a probe interval. Otherwise both are 0.
-// The service counts the time from before its request.
+// Promise grants a lease to a service in another process. If this node holds the shard, it returns the fencing token
+// and a duration, at most half a probe interval, during which no other member will. Otherwise both are 0. The
+// service must measure the duration from before it sent its request.
 //
-// After a promise, the shard moves up to 5/8 of a probe interval later, and Close and the node's Leave wait as long. The
-// program must also wait that long before it starts its node. Members of earlier releases that see a new process take the
-// shards of the previous one at once, and that one may have crashed after a promise.
+// A promise delays a handover, Close and the node's Leave by up to 5/8 of a probe interval. The program must also
+// wait that long before starting its node: the previous process may have crashed with a promise outstanding, and
+// members running release 0.3 or earlier take over its shards as soon as they see the new one.
 func (s *Shards) Promise(shard int) (fence uint64, d time.Duration) {
 	if s.Fence(shard) == 0 {
 		return 0, 0

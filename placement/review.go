@@ -47,7 +47,7 @@ func (s *Shards) review() {
 	contact, view, now := s.node.Contact(), s.node.View(), s.node.Now()
 	isInContact := s.isInContact(contact)
 	if isInContact && !r.wasInContact && !s.config.HoldWithoutMajority && !contact.Majority {
-		s.warn("MajorityTimeout is over, so this member holds shards without a majority; if the missing members run, shards have two holders",
+		s.warn("MajorityTimeout has expired, so this member holds shards without a majority; if the missing members are running, shards have two leaseholders",
 			"placement", s.config.Name)
 	}
 	r.reviews++

@@ -9,16 +9,15 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 )
 
-// ErrOpen: the node has an open placement with this name.
+// ErrOpen means that the node already has a placement with this name.
 var ErrOpen = errors.New("placement: a placement with this name is open on the node")
 
-// Shards has the owners of the shards of one placement. All methods are safe for concurrent
-// use.
+// Shards is a running placement. All methods are safe for concurrent use.
 //
-// There are no owners before the node has joined, and none after Close and after the end of
-// the node.
+// It reports no owners before the node has joined, after Close, or after the node has stopped.
 type Shards struct {
 	node    hearsay.AnyNode
 	runtime hearsay.Runtime
@@ -62,21 +61,21 @@ type snapshot struct {
 	replaced chan struct{}
 }
 
-// Start opens a placement on a real or simulated node:
+// Start starts a placement on a real or simulated node:
 //
 //	shards, err := placement.Start(node, placement.Config{Shards: 4096, Copies: 3})
 //
-// The node then takes its share of the shards, unless it is an observer. The placement
-// follows all changes until Close or the end of the node.
+// The node takes its share of the shards, unless it is an observer. The placement stays up to date until it is
+// closed or the node stops.
 //
-// The error names each invalid field. It matches ErrOpen if the node has a placement with this
-// name, and hearsay.ErrClosed if the node has ended.
+// The error lists any invalid fields. It matches ErrOpen if the name is in use on this node, and hearsay.ErrClosed
+// if the node has stopped.
 func Start(node hearsay.AnyNode, config Config) (*Shards, error) { return start(node, config, nil) }
 
 func start(node hearsay.AnyNode, config Config, annex []byte) (*Shards, error) {
 	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
 	if replica == nil { // all placements of a node share the first one
-		return nil, fmt.Errorf("placement: %w", err)
+		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s, err := newShards(node, replica, config, annex, stop)
@@ -115,7 +114,7 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 			return nil, fmt.Errorf("%w: %q", ErrOpen, config.Name)
 		}
 		if err := s.publish(); err != nil {
-			return nil, fmt.Errorf("placement: %w", err)
+			return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 		}
 	}
 	removeDrain, removeLeave := node.OnDrain(s.WaitDrained), s.runtime.OnLeave(s.leave)
@@ -128,10 +127,10 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 	return s, nil
 }
 
-// Close closes the placement on this node. The other members take over its shards. Further
-// calls do nothing. If the node has given a Promise, Close first waits until that has run out.
+// Close withdraws this node from the placement, after waiting for any Promise to expire. Other members take over its
+// shards. Further calls do nothing.
 //
-// Close hands over no data. A node that stops needs only hearsay.Node.Leave, which does.
+// Close does not hand over data. To stop a node, use hearsay.Node.Leave, which does.
 func (s *Shards) Close() {
 	s.endPromises()
 	s.mu.Lock()

@@ -6,30 +6,29 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/legacy"
 )
 
-// Stop ends the node without a gap for its shards. It reports hearsay.HealthUnhealthy, so that the other
-// members take them over. It waits until they have done so and all members know it, and leaves the
-// cluster. The service must answer and give its data to the others until Stop returns:
+// Stop hands over the node's shards and leaves the cluster. It marks the node unhealthy, and waits until other
+// members have taken over and everyone knows it. Keep serving requests and data until it returns:
 //
 //	ctx, cancel := node.WithTimeout(context.Background(), 20*time.Second)
 //	defer cancel()
 //	err := shards.Stop(ctx)
 //
-// If no other member can take a shard, such as when all members stop at once, Stop leaves without
-// waiting. If ctx ends first, Stop leaves, too. Its error then names each step that was not finished, and
-// matches the cause of ctx. If the node had already ended, Stop returns the reason, as hearsay.Node.Leave
-// does.
+// Stop does not wait if no other member can take a shard, as when all stop at once. If ctx is done first, it leaves
+// anyway, and returns an error that lists the unfinished steps and matches the cause of ctx. If the node had already
+// stopped, it returns the reason.
 //
 // Deprecated: Use hearsay.Node.Drain and then Leave, which cover all placements of the node.
 func (s *Shards) Stop(ctx context.Context) error {
 	if err := legacy.CheckLeave(s.node); err != nil {
-		return fmt.Errorf("placement: %w", err)
+		return fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
 	err := s.drain(ctx)
 	if left := s.node.LeaveAndWait(ctx); left != nil {
-		err = errors.Join(err, fmt.Errorf("placement: %w", left))
+		err = errors.Join(err, fmt.Errorf("placement: %w", errortext.Cause(left)))
 	}
 	return err
 }
@@ -63,7 +62,7 @@ func (s *Shards) waitKnown(ctx context.Context) error {
 		}
 	})
 	if _, err := s.node.WaitConverged(ctx); err != nil && !errors.Is(err, errAlone) {
-		return fmt.Errorf("placement: not all members know the new owners: %w", err)
+		return fmt.Errorf("placement: not all members know the new owners: %w", errortext.Cause(err))
 	}
 	return nil
 }

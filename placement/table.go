@@ -25,7 +25,7 @@ const (
 type Member struct {
 	// ID is the node ID, unique in the table.
 	ID string
-	// Zone is the location of the member. Copies of a shard go to different zones first.
+	// Zone is the member's location. A shard's replicas go to different zones where possible.
 	Zone string
 	// Weight is the share of the member, relative to the weights of the others: up to
 	// MaxWeight. A member with weight 0 owns only the shards that it hands over.
@@ -145,7 +145,6 @@ func (t *Table) Owner(key []byte) string {
 	return ""
 }
 
-// Owners returns the IDs of the owners of a key, the first owner first. Callers must not
-// change the slice. There are fewer than the configured copies if there are fewer members, and
-// one more during a handover.
+// Owners returns the IDs of a key's owners, starting with the first owner. There are fewer than the replication
+// factor if there are too few members, and one more during a handover. Do not modify the slice.
 func (t *Table) Owners(key []byte) []string { return t.owners[t.ShardOf(key)] }

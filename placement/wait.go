@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 )
 
 // WaitDrained waits until this node owns no shard, or no other member can take one. hearsay.Node.Drain uses
 // it after it has reported hearsay.HealthUnhealthy, so that the other members take over.
 //
-// It returns the cause of ctx if ctx ends first, and an error that matches hearsay.ErrClosed if
+// It returns the cause of ctx if ctx is done first, and an error that matches hearsay.ErrClosed if
 // the placement is closed.
 func (s *Shards) WaitDrained(ctx context.Context) error {
 	return s.wait(ctx, "the node still owns shards", s.isDrained)
@@ -36,7 +37,7 @@ func (s *Shards) hasSuccessor(t *Table) bool {
 //	…
 //	_, err = node.WaitConverged(ctx) // the other members know it, too
 //
-// It returns the cause of ctx if ctx ends first, and an error that matches hearsay.ErrClosed if
+// It returns the cause of ctx if ctx is done first, and an error that matches hearsay.ErrClosed if
 // the placement is closed.
 func (s *Shards) WaitSettled(ctx context.Context) error {
 	return s.wait(ctx, "shards are moving", (*Table).Settled)
@@ -52,5 +53,5 @@ func (s *Shards) wait(ctx context.Context, problem string, isMet func(*Table) bo
 	if ctx.Err() != nil {
 		return fmt.Errorf("placement: %s: %w", problem, context.Cause(ctx))
 	}
-	return fmt.Errorf("placement: %w", hearsay.ErrClosed)
+	return fmt.Errorf("placement: %w", errortext.Cause(hearsay.ErrClosed))
 }

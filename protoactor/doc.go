@@ -1,5 +1,5 @@
 // Package protoactor is a cluster provider for protoactor-go. The members find each other through hearsay,
-// without Consul, etcd or a fixed list, and a member that was away returns:
+// without Consul, etcd or a fixed list, and a member that was declared dead rejoins automatically:
 //
 //	node, err := hearsay.Start(ctx, hearsay.Config{
 //		NodeID:    "shop-1",
@@ -18,6 +18,6 @@
 //
 // A client calls StartClient. Its node may be an observer.
 //
-// Package gateway lets a node without an actor system take part in the gossip of protoactor-go. README.md
-// has the behaviour in each fault, and a comparison with other providers.
+// Package gateway lets a node without an actor system take part in the gossip of protoactor-go.
+// docs/guides/protoactor.md describes how the provider behaves under faults.
 package protoactor

@@ -32,11 +32,11 @@ type Provider struct {
 
 var _ cluster.ClusterProvider = (*Provider)(nil)
 
-// New returns a provider with the members of a node. The node can serve other purposes, too, and the provider does
-// not end it. With disthash, Node.Drain and Node.Leave stop the actors before other members activate them.
+// New returns a provider backed by a node's membership. The node remains yours to use and to stop. With disthash,
+// Node.Drain and Node.Leave stop the local actors before other members activate them.
 //
-// The provider switches off Config.HeartbeatExpiration, and for a client Config.GossipInterval. Cluster.StartMember and
-// StartClient panic with the errors of a provider.
+// The provider disables Config.HeartbeatExpiration, and Config.GossipInterval on clients. Cluster.StartMember and
+// StartClient panic if it returns an error.
 func New(node *hearsay.Node) *Provider { return &Provider{node: node} }
 
 // StartMember publishes the actor system, and follows those of all members. It waits up to 30 s until the node has

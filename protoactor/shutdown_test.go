@@ -59,7 +59,7 @@ func TestClientShutsDown(t *testing.T) {
 	}
 }
 
-// README.md advises to subscribe again and again with one PID.
+// docs/guides/protoactor.md recommends resubscribing periodically with one PID.
 func TestSubscribingAgainHelpsAfterAReturn(t *testing.T) {
 	testenv.Kernel(t)
 	w := newWorld(t)

@@ -110,7 +110,7 @@ func (t *topology) end(cause error) {
 		return
 	}
 	if !errors.Is(cause, hearsay.ErrLeft) {
-		t.cluster.Logger().Error("the node of hearsay has ended, so the cluster has no members", "error", cause)
+		t.cluster.Logger().Error("the hearsay node has stopped, so the cluster has no members", "error", cause)
 	}
 	t.set(nil)
 }

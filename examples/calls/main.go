@@ -1,9 +1,10 @@
-// Command calls runs three members of a chat, which call each other for four usual jobs: they forget a cache entry
-// everywhere, count who is online, ask the owner of a key, and reload their configuration.
+// Command calls runs three members of a chat service that use calls for four common tasks: invalidating a cache
+// entry everywhere, counting online users, querying a key's owner and reloading the configuration.
 //
 //	calls [-transport udp|quic|memory]
 //
-// The code to copy is in server.go, and its service in schema/chat/v1/chat.proto. After a change of the schema, run:
+// The code to copy is in server.go, and the service is defined in schema/chat/v1/chat.proto. After changing the
+// schema, run:
 //
 //	go tool hearsay-gen -schema schema -out gen
 package main

@@ -19,9 +19,9 @@ func New(self string, limit uint32, demands *limiterv1.DemandReplica) *Limiter {
 // Deprecated: A limiter of [Start] updates itself.
 func (l *Limiter) Update() { l.update() }
 
-// Run calls Update after each change of the demands. It returns when ctx or the node ends.
+// Run calls Update whenever a demand changes. It returns when ctx is done or the node stops.
 //
-// Deprecated: A limiter of [Start] updates itself.
+// Deprecated: A limiter created by [Start] updates itself.
 func (l *Limiter) Run(ctx context.Context) {
 	for range l.demands.Changes(ctx) {
 		l.update()

@@ -18,8 +18,8 @@ type Limiter struct {
 	share   atomic.Uint64 // the bits of a float64
 }
 
-// Start starts the limiter of a real or simulated node. The limit is in requests per second, for the whole cluster.
-// The limiter ends with the node.
+// Start starts a limiter on a real or simulated node. The limit is in requests per second for the whole cluster. The
+// limiter stops with the node.
 func Start(node hearsay.AnyNode, limit uint32) (*Limiter, error) {
 	demands, err := hearsay.Attach(node, limiterv1.NewDemandReplica())
 	if err != nil {

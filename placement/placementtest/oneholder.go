@@ -7,9 +7,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// OneHolder is a rule for sim.Cluster.Always: at most one member holds each shard at any instant, and
-// each new holder has a greater fencing token. A service relies on it when it acts only while
-// placement.Shards.Holds is true. The zero value is ready to use. Use one for each cluster.
+// OneHolder is an invariant for sim.Cluster.Always: each shard has at most one leaseholder at any instant, and each
+// new leaseholder has a higher fencing token. The zero value is ready to use. Use one per cluster.
 type OneHolder struct {
 	holders []holder
 	// byShard has the node that holds each shard, during Check.
@@ -28,7 +27,7 @@ type holder struct {
 	shards *placement.Shards
 }
 
-// Add adds the placement of a node. Call it whenever a node opens one, also after a restart.
+// Add registers a node's placement. Call it every time a node starts one, including after a restart.
 func (o *OneHolder) Add(n *sim.Node, s *placement.Shards) {
 	for i := range o.holders {
 		if o.holders[i].node == n {
@@ -39,8 +38,8 @@ func (o *OneHolder) Add(n *sim.Node, s *placement.Shards) {
 	o.holders = append(o.holders, holder{n, s})
 }
 
-// Check returns an error if two nodes hold a shard, or a token does not rise. A process that has ended or
-// stands still holds nothing, because it cannot ask.
+// Check returns an error if two nodes hold a shard's lease or a token fails to increase. It ignores stopped and
+// paused processes, which cannot check their leases.
 func (o *OneHolder) Check() error {
 	clear(o.byShard)
 	for _, h := range o.holders {

@@ -27,7 +27,7 @@ type table interface {
 	OwnersOf(shard int) []string
 }
 
-// Add adds the placement of a node. Call it whenever a node opens one, also after a restart.
+// Add registers a node's placement. Call it every time a node starts one, including after a restart.
 func (o *OneOwner) Add(s *placement.Shards) { o.placements = append(o.placements, watched{Shards: s}) }
 
 // Check returns an error if the owners of a shard differ from the owners that another node,

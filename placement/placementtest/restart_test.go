@@ -142,7 +142,7 @@ func TestMemberWaitsForTheOutliversOfItsOutlivers(t *testing.T) {
 		h.Split(n[:3])
 		startAll(n[:3]...)
 		h.wantNoMajority(n[:3]...)
-		if problem := n[0].Contact().Problem; !strings.Contains(problem, "have not returned to n2") {
+		if problem := n[0].Contact().Problem; !strings.Contains(problem, "have not reconnected to n2") {
 			t.Errorf("n0 says %q", problem)
 		}
 	})

@@ -50,8 +50,8 @@ func (w *Writes) Begin(key, value string) (end func(isAcknowledged bool)) {
 	}
 }
 
-// Lose notes that the service may have lost the last value of a key, because all members with a copy of it
-// have crashed. Until the next write, a client can read nothing, or any older value.
+// Lose records that a key's last value may be lost because all its replicas crashed. Until the next write, a read
+// may return any older value, or none.
 func (w *Writes) Lose(key string) {
 	k := w.of(key)
 	k.isLost = true

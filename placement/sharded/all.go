@@ -12,17 +12,17 @@ import (
 // allAtOnce is the number of members that Service.All asks at the same time.
 const allAtOnce = 8
 
-// All returns a handler that runs another one on every member, and joins the answers in the order of the
-// node IDs. Use it for lists, with each member answering for the keys that it holds:
+// All returns a handler that runs the given one on every member and concatenates the responses in node ID order. Use
+// it for listings, with each member reporting the keys that it holds:
 //
 //	mux.Handle("GET /keys", service.All(handler))
 //
-// The answers count only if each shard was served by exactly one member while its handler ran. Otherwise the request is
-// repeated as in Handler, and fails with 503 or 504 in the end. If a handler answers with a status of 300 or more, that answer
-// alone is the result.
+// The result is accepted only if exactly one member served each shard while the handlers ran. Otherwise the request
+// is retried as in Handler, and eventually fails with 503 or 504. If a handler responds with status 300 or above,
+// only that response is returned.
 //
-// The handler runs beside the requests for single keys. So it must not change data, and can see changes that are not
-// confirmed yet. It sees no request for a range, a validation or an encoding: to compress the answer, wrap the result of All.
+// The handler runs concurrently with requests for single keys. It must not write, and may see unconfirmed writes.
+// Range, conditional and encoding headers are removed; to compress the response, wrap the result of All.
 func (s *Service) All(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.accept(w, r, func(q *request) *answer {
@@ -106,7 +106,7 @@ func (s *Service) askAll(ctx context.Context, q *request) error {
 		}
 	}
 	if shard := slices.IndexFunc(served, func(count int) bool { return count != 1 }); shard >= 0 {
-		return inDoubt(refusef("shard %d was served by %d members, so the answer would not have each key once", shard, served[shard]))
+		return inDoubt(refusef("shard %d was served by %d members, so the response could omit or duplicate keys", shard, served[shard]))
 	}
 	for _, name := range []string{"Content-Length", "Accept-Ranges", "Etag", "Last-Modified"} { // they describe one part
 		delete(joined.header, name)

@@ -47,7 +47,7 @@ func (a *answer) Write(b []byte) (int, error) {
 	a.WriteHeader(http.StatusOK)
 	if len(a.body)+len(b) > MaxBytes {
 		a.isTooBig = true
-		return 0, fmt.Errorf("the answer has more than %d bytes: divide it", MaxBytes)
+		return 0, fmt.Errorf("the response has more than %d bytes: return less data per request", MaxBytes)
 	}
 	a.body = append(a.body, b...)
 	return len(b), nil
@@ -57,7 +57,7 @@ func (a *answer) Write(b []byte) (int, error) {
 // each way to the client.
 func (a *answer) complete(method string) *answer {
 	if a.isTooBig {
-		a = errorAnswer(http.StatusInternalServerError, "the answer has more than %d bytes", MaxBytes)
+		a = errorAnswer(http.StatusInternalServerError, "the response has more than %d bytes", MaxBytes)
 	}
 	a.status = max(a.status, http.StatusOK)
 	hasTrailers := a.endHeader()

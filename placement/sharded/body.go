@@ -122,7 +122,7 @@ func encodeForm(r *http.Request) (io.ReadCloser, error) {
 	case form == nil && len(r.PostForm) > 0:
 		return io.NopCloser(strings.NewReader(r.PostForm.Encode())), nil
 	}
-	return nil, errors.New("it is no valid form")
+	return nil, errors.New("it is not a valid form")
 }
 
 // multipartBody is an encoded form. It reads its files only when it gets to them, because they can exceed each limit.

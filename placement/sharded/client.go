@@ -126,7 +126,7 @@ func (c *client) exchange(r *http.Request, limit int) (*answer, error) {
 	}
 	body, err := readUpTo(response.Body, nil, limit)
 	if err == nil && len(body) > limit {
-		err = errors.New("the answer is too large")
+		err = errors.New("the response is too large")
 	}
 	a := newAnswer()
 	a.status, a.body = response.StatusCode, body

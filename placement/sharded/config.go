@@ -11,45 +11,43 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
-// MaxBytes is the maximum size of an HTTP request, of its answer, and of the data of a key: 16 MiB. They are
-// in memory as a whole.
+// MaxBytes is the maximum size of an HTTP request, a response or a key's data: 16 MiB. Each is buffered in memory.
 const MaxBytes = 16 << 20
 
 // defaultTimeout is Config.Timeout with the default probe interval.
 const defaultTimeout = 10 * time.Second
 
-// Store keeps the data of a service. It must be empty when the service starts, unless it is a [DurableStore].
+// Store holds a member's share of the data. It must start empty, unless it is a [DurableStore].
 //
-// The methods are called at the same time for different keys, and while requests read. They are not called
-// for a key while its data changes. A Store must not drop keys by itself: use Config.Lifetime.
+// Its methods are called concurrently for different keys and during reads, but never for a key that is being
+// written. A Store must not evict keys; use Config.Lifetime instead.
 type Store interface {
-	// Save returns the data of a key for other members, or nil if there is none.
+	// Save serialises a key's data for replication. It returns nil if the key does not exist.
 	Save(key string) ([]byte, error)
-	// Load replaces the data of a key by a result of Save on another member. nil removes it. After an
-	// error, the other member keeps the data and tries again. Errors of both methods fail only their key.
+	// Load overwrites a key with the result of Save on another member, or deletes it if given nil. If it fails, the
+	// sender keeps the data and retries. An error from either method affects only that key.
 	Load(key string, saved []byte) error
 }
 
 // Config configures a Service. Only Placement.Shards is required.
 type Config struct {
-	// Placement is for placement.Start. With Copies above 1, further members have the data, and a crash
-	// loses none. By default, a handover takes as long as its data needs. If Handover is set, a new owner
-	// begins after that time also without the data.
+	// Placement is passed to placement.Start. With Copies above 1, a single crash loses no data. By default, a handover
+	// waits until all data has moved. If Handover is set, the new owner starts serving after that timeout even without
+	// the data.
 	Placement placement.Config
-	// WaitForData makes a holder wait if all members with the data of its shard are away. Requests for the shard
-	// then fail, until one of them returns or an operator gives the command that the finding names. By default,
-	// the holder begins with the data that is left.
+	// WaitForData makes a shard unavailable while all its replicas are missing. Requests fail until a replica returns or
+	// an operator runs the command given in the finding. By default, the leaseholder serves whatever data is left.
 	WaitForData bool
-	// OnMissingData is called, unless it is nil, when this member has begun to serve some shards although confirmed
-	// changes may be missing. The log, a finding and a metric say so, too.
+	// OnMissingData, if set, is called when this member starts serving shards that may lack confirmed writes. The log, a
+	// finding and a metric also report this.
 	OnMissingData func(shards []int)
 	// Lifetime returns how long after its last change a key is deleted, or 0 for never. saved is its data, from
 	// Store.Save. The result must be the same on all members. nil means that no key expires.
 	Lifetime func(key string, saved []byte) time.Duration
-	// Timeout limits a request with all its attempts. 0 means 10 probe intervals, and at least 10 seconds. That is
-	// longer than the detection of a crash.
+	// Timeout limits a request, including retries. 0 means 10 probe intervals or 10 seconds, whichever is longer, which
+	// covers a typical failover.
 	Timeout time.Duration
-	// Logger gets the problems. nil means the logger of the node.
+	// Logger receives warnings and errors. nil means the node's logger.
 	Logger *slog.Logger
 
 	// Service is the name of the service in hearsay.Config.Services with which each member publishes the
@@ -63,8 +61,8 @@ type Config struct {
 	Scheme string
 	// MaxBody is the maximum size of the body of an HTTP request: 1 to MaxBytes. 0 means MaxBytes.
 	MaxBody int
-	// RequireProof refuses the members of the first version of this package, which cannot prove who they are. Set
-	// it when no such member is left, and none will return.
+	// RequireProof rejects members running release 0.2, which cannot authenticate their requests. Set it once none
+	// remain and you will not roll back.
 	RequireProof bool
 }
 
@@ -78,7 +76,7 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 		problems = append(problems, fmt.Errorf("Config.Timeout is %v: give a positive time, or 0 for %v", c.Timeout, times.requestTimeout()))
 	}
 	if c.MaxBody < 0 || c.MaxBody > MaxBytes {
-		problems = append(problems, fmt.Errorf("Config.MaxBody is %d: use 1 to %d, or 0 for the most", c.MaxBody, MaxBytes))
+		problems = append(problems, fmt.Errorf("Config.MaxBody is %d: use 1 to %d, or 0 for the maximum", c.MaxBody, MaxBytes))
 	}
 	c.Timeout, c.MaxBody, c.Scheme = cmp.Or(c.Timeout, times.requestTimeout()), cmp.Or(c.MaxBody, MaxBytes), cmp.Or(c.Scheme, "http")
 	if c.Scheme != "http" && c.Scheme != "https" && c.Client == nil { // the transport of a program may know others

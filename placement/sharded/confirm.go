@@ -127,7 +127,7 @@ func (s *Service) awaitConfirmed(ctx context.Context, sh *shard, t *tenure, key 
 	if p := t.keyProblem(key, needed); p != nil {
 		return p.refusal()
 	}
-	return refusef("the other copies have not confirmed the last change of the key in time%s", t.delay())
+	return refusef("the other replicas did not confirm the key's last write in time%s", t.delay())
 }
 
 func (t *tenure) failWaiters(err error) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/legacy"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
@@ -19,7 +20,7 @@ import (
 // Deprecated: Use Start, which also accepts a simulated node.
 func Open(node *hearsay.Node, replica *placement.Replica, config Config, store Store) (*Service, error) {
 	if _, err := hearsay.Roster(context.Background(), node, replica); err != nil {
-		return nil, fmt.Errorf("placement: %w", err)
+		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
 	config.Logger = cmp.Or(config.Logger, slog.Default())
 	return Start(node, config, store)

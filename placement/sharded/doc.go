@@ -1,38 +1,35 @@
-// Package sharded distributes the data and the requests of a service over the members of a cluster. Each
-// key has one member that holds it. Requests for the key reach that member, whichever member they are sent
-// to, and the data follows when members start, stop and crash.
+// Package sharded turns a single-machine service into a sharded, replicated one. Any member accepts a request and
+// routes it to the leaseholder of its key. Data moves automatically as members start, stop and crash.
 //
-// A service implements [Store], two methods, and handles its requests as on a single machine. They arrive by HTTP:
+// Implement the two methods of [Store], and wrap your HTTP handlers:
 //
 //	service, err := sharded.Start(node, sharded.Config{
 //		Placement: placement.Config{Shards: 1024, Copies: 2},
 //		Service:   "http", // the name of the address in hearsay.Config.Services
 //	}, store)
 //	…
-//	mux.Handle("/notes/{name}", service.Handler(nameOf, notes)) // runs on the member that holds the key
+//	mux.Handle("/notes/{name}", service.Handler(nameOf, notes)) // runs on the key's leaseholder
 //	mux.Handle(sharded.Path, service)                           // for other members that cannot use calls
 //	…
 //	err = errors.Join(node.Drain(ctx), server.Shutdown(ctx), node.LeaveAndWait(ctx))
 //
-// Or they are typed calls of a [Method], which need no HTTP server. The examples of the package are complete programs, and
-// examples/cache and examples/scheduler are larger ones.
+// Alternatively, define a typed [Method], which needs no HTTP server. docs/guides/sharded-services.md builds a
+// service step by step.
 //
 // # Guarantees
 //
-// Operations on a key are linearizable: each takes effect at one instant between its request and its answer. A change is
-// confirmed when all copies have it. docs/sharded.md is the specification. It has the table of the exceptions, the
-// assumptions and the limits. In short:
+// Operations on a key are linearizable, and a write is confirmed once every replica has it.
+// docs/reference/sharded-guarantees.md lists the assumptions and exceptions. In short:
 //
-//   - Members that stop with hearsay.Node.Drain lose nothing, and no request fails.
-//   - With Copies: 2 or more, the crash of a single member loses nothing. Requests for its keys wait until another member
-//     takes over, after 5 to 7 seconds.
-//   - If all members with the data of a shard are away, the next holder begins without it, and says so. With
-//     Config.WaitForData, it waits.
-//   - On the smaller side of a split, requests wait, and then fail.
-//   - A change without an answer takes effect at most once: at any later time, or never.
+//   - Stopping a member with hearsay.Node.Drain loses no data and fails no requests.
+//   - With two or more replicas, a single crash loses no data. Requests wait for the failover.
+//   - If all replicas of a shard are missing, the next leaseholder reports it and serves without their data. With
+//     Config.WaitForData, it waits instead.
+//   - On the minority side of a partition, requests time out.
+//   - A write that gets no response takes effect at most once, at any later time.
 //
 // # Testing
 //
-// [Start] also accepts a node of package sim, with sim.Node.Client as Config.Client. It then opens no socket. Package
-// shardedtest runs a service through random faults, and checks the guarantees.
+// [Start] also accepts a node from package sim, with sim.Node.Client as Config.Client, and then opens no sockets.
+// Package shardedtest checks the guarantees under random faults.
 package sharded

@@ -9,21 +9,21 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
 // drainInterval is the time between two looks of a member that waits for the end of its handovers.
 const drainInterval = 25 * time.Millisecond
 
-// Stop gives all shards and their data to other members. It returns at once if no other member can take
-// them. On the smaller side of a split it waits, because members on the other side can. After Stop, the
-// member still passes requests on. It returns the cause of ctx if ctx ends first: then some data may be on this
-// member only.
+// Stop hands all shards and their data to other members, after which this member only forwards requests. It returns
+// immediately if no other member can take them, but waits on the minority side of a partition. If ctx is done first,
+// Stop returns its cause, and some data may exist only on this member.
 //
 // Deprecated: Use hearsay.Node.Drain, which does the same for all services and placements of the node.
 func (s *Service) Stop(ctx context.Context) error {
 	if err := s.node.SetHealth(hearsay.HealthUnhealthy); err != nil {
-		return fmt.Errorf("sharded: %w", err)
+		return fmt.Errorf("sharded: %w", errortext.Cause(err))
 	}
 	return s.waitDrained(ctx)
 }
@@ -40,7 +40,7 @@ func (s *Service) waitDrained(ctx context.Context) error {
 			if err == nil {
 				continue
 			}
-			problem = fmt.Errorf("%w: %w", problem, err)
+			problem = fmt.Errorf("%w: %w", problem, errortext.Cause(err))
 		}
 		return fmt.Errorf("sharded: some data is still on this member only: %w", problem)
 	}
@@ -64,13 +64,13 @@ func (s *Service) undrained() (mayWait bool, problem error) {
 		if isLeft || slices.Contains(table.OwnersOf(sh.number), self) {
 			why := s.reporter.firstProblem()
 			if owners := table.OwnersOf(sh.number); why == "" && len(owners) > 0 && owners[0] != self {
-				why = " (if its holder " + owners[0] + " has a problem, hearsay doctor names it)"
+				why = " (if its leaseholder " + owners[0] + " has a problem, hearsay doctor names it)"
 			}
 			return true, fmt.Errorf("shard %d has not moved%s", sh.number, why)
 		}
 	}
 	if !s.disk.isWritten() {
-		return true, errors.New("the Store has not noted the handover")
+		return true, errors.New("the Store has not recorded the handover")
 	}
 	return false, nil
 }
@@ -99,7 +99,7 @@ func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (m
 		return w.now.Sub(latest) < s.timing.drainPatience(), fmt.Errorf("no member can take its %d keys, because %s does not answer", left.keys, strings.Join(away, ", "))
 	}
 	if left.keys > 0 && s.disk == nil && !s.hasWarnedOfEnd.Swap(true) {
-		s.log.Warn("no other member can take the data of this one, so it ends with this process", "placement", s.config.Placement.Name, "keys", left.keys)
+		s.log.Warn("no other member can take this member's data, so it is lost when the process exits", "placement", s.config.Placement.Name, "keys", left.keys)
 	}
 	return false, nil
 }

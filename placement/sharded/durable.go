@@ -14,20 +14,20 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// DurableStore is a Store whose data outlives the process, such as one on disk. Beside the data, it keeps notes for the
-// service: the version of each key, the keys that were deleted in the last hour, and the members that have data. So a
-// member, or the whole cluster, can restart without a loss.
+// DurableStore is a Store whose data survives a restart of a member or of the whole cluster. It also stores notes,
+// which are opaque metadata: key versions, recent tombstones, and which members have data.
 //
-// A handler, Load and SetNote must return only when their change is durable. They need not be atomic together. Start reads
-// all notes and calls Save for each key. Data without a note, as from before the Store kept notes, is older than all
-// data with one.
+// Handlers, Load and SetNote must not return until their write is durable, but need no shared transaction. Start
+// reads all notes and calls Save for every key. Data without a note, such as imported data, is treated as older than
+// any data with one.
 type DurableStore interface {
 	Store
 	// Keys returns the keys that have data.
 	Keys() ([]string, error)
 	// Notes returns all notes by their names.
 	Notes() (map[string][]byte, error)
-	// SetNote sets a note. nil removes it. Names are any bytes, one more than a key has.
+	// SetNote stores a note, or deletes it if given nil. A name can contain any bytes, and is one byte longer than its
+	// key.
 	SetNote(name string, note []byte) error
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// fileStore is a folder with a file for each key and each note. It implements sharded.DurableStore. Keys are any bytes, so
+// fileStore is a directory with a file for each key and each note. It implements sharded.DurableStore. Keys are any bytes, so
 // the names of the files are hexadecimal. That limits a key to about 120 bytes.
 type fileStore string
 
@@ -84,7 +84,7 @@ func (s fileStore) write(name, ending string, content []byte) error {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		return s.syncFolder()
+		return s.syncDir()
 	}
 	file, err := os.Create(path + ".new")
 	if err != nil {
@@ -97,29 +97,29 @@ func (s fileStore) write(name, ending string, content []byte) error {
 	if err := os.Rename(file.Name(), path); err != nil {
 		return err
 	}
-	return s.syncFolder()
+	return s.syncDir()
 }
 
-func (s fileStore) syncFolder() error {
+func (s fileStore) syncDir() error {
 	if runtime.GOOS == "windows" { // which cannot
 		return nil
 	}
-	folder, err := os.Open(string(s))
+	dir, err := os.Open(string(s))
 	if err != nil {
 		return err
 	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // appendText appends to the text of a key, and returns all of it.
 var appendText = sharded.ByKey(hearsay.NewMethod[wire.StringValue, wire.StringValue]("texts/append"))
 
 // startTexts starts the service on a real or simulated node.
-func startTexts(node hearsay.AnyNode, folder string) (*sharded.Service, error) {
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+func startTexts(node hearsay.AnyNode, dir string) (*sharded.Service, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	store := fileStore(folder)
+	store := fileStore(dir)
 	// With WaitForData, the first members to start wait for the data of the later ones.
 	service, err := sharded.Start(node, sharded.Config{Placement: placement.Config{Shards: 8, Copies: 2}, WaitForData: true}, store)
 	if err != nil {
@@ -137,14 +137,14 @@ func startTexts(node hearsay.AnyNode, folder string) (*sharded.Service, error) {
 
 // Three members keep their data in files, so it outlives a crash of all. The cluster is simulated, and the files are real.
 func ExampleDurableStore() {
-	folder, err := os.MkdirTemp("", "texts")
+	dir, err := os.MkdirTemp("", "texts")
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer os.RemoveAll(folder)
+	defer os.RemoveAll(dir)
 	services := map[string]*sharded.Service{}
 	cluster, err := sim.New(sim.Options{Nodes: 3, Seed: 1, Main: func(n *sim.Node) (err error) {
-		services[n.ID()], err = startTexts(n, filepath.Join(folder, n.ID()))
+		services[n.ID()], err = startTexts(n, filepath.Join(dir, n.ID()))
 		return err
 	}})
 	if err != nil {

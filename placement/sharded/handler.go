@@ -11,31 +11,30 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// Handler returns a handler that runs another one on the member that holds the key of the request. It
-// accepts requests on every member, which must all have it at the same path. keyOf returns the key:
+// Handler returns a handler that runs the given one on the leaseholder of the request's key. Register it at the same
+// path on every member. keyOf extracts the key:
 //
 //	mux.Handle("/keys/{key}", service.Handler(func(r *http.Request) string { return r.PathValue("key") }, handler))
 //
-// GET, HEAD and OPTIONS only read the data of the key. All other methods may change it, and the answer
-// follows when the other copies have the change. While the key moves, or until a crash is detected, the
-// request waits, up to Config.Timeout. If a member fails after it has got the request, the request is
-// repeated, except for methods that are not idempotent, such as POST.
+// GET, HEAD and OPTIONS must only read. Other methods may write, and get their response once all replicas have the
+// write. During a handover or failover, requests wait for up to Config.Timeout. If the leaseholder fails
+// mid-request, idempotent methods are retried; others, such as POST, are not.
 //
-// The handler sees the request of the client, with its RemoteAddr, Host and TLS certificates, but not the values of its
-// context. Middleware around the result of Handler also runs on the holder, and there it sees the first member as the client.
-// It may parse a form, as with FormValue. If it reads the body in another way, it must put the bytes back.
+// The handler sees the client's request, including RemoteAddr, Host and TLS certificates, but not its context
+// values. Outer middleware runs again on the leaseholder, where it sees the forwarding member as the client. It may
+// parse a form, as FormValue does, but must restore the body if it reads it in any other way.
 //
-// The answer is sent as a whole, so the handler cannot flush it or take over the connection. It must not wait for another
-// request of the service, whose key may be in the same shard.
+// Responses are buffered, so the handler cannot flush or hijack the connection. It must not wait for another request
+// to the same service, whose key may be in the same shard.
 //
-// The result of Handler returns these statuses by itself:
+// Handler itself can respond with:
 //
-//   - 411 Length Required: the body has no length, and middleware may have emptied it. Nothing was done.
-//   - 413 Content Too Large: the request has more than Config.MaxBody bytes.
-//   - 500 Internal Server Error: the handler has panicked, or its answer has more than MaxBytes. Its changes count.
-//     Or middleware has consumed the body.
-//   - 503 Service Unavailable: no member has served the key. Nothing was done.
-//   - 504 Gateway Timeout: a member has got the request, but did not answer or lost the key. The change may or
+//   - 411 Length Required: the body has no length, and middleware may have consumed it. The request had no effect.
+//   - 413 Content Too Large: the body exceeds Config.MaxBody.
+//   - 500 Internal Server Error: middleware consumed the body, the handler panicked, or its response exceeds
+//     MaxBytes. Any writes are kept.
+//   - 503 Service Unavailable: no member served the key. The request had no effect.
+//   - 504 Gateway Timeout: a member received the request, but did not respond or lost its lease. The write may or
 //     may not take effect.
 func (s *Service) Handler(keyOf func(*http.Request) string, handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -186,7 +185,7 @@ const smallBody = 64 << 10
 // caller calls free when it no longer needs the body.
 func (s *Service) readBody(r *http.Request, limit int, room *gate) (body []byte, free func(), problem *answer) {
 	tooLarge := func() *answer {
-		return errorAnswer(http.StatusRequestEntityTooLarge, "the request has more than %d bytes: divide it", limit)
+		return errorAnswer(http.StatusRequestEntityTooLarge, "the request has more than %d bytes: send less data per request", limit)
 	}
 	if free = func() {}; r.ContentLength > int64(limit) {
 		return nil, nil, tooLarge()
@@ -213,7 +212,7 @@ func (s *Service) readBody(r *http.Request, limit int, room *gate) (body []byte,
 	if _, isLimited := errors.AsType[*http.MaxBytesError](err); isLimited || len(body) > size {
 		problem = tooLarge()
 	} else if err != nil {
-		problem = errorAnswer(http.StatusBadRequest, "the request has no end: %v", err)
+		problem = errorAnswer(http.StatusBadRequest, "cannot read the request body: %v", err)
 	}
 	if problem != nil {
 		free()

@@ -94,7 +94,7 @@ func (i *identity) to(m *member) (*pairKeys, error) {
 	return keys, nil
 }
 
-var errUnproven = errors.New("the sender has not proven that it belongs to this cluster, or has meant another process")
+var errUnproven = errors.New("the sender has not proven that it belongs to this cluster, or addressed a different process")
 
 // from returns the keys for messages from the holder of a public key, if a message of it matches them.
 func (i *identity) from(publicKey []byte, matches func(*pairKeys) bool) (*pairKeys, error) {

@@ -32,6 +32,7 @@ import (
 // measuredVariable is set in the process of the measured member.
 const measuredVariable = "SHARDED_MEASURED_MEMBER"
 
+// The target is at most 64 MiB of heap growth.
 func TestHandoverAddsLittleToTheSender(t *testing.T) {
 	testenv.Long(t)
 	const keys, size, limit = 100_000, 2 << 10, 64 << 20

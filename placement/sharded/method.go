@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
@@ -27,26 +28,25 @@ type Method[Request, Response any] struct {
 	isRead bool
 }
 
-// ByKey returns a method that is routed by key, with the name and the messages of another one. That may be generated from
-// a schema.
+// ByKey returns a version of a method that is routed by key. The method may be generated from a schema.
 func ByKey[Request, Response any](method hearsay.Method[Request, Response]) Method[Request, Response] {
 	return Method[Request, Response]{method: method}
 }
 
-// ReadOnly returns the method for a handler that does not change the data of its key. Such handlers of a shard run at the same
-// time, and wait for no other member. Callers and handlers must both use it.
+// ReadOnly marks a method whose handler does not write. Such handlers run concurrently within a shard, and do not
+// wait for replicas. Use the returned method for both Handle and Call.
 func (m Method[Request, Response]) ReadOnly() Method[Request, Response] {
 	m.isRead = true
 	return m
 }
 
-// Handle makes a service handle the method. Each member calls it right after Start. The handler reads and changes the data
-// of its key in the Store, and of no other key. If it returns an error, its changes count nevertheless. Its context ends
-// when the caller stops waiting, also without hearsay.Method.Cancelable.
+// Handle registers the method's handler. Call it on every member right after Start. The handler may access only its
+// own key in the Store, and its writes are kept even if it returns an error. Its context is cancelled when the
+// caller stops waiting, even without hearsay.Method.Cancelable.
 //
-// It must not wait for another request of the service, whose key may be in the same shard.
+// The handler must not wait for another request to the same service, whose key may be in the same shard.
 //
-// The error matches hearsay.ErrHandled if the service has a handler with this name.
+// The error matches hearsay.ErrHandled if the name is already registered.
 func (m Method[Request, Response]) Handle(s *Service, handler func(ctx context.Context, key string, request *Request) (*Response, error)) error {
 	if handler == nil {
 		return m.method.Handle(keyCaller{s: s}, nil)
@@ -56,15 +56,15 @@ func (m Method[Request, Response]) Handle(s *Service, handler func(ctx context.C
 	})
 }
 
-// Call runs the method on the member that holds a key, and returns when the other copies have its change. While the key
-// moves, or until a crash is detected, it waits, up to Config.Timeout. The key and the request together can have almost
-// hearsay.MaxCallBytes, and so can the response.
+// Call runs the method on a key's leaseholder, and returns once all replicas have its write. During a handover or
+// failover, it waits for up to Config.Timeout. The key plus the request must be slightly smaller than
+// hearsay.MaxCallBytes, and so must the response.
 //
-// A change takes effect at most once. If its holder fails before another copy has it, the handler runs again on the next one,
-// provided that this one has the data.
+// A write takes effect at most once. If the leaseholder fails before replicating it, the handler runs again on the
+// next leaseholder, provided that it has the shard's data.
 //
-// The error is a *hearsay.HandlerError if the handler has returned one or has panicked. It matches hearsay.ErrNotCalled if nothing was done,
-// and ErrUnconfirmed if the change may or may not take effect.
+// The error is a *hearsay.HandlerError if the handler failed or panicked. It matches hearsay.ErrNotCalled if the
+// call had no effect, and ErrUnconfirmed if the outcome is unknown.
 func (m Method[Request, Response]) Call(ctx context.Context, s *Service, key string, request *Request) (*Response, error) {
 	// With no member's ID, the errors of the method name none.
 	answers, err := m.method.CallEach(ctx, keyCaller{s: s, key: key, isRead: m.isRead}, nil, request)
@@ -97,7 +97,7 @@ func (c keyCaller) HandleCalls(method hearsay.Signature, handler hearsay.Handler
 		return fmt.Errorf("sharded: handle %q: a method needs a name and a handler", method.Name)
 	}
 	if _, isTaken := c.s.methods.LoadOrStore(method.Name, keyHandler{handler, c.isRead}); isTaken {
-		return fmt.Errorf("sharded: handle %q: %w", method.Name, hearsay.ErrHandled)
+		return fmt.Errorf("sharded: handle %q: %w", method.Name, errortext.Cause(hearsay.ErrHandled))
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (c keyCaller) Call(ctx context.Context, method string, request []byte, _ ..
 		return nil, methods.NotCalled(method, fmt.Errorf("%w: key, name and request have %d bytes, and the limit is %d", hearsay.ErrTooLarge, size, pieceBytes))
 	}
 	if !c.s.hasCalls {
-		return nil, methods.NotCalled(method, errors.New("this node makes no calls, as an observer: use Service.Handler, or start it as a member"))
+		return nil, methods.NotCalled(method, errors.New("this node is an observer and cannot make calls: use Service.Handler, or start it as a member"))
 	}
 	if ctx.Err() != nil {
 		return nil, methods.NotCalled(method, context.Cause(ctx))

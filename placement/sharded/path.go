@@ -10,9 +10,8 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// Path is the path of the HTTP requests with which members exchange data when they cannot use calls: with members of the first
-// version of this package, and if Config.Scheme is "https" but the node's transport does not encrypt. It continues with the
-// name of the placement, if there is one.
+// Path is the HTTP path for replication between members that cannot use calls: when one runs release 0.2, or when
+// Config.Scheme is "https" and the node's transport is unencrypted. The placement's name, if any, is appended to it.
 const Path = "/hearsay/sharded/"
 
 // syncTimeout limits a Sync over HTTP.
@@ -39,7 +38,7 @@ func (s *Service) sendByHTTP(ctx context.Context, to *member, message []byte) ([
 	return a.body, nil
 }
 
-// ServeHTTP receives the data that other members send by HTTP. Programs register it at Path. It refuses all other senders.
+// ServeHTTP receives replicated data from other members, and rejects all other senders. Register it at Path.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header[proofHeader] == nil {
 		s.servePush(w, r)

@@ -11,10 +11,10 @@ import (
 
 // Errors of Service.Do and Method.Call. Test for them with errors.Is.
 var (
-	// ErrMoved: this member does not hold the key, or cannot serve it now, and nothing was done.
+	// ErrMoved means that the operation had no effect, because this member does not hold the key or cannot serve it yet.
 	ErrMoved = errors.New("sharded: another member holds the key")
-	// ErrUnconfirmed: the change may or may not take effect.
-	ErrUnconfirmed = errors.New("sharded: the member has lost the key before the other copies had the change")
+	// ErrUnconfirmed means that the write may or may not take effect.
+	ErrUnconfirmed = errors.New("sharded: the member lost its lease before the write was replicated")
 )
 
 // refusal says why a request has failed. It matches ErrMoved or ErrUnconfirmed.
@@ -101,7 +101,7 @@ func problemsOf(all []shardedv1.ShardEntry, refused map[int]error) (problems []s
 }
 
 func (p *keyProblem) refusal() *refusal {
-	return &refusal{text: fmt.Sprintf("the key %.200q cannot be copied: %s", p.key, p.reason), isFinal: p.isFinal}
+	return &refusal{text: fmt.Sprintf("the key %.200q cannot be replicated: %s", p.key, p.reason), isFinal: p.isFinal}
 }
 
 // keyProblems has the problems of some keys. keys is in the order of the next attempts.

@@ -64,8 +64,8 @@ func (s *Service) requestProven(ctx context.Context, to *member, r *http.Request
 	encoded, given := decodeProof(a.header)
 	forwarded := &shardedv1.Forwarded{}
 	if !hmac.Equal(given, answerMAC(keys, mac, encoded, a)) || forwarded.Unmarshal(encoded) != nil {
-		return nil, nil, inDoubt(refusef("something else than the service of %s has answered at its address, with %d: all members need this route, and "+
-			"nothing before it may answer or change the answer", to.ID, a.status))
+		return nil, nil, inDoubt(refusef("something other than the service of %s has answered at its address, with %d: all members need this route, and "+
+			"no proxy or middleware may intercept it or modify the response", to.ID, a.status))
 	}
 	to.process.clockOffset.Store(forwarded.Clock - s.node.Now().UnixMicro())
 	removeHopHeaders(a.header)

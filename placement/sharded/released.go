@@ -108,7 +108,7 @@ func (s *Service) forwardToReleased(ctx context.Context, to *member, r *http.Req
 	case result == resultUnconfirmed:
 		return nil, ErrUnconfirmed
 	case result != resultDone && isForKey:
-		return nil, inDoubt(refusef("something else than the service of %s has answered at its address, with %d", to.ID, a.status))
+		return nil, inDoubt(refusef("something other than the service of %s has answered at its address, with %d", to.ID, a.status))
 	}
 	removeHopHeaders(a.header)
 	return a, nil
@@ -249,7 +249,7 @@ func (s *Service) giveNext(sh *shard, to *member, receiver, sent, end uint64) (u
 	if refused = append(refused, c.problems...); len(refused) > 0 {
 		err = s.keyFailed(string(refused[0].Key), errors.New(refused[0].Reason))
 	} else if err == nil && reply.Copy != receiver {
-		err = errors.New("it has dropped its copy")
+		err = errors.New("it has dropped its replica")
 	}
 	return sent, reply, err
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// The kinds of findings. docs/troubleshooting.md lists them.
+// The kinds of findings. docs/operate/shards.md lists them.
 const (
 	kindDataMissing  = "shard_data_missing"
 	kindNotBegun     = "shard_waits_for_members"
@@ -174,7 +174,7 @@ func (s *Service) waitRemedy(missing []string) string {
 	if name := s.reporter.beginMethod; name != "" {
 		giveUp = "run: hearsay call '" + strings.ReplaceAll(name, "'", `'\''`) + "' '{}'"
 	}
-	return fmt.Sprintf("bring back the data of %s. To go on without it, %s", membersOr(missing, "the members that are gone"), giveUp)
+	return fmt.Sprintf("bring back the data of %s. To continue without it, %s", membersOr(missing, "the members that are gone"), giveUp)
 }
 
 func membersOr(ids []string, otherwise string) string {
@@ -278,24 +278,24 @@ func (s *Service) findings(v *survey, now time.Time) (all []hearsay.Finding) {
 		all = append(all, hearsay.Finding{Kind: kind, Problem: s.library() + ": " + fmt.Sprintf(format, args...), Remedy: remedy})
 	}
 	if len(v.waiting) > 0 {
-		add(kindDataMissing, s.waitRemedy(v.missing), "the shards %s wait for their data, and refuse all requests", ranges(v.waiting, maxShardsNamed))
+		add(kindDataMissing, s.waitRemedy(v.missing), "the shards %s are waiting for their data and reject all requests", ranges(v.waiting, maxShardsNamed))
 	}
 	if len(v.doubted) > 0 {
-		add(kindNotBegun, "wait for these members; if this lasts, see their logs, and run: hearsay doctor",
-			"this member does not begin the shards %s yet, because %s", ranges(v.doubted, maxShardsNamed), v.doubt)
+		add(kindNotBegun, "wait for these members; if this persists, check their logs and run: hearsay doctor",
+			"this member is not serving the shards %s yet, because %s", ranges(v.doubted, maxShardsNamed), v.doubt)
 	}
 	if ids := s.links.missingIDs(); len(ids) > 0 {
 		add(kindLinkMissing, "open the route and the firewall between them, in both directions",
 			"there is no direct link between %s and %s, so changes that need it fail", s.node.ID(), membersOr(ids, ""))
 	}
 	if v.stuck != "" {
-		add(kindStuck, "let the handler return when its context ends, or restart the member", "%s", v.stuck)
+		add(kindStuck, "make the handler return when its context is cancelled, or restart the member", "%s", v.stuck)
 	}
 	if v.failedKeys > 0 {
 		add(kindKeyFailed, "correct the Store, or replace or delete the key", "%v; %d keys have failed", v.failedKey.refusal(), v.failedKeys)
 	}
 	if len(v.silent) > 0 {
-		add(kindCopyFailed, "see the log of that member, and whether its Store is slow", "the shards %s are not copied: %s", ranges(v.silent, maxShardsNamed), v.silence)
+		add(kindCopyFailed, "see the log of that member, and whether its Store is slow", "the shards %s are not being replicated: %s", ranges(v.silent, maxShardsNamed), v.silence)
 	}
 	r := &s.reporter
 	r.mu.Lock()
@@ -307,7 +307,7 @@ func (s *Service) findings(v *survey, now time.Time) (all []hearsay.Finding) {
 		r.begun, r.missing = nil, nil
 	} else if len(r.begun) > 0 {
 		add(kindBeganWithout, "restore these shards if the service needs their data. More Placement.Copies or Config.WaitForData prevent this",
-			"the shards %s have begun without the data of %s, so confirmed changes may be missing", ranges(r.begun, maxShardsNamed), membersOr(r.missing, "their last holders"))
+			"the shards %s started serving without the data of %s, so confirmed changes may be missing", ranges(r.begun, maxShardsNamed), membersOr(r.missing, "their last leaseholders"))
 	}
 	var released []string
 	for _, m := range s.world.Load().others {

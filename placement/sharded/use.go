@@ -28,9 +28,9 @@ type operation struct {
 // maxAdmission is the time for which a request waits for a member that cannot serve yet, before its sender tries again.
 const maxAdmission = time.Second
 
-// Do calls a function that changes the data of a key, if this member holds the key. It returns when the
-// other copies have the change. Use it for work that no request starts. fence is the fencing token,
-// which rises with every change of the holder: a database can refuse writes with an older one.
+// Do runs a function that writes a key, if this member is the key's leaseholder, and returns once all replicas have
+// the write. Use it for background work. fence is the fencing token, with which external storage can reject a former
+// leaseholder.
 //
 // The error matches ErrMoved or ErrUnconfirmed.
 func (s *Service) Do(ctx context.Context, key string, do func(fence uint64)) error {
@@ -133,11 +133,11 @@ func (s *Service) obstacle(sh *shard, op *operation) (mayWait bool, err error) {
 	}
 	switch {
 	case t.doubt != "":
-		return true, refusef("%s does not begin shard %d yet, because %s", self, sh.number, t.doubt)
+		return true, refusef("%s is not serving shard %d yet, because %s", self, sh.number, t.doubt)
 	case !t.isServing:
 		return true, refusef("%s is still getting the data of shard %d%s", self, sh.number, t.delay())
 	case op.isChange && t.openSessions() < needed:
-		return true, refusef("shard %d has too few copies%s", sh.number, t.delay())
+		return true, refusef("shard %d has too few replicas%s", sh.number, t.delay())
 	}
 	for _, f := range t.followers {
 		if p := f.unpulled.byKey[op.key]; p != nil && sh.get(op.key).isBefore(p.version) && !op.isDeletion {
@@ -175,7 +175,7 @@ func (s *Service) runOn(ctx context.Context, sh *shard, t *tenure, op *operation
 	}
 	defer sh.access.leave(weight)
 	if fence, isValid := s.inside.Tenure(sh.number); fence != t.fence || !isValid || ctx.Err() != nil {
-		return 0, refusef("%s has lost the key, or the time is over", s.node.ID())
+		return 0, refusef("%s lost its lease, or the request timed out", s.node.ID())
 	}
 	if weight == exclusive {
 		if err := errors.Join(s.removeGarbage(sh, op.key), s.expire(sh, t, op.key)); err != nil {
@@ -221,7 +221,7 @@ func (sh *shard) checkRepetition(op *operation) error {
 	if !hasRun || op.isRepeat && op.isIdempotent && left == sh.get(op.key).time {
 		return nil
 	}
-	return &refusal{text: "an earlier attempt has run, but its answer is lost", mayHaveChanged: true, isFinal: true}
+	return &refusal{text: "an earlier attempt has run, but its response was lost", mayHaveChanged: true, isFinal: true}
 }
 
 // busy returns the error of a request that has not got access to its shard in time.

@@ -44,7 +44,7 @@ func launch(ctx context.Context) error {
 }
 
 const advice = `
-Count at one member, and go on at another. The answer names the member with the actor:
+Increment a counter through two members. The response names the member that runs the actor:
 
     curl -X POST %[1]s/counters/alice
     curl -X POST %[2]s/counters/alice
@@ -55,11 +55,11 @@ Disturb %[4]s with a pause, a leave or a crash, and count again:
     kill %[3]d
     kill -9 %[3]d
 
-Start it again at new ports, in the folder protoactor:
+Start it again on new ports, from the protoactor directory:
 
     go run ./example member -id %[4]s -seeds %[5]s
 
-Ctrl-C ends the members that were started here.
+Ctrl-C stops the members that were started here.
 
 `
 
@@ -97,7 +97,7 @@ func startChild(ctx context.Context, running *sync.WaitGroup, id string, seeds [
 			fmt.Fprint(os.Stderr, id, ": ", line)
 		}
 		_ = cmd.Wait() // the state has the result
-		fmt.Printf("%s has ended: %v\n", id, cmd.ProcessState)
+		fmt.Printf("%s exited: %v\n", id, cmd.ProcessState)
 	})
 	c := child{id: id, pid: cmd.Process.Pid}
 	_, err = fmt.Fscanln(ready, &c.url, &c.gossip)

@@ -20,9 +20,8 @@ type Config struct {
 	// authentication, RootCAs, ClientCAs, and ClientAuth tls.RequireAndVerifyClientCert. Without a ServerName, the
 	// certificate of each actor system must have the host of its address.
 	TLS *tls.Config
-	// Allow has the networks of the actor systems, separated by commas: "10.0.0.0/24, fd00::/64". The gateway connects to no
-	// other IP address, whatever a member publishes, and uses no proxy. If it is empty, the gateway connects to each address
-	// that a member publishes.
+	// Allow lists the networks that the gateway may connect to, separated by commas: "10.0.0.0/24, fd00::/64". Setting
+	// it also disables proxies. If it is empty, the gateway connects to any address that a member publishes.
 	Allow string
 }
 
@@ -34,7 +33,7 @@ func (c Config) networks() (all []netip.Prefix, err error) {
 	for text := range strings.SplitSeq(c.Allow, ",") {
 		network, err := netip.ParsePrefix(strings.TrimSpace(text))
 		if err != nil || network.Addr().Is4In6() {
-			return nil, fmt.Errorf(`Config.Allow has %q, which is no network: write it as "10.0.0.0/24, fd00::/64"`, text)
+			return nil, fmt.Errorf(`Config.Allow has %q, which is not a network: write it as "10.0.0.0/24, fd00::/64"`, text)
 		}
 		all = append(all, network)
 	}
@@ -52,7 +51,7 @@ func (c Config) check() error {
 	}
 	require(c.Cluster != "", "Config.Cluster is empty: give the name that the actor systems pass to cluster.Configure")
 	require(c.Listen != "", `Config.Listen is empty: give a host and a port, such as "10.0.0.7:8080"`)
-	require(c.TLS != nil, "Config.TLS is nil, and the gossip of protoactor-go believes everybody: set it for mutual TLS, and give "+
+	require(c.TLS != nil, "Config.TLS is nil, and protoactor-go's gossip trusts any peer: set it for mutual TLS, and give "+
 		"the actor systems the same with remote.WithServerOptions and remote.WithDialOptions")
 	if t := c.TLS; t != nil {
 		require(len(t.Certificates) > 0 || t.GetCertificate != nil && t.GetClientCertificate != nil,
@@ -62,7 +61,7 @@ func (c Config) check() error {
 		require(!t.InsecureSkipVerify,
 			"Config.TLS does not verify servers: remove InsecureSkipVerify, and set ServerName if certificates lack the hosts")
 		require(t.RootCAs != nil && t.ClientCAs != nil,
-			"Config.TLS trusts all public authorities: set RootCAs and ClientCAs to the authority of the cluster")
+			"Config.TLS trusts all public CAs: set RootCAs and ClientCAs to the cluster's CA")
 		require(t.GetConfigForClient == nil,
 			"Config.TLS has GetConfigForClient, which can switch verification off: use GetCertificate to change certificates")
 	}

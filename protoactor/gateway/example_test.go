@@ -30,10 +30,10 @@ func mutualTLS(member string) *tls.Config {
 	if err != nil {
 		log.Fatal(err)
 	}
-	authority := x509.NewCertPool()
-	authority.AppendCertsFromPEM(text)
+	ca := x509.NewCertPool()
+	ca.AppendCertsFromPEM(text)
 	return &tls.Config{
-		Certificates: []tls.Certificate{certificate}, RootCAs: authority, ClientCAs: authority,
+		Certificates: []tls.Certificate{certificate}, RootCAs: ca, ClientCAs: ca,
 		ClientAuth: tls.RequireAndVerifyClientCert, ServerName: identity.ServerName("shop"),
 	}
 }
@@ -60,7 +60,7 @@ func Example() {
 	}
 	defer g.Close()
 
-	// The rest works on every member, also without a gateway of its own.
+	// The rest works on every member, even without a gateway of its own.
 	// Actor systems find this value in Gossip.GetState("discount")["hearsay/gateway-1"].
 	if err := state.Set("discount", wrapperspb.Int32(10)); err != nil {
 		log.Fatal(err)

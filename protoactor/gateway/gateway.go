@@ -59,7 +59,7 @@ type exchange struct{ from, to string }
 // Start starts a gateway on the node of a state. It waits up to 30 s until the node has joined. It fails without mutual
 // TLS, if the node is an observer or has an actor system or a gateway, and if the actor systems cannot connect to it.
 //
-// The gateway runs until Close or the end of the node. A cluster can have several, each of which mirrors all values.
+// The gateway runs until it is closed or the node stops. A cluster can have several, each of which mirrors all values.
 func Start(state *State, cfg Config) (*Gateway, error) {
 	g, err := start(state, cfg)
 	if err != nil {
@@ -154,7 +154,7 @@ func (g *Gateway) update(roster []hearsay.RosterMember[hearsay.Metadata]) {
 			p.cancel()
 			delete(g.peers, id)
 			if err := g.mirror.remove(p.member); err != nil {
-				g.state.node.Logger().Error("values of an actor system that is gone not removed", "member", p.member, "error", err)
+				g.state.node.Logger().Error("cannot remove the values of a departed actor system", "member", p.member, "error", err)
 			}
 		}
 	}

@@ -28,8 +28,7 @@ const MemberPrefix = "hearsay/"
 // maxKey is the length of the longest key in bytes: state.MaxKeyBytes without the prefix of the mirror.
 const maxKey = 80
 
-// State is the part of a node's replicated state that gateways share with the actor systems. Its methods are safe for
-// concurrent use.
+// State is the part of a node's member state that gateways share with actor systems. It is safe for concurrent use.
 type State struct {
 	node *hearsay.Node
 	// Gateways only read published, and only they write mirror. So no value returns to where it came from.
@@ -125,8 +124,8 @@ func (s *State) Get(key string) map[string]*anypb.Any {
 	return values
 }
 
-// Watch returns an iterator that yields the result of Get at once, and again after each change. A slow loop skips to
-// the latest values. It must not change them. The loop ends with ctx or with the node.
+// Watch returns an iterator that yields the result of Get immediately and after each change, until ctx is done or
+// the node stops. A slow consumer skips to the latest values. Do not modify them.
 func (s *State) Watch(ctx context.Context, key string) iter.Seq[map[string]*anypb.Any] {
 	return func(yield func(map[string]*anypb.Any) bool) {
 		changes, err := system.Rosters(ctx, s.node, s.mirror)

@@ -20,9 +20,9 @@ const timeout = 30 * time.Second
 
 // next is the end of the output.
 const next = `
-Try next, in this folder:
+Try next, in this directory:
   go run ./cmd/hearsay dev              kill nodes in the browser
-  go test ./examples/testdata/leader    find a bug with a simulated network split
+  go test ./examples/testdata/leader    find a bug with a simulated network partition
 `
 
 // cluster is the running demonstration.

@@ -241,7 +241,7 @@ func (f *faults) split(m *Member, d time.Duration) {
 			side = append(side, n)
 		}
 	}
-	f.note("%v are split off for %v", side, d)
+	f.note("%v are partitioned for %v", side, d)
 	f.cut(d, func(l link) bool { return slices.Contains(side, l.from) != slices.Contains(side, l.to) })
 	if f.oneIn(3) {
 		f.soon(func() { f.rollFrom([]*Member{m}) })
@@ -332,7 +332,7 @@ func (f *faults) add() {
 
 func (f *faults) retire(m *Member) {
 	if !m.hasEnded && !m.isStopping && f.mayRetire(m) {
-		f.note("%v stops for good", m.Node)
+		f.note("%v stops permanently", m.Node)
 		m.host.isRetired = true
 		m.stop()
 	}

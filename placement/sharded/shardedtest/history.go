@@ -34,8 +34,8 @@ type Operation struct {
 	Word string
 }
 
-// History records the operations of concurrent clients, and judges them. [Run] uses one. Use your own with real
-// processes. The zero value is ready to use, and all methods are safe for concurrent use.
+// History records the operations of concurrent clients and checks them for linearizability. [Run] has its own;
+// create one to test real processes. The zero value is ready to use, and safe for concurrent use.
 type History struct {
 	mu sync.Mutex
 	// clock replaces the time since start in a simulation.
@@ -87,11 +87,12 @@ func (h *History) now() time.Duration {
 	return time.Since(h.start)
 }
 
-// Do records an operation, which send sends to a member, and returns the error of send. The name of the member is
-// for messages only.
+// Do records an operation, performs it by calling send, and returns send's error. The member's name is used only in
+// messages.
 //
-// send returns the value for a Read. Its error matches hearsay.ErrNotCalled if nothing was done. After any other
-// error, and if send never returns, the operation may take effect at any time. send must not repeat a change.
+// For a Read, send returns the value. Its error must match hearsay.ErrNotCalled if the operation had no effect.
+// After any other error, or if send never returns, the operation may take effect at any time. send must not retry a
+// write.
 func (h *History) Do(member string, kind Kind, key string, send func(Operation) (value string, err error)) error {
 	r := h.begin(member, kind, key)
 	value, err := send(r.Operation)
@@ -152,8 +153,8 @@ type Summary struct {
 	UnservedKeys int
 }
 
-// Check returns an error if the operations of a key are not linearizable outside its excuses. The error shows
-// the first such key, with the operations that led to its first impossible answer.
+// Check returns an error if a key is not linearizable outside its excuses. The error shows the first such key, and
+// the operations leading up to its first impossible response.
 func (h *History) Check() (Summary, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -48,7 +48,7 @@ func judge(records []*record, excuses []period) error {
 		})
 	}
 	if !porcupine.CheckOperations(model, history) {
-		return errors.New("no order of the operations explains the answers")
+		return errors.New("no order of the operations explains the responses")
 	}
 	return nil
 }

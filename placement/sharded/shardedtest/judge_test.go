@@ -99,7 +99,7 @@ func TestImpossibleHistoriesAreRefused(t *testing.T) {
 
 func TestErrorShowsFirstImpossibleAnswer(t *testing.T) {
 	_, err := parse(t, "1 2 put a., 3 9 append b., 4 5 read, 6 7 read a., 20 21 read x.").Check()
-	want := `key "k" at 5.000s: no order of the operations explains the answers:
+	want := `key "k" at 5.000s: no order of the operations explains the responses:
     1.000s to   2.000s at n0: put a.: done
     3.000s to   9.000s at n0: append b.: done
 >   4.000s to   5.000s at n0: read: ""`

@@ -147,7 +147,7 @@ func (l *load) read(keys []string) (failed []string, last, err error) {
 		attempts = append(attempts, l.send(l.drawMember(), Read, key))
 	}
 	if err := l.cluster.Until(func() bool { return !slices.ContainsFunc(attempts, func(a *attempt) bool { return !a.isEnded }) }, 2*patience); err != nil {
-		return nil, nil, fmt.Errorf("a read does not end with its context: %w", err)
+		return nil, nil, fmt.Errorf("a read did not return when its context expired: %w", err)
 	}
 	for i, a := range attempts {
 		if a.err != nil {

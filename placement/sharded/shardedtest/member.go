@@ -66,8 +66,8 @@ func (m *Member) Start(store sharded.Store) (*sharded.Service, error) {
 	return m.service, err
 }
 
-// Handle is the HTTP server of the member. Use it in place of sim.Node.Handle, so that a planned stop lets the
-// running requests end, as http.Server.Shutdown does.
+// Handle sets the member's HTTP handler. Use it instead of sim.Node.Handle, so that a graceful stop waits for
+// requests in flight, as http.Server.Shutdown does.
 func (m *Member) Handle(handler http.Handler) {
 	m.handler = handler
 	m.Node.Handle(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -16,7 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// Client does an operation for a client of one member, and can wait. Its results are those of send in [History.Do].
+// Client performs an operation through one member, and may block. It returns the same as send in [History.Do].
 type Client func(ctx context.Context, op Operation) (value string, err error)
 
 // Options configure a run. Start is required.
@@ -24,12 +24,12 @@ type Options struct {
 	// Seed determines the cluster, the operations and the faults. Equal options give equal runs, if the service
 	// follows the rules of package sim.
 	Seed uint64
-	// Copies is placement.Config.Copies. 0 draws 1, 2 or 3.
+	// Copies is the replication factor. 0 picks 1, 2 or 3 at random.
 	Copies int
 	// Keys are the keys of the operations. The first ones get the most. nil means 12 keys, among them the empty one, a long
 	// one, and some with slashes or that are not UTF-8.
 	Keys []string
-	// Start starts the service in a new process, with Member.Start, and returns the way to it. It cannot wait.
+	// Start starts the service in a new process with Member.Start, and returns a client for it. It must not block.
 	Start func(*Member) (Client, error)
 	// Log receives the event log of the simulation, with the faults and the operations. It may be nil.
 	Log io.Writer

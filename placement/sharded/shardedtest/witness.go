@@ -199,7 +199,7 @@ func (w *witness) noteEnd(m *Member, isCrash bool) {
 	case isCrash:
 		w.noteFailure(m, "has crashed")
 	case !m.isDrained:
-		w.noteFailure(m, "has ended without a Drain")
+		w.noteFailure(m, "exited without a Drain")
 	default:
 		w.note("%v has left", m.Node)
 	}
@@ -229,7 +229,7 @@ func (w *witness) noteDrain(m *Member) {
 		case m.isDurable && !m.host.isRetired:
 			a.stopped = append(a.stopped, m)
 		default:
-			w.noteFor(a.shard, "the owner %v stops with all others: 0 copies are certain", m.Node)
+			w.noteFor(a.shard, "the owner %v stops with all others: 0 replicas are certain", m.Node)
 			a.hasFailure, w.hadFailure = true, true
 			w.lower(a, 0)
 		}
@@ -255,7 +255,7 @@ func (w *witness) noteMissing(a *account, m *Member, how string) {
 	if !slices.Contains(a.missing, m.host) {
 		a.missing = append(a.missing, m.host)
 		w.lower(a, max(a.margin-1, 0))
-		w.noteFor(a.shard, "the owner %v %s: %d copies are certain", m.Node, how, a.margin)
+		w.noteFor(a.shard, "the owner %v %s: %d replicas are certain", m.Node, how, a.margin)
 	}
 }
 
@@ -410,7 +410,7 @@ func (w *witness) unite(members []*Member) {
 // restore begins a new account for a shard whose copies are complete.
 func (w *witness) restore(a *account, members []*Member) {
 	owners := members[0].seen.table.OwnersOf(a.shard)
-	w.noteFor(a.shard, "the copies are restored on %v", owners)
+	w.noteFor(a.shard, "the replicas are restored on %v", owners)
 	w.endExcuse(a)
 	a.isRestored, a.restoredAt, a.margin, a.hasFailure, a.owners, a.missing = true, w.now(), len(owners), false, nil, nil
 	a.stopped = nil
