@@ -10,17 +10,24 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/schema"
 )
 
-// TestSchemaDocumentationIsCorrect generates code from the schemas in docs/schema.md and
+// schemaPages returns the text of the pages about schemas, starting with the schema reference.
+func schemaPages(t *testing.T) (text []byte) {
+	t.Helper()
+	for _, page := range []string{"reference/schema.md", "reference/generated-code.md", "guides/cluster-state.md", "guides/code-generation.md"} {
+		text = append(text, manual.ReadFile(t, "docs/"+page)...)
+	}
+	return text
+}
+
+// TestSchemaDocumentationIsCorrect generates code from the schemas in the manual and
 // looks up the names that the text mentions.
 func TestSchemaDocumentationIsCorrect(t *testing.T) {
-	text, err := os.ReadFile("../../docs/schema.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := schemaPages(t)
 	blocks := regexp.MustCompile("(?s)```proto\n(.*?)```").FindAllStringSubmatch(string(text), -1)
 	if len(blocks) == 0 {
 		t.Fatal("no schema in the documentation")
@@ -42,7 +49,7 @@ func TestSchemaDocumentationIsCorrect(t *testing.T) {
 		"Signups *clusterstate.Counter ", "Hits *clusterstate.Counters[string]", "Update(f func(tx *ControlState) error)",
 		`// CacheDrop removes an entry from the cache of a member. var CacheDrop = hearsay.NewMethod[Key, wire.Empty]("app.v1.Cache/Drop")`} {
 		if !strings.Contains(strings.Join(strings.Fields(code.String()), " "), name) {
-			t.Errorf("docs/schema.md mentions %q, but the generated code does not have it", name)
+			t.Errorf("the manual mentions %q, but the generated code does not have it", name)
 		}
 	}
 	options, err := schema.FS.ReadFile(optionsFile)
@@ -51,21 +58,18 @@ func TestSchemaDocumentationIsCorrect(t *testing.T) {
 	}
 	for _, option := range regexp.MustCompile(`(?m)^  \w+ (\w+) = 518\d\d;`).FindAllSubmatch(options, -1) {
 		if name := ")." + string(option[1]); !strings.Contains(string(text), name) {
-			t.Errorf("docs/schema.md does not mention the option %s", name)
+			t.Errorf("the manual does not mention the option %s", name)
 		}
 	}
 }
 
-// TestBufWorksAsDocumented runs the commands with the files of docs/schema.md, if buf is installed.
+// TestBufWorksAsDocumented runs the commands with the files of the manual, if buf is installed.
 func TestBufWorksAsDocumented(t *testing.T) {
 	testenv.Long(t)
 	if _, err := exec.LookPath("buf"); err != nil {
 		testenv.Unavailable(t, "no buf in PATH")
 	}
-	text, err := os.ReadFile("../../docs/schema.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := schemaPages(t)
 	module := t.TempDir()
 	writeGoMod(t, module)
 	for _, block := range regexp.MustCompile("(?s)```yaml\n# (\\S+)\n(.*?)```").FindAllSubmatch(text, -1) {

@@ -22,7 +22,7 @@ func read(t *testing.T, path ...string) string {
 
 // firstCells returns the first cells of the table below a heading.
 func firstCells(page, heading string) string {
-	_, section, _ := strings.Cut(page, "\n### "+heading+"\n")
+	_, section, _ := strings.Cut(page, "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	return strings.Join(regexp.MustCompile(`(?m)^\|[^|]*`).FindAllString(section, -1), "")
 }
@@ -34,15 +34,15 @@ func TestComparisonHasARowForEachCommandAndOptionOfSerf(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := read(t, "../../../hearsaymemberlist/counterparts.md")
+	page := read(t, "../../../docs/migrate/serf.md")
 	for _, names := range []struct {
 		file, form, heading, prefix string
 		count                       int
 	}{
 		{"commands.go", `"([a-z-]+)": func\(`, "Commands", "serf ", 15},
-		{"command/agent/command.go", `cmdFlags\.\w*Var\([^"]*"([a-z0-9-]+)"`, "Options of the agent", "-", 30},
-		{"command/agent/config.go", "mapstructure:\"([a-z0-9_]+)\"", "Options of the agent", "", 44},
-		{"command/agent/config.go", `(?m)^\t([A-Z]\w+) +\w+$`, "Options of the agent", "", 1}, // keys without a tag
+		{"command/agent/command.go", `cmdFlags\.\w*Var\([^"]*"([a-z0-9-]+)"`, "Agent options", "-", 30},
+		{"command/agent/config.go", "mapstructure:\"([a-z0-9_]+)\"", "Agent options", "", 44},
+		{"command/agent/config.go", `(?m)^\t([A-Z]\w+) +\w+$`, "Agent options", "", 1}, // keys without a tag
 	} {
 		found := regexp.MustCompile(names.form).FindAllStringSubmatch(read(t, strings.TrimSpace(string(dir)), names.file), -1)
 		if len(found) != names.count {

@@ -22,24 +22,27 @@ func read(t *testing.T, name string) string {
 	return string(text)
 }
 
-func TestReadmeShowsTheExamples(t *testing.T) {
-	blocks := strings.Split(read(t, "README.md"), "```go\n")[1:]
-	for _, block := range blocks {
-		if code, _, _ := strings.Cut(block, "```"); !strings.Contains(read(t, "example_test.go"), code) {
-			t.Errorf("example_test.go does not contain\n%s", code)
+func TestManualShowsTheExamples(t *testing.T) {
+	examples := strings.ReplaceAll(read(t, "example_test.go"), "\n\t", "\n")
+	for _, page := range []string{"memberlist.md", "remove-memberlist.md"} {
+		blocks := strings.Split(read(t, "../docs/migrate/"+page), "```go\n")[1:]
+		for _, block := range blocks {
+			if code, _, _ := strings.Cut(block, "```"); !strings.Contains(examples, code) {
+				t.Errorf("example_test.go does not contain\n%s", code)
+			}
 		}
-	}
-	if len(blocks) == 0 {
-		t.Error("README.md has no code")
+		if len(blocks) == 0 {
+			t.Errorf("%s has no code", page)
+		}
 	}
 }
 
-func TestCommandOfTheReadmeWritesTheKeyOfTheNode(t *testing.T) {
+func TestCommandOfTheManualWritesTheKeyOfTheNode(t *testing.T) {
 	testenv.Long(t)
 	if _, err := exec.LookPath("openssl"); err != nil {
 		testenv.Unavailable(t, "openssl is not installed")
 	}
-	cmd := exec.Command("sh", "-c", regexp.MustCompile(`(?m)^    \(umask.*`).FindString(read(t, "README.md")))
+	cmd := exec.Command("sh", "-c", regexp.MustCompile(`(?m)^\(umask.*`).FindString(read(t, "../docs/migrate/remove-memberlist.md")))
 	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "KEY="+base64.StdEncoding.EncodeToString(secret))
 	if output, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
