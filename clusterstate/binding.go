@@ -20,8 +20,8 @@ type Binding struct {
 // boundNames has the name of each message that the process has bound, by its type ID.
 var boundNames sync.Map
 
-// Bind is for generated code. name is the full name of a message. Entries have only a hash of it, so Bind panics if the
-// process has bound another name with the same hash.
+// Bind is for generated code. name is the full name of a message. Entries store only a hash of the name, so Bind
+// panics if the process has already bound a different name with the same hash.
 func Bind(store *Store, name string) *Binding {
 	if store == nil {
 		panic(fmt.Sprintf("clusterstate: the store for %s is nil: pass the result of Open, after you have checked its error", name))

@@ -13,15 +13,17 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Close ends the store. It waits until one other participant has all that this member has, if there is any, and writes and
-// closes the file. It stops waiting when ctx ends, or all neighbours have failed for 10 s. For the file, it waits up to 5 s beyond
-// the end of ctx. The other participant also takes over this process's parts of counters.
+// Close hands the state over to another participant, if there is one, and then flushes and closes the file. The other
+// participant also takes over this process's counter subtotals. Close abandons the handover when ctx is done or all
+// overlay peers have been failing for 10 s. It waits up to 5 s longer than ctx for the file.
 //
-// The node's Leave does the same after its handlers of calls have returned, so Close can come before or after it. After it,
-// Close repeats its error. If the node has ended in another way, Close can only write the file. A second call returns nil.
+// The node's Leave does the same once its call handlers have returned, so the two can be called in either order. After
+// Leave, Close returns the error of that handover. If the node stopped in any other way, Close can only flush the
+// file. A second call returns nil.
 //
-// The store is closed also after an error, which matches [ErrFile], or [ErrUnconfirmed] if no other member has taken the last
-// changes. The last participant, and one whose node has ended, get ErrUnconfirmed only if they have no file.
+// The store is closed even if Close fails. The error matches [ErrFile], or [ErrUnconfirmed] if no other member
+// received the last changes. The last participant, or one whose node has stopped, gets ErrUnconfirmed only if it has
+// no file.
 func (s *Store) Close(ctx context.Context) error {
 	s.mu.Lock()
 	isRepeated := s.isReported
@@ -49,7 +51,7 @@ func (s *Store) stop(ctx context.Context) error {
 	case s.node.Err() != nil:
 		err = s.checkAbandoned()
 	default:
-		err = fmt.Errorf("%w: the handover has not ended: %w", ErrUnconfirmed, err)
+		err = fmt.Errorf("%w: the handover did not finish: %w", ErrUnconfirmed, err)
 	}
 	return wrap(errors.Join(err, s.endInTime(ctx)))
 }
@@ -64,7 +66,7 @@ func (s *Store) finishHandover(err error) {
 // fileGrace is the time for which Close waits for the file after the end of its context, which often has ended before.
 const fileGrace = 5 * time.Second
 
-var errDiskHangs = fmt.Errorf("%w: the disk has not answered within %v", ErrFile, fileGrace)
+var errDiskHangs = fmt.Errorf("%w: the disk did not respond within %v", ErrFile, fileGrace)
 
 // endInTime is end, but returns if the disk hangs, so that the node can still announce its leave.
 func (s *Store) endInTime(ctx context.Context) error {
@@ -122,9 +124,9 @@ func (s *Store) handOver(ctx context.Context) error {
 	case err != nil && s.node.Err() != nil:
 		return s.checkAbandoned()
 	case err != nil && len(answers) == 0:
-		return fmt.Errorf("%w: no other member has taken the last changes: %w", ErrUnconfirmed, err)
+		return fmt.Errorf("%w: no other member has received the last changes: %w", ErrUnconfirmed, err)
 	case err != nil:
-		return fmt.Errorf("%w: no other member has taken the last changes (%w): %v", ErrUnconfirmed, err, methods.Join(answers))
+		return fmt.Errorf("%w: no other member has received the last changes (%w): %v", ErrUnconfirmed, err, methods.Join(answers))
 	case heir != "" && hasParts:
 		// After an uncertain answer, a second heir could count the parts again. Without any heir they only stay.
 		ctx, cancel := s.node.WithTimeout(ctx, callTimeout)
@@ -137,7 +139,7 @@ func (s *Store) handOver(ctx context.Context) error {
 // patienceSeconds is the time after which Close gives up on a neighbour that takes no changes.
 const patienceSeconds = 10
 
-var errNoHeir = fmt.Errorf("all neighbours have failed for %d s", patienceSeconds)
+var errNoHeir = fmt.Errorf("all overlay peers have been failing for %d s", patienceSeconds)
 
 // findHeir returns a neighbour that has all that the store has. The search is also over if none is needed.
 func (s *Store) findHeir() (heir string, isOver bool, err error) {

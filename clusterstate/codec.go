@@ -12,8 +12,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// ErrInvalid means that other members could not decode a key or a value, so nothing was written: a string is not UTF-8,
-// or a message is nil, has more elements than its option max_items allows, or exceeds the limits of decoding.
+// ErrInvalid means that a write was rejected because other members would be unable to decode it. Either a string is
+// not UTF-8, or a message is nil, violates a max_items option or exceeds the decoding limits.
 var ErrInvalid = errors.New("invalid")
 
 var (
@@ -129,7 +129,7 @@ func decodeSigned[V int32 | int64](s string) (V, error) {
 
 func enumCodec[V any]() codec[V] {
 	if t := reflect.TypeFor[V](); t.Kind() != reflect.Int32 {
-		panic(fmt.Sprintf("clusterstate: %v is no type of a schema: let hearsay-gen create the handles", t))
+		panic(fmt.Sprintf("clusterstate: %v is not a schema type: let hearsay-gen create the handles", t))
 	}
 	return codec[V]{
 		func(v V) []byte { return encodeSigned(reflect.ValueOf(v).Int()) },

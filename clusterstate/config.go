@@ -2,16 +2,16 @@ package clusterstate
 
 import "fmt"
 
-// Config has the settings of a store. The zero value keeps the state in the node's data directory, and without one in
-// memory only.
+// Config configures a store. The zero value persists the state in the node's data directory, or keeps it in memory
+// only if the node has none.
 type Config struct {
-	// File is the name of a file in which the state survives a restart of all members. Its folder must exist. Each
-	// member needs a file of its own, and not all members need one. The default is kv.db in hearsay.Config.DataDir, if
-	// that is set.
+	// File is where the state is persisted, so that it survives a restart of the whole cluster. Its directory must exist.
+	// Members cannot share a file, and not every member needs one. The default is kv.db in hearsay.Config.DataDir, if that
+	// is set.
 	File string
-	// Memory limits the state, in bytes. An entry counts with its key, its value and about 160 more bytes. Beyond the limit,
-	// writes of this member fail with ErrFull. It accepts those of others up to twice the limit. Give all members the same
-	// value. The default is 256 MiB, and the minimum 64 KiB.
+	// Memory limits the size of the state in bytes, counting each entry's key and value plus about 160 bytes of overhead.
+	// Above the limit, local writes fail with ErrFull; writes from other members are accepted up to twice the limit. Use
+	// the same value on all members. The default is 256 MiB, and the minimum is 64 KiB.
 	Memory int
 }
 
@@ -20,7 +20,7 @@ const (
 	minMemory     = 64 << 10
 )
 
-// Validate returns an error if a setting is impossible.
+// Validate returns an error if a setting is invalid.
 func (c Config) Validate() error {
 	if c.Memory != 0 && c.Memory < minMemory {
 		return fmt.Errorf("clusterstate: Memory is %d: give at least %d bytes, or 0 for 256 MiB", c.Memory, minMemory)

@@ -5,8 +5,8 @@ import (
 	"iter"
 )
 
-// Counter is the handle of a field with MERGE_SUM. Generated code creates it. Its methods are safe for concurrent use, and
-// mean the same as those of [Counters].
+// Counter is a PN-counter, the handle that generated code creates for a MERGE_SUM field. Its methods are safe for
+// concurrent use and behave like those of [Counters].
 type Counter struct{ field field[int64] }
 
 // NewCounter is for generated code.
@@ -21,10 +21,10 @@ func (c *Counter) Get() int64 {
 // Add adds an amount, which may be negative.
 func (c *Counter) Add(amount int64) error { return c.field.add("", amount) }
 
-// Remove sets the sum to 0.
+// Remove sets the sum to 0. It is not a reliable reset: see [Counters.Remove].
 func (c *Counter) Remove() error { return c.field.remove("") }
 
-// Changes yields the sum at once, and then whenever it has changed.
+// Changes yields the current sum, and then the new sum after each change.
 func (c *Counter) Changes(ctx context.Context) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		last, isFirst := int64(0), true
@@ -37,8 +37,9 @@ func (c *Counter) Changes(ctx context.Context) iter.Seq[int64] {
 	}
 }
 
-// Counters is the handle of a map with MERGE_SUM. Generated code creates it. Each process that adds to a key has a part of
-// its own, so concurrent additions all count. Reads, writes and their errors are as in [Map].
+// Counters is an observed-remove map of PN-counters, the handle that generated code creates for a map with MERGE_SUM.
+// Each process keeps its own subtotal for a key, so concurrent additions are never lost. Reads, writes and errors
+// behave as in [Map].
 type Counters[K comparable] struct{ field keyed[K, int64] }
 
 // NewCounters is for generated code.
@@ -58,7 +59,7 @@ func (c *Counters[K]) Has(key K) bool {
 	return ok
 }
 
-// Add adds an amount, which may be negative. The key then exists until Remove, also with the sum 0.
+// Add adds an amount, which may be negative. The key then exists until it is removed, even if its sum is 0.
 func (c *Counters[K]) Add(key K, amount int64) error {
 	encoded, err := c.field.checked(key)
 	if err != nil {
@@ -67,18 +68,19 @@ func (c *Counters[K]) Add(key K, amount int64) error {
 	return c.field.add(encoded, amount)
 }
 
-// Remove removes the parts that this member has for a key. If another member adds concurrently, its whole part stays.
+// Remove deletes the subtotals that this member has seen for a key. It is not a reliable reset: if another member adds
+// to the key concurrently, that member's whole subtotal survives.
 func (c *Counters[K]) Remove(key K) error { return c.field.remove(encodeKey(key)) }
 
-// All yields the keys in ascending order, with their sums. They are those of the instant at which the loop begins.
+// All yields the keys and their sums in ascending key order, from a snapshot taken when the loop starts.
 func (c *Counters[K]) All() iter.Seq2[K, int64] { return c.field.all() }
 
-// Changes yields the present sums, and then each key whose sum has changed, as [Map.Changes] does.
+// Changes yields the current sums, and then each key whose sum changes, like [Map.Changes].
 func (c *Counters[K]) Changes(ctx context.Context) iter.Seq[Change[K, int64]] {
 	return c.field.changes(ctx)
 }
 
-// Batches is Changes in groups, as [Map.Batches] is.
+// Batches yields the changes in groups, like [Map.Batches].
 func (c *Counters[K]) Batches(ctx context.Context, filter func(K) bool) iter.Seq[[]Change[K, int64]] {
 	return c.field.batches(ctx, filter)
 }

@@ -66,6 +66,6 @@ func (s *Store) checkAbandoned() error {
 	if c := &s.custody; s.file != nil || c.shared >= c.written && c.entrusted == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: this member has no file, and its node has ended before another member took the last changes: stop the node with Leave",
+	return fmt.Errorf("%w: this member has no file, and its node stopped before another member received the last changes: stop the node with Leave",
 		ErrUnconfirmed)
 }

@@ -1,23 +1,20 @@
-// Package clusterstate keeps values that any member writes, and that outlive their writer: feature flags, bans, a registry,
-// counters. Each member that opens a [Store] has all of them in memory, and reads without a lock or a message.
+// Package clusterstate replicates data that any member can write and that outlives its writer, such as feature flags,
+// bans and counters. Every member that opens a [Store] keeps a full replica in memory, so reads take no lock and never
+// use the network.
 //
-// A schema marks a message as cluster state, and the generator emits a handle for each field:
+// Mark a protobuf message with STATE_SCOPE_CLUSTER, and hearsay-gen generates a struct with a typed handle for each
+// field. Each handle is a conflict-free replicated data type (CRDT):
 //
-//	store, err := clusterstate.Open(node, clusterstate.Config{}) // with a file in the node's DataDir
-//	…
-//	defer store.Close(context.Background())
-//	control := appv1.NewControlState(store)
-//	err = store.WaitLoaded(ctx)
+//   - [Value] is a multi-value register, read as last-writer-wins, maximum or minimum.
+//   - [Map] is an observed-remove map of such registers.
+//   - [Counter] is a PN-counter, and [Counters] is a map of them.
 //
-//	err = control.Flags.Set("checkout", true)
-//	err = store.Wait(ctx, 3) // until three members have it
-//	isOn, _ := control.Flags.Get("checkout")
+// Reads are causally consistent. A write overwrites the values that its member has seen, and the field's merge rule
+// chooses among concurrent writes. There are no locks and no compare-and-set.
 //
-// The node's Leave hands the last writes to another member, and returns an error if it cannot.
+// Writes replicate in the background. [Store.Wait] waits until they are durable, and the node's Leave hands the last
+// ones over to another member.
 //
-// A write ends the earlier writes of its key that its member has seen. Among concurrent writes, the rule of the field chooses
-// when a program reads. There are no locks and no compare-and-set.
-//
-// docs/cluster-state.md has the guarantees with their assumptions, and the limits. Package clusterstatetest is for
-// simulations.
+// docs/guides/cluster-state.md is the guide, and docs/reference/cluster-state-guarantees.md states the guarantees and
+// their assumptions. Package clusterstatetest supports simulations.
 package clusterstate

@@ -7,36 +7,38 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 )
 
-// Errors of writes. After each of them, nothing has changed. Test for them with errors.Is.
+// Errors returned by writes. A failed write changes nothing. Test for them with errors.Is.
 var (
-	// ErrNotLoaded: the member does not have the state of the cluster yet. See [Store.WaitLoaded].
+	// ErrNotLoaded means that the member has not received the cluster's state yet. See [Store.WaitLoaded].
 	ErrNotLoaded = errors.New("the cluster state is not loaded yet")
-	// ErrTooLarge: a key has more than 256 bytes, an entry 64 KiB or more, or the entries of an update more than 1 MiB. An
-	// entry is its key, its value and about 30 more bytes.
+	// ErrTooLarge means that a key exceeds 256 bytes, an entry reaches 64 KiB, or an update exceeds 1 MiB. An entry
+	// consists of its key, its value and about 30 bytes of overhead.
 	ErrTooLarge = ledger.ErrTooLarge
-	// ErrFull: the write would raise the memory above Config.Memory. Removals still work.
+	// ErrFull means that the write would exceed Config.Memory. Deletes still succeed.
 	ErrFull = ledger.ErrFull
 )
 
-// Errors of [Store.Wait], [Store.Close] and the node's Leave. None of them undoes a write.
+// Errors returned by [Store.Wait], [Store.Close] and the node's Leave. None of them rolls back a write.
 var (
-	// ErrTooFew: fewer live members keep cluster state than Wait was asked for.
+	// ErrTooFew means that Wait was asked for more members than there are live participants.
 	ErrTooFew = errors.New("too few members keep cluster state")
-	// ErrUnconfirmed: too few members had the writes in time. If the context has ended, the error also matches its cause.
+	// ErrUnconfirmed means that too few members acknowledged the writes in time. If the context is done, the error also
+	// matches its cause.
 	ErrUnconfirmed = errors.New("the writes are not confirmed")
-	// ErrFile: this member cannot write its file. It tries again each second.
+	// ErrFile means that this member cannot write its file. It retries every second.
 	ErrFile = errors.New("cannot write the file of the cluster state")
 )
 
-// Errors of [Open]. The file stays as it is.
+// Errors returned by [Open], which leaves the file untouched.
 var (
-	// ErrDamaged: the file is damaged, or has no cluster state.
+	// ErrDamaged means that the file is corrupt or is not a cluster state file.
 	ErrDamaged = logfile.ErrDamaged
-	// ErrOtherCluster: a member of a cluster with another name has written the file.
+	// ErrOtherCluster means that the file was written under a different cluster name.
 	ErrOtherCluster = logfile.ErrOtherCluster
-	// ErrInUse: another store has opened the file.
+	// ErrInUse means that another store has the file open.
 	ErrInUse = logfile.ErrInUse
 )
 
@@ -55,5 +57,5 @@ func wrap(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("clusterstate: %w", err)
+	return fmt.Errorf("clusterstate: %w", errortext.Cause(err))
 }

@@ -8,24 +8,25 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 )
 
-// RawEntry is a write as the store keeps it, without the meaning that its schema gives it.
+// RawEntry is a stored write, not interpreted by any schema.
 type RawEntry struct {
 	// Type is the state.TypeID of the message, and Field the number of the field.
 	Type  uint32 `json:"type"`
 	Field uint32 `json:"field"`
-	// Key and Value are encoded. Key is empty in a field that is no map.
+	// Key and Value are encoded. Key is empty unless the field is a map.
 	Key   []byte `json:"key_base64"`
 	Value []byte `json:"base64"`
 	// Writer is the random ID of the process that has written the entry.
 	Writer uint64 `json:"writer,string"`
-	// Written is the writer's clock at the write, and Expires the time of the expiry or 0. Both are in milliseconds since 1970.
+	// Written is the time of the write by the writer's clock. Expires is the expiry time, or 0. Both are Unix times in
+	// milliseconds.
 	Written int64 `json:"written_ms"`
 	Expires int64 `json:"expires_ms,omitempty"`
 }
 
-// Export returns the entries of all types, also of those that this program does not know. They are of the instant at which
-// the loop begins, and sorted by type, field, key and writer. No rule is applied: a key has several entries after
-// concurrent writes and in a counter, and an expired entry appears until the store has removed it.
+// Export yields a snapshot of all entries, including those of types that this program does not know, sorted by type,
+// field, key and writer. It applies no merge rules: counters and concurrently written keys have several entries, and
+// an expired entry appears until the store deletes it.
 func (s *Store) Export() iter.Seq[RawEntry] {
 	return func(yield func(RawEntry) bool) {
 		snapshot := s.snapshot()

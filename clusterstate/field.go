@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -85,7 +86,7 @@ func (f *field[V]) set(key string, value V) error {
 	}
 	encoded := f.encode(value)
 	if limit := f.maxBytes(); len(encoded) > limit {
-		return f.refuse("value", ErrTooLarge, fmt.Errorf("it has %d bytes, and may have %d: split it into several keys", len(encoded), limit))
+		return f.refuse("value", ErrTooLarge, fmt.Errorf("it has %d bytes, but the limit is %d: split it into several keys", len(encoded), limit))
 	}
 	// This is the value that readers get. Unlike the caller's, it cannot change until an update is written.
 	value, err := f.decode(string(encoded))
@@ -128,7 +129,7 @@ func (f *field[V]) write(s step) error {
 
 // refuse returns the error for a key or a value that cannot be written.
 func (f *field[V]) refuse(what string, kind, cause error) error {
-	return f.binding.refuse(fmt.Errorf("clusterstate: %s.%s: the %s is %w: %w", f.binding.name, f.Name, what, kind, cause))
+	return f.binding.refuse(fmt.Errorf("clusterstate: %s.%s: the %s is %w: %w", f.binding.name, f.Name, what, kind, errortext.Cause(cause)))
 }
 
 // keyed is a field that is a map.

@@ -61,7 +61,7 @@ func (s *Store) obstacle() string {
 	case !s.isViewCurrent():
 		return errViewNotCurrent.Error()
 	case len(s.sources) > 0:
-		return slices.Min(slices.Collect(maps.Keys(s.sources))) + " still reads its file, or hands its state over"
+		return slices.Min(slices.Collect(maps.Keys(s.sources))) + " is still reading its file or handing over its state"
 	case s.awaitsFiles():
 		return "no member that has it in its file has sent it"
 	}
@@ -107,5 +107,5 @@ func (s *Store) whyNotLoaded() string {
 	if s.seconds < s.fullUntil {
 		return fmt.Sprintf("it does not fit the %d bytes of this member: give it the same limit as the others", s.config.Memory)
 	}
-	return cmp.Or(s.obstacle(), "not all other members have said what they have")
+	return cmp.Or(s.obstacle(), "some members have not yet reported whether they have state")
 }

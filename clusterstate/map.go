@@ -5,13 +5,14 @@ import (
 	"iter"
 )
 
-// Map is the handle of a field that is a map. Generated code creates it. Its methods are safe for concurrent use.
+// Map is an observed-remove map, the handle that generated code creates for a map field. Each key is a register like
+// [Value]. Its methods are safe for concurrent use.
 //
-// Reads see the entries that this member has, and never wait. They allocate only for messages and bytes, which are copies.
-// A value that has expired by this member's clock is absent, and so is one that the member cannot decode.
+// Reads use the local replica and never block. They allocate only for messages and bytes, which they copy. A value is
+// treated as absent if it has expired by this member's clock or cannot be decoded.
 //
-// A write takes effect at this member at once, and reaches the others later: see [Store.Wait]. After an error, nothing has
-// changed. Errors match [ErrNotLoaded], [ErrInvalid], [ErrTooLarge], [ErrFull] or hearsay.ErrClosed.
+// A write is visible locally at once and replicates in the background: see [Store.Wait]. A failed write changes
+// nothing. Errors match [ErrNotLoaded], [ErrInvalid], [ErrTooLarge], [ErrFull] or hearsay.ErrClosed.
 type Map[K comparable, V any] struct{ field keyed[K, V] }
 
 // NewMap is for generated code.
@@ -19,12 +20,12 @@ func NewMap[K mapKey, V any](b *Binding, f Field[V]) *Map[K, V] {
 	return &Map[K, V]{keyed[K, V]{newField(b, f, false)}}
 }
 
-// Get returns the value of a key, and reports whether there is one. Zero, false and "" are values, too. Among concurrent
-// writes, the option merge of the field chooses.
+// Get returns the value of a key and reports whether it exists. Zero, false and "" count as values. The field's merge
+// rule chooses among concurrent writes.
 func (m *Map[K, V]) Get(key K) (value V, ok bool) { return m.field.lookUp(key) }
 
-// Set replaces all values that this member has for a key. With MERGE_MAX and MERGE_MIN, it does nothing and returns nil
-// if Get has a better one. It does not keep the value.
+// Set overwrites all values that this member has seen for a key. With MERGE_MAX or MERGE_MIN, it does nothing and
+// returns nil if the current value beats the new one. Set does not retain value.
 func (m *Map[K, V]) Set(key K, value V) error {
 	encoded, err := m.field.checked(key)
 	if err != nil {
@@ -33,11 +34,11 @@ func (m *Map[K, V]) Set(key K, value V) error {
 	return m.field.set(encoded, value)
 }
 
-// Remove removes all values that this member has for a key. A concurrent write of another member stays.
+// Remove deletes all values that this member has seen for a key. A concurrent write by another member survives.
 func (m *Map[K, V]) Remove(key K) error { return m.field.remove(encodeKey(key)) }
 
-// Conflicts returns the values of concurrent writes of a key, that of Get first. It returns nil unless there are several.
-// A Set or Remove ends them.
+// Conflicts returns the concurrently written values of a key, starting with the one that Get returns, or nil if there
+// is no conflict. The next Set or Remove resolves the conflict.
 func (m *Map[K, V]) Conflicts(key K) []V {
 	if _, ok := m.Get(key); !ok {
 		return nil
@@ -45,19 +46,20 @@ func (m *Map[K, V]) Conflicts(key K) []V {
 	return m.field.conflicts(encodeKey(key))
 }
 
-// All yields the keys in ascending order, with their values. They are those of the instant at which the loop begins.
+// All yields the keys and their values in ascending key order, from a snapshot taken when the loop starts.
 func (m *Map[K, V]) All() iter.Seq2[K, V] { return m.field.all() }
 
-// Changes yields the present values, and then each key whose value has changed or expired. A slow loop delays nothing:
-// it skips to the latest value. If the wall clock jumps, the loop notices within a second.
+// Changes yields the current values, and then each key that changes or expires. A slow loop never blocks writers: it
+// skips to the latest value. If the wall clock jumps, the loop notices within a second.
 //
-// The loop ends with ctx, the store or the node. It panics with the handles of an Update, which never change.
+// The loop exits when ctx is done, the store is closed or the node stops. Watching a handle that belongs to an Update
+// panics.
 func (m *Map[K, V]) Changes(ctx context.Context) iter.Seq[Change[K, V]] { return m.field.changes(ctx) }
 
-// Batches is Changes in groups, which are sorted by key. The first has the present values, and can be empty. Each group
-// leads to the map of one instant, so it has all that an Update has changed in the map.
+// Batches is like Changes, but yields groups of changes sorted by key. The first group contains the current values and
+// may be empty. Applying a group produces a consistent snapshot of the map, so an Update never spans two groups.
 //
-// If filter is not nil, the groups have only the keys for which it returns true. It must not depend on anything else.
+// If filter is not nil, only keys for which it returns true are included. Its result must depend on the key alone.
 func (m *Map[K, V]) Batches(ctx context.Context, filter func(K) bool) iter.Seq[[]Change[K, V]] {
 	return m.field.batches(ctx, filter)
 }

@@ -13,13 +13,14 @@ import (
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 )
 
-// Open makes a node a participant: a member that keeps the cluster state. It reads the file, if there is one, and does not
-// wait for other members. A node has one store at a time, for all types of cluster state. The node's Leave closes it.
+// Open makes a node a participant: a member that replicates cluster state. It reads the file, if there is one, but
+// does not wait for other members. A node has one store at a time, which serves all message types. The node's Leave
+// closes it.
 //
-// Call Open right after hearsay.Start. From then on, members without the state wait for this one's file.
+// Call Open right after hearsay.Start, so that members without the state know to wait for this member's file.
 //
-// The error matches [ErrDamaged], [ErrOtherCluster], [ErrInUse], hearsay.ErrObserver, hearsay.ErrOpen if the node has an
-// open store, or hearsay.ErrClosed. It can also be about a setting, or be that of the file system.
+// Apart from configuration and file system errors, the error matches [ErrDamaged], [ErrOtherCluster], [ErrInUse],
+// hearsay.ErrObserver, hearsay.ErrClosed, or hearsay.ErrOpen if the node already has a store.
 func Open(node hearsay.AnyNode, config Config) (*Store, error) {
 	if dataDir := hearsay.RuntimeOf(node).DataDir(); config.File == "" && dataDir != "" {
 		config.File = filepath.Join(dataDir, logfile.DefaultName)

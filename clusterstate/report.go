@@ -95,28 +95,28 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 	}
 	if !s.ledger.IsLoaded && s.seconds >= troubleSeconds {
 		add("not-loaded", "the cluster state is not loaded, so writes fail: "+s.whyNotLoaded(),
-			"mend the other findings of this node first; a large state on a slow link only needs time")
+			"resolve the other findings of this node first; a large state on a slow link only needs time")
 	}
 	for _, n := range s.neighbours {
 		if n.isChosen && n.problemSeconds >= troubleSeconds {
-			add("differs", fmt.Sprintf("the cluster state can differ from that of %s, which has taken no change from this node for %d s: %v",
-				n.id, n.problemSeconds, n.problem), "repair the link between the two, or make room in the state of that member; they then become equal")
+			add("differs", fmt.Sprintf("the cluster state can differ from that of %s, which has accepted no changes from this node for %d s: %v",
+				n.id, n.problemSeconds, n.problem), "repair the link between the two, or make room in the state of that member; they then converge")
 			break
 		}
 	}
 	if used, limit := s.ledger.Memory(), s.config.Memory; used > limit-limit/10 || s.seconds < s.fullUntil {
 		problem := "the cluster state is nearly full"
 		if s.seconds < s.fullUntil {
-			problem = "the cluster state has refused a change that did not fit"
+			problem = "the cluster state has rejected a change that did not fit"
 		}
 		add("full", fmt.Sprintf("%s: it takes %d of %d bytes", problem, used, limit), "remove entries, or raise the limit on all members")
 	}
 	if k := s.file; k != nil && cmp.Or(k.problem, k.compactionProblem) != nil {
 		problem := k.problem
 		if problem == nil {
-			problem = fmt.Errorf("the file of the cluster state grows, because it cannot be written anew: %w", k.compactionProblem)
+			problem = fmt.Errorf("the cluster state file keeps growing because it cannot be compacted: %w", k.compactionProblem)
 		}
-		add("file", problem.Error(), "free space on its disk, or repair the disk; the node tries again by itself")
+		add("file", problem.Error(), "free space on its disk, or repair the disk; the node retries automatically")
 	}
 	return findings
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// The methods that participants call on each other. docs/wire.md describes them.
+// The methods that participants call on each other. docs/internals/wire-format.md describes them.
 var (
 	syncMethod    = hearsay.NewMethod[clusterstatev1.Request, clusterstatev1.Reply](methodPrefix + "Sync")
 	confirmMethod = hearsay.NewMethod[clusterstatev1.Write, wire.Empty](methodPrefix + "Confirm")

@@ -12,9 +12,11 @@ import (
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 )
 
-// Store has the cluster state of one member. Generated handles read and write it. Its methods are safe for concurrent use.
+// Store is one member's replica of the cluster state. Generated handles read and write it. Its methods are safe for
+// concurrent use.
 //
-// After Close, or the end of its node, handles still read the last state, and their writes fail with hearsay.ErrClosed.
+// Once the store is closed or its node has stopped, reads return the last state and writes fail with
+// hearsay.ErrClosed.
 type Store struct {
 	node   hearsay.AnyNode
 	seat   *seat
@@ -70,17 +72,17 @@ const (
 	stageEnding
 )
 
-// IsLoaded reports whether the member has the state of the cluster. See WaitLoaded.
+// IsLoaded reports whether the initial sync is complete. See [Store.WaitLoaded].
 func (s *Store) IsLoaded() bool { return s.isLoaded.Load() }
 
-// WaitLoaded waits until the member has the state of the cluster: until it has received all that a loaded member has. If there
-// is none, it waits until the node's view is current, the other members have read their files, and it has all that its
-// neighbours have. Before that, writes fail with [ErrNotLoaded], and reads can lack entries. Report a service as ready only
-// afterwards, so that a rolling restart keeps the state.
+// WaitLoaded waits for the initial sync, in which the store copies the state from a loaded member. If no member is
+// loaded, it waits until the node's view is current, the other members have read their files, and the store has caught
+// up with its overlay peers. Until then, writes fail with [ErrNotLoaded] and reads may miss entries. Report your
+// service as ready only afterwards, so that a rolling restart preserves the state.
 //
-// A store stays loaded. While the Freshness of the node's view is not current, its entries may be old.
+// Once loaded, a store stays loaded, although its entries may be out of date while the node's view is not current.
 //
-// If ctx ends first, the error matches ErrNotLoaded and the cause of ctx.
+// If ctx is done first, the error matches both ErrNotLoaded and the cause of ctx.
 func (s *Store) WaitLoaded(ctx context.Context) error {
 	err := s.await(ctx, func() (bool, error) { return s.ledger.IsLoaded, nil })
 	if err != nil && ctx.Err() != nil {

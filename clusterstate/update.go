@@ -12,9 +12,9 @@ var (
 	errAborted     = errors.New("clusterstate: the function of an inner Update has panicked, so the outer one writes nothing")
 )
 
-// Update is for generated code. It calls f once, and then writes all that f has written through tx, or nothing.
+// Update is for generated code. It calls f once, and then applies the writes made through tx atomically.
 //
-// f runs without a lock, so it may wait and use other handles. An Update of tx becomes a part of the outer one.
+// f runs without a lock, so it may block and use other handles. A nested Update on tx becomes part of the outer one.
 func (b *Binding) Update(f func(tx *Binding) error) error {
 	if b.update != nil {
 		return b.update.join(func() error { return f(b) })

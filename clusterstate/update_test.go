@@ -51,7 +51,7 @@ func TestWritesThatReadersCannotDecodeAreRefused(t *testing.T) {
 		"nil":                         {c.Bans.Set("", nil), clusterstate.ErrInvalid},
 		"UTF-8":                       {c.Bans.Set("", banUntil(controlTime, "\xff")), clusterstate.ErrInvalid},
 		"max_items":                   {c.Bans.Set("", banUntil(controlTime, "a", "b", "c")), clusterstate.ErrInvalid},
-		"2 bytes, and may have 1":     {c.Banner.Set("ab"), clusterstate.ErrTooLarge},
+		"2 bytes, but the limit is 1": {c.Banner.Set("ab"), clusterstate.ErrTooLarge},
 		"257 bytes":                   {c.Flags.Set(strings.Repeat("k", 257), true), clusterstate.ErrTooLarge},
 		"test.Control.blobs: the val": {c.Blobs.Set(true, make([]byte, 1<<16)), clusterstate.ErrTooLarge},
 	} {

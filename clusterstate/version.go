@@ -1,6 +1,6 @@
 package clusterstate
 
-// Version1_RunHearsayGenOfThisVersionAgain is used by all generated cluster state. Code that was generated for another
-// version of this package does not compile, and the name in the compiler's message is the remedy. Its number rises with
-// each incompatible change of the names for generated code: Bind, Binding, Field and the constructors of the handles.
+// Version1_RunHearsayGenOfThisVersionAgain is referenced by all generated cluster state, so that code generated for an
+// incompatible version fails to compile with an error that names the remedy. The number increases with each
+// incompatible change to Bind, Binding, Field or the handle constructors.
 const Version1_RunHearsayGenOfThisVersionAgain = true

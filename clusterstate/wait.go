@@ -15,7 +15,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// All makes [Store.Wait] wait for all participants that run at its call, until they stop. They include those that delay their return.
+// All makes [Store.Wait] wait for every participant that is running when it is called, unless that participant stops.
+// This includes members that are delaying their return after an outage.
 const All = -1
 
 const (
@@ -26,15 +27,15 @@ const (
 	roundPause = 20
 )
 
-// Wait waits until a number of members have all earlier writes of this store, each in its file if it has one. This member
-// counts, so 1 waits only for the own file. Such a write survives as long as one of these processes does, or its file.
-// Give ctx a timeout.
+// Wait blocks until the given number of members have received all earlier writes of this store and saved them to their
+// files, if they have any. This member counts, so 1 waits only for the local file. A confirmed write survives as long
+// as one of those processes or files does. Give ctx a timeout.
 //
-// [All] also waits until the node's view is current. It does not wait for members that such a view shows as dead, although they
-// may run on the other side of a split. Members without an open store never count.
+// [All] also waits for the node's view to be current. It skips members that this view shows as dead, even though they
+// may be running on the other side of a partition. Members without an open store never count.
 //
-// The error matches [ErrTooFew], [ErrUnconfirmed], [ErrFile], [ErrNotLoaded] or hearsay.ErrClosed, and names the members that
-// are missing. It undoes nothing: the writes still spread.
+// The error matches [ErrTooFew], [ErrUnconfirmed], [ErrFile], [ErrNotLoaded] or hearsay.ErrClosed, and names the
+// missing members. The writes are not rolled back, and continue to replicate.
 func (s *Store) Wait(ctx context.Context, members int) error {
 	if members < 1 && members != All {
 		return fmt.Errorf("clusterstate: cannot wait for %d members: give at least 1, or clusterstate.All", members)
@@ -51,7 +52,7 @@ func (s *Store) Wait(ctx context.Context, members int) error {
 	}
 	if fileErr := s.awaitSync(ctx, own); err == nil || errors.Is(fileErr, ErrFile) {
 		if err = fileErr; err != nil && !errors.Is(err, ErrFile) && ctx.Err() != nil {
-			err = fmt.Errorf("%w: the own file is not written yet: %w", ErrUnconfirmed, err)
+			err = fmt.Errorf("%w: the local file has not been written yet: %w", ErrUnconfirmed, err)
 		}
 	}
 	return wrap(err)
@@ -103,7 +104,7 @@ func (p *poll) runForAll(ctx context.Context) error {
 		})
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return fmt.Errorf("%w, and still spread (%w): %w", ErrUnconfirmed, err, errViewNotCurrent)
+			return fmt.Errorf("%w, but continue to replicate (%w): %w", ErrUnconfirmed, err, errViewNotCurrent)
 		case err != nil:
 			return err
 		}
@@ -209,7 +210,7 @@ func (p *poll) unconfirmed(next []string, cause error) error {
 		}
 	}
 	has := 1 + len(p.confirmed)
-	return fmt.Errorf("%w by %d of %d members, and still spread (%w): %v", ErrUnconfirmed, len(next), has+len(next), cause, methods.Join(answers))
+	return fmt.Errorf("%w by %d of %d members, but continue to replicate (%w): %v", ErrUnconfirmed, len(next), has+len(next), cause, methods.Join(answers))
 }
 
 var errNotAsked = errors.New("no time was left to ask the member")

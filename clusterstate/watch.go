@@ -15,7 +15,7 @@ import (
 type Change[K comparable, V any] struct {
 	Key   K
 	Value V
-	// Removed reports whether the key has lost its value, by a removal or an expiry. Value is then the zero value.
+	// Removed reports whether the key was deleted or has expired. Value is then the zero value.
 	Removed bool
 }
 

@@ -1,8 +1,8 @@
-// Package hearsaymemberlist moves a running cluster of hashicorp/memberlist to hearsay, node by node, and back:
+// Package hearsaymemberlist migrates a running hashicorp/memberlist cluster to hearsay one node at a time:
 //
 //	list, err := hearsaymemberlist.Create(conf) // was memberlist.Create(conf)
 //
-// hearsay then decides who is a member, and spreads Meta. The unchanged memberlist, called the original here, carries
-// the program's messages on the same port. Config, Node, Keyring and the delegates are still its types. README.md in this
-// folder has the steps of the move, each with its check and its way back.
+// hearsay then takes over membership and Meta. An unmodified memberlist, called the original here, still carries the
+// application's messages on the same port, and Config, Node, Keyring and the delegates remain its types.
+// docs/migrate/memberlist.md explains how to perform, verify and roll back each step.
 package hearsaymemberlist

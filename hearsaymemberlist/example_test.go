@@ -33,7 +33,7 @@ func ExampleCreate() {
 	}
 }
 
-// With seeds, the node joins also through members that have dropped memberlist.
+// With seeds, the node can also join through members that have dropped memberlist.
 func ExampleOptions_Create() {
 	conf := memberlist.DefaultLANConfig()
 	list, err := hearsaymemberlist.Options{

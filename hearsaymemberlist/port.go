@@ -19,8 +19,9 @@ const frameMark = "\xe7h" // no packet of the original begins so
 const queueLength = 1024  // of the packets for the original, and of the frames for one address
 const bindTries = 10      // the system chooses a free TCP port, whose UDP port may be in use
 
-// NewPacketConn returns the transport of conf as a udp.Config.Conn, which exchanges datagrams with the nodes of [Create]. It is
-// for a program that has dropped memberlist, but keeps its own Transport. There are no deadlines. Close shuts the transport down.
+// NewPacketConn adapts the transport in conf to a udp.Config.Conn that can exchange datagrams with nodes started by
+// [Create]. Use it in a program that has dropped memberlist but keeps a custom Transport. Deadlines are not supported.
+// Close shuts the transport down.
 func NewPacketConn(conf *memberlist.Config) (net.PacketConn, error) {
 	p, err := openPort(conf)
 	if err != nil {

@@ -34,7 +34,7 @@ type Limits struct {
 	Strings *StringCache
 }
 
-// Unlimited are limits that no input reaches. Use them only for trusted input.
+// Unlimited disables all limits. Use it only for trusted input.
 var Unlimited = Limits{Memory: math.MaxInt / 2, Depth: 10_000, Items: math.MaxInt / 2}
 
 // Budget is the remaining part of Limits during decoding. All messages inside one message

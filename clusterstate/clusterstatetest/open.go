@@ -14,11 +14,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// Open is clusterstate.Open for a simulated node. It writes to no disk: config.File names a file in the memory of the
-// node, which its next process finds again. As with a real file, a crash loses the changes of up to a second, unless
-// Store.Wait has confirmed them. To simulate the loss of a disk, give the next process another name.
+// Open is clusterstate.Open for a simulated node. config.File names an in-memory file that survives restarts of the
+// node. As with a real file, a crash loses up to a second of changes unless Store.Wait has confirmed them. To simulate
+// a lost disk, use a different name after the restart.
 //
-// Without config.File, a node with a hearsay.Config.DataDir has such a file in that directory.
+// If config.File is empty and the node has a hearsay.Config.DataDir, the store uses an in-memory file in that
+// directory.
 func Open(n *sim.Node, config clusterstate.Config) (*clusterstate.Store, error) {
 	if dataDir := dataDirOf(n); config.File == "" && dataDir != "" {
 		config.File = filepath.Join(dataDir, logfile.DefaultName)
@@ -67,8 +68,8 @@ func hostOf(n *sim.Node) *host {
 	return h.(*host)
 }
 
-// Equal returns a condition for Cluster.Until. It holds if the stores of Open are loaded, and have seen the same writes. Those that
-// are closed, or whose process has ended, do not count.
+// Equal returns a condition for Cluster.Until, which is true when all stores created by [Open] are loaded and have
+// seen the same writes. It ignores stores that are closed or whose process has exited.
 func Equal(cluster *sim.Cluster) func() bool {
 	return func() bool {
 		var first uint64

@@ -1,5 +1,5 @@
-// Package lawtest is for generated tests. It checks the handles of a message of cluster state against the options in its
-// schema, with random histories of three members.
+// Package lawtest supports generated tests. It runs random histories on three members to check that the handles of a
+// cluster state message follow the options in its schema.
 //
-// A failure logs the value of WIRETEST_SEED that repeats it.
+// A failed test logs the value of WIRETEST_SEED that reproduces it.
 package lawtest

@@ -6,25 +6,26 @@
 //	hearsay-gen -schema DIR -out DIR [-I DIR]... [-M file.proto=import/path;name]... [-tests=false]
 //	hearsay-gen -protos DIR
 //
-// It reads all .proto files below the schema folder. The code for app/v1/service.proto is
-// written to the folder app/v1 below the output folder. Each message has two files:
+// It reads all .proto files below the schema directory. The code for app/v1/service.proto is
+// written to the directory app/v1 below the output directory. Each message has two files:
 // service_state.hearsay.go with the type and its codec, and service_state.hearsay_test.go
 // with a test and a fuzz target.
 //
-// Imports are found in the schema folder, and then in the folders of -I, whose files get no code. If a field has
-// one of their types, -M names the package with its code. A package below the output folder is generated too.
+// Imports are found in the schema directory, and then in the directories of -I, whose files get no code. If a field has
+// one of their types, -M names the package with its code. A package below the output directory is generated too.
 //
-// The Go package of a .proto file is, in this order: the flag -M, hearsay's option go_package, the folder
+// The Go package of a .proto file is, in this order: the flag -M, hearsay's option go_package, the directory
 // to which the code is written if that is in a module, protobuf's option go_package.
 //
 // A schema may import hearsay's options and messages, and protobuf's files. The generator contains them. The flag
-// -protos writes hearsay's files to a folder, for editors, and for protoc and buf with the plugin protoc-gen-hearsay.
+// -protos writes hearsay's files to a directory, for editors, and for protoc and buf with the plugin protoc-gen-hearsay.
 //
-// All of proto3 is supported, and as much of edition 2023. Custom options are ignored, and so are services without the option calls. The types of the
+// All of proto3 is supported, as is the equivalent subset of edition 2023.
+// Custom options are ignored, and so are services without the option calls. The types of the
 // well-known files are in package wire. If a schema has errors, hearsay-gen reports the first 20 as
 // file:line:col: message, and writes nothing.
 //
-// In each folder that it writes to, hearsay-gen removes the files of deleted messages. It
+// In each directory that it writes to, hearsay-gen removes the files of deleted messages. It
 // never changes a file that it did not generate.
 //
 // To use it in your module:
@@ -53,8 +54,8 @@ import (
 const usage = `Usage: hearsay-gen -schema DIR -out DIR [-I DIR]... [-M file.proto=import/path;name]... [-tests=false]
        hearsay-gen -protos DIR
 
-Generates Go types with codecs from .proto files, and replicas for messages of
-replicated state.
+Generates Go types with codecs from .proto files, and typed APIs for member state,
+cluster state and calls.
 
 `
 
@@ -98,11 +99,11 @@ func parseArgs(args []string, stderr io.Writer) (*command, error) {
 		fmt.Fprint(stderr, usage)
 		flags.PrintDefaults()
 	}
-	flags.StringVar(&c.schema, "schema", "", "`folder` with the .proto files; their imports are relative to it")
-	flags.StringVar(&c.out, "out", "", "output `folder` for Go files, with the same subfolders as the schema")
-	flags.StringVar(&c.protos, "protos", "", "only write hearsay's .proto files to this `folder`")
+	flags.StringVar(&c.schema, "schema", "", "`directory` with the .proto files; their imports are relative to it")
+	flags.StringVar(&c.out, "out", "", "output `directory` for Go files, with the same subdirectories as the schema")
+	flags.StringVar(&c.protos, "protos", "", "only write hearsay's .proto files to this `directory`")
 	flags.BoolVar(&c.options.Tests, "tests", true, "generate a test file for each message")
-	flags.Func("I", "`folder` with imported .proto files that get no code (repeatable)", func(s string) error {
+	flags.Func("I", "`directory` with imported .proto files that get no code (repeatable)", func(s string) error {
 		c.imports = append(c.imports, filepath.SplitList(s)...)
 		return nil
 	})
@@ -163,7 +164,7 @@ func (c *command) generate() error {
 		return c.located(problems)
 	}
 	if err != nil {
-		return fmt.Errorf("hearsay-gen: schema folder %s: %w", c.schema, err)
+		return fmt.Errorf("hearsay-gen: schema directory %s: %w", c.schema, err)
 	}
 	if err := codegen.Write(c.out, files); err != nil {
 		return fmt.Errorf("hearsay-gen: nothing was written: %w", err)

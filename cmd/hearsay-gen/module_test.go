@@ -38,7 +38,7 @@ func TestSchemasOfOtherProjects(t *testing.T) {
 		"only a name":         {source: proto3 + `option go_package = "./;api"; message A {}`, code: `api "example.test/app/gen/app"`},
 		"relative go_package outside a module": {
 			source: proto3 + `option go_package = "./pb"; message A {}`, others: map[string]string{"go.mod": ""},
-			problem: `a.proto:2:1: "./pb" is no Go import path`, code: "package pb\n",
+			problem: `a.proto:2:1: "./pb" is not a Go import path`, code: "package pb\n",
 		},
 		"package in another folder": {
 			source: proto3 + "message A {}", flags: "-M app/a.proto=example.test/app/pb",
@@ -67,7 +67,7 @@ func TestSchemasOfOtherProjects(t *testing.T) {
 		},
 		"folder of another package":    {source: proto3, others: map[string]string{"gen/app/doc.go": "package own"}, problem: `"example.test/app/gen/app;own"`},
 		"name that Go does not import": {source: proto3 + "package init; message A {}", code: "package initpb\n"},
-		"vendor":                       {source: proto3, others: map[string]string{"schema/vendor/v1/b.proto": proto3}, problem: "the name vendor: rename the folder"},
+		"vendor":                       {source: proto3, others: map[string]string{"schema/vendor/v1/b.proto": proto3}, problem: "the name vendor: rename the directory"},
 		"file under two paths": {
 			source: proto3 + `import "schema/b.proto";`, others: map[string]string{"schema/b.proto": proto3 + "message B {}"},
 			flags: "--proto_path=.", problem: "under two paths",
@@ -77,7 +77,7 @@ func TestSchemasOfOtherProjects(t *testing.T) {
 			source: proto3 + `import "b/internal/b.proto"; message A { B b = 1; }`,
 			others: map[string]string{"schema/b/internal/b.proto": proto3 + "message B {}"}, problem: "which is internal",
 		},
-		"folder that Windows refuses": {source: proto3, others: map[string]string{"schema/con/b.proto": proto3}, problem: "on Windows: rename the folder"},
+		"folder that Windows refuses": {source: proto3, others: map[string]string{"schema/con/b.proto": proto3}, problem: "on Windows: rename the directory"},
 		"options with hearsay's old numbers": {
 			source: proto3 + `import "company/options.proto"; import "hearsay/v1/annotations.proto"; import "hearsay/v1/metadata.proto";
 				message A { hearsay.v1.Metadata one = 1 [(company.weight) = 5]; repeated bool many = 2 [(hearsay.v1.field).max_items = 4711]; }`,

@@ -15,18 +15,18 @@
 //
 // The options are separated by commas. All except tests are options of protoc-gen-go:
 //
-//	paths=source_relative        write to the folders of the .proto files
-//	paths=import                 write to the folders of the import paths (default)
-//	module=example.test/app      omit this prefix of import paths from folders
+//	paths=source_relative        write to the directories of the .proto files
+//	paths=import                 write to the directories of the import paths (default)
+//	module=example.test/app      omit this prefix of import paths from directories
 //	Mfile.proto=import/path;name Go package of a .proto file
 //	tests=false                  generate no test files
 //
 // The Go package of a .proto file is, in this order: the option M, hearsay's option
 // go_package, protobuf's option go_package. Pass all files of one Go package
-// together, as protoc and buf do with the files of a folder.
+// together, as protoc and buf do with the files of a directory.
 //
 // Unlike hearsay-gen, protoc does not remove the files of deleted messages, and it
-// overwrites any file. Use the output folder only for generated code.
+// overwrites any file. Use the output directory only for generated code.
 package main
 
 import (
@@ -98,7 +98,7 @@ func run(stdin io.Reader, stdout io.Writer) error {
 	}
 	request := new(pluginpb.CodeGeneratorRequest)
 	if err := proto.Unmarshal(raw, request); err != nil {
-		return fmt.Errorf("the standard input is not a request of protoc: %w", err)
+		return fmt.Errorf("the standard input is not a protoc request: %w", err)
 	}
 	raw, err = proto.Marshal(answer(request))
 	if err != nil {

@@ -126,7 +126,7 @@ func TestSchemaErrorsStartOnTheirOwnLine(t *testing.T) {
 }
 
 func TestInvalidRequestsAreErrors(t *testing.T) {
-	if err := run(strings.NewReader("\xff"), new(bytes.Buffer)); err == nil || !strings.Contains(err.Error(), "not a request of protoc") {
+	if err := run(strings.NewReader("\xff"), new(bytes.Buffer)); err == nil || !strings.Contains(err.Error(), "not a protoc request") {
 		t.Errorf("error is %v", err)
 	}
 	broken := errors.New("broken pipe")

@@ -31,7 +31,7 @@ var (
 
 func main() {
 	file := flag.String("config", "silences.yaml", "configuration file")
-	dataDir := flag.String("data-dir", "", "directory in which this member keeps the silences; without it, they end with the last member")
+	dataDir := flag.String("data-dir", "", "directory in which this member keeps the silences; without it, they are lost when the last member stops")
 	data := flag.String("data", "", "file for the silences, instead of the one in -data-dir")
 	flag.Usage = func() {
 		fmt.Fprintln(flag.CommandLine.Output(), "usage: silences [-config FILE] [-data-dir DIRECTORY] [-data FILE] [SETTING=VALUE ...]")
@@ -39,13 +39,13 @@ func main() {
 	}
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	context.AfterFunc(ctx, stop) // a second signal kills the process at once
 	if err := run(ctx, *file, *dataDir, *data, flag.Args()); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// run runs a member until ctx ends.
+// run runs a member until ctx is cancelled.
 func run(ctx context.Context, file, dataDir, data string, flags []string) error {
 	settings, err := config.Load(file, os.Environ(), flags)
 	if err != nil {

@@ -99,7 +99,7 @@ func (s *server) setEnd(tx *silencesv1.BoardState, id string, silence *silencesv
 
 func (s *server) expire(tx *silencesv1.BoardState, id string, _ *http.Request) error {
 	if _, isRevoked := tx.Revocations.Get(id); isRevoked {
-		return nil // a client may repeat its request
+		return nil // a client may retry its request
 	}
 	silence, ok := tx.Silences.Get(id)
 	if !ok {

@@ -1,5 +1,5 @@
 # The configuration of one member. Each member needs another node_id and, on the same host, other
-# ports. docs/configuration.md lists all settings.
+# ports. docs/reference/configuration.md lists all settings.
 cluster: silences
 node_id: silences-1
 seeds: [127.0.0.1:7301, 127.0.0.1:7302, 127.0.0.1:7303] # the same on all members

@@ -2,15 +2,15 @@
 
 // Package memberlist is the bridge hearsaymemberlist under the name of hashicorp/memberlist.
 // It is for programs that cannot change their call of Create, such as those that use serf.
-// Do not import it by the path of its folder. Add two lines to the program's go.mod:
+// Do not import it by its own path. Add two lines to the program's go.mod:
 //
 //	replace github.com/hashicorp/memberlist => github.com/hearsay-gossip/hearsay/hearsaymemberlist/replacement VERSION
 //	replace hearsay.invalid/memberlist => github.com/hashicorp/memberlist v0.7.0
 //
 // The second line names the memberlist that the program has used so far. For a fork, it must
-// name a folder with a copy, such as ./third_party/memberlist: the go command refuses a fetched
+// name a directory with a copy, such as ./third_party/memberlist: the go command refuses a fetched
 // fork under a third path. With Grafana's fork, also build with "-tags grafana_memberlist",
 // to get the names that the fork adds.
 //
-// The manual is hearsaymemberlist/README.md in the repository of hearsay.
+// See docs/migrate/memberlist.md in the hearsay repository.
 package memberlist

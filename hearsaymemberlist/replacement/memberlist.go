@@ -25,8 +25,9 @@ import (
 // original is embedded under this name, so that programs get its methods, but not the field.
 type original = memberlist.Memberlist
 
-// Memberlist is a running node, with the methods of memberlist.Memberlist. LocalNode, Ping, ProtocolVersion and those that
-// send are the original's own. All are safe for concurrent use. As in the original, an EventDelegate must not call Members.
+// Memberlist is a running node with the methods of memberlist.Memberlist. LocalNode, Ping, ProtocolVersion and the
+// Send methods go directly to memberlist. All methods are safe for concurrent use. As in memberlist, an EventDelegate
+// must not call Members.
 type Memberlist struct {
 	*original
 	conf     *memberlist.Config
@@ -50,8 +51,9 @@ type Memberlist struct {
 // Create replaces memberlist.Create. It is [Options.Create] with the default options.
 func Create(conf *memberlist.Config) (*Memberlist, error) { return Options{}.Create(conf) }
 
-// Create starts the original and a hearsay node on one port. It logs one warning with all settings of conf that hearsay
-// does not follow. As in the original, the node is alone until Join, and a chosen port and the keyring are written to conf.
+// Create starts memberlist and a hearsay node on one port, and logs a warning that lists any settings in conf that
+// hearsay does not honour. As in memberlist, the node is alone until Join, and the chosen port and the keyring are
+// written back to conf.
 func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 	m := &Memberlist{conf: conf, log: loggerOf(conf)}
 	m.roster = roster{changed: make(chan struct{}, 1), shown: map[string]member{}, heard: map[string][]member{}, names: map[string]string{}}
@@ -110,12 +112,12 @@ func (m *Memberlist) every(interval time.Duration, f func()) {
 	m.loops.Go(func() { drain(m.running.Done(), ticks, func(time.Time) { f() }) })
 }
 
-// Node returns the hearsay node, for calls, replicated state, placement and package admin. Its ID is "NAME@ADDRESS", and its
-// cluster "memberlist/LABEL"; a text of more than 64 bytes is shortened. End it with Leave or Shutdown.
+// Node returns the hearsay node, for use with calls, state, placement and package admin. Its ID is "NAME@ADDRESS" and
+// its cluster name is "memberlist/LABEL", each shortened if it exceeds 64 bytes. Stop it with Leave or Shutdown.
 func (m *Memberlist) Node() *hearsay.Node { return m.node }
 
-// Join joins the clusters of the nodes at some addresses, and returns how many of these have answered. The program's state
-// has then been exchanged with them, and their members are in Members.
+// Join contacts the nodes at the given addresses, joins their clusters, and returns how many responded. By then it has
+// exchanged application state with them, and Members includes their members.
 func (m *Memberlist) Join(existing []string) (int, error) {
 	m.joins.Add(1)
 	defer m.joins.Add(-1)
@@ -151,14 +153,15 @@ func (m *Memberlist) GetHealthScore() int {
 	return max(m.original.GetHealthScore(), m.node.Stats().Membership.LocalHealth)
 }
 
-// UpdateNode publishes the result of Delegate.NodeMeta. In the mode Both, it waits for the original's broadcast.
+// UpdateNode publishes the result of Delegate.NodeMeta. In Both mode, it waits for memberlist's broadcast.
 func (m *Memberlist) UpdateNode(timeout time.Duration) error {
 	defer m.reconcile(false)
 	return m.original.UpdateNode(timeout)
 }
 
-// Leave announces in both protocols that this node leaves, and waits for that for up to timeout, or without a limit for 0.
-// It ends the hearsay node, so Members no longer follows the members that have hearsay. Messages travel until Shutdown.
+// Leave announces the node's departure in both protocols and waits for up to timeout, or indefinitely if timeout is 0.
+// It stops the hearsay node, so Members stops tracking the members that run hearsay. Messages are delivered until
+// Shutdown.
 func (m *Memberlist) Leave(timeout time.Duration) error {
 	if m.hasLeft.Swap(true) || m.running.Err() != nil {
 		return nil
@@ -177,8 +180,8 @@ func (m *Memberlist) Leave(timeout time.Duration) error {
 	return errors.Join(err, own)
 }
 
-// Shutdown ends the node without an announcement. It waits for its goroutines, but for at most a second if a delegate or
-// the transport blocks one.
+// Shutdown stops the node without announcing it. It waits for the node's goroutines, but gives up after a second if a
+// delegate or the transport blocks one.
 func (m *Memberlist) Shutdown() error {
 	m.stop()
 	m.node.Close()
@@ -188,9 +191,9 @@ func (m *Memberlist) Shutdown() error {
 	return m.original.Shutdown() // last, because a loop may call its Leave, which panics after this
 }
 
-var skippedStep = hearsay.Finding{Kind: "memberlist_step_skipped", Problem: "a step was skipped, so this node has changed from the mode alone to both",
+var skippedStep = hearsay.Finding{Kind: "memberlist_step_skipped", Problem: "a step was skipped, so this node has switched its mode from alone to both",
 	Remedy: "set HEARSAY_MEMBERLIST=both on all nodes for as long as one runs plain memberlist"}
-var lateKey = hearsay.Finding{Kind: "memberlist_late_key", Problem: "the keyring has got its first key after the start, so hearsay sends and accepts nothing",
+var lateKey = hearsay.Finding{Kind: "memberlist_late_key", Problem: "the keyring received its first key after the start, so hearsay sends and accepts nothing",
 	Remedy: "restart the program with the key"}
 
 // review runs in each probe interval. It tells the operator how far the move is.

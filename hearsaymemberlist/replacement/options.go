@@ -14,21 +14,22 @@ import (
 	"hearsay.invalid/memberlist"
 )
 
-// Mode is the step of the move at which a node runs.
+// Mode is the migration step that a node is in.
 type Mode string
 
-// The modes, in the order of the move.
+// The modes, in migration order.
 const (
-	Both  Mode = "both"  // hearsay decides about the members that have it, and the original about the others
-	Alone Mode = "alone" // the original has no members. If the node meets plain memberlist, it changes to Both
+	Both  Mode = "both"  // hearsay tracks the members that run it, and memberlist tracks the rest
+	Alone Mode = "alone" // memberlist only carries messages; the node falls back to Both if it meets plain memberlist
 )
 
 // Options are the settings that memberlist.Config has no field for. The zero value is valid.
 type Options struct {
 	// Mode is Both by default. The environment variable HEARSAY_MEMBERLIST overrides it.
 	Mode Mode
-	// Config has further settings of the hearsay node, such as Zone or Services. NodeID, Cluster, Transport and Advertise
-	// must be empty. They come from memberlist.Config, as do the intervals, PauseTolerance and Logger by default.
+	// Config holds additional settings for the hearsay node, such as Zone or Services. NodeID, Cluster, Transport and
+	// Advertise must be empty, because they come from memberlist.Config. So do the defaults for the intervals,
+	// PauseTolerance and Logger.
 	Config hearsay.Config
 }
 
@@ -66,7 +67,7 @@ func (o Options) notHonoured(c *memberlist.Config) []string {
 	toDead, isEncrypted := []time.Duration{lan.GossipToTheDeadTime, wan.GossipToTheDeadTime, local.GossipToTheDeadTime}, c.EncryptionEnabled()
 	settings := map[string]bool{
 		"AwarenessMaxMultiplier (it measures its timeouts)":          c.AwarenessMaxMultiplier != lan.AwarenessMaxMultiplier,
-		"DeadNodeReclaimTime (a silent holder loses its name)":       c.DeadNodeReclaimTime != 0,
+		"DeadNodeReclaimTime (an unresponsive node loses its name)":  c.DeadNodeReclaimTime != 0,
 		"GossipToTheDeadTime (7 days; a Label keeps clusters apart)": !slices.Contains(toDead, c.GossipToTheDeadTime) || !isEncrypted && c.Label == "",
 		"GossipVerifyOutgoing (it follows GossipVerifyIncoming)":     isEncrypted && c.GossipVerifyIncoming && !c.GossipVerifyOutgoing,
 		"IndirectChecks (it asks 3 members)":                         c.IndirectChecks != lan.IndirectChecks && c.IndirectChecks != local.IndirectChecks,

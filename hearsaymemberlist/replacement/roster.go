@@ -128,7 +128,7 @@ func (m *Memberlist) followHearsay() {
 		}
 	}
 	if m.running.Err() == nil && !m.hasLeft.Load() {
-		m.logf("WARN", "the hearsay node has ended, so memberlist leaves too; restart the program to join again")
+		m.logf("WARN", "the hearsay node has stopped, so memberlist leaves too; restart the program to join again")
 		_ = m.Leave(m.conf.TCPTimeout) // at worst, the others see a crash
 	}
 }

@@ -121,14 +121,14 @@ func (b *builder) file(file protoreflect.FileDescriptor) {
 	}
 	if b.requested[file.Path()] {
 		if err := module.CheckFilePath(path.Join(strings.TrimLeft(dir, "./"), descriptorFile)); err != nil {
-			b.problems.at(file, "the Go tools refuse a module with the folder %s: %v: rename the folder", dir, errors.Unwrap(err))
+			b.problems.at(file, "the Go tools reject a module with the directory %s: %v: rename the directory", dir, errors.Unwrap(err))
 		}
 		b.checkCase(file, dir)
 		if pkg.Dir != dir {
-			b.problems.at(file, "Go package %q is in two folders: move this file to the folder of %s", at.Path, pkg.Sources[0])
+			b.problems.at(file, "Go package %q is in two directories: move this file to the directory of %s", at.Path, pkg.Sources[0])
 		}
 		if other := cmp.Or(b.byDir[dir], pkg); other != pkg {
-			b.problems.at(file, "two Go packages in one folder: %q here and %q in %s: give both files the same go_package, or move one", at.Path, other.Path, other.Sources[0])
+			b.problems.at(file, "two Go packages in one directory: %q here and %q in %s: give both files the same go_package, or move one", at.Path, other.Path, other.Sources[0])
 		} else {
 			b.byDir[dir] = pkg
 		}
@@ -142,7 +142,7 @@ func (b *builder) file(file protoreflect.FileDescriptor) {
 func (b *builder) checkCase(file protoreflect.FileDescriptor, dir string) {
 	for ; dir != path.Dir(dir); dir = path.Dir(dir) {
 		if other := cmp.Or(b.folders[strings.ToLower(dir)], dir); other != dir {
-			b.problems.at(file, "the Go tools refuse a module with the folders %s and %s, which differ only in case: rename one", other, dir)
+			b.problems.at(file, "the Go tools reject a module with the directories %s and %s, which differ only in case: rename one", other, dir)
 			return
 		}
 		b.folders[strings.ToLower(dir)] = dir

@@ -95,11 +95,11 @@ func emitUpdate(file *j.File, m *Message) {
 	// func (s *ControlState) Update(f func(tx *ControlState) error) error {
 	// 	return s.binding.Update(func(b *clusterstate.Binding) error { return f(bindControlState(b)) })
 	// }
-	file.Comment("// Update calls f once, and then writes all that f has written through tx, at one instant.")
+	file.Comment("// Update calls f once, and then applies the writes made through tx atomically.")
 	file.Comment("// It writes nothing if f returns an error or panics, or if one of the writes fails.")
 	file.Comment("//")
-	file.Comment("// Reads of tx see the state at the start of f, with the writes of tx. Update is no lock:")
-	file.Comment("// others can write meanwhile, also in this process. After f, writes of tx fail, and reads panic.")
+	file.Comment("// Reads through tx see the state at the start of f, plus its own writes. Update is not a lock:")
+	file.Comment("// others can write meanwhile, even in this process. Once f returns, writes through tx fail and reads panic.")
 	file.Func().Params(j.Id("s").Op("*").Id(s.Name)).Id("Update").Params(j.Id("f").Func().Params(j.Id("tx").Op("*").Id(s.Name)).Error()).Error().Block(
 		j.Return(j.Id("s").Dot("binding").Dot("Update").Call(j.Func().Params(j.Id("b").Op("*").Qual(clusterPath, "Binding")).Error().Block(
 			j.Return(j.Id("f").Call(j.Id(s.Bind).Call(j.Id("b")))),

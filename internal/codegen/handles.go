@@ -116,7 +116,7 @@ func (b *builder) limits(h *Handle, d protoreflect.FieldDescriptor) {
 		b.refuseField(d, "in cluster state, option %s applies only to strings, bytes and messages: remove it", optionMaxBytes)
 	}
 	if h.Field.MaxItems > 0 {
-		b.refuseField(d, "option %s cannot hold in cluster state, because members add keys concurrently: remove it; Config.Memory limits the store", optionMaxItems)
+		b.refuseField(d, "option %s cannot be enforced in cluster state, because members add keys concurrently: remove it; Config.Memory limits the store", optionMaxItems)
 	}
 	for _, name := range []protoreflect.Name{optionPriority, optionWhenDead, optionDropAfter} {
 		if _, ok := b.option(d, name); ok {

@@ -238,7 +238,7 @@ func remedy(file, message string) string {
 	case takenNumber.MatchString(message):
 		return fmt.Sprintf(": import %q instead of %q, and write (hearsay.v1.message).state, (hearsay.v1.field).max_items and so on", annotationsFile, optionsFile)
 	case isSameFile(file, message):
-		return ": the file is read under two paths: let -schema be the folder at which the paths of the imports begin"
+		return ": the file is read under two paths: let -schema be the directory at which the paths of the imports begin"
 	case message == "invalid character":
 		return ": remove it, or replace a typographic quote or a no-break space by the plain one"
 	case strings.Contains(message, "proto2 requires"):

@@ -202,8 +202,8 @@ func TestPluginRefusesOnlyWhatNeedsCode(t *testing.T) {
 		"role.proto":                "2 files, <nil>",
 		"field.proto":               "field B.two: type Two is proto2",
 		"foreign.proto":             `generate other.proto too, with the option Mother.proto=`,
-		"relative.proto":            `relative.proto:2:1: "./pb" is no Go import path`,
-		"word.proto":                `"pb" is no Go import path`,
+		"relative.proto":            `relative.proto:2:1: "./pb" is not a Go import path`,
+		"word.proto":                `"pb" is not a Go import path`,
 	} {
 		request.FileToGenerate = []string{name}
 		files, err := GenerateRequest(request, Options{Tests: true})

@@ -79,9 +79,9 @@ func isFile(fsys fs.FS, name string) bool {
 // imported reports whether the imported file exists. Otherwise it adds a problem.
 func (s *scan) imported(fsys fs.FS, tree *ast.FileNode, node *ast.ImportNode) bool {
 	target := node.Name.AsString()
-	message := fmt.Sprintf("import %q: no such file in the schema folder: if it is DIR/%[1]s, add the flag -I DIR", target)
+	message := fmt.Sprintf("import %q: no such file in the schema directory: if it is DIR/%[1]s, add the flag -I DIR", target)
 	if target != path.Clean(target) || !fs.ValidPath(target) {
-		message = fmt.Sprintf("import %q: write the path relative to the schema folder, without . and ..", target)
+		message = fmt.Sprintf("import %q: write the path relative to the schema directory, without . and ..", target)
 	} else if exists(fsys, target) {
 		return true
 	}

@@ -63,7 +63,7 @@ func (p *plan) check(file File) {
 	case err != nil:
 		p.errs = append(p.errs, err)
 	case !own:
-		p.errs = append(p.errs, fmt.Errorf("%s exists and hearsay-gen did not write it: move it or choose another output folder", name))
+		p.errs = append(p.errs, fmt.Errorf("%s exists and hearsay-gen did not write it: move it or choose another output directory", name))
 	}
 }
 
@@ -71,7 +71,7 @@ func (p *plan) check(file File) {
 func (p *plan) checkDir(dir string) {
 	others, _ := filepath.Glob(filepath.Join(escapeGlob(dir), "*.pb.go"))
 	for _, other := range others {
-		p.errs = append(p.errs, fmt.Errorf("%s was written by another generator and has types of the same names: choose another output folder", other))
+		p.errs = append(p.errs, fmt.Errorf("%s was written by another generator and has types of the same names: choose another output directory", other))
 	}
 }
 
@@ -85,7 +85,7 @@ func (p *plan) checkPackage(dir string, file File) {
 		}
 		isBuilt, _ := build.Default.MatchFile(dir, filepath.Base(other))
 		if name := packageOf(other, nil); isBuilt && name != "" && own != "" && name != own {
-			p.errs = append(p.errs, fmt.Errorf("%s is in package %s, and the generated code in %s: choose another output folder, or give the schema the go_package %q",
+			p.errs = append(p.errs, fmt.Errorf("%s is in package %s, and the generated code in %s: choose another output directory, or give the schema the go_package %q",
 				other, name, own, cmp.Or(FolderPath(dir), "import/path")+";"+name))
 			return
 		}

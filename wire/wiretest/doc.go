@@ -15,6 +15,6 @@
 // input. The only exception is input beyond the limits of the generated decoder.
 //
 // The messages are random. A failed test prints its seed. Set the environment variable
-// WIRETEST_SEED to the seed to repeat the test. Without it, a number in TEST_SEED_SHIFT is the
+// WIRETEST_SEED to the seed to reproduce the failure. Without it, a number in TEST_SEED_SHIFT is the
 // seed. That variable also sets the seeds of sim.Seeds.
 package wiretest

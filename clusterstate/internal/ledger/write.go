@@ -48,7 +48,7 @@ func (l *Ledger) Write(stamp int64, ops ...Op) error {
 		return err
 	}
 	if bytes > MaxWriteBytes {
-		return fmt.Errorf("the update is %w: its entries have %d bytes, and may have %d: split it", ErrTooLarge, bytes, MaxWriteBytes)
+		return fmt.Errorf("the update is %w: its entries have %d bytes, but the limit is %d: split it", ErrTooLarge, bytes, MaxWriteBytes)
 	}
 	growth, _ := l.growth(delta) // an own delta has no gap
 	// A first write adds its writer. That must not prevent a removal.
@@ -124,7 +124,7 @@ func (l *Ledger) deltaOf(stamp int64, steps []step) (delta Delta, bytes int, err
 	var ended []*Entry
 	for _, s := range steps {
 		if len(s.Key) > MaxKeyBytes {
-			return nil, 0, fmt.Errorf("the key is %w: it has %d bytes, and may have %d", ErrTooLarge, len(s.Key), MaxKeyBytes)
+			return nil, 0, fmt.Errorf("the key is %w: it has %d bytes, but the limit is %d", ErrTooLarge, len(s.Key), MaxKeyBytes)
 		}
 		for _, old := range snapshot.Get(s.Field, s.Key) {
 			if s.Kind != Add || s.isCleared {
@@ -140,7 +140,7 @@ func (l *Ledger) deltaOf(stamp int64, steps []step) (delta Delta, bytes int, err
 		own.to = head + uint64(len(own.live)) + 1
 		entry, err := newEntry(l.id, own.to, raw)
 		if err != nil {
-			return nil, 0, fmt.Errorf("the entry is %w: it has %d bytes with its key, and may have %d", ErrTooLarge, len(raw), MaxEntryBytes)
+			return nil, 0, fmt.Errorf("the entry is %w: it has %d bytes with its key, but the limit is %d", ErrTooLarge, len(raw), MaxEntryBytes)
 		}
 		own.live, bytes = append(own.live, cell{own.to, entry}), bytes+len(raw)
 	}

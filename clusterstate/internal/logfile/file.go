@@ -83,7 +83,7 @@ func checkKind(name string) error {
 	case err != nil || info.Mode().IsRegular():
 		return nil
 	case info.IsDir():
-		return errors.New("it is a folder: name a file in it")
+		return errors.New("it is a directory: name a file in it")
 	}
 	return errors.New("it is a pipe, a socket or a device: name a regular file")
 }

@@ -132,10 +132,10 @@ func TestNewFileBelongsToItsClusterAtOnce(t *testing.T) {
 func TestNameMustBeAFileInAFolder(t *testing.T) {
 	folder := t.TempDir()
 	_, err := Open(folder, cluster, ignore)
-	requireText(t, err, folder, "it is a folder")
+	requireText(t, err, folder, "it is a directory")
 	name := filepath.Join(folder, "missing", "state.db")
 	_, err = Open(name, cluster, ignore)
-	if requireText(t, err, name, "create its folder"); !errors.Is(err, fs.ErrNotExist) {
+	if requireText(t, err, name, "create its directory"); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
 	}
 }

@@ -88,7 +88,7 @@ func TestMissingRightsFailAtOnce(t *testing.T) {
 		must(t, os.Chmod(path, mode))
 		_, err := Open(name, cluster, ignore)
 		must(t, os.Chmod(path, mode|0o200))
-		if requireText(t, err, name, "read and write the file and its folder"); !errors.Is(err, fs.ErrPermission) {
+		if requireText(t, err, name, "read and write the file and its directory"); !errors.Is(err, fs.ErrPermission) {
 			t.Error(err)
 		}
 	}

@@ -30,12 +30,12 @@ var remedies = []struct {
 	text  string
 }{
 	{ErrInUse, "stop that process, or give each node a file of its own"},
-	{fs.ErrNotExist, "create its folder"},
-	{fs.ErrPermission, "let the user of this process read and write the file and its folder"},
-	{syscall.EROFS, "choose a folder that is writable"},
+	{fs.ErrNotExist, "create its directory"},
+	{fs.ErrPermission, "let the user of this process read and write the file and its directory"},
+	{syscall.EROFS, "choose a writable directory"},
 	{syscall.ENOSPC, "free some space on its disk"},
 	{syscall.EDQUOT, "free some space on its disk, or raise the quota"},
-	{syscall.EBUSY, "mount its folder, and not the file alone"},
+	{syscall.EBUSY, "mount its directory instead of the file alone"},
 	{syscall.EIO, "check its disk"},
 }
 
@@ -45,7 +45,7 @@ func repair(name string, intact int64) string {
 		return fmt.Sprintf(`set the file aside, and get the state from the other members: move "%s" "%[1]s.damaged"`, name)
 	}
 	// Unlike truncate, dd is on every system. The file keeps its owner and its mode.
-	return fmt.Sprintf("keep a copy, cut the file before the damage, and get the rest from the other members: "+
+	return fmt.Sprintf("keep a copy, truncate the file before the damage, and get the rest from the other members: "+
 		"cp -p %s %s && dd if=/dev/null of=%[1]s bs=1 seek=%[3]d", quote(name), quote(name+".damaged"), intact)
 }
 

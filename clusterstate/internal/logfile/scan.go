@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	errForeign = fmt.Errorf("%w, or is no file of cluster state at all: choose another name, or move the file away", ErrDamaged)
+	errForeign = fmt.Errorf("%w, or is not a cluster state file: choose another name, or move the file away", ErrDamaged)
 	errNewer   = errors.New("a newer version of hearsay has written the file")
 	// errEnd: the log has no further complete frame.
 	errEnd = errors.New("the log ends")

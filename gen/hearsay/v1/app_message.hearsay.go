@@ -35,11 +35,11 @@ type AppMessage struct {
 	// The index of the piece, and that of the last one.
 	Piece     uint32
 	LastPiece uint32
-	// Counts the caller's messages of this call to this receiver. An answer repeats
+	// Counts the caller's messages of this call to this receiver. An answer echoes
 	// it, which gives the round-trip time.
 	Serial uint32
 	// The caller needs nothing more, so the receiver can release the pieces. There
-	// is no answer. In an answer with CALL_OUTCOME_UNIMPLEMENTED: the receiver is
+	// is not an answer. In an answer with CALL_OUTCOME_UNIMPLEMENTED: the receiver is
 	// leaving, and takes no more calls. If that answer has a channel, the receiver
 	// refuses only this method.
 	IsOver bool

@@ -12,7 +12,7 @@ import (
 
 // BucketFingerprints opens an exchange between two tables whose digests differ.
 // The receiver compares them with its own, bucket by bucket. Each message of
-// the exchange is complete by itself, so lost, repeated and late messages do no
+// the exchange is complete by itself, so lost, duplicated and late messages do no
 // harm.
 type BucketFingerprints struct {
 	// Odd and random. It makes collisions of the shortened fingerprints

@@ -21,7 +21,7 @@ type Envelope struct {
 	Generation uint32
 	// The sender's incarnation.
 	Incarnation uint32
-	// Random and not 0 in an envelope that expects an answer. The answer repeats
+	// Random and not 0 in an envelope that expects an answer. The answer echoes
 	// it.
 	Sequence uint32
 	// The digest of the sender's table: the sum of the hashes of its live members.
@@ -43,12 +43,12 @@ type Envelope struct {
 	SyncRequest        *SyncRequest
 	Join               *Join
 	JoinAck            *JoinAck
-	// A token that the receiver repeats. This proves that the receiver receives
+	// A token that the receiver echoes. This proves that the receiver receives
 	// at its address.
 	Challenge []byte
-	// The repeated challenge.
+	// The echoed challenge.
 	Token []byte
-	// Replicated state. A part of each datagram is reserved for it.
+	// Member state. A part of each datagram is reserved for it.
 	State []StateDelta
 	// Calls of the application, and their answers.
 	App []AppMessage

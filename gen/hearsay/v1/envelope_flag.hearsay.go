@@ -24,8 +24,8 @@ const (
 	EnvelopeFlagBusy EnvelopeFlag = 16
 	// In the ack of a probe that had an AppMessage: the sender knows calls.
 	EnvelopeFlagCalls EnvelopeFlag = 32
-	// The sender is a newcomer that misses members of its last run. Other newcomers
-	// do not count it for their own last run.
+	// The sender is a newcomer that misses members of its saved membership. Other newcomers
+	// do not count it for their own saved membership.
 	EnvelopeFlagMissesMembers EnvelopeFlag = 64
 	// The sender is joining, and has met only nodes that are joining in the same
 	// way. Such nodes begin a cluster when they agree. Otherwise a joining node

@@ -9,7 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Metadata is replicated state that every member can publish. It needs no schema from the
+// Metadata is member state that every member can publish. It needs no schema from the
 // application.
 type Metadata struct {
 	// The services that the member provides: "web", "db".

@@ -22,7 +22,7 @@ type NodeRecord struct {
 	ID string
 	// A counter in the upper 32 bits, and a nonce in the lower. The upper 24 bits
 	// of the nonce are random for each process. If they are equal in the next
-	// generation, the replicated state and its versions continue.
+	// generation, the member state and its versions continue.
 	Generation uint64
 	// Only the owner raises it, to refute an accusation or a verdict.
 	Incarnation uint32
@@ -32,7 +32,7 @@ type NodeRecord struct {
 	Version uint32
 	// An encoded OwnerPart, verbatim.
 	Owner []byte
-	// Counts the owner's writes of replicated state within a generation.
+	// Counts the owner's writes of member state within a generation.
 	StateVersion uint64
 	// The age of the verdict in seconds, in a record of a dead member for a node
 	// that has just joined, else 0. Tables neither store nor compare it.

@@ -21,7 +21,7 @@ type OwnerPart struct {
 	WireMin uint32
 	WireMax uint32
 	// A set of bits for features that are independent of the wire version.
-	// 1: the node decodes dense values of replicated state. 2: after a leave and a
+	// 1: the node decodes dense values of member state. 2: after a leave and a
 	// restart, it waits for the members that outlived it. 4: it delivers its
 	// writes to each other zone. 8: it has been unhealthy since its start. 16: it has
 	// neither opened a placement nor turned its lease on. 32: it has. A node

@@ -8,7 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// PlacementState is the replicated state of package placement.
+// PlacementState is the member state of package placement.
 type PlacementState struct {
 	// The settings of the placements that are open on the member, by name.
 	Placements map[string]*PlacementSettings

@@ -17,7 +17,7 @@ type ProbeRequest struct {
 	// The target's generation and incarnation, as the prober knows them.
 	Generation  uint64
 	Incarnation uint32
-	// The reply repeats it.
+	// The reply echoes it.
 	Sequence uint32
 	// How long the helper waits for the target, in microseconds.
 	TimeoutMicros uint32

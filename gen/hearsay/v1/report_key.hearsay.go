@@ -15,7 +15,7 @@ type ReportKey struct {
 	Use         string
 	// The end of a certificate in seconds since 1970, or 0.
 	ExpiresAt int64
-	// The name of the authority that ends then, if it is one.
+	// The name of the CA that expires then, if it is one.
 	Authority string
 
 	unknown []byte

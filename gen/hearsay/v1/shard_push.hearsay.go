@@ -15,12 +15,12 @@ import (
 type ShardPush struct {
 	Sender string
 	Shard  uint32
-	// The number of the sender's copy of the shard. A copy that begins empty has a new one.
+	// The number of the sender's replica of the shard. A replica that begins empty has a new one.
 	Copy uint64
-	// The number of the receiver's copy, as far as the sender knows it.
+	// The number of the receiver's replica, as far as the sender knows it.
 	ReceiverCopy uint64
 	Entries      []ShardEntry
-	// Whether the sender has no further entries for that copy of the receiver.
+	// Whether the sender has no further entries for that replica of the receiver.
 	IsLast bool
 	// A hash of all entries of the sender, if is_last is true.
 	Digest uint64

@@ -10,7 +10,7 @@ import (
 
 // ShardReply answers a ShardPush.
 type ShardReply struct {
-	// The number of the receiver's copy of the shard.
+	// The number of the receiver's replica of the shard.
 	Copy uint64
 	// Whether both members have equal entries.
 	IsEqual bool

@@ -9,9 +9,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// StateDelta carries changed fields of one member's replicated state. It names
+// StateDelta carries changed fields of one member's state. It names
 // types and fields by number, so that members without the generated code merge
-// and relay it too. Each delta is complete by itself: it may be lost, repeated
+// and relay it too. Each delta is complete by itself: it may be lost, duplicated
 // or late.
 type StateDelta struct {
 	// The owner's key and generation.

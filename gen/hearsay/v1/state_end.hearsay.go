@@ -9,7 +9,7 @@ import "strconv"
 type StateEnd int32
 
 const (
-	// The answer continues, or the delta is no answer.
+	// The answer continues, or the delta is not an answer.
 	StateEndNone StateEnd = 0
 	// The answer, or an update, has reached its size limit. The sender has more
 	// changes, and sends them on request.

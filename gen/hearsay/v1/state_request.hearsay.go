@@ -9,7 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// StateRequest requests the changes of one member's replicated state that the
+// StateRequest requests the changes of one member's state that the
 // requester does not have.
 type StateRequest struct {
 	// The owner's key and generation.

@@ -11,7 +11,7 @@ import (
 )
 
 // SyncRequest requests records, by the key of their node or by their
-// fingerprint, and replicated state.
+// fingerprint, and member state.
 type SyncRequest struct {
 	Keys []uint64
 	// The salt of the fingerprints.

@@ -23,8 +23,8 @@ const (
 	ParticipationFieldWriter ParticipationField = 1
 	// Whether it has the state of the cluster. Without a writer ID, it closes its store and still hands the state over.
 	ParticipationFieldIsLoaded ParticipationField = 2
-	// The IDs of the neighbours that it cannot call, and of those that it has chosen in their place. Each of them
-	// makes this member a neighbour, too.
+	// The IDs of the overlay peers that it cannot call, and of those that it has chosen in their place. Each of them
+	// makes this member an overlay peer, too.
 	ParticipationFieldDetours ParticipationField = 3
 	ParticipationFieldStorage ParticipationField = 4
 )

@@ -8,7 +8,7 @@ import "strconv"
 type Storage int32
 
 const (
-	// The member has no store, or runs the release d4a7459.
+	// The member has no store, or runs release 0.3.
 	StorageUnspecified Storage = 0
 	StorageMemory      Storage = 1
 	// The member still reads its file, and has no writer ID yet.

@@ -32,11 +32,11 @@ func NewBoardState(store *clusterstate.Store) *BoardState {
 	return bindBoardState(clusterstate.Bind(store, "silences.v1.Board"))
 }
 
-// Update calls f once, and then writes all that f has written through tx, at one instant.
+// Update calls f once, and then applies the writes made through tx atomically.
 // It writes nothing if f returns an error or panics, or if one of the writes fails.
 //
-// Reads of tx see the state at the start of f, with the writes of tx. Update is no lock:
-// others can write meanwhile, also in this process. After f, writes of tx fail, and reads panic.
+// Reads through tx see the state at the start of f, plus its own writes. Update is not a lock:
+// others can write meanwhile, even in this process. Once f returns, writes through tx fail and reads panic.
 func (s *BoardState) Update(f func(tx *BoardState) error) error {
 	return s.binding.Update(func(b *clusterstate.Binding) error {
 		return f(bindBoardState(b))
