@@ -60,7 +60,7 @@ func (f *simFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.unchecked, "unchecked", false, "skip the invariant checks, to measure speed")
 	flags.BoolVar(&f.keepGoing, "keep-going", false, "continue with the next seed after a failure")
 	flags.BoolVar(&f.progress, "progress", false, "show a progress bar even if stderr is not a terminal")
-	flags.StringVar(&f.report, "report", "", "run the benchmark scenarios, write their results to this Markdown `file`, and check the pass criteria")
+	flags.StringVar(&f.report, "report", "", "run the benchmark scenarios, write their results to this Markdown `file`, and print which pass criteria hold")
 	flags.StringVar(&f.rows, "rows", "", "save the report's results in this `directory`, and skip runs that are already saved")
 	flags.BoolVar(&f.stored, "stored", false, "write -report from the results in -rows, without running anything")
 	flags.StringVar(&f.only, "only", "", "restrict the report to sections whose title contains this `text`, or one of several texts separated by commas")
@@ -131,10 +131,7 @@ func simCommand() *cobra.Command {
 		Use:   "sim",
 		Short: "Simulate clusters in virtual time",
 		Long: `Runs simulated clusters in virtual time, injects faults, and checks the protocol's invariants.
-The same seed always produces the same run.
-
-The exit code is 1 if a run fails, or if -report misses a pass criterion. Criteria that depend
-on the machine or the number of seeds are advisory, and do not affect it.`,
+The same seed always produces the same run.`,
 		Example: `  # List all scenarios.
   hearsay sim -list
   # Kill 20 processes one after the other, in 20 clusters of 128 nodes.

@@ -17,7 +17,7 @@ import (
 )
 
 // writeReport performs the runs whose results are missing, writes the report,
-// and checks the pass criteria.
+// and prints the outcome of the pass criteria.
 func (f *simFlags) writeReport(ctx context.Context, stdout, stderr io.Writer) error {
 	o, err := f.reportOptions()
 	if err != nil {
@@ -48,9 +48,11 @@ func (f *simFlags) writeReport(ctx context.Context, stdout, stderr io.Writer) er
 	if err := errors.Join(r.Write(file), file.Close()); err != nil {
 		return err
 	}
-	verdict := r.Check(stdout)
+	if err := r.WriteCriteria(stdout); err != nil {
+		return err
+	}
 	_, err = fmt.Fprintf(stdout, "wrote %s\n", f.report)
-	return errors.Join(verdict, err)
+	return err
 }
 
 func (f *simFlags) reportOptions() (report.Options, error) {

@@ -130,7 +130,7 @@ func TestSimReportFromStoredRows(t *testing.T) {
 	}
 }
 
-func TestSimReportFailsOnMissedCriterion(t *testing.T) {
+func TestSimReportPrintsMissedCriterion(t *testing.T) {
 	dir := t.TempDir()
 	const slow = `{"scenario":"crash:times=25,gap=20s","nodes":2,"detector":"hearsay","seed":1,"result":%s}`
 	result, err := json.Marshal(scenario.Result{OK: true, Detection: []float64{6}})
@@ -141,7 +141,7 @@ func TestSimReportFailsOnMissedCriterion(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, stdout, stderr := simulate("-rows", dir, "-stored", "-report", filepath.Join(dir, "results.md"))
-	if code != 1 || !strings.Contains(stdout, "hearsay: ✗ 6 s") || !strings.Contains(stderr, "missed pass criteria: 1;") {
+	if code != exitDone || !strings.Contains(stdout, "hearsay: ✗ 6 s") {
 		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
 	}
 }

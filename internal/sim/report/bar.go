@@ -20,9 +20,6 @@ type Bar struct {
 	Unit     string
 	// Ratio compares one value, the last one divided by the first.
 	Ratio bool
-	// IsAdvisory marks a bound that depends on the machine or the number of seeds, not on the protocol.
-	// Missing it does not fail the report.
-	IsAdvisory bool
 }
 
 // missMark begins the outcome of a missed criterion.

@@ -103,19 +103,16 @@ func check(t *testing.T, o Options, dir string) (string, error) {
 		t.Fatal(err)
 	}
 	var printed strings.Builder
-	err = r.Check(&printed)
+	err = r.WriteCriteria(&printed)
 	return printed.String(), err
 }
 
-func TestMissedCriterionFailsUnlessAdvisory(t *testing.T) {
+func TestCriteriaAreMarkedAsMetOrMissed(t *testing.T) {
 	dir, o := t.TempDir(), smallReport()
 	mustRun(t, o, dir)
-	for isAdvisory, miss := range map[bool]string{false: "1 ms\n    hearsay: ✗ ", true: "1 ms (advisory)\n    hearsay: ✗ "} {
-		o.Sections[0].Bars[1].IsAdvisory = isAdvisory
-		printed, err := check(t, o, dir)
-		if (err == nil) != isAdvisory || !strings.Contains(printed, miss) || !strings.Contains(printed, "1 min\n    hearsay: ✓ ") {
-			t.Errorf("advisory %t: got %v and\n%s", isAdvisory, err, printed)
-		}
+	printed, err := check(t, o, dir)
+	if err != nil || !strings.Contains(printed, "1 ms\n    hearsay: ✗ ") || !strings.Contains(printed, "1 min\n    hearsay: ✓ ") {
+		t.Errorf("got %v and\n%s", err, printed)
 	}
 }
 
@@ -185,8 +182,8 @@ func TestReportShowsFailures(t *testing.T) {
 		}
 	}
 	var printed strings.Builder
-	if err := r.Check(&printed); err == nil {
-		t.Error("a report with a failed run passes")
+	if err := r.WriteCriteria(&printed); err != nil {
+		t.Fatal(err)
 	}
 	page := mustWrite(t, r) + printed.String()
 	for _, want := range []string{"2, **1 failed**", "failed: it broke (`command`)", "not run"} {

@@ -42,7 +42,7 @@ func crashSection() Section {
 		{Text: "n = 16 / 128 / 1,000: detection, median ≤ 5 s", Lines: large, Of: detection.median, Max: 5, Unit: "s"},
 		{Text: "n = 16 / 128 / 1,000: detection, 99th percentile ≤ 8.5 s", Lines: large, Of: detection.quantile(0.99), Max: 8.5, Unit: "s"},
 		{Text: "detection, median at n = 1,000 ≤ 1.25 × median at n = 16", Lines: large, Of: detection.median, Ratio: true, Max: 1.25, Unit: "×"},
-		{Text: "n = 16 / 128 / 1,000: number of crashes ≥ 500", Lines: large, Of: crashCount.sum, Min: 500, IsAdvisory: true},
+		{Text: "n = 16 / 128 / 1,000: number of crashes ≥ 500", Lines: large, Of: crashCount.sum, Min: 500},
 		{Text: "n = 16 / 128 / 1,000: dissemination, maximum ≤ 0.3 s", Lines: large, Of: dissemination.max, Max: 0.3, Unit: "s"},
 		{Text: "n = 2 / 3 / 4 / 8: detection, median ≤ 5 s", Lines: small, Of: detection.median, Max: 5, Unit: "s"},
 		{Text: "n = 2 / 3 / 4 / 8: detection, 99th percentile ≤ 8.5 s", Lines: small, Of: detection.quantile(0.99), Max: 8.5, Unit: "s"},

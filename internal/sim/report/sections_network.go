@@ -97,7 +97,7 @@ func updateSection() Section {
 			{Text: "n = 128: 99 % of the nodes, median ≤ 0.1 s", Lines: []string{sizeLabel(128)}, Of: nearlyAll.median, Max: 0.1, Unit: "s"},
 			{Text: "n = 1,000: 99 % of the nodes, median ≤ 0.15 s", Lines: []string{sizeLabel(1000)}, Of: nearlyAll.median, Max: 0.15, Unit: "s"},
 			{Text: "n = 10,000: 99 % of the nodes, median ≤ 0.2 s", Lines: []string{sizeLabel(10_000)}, Of: nearlyAll.median, Max: 0.2, Unit: "s"},
-			{Text: "n = 128 / 1,000: number of updates ≥ 1,000", Lines: []string{sizeLabel(128), sizeLabel(1000)}, Of: updateCount.sum, Min: 1000, IsAdvisory: true},
+			{Text: "n = 128 / 1,000: number of updates ≥ 1,000", Lines: []string{sizeLabel(128), sizeLabel(1000)}, Of: updateCount.sum, Min: 1000},
 			{Text: "all updates complete after 4 s", Of: lateUpdates.sum},
 		},
 	}
