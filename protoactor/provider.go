@@ -61,18 +61,18 @@ func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
 	// would end its connections to them, with the requests in these.
 	c.Config.HeartbeatExpiration = math.MaxInt64
 	if err := system.Join(p.node, c.Config.Name); err != nil {
-		return fmt.Errorf("protoactor: %w", err)
+		return fmt.Errorf("protoactor: %w", system.Cause(err))
 	}
 	t := newTopology(c, p.node)
 	withdraw := func() error { return nil }
 	if isMember {
 		t.stopStrays()
 		if err := system.TryAddresses(p.node); err != nil {
-			return fmt.Errorf("protoactor: %w", err)
+			return fmt.Errorf("protoactor: %w", system.Cause(err))
 		}
 		own := system.System{Cluster: c.Config.Name, ID: c.ActorSystem.ID, Address: c.ActorSystem.Address(), Kinds: c.GetClusterKinds()}
 		if err := system.Publish(p.node, own); err != nil {
-			return fmt.Errorf("protoactor: %w", err)
+			return fmt.Errorf("protoactor: %w", system.Cause(err))
 		}
 		removeSteps := t.joinStop()
 		withdraw = func() error {
@@ -80,13 +80,13 @@ func (p *Provider) start(c *cluster.Cluster, isMember bool) error {
 			return system.Withdraw(p.node)
 		}
 	} else if err := prepareClientShutdown(c); err != nil {
-		return fmt.Errorf("protoactor: %w", err)
+		return fmt.Errorf("protoactor: %w", system.Cause(err))
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	rosters, err := system.Rosters(ctx, p.node, p.node.Metadata())
 	if err != nil {
 		cancel()
-		return fmt.Errorf("protoactor: %w", errors.Join(err, withdraw()))
+		return fmt.Errorf("protoactor: %w", errors.Join(system.Cause(err), withdraw()))
 	}
 	for roster := range rosters { // the first list is there when the start returns
 		t.update(roster)

@@ -63,7 +63,7 @@ type exchange struct{ from, to string }
 func Start(state *State, cfg Config) (*Gateway, error) {
 	g, err := start(state, cfg)
 	if err != nil {
-		return nil, fmt.Errorf("gateway: %w", err)
+		return nil, fmt.Errorf("gateway: %w", system.Cause(err))
 	}
 	return g, nil
 }

@@ -48,11 +48,11 @@ func Open(node *hearsay.Node) (*State, error) {
 	}
 	published, err := hearsay.Attach(node, protoactorv1.NewPublishedReplica())
 	if err != nil {
-		return nil, fmt.Errorf("gateway: %w", err)
+		return nil, fmt.Errorf("gateway: %w", system.Cause(err))
 	}
 	mirror, err := hearsay.Attach(node, protoactorv1.NewMirrorReplica())
 	if err != nil {
-		return nil, fmt.Errorf("gateway: %w", err)
+		return nil, fmt.Errorf("gateway: %w", system.Cause(err))
 	}
 	return &State{node: node, published: published, mirror: mirror}, nil
 }
@@ -73,7 +73,7 @@ func (s *State) Set(key string, value proto.Message) error {
 	}
 	packed, err := anypb.New(value)
 	if err != nil {
-		return fmt.Errorf("gateway: key %q: %w", key, err)
+		return fmt.Errorf("gateway: key %q: %w", key, system.Cause(err))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,7 +81,7 @@ func (s *State) Set(key string, value proto.Message) error {
 	// starts again when the cluster has forgotten the node, and actor systems forget nothing.
 	s.sequence = max(s.sequence+1, time.Now().UnixMicro())
 	if err := s.published.SetValuesEntry(key, &protoactorv1.Entry{Sequence: s.sequence, Value: toWire(packed)}); err != nil {
-		return fmt.Errorf("gateway: key %q: %w", key, err)
+		return fmt.Errorf("gateway: key %q: %w", key, system.Cause(err))
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func (s *State) Set(key string, value proto.Message) error {
 // Remove removes a value of this node from hearsay. Actor systems keep it: to tell them, set a value that means "none".
 func (s *State) Remove(key string) error {
 	if err := s.published.RemoveValuesEntry(key); err != nil {
-		return fmt.Errorf("gateway: key %q: %w", key, err)
+		return fmt.Errorf("gateway: key %q: %w", key, system.Cause(err))
 	}
 	return nil
 }
