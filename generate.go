@@ -10,7 +10,8 @@ package hearsay
 // Codecs that internal/tools/compare, a separate module, compares with other implementations.
 //go:generate go run ./cmd/hearsay-gen -schema internal/tools/compare/codec/schema -out internal/tools/compare/codec/hearsay -M delta.proto=github.com/hearsay-gossip/hearsay/internal/tools/compare/codec/hearsay;hearsaydelta
 
-// These examples have a schema. The first one is a separate module.
+// These examples have a schema. The first two are separate modules.
+//go:generate go run ./cmd/hearsay-gen -schema examples/tutorial/schema -out examples/tutorial/gen
 //go:generate go run ./cmd/hearsay-gen -schema examples/state/schema -out examples/state/gen
 //go:generate go run ./cmd/hearsay-gen -schema examples/limiter/schema -out examples/limiter/gen
 //go:generate go run ./cmd/hearsay-gen -schema examples/cache/schema -out examples/cache/gen

@@ -1,18 +1,20 @@
 // Package examples contains programs to read and to run.
 //
-// Three programs run the same cluster of five nodes, each over another transport:
+// Start with the directory tutorial. It is a separate module, as your service would be: one program, its schema, and a
+// configuration file for each transport.
+//
+// Three programs run the same cluster of five nodes, each over a different transport:
 //
 //	go run ./examples/udp
 //	go run ./examples/quic
 //	go run ./examples/memory
 //
-// The program of the README runs one node. Start it in several terminals:
+// The program hello runs one node and prints the members. Start it in several terminals:
 //
 //	go run ./examples/hello -id n1 -listen 127.0.0.1:7946
 //	go run ./examples/hello -id n2 127.0.0.1:7946
 //
-// The folder state is a separate module, as a user's service is. Its members
-// publish a version that a schema defines.
+// The module in the directory state configures its transport in code, and tests its member state in a simulation.
 //
 // The program calls shows calls between members, with a service of a schema: it forgets a
 // cache entry everywhere, counts who is online, asks the owner of a key, and reloads a
@@ -26,9 +28,9 @@
 // The program silences keeps alertmanager's silences in cluster state: any member
 // changes them, and they outlive all members.
 //
-// The folder python has a service that is not written in Go. It runs beside an agent.
+// The directory python has a service that is not written in Go. It runs beside an agent.
 //
-// The package limiter is a service with tests. They run it through splits, crashes
+// The package limiter is a service with tests. They run it through partitions, crashes
 // and pauses in virtual time.
 //
 // The test in testdata/leader finds a bug, so it fails:

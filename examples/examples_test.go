@@ -25,7 +25,7 @@ func build(t *testing.T, name string) string {
 	if runtime.GOOS == "windows" {
 		program += ".exe"
 	}
-	arguments := slices.Concat([]string{"build", "-ldflags=-s -w", "-o", program}, buildFlags, []string{"./" + name})
+	arguments := slices.Concat([]string{"build", "-C", name, "-ldflags=-s -w", "-o", program}, buildFlags)
 	if output, err := exec.Command("go", arguments...).CombinedOutput(); err != nil {
 		t.Fatalf("go %v: %v\n%s", arguments, err, output)
 	}
@@ -44,7 +44,7 @@ var demoOutput = regexp.MustCompile(`^ *[\d.]+s  n1 started the cluster at [\d.:
  *[\d.]+s  n3 crashes, and sends nothing
  *[\d.]+s  the other 3 nodes agree after [\d.]+s: n3 is dead
 
-Try next, in this folder:
+Try next, in this directory:
 (  go .+  .+
 )+$`)
 

@@ -28,7 +28,7 @@ func recipeOfREADME(t *testing.T, transport string) recipe {
 		r.copied, introduction = []string{"ca.pem", "NAME.pem", "NAME.key"}, "For QUIC"
 		r.config = documented(t, "README.md", "`quic.yaml`:\n\n```yaml\n(?s:(.*?))```")
 	}
-	text := documented(t, "README.md", introduction+`.*\n\n(?s:(.*?))\n\n`)
+	text := documented(t, "README.md", introduction+".*\n\n```sh\n(?s:(.*?))\n```")
 	commands := strings.Split(regexp.MustCompile(` +#.*`).ReplaceAllString(text, ""), "\n")
 	first := len(commands) - 2
 	if first < 1 {
