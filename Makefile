@@ -59,7 +59,7 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -105,7 +105,9 @@ help-all: ## list all targets
 net-test: ## test clusters of processes in network namespaces; needs Linux and root
 	@GO=$(GO) .ci/net-test
 
-modules: otel grpc prom protoactor memberlist ## vet, lint and test the other modules that users fetch, and those that test hearsaymemberlist
+modules: otel grpc prom protoactor memberlist ## vet, lint and test the other modules: those that users fetch, those that test hearsaymemberlist, and examples
+	@$(MODULE) examples/tutorial
+	@$(MODULE) examples/state
 
 compat: ## check names and files of the released versions, upgrade and downgrade clusters under load, and test their examples
 	@GO=$(GO) RELEASED="$(RELEASED)" .ci/compat
@@ -113,7 +115,7 @@ compat: ## check names and files of the released versions, upgrade and downgrade
 doctor-test: ## test hearsay doctor in network namespaces, also with a wrong clock and the released version
 	@GO=$(GO) RELEASED="$(RELEASED)" .ci/doctor-test
 
-page-test: sim-page ## test the live page in Chromium; SCREENSHOTS=docs/images updates the pictures
+page-test: sim-page ## test the web UI in Chromium; SCREENSHOTS=docs/images updates the pictures
 	TEST_LONG=1 TEST_NO_SKIP=1 $(GO) test ./internal/livepage/pagetest -count=1 -v -args -simulator="$(CURDIR)/dist/simulator" $(if $(SCREENSHOTS),-screenshots="$(CURDIR)/$(SCREENSHOTS)")
 
 protoactor-upstream: ## run the tests of protoactor-go that take a provider with that of hearsay; takes 2 minutes
@@ -223,7 +225,7 @@ compare-check: ## check the modules that compare hearsay with others
 	@$(MODULE) internal/tools/compare/ring
 	@$(MODULE) internal/tools/compare/providers
 
-schemas: ## generate and compile all schemas below the folder SCHEMAS, and test every SAMPLE-th (8) package
+schemas: ## generate and compile all schemas below the directory SCHEMAS, and test every SAMPLE-th (8) package
 	@GO=$(GO) .ci/schemas "$(SCHEMAS)"
 
 ### Measurements
@@ -256,7 +258,7 @@ compare-sharded: ## compare the CPU of a change in package sharded with plain HT
 compare-ring: ## compare the traffic of package placement with the hash ring of Mimir and Loki; takes 5 minutes
 	cd internal/tools/compare/ring && $(GO) run .
 
-compare-state: ## measure cluster state against its bars and the store of Mimir and Loki; STATEFLAGS=-h lists options; takes 4 minutes
+compare-state: ## measure cluster state beside the store of Mimir and Loki; STATEFLAGS=-h lists options; takes 4 minutes
 	cd internal/tools/compare/ring && $(GO) run ./state $(STATEFLAGS)
 
 compare-providers: ## compare the provider for protoactor-go with automanaged and etcd; takes 2 minutes
@@ -278,8 +280,8 @@ quic-peers: ## measure memory, goroutines and CPU of PEERS (1,000) idle QUIC con
 largest: ## measure the time and the memory for the largest files and messages that a node accepts
 	TEST_LONG=1 $(GO) test -count=1 -v -run='^TestLargestInputs$$' ./internal/test/largest
 
-sim-report: ## write docs/protocol-results.md; runs the simulations without a result in .sim-rows, 35 minutes for all
-	$(GO) run ./cmd/hearsay sim -rows .sim-rows -report docs/protocol-results.md -parallel 1
+sim-report: ## write docs/benchmarks/simulations.md; runs the simulations without a result in .sim-rows, 35 minutes for all
+	$(GO) run ./cmd/hearsay sim -rows .sim-rows -report docs/benchmarks/simulations.md -parallel 1
 
 ### Releases
 
@@ -303,8 +305,15 @@ sim-page: ## build the simulator for browsers in dist/simulator
 replacement: ## the part of generate that writes hearsaymemberlist/replacement
 	$(GO) run ./internal/tools/replacement
 
-config-docs: ## write docs/configuration.md from the table in config/
+config-docs: ## write docs/reference/configuration.md from the table in config/
 	$(GO) test ./config -run '^TestDocumentationEqualsTable$$' -update
+
+reference-docs: config-docs ## write the references of settings, commands and metrics in docs/reference
+	$(GO) test ./cmd/hearsay -run '^TestCommandReference' -update
+	$(GO) test ./status -run '^TestMetricsReferenceIsCurrent$$' -update
+
+plots: ## write the plots and tables of docs/benchmarks/membership.json
+	$(GO) run ./internal/tools/plots
 
 clean: ## remove the files that other targets create
 	rm -rf bin dist bench.out .sim-rows

@@ -8,13 +8,16 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-func TestErrorsHaveOnePrefix(t *testing.T) {
+func TestErrorsHaveOnePrefix(t *testing.T) { testenv.Virtual(t, testErrorsHaveOnePrefix) }
+
+func testErrorsHaveOnePrefix(t *testing.T) {
 	ctx := t.Context()
 	nodes, network, err := startOnMemory(ctx, "a", "b")
 	defer closeAll(nodes)

@@ -103,7 +103,7 @@ func TestStateProblemsAreReportedAtTheirLine(t *testing.T) {
 		"labels:\n  a=b: c\n":  "hearsay.yaml:8: labels: entry 1: write a name without =",
 		"labels: rack 7\n":     "hearsay.yaml:8: labels: is text: write a line `name: value` for each",
 		"state_budget: 1KiB\nroles: [" + strings.Repeat("x", 2000) + "]\n": "hearsay.yaml:8: state_budget: is 1024: roles, labels and app_version alone take 22",
-		"labels: [" + strings.Repeat("k", 100) + "=v]\n":                   "hearsay.yaml:8: labels: state: field too large",
+		"labels: [" + strings.Repeat("k", 100) + "=v]\n":                   "hearsay.yaml:8: labels: field too large",
 		"services:\n  http: 80800\n":                                       `hearsay.yaml:8: services: other members cannot reach http at "80800": give a port such as 8080`,
 		"services:\n  '': 80\n":                                            `hearsay.yaml:8: services: "=80" has no name`,
 		"services:\n  " + strings.Repeat("n", 60) + ": 80\n  " + strings.Repeat("m", 60) + ": 80\n  " + strings.Repeat("k", 60) + ": 80\n": "hearsay.yaml:8: services: the node's record would exceed 256 bytes by",

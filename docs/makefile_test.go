@@ -4,11 +4,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 )
 
 var target = regexp.MustCompile(`(?m)^([a-z-]+):.*`)
 
-// A target without a help text is not listed, and one that is not phony does nothing if a folder has its name.
+// A target without a help text is not listed, and one that is not phony does nothing if a directory has its name.
 func TestMakefileTargetsAreDocumentedAndPhony(t *testing.T) {
 	makefile := read(t, "../Makefile")
 	targets := target.FindAllStringSubmatch(makefile, -1)
@@ -24,6 +26,23 @@ func TestMakefileTargetsAreDocumentedAndPhony(t *testing.T) {
 		}
 		if !strings.Contains(phony+" ", " "+name+" ") {
 			t.Errorf("target %s is not declared phony", name)
+		}
+	}
+}
+
+var makeCommand = regexp.MustCompile("(?:`|\\$ )make ([a-z][a-z-]*)")
+
+func TestMakeTargetsInPagesExist(t *testing.T) {
+	makefile := read(t, "../Makefile")
+	for _, page := range manual.Pages(t) {
+		text := page.Prose
+		for _, block := range page.Blocks {
+			text += strings.ReplaceAll("\n"+block.Code, "\n", "\n$ ")
+		}
+		for _, match := range makeCommand.FindAllStringSubmatch(text, -1) {
+			if !strings.Contains(makefile, "\n"+match[1]+":") {
+				t.Errorf("%s: the Makefile has no target %q", page.Path, match[1])
+			}
 		}
 	}
 }

@@ -34,7 +34,7 @@ func Example_leaderElection() {
 	cluster, err := sim.New(sim.Options{Nodes: 3, Seed: 1, Main: func(node *sim.Node) error {
 		started := node.Now()
 		return runOnLeader(node, time.Minute, func(token uint64) {
-			fmt.Printf("minute %.0f: %s runs the job, higher token: %t\n", node.Now().Sub(started).Minutes(), node.ID(), token > highest)
+			fmt.Printf("minute %.0f: %s runs the job, new leader: %t\n", node.Now().Sub(started).Minutes(), node.ID(), token > highest)
 			leader, highest = node, max(highest, token)
 		})
 	}})
@@ -50,8 +50,8 @@ func Example_leaderElection() {
 		log.Fatal(err)
 	}
 	// Output:
-	// minute 1: n2 runs the job, higher token: true
-	// minute 2: n2 runs the job, higher token: false
+	// minute 1: n2 runs the job, new leader: true
+	// minute 2: n2 runs the job, new leader: false
 	// n2 is cut off
-	// minute 3: n1 runs the job, higher token: true
+	// minute 3: n1 runs the job, new leader: true
 }

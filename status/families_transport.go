@@ -14,7 +14,7 @@ var loopFamilies = []family{
 		func(s *hearsay.Stats) uint64 { return s.Gossiper.Steps }),
 	newCounter("loop_handled", "Envelopes and notices that the loop has passed to the protocol.",
 		func(s *hearsay.Stats) uint64 { return s.Gossiper.Handled }),
-	newCounter("loop_notices", "Notices among loop_handled.",
+	newCounter("loop_notices", "Transport notifications processed, such as a closed port. Included in loop_handled.",
 		func(s *hearsay.Stats) uint64 { return s.Gossiper.Notices }),
 	newCounter("loop_sent", "Envelopes that the transport has accepted.",
 		func(s *hearsay.Stats) uint64 { return s.Gossiper.Sent }),

@@ -55,7 +55,7 @@ func TestEachStopReportsLostWrites(t *testing.T) {
 			a.kill(t)
 			h.kv(t, b, "set", "k", "v")
 			stop(t, h, b, exitFailure)
-			requireAll(t, b.errs.String(), "no other member has taken the last changes")
+			requireAll(t, b.errs.String(), "no other member has received the last changes")
 			h.awaitStatus(t, witness.address, "b", gossip.StatusRemoved)
 		})
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/internal/rate"
 )
 
-// Limits of incoming handshakes in progress. Each one takes about 60 KiB. docs/internals/design.md
+// Limits of incoming handshakes in progress. Each one takes about 60 KiB. docs/internals/transports.md
 // gives the reasons.
 const (
 	// maxUnproven is the number of handshakes whose clients have not proven their

@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// framing is the number of bytes that a plaintext datagram adds to its envelope (docs/wire.md).
+// framing is the number of bytes that a plaintext datagram adds to its envelope (docs/internals/wire-format.md).
 const framing = 5
 
 // placementCluster has nodes of hearsay with an open placement.

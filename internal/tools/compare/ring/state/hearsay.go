@@ -9,7 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// framing is the number of bytes that a plaintext datagram adds to its envelope (docs/wire.md).
+// framing is the number of bytes that a plaintext datagram adds to its envelope (docs/internals/wire-format.md).
 const framing = 5
 
 // hearsayMember is a real node with a store, on a UDP socket.

@@ -145,7 +145,7 @@ func (h *history) pages() (pages [][]byte) {
 	return pages
 }
 
-// save writes the state to a new file in a folder, as docs/wire.md describes it, and returns its name.
+// save writes the state to a new file in a folder, as docs/internals/file-formats.md describes it, and returns its name.
 func (h *history) save(folder, cluster string) string {
 	var content []byte
 	var sum uint32

@@ -1,0 +1,26 @@
+package docs_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestEveryAlertIsExplained(t *testing.T) {
+	for _, alert := range strings.Split(read(t, "../deploy/prometheus-rules.yaml"), "- alert: ")[1:] {
+		name := strings.Fields(alert)[0]
+		if !strings.Contains(alert, "docs/operate/alerts.md") || !strings.Contains(read(t, "operate/alerts.md"), "| `"+name+"` |") {
+			t.Errorf("%s needs a runbook_url and a row in operate/alerts.md", name)
+		}
+	}
+}
+
+// A node in one of these conditions serves a wrong view or cannot restart, and may look healthy otherwise.
+func TestLastingFindingsHaveAnAlert(t *testing.T) {
+	rules := read(t, "../deploy/prometheus-rules.yaml")
+	for _, kind := range []string{"alone", "split", "reload_failed", "state_file"} {
+		if !regexp.MustCompile(`hearsay_findings\{kind=~?"[^"]*\b` + kind + `\b`).MatchString(rules) {
+			t.Errorf("no alert for the finding %s", kind)
+		}
+	}
+}
