@@ -27,7 +27,7 @@
 // The API has no authentication: every client that can connect may stop the
 // node, and call the methods of all members in its name. Only the owner of a
 // socket file can connect to it (mode 0600). Every user of the host can connect to a loopback port, so use a socket on
-// a shared host, and [ReadOnlyHandler] for clients that only read. Listen and Serve refuse all other addresses. For remote access, use
+// a shared host, and [ReadOnlyHandler] for clients that only read. Listen and Serve reject all other addresses. For remote access, use
 // ssh (see Client.Dial), or serve the Handler behind your own server with
 // authentication.
 //

@@ -13,7 +13,7 @@ type Status struct {
 	Node Identity      `json:"node"`
 	View *hearsay.View `json:"view"`
 	// Agreement is nil if the node's loop did not answer, or if the node has
-	// ended.
+	// stopped.
 	Agreement *hearsay.Agreement `json:"agreement"`
 	// Findings is the result of Node.Findings. It is nil whenever Agreement is, and for a node of an earlier release.
 	Findings []hearsay.Finding `json:"findings"`

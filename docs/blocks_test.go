@@ -5,9 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/fstest"
 
-	"github.com/hearsay-gossip/hearsay/internal/codegen"
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 )
 
@@ -34,14 +32,12 @@ func TestGoBlocksAreExcerpts(t *testing.T) {
 	}
 }
 
-func TestSchemaBlocksGenerate(t *testing.T) {
+// The tests of the generator compile the blocks that are whole files.
+func TestPartialSchemasAreExcerpts(t *testing.T) {
 	sources := readSources(t, ".proto")
 	for _, block := range blocksIn(t, "proto") {
-		if sources.contain(block.Code) {
-			continue
-		}
-		if _, err := codegen.Generate(fstest.MapFS{"app/v1/service.proto": {Data: []byte(block.Code)}}, codegen.Options{}); err != nil {
-			t.Errorf("%s is neither an excerpt of a schema nor a valid one: %v", block.Position, err)
+		if !strings.HasPrefix(block.Code, "syntax") && !sources.contain(block.Code) {
+			t.Errorf("%s is neither a whole schema nor an excerpt of one", block.Position)
 		}
 	}
 }

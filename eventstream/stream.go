@@ -99,7 +99,7 @@ func (s *Stream[E]) publish(e E) {
 //  2. the remaining events, the first one with state converted by Config.Full;
 //  3. the retained event, converted, if no remaining event has state.
 //
-// The loop exits at once when ctx is done. After Close it ends when it has received all
+// The loop exits at once when ctx is done. After Close it exits when it has received all
 // earlier events. No goroutine and no memory remain.
 func (s *Stream[E]) Subscribe(ctx context.Context, buffer int) iter.Seq[E] {
 	if buffer < 1 {
@@ -130,7 +130,7 @@ func (s *Stream[E]) Subscribe(ctx context.Context, buffer int) iter.Seq[E] {
 	}
 }
 
-// Close ends all subscriptions after they have received the published events.
+// Close closes all subscriptions after they have received the published events.
 // It does not wait for them. Further calls do nothing.
 func (s *Stream[E]) Close() {
 	s.mu.Lock()

@@ -89,7 +89,7 @@ type Stats struct {
 	// the notices among them.
 	Handled, Notices uint64
 	// Sent counts the envelopes that the transport accepted. SendsFailed counts
-	// the envelopes that it refused.
+	// the envelopes that it rejected.
 	Sent, SendsFailed uint64
 	// PollsFailed counts the errors of Poll.
 	PollsFailed uint64

@@ -37,7 +37,7 @@ type Coordinator interface {
 // it.
 type Publisher interface {
 	// Publish receives the events of one step, in order. It is called once at
-	// the end of each step, also when the step has no events. The new view is
+	// the end of each step, even if the step has no events. The new view is
 	// stored before the call.
 	//
 	// Publish runs on the driver's goroutine and must not block. It may keep

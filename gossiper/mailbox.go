@@ -21,7 +21,7 @@ type command struct {
 }
 
 // Do makes the driver call do at once. It blocks until the step that follows
-// has ended: the resulting envelopes are sent and the view is stored. do may
+// has finished: the resulting envelopes are sent and the view is stored. do may
 // use the coordinator, must not block, and must not call Do or Stop.
 //
 // An error means that do has not run and never will. It is ErrStopped after the end of the
@@ -48,7 +48,7 @@ func (g *Gossiper) Do(ctx context.Context, do func(now membership.Instant)) erro
 
 // Post is Do without the wait for the driver: it returns when do is queued. The
 // functions of one goroutine run in order. do is not called after an error, or
-// if the loop ends first.
+// if the loop stops first.
 func (g *Gossiper) Post(ctx context.Context, do func(now membership.Instant)) error {
 	return g.enqueue(ctx, &command{do: do})
 }

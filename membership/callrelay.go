@@ -153,17 +153,17 @@ func (c *Coordinator) AnswerCall(now Instant, request *CallRequest, response []b
 	}
 }
 
-// DrainMethod makes a node that is about to leave refuse the further calls of one method, as DrainCalls does for all.
+// DrainMethod makes a node that is about to leave reject further calls to one method, as DrainCalls does for all.
 func (c *Coordinator) DrainMethod(method uint32) {
 	c.calls.openReceiver()
 	c.calls.receiver.DrainMethod(method)
 }
 
-// DrainCalls makes the node refuse all further calls of other members, as a step before Leave. The callers learn that no
+// DrainCalls makes the node reject all further calls from other members, as a step before Leave. The callers learn that no
 // handler has run. It returns the time by which the callers will have fetched the present answers, unless they ask
 // again. Call it repeatedly, and Leave when that time has come and all requests are answered.
 //
-// After Leave, the node then stays to refuse the calls that are on their way, but not beyond limit.
+// After Leave, the node then stays to reject the calls that are on their way, but not beyond limit.
 func (c *Coordinator) DrainCalls(now, limit Instant) (fetchedAt Instant) {
 	c.begin(now)
 	r := &c.calls

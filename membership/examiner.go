@@ -177,7 +177,7 @@ const (
 	checkupHeader = 48
 )
 
-// StartCheckup starts a checkup, or returns the one that runs. It ends when all members have answered, or when
+// StartCheckup starts a checkup, or returns the one in progress. It finishes when all members have answered, or when
 // answers have stopped for about two periods.
 func (c *Coordinator) StartCheckup(now Instant) *Checkup {
 	c.begin(now)

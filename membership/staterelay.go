@@ -12,7 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// StateChange is a change of a member's replicated state.
+// StateChange is a change of a member's published state.
 type StateChange struct {
 	// ID is the member's node ID.
 	ID string
@@ -28,7 +28,7 @@ type StateChange struct {
 	Continued bool
 }
 
-// WriteState writes the node's own replicated state and broadcasts the changes. A node
+// WriteState writes the node's own member state and broadcasts the changes. A node
 // that has not joined yet broadcasts them when it has. WriteState returns the errors of
 // package state, ErrStopped or ErrObserver. After an error, no change was made.
 func (c *Coordinator) WriteState(now Instant, changes []state.Change) error {

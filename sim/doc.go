@@ -86,7 +86,7 @@
 //   - Faults of a node: [Node.Crash], [Node.Restart], [Node.Leave], [Node.Pause], [Node.Block].
 //   - Faults of its host: [Node.Sleep], [Node.ChangeAddress], a stale file with [Node.BackUpStateFile].
 //   - Faults of the network: [Cluster.Split], [Cluster.Cut], [Cluster.SetLink].
-//     [Cluster.Heal] ends them all.
+//     [Cluster.Heal] removes them all.
 //   - Random faults, for as long as the test wants: [Cluster.Disturb].
 //
 // Faults return no error. If a fault is invalid, such as a partition with a node on two sides, the next Run or
@@ -109,7 +109,7 @@
 //
 // [Cluster.Always] adds a rule that must hold at every instant, such as "at most one node
 // holds the lock". The simulator also checks the rules of the protocol. The first broken rule
-// ends the run, and Run or Until returns a [Failure].
+// stops the run, and Run or Until returns a [Failure].
 //
 // # Reproducing a failure
 //

@@ -202,7 +202,7 @@ func (n *Node) stopFor(name string, d time.Duration, stop func(time.Duration)) {
 	})
 }
 
-// Paused reports whether the process of the node stands still, because of Pause or Sleep.
+// Paused reports whether the process of the node is paused by Pause or Sleep.
 func (n *Node) Paused() bool { return n.node.PausedUntil() > n.cluster.Now() }
 
 // Block blocks input and output of the node while its timers run, as with a hanging

@@ -162,7 +162,7 @@ func (c *Cluster) exitCrashed() {
 // errClosed is the error of a run after Close.
 var errClosed = errors.New("sim: the cluster is closed")
 
-// Close ends the run and the functions of Node.Go that still wait, which otherwise keep the cluster
+// Close stops the run and the functions of Node.Go that still wait, which otherwise keep the cluster
 // in memory. Only their deferred functions still run. Tests without Node.Go do not need it.
 func (c *Cluster) Close() {
 	c.end(errClosed)

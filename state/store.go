@@ -56,7 +56,7 @@ func NewStore(cfg Config) *Store {
 }
 
 // SetLimit changes the largest size of the store. It drops nothing: a larger store can only
-// shrink. 0 or less refuses all new contents.
+// shrink. 0 or less rejects all new contents.
 func (s *Store) SetLimit(bytes int) { s.cfg.Limit = max(bytes, 1) }
 
 // Owner returns the key of the member that owns the state.

@@ -25,7 +25,7 @@ const (
 	// DropInboxFull: items arrive faster than the driver polls.
 	DropInboxFull
 	// DropSend: Send accepted the envelope, and it was not sent. The system
-	// refused it, it expired, or Forget or Close discarded it.
+	// rejected it, it expired, or Forget or Close discarded it.
 	DropSend
 	// DropRateLimited: a source that is not a known member sent more than the
 	// rate limit allows.

@@ -7,10 +7,13 @@ import (
 	"log"
 	"net/http"
 	"net/netip"
+	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -50,9 +53,21 @@ func shutDown(node *hearsay.Node, server *http.Server) error {
 	return errors.Join(node.Drain(ctx), server.Shutdown(ctx), node.Leave(ctx))
 }
 
-func Example_gracefulShutdown() {
-	fmt.Println(shutDown(startWebNode(), new(http.Server)))
-	// Output: <nil>
+func TestGracefulShutdown(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		network, err := memory.NewNetwork(memory.NetworkConfig{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		node, err := hearsay.Start(t.Context(), hearsay.Config{Cluster: "demo", NodeID: "n1", Transport: memory.Config{Network: network}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := shutDown(node, new(http.Server)); err != nil {
+			t.Error(err)
+		}
+		testenv.Receive(t, "the node's stop", node.Done())
+	})
 }
 
 func Example_callHandler() {

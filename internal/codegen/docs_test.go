@@ -92,3 +92,16 @@ func TestBufWorksAsDocumented(t *testing.T) {
 	}
 	runGo(t, module, "vet", "./...")
 }
+
+func TestWholeSchemasInAllPagesGenerate(t *testing.T) {
+	for _, page := range manual.Pages(t) {
+		for _, block := range page.BlocksIn("proto") {
+			if !strings.HasPrefix(block.Code, "syntax") {
+				continue
+			}
+			if _, err := Generate(fstest.MapFS{"app/v1/service.proto": {Data: []byte(block.Code)}}, Options{}); err != nil {
+				t.Errorf("%s: %v", block.Position, err)
+			}
+		}
+	}
+}

@@ -39,7 +39,7 @@ type Node interface {
 	Now() time.Time
 	// Go calls a function that waits.
 	Go(do func())
-	// Await waits until a condition is true. It returns the cause of ctx if that ends first, and an
+	// Await waits until a condition is true. It returns the cause of ctx if that is done first, and an
 	// error that matches hearsay.ErrClosed after the end of the node.
 	Await(ctx context.Context, condition func() bool) error
 	// WithTimeout is context.WithTimeout.

@@ -76,7 +76,7 @@ type waiter interface {
 
 // Follow is Changes without blocking, for callers that have a loop of their own. Services use
 // Changes, also in a simulation. next returns the next change, or false if
-// there is none yet. stop ends the subscription. Call both from one goroutine.
+// there is none yet. stop cancels the subscription. Call both from one goroutine.
 func (r *Replica[M, F]) Follow() (next func() (Change[M, F], bool), stop func()) {
 	s := r.subscribe()
 	next = func() (Change[M, F], bool) {

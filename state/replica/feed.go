@@ -90,7 +90,7 @@ func (r *Replica[M, F]) Feed(updates []Update) {
 	}
 }
 
-// Close ends all loops over Changes after their pending changes. Hosts call it when the
+// Close stops all loops over Changes after their pending changes. Hosts call it when the
 // node stops. The replica remains readable.
 func (r *Replica[M, F]) Close() {
 	r.mu.Lock()

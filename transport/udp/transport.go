@@ -72,7 +72,7 @@ func (t *Transport) start() {
 }
 
 // Send implements transport.Transport. It seals the envelope and appends the datagram
-// to a queue, which a writer goroutine writes in batches. If the system refuses the
+// to a queue, which a writer goroutine writes in batches. If the system rejects the
 // datagram later, Send has already returned nil, and the datagram counts as DropSend.
 //
 // One datagram after each Poll is written by Send itself, if Poll returned at most

@@ -52,7 +52,7 @@ var importRules = []importRule{
 	{from: "internal/codegen", own: []string{"schema", "internal/protoset", "internal/codegen/..."},
 		third:   []string{"github.com/dave/jennifer/jen", "github.com/bufbuild/protocompile/...", "golang.org/x/mod/...", protobuf},
 		because: "only the generator may import an emitter"},
-	{from: "docs", because: "it contains texts and their tests"},
+	{from: "docs/...", because: "it contains texts and their tests"},
 	{from: "internal/codegen/internal/wellknown", own: []string{"internal/codegen"},
 		because: "it runs the generator for the well-known types of protobuf"},
 	{from: "internal/test/archtest", because: "its tests must run even if another package does not compile"},

@@ -124,7 +124,7 @@ func (h *History) begin(member string, kind Kind, key string) *record {
 
 // Excuse allows a key to lose changes between two results of Now. In this time the key can get any of its earlier
 // values, or none, any number of times. Afterwards it must be linearizable again, from one such value on. Nothing excuses a
-// value that nobody wrote, a change that was made twice, or one that was made although it was refused.
+// value that nobody wrote, a change that was made twice, or one that was made although it was rejected.
 func (h *History) Excuse(key string, from, to time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
