@@ -32,7 +32,9 @@ func main() {
 	workers := must(hearsay.Attach(node, appv1.NewWorkerReplica()))
 	check(workers.SetCapacity(*capacity))
 	for change := range workers.Changes(ctx) { // until Ctrl-C or SIGTERM
-		fmt.Println(change.Member, "has capacity", change.Value.Capacity)
+		if worker, ok := workers.Of(change.Member); ok {
+			fmt.Println(change.Member, "has capacity", worker.Capacity)
+		}
 	}
 	check(node.Leave(context.Background()))
 }
