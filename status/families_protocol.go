@@ -58,7 +58,7 @@ var protocolFamilies = []family{
 		func(s *hearsay.Stats) uint64 { return s.Membership.Challenges }),
 	newCounter("calls_started", "Outgoing calls, counted once per receiver.",
 		func(s *hearsay.Stats) uint64 { return s.Membership.CallsStarted }),
-	newCounter("calls_failed", "Outgoing calls that finished without a response, counted once per receiver.",
+	newCounter("calls_failed", "Outgoing calls that failed, including handler errors, counted once per receiver.",
 		func(s *hearsay.Stats) uint64 { return s.Membership.CallsFailed }),
 	newCounter("calls_repeated", "Call messages retransmitted after a timeout.",
 		func(s *hearsay.Stats) uint64 { return s.Membership.CallsRepeated }),
