@@ -75,7 +75,7 @@ func TestLauncherStartsAndEndsThreeMembers(t *testing.T) {
 	for lines.Scan() {
 		rest += lines.Text() + "\n"
 	}
-	if err := launcher.Wait(); err != nil || strings.Count(rest, "has ended: exit status 0") != 3 {
+	if err := launcher.Wait(); err != nil || strings.Count(rest, "exited: exit status 0") != 3 {
 		t.Errorf("the launcher has ended with %v, after:%s", err, rest)
 	}
 	for _, c := range children {
