@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -51,7 +52,10 @@ func (m *hearsayMember) sent() float64 {
 	return float64(stats.SentBytes + stats.Sent*framing)
 }
 
+// stop discards the member and its state after a measurement. It hands nothing over, so Close may report unconfirmed writes.
 func (m *hearsayMember) stop() {
 	check(m.node.Close())
-	check(m.store.Close(m.ctx))
+	if err := m.store.Close(m.ctx); !errors.Is(err, clusterstate.ErrUnconfirmed) {
+		check(err)
+	}
 }
