@@ -22,6 +22,7 @@ SUITEFLAGS ?=
 TRIALFLAGS ?=
 SERFFLAGS  ?=
 TESTFLAGS  ?=
+DETECTORFLAGS ?=
 TOOL        = $(GO) tool -modfile="$(CURDIR)/internal/tools/tools.mod"
 STATICCHECK = $(TOOL) staticcheck
 TEST        = $(GO) test -vet=off -shuffle=on $(TESTFLAGS)
@@ -59,7 +60,7 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -240,6 +241,9 @@ compare: ## compare the codecs with other implementations; fails if they are too
 compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; takes 9 minutes
 	cd internal/tools/compare && $(GO) run ./cluster -n $(SIZES)
 
+compare-detector: ## compare failure detection with memberlist in virtual time; fails if a bar is missed; DETECTORFLAGS=-h lists options; takes 3 minutes
+	cd internal/tools/compare && $(GO) run ./detector $(DETECTORFLAGS)
+
 compare-large: ## compare one node among 10,000 members with memberlist; LARGEFLAGS=-h lists options; needs Linux; takes 3 minutes
 	cd internal/tools/compare && $(GO) run ./large $(LARGEFLAGS)
 
@@ -312,7 +316,7 @@ reference-docs: config-docs ## write the references of settings, commands and me
 	$(GO) test ./cmd/hearsay -run '^TestCommandReference' -update
 	$(GO) test ./status -run '^TestMetricsReferenceIsCurrent$$' -update
 
-plots: ## write the plots and tables of docs/benchmarks/membership.json
+plots: ## write the plots and tables of membership.json and detector.json in docs/benchmarks
 	$(GO) run ./internal/tools/plots
 
 clean: ## remove the files that other targets create

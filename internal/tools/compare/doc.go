@@ -4,6 +4,7 @@
 //
 //	make compare           # codecs
 //	make compare-cluster   # clusters on real sockets
+//	make compare-detector  # failure detection under faults, in virtual time
 //	make compare-large     # one node among 10,000 synthetic members
 //	make compare-calls     # calls, beside gRPC and the messages of serf and memberlist
 //	make compare-events    # the time until event handlers start, beside serf

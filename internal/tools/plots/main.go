@@ -1,7 +1,8 @@
 // Command plots draws the benchmark plots, and fills in the generated tables of README.md and
-// docs/benchmarks/membership.md. Run it from the repository root with "make plots".
+// docs/benchmarks. Run it from the repository root with "make plots".
 //
-// It measures nothing. Its input is docs/benchmarks/membership.json, which internal/tools/compare/cluster writes.
+// It measures nothing. Its inputs are membership.json and detector.json in docs/benchmarks, which the commands
+// cluster and detector in internal/tools/compare write.
 package main
 
 import (
@@ -15,6 +16,9 @@ const (
 	dataPath   = "docs/benchmarks/membership.json"
 	pagePath   = "docs/benchmarks/membership.md"
 	readmePath = "README.md"
+
+	detectorDataPath = "docs/benchmarks/detector.json"
+	detectorPagePath = "docs/benchmarks/failure-detection.md"
 )
 
 func main() {
@@ -43,11 +47,17 @@ func generate(repository fs.FS) (map[string]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dataPath, err)
 	}
-	files := map[string]string{
-		"docs/images/detection-time.svg": plot(d, detection, "Time to detect a crash"),
-		"docs/images/update-latency.svg": plot(d, update, "Time for an update to reach all nodes"),
+	detector, err := readDetectorData(repository)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", detectorDataPath, err)
 	}
-	for _, path := range []string{readmePath, pagePath} {
+	files := map[string]string{
+		"docs/images/false-deaths-pauses.svg":  curvePlot(detector, pauseDeaths, "False deaths in 20 pauses"),
+		"docs/images/false-deaths-outages.svg": curvePlot(detector, outageDeaths, "False deaths in 20 outages"),
+		"docs/images/detection-time.svg":       plot(d, detection, "Time to detect a crash"),
+		"docs/images/update-latency.svg":       plot(d, update, "Time for an update to reach all nodes"),
+	}
+	for _, path := range []string{readmePath, pagePath, detectorPagePath} {
 		text, err := fs.ReadFile(repository, path)
 		if err != nil {
 			return nil, err
@@ -61,6 +71,10 @@ func generate(repository fs.FS) (map[string]string, error) {
 		{pagePath, "join", sizeTable(d, join)},
 		{pagePath, "details", detailTables(d)},
 		{pagePath, "run", provenance(d)},
+		{detectorPagePath, "curve", curveTable(detector.Curve)},
+		{detectorPagePath, "detection", barTable(detector.Detection)},
+		{detectorPagePath, "robustness", barTable(detector.Robustness)},
+		{detectorPagePath, "run", detector.provenance()},
 	} {
 		if files[region.path], err = fill(files[region.path], region.name, region.text); err != nil {
 			return nil, fmt.Errorf("%s: %w", region.path, err)

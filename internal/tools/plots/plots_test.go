@@ -19,7 +19,7 @@ func TestPlotsAndTablesMatchTheData(t *testing.T) {
 		if got, err := fs.ReadFile(repository, path); err != nil {
 			t.Error(err)
 		} else if string(got) != want {
-			t.Errorf(`%s differs from %s: run "make plots"`, path, dataPath)
+			t.Errorf(`%s differs from its data: run "make plots"`, path)
 		}
 	}
 }

@@ -1,0 +1,110 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+)
+
+// detectorData is one run of internal/tools/compare/detector.
+type detectorData struct {
+	Command, Date, Environment string
+	Detection, Robustness      []barRow
+	Curve                      []curvePoint
+}
+
+// barRow is one measure of one experiment, with what hearsay must achieve.
+type barRow struct {
+	Title, Measure      string
+	Members             int
+	Hearsay, Memberlist summary
+	Bar                 string
+	Missed              bool
+}
+
+// curvePoint is one setting of one library.
+type curvePoint struct {
+	Library, Setting                     string
+	Detection, PauseDeaths, OutageDeaths summary
+}
+
+// summary is a measure over several runs.
+type summary struct {
+	Mean, Min, Max float64
+	Runs           int
+	Late           int // the number of runs that timed out
+}
+
+func readDetectorData(repository fs.FS) (d detectorData, err error) {
+	text, err := fs.ReadFile(repository, detectorDataPath)
+	if err != nil {
+		return d, err
+	}
+	if err := json.Unmarshal(text, &d); err != nil {
+		return d, err
+	}
+	if len(d.Detection) == 0 || len(d.Robustness) == 0 {
+		return d, errors.New("a table has no rows")
+	}
+	for _, s := range curveSeries {
+		if len(d.curveOf(s.variant)) == 0 {
+			return d, fmt.Errorf("the curve has no points for %s", s.variant)
+		}
+	}
+	return d, nil
+}
+
+func (d detectorData) curveOf(library string) []curvePoint {
+	return slices.DeleteFunc(slices.Clone(d.Curve), func(p curvePoint) bool { return p.Library != library })
+}
+
+func (d detectorData) provenance() string {
+	return fmt.Sprintf("Measured on %s with %s:\n\n```sh\n%s\nmake plots\n```\n", d.Date, d.Environment, d.Command)
+}
+
+// String formats the mean, the range, and any timeouts.
+func (s summary) String() string {
+	text := plainNumber(s.Mean)
+	if low, high := plainNumber(s.Min), plainNumber(s.Max); low != high {
+		text += fmt.Sprintf(" (%s–%s)", low, high)
+	}
+	if s.Late > 0 {
+		text += fmt.Sprintf("; %d timed out", s.Late)
+	}
+	return text
+}
+
+// plainNumber formats a value without a unit. Counts get no decimal places.
+func plainNumber(value float64) string {
+	if whole := int(value); float64(whole) == value {
+		return strconv.Itoa(whole)
+	}
+	return metric{scale: 1}.number(value)
+}
+
+// barTable names each experiment in the first of its rows.
+func barTable(rows []barRow) string {
+	table := "| Scenario | Members | Runs | Measure | hearsay | memberlist | Bar |\n|---|---:|---:|---|---:|---:|---:|\n"
+	for i, r := range rows {
+		experiment := fmt.Sprintf("| %s | %d | %d |", r.Title, r.Members, r.Hearsay.Runs)
+		if i > 0 && rows[i-1].Title == r.Title && rows[i-1].Members == r.Members {
+			experiment = "| | | |"
+		}
+		if r.Missed {
+			r.Bar += " **missed**"
+		}
+		table += fmt.Sprintf("%s %s | %v | %v | %s |\n", experiment, r.Measure, r.Hearsay, r.Memberlist, r.Bar)
+	}
+	return table
+}
+
+func curveTable(points []curvePoint) string {
+	table := "| Library | Setting | Silent crash, s | False deaths in pauses | In outages |\n|---|---|---:|---:|---:|\n"
+	for _, p := range points {
+		table += fmt.Sprintf("| %s | %s | %v | %v | %v |\n", p.Library, p.Setting, p.Detection, p.PauseDeaths, p.OutageDeaths)
+	}
+	return table
+}

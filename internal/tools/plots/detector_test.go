@@ -1,0 +1,38 @@
+package main
+
+import (
+	"encoding/xml"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+func TestCurvePlacesDeathsAgainstDetectionTime(t *testing.T) {
+	svg := curvePlot(detectorData{Curve: []curvePoint{
+		{Library: "memberlist", Detection: summary{Mean: 4}},
+		{Library: "hearsay", Detection: summary{Mean: 2}, PauseDeaths: summary{Mean: 3}},
+	}}, pauseDeaths, "Title")
+	if err := xml.Unmarshal([]byte(svg), new(struct{})); err != nil {
+		t.Error(err)
+	}
+	for _, want := range []string{"424.0 232.0" + curveSeries[0].marker, "245.0 72.0" + curveSeries[1].marker} {
+		if !strings.Contains(svg, want) {
+			t.Errorf("no %q in\n%s", want, svg)
+		}
+	}
+}
+
+func TestBarTableShowsMissesAndTimeouts(t *testing.T) {
+	got := barTable([]barRow{{Hearsay: summary{Mean: 60, Min: 0.5, Max: 120, Late: 1}, Bar: "≤ 10", Missed: true}})
+	if want := "| 60 (0.50–120); 1 timed out | 0 | ≤ 10 **missed** |"; !strings.Contains(got, want) {
+		t.Errorf("no %q in\n%s", want, got)
+	}
+}
+
+func TestIncompleteDetectorDataIsRejected(t *testing.T) {
+	for _, text := range []string{``, `{}`, `{"Detection": [{}], "Robustness": [{}], "Curve": [{"Library": "hearsay"}]}`} {
+		if _, err := readDetectorData(fstest.MapFS{detectorDataPath: {Data: []byte(text)}}); err == nil {
+			t.Errorf("accepted %q", text)
+		}
+	}
+}
