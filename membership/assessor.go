@@ -204,7 +204,7 @@ func (a *assessor) getsNoAnswers() bool {
 	switch silence := a.silences.current(a.now).length; {
 	case a.isCutOff():
 		return true
-	case silence == 0 || a.cfg.Observer || a.pace.isInCrowd || len(a.table.Peers()) == 0:
+	case silence == 0 || a.cfg.Observer || !a.pace.isEvidence(ofFailure) || len(a.table.Peers()) == 0:
 		return false
 	default:
 		return a.standing != standingLive || int(silence/a.cfg.ProbeInterval) >= suspicion.LonePeriods(a.cfg.tolerancePeriods())

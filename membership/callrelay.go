@@ -315,7 +315,7 @@ const witnesses = 2
 
 // askOthers asks for indirect probes of a member that answers no greeting. The result is no evidence for the detector.
 func (r *callRelay) askOthers(e *records.Entry) {
-	if !e.Live() || e.Accused() || r.pace.isInCrowd {
+	if !e.Live() || e.Accused() || !r.pace.mayContact(extraPeer) {
 		return
 	}
 	for _, helper := range r.peers.pickPeers(witnesses, func(helper *records.Entry) bool { return !r.peers.canHelp(helper, e) }) {

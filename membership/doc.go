@@ -66,7 +66,8 @@
 //	broadcaster   passes updates on
 //	peers         whom to send to, and at which address; quarantine: whom not; zonemap: in which zone
 //	distance      round trips by member and zone, and the waits that follow from them
-//	pace          how long to wait and how much to send while many nodes start; the coordinator's crowd computes it
+//	pace          how long to wait, whom to contact and whether silence is evidence, while many nodes start;
+//	              the coordinator's crowd computes it
 //	core          time and table, the outbox, and the proof of a sender's address
 //
 // The one call upwards is for the header of an envelope, which Coordinator.writeHeader writes.

@@ -137,7 +137,7 @@ func (l *download) request() {
 		ranges[0].First = max(ranges[0].First, l.next)
 	}
 	l.sequence, l.askedAt = l.expect(questionListing, 0, l.source.address), l.now
-	l.dueAt = l.now.Add(max(l.pace.answerWait, 2*l.waitFor(l.tableRoundTrip)) << l.unanswered)
+	l.dueAt = l.now.Add(max(l.pace.wait(forAnswer, l.cfg.GossipInterval), 2*l.waitFor(l.tableRoundTrip)) << l.unanswered)
 	l.unanswered++
 	d := l.openProbe(l.source, l.sequence)
 	d.token = append(d.token, l.questions.tokenFor(l.now, l.source.address)...)

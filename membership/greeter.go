@@ -8,7 +8,7 @@ import (
 // greeter greets the neighbours that this node has not heard. An answer makes a neighbour a partner.
 //
 // Over connections, each greeting costs a handshake, and those of a crowd can keep its hosts busy for many seconds.
-// A node of a crowd therefore has one open greeting, and pauses for pace.greetingPause before each.
+// A node of a crowd therefore has one open greeting, and pauses before each.
 type greeter struct {
 	base
 	updates *broadcaster
@@ -18,7 +18,7 @@ type greeter struct {
 	// open is the neighbour whose answer a node of a crowd awaits since openedAt.
 	open     destination
 	openedAt Instant
-	// The pause before the next greeting began at pausedAt, or that is 0. It lasts a random share of pace.greetingPause.
+	// The pause before the next greeting began at pausedAt, or that is 0. It lasts a random share of the pace's wait.
 	pausedAt Instant
 	share    float64
 }
@@ -36,7 +36,7 @@ func (g *greeter) takeAnswerTime() (key uint64, took time.Duration) {
 	case e != nil && e.IsHeard():
 		took = g.now.Sub(g.openedAt)
 		g.close()
-	case e == nil || !g.pace.isSparing || g.openedAt <= g.afterPeriods(-greetingPeriods):
+	case e == nil || g.pace.mayContact(severalNewPeers) || g.openedAt <= g.afterPeriods(-greetingPeriods):
 		g.close()
 	}
 	return key, took
@@ -46,18 +46,19 @@ func (g *greeter) close() { g.open, g.nextAt = destination{}, g.openedAt.Add(g.c
 
 // step sends the greeting that is due, and returns the time of the next call. A node of a crowd greets nobody while
 // its table is incomplete: its neighbours would be the wrong ones.
-func (g *greeter) step(isIncomplete bool) Instant {
+func (g *greeter) step(busySeed destination, isIncomplete bool) Instant {
 	n := &g.peers.neighbours
+	onlySeed, oneAtATime := !g.pace.mayContact(othersThanSeed), !g.pace.mayContact(severalNewPeers)
 	switch {
-	case !g.pace.isBackingOff && (!g.peers.keepsToPartners() || n.known == n.heard || g.pace.isSparing && isIncomplete):
+	case !onlySeed && (!g.peers.keepsToPartners() || n.known == n.heard || oneAtATime && isIncomplete):
 		g.pausedAt = 0
 		return Never
 	case g.now < g.nextAt:
-	case g.pace.isBackingOff:
-		g.send(g.pace.busySeed, max(g.cfg.ProbeInterval, g.pace.questionPause())) // to learn whether it is still busy
+	case onlySeed:
+		g.send(busySeed, g.pace.wait(betweenSeedQuestions, g.cfg.ProbeInterval)) // to learn whether it is still busy
 	case g.open.key != 0:
 		g.send(g.open, g.cfg.ProbeInterval) // the last one has expired during the handshake
-	case g.pace.isSparing && g.now < g.pauseEnd():
+	case oneAtATime && g.now < g.pauseEnd():
 		return g.pauseEnd()
 	default:
 		g.greetNext()
@@ -70,7 +71,7 @@ func (g *greeter) pauseEnd() Instant {
 	if g.pausedAt == 0 {
 		g.pausedAt, g.share = g.now, 0.25+0.75*g.random.jitter.Float64()
 	}
-	return g.pausedAt.Add(time.Duration(g.share * float64(g.pace.greetingPause)))
+	return g.pausedAt.Add(time.Duration(g.share * float64(g.pace.wait(betweenGreetings, 0))))
 }
 
 // greetNext greets the next neighbour that this node has not heard.
@@ -82,7 +83,7 @@ func (g *greeter) greetNext() {
 		g.places++
 		if to, ok := g.peers.route(e); ok && !e.IsHeard() {
 			gap := g.cfg.GossipInterval
-			if g.pace.isSparing {
+			if !g.pace.mayContact(severalNewPeers) {
 				g.open, g.openedAt, gap = to, g.now, g.cfg.ProbeInterval
 			}
 			g.send(to, gap)
@@ -98,8 +99,8 @@ func (g *greeter) send(to destination, gap time.Duration) {
 }
 
 // noteEnvelope puts off the next question to a busy seed that has just said so. Regular probes mostly ask it anyway.
-func (g *greeter) noteEnvelope(sender uint64) {
-	if g.pace.isBackingOff && sender == g.pace.busySeed.key {
+func (g *greeter) noteEnvelope(busySeed destination, sender uint64) {
+	if !g.pace.mayContact(othersThanSeed) && sender == busySeed.key {
 		g.nextAt = max(g.nextAt, g.now.Add(g.cfg.ProbeInterval*5/4))
 	}
 }

@@ -108,7 +108,7 @@ func TestLateAnswersProlongACrowdWithinALimit(t *testing.T) {
 
 	c.run(maxCrowdPeriods*period, nil)
 	c.startCrowd(30)
-	if !c.run(period, func() bool { return c.nodes[0].pace.isBusy }) {
+	if !c.run(period, func() bool { return c.nodes[0].crowd.isBusy }) {
 		t.Error("the long crowd prevents the next one")
 	}
 }
@@ -135,12 +135,12 @@ func TestSeedThatRunsLateIsBusy(t *testing.T) {
 	c.pause(seed, c.now.Add(period*3/2))
 	c.run(2*period, nil)
 	c.startCrowd(1)
-	if c.run(latePeriods*period, func() bool { return seed.pace.isBusy }) {
+	if c.run(latePeriods*period, func() bool { return seed.crowd.isBusy }) {
 		t.Error("a node that did not wait makes the seed busy")
 	}
 	c.pause(seed, c.now.Add(period*3/2))
 	c.startCrowd(1)
-	c.within(2*period, "the seed is busy", func() bool { return seed.pace.isBusy })
+	c.within(2*period, "the seed is busy", func() bool { return seed.crowd.isBusy })
 }
 
 func TestBusySeedWithPartnersNamesNoOthers(t *testing.T) {

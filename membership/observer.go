@@ -36,7 +36,7 @@ const (
 // endPeriod drops records, and reports the start of an isolation, after as many silent periods as for a member.
 func (o *observer) endPeriod() {
 	o.dropUnconfirmed()
-	if len(o.table.Peers()) == 0 || o.pace.isBackingOff {
+	if len(o.table.Peers()) == 0 || !o.pace.mayContact(othersThanSeed) {
 		return // it has asked no member
 	}
 	if o.isolation.endPeriod(suspicion.Report{Sent: 1}, suspicion.LonePeriods(o.cfg.tolerancePeriods())) {

@@ -238,7 +238,7 @@ func (o *ownRecord) silenceFor(verdict *hearsayv1.NodeRecord) silence {
 // isDeathExcusable reports whether new endpoints explain a death, or the load of many joining nodes. Neither is a
 // reason for a long delay. Config.QuickReturn excuses each death.
 func (o *ownRecord) isDeathExcusable() bool {
-	return o.cfg.QuickReturn || o.address.isNew() || o.now < o.pace.busyUntil
+	return o.cfg.QuickReturn || o.address.isNew() || !o.pace.isEvidence(ofOwnFault)
 }
 
 // askedMembers is the number of live members, and of dead ones, that are asked about a verdict. After a split, the

@@ -1,50 +1,18 @@
 package membership
 
-import (
-	"cmp"
-	"time"
+import "time"
 
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/records"
-)
-
-const (
-	// crowdSize is the number of nodes that make a crowd if they start within a period.
-	// In a large cluster, so many starts are everyday life, and it takes one for each membersPerStart members.
-	crowdSize       = 24
-	membersPerStart = 25
-	// A crowd ends after calmPeriods with fewer than calmSize starts in each, and after maxCrowdPeriods in any
-	// case. The next one can begin after as long a time as it has lasted, or after maxCrowdPeriods.
-	calmSize        = 4
-	calmPeriods     = 3
-	maxCrowdPeriods = 15
-	// Over connections, late answers prolong a crowd, to maxSlowCrowdPeriods at most.
-	maxSlowCrowdPeriods = 60
-	// An answer is late by the time that it takes beyond handshakeTrips of the quickest round trips. A node pauses
-	// pausesPerDelay times as long between two greetings, but maxPausePeriods at most.
-	handshakeTrips  = 3
-	pausesPerDelay  = 20
-	maxPausePeriods = 10
-	// Each start is work for each member. A cluster grows quickly if the starts in a period, times the members,
-	// reach growthWork.
-	growthWork             = 600
-	growthWorkWithPartners = 200
-	// Meanwhile, the first answer to a probe may take growthTimeouts times the timeout, but growthPeriods at most.
-	growthTimeouts = 40
-	growthPeriods  = 4
-	// maxOpenJoins is the number of nodes that a seed serves at the same time. More are a crowd.
-	maxOpenJoins = 16
-	// latePeriods is how long a missed deadline counts as a sign of overload.
-	latePeriods = 2
-	// seedGracePeriods is how long after a crowd the silence of a seed is still no evidence.
-	seedGracePeriods = 10
-	// busyPeriods is how long a crowd explains the death of a seed.
-	busyPeriods = 60
-)
-
-// pace is how long the parts wait and how much they send. It slows them down while many nodes start. The coordinator
-// reports what it sees to its crowd, which alone writes the pace. The parts only read it.
+// pace slows the parts down while many nodes start. They ask it three questions: how long to wait (wait), whether they
+// may contact a new peer (mayContact), and whether silence is evidence (isEvidence). Only the crowd, which computes the
+// pace, uses its fields.
 type pace struct {
+	// now is the time of the current input, and period the probe interval.
+	now    Instant
+	period time.Duration
+	// hasConnections: each new peer costs a handshake.
+	hasConnections bool
+	// isGrowing: nodes start in quick succession, which can go on for any time.
+	isGrowing bool
 	// isInCrowd: many nodes start at the same time. The last crowd lasts from crowdSince until crowdUntil.
 	isInCrowd              bool
 	crowdSince, crowdUntil Instant
@@ -53,234 +21,113 @@ type pace struct {
 	// acknowledgement is late. The pause keeps the hosts out of that state.
 	isSparing     bool
 	greetingPause time.Duration
-	// isGrowing: nodes start in quick succession, which can go on for any time. A node then keeps
-	// to its partners, waits longer for answers, and leaves the starts to the gossip rounds.
-	isGrowing bool
-	// isBusy: a crowd is joining through this node. Its envelopes say so. busyUntil is busyPeriods after the last
-	// Join that found this node busy. mustSendDead: the crowd has not received the dead members yet.
-	isBusy, mustSendDead bool
-	busyUntil            Instant
 	// isBackingOff: this node waits until a seed has let the crowd in. Handshakes take the seed long,
 	// and longer if the others use the same processors. Each new member would also change the partners again.
 	isBackingOff bool
-	// busySeed is a seed that has said that it is busy, and not the opposite since.
-	busySeed destination
-	// answerWait is how long the node waits for an answer before it asks another member. roundInterval is the time
-	// between two gossip rounds.
-	answerWait, roundInterval time.Duration
-	// crowdPause is the time between two pushes in a crowd, and the least from an answer to the next question for a
-	// digest. The longer the crowd lasts, the more starts one exchange covers.
+	// busyUntil is busyPeriods after the last Join that found this node busy.
+	busyUntil Instant
+	// answerWait is how long an answer may take in a crowd.
+	answerWait time.Duration
+	// crowdPause is the time between two exchanges in a crowd. The longer the crowd lasts, the more starts one covers.
 	crowdPause time.Duration
 }
 
-// questionPause is the least time from an answer to the next question while answers over connections are late.
-func (p *pace) questionPause() time.Duration { return p.greetingPause / 8 }
+// waitKind is what a part waits for.
+type waitKind uint8
 
-// isOneOfManyStarts reports whether a record can wait for the gossip round, which passes on several starts in one
-// datagram. In a crowd, the pushes do that.
-func (p *pace) isOneOfManyStarts(e *records.Entry) bool {
-	return p.isGrowing && !p.isInCrowd && e.Status() == StatusUp && e.Incarnation() == 0
+const (
+	forAnswer            waitKind = iota // before another member is asked about its table
+	forState                             // before member state is requested again
+	forFirstAck                          // before helpers are asked to probe a member that nobody accuses
+	forAnyMember                         // before a joining node turns to its seeds again
+	forBusySeed                          // before the node may contact other members
+	forMoreStarts                        // before the start of a member is passed on
+	betweenPushes                        // of new updates
+	betweenRounds                        // of gossip
+	betweenGreetings                     // of new neighbours
+	betweenComparisons                   // from an answer to the next question for a digest
+	betweenSeedQuestions                 // whether the seed is still busy
+)
+
+// While the cluster grows, the first answer to a probe may take growthTimeouts times the timeout, but growthPeriods at most.
+const (
+	growthTimeouts = 40
+	growthPeriods  = 4
+)
+
+// wait returns how long to wait. In a calm cluster, that is the usual time.
+func (p *pace) wait(kind waitKind, usual time.Duration) time.Duration {
+	questionPause := p.greetingPause / 8
+	switch {
+	case kind == forAnswer && p.isInCrowd:
+		return p.answerWait
+	case kind == forState && p.isSparing:
+		return max(usual, p.answerWait)
+	case kind == forFirstAck && (p.isGrowing || p.isSparing):
+		return min(growthTimeouts*usual, growthPeriods*p.period)
+	case kind == forAnyMember && p.isSparing:
+		return max(usual, 4*p.answerWait)
+	case kind == forBusySeed && p.isBackingOff:
+		return p.crowdUntil.Sub(p.now)
+	case kind == forMoreStarts && p.isGrowing && !p.isInCrowd: // in a crowd, the pushes collect them
+		return p.period
+	case kind == betweenPushes && p.isInCrowd:
+		return p.crowdPause
+	case kind == betweenRounds && p.isGrowing && p.hasConnections:
+		return max(usual, p.period/2)
+	case kind == betweenGreetings && p.isSparing:
+		return p.greetingPause
+	case kind == betweenComparisons && p.isInCrowd:
+		return max(min(usual+p.crowdPause, p.period), questionPause)
+	case kind == betweenSeedQuestions && p.isBackingOff:
+		return max(usual, questionPause)
+	}
+	return usual
 }
 
-// isStart reports whether a record can be a step of its member's start.
-func isStart(e *records.Entry) bool {
-	return (e.Status() == StatusJoining || e.Status() == StatusUp) && e.Incarnation() == 0
-}
+// contactKind is whom a part wants to contact. As the load rises, the pace forbids one after the other.
+type contactKind uint8
 
-// crowd detects that many nodes start at the same time (a thundering herd).
-// Seeds, shared hosts and the network are then overloaded for some seconds.
-// Answers are late, and each repetition, indirect probe and accusation adds load. So
-// in a crowd, a node waits longer, keeps to its partners, and takes silence for no evidence. It passes on
-// the starts in batches. Over connections, where a datagram costs most, it only compares tables.
-type crowd struct {
-	*core
-	// starts counts the nodes that have started since countedAt.
-	starts    int
-	countedAt Instant
-	// growsUntil is the end of pace.isGrowing.
-	growsUntil Instant
-	// slowest is the longest time that a member took to answer while this node joined.
-	slowest time.Duration
-	// quickest is the shortest round trip in this crowd, and delay how late the last answers were.
-	quickest, delay time.Duration
-	load            seedLoad
-}
+const (
+	anyMember       contactKind = iota // as a matter of routine, whether it is a partner or not
+	extraPeer                          // one that is no partner, for a special reason
+	severalNewPeers                    // a new peer while the handshake with another may be under way
+	othersThanSeed                     // anyone but the seed through which the node joins
+)
 
-// seedLoad counts the nodes that are joining through this one.
-type seedLoad struct {
-	// open is the number of Joins since countedAt, less that of members which have become Up. The last Join came
-	// from the key last, at joinAt.
-	open              int
-	last              uint64
-	countedAt, joinAt Instant
-	// repeated is the key of the last node that has repeated its Join.
-	repeated uint64
-	// lateAt is when this node last ran late.
-	lateAt Instant
-}
-
-// updatePace computes the pace. That is due after each note, and at each input while the pace is slower than usual.
-func (w *crowd) updatePace() {
-	p, period, interval := &w.pace, w.cfg.ProbeInterval, w.cfg.GossipInterval
-	p.isInCrowd, p.isGrowing = w.now < p.crowdUntil, w.now < w.growsUntil
-	sinceJoin := w.now.Sub(w.load.joinAt)
-	p.isBusy = p.isInCrowd && w.load.joinAt != 0 && (sinceJoin < period/2 || w.runsLate() && sinceJoin < calmPeriods*period)
-	p.isBackingOff = w.cfg.Partners && p.busySeed.key != 0 && p.isInCrowd && !p.isBusy
-	p.crowdPause = min(max(w.now.Sub(p.crowdSince)/4, interval/8), interval*3/4)
-	p.answerWait, p.roundInterval = interval, interval
-	p.isSparing, p.greetingPause = p.isInCrowd && w.cfg.Partners, min(pausesPerDelay*w.delay, maxPausePeriods*period)
-	if p.isSparing {
-		p.answerWait = min(period+2*w.delay, growthPeriods*period)
-	} else if p.isInCrowd {
-		p.answerWait = min(interval+w.slowest, period)
-	}
-	if p.isGrowing && w.cfg.Partners {
-		p.roundInterval = max(interval, period/2)
-	}
-}
-
-// scale is the factor of crowdSize and calmSize in this cluster.
-func (w *crowd) scale() int { return 1 + w.table.LiveCount()/(crowdSize*membersPerStart) }
-
-// noteStarts notes that some nodes have started.
-func (w *crowd) noteStarts(count int) {
-	p, period := &w.pace, w.cfg.ProbeInterval
-	if w.now.Sub(w.countedAt) > period {
-		w.starts, w.countedAt = 0, w.now
-	}
-	limit := growthWork
-	if w.cfg.Partners {
-		limit = growthWorkWithPartners
-	}
-	if w.starts += count; w.starts > 1 && w.starts*w.table.LiveCount() >= limit {
-		w.growsUntil = w.afterPeriods(calmPeriods)
-	}
-	begins := !p.isInCrowd && w.starts >= crowdSize*w.scale() && w.now.Sub(p.crowdUntil) >= min(p.crowdUntil.Sub(p.crowdSince), maxCrowdPeriods*period)
-	if begins {
-		p.crowdSince, w.slowest, p.busySeed = w.now, 0, destination{}
-		w.quickest, w.delay = 0, 0
-	}
-	if begins || p.isInCrowd && w.starts >= calmSize*w.scale() {
-		p.crowdUntil = max(p.crowdUntil, min(w.afterPeriods(calmPeriods), p.crowdSince.Add(maxCrowdPeriods*period)))
-	}
-	w.updatePace()
-}
-
-// noteAnswer notes the time that a member has taken to answer, unless it is 0.
-func (w *crowd) noteAnswer(key uint64, d time.Duration) {
-	if !w.pace.isSparing || d == 0 {
-		return
-	}
-	w.quickest = min(cmp.Or(w.quickest, d), d, w.rtt.MaxTimeout())
-	usual := w.quickest
-	if e := w.table.Lookup(key); e != nil && e.Zone() != w.cfg.Zone {
-		usual = w.rtt.MaxTimeout()
-	}
-	w.delay = w.delay * 2 / 3
-	w.noteDelay(d - handshakeTrips*usual)
-}
-
-// noteDelay notes by how much an answer is late. The handshakes of a crowd follow its starts, and take the longer
-// the less CPU there is. So over connections, the crowd lasts while answers are late.
-func (w *crowd) noteDelay(d time.Duration) {
-	p, period := &w.pace, w.cfg.ProbeInterval
-	w.delay = max(w.delay, d)
-	if w.updatePace(); p.isSparing && pausesPerDelay*d >= period {
-		until := w.afterPeriods(calmPeriods).Add(p.greetingPause)
-		p.crowdUntil = max(p.crowdUntil, min(until, p.crowdSince.Add(maxSlowCrowdPeriods*period)))
+// mayContact reports whether the node may contact such a peer now.
+func (p *pace) mayContact(kind contactKind) bool {
+	switch kind {
+	case anyMember:
+		return !p.hasConnections && !p.isGrowing && !p.isInCrowd
+	case extraPeer:
+		return !p.isInCrowd
+	case severalNewPeers:
+		return !p.isSparing
+	default:
+		return !p.isBackingOff
 	}
 }
 
-// noteBusy notes whether the sender of an envelope is busy.
-func (w *crowd) noteBusy(from *sender) {
-	if hasFlag(from, hearsayv1.EnvelopeFlagBusy) {
-		w.noteStarts(crowdSize * w.scale())
-		w.pace.busySeed = w.replyTo(from)
-		w.updatePace()
-	} else if from.envelope.Sender == w.pace.busySeed.key {
-		w.pace.busySeed = destination{}
-		w.updatePace()
-	}
-}
+// evidenceKind is what a part wants to conclude from an answer that is missing, late or different.
+type evidenceKind uint8
 
-// noteProgress notes a changed record, and reports whether it is a step of a start in a crowd. The members
-// that a joining node finds Up have started earlier.
-func (w *crowd) noteProgress(e *records.Entry, outcome records.Outcome) bool {
-	isUp := e.Status() == StatusUp
-	if !isStart(e) || outcome.Has(records.StateVersionOnly) {
-		return false
-	}
-	if isUp {
-		w.load.open = max(w.load.open-1, 0)
-	}
-	if !isUp || w.pace.isInCrowd || w.isJoined && outcome.Has(records.Started) {
-		w.noteStarts(1)
-	}
-	return w.pace.isInCrowd
-}
+const (
+	ofFailure    evidenceKind = iota // a member, or the way to it, has failed
+	ofDistance                       // a member is far away
+	ofDivergence                     // tables differ by more than the updates that are on their way
+	ofPoorLink                       // a link is lossy or slow
+	ofOwnFault                       // this node is to blame for its own silence
+)
 
-// noteLateness notes that this node has missed a deadline.
-func (w *crowd) noteLateness() { w.load.lateAt = w.now }
-
-// runsLate reports whether this node has connections, and has missed a deadline a moment ago. It may then be working
-// on handshakes, of which the coordinator sees nothing.
-func (w *crowd) runsLate() bool {
-	return w.cfg.Partners && w.load.lateAt != 0 && w.load.lateAt > w.afterPeriods(-latePeriods)
-}
-
-// mayBurdenSeeds reports whether the seeds may be busy with handshakes although they have not said so: a crowd has just
-// ended here, or this node runs late, and may share their host.
-func (w *crowd) mayBurdenSeeds() bool {
-	return w.cfg.Partners && w.pace.crowdUntil != 0 && w.pace.crowdUntil > w.afterPeriods(-seedGracePeriods) || w.runsLate()
-}
-
-// noteJoin counts a Join, and reports whether it is one too many.
-//
-// Over connections, a crowd waits in handshakes, and its Joins arrive slowly. But a node that had to wait has
-// repeated its Join by then, so a few such nodes count as a crowd. One is enough for a seed that runs late.
-func (w *crowd) noteJoin(key uint64) bool {
-	s, p := &w.load, &w.pace
-	if w.now.Sub(s.countedAt) > w.cfg.ProbeInterval { // observers never become Up
-		s.open, s.last, s.countedAt = 0, 0, w.now
+// isEvidence reports whether silence is evidence of something. It is not if the load explains it.
+func (p *pace) isEvidence(kind evidenceKind) bool {
+	switch kind {
+	case ofPoorLink:
+		return !p.isInCrowd && !p.isGrowing
+	case ofOwnFault:
+		return p.now >= p.busyUntil
+	default:
+		return !p.isInCrowd
 	}
-	if key != s.last {
-		s.open++
-	} else if w.cfg.Partners && key != s.repeated {
-		s.repeated = key
-		w.noteStarts(crowdSize * w.scale() / calmSize)
-		if w.runsLate() {
-			w.noteStarts(crowdSize * w.scale())
-		}
-	}
-	s.last, s.joinAt = key, w.now
-	if s.open > maxOpenJoins {
-		w.noteStarts(crowdSize * w.scale())
-	}
-	w.updatePace()
-	if p.isBusy {
-		if w.now >= p.busyUntil {
-			w.emit(SeedBusy{})
-		}
-		p.busyUntil, p.mustSendDead = w.afterPeriods(busyPeriods), w.cfg.Partners
-	}
-	return s.open > maxOpenJoins
-}
-
-// noteAnswerTime notes how long a member took to answer this node while it joins.
-func (w *crowd) noteAnswerTime(key uint64, d time.Duration) {
-	w.slowest = max(w.slowest, d)
-	w.noteAnswer(key, d)
-	w.updatePace()
-}
-
-// takeMustSendDead reports, once, that a crowd has ended which has not received the dead members.
-func (w *crowd) takeMustSendDead() bool {
-	isDue := w.pace.mustSendDead && !w.pace.isInCrowd
-	w.pace.mustSendDead = w.pace.mustSendDead && !isDue
-	return isDue
-}
-
-// isJoiningHere reports whether a member is the last one that joins through this node, outside a crowd.
-func (w *crowd) isJoiningHere(e *records.Entry) bool {
-	return e.Key() == w.load.last && e.Status() == StatusJoining && !w.pace.isInCrowd
 }

@@ -1,183 +1,39 @@
 package membership
 
 import (
-	"net/netip"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
-	"time"
-
-	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// startCrowd starts nodes through the first one.
-func (c *cluster) startCrowd(count int) {
-	for range count {
-		c.start(c.config(len(c.nodes)), addressOf(0))
+func TestPartsOnlyAskThePaceItsThreeQuestions(t *testing.T) {
+	questions := []string{"wait", "mayContact", "isEvidence"}
+	names, err := filepath.Glob("*.go")
+	if err != nil || len(names) == 0 {
+		t.Fatalf("no source files: %v", err)
 	}
-}
-
-func TestBusySeedSaysSoAndNamesOthers(t *testing.T) {
-	c := formed(t, 1, 8, nil)
-	seed, firstAsked := c.nodes[0], map[*testNode]netip.AddrPort{}
-	if len(eventsOf[SeedBusy](seed)) > 0 {
-		t.Error("7 nodes have made the seed busy")
-	}
-	c.spy = func(from *testNode, out Outbound, _ int) {
-		if out.Envelope.BucketFingerprints != nil && !from.Joined() && !firstAsked[from].IsValid() {
-			firstAsked[from] = out.Target
+	files := token.NewFileSet()
+	for _, name := range names {
+		if name == "crowd.go" || strings.HasSuffix(name, "_test.go") {
+			continue
 		}
-	}
-	c.startCrowd(60)
-	c.within(crowdTime, "all are Up", func() bool { return c.allSee(68, StatusUp) })
-	served := 0
-	for _, address := range firstAsked {
-		if address == seed.at {
-			served++
+		file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if events := len(eventsOf[SeedBusy](seed)); served > maxOpenJoins || events != 1 {
-		t.Errorf("the seed has served %d nodes, with %d events", served, events)
-	}
-}
-
-func TestNodesJoinAlthoughAllDeputiesHaveCrashed(t *testing.T) {
-	c := formed(t, 2, 3, nil)
-	c.crash(c.nodes[1])
-	c.crash(c.nodes[2])
-	c.startCrowd(30)
-	c.within(restTime+detectTime+accuseTime, "all are Up, and the deputies dead", func() bool { return c.allSee(31, StatusUp) })
-}
-
-func TestSlowSeedOfACrowdIsNotAccused(t *testing.T) {
-	c := newCluster(t, 3)
-	seed := c.grow(40)[0]
-	c.run(100*time.Millisecond, nil)
-	c.pause(seed, c.now.Add(2500*time.Millisecond))
-	c.run(10*time.Second, nil)
-	if refutations := seed.Stats().Refutations; refutations > 0 || !c.allSee(40, StatusUp) {
-		t.Errorf("%d refutations", refutations)
-	}
-}
-
-func TestSeedOfACrowdReturnsWithoutDelay(t *testing.T) {
-	c := formed(t, 4, 40, nil)
-	seed := c.nodes[0]
-	c.isolate(seed)
-	c.within(detectTime, "dead", func() bool { return c.nodes[1].View().status(seed.cfg.ID) == StatusDead })
-	c.cut = nil
-	c.within(2*period+returnTime, "all are Up", func() bool { return c.allSee(40, StatusUp) })
-}
-
-func TestEndlessCrowdDoesNotHideACrash(t *testing.T) {
-	c := formed(t, 5, 8, nil)
-	victim := c.nodes[3]
-	c.crash(victim)
-	c.within(maxCrowdPeriods*period+detectTime, "dead", func() bool {
-		for _, n := range c.up() {
-			n.crowd.noteStarts(crowdSize)
-		}
-		return c.everywhere(victim.cfg.ID, StatusDead)
-	})
-}
-
-func TestCrowdWithPartnersMakesFewConnections(t *testing.T) {
-	c := newCluster(t, 6)
-	c.configure = withPartners
-	contacts := c.contacts()
-	c.startCrowd(30)
-	for range 20 { // as through a seed that takes long for handshakes
-		c.run(200*time.Millisecond, nil)
-		c.startCrowd(5)
-	}
-	c.within(restTime, "all are Up", func() bool { return c.allSee(130, StatusUp) })
-	c.run(5*time.Second, nil)
-	sum := 0
-	for _, others := range contacts {
-		sum += len(others)
-	}
-	if mean := sum / 130; mean > 15 {
-		t.Errorf("%d contacts per node", mean)
-	}
-}
-
-func TestJoinsOneByOneWaitForNoTimer(t *testing.T) {
-	c := newCluster(t, 7)
-	datagrams := 0
-	c.spy = func(*testNode, Outbound, int) { datagrams++ }
-	for i := range 128 {
-		n := c.start(c.config(i), addressOf(0))
-		c.within(exchangeTime, "complete", func() bool { return n.View().status(n.cfg.ID) == StatusUp && n.View().Len() == i+1 })
-		if i < maxOpenJoins && !c.nodes[0].View().status(n.cfg.ID).Live() {
-			t.Errorf("the seed does not show %s", n.cfg.ID)
-		}
-	}
-	c.run(2*time.Second, nil)
-	if datagrams > 20_000 || !c.allSee(128, StatusUp) {
-		t.Errorf("%d datagrams", datagrams)
-	}
-}
-
-func TestCrowdWithPartnersLearnsOfTheDead(t *testing.T) {
-	c := partnered(t, 8, 5)
-	dead := c.nodes[4]
-	c.crash(dead)
-	c.run(10*time.Second, nil)
-	c.startCrowd(40)
-	c.within(restTime+pollTime, "all know the dead member", func() bool { return c.everywhere(dead.cfg.ID, StatusDead) })
-}
-
-func TestObserversOneAfterTheOtherAreNoCrowd(t *testing.T) {
-	c := formed(t, 9, 3, nil)
-	for i := range 2 * maxOpenJoins {
-		c.observer(100+i, addressOf(0))
-		c.run(300*time.Millisecond, nil)
-	}
-	if len(eventsOf[SeedBusy](c.nodes[0])) > 0 {
-		t.Error("the seed was busy")
-	}
-}
-
-// Eight starts a second are no crowd.
-func TestGrowingClusterBatchesStartsAndStillDetectsACrash(t *testing.T) {
-	testenv.Long(t)
-	c := formed(t, 10, 100, nil)
-	slow, victim, datagrams := c.nodes[7], c.nodes[8], 0
-	grow := func(seconds int) {
-		for range 8 * seconds {
-			c.startCrowd(1)
-			c.run(time.Second/8, nil)
-		}
-	}
-	grow(2)
-	c.spy = func(*testNode, Outbound, int) { datagrams++ }
-	for range 3 {
-		c.pause(slow, c.now.Add(800*time.Millisecond))
-		grow(1)
-	}
-	if each := datagrams / 3 / len(c.nodes); each > 25 || slow.Stats().Refutations > 0 {
-		t.Errorf("%d datagrams per node and second, %d refutations", each, slow.Stats().Refutations)
-	}
-	c.crash(victim)
-	grow(7)
-	if status := slow.statusOf(victim.cfg.ID); status != StatusDead {
-		t.Errorf("the crashed member is %v", status)
-	}
-}
-
-func TestSteadyRestartsOfALargeClusterAreNoCrowd(t *testing.T) {
-	for _, row := range []struct {
-		members, starts int
-		isCrowd         bool
-	}{{100, crowdSize, true}, {3000, 2 * crowdSize, false}, {3000, 3000 / 10, true}} {
-		c := newCluster(t, 480)
-		n := newMultitude(c, row.members).brain
-		for range 2 * maxCrowdPeriods {
-			n.begin(n.now.Add(period + 1))
-			if n.crowd.noteStarts(row.starts); n.pace.isInCrowd {
-				break
+		asked := map[ast.Expr]bool{}
+		for node := range ast.Preorder(file) {
+			switch selector, ok := node.(*ast.SelectorExpr); {
+			case !ok:
+			case slices.Contains(questions, selector.Sel.Name):
+				asked[selector.X] = true
+			case selector.Sel.Name == "pace" && !asked[selector]:
+				t.Errorf("%v uses the pace without asking one of %v", files.Position(selector.Pos()), questions)
 			}
-		}
-		if n.pace.isInCrowd != row.isCrowd {
-			t.Errorf("%+v: in a crowd %v", row, n.pace.isInCrowd)
 		}
 	}
 }

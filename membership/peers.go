@@ -233,10 +233,10 @@ func (n *ringPlaces) has(key uint64) bool {
 // keepsToPartners reports whether this node limits itself to its partners now. It does not if all of them seem
 // to be gone.
 func (p *peers) keepsToPartners() bool {
-	if !p.cfg.Partners && !p.pace.isInCrowd && !p.pace.isGrowing || !p.hasRecord() {
+	if p.pace.mayContact(anyMember) || !p.hasRecord() {
 		return false
 	}
-	if !p.pace.isInCrowd && (p.table.LiveCount() < minForPartners || p.isolation.silentPeriods >= partnerSilence) {
+	if p.pace.mayContact(extraPeer) && (p.table.LiveCount() < minForPartners || p.isolation.silentPeriods >= partnerSilence) {
 		return false
 	}
 	if n := &p.neighbours; !n.hasPartners {
@@ -254,7 +254,7 @@ func (p *peers) isPartner(e *records.Entry) bool {
 // getsProbes reports whether a member gets regular probes. A neighbour that answers no greeting does, so that
 // it is accused. In a crowd, that would be one more handshake at a time.
 func (p *peers) getsProbes(e *records.Entry) bool {
-	return p.isPartner(e) || p.table.IsDoubted(e) && p.neighbours.known.has(e.Key()) && !p.pace.isSparing
+	return p.isPartner(e) || p.table.IsDoubted(e) && p.neighbours.known.has(e.Key()) && p.pace.mayContact(severalNewPeers)
 }
 
 // partnerList returns the partners. The slice is valid until the next call.

@@ -51,7 +51,7 @@ type reconciler struct {
 // noteDifference handles another digest in a member's header. It starts a comparison of the tables if
 // the digests have differed for longer than updates need.
 func (c *reconciler) noteDifference(from *sender) {
-	if c.isInExchange(from) || c.pace.isBackingOff {
+	if c.isInExchange(from) || !c.pace.mayContact(othersThanSeed) {
 		return
 	}
 	if c.differsSince == Never || c.now.Sub(c.differedAt) > 2*c.cfg.ProbeInterval {

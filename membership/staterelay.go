@@ -525,9 +525,7 @@ func (s *stateRelay) postpone(gap *stateGap) {
 	}
 	// On long links, requests that overtake their answers would also push the earlier ones out of the question log.
 	wait = max(wait, s.waitFor(s.tableRoundTrip))
-	if s.pace.isSparing {
-		wait = max(wait, s.pace.answerWait)
-	}
+	wait = s.pace.wait(forState, wait)
 	if e := s.member(gap.requestedFrom); e != nil && s.peers.isInOtherZone(e.Key()) {
 		wait = max(wait, s.zoneWait(e))
 	} else if e != nil {
