@@ -40,7 +40,7 @@
 //
 // # Finding your way in the code
 //
-// Each file has one part of the protocol. A part calls only those below it:
+// Each file has one part of the protocol, or one job of a part. A part calls only those below it:
 //
 //	coordinator   routes each input to the parts: Handle, Tick
 //	examiner      what an operator needs to know; no other part depends on it
@@ -50,13 +50,19 @@
 //	checklist     whether all members have what was there at some time, in a cluster that keeps changing
 //	visibility    turns the table into views and events; majority counts the living and the dead
 //	assessor      the freshness of the view; outage: the members that have fallen silent together
-//	lifecycle     joins, reconnects and leaves; duplicate finds other processes with the node's ID, and
-//	              seedsearch the seeds that restart
+//	lifecycle     takes the node through its stages:
+//	                join, by the rules of joinphase; joinmessage: Join and JoinAck; joinrequest: later joins;
+//	                duplicate: other processes with the node's ID
+//	                seed, seedlist; seedcontact: when each is asked; seedsearch: those that restart
+//	                reconnect; leave
+//	deadrelay     tells joining nodes of the dead
 //	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead
 //	addresscheck  whether members reach the node's endpoints
 //	agreement     asks members until enough of them have this node's table; tally: which of them do
 //	download      fetches a whole table, page by page
-//	staterelay    member state
+//	staterelay    merges member state:
+//	                ownstate: writes; statechange: what users learn; falsestate: what the owner has not written
+//	                stategap, gapqueue: what is missing; staterequest, stateanswer: how it is fetched; statewire
 //	detector      suspects members and declares deaths
 //	reconciler    compares two tables
 //	observer      gives up records that no member confirms, on an observer

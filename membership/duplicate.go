@@ -140,7 +140,8 @@ func (l *lifecycle) repeatDuplicateProbe() Instant {
 // isAnonymous reports whether this node hides its record in Joins: it has started alone, has never heard a member, and
 // does not know yet whether another process uses its ID. The record could replace that process.
 func (l *lifecycle) isAnonymous() bool {
-	return l.stage == stageUp && (l.own.duplicate.isFirst || !l.joining.hasClaimedID && l.heardAt == 0 && len(l.table.Peers()) == 0)
+	phase := l.phase()
+	return phase == joinAlone || phase == joinAloneCheckingID
 }
 
 // claimID is called when no other process runs with the ID, or this one takes over. The node repeats the Joins that

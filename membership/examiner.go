@@ -124,7 +124,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 		}
 	}
 	for _, s := range c.lifecycle.seeds.list {
-		if !s.hasAnswered && !s.isSelf && !s.isLooped && !s.isDiscovered && s.attempts > 1 {
+		if s.progress != seedAnswered && s.identity == seedOther && s.origin != seedDiscovered && s.attempts > 1 {
 			found.SilentSeeds = append(found.SilentSeeds, s.address)
 		}
 	}

@@ -44,7 +44,7 @@ func (l *lifecycle) searchSeeds() {
 // hurrySearch adds a round after a gossip interval if the only seed is on loopback. That one does not wait to be found.
 func (l *lifecycle) hurrySearch() {
 	seeds := l.seeds.list
-	if countFunc(seeds, func(s seed) bool { return !s.isDiscovered }) == 1 && seeds[0].address.Addr().IsLoopback() {
+	if countFunc(seeds, func(s seed) bool { return s.origin != seedDiscovered }) == 1 && seeds[0].address.Addr().IsLoopback() {
 		l.search.dueAt = min(l.search.dueAt, l.now.Add(l.cfg.GossipInterval))
 	}
 }
@@ -60,7 +60,7 @@ func (l *lifecycle) hasAbsentSeed() bool {
 
 // isAbsentSeed reports whether a configured seed is no live member, or is accused of not answering.
 func (l *lifecycle) isAbsentSeed(s *seed) bool {
-	if s.isDiscovered || s.isSelf {
+	if s.origin == seedDiscovered || s.isSelf() {
 		return false
 	}
 	if l.isDisconnectedSeed(s, false) {
