@@ -35,14 +35,12 @@ type checklist struct {
 
 // checklistRun is the progress of one wait.
 type checklistRun struct {
-	// members were live when the run began. open of them have not finished this stage. The question to
-	// members[i] has the sequence firstSequence+i.
-	members       []checkedMember
-	open          int
-	firstSequence uint32
-	// The next round is due at roundAt, and begins at members[turn]. Until then, credit more questions may follow an answer.
-	roundAt      Instant
-	turn, credit int
+	// members were live when the run began. open of them have not finished this stage.
+	members  []checkedMember
+	open     int
+	rollcall rollcall
+	// Until the next round, credit more questions may follow an answer.
+	credit int
 
 	// baseline and view are nil in the first stage.
 	baseline []hearsayv1.MemberVersion
@@ -102,8 +100,9 @@ func (k *checklist) step(wall time.Time) Instant {
 		r.baseline, r.view, r.changes = k.table.MemberVersions(), k.view, k.table.Version()
 		k.beginStage()
 	}
-	if k.now >= r.roundAt {
-		k.round()
+	if r.rollcall.beginRound(k.now, k.cfg.GossipInterval) {
+		r.credit = 2 * probesAtOnce(len(r.members))
+		r.rollcall.askNext(len(r.members), k.ask)
 	}
 	switch {
 	case r.open > 0:
@@ -114,7 +113,7 @@ func (k *checklist) step(wall time.Time) Instant {
 		k.views.emitConverged(r.view, wall)
 		return k.end()
 	}
-	return r.roundAt
+	return r.rollcall.roundAt
 }
 
 // end notes that no wait is in progress. After one, the next call is due at once, because the driver may begin another.
@@ -142,20 +141,9 @@ func (k *checklist) beginStage() {
 	for i, m := range r.members {
 		r.members[i] = checkedMember{key: m.key, generation: m.generation}
 	}
-	r.open, r.firstSequence, r.roundAt = len(r.members), k.random.sequence()>>1+1, k.now
-}
-
-// round asks the next members that have not finished.
-func (k *checklist) round() {
-	r := k.run
-	count := probesAtOnce(len(r.members))
-	r.roundAt, r.credit = k.now.Add(k.cfg.GossipInterval), 2*count
-	for seen := 0; seen < len(r.members) && count > 0; seen++ {
-		if k.ask(r.turn) {
-			count--
-		}
-		r.turn = (r.turn + 1) % len(r.members)
-	}
+	next := k.listedRollcall(len(r.members), 1)
+	next.turn = r.rollcall.turn
+	r.open, r.rollcall = len(r.members), next
 }
 
 func (r *checklistRun) finish(m *checkedMember) {
@@ -183,7 +171,7 @@ func (k *checklist) ask(i int) bool {
 	if !ok {
 		return false
 	}
-	d := k.openProbe(to, r.firstSequence+uint32(i))
+	d := k.openProbe(to, r.rollcall.sequence(i, 0))
 	d.envelope.Checklist, m.digest = &hearsayv1.Checklist{}, k.table.Digest()
 	if r.baseline != nil {
 		k.fill(d, m)
@@ -221,10 +209,13 @@ func (k *checklist) fill(d *draft, m *checkedMember) {
 // handleAck handles the answer of a member. Each is valid by itself, so their order does not matter.
 func (k *checklist) handleAck(from *sender) {
 	r, env := k.run, from.envelope
-	if r == nil || env.Ack-r.firstSequence >= uint32(len(r.members)) {
+	if r == nil {
 		return
 	}
-	i := int(env.Ack - r.firstSequence)
+	i, _, ok := r.rollcall.find(env.Ack)
+	if !ok {
+		return
+	}
 	m, reply := &r.members[i], env.ChecklistReply
 	if m.isDone || m.key != env.Sender || !from.isCurrent || !from.entry.Generation().SameRun(m.generation) {
 		return

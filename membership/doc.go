@@ -46,7 +46,7 @@
 //	examiner      what an operator needs to know; no other part depends on it
 //	callrelay     calls of the application; no other part depends on it
 //	lease         whether the node is in contact with a majority, and why that is safe; lastrun: after a
-//	              restart; shortfall: whom it lacks for one
+//	              restart; shortfall: whom it lacks for one; grant: its phases
 //	checklist     whether all members have what was there at some time, in a cluster that keeps changing
 //	visibility    turns the table into views and events; majority counts the living and the dead
 //	assessor      the freshness of the view; outage: the members that have fallen silent together
@@ -59,6 +59,7 @@
 //	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead
 //	addresscheck  whether members reach the node's endpoints
 //	agreement     asks members until enough of them have this node's table; tally: which of them do
+//	rollcall      asks all members, for the tally, the checklist, the lease and the examiner
 //	download      fetches a whole table, page by page
 //	staterelay    merges member state:
 //	                ownstate: writes; statechange: what users learn; falsestate: what the owner has not written

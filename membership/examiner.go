@@ -149,12 +149,18 @@ type Checkup struct {
 	// IsDone reports whether Answers is final.
 	IsDone bool
 
-	// The question to Answers[i] has the sequence firstSequence+2i, and its small probe the next one.
-	firstSequence uint32
-	// turn counts the steps through Answers, over all rounds.
-	turn, open         int
-	nextAt, answeredAt Instant
+	rollcall rollcall
+	// open members have not answered. The last one did at answeredAt.
+	open       int
+	answeredAt Instant
 }
+
+// The questions of a checkup to each member.
+const (
+	checkupReport = iota
+	checkupSmallProbe
+	checkupQuestions
+)
 
 // Answer is the result of a checkup for one member.
 type Answer struct {
@@ -184,13 +190,13 @@ func (c *Coordinator) StartCheckup(now Instant) *Checkup {
 	if c.examiner.checkup != nil {
 		return c.examiner.checkup
 	}
-	k := &Checkup{firstSequence: c.random.sequence()>>1 + 1}
+	k := &Checkup{}
 	for _, e := range c.table.Peers() {
 		if _, ok := c.peers.route(e); ok {
 			k.Answers = append(k.Answers, Answer{ID: e.ID()})
 		}
 	}
-	k.open = len(k.Answers)
+	k.open, k.rollcall = len(k.Answers), c.listedRollcall(len(k.Answers), checkupQuestions)
 	if k.IsDone = k.open == 0; !k.IsDone {
 		c.examiner.checkup = k
 	}
@@ -203,28 +209,33 @@ func (x *examiner) step() Instant {
 	if k == nil {
 		return Never
 	}
-	count := len(k.Answers)
-	switch isOver := x.now >= k.nextAt && k.turn == checkupRounds*count; {
+	r := &k.rollcall
+	switch isOver := x.now >= r.roundAt && r.passes() == checkupRounds; {
 	case k.open > 0 && isOver && k.answeredAt > x.afterPeriods(-2): // handshakes with many members take their time
-		k.turn = count
+		r.turn = r.places
 	case k.open == 0, isOver:
 		k.IsDone, x.checkup = true, nil
 		return Never
-	case x.now < k.nextAt:
-		return k.nextAt
 	}
-	padding := make([]byte, x.cfg.DatagramBudget)
-	roundEnd := (k.turn/count + 1) * count
-	for left := probesAtOnce(count); left > 0 && k.turn < roundEnd; k.turn++ {
-		if i := k.turn % count; !k.Answers[i].HasAnswered {
-			x.ask(i, padding, k.turn >= count)
-			left--
+	if r.beginRound(x.now, x.cfg.GossipInterval) {
+		x.round()
+	}
+	return r.roundAt
+}
+
+// round asks the next members of this pass that have not answered. After the last pass, their answers have a period.
+func (x *examiner) round() {
+	r, padding := &x.checkup.rollcall, make([]byte, x.cfg.DatagramBudget)
+	r.askNext(r.places-r.turn%r.places, func(i int) bool {
+		if x.checkup.Answers[i].HasAnswered {
+			return false
 		}
+		x.ask(i, padding, r.passes() > 0)
+		return true
+	})
+	if r.passes() == checkupRounds {
+		r.roundAt = x.afterPeriods(1)
 	}
-	if k.nextAt = x.now.Add(x.cfg.GossipInterval); k.turn == checkupRounds*count {
-		k.nextAt = x.afterPeriods(1)
-	}
-	return k.nextAt
 }
 
 // ask sends the question to a member. The padding allows an answer of the same size, and tests the path.
@@ -237,12 +248,11 @@ func (x *examiner) ask(i int, padding []byte, isRepeated bool) {
 	if !ok {
 		return
 	}
-	sequence := x.checkup.firstSequence + 2*uint32(i)
-	d := x.openProbe(to, sequence)
+	d := x.openProbe(to, x.checkup.rollcall.sequence(i, checkupReport))
 	d.envelope.Checkup = padding[d.envelope.Size()+checkupOverhead:]
 	x.post(d)
 	if isRepeated {
-		x.post(x.openProbe(to, sequence+1))
+		x.post(x.openProbe(to, x.checkup.rollcall.sequence(i, checkupSmallProbe)))
 	}
 }
 
@@ -264,13 +274,13 @@ func (x *examiner) answer(from *sender) {
 // handleAck stores the answer of a member.
 func (x *examiner) handleAck(from *sender) {
 	k := x.checkup
-	offset := from.envelope.Ack - k.firstSequence
-	if offset/2 >= uint32(len(k.Answers)) || from.entry == nil || len(from.envelope.Checkup) > x.cfg.DatagramBudget {
+	i, question, ok := k.rollcall.find(from.envelope.Ack)
+	if !ok || from.entry == nil || len(from.envelope.Checkup) > x.cfg.DatagramBudget {
 		return
 	}
-	switch a := &k.Answers[offset/2]; {
+	switch a := &k.Answers[i]; {
 	case a.ID != from.entry.ID() || a.HasAnswered:
-	case offset%2 == 1:
+	case question == checkupSmallProbe:
 		a.ProbeAnswers++
 	default:
 		a.HasAnswered, a.Report = true, bytes.Clone(from.envelope.Checkup)

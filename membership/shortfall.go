@@ -86,7 +86,7 @@ func (l *lease) decisiveDeaths() (ids []string, last Instant) {
 		}
 		ids, last = nil, none
 	}
-	if g.count(l.view, l.cfg.ID); !g.isPossible {
+	if g.count(l.view, l.cfg.ID); g.quorum == quorumOutOfReach {
 		for id, at := range g.electorate.deaths {
 			if at[forLease] != Never {
 				ids, last = append(ids, id), max(last, at[forLease])

@@ -15,11 +15,9 @@ type tally struct {
 	epoch       uint32
 	agreedCount int
 
-	// isAwaited: all members are wanted, and probeMany is due at probeAt. The probes have the next sequences from
-	// firstSequence on, and only their acks count. isPaused: a checklist asks the members instead.
-	isAwaited, isPaused       bool
-	probeAt                   Instant
-	firstSequence, probeCount uint32
+	// isAwaited: all members are wanted, and only answers to the roll call count. isPaused: a checklist asks them instead.
+	isAwaited, isPaused bool
+	rollcall            rollcall
 
 	log digestLog
 }
@@ -42,7 +40,7 @@ func (c *tally) note(now Instant, table *records.Table, from *sender) {
 		digest = 0
 	}
 	c.log.add(now, from.entry.Key(), digest, table.Digest())
-	count, isFresh := c.count(table), !c.isAwaited || from.envelope.Ack-c.firstSequence < c.probeCount
+	count, isFresh := c.count(table), !c.isAwaited || c.rollcall.isAnswer(from.envelope.Ack)
 	if isFresh && digest == c.digest && from.entry.Mark(c.epoch) {
 		c.agreedCount = count + 1
 	}

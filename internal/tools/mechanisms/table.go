@@ -77,7 +77,7 @@ var suites = []suite{
 		{"requests of missing state", "membership/staterequest.go", "func (s *stateRelay) requestState(", "return", ""},
 		{"state of the next generation", "internal/records/generationstate.go", "func usable(", "return 0", ""},
 		{"overdue answers are signs", "membership/prober.go", "func (p *prober) noteOverdue(", "return", "TestLeaseLearnsOfAMissingAnswerWithinAPeriod"},
-		{"obsolete polls end no lease", "membership/lease.go", "func (l *lease) isPollLost(", "return l.poll.count > 0 && g.wonAt != l.poll.beganAt && l.now >= l.poll.endsAt", "TestObsoletePollEndsNoLease"},
+		{"obsolete polls end no lease", "membership/lease.go", "func (l *lease) isPollLost(", "return l.poll.hasAsked() && g.wonAt != l.poll.beganAt && l.now >= l.poll.endsAt", "TestObsoletePollEndsNoLease"},
 		{"second ack of a late probe", "membership/prober.go", "func (p *prober) awaitNextAck(", "return", "TestOneLateProbeShowsALongerRoute"},
 		{"greeting of the successor", "membership/prober.go", "func (p *prober) greetSuccessor(", "return", ""},
 		{"notices about calls", "membership/callrelay.go", "func (r *callRelay) explains(", "return false", "TestExpiredCallsVoidNoProbe"},
