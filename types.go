@@ -22,7 +22,8 @@ type (
 	//
 	//	func (v *View) Len() int                     // number of live members
 	//	func (v *View) Members() iter.Seq[Member]    // live members, sorted by ID
-	//	func (v *View) Gone() iter.Seq[Member]       // members that are dead or have left, sorted by ID
+	//	func (v *View) Gone() iter.Seq[Member]       // members that are dead or have left, and are not reaped, sorted by ID
+	//	func (v *View) Dead() iter.Seq[Member]       // dead members, including the reaped ones, sorted by ID
 	//	func (v *View) Get(id string) (Member, bool) // a live or gone member
 	//	func (v *View) SharesAddress(m Member) string // ID of another live member with an address of m, or ""
 	//	func (v *View) LastGood() *View              // if the view is stale, with the silent members still live
@@ -49,6 +50,7 @@ type (
 	//		Accusers    []string   // IDs of the members that suspect it of having failed, sorted
 	//		Evidence    Evidence   // what the suspecting members found at its address; empty if not suspect
 	//		Returning   bool       // it is shown as dead only because it delays its return; calls reach it
+	//		Reaped      bool       // it has been dead for Config.ReapAfter, and View.Gone omits it
 	//	}
 	//
 	//	func (m Member) Available() bool                                       // reports whether it may be given work

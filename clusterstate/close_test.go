@@ -148,3 +148,14 @@ func TestCloseInASplitReportsThatTheStateEnds(t *testing.T) {
 		}
 	}
 }
+
+func TestCloseReportsADeadParticipantThatIsReaped(t *testing.T) {
+	config := func(int) hearsay.Config { return hearsay.Config{ReapAfter: time.Second} }
+	r := newRig(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Config: config}, func(i int) (Config, bool) { return Config{}, i < 2 })
+	r.node(1).Crash()
+	r.must(r.Until(func() bool { m, _ := r.node(0).View().Get("n1"); return m.Reaped }, time.Minute))
+	r.write(0, setOp(1, 1))
+	if _, err := r.do(0, time.Minute, closeStore); !errors.Is(err, ErrUnconfirmed) || !strings.Contains(err.Error(), "n1 as dead") {
+		t.Errorf("Close gives %v", err)
+	}
+}

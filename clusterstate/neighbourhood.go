@@ -126,8 +126,8 @@ func (s *Store) isViewCurrent() bool { return s.hasCurrentView }
 // deadParticipants returns the sorted IDs of the participants that the view shows as dead. They may run on the other side
 // of a split.
 func (s *Store) deadParticipants() (ids []string) {
-	for m := range s.node.View().Gone() {
-		if state, ok := s.seat.Of(m.ID); m.Status == hearsay.StatusDead && ok && state.Writer != 0 {
+	for m := range s.node.View().Dead() {
+		if state, ok := s.seat.Of(m.ID); ok && state.Writer != 0 {
 			ids = append(ids, m.ID)
 		}
 	}

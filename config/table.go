@@ -108,6 +108,10 @@ func protocolSettings() []setting {
 			func(s *Settings) *time.Duration { return &s.Node.PauseTolerance },
 			"Suspicion timeout: how long a member may stay silent after it is first suspected before it is declared dead. Must "+
 				"be 1 to 100 times `probe_interval`.").withDefault("3 times `probe_interval`"),
+		duration("reap_after", membership.MinReapAfter, membership.MaxReapAfter, 0,
+			func(s *Settings) *time.Duration { return &s.Node.ReapAfter },
+			"How long this node lists a dead member before it [reaps](../operate/maintenance.md#reap-dead-members-automatically) "+
+				"it. Safe during partitions.").withDefault("none. Dead members are listed until they expire"),
 		boolean("quick_return", func(s *Settings) *bool { return &s.Node.QuickReturn },
 			"Rejoins immediately after being declared dead. By default the node [backs off "+
 				"first](../operate/troubleshoot-network.md), so that a flapping link does not move work back and forth."),

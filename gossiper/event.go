@@ -78,6 +78,11 @@ func FullUpdate(update membership.TopologyUpdated) membership.TopologyUpdated {
 			full.Left = append(full.Left, m)
 		}
 	}
+	for m := range update.View.Dead() {
+		if m.Reaped {
+			full.Changed = append(full.Changed, m)
+		}
+	}
 	slices.SortFunc(full.Changed, func(a, b membership.Member) int { return cmp.Compare(a.ID, b.ID) })
 	return full
 }

@@ -220,7 +220,7 @@ func (m *Memberlist) review(atStart Mode) {
 	}
 	// A dead member must not count for a majority if another process has its address, or this one its name.
 	// It stays dead for one more interval: nodes that lack the news of its return keep a dropped member only with that status.
-	for gone := range view.Gone() {
+	for _, gone := range view.Changes(nil) { // Gone omits reaped members
 		address, _ := gone.Service(serviceName)
 		if gone.Status == hearsay.StatusDead && gone.ID != m.node.ID() &&
 			(m.table.contact(address).isPlain || view.SharesAddress(gone) != "" || gone.ID == idOf(m.conf.Name, address)) {

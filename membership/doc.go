@@ -49,6 +49,7 @@
 //	              restart; shortfall: whom it lacks for one; grant: its phases
 //	checklist     whether all members have what was there at some time, in a cluster that keeps changing
 //	visibility    turns the table into views and events; majority counts the living and the dead
+//	reaper        which dead members are no longer listed
 //	assessor      the freshness of the view; outage: the members that have fallen silent together
 //	lifecycle     takes the node through its stages:
 //	                join, by the rules of joinphase; joinmessage: Join and JoinAck; joinrequest: later joins;

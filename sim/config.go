@@ -15,7 +15,7 @@ import (
 // These lists have every field of hearsay.Config exactly once.
 var (
 	// perNodeFields may differ between nodes.
-	perNodeFields = []string{"Zone", "Observer", "Takeover", "QuickReturn", "Services", "Roles", "Labels", "AppVersion", "Health", "DataDir", "StateFile", "Advertise"}
+	perNodeFields = []string{"Zone", "Observer", "Takeover", "QuickReturn", "ReapAfter", "Services", "Roles", "Labels", "AppVersion", "Health", "DataDir", "StateFile", "Advertise"}
 	// sharedFields must be equal on all nodes, because the rules of the protocol
 	// assume one probe interval.
 	sharedFields = []string{"ProbeInterval", "GossipInterval", "TopologyInterval", "PauseTolerance", "StateBudget", "StateMemory", "TombstoneRetention"}

@@ -40,7 +40,7 @@ func newNode(c *Cluster, node *sim.Node, cfg hearsay.Config) *Node {
 	}
 	node.Configure(sim.Settings{
 		Zone: cfg.Zone, Observer: cfg.Observer, Takeover: cfg.Takeover, Services: cfg.Services,
-		StartsUnhealthy: cfg.Health == hearsay.HealthUnhealthy, QuickReturn: cfg.QuickReturn,
+		StartsUnhealthy: cfg.Health == hearsay.HealthUnhealthy, QuickReturn: cfg.QuickReturn, ReapAfter: cfg.ReapAfter,
 		LacksFile: !n.hasStateFile(),
 	})
 	return n

@@ -57,7 +57,7 @@ type Options struct {
 	// Config returns the configuration of a node. The first node has the index 0. If
 	// Config is nil, all nodes have the defaults.
 	//
-	//  - Zone, Observer, Takeover, QuickReturn, Services, Roles, Labels, AppVersion, Health,
+	//  - Zone, Observer, Takeover, QuickReturn, ReapAfter, Services, Roles, Labels, AppVersion, Health,
 	//    DataDir, StateFile and Advertise may differ between nodes.
 	//  - ProbeInterval, GossipInterval, TopologyInterval, PauseTolerance, StateBudget,
 	//    StateMemory and TombstoneRetention must be equal on all nodes.

@@ -29,13 +29,16 @@ unnoticed. After -timeout, the command spends up to 4 more seconds diagnosing th
 
 func membersCommand(h host) *cobra.Command {
 	f := clusterFlags{host: h}
-	var asJSON, isWide, withRoundTrips bool
+	var asJSON, isWide, withRoundTrips, isPlain bool
 	var filter members.Filter
 	c := &cobra.Command{
 		Use:   "members",
 		Short: "List the members and check that their views agree",
 		Long: `Waits until all members have the same view, then lists them. Filters such as -role and -label
 restrict the listing, but the summary and exit code always cover the whole cluster.
+
+With -no-check, the command only lists what the node sees. It does not wait for other members, and
+never exits with code 4.
 
 A filtered listing is empty while the node's view is pending, and shows the last known good
 members while the view is stale. Without a filter, or with a -status that excludes up, the
@@ -51,14 +54,15 @@ Exit codes:
 An observer may not know about members that died before it joined. To require a minimum cluster
 size, use "hearsay wait -members N".`,
 		Example: `  hearsay members
-  hearsay members -wide -role web -available
+  hearsay members -no-check
+  hearsay members -no-check -wide -role web -available
   hearsay members -rtt
   hearsay members -config node.yaml`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if withRoundTrips && f.file != "" {
 				return usagef("-rtt shows what a running node has measured: give -admin instead of -config")
 			}
-			found, err := f.observe(c.Context(), filter)
+			found, err := f.observe(c.Context(), filter, isPlain)
 			if err == nil && withRoundTrips {
 				found.RoundTrips, err = f.roundTrips(c.Context())
 			}
@@ -74,11 +78,12 @@ size, use "hearsay wait -members N".`,
 				found.isWide = isWide
 				err = printMembers(c.OutOrStdout(), found)
 			}
-			return cmp.Or(err, found.problem())
+			return cmp.Or(err, found.withAlternatives(found.problem()))
 		},
 	}
 	f.register(c.Flags())
 	filterFlags(c.Flags(), &filter, members.Keys...)
+	c.Flags().BoolVar(&isPlain, "no-check", false, "only list the members, and succeed even if some are dead or disagree; with -json, converged is always false")
 	c.Flags().BoolVar(&isWide, "wide", false, "also show each member's roles, services, labels and application version")
 	c.Flags().BoolVar(&withRoundTrips, "rtt", false, "also show the round-trip time from the node at -admin to each live member")
 	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: converged, agreement, findings, the whole view as in status.JSON, the selected members with their roles and labels, and with -rtt round_trips in nanoseconds")
@@ -99,6 +104,8 @@ type observation struct {
 	Members []members.Member `json:"members"`
 	// isLastGood: the view is stale, and Members are from the last good one.
 	isLastGood bool
+	// isPlain: the members were not asked whether they agree, and their state is no problem.
+	isPlain bool
 	// isWide adds their metadata and services to the table.
 	isWide bool
 	// node is the source of the view.
@@ -107,9 +114,9 @@ type observation struct {
 	timeout time.Duration
 }
 
-// observe waits for convergence for up to -timeout, and returns the view and the members
+// observe waits for convergence for up to -timeout, unless isPlain is true, and returns the view and the members
 // that a filter selects. ctx ends with an interrupt.
-func (c *clusterFlags) observe(ctx context.Context, filter members.Filter) (observation, error) {
+func (c *clusterFlags) observe(ctx context.Context, filter members.Filter, isPlain bool) (observation, error) {
 	if err := c.check(); err != nil {
 		return observation{}, err
 	}
@@ -123,7 +130,12 @@ func (c *clusterFlags) observe(ctx context.Context, filter members.Filter) (obse
 	if !filter.IsDiagnostic() {
 		waitWhilePending(converging, node)
 	}
-	found, err := c.observeAt(ctx, converging, node)
+	var found observation
+	if isPlain {
+		found, err = c.listAt(ctx, node)
+	} else {
+		found, err = c.observeAt(ctx, converging, node)
+	}
 	if err != nil {
 		return observation{}, err
 	}
@@ -225,6 +237,21 @@ func (c *clusterFlags) observeAt(ctx, converging context.Context, node source) (
 	return found, nil
 }
 
+// listAt returns what a connected node sees, without a question to other members.
+func (c *clusterFlags) listAt(ctx context.Context, node source) (observation, error) {
+	querying, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no answer within %v", c.timeout))
+	defer cancel()
+	status, err := node.Status(querying)
+	if err != nil {
+		return observation{}, withRemedy(c.admin, err)
+	}
+	found := observation{isPlain: true, View: status.View, node: status.Node, Findings: findingsOf(status)}
+	if status.Agreement != nil {
+		found.Agreement = *status.Agreement
+	}
+	return found, nil
+}
+
 // roundTrips returns the round trips that the node at -admin knows, by node ID.
 func (c *clusterFlags) roundTrips(ctx context.Context) (map[string]time.Duration, error) {
 	client, err := c.host.newClient(c.admin)
@@ -259,7 +286,7 @@ func (o *observation) problem() error {
 		}
 	}
 	switch {
-	case o.Converged && !isDead:
+	case o.isPlain, o.Converged && !isDead:
 		return nil
 	case len(silent) > 0:
 		return &codeError{exitNotConverged, "no answer from " + diagnosis.List(silent) + findingLines(o.Findings)}
@@ -270,6 +297,18 @@ func (o *observation) problem() error {
 	}
 	return &codeError{exitNotConverged, fmt.Sprintf("not all members have confirmed the view within %v%s", o.timeout,
 		cmp.Or(findingLines(o.Findings), ": no member reports a problem; give a longer -timeout"))}
+}
+
+// withAlternatives adds to a failed check how to list the members without one.
+func (o *observation) withAlternatives(problem error) error {
+	if problem == nil || !isInCluster(&o.node) {
+		return problem
+	}
+	text := problem.Error() + "\nto list the members without this check, add -no-check"
+	if hasKind(o.Findings, diagnosis.Dead) {
+		text += "\nto stop listing dead members after some time, set reap_after on each node, such as -set reap_after=15m"
+	}
+	return &codeError{exitNotConverged, text}
 }
 
 // printMembers prints one line for each member, the live ones first, and a
@@ -370,6 +409,8 @@ func (o observation) convergence() string {
 	switch {
 	case o.node.Isolated || hasKind(o.Findings, diagnosis.CutOff):
 		return "; this node is isolated: no other member answers"
+	case o.isPlain:
+		return ""
 	case o.Converged && len(o.View.Quarantines) > 0:
 		return "; all members agree, apart from the quarantines of this node"
 	case o.Converged:

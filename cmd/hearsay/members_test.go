@@ -185,3 +185,48 @@ func TestMembersShowsAndFiltersMetadata(t *testing.T) {
 		}
 	})
 }
+
+func TestMembersWithADeadMember(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		nodes := cluster(t, plain, "b", "lost")
+		a := h.startAgent(t, "a", "-join", nodes[0].LocalAddr().String(), "-set", "reap_after=5m")
+		h.mustRun(t, "wait", "-admin", a.address, "-members", "3")
+		_ = nodes[1].Close()
+		h.awaitStatus(t, a.address, "lost", gossip.StatusDead)
+		for _, remedy := range []string{"hearsay forget lost", "-no-check", "reap_after"} {
+			h.requireFailure(t, exitNotConverged, remedy, "members", "-admin", a.address, "-available")
+		}
+		if out := h.mustRun(t, "members", "-admin", a.address, "-no-check"); !regexp.MustCompile(`lost +dead.*\n\n2 live, 1 gone; view \w+\n$`).MatchString(out) {
+			t.Error(out)
+		}
+		file := configure(t, "transport: udp\nreap_after: 5m\nseeds: ['%s']\nudp: {listen: '127.0.0.1:0', insecure: true}\n", a.bound)
+		sources := [][]string{{"members", "-admin", a.address}, {"members", "-config", file}}
+		for _, source := range sources {
+			var found observation
+			out := h.mustRun(t, append(source, "-no-check", "-available", "-json")...)
+			if err := json.Unmarshal([]byte(out), &found); err != nil || len(found.Members) != 2 {
+				t.Errorf("%v: %v, %s", source, err, out)
+			}
+		}
+		time.Sleep(6 * time.Minute)
+		for _, source := range sources {
+			if out := h.mustRun(t, source...); !strings.Contains(out, "2 live, 0 gone") {
+				t.Errorf("%v: %s", source, out)
+			}
+		}
+		h.mustRun(t, "forget", "-admin", a.address, "lost")
+	})
+}
+
+func TestPlainListingDoesNotWaitForAgreement(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		a, b, _, _ := h.startAgents(t)
+		h.mustRun(t, "quarantine", "-admin", b.address, "-for", "1h", "-id", "c")
+		time.Sleep(time.Minute)
+		h.requireFailure(t, exitNotConverged, "-no-check", "members", "-admin", a.address)
+		began := time.Now()
+		if out := h.mustRun(t, "members", "-admin", a.address, "-no-check"); !strings.Contains(out, "3 live") || time.Since(began) > time.Second {
+			t.Errorf("after %v: %s", time.Since(began), out)
+		}
+	})
+}

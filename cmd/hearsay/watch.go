@@ -171,9 +171,9 @@ func choose(condition bool, yes, no string) string {
 	return no
 }
 
-// topologyText describes a full update, a new freshness, and the members that have begun to return.
+// topologyText describes a full update, a new freshness, and the members that have begun to return or are reaped.
 func (p *changePrinter) topologyText(e hearsay.TopologyUpdated) string {
-	var parts, returning []string
+	var parts, returning, reaped []string
 	if e.Full {
 		parts = append(parts, viewText(e.View))
 	}
@@ -181,9 +181,15 @@ func (p *changePrinter) topologyText(e hearsay.TopologyUpdated) string {
 		if m.Returning {
 			returning = append(returning, m.ID)
 		}
+		if m.Reaped && !e.Full {
+			reaped = append(reaped, m.ID)
+		}
 	}
 	if len(returning) > 0 {
 		parts = append(parts, "returning: "+someWords(returning))
+	}
+	if len(reaped) > 0 {
+		parts = append(parts, "reaped: "+someWords(reaped))
 	}
 	if e.View.Freshness != p.freshness {
 		p.freshness = e.View.Freshness

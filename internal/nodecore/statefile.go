@@ -196,11 +196,9 @@ func (m *Machine) save(mayShrink bool) {
 
 // deadIn returns the IDs of the first maxDead dead members in a view.
 func deadIn(v *membership.View) (ids []string) {
-	for m := range v.Gone() {
-		if m.Status == membership.StatusDead {
-			if ids = append(ids, m.ID); len(ids) == maxDead {
-				break
-			}
+	for m := range v.Dead() {
+		if ids = append(ids, m.ID); len(ids) == maxDead {
+			break
 		}
 	}
 	return ids

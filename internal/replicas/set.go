@@ -113,6 +113,11 @@ func (s *Set) knownState(self string, typeID uint32) []replica.Update {
 	for m := range view.Gone() {
 		updates = append(updates, replica.Update{Kind: replica.Died, Member: m.ID})
 	}
+	for m := range view.Dead() {
+		if m.Reaped {
+			updates = append(updates, replica.Update{Kind: replica.Died, Member: m.ID})
+		}
+	}
 	add(self, s.coordinator.OwnState())
 	for _, entries := range [][]*records.Entry{s.coordinator.Table().Peers(), s.coordinator.Table().Gone()} {
 		for _, e := range entries {

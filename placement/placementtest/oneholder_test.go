@@ -183,6 +183,14 @@ func TestRandomFaultsNeverCauseTwoHoldersWithQuickReturns(t *testing.T) {
 	forSizesOf(t, start, 2, func(h *holders) { h.disturb() })
 }
 
+func TestRandomFaultsNeverCauseTwoHoldersWithReaping(t *testing.T) {
+	start := func(t *testing.T, nodes int, seed uint64) *holders {
+		config := func(int) hearsay.Config { return hearsay.Config{ReapAfter: time.Second} }
+		return openHoldersWith(t, sim.Options{Nodes: nodes, Seed: seed, Config: config}, func(n *sim.Node) hearsay.AnyNode { return n })
+	}
+	forSizesOf(t, start, 2, func(h *holders) { h.disturb() })
+}
+
 // disturb causes random faults, and waits until all shards are held again.
 func (h *holders) disturb(more ...func(*sim.Node, time.Duration)) {
 	faults := []func(*sim.Node, time.Duration){

@@ -55,6 +55,8 @@ var (
 		{"a negative budget", func(c *hearsay.Config) { c.StateBudget = -1 }, "StateBudget"},
 		{"a small budget", func(c *hearsay.Config) { c.StateBudget = 1<<10 - 1 }, "StateBudget"},
 		{"a large budget", func(c *hearsay.Config) { c.StateBudget = 32<<20 + 1 }, "StateBudget"},
+		{"a negative time for reaping", func(c *hearsay.Config) { c.ReapAfter = -1 }, "ReapAfter"},
+		{"a long time for reaping", func(c *hearsay.Config) { c.ReapAfter = 7*24*time.Hour + 1 }, "ReapAfter"},
 		{"a negative tombstone retention", func(c *hearsay.Config) { c.TombstoneRetention = -1 }, "TombstoneRetention"},
 		{"a short tombstone retention", func(c *hearsay.Config) { c.TombstoneRetention = time.Minute - 1 }, "TombstoneRetention"},
 		{"a long tombstone retention", func(c *hearsay.Config) { c.TombstoneRetention = 30*24*time.Hour + 1 }, "TombstoneRetention"},

@@ -126,6 +126,11 @@ var suites = []suite{
 		{"view: word of an operator", "membership/assessor.go", "func (c *Coordinator) AcceptView(", "return", "TestLastSurvivorGetsOut"},
 	}},
 	{"sim", []mechanism{
+		{"reaping", "membership/reaper.go", "func (r *reaper) step(", "return", "TestReapedMemberIsUnlistedUntilItReturns"},
+		{"reaping at the start", "membership/reaper.go", "func (r *reaper) start(", "r.horizon = -Never; return", "TestReapedMemberDoesNotReappearAfterRestarts"},
+		{"no reaping in equal halves", "membership/reaper.go", "func (r *reaper) isHalved(", "return false", "TestOnlyTheLargerSideOfAPartitionReaps"},
+		{"no reaping during an outage", "membership/reaper.go", "func (r *reaper) outageSince(", "return Never", "TestOnlyTheLargerSideOfAPartitionReaps"},
+		{"no reaping without a majority", "membership/reaper.go", "func (r *reaper) step(", "shortfall = nil", "TestMembersThatAMajorityLacksAreNotReaped"},
 		{"handlers before the steps of a leave", "internal/methods/leave.go", "func (s *Set) DrainPublic(", "return", "TestLeaveRunsStepsAfterHandlersAndBeforeTheAnnouncement"},
 		{"steps of a leave", "internal/nodecore/handover.go", "func (m *Machine) runStep(", "return nil", "TestEachLeaveReturnsTheErrorsOfAllSteps"},
 		{"a node stays for late calls", "membership/callrelay.go", "func (r *callRelay) quietAt(", "return 0", "TestLeaveRefusesACallThatIsOnItsWay"},

@@ -133,9 +133,9 @@ func (w *witness) review() {
 				a.owners = with(a.owners, w.hosts[w.cluster.Node(id).Index()])
 			}
 		}
-		for gone := range m.seen.view.Gone() {
+		for gone := range m.seen.view.Dead() {
 			other := w.hosts[w.cluster.Node(gone.ID).Index()].member
-			if gone.Status == hearsay.StatusDead && !other.hasEnded && gone.Generation == other.generation {
+			if !other.hasEnded && gone.Generation == other.generation {
 				w.noteFailure(other, "is dead for "+m.Node.ID())
 			}
 		}
