@@ -51,13 +51,14 @@ type (
 	//		Evidence    Evidence   // what the suspecting members found at its address; empty if not suspect
 	//		Returning   bool       // it is shown as dead only because it delays its return; calls reach it
 	//		Reaped      bool       // it has been dead for Config.ReapAfter, and View.Gone omits it
+	//		Unreachable bool       // it is a suspect whose port is closed, or at whose address another node answers
 	//	}
 	//
 	//	func (m Member) Available() bool                                       // reports whether it may be given work
 	//	func (m Member) Service(name string) (address netip.AddrPort, ok bool) // address of a service
 	//
 	// Available excludes members that are joining, leaving, dead, removed or unhealthy. A
-	// suspect is available, because most suspicions are refuted.
+	// suspect is available, because most suspicions are refuted, unless it is Unreachable.
 	Member = membership.Member
 
 	// Evidence is what other members found at the address of a member that does not answer.
@@ -134,7 +135,7 @@ const (
 const (
 	// EvidenceNoAnswer: there was no answer.
 	EvidenceNoAnswer Evidence = membership.EvidenceNoAnswer
-	// EvidenceClosedPort: the host, or a router on the way, reports that the address is unreachable.
+	// EvidenceClosedPort: the host reports that no process uses the port.
 	EvidenceClosedPort Evidence = membership.EvidenceClosedPort
 	// EvidenceOtherNode: another node answers. Two hosts may have the same address.
 	EvidenceOtherNode Evidence = membership.EvidenceOtherNode
@@ -151,6 +152,8 @@ const (
 	// AbsenceUnnoticed: this node has noticed nothing. Its host was suspended, some members did not reach
 	// it, or it was on the smaller side of a partition.
 	AbsenceUnnoticed Absence = membership.AbsenceUnnoticed
+	// AbsencePacketLoss: the link of this node lost most packets, so the node gave up its work.
+	AbsencePacketLoss Absence = membership.AbsencePacketLoss
 )
 
 // Events, which [Node.Events] returns. All times are those of this node's clock.

@@ -822,6 +822,7 @@ components:
         accusers: {$ref: "#/components/schemas/Texts", description: Up to 7 members that suspect it.}
         evidence: {description: What the suspecting members found at its address., type: string, enum: [no_answer, closed_port, other_node]}
         returning: {description: It is dead only because it delays its return. Calls and cluster state reach it., type: boolean}
+        unreachable: {description: "It is a suspect whose port is closed, or at whose address another node answers. It is not available.", type: boolean}
 
     DescribedMember:
       $ref: "#/components/schemas/Member"
@@ -938,7 +939,7 @@ components:
           properties: {event: {const: return_delayed}, until: {$ref: "#/components/schemas/Time"}}
         - description: This node is a member again.
           required: [out_seconds, reason]
-          properties: {event: {const: returned}, out_seconds: {type: number}, reason: {type: string, enum: [pause, silence, unreachable, unnoticed]}}
+          properties: {event: {const: returned}, out_seconds: {type: number}, reason: {type: string, enum: [pause, silence, unreachable, unnoticed, packet_loss]}}
         - $ref: "#/components/schemas/Unreachable"
           required: [recovered]
           properties: {event: {const: address_unreachable}, recovered: {type: boolean}}

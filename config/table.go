@@ -106,14 +106,14 @@ func protocolSettings() []setting {
 			"Minimum interval between `TopologyUpdated` events. Membership changes within it are combined into one event.").withDefault("`gossip_interval`"),
 		duration("pause_tolerance", membership.MinProbeInterval, membership.MaxPauseIntervals*membership.MaxProbeInterval, 0,
 			func(s *Settings) *time.Duration { return &s.Node.PauseTolerance },
-			"Suspicion timeout: how long a member may stay silent after it is first suspected before it is declared dead. Must "+
-				"be 1 to 100 times `probe_interval`.").withDefault("3 times `probe_interval`"),
+			"Suspicion timeout: how long a member may stay silent after it is first suspected before it is declared dead. A "+
+				"member that was slow recently gets three times as long. Must be 1 to 100 times `probe_interval`.").withDefault("3 times `probe_interval`"),
 		duration("reap_after", membership.MinReapAfter, membership.MaxReapAfter, 0,
 			func(s *Settings) *time.Duration { return &s.Node.ReapAfter },
 			"How long this node lists a dead member before it [reaps](../operate/maintenance.md#reap-dead-members-automatically) "+
 				"it. Safe during partitions.").withDefault("none. Dead members are listed until they expire"),
 		boolean("quick_return", func(s *Settings) *bool { return &s.Node.QuickReturn },
-			"Rejoins immediately after being declared dead. By default the node [backs off "+
-				"first](../operate/troubleshoot-network.md), so that a flapping link does not move work back and forth."),
+			"Rejoins immediately after being declared dead. By default a node with a flapping or very lossy link [stays "+
+				"out](../operate/troubleshoot-network.md), so that work does not move back and forth."),
 	}
 }

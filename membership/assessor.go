@@ -3,6 +3,7 @@ package membership
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
@@ -222,6 +223,30 @@ func (a *assessor) noteClosedPort(address netip.AddrPort) {
 	if peers := a.table.Peers(); len(peers) == 1 && peers[0].ListensAt("", address) {
 		a.closedAt = a.now
 	}
+}
+
+// maxUnwitnessedPorts is the number of closed ports by which a node routes although nobody answers it. More of them are as
+// likely a new firewall rule on all hosts, which must not empty the load balancers.
+const maxUnwitnessedPorts = 2
+
+// lastGoodMembers returns the members that View.LastGood shows differently from a stale view, sorted by ID.
+func (a *assessor) lastGoodMembers() []viewMember {
+	members := a.outage.members()
+	if a.doubt != doubtCutOff {
+		return members
+	}
+	for m := range a.view.live.All() {
+		if m.isUnreachable {
+			members = append(members, m)
+		}
+	}
+	if countFunc(members, func(m viewMember) bool { return m.isUnreachable }) > maxUnwitnessedPorts {
+		for i, m := range members {
+			members[i] = m.unreachableIf(false)
+		}
+	}
+	slices.SortFunc(members, func(x, y viewMember) int { return strings.Compare(x.ID(), y.ID()) })
+	return members
 }
 
 // hasCaughtUp reports whether the node has what it has missed. An equal table does not prove that while members are still

@@ -173,7 +173,7 @@ func TestImportedNodeHasHeardAllMembers(t *testing.T) {
 	for _, suspect := range c.nodes {
 		confirmers := 0
 		for _, other := range c.nodes {
-			if other != suspect && suspicion.IsConfirmer(other.table, other.table.LookupID(suspect.cfg.ID)) {
+			if other != suspect && suspicion.IsConfirmer(other.table, other.table.LookupID(suspect.cfg.ID), 6) {
 				confirmers++
 			}
 		}

@@ -58,6 +58,7 @@
 //	                reconnect; leave
 //	deadrelay     tells joining nodes of the dead
 //	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead
+//	linkcheck     whether the node's own link loses most packets
 //	addresscheck  whether members reach the node's endpoints
 //	agreement     asks members until enough of them have this node's table; tally: which of them do
 //	rollcall      asks all members, for the tally, the checklist, the lease and the examiner
@@ -65,10 +66,11 @@
 //	staterelay    merges member state:
 //	                ownstate: writes; statechange: what users learn; falsestate: what the owner has not written
 //	                stategap, gapqueue: what is missing; staterequest, stateanswer: how it is fetched; statewire
-//	detector      suspects members and declares deaths
+//	detector      suspects members and declares deaths; sweep: many at once; closedport: with proof; history: who was
+//	              slow; isolation: if nobody answers; watch: its timers for a member
 //	reconciler    compares two tables
 //	observer      gives up records that no member confirms, on an observer
-//	prober        direct and indirect probes; linklog: those that needed a second attempt
+//	prober        direct and indirect probes; linklog: those that needed a second attempt; proberelay: for others
 //	courier       delivers the node's writes to the other zones
 //	greeter       connects to overlay peers, paced by their responses
 //	broadcaster   passes updates on
@@ -82,7 +84,8 @@
 //
 // Data flows from envelopes into the record table (package internal/records), and from there to its readers:
 //
-//   - A probe: prober.probeNext, then handleAck or expire, detector.probed, accuse, step, declare.
+//   - A probe: prober.probeNext, then handleAck or expire, detector.probed, accuse, step, declare. The waits are
+//     in internal/suspicion/rules.go.
 //   - A changed record: Coordinator.mergeRecords, detector.noteRecord, broadcaster.broadcast. Later,
 //     visibility.publish finds it in the table.
 //   - A join: lifecycle.join, handleJoinAck, agreement.ask, handleDigest, in a large cluster download.step, lifecycle.finishJoining.

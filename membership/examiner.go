@@ -54,11 +54,14 @@ type Connectivity struct {
 	IsCutOff bool
 	// IsHalved reports whether half of the members or more have died within 600 periods, and are not back.
 	IsHalved bool
+	// IsLossy reports whether the link of this node loses most packets, while other members reach each other. The node
+	// gives up its work meanwhile, unless it has Config.QuickReturn or the others need it for a majority.
+	IsLossy bool
 }
 
 // Connectivity takes constant time.
 func (c *Coordinator) Connectivity() Connectivity {
-	return Connectivity{IsCutOff: c.isCutOff(), IsHalved: c.views.majority.halvedBy > 0}
+	return Connectivity{IsCutOff: c.isCutOff(), IsHalved: c.views.majority.halvedBy > 0, IsLossy: c.link.isLossy()}
 }
 
 // Condition is what a node knows about faults besides its view.
@@ -129,6 +132,9 @@ func (c *Coordinator) Condition(now Instant) Condition {
 		}
 	}
 	found.Blocked, found.LossPercent = c.prober.links.blocked(c.core), c.prober.links.lossPercent(c.afterPeriods(-linkPeriods))
+	if found.IsLossy {
+		found.LossPercent, found.ReturnIn = c.link.lossPercent(), 0
+	}
 	found.ExcessiveRoundTrip = c.excessiveRoundTrip(c.lease.isOn)
 	found.Lacked, found.LackedBy = c.assessor.lacked()
 	found.Unconfirmed = c.checklist.unconfirmed()

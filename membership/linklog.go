@@ -8,12 +8,14 @@ import (
 )
 
 // linkLog remembers probes that needed a second attempt or a helper. The member runs, so nobody is accused, and only
-// this log shows the bad link. The prober writes it, and only Condition reads it. It is empty while nothing is lost.
+// this log shows the bad link. The prober writes it, and Condition and the linkCheck read it. It is empty while nothing is lost.
 type linkLog struct {
 	// probes are the answered probes of the last linkPeriods since a lost one, the latest one last.
 	probes []answeredProbe
 	// detours are the members that have sent nothing to this node since a helper answered for them.
 	detours []detour
+	// unchecked counts the probes since the last alarm.
+	unchecked int
 }
 
 type answeredProbe struct {
@@ -38,6 +40,9 @@ const (
 	linkPeriods   = 120
 	minLostProbes = 6
 	lossShare     = 5
+	// The link is checked if alarmLosses of the last alarmProbes were lost.
+	alarmLosses = 4
+	alarmProbes = 7
 )
 
 // noteAnswer records the end of a probe of a member that runs. since is the time of the oldest probe that counts.
@@ -46,6 +51,7 @@ func (l *linkLog) noteAnswer(first probeAttempt, isLost bool, since Instant) {
 		return
 	}
 	l.probes = append(l.probes, answeredProbe{first, isLost})
+	l.unchecked++
 	start := max(0, len(l.probes)-maxAnsweredProbes)
 	for start < len(l.probes) && l.probes[start].sentAt < since {
 		start++
@@ -53,6 +59,24 @@ func (l *linkLog) noteAnswer(first probeAttempt, isLost bool, since Instant) {
 	if l.probes = slices.Delete(l.probes, 0, start); !slices.ContainsFunc(l.probes, func(p answeredProbe) bool { return p.isLost }) {
 		l.probes = nil
 	}
+}
+
+// takeAlarm reports, once, that most of the latest probes were lost, and not all to one member.
+func (l *linkLog) takeAlarm() bool {
+	var losses int
+	var subject uint64
+	var areSeveral bool
+	for _, p := range l.probes[max(0, len(l.probes)-min(l.unchecked, alarmProbes)):] {
+		if p.isLost {
+			areSeveral = areSeveral || losses > 0 && p.subject != subject
+			losses, subject = losses+1, p.subject
+		}
+	}
+	if losses < alarmLosses || !areSeveral {
+		return false
+	}
+	l.unchecked = 0
+	return true
 }
 
 // noteDetour records that a helper has answered for a member.

@@ -107,12 +107,17 @@ func (m *majority) step(since Instant, live int) (hasChanged bool) {
 // isSmallerSide reports whether fewer than half of the members are live in a view, or half of them without the
 // one with the smallest ID.
 func (m *majority) isSmallerSide(v *View) bool {
+	return m.isOutnumbered(v, 0, func(string) bool { return false })
+}
+
+// isOutnumbered returns what isSmallerSide would after the death of some suspects.
+func (m *majority) isOutnumbered(v *View, suspects int, isSuspect func(id string) bool) bool {
 	dead, smallest := m.deaths.count(forEvent)
-	if lost := min(dead, m.peak-v.Len()); v.Len() != lost {
-		return v.Len() < lost
+	if live, lost := v.Len()-suspects, min(dead, max(m.peak-v.Len(), 0))+suspects; live != lost {
+		return live < lost
 	}
 	for first := range v.live.All() { // in the order of their IDs
-		return smallest < first.ID()
+		return dead > 0 && smallest < first.ID() || isSuspect(first.ID())
 	}
 	return false
 }

@@ -19,6 +19,7 @@ type ownRecord struct {
 	state     *stateRelay
 	agreement *agreement
 	address   *addressCheck
+	link      *linkCheck
 
 	// knownCounter is the greatest generation counter of this node's ID that other
 	// nodes reported before the node had a record.
@@ -225,8 +226,8 @@ func (o *ownRecord) probed() {
 }
 
 // silenceFor returns the recent silence, if it can explain a verdict. One that has explained a death explains a
-// further one only after the return, and only if users have seen it. Otherwise each false verdict would double
-// the delay.
+// further one only after the return, and only if users have seen it. Otherwise each false verdict would start
+// the delay again.
 func (o *ownRecord) silenceFor(verdict *hearsayv1.NodeRecord) silence {
 	s := o.silences.recent(o.now)
 	if s.beganAt() == o.explainedAt && (o.standing == standingOut || verdict.GoneSeconds == 0) {
@@ -264,6 +265,8 @@ func (o *ownRecord) beginAbsence(cause silence, verdict *hearsayv1.NodeRecord) {
 	switch {
 	case o.standing == standingUnreachable:
 		o.absentSince, o.absence = o.now, AbsenceUnreachable
+	case o.link.state == linkLossy:
+		o.absentSince, o.absence = o.now, AbsencePacketLoss
 	case cause.length == 0:
 		o.absentSince, o.absence = o.now.Add(-time.Duration(verdict.GoneSeconds)*time.Second), AbsenceUnnoticed
 	case cause.isPause:
@@ -278,6 +281,7 @@ func (o *ownRecord) beginAbsence(cause silence, verdict *hearsayv1.NodeRecord) {
 // endAbsence publishes that the node has returned.
 func (o *ownRecord) endAbsence() {
 	o.returnedIn = o.table.Self().Incarnation()
+	o.delay.end(o.now)
 	o.stats.Returns++
 	o.emit(Returned{Out: o.now.Sub(o.absentSince), Reason: o.absence})
 	o.publishStatus()

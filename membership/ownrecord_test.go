@@ -190,7 +190,14 @@ func TestReturningMemberKnowsThatItWasDead(t *testing.T) {
 				t.Errorf("during the fault the member is %v in its own view", status)
 			}
 			c.cut = nil
-			c.run(time.Second, nil)
+			if test.name == "no link" { // only a link that works in one direction counts as faulty
+				c.within(nextProbeTime+returnTime, "the member is back", func() bool { return c.allSee(8, StatusUp) })
+				if len(eventsOf[Returned](member)) != 1 || len(eventsOf[ReturnDelayed](member)) != 0 {
+					t.Errorf("events %v", member.events)
+				}
+				return
+			}
+			c.run(nextProbeTime+period/2, nil) // it checks its link first
 			if delays := eventsOf[ReturnDelayed](member); len(delays) != 1 {
 				t.Errorf("%d events ReturnDelayed, want 1", len(delays))
 			}
@@ -198,7 +205,7 @@ func TestReturningMemberKnowsThatItWasDead(t *testing.T) {
 				t.Fatal("the member is not dead at all others")
 			}
 			c.requireEqualStatuses(10*time.Second, member)
-			c.within(maxReturnDelay*period-10*time.Second+returnTime, "the member is back", func() bool { return c.allSee(8, StatusUp) })
+			c.within(firstPenalty-10*time.Second+returnTime, "the member is back", func() bool { return c.allSee(8, StatusUp) })
 		})
 	}
 }
@@ -281,112 +288,6 @@ func TestAwaitConvergedWaitsForADetection(t *testing.T) {
 	if status := n.statusOf(crashed.cfg.ID); status != StatusDead {
 		t.Errorf("Converged while the crashed member is %v", status)
 	}
-}
-
-// returnBench is the return delay of a node with a period of one second.
-type returnBench struct {
-	returnDelay
-	t   *testing.T
-	now Instant
-}
-
-func newReturnBench(t *testing.T) *returnBench {
-	return &returnBench{returnDelay: returnDelay{period: time.Second}, t: t, now: 1}
-}
-
-// die lets the node die after a silence.
-func (b *returnBench) die(s silence) { b.begin(b.now, s) }
-
-// expect checks the rest of the delay, and lets it pass.
-func (b *returnBench) expect(want time.Duration) {
-	b.t.Helper()
-	got := max(b.liveAt.Sub(b.now), 0)
-	if got != want {
-		b.t.Errorf("the delay is %v, want %v", got, want)
-	}
-	b.now = b.now.Add(got)
-	if _, hasEnded := b.step(b.now, b.now, false, false); got > 0 && !hasEnded {
-		b.t.Errorf("the delay of %v has ended: %v", got, hasEnded)
-	}
-}
-
-func TestFirstReturnDelayDependsOnTheSilence(t *testing.T) {
-	for _, test := range []struct {
-		silence silence
-		want    time.Duration
-	}{
-		{silence{}, 0}, // a wrong verdict
-		{silence{length: 2 * time.Second}, 15 * time.Second},
-		{silence{length: 10 * time.Second}, 20 * time.Second},
-		{silence{length: 39 * time.Second}, 30 * time.Second},
-		{silence{length: 40 * time.Second}, 5 * time.Second}, // probably a split
-		{silence{length: 10 * time.Second, isPause: true}, time.Second / 2},
-	} {
-		b := newReturnBench(t)
-		t.Logf("%+v", test.silence)
-		b.die(test.silence)
-		b.expect(test.want)
-	}
-}
-
-func TestReturnDelayDoublesWithEachDeath(t *testing.T) {
-	b := newReturnBench(t)
-	pause := silence{length: 5 * time.Second, isPause: true}
-	for _, want := range []time.Duration{time.Second / 2, time.Minute, 2 * time.Minute, 4 * time.Minute, 8 * time.Minute, 8 * time.Minute} {
-		b.die(silence{}) // does not count
-		b.expect(0)
-		b.beginShortest(b.now) // does not count either
-		b.expect(time.Second / 2)
-		b.die(pause)
-		b.expect(want)
-	}
-	b.now = b.now.Add(returnMemory*time.Second - 1)
-	b.die(pause)
-	b.expect(480 * time.Second)
-	b.now = b.now.Add(returnMemory * time.Second)
-	b.die(pause)
-	b.expect(time.Second / 2)
-}
-
-// A node that has not caught up at the end of its delay stays out, and one that did so too early must do
-// it again.
-func TestNodeCatchesUpBeforeItReturns(t *testing.T) {
-	b := newReturnBench(t)
-	b.die(silence{length: 10 * time.Second})
-	tooEarly := b.now.Add(19 * time.Second)
-	b.now = b.now.Add(25 * time.Second)
-	if _, hasEnded := b.step(b.now, tooEarly, false, false); hasEnded || !b.mustCatchUp(b.now, tooEarly) {
-		t.Errorf("the delay has ended: %v", hasEnded)
-	}
-	if _, hasEnded := b.step(b.now, b.now, false, false); !hasEnded || b.mustCatchUp(b.now, b.now) {
-		t.Errorf("the delay has ended: %v", hasEnded)
-	}
-}
-
-func TestAccusationRestartsTheReturnDelay(t *testing.T) {
-	b := newReturnBench(t)
-	b.die(silence{length: 10 * time.Second})
-	b.now = b.now.Add(19 * time.Second)
-	b.restart(b.now)
-	b.expect(20 * time.Second)
-}
-
-func TestReturnDelayEndsAfterEightMinutesDespiteAccusations(t *testing.T) {
-	b := newReturnBench(t)
-	b.die(silence{length: 10 * time.Second})
-	for range 47 {
-		b.now = b.now.Add(10 * time.Second)
-		b.restart(b.now)
-	}
-	b.expect(10 * time.Second)
-}
-
-func TestReturnDelayDoesNotEndDuringASilence(t *testing.T) {
-	b := newReturnBench(t)
-	b.die(silence{length: 10 * time.Second})
-	b.now = b.now.Add(time.Hour)
-	b.step(b.now, b.now, true, false)
-	b.expect(20 * time.Second)
 }
 
 func TestContactFindsSilencesAndPauses(t *testing.T) {
@@ -699,14 +600,5 @@ func TestUnprobedMemberRefutesAWrongVerdictUnseen(t *testing.T) {
 	c.run(5*time.Second, nil)
 	if n.Stats().Refutations != 1 || slices.ContainsFunc(n.events, isDead) {
 		t.Errorf("%d refutations, events %v", n.Stats().Refutations, eventsOf[MemberStatusChanged](n))
-	}
-}
-
-func TestOverdueReturnIsNotAnnouncedAgain(t *testing.T) {
-	b := newReturnBench(t)
-	b.die(silence{length: 10 * time.Second})
-	until, isFirst := b.announce(b.now)
-	if _, isRepeated := b.announce(until); !isFirst || isRepeated {
-		t.Errorf("announced %v, and again at its end %v", isFirst, isRepeated)
 	}
 }

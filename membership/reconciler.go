@@ -184,6 +184,9 @@ func (c *reconciler) answerSyncRequest(from *sender) bool {
 	c.entries = c.table.AnswerSyncRequest(env.SyncRequest, room, c.entries[:0])
 	c.sendRecords(c.replyTo(from), env.Sequence, c.entries)
 	clear(c.entries)
+	if hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) {
+		c.sendProofs(c.replyTo(from))
+	}
 	return true
 }
 

@@ -1,33 +1,24 @@
 package membership
 
-import "time"
+import (
+	"time"
 
-// The limits of the return delay, in periods.
-const (
-	// The first delay is twice the silence, from minReturnDelay to maxReturnDelay.
-	minReturnDelay = 15
-	maxReturnDelay = 30
-	// A silence of splitSilence or more was probably caused by a split, not by the node's
-	// link. The first delay is then splitReturnDelay.
-	splitSilence     = 40
-	splitReturnDelay = 5
-	// The next delays are 2, 4, 8 and 16 times maxReturnDelay. The count starts again
-	// after returnMemory without a death.
-	maxDoublings = 4
-	returnMemory = 600
+	"github.com/hearsay-gossip/hearsay/internal/suspicion"
 )
 
-// returnDelay is the time for which this node stays out after other members have declared it dead. It grows with each
-// death. Otherwise a node with a bad link would appear and disappear again and again. In the last half period of each
-// delay, the node catches up, so that it knows which members have taken over its work.
+// returnDelay is the time for which this node stays out after other members have declared it dead. Usually that is the
+// half period in which it catches up, so that it knows which members have taken over its work. A node that flaps stays
+// out for longer, or work would move back and forth. internal/suspicion/rules.go has the times.
 type returnDelay struct {
 	period time.Duration
-	// diedAt is the time of the last death that counts. liveAt is the end of the delay.
+	// diedAt is the time of the last death. liveAt is the end of the delay.
 	diedAt, liveAt Instant
 	length         time.Duration
-	// count is the number of deaths. It is void after countUntil.
-	count      int
-	countUntil Instant
+	// isOwnFault: the node is out because of a fault that it has observed itself. returnedAt is the end of the last such
+	// absence, or 0.
+	isOwnFault bool
+	returnedAt Instant
+	flaps      suspicion.Flaps
 	// announced is the end of the delay that users know.
 	announced Instant
 }
@@ -38,36 +29,33 @@ func (d *returnDelay) catchUpTime() time.Duration { return d.period / 2 }
 // isShortest reports whether the delay is only for catching up.
 func (d *returnDelay) isShortest() bool { return d.length <= d.catchUpTime() }
 
-// begin starts a delay after a death that a silence explains. A node returns after its first pause as
-// soon as it has caught up.
+// begin starts a delay after a death that a silence explains. Users see no further change if the node dies while it is
+// out, so that is no flap.
 func (d *returnDelay) begin(now Instant, s silence) {
-	if s.length == 0 {
-		return
-	}
-	if now >= d.countUntil {
-		d.count = 0
-	}
-	switch {
-	case d.count > 0:
-		d.length = maxReturnDelay << d.count * d.period
-	case s.isPause:
+	if !d.isOwnFault {
 		d.length = d.catchUpTime()
-	case s.length >= splitSilence*d.period:
-		d.length = splitReturnDelay * d.period
-	default:
-		d.length = min(max(2*s.length, minReturnDelay*d.period), maxReturnDelay*d.period)
+		if d.returnedAt != 0 && s.endedAt > d.returnedAt {
+			d.extend(d.flaps.Die(int(s.beganAt().Sub(d.returnedAt) / d.period)))
+		}
 	}
-	d.count = min(d.count+1, maxDoublings)
-	d.diedAt = now
+	d.isOwnFault, d.diedAt = true, now
 	d.restart(now)
+}
+
+// extend makes the delay at least some periods long.
+func (d *returnDelay) extend(periods int) { d.length = max(d.length, time.Duration(periods)*d.period) }
+
+// end notes the return.
+func (d *returnDelay) end(now Instant) {
+	if d.isOwnFault {
+		d.isOwnFault, d.returnedAt = false, now
+	}
 }
 
 // restart starts the delay again, because the node was accused. The delay ends after the
 // longest delay: accusations must not keep the node out for ever.
 func (d *returnDelay) restart(now Instant) {
-	longest := maxReturnDelay << maxDoublings * d.period
-	d.liveAt = min(now.Add(d.length), d.diedAt.Add(longest))
-	d.countUntil = d.liveAt.Add(returnMemory * d.period)
+	d.liveAt = min(now.Add(d.length), d.diedAt.Add(suspicion.MaxPenalty*d.period))
 }
 
 // beginShortest starts the shortest delay after a death that a new address explains, or none that the node
@@ -83,16 +71,17 @@ func (d *returnDelay) mustCatchUp(now, agreedAt Instant) bool {
 	return now >= from && agreedAt <= from
 }
 
-// step reports whether the delay is over and the node has caught up. isSilent:
-// no other member answers this node, so the delay starts again. isWaived: many members
+// step reports whether the delay is over and the node has caught up. isFaulty:
+// no other member answers this node, or its link loses packets, so the delay starts again. isWaived: many members
 // return together, or the cluster needs this one. It returns the time of the next call.
-func (d *returnDelay) step(now, agreedAt Instant, isSilent, isWaived bool) (next Instant, hasEnded bool) {
+func (d *returnDelay) step(now, agreedAt Instant, isFaulty, isWaived bool) (next Instant, hasEnded bool) {
 	switch {
-	case isSilent:
+	case isFaulty:
 		d.diedAt = now
 		d.restart(now)
 	case isWaived:
-		d.liveAt, d.count = min(d.liveAt, max(now, d.diedAt.Add(d.catchUpTime()))), 0
+		d.liveAt = min(d.liveAt, max(now, d.diedAt.Add(d.catchUpTime())))
+		d.isOwnFault, d.returnedAt, d.flaps = false, 0, 0
 	}
 	switch {
 	case now < d.liveAt.Add(-d.catchUpTime()):
@@ -111,70 +100,4 @@ func (d *returnDelay) announce(now Instant) (until Instant, isNew bool) {
 	}
 	d.announced = d.liveAt
 	return d.liveAt, true
-}
-
-// silenceMemory is the number of periods in which a death that follows a silence is explained
-// by it.
-const silenceMemory = 60
-
-// silences records when other members answered this node. A silence is a time without an answer
-// that is at least as long as the pause tolerance. The others may then have declared this node
-// dead.
-type silences struct {
-	tolerance, period time.Duration
-	// answeredAt is the time of the last answer to a probe of this node.
-	answeredAt Instant
-	// pausedFor is the part of the time since then in which the process did not run.
-	pausedFor time.Duration
-	// last is the last silence that has ended.
-	last silence
-}
-
-// silence is the zero value if there was none.
-type silence struct {
-	length  time.Duration
-	endedAt Instant
-	// isPause: the process did not run, and its links may be good.
-	isPause bool
-}
-
-// beganAt returns the time of the last answer before the silence.
-func (s silence) beganAt() Instant { return s.endedAt.Add(-s.length) }
-
-// idle records the time between two inputs. A process that runs has an input in each period.
-func (k *silences) idle(d time.Duration) {
-	if d >= k.tolerance {
-		k.pausedFor += d
-	}
-}
-
-// answered ends a silence. The first call is for the start of the node, which no silence precedes.
-func (k *silences) answered(now Instant) {
-	if s := k.current(now); s.length > 0 && k.answeredAt != 0 {
-		k.last = s
-	}
-	k.answeredAt, k.pausedFor = now, 0
-}
-
-// current returns the silence that has not ended.
-func (k *silences) current(now Instant) silence {
-	length := now.Sub(k.answeredAt)
-	if length < k.tolerance {
-		return silence{}
-	}
-	return silence{length, now, length-k.pausedFor < k.tolerance}
-}
-
-// isSilent reports whether a silence has not ended.
-func (k *silences) isSilent(now Instant) bool { return k.current(now).length > 0 }
-
-// recent returns the present silence, or the last one if it has ended a moment ago.
-func (k *silences) recent(now Instant) silence {
-	if s := k.current(now); s.length > 0 {
-		return s
-	}
-	if now.Sub(k.last.endedAt) > silenceMemory*k.period {
-		return silence{}
-	}
-	return k.last
 }

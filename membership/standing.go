@@ -4,6 +4,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/suspicion"
 )
 
 // standing is what this node knows about its own death. Other members declare it dead with a verdict in its record,
@@ -18,13 +19,15 @@ import (
 //     confirmation, and if members reach it, it refutes at once. No user has seen a death then.
 //  3. If no member reaches its endpoints, it is unreachable until a probe arrives. Otherwise a node with a wrong
 //     address would return and die without end. Meanwhile it asks members to probe it (addressCheck).
-//  4. It refutes, and is out for the returnDelay: half a period, or up to 480 periods after repeated deaths.
+//  4. It refutes, and is out for the returnDelay: half a period, or up to 120 periods if it flaps.
 //  5. In the last half period, it compares its table and replicated state with those of other members. When one has
 //     the same, or after five periods, it publishes Up, emits Returned, and is live.
 //
+// A node whose link loses most packets takes steps 4 and 5 without a verdict (linkCheck).
+//
 // Any member can forge a verdict. That costs a refutation, and the shortest delay if the member also claims that its
 // users have seen the death. It can repeat that after each return (docs/reference/threat-model.md). Only what the node has observed itself
-// causes a longer delay: no answers, or no probes. An accusation restarts such a delay, up to 480 periods after the
+// causes a longer delay: no answers, or no probes. An accusation restarts such a delay, up to 120 periods after the
 // death, and new endpoints shorten it.
 type standing uint8
 
@@ -52,6 +55,8 @@ const (
 	onFalseRecord                   // one that outranks the node's own, and is no death of a member that is Up
 	onProbe                         // a member has reached the node at its endpoints
 	onAnswersDue                    // the members that were asked have had a round trip to answer
+	onLossyLink                     // the node's own link loses most packets
+	onOneWayOutage                  // an outage has ended in which the link worked in one direction
 	onNewEndpoints
 	onNewGeneration
 	onDelayEnding // the last half period of the delay has begun, and no member has agreed in it
@@ -78,6 +83,7 @@ type actions uint16
 const (
 	doStartDelay actions = 1 << iota
 	doStartShortestDelay
+	doExtendDelay
 	doRestartDelay
 	doPublishReturning
 	doCheckAddress
@@ -113,6 +119,8 @@ func (s standing) next(on trigger, f facts) (standing, actions) {
 			return standingUnreachable, doPublishReturning | doCheckAddress
 		case on == onVerdict:
 			return standingOut, delay | doPublishReturning | doRefute
+		case on == onLossyLink:
+			return standingOut, doStartDelay | doPublishReturning | doRefute
 		case on == onRefutedVerdict && f.isShown, on == onRemoval && isConfirmed:
 			return standingOut, delay | doPublishReturning
 		case on == onFalseRecord, on == onProbe && f.isAccused:
@@ -149,6 +157,8 @@ func (s standing) next(on trigger, f facts) (standing, actions) {
 		switch {
 		case on == onCaughtUp:
 			return standingLive, doNoteLive | doPublishUp
+		case on == onOneWayOutage:
+			return s, doExtendDelay
 		case on == onDelayEnding:
 			return s, doCatchUp
 		case on == onVerdict && !f.isReachable:
@@ -191,10 +201,15 @@ func (o *ownRecord) apply(on trigger, verdict *hearsayv1.NodeRecord) {
 	switch {
 	case do&doStartShortestDelay != 0, do&doStartDelay != 0 && o.isDeathExcusable():
 		o.delay.beginShortest(o.now)
-	case do&doStartDelay != 0 && was == standingUnreachable: // as after a pause, the first delay is the shortest
-		o.delay.begin(o.now, silence{length: o.cfg.PauseTolerance, isPause: true})
+	case do&doStartDelay != 0 && was == standingUnreachable:
+		o.delay.begin(o.now, silence{endedAt: o.absentSince})
+	case do&doStartDelay != 0 && on == onLossyLink:
+		o.delay.begin(o.now, silence{endedAt: o.now})
 	case do&doStartDelay != 0:
 		o.delay.begin(o.now, cause)
+	case do&doExtendDelay != 0 && !o.isDeathExcusable():
+		o.delay.extend(suspicion.FirstPenalty)
+		o.delay.restart(o.now)
 	case do&doRestartDelay != 0 && !o.delay.isShortest():
 		o.delay.restart(o.now)
 	}
@@ -232,14 +247,23 @@ func (o *ownRecord) stepStanding(wall time.Time) Instant {
 	if o.standing == standingAsking {
 		return o.answersDueAt
 	}
+	if o.standing == standingLive && o.stage == stageUp && o.link.state == linkLossy {
+		o.oppose(o.table.Self().Incarnation(), onLossyLink, nil)
+	}
 	if o.standing != standingOut || o.stage != stageUp {
 		return Never
 	}
-	agreedAt := o.agreement.lastAgreedAt()
-	next, hasEnded := o.delay.step(o.now, agreedAt, o.silences.isSilent(o.now), o.isJointReturn() || o.isNeeded())
-	if hasEnded {
+	if o.isNeeded() {
+		o.link.tolerate()
+	}
+	if !o.link.keepsOut() && o.silences.takeOneWay(o.now) {
+		o.apply(onOneWayOutage, nil)
+	}
+	agreedAt, isLossy := o.agreement.lastAgreedAt(), o.link.state == linkLossy
+	next, hasEnded := o.delay.step(o.now, agreedAt, o.silences.isSilent(o.now) || isLossy, o.isJointReturn() || o.isNeeded())
+	if hasEnded && !o.link.keepsOut() {
 		o.apply(onCaughtUp, nil)
-	} else if o.delay.mustCatchUp(o.now, agreedAt) {
+	} else if !isLossy && o.delay.mustCatchUp(o.now, agreedAt) {
 		o.apply(onDelayEnding, nil)
 	}
 	if until, isNew := o.delay.announce(o.now); isNew {

@@ -59,9 +59,10 @@ func transitions() map[standing]map[trigger][]transition {
 			},
 			onRemoval:     {{confirmed, out, doStartShortestDelay | doPublishReturning}, {always, live, 0}},
 			onFalseRecord: {{always, live, doRefute}},
+			onLossyLink:   {{always, out, doStartDelay | stepOut}},
 			onProbe:       {{accused, live, doRefute}, {always, live, 0}},
 			onAnswersDue:  stays(live), onNewEndpoints: stays(live), onNewGeneration: stays(live),
-			onDelayEnding: stays(live), onCaughtUp: stays(live),
+			onDelayEnding: stays(live), onCaughtUp: stays(live), onOneWayOutage: stays(live),
 		},
 		asking: {
 			onAccusation: {{reachable, live, doRefute}, {always, asking, doCheckAddress}},
@@ -86,6 +87,7 @@ func transitions() map[standing]map[trigger][]transition {
 			onNewGeneration: {{always, live, 0}},
 			onRemoval:       stays(asking), // onNewGeneration comes first
 			onProbe:         stays(asking), onNewEndpoints: stays(asking), onDelayEnding: stays(asking), onCaughtUp: stays(asking),
+			onLossyLink: stays(asking), onOneWayOutage: stays(asking),
 		},
 		unreachable: {
 			onAccusation:  {{reachable, unreachable, doRefute}, {always, unreachable, doCheckAddress}},
@@ -96,6 +98,7 @@ func transitions() map[standing]map[trigger][]transition {
 			onRefutedVerdict: stays(unreachable), onRemoval: stays(unreachable), onAnswersDue: stays(unreachable),
 			onNewEndpoints: stays(unreachable), onNewGeneration: stays(unreachable),
 			onDelayEnding: stays(unreachable), onCaughtUp: stays(unreachable),
+			onLossyLink: stays(unreachable), onOneWayOutage: stays(unreachable),
 		},
 		out: {
 			onAccusation: {{reachable, out, doRestartDelay | doRefute}, {always, out, doCheckAddress}},
@@ -108,10 +111,11 @@ func transitions() map[standing]map[trigger][]transition {
 			onFalseRecord:  {{always, out, doRefute}},
 			onProbe:        {{accused, out, doRefute}, {always, out, 0}},
 			onNewEndpoints: {{always, out, doStartShortestDelay}},
+			onOneWayOutage: {{always, out, doExtendDelay}},
 			onDelayEnding:  {{always, out, doCatchUp}},
 			onCaughtUp:     {{always, live, doNoteLive | doPublishUp}},
 
-			onRefutedVerdict: stays(out), onAnswersDue: stays(out), onNewGeneration: stays(out),
+			onRefutedVerdict: stays(out), onAnswersDue: stays(out), onNewGeneration: stays(out), onLossyLink: stays(out),
 		},
 	}
 }
@@ -142,14 +146,14 @@ func TestStandingHasATransitionForEachInput(t *testing.T) {
 	})
 }
 
-// A hostile member chooses the trigger and isShown. The other facts are the node's own observations.
+// A hostile member chooses the trigger and isShown. The other facts, and the faults of its link, are the node's own observations.
 func TestForgedInputsCostAtMostTheShortestDelay(t *testing.T) {
 	forEachInput(func(s standing, on trigger, f facts) {
-		if !f.isReachable || f.isExplained || s == standingUnreachable {
+		if !f.isReachable || f.isExplained || s == standingUnreachable || on == onLossyLink || on == onOneWayOutage {
 			return // the node is not healthy
 		}
 		to, do := s.next(on, f)
-		if to == standingUnreachable || do&doStartDelay != 0 || to == standingOut && s != standingOut && !f.isShown {
+		if to == standingUnreachable || do&(doStartDelay|doExtendDelay) != 0 || to == standingOut && s != standingOut && !f.isShown {
 			t.Errorf("standing %d, trigger %d, %+v: standing %d and actions %b", s, on, f, to, do)
 		}
 	})
@@ -278,7 +282,7 @@ func TestHostileMemberCannotKeepAReturningMemberOut(t *testing.T) {
 			c := formed(t, 3432, n, nil)
 			victim, liar := c.nodes[0], c.nodes[n-1]
 			test.vanish(c, victim)
-			c.within(maxReturnDelay*time.Second, "the victim learns of its death", victim.isOut)
+			c.within(firstPenalty, "the victim learns of its death", victim.isOut)
 			// Tables that change all the time are rarely equal, so it may catch up for maxSyncPeriods. Then it
 			// must stay for longer than it refutes verdicts without asking.
 			end := victim.own.delay.liveAt.Add(maxSyncPeriods*time.Second + 2*victim.Coordinator.cfg.PauseTolerance)

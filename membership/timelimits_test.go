@@ -122,9 +122,12 @@ const (
 	// returnTime brings back a member that has learned of its death, without its return delay.
 	// It catches up for half a period, and its question can wait for the next period.
 	returnTime = period/2 + period + showTime
+	// firstPenalty and maxPenalty keep a member out that flaps.
+	firstPenalty = suspicion.FirstPenalty * period
+	maxPenalty   = suspicion.MaxPenalty * period
 	// splitReturnTime brings back an isolated member after a long silence. It makes a reconnect
 	// attempt in nearly every period.
-	splitReturnTime = 2*period + splitReturnDelay*period + returnTime
+	splitReturnTime = 2*period + returnTime
 	// healTime merges the sides of a split, which return together and without a delay. Each side
 	// makes a reconnect attempt in nearly every period, and anti-entropy may have to do the rest.
 	healTime = 2*period + returnTime + repairTime

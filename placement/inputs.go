@@ -5,6 +5,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
+	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
 // inputs has what a placement has read of the members, so that it reads again only those that have changed.
@@ -78,7 +79,7 @@ func (in *inputs) set(m Member, mayOwn bool, found *news) {
 // memberOf returns a member that has opened the placement as a table has it, and whether it may own shards.
 func (s *Shards) memberOf(m hearsay.Member, published settings, ready ReadySet) (member Member, mayOwn bool) {
 	member = Member{m.ID, m.Zone, min(max(int(published.weight), 1), MaxWeight), ready}
-	if !m.Available() || !s.isAccepted(m) {
+	if !inside.IsEligible(m) || !s.isAccepted(m) {
 		member.Weight = 0
 	}
 	return member, member.Weight > 0 || m.Status != hearsay.StatusLeaving && !ready.isEmpty()

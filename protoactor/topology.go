@@ -67,7 +67,7 @@ func (t *topology) read(roster *hearsay.RosterView[hearsay.Metadata]) (systems [
 	labels := make(map[string]string, roster.Len())
 	for m := range roster.Members() {
 		s, ok, err := system.Of(m.State, t.cluster.Config.Name)
-		if ok && m.Available() {
+		if ok && system.HostsActors(m.Member) {
 			systems = append(systems, s)
 		}
 		switch labels[m.ID] = m.State.Labels[Label]; {

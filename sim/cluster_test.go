@@ -220,7 +220,7 @@ func TestAddedNodesJoin(t *testing.T) {
 	}
 }
 
-// After its second pause, a member stays out for a minute, unless it has QuickReturn.
+// After its second death in a row, a member stays out for half a minute, unless it has QuickReturn.
 func TestQuickReturnEndsTheDelayAfterRepeatedDeaths(t *testing.T) {
 	for _, isQuick := range []bool{false, true} {
 		c := start(t, sim.Options{Nodes: 5, Seed: testenv.Seed(3), Config: func(int) hearsay.Config { return hearsay.Config{QuickReturn: isQuick} }})
@@ -236,7 +236,7 @@ func TestQuickReturnEndsTheDelayAfterRepeatedDeaths(t *testing.T) {
 			}
 		})
 		for round := range 3 {
-			member.Pause(10 * time.Second)
+			member.Pause(15 * time.Second) // longer than the patience with a slow member
 			until(t, c, func() bool { return !member.Paused() }, time.Minute)
 			resumed := c.Now()
 			until(t, c, func() bool { return deaths > round && isShown() }, 10*time.Minute)

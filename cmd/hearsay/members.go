@@ -348,6 +348,8 @@ func printMember(w io.Writer, view *hearsay.View, m hearsay.Member) {
 		status += " (returning)"
 	} else if len(m.Accusers) > 0 {
 		status += " (by " + words(m.Accusers) + evidenceText(view, m) + ")"
+	} else if m.Evidence == hearsay.EvidenceClosedPort {
+		status += " (its port is closed)"
 	} else if m.Status == hearsay.StatusSuspect {
 		status += " (answers again)"
 	}

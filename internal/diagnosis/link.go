@@ -22,7 +22,11 @@ func (f *Facts) findInLinks(l *findings) {
 			*l = append(*l, noAnswer(m.ID, self))
 		}
 	}
-	if f.LossPercent > 0 {
+	if f.IsLossy {
+		l.add(PacketLoss, fmt.Sprintf("loses most packets (%d %% of its test probes), while other members reach each other", f.LossPercent),
+			"check the link of this host for errors, congestion and rate limits; until the link is sound, the node is shown as dead, "+
+				"unless it has quick_return or the others need it for a majority", self)
+	} else if f.LossPercent > 0 {
 		l.add(PacketLoss, fmt.Sprintf("loses packets: %d %% of its recent probes had to be retried", f.LossPercent),
 			"check the link of this host for errors, congestion and rate limits; if many nodes have this finding, check the network", self)
 	}

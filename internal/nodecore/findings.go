@@ -96,9 +96,10 @@ func (m *Machine) examine(now, next membership.Instant, wall time.Time) {
 	}
 	m.logFreshness(now)
 	if latest := m.Coordinator.Connectivity(); latest != x.connectivity {
+		isNewlyLossy := latest.IsLossy && !x.connectivity.IsLossy
 		x.connectivity = latest
 		for _, f := range diagnosis.Find(m.Facts(now)) {
-			if f.Kind == diagnosis.CutOff || f.Kind == diagnosis.Split {
+			if f.Kind == diagnosis.CutOff || f.Kind == diagnosis.Split || f.Kind == diagnosis.PacketLoss && isNewlyLossy {
 				m.driver.Log(slog.LevelWarn, f.String(), "finding", f.Kind)
 			}
 		}

@@ -48,6 +48,9 @@ func (e *Estimator) Observe(rtt time.Duration) {
 // BackOff doubles the timeout until the next sample (RFC 6298, sections 5.5 and 5.7).
 func (e *Estimator) BackOff() { e.doublings = min(e.doublings+1, maxTimeoutDoublings) }
 
+// EndBackOff takes the doublings back, because a failed member explains the timeouts.
+func (e *Estimator) EndBackOff() { e.doublings = 0 }
+
 // Timeout returns the time to wait for the ack of a direct probe.
 func (e *Estimator) Timeout() time.Duration {
 	wait := defaultProbeTimeout

@@ -29,6 +29,8 @@ type Outcome struct {
 	// Helpers counts the helpers of the last round, and Nacks the helpers of all
 	// rounds that got no answer either.
 	Helpers, Nacks int
+	// Requests counts the helpers of all rounds.
+	Requests int
 	// Answers counts the answers to any of this node's probes between the
 	// beginning of the period and the end of this probe.
 	Answers int
@@ -65,53 +67,41 @@ func (o *Outcome) IsConfirmedFailure() bool {
 	return o.Nacks > 0
 }
 
-const (
-	// MaxRounds is how many times a probe is made before its failure counts. With
-	// 25 % packet loss, one probe with three helpers fails 6 times in 100 although
-	// the target is healthy, and three probes fail 2 times in 10,000.
-	MaxRounds = 3
-	// fullQuorum is how many independent accusers end a suspicion as soon as the
-	// pause tolerance is over.
-	fullQuorum = 3
-	// loneFactor multiplies the waiting time of an accuser without a quorum.
-	loneFactor = 5
-)
+// HasProof reports whether the probe has found a closed port or another node.
+func (o *Outcome) HasProof() bool { return !o.Acked && o.Hard != hearsayv1.EvidenceUnspecified }
 
-// AccusersNeeded returns the quorum among n live members, suspects included: 3,
-// or as many members as can accuse.
-func AccusersNeeded(n int) int { return min(fullQuorum, max(1, n-2)) }
+// HasSilentHelpers reports whether so many helpers have not replied that they may have failed too.
+func (o *Outcome) HasSilentHelpers() bool { return 4*o.Nacks < 3*o.Requests }
 
-// LonePeriods returns the duration of a suspicion without a quorum. Both values are in
-// periods.
-func LonePeriods(tolerance int) int { return loneFactor * tolerance }
+// MaxRounds is how many times a probe is made before its failure counts. With
+// 25 % packet loss, one probe with three helpers fails 6 times in 100 although
+// the target is healthy, and three probes fail 2 times in 10,000.
+const MaxRounds = 3
 
-// confirmers is how many members probe a suspect at once. Of six, three get a
-// result in 96 of 100 cases even if a quarter of all members are unhealthy, and
-// six more probes for each suspicion are cheap.
-const confirmers = 6
-
-// IsConfirmer reports whether the table's own node is one of the members that
-// probe a suspect at once: the six live members of lowest rendezvous rank for the
-// suspect's generation. Every node computes the same six, so that accusations
+// IsConfirmer reports whether the table's own node is one of the count members that probe a suspect: the live members
+// of lowest rendezvous rank for the suspect's generation. Every node computes the same ones, so that accusations
 // arrive together instead of when each member's regular probe reaches the suspect.
 //
 // Members that share a network with the suspect count only each other. Otherwise none of
-// the six may be able to probe a suspect on a network that few members have.
+// them may be able to probe a suspect on a network that few members have.
 //
-// Members that this node has never heard do not count, because they may not exist.
+// Suspects do not count, nor do the accusers, nor members that this node has never heard, because they may not exist.
 //
-// Most nodes find six members of lower rank long before the end of the list.
-func IsConfirmer(table *records.Table, suspect *records.Entry) bool {
+// Most nodes find enough members of lower rank long before the end of the list.
+func IsConfirmer(table *records.Table, suspect *records.Entry, count int) bool {
 	self := table.SelfKey()
 	own, before := records.RendezvousRank(self, suspect.Key(), suspect.Generation()), 0
 	isDirect := table.Self() != nil && records.ShareNetwork(table.Self().Endpoints(), suspect.Endpoints())
 	for _, e := range table.Heard() {
-		if e == suspect || isDirect && !records.ShareNetwork(e.Endpoints(), suspect.Endpoints()) {
+		if _, isAccuser := suspect.Accusation(e.Key()); isAccuser || e == suspect || e.Accused() {
+			continue
+		}
+		if isDirect && !records.ShareNetwork(e.Endpoints(), suspect.Endpoints()) {
 			continue
 		}
 		rank := records.RendezvousRank(e.Key(), suspect.Key(), suspect.Generation())
 		if rank < own || rank == own && e.Key() < self {
-			if before++; before == confirmers {
+			if before++; before == count {
 				return false
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
 // absences follows the members that have gone with data. A holder that finds no complete copy of its shard concludes
@@ -33,7 +34,7 @@ func (a *absences) follow(w, last *world) {
 			}
 			// What a member has published counts only if this one has kept its contact, or that one has drained and left.
 			gone, _ := w.view.Get(m.ID)
-			isCurrent := w.isInContact && last.isInContact && w.lapses == last.lapses || !m.Available() && gone.Status != hearsay.StatusDead
+			isCurrent := w.isInContact && last.isInContact && w.lapses == last.lapses || !inside.IsEligible(m.Member.Member) && gone.Status != hearsay.StatusDead
 			if !m.copies.isEmpty() || !isCurrent && a.hasHadContact {
 				a.add(m.ID, m.store(), w.now)
 			} else if gone.Status == hearsay.StatusDead {

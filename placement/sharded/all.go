@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
 // allAtOnce is the number of members that Service.All asks at the same time.
@@ -75,7 +77,7 @@ func (s *Service) askAll(ctx context.Context, q *request) error {
 	w := s.world.Load()
 	members := slices.DeleteFunc(slices.Clone(w.others), func(m *member) bool {
 		_, hasServer := m.Service(s.config.Service)
-		return !hasServer || !m.Available() && m.copies.isEmpty() // it has drained, and its server may have ended
+		return !hasServer || !inside.IsEligible(m.Member.Member) && m.copies.isEmpty() // it has drained, and its server may have ended
 	})
 	if !s.onlyForwards() {
 		if !s.inside.InContact() {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
 // leave is the step of the service in hearsay.Node.Leave. It hands over what no Drain has.
@@ -39,7 +40,7 @@ func (s *Service) lossByClose() error {
 		return errClosedWithData
 	}
 	for m := range view.Members() {
-		if _, isOpen := s.inside.Member(view, m.ID); isOpen && m.Available() {
+		if _, isOpen := s.inside.Member(view, m.ID); isOpen && inside.IsEligible(m) {
 			return errClosedWithData
 		}
 	}

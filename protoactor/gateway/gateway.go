@@ -143,7 +143,7 @@ func (g *Gateway) update(roster []hearsay.RosterMember[hearsay.Metadata]) {
 	listed := make(map[string]location)
 	for _, m := range roster {
 		// The providers log the labels that they cannot read.
-		if s, ok, _ := system.Of(m.State, g.cluster); ok && m.Available() && !strings.HasPrefix(s.ID, idPrefix) {
+		if s, ok, _ := system.Of(m.State, g.cluster); ok && system.HostsActors(m.Member) && !strings.HasPrefix(s.ID, idPrefix) {
 			listed[s.ID] = location{member: m.ID, system: s.ID, address: s.Address}
 		}
 	}

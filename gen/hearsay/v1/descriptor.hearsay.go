@@ -96,7 +96,7 @@ const fileDescriptorSet = "" +
 	"\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_END_NONE\x10" +
 	"\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B<Z:githu" +
 	"b.com/hearsay-gossip/hearsay/gen/hearsay/v1;hear" +
-	"sayv1b\x06proto3\n\xf5\x1f\n\x19hearsay/v1/envelope.proto\x12\nhea" +
+	"sayv1b\x06proto3\n\xab \n\x19hearsay/v1/envelope.proto\x12\nhea" +
 	"rsay.v1\x1a\x1chearsay/v1/annotations.proto\x1a\x1bhearsay/v" +
 	"1/membership.proto\x1a\x16hearsay/v1/state.proto\"\xbe\b\n\bE" +
 	"nvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngeneration\x18\x02 " +
@@ -166,78 +166,79 @@ const fileDescriptorSet = "" +
 	"say.v1.CallOutcomeR\aoutcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12" +
 	"\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\nlast_piece\x18\t \x01(\rR\tlastP" +
 	"iece\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06i" +
-	"sOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run*\xc5\x02\n\fEnvelopeFlag\x12\x16\n\x12ENVE" +
+	"sOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run*\xfb\x02\n\fEnvelopeFlag\x12\x16\n\x12ENVE" +
 	"LOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n" +
 	"\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_N" +
 	"EWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOP" +
 	"E_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cENVELO" +
 	"PE_FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80" +
 	"\x01\x12\x1a\n\x15ENVELOPE_FLAG_PENDING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_L" +
-	"ACKS_MEMBERS\x10\x80\x04*X\n\vProbeResult\x12\x1c\n\x18PROBE_RESULT_U" +
-	"NSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESU" +
-	"LT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_UNSPEC" +
-	"IFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_R" +
-	"UNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOM" +
-	"E_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n" +
-	"\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB" +
-	"<Z:github.com/hearsay-gossip/hearsay/gen/hearsay" +
-	"/v1;hearsayv1b\x06proto3\n\xf8\x03\n\x19hearsay/v1/metadata.pr" +
-	"oto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\"\xf1\x01" +
-	"\n\bMetadata\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05roles\x128\n\x06labels\x18\x02 \x03(\v" +
-	"2 .hearsay.v1.Metadata.LabelsEntryR\x06labels\x128\n\x06he" +
-	"alth\x18\x03 \x01(\x0e2\x16.hearsay.v1.NodeHealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06he" +
-	"alth\x12\x18\n\aversion\x18\x04 \x01(\tR\aversion\x1a9\n\vLabelsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b" +
-	"\x01*w\n\nNodeHealth\x12\x1b\n\x17NODE_HEALTH_UNSPECIFIED\x10\x00\x12\x17\n\x13" +
-	"NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NODE_HEALTH_DEGRADED\x10\x02\x12" +
-	"\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B<Z:github.com/hearsay" +
-	"-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3" +
-	"\n\xf4\x02\n\x17hearsay/v1/method.proto\x12\nhearsay.v1\"E\n\nMeth" +
-	"odList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hearsay.v1.MethodDescr" +
-	"iptionR\amethods\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04name\x18\x01 " +
-	"\x01(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01(\tR\vrequestType\x12#\n\r" +
-	"response_type\x18\x03 \x01(\tR\fresponseType\x12%\n\x0erequest_sch" +
-	"ema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fresponse_schema\x18\x05 \x01(" +
-	"\fR\x0eresponseSchemaB<Z:github.com/hearsay-gossip/h" +
-	"earsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xbd\x04\n\x1ahear" +
-	"say/v1/placement.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/a" +
-	"nnotations.proto\"\xca\x01\n\x0ePlacementState\x12R\n\nplacement" +
-	"s\x18\x01 \x03(\v2*.hearsay.v1.PlacementState.PlacementsEn" +
-	"tryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03ke" +
-	"y\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.Placeme" +
-	"ntSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xe1\x01\n\x11PlacementSetti" +
-	"ngs\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12" +
-	"\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12" +
-	"\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n" +
-	"\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05a" +
-	"nnex\x18\t \x01(\fR\x05annexB<Z:github.com/hearsay-gossip/h" +
-	"earsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hear" +
-	"say/v1/report.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/anno" +
-	"tations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D" +
-	"\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Report.SettingsEnt" +
-	"ryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay" +
-	".v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(" +
-	"\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut" +
-	"\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18\n \x03(\v2\x15.hearsay.v1." +
-	"ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\rSettingsEntry\x12" +
-	"\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rR" +
-	"eportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04" +
-	"node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06" +
-	"remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 " +
-	"\n\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03u" +
-	"se\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05" +
-	" \x01(\tR\tauthorityB<Z:github.com/hearsay-gossip/hea" +
-	"rsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xca\x04\n\x18hearsa" +
-	"y/v1/sharded.proto\x12\nhearsay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06" +
-	"sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04co" +
-	"py\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\freceiverC" +
-	"opy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1.ShardEntryR\aen" +
-	"tries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06" +
-	"digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(" +
-	"\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18" +
-	"\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fe" +
-	"nce\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nShardRep" +
-	"ly\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqua" +
-	"l\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:github.com/hears" +
-	"ay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06prot" +
-	"o3"
+	"ACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13E" +
+	"NVELOPE_FLAG_PROOF\x10\x80\x10*X\n\vProbeResult\x12\x1c\n\x18PROBE_RE" +
+	"SULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROB" +
+	"E_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_" +
+	"UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUT" +
+	"COME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_" +
+	"OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTE" +
+	"N\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_B" +
+	"USY\x10\aB<Z:github.com/hearsay-gossip/hearsay/gen/h" +
+	"earsay/v1;hearsayv1b\x06proto3\n\xf8\x03\n\x19hearsay/v1/metad" +
+	"ata.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.pr" +
+	"oto\"\xf1\x01\n\bMetadata\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05roles\x128\n\x06labels" +
+	"\x18\x02 \x03(\v2 .hearsay.v1.Metadata.LabelsEntryR\x06labels" +
+	"\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hearsay.v1.NodeHealthB\b\x8a\xdb-\x04\x10\x01" +
+	" \x01R\x06health\x12\x18\n\aversion\x18\x04 \x01(\tR\aversion\x1a9\n\vLabelsEn" +
+	"try\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01:" +
+	"\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12\x1b\n\x17NODE_HEALTH_UNSPECIFIED" +
+	"\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NODE_HEALTH_DEGRA" +
+	"DED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B<Z:github.com/h" +
+	"earsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06" +
+	"proto3\n\xf4\x02\n\x17hearsay/v1/method.proto\x12\nhearsay.v1\"E" +
+	"\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hearsay.v1.Metho" +
+	"dDescriptionR\amethods\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04n" +
+	"ame\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01(\tR\vrequestTy" +
+	"pe\x12#\n\rresponse_type\x18\x03 \x01(\tR\fresponseType\x12%\n\x0ereque" +
+	"st_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fresponse_schem" +
+	"a\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github.com/hearsay-go" +
+	"ssip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xbd\x04" +
+	"\n\x1ahearsay/v1/placement.proto\x12\nhearsay.v1\x1a\x1chearsa" +
+	"y/v1/annotations.proto\"\xca\x01\n\x0ePlacementState\x12R\n\npla" +
+	"cements\x18\x01 \x03(\v2*.hearsay.v1.PlacementState.Placem" +
+	"entsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPlacementsEntry" +
+	"\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.P" +
+	"lacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xe1\x01\n\x11Placemen" +
+	"tSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06s" +
+	"hards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06f" +
+	"ilter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05re" +
+	"ady\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fenc" +
+	"e\x12\x14\n\x05annex\x18\t \x01(\fR\x05annexB<Z:github.com/hearsay-go" +
+	"ssip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xfb\x05" +
+	"\n\x17hearsay/v1/report.proto\x12\nhearsay.v1\x1a\x1chearsay/v" +
+	"1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05c" +
+	"lock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Report.Setti" +
+	"ngsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.h" +
+	"earsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04key" +
+	"s\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06" +
+	"is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18\n \x03(\v2\x15.hears" +
+	"ay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\rSettings" +
+	"Entry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028" +
+	"\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02" +
+	" \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04" +
+	" \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anet" +
+	"work\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 " +
+	"\x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tautho" +
+	"rity\x18\x05 \x01(\tR\tauthorityB<Z:github.com/hearsay-goss" +
+	"ip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xca\x04\n\x18" +
+	"hearsay/v1/sharded.proto\x12\nhearsay.v1\"\x86\x02\n\tShardPu" +
+	"sh\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard" +
+	"\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\frec" +
+	"eiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1.ShardEnt" +
+	"ryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a" +
+	" \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04tak" +
+	"e\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\tisDeleted" +
+	"\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nSh" +
+	"ardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\a" +
+	"isEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:github.com" +
+	"/hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv1" +
+	"b\x06proto3"

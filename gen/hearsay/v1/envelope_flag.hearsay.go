@@ -37,6 +37,12 @@ const (
 	// The view of the sender is not current, because it lacks most of the members
 	// that it knows of.
 	EnvelopeFlagLacksMembers EnvelopeFlag = 512
+	// The sender has received envelopes from the receiver while that was dead and did
+	// not refute. So the link has worked in one direction only.
+	EnvelopeFlagOneWay EnvelopeFlag = 1024
+	// In an ack for an observer: there is proof that a suspect has ended. The answer
+	// to any SyncRequest of the observer has the accusations.
+	EnvelopeFlagProof EnvelopeFlag = 2048
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -64,6 +70,10 @@ func (v EnvelopeFlag) String() string {
 		return "Pending"
 	case EnvelopeFlagLacksMembers:
 		return "LacksMembers"
+	case EnvelopeFlagOneWay:
+		return "OneWay"
+	case EnvelopeFlagProof:
+		return "Proof"
 	default:
 		return "EnvelopeFlag(" + strconv.Itoa(int(v)) + ")"
 	}

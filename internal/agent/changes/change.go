@@ -59,12 +59,12 @@ func isBare(m members.Member) bool { return len(m.Roles)+len(m.Labels)+len(m.App
 func kindsBetween(before *members.Member, after members.Member, filter members.Filter) (kinds []string) {
 	wasSeen, isSeen := before != nil && filter.Match(*before), after.Status.Live() && filter.Match(after)
 	switch {
+	case before != nil && after.Status == hearsay.StatusDead && filter.Match(reachable(*before)):
+		return []string{Died}
 	case !wasSeen && !isSeen:
 		return nil
 	case before == nil:
 		return []string{Joined}
-	case after.Status == hearsay.StatusDead:
-		return []string{Died}
 	case !after.Status.Live():
 		return []string{Left}
 	}
@@ -84,6 +84,12 @@ func kindsBetween(before *members.Member, after members.Member, filter members.F
 	add(Addresses, !slices.Equal(before.Endpoints, after.Endpoints))
 	add(Status, withoutSuspicion(before.Status) != withoutSuspicion(after.Status))
 	return kinds
+}
+
+// reachable returns a member as it was before its port closed. A reader of available members still learns of its death.
+func reachable(m members.Member) members.Member {
+	m.Unreachable = false
+	return m
 }
 
 // withoutSuspicion counts a suspect as up. Most suspects are alive, and no reader should act on them.

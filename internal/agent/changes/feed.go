@@ -188,6 +188,6 @@ func (f *Feed) gone(last members.Member) members.Member {
 	default:
 		last.Status = hearsay.StatusDead
 	}
-	last.Health, last.Accusers, last.Evidence = hearsay.HealthUnreported, nil, ""
+	last.Health, last.Accusers, last.Evidence, last.Unreachable = hearsay.HealthUnreported, nil, "", false
 	return last
 }

@@ -134,20 +134,6 @@ func TestNames(t *testing.T) {
 	}
 }
 
-func TestSuspectStaysUnlessItHasEvidentlyCrashed(t *testing.T) {
-	for _, test := range []struct {
-		evidence hearsay.Evidence
-		accusers []string
-		stays    bool
-	}{{hearsay.EvidenceNoAnswer, []string{"x", "y"}, true}, {hearsay.EvidenceClosedPort, []string{"x"}, true}, {hearsay.EvidenceClosedPort, []string{"x", "y"}, false}} {
-		m := member("a", "10.0.0.1")
-		m.Status, m.Evidence, m.Accusers = hearsay.StatusSuspect, test.evidence, test.accusers
-		if zoneOf("a", m).lookup("a.node.c.test.", dns.TypeA, 1).exists != test.stays {
-			t.Errorf("%+v", test)
-		}
-	}
-}
-
 func TestQueriesThatGetNoRecords(t *testing.T) {
 	z := sampleZone()
 	for name, test := range map[string]struct {

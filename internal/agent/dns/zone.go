@@ -92,22 +92,11 @@ func (z *zone) follow(ctx context.Context, node *hearsay.Node) {
 
 // advance applies the next roster.
 func (z *zone) advance(roster *hearsay.RosterView[hearsay.Metadata]) {
-	ids, freshness := slices.Clone(roster.Changed()), members.FreshnessOf(roster)
-	if freshness != z.lastFreshness() {
-		for m := range roster.Members() {
-			if hasCrashed(m.Member) {
-				ids = append(ids, m.ID)
-			}
-		}
-	}
-	for _, id := range ids {
+	for _, id := range roster.Changed() {
 		m, _ := roster.Get(id)
-		if roster.Stale() {
-			m.Evidence = "" // a firewall that rejects all gossip looks like closed ports, too
-		}
 		z.set(id, members.Describe(m.Member, m.State))
 	}
-	z.setFreshness(freshness)
+	z.setFreshness(members.FreshnessOf(roster))
 }
 
 func (z *zone) setFreshness(freshness hearsay.Freshness) {
@@ -141,7 +130,7 @@ func (z *zone) set(id string, m members.Member) {
 
 // recordsOf returns the records of a member. It has none unless it is available.
 func (z *zone) recordsOf(m members.Member) (all []placed) {
-	if !(members.Filter{Available: true}).Match(m) || hasCrashed(m.Member) || len(m.Endpoints) == 0 {
+	if !(members.Filter{Available: true}).Match(m) || len(m.Endpoints) == 0 {
 		return nil
 	}
 	add := func(name string, r *record) { all = append(all, placed{setKey{name, r.kind()}, r}) }
@@ -170,13 +159,6 @@ func (z *zone) recordsOf(m members.Member) (all []placed) {
 		}
 	}
 	return all
-}
-
-// hasCrashed reports whether the process of a suspect has almost certainly ended: its port is closed, and a second member
-// confirms that it does not answer. The verdict would take several more seconds, which are meant for paused processes.
-// One accuser is not enough, because a firewall between two hosts can report a closed port.
-func hasCrashed(m hearsay.Member) bool {
-	return m.Evidence == hearsay.EvidenceClosedPort && len(m.Accusers) > 1
 }
 
 func (z *zone) newRecord(ip netip.Addr, port uint16, target string) *record {

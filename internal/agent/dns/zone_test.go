@@ -1,8 +1,6 @@
 package dns
 
 import (
-	"context"
-	"iter"
 	"slices"
 	"testing"
 
@@ -13,21 +11,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// wavering is a node whose view is current, then stale, and then current again.
-type wavering struct{ hearsay.AnyNode }
-
-func (n wavering) Views(context.Context) iter.Seq[*hearsay.View] {
-	stale := *n.View()
-	stale.Freshness = hearsay.FreshnessStale
-	return slices.Values([]*hearsay.View{n.View(), &stale, n.View()})
-}
-
-func TestClosedPortRemovesASuspectOnlyFromACurrentZone(t *testing.T) {
+func TestUnreachableMemberLeavesTheZoneAndReturns(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		node, suspect := synthetic.Start(t, 0), member("a", "10.0.0.1").Member
-		suspect.Status, suspect.Evidence, suspect.Accusers = hearsay.StatusSuspect, hearsay.EvidenceClosedPort, []string{"b", "self"}
+		suspect.Status = hearsay.StatusSuspect
 		node.Set(suspect)
-		rosters, err := hearsay.Rosters(t.Context(), wavering{node}, node.Metadata())
+		rosters, err := hearsay.Rosters(t.Context(), node, node.Metadata())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,9 +25,13 @@ func TestClosedPortRemovesASuspectOnlyFromACurrentZone(t *testing.T) {
 		for roster := range rosters {
 			z.advance(roster)
 			answer, _ := ask(t, z, question("a.node.c.test.", dns.TypeA), overTCP)
-			got = append(got, summary(answer))
+			if got = append(got, summary(answer)); len(got) == 3 {
+				break
+			}
+			suspect.Unreachable = !suspect.Unreachable
+			node.Set(suspect)
 		}
-		if want := []string{"NXDOMAIN; SOA", "NOERROR; 10.0.0.1", "NXDOMAIN; SOA"}; !slices.Equal(got, want) {
+		if want := []string{"NOERROR; 10.0.0.1", "NXDOMAIN; SOA", "NOERROR; 10.0.0.1"}; !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})

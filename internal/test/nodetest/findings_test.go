@@ -115,6 +115,11 @@ func TestNodeWithoutLinkBlamesItself(t *testing.T) {
 		p.diagnoses(1, "n0: dead: no member gets an answer; check its host, process and network; only if it is permanently gone: hearsay forget n0")
 		p.network.Heal()
 		after(5 * time.Second)
+		p.diagnoses(1)
+		p.split(1) // now it flaps
+		after(20 * time.Second)
+		p.network.Heal()
+		after(5 * time.Second)
 		p.knows(1, "n0: was declared dead, is running again, and waits before it returns; it returns automatically")
 		p.diagnoses(1, "n0: was declared dead, is running again, and returns at about 2000-01-01T00:0")
 		after(time.Minute)

@@ -1,0 +1,106 @@
+package membership
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+)
+
+// closedPorts is the part of the detector for members whose host says that they do not run. Such a member becomes
+// Member.Unreachable at once, which stops requests to it. Its verdict still takes the pause tolerance, because a firewall
+// can say the same of a process that runs and holds a lease.
+type closedPorts struct {
+	// noticed has the addresses for which a notice has been looked up in this period.
+	noticed []netip.AddrPort
+	// isRejected: a member has sent an envelope although its port seemed closed, and no probe has been answered since. Then
+	// firewalls reject this node, and closed ports prove nothing.
+	isRejected bool
+}
+
+// maxNoticedPorts limits the searches of the table, and the probes, that notices cause in one period.
+const maxNoticedPorts = 16
+
+// probeAddress probes the member at an address that has refused a call or gossip.
+func (d *detector) probeAddress(address netip.AddrPort) {
+	p := &d.ports
+	if len(p.noticed) == maxNoticedPorts || slices.Contains(p.noticed, address) || d.prober.isProbing(address) {
+		return
+	}
+	p.noticed = append(p.noticed, address)
+	for _, e := range d.table.Trusted() {
+		if e.ListensAt("", address) && e.Status() == StatusUp {
+			d.probe(e)
+			return
+		}
+	}
+}
+
+// noteVacancy notes what a probe of this node has found at the address of a member. That needs no second accuser, of
+// which the last survivor has none.
+func (d *detector) noteVacancy(e *records.Entry, o *suspicion.Outcome) {
+	switch {
+	case o.Acked:
+		d.ports.isRejected = false
+		d.setVacant(e, false)
+	case o.HasProof() && !d.ports.isRejected && !d.watched(e.Key()).isVacant:
+		d.setVacant(e, true)
+		d.sweep.isWanted = d.sweep.isWanted || o.Nacks == 0 // the helpers may be gone too
+	}
+}
+
+// noteRunning handles an envelope of a member whose address seemed vacant. Proof with two accusers still stands.
+func (d *detector) noteRunning() {
+	d.ports.isRejected = true
+	for i := range d.watches.Len() {
+		if e := d.member(d.watches.At(i).Key); e != nil {
+			d.setVacant(e, false)
+		}
+	}
+}
+
+func (d *detector) setVacant(e *records.Entry, isVacant bool) {
+	if d.watched(e.Key()).isVacant != isVacant {
+		d.watch(e).isVacant = isVacant
+		d.recompute(e)
+	}
+}
+
+// awaitRefutation gives a member a moment to refute proof that others have found. It may be from the other side of
+// a partition that has healed.
+func (d *detector) awaitRefutation(w *watch, e *records.Entry) {
+	if until := e.SuspectedAt().Add(d.cfg.GossipInterval + d.distanceWait(e)); until > d.now {
+		w.routedUntil, d.stepAt = until, min(d.stepAt, until)
+	}
+}
+
+// isUnreachable returns Member.Unreachable for a member that users see as live.
+func (c *core) isUnreachable(e *records.Entry) bool {
+	w := c.watched(e.Key())
+	return w.isVacant || e.Accused() && w.routedUntil == 0 && c.caseOf(e).IsProven()
+}
+
+// provenSuspects returns the members whose accusations make them unreachable.
+func (c *core) provenSuspects() (proven []*records.Entry) {
+	for i := range c.watches.Len() {
+		w := c.watches.At(i)
+		if e := c.member(w.Key); e != nil && w.isSuspect && w.routedUntil == 0 && c.caseOf(e).IsProven() {
+			proven = append(proven, e)
+		}
+	}
+	return proven
+}
+
+// sendProofs sends these accusations to an observer that has proven its address. It gets no gossip, but routes requests too.
+func (c *core) sendProofs(to destination) {
+	proven := c.provenSuspects()
+	c.postBulk(to, 0, c.cfg.AnswerDatagrams, len(proven), func(d *draft, i int) bool {
+		for _, a := range proven[i].AppendAccusations(nil) {
+			if !d.addAccusation(&a) {
+				return false
+			}
+		}
+		return true
+	})
+}

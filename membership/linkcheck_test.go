@@ -1,0 +1,97 @@
+package membership
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+)
+
+// impair makes a node lose shares of the datagrams that it receives and sends.
+func (c *cluster) impair(n *testNode, in, out float64) {
+	c.cut = func(from, to netip.AddrPort) bool {
+		return to == n.at && c.rng.Float64() < in || from == n.at && c.rng.Float64() < out
+	}
+}
+
+func TestLossyMemberIsUnavailableOnce(t *testing.T) {
+	for _, size := range []int{3, 5, 20} {
+		for _, loss := range []struct{ in, out float64 }{{0.8, 0}, {0, 0.8}, {0.65, 0}, {0.6, 0.6}, {0.8, 0.8}, {0.95, 0}} {
+			t.Run(fmt.Sprint(size, loss), func(t *testing.T) {
+				c := formed(t, 5500, size, nil)
+				c.run(time.Minute, nil)
+				witness, lossy := c.nodes[0], c.nodes[1]
+				c.impair(lossy, loss.in, loss.out)
+				c.run(10*time.Minute, nil)
+				if found := lossy.Condition(c.now); !found.IsLossy || found.LossPercent < 50 || countAvailable(witness.View()) != size-1 {
+					t.Errorf("lossy %v, %d %%; %d available", found.IsLossy, found.LossPercent, countAvailable(witness.View()))
+				}
+				for _, n := range c.nodes {
+					if losses := witness.lossesOf(n); losses > 1 || (losses == 1) != (n == lossy) {
+						t.Errorf("%s has become unavailable %d times", n.cfg.ID, losses)
+					}
+				}
+				c.cut = nil
+				c.within((suspicion.SoundPeriods+2)*period+returnTime+repairTime, "the return", func() bool { return c.allUse(size) })
+			})
+		}
+	}
+}
+
+func TestNobodyStepsOutForFaultsElsewhere(t *testing.T) {
+	isFirst := func(count byte, at netip.AddrPort) bool { return at.Addr().As4()[3] < count }
+	for name, fault := range map[string]func(c *cluster){
+		"loss everywhere":       func(c *cluster) { c.loss = 0.4 },
+		"heavy loss everywhere": func(c *cluster) { c.loss = 0.7 },
+		"some loss":             func(c *cluster) { c.impair(c.nodes[0], 0.3, 0) },
+		"loss between zones": func(c *cluster) {
+			c.cut = func(from, to netip.AddrPort) bool { return isFirst(5, from) != isFirst(5, to) && c.rng.Float64() < 0.6 }
+		},
+		"most links blocked": func(c *cluster) {
+			c.cut = func(from, to netip.AddrPort) bool { return isFirst(1, from) && !isFirst(3, to) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := formed(t, 5501, 12, nil)
+			c.run(time.Minute, nil)
+			fault(c)
+			if c.run(5*time.Minute, func() bool { return slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n.link.isLossy() }) }) {
+				t.Error("a node blames its own link")
+			}
+		})
+	}
+}
+
+func TestLossyMemberReturnsIfItIsNeeded(t *testing.T) {
+	c := formed(t, 5502, 5, nil)
+	for _, n := range c.nodes {
+		n.WatchContact()
+	}
+	c.run(time.Minute, nil)
+	witness, lossy := c.nodes[0], c.nodes[1]
+	c.impair(lossy, 0.65, 0)
+	c.within(10*time.Minute, "it steps out", lossy.isOut)
+	if lossy.Lease().At(c.now, c.wall()).Majority {
+		t.Error("it has kept its lease")
+	}
+	c.crash(c.nodes[2])
+	c.crash(c.nodes[3])
+	c.run(5*time.Minute, nil)
+	returns := eventsOf[Returned](lossy)
+	if countAvailable(witness.View()) != 3 || len(returns) != 1 || returns[0].Reason != AbsencePacketLoss {
+		t.Errorf("returns %v\n%v", returns, witness.View())
+	}
+}
+
+func TestLossyMemberWithQuickReturnOnlyReportsIt(t *testing.T) {
+	c := formed(t, 5503, 5, func(cfg *Config) { cfg.QuickReturn = true })
+	lossy := c.nodes[1]
+	c.impair(lossy, 0.65, 0)
+	c.within(10*time.Minute, "the finding", func() bool { return lossy.Connectivity().IsLossy })
+	if c.run(time.Minute, nil); countAvailable(c.nodes[0].View()) != 5 {
+		t.Error(c.nodes[0].View())
+	}
+}
