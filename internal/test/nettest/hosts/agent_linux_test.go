@@ -37,6 +37,8 @@ type agent struct {
 	log     []string      // the lines
 	changes []change
 	view    *hearsay.View
+	// The numbers of the events Returned and ReturnDelayed.
+	returns, returnDelays int
 }
 
 // change is an event of an agent, with the time at which the test has received it.
@@ -118,6 +120,10 @@ func (a *agent) readEvents() {
 				a.view = e.View
 			case hearsay.MemberStatusChanged:
 				a.changes = append(a.changes, change{e, time.Now()})
+			case hearsay.Returned:
+				a.returns++
+			case hearsay.ReturnDelayed:
+				a.returnDelays++
 			}
 		})
 	}

@@ -48,6 +48,7 @@ type cluster struct {
 	additional     []string
 	seedTransport  string
 	udpKeys        string // the settings of the UDP transport for keys and plaintext
+	probeInterval  time.Duration
 	pauseTolerance time.Duration
 	name           string
 	dir            string
@@ -57,7 +58,7 @@ type cluster struct {
 func newCluster(t *testing.T, transport, name string, l *lab) *cluster {
 	t.Helper()
 	c := &cluster{t: t, lab: l, transport: transport, seedTransport: transport, udpKeys: "key_file: keys",
-		pauseTolerance: pauseTolerance, name: name, dir: t.TempDir()}
+		probeInterval: probeInterval, pauseTolerance: pauseTolerance, name: name, dir: t.TempDir()}
 	c.must(udp.WriteKeyFile(c.keyFile(), udp.NewKey()))
 	c.ca = c.newAuthority()
 	c.trust(c.ca)
@@ -139,7 +140,7 @@ func (c *cluster) start(h *host, flags ...string) *agent {
 	}
 	c.issue(h.name, c.ca)
 	file := filepath.Join(c.dir, h.name+".yaml")
-	c.must(os.WriteFile(file, fmt.Appendf(nil, nodeFile, c.name, c.transport, strings.Join(c.additional, ", "), probeInterval, c.pauseTolerance, h.name,
+	c.must(os.WriteFile(file, fmt.Appendf(nil, nodeFile, c.name, c.transport, strings.Join(c.additional, ", "), c.probeInterval, c.pauseTolerance, h.name,
 		netip.AddrPortFrom(wildcard, ports["udp"]), c.udpKeys, netip.AddrPortFrom(wildcard, ports["quic"])), 0o600))
 	return h.agent("-config " + file + " " + strings.Join(flags, " "))
 }
