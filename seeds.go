@@ -221,15 +221,21 @@ func (n *Node) limitPending() {
 }
 
 // logHowToStart logs the command that starts a cluster on this node. It needs the advertised address: the bound one
-// is usually a wildcard. An observer cannot start a cluster.
+// is usually a wildcard. An observer cannot start a cluster, and a node whose seed has answered should not.
 func (n *Node) logHowToStart() {
-	var own netip.AddrPort
+	var own, seed netip.AddrPort
+	read := func(now membership.Instant) {
+		own, seed = n.core.Advertised(), n.core.Coordinator.Condition(now).AnsweringSeed
+	}
 	// n.do would wait for the end of the node, which waits for this goroutine.
-	if n.gossiper.Do(n.running, func(membership.Instant) { own = n.core.Advertised() }) != nil {
+	if n.gossiper.Do(n.running, read) != nil {
 		return
 	}
 	text := fmt.Sprintf("not joined after %v", hintDelay)
-	if own.IsValid() {
+	if seed.IsValid() {
+		problem, remedy := diagnosis.StalledJoin(seed)
+		text += ": " + problem + "; " + remedy
+	} else if own.IsValid() {
 		text += ". If no other node of the cluster runs, or if the name of the seeds has only " +
 			"addresses of nodes that are ready, start the cluster on one node: " + diagnosis.JoinCommand(own)
 	}

@@ -187,7 +187,7 @@ func (k *checklist) ask(i int) bool {
 // has the buckets instead.
 func (k *checklist) fill(d *draft, m *checkedMember) {
 	list, isCut := d.envelope.Checklist, false
-	d.measure(k.cfg.DatagramBudget - elementOverhead)
+	d.measure(k.budget(d.to) - elementOverhead)
 	for i := m.next; i < len(k.run.baseline) && !isCut; i++ {
 		v := &k.run.baseline[i]
 		if m.equal.HasKey(v.Key) {
@@ -201,7 +201,7 @@ func (k *checklist) fill(d *draft, m *checkedMember) {
 		}
 	}
 	if m.askedBuckets = isCut && !m.askedBuckets; m.askedBuckets {
-		k.table.FillBucketFingerprints(&d.buckets, k.random.salt(), k.cfg.DatagramBudget)
+		k.table.FillBucketFingerprints(&d.buckets, k.random.salt(), k.budget(d.to))
 		list.Buckets, list.Members = &d.buckets, nil
 	}
 }

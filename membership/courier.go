@@ -134,7 +134,7 @@ func (c *courier) send(d *delivery, above uint64) {
 		d.sequence, d.dueAt = d.firstSequence, c.now.Add(c.patience(e))
 	}
 	probe := c.openProbe(to, d.sequence)
-	probe.measure(c.cfg.DatagramBudget)
+	probe.measure(c.budget(probe.to))
 	if c.now.Sub(self.VerdictChangedAt()) < c.cfg.ProbeInterval || !c.isJoined {
 		probe.addEntry(self) // the member may not know this node yet
 	}

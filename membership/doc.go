@@ -76,6 +76,7 @@
 //	broadcaster   passes updates on
 //	peers         whom to send to, and at which address; quarantine: whom not; zonemap: in which zone
 //	distance      round trips by member and zone, and the waits that follow from them
+//	pathmtu       how large a datagram may be; finds paths on which large ones vanish
 //	pace          how long to wait, whom to contact and whether silence is evidence, while many nodes start;
 //	              the coordinator's crowd computes it
 //	core          time and table, the outbox, and the proof of a sender's address

@@ -246,7 +246,7 @@ func (l *download) answer(from *sender) {
 // fillPage adds the first members of a range, and returns the part of it that they cover. Each record fits into an
 // empty page.
 func (l *download) fillPage(d *draft, r hearsayv1.KeyRange) hearsayv1.KeyRange {
-	d.measure(l.bulkBytes() - listingBytes)
+	d.measure(l.bulkBytes(d.to) - listingBytes)
 	for e := range l.table.LiveByKey(r.First, r.Last) {
 		if !d.addEntry(e) && !d.empty() {
 			r.Last = e.Key() - 1

@@ -88,6 +88,8 @@ type Condition struct {
 	ExcessiveRoundTrip time.Duration
 	// SilentSeeds has the seeds that have never answered, although the node has asked them again.
 	SilentSeeds []netip.AddrPort
+	// AnsweringSeed is a seed that has answered a node which has not finished joining, and has not fallen silent since.
+	AnsweringSeed netip.AddrPort
 	// Claimant is the address of another process that has tried to join with this node's ID in the last 60 periods.
 	Claimant netip.AddrPort
 	// Unconfirmed has the sorted IDs of the members for which the driver's wait for convergence goes on.
@@ -130,6 +132,10 @@ func (c *Coordinator) Condition(now Instant) Condition {
 		if s.progress != seedAnswered && s.identity == seedOther && s.origin != seedDiscovered && s.attempts > 1 {
 			found.SilentSeeds = append(found.SilentSeeds, s.address)
 		}
+	}
+	isAnswering := func(s *seed) bool { return s.key != 0 && s.attempts < silentAttempts }
+	if s := c.lifecycle.findSeed(isAnswering); s != nil && c.stage == stageJoining {
+		found.AnsweringSeed = s.address
 	}
 	found.Blocked, found.LossPercent = c.prober.links.blocked(c.core), c.prober.links.lossPercent(c.afterPeriods(-linkPeriods))
 	if found.IsLossy {

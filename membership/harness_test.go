@@ -35,6 +35,8 @@ type cluster struct {
 	streamBytes int
 	// cut reports whether the path from one address to another is cut. nil cuts none.
 	cut func(from, to netip.AddrPort) bool
+	// vanishes, if set, reports whether a path loses a datagram of that size.
+	vanishes func(from, to netip.AddrPort, size int) bool
 	// log, if set, receives everything that any node puts out.
 	log io.Writer
 	// spy sees all that is sent, and tap as the network does. With a tap, a node
@@ -222,6 +224,9 @@ func (c *cluster) send(n *testNode, out Outbound) {
 // transmit passes a datagram from an address of a host through the network, from a time on.
 func (c *cluster) transmit(host, source netip.AddrPort, out Outbound, bytes []byte, at Instant) {
 	if c.loss > 0 && c.rng.Float64() < c.loss || c.cut != nil && c.cut(host, out.Target) {
+		return
+	}
+	if c.vanishes != nil && c.vanishes(host, out.Target, len(bytes)) {
 		return
 	}
 	delay := c.latency + time.Duration(c.rng.Int64N(int64(c.latency)))

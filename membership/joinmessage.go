@@ -21,7 +21,7 @@ func (l *lifecycle) sendJoin(s *seed) {
 	if s.isAnonymous = l.isAnonymous(); s.isAnonymous {
 		d.hideRecord()
 	} else if l.stage == stageUp {
-		d.measure(l.cfg.DatagramBudget)
+		d.measure(l.budget(d.to))
 		d.addEntry(l.table.Self())
 	}
 	if short := minJoinBytes - d.envelope.Size(); short > 0 {

@@ -63,7 +63,8 @@ func (d *draft) reset(to destination) {
 
 // hideRecord makes the header that of a node without a record. The receiver then requests none.
 func (d *draft) hideRecord() {
-	d.envelope.Incarnation, d.envelope.Flags = 0, uint32(hearsayv1.EnvelopeFlagNoRecord)
+	kept := d.envelope.Flags & uint32(hearsayv1.EnvelopeFlagSmallDatagrams)
+	d.envelope.Incarnation, d.envelope.Flags = 0, kept|uint32(hearsayv1.EnvelopeFlagNoRecord)
 }
 
 // measure sets the room to the budget minus the fixed parts, which must be complete.

@@ -89,7 +89,7 @@ func (c *reconciler) startComparison(to destination) {
 	c.stats.ComparisonsSent++
 	d := c.open(to)
 	d.envelope.Sequence = c.expect(questionBuckets, 0, to.address)
-	c.table.FillBucketFingerprints(&d.buckets, c.random.salt(), c.cfg.DatagramBudget)
+	c.table.FillBucketFingerprints(&d.buckets, c.random.salt(), c.budget(d.to))
 	d.envelope.BucketFingerprints = &d.buckets
 	d.token = append(d.token, c.questions.tokenFor(c.now, to.address)...)
 	d.envelope.Token = d.token
@@ -120,7 +120,7 @@ func (c *reconciler) answerBucketFingerprints(from *sender) {
 	}
 	c.stats.ComparisonsAnswered++
 	answer := &c.bucketAnswer
-	size := c.bulkBytes() - headerBytes
+	size := c.bulkBytes(c.replyTo(from)) - headerBytes
 	if err := c.table.AnswerBucketFingerprints(env.BucketFingerprints, size, c.cfg.AnswerDatagrams, answer); err != nil {
 		c.stats.EnvelopesRefused++
 		return
@@ -153,8 +153,8 @@ func (c *reconciler) handleRecordFingerprints(from *sender) {
 		return
 	}
 	answer := &c.recordAnswer
-	size := c.cfg.DatagramBudget - headerBytes
-	room := (c.bulkBytes() - headerBytes) * c.cfg.AnswerDatagrams
+	size := c.budget(c.replyTo(from)) - headerBytes
+	room := (c.bulkBytes(c.replyTo(from)) - headerBytes) * c.cfg.AnswerDatagrams
 	if err := c.table.AnswerRecordFingerprints(env.RecordFingerprints, size, room, answer); err != nil {
 		c.stats.EnvelopesRefused++
 		return
@@ -180,7 +180,7 @@ func (c *reconciler) answerSyncRequest(from *sender) bool {
 	if !c.admit(from) {
 		return false
 	}
-	room := c.cfg.AnswerDatagrams * (c.bulkBytes() - headerBytes)
+	room := c.cfg.AnswerDatagrams * (c.bulkBytes(c.replyTo(from)) - headerBytes)
 	c.entries = c.table.AnswerSyncRequest(env.SyncRequest, room, c.entries[:0])
 	c.sendRecords(c.replyTo(from), env.Sequence, c.entries)
 	clear(c.entries)
@@ -195,7 +195,10 @@ func (c *reconciler) answerSyncRequest(from *sender) bool {
 const maxBulkBytes = 16 << 10
 
 // bulkBytes returns the size of the envelopes in which answers go out.
-func (c *core) bulkBytes() int {
+func (c *core) bulkBytes(to destination) int {
+	if !c.hasStreams() {
+		return c.budget(to)
+	}
 	return max(c.cfg.DatagramBudget, min(c.cfg.MaxEnvelopeBytes, maxBulkBytes))
 }
 
@@ -243,7 +246,7 @@ func (c *reconciler) requestRecords(keys []uint64) {
 	if len(keys) == 0 {
 		return
 	}
-	room := (c.cfg.DatagramBudget - headerBytes - records.SyncRequestOverhead) / 8
+	room := (c.budget(destination{}) - headerBytes - records.SyncRequestOverhead) / 8
 	keys = keys[:min(len(keys), room)]
 	isUnfit := func(e *records.Entry) bool { return !e.Live() || e.Accused() }
 	for _, e := range c.peers.pickPeers(refutationQueries, isUnfit) {
@@ -271,7 +274,7 @@ func (c *reconciler) newSyncRequest(to destination, key uint64, token []byte) *d
 // update may go only to members on the other side.
 func (c *reconciler) answerStale(from *sender, stale []string) {
 	d := c.open(c.replyTo(from))
-	d.measure(min(c.cfg.DatagramBudget, c.allowance(from)))
+	d.measure(min(c.budget(d.to), c.allowance(from)))
 	env := from.envelope
 	isReminder := env.Probe == 0 && slices.ContainsFunc(env.Accusations, func(a hearsayv1.Accusation) bool {
 		return a.Subject == c.key && a.Accuser == env.Sender

@@ -15,7 +15,7 @@ func (s *stateRelay) answerState(from *sender) {
 	env := from.envelope
 	a := stateAnswer{
 		relay: s, to: s.replyTo(from), ack: env.Sequence, remaining: stateAnswerFactor * s.cfg.AnswerDatagrams,
-		fullRoom: s.bulkBytes() - headerBytes - stateEndBytes,
+		fullRoom: s.bulkBytes(s.replyTo(from)) - headerBytes - stateEndBytes,
 	}
 	for i := range env.SyncRequest.States {
 		request := &env.SyncRequest.States[i]
@@ -94,7 +94,7 @@ func (a *stateAnswer) open() bool {
 	}
 	a.remaining--
 	a.draft = a.relay.openAnswer(a.to, a.ack)
-	a.draft.measure(a.relay.bulkBytes())
+	a.draft.measure(a.relay.bulkBytes(a.to))
 	return true
 }
 

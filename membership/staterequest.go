@@ -119,7 +119,7 @@ func (s *stateRelay) requestRest(from *sender) {
 // envelope.
 func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) bool) {
 	d := s.openRequest(to, questionState, to.key, s.questions.tokenFor(s.now, to.address))
-	d.measure(s.cfg.DatagramBudget - elementOverhead)
+	d.measure(s.budget(d.to) - elementOverhead)
 	s.selected = s.selected[:0]
 	for _, gap := range s.gaps.heap[:min(s.gaps.Len(), maxExaminedGaps)] {
 		if isSelected(gap) && len(s.selected) < maxRequestedOwners {
@@ -142,6 +142,9 @@ func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) boo
 		d.syncRequest.States = append(d.syncRequest.States, request)
 		gap.requestedFrom, gap.requestedAt, gap.cutAt = to.key, s.now, state.Position{}
 		s.postpone(gap)
+		if gap.attempts > steadyAttempts { // the short end of each answer may be all that arrives
+			s.mtu.suspect(to)
+		}
 	}
 	if len(d.syncRequest.States) > 0 {
 		s.stats.StateRequests++

@@ -11,7 +11,18 @@ import (
 // a cluster.
 func JoinCommand(address netip.AddrPort) string { return "hearsay join " + argument(address.String()) }
 
+// StalledJoin explains a join that does not end although a seed has answered.
+func StalledJoin(seed netip.AddrPort) (problem, remedy string) {
+	return fmt.Sprintf("the seed %v has answered, but the member list is still incomplete", seed),
+		"if this lasts, check the path to the seed for packet loss, and raise its MTU to 1,280 bytes"
+}
+
 func (f *Facts) findWhyNotJoined(l *findings) {
+	if f.AnsweringSeed.IsValid() {
+		problem, remedy := StalledJoin(f.AnsweringSeed)
+		l.add(NotJoined, "has not joined: "+problem, remedy, f.View.Self)
+		return
+	}
 	problem, remedy := f.whyNoSeed()
 	if f.Advertised.IsValid() && f.SeedError == nil && !f.isConfinedToHost() {
 		remedy += "; only if no other node is running, bootstrap the cluster on that node: " + JoinCommand(f.Advertised)

@@ -164,6 +164,9 @@ func partSizes(e *hearsayv1.Envelope) (sizes [numParts]int) {
 		sizes[PartProbe] += fixed32Field
 	}
 	sizes[PartProbe] += optional(e.ProbeRequest) + optional(e.ProbeReply)
+	if len(e.Padding) > 0 {
+		sizes[PartProbe] += nested(len(e.Padding))
+	}
 	sizes[PartRecords] = optional(e.Delta)
 	sizes[PartAccusations] = repeated(e.Accusations)
 	sizes[PartAntiEntropy] = optional(e.BucketFingerprints) + optional(e.RecordFingerprints) + optional(e.SyncRequest) +

@@ -96,9 +96,9 @@ const fileDescriptorSet = "" +
 	"\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_END_NONE\x10" +
 	"\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B<Z:githu" +
 	"b.com/hearsay-gossip/hearsay/gen/hearsay/v1;hear" +
-	"sayv1b\x06proto3\n\xab \n\x19hearsay/v1/envelope.proto\x12\nhea" +
+	"sayv1b\x06proto3\n\xe9 \n\x19hearsay/v1/envelope.proto\x12\nhea" +
 	"rsay.v1\x1a\x1chearsay/v1/annotations.proto\x1a\x1bhearsay/v" +
-	"1/membership.proto\x1a\x16hearsay/v1/state.proto\"\xbe\b\n\bE" +
+	"1/membership.proto\x1a\x16hearsay/v1/state.proto\"\xd8\b\n\bE" +
 	"nvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngeneration\x18\x02 " +
 	"\x01(\aR\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\aR\vincarnatio" +
 	"n\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12\x16\n\x06digest\x18\x05 \x01(\x06R\x06d" +
@@ -121,124 +121,125 @@ const fileDescriptorSet = "" +
 	"up\x12-\n\alisting\x18\x17 \x01(\v2\x13.hearsay.v1.ListingR\alistin" +
 	"g\x123\n\tchecklist\x18\x18 \x01(\v2\x15.hearsay.v1.ChecklistR\tche" +
 	"cklist\x12C\n\x0fchecklist_reply\x18\x19 \x01(\v2\x1a.hearsay.v1.Che" +
-	"cklistReplyR\x0echecklistReply\"\xab\x01\n\fProbeRequest\x12\x16\n\x06" +
-	"target\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngenera" +
-	"tion\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x1a\n\bsequen" +
-	"ce\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_micros\x18\x05 \x01(\rR\rtime" +
-	"outMicros\"\xb3\x01\n\nProbeReply\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target" +
-	"\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bsequence\x12/\n\x06result\x18\x03 \x01(\x0e2\x17.h" +
-	"earsay.v1.ProbeResultR\x06result\x12\x1e\n\ngeneration\x18\x04 \x01(" +
-	"\aR\ngeneration\x12 \n\vincarnation\x18\x05 \x01(\aR\vincarnation\"" +
-	"U\n\x12BucketFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+\n\ffin" +
-	"gerprints\x18\x02 \x03(\aB\a\x8a\xdb-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12Recor" +
-	"dFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02 \x01" +
-	"(\rR\abuckets\x12\x18\n\acovered\x18\x03 \x01(\fR\acovered\x12,\n\ffingerp" +
-	"rints\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\"\xa7\x01\n\vSyncRequ" +
-	"est\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04" +
-	"salt\x12,\n\ffingerprints\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprin" +
-	"ts\x129\n\x06states\x18\x04 \x03(\v2\x18.hearsay.v1.StateRequestB\a\x8a\xdb" +
-	"-\x03\b\x80\x02R\x06states\"X\n\aListing\x124\n\x06ranges\x18\x01 \x03(\v2\x14.hears" +
-	"ay.v1.KeyRangeB\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12\x17\n\ais_last\x18\x02 \x01(\bR" +
-	"\x06isLast\"4\n\bKeyRange\x12\x14\n\x05first\x18\x01 \x01(\x06R\x05first\x12\x12\n\x04las" +
-	"t\x18\x02 \x01(\x06R\x04last\"\x9d\x01\n\tChecklist\x128\n\abuckets\x18\x01 \x01(\v2\x1e.h" +
-	"earsay.v1.BucketFingerprintsR\abuckets\x12<\n\amembers" +
-	"\x18\x02 \x03(\v2\x19.hearsay.v1.MemberVersionB\a\x8a\xdb-\x03\b\x80\x02R\amemb" +
-	"ers\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\xbb\x01\n\x0eChecklistReply" +
-	"\x12#\n\requal_buckets\x18\x01 \x01(\fR\fequalBuckets\x12\x18\n\areached" +
-	"\x18\x02 \x01(\x06R\areached\x12+\n\x03own\x18\x03 \x01(\v2\x19.hearsay.v1.Member" +
-	"VersionR\x03own\x12\x18\n\achanges\x18\x04 \x01(\x04R\achanges\x12#\n\rshown_" +
-	"changes\x18\x05 \x01(\x04R\fshownChanges\"\xdb\x01\n\rMemberVersion\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12" +
-	" \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12-\n\averdict\x18\x04 \x01" +
-	"(\x0e2\x13.hearsay.v1.VerdictR\averdict\x12\x18\n\aversion\x18\x05 \x01(" +
-	"\rR\aversion\x12-\n\x12contiguous_version\x18\x06 \x01(\x04R\x11contiguo" +
-	"usVersion\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce\x18\x02 \x01(\a" +
-	"R\x05nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\x86\x02\n\aJoinAck\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generation\x18\x02 \x01(\x06R\x0fknownGe" +
-	"neration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\nobservedIp\x12#\n\robs" +
-	"erved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n\tmember_ip\x18\x05 \x01(" +
-	"\fR\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\t" +
-	"deputy_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\n" +
-	"deputyPort\"\xda\x02\n\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\rR\achan" +
-	"nel\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06n" +
-	"umber\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiver\x12%\n\x0etimeout_mil" +
-	"lis\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17.hear" +
-	"say.v1.CallOutcomeR\aoutcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12" +
-	"\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\nlast_piece\x18\t \x01(\rR\tlastP" +
-	"iece\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06i" +
-	"sOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run*\xfb\x02\n\fEnvelopeFlag\x12\x16\n\x12ENVE" +
-	"LOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n" +
-	"\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_N" +
-	"EWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOP" +
-	"E_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cENVELO" +
-	"PE_FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80" +
-	"\x01\x12\x1a\n\x15ENVELOPE_FLAG_PENDING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_L" +
-	"ACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13E" +
-	"NVELOPE_FLAG_PROOF\x10\x80\x10*X\n\vProbeResult\x12\x1c\n\x18PROBE_RE" +
-	"SULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROB" +
-	"E_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_" +
-	"UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUT" +
-	"COME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_" +
-	"OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTE" +
-	"N\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_B" +
-	"USY\x10\aB<Z:github.com/hearsay-gossip/hearsay/gen/h" +
-	"earsay/v1;hearsayv1b\x06proto3\n\xf8\x03\n\x19hearsay/v1/metad" +
-	"ata.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.pr" +
-	"oto\"\xf1\x01\n\bMetadata\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05roles\x128\n\x06labels" +
-	"\x18\x02 \x03(\v2 .hearsay.v1.Metadata.LabelsEntryR\x06labels" +
-	"\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hearsay.v1.NodeHealthB\b\x8a\xdb-\x04\x10\x01" +
-	" \x01R\x06health\x12\x18\n\aversion\x18\x04 \x01(\tR\aversion\x1a9\n\vLabelsEn" +
-	"try\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01:" +
-	"\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12\x1b\n\x17NODE_HEALTH_UNSPECIFIED" +
-	"\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NODE_HEALTH_DEGRA" +
-	"DED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B<Z:github.com/h" +
-	"earsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06" +
-	"proto3\n\xf4\x02\n\x17hearsay/v1/method.proto\x12\nhearsay.v1\"E" +
-	"\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hearsay.v1.Metho" +
-	"dDescriptionR\amethods\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04n" +
-	"ame\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01(\tR\vrequestTy" +
-	"pe\x12#\n\rresponse_type\x18\x03 \x01(\tR\fresponseType\x12%\n\x0ereque" +
-	"st_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fresponse_schem" +
-	"a\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github.com/hearsay-go" +
-	"ssip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xbd\x04" +
-	"\n\x1ahearsay/v1/placement.proto\x12\nhearsay.v1\x1a\x1chearsa" +
-	"y/v1/annotations.proto\"\xca\x01\n\x0ePlacementState\x12R\n\npla" +
-	"cements\x18\x01 \x03(\v2*.hearsay.v1.PlacementState.Placem" +
-	"entsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPlacementsEntry" +
-	"\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.P" +
-	"lacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xe1\x01\n\x11Placemen" +
-	"tSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06s" +
-	"hards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06f" +
-	"ilter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05re" +
-	"ady\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fenc" +
-	"e\x12\x14\n\x05annex\x18\t \x01(\fR\x05annexB<Z:github.com/hearsay-go" +
-	"ssip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xfb\x05" +
-	"\n\x17hearsay/v1/report.proto\x12\nhearsay.v1\x1a\x1chearsay/v" +
-	"1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05c" +
-	"lock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Report.Setti" +
-	"ngsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.h" +
-	"earsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04key" +
-	"s\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06" +
-	"is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18\n \x03(\v2\x15.hears" +
-	"ay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\rSettings" +
-	"Entry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028" +
-	"\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02" +
-	" \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04" +
-	" \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anet" +
-	"work\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 " +
-	"\x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tautho" +
-	"rity\x18\x05 \x01(\tR\tauthorityB<Z:github.com/hearsay-goss" +
-	"ip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xca\x04\n\x18" +
-	"hearsay/v1/sharded.proto\x12\nhearsay.v1\"\x86\x02\n\tShardPu" +
-	"sh\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard" +
-	"\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\frec" +
-	"eiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1.ShardEnt" +
-	"ryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a" +
-	" \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04tak" +
-	"e\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\tisDeleted" +
-	"\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nSh" +
-	"ardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\a" +
-	"isEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:github.com" +
-	"/hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv1" +
-	"b\x06proto3"
+	"cklistReplyR\x0echecklistReply\x12\x18\n\apadding\x18\x1a \x01(\fR\apa" +
+	"dding\"\xab\x01\n\fProbeRequest\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1e" +
+	"\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 " +
+	"\x01(\rR\vincarnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12%\n\x0e" +
+	"timeout_micros\x18\x05 \x01(\rR\rtimeoutMicros\"\xb3\x01\n\nProbeRep" +
+	"ly\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bse" +
+	"quence\x12/\n\x06result\x18\x03 \x01(\x0e2\x17.hearsay.v1.ProbeResultR" +
+	"\x06result\x12\x1e\n\ngeneration\x18\x04 \x01(\aR\ngeneration\x12 \n\vincar" +
+	"nation\x18\x05 \x01(\aR\vincarnation\"U\n\x12BucketFingerprints\x12" +
+	"\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+\n\ffingerprints\x18\x02 \x03(\aB\a\x8a\xdb-\x03\b" +
+	"\x80\x02R\ffingerprints\"\x8a\x01\n\x12RecordFingerprints\x12\x12\n\x04salt\x18" +
+	"\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02 \x01(\rR\abuckets\x12\x18\n\acovered" +
+	"\x18\x03 \x01(\fR\acovered\x12,\n\ffingerprints\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R" +
+	"\ffingerprints\"\xa7\x01\n\vSyncRequest\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a\x8a\xdb-" +
+	"\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04salt\x12,\n\ffingerprints\x18\x03" +
+	" \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\x129\n\x06states\x18\x04 \x03(\v2\x18.h" +
+	"earsay.v1.StateRequestB\a\x8a\xdb-\x03\b\x80\x02R\x06states\"X\n\aListi" +
+	"ng\x124\n\x06ranges\x18\x01 \x03(\v2\x14.hearsay.v1.KeyRangeB\x06\x8a\xdb-\x02\b\x10" +
+	"R\x06ranges\x12\x17\n\ais_last\x18\x02 \x01(\bR\x06isLast\"4\n\bKeyRange\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x06R\x05first\x12\x12\n\x04last\x18\x02 \x01(\x06R\x04last\"\x9d\x01\n\tChec" +
+	"klist\x128\n\abuckets\x18\x01 \x01(\v2\x1e.hearsay.v1.BucketFinger" +
+	"printsR\abuckets\x12<\n\amembers\x18\x02 \x03(\v2\x19.hearsay.v1.Me" +
+	"mberVersionB\a\x8a\xdb-\x03\b\x80\x02R\amembers\x12\x18\n\apadding\x18\x03 \x01(\fR\a" +
+	"padding\"\xbb\x01\n\x0eChecklistReply\x12#\n\requal_buckets\x18\x01 \x01(" +
+	"\fR\fequalBuckets\x12\x18\n\areached\x18\x02 \x01(\x06R\areached\x12+\n\x03own" +
+	"\x18\x03 \x01(\v2\x19.hearsay.v1.MemberVersionR\x03own\x12\x18\n\achange" +
+	"s\x18\x04 \x01(\x04R\achanges\x12#\n\rshown_changes\x18\x05 \x01(\x04R\fshownCh" +
+	"anges\"\xdb\x01\n\rMemberVersion\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngen" +
+	"eration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\v" +
+	"incarnation\x12-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.Verdic" +
+	"tR\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR\aversion\x12-\n\x12contiguo" +
+	"us_version\x18\x06 \x01(\x04R\x11contiguousVersion\"F\n\x04Join\x12\x0e\n\x02i" +
+	"d\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apadding\x18\x03 \x01" +
+	"(\fR\apadding\"\x86\x02\n\aJoinAck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known" +
+	"_generation\x18\x02 \x01(\x06R\x0fknownGeneration\x12\x1f\n\vobserved_i" +
+	"p\x18\x03 \x01(\fR\nobservedIp\x12#\n\robserved_port\x18\x04 \x01(\rR\fobse" +
+	"rvedPort\x12\x1b\n\tmember_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_" +
+	"port\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeput" +
+	"yIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\ndeputyPort\"\xda\x02\n\nAppMess" +
+	"age\x12\x18\n\achannel\x18\x01 \x01(\rR\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\a" +
+	"payload\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06number\x12\x1a\n\breceiver\x18\x04 \x01(" +
+	"\aR\breceiver\x12%\n\x0etimeout_millis\x18\x05 \x01(\rR\rtimeoutMill" +
+	"is\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17.hearsay.v1.CallOutcomeR\aou" +
+	"tcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12" +
+	"\x1d\n\nlast_piece\x18\t \x01(\rR\tlastPiece\x12\x16\n\x06serial\x18\n \x01(\rR\x06" +
+	"serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03ru" +
+	"n*\x9f\x03\n\fEnvelopeFlag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17EN" +
+	"VELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DI" +
+	"FFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_" +
+	"FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVEL" +
+	"OPE_FLAG_CALLS\x10 \x12 \n\x1cENVELOPE_FLAG_MISSES_MEMBERS" +
+	"\x10@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FLAG_PEN" +
+	"DING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_LACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENV" +
+	"ELOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PROOF\x10\x80\x10\x12" +
+	"\"\n\x1dENVELOPE_FLAG_SMALL_DATAGRAMS\x10\x80 *X\n\vProbeResu" +
+	"lt\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT" +
+	"_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n" +
+	"\x18CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE" +
+	"\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAI" +
+	"LED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OU" +
+	"TCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11" +
+	"CALL_OUTCOME_BUSY\x10\aB<Z:github.com/hearsay-gossip" +
+	"/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf8\x03\n\x19he" +
+	"arsay/v1/metadata.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/" +
+	"annotations.proto\"\xf1\x01\n\bMetadata\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05r" +
+	"oles\x128\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1.Metadata.Label" +
+	"sEntryR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hearsay.v1.Node" +
+	"HealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\aversion\x18\x04 \x01(\tR\aversi" +
+	"on\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01" +
+	"(\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12\x1b\n\x17NODE_HEAL" +
+	"TH_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NOD" +
+	"E_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B<" +
+	"Z:github.com/hearsay-gossip/hearsay/gen/hearsay/" +
+	"v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/method.proto" +
+	"\x12\nhearsay.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d.he" +
+	"arsay.v1.MethodDescriptionR\amethods\"\xbf\x01\n\x11MethodDe" +
+	"scription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type\x18\x02 " +
+	"\x01(\tR\vrequestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\frespons" +
+	"eType\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0f" +
+	"response_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github." +
+	"com/hearsay-gossip/hearsay/gen/hearsay/v1;hearsa" +
+	"yv1b\x06proto3\n\xbd\x04\n\x1ahearsay/v1/placement.proto\x12\nhear" +
+	"say.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePlaceme" +
+	"ntState\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Placeme" +
+	"ntState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fP" +
+	"lacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2" +
+	"\x1d.hearsay.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b" +
+	"\x01\"\xe1\x01\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06s" +
+	"hards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06f" +
+	"ilter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05r" +
+	"eady\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fen" +
+	"ce\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annexB<Z:github." +
+	"com/hearsay-gossip/hearsay/gen/hearsay/v1;hearsa" +
+	"yv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay" +
+	".v1\x1a\x1chearsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05" +
+	"clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v" +
+	"1.Report.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfind" +
+	"ings\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bf" +
+	"indings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb" +
+	"-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities" +
+	"\x18\n \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthoriti" +
+	"es\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02" +
+	" \x01(\tR\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04" +
+	"kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aprobl" +
+	"em\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetw" +
+	"ork\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerp" +
+	"rint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpi" +
+	"resAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github.co" +
+	"m/hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv" +
+	"1b\x06proto3\n\xca\x04\n\x18hearsay/v1/sharded.proto\x12\nhearsay." +
+	"v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shar" +
+	"d\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_c" +
+	"opy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hears" +
+	"ay.v1.ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLa" +
+	"st\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bi" +
+	"sHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key" +
+	"\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 " +
+	"\x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01" +
+	"(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis" +
+	"_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDrop" +
+	"B<Z:github.com/hearsay-gossip/hearsay/gen/hearsa" +
+	"y/v1;hearsayv1b\x06proto3"

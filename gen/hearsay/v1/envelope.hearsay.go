@@ -61,6 +61,9 @@ type Envelope struct {
 	// In a probe: what the receiver should have. In the ack: how much of it it has.
 	Checklist      *Checklist
 	ChecklistReply *ChecklistReply
+	// In a probe: bytes without meaning that test the path MTU. The ack has no
+	// updates, and is padded to the size of the probe.
+	Padding []byte
 
 	spareDelta              *MembershipDelta
 	spareProbeRequest       *ProbeRequest
@@ -156,6 +159,9 @@ func (m *Envelope) Size() int {
 	}
 	if m.ChecklistReply != nil {
 		n += 2 + wire.SizeBytes(m.ChecklistReply.Size())
+	}
+	if len(m.Padding) > 0 {
+		n += 2 + wire.SizeBytes(len(m.Padding))
 	}
 	return n
 }
@@ -301,6 +307,14 @@ func (m *Envelope) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.ChecklistReply.AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if n := len(m.Padding); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0xd2, 0x01, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0xd2, 0x01), uint64(n))
+		}
+		b = append(b, m.Padding...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -837,6 +851,23 @@ func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.ChecklistReply = nil
 	}
+	// padding
+	if i+2 < len(b) && b[i] == 0xd2 && b[i+1] == 0x01 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.Padding = append(m.Padding[:0], s...)
+	} else {
+		m.Padding = m.Padding[:0]
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -1284,6 +1315,13 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
+		case 0xd2:
+			// padding
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Padding = append(m.Padding[:0], s...)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -1321,6 +1359,7 @@ func (m *Envelope) Reset() {
 	m.Listing = nil
 	m.Checklist = nil
 	m.ChecklistReply = nil
+	m.Padding = m.Padding[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -1417,6 +1456,9 @@ func (m *Envelope) Equal(o *Envelope) bool {
 		return false
 	}
 	if (m.ChecklistReply == nil) != (o.ChecklistReply == nil) || !m.ChecklistReply.Equal(o.ChecklistReply) {
+		return false
+	}
+	if !bytes.Equal(m.Padding, o.Padding) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -1564,6 +1606,7 @@ func (m *Envelope) CopyFrom(o *Envelope) {
 		m.ChecklistReply = m.spareChecklistReply
 		m.ChecklistReply.CopyFrom(o.ChecklistReply)
 	}
+	m.Padding = append(m.Padding[:0], o.Padding...)
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

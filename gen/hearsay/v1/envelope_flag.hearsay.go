@@ -43,6 +43,9 @@ const (
 	// In an ack for an observer: there is proof that a suspect has ended. The answer
 	// to any SyncRequest of the observer has the accusations.
 	EnvelopeFlagProof EnvelopeFlag = 2048
+	// The sender has found a path that loses large datagrams. Envelopes to it
+	// should have at most 448 bytes.
+	EnvelopeFlagSmallDatagrams EnvelopeFlag = 4096
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -74,6 +77,8 @@ func (v EnvelopeFlag) String() string {
 		return "OneWay"
 	case EnvelopeFlagProof:
 		return "Proof"
+	case EnvelopeFlagSmallDatagrams:
+		return "SmallDatagrams"
 	default:
 		return "EnvelopeFlag(" + strconv.Itoa(int(v)) + ")"
 	}

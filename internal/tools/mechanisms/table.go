@@ -66,6 +66,7 @@ var suites = []suite{
 		{"flap suppression", "membership/detector.go", "func (d *detector) keepSuspect(", "return", ""},
 		{"return delay", "membership/returndelay.go", "func (d *returnDelay) begin(", "return", ""},
 		{"verdict over earlier refutations", "internal/records/merge.go", "func LastOutranked(", "return i", ""},
+		{"small datagrams in a black hole", "membership/pathmtu.go", "func (m *pathMTU) mayHelp(", "return false", "TestNodeJoinsThroughABlackHole"},
 		{"reconnect attempts", "membership/reconnect.go", "func (l *lifecycle) reconnect(", "return", ""},
 		{"isolation", "membership/isolation.go", "func (d *detector) stepIsolation(", "return false", ""},
 		{"addresses that answered before", "membership/seedlist.go", "func (l *seedList) discover(", "return", ""},

@@ -1,0 +1,187 @@
+package membership
+
+import (
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+// pathMTU finds black holes: paths that lose large datagrams without an error (as in RFC 8899, with only two sizes).
+//
+// It watches one exchange at a time that needs large datagrams. If that gets no answer, it sends the peer pairs of a
+// large and a small probe, whose acks have the same sizes. If only small ones come back, the node falls back to
+// smallBudget, and its headers ask others to do so when they send to it. The fallback is for all peers, because a
+// black hole is rarely on one path only, and small datagrams cost little more.
+type pathMTU struct {
+	*core
+	// phase lasts until endsAt at most.
+	phase  mtuPhase
+	endsAt Instant
+	// peer is watched or tested. An ack of the sequence large clears it, and smallAcks counts those of small.
+	peer         destination
+	large, small uint32
+	smallAcks    int
+	// pairs counts the pairs of probes. The next one is due at pairAt.
+	pairs  int
+	pairAt Instant
+	// askers has the keys of the nodes whose last envelope asked for small datagrams.
+	askers map[uint64]bool
+}
+
+// mtuPhase is how far the search for a black hole has come.
+type mtuPhase uint8
+
+const (
+	mtuIdle       mtuPhase = iota
+	mtuWatching            // an exchange waits for its answer
+	mtuGreeting            // it got none, and a small probe asks whether the peer is there at all
+	mtuTesting             // the peer gets pairs of probes
+	mtuResting             // the test has found no black hole
+	mtuFallenBack          // it has found one
+)
+
+const (
+	// smallBudget fits an MTU of 576 bytes, with the headers of IP, UDP and encryption.
+	smallBudget = 448
+	// blackHoleAcks small acks without a large one prove a black hole. Random loss of any rate does that in fewer than
+	// one of 2^blackHoleAcks tests.
+	blackHoleAcks = 20
+	// A test lasts mtuTestPeriods at most, with mtuPairsPerPeriod pairs in each.
+	mtuTestPeriods    = 4
+	mtuPairsPerPeriod = 20
+	// mtuRestPeriods limits the tests on a lossy network. After fallbackPeriods, the node tries large datagrams again.
+	mtuRestPeriods  = 10
+	fallbackPeriods = 600
+	// maxAskers limits pathMTU.askers. A node that is forgotten asks again with its next envelope.
+	maxAskers = 1024
+	// paddingOverhead is the tag and the length of Envelope.padding.
+	paddingOverhead = 4
+)
+
+// hasStreams reports whether the transport carries more than a datagram. The size of its packets is then its own matter.
+func (c *core) hasStreams() bool { return c.cfg.MaxEnvelopeBytes > c.cfg.DatagramBudget }
+
+// budget returns the size of the largest envelope for one datagram to a destination.
+func (c *core) budget(to destination) int {
+	if c.mtu.hasFallenBack() || c.mtu.askers[to.key] {
+		return min(smallBudget, c.cfg.DatagramBudget)
+	}
+	return c.cfg.DatagramBudget
+}
+
+func (m *pathMTU) hasFallenBack() bool { return m.phase == mtuFallenBack }
+
+func (m *pathMTU) enter(phase mtuPhase, periods time.Duration) {
+	m.phase, m.endsAt = phase, m.afterPeriods(periods)
+}
+
+// mayHelp reports whether a fallback would make the datagrams to a known node smaller.
+func (m *pathMTU) mayHelp(to destination) bool {
+	return to.key != 0 && !m.hasStreams() && m.budget(to) > smallBudget
+}
+
+// noteSent watches an envelope, unless the node is busy with another.
+func (m *pathMTU) noteSent(d *draft) {
+	if m.phase == mtuIdle && needsLargeDatagrams(&d.envelope) && m.mayHelp(d.to) {
+		m.peer, m.large = d.to, d.envelope.Sequence
+		m.enter(mtuWatching, 1)
+	}
+}
+
+// needsLargeDatagrams reports whether an envelope expects an answer, and one of the two is likely to be large.
+func needsLargeDatagrams(env *hearsayv1.Envelope) bool {
+	switch {
+	case env.Sequence == 0:
+		return false
+	case env.BucketFingerprints != nil, env.Listing != nil:
+		return true
+	case env.SyncRequest != nil:
+		return len(env.SyncRequest.Fingerprints) > 0 || len(env.SyncRequest.States) > 0
+	}
+	return env.Probe != 0 && env.Size() > smallBudget
+}
+
+// suspect has the next step test the path to a peer whose answers bring no progress.
+func (m *pathMTU) suspect(to destination) {
+	if m.phase <= mtuWatching && m.mayHelp(to) {
+		m.peer, m.large = to, 0
+		m.enter(mtuWatching, 0)
+	}
+}
+
+// noteEnvelope notes which size the sender wants, and what its ack proves.
+func (m *pathMTU) noteEnvelope(env *hearsayv1.Envelope) {
+	if env.Flags&uint32(hearsayv1.EnvelopeFlagSmallDatagrams) == 0 {
+		delete(m.askers, env.Sender)
+	} else {
+		if m.askers == nil || len(m.askers) == maxAskers {
+			m.askers = make(map[uint64]bool)
+		}
+		m.askers[env.Sender] = true
+	}
+	switch {
+	case env.Ack == 0 || env.Sender != m.peer.key:
+	case m.phase == mtuWatching && env.Ack == m.large:
+		m.phase = mtuIdle
+	case m.phase == mtuGreeting && env.Ack == m.small:
+		m.pairs, m.smallAcks, m.pairAt = 0, 0, m.now
+		m.enter(mtuTesting, mtuTestPeriods)
+	case m.phase == mtuTesting && env.Ack == m.large:
+		m.enter(mtuResting, mtuRestPeriods)
+	case m.phase == mtuTesting && env.Ack == m.small:
+		m.smallAcks = min(m.smallAcks+1, m.pairs) // the network may duplicate them
+		if m.smallAcks == blackHoleAcks {
+			m.enter(mtuFallenBack, fallbackPeriods)
+		}
+	}
+}
+
+// step ends a phase or sends the probes that are due. It returns the time of the next call.
+func (m *pathMTU) step() Instant {
+	switch {
+	case m.now < m.endsAt:
+	case m.phase == mtuWatching && m.pace.isEvidence(ofFailure):
+		m.large, m.small = m.random.sequence(), m.random.sequence()
+		m.enter(mtuGreeting, 1)
+		m.probe(m.small, 0)
+	case m.phase == mtuTesting:
+		m.enter(mtuResting, mtuRestPeriods)
+	default:
+		m.phase = mtuIdle
+	}
+	switch m.phase {
+	case mtuIdle:
+		return Never
+	case mtuTesting:
+		return m.sendPair()
+	}
+	return m.endsAt
+}
+
+// sendPair sends a pair of probes if it is due, and returns the time of the next one.
+func (m *pathMTU) sendPair() Instant {
+	if m.now >= m.pairAt {
+		m.pairs, m.pairAt = m.pairs+1, m.now.Add(m.cfg.ProbeInterval/mtuPairsPerPeriod)
+		m.probe(m.large, m.cfg.DatagramBudget)
+		m.probe(m.small, 0)
+	}
+	return m.pairAt
+}
+
+func (m *pathMTU) probe(sequence uint32, size int) {
+	d := m.openProbe(m.peer, sequence)
+	d.padTo(size)
+	m.post(d)
+}
+
+// answer acknowledges a padded probe with as many bytes, which tests the way back.
+func (m *pathMTU) answer(from *sender) {
+	d := m.openAnswer(m.replyTo(from), from.envelope.Sequence)
+	d.padTo(min(from.envelope.Size(), m.cfg.DatagramBudget))
+	m.postTo(from, d)
+}
+
+// padTo pads the envelope to a size, with at least one byte.
+func (d *draft) padTo(size int) {
+	d.envelope.Padding = make([]byte, max(size-d.envelope.Size()-paddingOverhead, 1))
+}
