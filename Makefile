@@ -242,7 +242,7 @@ compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; ta
 	cd internal/tools/compare && $(GO) run ./cluster -n $(SIZES)
 
 compare-detector: ## compare failure detection with memberlist in virtual time; fails if a bar is missed; DETECTORFLAGS=-h lists options; takes 3 minutes
-	cd internal/tools/compare && $(GO) run ./detector $(DETECTORFLAGS)
+	cd internal/tools/compare && $(GO) run ./faults $(DETECTORFLAGS)
 
 compare-large: ## compare one node among 10,000 members with memberlist; LARGEFLAGS=-h lists options; needs Linux; takes 3 minutes
 	cd internal/tools/compare && $(GO) run ./large $(LARGEFLAGS)

@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// detectorData is one run of internal/tools/compare/detector.
+// detectorData is one run of internal/tools/compare/faults.
 type detectorData struct {
 	Command, Date, Environment string
 	Detection, Robustness      []barRow

@@ -1,4 +1,4 @@
-// Command detector compares the failure detectors of hearsay and memberlist. Both run unmodified, on a network in
+// Command faults compares the failure detectors of hearsay and memberlist. Both run unmodified, on a network in
 // memory and in virtual time. docs/benchmarks/failure-detection.md has the method and its limits.
 //
 //	make compare-detector                                            # all tables; fails if hearsay misses a bar
@@ -35,7 +35,7 @@ func main() {
 
 func exitOnError(err error, code int) {
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "detector:", err)
+		fmt.Fprintln(os.Stderr, "faults:", err)
 		os.Exit(code)
 	}
 }
@@ -44,7 +44,7 @@ func exitOnError(err error, code int) {
 func runAsTest(f func(*testing.T)) {
 	os.Args = os.Args[:1] // package testing would reject this command's flags
 	matchAll := func(_, _ string) (bool, error) { return true, nil }
-	testing.Main(matchAll, []testing.InternalTest{{Name: "detector", F: f}}, nil, nil)
+	testing.Main(matchAll, []testing.InternalTest{{Name: "faults", F: f}}, nil, nil)
 }
 
 // report runs and prints what the options ask for. It writes the data even if a bar is missed.

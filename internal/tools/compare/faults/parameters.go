@@ -23,7 +23,7 @@ type parameters struct {
 }
 
 func newParameters() *parameters {
-	p := &parameters{FlagSet: flag.NewFlagSet("detector", flag.ContinueOnError)}
+	p := &parameters{FlagSet: flag.NewFlagSet("faults", flag.ContinueOnError)}
 	p.SetOutput(io.Discard)
 	return p
 }
