@@ -38,13 +38,13 @@ func (d *detector) probeAddress(address netip.AddrPort) {
 }
 
 // noteVacancy notes what a probe of this node has found at the address of a member. That needs no second accuser, of
-// which the last survivor has none.
+// which the last survivor has none. Another node at the address does: it is usually the member's next process, whose record follows.
 func (d *detector) noteVacancy(e *records.Entry, o *suspicion.Outcome) {
 	switch {
 	case o.Acked:
 		d.ports.isRejected = false
 		d.setVacant(e, false)
-	case o.HasProof() && !d.ports.isRejected && !d.watched(e.Key()).isVacant:
+	case o.IsRefused() && !d.ports.isRejected && !d.watched(e.Key()).isVacant:
 		d.setVacant(e, true)
 		d.sweep.isWanted = d.sweep.isWanted || o.Nacks == 0 // the helpers may be gone too
 	}

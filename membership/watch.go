@@ -43,7 +43,7 @@ type suspect struct {
 	isSuspect, isCounting bool
 	// A refutation after lateAt shows that the member was slow, and not only unlucky.
 	lateAt Instant
-	// isVacant: a probe of this node has found a closed port or another node. That can be so without an accusation.
+	// isVacant: a probe of this node has found a closed port. That can be so without an accusation.
 	isVacant bool
 	// isAnswered: an envelope of the suspect has been answered with its accusations in this period.
 	isAnswered bool

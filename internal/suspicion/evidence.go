@@ -67,8 +67,8 @@ func (o *Outcome) IsConfirmedFailure() bool {
 	return o.Nacks > 0
 }
 
-// HasProof reports whether the probe has found a closed port or another node.
-func (o *Outcome) HasProof() bool { return !o.Acked && o.Hard != hearsayv1.EvidenceUnspecified }
+// IsRefused reports whether the probe has found a closed port, and no helper has reached the member.
+func (o *Outcome) IsRefused() bool { return !o.Acked && o.Hard == hearsayv1.EvidenceUnreachable }
 
 // HasSilentHelpers reports whether so many helpers have not replied that they may have failed too.
 func (o *Outcome) HasSilentHelpers() bool { return 4*o.Nacks < 3*o.Requests }
