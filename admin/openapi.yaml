@@ -36,7 +36,7 @@ paths:
         - {name: zone, in: query, description: It is in one of these zones., schema: {$ref: "#/components/schemas/Texts"}}
         - {name: status, in: query, description: It has one of these statuses., schema: {type: array, items: {$ref: "#/components/schemas/MemberStatus"}}}
         - {name: health, in: query, description: Its health is one of these., schema: {type: array, items: {$ref: "#/components/schemas/Health"}}}
-        - {name: available, in: query, description: "It can take work: it is up or suspect, and not unhealthy.", schema: {type: boolean}}
+        - {name: available, in: query, description: "It can take work: it is up or suspect, not unhealthy, and without a closed port.", schema: {type: boolean}}
       responses:
         "200":
           description: The members that match, sorted by ID.

@@ -30,7 +30,7 @@ func (d *detector) probeAddress(address netip.AddrPort) {
 	}
 	p.noticed = append(p.noticed, address)
 	for _, e := range d.table.Trusted() {
-		if e.ListensAt("", address) && e.Status() == StatusUp {
+		if e.ListensAt("", address) && e.OwnStatus() == StatusUp && !d.watched(e.Key()).isVacant && !d.caseOf(e).IsProven() {
 			d.probe(e)
 			return
 		}

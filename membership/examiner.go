@@ -139,7 +139,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 	}
 	found.Blocked, found.LossPercent = c.prober.links.blocked(c.core), c.prober.links.lossPercent(c.afterPeriods(-linkPeriods))
 	if found.IsLossy {
-		found.LossPercent, found.ReturnIn = c.link.lossPercent(), 0
+		found.LossPercent, found.ReturnIn = c.link.lossPercent, 0
 	}
 	found.ExcessiveRoundTrip = c.excessiveRoundTrip(c.lease.isOn)
 	found.Lacked, found.LackedBy = c.assessor.lacked()

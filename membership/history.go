@@ -11,7 +11,8 @@ import (
 // history has the processes that were slow lately. Pauses and outages tend to repeat, so these get more time to refute.
 //
 // Each node keeps its own, and the least patient one declares the death. So a node that was itself cut off, and has
-// found all others slow, delays nothing. A new node assumes that each member which has ever refuted is slow.
+// found all others slow, delays nothing. For the same reason, a node that cannot know assumes that a member which
+// has refuted is slow.
 type history struct {
 	slow     map[uint64]slowProcess
 	expireAt Instant
@@ -33,6 +34,20 @@ func (c *core) noteSlow(e *records.Entry) {
 	c.history.slow[e.Key()] = slowProcess{e.Generation(), c.now}
 }
 
+// hasMissedSuspicion reports whether a member has refuted a suspicion whose length this node cannot know, because it is
+// new, or was away too.
+func (c *core) hasMissedSuspicion(e *records.Entry) bool {
+	if e.Incarnation() == 0 {
+		return false
+	}
+	shown, isKnown := c.view.find(e.ID())
+	if !isKnown {
+		return true
+	}
+	hasDiedUnseen := shown.status.Live() && e.OwnStatus() == StatusDead
+	return hasDiedUnseen || shown.Incarnation() != e.Incarnation() && c.silences.recent(c.now).length > 0
+}
+
 func (c *core) wasSlow(e *records.Entry) bool { return c.wasSlowWithin(e, suspicion.SlowPeriods) }
 
 func (c *core) wasSlowWithin(e *records.Entry, periods time.Duration) bool {
@@ -48,7 +63,7 @@ func (c *core) expireHistory() {
 	}
 	h.expireAt = c.afterPeriods(historyExpiryPeriods)
 	maps.DeleteFunc(h.slow, func(key uint64, _ slowProcess) bool {
-		e := c.member(key)
+		e := c.table.Lookup(key)
 		return e == nil || !c.wasSlow(e)
 	})
 	if len(h.slow) == 0 {

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
@@ -133,5 +134,40 @@ func TestCrashOnLongLinksCostsOneRound(t *testing.T) {
 	}
 	if meanOf(times) > 7*time.Second {
 		t.Errorf("detected after %v", times)
+	}
+}
+
+func TestPatienceOutlastsOtherFaults(t *testing.T) {
+	const pause = 8 * time.Second
+	for name, before := range map[string]func(c *cluster, slow, other *testNode){
+		"a long absence": func(c *cluster, slow, _ *testNode) {
+			c.stall(slow, pause)
+			c.run(2*time.Minute, nil)
+			c.stall(slow, time.Minute)
+		},
+		"two pause together": func(c *cluster, slow, other *testNode) {
+			c.pause(other, c.now.Add(pause+2*time.Second))
+			c.stall(slow, pause)
+		},
+		"two are cut off together": func(c *cluster, slow, other *testNode) {
+			c.splitOff([]*testNode{slow, other})
+			c.run(pause, nil)
+			c.cut = nil
+		},
+		"a firewall between two hosts": func(c *cluster, slow, other *testNode) {
+			c.stall(slow, pause)
+			c.reject(func(from, to netip.AddrPort) bool { return from == other.at && to == slow.at })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := formed(t, 5104, 5, nil)
+			witness, slow := c.nodes[0], c.nodes[1]
+			before(c, slow, c.nodes[2])
+			c.run(time.Minute, nil)
+			losses := witness.lossesOf(slow)
+			if c.stall(slow, pause); witness.lossesOf(slow) != losses {
+				t.Error("the slow member has become unavailable again")
+			}
+		})
 	}
 }

@@ -78,7 +78,9 @@ func (d *detector) stepIsolation() (hasBegun bool) {
 func (d *detector) patienceWithOnlyPeer() int {
 	c := suspicion.Case{Accusers: 1, Live: 2}
 	for _, e := range d.table.Peers() {
-		c.HasProof, c.WasSlow = d.watched(e.Key()).isVacant, d.wasSlow(e)
+		if c.WasSlow = d.wasSlow(e); d.watched(e.Key()).isVacant {
+			c.Proofs = 1
+		}
 	}
 	return c.Patience(d.cfg.tolerancePeriods())
 }

@@ -23,9 +23,11 @@ type linkCheck struct {
 	nextAt Instant
 	// endedAt is the end of the last test.
 	endedAt Instant
-	// total has the whole test, and recent the rounds of this period.
-	total, recent suspicion.LinkSample
-	rounds        int
+	// total is a sample of some periods, and recent has the rounds of this period.
+	total, recent   suspicion.LinkSample
+	periods, rounds int
+	// lossPercent is the share of requests without a reply in the last complete sample of a lossy link.
+	lossPercent int
 	// soundPeriods counts the sound periods in a row.
 	soundPeriods int
 	// requests has the requests without a reply, by sequence. replier is the member that has replied last.
@@ -78,9 +80,6 @@ func (t *linkCheck) tolerate() {
 }
 
 func (t *linkCheck) isLossy() bool { return t.state == linkLossy || t.state == linkTolerated }
-
-// lossPercent returns the share of requests without a reply in the test that has found the link lossy.
-func (t *linkCheck) lossPercent() int { return 100 - 100*t.total.Replies/t.total.Requests }
 
 // step begins a test or sends its next round. It returns the time of the next call.
 func (t *linkCheck) step() Instant {
@@ -178,32 +177,57 @@ func (t *linkCheck) handleProbeReply(from *sender) bool {
 	return true
 }
 
-// endPeriod judges the link by the last period, or by the whole test.
+// endPeriod judges the link by the last period, or by the whole sample.
 func (t *linkCheck) endPeriod() {
-	recent, periods := t.recent, t.rounds/roundsPerPeriod
+	recent := t.recent
 	t.recent = suspicion.LinkSample{}
 	maps.DeleteFunc(t.requests, func(_ uint32, r linkRequest) bool { return r.sentAt < t.afterPeriods(-suspicion.MinTestPeriods) })
 	if t.soundPeriods++; !recent.IsSound() {
 		t.soundPeriods = 0
 	}
-	if t.isLossy() {
-		if t.soundPeriods == suspicion.SoundPeriods {
-			t.end(t.now)
-		}
-		return
+	if recent.Replies > 0 {
+		t.total.Add(recent)
+		t.periods++
 	}
-	t.state = linkDoubtful
-	t.total.Add(recent)
+	if t.isLossy() {
+		t.review()
+	} else {
+		t.decide()
+	}
+}
+
+// decide ends the doubt if the sample allows that.
+func (t *linkCheck) decide() {
+	isComplete := t.periods >= suspicion.MinTestPeriods
 	switch {
 	case t.total.BlamesNetwork():
 		t.end(t.afterPeriods(networkRestPeriods))
-	case recent.IsSound(), periods == suspicion.MaxTestPeriods:
+	case t.soundPeriods > 0, isComplete && t.total.IsPassable(), t.isolation.isOn, t.rounds == suspicion.MaxTestPeriods*roundsPerPeriod:
 		t.end(t.afterPeriods(restPeriods))
-	case periods >= suspicion.MinTestPeriods && t.total.IsLossy():
+	case isComplete && t.total.IsLossy():
+		t.beginSample()
 		if t.state = linkLossy; t.cfg.QuickReturn {
 			t.tolerate()
 		}
+	default:
+		t.state = linkDoubtful
 	}
+}
+
+// review ends the test of a lossy link soon if it is sound again, and later if it is only better.
+func (t *linkCheck) review() {
+	switch isComplete := t.periods == suspicion.ReviewPeriods; {
+	case t.soundPeriods == suspicion.SoundPeriods, isComplete && t.total.IsPassable():
+		t.end(t.now)
+	case isComplete:
+		t.beginSample()
+	}
+}
+
+// beginSample keeps the result of the sample, and begins the next one.
+func (t *linkCheck) beginSample() {
+	t.lossPercent = 100 - 100*t.total.Replies/max(t.total.Requests, 1)
+	t.total, t.periods = suspicion.LinkSample{}, 0
 }
 
 // end ends the test. The next one needs new losses, and begins at a time at the earliest.

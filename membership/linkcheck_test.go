@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/suspicion"
 )
 
@@ -93,5 +94,40 @@ func TestLossyMemberWithQuickReturnOnlyReportsIt(t *testing.T) {
 	c.within(10*time.Minute, "the finding", func() bool { return lossy.Connectivity().IsLossy })
 	if c.run(time.Minute, nil); countAvailable(c.nodes[0].View()) != 5 {
 		t.Error(c.nodes[0].View())
+	}
+}
+
+func TestMemberThatLosesLessThanHalfReturns(t *testing.T) {
+	for name, fault := range map[string]struct {
+		loss   float64
+		length time.Duration
+	}{"after an outage": {1, 8 * time.Second}, "after heavy loss": {0.8, 2 * time.Minute}} {
+		t.Run(name, func(t *testing.T) {
+			c := formed(t, 5504, 8, nil)
+			c.run(time.Minute, nil)
+			c.impair(c.nodes[1], fault.loss, 0)
+			c.run(fault.length, nil)
+			c.impair(c.nodes[1], 0.2, 0.2)
+			c.run(2*suspicion.ReviewPeriods*period+returnTime+repairTime, nil)
+			if witness := c.nodes[0]; countAvailable(witness.View()) != 8 || witness.lossesOf(c.nodes[1]) != 1 {
+				t.Errorf("%d losses\n%v", witness.lossesOf(c.nodes[1]), witness.View())
+			}
+		})
+	}
+}
+
+func TestRefutationOfAMemberThatStaysOutIsNoJointReturn(t *testing.T) {
+	s := newDetectorBench(t, 8)
+	s.periods(1, answered)
+	s.change(4, func(rec *hearsayv1.NodeRecord) {
+		refute(rec)
+		rec.Version, rec.Owner = 2, ownerAt(2, hearsayv1.NodeStatusReturning).AppendTo(nil)
+	})
+	if !s.own.isJointReturn() {
+		t.Error("a member that has just gone out does not count")
+	}
+	s.periods(returnedPeriods, answered)
+	if s.refute(4); s.own.isJointReturn() {
+		t.Error("it counts again")
 	}
 }

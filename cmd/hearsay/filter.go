@@ -14,7 +14,7 @@ var filterHelp = map[string]string{
 	"zone":      "select members in this `zone` (repeatable; any may match)",
 	"status":    "select members with this `status`, such as dead or suspect,dead",
 	"health":    "select members with this `health`, such as unhealthy or healthy,unreported",
-	"available": "select members that can take work: up or suspect, and not unhealthy",
+	"available": "select members that can take work: up or suspect, not unhealthy, and without a closed port",
 }
 
 // filterFlags adds a flag for each of the keys, which are from members.Keys.

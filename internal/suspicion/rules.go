@@ -1,5 +1,7 @@
 package suspicion
 
+import "math"
+
 // This file has the rules of failure detection: how long a node waits for which evidence. Times are in periods (probe
 // intervals), and T is the pause tolerance, 3 by default. Only periods in which the node gets answers count towards
 // a verdict.
@@ -11,7 +13,7 @@ package suspicion
 //	silence, 3 accusers                              the verdict           T
 //	silence, 3 accusers, member was slow lately      the verdict           3 T
 //	closed port, found by the node's own probe       at once               as for silence
-//	closed port or other node, 2 accusers            one gossip interval   T
+//	closed port or other node, found by 2 accusers   one gossip interval   T
 //	any of these, and more verdicts are about due    unchanged             at most 1 period later
 //	the member's own link loses most packets         10, by its own test   shown as dead meanwhile
 //
@@ -23,14 +25,14 @@ package suspicion
 //	the first, or 60 or more after its last return   as soon as it has caught up
 //	less than 60 after its last return: a flap       after 30, 60, then 120; each 120 alive undo one flap
 //	link failed in one direction only, for 15 to 40  after 30
-//	link lost most packets                           after 5 periods in a row with a sound link
+//	link lost most packets                           after 5 with a sound link, or 30 that lose less than half
 
 // Case is what a node knows against a suspect.
 type Case struct {
 	// Accusers is the number of members that accuse it, and Live that of all live members, suspects included.
 	Accusers, Live int
-	// HasProof: an accuser has found a closed port or another node at its address.
-	HasProof bool
+	// Proofs is the number of accusers that have found a closed port or another node at its address.
+	Proofs int
 	// WasSlow: it was slow within SlowPeriods.
 	WasSlow bool
 }
@@ -54,7 +56,7 @@ func AccusersNeeded(n int) int { return min(fullQuorum, max(1, n-2)) }
 
 // IsProven reports whether the process has almost certainly ended, so that it should get no more requests.
 func (c Case) IsProven() bool {
-	return c.HasProof && c.Accusers >= proofQuorum
+	return c.Proofs >= min(proofQuorum, max(1, c.Live-1))
 }
 
 // HasQuorum reports whether there are enough accusers for the evidence.
@@ -62,7 +64,7 @@ func (c Case) HasQuorum() bool { return c.IsProven() || c.Accusers >= AccusersNe
 
 // Patience returns the periods that the suspect has to refute if there is a quorum.
 func (c Case) Patience(tolerance int) int {
-	if c.WasSlow && !c.HasProof {
+	if c.WasSlow && !c.IsProven() {
 		return slowFactor * tolerance
 	}
 	return tolerance
@@ -128,13 +130,15 @@ type LinkSample struct {
 }
 
 const (
-	// MinTestPeriods is the shortest test that finds a link lossy.
+	// MinTestPeriods is the shortest test that finds a link lossy. Periods without any reply do not count: they may be an outage.
 	MinTestPeriods = 10
-	// MaxTestPeriods is how long a test waits for minReplies.
-	MaxTestPeriods = 40
+	// MaxTestPeriods ends a test without a result.
+	MaxTestPeriods = 120
 	minReplies     = 12
 	// SoundPeriods in a row end the absence of a member with a lossy link.
 	SoundPeriods = 5
+	// ReviewPeriods in which most requests get a reply end it too.
+	ReviewPeriods = 30
 )
 
 // Add adds the counts of another sample.
@@ -154,7 +158,12 @@ func (s LinkSample) IsSound() bool {
 // BlamesNetwork reports whether other members fail to reach each other too.
 func (s LinkSample) BlamesNetwork() bool { return s.Nacks >= 4 && 3*s.Nacks > s.Replies }
 
+// IsPassable reports whether most requests got a reply.
+func (s LinkSample) IsPassable() bool { return 2*s.Replies > s.Requests }
+
 // IsLossy reports whether most requests were lost, while other members reach each other.
 func (s LinkSample) IsLossy() bool {
-	return s.Replies >= minReplies && 100*s.Replies < 45*s.Requests && 100*s.RepeatReplies < 60*s.Repeats && 5*s.Nacks <= s.Replies
+	margin := 3 * math.Sqrt(float64(s.Requests)) / 2 // three standard deviations
+	losesMost := float64(s.Replies) < float64(s.Requests)/2-margin && 100*s.RepeatReplies < 60*s.Repeats
+	return losesMost && s.Replies >= minReplies && 5*s.Nacks <= s.Replies
 }
