@@ -45,7 +45,7 @@ func (m *mesh) startDials(now time.Time) {
 		a := m.startAttempt(now)
 		timeout, stop := context.WithTimeout(context.Background(), m.config.DialTimeout)
 		ctx, cancel := context.WithCancelCause(timeout)
-		p.cancelDial = cancel
+		p.cancelDial, p.dialledAt = cancel, now
 		m.spawn(func() {
 			defer stop()
 			defer cancel(nil)
@@ -74,6 +74,8 @@ func (m *mesh) dial(ctx context.Context, p *peer, a *dialAttempt) {
 	case m.isClosed.Load() || p.isRemoved:
 		unwanted = c
 		m.discardAll(p)
+	case errors.Is(err, errPathRestored):
+		m.processQueue(p, now)
 	case err != nil:
 		m.handleDialFailure(p, err, now)
 	default:

@@ -83,6 +83,8 @@
 // change of an address, and after a failure of the network. A peer that has answered late within
 // the last minute gets up to twelve seconds more. If a dial finds a node other than the one
 // that is connected at the address, the next dial waits for a back-off, as after a failure.
+// If the peer answers a silent connection with a stateless reset, the node dials at once, and
+// sends its last datagram again.
 //
 // Close sends all accepted envelopes first. It takes a round trip, and at most a second
 // if a peer does not answer.

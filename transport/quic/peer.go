@@ -25,6 +25,7 @@ type peer struct {
 
 	dialState  dialState
 	cancelDial context.CancelCauseFunc
+	dialledAt  time.Time
 	// failureCount is the number of consecutive failed dials. The next dial starts
 	// at retryAt or later.
 	failureCount int

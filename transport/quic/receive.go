@@ -61,6 +61,9 @@ func (m *mesh) handleEnd(c *connection, err error) {
 	}
 	m.log.Debug("connection closed", "peer", c.address, "identity", c.identity, "error", err)
 	p, now := m.peers[c.address], time.Now()
+	if p != nil {
+		m.resumeAfterReset(p, c, err, now)
+	}
 	if p == nil || !c.isOutgoing || c.isConfirmed.Load() || wasAccepted(err) {
 		m.detach(c)
 		return

@@ -178,12 +178,15 @@ func (m *mesh) drain(p *peer) {
 	}
 }
 
-// noteSent keeps an envelope that was sent over an unconfirmed connection, because it may have to be
+// noteSent keeps an envelope that was sent over an unconfirmed or silent connection, because it may have to be
 // sent again. It frees any other one. The caller must hold the lock.
 func (c *connection) noteSent(e entry, config Config) {
-	if c.isOutgoing && c.isAttached && !c.isConfirmed.Load() {
+	switch {
+	case c.isOutgoing && c.isAttached && !c.isConfirmed.Load():
 		c.unconfirmed.add(e, config)
-	} else {
+	case c.isSilent():
+		c.silence.keep(e)
+	default:
 		freePayload(e.payload)
 	}
 }

@@ -1,6 +1,11 @@
 package quic
 
-import "time"
+import (
+	"errors"
+	"time"
+
+	quicgo "github.com/quic-go/quic-go"
+)
 
 // silenceLimit is the time without a packet from the peer, and in addition to four round
 // trips, after which a connection is silent. A peer that receives packets acknowledges them
@@ -38,6 +43,8 @@ type silence struct {
 	// length is the time from since to the last envelope.
 	length time.Duration
 	isOn   bool
+	// lastSent is the last datagram that was sent while isOn, or has no payload.
+	lastSent entry
 }
 
 // isSilent reports whether the peer should be dialled again. The connection stays in use until
@@ -62,4 +69,34 @@ func (c *connection) noteSend(now time.Time) {
 // lock.
 func (c *connection) markSilent(now time.Time) {
 	c.silence = silence{since: now, heard: c.conn.ConnectionStats().PacketsReceived, isOn: true}
+}
+
+// keep replaces lastSent.
+func (s *silence) keep(e entry) {
+	if s.lastSent.payload != nil {
+		freePayload(s.lastSent.payload)
+	}
+	s.lastSent = e
+}
+
+// errPathRestored cancels a dial that began while the path was down. QUIC would repeat its packets only after seconds.
+var errPathRestored = errors.New("the peer answers again")
+
+// resumeAfterReset handles the end of a connection of p. A stateless reset that ends a silence shows that the path works
+// again, and that the peer has dropped the connection meanwhile. The datagram that has caused the reset is then sent
+// again, and its dial does not wait for those that the outage has spoiled. The caller must hold the lock.
+func (m *mesh) resumeAfterReset(p *peer, c *connection, err error, now time.Time) {
+	_, isReset := errors.AsType[*quicgo.StatelessResetError](err)
+	if !isReset || !c.isSilent() || p.connection() != c || p.hasWrongIdentity {
+		return
+	}
+	p.resetBackoff()
+	if p.cancelDial != nil && now.Sub(p.dialledAt) >= slowDialTime {
+		p.cancelDial(errPathRestored)
+	}
+	if e := c.silence.lastSent; e.payload != nil && p.queue.len() == 0 && now.Sub(e.queued) < m.config.QueueExpiry {
+		c.silence.lastSent = entry{}
+		p.queue.push(e)
+		m.setTimer(p, now)
+	}
 }

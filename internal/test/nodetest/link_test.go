@@ -34,6 +34,8 @@ type links struct {
 	random *rand.Rand
 	// cuts has the pairs of addresses between which nothing arrives, in each direction.
 	cuts map[[2]netip.AddrPort]bool
+	// lossFrom and lossTo have the shares of the datagrams from and to single nodes that are lost.
+	lossFrom, lossTo map[netip.AddrPort]float64
 	// sent counts all datagrams, and overflows those that a full queue has dropped.
 	sent, overflows int
 }
@@ -47,6 +49,15 @@ func (l *links) update(f func()) {
 
 func (l *links) setCut(a, b netip.AddrPort, isCut bool) {
 	l.update(func() { l.cuts[[2]netip.AddrPort{a, b}], l.cuts[[2]netip.AddrPort{b, a}] = isCut, isCut })
+}
+
+// impair makes a node lose shares of the datagrams that it receives and sends.
+func (l *links) impair(node netip.AddrPort, in, out float64) {
+	l.update(func() { l.lossTo[node], l.lossFrom[node] = in, out })
+}
+
+func (l *links) loses(from, to netip.AddrPort) bool {
+	return l.cuts[[2]netip.AddrPort{from, to}] || l.random.Float64() < max(l.loss, l.lossFrom[from], l.lossTo[to])
 }
 
 // linkedSocket is a socket whose datagrams pass a link.
@@ -86,7 +97,7 @@ func (l *links) socket(tb testing.TB) *linkedSocket {
 func (s *linkedSocket) WriteTo(payload []byte, to net.Addr) (int, error) {
 	l, now := s.links, time.Now()
 	l.update(func() {
-		if l.sent++; l.cuts[[2]netip.AddrPort{s.AddrPort(), to.(*net.UDPAddr).AddrPort()}] || l.random.Float64() < l.loss {
+		if l.sent++; l.loses(s.AddrPort(), to.(*net.UDPAddr).AddrPort()) {
 			return
 		}
 		if s.freeAt.Before(now) {
@@ -111,6 +122,7 @@ func onLinks(t *testing.T, first link, run func(t *testing.T, l *links, open fun
 			testenv.Virtual(t, func(t *testing.T) {
 				seed := testnode.Seed(t)
 				l := &links{link: first, random: rand.New(rand.NewPCG(seed[0], seed[1])), cuts: map[[2]netip.AddrPort]bool{}}
+				l.lossFrom, l.lossTo = map[netip.AddrPort]float64{}, map[netip.AddrPort]float64{}
 				issue := newAuthority(t, cluster)
 				run(t, l, func(id string) transport.Opener {
 					if name == "udp" {
