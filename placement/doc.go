@@ -10,7 +10,7 @@
 //	owners := shards.Owners(key) // three owners, in different zones if possible
 //
 // A member that has started the placement owns shards while [hearsay.Member.Available] is true. Suspects keep their
-// shards; unhealthy and leaving members lose them. A [Filter] restricts ownership further.
+// shards, even if they are Unreachable; unhealthy and leaving members lose them. A [Filter] restricts ownership further.
 //
 // Ownership is eventually consistent. Members disagree briefly after a change, and each side of a partition assigns
 // all shards to itself. Members with the same [Shards.Epoch] agree.

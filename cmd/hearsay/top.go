@@ -228,6 +228,8 @@ func (s *topScreen) table(now time.Time, height int) []string {
 		status := m.Status.String()
 		if m.Returning {
 			status += " (returning)"
+		} else if m.Unreachable {
+			status += " (unreachable)"
 		} else if len(m.Accusers) > 0 {
 			status += " (by " + words(m.Accusers) + ")"
 		}

@@ -235,7 +235,7 @@ func (p *changePrinter) statusText(e hearsay.MemberStatusChanged) string {
 }
 
 // memberText describes what a member publishes: all of it for a new process, and otherwise what has changed. Other
-// events report its status and its health.
+// events report its status and its health, but not that it is unreachable.
 func memberText(c admin.MemberChanged) string {
 	if !c.Member.Status.Live() {
 		return ""
@@ -244,6 +244,9 @@ func memberText(c admin.MemberChanged) string {
 	isNew := c.Before == nil || c.Has(changes.Restarted)
 	if c.Has(changes.Restarted) {
 		parts = append(parts, "restarted")
+	}
+	if !isNew && c.Member.Unreachable != c.Before.Unreachable {
+		parts = append(parts, choose(c.Member.Unreachable, "unreachable, so it gets no requests", "reachable again"))
 	}
 	for _, kind := range []string{changes.Roles, changes.Labels, changes.Services, changes.Version, changes.Addresses} {
 		switch now := published(c.Member, kind); {

@@ -24,6 +24,7 @@ func TestEventTexts(t *testing.T) {
 	old := members.Describe(plain.Member, &gossip.Metadata{Roles: []string{"web"}, Labels: map[string]string{"a": "1", "b": "2"}})
 	changed := members.Describe(plain.Member, &gossip.Metadata{Labels: map[string]string{"a": "1", "b": "x\n"}, Version: "1.2"})
 	changed.Services = []gossip.Service{{Name: "http", Address: address}}
+	killed := members.Describe(gossip.Member{ID: "b", Status: gossip.StatusSuspect, Unreachable: true}, nil)
 	for _, test := range []struct {
 		event gossip.Event
 		text  string
@@ -36,6 +37,8 @@ func TestEventTexts(t *testing.T) {
 		{admin.MemberChanged{Kinds: []string{"restarted", "labels", "roles"}, Member: plain, Before: &old}, "member b: restarted"},
 		{admin.MemberChanged{Kinds: []string{"labels", "roles", "services", "version"}, Member: changed, Before: &old},
 			`member b: roles -, was web; labels "b=x\n", was b=2; services http=10.0.0.9:7946, was -; version 1.2, was -`},
+		{admin.MemberChanged{Kinds: []string{"status"}, Member: killed, Before: &plain}, "member b: unreachable, so it gets no requests"},
+		{admin.MemberChanged{Kinds: []string{"status"}, Member: plain, Before: &killed}, "member b: reachable again"},
 		{gossip.Isolated{}, "isolated: no other member answers"},
 		{gossip.Isolated{Recovered: true}, "a member answers again: the node is no longer isolated"},
 		{gossip.MajorityLost{Live: 2, Known: 5}, "fewer than half of the members are live, probably because of a network partition: 2 of 5"},

@@ -25,7 +25,7 @@ const (
 	Health    = "health"
 	Version   = "version"
 	Addresses = "addresses"
-	// Status: it has another status, such as leaving. A suspicion does not count.
+	// Status: it has another status, such as leaving. A suspicion does not count, but in Events, a change of Unreachable does.
 	Status = "status"
 )
 
@@ -55,11 +55,11 @@ func (c Change) HasFirstMetadata() bool {
 
 func isBare(m members.Member) bool { return len(m.Roles)+len(m.Labels)+len(m.AppVersion) == 0 }
 
-// kindsBetween returns what has changed for a reader that sees only the live members that match a filter.
-func kindsBetween(before *members.Member, after members.Member, filter members.Filter) (kinds []string) {
-	wasSeen, isSeen := before != nil && filter.Match(*before), after.Status.Live() && filter.Match(after)
+// kindsBetween returns what has changed for a reader that sees only the live members that match the filter.
+func (n *Net) kindsBetween(before *members.Member, after members.Member) (kinds []string) {
+	wasSeen, isSeen := before != nil && n.Filter.Match(*before), after.Status.Live() && n.Filter.Match(after)
 	switch {
-	case before != nil && after.Status == hearsay.StatusDead && filter.Match(reachable(*before)):
+	case before != nil && after.Status == hearsay.StatusDead && n.Filter.Match(reachable(*before)):
 		return []string{Died}
 	case !wasSeen && !isSeen:
 		return nil
@@ -82,7 +82,7 @@ func kindsBetween(before *members.Member, after members.Member, filter members.F
 	add(Health, before.Health != after.Health)
 	add(Version, before.AppVersion != after.AppVersion)
 	add(Addresses, !slices.Equal(before.Endpoints, after.Endpoints))
-	add(Status, withoutSuspicion(before.Status) != withoutSuspicion(after.Status))
+	add(Status, withoutSuspicion(before.Status) != withoutSuspicion(after.Status) || n.reportsUnreachable && before.Unreachable != after.Unreachable)
 	return kinds
 }
 
@@ -105,7 +105,9 @@ func withoutSuspicion(s hearsay.Status) hearsay.Status {
 type Net struct {
 	// Filter selects the members.
 	Filter members.Filter
-	byID   map[string]Change
+	// reportsUnreachable is for a reader that cannot set a filter, and so decides itself which members are available.
+	reportsUnreachable bool
+	byID               map[string]Change
 }
 
 // Add adds the next change of a member, whose Kinds it ignores. It reports whether the member now differs from its first state.
@@ -114,7 +116,7 @@ func (n *Net) Add(c Change) bool {
 	if earlier, ok := n.byID[id]; ok {
 		c.Before = earlier.Before
 	}
-	if c.Kinds = kindsBetween(c.Before, c.Member, n.Filter); len(c.Kinds) == 0 {
+	if c.Kinds = n.kindsBetween(c.Before, c.Member); len(c.Kinds) == 0 {
 		delete(n.byID, id)
 		return false
 	}

@@ -30,7 +30,7 @@ func Events(ctx context.Context, node *hearsay.Node, buffer int, isListed bool) 
 		if !isListed {
 			followed = neverPending{node}
 		}
-		feed, err := Follow(ctx, followed, members.Filter{})
+		feed, err := follow(ctx, followed, Net{reportsUnreachable: true})
 		if err != nil { // ctx or the node has stopped
 			node.Events(ctx, buffer)(yield)
 			return

@@ -44,11 +44,15 @@ func (attached) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) { retu
 // Follow returns a feed with the changes from now on, of the members that match a filter. It ends with ctx or the node.
 // Follow waits while the view is pending. The error is that of hearsay.AnyNode.WaitSignal.
 func Follow(ctx context.Context, node hearsay.AnyNode, filter members.Filter) (*Feed, error) {
+	return follow(ctx, node, Net{Filter: filter})
+}
+
+func follow(ctx context.Context, node hearsay.AnyNode, net Net) (*Feed, error) {
 	rosters, err := hearsay.Rosters(ctx, attached{node}, node.Metadata())
 	if err != nil {
 		return nil, err
 	}
-	f := &Feed{node: node, ready: make(chan struct{}, 1), held: map[string]*hold{}, net: Net{Filter: filter}}
+	f := &Feed{node: node, ready: make(chan struct{}, 1), held: map[string]*hold{}, net: net}
 	begun := make(chan struct{})
 	node.Go(func() {
 		for next := range rosters {

@@ -141,6 +141,23 @@ func TestMemberEntersAndLeavesFilter(t *testing.T) {
 	})
 }
 
+func TestKilledMemberLeavesTheAvailableOnesAndThenDies(t *testing.T) {
+	for filtersAvailable, want := range map[bool]struct{ closed, reopened string }{true: {"[left] [web]", "[joined] [web]"}, false: {}} {
+		inRig(t, members.Filter{Available: filtersAvailable}, func(r *rig) {
+			r.status(hearsay.StatusSuspect)
+			r.want("")
+			r.set(func(m *hearsay.Member) { m.Unreachable = true })
+			r.want(want.closed)
+			r.set(func(m *hearsay.Member) { m.Unreachable = false })
+			r.want(want.reopened)
+			r.set(func(m *hearsay.Member) { m.Unreachable = true })
+			r.want(want.closed)
+			r.set(func(m *hearsay.Member) { m.Status, m.Unreachable = hearsay.StatusDead, false })
+			r.want("[died] [web]")
+		})
+	}
+}
+
 func TestNewProcessIsHeldUntilItsMetadataArrives(t *testing.T) {
 	inRig(t, members.Filter{}, func(r *rig) {
 		r.set(func(m *hearsay.Member) { m.Generation++ })

@@ -124,7 +124,7 @@ export class Page {
 
   showMember() {
     const m = this.frames[0]?.members.find(m => m.id === this.selected);
-    const lines = m ? [m.returning && "returning", m.zone && `zone ${m.zone}`, m.address, `generation ${m.generation}`, m.health && m.health !== "unreported" && `health ${m.health}`,
+    const lines = m ? [m.returning && "returning", m.unreachable && "unreachable", m.zone && `zone ${m.zone}`, m.address, `generation ${m.generation}`, m.health && m.health !== "unreported" && `health ${m.health}`,
       m.accusers?.length && `no answer to ${m.accusers.join(", ")}`, this.shardsOf(m.id), m.process && `process ${m.process}`].filter(Boolean) : [];
     const text = [m?.id, m?.status, ...lines].join("\n");
     if (text === this.member) return;

@@ -122,7 +122,7 @@ export class Ring {
   }
 
   update(node, m, group, hasLetter) {
-    const drawn = [m.status, m.returning, m.health, m.process, group, hasLetter, m.accusers].join();
+    const drawn = [m.status, m.returning, m.unreachable, m.health, m.process, group, hasLetter, m.accusers].join();
     if (node.drawn === drawn) return;
     const { element, parts } = node, s = this.size, isFirst = !node.drawn;
     node.drawn = drawn;
@@ -221,6 +221,7 @@ export class Ring {
 export function describe(m) {
   const parts = [m.status];
   if (m.returning) parts.push("returning");
+  if (m.unreachable) parts.push("unreachable");
   if (m.accusers?.length) parts.push(`no answer to ${m.accusers.join(", ")}`);
   if (m.health && m.health !== "unreported") parts.push(m.health);
   if (m.process && m.process !== "running") parts.push(`the process is ${m.process}`);

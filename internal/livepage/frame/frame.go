@@ -93,14 +93,15 @@ type Frame struct {
 
 // Member is a member of the cluster. Its status is that in the views of other nodes.
 type Member struct {
-	ID         string         `json:"id"`
-	Zone       string         `json:"zone,omitempty"`
-	Status     hearsay.Status `json:"status"`
-	Returning  bool           `json:"returning,omitempty"`
-	Health     hearsay.Health `json:"health,omitempty"`
-	Accusers   []string       `json:"accusers,omitempty"`
-	Address    string         `json:"address,omitempty"`
-	Generation string         `json:"generation"`
+	ID          string         `json:"id"`
+	Zone        string         `json:"zone,omitempty"`
+	Status      hearsay.Status `json:"status"`
+	Returning   bool           `json:"returning,omitempty"`
+	Unreachable bool           `json:"unreachable,omitempty"`
+	Health      hearsay.Health `json:"health,omitempty"`
+	Accusers    []string       `json:"accusers,omitempty"`
+	Address     string         `json:"address,omitempty"`
+	Generation  string         `json:"generation"`
 	// Process and IsAway are those of Process, or empty.
 	Process ProcessState `json:"process,omitempty"`
 	IsAway  bool         `json:"away,omitempty"`
@@ -246,7 +247,7 @@ func memberOf(id string, views []*hearsay.View) Member {
 	}
 	slices.Sort(accusers)
 	m := Member{ID: id, Zone: best.Zone, Status: best.Status, Health: best.Health, Accusers: slices.Compact(accusers), Generation: best.Generation.String(), worst: worst}
-	m.Returning = best.Returning
+	m.Returning, m.Unreachable = best.Returning, best.Unreachable
 	if len(best.Endpoints) > 0 {
 		m.Address = best.Endpoints[0].Network + " " + best.Endpoints[0].Address.String()
 	}
