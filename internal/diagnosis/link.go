@@ -23,9 +23,7 @@ func (f *Facts) findInLinks(l *findings) {
 		}
 	}
 	if f.IsLossy {
-		l.add(PacketLoss, fmt.Sprintf("loses most packets (%d %% of its test probes), while other members reach each other", f.LossPercent),
-			"check the link of this host for errors, congestion and rate limits; until the link is sound, the node is shown as dead, "+
-				"unless it has quick_return or the others need it for a majority", self)
+		f.addLossyLink(l)
 	} else if f.LossPercent > 0 {
 		l.add(PacketLoss, fmt.Sprintf("loses packets: %d %% of its recent probes had to be retried", f.LossPercent),
 			"check the link of this host for errors, congestion and rate limits; if many nodes have this finding, check the network", self)
@@ -174,4 +172,10 @@ func endpointList(endpoints []membership.Endpoint) string {
 		texts[i] = e.Address.String()
 	}
 	return strings.Join(texts, ", ")
+}
+
+func (f *Facts) addLossyLink(l *findings) {
+	l.add(PacketLoss, fmt.Sprintf("loses most packets (%d %% of its test probes), while other members reach each other", f.LossPercent),
+		"check the link of this host for errors, congestion and rate limits; until the link is sound, the node is shown as dead, "+
+			"unless it has quick_return or the others need it for a majority", f.View.Self)
 }

@@ -130,6 +130,21 @@ func TestNodeWithoutLinkBlamesItself(t *testing.T) {
 	})
 }
 
+func TestSilenceDoesNotHideALossyLink(t *testing.T) {
+	withPatients(t, 5, func(p *patients) {
+		if err := p.network.SetLink(netip.AddrPort{}, p.nodes[0].LocalAddr(), memory.Link{Loss: 0.8}); err != nil {
+			p.Fatal(err)
+		}
+		after(5 * time.Minute)
+		p.split(1)
+		after(6 * time.Second)
+		found, err := p.nodes[0].Findings()
+		if text := fmt.Sprint(found); !strings.Contains(text, "gets no answer from any member") || !strings.Contains(text, "loses most packets") {
+			p.Errorf("found %q, %v", found, err)
+		}
+	})
+}
+
 func TestChangeIsNoDisagreement(t *testing.T) {
 	withPatients(t, 10, func(p *patients) {
 		if err := p.nodes[3].SetHealth(hearsay.HealthHealthy); err != nil {
