@@ -187,7 +187,7 @@ test-hostile: ## run the quick tests with hostile members under 200 shifts
 	@GO=$(GO) .ci/seeds 200 $(HOSTILE)
 
 holders: ## look for two holders of a shard and for lost writes in long simulations
-	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run=ManySeeds -seeds=2000 -v
+	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run='ManySeeds|Lossy' -seeds=2000 -lossy-seeds=100 -v
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run=Holder -holder-seeds=100
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run='Holder/n(64|300)' -holder-nodes=300
 	TEST_LONG=1 $(GO) test -timeout=0 ./internal/agent/keys -key-seeds=100

@@ -44,9 +44,12 @@ type world struct {
 	activations int
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t *testing.T) *world { return newWorldOn(t, memory.NetworkConfig{}) }
+
+func newWorldOn(t *testing.T, config memory.NetworkConfig) *world {
 	t.Parallel()
-	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
+	config.Seed = testenv.Seed(1)
+	network, err := memory.NewNetwork(config)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -48,6 +48,27 @@ func TestActorsMoveWithTheMembers(t *testing.T) {
 	}
 }
 
+func TestUnreachableMemberStaysInTheTopology(t *testing.T) {
+	testenv.Kernel(t)
+	w := newWorldOn(t, memory.NetworkConfig{ReportUnreachable: true})
+	all := w.members(3)
+	p, killed := all[0], all[2].node
+	rosters, err := hearsay.Rosters(testenv.Context(t), p.node, p.node.Metadata())
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = killed.Close()
+	for roster := range rosters {
+		if m, _ := roster.Get(killed.ID()); m.Unreachable {
+			if systems := newTopology(p.Cluster, p.node).read(roster); len(systems) != len(all) {
+				t.Errorf("the systems are %v", systems)
+			}
+			return
+		}
+	}
+	t.Error("the member has not become unreachable")
+}
+
 // protoactor-go accepts no member again whose ID it has seen leave.
 func TestMemberReturnsWithoutItsOldActors(t *testing.T) {
 	testenv.Kernel(t)

@@ -127,6 +127,9 @@ var suites = []suite{
 		{"greetings before a link is missing", "internal/calls/link.go", "func (l *link) isInDoubt(", "return false", "TestLossAndShortCutsAreNoMissingLink"},
 	}},
 	{"internal/test/nodetest", []mechanism{
+		{"dial after a stateless reset", "transport/quic/silence.go", "func (m *mesh) resumeAfterReset(", "return", "TestMemberIsBackSoonAfterAShortOutage"},
+		{"shards of unreachable members", "placement/internal/inside/eligible.go", "func IsEligible(", "return m.Available()", "TestKilledMemberKeepsItsShardsUntilItIsDead"},
+		{"closed ports in the event stream", "internal/agent/changes/change.go", "func (n *Net) kindsBetween(", "n.reportsUnreachable = false", "TestEventStreamReportsAClosedPortBeforeTheDeath"},
 		{"places for each method", "internal/calls/capacity.go", "func (c *capacity) hasPlace(", "for _, n := range c.places { if n >= MaxRunning { return false } }", "TestHandlersThatHangBlockNoOtherMethod"},
 		{"canceled handlers", "internal/calls/request.go", "func (r *Request) abandon(", "return", "TestCancelableHandlerEndsWhenNobodyWaits"},
 		{"checks of silent callers", "internal/calls/receiver.go", "func (r *Receiver) checkCaller(", "return", "TestCancelableHandlerEndsWhenNobodyWaits"},
@@ -338,6 +341,7 @@ var suites = []suite{
 		{"limit of a message's JSON", "internal/agent/messages/type.go", "func (r *room) take(", "return true", "TestSmallMessageCannotGiveHugeJSON"},
 	}},
 	{"internal/agent/changes", []mechanism{
+		{"death after a closed port", "internal/agent/changes/change.go", "func reachable(", "return m", "TestKilledMemberLeavesTheAvailableOnesAndThenDies"},
 		{"wait for the metadata of a new member", "internal/agent/changes/feed.go", "func (f *Feed) isIncomplete(", "if before == nil || before.Generation != m.Generation { return false }", "TestNewProcessIsHeldUntilItsMetadataArrives"},
 		{"metadata of a dying member", "internal/agent/changes/feed.go", "func (f *Feed) isIncomplete(", "if before != nil && before.Generation == m.Generation { return false }", "TestDyingMemberKeepsItsMetadata"},
 		{"net changes", "internal/agent/changes/change.go", "func (n *Net) Add(", "delete(n.byID, c.Member.ID)", "TestSlowReaderGetsNetChanges"},
