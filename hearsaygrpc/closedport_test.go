@@ -47,9 +47,6 @@ func startWithClosedPorts(t *testing.T, count int) (members []*member, observer 
 func TestKilledMemberGetsNoRequestsBeforeItIsDead(t *testing.T) {
 	for _, size := range []struct{ all, killed int }{{5, 1}, {3, 2}} {
 		for _, role := range []string{"member", "observer"} {
-			if role == "observer" && size.all-size.killed == 1 {
-				continue // a known fault: a lone survivor does not pass closed ports on
-			}
 			t.Run(fmt.Sprintf("%d of %d, %s", size.killed, size.all, role), func(t *testing.T) {
 				testenv.Virtual(t, func(t *testing.T) {
 					members, from := startWithClosedPorts(t, size.all)

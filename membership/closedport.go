@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/internal/suspicion"
 )
@@ -70,7 +71,7 @@ func (d *detector) setVacant(e *records.Entry, isVacant bool) {
 // awaitRefutation gives a member a moment to refute proof that others have found. It may be from the other side of
 // a partition that has healed.
 func (d *detector) awaitRefutation(w *watch, e *records.Entry) {
-	if until := e.SuspectedAt().Add(d.cfg.GossipInterval + d.distanceWait(e)); until > d.now {
+	if until := e.SuspectedAt().Add(d.cfg.GossipInterval/2 + d.distanceWait(e)); until > d.now {
 		w.routedUntil, d.stepAt = until, min(d.stepAt, until)
 	}
 }
@@ -78,14 +79,31 @@ func (d *detector) awaitRefutation(w *watch, e *records.Entry) {
 // isUnreachable returns Member.Unreachable for a member that users see as live.
 func (c *core) isUnreachable(e *records.Entry) bool {
 	w := c.watched(e.Key())
-	return w.isVacant || e.Accused() && w.routedUntil == 0 && c.caseOf(e).IsProven()
+	if w.isVacant || !e.Accused() {
+		return w.isVacant
+	}
+	if c.cfg.Observer {
+		return c.caseOf(e).Proofs > 0 // the member that has sent it has judged it
+	}
+	return w.routedUntil == 0 && c.caseOf(e).IsProven()
 }
 
-// provenSuspects returns the members whose accusations make them unreachable.
+// accuseVacant makes accusations of the closed ports that a survivor routes by, because an observer asks for them.
+func (d *detector) accuseVacant() {
+	if peers := d.table.Peers(); len(peers) <= maxUnwitnessedPorts {
+		for _, e := range peers {
+			if d.watched(e.Key()).isVacant {
+				d.accuse(e, hearsayv1.EvidenceUnreachable)
+			}
+		}
+	}
+}
+
+// provenSuspects returns the unreachable members that are accused.
 func (c *core) provenSuspects() (proven []*records.Entry) {
 	for i := range c.watches.Len() {
 		w := c.watches.At(i)
-		if e := c.member(w.Key); e != nil && w.isSuspect && w.routedUntil == 0 && c.caseOf(e).IsProven() {
+		if e := c.member(w.Key); e != nil && w.isSuspect && c.isUnreachable(e) {
 			proven = append(proven, e)
 		}
 	}

@@ -260,6 +260,9 @@ func (o *ownRecord) stepStanding(wall time.Time) Instant {
 		o.apply(onOneWayOutage, nil)
 	}
 	agreedAt, isLossy := o.agreement.lastAgreedAt(), o.link.state == linkLossy
+	if isLossy {
+		o.absence = AbsencePacketLoss // also if a verdict has come first
+	}
 	next, hasEnded := o.delay.step(o.now, agreedAt, o.silences.isSilent(o.now) || isLossy, o.isJointReturn() || o.isNeeded())
 	if hasEnded && !o.link.keepsOut() {
 		o.apply(onCaughtUp, nil)

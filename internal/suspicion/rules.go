@@ -13,7 +13,7 @@ import "math"
 //	silence, 3 accusers                              the verdict           T
 //	silence, 3 accusers, member was slow lately      the verdict           3 T
 //	closed port, found by the node's own probe       at once               as for silence
-//	closed port or other node, found by 2 accusers   one gossip interval   T
+//	closed port or other node, found by 2 accusers   gossip interval / 2   T
 //	any of these, and more verdicts are about due    unchanged             at most 1 period later
 //	the member's own link loses most packets         10, by its own test   shown as dead meanwhile
 //

@@ -16,9 +16,6 @@ import (
 func TestKilledMemberIsUnavailableInRostersBeforeItIsDead(t *testing.T) {
 	for _, size := range []struct{ all, killed int }{{5, 1}, {5, 3}, {3, 2}} {
 		for _, role := range []string{"member", "observer"} {
-			if role == "observer" && size.all-size.killed == 1 {
-				continue // a known fault: a lone survivor does not pass closed ports on
-			}
 			t.Run(fmt.Sprintf("%d of %d, %s", size.killed, size.all, role), func(t *testing.T) {
 				inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
 					nodes := startQuiet(t, open, size.all, nil)
