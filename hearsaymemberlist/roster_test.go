@@ -422,13 +422,14 @@ func TestShutdownDoesNotWaitForABlockedDelegate(t *testing.T) {
 	}
 }
 
-// By default, hearsay keeps a member out for a minute after its second death.
+// By default, hearsay keeps a member out for half a minute after its second death in a row.
 func TestMemberIsBackSoonAfterEachOutage(t *testing.T) {
 	inModes(t, func(c *cluster, mode Mode) {
 		all := c.form(times(5, mode)...)
 		for range 3 {
 			c.setLoss(func(from, to string, _ []byte) bool { return from == addressAt(1) || to == addressAt(1) })
 			c.await(crashLimit, "the death", func(p *program) bool { return p == all[0] || p.NumMembers() == 4 })
+			time.Sleep(10 * time.Second) // a briefer outage would earn patience in the next one
 			c.setLoss(nil)
 			c.await(14*time.Second, "the return", c.isComplete)
 			time.Sleep(30 * time.Second)
