@@ -266,16 +266,24 @@ func TestDoctorNamesASmallMTU(t *testing.T) {
 			w.Error(text)
 		}
 	})
-	inWard(t, "the alert HearsayDataDiffers", func(w *ward) {
-		w.startUDP(4)
-		w.lose(small)
-		w.host.invoke(w.T, "state", "set", "-admin", w.admins[1], "labels.large="+strings.Repeat("x", 3000))
-		for range 10 {
-			w.pass(30 * time.Second)
-			_, metrics, _ := w.host.invoke(w.T, "status", "-metrics", "-admin", w.admins[4])
-			if !strings.Contains(metrics, `kind="views_differ"`) || strings.Contains(metrics, `kind="views_differ"} 0`) {
-				w.Fatal(metrics)
+	for name, test := range map[string]struct {
+		limit   int
+		differs bool
+	}{
+		"smaller datagrams get through": {1000, false},
+		"the alert HearsayDataDiffers":  {400, true},
+	} {
+		inWard(t, name, func(w *ward) {
+			w.startUDP(4)
+			w.lose(func(from, to, size int) bool { return (from == 4 || to == 4) && size > test.limit })
+			w.host.invoke(w.T, "state", "set", "-admin", w.admins[1], "labels.large="+strings.Repeat("x", 3000))
+			for range 10 {
+				w.pass(30 * time.Second)
+				_, metrics, _ := w.host.invoke(w.T, "status", "-metrics", "-admin", w.admins[4])
+				if !strings.Contains(metrics, `kind="views_differ"`) || strings.Contains(metrics, `kind="views_differ"} 0`) == test.differs {
+					w.Fatal(metrics)
+				}
 			}
-		}
-	})
+		})
+	}
 }
