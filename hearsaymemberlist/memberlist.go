@@ -55,6 +55,7 @@ func Create(conf *memberlist.Config) (*Memberlist, error) { return Options{}.Cre
 func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 	m := &Memberlist{conf: conf, log: loggerOf(conf)}
 	m.roster = roster{changed: make(chan struct{}, 1), shown: map[string]member{}, heard: map[string][]member{}, names: map[string]string{}}
+	m.roster.reprieves = reprieves{vouched: map[string][]string{}, own: map[string]*testimony{}}
 	if err := o.resolve(conf); err != nil {
 		return nil, fmt.Errorf("hearsaymemberlist: %w", err)
 	} else if m.port, err = openPort(conf); err != nil {
@@ -83,6 +84,7 @@ func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 	m.reconcile(false)
 	m.loops.Go(m.followHearsay)
 	m.loops.Go(func() { drain(m.running.Done(), m.roster.changed, func(struct{}) { m.reconcile(false) }) })
+	m.every(c.ProbeInterval, func() { m.roster.reprieves.pulse.beat(c.ProbeInterval) })
 	m.every(c.ProbeInterval, func() { m.review(o.Mode) })
 	m.every(c.ProbeInterval, func() { m.meet(rand.N(max(m.node.View().Len(), 1)) == 0); m.visit() })
 	m.every(conf.GossipInterval, m.gossip)

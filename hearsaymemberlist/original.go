@@ -79,6 +79,9 @@ func (m *Memberlist) followKeys() bool {
 
 // admit keeps hearsay's datagrams from plain memberlist, which would log an error for each.
 func (m *Memberlist) admit(peer netip.AddrPort, isSender bool) (name string, ok bool) {
+	if isSender {
+		m.roster.reprieves.noteDatagram(peer)
+	}
 	known := m.table.contact(peer)
 	if isSender && known.isPlain { // the word was about the process before
 		m.table.contacts.Store(peer, contact{name: known.name})

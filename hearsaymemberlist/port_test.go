@@ -198,16 +198,16 @@ func TestKnockIsRefusedOnlyAfterTheEndOfAProgram(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		testenv.NotApplicable(t, "Windows reports a refusal too late")
 	}
-	port, other, refusals := onLoopback(t, "n1", Both).bridge().port, onLoopback(t, "n2", plain), 0
+	port, other := onLoopback(t, "n1", Both).bridge().port, onLoopback(t, "n2", plain)
 	at := fromOriginal(other.LocalNode())
-	if port.knock(at, testenv.Hung, func() { refusals++ }); refusals != 0 {
+	if port.knock(at, testenv.Hung) != portOpen {
 		t.Fatal("a running program has refused")
 	}
 	if err := other.Shutdown(); err != nil {
 		t.Fatal(err)
 	}
-	if port.knock(at, testenv.Hung, func() { refusals++ }); refusals != 1 {
-		t.Errorf("got %d refusals after the end", refusals)
+	if port.knock(at, testenv.Hung) != portClosed {
+		t.Error("the port is not closed after the end")
 	}
 }
 

@@ -93,6 +93,7 @@ type roster struct {
 	heard              map[string][]member  // the processes that hearsay shows, by name
 	names              map[string]string    // their names, by ID
 	asked, askedBefore map[string]*question // in this reconciliation and the last one
+	reprieves          reprieves
 }
 
 // question is whether a process answers the original's Ping. A yes is final. After a no, by silence or a closed port, the node keeps asking.
@@ -143,6 +144,7 @@ func (m *Memberlist) reconcile(isFull bool, ids ...string) {
 	}
 	for _, id := range ids {
 		known, _ := m.node.View().Get(id)
+		m.noteForReprieves(id, known)
 		address, runsOriginal := known.Service(serviceName)
 		isOld := func(claim member) bool { return claim.id == id }
 		if name, ok := r.names[id]; ok && !(runsOriginal && isPresent(known)) {
@@ -157,6 +159,7 @@ func (m *Memberlist) reconcile(isFull bool, ids ...string) {
 			m.table.contacts.LoadOrStore(address, contact{name: claim.Name})
 		} // after a restart, the member stays as it is until its new state is there
 	}
+	m.testify()
 	r.asked, r.askedBefore = map[string]*question{}, r.asked
 	for name := range maps.Collect(r.pending.Range) { // a copy, because settle can leave a name open
 		r.pending.Delete(name)
@@ -177,6 +180,9 @@ func (m *Memberlist) settle(name string) {
 	known, _ := m.node.View().Get(last.id)
 	if _, runsOriginal := known.Service(serviceName); next.Node == nil && runsOriginal && isPresent(known) && name != m.conf.Name {
 		r.pending.Store(name, true) // hearsay has the member, but not yet its state
+	} else if next.Node == nil && r.reprieves.covers(known) {
+		r.pending.Store(name, true)
+		return
 	} else if last != next {
 		m.show(name, last, next)
 	}
@@ -212,8 +218,13 @@ func (m *Memberlist) claims(name string) []member {
 // stillRuns decides about a member that the original lists and hearsay does not show. If it has gone for hearsay, it may
 // have returned as plain memberlist, of which this node has not heard yet. So it goes only when it also fails a Ping.
 func (m *Memberlist) stillRuns(claim member) bool {
-	if known, isKnown := m.node.View().Get(claim.id); !isKnown || isPresent(known) || m.table.contact(addressOf(claim.Node)).isPlain {
+	known, isKnown := m.node.View().Get(claim.id)
+	if !isKnown || isPresent(known) || m.table.contact(addressOf(claim.Node)).isPlain {
 		return true
+	}
+	if m.roster.shown[claim.Name].id == claim.id && m.roster.reprieves.covers(known) {
+		m.roster.pending.Store(claim.Name, true)
+		return true // Pings would only pile up in its socket
 	}
 	q := m.ask(claim, "")
 	return q.yes.Load() || !q.no.Load() && m.roster.shown[claim.Name].id == claim.id
@@ -254,7 +265,12 @@ func (m *Memberlist) ask(claim member, rival string) *question {
 		go func() {
 			defer q.isOpen.Store(false)
 			ping := func() { m.ping(claim, func() { q.yes.Store(true); r.wake(claim.Name) }) }
-			knock := func() { m.port.knock(claim, m.conf.ProbeTimeout, func() { q.no.Store(true); r.wake(claim.Name) }) }
+			knock := func() {
+				if m.port.knock(claim, m.conf.ProbeTimeout) == portClosed {
+					q.no.Store(true)
+					r.wake(claim.Name)
+				}
+			}
 			meanwhile := []func(){knock, ping, ping, ping, ping} // a Ping can be lost, or come before the process starts
 			for i := 0; i < len(meanwhile) && !q.no.Load(); i++ {
 				defer time.AfterFunc(m.conf.ProbeTimeout*time.Duration(2*i+1)/10, meanwhile[i]).Stop()

@@ -123,13 +123,28 @@ func (p *port) DialAddressTimeout(to memberlist.Address, timeout time.Duration) 
 	return p.DialTimeout(to.Addr, timeout)
 }
 
-// knock calls onRefusal if nothing listens at the port of a member. One that does gets the label, or it would log an error.
-func (p *port) knock(at member, timeout time.Duration, onRefusal func()) {
-	if stream, err := p.DialAddressTimeout(memberlist.Address{Addr: addressOf(at.Node).String(), Name: at.Name}, timeout); err == nil {
-		_ = errors.Join(stream.SetDeadline(time.Now().Add(timeout)), memberlist.AddLabelHeaderToStream(stream, p.label), stream.Close())
-	} else if errors.Is(err, syscall.ECONNREFUSED) {
-		onRefusal()
+// portState is what a connection attempt has shown.
+type portState uint8
+
+const (
+	portSilent portState = iota
+	portClosed
+	portOpen
+)
+
+// knock tests the TCP port of a member. One that listens gets the label, or it would log an error.
+func (p *port) knock(at member, timeout time.Duration) portState {
+	stream, err := p.DialAddressTimeout(memberlist.Address{Addr: addressOf(at.Node).String(), Name: at.Name}, timeout)
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return portClosed
+	case err != nil:
+		return portSilent
 	}
+	go func() { // the process may not read
+		_ = errors.Join(stream.SetDeadline(time.Now().Add(timeout)), memberlist.AddLabelHeaderToStream(stream, p.label), stream.Close())
+	}()
+	return portOpen
 }
 
 // send sends a datagram of hearsay. A program's transport may dial within WriteTo, so each address has its own queue: a
