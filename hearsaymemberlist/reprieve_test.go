@@ -2,10 +2,10 @@ package hearsaymemberlist
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // withStalledMember runs a test in which one of eight members receives no packet, although its TCP port is open. It is also
@@ -65,7 +65,7 @@ func TestStalledMemberThatRunsGetsTheLongestSuspicion(t *testing.T) {
 }
 
 func TestNodeThatWasStalledItselfWaitsForTheLabels(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var r reprieves
 		for i, step := range []struct {
 			gap  time.Duration
