@@ -99,6 +99,7 @@ func (n *Node) runtime() *nodecore.Runtime {
 		Machine:       n.core,
 		ProbeInterval: n.core.ProbeInterval(),
 		DataDir:       n.cfg.DataDir,
+		Clocks:        n.clocks,
 		IsEncrypted:   func() bool { return nodecore.AllEncrypt(n.Stats().Networks, n.Keys()) },
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
-	"github.com/hearsay-gossip/hearsay/clusterstate/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 

@@ -3,13 +3,13 @@ package clusterstate
 import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
-	"github.com/hearsay-gossip/hearsay/clusterstate/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 )
 
 func init() {
 	inside.Open = func(node hearsay.AnyNode, config any, file *logfile.Memory) (any, error) {
-		return open(node, config.(Config), func(_, cluster string, read logfile.Reader) (logfile.Log, error) {
-			return file.Open(cluster, read)
+		return open(node, config.(Config), func(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
+			return file.Open(header, read)
 		})
 	}
 	inside.Fingerprint = func(store any) (fingerprint uint64, isOpen bool) {

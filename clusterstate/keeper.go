@@ -2,13 +2,12 @@ package clusterstate
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
-	"github.com/hearsay-gossip/hearsay/clusterstate/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 )
 
 const (
@@ -48,24 +47,10 @@ type fileDelta struct {
 	changes uint64
 }
 
-// patiently gives a process that is just ending a second to release the file.
-func patiently(openLog logOpener) logOpener {
-	const attempts = 20
-	return func(name, cluster string, read logfile.Reader) (log logfile.Log, err error) {
-		for range attempts {
-			if log, err = openLog(name, cluster, read); !errors.Is(err, ErrInUse) {
-				break
-			}
-			time.Sleep(time.Second / attempts)
-		}
-		return log, err
-	}
-}
-
 // loadFile merges a file into an empty ledger.
-func loadFile(l *ledger.Ledger, name, cluster string, openLog logOpener) (*keeper, error) {
+func loadFile(l *ledger.Ledger, name, cluster string, openLog logfile.Opener) (*keeper, error) {
 	var delta ledger.Delta
-	log, err := openLog(name, cluster, func(page []byte, isLast bool) error {
+	log, err := openLog(name, logfile.Header{Kind: logfile.ClusterState, Cluster: cluster}, func(page []byte, isLast bool) error {
 		if err := delta.AddPage(page); err != nil || !isLast {
 			return err
 		}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
-	"github.com/hearsay-gossip/hearsay/clusterstate/internal/logfile"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 )
 
 // Open makes a node a participant: a member that replicates cluster state. It reads the file, if there is one, but
@@ -24,12 +24,12 @@ import (
 func Open(node hearsay.AnyNode, config Config) (*Store, error) {
 	if dataDir := hearsay.RuntimeOf(node).DataDir(); config.File == "" && dataDir != "" {
 		config.File = filepath.Join(dataDir, logfile.DefaultName)
-		return open(node, config, patiently(logfile.OpenWithFolder))
+		return open(node, config, logfile.Patiently(logfile.OpenWithFolder))
 	}
-	return open(node, config, patiently(logfile.Open))
+	return open(node, config, logfile.Patiently(logfile.Open))
 }
 
-func open(node hearsay.AnyNode, config Config, openLog logOpener) (*Store, error) {
+func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
 	}
@@ -62,10 +62,8 @@ func open(node hearsay.AnyNode, config Config, openLog logOpener) (*Store, error
 	return s, nil
 }
 
-type logOpener func(name, cluster string, read logfile.Reader) (logfile.Log, error)
-
 // readFile tells the other members that this one may have the state, and then takes the time to find out.
-func (s *Store) readFile(openLog logOpener) (err error) {
+func (s *Store) readFile(openLog logfile.Opener) (err error) {
 	s.stage = stageReading
 	if err := s.publish(); err != nil {
 		return err

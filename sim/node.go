@@ -9,6 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -22,6 +23,7 @@ type Node struct {
 	cluster *Cluster
 	node    *sim.Node
 	config  hearsay.Config
+	disk    logfile.Disk
 	// process is nil while the node does not run. machine and metadata belong to the latest process.
 	process  *process
 	machine  *nodecore.Machine

@@ -19,6 +19,8 @@ func (n *Node) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 			ProbeInterval:    n.config.ProbeInterval,
 			IsSimulated:      true,
 			SimulatedDataDir: n.config.DataDir,
+			SimulatedDisk:    &n.disk,
+			Clocks:           n.node.Clocks,
 		}
 		return r, nil
 	}

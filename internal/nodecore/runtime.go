@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/state/replica"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -20,6 +22,10 @@ type Runtime struct {
 	IsSimulated   bool
 	// SimulatedDataDir is Config.DataDir of a simulated node, for test packages that keep files in memory.
 	SimulatedDataDir string
+	// SimulatedDisk outlives the processes of a simulated node. It is nil for a real one.
+	SimulatedDisk *logfile.Disk
+	// Clocks reads the monotonic clock of the process, and the wall clock.
+	Clocks func() (membership.Instant, time.Time)
 	// IsEncrypted is a function, because a transport reads its keys again while it runs.
 	IsEncrypted func() bool
 }

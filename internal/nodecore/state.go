@@ -125,3 +125,8 @@ func SetHealth(metadata *hearsayv1.MetadataReplica, health membership.Health) er
 	}
 	return metadata.SetHealth(hearsayv1.NodeHealth(health))
 }
+
+// IsUnhealthy reports what SetHealth has published last. The view shows that only a moment later.
+func IsUnhealthy(metadata *hearsayv1.MetadataReplica) bool {
+	return membership.Health(metadata.Own().Health) == membership.HealthUnhealthy
+}

@@ -154,5 +154,8 @@ func (n *Node) Contact() membership.Contact {
 	if !n.Running() {
 		return membership.Contact{}
 	}
-	return n.process.machine.Contact(func() (membership.Instant, time.Time) { return n.local(), n.Wall() })
+	return n.process.machine.Contact(n.Clocks)
 }
+
+// Clocks reads the monotonic clock and the wall clock.
+func (n *Node) Clocks() (membership.Instant, time.Time) { return n.local(), n.Wall() }

@@ -2,7 +2,7 @@ package inside
 
 import (
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/clusterstate/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	errForeign = fmt.Errorf("%w, or is not a cluster state file: choose another name, or move the file away", ErrDamaged)
+	errForeign = fmt.Errorf("%w, or is another kind of file: choose another name, or move the file away", ErrDamaged)
 	errNewer   = errors.New("a newer version of hearsay has written the file")
 	// errEnd: the log has no further complete frame.
 	errEnd = errors.New("the log ends")
@@ -42,9 +42,9 @@ type scanner struct {
 }
 
 // scan gives the pages of a log of size bytes to read. It returns the position at which the log continues.
-func scan(r io.ReaderAt, size int64, cluster string, read Reader) (position, error) {
+func scan(r io.ReaderAt, size int64, header Header, read Reader) (position, error) {
 	s := &scanner{in: bufio.NewReader(io.NewSectionReader(r, 0, size)), size: size}
-	err := s.readHeader(cluster)
+	err := s.readHeader(header)
 	for err == nil {
 		err = s.readPage(read)
 	}
@@ -54,23 +54,23 @@ func scan(r io.ReaderAt, size int64, cluster string, read Reader) (position, err
 	return s.end, nil
 }
 
-func (s *scanner) readHeader(cluster string) error {
-	if err := s.readPreamble(); err != nil {
+func (s *scanner) readHeader(header Header) error {
+	if err := s.readPreamble(string(header.Kind)); err != nil {
 		return err
 	}
 	name, _, err := s.readFrame()
 	if err != nil {
 		return err
 	}
-	if string(name) != cluster {
+	if string(name) != header.Cluster {
 		return fmt.Errorf("%w, %.255q, and this node to %q: correct the name of the cluster, or choose another file",
-			ErrOtherCluster, name, cluster)
+			ErrOtherCluster, name, header.Cluster)
 	}
 	s.end = s.position
 	return nil
 }
 
-func (s *scanner) readPreamble() error {
+func (s *scanner) readPreamble(magic string) error {
 	got, err := s.take(int(min(s.size, int64(preambleBytes))))
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ func tempName(t *testing.T) string {
 func open(t *testing.T, name string, want ...string) Log {
 	t.Helper()
 	var got []string
-	l, err := Open(name, cluster, collect(&got))
+	l, err := Open(name, Header{ClusterState, cluster}, collect(&got))
 	must(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	if !slices.Equal(got, want) {
@@ -109,7 +109,7 @@ func TestRefusedFileStaysAsItIs(t *testing.T) {
 		name := tempName(t)
 		must(t, os.WriteFile(name, c.content, 0o600))
 		for range 2 { // the first failure must not keep the lock
-			_, err := Open(name, c.cluster, ignore)
+			_, err := Open(name, Header{ClusterState, c.cluster}, ignore)
 			if requireText(t, err, name, c.text); !errors.Is(err, c.is) || errors.Is(err, ErrDamaged) != errors.Is(c.is, ErrDamaged) {
 				t.Errorf("the error is %v, want %v", err, c.is)
 			}
@@ -124,17 +124,17 @@ func TestNewFileBelongsToItsClusterAtOnce(t *testing.T) {
 	name := tempName(t)
 	must(t, os.WriteFile(name, nil, 0o600))
 	must(t, open(t, name).Close())
-	if _, err := Open(name, "other", ignore); !errors.Is(err, ErrOtherCluster) {
+	if _, err := Open(name, Header{ClusterState, "other"}, ignore); !errors.Is(err, ErrOtherCluster) {
 		t.Error(err)
 	}
 }
 
 func TestNameMustBeAFileInAFolder(t *testing.T) {
 	folder := t.TempDir()
-	_, err := Open(folder, cluster, ignore)
+	_, err := Open(folder, Header{ClusterState, cluster}, ignore)
 	requireText(t, err, folder, "it is a directory")
 	name := filepath.Join(folder, "missing", "state.db")
-	_, err = Open(name, cluster, ignore)
+	_, err = Open(name, Header{ClusterState, cluster}, ignore)
 	if requireText(t, err, name, "create its directory"); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
 	}
@@ -145,7 +145,7 @@ func TestOpenRemovesInterruptedReplacement(t *testing.T) {
 	l := open(t, name)
 	must(t, l.Append(pagesOf("a")))
 	must(t, l.Close())
-	must(t, os.WriteFile(fileOf(l).nextName(), []byte(magic), 0o600))
+	must(t, os.WriteFile(fileOf(l).nextName(), []byte(ClusterState), 0o600))
 	open(t, name, "a")
 	requireAlone(t, name)
 }
@@ -155,7 +155,7 @@ func TestLockHasNoGapAtReplacements(t *testing.T) {
 	l := open(t, name)
 	fileOf(l).sync = func(*os.File) error { return nil }
 	isRefused := func() bool {
-		other, err := Open(name, cluster, ignore)
+		other, err := Open(name, Header{ClusterState, cluster}, ignore)
 		if err == nil {
 			_ = other.Close()
 		}

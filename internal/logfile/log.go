@@ -47,7 +47,7 @@ type storage interface {
 // log is the Log on a storage.
 type log struct {
 	storage storage
-	cluster string
+	header  Header
 	// end is behind the last complete delta, or else behind the header. It is zero without a complete header.
 	end position
 	// isTorn: the storage may have bytes behind end.
@@ -55,8 +55,8 @@ type log struct {
 }
 
 // newLog continues a log that scan has read up to end, of size bytes.
-func newLog(s storage, cluster string, end position, size int64) *log {
-	l := &log{storage: s, cluster: cluster, end: end, isTorn: end.offset < size}
+func newLog(s storage, header Header, end position, size int64) *log {
+	l := &log{storage: s, header: header, end: end, isTorn: end.offset < size}
 	// A full disk must not prevent the start. The first Append tries again, and reports the error.
 	_ = l.ensureHeader()
 	return l
@@ -80,7 +80,7 @@ func (l *log) ensureHeader() error {
 	if l.end.offset > 0 {
 		return nil
 	}
-	return l.extend(func(e *encoder) { e.header(l.cluster) })
+	return l.extend(func(e *encoder) { e.header(l.header) })
 }
 
 // extend writes behind the end, and syncs. After a failed sync, the system may have dropped the bytes although the next
@@ -116,7 +116,7 @@ func (l *log) Replace(pages iter.Seq[[]byte]) error {
 	var end position
 	err := l.storage.replace(func(w io.Writer) (err error) {
 		end, err = encode(w, position{}, func(e *encoder) {
-			e.header(l.cluster)
+			e.header(l.header)
 			e.delta(pages)
 		})
 		return err

@@ -10,6 +10,21 @@ import (
 	"slices"
 )
 
+// Kind says what the pages of a log mean. It is the magic at the start of the file. All have the same length.
+type Kind string
+
+// The kinds.
+const (
+	ClusterState Kind = "\x89hearsay kv\n"
+	Quorum       Kind = "\x89hearsay qu\n"
+)
+
+// Header identifies a log. One with another header does not open.
+type Header struct {
+	Kind    Kind
+	Cluster string
+}
+
 // A log is a preamble, a frame with the name of the cluster, and a frame for each page.
 //
 //	preamble  magic, version, checksum
@@ -20,9 +35,8 @@ import (
 // The length has its own checksum, because a damaged one that points beyond the end would look like a crash.
 const (
 	// All versions begin with this preamble.
-	magic         = "\x89hearsay kv\n"
 	version       = 1
-	preambleBytes = len(magic) + 8
+	preambleBytes = len(ClusterState) + 8
 
 	headBytes    = 8
 	tailBytes    = 5
@@ -64,9 +78,9 @@ func encode(w io.Writer, from position, write func(*encoder)) (position, error) 
 	return e.position, e.out.Flush()
 }
 
-func (e *encoder) header(cluster string) {
-	e.putChecked(binary.LittleEndian.AppendUint32([]byte(magic), version))
-	e.delta(slices.Values([][]byte{[]byte(cluster)}))
+func (e *encoder) header(header Header) {
+	e.putChecked(binary.LittleEndian.AppendUint32([]byte(header.Kind), version))
+	e.delta(slices.Values([][]byte{[]byte(header.Cluster)}))
 }
 
 func (e *encoder) delta(pages iter.Seq[[]byte]) {

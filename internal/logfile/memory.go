@@ -5,7 +5,27 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"time"
 )
+
+// Disk has the files of a simulated host. The zero value is empty.
+type Disk struct {
+	// Files has the files by name.
+	Files map[string]*Memory
+	// SyncTime is how long a write takes. The writer waits for it before the bytes change.
+	SyncTime time.Duration
+}
+
+// File returns a file, and adds an empty one if there is none.
+func (d *Disk) File(name string) *Memory {
+	if d.Files == nil {
+		d.Files = map[string]*Memory{}
+	}
+	if d.Files[name] == nil {
+		d.Files[name] = new(Memory)
+	}
+	return d.Files[name]
+}
 
 // Memory has the bytes of a log in place of a file. The zero value is a missing file. It is not safe for concurrent use.
 type Memory struct {
@@ -20,14 +40,14 @@ type Memory struct {
 
 // Open is like the function Open. It never returns ErrInUse: a simulated process can end without Close, so the log of an
 // earlier Open counts as closed from now on.
-func (m *Memory) Open(cluster string, read Reader) (Log, error) {
+func (m *Memory) Open(header Header, read Reader) (Log, error) {
 	size := int64(len(m.Bytes))
-	end, err := scan(bytes.NewReader(m.Bytes), size, cluster, read)
+	end, err := scan(bytes.NewReader(m.Bytes), size, header, read)
 	if err != nil {
 		return nil, err
 	}
 	m.Bytes, m.user = slices.Clip(m.Bytes), &memoryStorage{m}
-	return newLog(m.user, cluster, end, size), nil
+	return newLog(m.user, header, end, size), nil
 }
 
 // memoryStorage is one opening of a Memory.

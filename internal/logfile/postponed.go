@@ -10,26 +10,27 @@ import (
 
 // OpenWithFolder is Open, but also creates the folder. If the disk has no room for the folder or a new file, it returns an empty
 // log, each of whose changes tries again.
-func OpenWithFolder(name, cluster string, read Reader) (Log, error) {
-	l, err := openWithFolder(name, cluster, read)
+func OpenWithFolder(name string, header Header, read Reader) (Log, error) {
+	l, err := openWithFolder(name, header, read)
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		if _, err := os.Stat(name); errors.Is(err, os.ErrNotExist) {
-			return &postponed{name: name, cluster: cluster}, nil
+			return &postponed{name: name, header: header}, nil
 		}
 	}
 	return l, err
 }
 
-func openWithFolder(name, cluster string, read Reader) (Log, error) {
+func openWithFolder(name string, header Header, read Reader) (Log, error) {
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return nil, explain(name, err)
 	}
-	return Open(name, cluster, read)
+	return Open(name, header, read)
 }
 
 // postponed is a log whose file could not be created at first.
 type postponed struct {
-	name, cluster string
+	name   string
+	header Header
 	// log is nil until the file exists.
 	log Log
 }
@@ -40,7 +41,7 @@ func (p *postponed) create() error {
 		return nil
 	}
 	hasContent := false
-	l, err := openWithFolder(p.name, p.cluster, func([]byte, bool) error {
+	l, err := openWithFolder(p.name, p.header, func([]byte, bool) error {
 		hasContent = true
 		return nil
 	})

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
@@ -23,17 +24,34 @@ const DefaultName = "kv.db"
 //
 // An error names the file and a remedy, and leaves the content as it was. Until Close or the end of the process, each
 // other Open of the file fails with ErrInUse, also in this process.
-func Open(name, cluster string, read Reader) (Log, error) {
+func Open(name string, header Header, read Reader) (Log, error) {
 	f, err := openFile(name)
 	if err != nil {
 		return nil, explain(name, err)
 	}
-	l, err := f.load(cluster, read)
+	l, err := f.load(header, read)
 	if err != nil {
 		_ = f.Close()
 		return nil, f.explain(err)
 	}
 	return l, nil
+}
+
+// Opener is a function like Open.
+type Opener func(name string, header Header, read Reader) (Log, error)
+
+// Patiently gives a process that is just ending a second to release the file.
+func Patiently(open Opener) Opener {
+	const attempts = 20
+	return func(name string, header Header, read Reader) (log Log, err error) {
+		for range attempts {
+			if log, err = open(name, header, read); !errors.Is(err, ErrInUse) {
+				break
+			}
+			time.Sleep(time.Second / attempts)
+		}
+		return log, err
+	}
 }
 
 // file is the storage in a locked file.
@@ -121,12 +139,12 @@ func (f *file) checkName() error {
 	return err
 }
 
-func (f *file) load(cluster string, read Reader) (*log, error) {
+func (f *file) load(header Header, read Reader) (*log, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
-	end, err := scan(f, info.Size(), cluster, read)
+	end, err := scan(f, info.Size(), header, read)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +158,7 @@ func (f *file) load(cluster string, read Reader) (*log, error) {
 	if err := f.Sync(); err != nil {
 		return nil, err
 	}
-	return newLog(f, cluster, end, info.Size()), nil
+	return newLog(f, header, end, info.Size()), nil
 }
 
 // nextName is the name of the new file during a replacement. Only the owner of the lock uses it.
