@@ -21,6 +21,9 @@ package hearsay
 // The messages between the members of a sharded service.
 //go:generate go run ./cmd/hearsay-gen -schema placement/sharded/internal/schema -out placement/sharded/internal/gen -tests=false
 
+// The messages and the file of the quorum.
+//go:generate go run ./cmd/hearsay-gen -schema quorum/internal/schema -out quorum/internal/gen -tests=false
+
 // Two versions of a schema, for the tests of cluster state.
 //go:generate go run ./cmd/hearsay-gen -schema clusterstate/internal/testschema/schema/before -out clusterstate/internal/testschema/gen/before -tests=false
 //go:generate go run ./cmd/hearsay-gen -schema clusterstate/internal/testschema/schema/after -out clusterstate/internal/testschema/gen/after -tests=false

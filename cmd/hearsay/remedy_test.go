@@ -227,7 +227,7 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 }
 
 // mentions name a command without being a line to paste. The file of cluster state begins with the words of one.
-var mentions = []string{"cmd/hearsay/state.go health", "clusterstate/internal/logfile/format.go kv"}
+var mentions = []string{"cmd/hearsay/state.go health", "internal/logfile/format.go kv"}
 
 type printedCommand struct {
 	file string

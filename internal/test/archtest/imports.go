@@ -22,6 +22,7 @@ type importRule struct {
 
 const (
 	protobuf = "google.golang.org/protobuf/..."
+	raft     = "go.etcd.io/raft/v3/..."
 	gen      = "gen/hearsay/v1"
 )
 
@@ -62,7 +63,7 @@ var importRules = []importRule{
 	{from: "internal/tools/replacement", third: []string{"golang.org/x/tools/go/packages", "golang.org/x/mod/modfile"},
 		because: "it reads the types of memberlist through the go command, so that this module does not depend on memberlist"},
 	{from: "internal/smallfile", because: "it only reads files"},
-	{from: "clusterstate/internal/logfile", own: []string{"internal/smallfile"}, because: "it stores pages, and does not interpret them"},
+	{from: "internal/logfile", own: []string{"internal/smallfile"}, because: "it stores pages, and does not interpret them"},
 	{from: "internal/logqueue", because: "it only passes on lines of a log"},
 	{from: "internal/notation", because: "it only parses values"},
 	{from: "internal/errortext", because: "it only formats errors"},
@@ -132,7 +133,7 @@ var importRules = []importRule{
 		because: "real and simulated nodes share it"},
 	{from: "internal/methods", own: []string{"internal/errortext", gen, "wire", "state", "membership", "internal/calls"},
 		because: "real and simulated nodes share it"},
-	{from: "internal/nodecore", own: []string{"internal/errortext", gen, "state", "state/replica", "transport", "membership", "gossiper", "internal/address", "internal/diagnosis", "internal/methods", "internal/replicas"},
+	{from: "internal/nodecore", own: []string{"internal/logfile", "internal/errortext", gen, "state", "state/replica", "transport", "membership", "gossiper", "internal/address", "internal/diagnosis", "internal/methods", "internal/replicas"},
 		because: "real and simulated nodes share it, so it has no socket and no file"},
 	{from: "internal/legacy", own: []string{".", "internal/nodecore", "transport"}, because: "it only adapts interfaces"},
 	{from: "internal/diagnosis", own: []string{gen, "membership", "transport"}, because: "it only turns facts into texts"},
@@ -183,12 +184,20 @@ var importRules = []importRule{
 		because: "it is generated like the code of a user"},
 	{from: "clusterstate/lawtest", own: []string{"clusterstate", "clusterstate/internal/inside", "clusterstate/internal/ledger", "state", "wire", "wire/wiretest"},
 		third: []string{protobuf}, because: "its tests apply to all generated cluster state, and need no node"},
-	{from: "clusterstate/internal/inside", own: []string{".", "clusterstate/internal/ledger", "clusterstate/internal/logfile"}, because: "it only has variables"},
-	{from: "clusterstate", own: []string{"internal/errortext", ".", "clusterstate/internal/...", "gen/hearsay/clusterstate/v1", "internal/decoding", "internal/methods", "internal/records", "internal/replicas", "state", "wire"},
+	{from: "clusterstate/internal/inside", own: []string{".", "clusterstate/internal/ledger", "internal/logfile"}, because: "it only has variables"},
+	{from: "clusterstate", own: []string{"internal/logfile", "internal/errortext", ".", "clusterstate/internal/...", "gen/hearsay/clusterstate/v1", "internal/decoding", "internal/methods", "internal/records", "internal/replicas", "state", "wire"},
 		because: "it works with real and simulated nodes"},
-	{from: "clusterstate/clusterstatetest", own: []string{"internal/nodecore", ".", "clusterstate", "clusterstate/internal/...", "sim"},
+	{from: "clusterstate/clusterstatetest", own: []string{"internal/logfile", "internal/nodecore", ".", "clusterstate", "clusterstate/internal/...", "sim"},
 		because: "it connects a store to a simulated node"},
-	{from: "sim", own: []string{"internal/errortext", ".", "membership", "internal/diagnosis", "internal/nodecore", "internal/methods", "internal/coroutine", "internal/sim", "internal/sim/check", "internal/test/testenv", "gossiper", "state/replica", "transport/memory", gen},
+	{from: "internal/locks", because: "it lets placements use a quorum without linking Raft"},
+	{from: "quorum", own: []string{".", "internal/errortext", "internal/locks", "internal/methods", "internal/nodecore", "internal/replicas", "quorum/internal/...", "wire"},
+		third: []string{raft, protobuf}, because: "it connects Raft to the calls of a node"},
+	{from: "quorum/internal/gen/...", own: []string{"wire", "state", "state/replica"}, because: "generated types are plain values"},
+	{from: "quorum/internal/locktable", own: []string{"internal/decoding", "internal/locks", "quorum/internal/gen/..."}, because: "the state machine is pure"},
+	{from: "quorum/internal/voters", because: "it only computes"},
+	{from: "quorum/internal/raftlog", own: []string{"internal/decoding", "internal/logfile", "internal/smallfile", "quorum/internal/gen/..."},
+		third: []string{raft, protobuf}, because: "it stores the log of Raft, and does not interpret the entries"},
+	{from: "sim", own: []string{"internal/logfile", "internal/errortext", ".", "membership", "internal/diagnosis", "internal/nodecore", "internal/methods", "internal/coroutine", "internal/sim", "internal/sim/check", "internal/test/testenv", "gossiper", "state/replica", "transport/memory", gen},
 		because: "it is the public interface of the simulator"},
 	{from: "internal/sim", own: []string{"internal/calls", "internal/diagnosis", "internal/methods", "internal/address", "internal/nodecore", "internal/records", "membership", "gossiper", "transport", "transport/memory", "eventstream", "discovery", gen, "wire", "state", "."},
 		because: "the simulator runs the real protocol over the simulated network"},

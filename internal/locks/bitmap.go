@@ -1,0 +1,31 @@
+package locks
+
+import (
+	"iter"
+	"math/bits"
+)
+
+// Bitmap is a set of slots. Slot i is bit i%8 of byte i/8, and missing bytes are 0.
+type Bitmap []byte
+
+// NewBitmap returns an empty set with room for some slots.
+func NewBitmap(slots int) Bitmap { return make(Bitmap, (slots+7)/8) }
+
+// Has reports whether a slot is in the set.
+func (b Bitmap) Has(slot int) bool { return slot/8 < len(b) && b[slot/8]>>(slot%8)&1 != 0 }
+
+// Add adds a slot for which there is room.
+func (b Bitmap) Add(slot int) { b[slot/8] |= 1 << (slot % 8) }
+
+// All returns the slots in ascending order.
+func (b Bitmap) All() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for at, rest := range b {
+			for ; rest != 0; rest &= rest - 1 {
+				if !yield(8*at + bits.TrailingZeros8(rest)) {
+					return
+				}
+			}
+		}
+	}
+}

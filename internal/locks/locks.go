@@ -1,0 +1,54 @@
+package locks
+
+import "time"
+
+// The limits of a Set.
+const (
+	MaxNameBytes = 160
+	MaxSlots     = 1 << 18
+	// MaxToken is above all valid tokens. Databases store them as signed numbers.
+	MaxToken = 1 << 62
+)
+
+// Service is the session of one process with its group. All methods here are safe for concurrent use, and none waits.
+type Service interface {
+	// Open opens the locks with a name, which are numbered from 0 to slots-1. A process can have a name open only once.
+	// The group grants locks of one name for only one number of slots at a time. Group.Lead uses the prefix "lead/".
+	Open(name string, slots int) (Set, error)
+	// Remaining returns for how much longer, on this host's clock, no other process gets a lock that this one holds and
+	// does not drop. That also covers a crash. It is 0 without a lease.
+	Remaining() time.Duration
+	// Problem returns the reason why the process has no lease, with its remedy, or "".
+	Problem() string
+}
+
+// Set is an open set of locks.
+type Set interface {
+	// Want replaces the locks that the process asks for. It drops all others at once.
+	Want(slots Bitmap)
+	// Drop gives up a lock. Token never returns its token again. If it is still wanted, the process asks for it anew.
+	Drop(slot int)
+	// Token returns the fencing token of a lock that the process holds at this instant, or 0. It does not allocate, and takes
+	// no mutex. After a gap in the lease, the same token comes back if nobody else has held the lock.
+	Token(slot int) uint64
+	// RaiseFloor makes the tokens of locks that are asked for from now on greater than a token from elsewhere.
+	RaiseFloor(token uint64)
+	// Changed receives a value after a grant, and after the lease has begun or ended. It has one reader.
+	Changed() <-chan struct{}
+	// Close drops all locks, and frees the name.
+	Close()
+}
+
+// Provider is implemented only by types that embed a Handle.
+type Provider interface{ service() Service }
+
+// Handle gives a public type a Service without an exported name.
+type Handle struct{ s Service }
+
+// NewHandle returns a handle for a service.
+func NewHandle(s Service) Handle { return Handle{s} }
+
+func (h Handle) service() Service { return h.s }
+
+// Of returns the service of a provider.
+func Of(p Provider) Service { return p.service() }

@@ -1,0 +1,94 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+)
+
+// departure is the progress of Drain and Leave. A member hands over its locks, then Raft's leadership, and then its vote.
+type departure struct {
+	// hasResigned: the member leads nothing. hasDropped: it wants no other lock either.
+	hasResigned, hasDropped bool
+	intent                  quorumv1.Intent
+}
+
+const (
+	// handoverPeriods limits the wait for the leader's answer, and silentPeriods that for any leader. Locks then pass on when they
+	// expire, and the vote as after a crash.
+	handoverPeriods = 10
+	silentPeriods   = 3
+)
+
+// resign ends the functions of Lead, and waits for them.
+func (g *Group) resign(ctx context.Context) error {
+	h := &g.holdings
+	g.do(func() {
+		g.departure.hasResigned = true
+		for _, t := range h.terms {
+			t.cancel(ErrDraining)
+		}
+	})
+	if err := g.await(ctx, func() bool { return len(h.terms) == 0 }); err != nil {
+		return fmt.Errorf("quorum: a function of Lead has not returned: make it stop when its context ends: %w", errortext.Cause(err))
+	}
+	return nil
+}
+
+func (g *Group) drain(ctx context.Context) error {
+	g.awaitLeader(ctx, g.isAcknowledged)
+	g.do(func() { g.departure.intent = max(g.departure.intent, quorumv1.IntentDrain) })
+	g.awaitLeader(ctx, g.isRelieved)
+	return nil
+}
+
+// watchHealth ends a drain if the application reports that it is healthy again.
+func (g *Group) watchHealth() {
+	if g.departure.intent == quorumv1.IntentDrain && !nodecore.IsUnhealthy(g.node.Metadata()) {
+		g.departure.hasResigned, g.departure.intent = g.departure.hasDropped, quorumv1.IntentStay
+	}
+}
+
+func (g *Group) leave(ctx context.Context) error {
+	err := g.resign(ctx)
+	g.do(func() {
+		for _, s := range g.holdings.sets {
+			if !slices.ContainsFunc(g.holdings.terms, func(t *term) bool { return t.set == s }) {
+				s.want(nil)
+			}
+		}
+		g.departure.hasDropped = true
+	})
+	g.awaitLeader(ctx, g.isAcknowledged)
+	var group uint64
+	g.do(func() { group, g.departure.intent = g.id(), quorumv1.IntentLeave })
+	g.awaitLeader(ctx, g.isRelieved)
+	hasEnded := false
+	g.do(func() {
+		hasEnded = group != 0 && g.founding.ended == group
+		if g.config.Ephemeral && g.isRelieved() {
+			g.join(nil) // if the directory stays after all, it must not recall a group that may end
+		}
+	})
+	ctx, cancel := g.node.WithTimeout(ctx, g.period)
+	defer cancel()
+	_ = g.await(ctx, func() bool { return !g.disk.isBusy }) // nothing has been promised that is not written
+	if hasEnded {
+		g.sleep(ctx, 2*g.period/beatsPerPeriod) // the remaining members learn of it
+	}
+	return err
+}
+
+func (g *Group) isRelieved() bool { return !g.hasNewWishes() && g.session.isRelieved }
+
+// awaitLeader waits for a condition that the leader brings about, for as long as there is hope.
+func (g *Group) awaitLeader(ctx context.Context, condition func() bool) {
+	began, s := g.readClocks().monotonic, &g.session
+	_ = g.await(ctx, func() bool { // giving up loses nothing
+		return g.id() == 0 || condition() || g.ago(s.answeredAt) > silentPeriods*s.period || g.ago(began) > handoverPeriods*s.period
+	})
+}

@@ -1,0 +1,157 @@
+package quorum
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
+)
+
+// The kinds of findings.
+const (
+	findingForming  = "quorum_forming"
+	findingLost     = "quorum_lost"
+	findingDegraded = "quorum_degraded"
+	findingExpect   = "quorum_expect"
+	findingConflict = "quorum_conflict"
+	findingDisk     = "quorum_disk"
+	findingHidden   = "quorum_hidden"
+)
+
+const (
+	// patiencePeriods is how long a state that usually passes must last to be a finding.
+	patiencePeriods = 10
+	// discardedTime is how long a discarded log is one.
+	discardedTime  = 10 * time.Minute
+	maxListedNames = 8
+)
+
+// findings returns the problems. Those that usually pass must have lasted for a time.
+func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
+	found := []*hearsay.Finding{g.diskProblem(), g.conflict(), g.disagreement()}
+	if g.ago(g.session.leasedAt) >= patience {
+		found = append(found, g.outage())
+	}
+	if _, missing := g.splitVoters(); len(missing) > 0 && g.holdings.hasLease && g.ago(g.reporter.completeAt) >= patience {
+		found = append(found, g.finding(findingDegraded, "the quorum lacks the vote of "+namesOf(missing)+", so another failure can stop it",
+			"start that member, or another candidate, which then takes the vote"))
+	}
+	if err := g.reporter.advertErr; err != nil {
+		found = append(found, g.finding(findingHidden, fmt.Sprintf("cannot tell other members about the quorum: %v", errortext.Cause(err)),
+			"publish less member state, or raise state_budget on all members"))
+	}
+	for _, f := range found {
+		if f != nil {
+			all = append(all, *f)
+		}
+	}
+	return all
+}
+
+func (g *Group) finding(kind, problem, remedy string) *hearsay.Finding {
+	return &hearsay.Finding{Kind: kind, Nodes: []string{g.node.ID()}, Problem: problem, Remedy: remedy}
+}
+
+// outage explains why the member has no lease. It returns nil if it has one.
+func (g *Group) outage() *hearsay.Finding {
+	s, candidates := &g.session, g.directory.candidates
+	present, missing := g.splitVoters()
+	isForming := g.id() == 0 || s.wasAnswered && g.ago(s.answeredAt) < silentPeriods*s.period
+	switch {
+	case g.holdings.hasLease:
+		return nil
+	case g.id() == 0 && g.log.Identity.HasLostCharter:
+		return g.finding(findingLost, "has lost its quorum file, and sees no member that knows the group",
+			"start the other candidates; if all have lost their files, run on one of them: hearsay quorum recover")
+	case isForming && len(candidates) == 0:
+		return g.finding(findingForming, "the quorum has no candidates, so nobody leads or holds shards", "set expect to 3 on three members")
+	case isForming && len(candidates) < g.awaited():
+		return g.finding(findingForming,
+			fmt.Sprintf("the quorum waits for %d candidates, and has %d (%s), so nobody leads or holds shards", g.awaited(), len(candidates), list(membersOf(candidates))),
+			"start the others, or lower expect on all candidates")
+	case isForming:
+		return g.finding(findingForming, "the quorum has its candidates, and is about to start", "if this persists, check their network with: hearsay doctor")
+	case len(present) > len(missing) && g.ago(s.answeredAt) < stuckPeriods*s.period || len(missing) == 0:
+		return g.finding(findingLost, "reaches no leader of the quorum, although most voters seem to be running: "+namesOf(present),
+			"if this persists, check their network with: hearsay doctor")
+	}
+	return g.finding(findingLost,
+		fmt.Sprintf("the quorum lacks %d of its %d votes (%s), so this member neither leads nor holds shards", len(missing), len(s.voters), namesOf(missing)),
+		"start these members with their data directories, or repair the network; only if they are stopped for good or have lost their files, "+
+			"run on one remaining candidate: hearsay quorum recover")
+}
+
+// disagreement finds candidates that expect different numbers.
+func (g *Group) disagreement() *hearsay.Finding {
+	for _, p := range g.directory.candidates {
+		if first := g.directory.candidates[0]; p.Expect != first.Expect {
+			return g.finding(findingExpect,
+				fmt.Sprintf("%s expects %d candidates for the quorum, but %s expects %d; a new group waits for the greatest number", first.member, first.Expect, p.member, p.Expect),
+				"set expect to the usual number of candidates on all of them")
+		}
+	}
+	return nil
+}
+
+// conflict finds another group that works.
+func (g *Group) conflict() *hearsay.Finding {
+	own := g.directory.group(g.id())
+	for _, other := range g.directory.groups {
+		if own == nil || other == own || !other.isGranting() {
+			continue
+		}
+		smaller := own
+		if own.isGranting() && cmp.Or(cmp.Compare(len(other.members), len(own.members)), cmp.Compare(other.charter.Group, g.id())) < 0 {
+			smaller = other
+		}
+		sides := []string{list(own.members), list(other.members)}
+		slices.Sort(sides)
+		return g.finding(findingConflict,
+			fmt.Sprintf("the cluster has two quorums, so a lock can have two holders: one has %s, and the other %s", sides[0], sides[1]),
+			fmt.Sprintf("stop %s, delete %s in their data directories, and start them again; set expect to the usual number of candidates", list(smaller.members), raftlog.Name))
+	}
+	return nil
+}
+
+func (g *Group) diskProblem() *hearsay.Finding {
+	r, d := &g.reporter, &g.disk
+	switch {
+	case d.err != nil:
+		return g.finding(findingDisk, fmt.Sprintf("does not vote, because it cannot write the quorum file: %v", d.err), "repair that; the member then continues by itself")
+	case r.discarded == "" || g.ago(r.discardedAt) > discardedTime:
+		return nil
+	case d.file == nil:
+		return g.finding(findingDisk, "has discarded its quorum log, because "+r.discarded, "it rejoins by itself; to check that, run: hearsay quorum status")
+	}
+	return g.finding(findingDisk, fmt.Sprintf("has set %s aside, with the suffix %s, because %s", d.file.Path, raftlog.AsideSuffix, r.discarded),
+		"it rejoins by itself; to check that, run: hearsay quorum status")
+}
+
+func membersOf(peers []*peer) (names []string) {
+	for _, p := range peers {
+		names = append(names, p.member)
+	}
+	return names
+}
+
+func namesOf(all []quorumv1.Voter) string {
+	var names []string
+	for _, v := range all {
+		names = append(names, v.Member)
+	}
+	slices.Sort(names)
+	return list(names)
+}
+
+func list(names []string) string {
+	if len(names) > maxListedNames {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListedNames], ", "), len(names)-maxListedNames)
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,107 @@
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/decoding"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+)
+
+// Name is the name of the file in its directory.
+const Name = "quorum.db"
+
+const pageBytes = 128 << 10
+
+// ErrDamaged means that only a part of the file could be read.
+var ErrDamaged = logfile.ErrDamaged
+
+var errNewer = errors.New("a newer version of hearsay has written the file, which stays as it is: run that version")
+
+// File is the file of a Log. It is not safe for concurrent use.
+type File struct {
+	// Path is the name of the file, with its directory.
+	Path string
+
+	header logfile.Header
+	// simulated is nil on a real host.
+	simulated *logfile.Disk
+	// log is nil while the file is not open.
+	log logfile.Log
+}
+
+// NewFile returns the file in a directory, and does not open it.
+func NewFile(dir, cluster string, simulated *logfile.Disk) *File {
+	return &File{Path: filepath.Join(dir, Name), header: logfile.Header{Kind: logfile.Quorum, Cluster: cluster}, simulated: simulated}
+}
+
+// Open reads the file, and locks it. A missing one gives a log without an identity. With ErrDamaged, it also returns what
+// precedes the damage. That must not vote, because it may lack what it has promised.
+func (f *File) Open() (*Log, error) {
+	l := New(quorumv1.Identity{})
+	var encoded []byte
+	read := func(page []byte, isLast bool) error {
+		if encoded = append(encoded, page...); !isLast {
+			return nil
+		}
+		var r quorumv1.Record
+		if _, err := decoding.Merge(&r, encoded); err != nil {
+			return err
+		}
+		if encoded = nil; r.Version > version {
+			return errNewer
+		}
+		return l.load(&r)
+	}
+	var err error
+	if f.simulated != nil {
+		f.log, err = f.simulated.File(f.Path).Open(f.header, read)
+	} else {
+		f.log, err = logfile.Patiently(logfile.OpenWithFolder)(f.Path, f.header, read)
+	}
+	if errors.Is(err, errNewer) {
+		return nil, fmt.Errorf("%s: %w", f.Path, errNewer)
+	}
+	return l, err
+}
+
+// Write returns when a record is on the disk. One with an identity replaces the content.
+func (f *File) Write(r *quorumv1.Record) error {
+	if f.log == nil {
+		if _, err := f.Open(); err != nil {
+			return err
+		}
+	}
+	pages := slices.Chunk(r.AppendTo(nil), pageBytes)
+	if r.Identity != nil {
+		return f.log.Replace(pages)
+	}
+	return f.log.Append(pages)
+}
+
+// AsideSuffix is added to the name of a file that is no longer used, with a number if that name is taken.
+const AsideSuffix = ".old"
+
+// SetAside renames the file. The next Write begins a new one.
+func (f *File) SetAside() error {
+	f.Close()
+	if f.simulated != nil {
+		old := f.simulated.File(f.Path)
+		f.simulated.File(f.Path+AsideSuffix).Bytes, old.Bytes = old.Bytes, nil
+		return nil
+	}
+	_, err := smallfile.SetAside(f.Path, AsideSuffix)
+	return err
+}
+
+// Close lets another process open the file.
+func (f *File) Close() {
+	if f.log != nil {
+		_ = f.log.Close() // each write was synced
+		f.log = nil
+	}
+}

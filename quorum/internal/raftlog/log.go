@@ -1,0 +1,114 @@
+package raftlog
+
+import (
+	"errors"
+	"math"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+)
+
+// version is that of the records.
+const version = 1
+
+// Log is all that a replica must remember.
+type Log struct {
+	Identity quorumv1.Identity
+	*raft.MemoryStorage
+}
+
+// New returns an empty log.
+func New(identity quorumv1.Identity) *Log { return &Log{identity, raft.NewMemoryStorage()} }
+
+// Change is what Raft asks to store. Each part is optional.
+type Change struct {
+	Snapshot  *raftpb.Snapshot
+	Entries   []*raftpb.Entry
+	HardState *raftpb.HardState
+}
+
+var errGap = errors.New("entries are missing")
+
+// Store makes a change in memory.
+func (l *Log) Store(c Change) error {
+	if !raft.IsEmptySnap(c.Snapshot) {
+		if err := l.ApplySnapshot(c.Snapshot); err != nil {
+			return err
+		}
+	}
+	for i, e := range c.Entries {
+		if first := c.Entries[0].GetIndex(); first == 0 || first > l.Last()+1 || e.GetIndex() != first+uint64(i) {
+			return errGap
+		}
+	}
+	if err := l.Append(c.Entries); err != nil || raft.IsEmptyHardState(c.HardState) {
+		return err
+	}
+	if c.HardState.GetCommit() > l.Last() {
+		return errGap
+	}
+	return l.SetHardState(c.HardState)
+}
+
+// Last returns the index of the last entry. Like the other getters of a storage in memory, it cannot fail.
+func (l *Log) Last() uint64 {
+	last, _ := l.LastIndex()
+	return last
+}
+
+// HardState returns the term, the vote and the commit index.
+func (l *Log) HardState() *raftpb.HardState {
+	state, _, _ := l.InitialState()
+	return state
+}
+
+// Delta returns the record of entries that were just stored.
+func (l *Log) Delta(entries []*raftpb.Entry) *quorumv1.Record {
+	r := &quorumv1.Record{Version: version, HardState: marshal(l.HardState())}
+	for _, e := range entries {
+		r.Entries = append(r.Entries, marshal(e))
+	}
+	return r
+}
+
+// Whole returns a record that replaces all earlier ones.
+func (l *Log) Whole() *quorumv1.Record {
+	snapshot, _ := l.Snapshot()
+	var entries []*raftpb.Entry
+	if from := snapshot.GetMetadata().GetIndex() + 1; from <= l.Last() {
+		entries, _ = l.Entries(from, l.Last()+1, math.MaxUint64)
+	}
+	r := l.Delta(entries)
+	r.Identity, r.Snapshot = new(l.Identity), marshal(snapshot)
+	return r
+}
+
+// load adds a record of the file.
+func (l *Log) load(r *quorumv1.Record) error {
+	if r.Identity != nil {
+		l.Identity = *r.Identity
+	}
+	if l.Identity.Replica == 0 {
+		return errors.New("the first record has no identity")
+	}
+	c := Change{Snapshot: new(raftpb.Snapshot), HardState: new(raftpb.HardState)}
+	if err := errors.Join(proto.Unmarshal(r.Snapshot, c.Snapshot), proto.Unmarshal(r.HardState, c.HardState)); err != nil {
+		return err
+	}
+	for _, encoded := range r.Entries {
+		e := new(raftpb.Entry)
+		if err := proto.Unmarshal(encoded, e); err != nil {
+			return err
+		}
+		c.Entries = append(c.Entries, e)
+	}
+	return l.Store(c)
+}
+
+func marshal(m proto.Message) []byte {
+	encoded, _ := proto.Marshal(m) // Raft's messages have neither strings nor required fields
+	return encoded
+}

@@ -1,0 +1,2 @@
+// Package voters chooses the members that should vote.
+package voters

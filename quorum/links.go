@@ -1,0 +1,220 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hearsay-gossip/hearsay"
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
+)
+
+// links carries the messages of Raft in calls. Responses that are ready at once travel in the answer.
+type links struct {
+	outbox []*raftpb.Message
+	// members has the names of recent senders, by Raft ID. Their state may not have arrived yet.
+	members map[uint64]string
+	// transfers has the incomplete long batches, by sender.
+	transfers map[string]*transfer
+}
+
+type transfer struct {
+	id   uint64
+	data []byte
+}
+
+const (
+	maxSenders       = 64
+	maxTransfers     = 2
+	maxTransferBytes = 32 << 20
+)
+
+var (
+	errNoReplica  = errors.New("the member has no such replica")
+	errOutOfOrder = errors.New("an earlier part of the batch is missing")
+	errRolledBack = errors.New("it lacks entries that this member has confirmed, so the disk was restored from a backup or has lost writes")
+)
+
+// memberOf returns the name of the member with a Raft ID, or "".
+func (r *replica) memberOf(id uint64) string {
+	for _, v := range r.table.Voters {
+		if v.Replica == id {
+			return v.Member
+		}
+	}
+	return r.links.members[id]
+}
+
+// take removes some messages from the outbox, and encodes them.
+func (l *links) take(matches func(*raftpb.Message) bool) (data []byte, hasSnapshot bool) {
+	var taken []*raftpb.Message
+	l.outbox = slices.DeleteFunc(l.outbox, func(m *raftpb.Message) bool {
+		if matches(m) {
+			taken = append(taken, m)
+			return true
+		}
+		return false
+	})
+	for i, m := range taken {
+		if m.GetType() == raftpb.MsgHeartbeat && i+1 < len(taken) && taken[i+1].GetType() == raftpb.MsgHeartbeat {
+			continue // the one of the tick says less than that of the round
+		}
+		m.From, m.To = nil, nil
+		encoded, _ := proto.Marshal(m) // it has neither strings nor required fields
+		data, hasSnapshot = protowire.AppendBytes(data, encoded), hasSnapshot || m.GetType() == raftpb.MsgSnap
+	}
+	return data, hasSnapshot
+}
+
+// send empties the outbox, with one batch for each receiver.
+func (r *replica) send() {
+	for g := r.g; len(r.links.outbox) > 0; {
+		to := r.links.outbox[0].GetTo()
+		data, hasSnapshot := r.links.take(func(m *raftpb.Message) bool { return m.GetTo() == to })
+		batch := quorumv1.Batch{Group: g.id(), From: r.id, To: to, Period: microseconds(g.period), Data: data}
+		if len(data) > partBytes {
+			batch.Transfer = g.newID()
+		}
+		member, period := r.memberOf(to), r.election.period
+		g.node.Go(func() {
+			answer, err := g.callInParts(member, period, batch)
+			g.do(func() {
+				r.guard(func() error {
+					if hasSnapshot && err == nil {
+						r.raft.ReportSnapshot(to, raft.SnapshotFinish)
+					} else if hasSnapshot {
+						r.raft.ReportSnapshot(to, raft.SnapshotFailure)
+					}
+					if err != nil {
+						r.raft.ReportUnreachable(to)
+						return nil
+					}
+					return r.receive(to, r.election.period, answer.Data)
+				})
+			})
+		})
+	}
+}
+
+// callInParts returns the answer to the last part of a batch.
+func (g *Group) callInParts(member string, period time.Duration, whole quorumv1.Batch) (answer *quorumv1.Batch, err error) {
+	const bytesPerPeriod = 8 << 10 // that a slow link still carries
+	part := whole
+	for part.Data = range slices.Chunk(whole.Data, partBytes) {
+		end := part.Offset + uint64(len(part.Data))
+		part.HasMore = end < uint64(len(whole.Data))
+		patience := period * time.Duration(1+len(part.Data)/bytesPerPeriod)
+		if answer, err = call(context.Background(), g, patience, raftMethod, member, &part); err != nil {
+			return nil, err
+		}
+		part.Offset = end
+	}
+	return answer, nil
+}
+
+func (g *Group) handleBatch(ctx context.Context, batch *quorumv1.Batch) (*quorumv1.Batch, error) {
+	answer, err := new(quorumv1.Batch), errNoReplica
+	g.do(func() {
+		r, sender := g.replica, hearsay.CallerID(ctx)
+		if r == nil || batch.Group != g.id() || batch.To != r.id || batch.From == r.id || batch.From == raft.None || raft.IsLocalMsgTarget(batch.From) {
+			return
+		}
+		var data []byte
+		if data, err = r.links.assemble(sender, batch); err != nil {
+			return
+		}
+		if len(r.links.members) >= maxSenders {
+			clear(r.links.members)
+		}
+		r.links.members[batch.From] = sender
+		r.guard(func() error {
+			if err := r.receive(batch.From, locktable.Period(batch.Period), data); err != nil {
+				return err
+			}
+			answer.Data, _ = r.links.take(func(m *raftpb.Message) bool { return m.GetTo() == batch.From && raft.IsResponseMsg(m.GetType()) })
+			return nil
+		})
+	})
+	return answer, err
+}
+
+// assemble returns the data of a batch with its last part, and nil before.
+func (l *links) assemble(sender string, part *quorumv1.Batch) ([]byte, error) {
+	if part.Transfer == 0 {
+		return part.Data, nil
+	}
+	if part.Offset == 0 {
+		if len(l.transfers) >= maxTransfers { // only a leader sends long batches
+			clear(l.transfers)
+		}
+		l.transfers[sender] = &transfer{id: part.Transfer}
+	}
+	t := l.transfers[sender]
+	if t == nil || t.id != part.Transfer || uint64(len(t.data)) != part.Offset || len(t.data) > maxTransferBytes {
+		return nil, errOutOfOrder
+	}
+	if t.data = append(t.data, part.Data...); part.HasMore {
+		return nil, nil
+	}
+	delete(l.transfers, sender)
+	return t.data, nil
+}
+
+// receive gives Raft the messages of a batch, up to the first invalid one. An error means that the own log is unusable.
+func (r *replica) receive(from uint64, period time.Duration, data []byte) error {
+	for len(data) > 0 {
+		encoded, size := protowire.ConsumeBytes(data)
+		m := new(raftpb.Message)
+		if size < 0 || proto.Unmarshal(encoded, m) != nil || !isValid(m) {
+			return nil
+		}
+		data, m.From, m.To = data[size:], new(from), new(r.id)
+		if m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > r.g.log.Last() {
+			return errRolledBack
+		}
+		if !r.hasLeader() {
+			_ = r.raft.ForgetLeader() // it reports no errors
+		}
+		_ = r.raft.Step(m) // it fails for the response of a replica that has been removed
+		if status := r.raft.BasicStatus(); status.Lead == from && m.GetTerm() == status.GetTerm() {
+			r.noteLeader(from, status.GetTerm(), period)
+		} else if m.GetType() == raftpb.MsgVote && status.GetVote() == from {
+			r.election.quietSince, r.election.campaignAt = r.g.now.monotonic, 0
+		}
+		if err := r.advance(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isValid reports whether another replica can have sent a message. Raft trusts its input.
+func isValid(m *raftpb.Message) bool {
+	if m.GetTerm() == 0 {
+		return m.GetType() == raftpb.MsgPreVoteResp && m.GetReject()
+	}
+	switch m.GetType() {
+	case raftpb.MsgApp:
+		for i, e := range m.Entries {
+			if e.GetIndex() != m.GetIndex()+uint64(i)+1 || e.GetTerm() > m.GetTerm() {
+				return false
+			}
+		}
+		return true
+	case raftpb.MsgSnap:
+		_, err := locktable.Restore(m.Snapshot.GetData())
+		return err == nil && len(m.Snapshot.GetMetadata().GetConfState().GetVoters()) > 0
+	case raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp:
+		return len(m.Context) == 0 || len(m.Context) == 8 // the number of a round
+	case raftpb.MsgAppResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgTimeoutNow:
+		return true
+	}
+	return false
+}

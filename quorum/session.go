@@ -1,0 +1,243 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// session renews the lease of this process in each period, and at once after a change. Without an answer it tries again through
+// other voters. An earlier request stays open meanwhile, so answers can arrive in any order.
+type session struct {
+	key uint64
+	// after is the last token of the session that has arrived.
+	after uint64
+	// wishes is the latest version, and confirmed the version that the leader has.
+	wishes    *quorumv1.Wishes
+	confirmed uint64
+	// isSettled: the leader has committed the drops of wishes. isRelieved: it has handled their intent.
+	isSettled, isRelieved bool
+	// surplusSince is since when the leader counts locks that this process has released, as after a restore of disks, or 0.
+	surplusSince time.Duration
+
+	// leader is the member that probably leads, and term the highest one that was published.
+	leader string
+	term   uint64
+	// voters is the latest list that was published, with its index.
+	voters      []quorumv1.Voter
+	votersIndex uint64
+	// period is the longer one of this member's and the leader's.
+	period    time.Duration
+	roundTrip time.Duration
+
+	renewAt time.Duration
+	// attempts counts the requests since the last answer. isUrgent: the next one follows as soon as none is open.
+	attempts int
+	isUrgent bool
+	// answeredAt and leasedAt are the last times of a leader's answer and of a lease, or else the start of the session.
+	answeredAt, leasedAt   time.Duration
+	wasAnswered, wasLeased bool
+}
+
+// lease is immutable.
+type lease struct {
+	from   instant
+	length time.Duration
+}
+
+func (l *lease) remaining(now instant) time.Duration {
+	if l == nil {
+		return 0
+	}
+	return max(l.length-now.since(l.from), 0)
+}
+
+// beginSession gives up all locks. The old session expires by itself.
+func (g *Group) beginSession() {
+	g.lease.Store(nil)
+	g.holdings.forget()
+	now := g.now.monotonic
+	g.session = session{key: g.newID(), wishes: new(quorumv1.Wishes), period: g.period, answeredAt: now, leasedAt: now}
+	if c := g.log.Identity.Charter; c != nil {
+		g.session.voters = c.Founders
+	}
+}
+
+// stepSession renews if that is due, and returns the time of its next call.
+func (g *Group) stepSession() (next time.Duration) {
+	s := &g.session
+	if g.id() == 0 {
+		return never
+	}
+	s.follow(g.directory.group(g.id()))
+	if !g.isDue(s.renewAt) && (s.attempts > 0 || !s.isUrgent && !g.hasNewWishes()) {
+		return s.renewAt
+	}
+	if g.hasNewWishes() {
+		wants, drops := g.holdings.takeWishes()
+		s.wishes = &quorumv1.Wishes{
+			Version: s.wishes.Version + 1, Member: g.node.ID(), Replica: g.candidacy(), Intent: g.departure.intent,
+			Period: microseconds(g.period), Floor: g.holdings.floor, Wants: wants, Drops: drops,
+		}
+		s.isSettled, s.isRelieved = false, false
+	}
+	request := &quorumv1.Renewal{Group: g.id(), Session: s.key, After: s.after}
+	if s.confirmed != s.wishes.Version || s.attempts > 0 {
+		request.Wishes = s.wishes
+	}
+	target, sentAt, period := g.nextTarget(), g.now, s.period
+	s.attempts, s.isUrgent, s.renewAt = s.attempts+1, false, g.in(min(period/beatsPerPeriod+s.roundTrip, period))
+	if g.ago(s.answeredAt) > strayPeriods*period {
+		s.renewAt = g.in(period)
+	}
+	g.node.Go(func() {
+		if answer, err := g.callRenewal(target, period, request); err == nil {
+			g.do(func() { g.handleLease(target, sentAt, request, answer) })
+		}
+	})
+	return s.renewAt
+}
+
+func (g *Group) callRenewal(target string, period time.Duration, request *quorumv1.Renewal) (*quorumv1.Lease, error) {
+	if target == g.node.ID() {
+		return g.handleRenewal(context.Background(), request)
+	}
+	return call(context.Background(), g, period, renewMethod, target, request)
+}
+
+func (g *Group) hasNewWishes() bool {
+	w := g.session.wishes
+	return g.holdings.hasChanged || w.Version == 0 || w.Replica != g.candidacy() || w.Intent != g.departure.intent
+}
+
+// isAcknowledged reports whether the leader has all that the process wishes, and has released all that it has dropped.
+func (g *Group) isAcknowledged() bool { return !g.hasNewWishes() && g.session.isSettled }
+
+// follow notes what the members of the group publish.
+func (s *session) follow(seen *sighting) {
+	if seen == nil {
+		return
+	}
+	if w := seen.witness; w != nil && w.VotersIndex > s.votersIndex {
+		s.voters, s.votersIndex = w.Voters, w.VotersIndex
+	}
+	if l := seen.leader; l != nil && l.Term > s.term {
+		if s.term = l.Term; s.leader != l.member {
+			s.wake(l.member)
+		}
+	}
+}
+
+// nextTarget returns the leader, and after a failure the other voters in turn.
+func (g *Group) nextTarget() string {
+	s := &g.session
+	if r := g.replica; r != nil && r.hasLeader() {
+		s.leader = r.memberOf(r.election.leader)
+	}
+	if s.attempts == 0 && s.leader != "" {
+		return s.leader
+	}
+	targets := g.targets()
+	return targets[s.attempts%len(targets)]
+}
+
+// targets returns the probable leader, and the other running voters. Each session has its own order, which spreads the load.
+func (g *Group) targets() []string {
+	s := &g.session
+	all := []string{cmp.Or(s.leader, g.node.ID())}
+	for i := range s.voters {
+		v := s.voters[(s.key+uint64(i))%uint64(len(s.voters))]
+		if g.directory.byReplica[v.Replica] != nil && v.Member != s.leader && v.Member != g.node.ID() {
+			all = append(all, v.Member)
+		}
+	}
+	return all
+}
+
+func (g *Group) handleWake(ctx context.Context, group *wire.UInt64Value) (*wire.Empty, error) {
+	g.do(func() {
+		if group.Value == g.id() {
+			g.session.wake(hearsay.CallerID(ctx))
+		}
+	})
+	return nil, nil
+}
+
+func (s *session) wake(leader string) {
+	if leader != s.leader {
+		s.leader, s.confirmed = leader, 0
+	}
+	s.attempts, s.isUrgent = 0, true
+}
+
+func (g *Group) handleLease(from string, sentAt instant, request *quorumv1.Renewal, answer *quorumv1.Lease) {
+	s := &g.session
+	if request.Session != s.key {
+		return
+	}
+	switch answer.Outcome {
+	case quorumv1.OutcomeEnded:
+		g.endGroup()
+	case quorumv1.OutcomeBehind: // a deposed leader is so for a moment, and a group on restored disks for good
+		if !g.holdings.hasLease {
+			g.beginSession()
+		}
+	case quorumv1.OutcomePending, quorumv1.OutcomeRenewed:
+		s.leader, s.period = cmp.Or(answer.Leader, from), max(g.period, locktable.Period(answer.Period))
+		s.answeredAt, s.wasAnswered, s.roundTrip = g.now.monotonic, true, g.ago(sentAt.monotonic)
+		s.attempts, s.renewAt, s.confirmed = 0, sentAt.monotonic+s.period, answer.Version
+		isLatest := answer.Version == s.wishes.Version
+		s.isUrgent = s.isUrgent || answer.HasMore || !isLatest && request.Wishes != s.wishes
+		s.isRelieved = isLatest && answer.IsRelieved
+		if answer.Outcome == quorumv1.OutcomeRenewed {
+			g.takeLease(sentAt, request, answer)
+		} else if isLatest && len(s.wishes.Drops) == 0 {
+			s.isSettled = true
+		}
+	}
+}
+
+// takeLease takes the grants of an answer, and then its lease.
+func (g *Group) takeLease(sentAt instant, request *quorumv1.Renewal, answer *quorumv1.Lease) {
+	s, h := &g.session, &g.holdings
+	isInOrder := request.After == s.after
+	if answer.FirstToken > s.after { // the session had expired
+		h.forget()
+		s.after = answer.FirstToken
+		h.raiseFloor(s.after)
+	}
+	for _, grant := range answer.Grants {
+		if grant.Token > s.after {
+			s.after = grant.Token
+			h.take(grant)
+		}
+	}
+	if isInOrder && answer.Version == s.wishes.Version && !answer.IsReleasing {
+		s.isSettled = true
+		h.settle()
+		if !answer.HasMore && answer.Held > uint64(h.count) { // a release was lost
+			s.surplusSince = cmp.Or(s.surplusSince, g.now.monotonic)
+		} else {
+			s.surplusSince = 0
+		}
+	}
+	if s.surplusSince != 0 && g.ago(s.surplusSince) > locktable.ExpiryPeriods*s.period {
+		g.beginSession()
+		return
+	}
+	next := &lease{sentAt, time.Duration(min(answer.Duration, math.MaxUint32)) * time.Microsecond}
+	if next.remaining(g.now) > g.lease.Load().remaining(g.now) {
+		g.lease.Store(next)
+	}
+	s.leasedAt, s.wasLeased = g.now.monotonic, true
+	if g.isPersistent() && !g.log.Identity.IsBound {
+		g.log.Identity.IsBound = true
+		g.saveWhole()
+	}
+}

@@ -1,0 +1,157 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay"
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+)
+
+// Status describes the group. Without a leader, it has what this member knows.
+type Status struct {
+	State State `json:"state"`
+	// Group is the ID of the group, or "" if the member has found none. Recoveries counts the calls of Recover that led to it.
+	Group      string `json:"group"`
+	Recoveries int    `json:"recoveries"`
+	// Leader is the member that is the Raft leader, or "".
+	Leader string `json:"leader"`
+	// Voters is sorted by member.
+	Voters []Voter `json:"voters"`
+	// Candidates is the number of running members that may vote, and Sessions that of the processes that use the group.
+	Candidates int `json:"candidates"`
+	Sessions   int `json:"sessions"`
+	// Locks has the names of Lead that have a leader, sorted, up to 1,000.
+	Locks []Lock `json:"locks"`
+	// Findings has the problems that this member sees, with their remedies.
+	Findings []hearsay.Finding `json:"findings"`
+}
+
+// State says whether a group works.
+type State string
+
+// The states.
+const (
+	// StateForming: the group waits for its candidates, or for the leases of its predecessor to end.
+	StateForming State = "forming"
+	// StateReady: it grants locks.
+	StateReady State = "ready"
+	// StateNoLeader: this member reaches no leader.
+	StateNoLeader State = "no_leader"
+)
+
+// Voter is a member that votes.
+type Voter struct {
+	Member string `json:"member"`
+	Zone   string `json:"zone"`
+	// Persistent reports whether the vote outlasts a clean stop.
+	Persistent bool `json:"persistent"`
+	// Present reports whether the member is running, and still has its vote.
+	Present bool `json:"present"`
+}
+
+// Lock is a name of Lead with its leader.
+type Lock struct {
+	Name   string `json:"name"`
+	Member string `json:"member"`
+	Token  uint64 `json:"token"`
+}
+
+const maxListedLocks = 1000
+
+// Status asks the leader about the group. It fails only after the end of the node.
+func (g *Group) Status(ctx context.Context) (Status, error) {
+	overview := g.inquire(ctx, "")
+	s := Status{State: StateForming, Voters: []Voter{}, Locks: []Lock{}}
+	g.do(func() {
+		s.Candidates, s.Findings = len(g.directory.candidates), append([]hearsay.Finding{}, g.findings(0)...)
+		if c := g.log.Identity.Charter; c != nil {
+			s.Group, s.Recoveries = groupName(c.Group), int(c.Epoch)
+		}
+		if overview == nil {
+			present, _ := g.splitVoters()
+			if overview = (&quorumv1.Overview{Voters: g.session.voters, Present: replicasOf(present)}); g.id() != 0 {
+				s.State = StateNoLeader
+			}
+		}
+	})
+	if err := g.err(); err != nil {
+		return Status{}, err
+	}
+	if s.Leader, s.Sessions = overview.Leader, int(overview.Sessions); overview.Phase == quorumv1.PhaseGranting {
+		s.State = StateReady
+	}
+	for _, v := range overview.Voters {
+		s.Voters = append(s.Voters, Voter{v.Member, v.Zone, v.IsPersistent, slices.Contains(overview.Present, v.Replica)})
+	}
+	slices.SortStableFunc(s.Voters, func(a, b Voter) int { return cmp.Compare(a.Member, b.Member) })
+	for _, h := range overview.Holders {
+		s.Locks = append(s.Locks, Lock{h.Name, h.Member, h.Token})
+	}
+	return s, nil
+}
+
+// inquire asks the leader, through other voters if necessary. It returns nil if it reaches none.
+func (g *Group) inquire(ctx context.Context, remove string) *quorumv1.Overview {
+	var targets []string
+	request, period := &quorumv1.Inquiry{Remove: remove}, g.period
+	g.do(func() {
+		if request.Group, period = g.id(), g.session.period; request.Group != 0 && g.node.Joined() {
+			targets = g.targets()
+		}
+	})
+	if len(targets) == 0 {
+		return nil
+	}
+	if overview, err := call(ctx, g, period/2, inquireMethod, targets[0], request); err == nil && overview.Leader != "" {
+		return overview
+	}
+	ctx, cancel := g.node.WithTimeout(ctx, callPeriods*period)
+	defer cancel()
+	answers, _ := inquireMethod.CallEach(ctx, g.node, targets, request) // one answer is enough
+	for _, a := range answers {
+		if a.Err == nil && a.Response.Leader != "" {
+			return a.Response
+		}
+	}
+	return nil
+}
+
+func (g *Group) handleInquiry(ctx context.Context, request *quorumv1.Inquiry) (overview *quorumv1.Overview, err error) {
+	relayTo, period := "", g.period
+	g.do(func() {
+		var l *leader
+		if l, relayTo = g.route(request.Group, request.IsRelayed); l != nil {
+			overview = l.overview()
+			l.remove(request.Remove)
+		}
+		period = g.session.period
+	})
+	if relayTo == "" {
+		return overview, nil
+	}
+	request.IsRelayed = true
+	return call(ctx, g, period, inquireMethod, relayTo, request)
+}
+
+func (l *leader) overview() *quorumv1.Overview {
+	table, c := l.r.table, l.takeCensus()
+	o := &quorumv1.Overview{Leader: l.g.node.ID(), Phase: table.Phase, Voters: l.r.voters(), Sessions: uint32(len(table.Sessions()))}
+	for _, v := range o.Voters {
+		if c.answering[v.Replica] || v.Replica == l.r.id {
+			o.Present = append(o.Present, v.Replica)
+		}
+	}
+	for _, s := range table.Sessions() {
+		for _, grant := range s.Grants {
+			if name, ok := strings.CutPrefix(grant.Name, leadPrefix); ok {
+				o.Holders = append(o.Holders, quorumv1.Holder{Name: name, Member: s.Member, Token: grant.Token})
+			}
+		}
+	}
+	slices.SortFunc(o.Holders, func(a, b quorumv1.Holder) int { return cmp.Compare(a.Name, b.Name) })
+	o.Holders = o.Holders[:min(len(o.Holders), maxListedLocks)]
+	return o
+}

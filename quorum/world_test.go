@@ -1,0 +1,345 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+// world is a simulated cluster in which each process asks for one leadership and for some shards. It checks at every instant
+// that no lock has two holders, and that tokens rise.
+type world struct {
+	*sim.Cluster
+	t *testing.T
+	setup
+	// processes has the latest one of each node, once it has started its group.
+	processes map[*sim.Node]*process
+	// holders is by slot. The leadership comes last.
+	holders [watchedShards + 1]holder
+}
+
+type setup struct {
+	nodes int
+	seed  uint64
+	link  sim.Link
+	// shards is watchedShards if it is 0.
+	shards   int
+	isMemory bool
+	// config is Expect: nodes if it is nil.
+	config func(*sim.Node) Config
+	zone   func(node int) string
+	// prepare runs at the start of a process, and can wait. With false, the process has no group.
+	prepare func(*sim.Node) bool
+	// period replaces the probe interval of a process.
+	period func(*sim.Node) time.Duration
+}
+
+const (
+	watchedShards = 8
+	job           = watchedShards
+	dataDir       = "data"
+	// repairLimit is the time in which all locks must be held after a repair.
+	repairLimit = 15 * time.Second
+)
+
+type process struct {
+	*Group
+	node   *sim.Node
+	shards locks.Set
+	// term is nil unless the function of Lead runs.
+	term *term
+}
+
+func (p *process) runs() bool { return p != nil && p.err() == nil }
+
+// token ignores the context of a leader, whose function counts as working until it returns or the lease ends.
+func (p *process) token(slot int) uint64 {
+	switch {
+	case slot != job:
+		return p.shards.Token(slot)
+	case p.term == nil || p.term.set.Token(0) != p.term.token:
+		return 0
+	}
+	return p.term.token
+}
+
+type holder struct {
+	process *process
+	token   uint64
+	isHeld  bool
+	// freeSince is the start of the present gap, and longestGap the longest one that has ended.
+	freeSince, longestGap time.Duration
+}
+
+// otherPeriod is a node with its own probe interval, as far as libraries can tell.
+type otherPeriod struct {
+	hearsay.AnyNode
+	period time.Duration
+}
+
+func (n otherPeriod) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
+	attached, err := n.AnyNode.AttachReplica(r)
+	if query, ok := r.(*nodecore.RuntimeQuery); ok {
+		query.Answer.ProbeInterval = n.period
+	}
+	return attached, err
+}
+
+func newWorld(t *testing.T, s setup) *world {
+	t.Helper()
+	s.shards = cmp.Or(s.shards, watchedShards)
+	w := &world{t: t, setup: s, processes: map[*sim.Node]*process{}}
+	options := sim.Options{Nodes: s.nodes, SeedNodes: min(s.nodes, 9), Seed: s.seed, Link: s.link, Converged: s.nodes > 32}
+	options.Config = func(node int) (c hearsay.Config) {
+		if !s.isMemory {
+			c.DataDir = dataDir
+		}
+		if s.zone != nil {
+			c.Zone = s.zone(node)
+		}
+		return c
+	}
+	options.Main = func(n *sim.Node) error {
+		n.Go(func() { w.serve(n) })
+		return nil
+	}
+	if os.Getenv("TEST_LOG") != "" {
+		options.Log = t.Output()
+	}
+	var err error
+	if w.Cluster, err = sim.New(options); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(w.Close)
+	w.Always("one holder with a rising token", w.check)
+	return w
+}
+
+// readyWorld returns a world in which all locks are held, and nothing changes any more.
+func readyWorld(t *testing.T, s setup) *world {
+	t.Helper()
+	w := newWorld(t, s)
+	w.until("the first grants", w.isAllHeld, 30*time.Second)
+	w.run(5*time.Second + w.upTo(time.Second))
+	w.forgetGaps()
+	return w
+}
+
+func (w *world) serve(n *sim.Node) {
+	if w.prepare != nil && !w.prepare(n) {
+		return
+	}
+	config, node := Config{Expect: w.nodes}, hearsay.AnyNode(n)
+	if w.config != nil {
+		config = w.config(n)
+	}
+	if w.period != nil {
+		node = otherPeriod{n, w.period(n)}
+	}
+	g, err := Start(node, config)
+	if err != nil {
+		if !errors.Is(err, hearsay.ErrClosed) {
+			w.t.Errorf("%v: %v", n, err)
+		}
+		return
+	}
+	p := &process{Group: g, node: n}
+	if p.shards, err = locks.Of(g).Open("shards", w.shards); err != nil {
+		w.t.Error(err)
+		return
+	}
+	w.processes[n] = p
+	n.Go(func() {
+		for range n.Views(context.Background()) {
+			p.shards.Want(w.shareOf(p))
+		}
+	})
+	_ = g.Lead(context.Background(), "job", func(ctx context.Context, _ uint64) error {
+		p.term = ctx.(*term)
+		defer func() { p.term = nil }()
+		return n.WaitSignal(context.Background(), ctx.Done())
+	})
+}
+
+// shareOf deals the shards to the members that a process sees, so each side of a partition wants all.
+func (w *world) shareOf(p *process) locks.Bitmap {
+	share, rank, count := locks.NewBitmap(w.shards), -1, 0
+	if w.nodes > 32 {
+		rank, count = p.node.Index(), w.nodes
+	} else {
+		for m := range p.node.Members() {
+			if advert := p.directory.adverts.Shared(m.ID, uint64(m.Generation)); advert == nil || advert.Presence == nil || m.Health == hearsay.HealthUnhealthy {
+				continue
+			}
+			if m.ID == p.node.ID() {
+				rank = count
+			}
+			count++
+		}
+	}
+	for slot := rank; rank >= 0 && slot < w.shards; slot += count {
+		share.Add(slot)
+	}
+	return share
+}
+
+// check also counts paused processes, which may go on at any instant.
+func (w *world) check() error {
+	var found [len(w.holders)]*process
+	for _, n := range w.Nodes()[:min(len(w.Nodes()), 32)] {
+		p := w.processes[n]
+		if !p.runs() || p.remaining() == 0 {
+			continue
+		}
+		for slot := range found {
+			token, last := p.token(slot), &w.holders[slot]
+			switch {
+			case token == 0:
+				continue
+			case found[slot] != nil:
+				return fmt.Errorf("%v and %v hold lock %d", found[slot].node, n, slot)
+			case token < last.token || token == last.token && p != last.process:
+				return fmt.Errorf("%v holds lock %d with token %d, after %v with %d", n, slot, token, last.process.node, last.token)
+			}
+			found[slot], last.process, last.token = p, p, token
+		}
+	}
+	for slot, p := range found {
+		h := &w.holders[slot]
+		if p == nil && h.isHeld {
+			h.freeSince = w.Now()
+		} else if p != nil && !h.isHeld {
+			h.longestGap = max(h.longestGap, w.Now()-h.freeSince)
+		}
+		h.isHeld = p != nil
+	}
+	return nil
+}
+
+func (w *world) isAllHeld() bool {
+	return !slices.ContainsFunc(w.holders[:], func(h holder) bool { return !h.isHeld || !h.process.runs() })
+}
+
+func (w *world) isNoneHeld() bool {
+	return !slices.ContainsFunc(w.holders[:], func(h holder) bool { return h.isHeld })
+}
+
+func (w *world) forgetGaps() {
+	for i := range w.holders {
+		w.holders[i].longestGap = 0
+	}
+}
+
+func (w *world) longestGap() (longest time.Duration) {
+	for _, h := range w.holders {
+		if longest = max(longest, h.longestGap); !h.isHeld {
+			longest = max(longest, w.Now()-h.freeSince)
+		}
+	}
+	return longest
+}
+
+func (w *world) upTo(d time.Duration) time.Duration { return time.Duration(w.Rand().Int64N(int64(d))) }
+
+func (w *world) run(d time.Duration) {
+	w.t.Helper()
+	if err := w.Run(d); err != nil {
+		w.t.Fatalf("%v\n%s", err, w.describe())
+	}
+}
+
+func (w *world) until(what string, condition func() bool, limit time.Duration) {
+	w.t.Helper()
+	if err := w.Until(condition, limit); err != nil {
+		w.t.Fatalf("waiting for %s: %v\n%s", what, err, w.describe())
+	}
+}
+
+// on runs a function that waits on a node, and returns its result.
+func (w *world) on(n *sim.Node, f func(context.Context) error) (err error) {
+	w.t.Helper()
+	isDone := false
+	n.Go(func() { err, isDone = f(context.Background()), true })
+	w.until("a function", func() bool { return isDone }, time.Minute)
+	return err
+}
+
+func stopCleanly(n *sim.Node) {
+	n.Go(func() {
+		_ = n.Drain(n.Context(10 * time.Second))
+		_ = n.LeaveAndWait(n.Context(20 * time.Second))
+	})
+}
+
+// stop drains and stops nodes at the same time.
+func (w *world) stop(nodes ...*sim.Node) {
+	w.t.Helper()
+	for _, n := range nodes {
+		stopCleanly(n)
+	}
+	w.until("a clean stop", func() bool { return !slices.ContainsFunc(nodes, (*sim.Node).Running) }, 10*time.Second)
+}
+
+func (w *world) running() (all []*process) {
+	for _, n := range w.Nodes() {
+		if p := w.processes[n]; p.runs() {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// leader returns the Raft leader, or nil.
+func (w *world) leader() *process {
+	for _, p := range w.running() {
+		if p.replica != nil && p.replica.leader.isCurrent() {
+			return p
+		}
+	}
+	return nil
+}
+
+func (w *world) others(but ...*sim.Node) []*sim.Node {
+	return slices.DeleteFunc(slices.Clone(w.Nodes()), func(n *sim.Node) bool { return slices.Contains(but, n) })
+}
+
+func diskOf(n *sim.Node) *logfile.Disk {
+	var query nodecore.RuntimeQuery
+	_, _ = n.AttachReplica(&query)
+	return query.Answer.SimulatedDisk
+}
+
+func fileOf(n *sim.Node) *logfile.Memory { return diskOf(n).File(filepath.Join(dataDir, raftlog.Name)) }
+
+func (w *world) describe() string {
+	var b strings.Builder
+	for _, p := range w.running() {
+		s := p.session
+		fmt.Fprintf(&b, "%v: group %04x, replica %04x, period %v, lease %v, %d locks, follows %q, joined %v", p.node, uint16(p.id()),
+			uint16(p.candidacy()), p.period, p.remaining(), p.holdings.count, s.leader, p.node.Joined())
+		if r := p.replica; r != nil {
+			status := r.raft.BasicStatus()
+			fmt.Fprintf(&b, ", %v in term %d, applied %d of %d, %v, %d outgoing, voters", status.RaftState, status.GetTerm(), r.applied,
+				p.log.Last(), r.table.Phase, len(r.conf.GetVotersOutgoing()))
+			for _, v := range r.voters() {
+				fmt.Fprintf(&b, " %s/%04x", v.Member, uint16(v.Replica))
+			}
+		}
+		fmt.Fprintln(&b, "", p.reporter.discarded)
+	}
+	return b.String()
+}
