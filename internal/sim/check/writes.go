@@ -106,7 +106,7 @@ func (w *writes) checkCopy(owner *sim.Node, held *state.Store) error {
 			return fmt.Errorf("has field %d, key %q, of %s at version %d, with another content than its owner wrote", ch.Field, ch.Key, owner.ID(), ch.Version)
 		}
 	}
-	if owner.Generation() == held.Generation() && held.LatestVersion() > owner.Coordinator().OwnState().LatestVersion() {
+	if owner.Running() && owner.Generation() == held.Generation() && held.LatestVersion() > owner.Coordinator().OwnState().LatestVersion() {
 		return fmt.Errorf("knows version %d of %s, which has written %d", held.LatestVersion(), owner.ID(), owner.Coordinator().OwnState().LatestVersion())
 	}
 	return nil
