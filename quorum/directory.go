@@ -11,6 +11,7 @@ import (
 
 // directory has what the running members publish about the group. It only helps to find the group and its candidates.
 type directory struct {
+	self      string
 	adverts   *quorumv1.AdvertReplica
 	cursor    replicas.Cursor
 	published *quorumv1.Presence
@@ -46,6 +47,9 @@ func (s *sighting) isGranting() bool { return s != nil && s.leader != nil && s.l
 func (d *directory) update(view *hearsay.View) {
 	hasChanged := false
 	for _, id := range d.cursor.Advance(view, d.adverts) {
+		if id == d.self {
+			continue // a node that has not joined is not in its view
+		}
 		m, _ := view.Get(id)
 		advert := d.adverts.Shared(id, uint64(m.Generation))
 		if advert == nil && m.Returning { // it gets no work yet, but its vote counts
@@ -127,14 +131,15 @@ func (g *Group) advertise() {
 	}
 	if d := &g.directory; d.published == nil || !p.Equal(d.published) {
 		if g.reporter.advertErr = d.adverts.SetPresence(p); g.reporter.advertErr == nil {
-			d.published = p
+			d.published, d.byMember[d.self] = p, &peer{p, d.self, g.node.Zone()}
+			d.index()
 		}
 	}
 }
 
 // candidacy returns the Raft ID with which the member offers to vote, or 0.
 func (g *Group) candidacy() uint64 {
-	mayFound := !g.log.Identity.HasLostCharter && g.departure.intent != quorumv1.IntentLeave
+	mayFound := g.departure.intent != quorumv1.IntentLeave
 	if g.config.Expect == 0 || g.disk.err != nil || g.id() == 0 && !mayFound {
 		return 0
 	}

@@ -56,13 +56,13 @@ func (g *Group) openDisk() error {
 	found, err := g.disk.file.Open()
 	switch fresh := &g.log.Identity; {
 	case errors.Is(err, raftlog.ErrDamaged):
-		fresh.Charter, fresh.IsBound, fresh.HasLostCharter = found.Identity.Charter, found.Identity.IsBound, true
+		fresh.Charter, fresh.IsBound = found.Identity.Charter, found.Identity.IsBound
 		g.setAside("it is damaged")
 	case err != nil:
 		return err
 	case found.Identity.Replica == 0:
 	case found.Identity.Member != fresh.Member:
-		fresh.Charter, fresh.HasLostCharter = found.Identity.Charter, found.Identity.HasLostCharter
+		fresh.Charter = found.Identity.Charter // so clones found no second group
 		g.setAside(fmt.Sprintf("it belongs to the member %.64q, so the disk was cloned or the node ID has changed", found.Identity.Member))
 	default:
 		g.log, g.disk.saved = found, found.Identity

@@ -66,9 +66,6 @@ func (g *Group) outage() *hearsay.Finding {
 	switch {
 	case g.holdings.hasLease:
 		return nil
-	case g.id() == 0 && g.log.Identity.HasLostCharter:
-		return g.finding(findingLost, "has lost its quorum file, and sees no member that knows the group",
-			"start the other candidates; if all have lost their files, run on one of them: hearsay quorum recover")
 	case isForming && len(candidates) == 0:
 		return g.finding(findingForming, "the quorum has no candidates, so nobody leads or holds shards", "set expect to 3 on three members")
 	case isForming && len(candidates) < g.awaited():

@@ -91,7 +91,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	runtime := hearsay.RuntimeOf(node)
 	g := &Group{node: node, runtime: query.Answer, rand: runtime.Rand(), config: config, period: runtime.ProbeInterval()}
 	g.handle = locks.NewHandle(service{g})
-	g.directory = directory{adverts: adverts, byMember: map[string]*peer{}}
+	g.directory = directory{self: node.ID(), adverts: adverts, byMember: map[string]*peer{}}
 	g.now = g.readClocks()
 	if err := g.openDisk(); err != nil {
 		return nil, err

@@ -69,11 +69,8 @@ func (g *Group) Recover(ctx context.Context) error {
 		}
 		id = g.newID()
 		self := quorumv1.Voter{Replica: g.newID(), Member: g.node.ID(), Zone: g.node.Zone(), IsPersistent: g.isPersistent()}
-		next := &quorumv1.Charter{Group: id, Lineage: id, Epoch: 1, Expect: 1, Founders: []quorumv1.Voter{self}}
-		if last := g.log.Identity.Charter; last != nil {
-			next.Lineage, next.Epoch = last.Lineage, last.Epoch+1
-		}
-		g.joinAs(self.Replica, next)
+		last := g.log.Identity.Charter
+		g.joinAs(self.Replica, &quorumv1.Charter{Group: id, Lineage: last.Lineage, Epoch: last.Epoch + 1, Expect: 1, Founders: []quorumv1.Voter{self}})
 	})
 	if err == nil {
 		var diskErr error
@@ -103,7 +100,7 @@ func (g *Group) checkRecovery(asked uint64) error {
 		return errors.New("this member never votes: recover on one that has expect set")
 	case g.disk.err != nil:
 		return fmt.Errorf("this member cannot vote: %w", g.disk.err)
-	case g.id() == 0 && !g.log.Identity.HasLostCharter:
+	case g.id() == 0:
 		return errors.New("there is no group to recover: start the expected number of candidates, or lower expect on all of them")
 	case g.id() != asked || silence < locktable.ExpiryPeriods*s.period:
 		return fmt.Errorf("this member has looked for a leader only for a moment: try again in %v", locktable.ExpiryPeriods*s.period)

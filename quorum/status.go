@@ -96,14 +96,18 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 // inquire asks the leader, through other voters if necessary. It returns nil if it reaches none.
 func (g *Group) inquire(ctx context.Context, remove string) *quorumv1.Overview {
 	var targets []string
+	var own *quorumv1.Overview
 	request, period := &quorumv1.Inquiry{Remove: remove}, g.period
 	g.do(func() {
-		if request.Group, period = g.id(), g.session.period; request.Group != 0 && g.node.Joined() {
+		request.Group, period = g.id(), g.session.period
+		if l, _ := g.route(g.id(), false); l != nil {
+			own = l.answer(request)
+		} else if g.id() != 0 && g.node.Joined() {
 			targets = g.targets()
 		}
 	})
 	if len(targets) == 0 {
-		return nil
+		return own
 	}
 	if overview, err := call(ctx, g, period/2, inquireMethod, targets[0], request); err == nil && overview.Leader != "" {
 		return overview
@@ -124,8 +128,7 @@ func (g *Group) handleInquiry(ctx context.Context, request *quorumv1.Inquiry) (o
 	g.do(func() {
 		var l *leader
 		if l, relayTo = g.route(request.Group, request.IsRelayed); l != nil {
-			overview = l.overview()
-			l.remove(request.Remove)
+			overview = l.answer(request)
 		}
 		period = g.session.period
 	})
@@ -136,7 +139,8 @@ func (g *Group) handleInquiry(ctx context.Context, request *quorumv1.Inquiry) (o
 	return call(ctx, g, period, inquireMethod, relayTo, request)
 }
 
-func (l *leader) overview() *quorumv1.Overview {
+func (l *leader) answer(request *quorumv1.Inquiry) *quorumv1.Overview {
+	l.remove(request.Remove)
 	table, c := l.r.table, l.takeCensus()
 	o := &quorumv1.Overview{Leader: l.g.node.ID(), Phase: table.Phase, Voters: l.r.voters(), Sessions: uint32(len(table.Sessions()))}
 	for _, v := range o.Voters {

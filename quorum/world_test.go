@@ -39,6 +39,8 @@ type setup struct {
 	// shards is watchedShards if it is 0.
 	shards   int
 	isMemory bool
+	// isUnwatched: two holders are expected.
+	isUnwatched bool
 	// config is Expect: nodes if it is nil.
 	config func(*sim.Node) Config
 	zone   func(node int) string
@@ -104,6 +106,9 @@ func newWorld(t *testing.T, s setup) *world {
 	s.shards = cmp.Or(s.shards, watchedShards)
 	w := &world{t: t, setup: s, processes: map[*sim.Node]*process{}}
 	options := sim.Options{Nodes: s.nodes, SeedNodes: min(s.nodes, 9), Seed: s.seed, Link: s.link, Converged: s.nodes > 32}
+	if !options.Converged {
+		options.StartSpread = time.Second
+	}
 	options.Config = func(node int) (c hearsay.Config) {
 		if !s.isMemory {
 			c.DataDir = dataDir
@@ -182,7 +187,8 @@ func (w *world) shareOf(p *process) locks.Bitmap {
 		rank, count = p.node.Index(), w.nodes
 	} else {
 		for m := range p.node.Members() {
-			if advert := p.directory.adverts.Shared(m.ID, uint64(m.Generation)); advert == nil || advert.Presence == nil || m.Health == hearsay.HealthUnhealthy {
+			advert := p.directory.adverts.Shared(m.ID, uint64(m.Generation))
+			if advert == nil || advert.Presence == nil || advert.Presence.Charter == nil || m.Health == hearsay.HealthUnhealthy {
 				continue
 			}
 			if m.ID == p.node.ID() {
@@ -202,7 +208,7 @@ func (w *world) check() error {
 	var found [len(w.holders)]*process
 	for _, n := range w.Nodes()[:min(len(w.Nodes()), 32)] {
 		p := w.processes[n]
-		if !p.runs() || p.remaining() == 0 {
+		if w.isUnwatched || !p.runs() || p.remaining() == 0 {
 			continue
 		}
 		for slot := range found {
@@ -342,4 +348,73 @@ func (w *world) describe() string {
 		fmt.Fprintln(&b, "", p.reporter.discarded)
 	}
 	return b.String()
+}
+
+func (w *world) status(n *sim.Node) (s Status) {
+	w.t.Helper()
+	w.must(w.on(n, func(ctx context.Context) (err error) {
+		s, err = w.processes[n].Status(ctx)
+		return err
+	}))
+	return s
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatalf("%v\n%s", err, w.describe())
+	}
+}
+
+// wantError fails unless an error contains a text.
+func (w *world) wantError(err error, text string) {
+	w.t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		w.t.Fatalf("got %v, want an error with %q\n%s", err, text, w.describe())
+	}
+}
+
+// wantFinding fails unless a node has a finding of a kind with some texts.
+func (w *world) wantFinding(n *sim.Node, kind string, texts ...string) {
+	w.t.Helper()
+	all, _ := n.Findings()
+	for _, f := range all {
+		if f.Kind == kind && !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(f.String(), text) }) {
+			return
+		}
+	}
+	w.t.Fatalf("%v has the findings %v, want %s with %q\n%s", n, all, kind, texts, w.describe())
+}
+
+// wantVoters waits until the group has a number of voters, all of which run and know that, and all locks are held.
+func (w *world) wantVoters(count int) {
+	w.t.Helper()
+	w.until(fmt.Sprint(count, " voters"), func() bool {
+		p := w.leader()
+		if p == nil || len(p.replica.conf.GetVotersOutgoing()) > 0 {
+			return false
+		}
+		running := slices.DeleteFunc(w.running(), func(other *process) bool {
+			return other.replica == nil || !p.replica.isVoter(other.replica.id) || other.replica.conf.Equivalent(p.replica.conf) != nil
+		})
+		return len(running) == count && len(p.replica.conf.GetVoters()) == count && w.isAllHeld()
+	}, repairLimit)
+}
+
+func each(nodes []*sim.Node, do func(*sim.Node)) {
+	for _, n := range nodes {
+		do(n)
+	}
+}
+
+func expecting(count int) func(*sim.Node) Config {
+	return func(*sim.Node) Config { return Config{Expect: count} }
+}
+
+// scenario runs a test in a ready world, with some seeds.
+func scenario(t *testing.T, s setup, test func(w *world)) {
+	sim.Seeds(t, max(*samples/5, 1), func(t *testing.T, seed uint64) {
+		s.seed = seed
+		test(readyWorld(t, s))
+	})
 }

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -94,8 +95,10 @@ func (f *File) SetAside() error {
 		f.simulated.File(f.Path+AsideSuffix).Bytes, old.Bytes = old.Bytes, nil
 		return nil
 	}
-	_, err := smallfile.SetAside(f.Path, AsideSuffix)
-	return err
+	if _, err := smallfile.SetAside(f.Path, AsideSuffix); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // Close lets another process open the file.

@@ -16,8 +16,6 @@ type Identity struct {
 	Charter *Charter
 	// The member has had a lease of this group, and does not move to an unrelated one.
 	IsBound bool
-	// The member has lost a file, so a group may exist although there is no charter.
-	HasLostCharter bool
 
 	spareCharter *Charter
 	unknown      []byte
@@ -39,9 +37,6 @@ func (m *Identity) Size() int {
 		n += 1 + wire.SizeBytes(m.Charter.Size())
 	}
 	if m.IsBound {
-		n += 2
-	}
-	if m.HasLostCharter {
 		n += 2
 	}
 	return n
@@ -72,9 +67,6 @@ func (m *Identity) AppendTo(b []byte) []byte {
 	}
 	if m.IsBound {
 		b = append(b, 0x20, 1)
-	}
-	if m.HasLostCharter {
-		b = append(b, 0x28, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -180,19 +172,6 @@ func (m *Identity) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsBound = false
 	}
-	// has_lost_charter
-	if i+1 < len(b) && b[i] == 0x28 {
-		v := uint64(b[i+1])
-		i += 2
-		if v >= 0x80 {
-			if v, i = wire.Varint(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
-		}
-		m.HasLostCharter = v != 0
-	} else {
-		m.HasLostCharter = false
-	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -265,13 +244,6 @@ func (m *Identity) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsBound = v != 0
-		case 0x28:
-			// has_lost_charter
-			var v uint64
-			if v, i = wire.Varint(b, i); i < 0 {
-				return wire.Err(i)
-			}
-			m.HasLostCharter = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -288,7 +260,6 @@ func (m *Identity) Reset() {
 	m.Replica = 0
 	m.Charter = nil
 	m.IsBound = false
-	m.HasLostCharter = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -307,9 +278,6 @@ func (m *Identity) Equal(o *Identity) bool {
 		return false
 	}
 	if m.IsBound != o.IsBound {
-		return false
-	}
-	if m.HasLostCharter != o.HasLostCharter {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -347,7 +315,6 @@ func (m *Identity) CopyFrom(o *Identity) {
 		m.Charter.CopyFrom(o.Charter)
 	}
 	m.IsBound = o.IsBound
-	m.HasLostCharter = o.HasLostCharter
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -1,0 +1,86 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+func TestGroupWaitsForTheGreatestExpectation(t *testing.T) {
+	w := newWorld(t, setup{nodes: 3, config: func(n *sim.Node) Config { return Config{Expect: 3 + n.Index()%2} }})
+	w.run(time.Minute)
+	n := w.Node("n0")
+	if s := w.status(n); !w.isNoneHeld() || s.State != StateForming || s.Candidates != 3 {
+		t.Fatalf("the status is %+v", s)
+	}
+	w.wantFinding(n, findingForming, "waits for 4 candidates, and has 3 (n0, n1, n2)")
+	w.wantFinding(n, findingExpect, "n0 expects 3", "n1 expects 4")
+	w.wantError(w.on(n, w.processes[n].Recover), "no group to recover")
+	w.wantError(w.on(n, func(context.Context) error { return w.processes[n].Lead(n.Context(time.Second), "other", doNothing) }), "waits for 4")
+	w.Add("n3")
+	w.wantVoters(3)
+}
+
+func TestTwiceTheExpectedCandidatesFoundOneGroup(t *testing.T) {
+	scenario(t, setup{nodes: 6, config: expecting(3)}, func(w *world) {
+		if groups := w.leader().directory.groups; len(groups) != 1 || len(groups[0].members) != 6 {
+			w.t.Error(w.describe())
+		}
+	})
+}
+
+func TestClientKeepsEmptyCandidatesFromFoundingASecondGroup(t *testing.T) {
+	isLate := false
+	s := setup{nodes: 7, prepare: func(n *sim.Node) bool { return isLate || n.Index() < 4 }}
+	s.config = func(n *sim.Node) Config { return Config{Expect: 3 * min(n.Index(), 1)} }
+	w := readyWorld(t, s)
+	w.Split(w.Nodes()[1:4])
+	isLate = true
+	each(w.Nodes()[4:], (*sim.Node).Restart)
+	w.run(time.Minute)
+	w.wantFinding(w.Node("n5"), findingLost, "n1, n2, n3")
+}
+
+// The assumption about Expect is broken here, so the world must not watch the locks.
+func TestTwoGroupsThatMeetSayHowToEndOne(t *testing.T) {
+	w := newWorld(t, setup{nodes: 7, config: expecting(3), isUnwatched: true})
+	small := w.Nodes()[:3]
+	w.Split(small)
+	w.run(30 * time.Second)
+	w.Heal()
+	w.until("the meeting", func() bool { return w.Agreed() }, 5*time.Minute)
+	w.run(30 * time.Second)
+	for _, n := range w.Nodes() {
+		w.wantFinding(n, findingConflict, "stop n0, n1, n2, delete quorum.db")
+	}
+	w.stop(small...)
+	each(small, func(n *sim.Node) { fileOf(n).Bytes = nil })
+	each(small, (*sim.Node).Start)
+	w.isUnwatched = false
+	w.wantVoters(5)
+}
+
+func TestStartRefusesWhatCannotWork(t *testing.T) {
+	c, err := sim.New(sim.Options{Nodes: 3, SeedNodes: 1, Config: func(node int) hearsay.Config { return hearsay.Config{Observer: node == 1} }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := Start(c.Node("n0"), Config{Expect: -1}); err == nil || !strings.Contains(err.Error(), "Expect is -1") {
+		t.Errorf("got %v", err)
+	}
+	c.Node("n2").Crash()
+	for _, step := range []struct {
+		node string
+		want error
+	}{{"n0", nil}, {"n0", hearsay.ErrOpen}, {"n1", hearsay.ErrObserver}, {"n2", hearsay.ErrClosed}} {
+		if _, err := Start(c.Node(step.node), Config{Expect: 1, Dir: dataDir}); !errors.Is(err, step.want) {
+			t.Errorf("%s: got %v, want %v", step.node, err, step.want)
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+)
+
+func doNothing(context.Context, uint64) error { return nil }
+
+func TestLeaderStaysWhenMembersJoin(t *testing.T) {
+	scenario(t, setup{nodes: 3}, func(w *world) {
+		before := w.holders[job]
+		for _, id := range []string{"a", "b", "z"} {
+			w.Add(id)
+			w.run(3 * time.Second)
+		}
+		if w.wantVoters(5); w.holders[job] != before {
+			w.t.Errorf("the leader was %+v, and is %+v", before, w.holders[job])
+		}
+	})
+}
+
+func TestLeadersTakeTurns(t *testing.T) {
+	scenario(t, setup{nodes: 3}, func(w *world) {
+		const rounds = 5
+		errDone := errors.New("done")
+		var order []*process
+		last, isBusy := uint64(0), false
+		for _, p := range slices.Repeat(w.running(), 2) {
+			p.node.Go(func() {
+				for range rounds {
+					err := p.Lead(context.Background(), "turns", func(ctx context.Context, token uint64) error {
+						if isBusy || token <= last {
+							w.t.Errorf("token %d follows %d, whose function runs: %v", token, last, isBusy)
+						}
+						last, isBusy = token, true
+						p.sleep(ctx, 50*time.Millisecond)
+						isBusy, order = false, append(order, p)
+						return errDone
+					})
+					if err != errDone {
+						w.t.Errorf("got %v", err)
+					}
+				}
+			})
+		}
+		w.until("all turns", func() bool { return len(order) == 6*rounds }, 3*time.Second)
+		if len(slices.Compact(order)) != 6*rounds {
+			w.t.Error("a member has jumped the queue")
+		}
+	})
+}
+
+func TestContextEndsWithTheLeaseAndLeadWaitsAgain(t *testing.T) {
+	scenario(t, setup{nodes: 3}, func(w *world) {
+		p := w.running()[0]
+		var terms []context.Context
+		p.node.Go(func() {
+			_ = p.Lead(context.Background(), "solo", func(ctx context.Context, _ uint64) error {
+				terms = append(terms, ctx)
+				return p.node.WaitSignal(context.Background(), ctx.Done())
+			})
+		})
+		w.run(time.Second)
+		p.node.CutOff(10 * time.Second)
+		if w.run(4 * time.Second); !nodecore.Receives(terms[0].Done()) || context.Cause(terms[0]) != ErrLeaseLost {
+			w.t.Errorf("the cause is %v", context.Cause(terms[0]))
+		}
+		w.until("the next term", func() bool { return len(terms) == 2 }, 30*time.Second)
+		p.node.Pause(time.Minute)
+		if w.run(4 * time.Second); terms[1].Err() == nil {
+			w.t.Error("the context has waited for its timer")
+		}
+	})
+}
+
+func TestDrainWaitsForTheFunctionAndCanBeUndone(t *testing.T) {
+	scenario(t, setup{nodes: 3}, func(w *world) {
+		first, second := w.running()[0], w.running()[1]
+		var result error
+		hasFollowed := false
+		first.node.Go(func() {
+			result = first.Lead(context.Background(), "slow", func(ctx context.Context, _ uint64) error {
+				_ = first.node.WaitSignal(ctx, nil)
+				if first.sleep(context.Background(), 20*time.Second); hasFollowed {
+					w.t.Error("the next leader has not waited")
+				}
+				return context.Cause(ctx)
+			})
+		})
+		w.run(time.Second)
+		second.node.Go(func() { hasFollowed = second.Lead(context.Background(), "slow", doNothing) == nil })
+		w.must(w.on(first.node, first.node.Drain))
+		if w.run(100 * time.Millisecond); result != ErrDraining || !hasFollowed {
+			w.t.Errorf("Lead has returned %v; another has followed: %v", result, hasFollowed)
+		}
+		lead := func(ctx context.Context) error { return first.Lead(ctx, "slow", doNothing) }
+		w.wantError(w.on(first.node, lead), "draining")
+		w.must(first.node.SetHealth(hearsay.HealthHealthy))
+		w.run(time.Second)
+		w.must(w.on(first.node, lead))
+	})
+}
+
+func TestLeadRefusesBadArguments(t *testing.T) {
+	w := readyWorld(t, setup{nodes: 1})
+	p := w.running()[0]
+	for _, name := range []string{"", "\xff", strings.Repeat("x", 129)} {
+		w.wantError(p.Lead(t.Context(), name, doNothing), "use 1 to 128 bytes")
+	}
+	w.wantError(p.Lead(t.Context(), "a", nil), "is nil")
+	p.node.Restart()
+	if err := p.Lead(t.Context(), "a", doNothing); !errors.Is(err, hearsay.ErrClosed) {
+		t.Errorf("after the end of its process, got %v", err)
+	}
+}

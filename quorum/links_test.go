@@ -1,0 +1,52 @@
+package quorum
+
+import (
+	"bytes"
+	"context"
+	"math"
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+)
+
+// FuzzCalls gives the same bytes to each handler of each member. The group may lose votes, but no process may panic.
+func FuzzCalls(f *testing.F) {
+	huge := new(uint64(math.MaxUint64))
+	for _, m := range []*raftpb.Message{
+		{Type: raftpb.MsgProp.Enum()},
+		{Type: raftpb.MsgSnap.Enum(), Term: huge},
+		{Type: raftpb.MsgHeartbeat.Enum(), Term: huge, Commit: huge},
+		{Type: raftpb.MsgHeartbeatResp.Enum(), Term: new(uint64(2)), Context: bytes.Repeat([]byte{0xff}, 8)},
+		{Type: raftpb.MsgAppResp.Enum(), Term: new(uint64(2)), Index: new(uint64(1 << 40))},
+	} {
+		encoded, _ := proto.Marshal(m)
+		f.Add(protowire.AppendBytes(nil, encoded))
+	}
+	wishes := &quorumv1.Wishes{Version: 1, Period: *huge, Wants: []quorumv1.Want{{Name: "a", Width: 1, Slots: []byte{0xff}}}, Drops: []quorumv1.Grant{{Slots: []uint32{1}}}}
+	f.Add((&quorumv1.Renewal{Session: 1, Wishes: wishes}).AppendTo(nil))
+	f.Add((&quorumv1.Lease{Outcome: quorumv1.OutcomeRenewed, Grants: []quorumv1.Grant{{Name: "shards", Width: 8, Token: *huge, Slots: []uint32{math.MaxUint32}}}}).AppendTo(nil))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		w := readyWorld(t, setup{nodes: 3})
+		w.isUnwatched = true
+		all := w.running()
+		for i, p := range all {
+			_ = w.on(p.node, func(ctx context.Context) error {
+				_, _ = p.handleBatch(ctx, &quorumv1.Batch{Group: p.id(), From: all[(i+1)%3].candidacy(), To: p.candidacy(), Period: 1e6, Data: data})
+				if request := new(quorumv1.Renewal); request.Unmarshal(data) == nil {
+					request.Group = p.id()
+					_, _ = p.handleRenewal(ctx, request)
+				}
+				if answer := new(quorumv1.Lease); answer.Unmarshal(data) == nil {
+					p.do(func() { p.handleLease("n0", p.now, &quorumv1.Renewal{Session: p.session.key}, answer) })
+				}
+				return nil
+			})
+		}
+		w.run(3 * time.Second)
+	})
+}
