@@ -5,6 +5,7 @@ TRANSPORT  ?= udp
 SHIFTS     ?= 30
 FUZZTIME   ?= 5s
 FUZZINPUTS ?= 10000000
+CHECKTIME  ?= 10m
 RUNS       ?= 10000
 PEERS      ?= 1000
 AGENTS     ?= 200
@@ -23,6 +24,7 @@ TRIALFLAGS ?=
 SERFFLAGS  ?=
 TESTFLAGS  ?=
 DETECTORFLAGS ?=
+ELECTIONFLAGS ?=
 TOOL        = $(GO) tool -modfile="$(CURDIR)/internal/tools/tools.mod"
 STATICCHECK = $(TOOL) staticcheck
 TEST        = $(GO) test -vet=off -shuffle=on $(TESTFLAGS)
@@ -60,7 +62,7 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -206,6 +208,12 @@ fuzz: ## fuzz every target for FUZZTIME (5s), except those in generated files
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) .ci/fuzz
 	@cd hearsaymemberlist && GO=$(GO) FUZZTIME=$(FUZZTIME) ../.ci/fuzz
 
+quorum-checker: quorum-processes ## look for two holders of a lock with real processes, and then in 2,000 simulations
+	TEST_LONG=1 $(GO) test -timeout=0 ./quorum -seeds=2000 -samples=100 -members=1000 -v
+
+quorum-processes: ## the part of quorum-checker with real processes, for CHECKTIME (10m); needs Linux and root
+	@GO=$(GO) TARGET=quorum-processes .ci/net-test -run='^TestOneHolder$$' -timeout=0 -check-time=$(CHECKTIME)
+
 fuzz-long: ## fuzz for an hour: also generated decoders, with FUZZINPUTS (10,000,000) corrupted inputs
 	@GO=$(GO) FUZZTIME=2m GENFUZZTIME=1m .ci/fuzz
 	@cd hearsaymemberlist && GO=$(GO) FUZZTIME=2m ../.ci/fuzz
@@ -268,6 +276,9 @@ compare-state: ## measure cluster state beside the store of Mimir and Loki; STAT
 compare-providers: ## compare the provider for protoactor-go with automanaged and etcd; takes 2 minutes
 	cd internal/tools/compare/providers && $(GO) run .
 
+compare-election: ## compare Group.Lead with the election of etcd; fails if a bar is missed; ELECTIONFLAGS=-h lists options; needs Linux and etcd; takes 4 minutes
+	cd internal/tools/compare/providers && $(GO) run ./election $(ELECTIONFLAGS)
+
 large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; takes 2 minutes
 	cd internal/tools/compare && $(GO) run ./cluster -n 256 -only 'hearsay, QUIC' -one-by-one=false
 	cd internal/tools/compare && $(GO) run ./cluster -n 1000 -only hearsay -one-by-one=false
@@ -275,8 +286,11 @@ large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; 
 # CORES=1 lets all agents share one core. QUOTA=100 limits each to a tenth of a core, as "100m" does in Kubernetes.
 # SHORT=true leaves out doctor and the single crash, and ends the outage as soon as all know of it.
 fleet: ## measure AGENTS (200) agents with SEEDS (3) that start GAP (0s) apart; also CORES, QUOTA, SHORT; needs Linux and root
-	@GO=$(GO) TARGET=fleet .ci/net-test -run=TestFleet -timeout=20m -fleet=$(AGENTS) -gap=$(GAP) \
+	@GO=$(GO) TARGET=fleet .ci/net-test -run='^TestFleet$$' -timeout=20m -fleet=$(AGENTS) -gap=$(GAP) \
 		-seeds=$(SEEDS) -cores=$(CORES) -quota=$(QUOTA) -short-fleet=$(SHORT)
+
+quorum-fleet: ## kill the Raft leader of AGENTS (200) agents; fails if another lease has a gap above 1 s; needs Linux and root
+	@GO=$(GO) TARGET=quorum-fleet .ci/net-test -run='^TestFleetLeases$$' -timeout=30m -fleet=$(AGENTS)
 
 quic-peers: ## measure memory, goroutines and CPU of PEERS (1,000) idle QUIC connections
 	$(GO) test ./transport/quic -run='^$$' -bench='^BenchmarkIdleConnection$$' -benchtime=1x -args -peers=$(PEERS)

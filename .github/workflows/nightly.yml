@@ -31,6 +31,14 @@ jobs:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/setup
       - run: make ${{ matrix.target }}
+  quorum:
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/setup
+      - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends iproute2 iptables conntrack etcd-server
+      - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false make -k quorum-checker quorum-fleet compare-election AGENTS=20 TEST_SEED_SHIFT=${{ github.run_number }}0000
   memberlist:
     runs-on: ubuntu-latest
     timeout-minutes: 120

@@ -25,8 +25,16 @@ var buildAgent = sync.OnceValue(func() (err error) {
 	if err := os.Chmod(programs, 0o755); err != nil { // for the user of a service
 		return err
 	}
-	if output, err := exec.Command("go", "build", "-o", filepath.Join(programs, "hearsay"), "../../../../cmd/hearsay").CombinedOutput(); err != nil {
-		return fmt.Errorf("build the command hearsay: %w\n%s", err, output)
+	return build("../../../../cmd/hearsay")
+})
+
+// buildContender builds the command contender, once for all tests. It follows buildAgent.
+var buildContender = sync.OnceValue(func() error { return build("./testdata/contender") })
+
+func build(source string) error {
+	name := filepath.Base(source)
+	if output, err := exec.Command("go", "build", "-o", filepath.Join(programs, name), source).CombinedOutput(); err != nil {
+		return fmt.Errorf("build the command %s: %w\n%s", name, err, output)
 	}
 	return nil
-})
+}
