@@ -147,7 +147,7 @@ func errorOf(err error) *Error {
 	return &Error{Code: CodeRefused, Message: messageOf(err)}
 }
 
-var packagePrefixes = regexp.MustCompile(`^((hearsay|membership|clusterstate|state|replica): )+`)
+var packagePrefixes = regexp.MustCompile(`^((hearsay|membership|clusterstate|quorum|state|replica): )+`)
 
 // messageOf returns the text of an error without its Go package prefix, which means nothing to an HTTP client.
 func messageOf(err error) string { return packagePrefixes.ReplaceAllString(err.Error(), "") }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
+	"github.com/hearsay-gossip/hearsay/internal/agent/lending"
 	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 	"github.com/hearsay-gossip/hearsay/status"
 )
@@ -32,6 +33,9 @@ type handler struct {
 	loopWaiter chan struct{}
 	// streams and commands each have MaxStreams places.
 	streams, commands places
+
+	lender                    lending.Lender
+	lockWaiters, lockRenewals places
 }
 
 // Handler returns the admin API of a node. The package documentation lists the
@@ -54,6 +58,7 @@ func newHandler(node *hearsay.Node, cfg Config, served routes) *handler {
 		node: node, Config: cfg, routes: served,
 		status: status.JSON(node), metrics: status.Metrics(node),
 		loopWaiter: make(chan struct{}, 1), streams: make(places, cfg.MaxStreams), commands: make(places, cfg.MaxStreams),
+		lockWaiters: make(places, maxLockWaiters), lockRenewals: make(places, maxLockRenewals),
 	}
 	if cfg.ClusterState != nil {
 		h.kv = kvv1.NewKVState(cfg.ClusterState)

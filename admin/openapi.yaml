@@ -281,6 +281,161 @@ paths:
                  owners: [{id: n1, generation: 1.64b98b18, status: up, incarnation: 0, version: 1, services: [{name: http, address: "127.0.0.1:8080"}]}]}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/lock/acquire:
+    post:
+      operationId: acquireLock
+      summary: Wait for a lock of the quorum
+      description: Work may begin after the first renewal, which must come within four probe intervals.
+      x-read-only: false
+      x-errors: [no_quorum, busy, ended, refused, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [name]
+              properties:
+                name: {description: 1 to 128 bytes., type: string}
+                timeout: {$ref: "#/components/schemas/Duration", description: "By default, the request waits until the client disconnects."}
+            example: {name: billing, timeout: 1m}
+      responses:
+        "200":
+          description: The lock is granted.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Lock"}
+              example: {name: billing, token: 1798421642184}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/lock/renew:
+    post:
+      operationId: renewLock
+      summary: Get a lease on an acquired lock
+      description: Only a release ends a lease early. After lock_lost, stop the work within the last lease, and release the lock.
+      x-read-only: false
+      x-errors: [lock_lost, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Lock"
+              properties:
+                wait: {description: "Respond when the next renewal is due, or as soon as the lock is lost.", type: boolean}
+            example: {name: billing, token: 1798421642184, wait: true}
+      responses:
+        "200":
+          description: The lease.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [valid_seconds, margin_seconds]
+                properties:
+                  valid_seconds: {description: "Nobody else gets the lock for this long, measured from before the request was sent.", type: number}
+                  margin_seconds: {description: Begin to stop the work when only this much is left. An election leaves more., type: number}
+              example: {valid_seconds: 3.6, margin_seconds: 0.75}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/lock/release:
+    post:
+      operationId: releaseLock
+      summary: Pass a lock on at once
+      description: The work must have stopped. The request also succeeds if the lock is lost or released.
+      x-read-only: false
+      x-errors: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Lock"}
+            example: {name: billing, token: 1798421642184}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/quorum:
+    get:
+      operationId: getQuorum
+      summary: Describe the quorum
+      description: The node calls the leader. Without one, it responds with what it knows, also while its view is pending or stale.
+      x-read-only: false
+      x-errors: [no_quorum, ended, refused, timeout]
+      responses:
+        "200":
+          description: The group.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [state, group, recoveries, leader, voters, candidates, sessions, locks, findings]
+                properties:
+                  state: {description: Only a ready group grants locks., type: string, enum: [forming, ready, no_leader]}
+                  group: {description: "The ID of the group, or empty.", type: string}
+                  recoveries: {description: The number of recoveries that led to this group., type: integer}
+                  leader: {description: "The node ID of the Raft leader, or empty.", type: string}
+                  voters:
+                    type: array
+                    items:
+                      type: object
+                      required: [member, zone, persistent, present]
+                      properties:
+                        member: {type: string}
+                        zone: {type: string}
+                        persistent: {description: The vote outlasts a clean stop., type: boolean}
+                        present: {description: "The member is running, and still has its vote.", type: boolean}
+                  candidates: {description: The number of running members that may vote., type: integer}
+                  sessions: {description: The number of processes that use the group., type: integer}
+                  locks:
+                    description: "Up to 1,000 held locks, sorted by name."
+                    type: array
+                    items: {$ref: "#/components/schemas/Lock", required: [member], properties: {member: {type: string}}}
+                  findings: {$ref: "#/components/schemas/Findings"}
+                  stages:
+                    description: The lease that each member uses for each placement. Omitted without placements.
+                    type: array
+                    items:
+                      type: object
+                      required: [placement, member, stage]
+                      properties:
+                        placement: {type: string}
+                        member: {type: string}
+                        stage: {type: string, enum: [gossip, both, quorum]}
+                        dead: {description: "The member counts as dead, but may still be running.", type: boolean}
+              example:
+                {state: ready, group: 220557702e79732b, recoveries: 0, leader: n1, candidates: 1, sessions: 1, findings: [],
+                 voters: [{member: n1, zone: "", persistent: true, present: true}], locks: [{name: billing, member: n1, token: 1798421642184}]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/quorum/remove:
+    post:
+      operationId: removeVoter
+      summary: Take the vote from a member that has stopped for good
+      x-read-only: false
+      x-errors: [no_quorum, ended, refused, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [id], properties: {id: {type: string}}}
+            example: {id: n3}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/quorum/recover:
+    post:
+      operationId: recoverQuorum
+      summary: Replace a group that has lost most of its voters for good
+      description: Send it to one candidate. If the missing voters are merely cut off, each lock gets a second holder.
+      x-read-only: false
+      x-errors: [no_quorum, ended, refused, timeout]
+      requestBody: {$ref: "#/components/requestBodies/Empty"}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/placements:
     get:
       operationId: listPlacements
@@ -758,11 +913,13 @@ components:
         - {const: not_quarantined, x-status: 409, description: There is no such quarantine.}
         - {const: observer, x-status: 409, description: The node is only an observer.}
         - {const: ended, x-status: 409, description: The node has stopped.}
+        - {const: lock_lost, x-status: 409, description: The lock cannot be renewed.}
         - {const: too_few, x-status: 409, description: Fewer live members keep cluster state than wait asks for. The writes were applied.}
         - {const: too_large, x-status: 413, description: "The body, the request of a call, a key or a value is too large."}
         - {const: content_type, x-status: 415, description: The body is not marked as application/json.}
         - {const: bad_host, x-status: 421, description: "Over TCP, the header Host names another host."}
         - {const: refused, x-status: 422, description: "The node rejected the request and changed nothing."}
+        - {const: no_quorum, x-status: 501, description: The node is not set up to take part in a quorum.}
         - {const: no_kv, x-status: 501, description: The agent runs without -kv.}
         - {const: pending, x-status: 503, description: The node does not know its cluster yet. Try again later.}
         - {const: not_loaded, x-status: 503, description: The agent has not loaded the cluster state yet. Try again later.}
@@ -779,6 +936,12 @@ components:
     Bytes: {type: string, contentEncoding: base64, pattern: "^[A-Za-z0-9+/]*=*$"}
     Time: {type: string, format: date-time}
     Duration: {description: "Such as 500ms, 10s or 1h30m.", type: string, pattern: "^(0|([0-9.]+(ns|us|µs|ms|s|m|h))+)$"}
+    Lock:
+      type: object
+      required: [name, token]
+      properties:
+        name: {type: string}
+        token: {description: "The fencing token, which is greater for each holder.", type: integer, format: int64}
     Nanoseconds: {type: integer, format: int64}
     Hash: {type: string, pattern: "^[0-9a-f]{16}$"}
     Address: {description: "An IP address with a port, such as 10.0.0.1:7946 or [fd00::1]:7946.", type: string}

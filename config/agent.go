@@ -20,13 +20,14 @@ func init() {
 			return nil, nil, err
 		}
 		s.agent.Service.ChangesFile = s.expand(s.agent.Service.ChangesFile)
+		s.agent.Quorum.Dir = s.expand(s.agent.Quorum.Dir)
 		return s, &s.agent, nil
 	}
 }
 
 // agentTable returns all settings of an agent in the order of the documentation.
 func agentTable() []setting {
-	return slices.Concat(table(), serviceSettings(), handlerSettings(), hookSettings(), accessSettings(), placementSettings())
+	return slices.Concat(table(), serviceSettings(), handlerSettings(), hookSettings(), accessSettings(), placementSettings(), quorumSettings())
 }
 
 // tableFor returns the settings of an agent, or those of any other program.

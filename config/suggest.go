@@ -23,16 +23,19 @@ func (r *reader) suggestion(section, field string) string {
 	name := strings.TrimPrefix(field, section+".")
 	var siblings, elsewhere []string
 	for _, s := range r.table {
-		last := strings.TrimPrefix(s.key, s.section()+".")
-		if s.section() == section {
+		last := s.key[strings.LastIndex(s.key, ".")+1:]
+		if s.key == strings.TrimPrefix(section+"."+last, ".") {
 			siblings = append(siblings, last)
 		}
 		if last == name {
 			elsewhere = append(elsewhere, s.key)
 		}
 	}
-	if section == "" {
+	switch section {
+	case "":
 		siblings = append(siblings, r.sections()...)
+	case agentSection:
+		siblings = append(siblings, strings.TrimPrefix(quorumSection, agentSection+"."))
 	}
 	isTypo := slices.ContainsFunc(siblings, func(sibling string) bool { return editDistance(name, sibling) == 1 })
 	if len(elsewhere) > 0 && !isTypo {

@@ -108,6 +108,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	runtime.BeforeDrain(g.resign)
 	node.OnDrain(g.drain)
 	runtime.OnLeave(g.leave)
+	g.runtime.Machine.SetQuorum(served{g})
 	return g, g.handleCalls()
 }
 

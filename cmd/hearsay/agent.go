@@ -49,6 +49,7 @@ type agent struct {
 	kv         storePart
 	service    servicePart
 	handlers   handlersPart
+	quorum     quorumPart
 	placements placementsPart
 	hooks      hooksPart
 	access     accessPart
@@ -73,6 +74,9 @@ With -kv, the agent replicates cluster state for "hearsay kv" and the admin API,
 ready once it has loaded the state from its peers. Add -data-dir so that the state survives a
 shutdown of the whole cluster.
 
+With -expect and -data-dir, the agent takes part in the quorum, which decides who holds a shard or
+a lock of "hearsay lock". Give the same number on all agents that may vote.
+
 SIGHUP or "hearsay reload" reloads the services, labels, roles, health checks and event handlers
 from the configuration. Key and certificate files are reloaded automatically when they change.
 
@@ -91,6 +95,7 @@ The exit code is the same whether the agent is stopped by "hearsay leave" or by 
 		Example: `  hearsay agent
   hearsay agent -join seed-1.example.com -key /etc/hearsay/keys
   hearsay agent -config node.yaml -kv -data-dir /var/lib/hearsay
+  hearsay agent -config node.yaml -expect 3 -data-dir /var/lib/hearsay
   hearsay agent -set services=http=8080 -health-check web=http://127.0.0.1:8080/health
   hearsay agent -config node.yaml -check -strict
   hearsay agent -config node.yaml -metrics :9746 -web 127.0.0.1:9747`,
@@ -206,7 +211,7 @@ func (a *agent) prepare(log *slog.Logger) (*agentConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.files.checkDataDir(); err != nil {
+	if err := checkDirectory("data_dir", c.files.dataDir); err != nil {
 		return nil, err
 	}
 	for _, part := range a.parts() {

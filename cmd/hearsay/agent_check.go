@@ -27,7 +27,7 @@ func (a *agent) checkOnly(ctx context.Context, log *slog.Logger, stdout io.Write
 		return invalidConfig(err)
 	}
 	cfg := c.node
-	problems := []error{checkNodeFiles(*cfg), c.files.checkWritable()}
+	problems := []error{checkNodeFiles(*cfg), checkWritable("data_dir", c.files.dataDir)}
 	if err := c.files.checkPlace(c.files.kv); err != nil {
 		problems = append(problems, fmt.Errorf("-kv-file: %w", err))
 	}

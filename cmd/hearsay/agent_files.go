@@ -65,14 +65,14 @@ func (f agentFiles) checkPlace(path string) error {
 	return nil
 }
 
-const dataDirRemedy = "give a directory that this user can create or write to"
+const directoryRemedy = "give a directory that this user can create or write to"
 
-// checkDataDir returns an error if the data directory is missing and this user cannot create it, or if it is not a directory.
-func (f agentFiles) checkDataDir() error {
-	if f.dataDir == "" {
+// checkDirectory returns an error if the directory of a setting is missing and this user cannot create it, or if it is not a directory.
+func checkDirectory(key, dir string) error {
+	if dir == "" {
 		return nil
 	}
-	nearest := f.dataDir
+	nearest := dir
 	info, err := os.Stat(nearest)
 	for errors.Is(err, fs.ErrNotExist) && nearest != filepath.Dir(nearest) {
 		nearest = filepath.Dir(nearest)
@@ -80,19 +80,19 @@ func (f agentFiles) checkDataDir() error {
 	}
 	switch {
 	case err != nil:
-		return fmt.Errorf("data_dir: %w: %s", err, dataDirRemedy)
+		return fmt.Errorf("%s: %w: %s", key, err, directoryRemedy)
 	case !info.IsDir():
-		return fmt.Errorf("data_dir: %s is not a directory: %s", nearest, dataDirRemedy)
-	case nearest != f.dataDir && isForbidden(nearest):
-		return fmt.Errorf("data_dir: %s is missing, and this user cannot write to %s: %s", f.dataDir, nearest, dataDirRemedy)
+		return fmt.Errorf("%s: %s is not a directory: %s", key, nearest, directoryRemedy)
+	case nearest != dir && isForbidden(nearest):
+		return fmt.Errorf("%s: %s is missing, and this user cannot write to %s: %s", key, dir, nearest, directoryRemedy)
 	}
 	return nil
 }
 
-// checkWritable returns an error if the data directory exists, and this user cannot write to it.
-func (f agentFiles) checkWritable() error {
-	if _, err := os.Stat(f.dataDir); err == nil && isForbidden(f.dataDir) {
-		return fmt.Errorf("data_dir: this user cannot write to %s: %s", f.dataDir, dataDirRemedy)
+// checkWritable returns an error if the directory of a setting exists, and this user cannot write to it.
+func checkWritable(key, dir string) error {
+	if _, err := os.Stat(dir); err == nil && isForbidden(dir) {
+		return fmt.Errorf("%s: this user cannot write to %s: %s", key, dir, directoryRemedy)
 	}
 	return nil
 }

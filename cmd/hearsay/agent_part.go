@@ -17,6 +17,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
 // agentPart connects one capability to the agent. Without its settings, a part does nothing. A part can also be an
@@ -59,7 +60,7 @@ type closingPart interface {
 // parts returns the parts in the order in which they start. Handlers come first, because callers wait for a missing one
 // only in the node's first second. The store follows, because other members wait for its file only when they know of it.
 func (a *agent) parts() []agentPart {
-	return []agentPart{&a.handlers, &a.kv, &a.service, &a.placements, &a.hooks, &a.access}
+	return []agentPart{&a.handlers, &a.kv, &a.service, &a.quorum, &a.placements, &a.hooks, &a.access}
 }
 
 // agentConfig is a valid configuration of an agent.
@@ -90,6 +91,8 @@ type runningAgent struct {
 	adminAddress string
 	// admin configures the admin API. Parts may change it in start.
 	admin *admin.Config
+	// group is nil unless the agent takes part in the quorum.
+	group *quorum.Group
 
 	// dial connects to a service.
 	dial func(ctx context.Context, network, address string) (net.Conn, error)

@@ -35,6 +35,7 @@ Run "hearsay help COMMAND" for details of a command.`,
 		{"Run a node:", []*cobra.Command{agentCommand(h), devCommand(h), reloadCommand(h), leaveCommand(h), logLevelCommand(h)}},
 		{"Inspect the cluster:", []*cobra.Command{doctorCommand(h), statusCommand(h), checksCommand(h), membersCommand(h), watchCommand(h), topCommand(h), uiCommand(h), waitCommand(h), keysCommand(h), shardsCommand(h)}},
 		{"Change the cluster:", []*cobra.Command{joinCommand(h), healthCommand(h), renewCommand(h), serviceCommand(h), stateCommand(h), kvCommand(h), callCommand(h), forgetCommand(h), quarantineCommand(h), releaseCommand(h)}},
+		{"Use the quorum:", []*cobra.Command{lockCommand(h), quorumCommand(h)}},
 		{"Create keys and certificates:", []*cobra.Command{keygenCommand(), certCommand()}},
 		{"Other commands:", []*cobra.Command{simCommand(), versionCommand(), help, completionCommand(), manCommand()}},
 	} {

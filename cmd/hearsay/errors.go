@@ -15,7 +15,7 @@ import (
 
 // libraryPrefixes only say which layer an error passed through.
 var libraryPrefixes = []string{
-	"hearsay", "admin", "clusterstate", "discovery", "membership", "placement", "quic", "udp",
+	"hearsay", "admin", "clusterstate", "discovery", "membership", "placement", "quic", "quorum", "udp",
 	"Transport", "AdditionalTransports", "AdditionalTransports[0]", "Config.Services", "Services", "join", "quarantine",
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/supervisor"
 	"github.com/hearsay-gossip/hearsay/internal/logqueue"
 )
 
@@ -73,7 +74,21 @@ func (w impatient) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-func main() { os.Exit(run(context.Background(), thisHost(), os.Args[1:], os.Stdout, os.Stderr)) }
+func main() {
+	if len(os.Args) > 1 && os.Args[1] == supervisor.Argument {
+		os.Exit(supervise(os.Args[2:]))
+	}
+	os.Exit(run(context.Background(), thisHost(), os.Args[1:], os.Stdout, os.Stderr))
+}
+
+// supervise is the second process of "hearsay lock".
+func supervise(program []string) int {
+	if err := supervisor.Main(program); err != nil {
+		fmt.Fprintf(os.Stderr, "hearsay %s: %v\n", supervisor.Argument, err)
+		return exitFailure
+	}
+	return exitDone
+}
 
 // run executes a command line and returns the exit code.
 func run(ctx context.Context, h host, args []string, stdout, stderr io.Writer) int {

@@ -29,6 +29,7 @@ var referencePages = []struct{ file, title, commands string }{
 	{"inspect", "Inspecting a cluster", "status members doctor wait shards"},
 	{"watch", "Watching a cluster", "watch top ui"},
 	{"membership", "Changing the membership", "join forget quarantine release"},
+	{"quorum", "Using locks and the quorum", "lock quorum"},
 	{"kv", "Using the key-value store", "kv"},
 	{"call", "Calling methods", "call"},
 	{"keys", "Managing keys and certificates", "keygen cert keys"},

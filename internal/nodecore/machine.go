@@ -9,6 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/address"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/locks"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -79,6 +80,7 @@ type Machine struct {
 	unreachable          atomic.Pointer[AddressUnreachable]
 	reports              reports
 	draining             draining
+	quorum               atomic.Pointer[locks.Group]
 	// joined is closed when the node has joined, and announced when it has announced that it leaves.
 	joined, announced chan struct{}
 	isLeaveConfirmed  atomic.Bool

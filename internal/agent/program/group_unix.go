@@ -20,7 +20,7 @@ func startGroup(command *exec.Cmd) (group, error) {
 	if err := command.Start(); err != nil {
 		return group{}, err
 	}
-	return group{command, killWithAgent(command.Process.Pid)}, nil
+	return group{command, KillAtExit(command.Process.Pid)}, nil
 }
 
 // kill kills the processes of the group. Call it once.

@@ -29,12 +29,12 @@ func killSession(session int) {
 	}
 }
 
-// killWithAgent makes the kernel kill a process group when the agent ends, even by SIGKILL. If the kernel refuses,
+// KillAtExit makes the kernel kill a process group when this process ends, even by SIGKILL. If the kernel refuses,
 // the program runs without this protection.
 //
-// When one end of a pipe closes, the kernel signals the owner of the other end. The agent holds both ends, the group
+// When one end of a pipe closes, the kernel signals the owner of the other end. This process holds both ends, the group
 // owns both, and the signal is SIGKILL. PR_SET_PDEATHSIG would not reach the children of the program.
-func killWithAgent(group int) (release func()) {
+func KillAtExit(group int) (release func()) {
 	var ends [2]int
 	if unix.Pipe2(ends[:], unix.O_CLOEXEC) != nil {
 		return func() {}

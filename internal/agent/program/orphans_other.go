@@ -2,8 +2,8 @@
 
 package program
 
-// killWithAgent does nothing: this system cannot end a process group with another process.
-func killWithAgent(int) (release func()) { return func() {} }
+// KillAtExit does nothing: this system cannot end a process group with another process.
+func KillAtExit(int) (release func()) { return func() {} }
 
 // killSession does nothing: this system has no simple list of the processes of a session.
 func killSession(int) {}

@@ -10,6 +10,7 @@ type Agent struct {
 	Hooks      Hooks
 	Access     Access
 	Placements Placements
+	Quorum     Quorum
 }
 
 // Load is config.Load for the agent: it also reads the section agent. node is a *config.Settings. Package config sets

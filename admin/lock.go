@@ -1,0 +1,130 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/lending"
+	"github.com/hearsay-gossip/hearsay/internal/locks"
+)
+
+// CodeLockLost means that a lock cannot be renewed. Stop the work before the last lease ends, and then release the lock.
+const CodeLockLost Code = "lock_lost"
+
+// Requests for locks have their own places, so that waiting clients keep out neither holders nor operators.
+const (
+	maxLockWaiters  = 256
+	maxLockRenewals = 1024
+)
+
+func init() {
+	httpStatuses[CodeLockLost] = http.StatusConflict
+	changing(http.MethodPost, "/v1/lock/acquire", post("", (*handler).acquireLock))
+	changing(http.MethodPost, "/v1/lock/renew", post("", (*handler).renewLock))
+	changing(http.MethodPost, "/v1/lock/release", post("", (*handler).releaseLock))
+}
+
+// acquireRequest is the body of /v1/lock/acquire.
+type acquireRequest struct {
+	Name    string   `json:"name"`
+	Timeout duration `json:"timeout,omitempty"`
+}
+
+func (h *handler) acquireLock(ctx context.Context, body *acquireRequest) (any, error) {
+	timeout := time.Duration(body.Timeout)
+	switch {
+	case body.Name == "":
+		return nil, newError(CodeBadRequest, "name is missing: give the name of the lock")
+	case timeout < 0:
+		return nil, newError(CodeBadRequest, "timeout is %v: give a positive duration, or omit it to wait without a limit", timeout)
+	case timeout > 0:
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	group, err := h.group()
+	if err != nil {
+		return nil, err
+	}
+	release, ok := h.lockWaiters.take(ctx)
+	if !ok {
+		return nil, newError(CodeBusy, "%d clients are already waiting for locks: try again later", maxLockWaiters)
+	}
+	defer release()
+	lock, err := h.lender.Acquire(ctx, group, body.Name)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return nil, newError(CodeTimeout, "the lock %q was not granted within %v: %s", body.Name, timeout,
+			cmp.Or(locks.Of(group).Problem(), "to see its holder, run: hearsay quorum status"))
+	}
+	if err == nil {
+		h.Logger.Info("lock granted to a client", "node", h.node.ID(), "lock", lock.Name, "token", lock.Token)
+	}
+	return lock, err
+}
+
+// AcquireLock waits for a lock of the node's quorum, and returns its fencing token. The names are those of quorum.Group.Lead.
+// Work may begin after the first RenewLock. A timeout of 0 sets no limit; after any other, the error has CodeTimeout.
+func (c *Client) AcquireLock(ctx context.Context, name string, timeout time.Duration) (token uint64, err error) {
+	var lock lending.Lock
+	err = c.post(ctx, "/v1/lock/acquire", acquireRequest{name, duration(timeout)}, &lock)
+	return lock.Token, err
+}
+
+// renewLockRequest is the body of /v1/lock/renew.
+type renewLockRequest struct {
+	lending.Lock
+	Wait bool `json:"wait,omitempty"`
+}
+
+// lockLease is the answer of /v1/lock/renew.
+type lockLease struct {
+	ValidSeconds  float64 `json:"valid_seconds"`
+	MarginSeconds float64 `json:"margin_seconds"`
+}
+
+func checkLock(lock lending.Lock) error {
+	if lock.Name == "" || lock.Token == 0 {
+		return newError(CodeBadRequest, "name or token is missing: give both, as /v1/lock/acquire has returned them")
+	}
+	return nil
+}
+
+func (h *handler) renewLock(ctx context.Context, body *renewLockRequest) (any, error) {
+	if err := checkLock(body.Lock); err != nil {
+		return nil, err
+	}
+	release, ok := h.lockRenewals.take(ctx)
+	if !ok {
+		return nil, newError(CodeBusy, "%d renewals are already waiting: send one at a time for each lock", maxLockRenewals)
+	}
+	defer release()
+	promise, err := h.lender.Renew(ctx, body.Lock, body.Wait)
+	if errors.Is(err, lending.ErrLost) {
+		return nil, newError(CodeLockLost, "%v", err)
+	}
+	return lockLease{promise.Valid.Seconds(), promise.Margin.Seconds()}, err
+}
+
+// RenewLock returns for how long, counted from before the call, nobody else gets a lock. Begin to stop the work when only margin
+// is left of that. Call it in a loop: it waits until a renewal is due, but reports CodeLockLost at once.
+func (c *Client) RenewLock(ctx context.Context, name string, token uint64) (valid, margin time.Duration, err error) {
+	var lease lockLease
+	err = c.post(ctx, "/v1/lock/renew", renewLockRequest{lending.Lock{Name: name, Token: token}, true}, &lease)
+	return time.Duration(lease.ValidSeconds * float64(time.Second)), time.Duration(lease.MarginSeconds * float64(time.Second)), err
+}
+
+func (h *handler) releaseLock(_ context.Context, lock *lending.Lock) (any, error) {
+	if err := checkLock(*lock); err != nil {
+		return nil, err
+	}
+	h.lender.Release(*lock)
+	return empty{}, nil
+}
+
+// ReleaseLock passes a lock on at once, so the work must have stopped. It also succeeds if the lock is lost or released.
+func (c *Client) ReleaseLock(ctx context.Context, name string, token uint64) error {
+	return c.post(ctx, "/v1/lock/release", lending.Lock{Name: name, Token: token}, nil)
+}

@@ -1,0 +1,80 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+)
+
+// CodeNoQuorum means that the node is not set up to take part in a quorum.
+const CodeNoQuorum Code = "no_quorum"
+
+// These routes ignore the freshness of the view, because they are needed when most members are gone.
+func init() {
+	httpStatuses[CodeNoQuorum] = http.StatusNotImplemented
+	changing(http.MethodGet, "/v1/quorum", get((*handler).quorumStatus)) // it calls the leader
+	changing(http.MethodPost, "/v1/quorum/remove", post("quorum remove", (*handler).removeVoter))
+	changing(http.MethodPost, "/v1/quorum/recover", post("quorum recover", (*handler).recoverQuorum))
+}
+
+// group returns the node's group, which the program may start after the handler.
+func (h *handler) group() (locks.Group, error) {
+	var query nodecore.RuntimeQuery
+	_, _ = h.node.AttachReplica(&query) // a real node always answers
+	if group := query.Answer.Machine.Quorum(); group != nil {
+		return group, h.node.Err()
+	}
+	if h.Agent == nil {
+		return nil, newError(CodeNoQuorum, "the node takes no part in a quorum: call quorum.Start in its program, or ask another member")
+	}
+	return nil, newError(CodeNoQuorum, "the agent takes no part in a quorum: start it with -expect 3 and -data-dir, "+
+		"or with -set agent.quorum.client=true if other members vote")
+}
+
+func (h *handler) quorumStatus(r *http.Request) (any, error) {
+	group, err := h.group()
+	if err != nil {
+		return nil, err
+	}
+	status, err := group.StatusJSON(r.Context())
+	return json.RawMessage(status), err
+}
+
+// QuorumStatus describes the node's quorum. Decode the result into a quorum.Status; this package does not link Raft.
+func (c *Client) QuorumStatus(ctx context.Context) (json.RawMessage, error) {
+	var status json.RawMessage
+	err := c.get(ctx, "/v1/quorum", nil, &status)
+	return status, err
+}
+
+func (h *handler) removeVoter(ctx context.Context, body *memberRequest) (any, error) {
+	if body.ID == "" {
+		return nil, newError(CodeBadRequest, "id is missing: give the node ID of the stopped voter")
+	}
+	group, err := h.group()
+	if err != nil {
+		return nil, err
+	}
+	return empty{}, group.Remove(ctx, body.ID)
+}
+
+// RemoveVoter takes the vote from a member that has stopped for good; see quorum.Group.Remove.
+func (c *Client) RemoveVoter(ctx context.Context, id string) error {
+	return c.post(ctx, "/v1/quorum/remove", memberRequest{id}, nil)
+}
+
+func (h *handler) recoverQuorum(ctx context.Context, _ *empty) (any, error) {
+	group, err := h.group()
+	if err != nil {
+		return nil, err
+	}
+	return empty{}, group.Recover(ctx)
+}
+
+// RecoverQuorum replaces a group that has lost most of its voters for good. Read quorum.Group.Recover first.
+func (c *Client) RecoverQuorum(ctx context.Context) error {
+	return c.post(ctx, "/v1/quorum/recover", empty{}, nil)
+}

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/quorum"
+)
+
+// quorumPart makes the agent take part in the quorum.
+type quorumPart struct{ settings.Quorum }
+
+func (*quorumPart) register(flags agentFlags) {
+	flags.setting("expect", "agent.quorum.expect", "take part in the quorum for locks and shards, which forms when this `number` of such members have met; requires -data-dir")
+}
+
+func (p *quorumPart) prepare(c *agentConfig) error {
+	p.Quorum = c.agent.Quorum
+	return checkQuorum(c)
+}
+
+func checkQuorum(c *agentConfig) error {
+	switch q := c.agent.Quorum; {
+	case !q.IsOn():
+		return checkNoQuorum(c)
+	case c.node.Observer:
+		return errors.New("observer: an observer cannot take part in a quorum: remove this setting; a member with agent.quorum.client never votes")
+	case q.Client && q.Expect > 0:
+		return errors.New("agent.quorum.expect lets the agent vote, and agent.quorum.client forbids that: keep one")
+	case q.Client:
+		return nil
+	case q.Dir == "" && c.node.DataDir == "" && !q.Ephemeral:
+		return errors.New("agent.quorum.expect needs a directory for the agent's vote: add -data-dir /var/lib/hearsay; " +
+			"or add -set agent.quorum.ephemeral=true, and accept that a crash of most voters needs an operator")
+	default:
+		return errors.Join(checkDirectory("agent.quorum.dir", q.Dir), checkWritable("agent.quorum.dir", q.Dir))
+	}
+}
+
+// checkNoQuorum refuses settings with which an agent would only seem to use the quorum.
+func checkNoQuorum(c *agentConfig) error {
+	q := c.agent.Quorum
+	claimsQuorum := map[string]bool{"dir": true, "ephemeral": q.Ephemeral, "shards": q.Shards != settings.LeaseGossip}
+	for _, v := range c.settings.Values() {
+		if name, ok := strings.CutPrefix(v.Key, "agent.quorum."); ok && v.Source != "default" && claimsQuorum[name] {
+			return fmt.Errorf("%s has no effect without a quorum: add -expect 3, or -set agent.quorum.client=true, or remove it", v.Key)
+		}
+	}
+	return nil
+}
+
+func (p *quorumPart) start(_ context.Context, r *runningAgent) (err error) {
+	if p.IsOn() {
+		r.group, err = quorum.Start(r.node, quorum.Config{Expect: p.Expect, Dir: p.Dir, Ephemeral: p.Ephemeral})
+	}
+	return err
+}
+
+func (*quorumPart) reloads(string) bool { return false }
+
+// reload applies nothing, but refuses settings with which the next start would fail.
+func (*quorumPart) reload(c *agentConfig) (apply func(), err error) { return func() {}, checkQuorum(c) }

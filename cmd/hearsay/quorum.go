@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/quorum"
+)
+
+func quorumCommand(h host) *cobra.Command {
+	return newParent(&cobra.Command{
+		Use:   "quorum COMMAND",
+		Short: "Inspect and repair the quorum that grants locks and shards",
+		Long: `Inspects and repairs the group of voters that decides who holds locks and shards. The commands
+work with an agent that takes part in the quorum, and with a Go program that calls quorum.Start
+and serves the admin API. They also work while the node's view is pending or stale.`,
+		Example: "  hearsay quorum status",
+	}, quorumStatusCommand(h), quorumRemoveCommand(h), quorumRecoverCommand(h))
+}
+
+// quorumStatus is the answer of /v1/quorum.
+type quorumStatus struct {
+	quorum.Status
+}
+
+func quorumStatusCommand(h host) *cobra.Command {
+	var asJSON bool
+	c := nodeCommand(h, &cobra.Command{
+		Use:   "status",
+		Short: "Show the quorum's voters, locks and problems",
+		Long: `Shows the state of the quorum, its leader and voters, the holders of locks, and any problems with
+their remedies. Without a leader, it shows what this node knows.
+
+The exit code is 4 if the quorum grants no locks, or if there is a finding.`,
+		Example: "  hearsay quorum status\n  hearsay quorum status -json",
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
+		text, err := node.QuorumStatus(ctx)
+		if err != nil {
+			return err
+		}
+		var status quorumStatus
+		if err := json.Unmarshal(text, &status); err != nil {
+			return fmt.Errorf("the node has sent an invalid status: %w", err)
+		}
+		if asJSON {
+			err = printJSON(stdout, text)
+		} else {
+			err = status.print(stdout)
+		}
+		if err != nil {
+			return err
+		}
+		return status.verdict()
+	})
+	c.Flags().BoolVar(&asJSON, "json", false, "print the response of /v1/quorum")
+	return c
+}
+
+func (s quorumStatus) print(w io.Writer) error {
+	table := newTable(w, "state\t"+word(string(s.State)))
+	fmt.Fprintf(table, "group\t%s\nleader\t%s\ncandidates\t%d\n", word(s.Group), word(s.Leader), s.Candidates)
+	if s.Leader != "" {
+		fmt.Fprintf(table, "sessions\t%d\n", s.Sessions)
+	}
+	if s.Recoveries > 0 {
+		fmt.Fprintf(table, "recoveries\t%d\n", s.Recoveries)
+	}
+	if len(s.Voters) > 0 {
+		fmt.Fprintln(table, "\nVOTER\tZONE\tSTORAGE\tSTATUS")
+	}
+	for _, v := range s.Voters {
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", word(v.Member), word(v.Zone), choose(v.Persistent, "persistent", "ephemeral"), choose(v.Present, "present", "missing"))
+	}
+	if len(s.Locks) > 0 {
+		fmt.Fprintln(table, "\nLOCK\tHOLDER\tTOKEN")
+	}
+	for _, l := range s.Locks {
+		fmt.Fprintf(table, "%s\t%s\t%d\n", word(l.Name), word(l.Member), l.Token)
+	}
+	return table.Flush()
+}
+
+// verdict returns nil if the group works and has no problem.
+func (s quorumStatus) verdict() error {
+	switch {
+	case s.State != quorum.StateReady:
+		return &codeError{exitNotConverged, "the quorum grants no locks" + findingLines(s.Findings)}
+	case len(s.Findings) > 0:
+		return &codeError{exitNotConverged, "the quorum works, but needs attention" + findingLines(s.Findings)}
+	}
+	return nil
+}
+
+func quorumRemoveCommand(h host) *cobra.Command {
+	return nodeCommand(h, &cobra.Command{
+		Use:   "remove MEMBER",
+		Short: "Take the vote from a member that has stopped for good",
+		Long: `Tells the quorum that a stopped voter will not return. This is only needed to shrink a group
+below three candidates, which leaves a single voter. Otherwise the group replaces voters by itself.
+
+It fails if the member is running or has no vote, or if the quorum has no leader.`,
+		Example: "  hearsay quorum remove n3",
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
+		if err := node.RemoveVoter(ctx, operands[0]); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintf(stdout, "%s no longer votes\n", word(operands[0]))
+		return err
+	})
+}
+
+func quorumRecoverCommand(h host) *cobra.Command {
+	return nodeCommand(h, &cobra.Command{
+		Use:   "recover",
+		Short: "Replace a quorum that has lost most of its voters for good",
+		Long: `Founds a new group on this node, to which all other members move. Run it on one candidate, and
+only when the missing voters are stopped. If they are merely cut off, each lock gets a second
+holder until the network heals.
+
+The new group grants locks after 10 probe intervals, with greater tokens. The command does not
+wait for that. It fails while a leader is reachable or could still be elected.`,
+		Example: "  hearsay quorum recover",
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
+		if err := node.RecoverQuorum(ctx); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintln(stdout, "founded a new group, which grants locks after 10 probe intervals; to see it, run: hearsay quorum status")
+		return err
+	})
+}

@@ -1,0 +1,75 @@
+package lending
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/hearsay-gossip/hearsay/internal/locks"
+)
+
+// ErrLost means that a client gets no further promise for its token.
+var ErrLost = errors.New("the lock is lost")
+
+var errEnded = fmt.Errorf("%w: it was released, was not renewed in time, or was not granted by this process", ErrLost)
+
+// Lender has the locks that clients hold. The zero value is ready, and it is safe for concurrent use.
+type Lender struct {
+	// loans maps each Lock to its *loan.
+	loans sync.Map
+}
+
+// Lock is one grant of a name.
+type Lock struct {
+	Name  string `json:"name"`
+	Token uint64 `json:"token"`
+}
+
+// Acquire waits for a lock. It promises nothing yet: the client has one lease for its first renewal.
+func (l *Lender) Acquire(ctx context.Context, group locks.Group, name string) (Lock, error) {
+	leading, stopLeading := context.WithCancel(context.WithoutCancel(ctx))
+	granted, ended := make(chan Lock), make(chan error, 1)
+	go func() {
+		defer stopLeading()
+		ended <- group.Lead(leading, name, func(term context.Context, token uint64) error {
+			defer stopLeading() // after a lost lease, Lead would wait for another turn
+			lock, lent := Lock{name, token}, newLoan(term, group)
+			l.loans.Store(lock, lent)
+			defer l.loans.Delete(lock)
+			select {
+			case granted <- lock:
+				<-lent.ended
+				return nil
+			case <-ctx.Done():
+				lent.release()
+				return context.Cause(ctx)
+			}
+		})
+	}()
+	select {
+	case lock := <-granted:
+		return lock, nil
+	case err := <-ended:
+		return Lock{}, err
+	case <-ctx.Done():
+		stopLeading()
+		return Lock{}, context.Cause(ctx)
+	}
+}
+
+// Renew makes a promise, or returns ErrLost. With wait, it does so when the next renewal is due, but reports a loss at once.
+func (l *Lender) Renew(ctx context.Context, lock Lock, wait bool) (Promise, error) {
+	lent, ok := l.loans.Load(lock)
+	if !ok {
+		return Promise{}, errEnded
+	}
+	return lent.(*loan).renew(ctx, wait)
+}
+
+// Release passes a lock on at once. It does nothing if the loan has ended.
+func (l *Lender) Release(lock Lock) {
+	if lent, ok := l.loans.Load(lock); ok {
+		lent.(*loan).release()
+	}
+}
