@@ -11,6 +11,14 @@ type bitset []uint64
 
 func newBitset(shards int) bitset { return make(bitset, (shards+63)/64) }
 
+func fullBitset(shards int) bitset {
+	b := newBitset(shards)
+	for shard := range shards {
+		b.add(shard)
+	}
+	return b
+}
+
 func (b bitset) has(shard int) bool { return b[shard/64]>>(shard%64)&1 == 1 }
 
 func (b bitset) add(shard int) { b[shard/64] |= 1 << (shard % 64) }

@@ -8,20 +8,18 @@ import (
 )
 
 // explain returns one sentence on why this node can serve no shard, with the remedy. It returns "" if the placement has
-// owners, and the node is in contact or an observer. It takes no lock.
+// owners, and the node is in contact or an observer. It does not take mu.
 func (s *Shards) explain() string {
 	current := s.current.Load()
 	if current.isLast {
 		return s.self + ": has closed the placement or stopped; ask another member"
 	}
+	if f := s.guard.finding.Load(); f != nil {
+		return f.String()
+	}
 	if !s.node.Observer() {
-		switch contact := s.node.Contact(); {
-		case s.isInContact(contact):
-		case contact.Problem != "":
-			return contact.Problem
-		default:
-			return s.self + ": has no contact with a majority at the moment: it has just started, or members do not answer; " +
-				"if this persists, run on that node: hearsay doctor"
+		if problem := s.lease.problem(); problem != "" {
+			return problem
 		}
 	}
 	if !current.hasOwners() {
@@ -47,6 +45,10 @@ func (s *Shards) noOwner() hearsay.Finding {
 	}
 	if name := s.config.Filter.Name; name != "" {
 		f.Problem += fmt.Sprintf(" and passes the filter %q", name)
+	}
+	if s.config.Quorum != nil {
+		f.Problem += " and has a session with the quorum"
+		f.Remedy += "; to check the quorum, run: hearsay quorum status"
 	}
 	if len(s.Table().members) > 0 {
 		f.Problem += ", so its shards stay with the members that have their data"

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// custody decides which shards this member holds. Shards.mu protects it, except for taken and lapses. Shards.review
+// custody decides which shards this member holds. Shards.mu protects it, except for taken and lapses. Shards.reviewClaims
 // calls its methods in one pass, a review, after each change of the members, their state or the node's contact.
 //
 // # Why two members never hold one shard
@@ -32,7 +32,7 @@ import (
 //     giveUp). It claims only shards that no other live member claims.
 //  2. A claim is confirmed when all live members have acknowledged it, or when it is older than Lag (confirmUpTo).
 //  3. It takes a shard only in contact, if its claim is confirmed, and if it sees no claim of another live member
-//     (Shards.review checks the contact, and take the rest).
+//     (Shards.reviewClaims checks the contact, and take the rest).
 //  4. It takes nothing for Lag after its first contact, or after a new process has replaced one with claims, and for
 //     DeathLag after it has seen a member die (waitAfter).
 //  5. Each call of Holds checks the contact, and that Lapses is the same as at the taking (Shards.isValid). After a
@@ -148,7 +148,7 @@ func newCustody(shards int, hasHandover bool) *custody {
 		owned: newBitset(shards), released: newBitset(shards),
 		claims: map[int]claim{}, outgoing: map[int]outgoing{}, incoming: map[int]incoming{},
 		vacated: map[int]int{}, fresh: map[int]int{}, lastOthers: newBitset(shards),
-		promises: promises{shards: newBitset(shards), endedIn: map[int]int{}},
+		promises: newPromises(shards),
 	}
 }
 
@@ -158,12 +158,7 @@ func (c *custody) setTable(t *Table, self string) {
 		return
 	}
 	c.table = t
-	clear(c.owned)
-	for shard, owners := range t.owners {
-		if len(owners) > 0 && owners[0] == self {
-			c.owned.add(shard)
-		}
-	}
+	t.firstOwnedBy(self, c.owned)
 }
 
 // wanted returns the shards that this member should hold, of the 64 in one word of the sets.

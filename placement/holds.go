@@ -1,7 +1,5 @@
 package placement
 
-import "github.com/hearsay-gossip/hearsay"
-
 // maxFence is above all valid fencing tokens. Databases store them as signed numbers.
 const maxFence = 1 << 62
 
@@ -36,54 +34,11 @@ func (s *Shards) Fence(shard int) uint64 {
 }
 
 func (s *Shards) fence(t *Table, shard int) uint64 {
-	c := s.custody.Load()
-	if c == nil {
-		s.startHolding()
-		return 0
-	}
-	fence, owners := c.taken[shard].Load(), t.owners[shard]
+	fence, owners := s.lease.fence(shard), t.owners[shard]
 	if fence == 0 || len(owners) == 0 || owners[0] != s.self {
 		return 0
 	}
-	if !s.isValid(c) {
-		return 0
-	}
 	return fence
-}
-
-// isValid reports whether the node is in contact, and has had no lapse since it took its shards.
-func (s *Shards) isValid(c *custody) bool {
-	contact := s.node.Contact()
-	return s.isInContact(contact) && contact.Lapses == c.lapses.Load()
-}
-
-// isInContact reports whether the placement may hold shards.
-func (s *Shards) isInContact(c hearsay.Contact) bool {
-	return c.Majority || c.Live && (s.config.HoldWithoutMajority || s.hasTimedOut(c))
-}
-
-// startHolding makes this node take shards from now on.
-func (s *Shards) startHolding() {
-	if s.node.Observer() {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.custody.Load() != nil || s.isClosed {
-		return
-	}
-	c := newCustody(s.config.Shards, s.handover != nil)
-	c.greatestFence = clockFence(s.node.Now())
-	s.custody.Store(c)
-	s.reviewer = &reviewer{custody: c, others: newClaimCounts(s.config.Shards), claimants: map[string]bool{}}
-	if err := s.publish(); err != nil { // the size of the state does not change later
-		s.reviewer = nil
-		s.warn("this member holds no shards, because it cannot publish its claims", "error", err)
-		return
-	}
-	s.handleTerms()
-	s.review()
-	s.watchContact()
 }
 
 // Release gives up this node's lease in favour of another owner, and returns the fencing token. Send the token to
@@ -98,16 +53,18 @@ func (s *Shards) startHolding() {
 func (s *Shards) Release(shard int, to string) (fence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := s.reviewer
-	if r == nil || s.isClosed || shard < 0 || shard >= s.config.Shards || to == "" || to == s.self || !s.isValid(r.custody) {
+	if s.isClosed || shard < 0 || shard >= s.config.Shards || to == "" || to == s.self {
 		return 0
 	}
-	fence, hasChanged := r.release(shard, to)
-	if hasChanged && !r.isReviewDue { // one review for many calls
-		r.isReviewDue = true
-		s.reviewAfter(releaseDelay, func() { r.isReviewDue = false })
+	return s.lease.release(shard, to)
+}
+
+// reviewReleases schedules one review for many calls of Release. The caller holds mu.
+func (s *Shards) reviewReleases() {
+	if !s.isReviewDue {
+		s.isReviewDue = true
+		s.reviewAfter(releaseDelay, func() { s.isReviewDue = false })
 	}
-	return fence
 }
 
 // Take accepts a lease, given the token that Release returned on the previous leaseholder. The lease starts once
@@ -117,13 +74,10 @@ func (s *Shards) Take(shard int, fence uint64) {
 	if shard < 0 || shard >= s.config.Shards || fence == 0 || fence >= maxFence {
 		return
 	}
-	if s.custody.Load() == nil {
-		s.startHolding()
-	}
+	s.lease.begin()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.reviewer != nil && !s.isClosed {
-		s.reviewer.noteRelease(shard, fence)
-		s.review()
+	if !s.isClosed {
+		s.lease.take(shard, fence)
 	}
 }

@@ -19,8 +19,9 @@ type inputs struct {
 
 // news is what has changed in the inputs.
 type news struct {
-	// isAny: a member of the cluster may have changed.
-	isAny bool
+	// changed has the members of the cluster that may have changed, up to view.
+	changed []string
+	view    *hearsay.View
 	// isRelevant: one of them is this node, is dead, or has or had the placement open.
 	isRelevant bool
 	// hasNewMembers: inputs.members has changed.
@@ -35,11 +36,11 @@ func (s *Shards) read() (found news) {
 	if s.config.Filter.Accept != nil {
 		sources = append(sources, s.node.Metadata())
 	}
-	for _, id := range in.cursor.Advance(view, sources...) {
+	found.changed, found.view = in.cursor.Advance(view, sources...), view
+	for _, id := range found.changed {
 		m, _ := view.Get(id)
 		before, wasOpen := in.opened[id]
 		other, ready, isOpen := s.published(m)
-		found.isAny = true
 		found.isRelevant = found.isRelevant || isOpen || wasOpen || id == s.self || m.Status == hearsay.StatusDead
 		if !isOpen {
 			delete(in.opened, id)
@@ -79,10 +80,16 @@ func (in *inputs) set(m Member, mayOwn bool, found *news) {
 // memberOf returns a member that has opened the placement as a table has it, and whether it may own shards.
 func (s *Shards) memberOf(m hearsay.Member, published settings, ready ReadySet) (member Member, mayOwn bool) {
 	member = Member{m.ID, m.Zone, min(max(int(published.weight), 1), MaxWeight), ready}
-	if !inside.IsEligible(m) || !s.isAccepted(m) {
+	if !inside.IsEligible(m) || !s.isAccepted(m) || s.lacksSession(m) {
 		member.Weight = 0
 	}
 	return member, member.Weight > 0 || m.Status != hearsay.StatusLeaving && !ready.isEmpty()
+}
+
+// lacksSession reports whether a member has published that it cannot hold shards with its quorum.
+func (s *Shards) lacksSession(m hearsay.Member) bool {
+	p := s.entryOf(m)
+	return p != nil && p.Session == sessionNone
 }
 
 // isAccepted reports whether a member passes the filter.

@@ -19,7 +19,7 @@ import (
 // Inspect omits placements that have a filter other than Role, use another version of the algorithm, or are too
 // large to compute safely. The error matches hearsay.ErrClosed if the node has stopped.
 func Inspect(node *hearsay.Node) (map[string]*Table, error) {
-	view, _ := routingView(node)
+	view, _ := routingView(node, func() bool { return node.Contact().Majority })
 	states := map[string]*hearsayv1.PlacementState{}
 	for m := range view.Members() {
 		types, err := node.StateOf(m.ID)

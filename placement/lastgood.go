@@ -11,7 +11,7 @@ import (
 func (s *Shards) LastGoodTable() *Table {
 	s.update(false) // the caller may have seen a current view that the placement has not read yet
 	current := s.current.Load()
-	view, isOld := routingView(s.node)
+	view, isOld := routingView(s.node, s.lease.hasMajority)
 	if !isOld || current.isLast {
 		return current.Table
 	}
@@ -39,9 +39,9 @@ func tableIn(view *hearsay.View, node hearsay.AnyNode, config Config, stateOf st
 
 // routingView returns the view with the members that probably own the shards, and whether that is the last good one. A node
 // with the majority takes over from silent members, so its own view counts even if it is stale.
-func routingView(node hearsay.AnyNode) (view *hearsay.View, isOld bool) {
+func routingView(node hearsay.AnyNode, hasMajority func() bool) (view *hearsay.View, isOld bool) {
 	view = node.View()
-	if view.Freshness != hearsay.FreshnessStale || node.Contact().Majority {
+	if view.Freshness != hearsay.FreshnessStale || hasMajority() {
 		return view, false
 	}
 	return view.LastGood(), true

@@ -10,7 +10,7 @@ import (
 
 // leave is the step of the placement in hearsay.Node.Leave.
 func (s *Shards) leave(ctx context.Context) error {
-	defer s.endPromises()
+	defer s.resign()
 	if !s.hasDataToMove() || s.node.SetHealth(hearsay.HealthUnhealthy) != nil {
 		return nil
 	}
@@ -18,6 +18,14 @@ func (s *Shards) leave(ctx context.Context) error {
 		return fmt.Errorf("%w: call Drain before Leave, with enough time", err)
 	}
 	return nil
+}
+
+// resign waits for the promises, and then tells the lease that the node is about to leave.
+func (s *Shards) resign() {
+	s.endPromises()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lease.resign()
 }
 
 // hasDataToMove reports whether the service has data for other members. Package sharded has a step of its own for that.

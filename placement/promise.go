@@ -18,16 +18,12 @@ func (s *Shards) Promise(shard int) (fence uint64, d time.Duration) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r, contact := s.reviewer, s.node.Contact()
-	if fence = r.taken[shard].Load(); fence == 0 || r.promises.haveEnded || contact.Assured == 0 || contact.Lapses != r.lapses.Load() {
-		return 0, 0
-	}
-	r.promises.add(shard, contact.Assured)
-	return fence, contact.Assured
+	return s.lease.promise(shard)
 }
 
 // promises has the shards for which a result of Promise may still be valid. This member keeps their claims, so no other
 // one takes them while it sees this process as live (rule 3 of custody). Contact.Assured covers a death.
+// With a quorum it keeps their locks, and the rest of the session's lease covers a death.
 type promises struct {
 	shards bitset
 	// endedIn has those that this member no longer holds, each with the review that found it.
@@ -36,6 +32,10 @@ type promises struct {
 	lifetime time.Duration
 	// haveEnded: Close or Leave has begun, so there are no new ones.
 	haveEnded bool
+}
+
+func newPromises(shards int) promises {
+	return promises{shards: newBitset(shards), endedIn: map[int]int{}}
 }
 
 func (p *promises) add(shard int, d time.Duration) {
@@ -66,14 +66,21 @@ func (p *promises) expire(review int) {
 	}
 }
 
+// end refuses new promises, and returns the time in which the others run out.
+func (p *promises) end() time.Duration {
+	p.haveEnded = true
+	if p.shards.count() == 0 {
+		return 0
+	}
+	return p.lifetime
+}
+
 // endPromises makes Promise return 0, and waits until its earlier results have run out, or the node has ended.
 func (s *Shards) endPromises() {
 	wait := time.Duration(0)
 	s.mu.Lock()
-	if r := s.reviewer; r != nil && !s.isClosed {
-		if r.promises.haveEnded = true; r.promises.shards.count() > 0 {
-			wait = r.promises.lifetime
-		}
+	if !s.isClosed {
+		wait = s.lease.endPromises()
 	}
 	s.mu.Unlock()
 	if wait > 0 && s.node.Err() == nil {

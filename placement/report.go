@@ -13,6 +13,7 @@ type reported struct {
 	held     int
 	isVacant bool
 	overlap  *hearsay.Finding
+	skipped  *hearsay.Finding
 }
 
 // library is the name under which the placement reports to its node.
@@ -21,9 +22,9 @@ func (s *Shards) library() string { return strings.TrimSuffix("placement/"+s.con
 // report gives the node the settings, which hearsay doctor compares, the findings and the metrics if they may have
 // changed. The caller holds mu.
 func (s *Shards) report() {
-	now := reported{table: s.Table(), isVacant: s.isLongVacant(), overlap: s.overlaps.found}
-	if r := s.reviewer; r != nil && r.wasInContact {
-		now.held = r.held.count()
+	now := reported{
+		table: s.Table(), held: s.lease.heldCount(), isVacant: s.isLongVacant(),
+		overlap: s.overlaps.found, skipped: s.guard.finding.Load(),
 	}
 	if s.isClosed || now == s.reported {
 		return
@@ -42,6 +43,9 @@ func (s *Shards) report() {
 	}
 	if now.overlap != nil {
 		findings = append(findings, *now.overlap)
+	}
+	if now.skipped != nil {
+		findings = append(findings, *now.skipped)
 	}
 	s.node.Report(s.library(), hearsay.Report{
 		Findings: findings,

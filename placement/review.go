@@ -22,8 +22,6 @@ type reviewer struct {
 	openWaits int
 	// wasInContact: the node had contact in the latest review.
 	wasInContact bool
-	// isReviewDue: a review is due because the service has released shards.
-	isReviewDue bool
 	// isConfirming: this node waits until all members know its claims.
 	isConfirming bool
 }
@@ -37,11 +35,11 @@ const (
 	releaseDelay = time.Millisecond
 )
 
-// review updates the claims of this member, and takes the shards that the rules in custody.go allow. The caller
+// reviewClaims updates the claims of this member, and takes the shards that the rules in custody.go allow. The caller
 // holds mu.
-func (s *Shards) review() {
+func (s *Shards) reviewClaims() {
 	r := s.reviewer
-	if r == nil || s.isClosed {
+	if r == nil {
 		return
 	}
 	contact, view, now := s.node.Contact(), s.node.View(), s.node.Now()
@@ -141,16 +139,6 @@ func (s *Shards) confirm(limit time.Duration) {
 	})
 }
 
-// reviewAfter calls do after a time, and then review.
-func (s *Shards) reviewAfter(d time.Duration, do func()) {
-	s.node.After(d, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		do()
-		s.review()
-	})
-}
-
 // waitAfter returns for how long members that this node does not reach may hold shards: those that have died or
 // were replaced since the latest review and, at the start, those that this node does not know yet.
 func (r *reviewer) waitAfter(contact hearsay.Contact, view *hearsay.View) time.Duration {
@@ -181,7 +169,7 @@ func isReplaced(before, now hearsay.Member) bool {
 
 // othersClaims returns the shards that other members claim, and notes their fencing tokens. The result is valid until the
 // next call. A member with other settings may mean other shards by the same numbers, so each of its claims counts for all
-// shards.
+// shards. A rival, which publishes no claims, may hold any shard too.
 func (s *Shards) othersClaims(view *hearsay.View) bitset {
 	r := s.reviewer
 	for _, id := range r.others.cursor.Advance(view, s.replica) {
@@ -203,6 +191,9 @@ func (s *Shards) othersClaims(view *hearsay.View) bitset {
 			claims = bytes.Repeat([]byte{0xff}, readySize(s.config.Shards))
 		}
 		r.others.set(id, claims)
+	}
+	if s.guard.isBarred() {
+		return fullBitset(s.config.Shards)
 	}
 	return r.others.all
 }

@@ -51,9 +51,7 @@ func (s *Shards) publish() error {
 	if s.handover != nil {
 		p.Ready = s.handover.ready
 	}
-	if r := s.reviewer; r != nil {
-		p.Claims, p.Fence = r.claimed.encode(s.config.Shards), r.greatestFence
-	}
+	s.lease.describe(p)
 	return s.replica.SetPlacementsEntry(s.config.Name, p)
 }
 

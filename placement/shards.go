@@ -26,11 +26,12 @@ type Shards struct {
 	stateOf stateOf
 	config  Config
 	own     settings
+	lease   lease
 	// stop ends the functions that follow the node.
 	stop context.CancelFunc
 
 	current atomic.Pointer[snapshot]
-	// custody is nil until the first call of Holds.
+	// custody is nil until the gossip lease has begun.
 	custody atomic.Pointer[custody]
 
 	// updating is locked during Update, and protects inputs.
@@ -43,9 +44,12 @@ type Shards struct {
 	handover *handover // nil without Config.Handover
 	// isUnpublished: the claims have a new fencing token since the last call of publish.
 	isUnpublished bool
-	reviewer      *reviewer // nil until the first call of Holds
-	reported      reported
-	overlaps      overlaps
+	reviewer      *reviewer // nil until the gossip lease has begun
+	// isReviewDue: a review is due because the service has released shards.
+	isReviewDue bool
+	guard       guard
+	reported    reported
+	overlaps    overlaps
 	// annex and wake belong to package sharded, see package inside.
 	annex   []byte
 	wake    func()
@@ -103,19 +107,12 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 	}}
 	s.runtime = hearsay.RuntimeOf(node)
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
+	s.guard.rivals = map[string]hearsay.Status{}
 	s.inputs.opened = map[string]settings{}
 	s.current.Store(&snapshot{replaced: make(chan struct{})})
 	s.setMembers(nil)
-	if !node.Observer() {
-		if config.Handover > 0 {
-			s.handover = newHandover(config.Shards)
-		}
-		if replica.Own().Placements[config.Name] != nil {
-			return nil, fmt.Errorf("%w: %q", ErrOpen, config.Name)
-		}
-		if err := s.publish(); err != nil {
-			return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
-		}
+	if err := s.open(); err != nil {
+		return nil, err
 	}
 	removeDrain, removeLeave := node.OnDrain(s.WaitDrained), s.runtime.OnLeave(s.leave)
 	s.stop = func() {
@@ -124,7 +121,35 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 		stop()
 	}
 	s.Update()
+	if config.Quorum != nil {
+		s.lease.begin()
+	}
 	return s, nil
+}
+
+// open opens the lease, and publishes the placement unless the node is an observer.
+func (s *Shards) open() (err error) {
+	if s.node.Observer() {
+		if s.config.Quorum != nil {
+			return errors.New("placement: Quorum is set on an observer, which holds no shards: leave it unset")
+		}
+		s.lease = gossipLease{s}
+		return nil
+	}
+	if s.config.Handover > 0 {
+		s.handover = newHandover(s.config.Shards)
+	}
+	if s.replica.Own().Placements[s.config.Name] != nil {
+		return fmt.Errorf("%w: %q", ErrOpen, s.config.Name)
+	}
+	if s.lease, err = s.openLease(); err != nil {
+		return err
+	}
+	if err := s.publish(); err != nil {
+		s.lease.close()
+		return fmt.Errorf("placement: %w", errortext.Cause(err))
+	}
+	return nil
 }
 
 // Close withdraws this node from the placement, after waiting for any Promise to expire. Other members take over its
@@ -140,6 +165,7 @@ func (s *Shards) Close() {
 	}
 	s.isClosed = true
 	s.setMembers(nil) // so the node holds no shard
+	s.lease.close()
 	s.stop()
 	s.node.Report(s.library(), hearsay.Report{})
 	// An error means that the node has ended or is an observer. It has no settings then.
@@ -155,13 +181,14 @@ func (s *Shards) update(isForced bool) {
 	s.updating.Lock()
 	defer s.updating.Unlock()
 	found := s.read()
-	if !found.isAny && !isForced {
+	if len(found.changed) == 0 && !isForced {
 		return // another type of state has changed
 	}
 	s.mu.Lock()
 	if !s.isClosed && found.hasNewMembers {
 		s.setMembers(s.inputs.members)
 	}
+	s.reviewRivals(found.view, found.changed)
 	hadContact := s.reviewer != nil && s.reviewer.wasInContact
 	s.review()
 	if s.isUnpublished {

@@ -148,3 +148,13 @@ func (t *Table) Owner(key []byte) string {
 // Owners returns the IDs of a key's owners, starting with the first owner. There are fewer than the replication
 // factor if there are too few members, and one more during a handover. Do not modify the slice.
 func (t *Table) Owners(key []byte) []string { return t.owners[t.ShardOf(key)] }
+
+// firstOwnedBy sets owned to the shards whose first owner is a member.
+func (t *Table) firstOwnedBy(id string, owned bitset) {
+	clear(owned)
+	for shard, owners := range t.owners {
+		if len(owners) > 0 && owners[0] == id {
+			owned.add(shard)
+		}
+	}
+}

@@ -82,6 +82,9 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 	if c.Scheme != "http" && c.Scheme != "https" && c.Client == nil { // the transport of a program may know others
 		problems = append(problems, fmt.Errorf(`Config.Scheme is %q: use "http" or "https"`, c.Scheme))
 	}
+	if c.Placement.Quorum != nil {
+		problems = append(problems, errors.New("Config.Placement.Quorum is set, but sharded services support only the gossip lease so far: leave it unset"))
+	}
 	c.Placement.Copies = cmp.Or(c.Placement.Copies, 1)
 	if err := errors.Join(problems...); err != nil {
 		return Config{}, fmt.Errorf("sharded: %w", err)

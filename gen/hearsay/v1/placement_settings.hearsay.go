@@ -30,6 +30,13 @@ type PlacementSettings struct {
 	// What package placement/sharded publishes for the placement. It is empty without that package,
 	// and with its first version.
 	Annex []byte
+	// The leases that the member needs to hold a shard.
+	Stage PlacementStage
+	// Whether the member can hold shards with its quorum.
+	Session PlacementSession
+	// The member may hold shards without the gossip lease, so members that have only that lease
+	// must hold none.
+	Exclusive bool
 
 	unknown []byte
 }
@@ -66,6 +73,15 @@ func (m *PlacementSettings) Size() int {
 	}
 	if len(m.Annex) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Annex))
+	}
+	if m.Stage != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Stage))
+	}
+	if m.Session != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Session))
+	}
+	if m.Exclusive {
+		n += 2
 	}
 	return n
 }
@@ -142,6 +158,23 @@ func (m *PlacementSettings) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x4a), uint64(n))
 		}
 		b = append(b, m.Annex...)
+	}
+	if v := uint64(m.Stage); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x50, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x50), v)
+		}
+	}
+	if v := uint64(m.Session); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x58, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x58), v)
+		}
+	}
+	if m.Exclusive {
+		b = append(b, 0x60, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -315,6 +348,45 @@ func (m *PlacementSettings) UnmarshalWithin(b []byte, budget *wire.Budget) error
 	} else {
 		m.Annex = m.Annex[:0]
 	}
+	// stage
+	if i+1 < len(b) && b[i] == 0x50 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Stage = PlacementStage(v)
+	} else {
+		m.Stage = 0
+	}
+	// session
+	if i+1 < len(b) && b[i] == 0x58 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Session = PlacementSession(v)
+	} else {
+		m.Session = 0
+	}
+	// exclusive
+	if i+1 < len(b) && b[i] == 0x60 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Exclusive = v != 0
+	} else {
+		m.Exclusive = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -402,6 +474,27 @@ func (m *PlacementSettings) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Annex = append(m.Annex[:0], s...)
+		case 0x50:
+			// stage
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Stage = PlacementStage(v)
+		case 0x58:
+			// session
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Session = PlacementSession(v)
+		case 0x60:
+			// exclusive
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Exclusive = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -423,6 +516,9 @@ func (m *PlacementSettings) Reset() {
 	m.Claims = m.Claims[:0]
 	m.Fence = 0
 	m.Annex = m.Annex[:0]
+	m.Stage = 0
+	m.Session = 0
+	m.Exclusive = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -458,6 +554,15 @@ func (m *PlacementSettings) Equal(o *PlacementSettings) bool {
 	if !bytes.Equal(m.Annex, o.Annex) {
 		return false
 	}
+	if m.Stage != o.Stage {
+		return false
+	}
+	if m.Session != o.Session {
+		return false
+	}
+	if m.Exclusive != o.Exclusive {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -490,6 +595,9 @@ func (m *PlacementSettings) CopyFrom(o *PlacementSettings) {
 	m.Claims = append(m.Claims[:0], o.Claims...)
 	m.Fence = o.Fence
 	m.Annex = append(m.Annex[:0], o.Annex...)
+	m.Stage = o.Stage
+	m.Session = o.Session
+	m.Exclusive = o.Exclusive
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -107,7 +107,7 @@ func (m *PlacementState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(200) {
+		if !budget.EnterItem(216) {
 			return wire.ErrLimit
 		}
 		if err := m.mergePlacements(s, budget); err != nil {
@@ -140,7 +140,7 @@ func (m *PlacementState) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(200) {
+			if !budget.EnterItem(216) {
 				return wire.ErrLimit
 			}
 			if err := m.mergePlacements(s, budget); err != nil {

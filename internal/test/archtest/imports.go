@@ -167,7 +167,7 @@ var importRules = []importRule{
 	{from: "internal/livepage/frame", own: []string{"."},
 		because: "the simulator in the browser uses it, too"},
 	{from: "placement/internal/inside", own: []string{"."}, because: "it only has types"},
-	{from: "placement", own: []string{"internal/errortext", ".", "internal/legacy", "internal/methods", "internal/replicas", "placement/internal/inside", gen, "state", "wire"},
+	{from: "placement", own: []string{"internal/errortext", ".", "internal/legacy", "internal/locks", "internal/methods", "internal/replicas", "placement/internal/inside", gen, "state", "wire"},
 		because: "it reads a node through its public methods"},
 	{from: "placement/placementtest", own: []string{".", gen, "placement", "sim"},
 		because: "it connects a placement to a simulated node"},
