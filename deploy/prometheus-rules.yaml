@@ -29,8 +29,55 @@ groups:
           description: Run "hearsay doctor" to list the other side. Repair the network, and do not forget members that still run.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
+      - alert: HearsayQuorumUnavailable
+        expr: hearsay_library_value{library="quorum",name="has_lease"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no lease from the quorum, so it neither leads nor holds shards"
+          description: Run "hearsay quorum status" on that node. It names the missing voters, and the remedy.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
+      - alert: HearsayQuorumConflict
+        # During a partition, only Prometheus can see both groups.
+        expr: >-
+          max by (job) (hearsay_findings{kind="quorum_conflict"}) > 0
+          or sum by (job) (hearsay_library_value{library="quorum",name="is_leader"}) > 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has two quorums, so a lock can have two holders"
+          description: Repair any partition. Then run "hearsay doctor", which names the members to stop.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
+      - alert: HearsayQuorumDegraded
+        expr: max by (job) (hearsay_findings{kind="quorum_degraded"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The quorum of {{ $labels.job }} lacks a voter, so another failure can stop it"
+          description: Run "hearsay quorum status". Start the missing voter, or another candidate.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
+      - alert: HearsayQuorumCandidateFaulty
+        expr: hearsay_findings{kind=~"quorum_disk|quorum_hidden|quorum_expect"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.kind }}"
+          description: Run "hearsay quorum status" on that node. It names the cause and the remedy.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
+      - alert: HearsayQuorumLeaseUnstable
+        expr: increase(hearsay_library_events_total{library="quorum",name="leases_lost"}[15m]) >= 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps losing its lease, which interrupts its jobs"
+          description: Run "hearsay doctor". Look for pauses and packet loss, on that node and on the voters.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
       - alert: HearsayNoMajority
-        # A node that holds shards all the same has HoldWithoutMajority or MajorityTimeout.
+        # For the gossip lease, which sharded services use. It can be configured to hold shards without a majority.
         expr: hearsay_findings{kind="no_majority"} > 0 unless on (job, instance) hearsay_library_value{name="shards_held"} > 0
         for: 30s
         labels: {severity: critical}

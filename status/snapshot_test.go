@@ -67,6 +67,9 @@ func sampleSnapshot(t *testing.T) *snapshot {
 		seedError: errors.New("discovery: seed \"seed-1:7946\": no such host"),
 		ended:     errors.New("hearsay: the node is closed"),
 	}
+	for _, kind := range []string{"quorum_conflict", "quorum_degraded", "quorum_disk"} {
+		s.findings = append(s.findings, hearsay.Finding{Kind: kind, Nodes: []string{"a"}, Problem: "a problem", Remedy: "a remedy"})
+	}
 	for _, kind := range []string{"not-loaded", "differs", "full", "file"} { // the alerts in deploy are checked against this sample
 		s.findings = append(s.findings, hearsay.Finding{Kind: "clusterstate-" + kind, Nodes: []string{"a"}, Problem: "a problem", Remedy: "a remedy"})
 	}
@@ -92,6 +95,10 @@ func number(stats *hearsay.Stats) int64 {
 		}
 	}
 	stats.Libraries = map[string]hearsay.Report{
+		"quorum": {
+			Gauges:   map[string]float64{"has_lease": 1, "is_leader": 1, "voters": 3, "voters_missing": 1, "locks_held": 15},
+			Counters: map[string]float64{"leases_lost": 2},
+		},
 		"placement": {Gauges: map[string]float64{"shards_owned": 16, "shards_held": 15}},
 		"limiter":   {Counters: map[string]float64{"refused": 3}},
 		"sharded":   {Gauges: map[string]float64{"shards_waiting_for_data": 0}, Counters: map[string]float64{"shards_begun_without_data": 2}},
