@@ -24,3 +24,17 @@ func TestLastingFindingsHaveAnAlert(t *testing.T) {
 		}
 	}
 }
+
+func TestFindingsOfTheQuorumAreExplained(t *testing.T) {
+	kinds := regexp.MustCompile(`quorum_\w+`).FindAllString(read(t, "../quorum/findings.go"), -1)
+	if len(kinds) == 0 {
+		t.Fatal("quorum/findings.go has no kinds")
+	}
+	for _, page := range []string{"reference/findings.md", "operate/quorum.md"} {
+		for _, kind := range kinds {
+			if !strings.Contains(read(t, page), "| `"+kind+"` |") {
+				t.Errorf("%s needs a row in %s", kind, page)
+			}
+		}
+	}
+}

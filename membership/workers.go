@@ -10,7 +10,7 @@ import (
 //
 // Dead workers stay in the electorate, because they may run behind a split, and vote for a contender there. But if all
 // contenders answer a poll, there is none to vote for. So such a poll is won however many workers are dead. It does not
-// know of a process that becomes a contender behind the split: docs/reference/placement-guarantees.md states that limit.
+// know of a process that becomes a contender behind the split: docs/reference/gossip-lease.md states that limit.
 
 // placementType is the type of the state in which a member publishes its placements.
 var placementType = state.TypeID("hearsay.v1.PlacementState")
