@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/locks"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -92,4 +93,39 @@ func TestFileStaysSmall(t *testing.T) {
 	}
 	n.Restart()
 	w.wantVoters(1)
+}
+
+// All voters forget a grant or a release of a client that keeps running. Raft cannot notice that.
+func TestAllDisksAreRestoredUnderAClient(t *testing.T) {
+	config := func(n *sim.Node) Config { return Config{Expect: 3 * min(n.Index(), 1)} }
+	for _, forgets := range []string{"grant", "release"} {
+		scenario(t, setup{nodes: 4, config: config}, func(w *world) {
+			client, voters, backups := w.running()[0], w.Nodes()[1:], map[*sim.Node][]byte{}
+			open := func(p *process) locks.Set {
+				set, err := locks.Of(p.Group).Open("forgotten", 1)
+				w.must(err)
+				set.Want(locks.Bitmap{1})
+				w.run(100 * time.Millisecond)
+				return set
+			}
+			backUp := func(n *sim.Node) { backups[n] = fileOf(n).Bytes }
+			each(voters, backUp)
+			first := open(client)
+			if forgets == "release" {
+				each(voters, backUp)
+				first.Close()
+				w.run(100 * time.Millisecond)
+			}
+			each(voters, (*sim.Node).Crash)
+			each(voters, func(n *sim.Node) { fileOf(n).Bytes = backups[n] })
+			each(voters, (*sim.Node).Start)
+			w.run(0)
+			second := open(w.processes[voters[0]])
+			w.until("the next holder", func() bool { return second.Token(0) != 0 }, repairLimit)
+			if first.Token(0) != 0 {
+				w.t.Errorf("after a forgotten %s, there are two holders", forgets)
+			}
+			w.until("a lease for the client", func() bool { return client.remaining() > 0 && first.Token(0) == 0 }, repairLimit)
+		})
+	}
 }

@@ -18,8 +18,8 @@ type leader struct {
 	g    *Group
 	r    *replica
 	term uint64
-	// electedAt is the start of the term. No session counts as silent before graceAt, and no lock is granted before grantAt.
-	electedAt, graceAt, grantAt time.Duration
+	// No session counts as silent before graceAt, and no lock is granted before grantAt.
+	graceAt, grantAt time.Duration
 	// confirmed is when the latest round of heartbeats began that a majority has answered, if hasConfirmed.
 	confirmed    instant
 	hasConfirmed bool
@@ -65,7 +65,7 @@ const (
 
 func newLeader(r *replica, term uint64) *leader {
 	g, now := r.g, r.g.now.monotonic
-	l := &leader{g: g, r: r, term: term, electedAt: now, graceAt: now, clients: map[uint64]*client{}, expiring: map[uint64]bool{}}
+	l := &leader{g: g, r: r, term: term, graceAt: now, clients: map[uint64]*client{}, expiring: map[uint64]bool{}}
 	switch isForming := r.table.Phase == quorumv1.PhaseForming; {
 	case isForming && g.log.Identity.Charter.Epoch > 0:
 		l.grantAt = g.in(recoveryPeriods * g.period)

@@ -145,6 +145,9 @@ func (r *replica) handleReady(ready raft.Ready) (err error) {
 	}
 	var requestsForVotes []*raftpb.Message
 	for _, m := range ready.Messages {
+		if r.g.replica != r {
+			return errors.New("the replica has stopped")
+		}
 		switch m.GetType() {
 		case raftpb.MsgStorageAppend:
 			err = r.store(m)
@@ -223,9 +226,6 @@ func (r *replica) restore(snapshot *raftpb.Snapshot) error {
 }
 
 func (r *replica) applyAll(m *raftpb.Message) error {
-	if r.g.replica != r {
-		return errors.New("the replica has stopped")
-	}
 	for _, e := range m.Entries {
 		if err := r.apply(e); err != nil {
 			return fmt.Errorf("its entry %d is invalid: %w", e.GetIndex(), err)

@@ -13,6 +13,20 @@ type suite struct {
 }
 
 var suites = []suite{
+	{"quorum", []mechanism{
+		{"quorum: confirmed rounds", "quorum/leader.go", "func (l *leader) age(", "return 0", "TestLeaderThatWakesAsDeposedGivesNoLease"},
+		{"quorum: wait of a new leader", "quorum/leader.go", "func (l *leader) isSilent(", "l.graceAt = longAgo", "TestNewLeaderWaitsForTheLeasesOfTheOldOne"},
+		{"quorum: margin for clocks", "quorum/leader.go", "func (l *leader) isSilent(", "shorter := *s; shorter.Period -= s.Period / 5; s = &shorter", "TestExpiryWaitsForASlowClock"},
+		{"quorum: period of a session", "quorum/leader.go", "func (l *leader) isSilent(", "own := *s; own.Period = microseconds(l.g.period); s = &own", "TestLeasesOfDifferentLengthsAreRespected"},
+		{"quorum: wall clock in leases", "quorum/clock.go", "func (i instant) since(", "i.wall = earlier.wall", "TestLeaderThatWakesAsDeposedGivesNoLease"},
+		{"quorum: refusal during an expiry", "quorum/renewal.go", "func (l *leader) renew(", "if l.expiring[request.Session] { clear(l.expiring) }", "TestSessionIsRefusedWhileItsExpiryIsOnItsWay"},
+		{"quorum: wait before first grants", "quorum/leader.go", "func (l *leader) tick(", "l.grantAt, l.mustDispatch = 0, true", "TestAllDisksAreRestoredUnderAClient"},
+		{"quorum: answers after the sync", "quorum/disk.go", "func (g *Group) save(", "then(); then = func() {}", "TestGrantWaitsForTheDisks"},
+		{"quorum: new ID after a restore", "quorum/disk.go", "func (g *Group) discardLog(", "return", "TestUntrustworthyFileIsSetAside"},
+		{"quorum: tokens across groups", "quorum/holdings.go", "func (h *holdings) raiseFloor(", "return", "TestRecoveryAfterTheLossOfMostVoters"},
+		{"quorum: joining without a leader", "quorum/bootstrap.go", "func (g *Group) prefers(", "if other.witness == nil { return false }", "TestClientKeepsEmptyCandidatesFromFoundingASecondGroup"},
+		{"quorum: relays", "quorum/renewal.go", "func (g *Group) route(", "isRelayed = true", "TestRenewalsAreRelayedAroundABlockedLink"},
+	}},
 	{"membership", []mechanism{
 		{"indirect probes", "membership/prober.go", "func (p *prober) requestProbes(", "return", ""},
 		{"probes of successors", "membership/prober.go", "func (p *prober) successorToProbe(", "return nil", ""},
