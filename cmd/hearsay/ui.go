@@ -92,11 +92,13 @@ func (c *clusterFlags) pageSource(ctx context.Context) (source livepage.Source, 
 		return nil, nil, err
 	}
 	var shards livepage.ShardSource
+	group := &livepage.QuorumSource{Status: client.QuorumStatus}
 	source = func(ctx context.Context) (frame.Sample, error) {
 		sample, err := sampleOf(ctx, client)
 		if err != nil {
 			return sample, err
 		}
+		sample.Quorum = group.Read()
 		sample.Placements, err = shards.Read(func() ([]frame.Placement, error) { return placementsOf(ctx, client) })
 		return sample, err
 	}

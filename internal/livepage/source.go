@@ -19,9 +19,11 @@ type Source func(ctx context.Context) (frame.Sample, error)
 // NodeSource returns the source for one node in this process.
 func NodeSource(node *hearsay.Node) Source {
 	var shards ShardSource
+	quorum := quorumOf(node)
 	return func(context.Context) (sample frame.Sample, err error) {
 		sample = SampleOf(node)
 		sample.ClusterState = node.Stats().Libraries["clusterstate"].Gauges
+		sample.Quorum = quorum.Read()
 		if sample.Agreement, err = node.Agreement(); err != nil {
 			return sample, err
 		}

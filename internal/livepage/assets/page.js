@@ -1,4 +1,4 @@
-// Page shows frames: the rings, the figures, the cluster state, the selected member, the calls and the changes.
+// Page shows frames: the rings, the figures, the quorum, the cluster state, the selected member, the calls and the changes.
 
 import { html, icon } from "./marks.js";
 import { list, Ring } from "./ring.js";
@@ -44,6 +44,7 @@ export class Page {
     find("cluster").textContent = [this.name ?? `cluster ${frame.cluster}`, frame.self && `as ${frame.self} sees it`].filter(Boolean).join(", ");
     this.showFigures(frame);
     this.showFindings(frame.findings ?? []);
+    this.showQuorum(frame.quorum);
     this.showClusterState(frame.cluster_state);
     this.showMember();
     this.showCalls(frame);
@@ -91,6 +92,22 @@ export class Page {
     this.findings = text;
     find("findings").replaceChildren(...findings.flatMap(f =>
       [html("p", {}, html("b", { textContent: list(f.nodes) }), `: ${f.problem}`), html("p", { textContent: f.remedy })]));
+  }
+
+  // showQuorum shows the state and the voters of the node's group, if it has one.
+  showQuorum(quorum) {
+    const section = find("quorum"), text = JSON.stringify(quorum);
+    section.hidden = !quorum;
+    if (!quorum || text === this.quorum) return;
+    this.quorum = text;
+    const { state, leader, voters, candidates } = quorum;
+    const votes = voters.length ? `, ${voters.filter(v => v.present).length} of ${counted(voters.length, "voter", "voters")}` : "";
+    section.dataset.state = state;
+    section.querySelector("p").replaceChildren(html("b", { textContent: state.replace("_", " ") }), `${votes}, ${counted(candidates, "candidate", "candidates")}`);
+    section.querySelector("ul").replaceChildren(...voters.map(v => {
+      const notes = [v.zone, v.present ? v.member === leader && "Raft leader" : "missing"].filter(Boolean);
+      return html("li", {}, icon(v.present ? "up" : "dead", "group-0"), v.member, html("span", { textContent: ` ${notes.join(", ")}` }));
+    }));
   }
 
   // showClusterState shows the gauges of the node's store, if it has one.

@@ -26,6 +26,8 @@ type Sample struct {
 	Findings []hearsay.Finding
 	// ClusterState has the gauges of package clusterstate, if there is only one view and its node has a store.
 	ClusterState map[string]float64
+	// Quorum is nil unless there is only one view, and its node takes part in a quorum.
+	Quorum *Quorum
 	// Placements are sorted by name.
 	Placements []Placement
 	// Calls are the open calls of the observed nodes, each once.
@@ -81,6 +83,8 @@ type Frame struct {
 	Findings  []hearsay.Finding `json:"findings,omitempty"`
 	// ClusterState is that of the Sample.
 	ClusterState map[string]float64 `json:"cluster_state,omitempty"`
+	// Quorum is that of the Sample.
+	Quorum *Quorum `json:"quorum,omitempty"`
 	// Mistakes counts from the first frame on.
 	Mistakes Mistakes `json:"mistakes"`
 	// Shards has the shards of all placements. It is nil if no owner has changed since the
@@ -128,10 +132,12 @@ type Recorder struct {
 	hasShards  bool
 	// hadCalls: the last sample had open calls.
 	hadCalls bool
+	// quorum is that of the last sample.
+	quorum *Quorum
 }
 
 // Next returns the frame of a sample. isNew reports whether it shows other members,
-// groups, calls or changes than the last frame.
+// groups, calls, changes or another quorum than the last frame.
 func (r *Recorder) Next(s Sample) (f *Frame, isNew bool) {
 	isFirst := r.members == nil
 	f = &Frame{At: s.At.UnixMilli(), Cluster: s.Cluster, Traffic: s.Traffic, Agreement: s.Agreement, Findings: s.Findings, ClusterState: s.ClusterState}
@@ -165,7 +171,9 @@ func (r *Recorder) Next(s Sample) (f *Frame, isNew bool) {
 	f.Calls, f.OpenCalls = oldestCalls(s.Calls), len(s.Calls)
 	callsChanged := r.hadCalls || f.OpenCalls > 0 // an open call ages
 	r.hadCalls = f.OpenCalls > 0
-	return f, isNew || shards != nil || callsChanged
+	quorumChanged := !reflect.DeepEqual(r.quorum, s.Quorum)
+	f.Quorum, r.quorum = s.Quorum, s.Quorum
+	return f, isNew || shards != nil || callsChanged || quorumChanged
 }
 
 // groupsOf returns the IDs of the nodes with equal views.

@@ -15,6 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -136,4 +137,28 @@ func TestPageShowsClusterState(t *testing.T) {
 	check(t, store.WaitLoaded(t.Context()))
 	check(t, kvv1.NewKVState(store).Values.Set("k", &kvv1.Value{Data: make([]byte, 4000)}))
 	page.await(`/loaded, 1 entry, kept by 1 member\s+memory: 4\.\d KiB of 256 MiB\s+no file/.test(document.querySelector("#cluster-state:not([hidden])")?.innerText)`)
+}
+
+// TestPageShowsQuorum founds a group while the page is open, and kills two of its three voters.
+func TestPageShowsQuorum(t *testing.T) {
+	testenv.Long(t)
+	nodes := startNodes(t, 3)
+	server := httptest.NewServer(livepage.Handler(livepage.NodeSource(nodes[0]), nil))
+	t.Cleanup(server.Close) // after the browser
+
+	page := open(t, server.URL, 1280, 800, false)
+	awaitText := func(pattern string) {
+		page.await(`/` + pattern + `/s.test(document.querySelector("#quorum:not([hidden])")?.innerText)`)
+	}
+	page.await(`document.querySelector(".node.up") && document.querySelector("#quorum").hidden`)
+	for i, text := range []string{"forming, 1 candidate", "forming, 2 candidates", "ready, 3 of 3 voters.*Raft leader"} {
+		_, err := quorum.Start(nodes[i], quorum.Config{Expect: 3})
+		check(t, err)
+		awaitText(text)
+	}
+	check(t, nodes[2].Close())
+	awaitText("ready, 2 of 3 voters, 2 candidates.*Raft leader.*n3 west, missing")
+	page.screenshot("live-page-quorum")
+	check(t, nodes[1].Close())
+	awaitText("no leader, 1 of 3 voters.*n2 north, missing")
 }

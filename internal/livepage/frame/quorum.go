@@ -1,0 +1,17 @@
+package frame
+
+// Quorum is the part of a quorum.Status that the page shows, with the same JSON. The page does not link Raft.
+type Quorum struct {
+	State  string  `json:"state"`
+	Leader string  `json:"leader"`
+	Voters []Voter `json:"voters"`
+	// Candidates is the number of running members that may vote.
+	Candidates int `json:"candidates"`
+}
+
+// Voter is a member that votes in the quorum.
+type Voter struct {
+	Member  string `json:"member"`
+	Zone    string `json:"zone"`
+	Present bool   `json:"present"`
+}
