@@ -43,6 +43,8 @@
 // Some endpoints need a field of [Config]. With ClusterState, /v1/kv serves the values and counters of the message
 // hearsay.kv.v1.KV, which Go programs use through kvv1.NewKVState.
 //
+// The endpoints for locks and the quorum need no field: they work once the program has called quorum.Start.
+//
 // Every requested change is logged. The log names a call's method but omits its request, and omits the keys and values of successful
 // writes.
 //

@@ -355,13 +355,14 @@ paths:
         "200": {$ref: "#/components/responses/Done"}
         default: {$ref: "#/components/responses/Error"}
 
-  /v1/quorum:
-    get:
+  /v1/quorum/status:
+    post:
       operationId: getQuorum
       summary: Describe the quorum
       description: The node calls the leader. Without one, it responds with what it knows, also while its view is pending or stale.
       x-read-only: false
       x-errors: [no_quorum, ended, refused, timeout]
+      requestBody: {$ref: "#/components/requestBodies/Empty"}
       responses:
         "200":
           description: The group.
@@ -369,7 +370,7 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [state, group, recoveries, leader, voters, candidates, sessions, locks, findings]
+                required: [state, group, recoveries, leader, voters, candidates, sessions, locks, findings, stages]
                 properties:
                   state: {description: Only a ready group grants locks., type: string, enum: [forming, ready, no_leader]}
                   group: {description: "The ID of the group, or empty.", type: string}
@@ -393,7 +394,7 @@ paths:
                     items: {$ref: "#/components/schemas/Lock", required: [member], properties: {member: {type: string}}}
                   findings: {$ref: "#/components/schemas/Findings"}
                   stages:
-                    description: The lease that each member uses for each placement. Omitted without placements.
+                    description: The lease that each member uses for each placement.
                     type: array
                     items:
                       type: object
@@ -404,7 +405,7 @@ paths:
                         stage: {type: string, enum: [gossip, both, quorum]}
                         dead: {description: "The member counts as dead, but may still be running.", type: boolean}
               example:
-                {state: ready, group: 220557702e79732b, recoveries: 0, leader: n1, candidates: 1, sessions: 1, findings: [],
+                {state: ready, group: 220557702e79732b, recoveries: 0, leader: n1, candidates: 1, sessions: 1, findings: [], stages: [],
                  voters: [{member: n1, zone: "", persistent: true, present: true}], locks: [{name: billing, member: n1, token: 1798421642184}]}
         default: {$ref: "#/components/responses/Error"}
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/locks"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/placement"
 )
 
 // CodeNoQuorum means that the node is not set up to take part in a quorum.
@@ -15,7 +16,7 @@ const CodeNoQuorum Code = "no_quorum"
 // These routes ignore the freshness of the view, because they are needed when most members are gone.
 func init() {
 	httpStatuses[CodeNoQuorum] = http.StatusNotImplemented
-	changing(http.MethodGet, "/v1/quorum", get((*handler).quorumStatus)) // it calls the leader
+	changing(http.MethodPost, "/v1/quorum/status", post("", (*handler).quorumStatus)) // it calls the leader
 	changing(http.MethodPost, "/v1/quorum/remove", post("quorum remove", (*handler).removeVoter))
 	changing(http.MethodPost, "/v1/quorum/recover", post("quorum recover", (*handler).recoverQuorum))
 }
@@ -34,19 +35,29 @@ func (h *handler) group() (locks.Group, error) {
 		"or with -set agent.quorum.client=true if other members vote")
 }
 
-func (h *handler) quorumStatus(r *http.Request) (any, error) {
+func (h *handler) quorumStatus(ctx context.Context, _ *empty) (any, error) {
 	group, err := h.group()
 	if err != nil {
 		return nil, err
 	}
-	status, err := group.StatusJSON(r.Context())
-	return json.RawMessage(status), err
+	text, err := group.StatusJSON(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var status map[string]json.RawMessage
+	if err := json.Unmarshal(text, &status); err != nil {
+		return nil, err
+	}
+	stages, err := askLoop(ctx, h, func() ([]placement.MemberStage, error) { return placement.Stages(h.node) })
+	status["stages"] = mustEncode(append([]placement.MemberStage{}, stages...))
+	return status, err
 }
 
 // QuorumStatus describes the node's quorum. Decode the result into a quorum.Status; this package does not link Raft.
+// The further field "stages" has the result of placement.Stages.
 func (c *Client) QuorumStatus(ctx context.Context) (json.RawMessage, error) {
 	var status json.RawMessage
-	err := c.get(ctx, "/v1/quorum", nil, &status)
+	err := c.post(ctx, "/v1/quorum/status", empty{}, &status)
 	return status, err
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/keys"
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
@@ -15,6 +16,7 @@ import (
 // placementsPart makes the agent take part in placements.
 type placementsPart struct {
 	configs []placement.Config
+	lease   settings.ShardLease
 }
 
 func (*placementsPart) register(flags agentFlags) {
@@ -22,6 +24,10 @@ func (*placementsPart) register(flags agentFlags) {
 }
 
 func (p *placementsPart) prepare(c *agentConfig) error {
+	p.lease = settings.LeaseGossip
+	if c.agent.Quorum.IsOn() {
+		p.lease = c.agent.Quorum.Shards
+	}
 	for _, s := range c.agent.Placements.All {
 		config := placement.Config{Name: s.Name, Shards: s.Shards, Copies: s.Copies, Weight: s.Weight}
 		if s.Role != "" {
@@ -46,6 +52,11 @@ func (p *placementsPart) beforeStart(ctx context.Context, c *agentConfig) error 
 }
 
 func (p *placementsPart) start(_ context.Context, r *runningAgent) (err error) {
+	if p.lease != settings.LeaseGossip {
+		for i := range p.configs {
+			p.configs[i].Quorum, p.configs[i].KeepGossipLease = r.group, p.lease == settings.LeaseBoth
+		}
+	}
 	r.admin.Placements = new(admin.OwnPlacements)
 	r.admin.Placements.ByName, err = keys.Open(r.node, p.configs)
 	return err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
@@ -55,6 +56,9 @@ func checkNoQuorum(c *agentConfig) error {
 func (p *quorumPart) start(_ context.Context, r *runningAgent) (err error) {
 	if p.IsOn() {
 		r.group, err = quorum.Start(r.node, quorum.Config{Expect: p.Expect, Dir: p.Dir, Ephemeral: p.Ephemeral})
+	}
+	if errors.Is(err, logfile.ErrOtherCluster) {
+		return invalidConfig(err)
 	}
 	return err
 }

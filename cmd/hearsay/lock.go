@@ -58,12 +58,14 @@ If the lock cannot be kept, the program and its descendants get SIGTERM, and the
 the lease ends. That also happens if the agent or this command is killed or stopped. The program
 is not started again: run the command under a service manager to wait for another turn.
 
-The exit code is that of the program, or 128 plus the number of the signal that ended it, or:
+Exit codes:
   1    The agent is unreachable or has refused, or the wait was interrupted
   4    The lock was not granted within -timeout
   75   The lock was lost, and the program was ended
   126  The program cannot be run
-  127  The program was not found`,
+  127  The program was not found
+
+Otherwise the exit code is that of the program, or 128 plus the number of the signal that ended it.`,
 		Example: "  hearsay lock billing -- ./billing-worker\n  hearsay lock migration -timeout 1m -- ./migrate up",
 		Args:    l.checkOperands,
 		RunE: func(c *cobra.Command, operands []string) (err error) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"io"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
@@ -22,7 +24,8 @@ var (
 	manualStep = regexp.MustCompile("(?m)^((?:curl|hearsay) .*(?:\n .*)*)|^```(jsonl?)\n([^`]*)```")
 	manualWord = regexp.MustCompile(`'[^']*'|[^\s\\]+`)
 	// varyingFields have other values in each run. So has a version that is a number.
-	varyingFields = []string{"at", "observed_at", "expires_at", "since", "hash", "generation", "round_trip", "fence"}
+	varyingFields = []string{"at", "observed_at", "expires_at", "since", "hash", "generation", "round_trip", "fence", "token"}
+	shownToken    = regexp.MustCompile(`"token": ?\d+`)
 )
 
 // exchange is a request with its answer. The body of a stream grows.
@@ -40,6 +43,8 @@ type manualRun struct {
 	api       *openapi.Document
 	client    *http.Client
 	exchanges []*exchange
+	// token is the field in the last answer that had one.
+	token string
 }
 
 // The test runs the commands of the manual in their order. Each request and each answer, real or shown, must fit
@@ -64,11 +69,18 @@ func TestManualOfTheAPI(t *testing.T) {
 			switch {
 			case len(args) == 0:
 				m.compare(step[3], step[2] == "jsonl")
+				continue
 			case args[0] == "hearsay":
 				h.begin(t, args[1:]...).await(t, "agent joined")
+			case strings.Contains(step[1], "/v1/lock/"):
+				m.curlLock(args[1:])
+				continue // a lock runs out in seconds
 			default:
-				if strings.HasSuffix(step[1], "/v1/forget") {
-					startAndKillN3(t, h)
+				switch {
+				case strings.HasSuffix(step[1], "/v1/quorum/remove"):
+					startAndKill(t, h, "n3")
+				case strings.HasSuffix(step[1], "/v1/quorum/recover"):
+					startAndKill(t, h, "n4", "n5", "n6")
 				}
 				m.curl(args[1:])
 			}
@@ -84,7 +96,7 @@ func TestManualOfTheAPI(t *testing.T) {
 // apiExamples returns the walkthrough, the sections of other pages that continue it, and the reference.
 func apiExamples(t *testing.T) string {
 	text := manual.ReadFile(t, "docs/agent/http-api.md")
-	for _, page := range []string{"calls.md", "shards.md", "key-value.md"} {
+	for _, page := range []string{"calls.md", "shards.md", "locks.md", "key-value.md"} {
 		_, section, ok := strings.Cut(manual.ReadFile(t, "docs/agent/"+page), "## Use the HTTP API")
 		if !ok {
 			t.Fatalf("%s has no section about the HTTP API", page)
@@ -94,12 +106,26 @@ func apiExamples(t *testing.T) string {
 	return text + manual.ReadFile(t, "docs/reference/http-api.md")
 }
 
-func startAndKillN3(t *testing.T, h host) {
-	n3 := h.begin(t, "agent", "-id", "n3", "-admin", anyPort, "-listen", "127.0.0.1:7948", "-join", "127.0.0.1:7946")
-	n3.await(t, "agent joined")
-	time.Sleep(5 * time.Second)
-	n3.kill(t)
+// startAndKill leaves dead members that have votes.
+func startAndKill(t *testing.T, h host, ids ...string) {
+	var agents []*running
+	for _, id := range ids {
+		agents = append(agents, h.begin(t, "agent", "-id", id, "-admin", anyPort, "-listen", "127.0.0.1:0", "-join", "127.0.0.1:7946",
+			"-expect", "2", "-set", "agent.quorum.ephemeral=true"))
+	}
+	time.Sleep(30 * time.Second)
+	for _, a := range agents {
+		a.kill(t)
+	}
 	time.Sleep(time.Minute)
+}
+
+// curlLock is curl with the real token in place of the page's.
+func (m *manualRun) curlLock(args []string) {
+	args[1] = shownToken.ReplaceAllString(args[1], m.token)
+	m.curl(args)
+	synctest.Wait()
+	m.token = cmp.Or(shownToken.FindString(m.exchanges[len(m.exchanges)-1].body.String()), m.token)
 }
 
 // curl sends the request of a command line, whose last argument is the URL.

@@ -5,10 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
@@ -23,9 +26,10 @@ and serves the admin API. They also work while the node's view is pending or sta
 	}, quorumStatusCommand(h), quorumRemoveCommand(h), quorumRecoverCommand(h))
 }
 
-// quorumStatus is the answer of /v1/quorum.
+// quorumStatus is the answer of /v1/quorum/status.
 type quorumStatus struct {
 	quorum.Status
+	Stages []placement.MemberStage `json:"stages"`
 }
 
 func quorumStatusCommand(h host) *cobra.Command {
@@ -34,7 +38,8 @@ func quorumStatusCommand(h host) *cobra.Command {
 		Use:   "status",
 		Short: "Show the quorum's voters, locks and problems",
 		Long: `Shows the state of the quorum, its leader and voters, the holders of locks, and any problems with
-their remedies. Without a leader, it shows what this node knows.
+their remedies. Without a leader, it shows what this node knows. For each placement, it lists the
+members by the lease that they use, and says whether a step of a switch is complete.
 
 The exit code is 4 if the quorum grants no locks, or if there is a finding.`,
 		Example: "  hearsay quorum status\n  hearsay quorum status -json",
@@ -57,7 +62,7 @@ The exit code is 4 if the quorum grants no locks, or if there is a finding.`,
 		}
 		return status.verdict()
 	})
-	c.Flags().BoolVar(&asJSON, "json", false, "print the response of /v1/quorum")
+	c.Flags().BoolVar(&asJSON, "json", false, "print the response of /v1/quorum/status")
 	return c
 }
 
@@ -82,7 +87,37 @@ func (s quorumStatus) print(w io.Writer) error {
 	for _, l := range s.Locks {
 		fmt.Fprintf(table, "%s\t%s\t%d\n", word(l.Name), word(l.Member), l.Token)
 	}
+	printStages(table, s.Stages)
 	return table.Flush()
+}
+
+// printStages prints the progress of a switch between the gossip lease and the quorum.
+func printStages(table io.Writer, stages []placement.MemberStage) {
+	if len(stages) == 0 {
+		return
+	}
+	placements := map[string]map[placement.Stage][]placement.MemberStage{}
+	for _, m := range stages {
+		if placements[m.Placement] == nil {
+			placements[m.Placement] = map[placement.Stage][]placement.MemberStage{}
+		}
+		placements[m.Placement][m.Stage] = append(placements[m.Placement][m.Stage], m)
+	}
+	fmt.Fprintln(table, "\nPLACEMENT\tSTAGE\tSTEP\tLIVE\tDEAD")
+	for _, name := range slices.Sorted(maps.Keys(placements)) {
+		step := choose(len(placements[name]) == 1, "complete", "incomplete")
+		for _, stage := range slices.Sorted(maps.Keys(placements[name])) {
+			var live, dead []string
+			for _, m := range placements[name][stage] {
+				if m.Dead {
+					dead = append(dead, m.Member)
+				} else {
+					live = append(live, m.Member)
+				}
+			}
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", word(name), word(string(stage)), step, someWords(live), someWords(dead))
+		}
+	}
 }
 
 // verdict returns nil if the group works and has no problem.

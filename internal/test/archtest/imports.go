@@ -208,7 +208,7 @@ var importRules = []importRule{
 	{from: "internal/tools/plots", because: "it only turns benchmark data into plots and tables"},
 	{from: "internal/test/manual", because: "it only reads files"},
 	{from: "internal/test/nettest/...", because: "it contains only tests"},
-	{from: "cmd/hearsay", own: []string{"quorum", "internal/agent/...", "internal/diagnosis", "internal/notation", "internal/smallfile", ".", "admin", "clusterstate", "config", "discovery", "membership", "placement", "state", "status", "transport/...", "internal/livepage", "internal/livepage/frame", "internal/sim", "internal/sim/...", "wire", "wire/wirejson", "internal/logqueue"},
+	{from: "cmd/hearsay", own: []string{"quorum", "internal/logfile", "internal/agent/...", "internal/diagnosis", "internal/notation", "internal/smallfile", ".", "admin", "clusterstate", "config", "discovery", "membership", "placement", "state", "status", "transport/...", "internal/livepage", "internal/livepage/frame", "internal/sim", "internal/sim/...", "wire", "wire/wirejson", "internal/logqueue"},
 		third:   []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix", protobuf},
 		because: "it has a command for every feature"},
 	{from: "cmd/hearsay-gen", own: []string{"internal/errortext", "internal/smallfile", "internal/codegen", "internal/codegen/...", "schema"},

@@ -339,7 +339,7 @@ var suites = []suite{
 	}},
 	{"internal/agent/program", []mechanism{
 		{"end of a program's children", "internal/agent/program/group_unix.go", "func (g group) kill(", "return", "TestEachEndHasCauseAndLeavesNoChild"},
-		{"end of programs with a killed agent", "internal/agent/program/orphans_linux.go", "func killWithAgent(", "return func() {}", "TestChildrenEndWithKilledAgent"},
+		{"end of programs with a killed agent", "internal/agent/program/orphans_linux.go", "func KillAtExit(", "return func() {}", "TestChildrenEndWithKilledAgent"},
 		{"end of a program's session", "internal/agent/program/orphans_linux.go", "func killSession(", "return", "TestChildInAGroupOfItsOwnEndsToo"},
 		{"limit of running programs", "internal/agent/program/runner.go", "func NewRunner(", "cfg.Limit = 100", "TestProgramWaitsForFreePlace"},
 		{"timeout of a program", "internal/agent/program/runner.go", "func (r *Runner) Run(", "job.Timeout = 0", "TestProgramThatHangsIsKilled"},
