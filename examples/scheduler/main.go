@@ -27,20 +27,21 @@ const stopTimeout = 25 * time.Second
 func main() {
 	file := flag.String("config", "scheduler.yaml", "configuration file")
 	dataDir := flag.String("data-dir", "", "directory in which this member remembers its cluster across restarts")
+	expect := flag.Int("expect", 0, "usual number of members, whose quorum then grants each run; 0 means no quorum")
 	flag.Usage = func() {
-		fmt.Fprintln(flag.CommandLine.Output(), "usage: scheduler [-config FILE] [-data-dir DIRECTORY] [SETTING=VALUE ...]")
+		fmt.Fprintln(flag.CommandLine.Output(), "usage: scheduler [-config FILE] [-data-dir DIRECTORY] [-expect N] [SETTING=VALUE ...]")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	if err := run(ctx, *file, *dataDir, flag.Args()); err != nil {
+	if err := run(ctx, *file, *dataDir, *expect, flag.Args()); err != nil {
 		log.Fatal(err)
 	}
 }
 
 // run runs a member until ctx ends.
-func run(ctx context.Context, file, dataDir string, flags []string) error {
+func run(ctx context.Context, file, dataDir string, expect int, flags []string) error {
 	settings, err := config.Load(file, os.Environ(), flags)
 	if err != nil {
 		return err
@@ -61,7 +62,7 @@ func run(ctx context.Context, file, dataDir string, flags []string) error {
 		return err
 	}
 	defer node.Close()
-	s, err := start(node, nil, &http.Client{Timeout: callTimeout}, shardsConfig)
+	s, err := start(node, nil, &http.Client{Timeout: callTimeout}, shardsConfig, expect)
 	if err != nil {
 		return err
 	}

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -16,12 +19,15 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
 const (
 	minInterval  = 100 * time.Millisecond
 	tickInterval = 50 * time.Millisecond
 	callTimeout  = 10 * time.Second
+	// maxIdleLock is how long a job keeps its lock for the next run. Taking it again costs the quorum two writes.
+	maxIdleLock = 2 * time.Second
 )
 
 // shardsConfig must be equal on all members.
@@ -45,6 +51,7 @@ type job struct {
 type scheduler struct {
 	node    hearsay.AnyNode
 	service *sharded.Service
+	group   *quorum.Group // nil without -expect
 	routes  *http.ServeMux
 	client  *http.Client
 
@@ -54,10 +61,15 @@ type scheduler struct {
 }
 
 // start starts a member on a real or simulated node. jobs calls the URLs of the jobs. members sends the requests to
-// other members, and may be nil on a real node.
-func start(node hearsay.AnyNode, members, jobs *http.Client, shards placement.Config) (*scheduler, error) {
+// other members, and may be nil on a real node. expect is the usual number of members, or 0 for no quorum.
+func start(node hearsay.AnyNode, members, jobs *http.Client, shards placement.Config, expect int) (*scheduler, error) {
 	s := &scheduler{node: node, routes: http.NewServeMux(), client: jobs, jobs: map[string]job{}, running: map[string]bool{}}
 	var err error
+	if expect != 0 {
+		if s.group, err = quorum.Start(node, quorum.Config{Expect: expect}); err != nil {
+			return nil, err
+		}
+	}
 	if s.service, err = sharded.Start(node, sharded.Config{Placement: shards, Service: "http", Client: members}, s); err != nil {
 		return nil, err
 	}
@@ -148,7 +160,9 @@ func (s *scheduler) startDue() {
 		}
 		s.node.Go(func() {
 			defer s.setRunning(name, false)
-			s.run(context.Background(), name)
+			if err := s.run(context.Background(), name); err != nil && !errors.Is(err, quorum.ErrDraining) {
+				s.node.Logger().Warn("cannot lock a job", "job", name, "error", err)
+			}
 		})
 	}
 }
@@ -168,11 +182,43 @@ func (s *scheduler) setRunning(name string, isRunning bool) bool {
 	return true
 }
 
-// run runs a job. First, all copies get the number of the run and the time of the next one, so that no
-// other member repeats it.
-func (s *scheduler) run(ctx context.Context, name string) {
-	var current job
-	var token uint64
+// run runs a job under its lock. The call ends if this member loses its lease, before another member can begin the next run.
+func (s *scheduler) run(ctx context.Context, name string) error {
+	if s.group == nil {
+		s.runOnce(ctx, name, 0)
+		return nil
+	}
+	lock := fmt.Sprintf("job/%.8x", sha256.Sum256([]byte(name))) // the name of a job may be too long for a lock
+	return s.group.Lead(ctx, lock, func(ctx context.Context, token uint64) error {
+		for ctx.Err() == nil {
+			next, hasRun := s.runOnce(ctx, name, token)
+			wait := next.Sub(s.node.Now())
+			if !hasRun || wait > maxIdleLock {
+				break
+			}
+			pause, cancel := s.node.WithTimeout(ctx, wait)
+			_ = s.node.WaitSignal(pause, nil) // sleeps
+			cancel()
+		}
+		return nil
+	})
+}
+
+// runOnce runs a job if it is due here, and returns the time of the next run. lockToken is 0 without a quorum.
+func (s *scheduler) runOnce(ctx context.Context, name string, lockToken uint64) (next time.Time, hasRun bool) {
+	current, shardToken := s.begin(ctx, name)
+	if shardToken == 0 {
+		return time.Time{}, false
+	}
+	if err := s.call(ctx, current, cmp.Or(lockToken, shardToken)); err != nil {
+		s.node.Logger().Warn("a run has failed", "job", name, "run", current.Runs, "error", err)
+	}
+	return current.Next, true
+}
+
+// begin gives all copies the number of a run and the time of the next one, so that no other member repeats it. It returns the
+// token of the job's shard, or 0 if this member must not run the job now.
+func (s *scheduler) begin(ctx context.Context, name string) (current job, token uint64) {
 	err := s.service.Do(ctx, name, func(fence uint64) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -187,12 +233,10 @@ func (s *scheduler) run(ctx context.Context, name string) {
 		s.jobs[name] = j
 		current, token = j, fence
 	})
-	if err != nil || token == 0 {
-		return // another member runs it
+	if err != nil || ctx.Err() != nil {
+		return job{}, 0 // another member runs it
 	}
-	if err := s.call(ctx, current, token); err != nil {
-		s.node.Logger().Warn("a run has failed", "job", name, "run", current.Runs, "error", err)
-	}
+	return current, token
 }
 
 func (s *scheduler) call(ctx context.Context, j job, token uint64) error {

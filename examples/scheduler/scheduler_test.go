@@ -71,7 +71,7 @@ func TestJobsRunOnceAndAgainAfterCrash(t *testing.T) {
 	const jobs = 20
 	shards := shardsConfig
 	shards.Handover = time.Minute // as in package sharded, a member owns a shard only when it has the data
-	members, calls := processes.Start(t, "scheduler", "/jobs", shards, processes.DetectCrashes), startTarget(t)
+	members, calls := processes.Start(t, "scheduler", "/jobs", shards, processes.DetectCrashes, "-expect", "3"), startTarget(t)
 	for i := range jobs {
 		path := fmt.Sprintf("/jobs/job-%d?every=500ms&url=%s/job-%d", i, calls.URL, i)
 		members.Change(http.MethodPut, fmt.Sprint("scheduler-", i%3), path, "")

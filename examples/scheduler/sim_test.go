@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -38,14 +39,17 @@ type simulation struct {
 	*sim.Cluster
 	t          *testing.T
 	client     *sim.Node
+	expect     int                   // of the next process
 	schedulers map[string]*scheduler // of the latest process, by node ID
 	runs       map[string][]begun    // by job
 	holders    placementtest.OneHolder
+	// hanging has the contexts of the calls to the path /hang, which never answers.
+	hanging []context.Context
 }
 
 // simulate starts a cluster with jobs that run once a second.
 func simulate(t *testing.T, seed uint64, jobs int) *simulation {
-	s := &simulation{t: t, schedulers: map[string]*scheduler{}, runs: map[string][]begun{}}
+	s := &simulation{t: t, expect: members, schedulers: map[string]*scheduler{}, runs: map[string][]begun{}}
 	var err error
 	s.Cluster, err = sim.New(sim.Options{Nodes: members, Seed: seed, Main: s.start, Config: withHTTP})
 	if err != nil {
@@ -82,7 +86,7 @@ func (s *simulation) start(n *sim.Node) error {
 		n.Handle(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		return nil
 	}
-	sch, err := start(n, n.Client(), &http.Client{Transport: recorder{s, n}}, placement.Config{Shards: 64, Copies: shardsConfig.Copies})
+	sch, err := start(n, n.Client(), &http.Client{Transport: recorder{s, n}}, placement.Config{Shards: 64, Copies: shardsConfig.Copies}, s.expect)
 	if err != nil {
 		return err
 	}
@@ -110,6 +114,13 @@ func (r recorder) RoundTrip(request *http.Request) (*http.Response, error) {
 		}
 	}
 	r.runs[name] = append(r.runs[name], this)
+	if ctx := request.Context(); name == "hang" {
+		if slices.ContainsFunc(r.hanging, func(earlier context.Context) bool { return earlier.Err() == nil }) {
+			r.t.Errorf("%+v begins during an earlier run", this)
+		}
+		r.hanging = append(r.hanging, ctx)
+		return nil, r.node.WaitSignal(ctx, nil)
+	}
 	return r.node.Client().Transport.RoundTrip(request)
 }
 
@@ -185,6 +196,34 @@ func (s *simulation) rollingRestart(*sim.Node) {
 		n.Start()
 		s.until(n.Joined)
 	}
+}
+
+// recorder finds a run that begins during another one.
+func TestSimulatedRunEndsBeforeTheNextBegins(t *testing.T) {
+	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
+		s := simulate(t, seed, 1)
+		s.client.Go(func() {
+			for !s.put(strings.Repeat("long-name", 20), "1s", "http://client/hang") {
+			}
+		})
+		s.until(func() bool { return len(s.hanging) == 1 })
+		s.Node(s.runs["hang"][0].member).CutOff(20 * time.Second)
+		s.until(func() bool { return len(s.hanging) == 2 })
+		s.run(time.Minute) // the job moves back, but its run continues
+	})
+}
+
+func TestSimulatedJobsOutlastAChangeOfExpect(t *testing.T) {
+	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
+		s := simulate(t, seed, fewJobs)
+		for _, s.expect = range []int{0, members} {
+			s.rollingRestart(nil)
+			s.run(20 * time.Second)
+			if gap := s.longestGap(s.Now() - 5*time.Second); gap > 2*time.Second {
+				t.Errorf("with -expect %d, a job has not run for %v", s.expect, gap)
+			}
+		}
+	})
 }
 
 // A client changes jobs while random pauses and cuts overlap, and during a rolling restart. recorder finds

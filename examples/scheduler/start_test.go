@@ -13,13 +13,15 @@ import (
 )
 
 // withHTTP is the configuration of each simulated node.
-func withHTTP(int) hearsay.Config { return hearsay.Config{Services: map[string]string{"http": ":80"}} }
+func withHTTP(int) hearsay.Config {
+	return hearsay.Config{DataDir: "data", Services: map[string]string{"http": ":80"}}
+}
 
 // The function start of the program runs unchanged in virtual time. Copy this test to begin your own.
 func TestSimulatedJobRunsOnceInEachInterval(t *testing.T) {
 	var runs []string
 	c, err := sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Config: withHTTP, Main: func(n *sim.Node) error {
-		s, err := start(n, n.Client(), n.Client(), placement.Config{Shards: 16, Copies: 2})
+		s, err := start(n, n.Client(), n.Client(), placement.Config{Shards: 16, Copies: 2}, 3)
 		if err == nil {
 			s.routes.HandleFunc("/work", func(_ http.ResponseWriter, r *http.Request) { runs = append(runs, r.Header.Get(runHeader)) })
 			n.Handle(s.routes)

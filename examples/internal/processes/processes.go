@@ -65,8 +65,9 @@ type Cluster struct {
 // Start starts three members, and waits until they have their shards. name is the name of the cluster, and of its configuration file without
 // ".yaml". A member is ready when it answers a GET of path with status 200. The test runs in parallel with
 // others, because it mostly waits.
-func Start(t *testing.T, name, path string, shards placement.Config, pauseTolerance time.Duration) *Cluster {
+func Start(t *testing.T, name, path string, shards placement.Config, pauseTolerance time.Duration, flags ...string) *Cluster {
 	c := New(t, name, path, "udp", pauseTolerance)
+	c.Flags = func(string) []string { return flags }
 	for i := range c.Members {
 		c.StartMember(i)
 	}
