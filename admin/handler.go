@@ -58,6 +58,7 @@ func newHandler(node *hearsay.Node, cfg Config, served routes) *handler {
 		node: node, Config: cfg, routes: served,
 		status: status.JSON(node), metrics: status.Metrics(node),
 		loopWaiter: make(chan struct{}, 1), streams: make(places, cfg.MaxStreams), commands: make(places, cfg.MaxStreams),
+		lender:      lending.Lender{Stopped: node.Done()},
 		lockWaiters: make(places, maxLockWaiters), lockRenewals: make(places, maxLockRenewals),
 	}
 	if cfg.ClusterState != nil {

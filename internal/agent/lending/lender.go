@@ -14,8 +14,10 @@ var ErrLost = errors.New("the lock is lost")
 
 var errEnded = fmt.Errorf("%w: it was released, was not renewed in time, or was not granted by this process", ErrLost)
 
-// Lender has the locks that clients hold. The zero value is ready, and it is safe for concurrent use.
+// Lender has the locks that clients hold. It is safe for concurrent use.
 type Lender struct {
+	// Stopped is closed when the node has stopped. It can release nothing then, so the loans end.
+	Stopped <-chan struct{}
 	// loans maps each Lock to its *loan.
 	loans sync.Map
 }
@@ -39,7 +41,7 @@ func (l *Lender) Acquire(ctx context.Context, group locks.Group, name string) (L
 			defer l.loans.Delete(lock)
 			select {
 			case granted <- lock:
-				<-lent.ended
+				lent.awaitEnd(l.Stopped)
 				return nil
 			case <-ctx.Done():
 				lent.release()

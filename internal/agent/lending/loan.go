@@ -83,6 +83,14 @@ func (l *loan) untilRenewal() time.Duration {
 	return max((time.Until(l.promisedUntil)-l.period)/4, l.period/16)
 }
 
+func (l *loan) awaitEnd(stopped <-chan struct{}) {
+	select {
+	case <-l.ended:
+	case <-stopped:
+		l.release()
+	}
+}
+
 func (l *loan) expire() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

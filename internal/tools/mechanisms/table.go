@@ -334,8 +334,15 @@ var suites = []suite{
 	}},
 	{"cmd/hearsay", []mechanism{
 		{"wait of an agent before its start", "cmd/hearsay/agent_placements.go", "func (p *placementsPart) beforeStart(", "return nil", "TestAnswerAboutAKeyOutlastsTheAgent"},
+		{"lock kept for a client's lease", "internal/agent/lending/loan.go", "func (l *loan) awaitEnd(", "stopped = l.term.Done()", "TestLeasesOfClientsOutlastWhatHappensToTheAgent"},
+		{"lock of a silent client", "internal/agent/lending/loan.go", "func (l *loan) expire(", "return", "TestAgentKeepsTheLockOfASilentClientForItsLease"},
+		{"release of a client's lock", "internal/agent/lending/lender.go", "func (l *Lender) Release(", "return", "TestLockIsHandedOverWithoutAWait"},
 		{"drain of an agent", "internal/agent/stopping/stopping.go", "func Stop(", "return node.Leave(context.Background())", "TestEachStopDrainsAndNoRestartKeepsThat"},
 		{"exit code after a loss", "cmd/hearsay/agent_stop.go", "func (r *runningAgent) outcome(", "return nil", "TestEachStopReportsLostWrites"},
+	}},
+	{"internal/agent/supervisor", []mechanism{
+		{"end of a program after a suspension", "internal/agent/supervisor/lease.go", "func (i instant) since(", "i.wall = earlier.wall", "TestSignalsComeBeforeTheLeaseEnds"},
+		{"lease from before its renewal", "internal/agent/supervisor/watch.go", "func (w *watch) extend(", "w.askedAt = w.now()", "TestSignalsComeBeforeTheLeaseEnds"},
 	}},
 	{"internal/agent/program", []mechanism{
 		{"end of a program's children", "internal/agent/program/group_unix.go", "func (g group) kill(", "return", "TestEachEndHasCauseAndLeavesNoChild"},

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestAgentRefusesInvalidQuorumSettings(t *testing.T) {
+	for flags, want := range map[string]string{
+		"-expect 3":  "-expect needs a directory for the agent's vote: add -data-dir",
+		"-expect -1": "-expect: -1 is out of range",
+		"-expect 3 -set agent.quorum.client=true":        "keep one",
+		"-expect 3 -set observer=true -join 127.0.0.1:1": "an observer cannot take part",
+		"-expect 3 -set agent.quorum.dir=node.yaml":      "is not a directory",
+		"-set agent.quorum.shards=quorum":                "has no effect without a quorum",
+		"-set agent.quorum.ephemeral=true":               "has no effect without a quorum",
+		"-set agent.quorum.dir=votes":                    "has no effect without a quorum",
+		"-set agent.quorum.shards=raft":                  "gossip",
+	} {
+		runInBubble(t, flags, func(t *testing.T, h host) {
+			args := agentArgs(t, "a", anyPort, strings.Fields(strings.ReplaceAll(flags, "node.yaml", configure(t, ""))))
+			h.requireFailure(t, exitConfig, want, args...)
+			h.requireFailure(t, exitConfig, want, append(args, "-check")...)
+		})
+	}
+	for section, want := range map[string]string{
+		"quorum: {expct: 3}":  `did you mean "expect"`,
+		"qourum: {expect: 3}": `did you mean "quorum"`,
+		"expect: 3":           "did you mean agent.quorum.expect",
+		"quorum: 3":           "agent.quorum: is a number",
+	} {
+		runInBubble(t, section, func(t *testing.T, h host) {
+			h.requireFailure(t, exitConfig, want, "agent", "-check", "-config", configure(t, "agent: {%s}\n", section))
+		})
+	}
+}
+
+func TestQuorumSettingsAreCheckedButNotReloaded(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		t.Setenv("HEARSAY_TOKEN", "7") // a program under a lock may load a configuration
+		t.Setenv("HEARSAY_LOCK", "job")
+		file := filepath.Join(t.TempDir(), "node.yaml")
+		write := func(section string) {
+			if err := os.WriteFile(file, []byte("node_id: a\nagent:\n  quorum: "+section), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write("{expect: 1, dir: 'votes/{node_id}'}")
+		args, dir := []string{"agent", "-config", file, "-admin", anyPort, "-log", "json"}, filepath.Join(filepath.Dir(file), "votes", "a")
+		h.requireFailure(t, exitDone, "", append(args, "-check", "-strict")...)
+		if _, err := os.Stat(dir); err == nil {
+			t.Error("the check has made the directory")
+		}
+		a := awaitAgent(t, h.begin(t, args...))
+		h.awaitQuorum(t, a.address)
+		if files, err := os.ReadDir(dir); len(files) == 0 {
+			t.Errorf("no file: %v", err)
+		}
+		h.requireFailure(t, exitDone, "", append(args, "-check")...)
+		write("{expect: 1}")
+		h.requireFailure(t, exitFailure, "needs a directory", "reload", "-admin", a.address)
+		write("{expect: 3, dir: 'votes/{node_id}'}")
+		requireAll(t, h.mustRun(t, "reload", "-admin", a.address), "no effect until the agent restarts: agent.quorum.expect")
+		a.kill(t)
+		time.Sleep(time.Second)
+		h.requireFailure(t, exitConfig, "another cluster", append(args, "-set", "cluster=other")...)
+	})
+}

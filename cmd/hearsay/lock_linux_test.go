@@ -1,0 +1,212 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// scriptedAgent grants a lock, and answers renewals when the test says so. Its first lease lasts an hour, so that the speed of the
+// machine decides nothing. The times of the signals have their tests in package supervisor.
+type scriptedAgent struct {
+	*httptest.Server
+	answers            chan string
+	renewals, releases atomic.Int32
+}
+
+const (
+	longLease  = `{"valid_seconds": 3600, "margin_seconds": 0.15}`
+	shortLease = `{"valid_seconds": 0.5, "margin_seconds": 0.3}`
+	lostLease  = `{"code": "lock_lost", "error": "the node is draining"}`
+)
+
+func startScriptedAgent(t *testing.T) *scriptedAgent {
+	a := &scriptedAgent{answers: make(chan string, 1)}
+	a.answers <- longLease
+	a.Server = httptest.NewServer(a)
+	t.Cleanup(a.end)
+	t.Setenv(adminVariable, "tcp://"+a.Listener.Addr().String())
+	return a
+}
+
+func (a *scriptedAgent) end() {
+	_ = a.Config.Close()
+}
+
+func (a *scriptedAgent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	_, _ = io.Copy(io.Discard, r.Body)
+	switch r.URL.Path {
+	case "/v1/lock/acquire":
+		fmt.Fprint(w, `{"name": "job", "token": 7}`)
+	case "/v1/lock/release":
+		a.releases.Add(1)
+	default:
+		a.renewals.Add(1)
+		select {
+		case answer := <-a.answers:
+			if answer == lostLease {
+				w.WriteHeader(http.StatusConflict)
+			}
+			fmt.Fprint(w, answer)
+		case <-r.Context().Done():
+		}
+	}
+}
+
+// lockedScript is "hearsay lock" in a session of its own. It counts as ended only when all descendants have closed its output.
+type lockedScript struct {
+	*running
+	agent               *scriptedAgent
+	command, supervisor int
+}
+
+// lockScript waits until the script has called ready.
+func lockScript(t *testing.T, stdin io.Reader, script string) *lockedScript {
+	l := &lockedScript{running: new(running), agent: startScriptedAgent(t)}
+	command := exec.Command("hearsay", "lock", "job", "--", "sh", "-c", "ready() { echo supervisor $PPID; }; "+script)
+	_, isTerminal := stdin.(*os.File)
+	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: isTerminal}
+	command.Stdin, command.Stdout, command.Stderr = stdin, &l.printed, &l.errs
+	if err := command.Start(); err != nil {
+		t.Fatal(err)
+	}
+	l.command, l.signal = command.Process.Pid, func(s os.Signal) { _ = command.Process.Signal(s) }
+	l.follow(t, command.Args[1:], func() int {
+		_ = command.Wait() // the exit code contains the result
+		return command.ProcessState.ExitCode()
+	})
+	if _, err := fmt.Sscanf(l.await(t, "^supervisor"), "supervisor %d", &l.supervisor); err != nil {
+		t.Fatal(err)
+	}
+	l.awaitRenewal(t, 2)
+	return l
+}
+
+func (l *lockedScript) awaitRenewal(t *testing.T, count int32) {
+	testenv.Eventually(t, "a renewal", func() bool { return l.agent.renewals.Load() >= count || l.hasEnded() })
+}
+
+// family starts a child, and an orphan in a session of its own. The pipe closes when the orphan has left the process group.
+const family = `exec 3>&1; sleep 600 & (setsid sh -c 'exec sleep 600 >&3' &) | cat; ready; `
+
+func TestLockEndsAllDescendants(t *testing.T) {
+	testenv.Long(t)
+	const stubborn = "trap '' TERM; " + family + "wait"
+	stop := func(t *testing.T, l *lockedScript, pid int) {
+		l.agent.answers <- shortLease
+		l.awaitRenewal(t, 3)
+		_ = syscall.Kill(pid, syscall.SIGSTOP)
+		testenv.Eventually(t, "the end of the supervisor", func() bool {
+			stat, err := os.ReadFile("/proc/" + strconv.Itoa(l.supervisor) + "/stat")
+			return err != nil || strings.Contains(string(stat), ") Z ")
+		})
+		l.signal(syscall.SIGCONT)
+	}
+	for _, c := range []struct {
+		name, script string
+		fault        func(*testing.T, *lockedScript)
+		code         int
+	}{
+		{"program exits", "trap '' TERM; " + family + "exit 9", func(*testing.T, *lockedScript) {}, 9},
+		{"agent drains", family + "wait", func(_ *testing.T, l *lockedScript) { l.agent.answers <- lostLease }, exitLockLost},
+		{"agent ends", family + "wait", func(_ *testing.T, l *lockedScript) { l.agent.end() }, exitLockLost},
+		{"agent is silent", stubborn, func(_ *testing.T, l *lockedScript) { l.agent.answers <- shortLease }, exitLockLost},
+		{"command is killed", family + "wait", func(_ *testing.T, l *lockedScript) { l.signal(os.Kill) }, exitSignaled},
+		{"its group is killed", family + "wait", func(_ *testing.T, l *lockedScript) { _ = syscall.Kill(-l.command, syscall.SIGKILL) }, exitSignaled},
+		{"command is stopped", stubborn, func(t *testing.T, l *lockedScript) { stop(t, l, l.command) }, exitLockLost},
+		{"its group is stopped", stubborn, func(t *testing.T, l *lockedScript) { stop(t, l, -l.command) }, exitLockLost},
+		{"supervisor is stopped", stubborn, func(t *testing.T, l *lockedScript) { stop(t, l, l.supervisor) }, exitLockLost},
+		{"supervisor is killed", stubborn, func(_ *testing.T, l *lockedScript) { _ = syscall.Kill(l.supervisor, syscall.SIGKILL) }, exitLockLost},
+		{"both are killed", "trap '' TERM; sleep 600 & ready; wait", func(_ *testing.T, l *lockedScript) {
+			l.signal(os.Kill)
+			_ = syscall.Kill(l.supervisor, syscall.SIGKILL)
+		}, exitSignaled},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			l := lockScript(t, nil, c.script)
+			c.fault(t, l)
+			l.requireEnd(t, c.code)
+		})
+	}
+}
+
+func TestLockPassesOnInputSignalsAndExitCode(t *testing.T) {
+	testenv.Long(t)
+	l := lockScript(t, strings.NewReader("input\n"),
+		`trap 'echo reloaded' USR1; ready; cat; echo $HEARSAY_LOCK $HEARSAY_TOKEN >&2; while :; do sleep 0.05; done`)
+	l.await(t, "^input$")
+	l.signal(syscall.SIGUSR1)
+	l.await(t, "^reloaded$")
+	testenv.Eventually(t, "the variables", func() bool { return l.errs.String() == "job 7\n" })
+	early := l.agent.releases.Load()
+	l.signal(syscall.SIGTERM)
+	l.requireEnd(t, 128+int(syscall.SIGTERM))
+	if early != 0 || l.agent.releases.Load() != 1 {
+		t.Errorf("%d releases before the end, and %d after it", early, l.agent.releases.Load())
+	}
+}
+
+func TestLockInATerminal(t *testing.T) {
+	testenv.Long(t)
+	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		testenv.Unavailable(t, "no terminal: %v", err)
+	}
+	defer keyboard.Close()
+	_ = unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0) // otherwise it does not open
+	number, err := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
+	if err != nil {
+		t.Fatal(err)
+	}
+	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer terminal.Close()
+	l := lockScript(t, terminal, "ready; test -t 0 && exec cat")
+	const controlZ, controlC = "\x1a", "\x03"
+	fmt.Fprint(keyboard, controlZ+"typed\n")
+	l.await(t, "^typed$")
+	fmt.Fprint(keyboard, controlC)
+	l.requireEnd(t, 128+int(syscall.SIGINT))
+}
+
+func TestLockRunsNothingWithoutALockOrAProgram(t *testing.T) {
+	testenv.Long(t)
+	requireFailure := func(code int, text string, args ...string) {
+		t.Helper()
+		r, _ := spawnCommand(t, append([]string{"lock", "job"}, args...)...)
+		r.requireEnd(t, code)
+		requireAll(t, r.errs.String(), text)
+	}
+	agent, script := startScriptedAgent(t), filepath.Join(t.TempDir(), "script")
+	if err := os.WriteFile(script, []byte("#!/missing\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	requireFailure(exitNotExecutable, "give an executable file", "--", filepath.Dir(script))
+	if requireFailure(exitNotExecutable, "#!", "--", script); agent.releases.Load() != 1 {
+		t.Error("the lock was not released")
+	}
+	address := socketIn(t, "a")
+	t.Setenv(adminVariable, address)
+	requireFailure(exitFailure, "no agent is running", "--", "true")
+	spawn(t, "a", address, "-expect", "3", "-data-dir", t.TempDir())
+	requireFailure(exitNotConverged, "", "-timeout", "50ms", "--", "true")
+	waiting, _ := spawnCommand(t, "lock", "job", "--", "true")
+	waiting.await(t, "waiting for job")
+	waiting.signal(syscall.SIGTERM)
+	waiting.requireEnd(t, exitFailure)
+}

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"encoding/json"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/quorum"
+)
+
+// startCandidate starts one of three candidates, with the default probe interval.
+func (h host) startCandidate(t *testing.T, id, dir string, args ...string) agentUnderTest {
+	t.Helper()
+	return h.startAgent(t, id, append(args, "-set", "probe_interval=1s", "-expect", "3", "-data-dir", dir)...)
+}
+
+// startQuorum starts the candidates a, b and c, and waits for their group.
+func (h host) startQuorum(t *testing.T, dirOfA string, args ...string) map[string]agentUnderTest {
+	t.Helper()
+	agents := map[string]agentUnderTest{"a": h.startCandidate(t, "a", dirOfA, args...)}
+	for _, id := range []string{"b", "c"} {
+		agents[id] = h.startCandidate(t, id, t.TempDir(), append(args, "-join", agents["a"].bound)...)
+	}
+	for _, a := range agents {
+		h.awaitQuorum(t, a.address)
+	}
+	return agents
+}
+
+// awaitQuorum waits until the status has the exit code 0.
+func (h host) awaitQuorum(t *testing.T, address string) (status quorumStatus) {
+	t.Helper()
+	testenv.Eventually(t, "the quorum", func() bool {
+		time.Sleep(time.Second)
+		code, out, _ := h.invoke(t, "quorum", "status", "-json", "-admin", address)
+		return code == exitDone && json.Unmarshal([]byte(out), &status) == nil
+	})
+	return status
+}
+
+// unaligned joins the words of a table with single spaces.
+func unaligned(table string) string { return strings.Join(strings.Fields(table), " ") }
+
+func TestQuorumIsRecoveredAsItsFindingSays(t *testing.T) {
+	for _, freshness := range []string{"stale", "pending"} {
+		runInBubble(t, freshness, func(t *testing.T, h host) {
+			dir := t.TempDir()
+			agents := h.startQuorum(t, dir)
+			a := agents["a"]
+			h.requireFailure(t, exitFailure, "needs no recovery", "quorum", "recover", "-admin", a.address)
+			time.Sleep(time.Minute)
+			agents["b"].kill(t)
+			agents["c"].kill(t)
+			if freshness == "pending" {
+				a.kill(t)
+				time.Sleep(time.Second)
+				a = h.startCandidate(t, "a", dir, "-join", agents["b"].bound)
+			}
+			time.Sleep(40 * time.Second)
+			t.Setenv(adminVariable, a.address)
+			if view, err := h.clientOf(t, a.address).Members(t.Context()); err != nil || view.Freshness.String() != freshness {
+				t.Fatalf("the view is %v: %v", view.Freshness, err)
+			}
+			out := h.requireFailure(t, exitNotConverged, ": hearsay quorum recover\n", "quorum", "status")
+			requireAll(t, unaligned(out), "state no_leader", "a - persistent present", "b - persistent missing")
+			h.requireFailure(t, exitFailure, "only a leader can remove", "quorum", "remove", "b")
+			h.mustRun(t, "quorum", "recover")
+			if status := h.awaitQuorum(t, a.address); status.Recoveries != 1 {
+				t.Errorf("got %+v", status)
+			}
+			acquire(t, h.clientOf(t, a.address))
+		})
+	}
+}
+
+func TestQuorumCommandsServeAGoProgram(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		nodes := cluster(t, plain, "a", "b", "c")
+		address := serveAdmin(t, nodes[0])
+		t.Setenv(adminVariable, address)
+		h.requireFailure(t, exitFailure, "call quorum.Start", "quorum", "status")
+		for i, node := range nodes {
+			if _, err := quorum.Start(node, quorum.Config{Expect: 3}); err != nil {
+				t.Fatal(err)
+			}
+			if time.Sleep(time.Second); i == 0 {
+				h.requireFailure(t, exitNotConverged, "waits for 3 candidates", "quorum", "status")
+			}
+		}
+		h.awaitQuorum(t, address)
+		h.requireFailure(t, exitFailure, "needs no recovery", "quorum", "recover")
+		h.requireFailure(t, exitFailure, "stop it first", "quorum", "remove", "c")
+		h.requireFailure(t, exitFailure, "has no vote", "quorum", "remove", "d")
+		_ = nodes[2].Close()
+		time.Sleep(30 * time.Second)
+		h.requireFailure(t, exitNotConverged, "lacks the vote of c", "quorum", "status")
+		h.mustRun(t, "quorum", "remove", "c")
+		if status := h.awaitQuorum(t, address); len(status.Voters) != 1 {
+			t.Errorf("got %+v", status)
+		}
+	})
+}
+
+func TestQuorumStatusFollowsTheSwitchOfAgents(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		const jobs = "-placement=name=jobs,shards=4"
+		a := h.startAgent(t, "a", jobs, "-expect=1", "-set=agent.quorum.ephemeral=true", "-set=agent.quorum.shards=both")
+		requireRows := func(rows string) {
+			t.Helper()
+			time.Sleep(5 * time.Second)
+			requireAll(t, unaligned(h.mustRun(t, "quorum", "status", "-admin", a.address)), "candidates 1", rows)
+		}
+		for stage, rows := range map[string]string{
+			"gossip": "jobs both incomplete a - jobs gossip incomplete b -",
+			"both":   "jobs both complete a b -",
+			"quorum": "jobs both incomplete a - jobs quorum incomplete b -",
+		} {
+			b := h.startAgent(t, "b", jobs, "-join", a.bound, "-set=agent.quorum.client=true", "-set=agent.quorum.shards="+stage)
+			requireRows(rows)
+			b.signal(syscall.SIGTERM)
+			b.requireEnd(t, exitDone)
+		}
+		h.startAgent(t, "witness", "-join", a.bound)
+		c := h.startAgent(t, "c", jobs, "-join", a.bound)
+		h.requireFailure(t, exitFailure, "start it with -expect 3", "quorum", "status", "-admin", c.address)
+		requireRows("jobs gossip incomplete c -")
+		c.kill(t)
+		requireRows("jobs gossip incomplete - c")
+	})
+}
