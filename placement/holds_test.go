@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/rusage"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -504,6 +505,12 @@ func TestHoldWithoutMajority(t *testing.T) {
 
 // BenchmarkHolds measures a real node: Contact and a look-up.
 func BenchmarkHolds(b *testing.B) {
+	for _, stage := range []placement.Stage{placement.StageGossip, placement.StageBoth, placement.StageQuorum} {
+		b.Run(string(stage), func(b *testing.B) { benchmarkHolds(b, stage) })
+	}
+}
+
+func benchmarkHolds(b *testing.B, stage placement.Stage) {
 	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 	if err != nil {
 		b.Fatal(err)
@@ -514,7 +521,11 @@ func BenchmarkHolds(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer node.Close()
-	shards, err := placement.Start(node, placement.Config{Shards: 4096})
+	config := placement.Config{Shards: 4096, KeepGossipLease: stage == placement.StageBoth}
+	if stage != placement.StageGossip {
+		config.Quorum = startGroup(b, node, 1)
+	}
+	shards, err := placement.Start(node, config)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -525,9 +536,11 @@ func BenchmarkHolds(b *testing.B) {
 		}
 	}
 	b.ReportAllocs()
+	before := rusage.CPU()
 	for b.Loop() {
 		shards.Holds(key)
 	}
+	b.ReportMetric(float64(rusage.CPU()-before)/float64(b.N), "cpu-ns/op")
 }
 
 // follow opens a placement, and calls changed for each change of its owners while the node runs.

@@ -15,6 +15,8 @@ type inputs struct {
 	opened map[string]settings
 	// members may own shards. They are in the order of a table, which may share the slice.
 	members []Member
+	// hasSession: members has taken into account that this member has a session, or needs none.
+	hasSession bool
 }
 
 // news is what has changed in the inputs.
@@ -47,8 +49,11 @@ func (s *Shards) read() (found news) {
 			in.set(Member{ID: id}, false, &found)
 			continue
 		}
-		if in.opened[id] = other; !wasOpen || other != before {
+		if in.opened[id] = other; !wasOpen || !other.isConfiguredAs(before) {
 			found.mismatches = append(found.mismatches, s.mismatches(id, other)...)
+		}
+		if id == s.self {
+			in.hasSession = !other.lacksSession
 		}
 		member, mayOwn := s.memberOf(m, other, ready)
 		in.set(member, mayOwn, &found)
@@ -80,16 +85,10 @@ func (in *inputs) set(m Member, mayOwn bool, found *news) {
 // memberOf returns a member that has opened the placement as a table has it, and whether it may own shards.
 func (s *Shards) memberOf(m hearsay.Member, published settings, ready ReadySet) (member Member, mayOwn bool) {
 	member = Member{m.ID, m.Zone, min(max(int(published.weight), 1), MaxWeight), ready}
-	if !inside.IsEligible(m) || !s.isAccepted(m) || s.lacksSession(m) {
+	if !inside.IsEligible(m) || !s.isAccepted(m) || published.lacksSession {
 		member.Weight = 0
 	}
 	return member, member.Weight > 0 || m.Status != hearsay.StatusLeaving && !ready.isEmpty()
-}
-
-// lacksSession reports whether a member has published that it cannot hold shards with its quorum.
-func (s *Shards) lacksSession(m hearsay.Member) bool {
-	p := s.entryOf(m)
-	return p != nil && p.Session == sessionNone
 }
 
 // isAccepted reports whether a member passes the filter.

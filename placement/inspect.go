@@ -19,19 +19,10 @@ import (
 // Inspect omits placements that have a filter other than Role, use another version of the algorithm, or are too
 // large to compute safely. The error matches hearsay.ErrClosed if the node has stopped.
 func Inspect(node *hearsay.Node) (map[string]*Table, error) {
-	view, _ := routingView(node, func() bool { return node.Contact().Majority })
-	states := map[string]*hearsayv1.PlacementState{}
-	for m := range view.Members() {
-		types, err := node.StateOf(m.ID)
-		if err != nil {
-			return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
-		}
-		i := slices.IndexFunc(types, func(t hearsay.EncodedState) bool { return t.TypeID == stateType })
-		published := &hearsayv1.PlacementState{}
-		if i < 0 || published.Unmarshal(types[i].Message) != nil {
-			continue // also if a newer version has written it
-		}
-		states[m.ID] = published
+	view, _ := routingView(node, func() bool { return hasMajority(node) })
+	states, err := statesIn(view, node)
+	if err != nil {
+		return nil, err
 	}
 	tables, work := map[string]*Table{}, 0
 	for m := range view.Members() {
@@ -52,6 +43,40 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 		}
 	}
 	return tables, nil
+}
+
+// statesIn returns what the members of a view have published.
+func statesIn(view *hearsay.View, node *hearsay.Node) (map[string]*hearsayv1.PlacementState, error) {
+	states := map[string]*hearsayv1.PlacementState{}
+	for m := range view.Members() {
+		types, err := node.StateOf(m.ID)
+		if err != nil {
+			return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
+		}
+		i := slices.IndexFunc(types, func(t hearsay.EncodedState) bool { return t.TypeID == stateType })
+		published := &hearsayv1.PlacementState{}
+		if i < 0 || published.Unmarshal(types[i].Message) != nil {
+			continue // also if a newer version has written it
+		}
+		states[m.ID] = published
+	}
+	return states, nil
+}
+
+// hasMajority is lease.hasMajority by the published state. Asking for the node's contact starts its gossip lease, so it does
+// that only if a placement uses that lease.
+func hasMajority(node *hearsay.Node) bool {
+	states, _ := statesIn(node.View().LastGood(), node) // Inspect reports the end of the node
+	hasSession := false
+	for id, state := range states {
+		for _, p := range state.Placements {
+			if stageOf(p) != StageQuorum {
+				return node.Contact().Majority
+			}
+			hasSession = hasSession || id == node.ID() && p.Session == sessionWorking
+		}
+	}
+	return hasSession
 }
 
 // readAll returns the members that may own shards, in the order of a table. It uses no earlier result.

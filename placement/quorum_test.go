@@ -1,17 +1,115 @@
 package placement_test
 
 import (
+	"context"
+	"errors"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/locks"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-func TestQuorumTakesOverAfterACrash(t *testing.T) {
-	for _, stage := range []placement.Stage{placement.StageBoth, placement.StageQuorum} {
-		w := newWorld(t, worldOptions{Options: sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, stage: stage})
-		w.holder(0).Crash()
-		w.until("the takeover", w.isAllHeld, repairLimit)
+func startGroup(t testing.TB, node hearsay.AnyNode, expect int) *quorum.Group {
+	t.Helper()
+	group, err := quorum.Start(node, quorum.Config{Expect: expect})
+	if err != nil {
+		t.Fatal(err)
 	}
+	return group
+}
+
+func TestQuorumSettingsAreChecked(t *testing.T) {
+	withMembers(t, "a", func(t *testing.T, members []member) {
+		node := members[0].Node
+		group := startGroup(t, node, 1)
+		for _, c := range []struct {
+			config placement.Config
+			want   string
+		}{
+			{placement.Config{Shards: 1, Quorum: (*quorum.Group)(nil)}, "Quorum is a nil or empty *quorum.Group"},
+			{placement.Config{Shards: 1, Quorum: &quorum.Group{}}, "Quorum is a nil or empty *quorum.Group"},
+			{placement.Config{Shards: 1, KeepGossipLease: true}, "KeepGossipLease is set without Quorum"},
+			{placement.Config{Shards: 1, Quorum: group, HoldWithoutMajority: true}, "HoldWithoutMajority is set with Quorum"},
+			{placement.Config{Shards: 1, Quorum: group, MajorityTimeout: 1}, "MajorityTimeout is set with Quorum"},
+			{placement.Config{Shards: locks.MaxSlots + 1, Quorum: group}, "use 1 to 262144"},
+		} {
+			if _, err := placement.Start(node, c.config); err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("got %v, want %q", err, c.want)
+			}
+		}
+		config := placement.Config{Shards: 1, Quorum: group}
+		_, err := sharded.Start(node, sharded.Config{Placement: config}, nil)
+		if err == nil || !strings.Contains(err.Error(), "support only the gossip lease") {
+			t.Errorf("sharded: %v", err)
+		}
+		members[0].open(t, config)
+		if _, err := placement.Start(node, config); !errors.Is(err, placement.ErrOpen) {
+			t.Errorf("a second placement: %v", err)
+		}
+	})
+}
+
+func TestQuorumHoldsFromStartToClose(t *testing.T) {
+	withMembers(t, "a b c", func(t *testing.T, members []member) {
+		config := placement.Config{Shards: 1, Quorum: startGroup(t, members[0].Node, 3)}
+		shards := members[0].open(t, config)
+		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+		defer cancel()
+		if err := shards.WaitSettled(ctx); err == nil || !strings.Contains(err.Error(), "no session") || shards.Owner(nil) != "" {
+			t.Fatalf("without a session, the owner is %q, and WaitSettled returns %v", shards.Owner(nil), err)
+		}
+		if got := shards.Explain(); !strings.Contains(got, "waits for 3 candidates") {
+			t.Errorf("the explanation is %q", got)
+		}
+		startGroup(t, members[1].Node, 3)
+		startGroup(t, members[2].Node, 3)
+		time.Sleep(repairLimit)
+		first := shards.Fence(0)
+		if first == 0 || shards.WaitSettled(t.Context()) != nil {
+			t.Fatalf("the first call finds no lease: %s", shards.Explain())
+		}
+		if shards.Close(); shards.HoldsShard(0) {
+			t.Error("a closed placement holds")
+		}
+		shards = members[0].open(t, config)
+		time.Sleep(time.Second)
+		if second := shards.Fence(0); second <= first {
+			t.Errorf("after opening it again, the token is %d, and was %d", second, first)
+		}
+	})
+}
+
+func TestQuorumHoldsWithoutAllocation(t *testing.T) {
+	w := newWorld(t, worldOptions{Options: sim.Options{Nodes: 1, Seed: testenv.Seed(1)}})
+	shards, key := w.shards[w.holder(0)], "a string of more than thirty-two bytes"
+	if allocations := testing.AllocsPerRun(100, func() { shards.Holds([]byte(key)) }); allocations > 0 {
+		t.Errorf("%v allocations", allocations)
+	}
+}
+
+func TestQuorumWaitsUntilADeadRivalIsForgotten(t *testing.T) {
+	withMembers(t, "a b old", func(t *testing.T, members []member) {
+		members[2].open(t, placement.Config{Shards: 1})
+		shards := members[0].open(t, placement.Config{Shards: 1, Quorum: startGroup(t, members[0].Node, 1)})
+		time.Sleep(time.Second)
+		members[2].Close()
+		time.Sleep(20 * time.Second)
+		if shards.HoldsShard(0) || !strings.HasSuffix(shards.Explain(), "hearsay forget old") {
+			t.Fatalf("holds: %v; %s", shards.HoldsShard(0), shards.Explain())
+		}
+		if err := members[1].Forget("old"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		if !shards.HoldsShard(0) || shards.Explain() != "" {
+			t.Errorf("after the remedy: %s", shards.Explain())
+		}
+	})
 }

@@ -2,6 +2,7 @@ package placement_test
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,6 +15,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
+
+var quorumSeeds = flag.Int("quorum-seeds", 1, "the number of seeds for each simulation with a quorum")
 
 const (
 	// repairLimit is the time after a repair in which a quorum must have all shards held.
@@ -125,6 +128,9 @@ func (w *world) settle() {
 	w.t.Helper()
 	w.until("each member to hold its share", func() bool {
 		running := w.running()
+		if accept := w.config.Filter.Accept; accept != nil {
+			running = slices.DeleteFunc(running, func(n *sim.Node) bool { return !accept(placement.Candidate{ID: n.ID()}) })
+		}
 		for _, n := range running {
 			table := w.shards[n].Table()
 			if members := table.Members(); len(members) != len(running) || members[len(members)-1].Weight == 0 || !table.Settled() {
@@ -159,6 +165,41 @@ func (w *world) stop(nodes ...*sim.Node) {
 		})
 	}
 	w.until("a clean stop", func() bool { return !slices.ContainsFunc(nodes, (*sim.Node).Running) }, settleLimit)
+}
+
+// restartAt stops a node cleanly, and starts it at a stage.
+func (w *world) restartAt(stage placement.Stage, n *sim.Node) {
+	w.t.Helper()
+	w.stop(n)
+	w.stages[n] = stage
+	n.Start()
+}
+
+// finding returns the text of a node's finding of a kind, or "".
+func (w *world) finding(n *sim.Node, kind string) string {
+	findings, _ := n.Findings() // a stopped node has none
+	for _, f := range findings {
+		if f.Kind == kind {
+			return f.String()
+		}
+	}
+	return ""
+}
+
+// forEachSeed runs a test in a new world with some nodes for each seed.
+func forEachSeed(t *testing.T, nodes int, o worldOptions, test func(*testing.T, *world)) {
+	sim.Seeds(t, *quorumSeeds, func(t *testing.T, seed uint64) {
+		o := o
+		o.Nodes, o.Seed = nodes, seed
+		test(t, newWorld(t, o))
+	})
+}
+
+// forBothStages is forEachSeed for the two stages that have a quorum.
+func forBothStages(t *testing.T, nodes int, o worldOptions, test func(*testing.T, *world)) {
+	for _, o.stage = range []placement.Stage{placement.StageBoth, placement.StageQuorum} {
+		t.Run(string(o.stage), func(t *testing.T) { forEachSeed(t, nodes, o, test) })
+	}
 }
 
 func (w *world) upTo(d time.Duration) time.Duration { return time.Duration(w.Rand().Int64N(int64(d))) }

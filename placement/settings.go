@@ -12,6 +12,14 @@ import (
 type settings struct {
 	rule, shards, copies, weight uint32
 	filter                       string
+	// lacksSession: the member cannot hold shards with its quorum.
+	lacksSession bool
+}
+
+// isConfiguredAs reports whether the values from the Config are equal.
+func (s settings) isConfiguredAs(other settings) bool {
+	s.lacksSession = other.lacksSession
+	return s == other
 }
 
 // stateOf returns the settings that a member has published, or nil. After a restart of the
@@ -39,7 +47,7 @@ func (s *Shards) published(m hearsay.Member) (found settings, ready ReadySet, ok
 	if len(p.Ready) == readySize(s.config.Shards) {
 		ready = ReadySet(p.Ready)
 	}
-	return settings{p.Rule, p.Shards, p.Copies, p.Weight, p.Filter}, ready, true
+	return settings{p.Rule, p.Shards, p.Copies, p.Weight, p.Filter, p.Session == sessionNone}, ready, true
 }
 
 // publish publishes the settings of this node, and the shards for which it is ready and that it claims.

@@ -31,6 +31,8 @@ type Shards struct {
 	stop context.CancelFunc
 
 	current atomic.Pointer[snapshot]
+	// awaitsSession: the current table may still lack this member, because it has had no session with its quorum yet.
+	awaitsSession atomic.Bool
 	// custody is nil until the gossip lease has begun.
 	custody atomic.Pointer[custody]
 
@@ -103,10 +105,11 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 		return nil, err
 	}
 	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, annex: annex, wake: func() {}, own: settings{
-		ruleVersion, uint32(config.Shards), uint32(config.Copies), uint32(config.Weight), config.Filter.Name,
+		rule: ruleVersion, shards: uint32(config.Shards), copies: uint32(config.Copies), weight: uint32(config.Weight), filter: config.Filter.Name,
 	}}
 	s.runtime = hearsay.RuntimeOf(node)
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
+	s.awaitsSession.Store(config.Quorum != nil)
 	s.guard.rivals = map[string]hearsay.Status{}
 	s.inputs.opened = map[string]settings{}
 	s.current.Store(&snapshot{replaced: make(chan struct{})})
@@ -187,6 +190,9 @@ func (s *Shards) update(isForced bool) {
 	s.mu.Lock()
 	if !s.isClosed && found.hasNewMembers {
 		s.setMembers(s.inputs.members)
+	}
+	if s.inputs.hasSession && s.awaitsSession.Swap(false) {
+		s.replace(s.Table()) // wakes WaitSettled
 	}
 	s.reviewRivals(found.view, found.changed)
 	hadContact := s.reviewer != nil && s.reviewer.wasInContact

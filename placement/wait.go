@@ -37,9 +37,17 @@ func (s *Shards) hasSuccessor(t *Table) bool {
 //	…
 //	_, err = node.WaitConverged(ctx) // the other members know it, too
 //
+// With Config.Quorum, it first waits for the session that makes this node an owner.
+//
 // It returns the cause of ctx if ctx is done first, and an error that matches hearsay.ErrClosed if
 // the placement is closed.
 func (s *Shards) WaitSettled(ctx context.Context) error {
+	if s.awaitsSession.Load() {
+		hasSession := func(*Table) bool { return !s.awaitsSession.Load() }
+		if err := s.wait(ctx, "the node has no session with the quorum yet", hasSession); err != nil {
+			return err
+		}
+	}
 	return s.wait(ctx, "shards are moving", (*Table).Settled)
 }
 

@@ -1,0 +1,140 @@
+package placement_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+func TestQuorumTakesOverAfterACrash(t *testing.T) {
+	forBothStages(t, 3, worldOptions{}, func(_ *testing.T, w *world) {
+		w.holder(0).Crash()
+		w.until("the takeover", w.isAllHeld, repairLimit)
+	})
+}
+
+func TestQuorumOutlastsAMemberThatChangesSides(t *testing.T) {
+	forEachSeed(t, 5, worldOptions{}, func(_ *testing.T, w *world) {
+		w.Split(w.Nodes()[:2])
+		w.run(11 * time.Minute)
+		w.Split(w.Nodes()[:3])
+		w.run(2 * time.Minute)
+		w.until("one side to hold all", w.isAllHeld, repairLimit)
+		w.Heal()
+		w.settle()
+	})
+}
+
+func TestQuorumOutlastsHostsThatAreReplacedWithoutALeave(t *testing.T) {
+	forEachSeed(t, 3, worldOptions{}, func(_ *testing.T, w *world) {
+		for i, old := range w.running() {
+			w.Add(fmt.Sprint("new", i)).Start()
+			w.settle()
+			old.Crash()
+			w.until("the takeover", w.isAllHeld, repairLimit)
+			w.run(repairLimit)
+		}
+		w.settle()
+	})
+}
+
+func TestQuorumResumesWithTwoOfThree(t *testing.T) {
+	forEachSeed(t, 3, worldOptions{}, func(_ *testing.T, w *world) {
+		for _, n := range w.Nodes() {
+			n.Crash()
+			w.run(time.Minute)
+		}
+		w.Nodes()[0].Start()
+		w.Nodes()[1].Start()
+		w.until("holders", w.isAllHeld, repairLimit)
+	})
+}
+
+func TestQuorumResumesWithFourOfFiveAfterACleanStop(t *testing.T) {
+	forEachSeed(t, 5, worldOptions{}, func(_ *testing.T, w *world) {
+		w.stop(w.Nodes()...)
+		w.run(time.Minute)
+		for _, i := range w.Rand().Perm(5)[:4] {
+			w.Nodes()[i].Start()
+		}
+		w.until("holders", w.isAllHeld, repairLimit)
+	})
+}
+
+func TestQuorumHasOneHolderUnderRandomFaults(t *testing.T) {
+	testenv.Long(t)
+	faults := []func(*sim.Node, time.Duration){
+		(*sim.Node).Pause, (*sim.Node).CrashFor, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff,
+	}
+	o := worldOptions{config: placement.Config{Shards: 8, Handover: time.Minute}, serve: handOver}
+	o.Link.Loss = 0.01
+	forEachSeed(t, 5, o, func(_ *testing.T, w *world) {
+		w.skewClocks()
+		w.checkPromises()
+		for _, n := range w.Nodes() {
+			n.SetClockRate(0.9 + 0.2*w.Rand().Float64())
+		}
+		for _, d := range []time.Duration{10 * time.Second, time.Minute, 20 * time.Minute, time.Minute} {
+			faults[w.Rand().IntN(len(faults))](w.Nodes()[w.Rand().IntN(5)], d)
+			w.Disturb(d, faults...)
+			w.run(d)
+			w.until("holders", w.isAllHeld, repairLimit)
+		}
+	})
+}
+
+// noContact is a node whose gossip lease must stay off.
+type noContact struct {
+	hearsay.AnyNode
+	t *testing.T
+}
+
+func (n noContact) Contact() hearsay.Contact {
+	n.t.Error("the placement has started the gossip lease")
+	return hearsay.Contact{}
+}
+
+func TestQuorumLossKeepsOwnersAndIsExplained(t *testing.T) {
+	wrap := func(n *sim.Node, _ *placement.Config) hearsay.AnyNode { return noContact{n, t} }
+	forEachSeed(t, 5, worldOptions{candidates: 3, wrap: wrap}, func(t *testing.T, w *world) {
+		w.Split(w.Nodes()[:2])
+		w.run(time.Minute)
+		if held := w.heldBy(w.Nodes()[:2]...); held != w.config.Shards {
+			t.Errorf("the side with most voters and fewer members holds %d shards", held)
+		}
+		for _, n := range w.Nodes()[2:] {
+			if s := w.shards[n]; len(s.Table().Members()) != 3 || !strings.Contains(s.Explain(), "lacks 2 of its 3 votes") {
+				t.Errorf("%v has the owners %v: %s", n, s.Table().Members(), s.Explain())
+			}
+		}
+		for _, n := range w.Nodes() {
+			if w.shards[n].LastGoodTable(); w.finding(n, "no_majority") != "" {
+				t.Error(w.finding(n, "no_majority"))
+			}
+		}
+		w.Heal()
+		w.settle()
+	})
+}
+
+func TestQuorumMovesShardsFromAMemberWithoutALease(t *testing.T) {
+	forEachSeed(t, 6, worldOptions{candidates: 1, config: placement.Config{Shards: 64}}, func(t *testing.T, w *world) {
+		voter, client := w.Nodes()[0], w.Nodes()[5]
+		w.Cut(voter, client)
+		w.Cut(client, voter)
+		w.until("the end of its lease", func() bool { return locks.Of(w.groups[client]).Remaining() == 0 }, repairLimit)
+		w.until("other holders", w.isAllHeld, repairLimit)
+		if m, _ := voter.View().Get(client.ID()); !m.Available() {
+			t.Errorf("the member is %v, so gossip has moved its shards", m.Status)
+		}
+		w.Heal()
+		w.settle()
+	})
+}

@@ -1,0 +1,146 @@
+package placement_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+var thereAndBack = []placement.Stage{placement.StageBoth, placement.StageQuorum, placement.StageBoth, placement.StageGossip}
+
+// skewClocks sets the clocks hours apart.
+func (w *world) skewClocks() {
+	for i, hours := range w.Rand().Perm(len(w.Nodes())) {
+		w.Nodes()[i].ShiftClock(time.Duration(hours) * time.Hour)
+	}
+}
+
+// isCompleteAt reports whether a node finds all members at a stage.
+func (w *world) isCompleteAt(stage placement.Stage, n *sim.Node) bool {
+	stages, _ := placement.Stages(n)
+	return len(stages) == len(w.Nodes()) && !slices.ContainsFunc(stages, func(m placement.MemberStage) bool { return m.Stage != stage })
+}
+
+// switchThereAndBack restarts each node at each stage, and calls afterRestart each time.
+func (w *world) switchThereAndBack(afterRestart func()) {
+	for _, stage := range thereAndBack {
+		for _, i := range w.Rand().Perm(len(w.Nodes())) {
+			w.restartAt(stage, w.Nodes()[i])
+			afterRestart()
+			w.settle()
+		}
+		for _, n := range w.Nodes() {
+			if !w.isCompleteAt(stage, n) || w.finding(n, "skipped_stage") != "" {
+				w.t.Fatalf("%v does not find stage %s complete\n%s", n, stage, w.describe())
+			}
+		}
+	}
+}
+
+func TestQuorumSwitchUnderFaults(t *testing.T) {
+	faults := []func(*sim.Node, time.Duration){(*sim.Node).Pause, (*sim.Node).SplitOff, (*sim.Node).CutOff}
+	forEachSeed(t, 5, worldOptions{stage: placement.StageGossip}, func(_ *testing.T, w *world) {
+		w.skewClocks()
+		w.run(repairLimit)
+		w.checkPromises()
+		w.switchThereAndBack(func() {
+			w.run(time.Second + w.upTo(5*time.Second))
+			d := time.Second + w.upTo(20*time.Second)
+			faults[w.Rand().IntN(len(faults))](w.Nodes()[w.Rand().IntN(5)], d)
+			w.run(d)
+		})
+	})
+}
+
+func TestQuorumSwitchKeepsTokensRisingWithSkewedClocks(t *testing.T) {
+	for name, o := range map[string]worldOptions{
+		"leader":   {config: placement.Config{Shards: 1}},
+		"handover": {config: placement.Config{Handover: time.Minute}, serve: handOver},
+	} {
+		o.stage, o.candidates = placement.StageGossip, 3
+		t.Run(name, func(t *testing.T) {
+			forEachSeed(t, 4, o, func(_ *testing.T, w *world) {
+				w.skewClocks()
+				w.Nodes()[3].ShiftClock(24 * time.Hour) // it never leads the quorum
+				w.run(repairLimit)
+				w.switchThereAndBack(func() {})
+			})
+		})
+	}
+}
+
+// The voter's clock makes the token of the lock far greater than all that gossip has carried.
+func TestQuorumTokenIsKnownBeforeItIsUsed(t *testing.T) {
+	notVoter := placement.Filter{Name: "clients", Accept: func(c placement.Candidate) bool { return c.ID != "n0" }}
+	o := worldOptions{stage: placement.StageGossip, candidates: 1, config: placement.Config{Shards: 1, Filter: notVoter}}
+	forEachSeed(t, 4, o, func(_ *testing.T, w *world) {
+		n := w.holder(0)
+		w.Nodes()[0].ShiftClock(time.Hour)
+		w.run(repairLimit)
+		w.Nodes()[0].ShiftClock(time.Hour)
+		w.restartAt(placement.StageBoth, n)
+		w.until("its lease", func() bool { return w.holder(0) == n }, settleLimit)
+		n.Crash()
+		w.until("the takeover", w.isAllHeld, repairLimit)
+	})
+}
+
+func TestQuorumGivesWayAfterASkippedStage(t *testing.T) {
+	for from, to := range map[placement.Stage]placement.Stage{
+		placement.StageGossip: placement.StageQuorum, placement.StageQuorum: placement.StageGossip,
+	} {
+		t.Run(string(from), func(t *testing.T) {
+			forEachSeed(t, 3, worldOptions{stage: from}, func(t *testing.T, w *world) {
+				w.skewClocks()
+				w.run(repairLimit)
+				w.checkPromises()
+				hasty := w.Nodes()[0]
+				w.restartAt(to, hasty)
+				w.run(30 * time.Second)
+				for _, n := range w.Nodes() {
+					mustGiveWay, finding := (n == hasty) == (to == placement.StageQuorum), w.finding(n, "skipped_stage")
+					if mustGiveWay != strings.Contains(finding, "KeepGossipLease") || mustGiveWay && w.heldBy(n) > 0 || !w.isAllHeld() {
+						t.Fatalf("%v has the finding %q\n%s", n, finding, w.describe())
+					}
+				}
+				w.restartAt(placement.StageBoth, hasty)
+				w.settle()
+			})
+		})
+	}
+}
+
+// The voter is on the smaller side, so that each side could hold by its own lease.
+func TestQuorumSkippedStageBehindAPartition(t *testing.T) {
+	for from, c := range map[placement.Stage]struct {
+		to    placement.Stage
+		hasty []int
+	}{
+		placement.StageGossip: {placement.StageQuorum, []int{0, 1}},
+		placement.StageQuorum: {placement.StageGossip, []int{2, 3, 4}},
+	} {
+		o := worldOptions{stage: from, candidates: 1}
+		o.Config = func(int) hearsay.Config { return hearsay.Config{DataDir: "data", ReapAfter: 5 * time.Minute} }
+		t.Run(string(from), func(t *testing.T) {
+			forEachSeed(t, 5, o, func(t *testing.T, w *world) {
+				w.Split(w.Nodes()[:2])
+				for _, i := range c.hasty {
+					w.run(20 * time.Second)
+					w.restartAt(c.to, w.Nodes()[i])
+				}
+				w.run(6 * time.Minute)
+				if finding := w.finding(w.Nodes()[c.hasty[0]], "skipped_stage"); !strings.Contains(finding, "hearsay forget") {
+					t.Errorf("the finding is %q\n%s", finding, w.describe())
+				}
+				w.Heal()
+				w.run(time.Minute)
+				w.until("holders", w.isAllHeld, repairLimit)
+			})
+		})
+	}
+}
