@@ -1,4 +1,4 @@
-// Package placement assigns keys to the members of a cluster, and provides leases for leader election.
+// Package placement assigns keys to the members of a cluster, and provides leases on them.
 //
 // Keys are hashed to a fixed number of shards. Each member computes the owners of every shard from its own view:
 //
@@ -17,14 +17,18 @@
 //
 // # Leases
 //
-// For mutual exclusion, use [Shards.Holds] or [Shards.Fence]. A shard's first owner holds a lease on it while it is
-// in contact with a majority. A placement with one shard elects a leader, as the LeaderElection example shows.
+// For mutual exclusion, set Config.Quorum, and use [Shards.Holds] or [Shards.Fence]:
 //
-// Leases are off until the first call to one of these methods, which always reports no lease. Make that call right
-// after Start.
+//	group, err := quorum.Start(node, quorum.Config{Expect: 3})
+//	…
+//	shards, err := placement.Start(node, placement.Config{Shards: 4096, Quorum: group})
 //
-// Leases are not consensus: they rest on the assumptions in docs/reference/placement-guarantees.md. A process can
-// also be paused between checking its lease and writing, so send the fencing token with every write.
+// A shard's first owner then asks the group for its lease, and holds it while it reaches most voters. A process can be
+// paused between checking its lease and writing, so send the fencing token with every write.
+// docs/reference/placement-guarantees.md has the assumptions. To elect a leader, use quorum.Group.Lead.
+//
+// Without a quorum, leases rest on gossip and timers, and are best effort. They are off until the first call to one of
+// these methods, which always reports no lease. docs/operate/switch-to-quorum.md moves a running cluster to a quorum.
 //
 // # Moving data
 //

@@ -7,8 +7,8 @@ const maxFence = 1 << 62
 // pauses and partitions, under the assumptions in docs/reference/placement-guarantees.md. A process can still be
 // paused between the check and its next action; Shards.Fence protects against that.
 //
-// A member only starts acquiring leases on its first call to Holds, HoldsShard, Fence or Take, so the first result
-// is always false. Call one of them right after Start.
+// With Config.Quorum, a member acquires leases from Start on. Without it, the lease is best effort, and starts with the
+// first call to Holds, HoldsShard, Fence or Take, so the first result is always false.
 //
 // Holds does not allocate, and is cheap enough to call on every request.
 func (s *Shards) Holds(key []byte) bool {
@@ -24,8 +24,8 @@ func (s *Shards) HoldsShard(shard int) bool { return s.Fence(shard) != 0 }
 //
 //	UPDATE accounts SET balance = $1, fence = $2 WHERE id = $3 AND fence <= $2
 //
-// The token increases whenever the leaseholder changes. If the previous token was lost in a crash or partition, the
-// next one comes from the wall clock, so keep clock skew below the failover time.
+// The token increases whenever the leaseholder changes. Without Config.Quorum, a crash or partition can lose the
+// previous token. The next one then comes from the wall clock, so keep clock skew below the failover time.
 func (s *Shards) Fence(shard int) uint64 {
 	if shard < 0 || shard >= s.config.Shards {
 		return 0
@@ -48,8 +48,8 @@ func (s *Shards) fence(t *Table, shard int) uint64 {
 // member has become the first owner, so you can call it in response to a Change, and retry it for the same owner. If
 // this node is still the first owner after that period, it reacquires the lease.
 //
-// Release also returns 0 if this node acquired the lease without Take, and another member held it within the last 5
-// seconds. The lease is given up anyway, and the other owner acquires it after the usual wait.
+// With the gossip lease, Release also returns 0 if this node acquired it without Take, and another member held it within
+// the last 5 seconds. The lease is given up anyway, and the other owner acquires it after the usual wait.
 func (s *Shards) Release(shard int, to string) (fence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,7 +69,8 @@ func (s *Shards) reviewReleases() {
 
 // Take accepts a lease, given the token that Release returned on the previous leaseholder. The lease starts once
 // this node is the first owner and has learned of the release. Call Take within a second of Release or not at all:
-// any later, another member may have held the lease in between.
+// any later, another member may have held the lease in between. With Config.Quorum alone, Release is enough to pass the
+// lease on, and a late Take is harmless.
 func (s *Shards) Take(shard int, fence uint64) {
 	if shard < 0 || shard >= s.config.Shards || fence == 0 || fence >= maxFence {
 		return

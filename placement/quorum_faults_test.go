@@ -21,7 +21,8 @@ func TestQuorumTakesOverAfterACrash(t *testing.T) {
 }
 
 func TestQuorumOutlastsAMemberThatChangesSides(t *testing.T) {
-	forEachSeed(t, 5, worldOptions{}, func(_ *testing.T, w *world) {
+	testenv.Long(t)
+	forEachSeed(t, 5, worldOptions{config: placement.Config{Shards: 4}}, func(_ *testing.T, w *world) {
 		w.Split(w.Nodes()[:2])
 		w.run(11 * time.Minute)
 		w.Split(w.Nodes()[:3])

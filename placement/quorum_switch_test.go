@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -43,8 +44,9 @@ func (w *world) switchThereAndBack(afterRestart func()) {
 }
 
 func TestQuorumSwitchUnderFaults(t *testing.T) {
+	testenv.Long(t)
 	faults := []func(*sim.Node, time.Duration){(*sim.Node).Pause, (*sim.Node).SplitOff, (*sim.Node).CutOff}
-	forEachSeed(t, 5, worldOptions{stage: placement.StageGossip}, func(_ *testing.T, w *world) {
+	forEachSeed(t, 5, worldOptions{stage: placement.StageGossip, config: placement.Config{Shards: 6}}, func(_ *testing.T, w *world) {
 		w.skewClocks()
 		w.run(repairLimit)
 		w.checkPromises()
@@ -125,15 +127,22 @@ func TestQuorumSkippedStageBehindAPartition(t *testing.T) {
 		placement.StageQuorum: {placement.StageGossip, []int{2, 3, 4}},
 	} {
 		o := worldOptions{stage: from, candidates: 1}
-		o.Config = func(int) hearsay.Config { return hearsay.Config{DataDir: "data", ReapAfter: 5 * time.Minute} }
+		o.Config = func(int) hearsay.Config { return hearsay.Config{DataDir: "data", ReapAfter: time.Minute} }
 		t.Run(string(from), func(t *testing.T) {
 			forEachSeed(t, 5, o, func(t *testing.T, w *world) {
 				w.Split(w.Nodes()[:2])
-				for _, i := range c.hasty {
-					w.run(20 * time.Second)
-					w.restartAt(c.to, w.Nodes()[i])
+				w.run(20 * time.Second)
+				for _, stage := range []placement.Stage{placement.StageBoth, c.to} {
+					for _, i := range c.hasty {
+						w.restartAt(stage, w.Nodes()[i])
+						w.run(10 * time.Second)
+					}
+					stages, _ := placement.Stages(w.Nodes()[c.hasty[0]])
+					if !slices.ContainsFunc(stages, func(m placement.MemberStage) bool { return m.Dead && m.Stage == from }) {
+						t.Errorf("stage %s seems complete: %v", stage, stages)
+					}
 				}
-				w.run(6 * time.Minute)
+				w.run(time.Minute)
 				if finding := w.finding(w.Nodes()[c.hasty[0]], "skipped_stage"); !strings.Contains(finding, "hearsay forget") {
 					t.Errorf("the finding is %q\n%s", finding, w.describe())
 				}
@@ -143,4 +152,18 @@ func TestQuorumSkippedStageBehindAPartition(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The new member must not hold a shard before it has learned the stage of the others.
+func TestQuorumSkippedStageOnALossyNetwork(t *testing.T) {
+	o := worldOptions{stage: placement.StageGossip, config: placement.Config{Shards: 4}}
+	o.Link.Loss = 0.1
+	forEachSeed(t, 3, o, func(_ *testing.T, w *world) {
+		n := w.Nodes()[0]
+		w.stages[n] = placement.StageQuorum
+		for range 5 {
+			n.Restart()
+			w.run(8 * time.Second)
+		}
+	})
 }

@@ -60,6 +60,7 @@ func (s *Shards) publish() error {
 		p.Ready = s.handover.ready
 	}
 	s.lease.describe(p)
+	s.guard.describe(p)
 	return s.replica.SetPlacementsEntry(s.config.Name, p)
 }
 

@@ -49,7 +49,7 @@ type Shards struct {
 	reviewer      *reviewer // nil until the gossip lease has begun
 	// isReviewDue: a review is due because the service has released shards.
 	isReviewDue bool
-	guard       guard
+	guard       *guard
 	reported    reported
 	overlaps    overlaps
 	// annex and wake belong to package sharded, see package inside.
@@ -110,7 +110,7 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 	s.runtime = hearsay.RuntimeOf(node)
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
 	s.awaitsSession.Store(config.Quorum != nil)
-	s.guard.rivals = map[string]hearsay.Status{}
+	s.guard = newGuard(config.stage())
 	s.inputs.opened = map[string]settings{}
 	s.current.Store(&snapshot{replaced: make(chan struct{})})
 	s.setMembers(nil)

@@ -3,6 +3,7 @@ package placement
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -50,7 +51,8 @@ type MemberStage struct {
 	Placement string `json:"placement"`
 	Member    string `json:"member"`
 	Stage     Stage  `json:"stage"`
-	// Dead reports whether the view shows the member as dead. It may still be running behind a partition.
+	// Dead reports whether the view shows the member as dead. It may still be running behind a partition. During a switch,
+	// Stage is then the one that a restarted member has to presume.
 	Dead bool `json:"dead"`
 }
 
@@ -64,19 +66,38 @@ func Stages(node hearsay.AnyNode) ([]MemberStage, error) {
 		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
 	view, stages := node.View(), []MemberStage{}
-	for _, m := range slices.AppendSeq(slices.Collect(view.Members()), view.Dead()) {
-		state, isKnown := replica.Of(m.ID)
-		if !isKnown {
-			continue
-		}
-		for name, p := range state.Placements {
-			if p != nil && p.Rule != 0 { // else it only announces a placement
-				stages = append(stages, MemberStage{name, m.ID, stageOf(p), m.Status == hearsay.StatusDead})
+	missed := map[string]Stage{} // by placement
+	for m := range view.Members() {
+		for name, p := range placementsOf(replica, m.ID) {
+			stages = append(stages, MemberStage{name, m.ID, stageOf(p), false})
+			if p.MissesGossip {
+				missed[name] = StageGossip
+			} else if p.MissesQuorum {
+				missed[name] = cmp.Or(missed[name], StageQuorum)
 			}
+		}
+	}
+	for m := range view.Dead() {
+		last := maps.Clone(missed)
+		for name, p := range placementsOf(replica, m.ID) {
+			last[name] = cmp.Or(last[name], stageOf(p))
+		}
+		for name, stage := range last {
+			stages = append(stages, MemberStage{name, m.ID, stage, true})
 		}
 	}
 	slices.SortFunc(stages, func(a, b MemberStage) int {
 		return cmp.Or(cmp.Compare(a.Placement, b.Placement), cmp.Compare(a.Member, b.Member))
 	})
 	return stages, nil
+}
+
+// placementsOf returns the placements that a member has opened, without those that it only announces.
+func placementsOf(replica *hearsayv1.PlacementStateReplica, id string) map[string]*hearsayv1.PlacementSettings {
+	state, isKnown := replica.Of(id)
+	if !isKnown {
+		return nil
+	}
+	maps.DeleteFunc(state.Placements, func(_ string, p *hearsayv1.PlacementSettings) bool { return p == nil || p.Rule == 0 })
+	return state.Placements
 }

@@ -202,51 +202,53 @@ const fileDescriptorSet = "" +
 	"eType\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0f" +
 	"response_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github." +
 	"com/hearsay-gossip/hearsay/gen/hearsay/v1;hearsa" +
-	"yv1b\x06proto3\n\x9f\a\n\x1ahearsay/v1/placement.proto\x12\nhear" +
+	"yv1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placement.proto\x12\nhear" +
 	"say.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePlaceme" +
 	"ntState\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Placeme" +
 	"ntState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fP" +
 	"lacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2" +
 	"\x1d.hearsay.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b" +
-	"\x01\"\xe9\x02\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06s" +
+	"\x01\"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06s" +
 	"hards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06f" +
 	"ilter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05r" +
 	"eady\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fen" +
 	"ce\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annex\x120\n\x05stage\x18\n" +
 	" \x01(\x0e2\x1a.hearsay.v1.PlacementStageR\x05stage\x126\n\asessi" +
 	"on\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSessionR\asession\x12" +
-	"\x1c\n\texclusive\x18\f \x01(\bR\texclusive*g\n\x0ePlacementStage\x12" +
-	"\x1f\n\x1bPLACEMENT_STAGE_UNSPECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_ST" +
-	"AGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMENT_STAGE_QUORUM\x10\x02*o\n\x10Placem" +
-	"entSession\x12!\n\x1dPLACEMENT_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n" +
-	"\x18PLACEMENT_SESSION_LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION" +
-	"_NONE\x10\x02B<Z:github.com/hearsay-gossip/hearsay/gen" +
-	"/hearsay/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/rep" +
-	"ort.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.pr" +
-	"oto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings" +
-	"\x18\x02 \x03(\v2 .hearsay.v1.Report.SettingsEntryB\x06\x8a\xdb-\x02\b@" +
-	"R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.Report" +
-	"FindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsa" +
-	"y.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05is" +
-	"Cut\x12?\n\vauthorities\x18\n \x03(\v2\x15.hearsay.v1.ReportKeyB" +
-	"\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01" +
-	"(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFindi" +
-	"ng\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\apr" +
-	"oblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n" +
-	"\tReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerpr" +
-	"int\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpi" +
-	"res_at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauth" +
-	"orityB<Z:github.com/hearsay-gossip/hearsay/gen/h" +
-	"earsay/v1;hearsayv1b\x06proto3\n\xca\x04\n\x18hearsay/v1/shard" +
-	"ed.proto\x12\nhearsay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01" +
-	"(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04" +
-	"copy\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aent" +
-	"ries\x18\x05 \x03(\v2\x16.hearsay.v1.ShardEntryR\aentries\x12\x17\n\ai" +
-	"s_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\t" +
-	"is_holder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n" +
-	"\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04dat" +
-	"a\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R" +
-	"\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy" +
-	"\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_d" +
-	"rop\x18\x03 \x01(\bR\amayDropB<Z:github.com/hearsay-gossip/" +
-	"hearsay/gen/hearsay/v1;hearsayv1b\x06proto3"
+	"\x1c\n\texclusive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_gossip\x18\r" +
+	" \x01(\bR\fmissesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\bR\fmisse" +
+	"sQuorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE_UNS" +
+	"PECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMEN" +
+	"T_STAGE_QUORUM\x10\x02*o\n\x10PlacementSession\x12!\n\x1dPLACEMEN" +
+	"T_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION_LAP" +
+	"SED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:github.com/" +
+	"hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b" +
+	"\x06proto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay.v1\x1a" +
+	"\x1chearsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05cloc" +
+	"k\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Re" +
+	"port.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings" +
+	"\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfindi" +
+	"ngs\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10" +
+	"R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18\n \x03" +
+	"(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;" +
+	"\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\t" +
+	"R\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind" +
+	"\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16" +
+	"\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18" +
+	"\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerprint" +
+	"\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresA" +
+	"t\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github.com/he" +
+	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
+	"roto3\n\xca\x04\n\x18hearsay/v1/sharded.proto\x12\nhearsay.v1\"\x86" +
+	"\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 " +
+	"\x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18" +
+	"\x04 \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v" +
+	"1.ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16" +
+	"\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHol" +
+	"der\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01" +
+	"(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR" +
+	"\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04" +
+	"time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equ" +
+	"al\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:" +
+	"github.com/hearsay-gossip/hearsay/gen/hearsay/v1" +
+	";hearsayv1b\x06proto3"

@@ -37,6 +37,11 @@ type PlacementSettings struct {
 	// The member may hold shards without the gossip lease, so members that have only that lease
 	// must hold none.
 	Exclusive bool
+	// A member that this one sees as dead may be running with the gossip lease alone. A member at
+	// that stage does not set it.
+	MissesGossip bool
+	// The same for the quorum alone. An exclusive member does not set it.
+	MissesQuorum bool
 
 	unknown []byte
 }
@@ -81,6 +86,12 @@ func (m *PlacementSettings) Size() int {
 		n += 1 + wire.SizeVarint(uint64(m.Session))
 	}
 	if m.Exclusive {
+		n += 2
+	}
+	if m.MissesGossip {
+		n += 2
+	}
+	if m.MissesQuorum {
 		n += 2
 	}
 	return n
@@ -175,6 +186,12 @@ func (m *PlacementSettings) AppendTo(b []byte) []byte {
 	}
 	if m.Exclusive {
 		b = append(b, 0x60, 1)
+	}
+	if m.MissesGossip {
+		b = append(b, 0x68, 1)
+	}
+	if m.MissesQuorum {
+		b = append(b, 0x70, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -387,6 +404,32 @@ func (m *PlacementSettings) UnmarshalWithin(b []byte, budget *wire.Budget) error
 	} else {
 		m.Exclusive = false
 	}
+	// misses_gossip
+	if i+1 < len(b) && b[i] == 0x68 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.MissesGossip = v != 0
+	} else {
+		m.MissesGossip = false
+	}
+	// misses_quorum
+	if i+1 < len(b) && b[i] == 0x70 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.MissesQuorum = v != 0
+	} else {
+		m.MissesQuorum = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -495,6 +538,20 @@ func (m *PlacementSettings) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Exclusive = v != 0
+		case 0x68:
+			// misses_gossip
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.MissesGossip = v != 0
+		case 0x70:
+			// misses_quorum
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.MissesQuorum = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -519,6 +576,8 @@ func (m *PlacementSettings) Reset() {
 	m.Stage = 0
 	m.Session = 0
 	m.Exclusive = false
+	m.MissesGossip = false
+	m.MissesQuorum = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -563,6 +622,12 @@ func (m *PlacementSettings) Equal(o *PlacementSettings) bool {
 	if m.Exclusive != o.Exclusive {
 		return false
 	}
+	if m.MissesGossip != o.MissesGossip {
+		return false
+	}
+	if m.MissesQuorum != o.MissesQuorum {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -598,6 +663,8 @@ func (m *PlacementSettings) CopyFrom(o *PlacementSettings) {
 	m.Stage = o.Stage
 	m.Session = o.Session
 	m.Exclusive = o.Exclusive
+	m.MissesGossip = o.MissesGossip
+	m.MissesQuorum = o.MissesQuorum
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
