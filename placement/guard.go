@@ -115,22 +115,26 @@ func (g *guard) noteUnknown(id string) {
 }
 
 // reviewRivals reads the members that have changed. The caller holds mu.
-func (s *Shards) reviewRivals(view *hearsay.View, changed []string) {
+func (s *Shards) reviewRivals(found news) {
 	if s.isClosed || s.node.Observer() {
 		return
 	}
-	g := s.guard
+	g, view := s.guard, found.view
 	if g.phase == guardAlone && view.Len() > 1 {
 		s.beginLearning()
 	}
 	gossip, quorum := g.gossip.isHeardOf, g.quorum.isHeardOf
 	missed := [2]int{len(g.gossip.dead), len(g.quorum.dead)}
-	for _, id := range changed {
-		s.readCamp(view, id)
+	for i, id := range found.changed {
+		if m, _ := view.Get(id); m.Status == hearsay.StatusDead {
+			s.noteDead(id)
+		} else if id != s.self {
+			g.note(id, found.entries[i], false)
+		}
 	}
 	if gossip != g.gossip.isHeardOf || quorum != g.quorum.isHeardOf {
 		for m := range view.Dead() {
-			s.readCamp(view, m.ID)
+			s.noteDead(m.ID)
 		}
 	}
 	if missed != [2]int{len(g.gossip.dead), len(g.quorum.dead)} && s.hasNewMisses() {
@@ -148,13 +152,11 @@ func (s *Shards) beginLearning() {
 	})
 }
 
-func (s *Shards) readCamp(view *hearsay.View, id string) {
+func (s *Shards) noteDead(id string) {
 	if id == s.self {
 		return
 	}
-	if m, _ := view.Get(id); m.Status != hearsay.StatusDead {
-		s.guard.note(id, s.entryOf(m), false)
-	} else if state, isKnown := s.replica.Of(id); isKnown {
+	if state, isKnown := s.replica.Of(id); isKnown {
 		s.guard.note(id, state.Placements[s.config.Name], true)
 	} else {
 		s.guard.noteUnknown(id)

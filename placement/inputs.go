@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
@@ -21,8 +22,9 @@ type inputs struct {
 
 // news is what has changed in the inputs.
 type news struct {
-	// changed has the members of the cluster that may have changed, up to view.
+	// changed has the members of the cluster that may have changed, up to view, and entries the result of entryOf for each.
 	changed []string
+	entries []*hearsayv1.PlacementSettings
 	view    *hearsay.View
 	// isRelevant: one of them is this node, is dead, or has or had the placement open.
 	isRelevant bool
@@ -39,10 +41,12 @@ func (s *Shards) read() (found news) {
 		sources = append(sources, s.node.Metadata())
 	}
 	found.changed, found.view = in.cursor.Advance(view, sources...), view
-	for _, id := range found.changed {
+	found.entries = make([]*hearsayv1.PlacementSettings, len(found.changed))
+	for i, id := range found.changed {
 		m, _ := view.Get(id)
 		before, wasOpen := in.opened[id]
-		other, ready, isOpen := s.published(m)
+		found.entries[i] = s.entryOf(m)
+		other, ready, isOpen := s.published(found.entries[i])
 		found.isRelevant = found.isRelevant || isOpen || wasOpen || id == s.self || m.Status == hearsay.StatusDead
 		if !isOpen {
 			delete(in.opened, id)

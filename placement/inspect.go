@@ -82,7 +82,7 @@ func hasMajority(node *hearsay.Node) bool {
 // readAll returns the members that may own shards, in the order of a table. It uses no earlier result.
 func (s *Shards) readAll() (members []Member) {
 	for m := range s.node.View().Members() {
-		if published, ready, isOpen := s.published(m); isOpen {
+		if published, ready, isOpen := s.published(s.entryOf(m)); isOpen {
 			if member, mayOwn := s.memberOf(m, published, ready); mayOwn {
 				members = append(members, member)
 			}

@@ -92,6 +92,30 @@ func TestQuorumTokenIsKnownBeforeItIsUsed(t *testing.T) {
 	})
 }
 
+func TestQuorumTokenOutlastsItsOnlyHolder(t *testing.T) {
+	onlyOne := placement.Filter{Name: "n2", Accept: func(c placement.Candidate) bool { return c.ID == "n2" }}
+	o := worldOptions{stage: placement.StageBoth, candidates: 1, config: placement.Config{Shards: 1, Filter: onlyOne}}
+	forEachSeed(t, 3, o, func(_ *testing.T, w *world) {
+		w.Node("n0").ShiftClock(time.Hour)
+		w.run(repairLimit)
+		for _, stage := range []placement.Stage{placement.StageBoth, placement.StageGossip} {
+			w.restartAt(stage, w.Node("n2"))
+			w.settle()
+		}
+	})
+}
+
+// The only voter keeps its locks while it is cut off, and members with the gossip lease hold its shards.
+func TestQuorumLockIsRenewedAfterAGossipHolder(t *testing.T) {
+	forEachSeed(t, 3, worldOptions{stage: placement.StageGossip, candidates: 1}, func(_ *testing.T, w *world) {
+		w.restartAt(placement.StageBoth, w.Node("n0"))
+		w.settle()
+		w.Node("n0").CutOff(20 * time.Second)
+		w.run(20 * time.Second)
+		w.settle()
+	})
+}
+
 func TestQuorumGivesWayAfterASkippedStage(t *testing.T) {
 	for from, to := range map[placement.Stage]placement.Stage{
 		placement.StageGossip: placement.StageQuorum, placement.StageQuorum: placement.StageGossip,

@@ -37,10 +37,9 @@ func (s *Shards) entryOf(m hearsay.Member) *hearsayv1.PlacementSettings {
 	return nil
 }
 
-// published returns the settings of a member and the shards for which it is ready. It returns
+// published returns the settings in the entry of a member and the shards for which it is ready. It returns
 // false if the member has not opened the placement.
-func (s *Shards) published(m hearsay.Member) (found settings, ready ReadySet, ok bool) {
-	p := s.entryOf(m)
+func (s *Shards) published(p *hearsayv1.PlacementSettings) (found settings, ready ReadySet, ok bool) {
 	if p == nil {
 		return settings{}, "", false
 	}

@@ -194,7 +194,7 @@ func (s *Shards) update(isForced bool) {
 	if s.inputs.hasSession && s.awaitsSession.Swap(false) {
 		s.replace(s.Table()) // wakes WaitSettled
 	}
-	s.reviewRivals(found.view, found.changed)
+	s.reviewRivals(found)
 	hadContact := s.reviewer != nil && s.reviewer.wasInContact
 	s.review()
 	if s.isUnpublished {

@@ -221,7 +221,7 @@ var suites = []suite{
 		{"owners without a session withdraw", "placement/session.go", "func (s *Shards) hasWorkingSuccessor(", "return false", "TestQuorumMovesShardsFromAMemberWithoutALease"},
 		{"owners stay without a quorum", "placement/session.go", "func (s *Shards) hasWorkingSuccessor(", "return true", "TestQuorumLossKeepsOwnersAndIsExplained"},
 		{"tokens of locks are known before use", "placement/bothleases.go", "func (b *bothLeases) isKnown(", "return true", "TestQuorumTokenIsKnownBeforeItIsUsed"},
-		{"tokens pass between both leases", "placement/bothleases.go", "func (b *bothLeases) shareFences(", "return", "TestQuorumSwitchKeepsTokensRisingWithSkewedClocks"},
+		{"tokens pass between both leases", "placement/bothleases.go", "func (b *bothLeases) shareFences(", "return", "TestQuorumTokenOutlastsItsOnlyHolder"},
 		{"guard against a skipped stage", "placement/guard.go", "func (g *guard) isBarred(", "return false", "TestQuorumGivesWayAfterASkippedStage"},
 		{"presumed stages of dead members", "placement/guard.go", "func (g *guard) noteUnknown(", "return", "TestQuorumSkippedStageBehindAPartition"},
 		{"owners withdraw before a leave", "placement/quorumlease.go", "func (q *quorumLease) resign(", "return", "TestQuorumPlannedMovesHaveShortGaps"},
