@@ -23,7 +23,7 @@ metadata:
   labels: {app: hearsay}
 spec:
   serviceName: hearsay
-  replicas: 3
+  replicas: 3 # keep -expect below equal to this
   # A pod that remembers other members is ready only when it has found them, so no pod may wait for
   # another to start. An update still replaces one pod at a time.
   podManagementPolicy: Parallel
@@ -40,11 +40,26 @@ spec:
         runAsGroup: 65532
         fsGroup: 65532 # can read the key, and write to the volume
         seccompProfile: {type: RuntimeDefault}
+      # The quorum survives the loss of one host or zone only if its voters are apart.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: hearsay}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: {app: hearsay}
       containers:
         - name: hearsay
           image: ghcr.io/hearsay-gossip/hearsay:VERSION
           # On SIGTERM the agent drains and leaves, so the pod needs no preStop hook.
-          args: [agent, -key, /etc/hearsay/keys, -data-dir, /var/lib/hearsay, -join, hearsay, -metrics, ":9746", -log, json]
+          args: [agent, -key, /etc/hearsay/keys, -data-dir, /var/lib/hearsay, -expect, "3", -join, hearsay, -metrics, ":9746", -log, json]
           env:
             # Kubernetes copies this label from the node to the pod since version 1.35.
             # Without the label, the member has no zone.
@@ -81,6 +96,16 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 1Gi}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: hearsay
+  labels: {app: hearsay}
+spec:
+  maxUnavailable: 1 # the quorum needs most of its voters
+  selector:
+    matchLabels: {app: hearsay}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

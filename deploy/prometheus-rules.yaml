@@ -86,6 +86,15 @@ groups:
           description: Run "hearsay doctor" on that node. It names the missing members, and the "hearsay forget" command to use if they are down.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
+      - alert: HearsaySkippedStage
+        expr: hearsay_findings{kind="skipped_stage"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} holds no shards, because a stage of the switch to the quorum was skipped"
+          description: Run "hearsay doctor". It names the members to restart, and their setting.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
       - alert: HearsayNoOwner
         expr: max by (job) (hearsay_findings{kind="no_owner"}) > 0
         for: 1m

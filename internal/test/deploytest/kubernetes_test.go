@@ -3,12 +3,14 @@ package deploytest
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
+	disruption "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
 )
@@ -18,7 +20,11 @@ func TestKubernetesManifestsAreValid(t *testing.T) {
 	var service core.Service
 	var set apps.StatefulSet
 	var policy networking.NetworkPolicy
-	kinds := map[string]any{"v1 Service": &service, "apps/v1 StatefulSet": &set, "networking.k8s.io/v1 NetworkPolicy": &policy}
+	var budget disruption.PodDisruptionBudget
+	kinds := map[string]any{
+		"v1 Service": &service, "apps/v1 StatefulSet": &set, "networking.k8s.io/v1 NetworkPolicy": &policy,
+		"policy/v1 PodDisruptionBudget": &budget,
+	}
 	for manifest := range strings.SplitSeq(read(t, "kubernetes.yaml"), "\n---\n") {
 		var header struct{ APIVersion, Kind string }
 		if err := yaml.Unmarshal([]byte(manifest), &header); err != nil {
@@ -39,9 +45,10 @@ func TestKubernetesManifestsAreValid(t *testing.T) {
 
 	pod := labels.Set(set.Spec.Template.Labels)
 	for name, selector := range map[string]map[string]string{
-		"Service":       service.Spec.Selector,
-		"StatefulSet":   set.Spec.Selector.MatchLabels,
-		"NetworkPolicy": policy.Spec.PodSelector.MatchLabels,
+		"Service":             service.Spec.Selector,
+		"StatefulSet":         set.Spec.Selector.MatchLabels,
+		"PodDisruptionBudget": budget.Spec.Selector.MatchLabels,
+		"NetworkPolicy":       policy.Spec.PodSelector.MatchLabels,
 	} {
 		if len(selector) == 0 || !labels.SelectorFromSet(selector).Matches(pod) {
 			t.Errorf("the selector of %s does not match the pods", name)
@@ -89,6 +96,9 @@ func TestKubernetesManifestsAreValid(t *testing.T) {
 		if !volumes[mount.Name] {
 			t.Errorf("the pod does not have the volume %s", mount.Name)
 		}
+	}
+	if expect := container.Args[slices.Index(container.Args, "-expect")+1]; expect != strconv.Itoa(int(*set.Spec.Replicas)) {
+		t.Errorf("-expect is missing, or differs from the %d replicas", *set.Spec.Replicas)
 	}
 	checkRestart(t, set.Spec)
 }

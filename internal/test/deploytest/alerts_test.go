@@ -1,0 +1,108 @@
+package deploytest
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/rulefmt"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/util/annotations"
+)
+
+// The series have the notation of promtool, with a sample in each minute: "1x3 0" is 1 1 1 1 0.
+func TestAlertsOfTheQuorumFire(t *testing.T) {
+	const (
+		lease      = `hearsay_library_value{library="quorum",name="has_lease"} `
+		lost       = `hearsay_library_events_total{library="quorum",name="leases_lost"} `
+		aLeads     = `hearsay_library_value{library="quorum",name="is_leader",job="shop",instance="a"} `
+		bLeads     = `hearsay_library_value{library="quorum",name="is_leader",job="shop",instance="b"} `
+		otherLeads = `hearsay_library_value{library="quorum",name="is_leader",job="bank",instance="c"} `
+		degraded   = `hearsay_findings{kind="quorum_degraded"} `
+	)
+	for _, c := range []struct {
+		name, want string
+		series     []string
+	}{
+		{"two healthy clusters", "", []string{lease + "1x20", lost + "7x20", aLeads + "1x20", bLeads + "0x20", otherLeads + "1x20"}},
+		{"an election", "", []string{lease + "1x9 0 1x9", lost + "0x9 1x10", aLeads + "1x10 0x9", bLeads + "0x9 1x10"}},
+		{"a reboot", "", []string{degraded + "0x9 1x2 0x7"}},
+		{"a lost voter", "HearsayQuorumDegraded", []string{degraded + "0x9 1x10"}},
+		{"a lost quorum", "HearsayQuorumUnavailable", []string{lease + "1x9 0x10"}},
+		{"two groups apart", "HearsayQuorumConflict", []string{aLeads + "1x20", bLeads + "1x20"}},
+		{"two groups that meet", "HearsayQuorumConflict", []string{`hearsay_findings{kind="quorum_conflict"} 1x20`}},
+		{"a full disk", "HearsayQuorumCandidateFaulty", []string{`hearsay_findings{kind="quorum_disk"} 1x20`}},
+		{"a skipped stage", "HearsaySkippedStage", []string{`hearsay_findings{kind="skipped_stage"} 1x20`}},
+		{"repeated pauses", "HearsayQuorumLeaseUnstable", []string{lost + "0x9 1x2 2x2 3x4"}},
+	} {
+		if got := strings.Join(firedAlerts(t, parseSeries(t, c.series)), ", "); got != c.want {
+			t.Errorf("%s: the alerts are %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// firedAlerts returns the alerts whose condition lasts long enough within the first 20 minutes.
+func firedAlerts(t *testing.T, data storage.Queryable) (names []string) {
+	t.Helper()
+	groups, errs := rulefmt.Parse([]byte(read(t, "prometheus-rules.yaml")), false, model.UTF8Validation, promQL, slog.New(slog.DiscardHandler))
+	if len(errs) > 0 {
+		t.Fatal(errs)
+	}
+	engine, start := promql.NewEngine(promql.EngineOpts{MaxSamples: 10_000, Timeout: time.Hour}), time.Unix(0, 0)
+	for _, rule := range groups.Groups[0].Rules {
+		query, err := engine.NewRangeQuery(t.Context(), data, nil, rule.Expr, start, start.Add(20*time.Minute), time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		result, err := query.Exec(t.Context()).Matrix()
+		if err != nil {
+			t.Fatal(err)
+		}
+		minutes := int(time.Duration(rule.For).Minutes())
+		if slices.ContainsFunc(result, func(s promql.Series) bool { return len(s.Floats) > minutes }) { // no case has two episodes
+			names = append(names, rule.Alert)
+		}
+		query.Close()
+	}
+	return names
+}
+
+func parseSeries(t *testing.T, lines []string) storage.Queryable {
+	t.Helper()
+	all := make([]promql.Series, len(lines))
+	for i, line := range lines {
+		metric, values, err := promQL.ParseSeriesDesc(line)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all[i].Metric = metric
+		for minute, v := range values {
+			all[i].Floats = append(all[i].Floats, promql.FPoint{T: int64(minute) * time.Minute.Milliseconds(), F: v.Value})
+		}
+	}
+	choose := func(_ bool, _ *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
+		differs := func(s promql.Series) bool { return !labels.Selector(matchers).Matches(s.Metric) }
+		return &seriesSet{all: slices.DeleteFunc(slices.Clone(all), differs)}
+	}
+	return &storage.MockQueryable{MockQuerier: &storage.MockQuerier{SelectMockFunction: choose}}
+}
+
+// seriesSet implements storage.SeriesSet.
+type seriesSet struct {
+	all  []promql.Series
+	read int
+}
+
+func (s *seriesSet) Next() bool {
+	s.read++
+	return s.read <= len(s.all)
+}
+
+func (s *seriesSet) At() storage.Series              { return promql.NewStorageSeries(s.all[s.read-1]) }
+func (*seriesSet) Err() error                        { return nil }
+func (*seriesSet) Warnings() annotations.Annotations { return nil }
