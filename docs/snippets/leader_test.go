@@ -40,7 +40,7 @@ func billPeriodically(ctx context.Context, node hearsay.AnyNode, db *database, t
 }
 
 const (
-	interval = 2 * time.Minute
+	interval = time.Minute
 	// maxDelay is the job's pause, and the time in which a quorum grants all locks again.
 	maxDelay = 10*time.Second + 15*time.Second
 )
@@ -191,13 +191,13 @@ func TestJobRunsThroughRestartsAndAPartition(t *testing.T) {
 	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
 		b := startBilling(t, seed)
 		b.wantNewTerm(func() { b.last().node.CrashFor(time.Second) })
-		b.wantNewTerm(func() { b.last().node.Pause(time.Minute) })
+		b.wantNewTerm(func() { b.last().node.Pause(interval / 2) })
 		b.wantNewTerm(func() { b.Split([]*sim.Node{b.last().node}) })
 		b.across(b.Heal)
 		b.wantNewTerm(func() { // two hosts return from a power cut
 			b.Node("n0").Crash()
-			b.Node("n1").CrashFor(time.Minute)
-			b.Node("n2").CrashFor(time.Minute)
+			b.Node("n1").CrashFor(interval / 2)
+			b.Node("n2").CrashFor(interval / 2)
 		})
 	})
 }
