@@ -62,7 +62,7 @@ func (w *writes) Node(c *sim.Cluster, n *sim.Node) error {
 	nodes := c.Nodes()
 	owner := nodes[last.next%len(nodes)]
 	last.next++
-	if owner == n {
+	if owner.ID() == n.ID() { // also another process with this ID, for which the node has its own state
 		return nil
 	}
 	held := n.Coordinator().StateOf(owner.ID())
@@ -106,7 +106,7 @@ func (w *writes) checkCopy(owner *sim.Node, held *state.Store) error {
 			return fmt.Errorf("has field %d, key %q, of %s at version %d, with another content than its owner wrote", ch.Field, ch.Key, owner.ID(), ch.Version)
 		}
 	}
-	if owner.Running() && owner.Generation() == held.Generation() && held.LatestVersion() > owner.Coordinator().OwnState().LatestVersion() {
+	if owner.Generation() == held.Generation() && held.LatestVersion() > owner.Coordinator().OwnState().LatestVersion() {
 		return fmt.Errorf("knows version %d of %s, which has written %d", held.LatestVersion(), owner.ID(), owner.Coordinator().OwnState().LatestVersion())
 	}
 	return nil
