@@ -10,6 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 )
 
@@ -58,11 +59,17 @@ func (g *Group) finding(kind, problem, remedy string) *hearsay.Finding {
 	return &hearsay.Finding{Kind: kind, Nodes: []string{g.node.ID()}, Problem: problem, Remedy: remedy}
 }
 
+// isNew reports whether the member has no group, or has just joined one and still waits for the first answer.
+func (g *Group) isNew() bool {
+	s := &g.session
+	return g.id() == 0 || !g.log.Identity.IsBound && !s.wasAnswered && g.ago(s.answeredAt) < locktable.ExpiryPeriods*s.period
+}
+
 // outage explains why the member has no lease. It returns nil if it has one.
 func (g *Group) outage() *hearsay.Finding {
 	s, candidates := &g.session, g.directory.candidates
 	present, missing := g.splitVoters()
-	isForming := g.id() == 0 || s.wasAnswered && g.ago(s.answeredAt) < silentPeriods*s.period
+	isForming := g.isNew() || s.wasAnswered && g.ago(s.answeredAt) < silentPeriods*s.period
 	switch {
 	case g.holdings.hasLease:
 		return nil

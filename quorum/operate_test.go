@@ -76,3 +76,18 @@ func TestRemoveShrinksAGroupBelowThree(t *testing.T) {
 		w.wantVoters(1)
 	})
 }
+
+func TestStatusShowsNoOutageInAHealthyGroup(t *testing.T) {
+	w := newWorld(t, setup{nodes: 3})
+	for w.run(time.Second); !w.isAllHeld(); w.run(100 * time.Millisecond) {
+		if s := w.status(w.Node("n0")); s.State == StateNoLeader || w.Now() > time.Minute {
+			t.Fatalf("during the founding, the status is %+v", s)
+		}
+	}
+	leader := w.leader().node
+	for stopCleanly(leader); leader.Running(); w.run(time.Millisecond) {
+		if s := w.status(w.others(leader)[0]); s.State != StateReady {
+			t.Fatalf("during a handover, the status is %+v", s)
+		}
+	}
+}

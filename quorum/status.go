@@ -72,7 +72,7 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 		}
 		if overview == nil {
 			present, _ := g.splitVoters()
-			if overview = (&quorumv1.Overview{Voters: g.session.voters, Present: replicasOf(present)}); g.id() != 0 {
+			if overview = (&quorumv1.Overview{Voters: g.session.voters, Present: replicasOf(present)}); !g.isNew() {
 				s.State = StateNoLeader
 			}
 		}
@@ -93,8 +93,18 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 	return s, nil
 }
 
-// inquire asks the leader, through other voters if necessary. It returns nil if it reaches none.
+// inquire asks the leader, and returns nil if it reaches none. While the lease lasts, it waits for the end of an election.
 func (g *Group) inquire(ctx context.Context, remove string) *quorumv1.Overview {
+	for until := g.readClocks().monotonic + callPeriods*g.period; ; g.sleep(ctx, g.period/beatsPerPeriod) {
+		overview := g.inquireOnce(ctx, remove)
+		if overview != nil || ctx.Err() != nil || g.remaining() == 0 || g.readClocks().monotonic > until {
+			return overview
+		}
+	}
+}
+
+// inquireOnce goes through other voters if the leader does not answer.
+func (g *Group) inquireOnce(ctx context.Context, remove string) *quorumv1.Overview {
 	var targets []string
 	var own *quorumv1.Overview
 	request, period := &quorumv1.Inquiry{Remove: remove}, g.period
