@@ -16,6 +16,8 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
 // remedies has a test for each place at which the main module prints a command that changes something, by file and
@@ -75,6 +77,23 @@ var remedies = map[string][]func(*ward){
 	"internal/agent/publishing/foreign.go reload":   {pastedBy("cmd/hearsay/agent_files_test.go", "TestAgentStartsFromAClonedDataDir")},
 	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"internal/agent/publishing/publisher.go health": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
+	"quorum/findings.go quorum":                     {pastedBy("cmd/hearsay/quorum_test.go", "TestQuorumIsRecoveredAsItsFindingSays")},
+	"placement/guard.go forget": {func(w *ward) {
+		w.startUDP(3)
+		_, err := placement.Start(w.nodes[3], placement.Config{Shards: 1})
+		w.must(err)
+		w.pass(5 * time.Second)
+		shards, err := placement.Start(w.nodes[1], placement.Config{Shards: 1, Quorum: w.startSoleVoter()})
+		w.must(err)
+		_ = w.nodes[3].Close()
+		w.pass(30 * time.Second)
+		_, text := w.doctor(1)
+		_, text, _ = strings.Cut(text, "share no lease")
+		w.paste(text, "forget", 1)
+		if w.pass(15 * time.Second); !shards.HoldsShard(0) {
+			w.Error("the shard has no holder")
+		}
+	}},
 	"cmd/hearsay/admin.go agent": {func(w *ward) {
 		const address = "tcp://127.0.0.1:7000"
 		_, _, errs := w.host.invoke(w.T, "status", "-admin", address)
@@ -150,6 +169,14 @@ func restartedAlone(printed func(*ward) string) func(*ward) {
 	}
 }
 
+// startSoleVoter gives n1 a working quorum.
+func (w *ward) startSoleVoter() *quorum.Group {
+	group, err := quorum.Start(w.nodes[1], quorum.Config{Expect: 1})
+	w.must(err)
+	w.host.awaitQuorum(w.T, w.admins[1])
+	return group
+}
+
 // pastedBy stands for a test that needs more than a ward has.
 func pastedBy(file, test string) func(*ward) {
 	return func(w *ward) {
@@ -201,11 +228,12 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 	counts := make(map[string]int)
 	inWard(t, "commands that read", func(w *ward) {
 		w.startUDP(2)
+		w.startSoleVoter()
 		w.Setenv(adminVariable, w.admins[1])
 		for _, c := range printedCommands(w.T) {
 			switch name := c.args[0]; {
 			case name == "watch": // it does not end
-			case slices.Contains(readingCommands, name):
+			case slices.Contains(readingCommands, name), slices.Equal(c.args, []string{"quorum", "status"}):
 				w.host.mustRun(w.T, c.args...)
 			case slices.Contains(fileCommands, name):
 				counts[name] = 1
@@ -227,7 +255,7 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 }
 
 // mentions name a command without being a line to paste. The file of cluster state begins with the words of one.
-var mentions = []string{"cmd/hearsay/state.go health", "internal/logfile/format.go kv"}
+var mentions = []string{"cmd/hearsay/state.go health", "internal/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
 
 type printedCommand struct {
 	file string
@@ -244,7 +272,7 @@ func printedCommands(t *testing.T) (found []printedCommand) {
 		names = append(names, c.Name())
 	}
 	// Only -status has a value in a command that reads.
-	form := regexp.MustCompile(`hearsay (` + strings.Join(names, "|") + `)\b((?: -status \w+| -all| -h\b)*)`)
+	form := regexp.MustCompile(`hearsay (` + strings.Join(names, "|") + `)\b((?: -status \w+| status\b| -all| -h\b)*)`)
 	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
 		name := filepath.ToSlash(strings.TrimPrefix(path, filepath.FromSlash("../../")))
 		if err != nil || path == "../.." {
