@@ -342,7 +342,7 @@ var suites = []suite{
 	}},
 	{"cmd/hearsay", []mechanism{
 		{"wait of an agent before its start", "cmd/hearsay/agent_placements.go", "func (p *placementsPart) beforeStart(", "return nil", "TestAnswerAboutAKeyOutlastsTheAgent"},
-		{"lock kept for a client's lease", "internal/agent/lending/loan.go", "func (l *loan) awaitEnd(", "stopped = l.term.Done()", "TestLeasesOfClientsOutlastWhatHappensToTheAgent"},
+		{"lock kept for a client's lease", "internal/agent/lending/loan.go", "func (l *loan) renew(", "context.AfterFunc(l.term, l.release)", "TestLeasesOfClientsOutlastWhatHappensToTheAgent"},
 		{"lock of a silent client", "internal/agent/lending/loan.go", "func (l *loan) expire(", "return", "TestAgentKeepsTheLockOfASilentClientForItsLease"},
 		{"release of a client's lock", "internal/agent/lending/lender.go", "func (l *Lender) Release(", "return", "TestLockIsHandedOverWithoutAWait"},
 		{"drain of an agent", "internal/agent/stopping/stopping.go", "func Stop(", "return node.Leave(context.Background())", "TestEachStopDrainsAndNoRestartKeepsThat"},
