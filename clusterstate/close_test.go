@@ -115,8 +115,8 @@ func TestCloseReturnsAlthoughTheDiskHangs(t *testing.T) {
 		}
 		defer node.Close()
 		disk, answers := new(logfile.Memory), make(chan struct{})
-		s, err := open(node, Config{File: "state.db"}, func(_, cluster string, read logfile.Reader) (logfile.Log, error) {
-			log, err := disk.Open(cluster, read)
+		s, err := open(node, Config{File: "state.db"}, func(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
+			log, err := disk.Open(header, read)
 			return stuckLog{log, answers}, err
 		})
 		if err != nil || s.WaitLoaded(t.Context()) != nil {

@@ -187,8 +187,8 @@ func (r *rig) finding(i int, kind string) string {
 func readDisk(t *testing.T, bytes []byte) *ledger.Ledger {
 	t.Helper()
 	l := ledger.New(randomID, defaultMemory)
-	_, err := loadFile(l, "", "sim", func(_, cluster string, read logfile.Reader) (logfile.Log, error) {
-		return (&logfile.Memory{Bytes: bytes}).Open(cluster, read)
+	_, err := loadFile(l, "", "sim", func(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
+		return (&logfile.Memory{Bytes: bytes}).Open(header, read)
 	})
 	if err != nil {
 		t.Fatal(err)

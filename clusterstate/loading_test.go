@@ -63,9 +63,9 @@ func TestEmptyMembersWaitForAFile(t *testing.T) {
 				n := r.node(0)
 				n.Go(func() {
 					_ = n.WaitSignal(n.Context(c.beforeOpen), nil)
-					s, err := open(n, Config{File: "state.db"}, func(_, cluster string, read logfile.Reader) (logfile.Log, error) {
+					s, err := open(n, Config{File: "state.db"}, func(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
 						_ = n.WaitSignal(n.Context(c.reading), nil)
-						return r.disks[n].Open(cluster, read)
+						return r.disks[n].Open(header, read)
 					})
 					r.must(err)
 					r.stores[n] = s

@@ -276,7 +276,7 @@ func (w *world) start(m *member, file backup) {
 	m.ledger.sizes, m.disk = w.sizes, &logfile.Memory{Bytes: slices.Clone(file.bytes)}
 	var delta Delta
 	var err error
-	m.log, err = m.disk.Open("checker", func(page []byte, isLast bool) error {
+	m.log, err = m.disk.Open(logfile.Header{Kind: logfile.ClusterState, Cluster: "checker"}, func(page []byte, isLast bool) error {
 		if err := delta.AddPage(page); err != nil || !isLast {
 			return err
 		}
