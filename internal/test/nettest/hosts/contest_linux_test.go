@@ -3,10 +3,7 @@ package hosts
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -29,42 +26,17 @@ type contest struct {
 	user    lockUser
 	journal *journal
 	// locksOf returns the locks that a host wants.
-	locksOf func(*host) []string
-	running map[*host]*agent
-}
-
-// lockUser is a way to use locks.
-type lockUser interface {
-	// start starts the member of a host with flags, and lets it contend.
-	start(c *contest, h *host, flags string) *agent
-	// status returns a recent quorum.Status as JSON, or something else if it has none yet.
-	status(h *host) []byte
-}
-
-// libraryUser is a program that calls Group.Lead.
-type libraryUser struct{}
-
-func (libraryUser) start(c *contest, h *host, flags string) *agent {
-	h.program = "contender"
-	return c.cluster.start(h, flags, c.contenderFlags(), "-lock "+strings.Join(c.locksOf(h), " -lock "))
-}
-
-func (libraryUser) status(h *host) []byte {
-	file := filepath.Join(h.dir, "status.json")
-	text, err := os.ReadFile(file)
-	if err == nil {
-		_ = os.Remove(file) // asks for the next one
-	}
-	return text
+	locksOf  func(*host) []string
+	running  map[*host]*agent
+	commands lockCommands
 }
 
 func newContest(base *cluster, user lockUser, locksOf func(*host) []string) *contest {
-	base.must(buildContender())
 	return &contest{cluster: base, user: user, journal: newJournal(base.t), locksOf: locksOf, running: map[*host]*agent{}}
 }
 
-func (c *contest) contenderFlags() string {
-	return fmt.Sprintf("-journal %s -turn %v", c.journal.file.Name(), c.probeInterval)
+func (c *contest) contenderFlags(h *host) string {
+	return fmt.Sprintf("-journal %s -turn %v -host %s", c.journal.file.Name(), c.probeInterval, h.name)
 }
 
 // start starts those of the hosts that do not run.
@@ -163,10 +135,10 @@ func (c *contest) awaitOwnLocks() {
 func (c *contest) awaitVoters() *host {
 	c.t.Helper()
 	hosts := c.lab.hosts
-	c.user.status(hosts[0]) // it may be old
+	c.user.status(c.running[hosts[0]]) // it may be old
 	var status quorum.Status
 	c.await(func() string {
-		err := json.Unmarshal(c.user.status(hosts[0]), &status)
+		err := json.Unmarshal(c.user.status(c.running[hosts[0]]), &status)
 		isAbsent := func(v quorum.Voter) bool { return !v.Present }
 		if err != nil || status.State != quorum.StateReady || len(status.Voters) != min(len(hosts), maxVoters) || slices.ContainsFunc(status.Voters, isAbsent) {
 			return fmt.Sprintf("all voters; the last status is %+v", status)

@@ -38,7 +38,7 @@ func (t *tenure) String() string {
 	return fmt.Sprintf("%s (process %d) with token %d from %v to %v", t.host, t.pid, t.token, t.from, t.to)
 }
 
-// journal reads the file to which the holders append their proofs. testdata/contender writes it.
+// journal reads the file to which the holders append their proofs.
 type journal struct {
 	t        *testing.T
 	file     *os.File
@@ -55,6 +55,18 @@ func newJournal(t *testing.T) *journal {
 	}
 	t.Cleanup(func() { _ = file.Close() })
 	return &journal{t: t, file: file, byHolder: map[holder]*tenure{}, byLock: map[string][]*tenure{}}
+}
+
+// prove appends a proof. Unlike the other methods, it is safe for concurrent use.
+func (j *journal) prove(h holder, at time.Duration) {
+	file, err := os.OpenFile(j.file.Name(), os.O_WRONLY|os.O_APPEND, 0)
+	if err == nil {
+		defer file.Close()
+		_, err = fmt.Fprintln(file, h.lock, h.host, h.pid, h.token, int64(at))
+	}
+	if err != nil {
+		j.t.Error(err)
+	}
 }
 
 // update reads the new proofs.

@@ -15,18 +15,19 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-var checkTime = flag.Duration("check-time", 0, "time for which TestOneHolder repeats its faults, also with five hosts; 0 means each fault once")
+var checkTime = flag.Duration("check-time", 0, "time for which TestOneHolder repeats its faults, also with five hosts and hearsay lock; 0 means each fault once")
 
 // TestOneHolder is the checker of package quorum with real processes, sockets and files. It proves from the journal that no lock has
 // two holders and that tokens rise. It waits for a takeover during each fault, and for the return of each host after it.
 func TestOneHolder(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	sizes := []int{3}
+	sizes, users := []int{3}, map[string]lockUser{"Lead": libraryUser{}}
 	if *checkTime > 0 {
 		sizes = append(sizes, maxVoters)
+		users["lock"] = agentUser((*contest).runLockCommand) // each tenure costs three processes
 	}
-	for name, user := range map[string]lockUser{"Lead": libraryUser{}} {
+	for name, user := range users {
 		for _, size := range sizes {
 			t.Run(fmt.Sprintf("%s/%d", name, size), func(t *testing.T) {
 				t.Parallel()
@@ -43,6 +44,7 @@ type checker struct {
 }
 
 func newChecker(base *cluster, user lockUser) *checker {
+	base.must(buildContender())
 	locks := []string{passingLock}
 	for _, h := range base.lab.hosts {
 		locks = append(locks, h.name)
@@ -51,11 +53,13 @@ func newChecker(base *cluster, user lockUser) *checker {
 	return &checker{newContest(base, user, func(*host) []string { return locks }), rand.New(rand.NewPCG(seed, 0))}
 }
 
-// quorumFaults take one host out of a group that has all its voters. The others must then hold its locks.
-var quorumFaults = []struct {
+// quorumFault takes one host out of a group that has all its voters. The others must then hold its locks.
+type quorumFault struct {
 	name  string
 	apply func(c *checker, victim *host)
-}{
+}
+
+var memberFaults = []quorumFault{
 	{"kill", func(c *checker, h *host) { c.end(syscall.SIGKILL, h) }},
 	{"clean stop", func(c *checker, h *host) { c.end(syscall.SIGTERM, h) }},
 	{"pause", func(c *checker, h *host) { c.signal(syscall.SIGSTOP, h) }},
@@ -65,12 +69,21 @@ var quorumFaults = []struct {
 	{"clean stop of all", func(c *checker, h *host) { c.restartWithout(h, syscall.SIGTERM) }},
 }
 
+var commandFaults = []quorumFault{
+	{"kill of the commands", func(c *checker, h *host) { c.commands.disable(syscall.SIGKILL, h) }},
+	{"pause of the commands", func(c *checker, h *host) { c.commands.disable(syscall.SIGSTOP, h) }},
+}
+
 func (c *checker) run() {
+	faults := memberFaults
+	if _, hasCommands := c.user.(agentUser); hasCommands {
+		faults = slices.Concat(memberFaults, commandFaults)
+	}
 	c.repair()
 	rounds := 0
 	for began := time.Now(); rounds == 0 || time.Since(began) < *checkTime; rounds++ {
-		for _, i := range c.random.Perm(len(quorumFaults)) {
-			fault, victim := quorumFaults[i], c.awaitVoters()
+		for _, i := range c.random.Perm(len(faults)) {
+			fault, victim := faults[i], c.awaitVoters()
 			if rounds%2 == 1 { // the other rounds hit the Raft leader
 				victim = c.anyHost()
 			}
@@ -87,7 +100,7 @@ func (c *checker) run() {
 		c.repair()
 	}
 	c.awaitVoters()
-	c.t.Logf("%d single faults, %d storms, %d tenures", rounds*len(quorumFaults), rounds, len(c.journal.byHolder))
+	c.t.Logf("%d single faults, %d storms, %d tenures", rounds*len(faults), rounds, len(c.journal.byHolder))
 }
 
 func (c *checker) anyHost() *host { return c.lab.hosts[c.random.IntN(len(c.lab.hosts))] }
@@ -101,6 +114,7 @@ func (c *checker) waitUpTo(intervals int64) {
 func (c *checker) repair() {
 	c.lab.heal()
 	c.signal(syscall.SIGCONT, c.lab.hosts...)
+	c.commands.enable()
 	c.start(c.lab.hosts...)
 	c.awaitOwnLocks()
 }

@@ -29,8 +29,8 @@ func TestFleetLeases(t *testing.T) {
 	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
 			base := newCluster(t, transport, "fleet", newLab(t, *fleetSize, lan4))
-			base.probeInterval = time.Second
-			c := newContest(base, libraryUser{}, func(h *host) []string { return []string{h.name} })
+			base.probeInterval, base.pauseTolerance = time.Second, 3*time.Second
+			c := newContest(base, agentUser((*contest).holdThroughAPI), func(h *host) []string { return []string{h.name} })
 			for range *fleetCrashes {
 				c.measureLeaderCrash()
 			}

@@ -1,7 +1,7 @@
 // Command contender holds locks, and appends proofs of that to a journal. It has two forms:
 //
-//	contender agent -journal FILE -turn TIME -lock NAME… -config FILE -data-dir DIR -expect N -join SEED…
-//	contender job -journal FILE -turn TIME
+//	contender agent -journal FILE -turn TIME -host NAME -lock NAME… -config FILE -data-dir DIR -expect N -join SEED…
+//	contender job -journal FILE -turn TIME -host NAME
 //
 // The first is a member that calls Group.Lead, and the second a program for "hearsay lock". Both keep the lock that has the name of
 // their host, and give up any other after a turn.
@@ -37,6 +37,7 @@ const (
 var (
 	journalFile  = flag.String("journal", "", "")
 	turn         = flag.Duration("turn", 0, "")
+	host         = flag.String("host", "", "")
 	configFile   = flag.String("config", "", "")
 	dataDir      = flag.String("data-dir", "", "")
 	expect       = flag.Int("expect", 0, "")
@@ -64,7 +65,15 @@ func main() {
 // runJob is the worst program for "hearsay lock": it only ends early if it is killed.
 func runJob() {
 	signal.Ignore(syscall.SIGTERM)
-	hold(context.Background(), os.Getenv("HEARSAY_LOCK"), must(strconv.ParseUint(os.Getenv("HEARSAY_TOKEN"), 10, 64)))
+	token := must(strconv.ParseUint(os.Getenv("HEARSAY_TOKEN"), 10, 64))
+	ranAt := time.Now()
+	hold(os.Getenv("HEARSAY_LOCK"), token, func() bool {
+		if time.Since(ranAt) > *turn { // the machine has stalled, so the supervisor gets time to catch up
+			time.Sleep(*turn)
+		}
+		ranAt = time.Now()
+		return true
+	})
 }
 
 func runMember() {
@@ -90,7 +99,7 @@ func runMember() {
 func contend(group *quorum.Group, lock string) {
 	for {
 		err := group.Lead(context.Background(), lock, func(ctx context.Context, token uint64) error {
-			hold(ctx, lock, token)
+			hold(lock, token, func() bool { return ctx.Err() == nil })
 			return nil
 		})
 		if errors.Is(err, quorum.ErrDraining) || errors.Is(err, hearsay.ErrClosed) {
@@ -101,18 +110,17 @@ func contend(group *quorum.Group, lock string) {
 }
 
 // hold reads the clock after the grant, and before it checks the lease. So each proof is true, wherever the process is paused.
-func hold(ctx context.Context, lock string, token uint64) {
-	host := must(os.Hostname())
+func hold(lock string, token uint64, hasLease func() bool) {
 	journal := must(os.OpenFile(*journalFile, os.O_WRONLY|os.O_APPEND, 0))
 	defer journal.Close()
-	for proofs := 0; lock == host || proofs < proofsPerTurn; proofs++ {
+	for proofs := 0; lock == *host || proofs < proofsPerTurn; proofs++ {
 		var now unix.Timespec
 		must(0, unix.ClockGettime(unix.CLOCK_MONOTONIC, &now))
-		if ctx.Err() != nil {
+		if !hasLease() {
 			return
 		}
 		// Lines of 64 bytes cross no page, so a kill cannot tear one.
-		must(fmt.Fprintf(journal, "%-63s\n", fmt.Sprintf("%s %s %d %d %d", lock, host, os.Getpid(), token, now.Nano())))
+		must(fmt.Fprintf(journal, "%-63s\n", fmt.Sprintf("%s %s %d %d %d", lock, *host, os.Getpid(), token, now.Nano())))
 		time.Sleep(*turn / proofsPerTurn)
 	}
 }
