@@ -5,7 +5,7 @@ TRANSPORT  ?= udp
 SHIFTS     ?= 30
 FUZZTIME   ?= 5s
 FUZZINPUTS ?= 10000000
-CHECKTIME  ?= 10m
+CHECKTIME  ?= 5m
 RUNS       ?= 10000
 PEERS      ?= 1000
 AGENTS     ?= 200
@@ -211,8 +211,8 @@ fuzz: ## fuzz every target for FUZZTIME (5s), except those in generated files
 quorum-checker: quorum-processes ## look for two holders of a lock with real processes, and then in 2,000 simulations
 	TEST_LONG=1 $(GO) test -timeout=0 ./quorum -seeds=2000 -samples=100 -members=1000 -v
 
-quorum-processes: ## the part of quorum-checker with real processes, for CHECKTIME (10m); needs Linux and root
-	@GO=$(GO) TARGET=quorum-processes .ci/net-test -run='^TestOneHolder$$' -timeout=0 -check-time=$(CHECKTIME)
+quorum-processes: ## the part of quorum-checker with real processes, for twice CHECKTIME (5m); needs Linux and root
+	@GO=$(GO) TARGET=quorum-processes .ci/net-test -run='^TestOneHolder$$' -timeout=0 -parallel=4 -check-time=$(CHECKTIME)
 
 fuzz-long: ## fuzz for an hour: also generated decoders, with FUZZINPUTS (10,000,000) corrupted inputs
 	@GO=$(GO) FUZZTIME=2m GENFUZZTIME=1m .ci/fuzz

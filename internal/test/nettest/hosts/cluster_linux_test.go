@@ -65,6 +65,9 @@ func newCluster(t *testing.T, transport, name string, l *lab) *cluster {
 	return c
 }
 
+// useDefaultTimes gives the next nodes the timing of an agent without settings.
+func (c *cluster) useDefaultTimes() { c.probeInterval, c.pauseTolerance = time.Second, 3*time.Second }
+
 // must fails the test if err is not nil.
 func (c *cluster) must(err error) {
 	c.t.Helper()

@@ -87,7 +87,7 @@ func (c *contest) fail(format string, args ...any) {
 // await checks the journal until missing returns "".
 func (c *contest) await(missing func() string) {
 	c.t.Helper()
-	for deadline, poll := testenv.Deadline(), time.Tick(c.probeInterval/3); ; <-poll {
+	for began, poll := time.Now(), time.Tick(c.probeInterval/3); ; <-poll {
 		c.journal.update()
 		if err := c.journal.violation(); err != nil {
 			c.fail("%v", err)
@@ -97,7 +97,7 @@ func (c *contest) await(missing func() string) {
 		if what == "" {
 			return
 		}
-		if time.Now().After(deadline) {
+		if c.lab.stalls.runningTime(began) > testenv.Hung {
 			c.fail("hung: waited %v for %s", testenv.Hung, what)
 		}
 	}

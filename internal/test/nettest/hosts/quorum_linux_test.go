@@ -78,6 +78,7 @@ func (c *checker) run() {
 	faults := memberFaults
 	if _, hasCommands := c.user.(agentUser); hasCommands {
 		faults = slices.Concat(memberFaults, commandFaults)
+		c.useDefaultTimes() // otherwise starting the commands would take most of the processor
 	}
 	c.repair()
 	rounds := 0

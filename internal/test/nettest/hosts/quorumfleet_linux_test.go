@@ -29,7 +29,7 @@ func TestFleetLeases(t *testing.T) {
 	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
 			base := newCluster(t, transport, "fleet", newLab(t, *fleetSize, lan4))
-			base.probeInterval, base.pauseTolerance = time.Second, 3*time.Second
+			base.useDefaultTimes()
 			c := newContest(base, agentUser((*contest).holdThroughAPI), func(h *host) []string { return []string{h.name} })
 			for range *fleetCrashes {
 				c.measureLeaderCrash()

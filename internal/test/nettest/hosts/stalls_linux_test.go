@@ -63,6 +63,21 @@ func (s *stalls) explain(status hearsay.Status, at time.Time) bool {
 	return status == hearsay.StatusSuspect && stalled > 0 || stalled >= pauseTolerance
 }
 
+// runningTime returns the time since an instant, without the stalls that began after it.
+func (s *stalls) runningTime(since time.Time) time.Duration {
+	now := time.Now()
+	s.note(now)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	running := now.Sub(since)
+	for _, one := range s.all {
+		if one.begin.After(since) {
+			running -= one.end.Sub(one.begin)
+		}
+	}
+	return running
+}
+
 // explainLateness reports whether there was a stall within the 60 probe intervals for which a node reports that it ran late.
 func (s *stalls) explainLateness() bool {
 	s.note(time.Now())
