@@ -429,7 +429,7 @@ paths:
     post:
       operationId: recoverQuorum
       summary: Replace a group that has lost most of its voters for good
-      description: Send it to one candidate. If the missing voters are merely cut off, each lock gets a second holder.
+      description: Send it to one candidate. If the other candidates are merely cut off, each lock gets a second holder.
       x-read-only: false
       x-errors: [no_quorum, ended, refused, timeout]
       requestBody: {$ref: "#/components/requestBodies/Empty"}

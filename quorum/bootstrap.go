@@ -39,7 +39,7 @@ func (g *Group) findGroup() {
 	if d.ended[g.id()] {
 		g.endGroup()
 	}
-	if g.departure.intent == quorumv1.IntentLeave {
+	if g.departure.intent >= quorumv1.IntentLeave {
 		return
 	}
 	for _, other := range d.groups {

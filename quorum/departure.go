@@ -8,6 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/voters"
 )
 
 // departure is the progress of Drain and Leave. A member hands over its locks, then Raft's leadership, and then its vote.
@@ -65,13 +66,13 @@ func (g *Group) leave(ctx context.Context) error {
 	})
 	g.awaitLeader(ctx, g.isAcknowledged)
 	var group uint64
-	g.do(func() { group, g.departure.intent = g.id(), quorumv1.IntentLeave })
+	g.do(func() { group, g.departure.intent = g.id(), g.lastIntent() })
 	g.awaitLeader(ctx, g.isRelieved)
 	hasEnded := false
 	g.do(func() {
 		hasEnded = group != 0 && g.founding.ended == group
-		if g.config.Ephemeral && g.isRelieved() {
-			g.join(nil) // if the directory stays after all, it must not recall a group that may end
+		if g.departure.intent == quorumv1.IntentRetire && g.isRelieved() {
+			g.join(nil) // the file must not recall a group that may end
 		}
 	})
 	ctx, cancel := g.node.WithTimeout(ctx, g.period)
@@ -81,6 +82,24 @@ func (g *Group) leave(ctx context.Context) error {
 		g.sleep(ctx, 2*g.period/beatsPerPeriod) // the remaining members learn of it
 	}
 	return err
+}
+
+// lastIntent decides whether a member keeps its log when it stops. A persistent one does not if the group depends on ephemeral
+// candidates: they may end the group meanwhile, and it would then lead their successors to wait for them.
+func (g *Group) lastIntent() quorumv1.Intent {
+	all, persistent, hasEphemeral := slices.Clone(g.session.voters), map[uint64]bool{}, false
+	for _, p := range g.directory.candidates {
+		all, hasEphemeral = append(all, p.voter()), hasEphemeral || !p.IsPersistent
+	}
+	for _, v := range all {
+		if v.IsPersistent {
+			persistent[v.Replica] = true
+		}
+	}
+	if !g.isPersistent() || hasEphemeral && len(persistent) < voters.Small {
+		return quorumv1.IntentRetire
+	}
+	return quorumv1.IntentLeave
 }
 
 func (g *Group) isRelieved() bool { return !g.hasNewWishes() && g.session.isRelieved }

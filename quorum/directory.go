@@ -139,7 +139,7 @@ func (g *Group) advertise() {
 
 // candidacy returns the Raft ID with which the member offers to vote, or 0.
 func (g *Group) candidacy() uint64 {
-	mayFound := g.departure.intent != quorumv1.IntentLeave
+	mayFound := g.departure.intent < quorumv1.IntentLeave
 	if g.config.Expect == 0 || g.disk.err != nil || g.id() == 0 && !mayFound {
 		return 0
 	}

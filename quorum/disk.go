@@ -63,6 +63,7 @@ func (g *Group) openDisk() error {
 	case found.Identity.Replica == 0:
 	case found.Identity.Member != fresh.Member:
 		fresh.Charter = found.Identity.Charter // so clones found no second group
+		fresh.Voters, fresh.VotersIndex = found.Identity.Voters, found.Identity.VotersIndex
 		g.setAside(fmt.Sprintf("it belongs to the member %.64q, so the disk was cloned or the node ID has changed", found.Identity.Member))
 	default:
 		g.log, g.disk.saved = found, found.Identity

@@ -78,8 +78,8 @@ func (l *leader) planSession(plan *locktable.Plan, key uint64) {
 	if c.wishes.Version == 0 || l.expiring[key] {
 		return
 	}
-	if period := microseconds(l.periodOf(c)); s == nil || s.Period < period {
-		plan.Command.Open = append(plan.Command.Open, quorumv1.Session{Key: key, Member: c.wishes.Member, Period: period})
+	if s == nil || l.needsOtherPeriod(s) {
+		plan.Command.Open = append(plan.Command.Open, quorumv1.Session{Key: key, Member: c.wishes.Member, Period: microseconds(l.periodOf(c))})
 	}
 	for _, drop := range c.wishes.Drops {
 		plan.Release(drop)

@@ -35,13 +35,14 @@ const (
 
 // findings returns the problems. Those that usually pass must have lasted for a time.
 func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
-	found := []*hearsay.Finding{g.diskProblem(), g.conflict(), g.disagreement()}
-	if g.ago(g.session.leasedAt) >= patience {
+	conflict := g.conflict()
+	found := []*hearsay.Finding{g.diskProblem(), conflict, g.disagreement()}
+	if conflict == nil && g.ago(g.session.leasedAt) >= patience {
 		found = append(found, g.outage())
 	}
 	if _, missing := g.splitVoters(); len(missing) > 0 && g.holdings.hasLease && g.ago(g.reporter.completeAt) >= patience {
 		found = append(found, g.finding(findingDegraded, "the quorum lacks the vote of "+namesOf(missing)+", so another failure can stop it",
-			"start that member, or another candidate, which then takes the vote"))
+			"start that member, or another candidate with the same kind of directory, which then takes the vote"))
 	}
 	if err := g.reporter.advertErr; err != nil {
 		found = append(found, g.finding(findingHidden, fmt.Sprintf("cannot tell other members about the quorum: %v", errortext.Cause(err)),
@@ -79,6 +80,8 @@ func (g *Group) outage() *hearsay.Finding {
 		return g.finding(findingForming,
 			fmt.Sprintf("the quorum waits for %d candidates, and has %d (%s), so nobody leads or holds shards", g.awaited(), len(candidates), list(membersOf(candidates))),
 			"start the others, or lower expect on all candidates")
+	case isForming && !g.node.Joined():
+		return g.finding(findingForming, "the quorum waits until this member has joined the cluster", "start a seed, or correct the seeds")
 	case isForming:
 		return g.finding(findingForming, "the quorum has its candidates, and is about to start", "if this persists, check their network with: hearsay doctor")
 	case len(present) > len(missing) && g.ago(s.answeredAt) < stuckPeriods*s.period || len(missing) == 0:
@@ -87,8 +90,8 @@ func (g *Group) outage() *hearsay.Finding {
 	}
 	return g.finding(findingLost,
 		fmt.Sprintf("the quorum lacks %d of its %d votes (%s), so this member neither leads nor holds shards", len(missing), len(s.voters), namesOf(missing)),
-		"start these members with their data directories, or repair the network; only if they are stopped for good or have lost their files, "+
-			"run on one remaining candidate: hearsay quorum recover")
+		"start these members with their data directories, or repair the network; only if their votes are lost for good, "+
+			"and all candidates that this member cannot reach are stopped, run on one remaining candidate: hearsay quorum recover")
 }
 
 // disagreement finds candidates that expect different numbers.
@@ -118,7 +121,7 @@ func (g *Group) conflict() *hearsay.Finding {
 		slices.Sort(sides)
 		return g.finding(findingConflict,
 			fmt.Sprintf("the cluster has two quorums, so a lock can have two holders: one has %s, and the other %s", sides[0], sides[1]),
-			fmt.Sprintf("stop %s, delete %s in their data directories, and start them again; set expect to the usual number of candidates", list(smaller.members), raftlog.Name))
+			fmt.Sprintf("stop %s, delete %s in their data directories, and start them again; set expect to the usual number of candidates", strings.Join(smaller.members, ", "), raftlog.Name))
 	}
 	return nil
 }
@@ -131,10 +134,10 @@ func (g *Group) diskProblem() *hearsay.Finding {
 	case r.discarded == "" || g.ago(r.discardedAt) > discardedTime:
 		return nil
 	case d.file == nil:
-		return g.finding(findingDisk, "has discarded its quorum log, because "+r.discarded, "it rejoins by itself; to check that, run: hearsay quorum status")
+		return g.finding(findingDisk, "has discarded its quorum log, because "+r.discarded, "it rejoins by itself if most voters still have their logs; to check that, run: hearsay quorum status")
 	}
 	return g.finding(findingDisk, fmt.Sprintf("has set %s aside, with the suffix %s, because %s", d.file.Path, raftlog.AsideSuffix, r.discarded),
-		"it rejoins by itself; to check that, run: hearsay quorum status")
+		"it rejoins by itself if most voters still have their logs; to check that, run: hearsay quorum status")
 }
 
 func membersOf(peers []*peer) (names []string) {

@@ -133,6 +133,7 @@ func (g *Group) do(input func()) {
 		g.tickAt = g.in(g.period / beatsPerPeriod)
 		g.directory.update(g.node.View())
 		g.findGroup()
+		g.rememberVoters()
 		g.watchDisk()
 		g.watchHealth()
 	}

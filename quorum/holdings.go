@@ -13,6 +13,8 @@ type holdings struct {
 	// drops wait until the leader has released them. The first sentDrops are in the latest wishes.
 	drops     []quorumv1.Grant
 	sentDrops int
+	// earlierDrops counts those that wait no more.
+	earlierDrops uint64
 	// count is the number of locks in sets and drops.
 	count int
 	// floor is the greatest token that the process has seen, in any group.
@@ -79,13 +81,13 @@ func (h *holdings) takeWishes() (wants []quorumv1.Want, drops []quorumv1.Grant) 
 	return wants, drops
 }
 
-// settle forgets the drops of the latest wishes.
-func (h *holdings) settle() {
-	for _, drop := range h.drops[:h.sentDrops] {
-		h.count -= len(drop.Slots)
+// settle forgets the drops up to a number, which the leader has released.
+func (h *holdings) settle(released uint64) {
+	for ; h.sentDrops > 0 && h.earlierDrops < released; h.sentDrops-- {
+		h.count -= len(h.drops[0].Slots)
+		h.drops, h.earlierDrops = h.drops[1:], h.earlierDrops+1
 	}
-	h.drops, h.sentDrops = h.drops[h.sentDrops:], 0
-	h.hasChanged = h.hasChanged || len(h.drops) > 0
+	h.hasChanged = h.hasChanged || h.sentDrops == 0 && len(h.drops) > 0
 }
 
 // forget removes all that belongs to a session. The wanted locks stay.
@@ -96,6 +98,7 @@ func (h *holdings) forget() {
 		}
 		s.hasNews = true
 	}
+	h.earlierDrops += uint64(len(h.drops))
 	h.drops, h.sentDrops, h.count = nil, 0, 0
 }
 

@@ -27,8 +27,8 @@ const (
 // Several calls with one name take turns, also within a process. A name has 1 to 128 bytes.
 //
 // The function must stop when its context ends: with ctx, with the lease, or at Drain or Leave. Its Err reads the clock, so it is
-// also right just after a pause. A process can still be paused between that check and its next action. To be safe against that,
-// have your storage reject tokens below the highest it has seen: each leader gets a greater one.
+// also right just after a pause, while Done and derived contexts follow a moment later. A process can still be paused between a check
+// and its next action, so have your storage reject tokens below the highest it has seen: each leader gets a greater one.
 //
 // The next leader starts when the function has returned, or when the lease is over. After a lost lease, Lead discards the
 // function's result and waits for another turn. Otherwise it returns the result. If it ends while waiting, the error matches the

@@ -3,6 +3,8 @@ package quorum
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 func doNothing(context.Context, uint64) error { return nil }
@@ -120,4 +123,37 @@ func TestLeadRefusesBadArguments(t *testing.T) {
 	if err := p.Lead(t.Context(), "a", doNothing); !errors.Is(err, hearsay.ErrClosed) {
 		t.Errorf("after the end of its process, got %v", err)
 	}
+}
+
+func TestManyShortLocksCostLittleAndStarveNobody(t *testing.T) {
+	scenario(t, setup{nodes: 3, link: sim.Link{Latency: 20 * time.Millisecond, Spread: time.Millisecond}}, func(w *world) {
+		busy, turns := w.processes[w.others(w.leader().node)[0]], map[*process]int{}
+		repeat := func(p *process, name string, count int) {
+			work := func(ctx context.Context, _ uint64) error {
+				p.sleep(ctx, w.upTo(300*time.Millisecond))
+				return nil
+			}
+			p.node.Go(func() {
+				for p.Lead(context.Background(), name, work) == nil {
+					turns[p] += count
+				}
+			})
+		}
+		for i := range 50 {
+			repeat(busy, fmt.Sprint("own", i), 0)
+		}
+		for _, p := range w.running() {
+			repeat(p, "shared", 1)
+		}
+		for range 10 {
+			_, before := busy.node.Sent()
+			w.run(time.Second)
+			if _, after := busy.node.Sent(); after-before > 100_000 {
+				w.t.Fatalf("the member sends %d bytes in a second", after-before)
+			}
+		}
+		if most := slices.Max(slices.Collect(maps.Values(turns))); turns[busy] < max(most-1, 5) {
+			w.t.Errorf("the member has had %d turns, and another %d", turns[busy], most)
+		}
+	})
 }

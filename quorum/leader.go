@@ -92,7 +92,9 @@ func (l *leader) tick() {
 	if l.grantAt != 0 && l.g.isDue(l.grantAt) {
 		l.grantAt, isWaiting = 0, true
 	}
-	l.mustDispatch = l.mustDispatch || isWaiting || slices.ContainsFunc(l.r.table.Sessions(), l.isSilent)
+	l.mustDispatch = l.mustDispatch || isWaiting || slices.ContainsFunc(l.r.table.Sessions(), func(s *locktable.Session) bool {
+		return l.isSilent(s) || l.needsOtherPeriod(s)
+	})
 	l.mustReconfigure = true
 }
 
@@ -140,6 +142,15 @@ func (l *leader) isSilent(s *locktable.Session) bool {
 // periodOf returns the period that the session of a client needs.
 func (l *leader) periodOf(c *client) time.Duration {
 	return max(locktable.Period(c.wishes.Period), l.g.period).Truncate(time.Microsecond)
+}
+
+// needsOtherPeriod reports whether the period of a session should change. It falls only when the leases of earlier leaders are over.
+func (l *leader) needsOtherPeriod(s *locktable.Session) bool {
+	c, present := l.clients[s.Key], locktable.Period(s.Period)
+	if c == nil || c.wishes.Version == 0 {
+		return false
+	}
+	return l.periodOf(c) > present || l.periodOf(c) < present && l.g.ago(l.graceAt) > locktable.ExpiryPeriods*present
 }
 
 // isRecent reports whether a client has missed no renewal since a time.

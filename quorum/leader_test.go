@@ -133,3 +133,20 @@ func TestRunsRepeat(t *testing.T) {
 		t.Error("two runs with one seed differ")
 	}
 }
+
+func TestLeasesShortenAfterASlowLeaderHasGone(t *testing.T) {
+	period := 3 * time.Second
+	w := readyWorld(t, setup{nodes: 3, period: func(*sim.Node) time.Duration { return period }})
+	period, slow := time.Second, w.leader().node
+	for _, n := range append(w.others(slow), slow) {
+		w.stop(n)
+		n.Start()
+		w.run(3 * time.Second)
+	}
+	w.run(20 * time.Second)
+	w.forgetGaps()
+	w.others(slow)[0].Crash()
+	if w.run(20 * time.Second); w.longestGap() > 8*time.Second {
+		t.Errorf("the takeover took %v", w.longestGap())
+	}
+}

@@ -47,8 +47,8 @@ func (l *leader) remove(member string) {
 	}
 }
 
-// Recover replaces a group that has lost most of its voters for good. Call it on one candidate, and only when the missing voters
-// are stopped. If they are merely cut off, each lock gets a second holder until the network heals.
+// Recover replaces a group that has lost most of its voters for good. Call it on one candidate, and only when all candidates
+// that it cannot reach are stopped. Otherwise they may have taken the votes, and each lock gets a second holder until the network heals.
 //
 // This member founds the successor, and all others move to it, also those that return later. It grants locks after 10 probe
 // intervals, with greater tokens. Recover does not wait for that. It refuses while a leader is reachable, or could still be elected.

@@ -91,3 +91,23 @@ func TestStatusShowsNoOutageInAHealthyGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestFormerVoterNamesItsSuccessor(t *testing.T) {
+	scenario(t, setup{nodes: 2}, func(w *world) {
+		first := w.leader().node
+		w.stop(first)
+		w.stop(w.Nodes()...)
+		first.Start()
+		w.run(15 * time.Second)
+		w.wantFinding(first, findingLost, "votes ("+w.others(first)[0].ID()+")")
+	})
+}
+
+func TestRemoveRefusesAVoterBehindABlockedLink(t *testing.T) {
+	scenario(t, setup{nodes: 3}, func(w *world) {
+		n := w.others(w.leader().node)[0]
+		w.Cut(n, w.leader().node)
+		w.run(10 * time.Second)
+		w.wantError(w.on(n, func(ctx context.Context) error { return w.processes[n].Remove(ctx, n.ID()) }), "is running")
+	})
+}

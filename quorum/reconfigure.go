@@ -23,8 +23,8 @@ const (
 type census struct {
 	// healthy and reserves are the arguments of voters.Choose.
 	healthy, reserves []quorumv1.Voter
-	// answering has the Raft IDs of those that have missed no renewal.
-	answering map[uint64]bool
+	// answering has the Raft IDs of those that have missed no direct renewal. present also has those that need a relay.
+	answering, present map[uint64]bool
 	// isComplete: each running candidate has renewed in this term.
 	isComplete bool
 }
@@ -36,23 +36,23 @@ func (l *leader) takeCensus() census {
 			latest[c.wishes.Replica] = c
 		}
 	}
-	result, isHealthy := census{answering: map[uint64]bool{}, isComplete: true}, map[uint64]bool{}
+	result, isHealthy := census{answering: map[uint64]bool{}, present: map[uint64]bool{}, isComplete: true}, map[uint64]bool{}
 	for _, p := range l.g.directory.candidates {
 		c := latest[p.Replica]
 		if c == nil {
 			result.isComplete = false
 			continue
 		}
-		result.answering[p.Replica] = l.isRecent(c, c.directAt)
+		result.answering[p.Replica], result.present[p.Replica] = l.isRecent(c, c.directAt), l.isRecent(c, c.seenAt)
 		isRunning := result.answering[p.Replica] || r.isVoter(p.Replica) && l.g.ago(c.directAt) < healthyPeriods*l.periodOf(c)
 		if isRunning && c.wishes.Intent == quorumv1.IntentStay && !isHealthy[p.Replica] {
 			result.healthy, isHealthy[p.Replica] = append(result.healthy, p.voter()), true
 		}
 	}
-	l.removed = slices.DeleteFunc(l.removed, func(id uint64) bool { return !r.isVoter(id) || result.answering[id] })
+	l.removed = slices.DeleteFunc(l.removed, func(id uint64) bool { return !r.isVoter(id) || result.present[id] })
 	for _, v := range r.voters() {
 		c := latest[v.Replica]
-		isGone := slices.Contains(l.removed, v.Replica) || c != nil && c.wishes.Intent == quorumv1.IntentLeave && !v.IsPersistent
+		isGone := slices.Contains(l.removed, v.Replica) || c != nil && c.wishes.Intent == quorumv1.IntentRetire
 		if !isGone && !isHealthy[v.Replica] {
 			result.reserves = append(result.reserves, v)
 		}

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -117,4 +118,27 @@ func TestLearnerGetsASnapshotThatExceedsACall(t *testing.T) {
 	w.until("all shards", func() bool {
 		return !slices.ContainsFunc(w.running(), func(p *process) bool { return p.holdings.count < w.shards/5 })
 	}, repairLimit)
+}
+
+func TestMixedCandidatesResumeAfterACleanStopInAnyOrder(t *testing.T) {
+	for _, kinds := range []string{"pe", "pee", "ppe", "ppee", "pppee"} {
+		config := func(n *sim.Node) Config { return Config{Expect: len(kinds), Ephemeral: kinds[n.Index()] == 'e'} }
+		t.Run(kinds, func(t *testing.T) {
+			scenario(t, setup{nodes: len(kinds), config: config}, func(w *world) {
+				for round := range 4 {
+					order := w.Rand().Perm(len(kinds))[:min(round, 1)*len(kinds)]
+					w.t.Logf("stopping %v, and then all", order)
+					for _, i := range order {
+						w.stop(w.Nodes()[i])
+						w.run(w.upTo(2 * time.Second))
+					}
+					w.stop(w.Nodes()...)
+					each(w.Nodes()[strings.Index(kinds, "e"):], func(n *sim.Node) { fileOf(n).Bytes = nil })
+					each(w.Nodes(), (*sim.Node).Start)
+					w.until("holders", w.isAllHeld, repairLimit)
+					w.run(3 * time.Second)
+				}
+			})
+		})
+	}
 }

@@ -67,15 +67,17 @@ func (l *leader) renew(request *quorumv1.Renewal) *quorumv1.Lease {
 		return answer
 	}
 	answer.Outcome = quorumv1.OutcomeRenewed
-	answer.Duration = microseconds(max(locktable.LeasePeriods*locktable.Period(s.Period)-l.age(), 0))
+	answer.Duration = microseconds(max(locktable.LeasePeriods*min(locktable.Period(s.Period), l.periodOf(c))-l.age(), 0))
 	if request.After < s.FirstToken {
 		answer.FirstToken = s.FirstToken
 	}
 	news := s.After(request.After)
 	answer.Grants, answer.Held = firstPart(news), uint64(s.Held)
 	answer.HasMore = len(answer.Grants) < len(news)
-	c.wishes.Drops = slices.DeleteFunc(c.wishes.Drops, func(drop quorumv1.Grant) bool { return !table.Holds(drop) })
-	answer.IsReleasing = len(c.wishes.Drops) > 0
+	for w := &c.wishes; len(w.Drops) > 0 && !table.Holds(w.Drops[0]); {
+		w.Drops, w.EarlierDrops = w.Drops[1:], w.EarlierDrops+1
+	}
+	answer.Released = c.wishes.EarlierDrops
 	return answer
 }
 
@@ -96,11 +98,14 @@ func (l *leader) note(request *quorumv1.Renewal) *client {
 	}
 	l.mustDispatch = true
 	l.mustReconfigure = l.mustReconfigure || w.Intent != c.wishes.Intent
+	knownDrops := c.wishes.EarlierDrops + uint64(len(c.wishes.Drops))
 	c.wishes = *w
 	c.wishes.Drops = slices.Clone(w.Drops)
 	for i, drop := range w.Drops {
 		c.wishes.Drops[i].Session = request.Session
-		delete(c.tickets, drop.Name) // it has had its turn
+		if w.EarlierDrops+uint64(i) >= knownDrops {
+			delete(c.tickets, drop.Name) // it has had its turn
+		}
 	}
 	tickets := make(map[string]uint64, len(w.Wants))
 	for _, want := range w.Wants {

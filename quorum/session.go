@@ -21,8 +21,8 @@ type session struct {
 	// wishes is the latest version, and confirmed the version that the leader has.
 	wishes    *quorumv1.Wishes
 	confirmed uint64
-	// isSettled: the leader has committed the drops of wishes. isRelieved: it has handled their intent.
-	isSettled, isRelieved bool
+	// isRelieved: the leader has handled the intent of wishes.
+	isRelieved bool
 	// surplusSince is since when the leader counts locks that this process has released, as after a restore of disks, or 0.
 	surplusSince time.Duration
 
@@ -37,6 +37,8 @@ type session struct {
 	roundTrip time.Duration
 
 	renewAt time.Duration
+	// open is the latest request until it ends. Only a timeout adds another, so changes share requests however fast they come.
+	open *quorumv1.Renewal
 	// attempts counts the requests since the last answer. isUrgent: the next one follows as soon as none is open.
 	attempts int
 	isUrgent bool
@@ -64,8 +66,27 @@ func (g *Group) beginSession() {
 	g.holdings.forget()
 	now := g.now.monotonic
 	g.session = session{key: g.newID(), wishes: new(quorumv1.Wishes), period: g.period, answeredAt: now, leasedAt: now}
-	if c := g.log.Identity.Charter; c != nil {
-		g.session.voters = c.Founders
+	if id := g.log.Identity; id.Charter != nil {
+		g.session.voters = id.Charter.Founders
+		g.session.noteVoters(id.Voters, id.VotersIndex)
+	}
+}
+
+func (s *session) noteVoters(voters []quorumv1.Voter, index uint64) {
+	if index > s.votersIndex {
+		s.voters, s.votersIndex = voters, index
+	}
+}
+
+// rememberVoters saves the latest voters, so that a member which restarts alone can say whom it misses.
+func (g *Group) rememberVoters() {
+	s, id := &g.session, &g.log.Identity
+	if r := g.replica; r != nil && r.confIndex > s.votersIndex {
+		s.noteVoters(r.voters(), r.confIndex)
+	}
+	if s.votersIndex > id.VotersIndex && !g.disk.isBusy {
+		id.Voters, id.VotersIndex = s.voters, s.votersIndex
+		g.saveWhole()
 	}
 }
 
@@ -76,16 +97,16 @@ func (g *Group) stepSession() (next time.Duration) {
 		return never
 	}
 	s.follow(g.directory.group(g.id()))
-	if !g.isDue(s.renewAt) && (s.attempts > 0 || !s.isUrgent && !g.hasNewWishes()) {
+	if !g.isDue(s.renewAt) && (s.open != nil || s.attempts > 0 || !s.isUrgent && !g.hasNewWishes()) {
 		return s.renewAt
 	}
 	if g.hasNewWishes() {
 		wants, drops := g.holdings.takeWishes()
 		s.wishes = &quorumv1.Wishes{
 			Version: s.wishes.Version + 1, Member: g.node.ID(), Replica: g.candidacy(), Intent: g.departure.intent,
-			Period: microseconds(g.period), Floor: g.holdings.floor, Wants: wants, Drops: drops,
+			Period: microseconds(g.period), Floor: g.holdings.floor, Wants: wants, Drops: drops, EarlierDrops: g.holdings.earlierDrops,
 		}
-		s.isSettled, s.isRelieved = false, false
+		s.isRelieved = false
 	}
 	request := &quorumv1.Renewal{Group: g.id(), Session: s.key, After: s.after}
 	if s.confirmed != s.wishes.Version || s.attempts > 0 {
@@ -96,10 +117,17 @@ func (g *Group) stepSession() (next time.Duration) {
 	if g.ago(s.answeredAt) > strayPeriods*period {
 		s.renewAt = g.in(period)
 	}
+	s.open = request
 	g.node.Go(func() {
-		if answer, err := g.callRenewal(target, period, request); err == nil {
-			g.do(func() { g.handleLease(target, sentAt, request, answer) })
-		}
+		answer, err := g.callRenewal(target, period, request)
+		g.do(func() {
+			if s.open == request {
+				s.open = nil
+			}
+			if err == nil {
+				g.handleLease(target, sentAt, request, answer)
+			}
+		})
 	})
 	return s.renewAt
 }
@@ -117,15 +145,17 @@ func (g *Group) hasNewWishes() bool {
 }
 
 // isAcknowledged reports whether the leader has all that the process wishes, and has released all that it has dropped.
-func (g *Group) isAcknowledged() bool { return !g.hasNewWishes() && g.session.isSettled }
+func (g *Group) isAcknowledged() bool {
+	return !g.hasNewWishes() && g.session.confirmed == g.session.wishes.Version && len(g.holdings.drops) == 0
+}
 
 // follow notes what the members of the group publish.
 func (s *session) follow(seen *sighting) {
 	if seen == nil {
 		return
 	}
-	if w := seen.witness; w != nil && w.VotersIndex > s.votersIndex {
-		s.voters, s.votersIndex = w.Voters, w.VotersIndex
+	if w := seen.witness; w != nil {
+		s.noteVoters(w.Voters, w.VotersIndex)
 	}
 	if l := seen.leader; l != nil && l.Term > s.term {
 		if s.term = l.Term; s.leader != l.member {
@@ -171,7 +201,7 @@ func (g *Group) handleWake(ctx context.Context, group *wire.UInt64Value) (*wire.
 
 func (s *session) wake(leader string) {
 	if leader != s.leader {
-		s.leader, s.confirmed = leader, 0
+		s.leader, s.confirmed, s.open = leader, 0, nil
 	}
 	s.attempts, s.isUrgent = 0, true
 }
@@ -191,22 +221,22 @@ func (g *Group) handleLease(from string, sentAt instant, request *quorumv1.Renew
 	case quorumv1.OutcomePending, quorumv1.OutcomeRenewed:
 		s.leader, s.period = cmp.Or(answer.Leader, from), max(g.period, locktable.Period(answer.Period))
 		s.answeredAt, s.wasAnswered, s.roundTrip = g.now.monotonic, true, g.ago(sentAt.monotonic)
-		s.attempts, s.renewAt, s.confirmed = 0, sentAt.monotonic+s.period, answer.Version
+		s.attempts, s.confirmed = 0, answer.Version
+		if s.open == nil {
+			s.renewAt = sentAt.monotonic + s.period
+		}
 		isLatest := answer.Version == s.wishes.Version
 		s.isUrgent = s.isUrgent || answer.HasMore || !isLatest && request.Wishes != s.wishes
 		s.isRelieved = isLatest && answer.IsRelieved
 		if answer.Outcome == quorumv1.OutcomeRenewed {
-			g.takeLease(sentAt, request, answer)
-		} else if isLatest && len(s.wishes.Drops) == 0 {
-			s.isSettled = true
+			g.takeLease(sentAt, answer)
 		}
 	}
 }
 
 // takeLease takes the grants of an answer, and then its lease.
-func (g *Group) takeLease(sentAt instant, request *quorumv1.Renewal, answer *quorumv1.Lease) {
+func (g *Group) takeLease(sentAt instant, answer *quorumv1.Lease) {
 	s, h := &g.session, &g.holdings
-	isInOrder := request.After == s.after
 	if answer.FirstToken > s.after { // the session had expired
 		h.forget()
 		s.after = answer.FirstToken
@@ -218,14 +248,10 @@ func (g *Group) takeLease(sentAt instant, request *quorumv1.Renewal, answer *quo
 			h.take(grant)
 		}
 	}
-	if isInOrder && answer.Version == s.wishes.Version && !answer.IsReleasing {
-		s.isSettled = true
-		h.settle()
-		if !answer.HasMore && answer.Held > uint64(h.count) { // a release was lost
-			s.surplusSince = cmp.Or(s.surplusSince, g.now.monotonic)
-		} else {
-			s.surplusSince = 0
-		}
+	if h.settle(answer.Released); !answer.HasMore && answer.Held > uint64(h.count) {
+		s.surplusSince = cmp.Or(s.surplusSince, g.now.monotonic)
+	} else {
+		s.surplusSince = 0
 	}
 	if s.surplusSince != 0 && g.ago(s.surplusSince) > locktable.ExpiryPeriods*s.period {
 		g.beginSession()

@@ -154,7 +154,7 @@ func (l *leader) answer(request *quorumv1.Inquiry) *quorumv1.Overview {
 	table, c := l.r.table, l.takeCensus()
 	o := &quorumv1.Overview{Leader: l.g.node.ID(), Phase: table.Phase, Voters: l.r.voters(), Sessions: uint32(len(table.Sessions()))}
 	for _, v := range o.Voters {
-		if c.answering[v.Replica] || v.Replica == l.r.id {
+		if c.present[v.Replica] || v.Replica == l.r.id {
 			o.Present = append(o.Present, v.Replica)
 		}
 	}

@@ -154,7 +154,7 @@ func quorumRecoverCommand(h host) *cobra.Command {
 		Use:   "recover",
 		Short: "Replace a quorum that has lost most of its voters for good",
 		Long: `Founds a new group on this node, to which all other members move. Run it on one candidate, and
-only when the missing voters are stopped. If they are merely cut off, each lock gets a second
+only when all unreachable candidates are stopped. If they are cut off, each lock gets a second
 holder until the network heals.
 
 The new group grants locks after 10 probe intervals, with greater tokens. The command does not

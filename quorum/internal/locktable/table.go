@@ -25,7 +25,8 @@ const (
 //   - A release names the token. The process sends it after it has stopped holding, and never uses that token again.
 //   - An expiry removes the session. It remains to show that all leases of the session are over by then.
 //
-// Times are in periods of the session. Its period is in the table and never falls, so members need not agree on a setting.
+// Times are in periods of the session. Its period is in the table, so members need not agree on a setting. A leader
+// shortens it only when it has given shorter leases since its election, and for longer than the old expiry.
 //
 //  1. A leader answers renewals only after it has applied an entry of its own term. So no expiry of an earlier leader is still
 //     to come. It refuses a session from the moment at which it proposes its expiry.
@@ -129,7 +130,7 @@ func (t *Table) Apply(c *quorumv1.Command) {
 func (t *Table) open(s quorumv1.Session) {
 	at, exists := t.find(s.Key)
 	if exists {
-		t.sessions[at].Period = max(t.sessions[at].Period, s.Period)
+		t.sessions[at].Period = s.Period
 		return
 	}
 	t.LastToken++

@@ -11,7 +11,7 @@ type Candidate struct {
 
 // The sizes of a group that tolerates failures. An even number would tolerate no more than the odd one below it.
 const (
-	small = 3
+	Small = 3
 	large = 5
 )
 
@@ -19,14 +19,14 @@ const (
 // preference. reserves are the voters that are absent or draining, but may be back. They keep their places as far as
 // needed for three, so failures never leave a single voter.
 func Choose(healthy, reserves []Candidate) []uint64 {
-	if len(persistent(healthy))+len(persistent(reserves)) >= small { // then the group outlasts a stop of all members
+	if len(persistent(healthy))+len(persistent(reserves)) >= Small { // then the group outlasts a stop of all members
 		healthy, reserves = persistent(healthy), persistent(reserves)
 	}
 	chosen := spread(healthy)
 	if len(chosen) < large || hasDominantZone(chosen) {
 		chosen = append(chosen, reserves...)
-		if len(chosen) >= small {
-			chosen = chosen[:small]
+		if len(chosen) >= Small {
+			chosen = chosen[:Small]
 		} else if len(chosen) > 1 {
 			chosen = chosen[:1]
 		}
@@ -61,5 +61,5 @@ func hasDominantZone(chosen []Candidate) bool {
 		inZone[c.Zone]++
 		most = max(most, inZone[c.Zone])
 	}
-	return len(inZone) >= small && 2*most > len(chosen)
+	return len(inZone) >= Small && 2*most > len(chosen)
 }

@@ -16,7 +16,7 @@ type Command struct {
 	// All further tokens are greater.
 	Floor  uint64
 	Expire []uint64
-	// It opens sessions, or lengthens their periods.
+	// It opens sessions, or changes their periods.
 	Open    []Session
 	Release []Grant
 	// Their tokens are not set.

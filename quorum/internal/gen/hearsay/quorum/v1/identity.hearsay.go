@@ -16,6 +16,9 @@ type Identity struct {
 	Charter *Charter
 	// The member has had a lease of this group, and does not move to an unrelated one.
 	IsBound bool
+	// The last voters of which it has heard, as in Presence. They serve to find the group, and to explain an outage.
+	Voters      []Voter
+	VotersIndex uint64
 
 	spareCharter *Charter
 	unknown      []byte
@@ -38,6 +41,12 @@ func (m *Identity) Size() int {
 	}
 	if m.IsBound {
 		n += 2
+	}
+	for i := range m.Voters {
+		n += 1 + wire.SizeBytes(m.Voters[i].Size())
+	}
+	if m.VotersIndex != 0 {
+		n += 1 + wire.SizeVarint(m.VotersIndex)
 	}
 	return n
 }
@@ -67,6 +76,19 @@ func (m *Identity) AppendTo(b []byte) []byte {
 	}
 	if m.IsBound {
 		b = append(b, 0x20, 1)
+	}
+	for i := range m.Voters {
+		b = append(b, 0x2a, 0)
+		start := len(b)
+		b = m.Voters[i].AppendTo(b)
+		b = wire.EndLength(b, start)
+	}
+	if v := m.VotersIndex; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x30, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x30), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -172,6 +194,47 @@ func (m *Identity) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsBound = false
 	}
+	// voters
+	m.Voters = m.Voters[:0]
+	for i+1 < len(b) && b[i] == 0x2a {
+		start := i
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.EnterItem(72) {
+			return wire.ErrLimit
+		}
+		k := len(m.Voters)
+		if k == cap(m.Voters) {
+			m.Voters = wire.Grow(m.Voters, b[start:], 0x2a, 72, budget)
+		}
+		m.Voters = m.Voters[:k+1]
+		if err := m.Voters[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	}
+	// voters_index
+	if i+1 < len(b) && b[i] == 0x30 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.VotersIndex = v
+	} else {
+		m.VotersIndex = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -244,6 +307,31 @@ func (m *Identity) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsBound = v != 0
+		case 0x2a:
+			// voters
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.EnterItem(72) {
+				return wire.ErrLimit
+			}
+			k := len(m.Voters)
+			if k == cap(m.Voters) {
+				m.Voters = wire.Grow(m.Voters, b[start:], 0x2a, 72, budget)
+			}
+			m.Voters = m.Voters[:k+1]
+			if err := m.Voters[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
+		case 0x30:
+			// voters_index
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.VotersIndex = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -260,6 +348,8 @@ func (m *Identity) Reset() {
 	m.Replica = 0
 	m.Charter = nil
 	m.IsBound = false
+	m.Voters = m.Voters[:0]
+	m.VotersIndex = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -278,6 +368,17 @@ func (m *Identity) Equal(o *Identity) bool {
 		return false
 	}
 	if m.IsBound != o.IsBound {
+		return false
+	}
+	if len(m.Voters) != len(o.Voters) {
+		return false
+	}
+	for i := range m.Voters {
+		if !m.Voters[i].Equal(&o.Voters[i]) {
+			return false
+		}
+	}
+	if m.VotersIndex != o.VotersIndex {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -315,6 +416,11 @@ func (m *Identity) CopyFrom(o *Identity) {
 		m.Charter.CopyFrom(o.Charter)
 	}
 	m.IsBound = o.IsBound
+	m.Voters = wire.Resize(m.Voters, len(o.Voters))
+	for i := range o.Voters {
+		m.Voters[i].CopyFrom(&o.Voters[i])
+	}
+	m.VotersIndex = o.VotersIndex
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

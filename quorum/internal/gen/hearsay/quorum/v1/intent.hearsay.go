@@ -10,7 +10,10 @@ type Intent int32
 const (
 	IntentStay  Intent = 0
 	IntentDrain Intent = 1
+	// It stops, and may come back with its log.
 	IntentLeave Intent = 2
+	// It stops, and gives up its log.
+	IntentRetire Intent = 3
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -22,6 +25,8 @@ func (v Intent) String() string {
 		return "Drain"
 	case IntentLeave:
 		return "Leave"
+	case IntentRetire:
+		return "Retire"
 	default:
 		return "Intent(" + strconv.Itoa(int(v)) + ")"
 	}

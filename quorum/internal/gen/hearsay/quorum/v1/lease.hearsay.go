@@ -14,9 +14,9 @@ type Lease struct {
 	// The length of the lease, from before the request, and the leader's probe interval. Both are in microseconds.
 	Duration uint64
 	Period   uint64
-	// The version of the wishes that the leader has, and whether their drops are still to be committed.
-	Version     uint64
-	IsReleasing bool
+	// The version of the wishes that the leader has, and the number of drops up to which all are committed.
+	Version  uint64
+	Released uint64
 	// If it is set, the session was opened with this token, and has no earlier grant.
 	FirstToken uint64
 	// The next grants behind Renewal.after, in the order of their tokens.
@@ -50,8 +50,8 @@ func (m *Lease) Size() int {
 	if m.Version != 0 {
 		n += 1 + wire.SizeVarint(m.Version)
 	}
-	if m.IsReleasing {
-		n += 2
+	if m.Released != 0 {
+		n += 1 + wire.SizeVarint(m.Released)
 	}
 	if m.FirstToken != 0 {
 		n += 1 + wire.SizeVarint(m.FirstToken)
@@ -108,8 +108,12 @@ func (m *Lease) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x20), v)
 		}
 	}
-	if m.IsReleasing {
-		b = append(b, 0x28, 1)
+	if v := m.Released; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x28, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x28), v)
+		}
 	}
 	if v := m.FirstToken; v != 0 {
 		if v < 0x80 {
@@ -231,7 +235,7 @@ func (m *Lease) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Version = 0
 	}
-	// is_releasing
+	// released
 	if i+1 < len(b) && b[i] == 0x28 {
 		v := uint64(b[i+1])
 		i += 2
@@ -240,9 +244,9 @@ func (m *Lease) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 		}
-		m.IsReleasing = v != 0
+		m.Released = v
 	} else {
-		m.IsReleasing = false
+		m.Released = 0
 	}
 	// first_token
 	if i+1 < len(b) && b[i] == 0x30 {
@@ -394,12 +398,12 @@ func (m *Lease) MergeWithin(b []byte, budget *wire.Budget) error {
 			}
 			m.Version = v
 		case 0x28:
-			// is_releasing
+			// released
 			var v uint64
 			if v, i = wire.Varint(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			m.IsReleasing = v != 0
+			m.Released = v
 		case 0x30:
 			// first_token
 			var v uint64
@@ -474,7 +478,7 @@ func (m *Lease) Reset() {
 	m.Duration = 0
 	m.Period = 0
 	m.Version = 0
-	m.IsReleasing = false
+	m.Released = 0
 	m.FirstToken = 0
 	m.Grants = m.Grants[:0]
 	m.HasMore = false
@@ -501,7 +505,7 @@ func (m *Lease) Equal(o *Lease) bool {
 	if m.Version != o.Version {
 		return false
 	}
-	if m.IsReleasing != o.IsReleasing {
+	if m.Released != o.Released {
 		return false
 	}
 	if m.FirstToken != o.FirstToken {
@@ -554,7 +558,7 @@ func (m *Lease) CopyFrom(o *Lease) {
 	m.Duration = o.Duration
 	m.Period = o.Period
 	m.Version = o.Version
-	m.IsReleasing = o.IsReleasing
+	m.Released = o.Released
 	m.FirstToken = o.FirstToken
 	m.Grants = wire.Resize(m.Grants, len(o.Grants))
 	for i := range o.Grants {

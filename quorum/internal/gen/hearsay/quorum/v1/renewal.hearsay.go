@@ -151,7 +151,7 @@ func (m *Renewal) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(128) {
+		if !budget.Enter(136) {
 			return wire.ErrLimit
 		}
 		if m.spareWishes == nil {
@@ -233,7 +233,7 @@ func (m *Renewal) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(128) {
+				if !budget.Enter(136) {
 					return wire.ErrLimit
 				}
 				if m.spareWishes == nil {

@@ -22,6 +22,8 @@ type Wishes struct {
 	Floor uint64
 	Wants []Want
 	Drops []Grant
+	// The number of drops that the process has made before these.
+	EarlierDrops uint64
 
 	unknown []byte
 }
@@ -55,6 +57,9 @@ func (m *Wishes) Size() int {
 	}
 	for i := range m.Drops {
 		n += 1 + wire.SizeBytes(m.Drops[i].Size())
+	}
+	if m.EarlierDrops != 0 {
+		n += 1 + wire.SizeVarint(m.EarlierDrops)
 	}
 	return n
 }
@@ -115,6 +120,13 @@ func (m *Wishes) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Drops[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := m.EarlierDrops; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x48, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x48), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -288,6 +300,19 @@ func (m *Wishes) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// earlier_drops
+	if i+1 < len(b) && b[i] == 0x48 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.EarlierDrops = v
+	} else {
+		m.EarlierDrops = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -390,6 +415,13 @@ func (m *Wishes) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x48:
+			// earlier_drops
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.EarlierDrops = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -410,6 +442,7 @@ func (m *Wishes) Reset() {
 	m.Floor = 0
 	m.Wants = m.Wants[:0]
 	m.Drops = m.Drops[:0]
+	m.EarlierDrops = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -452,6 +485,9 @@ func (m *Wishes) Equal(o *Wishes) bool {
 			return false
 		}
 	}
+	if m.EarlierDrops != o.EarlierDrops {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -489,6 +525,7 @@ func (m *Wishes) CopyFrom(o *Wishes) {
 	for i := range o.Drops {
 		m.Drops[i].CopyFrom(&o.Drops[i])
 	}
+	m.EarlierDrops = o.EarlierDrops
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
