@@ -88,7 +88,7 @@ var remedies = map[string][]func(*ward){
 		_ = w.nodes[3].Close()
 		w.pass(30 * time.Second)
 		_, text := w.doctor(1)
-		_, text, _ = strings.Cut(text, "share no lease")
+		_, text, _ = strings.Cut(text, "shares no lease")
 		w.paste(text, "forget", 1)
 		if w.pass(15 * time.Second); !shards.HoldsShard(0) {
 			w.Error("the shard has no holder")
