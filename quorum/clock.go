@@ -52,7 +52,7 @@ type alarm struct {
 // wakeAt makes sure that the group takes a step at a time, or before.
 func (g *Group) wakeAt(at time.Duration) {
 	if g.alarm != nil {
-		if g.alarm.at <= at {
+		if g.alarm.at == at || g.alarm.at < at && !g.isIdle() {
 			return
 		}
 		g.alarm.stop()

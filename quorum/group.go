@@ -34,10 +34,10 @@ type Group struct {
 	// mu protects the rest. Each input takes it through do. Nothing waits for the network or the disk under it.
 	mu sync.Mutex
 	// now is the time of the present input.
-	now    instant
-	tickAt time.Duration
-	alarm  *alarm
-	waits  []*wait
+	now      instant
+	tickedAt time.Duration
+	alarm    *alarm
+	waits    []*wait
 
 	// Each member finds the group, and has a session with it.
 	directory directory
@@ -92,7 +92,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	g := &Group{node: node, runtime: query.Answer, rand: runtime.Rand(), config: config, period: runtime.ProbeInterval()}
 	g.handle = locks.NewHandle(service{g})
 	g.directory = directory{self: node.ID(), adverts: adverts, byMember: map[string]*peer{}}
-	g.now = g.readClocks()
+	g.now, g.tickedAt = g.readClocks(), longAgo
 	if err := g.openDisk(); err != nil {
 		return nil, err
 	}
@@ -128,9 +128,9 @@ func (g *Group) do(input func()) {
 	}
 	g.now = g.readClocks()
 	input()
-	isTick := g.isDue(g.tickAt)
+	isTick := g.isDue(g.tickAt())
 	if isTick {
-		g.tickAt = g.in(g.period / beatsPerPeriod)
+		g.tickedAt = g.now.monotonic
 		g.directory.update(g.node.View())
 		g.findGroup()
 		g.rememberVoters()
@@ -143,7 +143,22 @@ func (g *Group) do(input func()) {
 		g.report()
 	}
 	g.waits = slices.DeleteFunc(g.waits, (*wait).end)
-	g.wakeAt(min(next, g.tickAt))
+	g.wakeAt(min(next, g.tickAt()))
+}
+
+// isIdle reports whether the member has nothing to do until its next renewal. That is so for most members of a large cluster.
+func (g *Group) isIdle() bool {
+	hasLog := g.replica != nil && g.replica.hasLog(g.replica.id)
+	return !hasLog && g.holdings.hasLease && g.session.attempts == 0 && !g.departure.hasResigned
+}
+
+// tickAt returns the time of the next tick. An idle member ticks with its renewal, so that its process wakes once for both.
+func (g *Group) tickAt() time.Duration {
+	beatAt := g.tickedAt + g.period/beatsPerPeriod
+	if g.isIdle() {
+		return max(beatAt, min(g.session.renewAt, g.tickedAt+2*g.period))
+	}
+	return beatAt
 }
 
 // err returns the reason why the process of the node has ended, or nil. A simulated node may run the next one by then.

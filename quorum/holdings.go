@@ -119,9 +119,7 @@ func (g *Group) reviewLease() (endsAt time.Duration) {
 			}
 		}
 	}
-	if h.hasLease && remaining == 0 {
-		g.reporter.lapses++
-	}
+	g.reportLease(remaining)
 	if h.hasLease = remaining > 0; !h.hasLease {
 		return never
 	}

@@ -23,6 +23,8 @@ type reporter struct {
 	// completeAt is the last time at which no voter was missing.
 	completeAt        time.Duration
 	elections, lapses uint64
+	// leaseEndsAt is the end of the latest lease, or 0.
+	leaseEndsAt time.Duration
 }
 
 // report updates findings and metrics once in a period.
@@ -56,6 +58,23 @@ func (g *Group) report() {
 		},
 		Counters: map[string]float64{"elections_won": float64(r.elections), "leases_lost": float64(r.lapses), "file_writes": float64(g.disk.writes)},
 	})
+}
+
+// reportLease counts and logs the gaps in the lease, also those that the process has slept through.
+func (g *Group) reportLease(remaining time.Duration) {
+	r, hadLease := &g.reporter, g.holdings.hasLease
+	if hadLease && (remaining == 0 || g.isDue(r.leaseEndsAt)) {
+		r.lapses, hadLease = r.lapses+1, false
+	}
+	switch {
+	case remaining == 0:
+		return
+	case r.leaseEndsAt == 0:
+		g.node.Logger().Info("has a lease of the quorum")
+	case !hadLease:
+		g.node.Logger().Info("has a lease of the quorum again", "gap", max(g.ago(r.leaseEndsAt), 0).Round(time.Millisecond))
+	}
+	r.leaseEndsAt = g.in(remaining)
 }
 
 func gauge(is bool) float64 {

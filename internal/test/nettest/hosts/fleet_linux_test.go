@@ -48,8 +48,10 @@ type fleet struct {
 	startedAt time.Time
 	// shownAs has the processes that some agent has shown with a status while they ran.
 	shownAs map[string]map[*fleetAgent]bool
-	quotas  map[*host]*quota
-	report  func(label string, value float64)
+	// flags are further ones for each agent.
+	flags  string
+	quotas map[*host]*quota
+	report func(label string, value float64)
 }
 
 type fleetAgent struct {
@@ -59,6 +61,8 @@ type fleetAgent struct {
 	// statuses has the status of each member, and counts the number of members with each status.
 	statuses map[string]string
 	counts   map[string]int
+	// leaseGaps has the gaps in its lease of the quorum.
+	leaseGaps []time.Duration
 }
 
 // TestFleet is a measurement: "make fleet" runs it, and prints a table.
@@ -186,7 +190,7 @@ func (f *fleet) boot(hosts []*host) (gates []io.Closer) {
 		h.writeNames()
 		h.write("node.yaml", fmt.Sprintf(fleetFile, f.transport, f.dir), 0o600)
 		a := &fleetAgent{statuses: map[string]string{}, counts: map[string]int{}}
-		command := []string{"sh", "-c", "echo >&2; read line; exec hearsay agent -config node.yaml -log-level debug" + f.join(f.lab.hosts[:*fleetSeeds]...)}
+		command := []string{"sh", "-c", "echo >&2; read line; exec hearsay agent -config node.yaml -log-level debug" + f.flags + f.join(f.lab.hosts[:*fleetSeeds]...)}
 		if *fleetCores > 0 {
 			command = append([]string{"taskset", "-c", f.firstCores(*fleetCores)}, command...)
 		}
@@ -261,6 +265,11 @@ func (f *fleet) readLog(id string, a *fleetAgent, log io.Reader) {
 		a.lastLine = line
 		if strings.Contains(line, "agent started") {
 			f.startedAt = time.Now()
+		} else if strings.Contains(line, "has a lease of the quorum") {
+			a.counts[leased] = 1
+			if gap, err := time.ParseDuration(field("gap")); err == nil {
+				a.leaseGaps = append(a.leaseGaps, gap)
+			}
 		} else if strings.Contains(line, "member status changed") {
 			member, status := field("member"), field("to")
 			a.counts[a.statuses[member]]--

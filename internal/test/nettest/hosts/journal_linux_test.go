@@ -57,18 +57,6 @@ func newJournal(t *testing.T) *journal {
 	return &journal{t: t, file: file, byHolder: map[holder]*tenure{}, byLock: map[string][]*tenure{}}
 }
 
-// prove appends a proof. Unlike the other methods, it is safe for concurrent use.
-func (j *journal) prove(h holder, at time.Duration) {
-	file, err := os.OpenFile(j.file.Name(), os.O_WRONLY|os.O_APPEND, 0)
-	if err == nil {
-		defer file.Close()
-		_, err = fmt.Fprintln(file, h.lock, h.host, h.pid, h.token, int64(at))
-	}
-	if err != nil {
-		j.t.Error(err)
-	}
-}
-
 // update reads the new proofs.
 func (j *journal) update() {
 	if _, err := j.unread.ReadFrom(j.file); err != nil {

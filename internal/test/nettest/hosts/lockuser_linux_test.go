@@ -124,22 +124,3 @@ func (l *lockCommands) signal(s syscall.Signal) {
 		_ = process.Signal(s) // most have ended
 	}
 }
-
-// holdThroughAPI holds a lock through the admin API until a renewal fails, or arrives after the end of the one before.
-func (c *contest) holdThroughAPI(a *agent, lock string) {
-	ctx := c.t.Context()
-	token, err := a.admin.AcquireLock(ctx, lock, 0)
-	if err != nil {
-		return // the agent has ended
-	}
-	defer a.admin.ReleaseLock(ctx, lock, token)
-	for validUntil := time.Duration(0); ; {
-		askedAt := sharedClock()
-		valid, _, err := a.admin.RenewLock(ctx, lock, token)
-		if err != nil || validUntil != 0 && sharedClock() > validUntil {
-			return
-		}
-		validUntil = askedAt + valid
-		c.journal.prove(holder{lock, a.id, a.cmd.Process.Pid, token}, min(sharedClock(), validUntil))
-	}
-}

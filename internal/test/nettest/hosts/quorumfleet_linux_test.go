@@ -1,23 +1,28 @@
 package hosts
 
 import (
+	"encoding/json"
 	"flag"
-	"syscall"
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
 var fleetCrashes = flag.Int("crashes", 3, "number of Raft leaders that TestFleetLeases kills")
 
 const (
 	maxLeaseGap = time.Second
+	// leased is 1 in the counts of an agent that has had a lease.
+	leased = "leased"
 	// crashEffect is twice the time after which sessions expire.
 	crashEffect = 10 * time.Second
 )
 
-// TestFleetLeases is a measurement: "make quorum-fleet" runs it. Each host holds a lock while the Raft leader crashes.
+// TestFleetLeases is a measurement: "make quorum-fleet" runs it. Each agent has a lease while the Raft leader crashes.
 func TestFleetLeases(t *testing.T) {
 	testenv.Long(t)
 	if *fleetSize == 0 {
@@ -28,37 +33,45 @@ func TestFleetLeases(t *testing.T) {
 	}
 	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
-			base := newCluster(t, transport, "fleet", newLab(t, *fleetSize, lan4))
-			base.useDefaultTimes()
-			c := newContest(base, agentUser((*contest).holdThroughAPI), func(h *host) []string { return []string{h.name} })
-			for range *fleetCrashes {
-				c.measureLeaderCrash()
+			f := &fleet{cluster: newCluster(t, transport, "fleet", newLab(t, *fleetSize, lan4)), agents: map[string]*fleetAgent{}}
+			f.flags = fmt.Sprintf(" -expect %d -data-dir /%s", *fleetSize, contestData)
+			defer f.kill(f.lab.hosts)
+			f.start(f.boot(f.lab.hosts))
+			f.await(leased, 1)
+			<-time.After(calmTime)
+			t.Logf("start: %d gaps", len(f.takeLeaseGaps()))
+			for leader, crashes := f.raftLeader(), 0; crashes < *fleetCrashes; crashes++ {
+				f.kill([]*host{leader})
+				<-time.After(crashEffect)
+				leader = f.raftLeader()
+				gaps := f.takeLeaseGaps()
+				longest := slices.Max(append(gaps, 0))
+				t.Logf("crash: %d gaps in the leases of %d others, the longest of %v", len(gaps), len(f.agents), longest)
+				if longest > maxLeaseGap {
+					t.Errorf("a gap may last %v", maxLeaseGap)
+				}
 			}
 		})
 	}
 }
 
-// measureLeaderCrash starts the missing hosts, and kills the Raft leader. A gap lasts from the last proof of a tenure to the first of
-// the next, so it includes the new grant.
-func (c *contest) measureLeaderCrash() {
-	c.start(c.lab.hosts...)
-	c.awaitOwnLocks()
-	<-time.After(calmTime)
-	leader, before := c.awaitVoters(), sharedClock()
-	c.awaitOwnLocks()
-	c.end(syscall.SIGKILL, leader)
-	<-time.After(crashEffect)
-	c.awaitOwnLocks()
+func (f *fleet) takeLeaseGaps() (gaps []time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, a := range f.agents {
+		gaps, a.leaseGaps = append(gaps, a.leaseGaps...), nil
+	}
+	return gaps
+}
 
-	gaps, longest := 0, time.Duration(0)
-	for h := range c.running {
-		tenures := c.journal.since(h.name, before)
-		for i, next := range tenures[1:] {
-			gaps, longest = gaps+1, max(longest, next.from-tenures[i].to)
-		}
+// raftLeader also checks that each running agent has a session, since a gap is logged only at its end.
+func (f *fleet) raftLeader() *host {
+	hosts := f.lab.hosts
+	running := hosts[slices.IndexFunc(hosts, func(h *host) bool { return f.agents[h.name] != nil })]
+	var status quorum.Status
+	f.must(json.Unmarshal([]byte(running.run("hearsay quorum status -json")), &status))
+	if status.Sessions != len(f.agents) {
+		f.t.Fatalf("%d agents have %d sessions", len(f.agents), status.Sessions)
 	}
-	c.t.Logf("crash of %s: %d gaps in the leases of %d others, the longest of %.2f s", leader.name, gaps, len(c.running), longest.Seconds())
-	if longest > maxLeaseGap {
-		c.t.Errorf("a gap may last %v", maxLeaseGap)
-	}
+	return hosts[slices.IndexFunc(hosts, func(h *host) bool { return h.name == status.Leader })]
 }
