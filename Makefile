@@ -43,7 +43,7 @@ RACE     := $(if $(and $(CC_FOUND),$(filter 1,$(shell $(GO) env CGO_ENABLED))),-
 SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./internal/test/archtest ./internal/calls \
     ./internal/codegen ./internal/test/compat ./internal/test/largest ./internal/tools/mechanisms ./internal/records ./internal/sim/... \
     ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./placement/sharded/shardedtest ./sim ./state \
-    ./clusterstate/... ./internal/agent/keys
+    ./clusterstate/... ./internal/agent/keys ./quorum/...
 # These have tests of both kinds. The simulations are those with this pattern.
 MIXED       := ./examples/cache ./examples/scheduler ./examples/silences ./internal/test/nodetest
 SIMULATIONS := ^TestSimulated

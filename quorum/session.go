@@ -42,6 +42,8 @@ type session struct {
 	// attempts counts the requests since the last answer. isUrgent: the next one follows as soon as none is open.
 	attempts int
 	isUrgent bool
+	// relay selects the voter to ask if the leader does not answer.
+	relay int
 	// answeredAt and leasedAt are the last times of a leader's answer and of a lease, or else the start of the session.
 	answeredAt, leasedAt   time.Duration
 	wasAnswered, wasLeased bool
@@ -164,7 +166,11 @@ func (s *session) follow(seen *sighting) {
 	}
 }
 
-// nextTarget returns the leader, and after a failure the other voters in turn.
+// relayAttempts outlast an election. Over QUIC, each further relay would cost a handshake just when all members need one with the
+// new leader.
+const relayAttempts = 2 * beatsPerPeriod
+
+// nextTarget returns the leader, and after a failure one other voter and the leader in turn.
 func (g *Group) nextTarget() string {
 	s := &g.session
 	if r := g.replica; r != nil && r.hasLeader() {
@@ -174,7 +180,13 @@ func (g *Group) nextTarget() string {
 		return s.leader
 	}
 	targets := g.targets()
-	return targets[s.attempts%len(targets)]
+	if s.attempts%relayAttempts == relayAttempts-1 {
+		s.relay++
+	}
+	if s.attempts%2 == 0 || len(targets) == 1 {
+		return targets[0]
+	}
+	return targets[1+s.relay%(len(targets)-1)]
 }
 
 // targets returns the probable leader, and the other running voters. Each session has its own order, which spreads the load.

@@ -69,7 +69,9 @@ func (f *fleet) raftLeader() *host {
 	hosts := f.lab.hosts
 	running := hosts[slices.IndexFunc(hosts, func(h *host) bool { return f.agents[h.name] != nil })]
 	var status quorum.Status
-	f.must(json.Unmarshal([]byte(running.run("hearsay quorum status -json")), &status))
+	if out := running.run("hearsay quorum status -json"); json.Unmarshal([]byte(out), &status) != nil {
+		f.t.Fatalf("with %d agents, the status is: %s", len(f.agents), out)
+	}
 	if status.Sessions != len(f.agents) {
 		f.t.Fatalf("%d agents have %d sessions", len(f.agents), status.Sessions)
 	}
