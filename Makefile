@@ -45,7 +45,7 @@ SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./inte
     ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./placement/sharded/shardedtest ./sim ./state \
     ./clusterstate/... ./internal/agent/keys ./quorum/...
 # These have tests of both kinds. The simulations are those with this pattern.
-MIXED       := ./examples/cache ./examples/scheduler ./examples/silences ./internal/test/nodetest
+MIXED       := ./examples/cache ./examples/scheduler ./examples/silences ./internal/test/nodetest ./placement
 SIMULATIONS := ^TestSimulated
 # These need root or a browser, and have targets of their own.
 SEPARATE    := ./internal/test/nettest/hosts ./internal/livepage/pagetest

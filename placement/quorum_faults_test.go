@@ -13,14 +13,14 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-func TestQuorumTakesOverAfterACrash(t *testing.T) {
+func TestSimulatedQuorumTakesOverAfterACrash(t *testing.T) {
 	forBothStages(t, 3, worldOptions{}, func(_ *testing.T, w *world) {
 		w.holder(0).Crash()
 		w.until("the takeover", w.isAllHeld, repairLimit)
 	})
 }
 
-func TestQuorumOutlastsAMemberThatChangesSides(t *testing.T) {
+func TestSimulatedQuorumOutlastsAMemberThatChangesSides(t *testing.T) {
 	testenv.Long(t)
 	forEachSeed(t, 5, worldOptions{config: placement.Config{Shards: 4}}, func(_ *testing.T, w *world) {
 		w.Split(w.Nodes()[:2])
@@ -33,7 +33,7 @@ func TestQuorumOutlastsAMemberThatChangesSides(t *testing.T) {
 	})
 }
 
-func TestQuorumOutlastsHostsThatAreReplacedWithoutALeave(t *testing.T) {
+func TestSimulatedQuorumOutlastsHostsThatAreReplacedWithoutALeave(t *testing.T) {
 	forEachSeed(t, 3, worldOptions{}, func(_ *testing.T, w *world) {
 		for i, old := range w.running() {
 			w.Add(fmt.Sprint("new", i)).Start()
@@ -46,7 +46,7 @@ func TestQuorumOutlastsHostsThatAreReplacedWithoutALeave(t *testing.T) {
 	})
 }
 
-func TestQuorumResumesWithTwoOfThree(t *testing.T) {
+func TestSimulatedQuorumResumesWithTwoOfThree(t *testing.T) {
 	forEachSeed(t, 3, worldOptions{}, func(_ *testing.T, w *world) {
 		for _, n := range w.Nodes() {
 			n.Crash()
@@ -58,7 +58,7 @@ func TestQuorumResumesWithTwoOfThree(t *testing.T) {
 	})
 }
 
-func TestQuorumResumesWithFourOfFiveAfterACleanStop(t *testing.T) {
+func TestSimulatedQuorumResumesWithFourOfFiveAfterACleanStop(t *testing.T) {
 	forEachSeed(t, 5, worldOptions{}, func(_ *testing.T, w *world) {
 		w.stop(w.Nodes()...)
 		w.run(time.Minute)
@@ -69,7 +69,7 @@ func TestQuorumResumesWithFourOfFiveAfterACleanStop(t *testing.T) {
 	})
 }
 
-func TestQuorumHasOneHolderUnderRandomFaults(t *testing.T) {
+func TestSimulatedQuorumHasOneHolderUnderRandomFaults(t *testing.T) {
 	testenv.Long(t)
 	faults := []func(*sim.Node, time.Duration){
 		(*sim.Node).Pause, (*sim.Node).CrashFor, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff,
@@ -102,7 +102,7 @@ func (n noContact) Contact() hearsay.Contact {
 	return hearsay.Contact{}
 }
 
-func TestQuorumLossKeepsOwnersAndIsExplained(t *testing.T) {
+func TestSimulatedQuorumLossKeepsOwnersAndIsExplained(t *testing.T) {
 	wrap := func(n *sim.Node, _ *placement.Config) hearsay.AnyNode { return noContact{n, t} }
 	forEachSeed(t, 5, worldOptions{candidates: 3, wrap: wrap}, func(t *testing.T, w *world) {
 		w.Split(w.Nodes()[:2])
@@ -125,7 +125,7 @@ func TestQuorumLossKeepsOwnersAndIsExplained(t *testing.T) {
 	})
 }
 
-func TestQuorumMovesShardsFromAMemberWithoutALease(t *testing.T) {
+func TestSimulatedQuorumMovesShardsFromAMemberWithoutALease(t *testing.T) {
 	forEachSeed(t, 6, worldOptions{candidates: 1, config: placement.Config{Shards: 64}}, func(t *testing.T, w *world) {
 		voter, client := w.Nodes()[0], w.Nodes()[5]
 		w.Cut(voter, client)

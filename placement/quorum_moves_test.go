@@ -83,7 +83,7 @@ func (w *world) movePlanned() {
 	w.until("holders after Close", w.isAllHeld, repairLimit)
 }
 
-func TestQuorumPlannedMovesHaveShortGaps(t *testing.T) {
+func TestSimulatedQuorumPlannedMovesHaveShortGaps(t *testing.T) {
 	for name, o := range map[string]worldOptions{
 		"plain":    {},
 		"handover": {config: placement.Config{Copies: 2, Handover: time.Minute}, serve: handOver},
@@ -97,7 +97,7 @@ func TestQuorumPlannedMovesHaveShortGaps(t *testing.T) {
 	}
 }
 
-func TestQuorumMovesThousandsOfShards(t *testing.T) {
+func TestSimulatedQuorumMovesThousandsOfShards(t *testing.T) {
 	testenv.Long(t)
 	forEachSeed(t, 3, worldOptions{config: placement.Config{Shards: 4096}}, func(_ *testing.T, w *world) {
 		n := w.holder(0)
@@ -111,7 +111,7 @@ func TestQuorumMovesThousandsOfShards(t *testing.T) {
 	})
 }
 
-func TestQuorumKeepsPromises(t *testing.T) {
+func TestSimulatedQuorumKeepsPromises(t *testing.T) {
 	forBothStages(t, 5, worldOptions{}, func(t *testing.T, w *world) {
 		s := w.shards[w.holder(0)]
 		if fence, d := s.Promise(0); fence != s.Fence(0) || d != 500*time.Millisecond {
@@ -124,7 +124,7 @@ func TestQuorumKeepsPromises(t *testing.T) {
 	})
 }
 
-func TestQuorumReleaseReturnsTheToken(t *testing.T) {
+func TestSimulatedQuorumReleaseReturnsTheToken(t *testing.T) {
 	forBothStages(t, 3, worldOptions{}, func(t *testing.T, w *world) {
 		s := w.shards[w.holder(0)]
 		fence := s.Fence(0)
@@ -138,7 +138,7 @@ func TestQuorumReleaseReturnsTheToken(t *testing.T) {
 	})
 }
 
-func TestQuorumHandoverWaitsForRelease(t *testing.T) {
+func TestSimulatedQuorumHandoverWaitsForRelease(t *testing.T) {
 	forEachSeed(t, 3, worldOptions{config: placement.Config{Handover: time.Second}}, func(t *testing.T, w *world) {
 		n := w.holder(0)
 		s, fence := w.shards[n], w.shards[n].Fence(0)

@@ -43,7 +43,7 @@ func (w *world) switchThereAndBack(afterRestart func()) {
 	}
 }
 
-func TestQuorumSwitchUnderFaults(t *testing.T) {
+func TestSimulatedQuorumSwitchUnderFaults(t *testing.T) {
 	testenv.Long(t)
 	faults := []func(*sim.Node, time.Duration){(*sim.Node).Pause, (*sim.Node).SplitOff, (*sim.Node).CutOff}
 	forEachSeed(t, 5, worldOptions{stage: placement.StageGossip, config: placement.Config{Shards: 6}}, func(_ *testing.T, w *world) {
@@ -59,7 +59,7 @@ func TestQuorumSwitchUnderFaults(t *testing.T) {
 	})
 }
 
-func TestQuorumSwitchKeepsTokensRisingWithSkewedClocks(t *testing.T) {
+func TestSimulatedQuorumSwitchKeepsTokensRisingWithSkewedClocks(t *testing.T) {
 	for name, o := range map[string]worldOptions{
 		"leader":   {config: placement.Config{Shards: 1}},
 		"handover": {config: placement.Config{Handover: time.Minute}, serve: handOver},
@@ -77,7 +77,7 @@ func TestQuorumSwitchKeepsTokensRisingWithSkewedClocks(t *testing.T) {
 }
 
 // The voter's clock makes the token of the lock far greater than all that gossip has carried.
-func TestQuorumTokenIsKnownBeforeItIsUsed(t *testing.T) {
+func TestSimulatedQuorumTokenIsKnownBeforeItIsUsed(t *testing.T) {
 	notVoter := placement.Filter{Name: "clients", Accept: func(c placement.Candidate) bool { return c.ID != "n0" }}
 	o := worldOptions{stage: placement.StageGossip, candidates: 1, config: placement.Config{Shards: 1, Filter: notVoter}}
 	forEachSeed(t, 4, o, func(_ *testing.T, w *world) {
@@ -92,7 +92,7 @@ func TestQuorumTokenIsKnownBeforeItIsUsed(t *testing.T) {
 	})
 }
 
-func TestQuorumTokenOutlastsItsOnlyHolder(t *testing.T) {
+func TestSimulatedQuorumTokenOutlastsItsOnlyHolder(t *testing.T) {
 	onlyOne := placement.Filter{Name: "n2", Accept: func(c placement.Candidate) bool { return c.ID == "n2" }}
 	o := worldOptions{stage: placement.StageBoth, candidates: 1, config: placement.Config{Shards: 1, Filter: onlyOne}}
 	forEachSeed(t, 3, o, func(_ *testing.T, w *world) {
@@ -106,7 +106,7 @@ func TestQuorumTokenOutlastsItsOnlyHolder(t *testing.T) {
 }
 
 // The only voter keeps its locks while it is cut off, and members with the gossip lease hold its shards.
-func TestQuorumLockIsRenewedAfterAGossipHolder(t *testing.T) {
+func TestSimulatedQuorumLockIsRenewedAfterAGossipHolder(t *testing.T) {
 	forEachSeed(t, 3, worldOptions{stage: placement.StageGossip, candidates: 1}, func(_ *testing.T, w *world) {
 		w.restartAt(placement.StageBoth, w.Node("n0"))
 		w.settle()
@@ -116,7 +116,7 @@ func TestQuorumLockIsRenewedAfterAGossipHolder(t *testing.T) {
 	})
 }
 
-func TestQuorumGivesWayAfterASkippedStage(t *testing.T) {
+func TestSimulatedQuorumGivesWayAfterASkippedStage(t *testing.T) {
 	for from, to := range map[placement.Stage]placement.Stage{
 		placement.StageGossip: placement.StageQuorum, placement.StageQuorum: placement.StageGossip,
 	} {
@@ -142,7 +142,7 @@ func TestQuorumGivesWayAfterASkippedStage(t *testing.T) {
 }
 
 // The voter is on the smaller side, so that each side could hold by its own lease.
-func TestQuorumSkippedStageBehindAPartition(t *testing.T) {
+func TestSimulatedQuorumSkippedStageBehindAPartition(t *testing.T) {
 	for from, c := range map[placement.Stage]struct {
 		to    placement.Stage
 		hasty []int
@@ -179,7 +179,7 @@ func TestQuorumSkippedStageBehindAPartition(t *testing.T) {
 }
 
 // The new member must not hold a shard before it has learned the stage of the others.
-func TestQuorumSkippedStageOnALossyNetwork(t *testing.T) {
+func TestSimulatedQuorumSkippedStageOnALossyNetwork(t *testing.T) {
 	o := worldOptions{stage: placement.StageGossip, config: placement.Config{Shards: 4}}
 	o.Link.Loss = 0.1
 	forEachSeed(t, 3, o, func(_ *testing.T, w *world) {
