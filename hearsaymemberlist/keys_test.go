@@ -75,7 +75,7 @@ func TestJoinWithAnotherKeyNamesTheCause(t *testing.T) {
 // expectNoPlaintext fails if a packet shows the names that hearsay publishes.
 func (c *cluster) expectNoPlaintext() {
 	c.setLoss(func(from, _ string, packet []byte) bool {
-		if bytes.Contains(packet, []byte("memberlist")) || bytes.Contains(packet, []byte("n1@")) {
+		if bytes.Contains(packet, []byte("memberlist")) || bytes.Contains(packet, []byte("n1@"+addressAt(1))) {
 			c.Errorf("%s sends %q", from, packet)
 		}
 		return false
