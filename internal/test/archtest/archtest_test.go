@@ -95,11 +95,16 @@ var linked = []struct {
 		because:  "programs that run a node do not contain the generator",
 	},
 	{
+		packages: []string{"/quorum"},
+		modules:  []string{"go.etcd.io/raft/v3", "google.golang.org/protobuf"},
+		because:  "the quorum needs only Raft and its messages",
+	},
+	{
 		packages: []string{"/cmd/hearsay"},
 		modules: []string{"github.com/quic-go/quic-go", "golang.org/x/sys", "golang.org/x/net", "golang.org/x/crypto", "go.yaml.in/yaml/v3",
 			"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/inconshreveable/mousetrap", "google.golang.org/protobuf",
-			"github.com/bufbuild/protocompile", "golang.org/x/sync", "github.com/miekg/dns"},
-		because: "the command adds only its command line, the JSON of calls, the reader of schemas and DNS to a program that runs a node",
+			"github.com/bufbuild/protocompile", "golang.org/x/sync", "github.com/miekg/dns", "go.etcd.io/raft/v3"},
+		because: "the command adds only its command line, the JSON of calls, the reader of schemas, DNS and Raft to a program that runs a node",
 	},
 }
 
