@@ -28,6 +28,8 @@ type linkCheck struct {
 	periods, rounds int
 	// lossPercent is the share of requests without a reply in the last complete sample of a lossy link.
 	lossPercent int
+	// late counts the replies that took more than lateReplyPeriods.
+	late int
 	// soundPeriods counts the sound periods in a row.
 	soundPeriods int
 	// requests has the requests without a reply, by sequence. replier is the member that has replied last.
@@ -63,7 +65,9 @@ const (
 	// After a test that has found no fault, the next one waits for restPeriods, or longer if the whole network loses packets.
 	restPeriods        = 5
 	networkRestPeriods = 60
-	// A reply after lateReplyPeriods shows that packets are delayed rather than lost.
+	// lateReplies after lateReplyPeriods show that packets are delayed rather than lost. A single one does not: on a lossy link,
+	// QUIC holds datagrams back until an acknowledgement or a handshake gets through.
+	lateReplies      = 4
 	lateReplyPeriods = 3
 )
 
@@ -168,10 +172,13 @@ func (t *linkCheck) handleProbeReply(from *sender) bool {
 	if reply.Result != hearsayv1.ProbeResultAck {
 		t.recent.Nacks++
 	}
+	if request.sentAt < t.afterPeriods(-lateReplyPeriods) {
+		t.late++
+	}
 	switch {
 	case t.state == linkRestored && t.recent.RepeatReplies == restoredReplies:
 		t.end(t.now)
-	case t.state == linkDoubtful && request.sentAt < t.afterPeriods(-lateReplyPeriods):
+	case t.state == linkDoubtful && t.late >= lateReplies:
 		t.end(t.afterPeriods(networkRestPeriods))
 	}
 	return true

@@ -131,3 +131,21 @@ func TestRefutationOfAMemberThatStaysOutIsNoJointReturn(t *testing.T) {
 		t.Error("it counts again")
 	}
 }
+
+func TestOnlySeveralLateRepliesExcuseALink(t *testing.T) {
+	c := formed(t, 5505, 5, nil)
+	n := c.nodes[1]
+	c.impair(n, 0.8, 0)
+	c.within(10*time.Minute, "the test", func() bool { return n.link.state == linkDoubtful })
+	for sequence := uint32(1); sequence <= 4; sequence++ {
+		if n.link.state != linkDoubtful {
+			t.Fatalf("%d late replies have ended the test", sequence-1)
+		}
+		n.link.requests[sequence] = linkRequest{helper: c.nodes[0].key, sentAt: n.afterPeriods(-lateReplyPeriods - 1)}
+		reply := &hearsayv1.ProbeReply{Sequence: sequence, Result: hearsayv1.ProbeResultAck}
+		n.link.handleProbeReply(&sender{envelope: &hearsayv1.Envelope{Sender: c.nodes[0].key, ProbeReply: reply}})
+	}
+	if n.link.state != linkSound {
+		t.Error("the test goes on")
+	}
+}
