@@ -12,6 +12,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/calls"
 	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/state"
 )
 
 // callRelay connects the calls of the application (package internal/calls) to records, routes and the outbox.
@@ -104,7 +105,7 @@ func (c *Coordinator) StartCall(now Instant, method uint32, request []byte, dead
 	if r.caller == nil {
 		r.caller = calls.NewCaller(calls.CallerConfig{
 			ID: r.cfg.ID, Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Reach: r.reach, RoundTrip: r.rtt.Mean,
-			Measured: r.noteCallTime, HasStreams: r.cfg.MaxEnvelopeBytes >= 2*r.cfg.DatagramBudget,
+			MinTimeout: r.minTimeout, Measured: r.noteCallTime, HasStreams: r.cfg.MaxEnvelopeBytes >= 2*r.cfg.DatagramBudget,
 		})
 		r.version, r.callerNonce = r.table.Version(), r.nonce
 		r.greeting, r.witnessing, r.greeted = r.random.sequence(), r.random.sequence(), make(map[netip.AddrPort]Instant)
@@ -250,6 +251,17 @@ func (r *callRelay) reach(p calls.Process) calls.Reach {
 		return calls.Unheard
 	}
 	return calls.Reachable
+}
+
+var renewalMethod = state.TypeID(calls.RenewalMethod)
+
+// minTimeout slows the retransmission of renewals in a large cluster. If their receiver falls behind, all members would otherwise
+// multiply its load at the same moment.
+func (r *callRelay) minTimeout(method uint32) time.Duration {
+	if method == renewalMethod && r.table.LiveCount() >= minForStrain {
+		return r.cfg.ProbeInterval * 2 / 5
+	}
+	return 0
 }
 
 // noteCallTime notes the round trip of a call.

@@ -31,11 +31,28 @@ func (d *detector) probeAddress(address netip.AddrPort) {
 	}
 	p.noticed = append(p.noticed, address)
 	for _, e := range d.table.Trusted() {
-		if e.ListensAt("", address) && e.OwnStatus() == StatusUp && !d.watched(e.Key()).isVacant && !d.caseOf(e).IsProven() {
+		if e.ListensAt("", address) && e.OwnStatus() == StatusUp && !d.watched(e.Key()).isVacant && !d.caseOf(e).IsProven() && !d.leavesToPartners(e) {
 			d.probe(e)
 			return
 		}
 	}
+}
+
+// leavesToPartners reports whether the partners of a member are confirming an accusation already. If all its callers joined in,
+// each of their helpers would begin a handshake.
+func (d *detector) leavesToPartners(e *records.Entry) bool {
+	return e.Accused() && !d.peers.getsProbes(e)
+}
+
+// isSurplus reports whether an accusation adds nothing to proof that this node has passed on already. When the member of a large
+// cluster ends that all others call, dozens accuse it, and each accusation would be gossip for all.
+func (c *core) isSurplus(a *hearsayv1.Accusation) bool {
+	e := c.member(a.Subject)
+	if e == nil || c.table.LiveCount() < minForStrain || uint64(e.Generation()) != a.Generation || uint32(e.Incarnation()) != a.Incarnation {
+		return false
+	}
+	known := c.caseOf(e)
+	return e.Accused() && known.IsProven() && known.Accusers >= suspicion.AccusersNeeded(known.Live)
 }
 
 // noteVacancy notes what a probe of this node has found at the address of a member. That needs no second accuser, of

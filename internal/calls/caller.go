@@ -22,6 +22,8 @@ type CallerConfig struct {
 	Reach func(Process) Reach
 	// RoundTrip returns the mean round-trip time (RTT) to members, or 0 if it is unknown.
 	RoundTrip func() time.Duration
+	// MinTimeout, if set, returns the least time between two transmissions of a call to a method.
+	MinTimeout func(method uint32) time.Duration
 	// Measured, if set, receives bounds of each round trip without the time of the handler. Runs are left out,
 	// because they wait in queues.
 	Measured func(p Process, least, most time.Duration)

@@ -53,3 +53,6 @@ func pop[T any](queue *[]T) T {
 	}
 	return first
 }
+
+// RenewalMethod is the name of the method that each member calls on the same receiver, in each probe interval.
+const RenewalMethod = "hearsay.private/quorum.v1/renew"

@@ -138,6 +138,9 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
 	c.charge(x, 1, x.fragments.len())
 	p.silentSince = min(p.silentSince, now)
 	x.timeout = c.backOff(x, max(x.attempts, p.timeouts))
+	if c.cfg.MinTimeout != nil {
+		x.timeout = max(x.timeout, c.cfg.MinTimeout(x.delivery.call.Method))
+	}
 	x.attempts++
 	x.dueAt = now.Add(x.timeout)
 	heap.Push(&c.timers, x)

@@ -1,0 +1,58 @@
+package membership
+
+import "time"
+
+// strain keeps a short overload from becoming a lasting one. In a large cluster over connections, a helper rarely has one to the
+// member that it must probe. If all answers are late for a moment, each probe would cause several handshakes, which make the next
+// answers later still. So a node waits longer before it asks helpers, the more the later its answers have just been.
+type strain struct {
+	// delay is the longest recent time that an answer has taken. It counts until a time.
+	delay time.Duration
+	until Instant
+}
+
+const (
+	// minForStrain is the number of members from which handshakes and retries can feed an overload.
+	minForStrain = 100
+	// After a late answer, the next ones may take strainFactor times as long, but growthPeriods at most.
+	strainFactor = 8
+)
+
+func (c *core) needsHandshakes() bool { return c.cfg.Partners && c.table.LiveCount() >= minForStrain }
+
+// isRoundStrained reports whether a gossip round is due, and so late that the host is short of CPU. Rounds mostly repeat what the
+// eager push has spread, so they give way to probes and calls then.
+func (c *broadcaster) isRoundStrained() bool {
+	const lateShare = 20
+	return c.needsHandshakes() && c.pace.isEvidence(ofFailure) && c.now.Sub(c.gossipAt) > c.cfg.GossipInterval/lateShare
+}
+
+// noteStrain notes by how much an answer, or this node itself, is late.
+func (p *prober) noteStrain(delay time.Duration) {
+	if s := &p.strain; delay >= s.delay || p.now >= s.until {
+		*s = strain{delay, p.afterPeriods(calmPeriods).Add(min(delay, growthPeriods*p.cfg.ProbeInterval))}
+	}
+}
+
+// strainWait returns the least time for the first answer of a member that nobody accuses.
+func (p *prober) strainWait() time.Duration {
+	if !p.needsHandshakes() {
+		return 0
+	}
+	period := p.cfg.ProbeInterval
+	if p.now >= p.strain.until {
+		return period / 2
+	}
+	return min(max(strainFactor*p.strain.delay, period/2), growthPeriods*period)
+}
+
+// awaitsStrainedAnswer prolongs the first attempt of a probe, and reports whether it has.
+func (p *prober) awaitsStrainedAnswer(probe *pendingProbe) bool {
+	dueAt := probe.attempts[0].sentAt.Add(p.strainWait())
+	if !probe.mayBeStrained || probe.isIndirect || probe.attemptCount != 1 || p.now >= dueAt {
+		return false
+	}
+	p.noteMiss() // leases do not wait
+	probe.deadline = dueAt
+	return true
+}
