@@ -16,8 +16,8 @@ import (
 // founding is the state of a member's search for its group.
 //
 // A member joins any group that a running member belongs to, even one without a leader: that looks like a partition, so no timer
-// may replace it. Only candidates that see none found one. Each publishes a hash of the candidates that it sees, and when enough
-// of them agree, the first by name publishes the charter.
+// may replace it. Only candidates that see none found one. The first few by name publish a hash of the candidates that they see,
+// and when these are enough and the hashes agree, the very first publishes the charter.
 type founding struct {
 	// hash is that of the candidates since hashAt. It is published as sees once they are enough, and stable.
 	hash, sees uint64
@@ -29,6 +29,9 @@ type founding struct {
 const (
 	// stablePeriods gives the state of all members time to arrive before a group is founded.
 	stablePeriods = 2
+	// maxSigners limits the candidates that publish their hash, because each change of state is work for all members. A group that
+	// was founded in error still grants nothing without the sessions of all expected candidates.
+	maxSigners = 7
 	// strayPeriods without a leader let a member move to a group that works.
 	strayPeriods = 10
 )
@@ -82,11 +85,15 @@ func (g *Group) found() {
 	if hash != f.hash {
 		f.hash, f.hashAt, f.sees = hash, g.now.monotonic, 0
 	}
-	if hash == 0 || g.ago(f.hashAt) < g.period {
+	if hash == 0 || g.ago(f.hashAt) < g.period+g.arrivalTime() { // a mass start comes to rest first
+		return
+	}
+	signers := d.candidates[:min(len(d.candidates), maxSigners)]
+	if !slices.Contains(signers, d.byMember[d.self]) {
 		return
 	}
 	f.sees = hash
-	isAgreed := !slices.ContainsFunc(d.candidates, func(p *peer) bool { return p.Sees != hash })
+	isAgreed := !slices.ContainsFunc(signers, func(p *peer) bool { return p.Sees != hash })
 	isFirst := d.candidates[0].Replica == g.candidacy()
 	if !isAgreed || !isFirst || g.ago(f.hashAt) < stablePeriods*g.period || g.node.View().Freshness == hearsay.FreshnessPending {
 		return

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/calls"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -16,7 +17,7 @@ const methodPrefix = methods.PrivatePrefix + "quorum.v1/"
 
 var (
 	raftMethod    = hearsay.NewMethod[quorumv1.Batch, quorumv1.Batch](methodPrefix + "raft")
-	renewMethod   = hearsay.NewMethod[quorumv1.Renewal, quorumv1.Lease](methodPrefix + "renew")
+	renewMethod   = hearsay.NewMethod[quorumv1.Renewal, quorumv1.Lease](calls.RenewalMethod)
 	inquireMethod = hearsay.NewMethod[quorumv1.Inquiry, quorumv1.Overview](methodPrefix + "inquire")
 	// With wakeMethod, the leader of a group tells a process to renew now.
 	wakeMethod = hearsay.NewMethod[wire.UInt64Value, wire.Empty](methodPrefix + "wake")

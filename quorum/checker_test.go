@@ -60,7 +60,7 @@ func newTrial(t *testing.T, seed uint64) *trial {
 	random := rand.New(rand.NewPCG(seed, 1))
 	tr := &trial{candidates: []int{3, 3, 3, 4, 5, 5, 7}[random.IntN(7)], backups: map[*sim.Node][]byte{}}
 	zones := 1 + random.IntN(3)
-	s := setup{nodes: tr.candidates + 2, seed: seed, isMemory: random.IntN(3) == 0}
+	s := setup{nodes: tr.candidates + 2, seed: seed, isMemory: random.IntN(3) == 0, actsLarge: seed%7 == 3}
 	s.link = sim.Link{Latency: time.Millisecond, Spread: 5 * time.Millisecond, Loss: 0.01, Duplicate: 0.01}
 	s.zone = func(node int) string { return fmt.Sprint("z", node%zones) }
 	s.config = func(n *sim.Node) Config {
@@ -176,7 +176,11 @@ func (tr *trial) hasLostMostLogs() bool {
 		lost := slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return exists[id] })
 		return len(ids) > 0 && 2*len(lost) >= len(ids)
 	}
-	return latest == nil || latest.applied == 0 || lacksMajority(latest.conf.GetVoters()) || lacksMajority(latest.conf.GetVotersOutgoing())
+	if latest == nil {
+		return false // without a group, the candidates must found one by themselves
+	}
+	areAllLost := latest.applied == 0 // even a founder begins with an entry
+	return areAllLost || lacksMajority(latest.conf.GetVoters()) || lacksMajority(latest.conf.GetVotersOutgoing())
 }
 
 // recover is an operator who tries again after a refusal.

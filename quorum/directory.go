@@ -115,7 +115,10 @@ func (d *directory) expect() (most int) {
 func (g *Group) advertise() {
 	p := &quorumv1.Presence{
 		Replica: g.candidacy(), IsPersistent: g.isPersistent(), Expect: uint32(g.config.Expect),
-		Charter: g.log.Identity.Charter, Sees: g.founding.sees, Ended: g.founding.ended,
+		Sees: g.founding.sees, Ended: g.founding.ended,
+	}
+	if g.mustPublishCharter() {
+		p.Charter = g.log.Identity.Charter
 	}
 	if saved := g.disk.saved; g.disk.err == nil && (saved.Replica != g.log.Identity.Replica || groupOf(saved.Charter) != g.id()) {
 		if g.directory.published != nil {
@@ -124,7 +127,11 @@ func (g *Group) advertise() {
 		p.Replica = 0
 	}
 	if r := g.replica; r != nil && r.isVoter(r.id) {
-		p.Voters, p.VotersIndex = r.voters(), r.confIndex
+		if g.mustPublishVoters() {
+			p.Voters, p.VotersIndex = r.voters(), r.confIndex
+		} else if last := g.directory.published; last != nil && groupOf(last.Charter) == g.id() {
+			p.Voters, p.VotersIndex = last.Voters, last.VotersIndex
+		}
 		if r.leader != nil {
 			p.Term, p.IsGranting = r.leader.term, r.table.Phase == quorumv1.PhaseGranting
 		}

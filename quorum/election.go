@@ -9,6 +9,8 @@ type election struct {
 	leader, term uint64
 	period       time.Duration
 	ledAt        time.Duration
+	// knownSince is when that leader was first heard.
+	knownSince time.Duration
 	// quietSince is that time, or that of a later vote or start.
 	quietSince time.Duration
 	// campaignAt is the time of the next campaign, or 0 if none is planned.
@@ -20,7 +22,10 @@ const maxBackoff = 3
 
 func (r *replica) noteLeader(id, term uint64, period time.Duration) {
 	now := r.g.now.monotonic
-	r.election = election{leader: id, term: term, period: period, ledAt: now, quietSince: now}
+	if r.election.term != term {
+		r.election.knownSince = now
+	}
+	r.election = election{leader: id, term: term, period: period, ledAt: now, knownSince: r.election.knownSince, quietSince: now}
 }
 
 // hasLeader reports whether the leader is too recent to vote for another.
@@ -34,10 +39,13 @@ func (r *replica) stepElection() (next time.Duration) {
 		return never
 	}
 	if e.campaignAt == 0 && (len(r.conf.GetVoters()) > 1 || len(r.conf.GetVotersOutgoing()) > 0) {
-		if dueAt := e.quietSince + e.period; !g.isDue(dueAt) {
+		if dueAt := e.quietSince + r.patience(); !g.isDue(dueAt) {
 			return dueAt
 		}
 		e.campaignAt = g.in(r.rank() * r.turn())
+		if g.isLarge() && r.rank() > 0 { // all members are connected to the heir
+			e.campaignAt += e.period / 2
+		}
 	}
 	if g.disk.isBusy { // its end causes a step
 		return never
@@ -51,10 +59,24 @@ func (r *replica) stepElection() (next time.Duration) {
 	return e.campaignAt
 }
 
-// rank returns the number of voters whose turn comes earlier.
+// patience returns for how long the leader may be silent. A new one of a large group gets longer: it must hear from all members
+// while they spread the death of the old one, and replacing it would add to that.
+func (r *replica) patience() time.Duration {
+	const youngPeriods, factor = 7, 3
+	e := &r.election
+	if r.g.isLarge() && e.term != 0 && e.ledAt-e.knownSince < youngPeriods*e.period {
+		return factor * e.period
+	}
+	return e.period
+}
+
+// rank returns the number of voters whose turn comes earlier: the running ones that have voted for longer.
 func (r *replica) rank() (earlier time.Duration) {
-	for _, id := range r.conf.GetVoters() {
-		if id < r.id && id != r.election.leader && r.g.directory.byReplica[id] != nil {
+	for _, v := range r.voters() {
+		if v.Replica == r.id {
+			break
+		}
+		if v.Replica != r.election.leader && r.g.directory.byReplica[v.Replica] != nil {
 			earlier++
 		}
 	}

@@ -28,6 +28,8 @@ type Group struct {
 	config  Config
 	// period is this member's probe interval.
 	period time.Duration
+	// largeAbove is largeGroup, except in tests.
+	largeAbove int
 	// lease is nil without one.
 	lease atomic.Pointer[lease]
 
@@ -43,6 +45,7 @@ type Group struct {
 	directory directory
 	founding  founding
 	session   session
+	standby   standby
 	holdings  holdings
 	departure departure
 	reporter  reporter
@@ -89,7 +92,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 		return nil, errStarted{}
 	}
 	runtime := hearsay.RuntimeOf(node)
-	g := &Group{node: node, runtime: query.Answer, rand: runtime.Rand(), config: config, period: runtime.ProbeInterval()}
+	g := &Group{node: node, runtime: query.Answer, rand: runtime.Rand(), config: config, period: runtime.ProbeInterval(), largeAbove: largeGroup}
 	g.handle = locks.NewHandle(service{g})
 	g.directory = directory{self: node.ID(), adverts: adverts, byMember: map[string]*peer{}}
 	g.now, g.tickedAt = g.readClocks(), longAgo
@@ -136,6 +139,7 @@ func (g *Group) do(input func()) {
 		g.rememberVoters()
 		g.watchDisk()
 		g.watchHealth()
+		g.keepStandby()
 	}
 	next := min(g.stepReplica(isTick), g.reviewLease(), g.stepSession())
 	if isTick {
@@ -148,8 +152,7 @@ func (g *Group) do(input func()) {
 
 // isIdle reports whether the member has nothing to do until its next renewal. That is so for most members of a large cluster.
 func (g *Group) isIdle() bool {
-	hasLog := g.replica != nil && g.replica.hasLog(g.replica.id)
-	return !hasLog && g.holdings.hasLease && g.session.attempts == 0 && !g.departure.hasResigned
+	return !g.hasLog() && g.holdings.hasLease && g.session.attempts == 0 && !g.departure.hasResigned
 }
 
 // tickAt returns the time of the next tick. An idle member ticks with its renewal, so that its process wakes once for both.
@@ -157,6 +160,9 @@ func (g *Group) tickAt() time.Duration {
 	beatAt := g.tickedAt + g.period/beatsPerPeriod
 	if g.isIdle() {
 		return max(beatAt, min(g.session.renewAt, g.tickedAt+2*g.period))
+	}
+	if g.holdsBack() {
+		return g.tickedAt + g.period
 	}
 	return beatAt
 }

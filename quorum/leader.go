@@ -76,6 +76,7 @@ func newLeader(r *replica, term uint64) *leader {
 	}
 	r.noteLeader(r.id, term, g.period)
 	g.reporter.elections++
+	g.node.Logger().Info("is the Raft leader of the quorum", "term", term)
 	l.beginRound()
 	return l
 }
@@ -168,8 +169,11 @@ func (l *leader) wake(member string) {
 	})
 }
 
+// wakeAll wakes all sessions, but in a large group only those of voters: the others' renewals stay spread over the period.
 func (l *leader) wakeAll() {
 	for _, s := range l.r.table.Sessions() {
-		l.wake(s.Member)
+		if p := l.g.directory.byMember[s.Member]; !l.g.isLarge() || p != nil && l.r.hasLog(p.Replica) {
+			l.wake(s.Member)
+		}
 	}
 }

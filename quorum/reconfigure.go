@@ -95,6 +95,13 @@ func choose(healthy, reserves []quorumv1.Voter) (chosen []quorumv1.Voter) {
 	return chosen
 }
 
+// bySeniority sorts voters so that the present ones keep their order, and new ones follow. So a change keeps the heir.
+func (r *replica) bySeniority(all []quorumv1.Voter) []quorumv1.Voter {
+	order := replicasOf(slices.Concat(r.voters(), all))
+	slices.SortFunc(all, func(a, b quorumv1.Voter) int { return slices.Index(order, a.Replica) - slices.Index(order, b.Replica) })
+	return all
+}
+
 func replicasOf(all []quorumv1.Voter) (ids []uint64) {
 	for _, v := range all {
 		ids = append(ids, v.Replica)
@@ -106,7 +113,8 @@ func replicasOf(all []quorumv1.Voter) (ids []uint64) {
 func (l *leader) reconfigure() {
 	g, r, c := l.g, l.r, l.takeCensus()
 	l.hasMet = l.hasMet || len(c.healthy) >= g.awaited()
-	isEarly := !c.isComplete && g.ago(l.graceAt) < censusPeriods*g.period
+	isBusy := g.isLarge() && slices.ContainsFunc(c.reserves, func(v quorumv1.Voter) bool { return !c.present[v.Replica] }) // with a death
+	isEarly := (!c.isComplete || isBusy) && g.ago(l.graceAt) < g.censusTime()
 	if isEarly || len(r.conf.GetVotersOutgoing()) > 0 || r.table.Phase == quorumv1.PhaseEnded {
 		return
 	}
@@ -115,7 +123,7 @@ func (l *leader) reconfigure() {
 		l.propose(&quorumv1.Command{Phase: quorumv1.PhaseEnded})
 		return
 	}
-	target := choose(c.healthy, c.reserves)
+	target := r.bySeniority(choose(c.healthy, c.reserves))
 	if successor := l.successor(c, replicasOf(target)); successor != raft.None {
 		r.raft.TransferLeader(successor)
 	} else if l.approach(c, target) {
@@ -138,7 +146,10 @@ func (l *leader) successor(c census, target []uint64) uint64 {
 	if l.g.departure.intent == quorumv1.IntentStay && slices.Contains(target, r.id) {
 		return raft.None
 	}
-	for _, v := range c.healthy {
+	heirFirst := func(a, b quorumv1.Voter) int {
+		return prefer(a.Member == l.g.standby.heir, b.Member == l.g.standby.heir)
+	}
+	for _, v := range slices.SortedStableFunc(slices.Values(c.healthy), heirFirst) {
 		if id := v.Replica; id != r.id && r.isVoter(id) && c.answering[id] && slices.Contains(target, id) {
 			return id
 		}

@@ -86,7 +86,7 @@ func (g *Group) rememberVoters() {
 	if r := g.replica; r != nil && r.confIndex > s.votersIndex {
 		s.noteVoters(r.voters(), r.confIndex)
 	}
-	if s.votersIndex > id.VotersIndex && !g.disk.isBusy {
+	if s.votersIndex > id.VotersIndex && !g.disk.isBusy && g.maySaveVoters() {
 		id.Voters, id.VotersIndex = s.voters, s.votersIndex
 		g.saveWhole()
 	}
@@ -98,9 +98,12 @@ func (g *Group) stepSession() (next time.Duration) {
 	if g.id() == 0 {
 		return never
 	}
-	s.follow(g.directory.group(g.id()))
+	g.follow(g.directory.group(g.id()))
 	if !g.isDue(s.renewAt) && (s.open != nil || s.attempts > 0 || !s.isUrgent && !g.hasNewWishes()) {
 		return s.renewAt
+	}
+	if until, waits := g.postponeRenewal(); waits {
+		return until
 	}
 	if g.hasNewWishes() {
 		wants, drops := g.holdings.takeWishes()
@@ -110,15 +113,13 @@ func (g *Group) stepSession() (next time.Duration) {
 		}
 		s.isRelieved = false
 	}
+	target, sentAt, period := g.nextTarget(), g.now, s.period
 	request := &quorumv1.Renewal{Group: g.id(), Session: s.key, After: s.after}
-	if s.confirmed != s.wishes.Version || s.attempts > 0 {
+	if s.confirmed != s.wishes.Version || s.attempts > 0 || target != s.leader {
 		request.Wishes = s.wishes
 	}
-	target, sentAt, period := g.nextTarget(), g.now, s.period
-	s.attempts, s.isUrgent, s.renewAt = s.attempts+1, false, g.in(min(period/beatsPerPeriod+s.roundTrip, period))
-	if g.ago(s.answeredAt) > strayPeriods*period {
-		s.renewAt = g.in(period)
-	}
+	s.attempts, s.isUrgent = s.attempts+1, false
+	s.renewAt = g.in(g.retryDelay())
 	s.open = request
 	g.node.Go(func() {
 		answer, err := g.callRenewal(target, period, request)
@@ -152,7 +153,8 @@ func (g *Group) isAcknowledged() bool {
 }
 
 // follow notes what the members of the group publish.
-func (s *session) follow(seen *sighting) {
+func (g *Group) follow(seen *sighting) {
+	s := &g.session
 	if seen == nil {
 		return
 	}
@@ -162,6 +164,9 @@ func (s *session) follow(seen *sighting) {
 	if l := seen.leader; l != nil && l.Term > s.term {
 		if s.term = l.Term; s.leader != l.member {
 			s.wake(l.member)
+			if g.holdsBack() && s.wishes.Version > 0 { // all hear of it together
+				s.isUrgent, s.renewAt = false, min(s.renewAt, g.in(s.period))
+			}
 		}
 	}
 }
@@ -175,6 +180,9 @@ func (g *Group) nextTarget() string {
 	s := &g.session
 	if r := g.replica; r != nil && r.hasLeader() {
 		s.leader = r.memberOf(r.election.leader)
+	}
+	if target := g.standbyTarget(); target != "" {
+		return target
 	}
 	if s.attempts == 0 && s.leader != "" {
 		return s.leader

@@ -39,6 +39,8 @@ type setup struct {
 	// shards is watchedShards if it is 0.
 	shards   int
 	isMemory bool
+	// actsLarge: the members follow the rules for large groups.
+	actsLarge bool
 	// isUnwatched: two holders are expected.
 	isUnwatched bool
 	// config is Expect: nodes if it is nil.
@@ -162,6 +164,9 @@ func (w *world) serve(n *sim.Node) {
 		}
 		return
 	}
+	if w.actsLarge {
+		g.largeAbove = 0
+	}
 	p := &process{Group: g, node: n}
 	if p.shards, err = locks.Of(g).Open("shards", w.shards); err != nil {
 		w.t.Error(err)
@@ -188,7 +193,7 @@ func (w *world) shareOf(p *process) locks.Bitmap {
 	} else {
 		for m := range p.node.Members() {
 			advert := p.directory.adverts.Shared(m.ID, uint64(m.Generation))
-			if advert == nil || advert.Presence == nil || advert.Presence.Charter == nil || m.Health == hearsay.HealthUnhealthy {
+			if advert == nil || advert.Presence == nil || advert.Presence.Charter == nil && !w.actsLarge || m.Health == hearsay.HealthUnhealthy {
 				continue
 			}
 			if m.ID == p.node.ID() {

@@ -191,7 +191,7 @@ var importRules = []importRule{
 	{from: "clusterstate/clusterstatetest", own: []string{"internal/logfile", "internal/nodecore", ".", "clusterstate", "clusterstate/internal/...", "sim"},
 		because: "it connects a store to a simulated node"},
 	{from: "internal/locks", because: "it lets placements use a quorum without linking Raft"},
-	{from: "quorum", own: []string{".", "internal/errortext", "internal/locks", "internal/methods", "internal/nodecore", "internal/replicas", "quorum/internal/...", "wire"},
+	{from: "quorum", own: []string{"internal/calls", ".", "internal/errortext", "internal/locks", "internal/methods", "internal/nodecore", "internal/replicas", "quorum/internal/...", "wire"},
 		third: []string{raft, protobuf}, because: "it connects Raft to the calls of a node"},
 	{from: "quorum/internal/gen/...", own: []string{"wire", "state", "state/replica"}, because: "generated types are plain values"},
 	{from: "quorum/internal/locktable", own: []string{"internal/decoding", "internal/locks", "quorum/internal/gen/..."}, because: "the state machine is pure"},
