@@ -81,7 +81,7 @@ func TestLateGossipRoundGivesWay(t *testing.T) {
 		n.updates.step()
 		return n.updates.gossipAt.Sub(n.now)
 	}
-	if usual, late := pauseAfter(c.nodes[1], 0), pauseAfter(c.nodes[2], period/20); usual != c.nodes[1].cfg.GossipInterval || late != period/2 {
+	if usual, late := pauseAfter(c.nodes[1], 0), pauseAfter(c.nodes[2], period/20); usual != c.nodes[1].updates.cfg.GossipInterval || late != period/2 {
 		t.Errorf("the next round follows after %v, and after %v if this one was late", usual, late)
 	}
 }

@@ -72,7 +72,8 @@ func (g *Group) retryDelay() time.Duration {
 	case g.holdsBack() && !g.holdings.hasLease && s.attempts > eagerAttempts:
 		return s.period + g.arrivalDelay()
 	case g.holdsBack() && g.holdings.hasLease && s.attempts == 1:
-		return electionBeats * s.period / beatsPerPeriod
+		beat := s.period / beatsPerPeriod
+		return electionBeats*beat - min(2*s.roundTrip, beat) // distance shortens the lease, and delays the answer
 	case g.holdsBack(), g.ago(s.answeredAt) > strayPeriods*s.period:
 		return s.period
 	}

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -23,6 +24,14 @@ func largeWorld(t *testing.T, nodes int, link sim.Link) *world {
 func TestHeirTakesOverALargeGroupWithoutAGap(t *testing.T) {
 	for _, roundTrip := range []time.Duration{2 * time.Millisecond, 80 * time.Millisecond} {
 		w := largeWorld(t, 40, sim.Link{Latency: roundTrip / 2, Spread: time.Millisecond})
+		w.Always("more of each lease is left than the margin of hearsay lock", func() error {
+			for _, p := range w.running() {
+				if p.remaining() < 850*time.Millisecond && !p.departure.hasResigned {
+					return fmt.Errorf("%v has %v", p.node, p.remaining())
+				}
+			}
+			return nil
+		})
 		for _, end := range []func(*sim.Node){(*sim.Node).Crash, func(n *sim.Node) { w.stop(n) }, (*sim.Node).Crash} {
 			heir := w.leader().standby.heir
 			if slices.ContainsFunc(w.running(), func(p *process) bool { return p.standby.heir != heir }) {
