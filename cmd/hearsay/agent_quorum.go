@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
@@ -20,7 +22,25 @@ func (*quorumPart) register(flags agentFlags) {
 
 func (p *quorumPart) prepare(c *agentConfig) error {
 	p.Quorum = c.agent.Quorum
-	return checkQuorum(c)
+	if err := checkQuorum(c); err != nil {
+		return err
+	}
+	return checkQuorumFile(c)
+}
+
+// checkQuorumFile refuses a start before the node has changed any of its other files.
+func checkQuorumFile(c *agentConfig) error {
+	dir := cmp.Or(c.agent.Quorum.Dir, c.node.DataDir)
+	if dir == "" || c.agent.Quorum.Expect == 0 {
+		return nil
+	}
+	name := filepath.Join(dir, logfile.QuorumName)
+	err := logfile.Inspect(name, logfile.Header{Kind: logfile.Quorum, Cluster: c.node.Cluster})
+	if errors.Is(err, logfile.ErrDamaged) {
+		c.node.Logger.Warn("the quorum file is damaged, so a start sets it aside, and the member rejoins without its vote; keep the other voters running", "file", name)
+		return nil
+	}
+	return err
 }
 
 func checkQuorum(c *agentConfig) error {
@@ -56,9 +76,6 @@ func checkNoQuorum(c *agentConfig) error {
 func (p *quorumPart) start(_ context.Context, r *runningAgent) (err error) {
 	if p.IsOn() {
 		r.group, err = quorum.Start(r.node, quorum.Config{Expect: p.Expect, Dir: p.Dir, Ephemeral: p.Ephemeral})
-	}
-	if errors.Is(err, logfile.ErrOtherCluster) {
-		return invalidConfig(err)
 	}
 	return err
 }

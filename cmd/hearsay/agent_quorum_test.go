@@ -1,8 +1,10 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,5 +69,34 @@ func TestQuorumSettingsAreCheckedButNotReloaded(t *testing.T) {
 		a.kill(t)
 		time.Sleep(time.Second)
 		h.requireFailure(t, exitConfig, "another cluster", append(args, "-set", "cluster=other")...)
+	})
+}
+
+func TestQuorumFileIsCheckedBeforeAnyFileChanges(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		dir := t.TempDir()
+		args := []string{"agent", "-set", "node_id=a", "-admin", anyPort, "-log", "json", "-expect", "1", "-data-dir", dir}
+		a := awaitAgent(t, h.begin(t, args...))
+		h.awaitQuorum(t, a.address)
+		a.kill(t)
+		time.Sleep(time.Second)
+
+		before, _ := filepath.Glob(filepath.Join(dir, "*"))
+		h.requireFailure(t, exitConfig, "another cluster", append(args, "-set", "cluster=typo", "-check")...)
+		h.requireFailure(t, exitConfig, "another cluster", append(args, "-set", "cluster=typo")...)
+		if after, _ := filepath.Glob(filepath.Join(dir, "*")); !slices.Equal(before, after) {
+			t.Errorf("the files were %q, and are %q", before, after)
+		}
+
+		file := filepath.Join(dir, "quorum.db")
+		if err := os.WriteFile(file, []byte("no log"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		h.requireFailure(t, exitDone, "", append(args, "-check")...)
+		h.requireFailure(t, exitConfig, "the quorum file is damaged", append(args, "-check", "-strict")...)
+		if err := errors.Join(os.Remove(file), os.Mkdir(file, 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		h.requireFailure(t, exitConfig, "it is a directory", append(args, "-check")...)
 	})
 }

@@ -1,6 +1,7 @@
 package logfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -16,8 +17,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
-// DefaultName is the name of the file in a data directory.
-const DefaultName = "kv.db"
+// The names of the files in a data directory.
+const (
+	DefaultName = "kv.db"
+	QuorumName  = "quorum.db"
+)
 
 // Open opens the log in a file, and gives its pages to read. A missing or empty file is a new log, and a missing one gets
 // mode 0600. The folder must exist and be writable. Open follows symbolic links, and Replace keeps them.
@@ -35,6 +39,25 @@ func Open(name string, header Header, read Reader) (Log, error) {
 		return nil, f.explain(err)
 	}
 	return l, nil
+}
+
+// Inspect returns the error that Open would find in the header and the checksums of a file. It neither locks nor changes it.
+func Inspect(name string, header Header) error {
+	if err := inspect(name, header); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return explain(name, err)
+	}
+	return nil
+}
+
+func inspect(name string, header Header) error {
+	if err := checkKind(name); err != nil {
+		return err
+	}
+	content, err := os.ReadFile(name) // at once, because its owner may be writing
+	if err == nil {
+		_, err = scan(bytes.NewReader(content), int64(len(content)), header, func([]byte, bool) error { return nil })
+	}
+	return err
 }
 
 // Opener is a function like Open.
@@ -101,7 +124,7 @@ func checkKind(name string) error {
 	case err != nil || info.Mode().IsRegular():
 		return nil
 	case info.IsDir():
-		return errors.New("it is a directory: name a file in it")
+		return errors.New("it is a directory: name a file in it, or move it away")
 	}
 	return errors.New("it is a pipe, a socket or a device: name a regular file")
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // Name is the name of the file in its directory.
-const Name = "quorum.db"
+const Name = logfile.QuorumName
 
 const pageBytes = 128 << 10
 
