@@ -130,6 +130,10 @@ func TestLockEndsAllDescendants(t *testing.T) {
 		{"its group is stopped", stubborn, func(t *testing.T, l *lockedScript) { stop(t, l, -l.command) }, exitLockLost},
 		{"supervisor is stopped", stubborn, func(t *testing.T, l *lockedScript) { stop(t, l, l.supervisor) }, exitLockLost},
 		{"supervisor is killed", stubborn, func(_ *testing.T, l *lockedScript) { _ = syscall.Kill(l.supervisor, syscall.SIGKILL) }, exitLockLost},
+		{"supervisor is stopped, and command is killed", family + "wait", func(_ *testing.T, l *lockedScript) {
+			_ = syscall.Kill(l.supervisor, syscall.SIGSTOP)
+			l.signal(os.Kill)
+		}, exitSignaled},
 		{"both are killed", "trap '' TERM; sleep 600 & ready; wait", func(_ *testing.T, l *lockedScript) {
 			l.signal(os.Kill)
 			_ = syscall.Kill(l.supervisor, syscall.SIGKILL)

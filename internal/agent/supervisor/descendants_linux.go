@@ -6,9 +6,15 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
+
+// supervisorAttributes gives the supervisor its own session. If it is stopped, the death of the command wakes it.
+func supervisorAttributes() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGCONT}
+}
 
 // adoptOrphans makes this process the parent of descendants that lose theirs, so that a daemon stays a descendant.
 func adoptOrphans() error {

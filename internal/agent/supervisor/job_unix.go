@@ -29,7 +29,7 @@ func Prepare(program []string, stdin io.Reader, stdout, stderr io.Writer) (*Job,
 	}
 	j := &Job{supervisor: exec.Command(self, append([]string{Argument}, program...)...)}
 	j.supervisor.Stdin, j.supervisor.Stdout, j.supervisor.Stderr = stdin, stdout, stderr
-	j.supervisor.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	j.supervisor.SysProcAttr = supervisorAttributes()
 	if err := j.start(); err != nil {
 		j.Close()
 		return nil, fmt.Errorf("starting the program's supervisor: %w", err)
