@@ -210,6 +210,7 @@ fuzz: ## fuzz every target for FUZZTIME (5s), except those in generated files
 
 quorum-checker: quorum-processes ## look for two holders of a lock with real processes, and then in 2,000 simulations
 	TEST_LONG=1 $(GO) test -timeout=0 ./quorum -seeds=2000 -samples=100 -members=1000 -v
+	TEST_LONG=1 $(GO) test -timeout=0 ./placement -run=SimulatedQuorum -quorum-seeds=40
 
 quorum-processes: ## the part of quorum-checker with real processes, for twice CHECKTIME (5m); needs Linux and root
 	@GO=$(GO) TARGET=quorum-processes .ci/net-test -run='^TestOneHolder$$' -timeout=0 -parallel=4 -check-time=$(CHECKTIME)

@@ -47,7 +47,7 @@ func (s *Shards) noOwner() hearsay.Finding {
 		f.Problem += fmt.Sprintf(" and passes the filter %q", name)
 	}
 	if s.config.Quorum != nil {
-		f.Problem += " and has a session with the quorum"
+		f.Problem += " and can hold shards through the quorum"
 		f.Remedy += "; to check the quorum, run: hearsay quorum status"
 	}
 	if len(s.Table().members) > 0 {

@@ -200,6 +200,10 @@ func (s *Shards) skippedStage() *hearsay.Finding {
 	}
 	if live := firstNames(s.guard.rivals.live); len(live) > 0 {
 		f.Problem += " of " + strings.Join(live, ", ")
+		if theirs == StageGossip { // at StageBoth, it would hold nothing until the others have started the quorum
+			f.Remedy = "restart this member without Quorum (agent.quorum.shards: gossip); when the quorum is ready, " +
+				"restart all members with Quorum and KeepGossipLease (agent.quorum.shards: both)"
+		}
 		return f
 	}
 	dead := firstNames(s.guard.rivals.dead)

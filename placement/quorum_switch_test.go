@@ -134,8 +134,13 @@ func TestSimulatedQuorumGivesWayAfterASkippedStage(t *testing.T) {
 						t.Fatalf("%v has the finding %q\n%s", n, finding, w.describe())
 					}
 				}
-				w.restartAt(placement.StageBoth, hasty)
-				w.settle()
+				if strings.Contains(w.finding(hasty, "skipped_stage"), "without Quorum") != (to == placement.StageQuorum) {
+					t.Errorf("the finding is %q", w.finding(hasty, "skipped_stage"))
+				}
+				for _, remedy := range []placement.Stage{placement.StageGossip, placement.StageBoth} {
+					w.restartAt(remedy, hasty)
+					w.settle()
+				}
 			})
 		})
 	}

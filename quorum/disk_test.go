@@ -129,3 +129,16 @@ func TestAllDisksAreRestoredUnderAClient(t *testing.T) {
 		})
 	}
 }
+
+func TestFindingsBlameFullDisksForMissingVotes(t *testing.T) {
+	scenario(t, setup{nodes: 3}, func(w *world) {
+		leader := w.leader().node
+		others := w.others(leader)
+		for i, kind := range []string{findingDegraded, findingLost} {
+			fileOf(others[i]).Err = syscall.ENOSPC
+			w.provokeWrite()
+			w.run(20 * time.Second)
+			w.wantFinding(leader, kind, "check the disk", others[i].ID()+")")
+		}
+	})
+}

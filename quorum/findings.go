@@ -42,7 +42,7 @@ func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
 	}
 	if _, missing := g.splitVoters(); len(missing) > 0 && g.holdings.hasLease && g.ago(g.reporter.completeAt) >= patience {
 		found = append(found, g.finding(findingDegraded, "the quorum lacks the vote of "+namesOf(missing)+", so another failure can stop it",
-			"start that member, or another candidate with the same kind of directory, which then takes the vote"))
+			g.disksFirst("start that member, or another candidate with the same kind of directory, which then takes the vote")))
 	}
 	if err := g.reporter.advertErr; err != nil {
 		found = append(found, g.finding(findingHidden, fmt.Sprintf("cannot tell other members about the quorum: %v", errortext.Cause(err)),
@@ -54,6 +54,21 @@ func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
 		}
 	}
 	return all
+}
+
+// disksFirst puts the repair of disks before a remedy for missing candidates, if some are running but cannot write their files.
+func (g *Group) disksFirst(remedy string) string {
+	var names []string
+	for member, p := range g.directory.byMember {
+		if p.Expect > 0 && p.Replica == 0 {
+			names = append(names, member)
+		}
+	}
+	if len(names) == 0 {
+		return remedy
+	}
+	slices.Sort(names)
+	return "check the disk of each running candidate that offers no vote (" + list(names) + "); otherwise " + remedy
 }
 
 func (g *Group) finding(kind, problem, remedy string) *hearsay.Finding {
@@ -75,11 +90,11 @@ func (g *Group) outage() *hearsay.Finding {
 	case g.holdings.hasLease:
 		return nil
 	case isForming && len(candidates) == 0:
-		return g.finding(findingForming, "the quorum has no candidates, so nobody leads or holds shards", "set expect to 3 on three members")
+		return g.finding(findingForming, "the quorum has no candidates, so it grants no locks", g.disksFirst("set expect to 3 on three members"))
 	case isForming && len(candidates) < g.awaited():
 		return g.finding(findingForming,
-			fmt.Sprintf("the quorum waits for %d candidates, and has %d (%s), so nobody leads or holds shards", g.awaited(), len(candidates), list(membersOf(candidates))),
-			"start the others, or lower expect on all candidates")
+			fmt.Sprintf("the quorum waits for %d candidates, and has %d (%s), so it grants no locks", g.awaited(), len(candidates), list(membersOf(candidates))),
+			g.disksFirst("start the others, or lower expect on all candidates"))
 	case isForming && !g.node.Joined():
 		return g.finding(findingForming, "the quorum waits until this member has joined the cluster", "start a seed, or correct the seeds")
 	case isForming:
@@ -90,7 +105,7 @@ func (g *Group) outage() *hearsay.Finding {
 	}
 	return g.finding(findingLost,
 		fmt.Sprintf("the quorum lacks %d of its %d votes (%s), so this member neither leads nor holds shards", len(missing), len(s.voters), namesOf(missing)),
-		"start these members with their data directories, or repair the network; only if their votes are lost for good, "+
+		g.disksFirst("start these members with their data directories, or repair the network")+"; only if their votes are lost for good, "+
 			"and all candidates that this member cannot reach are stopped, run on one remaining candidate: hearsay quorum recover")
 }
 
@@ -130,7 +145,7 @@ func (g *Group) diskProblem() *hearsay.Finding {
 	r, d := &g.reporter, &g.disk
 	switch {
 	case d.err != nil:
-		return g.finding(findingDisk, fmt.Sprintf("does not vote, because it cannot write the quorum file: %v", d.err), "repair that; the member then continues by itself")
+		return g.finding(findingDisk, fmt.Sprintf("does not vote, because it cannot write the quorum file: %v", d.err), "free space on that disk, or repair it; the member then continues by itself")
 	case r.discarded == "" || g.ago(r.discardedAt) > discardedTime:
 		return nil
 	case d.file == nil:

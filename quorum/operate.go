@@ -105,7 +105,8 @@ func (g *Group) checkRecovery(asked uint64) error {
 	case g.id() != asked || silence < locktable.ExpiryPeriods*s.period:
 		return fmt.Errorf("this member has looked for a leader only for a moment: try again in %v", locktable.ExpiryPeriods*s.period)
 	case len(present) > len(missing) && silence < stuckPeriods*s.period:
-		return fmt.Errorf("most voters are running (%s), and should elect a leader; to check their network, run: hearsay doctor", namesOf(present))
+		return fmt.Errorf("most voters seem to be running (%s), and should elect a leader; if they have just stopped, try again within %v; "+
+			"to check their network, run: hearsay doctor", namesOf(present), stuckPeriods*s.period)
 	}
 	return nil
 }
