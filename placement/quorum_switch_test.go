@@ -137,10 +137,12 @@ func TestSimulatedQuorumGivesWayAfterASkippedStage(t *testing.T) {
 				if strings.Contains(w.finding(hasty, "skipped_stage"), "without Quorum") != (to == placement.StageQuorum) {
 					t.Errorf("the finding is %q", w.finding(hasty, "skipped_stage"))
 				}
-				for _, remedy := range []placement.Stage{placement.StageGossip, placement.StageBoth} {
-					w.restartAt(remedy, hasty)
+				if to == placement.StageQuorum { // the first step of that remedy
+					w.restartAt(placement.StageGossip, hasty)
 					w.settle()
 				}
+				w.restartAt(placement.StageBoth, hasty)
+				w.settle()
 			})
 		})
 	}
