@@ -11,7 +11,7 @@ type election struct {
 	ledAt        time.Duration
 	// knownSince is when that leader was first heard.
 	knownSince time.Duration
-	// quietSince is that time, or that of a later vote or start.
+	// quietSince is ledAt, or the time of a later vote or start.
 	quietSince time.Duration
 	// campaignAt is the time of the next campaign, or 0 if none is planned.
 	campaignAt time.Duration

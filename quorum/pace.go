@@ -7,7 +7,7 @@ import (
 
 // All members ask one leader, and all hear of each change of another's state. What is quick in a small group would therefore overload
 // a large one just when it is in trouble, most of all over QUIC, where each new pair of members costs a handshake. This file has
-// what members without a log leave out then. Safety depends on none of it.
+// what members without a log leave out then. Only mustPublishCharter bears on safety: it prevents a second founding.
 const (
 	// largeGroup is the number of members above which they hold back.
 	largeGroup = 32
