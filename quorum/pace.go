@@ -97,8 +97,14 @@ func (g *Group) mustPublishVoters() bool {
 	return !g.isLarge() || r.leader != nil && isSettled || g.ago(s.answeredAt) > strayPeriods*s.period
 }
 
-// maySaveVoters spreads the writes of a new list over some ticks.
-func (g *Group) maySaveVoters() bool { return g.arrivalDelay() < g.period/2 }
+// maySaveVoters spreads the writes of a new list over the arrival time.
+func (g *Group) maySaveVoters() bool {
+	s := &g.session
+	if s.saveAt == 0 {
+		s.saveAt = g.in(g.arrivalDelay())
+	}
+	return g.isDue(s.saveAt)
+}
 
 // censusTime returns how long a new leader waits for a missing candidate before it changes voters.
 func (g *Group) censusTime() time.Duration {

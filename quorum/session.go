@@ -32,6 +32,8 @@ type session struct {
 	// voters is the latest list that was published, with its index.
 	voters      []quorumv1.Voter
 	votersIndex uint64
+	// saveAt is when the list goes to the file, or 0 if that is not planned.
+	saveAt time.Duration
 	// period is the longer one of this member's and the leader's.
 	period    time.Duration
 	roundTrip time.Duration
@@ -87,7 +89,7 @@ func (g *Group) rememberVoters() {
 		s.noteVoters(r.voters(), r.confIndex)
 	}
 	if s.votersIndex > id.VotersIndex && !g.disk.isBusy && g.maySaveVoters() {
-		id.Voters, id.VotersIndex = s.voters, s.votersIndex
+		id.Voters, id.VotersIndex, s.saveAt = s.voters, s.votersIndex, 0
 		g.saveWhole()
 	}
 }
