@@ -142,3 +142,25 @@ func TestFindingsBlameFullDisksForMissingVotes(t *testing.T) {
 		}
 	})
 }
+
+// Two voters miss their removal, and a third one forgets its own. They are most of the old voters.
+func TestFormerVotersElectNoLeaderWithARestoredDisk(t *testing.T) {
+	scenario(t, setup{nodes: 5}, func(w *world) {
+		former := w.others(w.leader().node)[:3]
+		restored := former[2]
+		backup := fileOf(restored).Bytes
+		w.Add("n5")
+		w.run(5 * time.Second)
+		w.Split(former[:2])
+		w.wantVoters(3)
+		restored.Crash()
+		w.wantVoters(3)
+		fileOf(restored).Bytes = backup
+		restored.Start()
+		w.run(10 * time.Second)
+		w.Split(former)
+		w.run(time.Minute)
+		w.Heal()
+		w.wantVoters(5)
+	})
+}

@@ -179,6 +179,9 @@ func (r *replica) receive(from uint64, period time.Duration, data []byte) error 
 		if m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > r.g.log.Last() {
 			return errRolledBack
 		}
+		if (m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote) && r.g.isOutdated(m.GetIndex()) {
+			continue
+		}
 		if !r.hasLeader() {
 			_ = r.raft.ForgetLeader() // it reports no errors
 		}

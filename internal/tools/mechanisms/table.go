@@ -23,6 +23,7 @@ var suites = []suite{
 		{"quorum: wait before first grants", "quorum/leader.go", "func (l *leader) tick(", "l.grantAt, l.mustDispatch = 0, true", "TestAllDisksAreRestoredUnderAClient"},
 		{"quorum: answers after the sync", "quorum/disk.go", "func (g *Group) save(", "then(); then = func() {}", "TestGrantWaitsForTheDisks"},
 		{"quorum: new ID after a restore", "quorum/disk.go", "func (g *Group) discardLog(", "return", "TestUntrustworthyFileIsSetAside"},
+		{"quorum: no vote for former voters", "quorum/election.go", "func (g *Group) isOutdated(", "return false", "TestFormerVotersElectNoLeaderWithARestoredDisk"},
 		{"quorum: tokens across groups", "quorum/holdings.go", "func (h *holdings) raiseFloor(", "return", "TestRecoveryAfterTheLossOfMostVoters"},
 		{"quorum: joining without a leader", "quorum/bootstrap.go", "func (g *Group) prefers(", "if other.witness == nil { return false }", "TestClientKeepsEmptyCandidatesFromFoundingASecondGroup"},
 		{"quorum: relays", "quorum/renewal.go", "func (g *Group) route(", "isRelayed = true", "TestRenewalsAreRelayedAroundABlockedLink"},
