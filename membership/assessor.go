@@ -158,6 +158,9 @@ func (a *assessor) noteJoined() {
 	if isOnLoopback && len(a.table.Peers()) == 0 {
 		a.foundBy = a.now
 	}
+	if len(a.table.Peers()) == 0 { // whoever it has heard has not given it a table
+		a.hasMetEstablished, a.hasAgreed, a.behindSince = false, false, Never
+	}
 	// A download ends without equal digests. Its source is established if the node has met no other kind.
 	a.hasAgreed = a.hasAgreed || a.hasMetEstablished && !a.hasMetPending
 }

@@ -100,6 +100,7 @@ func (l *lifecycle) discoverSeed(from *sender) {
 		network < 0 || l.cfg.ownAddress(from.in.Source) {
 		return
 	}
+	l.joining.heardUntil = l.afterPeriods(rejoinPeriods)
 	l.seeds.discover(l.now, from.envelope.Sender, from.in.Source, network, l.cfg.GossipInterval)
 }
 
