@@ -40,6 +40,7 @@ func TestClientKeepsEmptyCandidatesFromFoundingASecondGroup(t *testing.T) {
 	s.config = func(n *sim.Node) Config { return Config{Expect: 3 * min(n.Index(), 1)} }
 	w := readyWorld(t, s)
 	w.Split(w.Nodes()[1:4])
+	w.run(time.Minute) // until no voter is in sight
 	isLate = true
 	each(w.Nodes()[4:], (*sim.Node).Restart)
 	w.run(time.Minute)

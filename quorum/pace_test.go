@@ -58,6 +58,19 @@ func TestLargeGroupOutlivesItsLeaderAndItsHeir(t *testing.T) {
 	}
 }
 
+func TestNewLeaderOfALargeGroupMayStall(t *testing.T) {
+	w := largeWorld(t, 40, sim.Link{})
+	w.leader().node.Crash()
+	w.until("a leader", func() bool { return w.leader() != nil }, repairLimit)
+	for _, isYoung := range []bool{true, false} {
+		before := w.leader()
+		before.node.Pause(2 * time.Second)
+		if w.run(repairLimit); (w.leader() == before) != isYoung {
+			t.Errorf("%v leads after a pause of %v, which was new: %v", w.leader().node, before.node, isYoung)
+		}
+	}
+}
+
 func TestFewMembersPublishTheCharterUntilTheyAreOutOfSight(t *testing.T) {
 	w := largeWorld(t, 48, sim.Link{})
 	group := w.leader().id()

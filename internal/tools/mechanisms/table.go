@@ -28,6 +28,7 @@ var suites = []suite{
 		{"quorum: joining without a leader", "quorum/bootstrap.go", "func (g *Group) prefers(", "if other.witness == nil { return false }", "TestClientKeepsEmptyCandidatesFromFoundingASecondGroup"},
 		{"quorum: relays", "quorum/renewal.go", "func (g *Group) route(", "isRelayed = true", "TestRenewalsAreRelayedAroundABlockedLink"},
 		{"quorum: seniority", "quorum/reconfigure.go", "func (r *replica) bySeniority(", "slices.Reverse(all); return all", "TestHeirTakesOverALargeGroupWithoutAGap"},
+		{"quorum: patience with a new leader", "quorum/election.go", "func (r *replica) patience(", "return r.election.period", "TestNewLeaderOfALargeGroupMayStall"},
 		{"quorum: charter on each side", "quorum/pace.go", "func (g *Group) mustPublishCharter(", "return !g.holdsBack()", "TestFewMembersPublishTheCharterUntilTheyAreOutOfSight"},
 	}},
 	{"membership", []mechanism{
