@@ -210,7 +210,7 @@ func (s *Store) end(cause error) error {
 		detach()
 	}
 	s.report()
-	s.seat.store.CompareAndSwap(s, nil)
+	s.attachment.store.CompareAndSwap(s, nil)
 	s.stopRunning()
 	return err
 }

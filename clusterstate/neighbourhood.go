@@ -101,7 +101,7 @@ func (s *Store) review() {
 // readParticipants brings participants and neighbours up to date. The caller settles.
 func (s *Store) readParticipants() {
 	view := s.node.View()
-	for _, id := range s.cursor.Advance(view, s.seat) {
+	for _, id := range s.cursor.Advance(view, s.attachment) {
 		if id != s.node.ID() {
 			m, _ := view.Get(id)
 			state := s.participationOf(m)
@@ -127,7 +127,7 @@ func (s *Store) isViewCurrent() bool { return s.hasCurrentView }
 // of a split.
 func (s *Store) deadParticipants() (ids []string) {
 	for m := range s.node.View().Dead() {
-		if state, ok := s.seat.Of(m.ID); ok && state.Writer != 0 {
+		if state, ok := s.attachment.Of(m.ID); ok && state.Writer != 0 {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -139,9 +139,9 @@ func (s *Store) participationOf(m hearsay.Member) *clusterstatev1.Participation 
 	var state *clusterstatev1.Participation
 	switch {
 	case m.Returning:
-		state, _ = s.seat.Of(m.ID)
+		state, _ = s.attachment.Of(m.ID)
 	case m.Status.Live() && m.Status != hearsay.StatusLeaving:
-		state = s.seat.Shared(m.ID, uint64(m.Generation))
+		state = s.attachment.Shared(m.ID, uint64(m.Generation))
 	}
 	if state == nil {
 		return new(clusterstatev1.Participation)
@@ -318,7 +318,7 @@ func (s *Store) publish() error {
 	if isKnown {
 		return nil
 	}
-	if err := s.seat.Set(state); err != nil {
+	if err := s.attachment.Set(state); err != nil {
 		return err
 	}
 	s.mu.Lock()

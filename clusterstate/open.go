@@ -36,17 +36,17 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 	if node.Observer() {
 		return nil, fmt.Errorf("clusterstate: %w: only members keep cluster state: start the node as a member", hearsay.ErrObserver)
 	}
-	seat, err := seatOf(node)
+	attachment, err := attachmentOf(node)
 	if err != nil {
 		return nil, wrap(err)
 	}
-	seat.mu.Lock()
-	defer seat.mu.Unlock()
-	if seat.store.Load() != nil {
+	attachment.mu.Lock()
+	defer attachment.mu.Unlock()
+	if attachment.store.Load() != nil {
 		return nil, fmt.Errorf("clusterstate: %w: use the store that is open, which serves all types", hearsay.ErrOpen)
 	}
 	config.Memory = cmp.Or(config.Memory, defaultMemory)
-	s := &Store{node: node, seat: seat, config: config, storage: clusterstatev1.StorageMemory}
+	s := &Store{node: node, attachment: attachment, config: config, storage: clusterstatev1.StorageMemory}
 	s.ledger = ledger.New(hearsay.RuntimeOf(node).Rand().Uint64, config.Memory)
 	s.running, s.stopRunning = context.WithCancel(context.Background())
 	if config.File != "" {
@@ -87,8 +87,8 @@ func (s *Store) start() error {
 		s.node.Every(time.Second, func() { s.clock.observe(s.node.Now()) }), // apart from tick, which waits for a large merge
 		s.node.Every(time.Second, s.tick),
 	}
-	s.seat.store.Store(s)
-	if err := s.seat.addHandlers(s.node); err != nil {
+	s.attachment.store.Store(s)
+	if err := s.attachment.addHandlers(s.node); err != nil {
 		return err
 	}
 	if err := s.publish(); err != nil {

@@ -36,7 +36,7 @@ func (s *Store) noteFull() {
 func (s *Store) report() {
 	s.outward.Lock()
 	defer s.outward.Unlock()
-	if s.seat.store.Load() != s {
+	if s.attachment.store.Load() != s {
 		return
 	}
 	var report hearsay.Report

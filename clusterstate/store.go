@@ -18,9 +18,9 @@ import (
 // Once the store is closed or its node has stopped, reads return the last state and writes fail with
 // hearsay.ErrClosed.
 type Store struct {
-	node   hearsay.AnyNode
-	seat   *seat
-	config Config
+	node       hearsay.AnyNode
+	attachment *attachment
+	config     Config
 	// running ends with the store.
 	running     context.Context
 	stopRunning context.CancelFunc

@@ -22,9 +22,9 @@ var (
 
 const methodPrefix = methods.PrivatePrefix + "clusterstate.v1/"
 
-// seat is the place of a node for its store. A node keeps replicas and handlers until its end, so they belong to the
-// seat, and a second store can follow a closed one.
-type seat struct {
+// attachment connects a node with its store. A node keeps replicas and handlers until its end, so they belong to the
+// attachment, and a second store can follow a closed one.
+type attachment struct {
 	*clusterstatev1.ParticipationReplica
 	// mu is held while a store opens. store is nil if none is open.
 	mu          sync.Mutex
@@ -32,8 +32,8 @@ type seat struct {
 	hasHandlers bool
 }
 
-func seatOf(node hearsay.AnyNode) (*seat, error) {
-	attached, err := hearsay.Attach(node, &seat{ParticipationReplica: clusterstatev1.NewParticipationReplica()})
+func attachmentOf(node hearsay.AnyNode) (*attachment, error) {
+	attached, err := hearsay.Attach(node, &attachment{ParticipationReplica: clusterstatev1.NewParticipationReplica()})
 	if attached != nil && errors.Is(err, hearsay.ErrOpen) {
 		err = nil
 	}
@@ -41,7 +41,7 @@ func seatOf(node hearsay.AnyNode) (*seat, error) {
 }
 
 // addHandlers passes the calls of other participants to the open store.
-func (t *seat) addHandlers(node hearsay.AnyNode) error {
+func (t *attachment) addHandlers(node hearsay.AnyNode) error {
 	if t.hasHandlers {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (t *seat) addHandlers(node hearsay.AnyNode) error {
 	)
 }
 
-func handle[Request, Response any](t *seat, node hearsay.AnyNode, method hearsay.Method[Request, Response],
+func handle[Request, Response any](t *attachment, node hearsay.AnyNode, method hearsay.Method[Request, Response],
 	handler func(*Store, context.Context, *Request) (*Response, error)) error {
 	return method.Handle(node, func(ctx context.Context, request *Request) (*Response, error) {
 		s := t.store.Load()
