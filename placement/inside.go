@@ -12,8 +12,8 @@ import (
 )
 
 func init() {
-	inside.Start = func(node hearsay.AnyNode, config any, annex []byte) (any, error) {
-		return start(node, config.(Config), annex)
+	inside.Start = func(node hearsay.AnyNode, config any, advert []byte) (any, error) {
+		return start(node, config.(Config), advert)
 	}
 	inside.Announce = announce
 	inside.Attach = func(shards any, wake func()) inside.Shards {
@@ -49,8 +49,8 @@ type opened struct {
 	cursor *replicas.Cursor
 }
 
-// Tenure implements inside.Shards.
-func (o opened) Tenure(shard int) (fence uint64, isValid bool) {
+// Lease implements inside.Shards.
+func (o opened) Lease(shard int) (fence uint64, isValid bool) {
 	c := o.s.custody.Load()
 	if c == nil || o.IsClosed() {
 		return 0, false
@@ -85,7 +85,7 @@ func (o opened) Member(view *hearsay.View, id string) (inside.Member, bool) {
 	if p == nil {
 		return inside.Member{}, false
 	}
-	return inside.Member{Member: m, Shards: int(p.Shards), Ready: p.Ready, Claims: p.Claims, Fence: p.Fence, Annex: p.Annex}, true
+	return inside.Member{Member: m, Shards: int(p.Shards), Ready: p.Ready, Claims: p.Claims, Fence: p.Fence, Advert: p.Annex}, true
 }
 
 // Stage implements inside.Shards.
@@ -104,8 +104,8 @@ func (o opened) Stage(view *hearsay.View, id string) inside.Stage {
 	return inside.Silent
 }
 
-// AnnexOfReturning implements inside.Shards.
-func (o opened) AnnexOfReturning(id string) []byte {
+// AdvertOfReturning implements inside.Shards.
+func (o opened) AdvertOfReturning(id string) []byte {
 	if m, _ := o.s.node.View().Get(id); !m.Returning {
 		return nil
 	}
@@ -117,15 +117,15 @@ func (o opened) AnnexOfReturning(id string) []byte {
 }
 
 // Publish implements inside.Shards.
-func (o opened) Publish(annex []byte, ready, unready []int) {
+func (o opened) Publish(advert []byte, ready, unready []int) {
 	s := o.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.isClosed || s.node.Observer() {
 		return
 	}
-	s.isUnpublished = s.isUnpublished || !bytes.Equal(s.annex, annex)
-	s.annex = annex
+	s.isUnpublished = s.isUnpublished || !bytes.Equal(s.advert, advert)
+	s.advert = advert
 	s.setUnready(unready)
 	if s.setReady(ready); s.isUnpublished {
 		s.publishReady()

@@ -53,7 +53,7 @@ func (s *Shards) published(p *hearsayv1.PlacementSettings) (found settings, read
 func (s *Shards) publish() error {
 	s.isUnpublished = false
 	p := &hearsayv1.PlacementSettings{
-		Rule: s.own.rule, Shards: s.own.shards, Copies: s.own.copies, Weight: s.own.weight, Filter: s.own.filter, Annex: s.annex,
+		Rule: s.own.rule, Shards: s.own.shards, Copies: s.own.copies, Weight: s.own.weight, Filter: s.own.filter, Annex: s.advert,
 	}
 	if s.handover != nil {
 		p.Ready = s.handover.ready

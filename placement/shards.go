@@ -52,8 +52,8 @@ type Shards struct {
 	guard       *guard
 	reported    reported
 	overlaps    overlaps
-	// annex and wake belong to package sharded, see package inside.
-	annex   []byte
+	// advert and wake belong to package sharded, see package inside.
+	advert  []byte
 	wake    func()
 	vacancy *vacancy // nil while the placement has owners
 }
@@ -78,13 +78,13 @@ type snapshot struct {
 // if the node has stopped.
 func Start(node hearsay.AnyNode, config Config) (*Shards, error) { return start(node, config, nil) }
 
-func start(node hearsay.AnyNode, config Config, annex []byte) (*Shards, error) {
+func start(node hearsay.AnyNode, config Config, advert []byte) (*Shards, error) {
 	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
 	if replica == nil { // all placements of a node share the first one
 		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s, err := newShards(node, replica, config, annex, stop)
+	s, err := newShards(node, replica, config, advert, stop)
 	if err != nil {
 		stop()
 		return nil, err
@@ -99,12 +99,12 @@ func start(node hearsay.AnyNode, config Config, annex []byte) (*Shards, error) {
 }
 
 // newShards opens a placement that changes only with Update.
-func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config, annex []byte, stop context.CancelFunc) (*Shards, error) {
+func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config, advert []byte, stop context.CancelFunc) (*Shards, error) {
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, annex: annex, wake: func() {}, own: settings{
+	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, advert: advert, wake: func() {}, own: settings{
 		rule: ruleVersion, shards: uint32(config.Shards), copies: uint32(config.Copies), weight: uint32(config.Weight), filter: config.Filter.Name,
 	}}
 	s.runtime = hearsay.RuntimeOf(node)

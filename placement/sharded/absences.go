@@ -22,51 +22,51 @@ type absences struct {
 	hasBeenWell, hasHadContact bool
 }
 
-// follow notes the differences between two worlds. last may be nil.
-func (a *absences) follow(w, last *world) {
+// follow notes the differences between two topologies. last may be nil.
+func (a *absences) follow(top, last *topology) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if last != nil {
-		for _, id := range w.changed {
+		for _, id := range top.changed {
 			m := last.member(id)
-			if now := w.member(id); m == nil || now != nil && now.store() == m.store() {
+			if now := top.member(id); m == nil || now != nil && now.store() == m.store() {
 				continue
 			}
 			// What a member has published counts only if this one has kept its contact, or that one has drained and left.
-			gone, _ := w.view.Get(m.ID)
-			isCurrent := w.isInContact && last.isInContact && w.lapses == last.lapses || !inside.IsEligible(m.Member.Member) && gone.Status != hearsay.StatusDead
+			gone, _ := top.view.Get(m.ID)
+			isCurrent := top.isInContact && last.isInContact && top.lapses == last.lapses || !inside.IsEligible(m.Member.Member) && gone.Status != hearsay.StatusDead
 			if !m.copies.isEmpty() || !isCurrent && a.hasHadContact {
-				a.add(m.ID, m.store(), w.now)
+				a.add(m.ID, m.store(), top.now)
 			} else if gone.Status == hearsay.StatusDead {
-				a.setAway(m.ID, w.now)
+				a.setAway(m.ID, top.now)
 			}
 		}
 	}
-	a.followDeaths(w, last)
-	a.hasHadContact = a.hasHadContact || w.isInContact
-	a.hasBeenWell = a.hasBeenWell || w.isEstablished() // so that a rolling restart does not forget it
+	a.followDeaths(top, last)
+	a.hasHadContact = a.hasHadContact || top.isInContact
+	a.hasBeenWell = a.hasBeenWell || top.isEstablished() // so that a rolling restart does not forget it
 	maps.DeleteFunc(a.missing, func(store uint64, id string) bool {
-		m := w.member(id)
+		m := top.member(id)
 		return m != nil && (m.store() == store || uint64(m.Generation) == store)
 	})
 	maps.DeleteFunc(a.away, func(id string, since time.Time) bool {
-		return w.member(id) != nil || w.now.Sub(since) > keepDeleted
+		return top.member(id) != nil || top.now.Sub(since) > keepDeleted
 	})
 }
 
 // followDeaths notes the dead members that this one has never seen alive. It cannot know what they had.
-func (a *absences) followDeaths(w, last *world) {
+func (a *absences) followDeaths(top, last *topology) {
 	var since *hearsay.View
 	if last != nil {
 		since = last.view
 	}
-	for before, m := range w.view.Changes(since) {
+	for before, m := range top.view.Changes(since) {
 		isKnown := before.Generation == m.Generation && (before.Status.Live() || before.Status == hearsay.StatusDead)
 		if m.Status != hearsay.StatusDead || isKnown {
 			continue
 		}
-		if a.setAway(m.ID, w.now); a.hasHadContact { // else it has died before the start of this member
-			a.add(m.ID, uint64(m.Generation), w.now)
+		if a.setAway(m.ID, top.now); a.hasHadContact { // else it has died before the start of this member
+			a.add(m.ID, uint64(m.Generation), top.now)
 		}
 	}
 }

@@ -27,12 +27,12 @@ const allAtOnce = 8
 // Range, conditional and encoding headers are removed; to compress the response, wrap the result of All.
 func (s *Service) All(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.accept(w, r, func(q *request) *answer {
+		s.web.accept(w, r, func(q *request) *answer {
 			if q.handler = handler; q.from != fromClient {
-				s.serveAll(r.Context(), q)
+				q.serveAll(r.Context())
 				return q.answer
 			}
-			q.try = func(ctx context.Context) error { return s.askAll(ctx, q) }
+			q.try = func(ctx context.Context) error { return q.askAll(ctx) }
 			if problem := s.route(r.Context(), &q.routed); problem != nil {
 				return problem.answer()
 			}
@@ -42,12 +42,12 @@ func (s *Service) All(handler http.Handler) http.Handler {
 }
 
 // serveAll runs the handler of All on this member.
-func (s *Service) serveAll(ctx context.Context, q *request) {
-	before := s.serving()
-	s.runHandler(ctx, q)
-	q.served = newShardSet(len(s.all))
-	for shard, t := range s.serving() {
-		if t.tenure != nil && t == before[shard] {
+func (q *request) serveAll(ctx context.Context) {
+	before := q.s.serving()
+	q.runHandler(ctx)
+	q.served = newShardSet(len(q.s.all))
+	for shard, t := range q.s.serving() {
+		if t.term != nil && t == before[shard] {
 			q.served.add(shard)
 		}
 	}
@@ -55,7 +55,7 @@ func (s *Service) serveAll(ctx context.Context, q *request) {
 
 // service is a time in which a shard is served without a gap.
 type service struct {
-	*tenure
+	*term
 	gaps int
 }
 
@@ -64,7 +64,7 @@ func (s *Service) serving() []service {
 	all := make([]service, len(s.all))
 	for i, sh := range s.all {
 		sh.mu.Lock()
-		if t := sh.tenure; t != nil && t.isServing && s.shards.Fence(i) == t.fence && !t.lacksKeys(sh) {
+		if t := sh.term; t != nil && t.isServing() && s.shards.Fence(i) == t.fence && !t.lacksKeys() {
 			all[i] = service{t, t.gaps}
 		}
 		sh.mu.Unlock()
@@ -73,9 +73,10 @@ func (s *Service) serving() []service {
 }
 
 // askAll runs the handler of All on all members, and sets the joined answer.
-func (s *Service) askAll(ctx context.Context, q *request) error {
-	w := s.world.Load()
-	members := slices.DeleteFunc(slices.Clone(w.others), func(m *member) bool {
+func (q *request) askAll(ctx context.Context) error {
+	s := q.s
+	top := s.topology.Load()
+	members := slices.DeleteFunc(slices.Clone(top.others), func(m *member) bool {
 		_, hasServer := m.Service(s.config.Service)
 		return !hasServer || !inside.IsEligible(m.Member.Member) && m.copies.isEmpty() // it has drained, and its server may have ended
 	})
@@ -83,13 +84,13 @@ func (s *Service) askAll(ctx context.Context, q *request) error {
 		if !s.inside.InContact() {
 			return s.noContact()
 		}
-		at, _ := slices.BinarySearchFunc(members, w.self, func(m *member, id string) int { return strings.Compare(m.ID, id) })
+		at, _ := slices.BinarySearchFunc(members, top.self, func(m *member, id string) int { return strings.Compare(m.ID, id) })
 		members = slices.Insert(members, at, nil)
 	}
 	joined, served := newAnswer(), make([]int, len(s.all))
 	joined.status = http.StatusOK
 	for group := range slices.Chunk(members, allAtOnce) {
-		parts, err := s.askSome(ctx, q, group)
+		parts, err := q.askSome(ctx, group)
 		if err != nil {
 			return inDoubt(err)
 		}
@@ -118,7 +119,8 @@ func (s *Service) askAll(ctx context.Context, q *request) error {
 }
 
 // askSome runs the handler of All on some members at the same time. nil stands for this one.
-func (s *Service) askSome(ctx context.Context, q *request, members []*member) ([]*request, error) {
+func (q *request) askSome(ctx context.Context, members []*member) ([]*request, error) {
+	s := q.s
 	parts, done := make([]*request, len(members)), make(chan struct{})
 	var open atomic.Int32
 	open.Store(int32(len(members)))
@@ -128,21 +130,21 @@ func (s *Service) askSome(ctx context.Context, q *request, members []*member) ([
 		}
 	}
 	for i, m := range members {
-		parts[i] = &request{routed: q.routed, http: q.http.Clone(ctx), content: q.content, handler: q.handler}
+		parts[i] = &request{s: q.s, routed: q.routed, http: q.http.Clone(ctx), content: q.content, handler: q.handler}
 		for _, name := range []string{"Accept-Encoding", "Range", "If-None-Match", "If-Modified-Since"} { // only whole, plain parts can be joined
 			delete(parts[i].http.Header, name)
 		}
 		if m != nil {
 			s.node.Go(func() {
 				defer finish()
-				if parts[i].problem = s.missingLink(m.ID); !s.links.isMissing(m.ID) {
-					parts[i].problem = s.forward(ctx, m, nil, parts[i])
+				if parts[i].problem = s.links.missingLink(m.ID); !s.links.isMissing(m.ID) {
+					parts[i].problem = s.peer(m).forward(ctx, nil, parts[i])
 				}
 			})
 		}
 	}
 	if own := slices.Index(members, nil); own >= 0 {
-		s.serveAll(ctx, parts[own])
+		parts[own].serveAll(ctx)
 		finish()
 	}
 	if err := s.node.WaitSignal(context.WithoutCancel(ctx), done); err != nil { // the requests end with ctx

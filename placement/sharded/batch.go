@@ -22,6 +22,7 @@ const (
 
 // collector collects entries for another member.
 type collector struct {
+	s       *Service
 	entries []shardedv1.ShardEntry
 	// problems has the keys that cannot be sent.
 	problems []shardedv1.KeyProblem
@@ -36,7 +37,7 @@ type collector struct {
 }
 
 func (s *Service) newCollector(limit int, hasAccess bool) *collector {
-	c := &collector{isFresh: map[string]bool{}, limit: limit, hasAccess: hasAccess}
+	c := &collector{s: s, isFresh: map[string]bool{}, limit: limit, hasAccess: hasAccess}
 	if hasAccess {
 		c.end = s.node.Now().Add(maxBusy)
 	}
@@ -45,12 +46,12 @@ func (s *Service) newCollector(limit int, hasAccess bool) *collector {
 
 // add adds the present state of a key, unless there is no room or it needs the Store. It reports whether the collector
 // has dealt with the key. position is the change for which it is added, or 0.
-func (s *Service) add(c *collector, e entry, position uint64, isFresh bool) bool {
+func (c *collector) add(e entry, position uint64, isFresh bool) bool {
 	if wasFresh, isTried := c.isFresh[e.key]; isTried || e.change == 0 {
 		c.isFresh[e.key] = wasFresh || isFresh
 		return true
 	}
-	if tried := len(c.entries) + len(c.problems); tried > 0 && !c.takesOne && (tried >= c.limit || c.size+e.size > batchBytes || c.hasAccess && s.node.Now().After(c.end)) {
+	if tried := len(c.entries) + len(c.problems); tried > 0 && !c.takesOne && (tried >= c.limit || c.size+e.size > batchBytes || c.hasAccess && c.s.node.Now().After(c.end)) {
 		return false
 	}
 	data, err := e.saved, error(nil)
@@ -58,13 +59,13 @@ func (s *Service) add(c *collector, e entry, position uint64, isFresh bool) bool
 		if !c.hasAccess {
 			return false
 		}
-		data, err = s.store.Save(e.key)
+		data, err = c.s.store.Save(e.key)
 	}
 	c.isFresh[e.key], c.takesOne = isFresh, false
 	problem := shardedv1.KeyProblem{Key: []byte(e.key), Fence: e.fence, Time: e.time}
 	switch size := len(e.key) + len(data); {
 	case err != nil:
-		problem.Reason = reasonOf(fmt.Errorf("Store.Save has failed on %s: %w", s.node.ID(), err))
+		problem.Reason = reasonOf(fmt.Errorf("Store.Save has failed on %s: %w", c.s.node.ID(), err))
 	case len(data) > MaxBytes || size > maxEntryBytes:
 		problem.Reason, problem.IsFinal = fmt.Sprintf("it has %d bytes, and the limit is %d: distribute the data over several keys", size, MaxBytes), true
 	default:
@@ -81,7 +82,7 @@ func (s *Service) add(c *collector, e entry, position uint64, isFresh bool) bool
 
 // addChanges adds the keys of the changes after one, up to another. It returns the last change that it has dealt with.
 // Of fresh changes, it also takes the outdated ones, because they are confirmed without the later ones.
-func (s *Service) addChanges(c *collector, sh *shard, after, upTo uint64, isFresh bool) uint64 {
+func (c *collector) addChanges(sh *shard, after, upTo uint64, isFresh bool) uint64 {
 	for {
 		sh.mu.Lock()
 		rest := sh.after(after)
@@ -94,7 +95,7 @@ func (s *Service) addChanges(c *collector, sh *shard, after, upTo uint64, isFres
 		}
 		change, e := rest[0].change, *rest[0].entry
 		sh.mu.Unlock()
-		if !s.add(c, e, change, isFresh) {
+		if !c.add(e, change, isFresh) {
 			return change - 1
 		}
 		after = change
@@ -102,12 +103,12 @@ func (s *Service) addChanges(c *collector, sh *shard, after, upTo uint64, isFres
 }
 
 // addKeys adds some keys, and reports whether there was room for all.
-func (s *Service) addKeys(c *collector, sh *shard, keys []string) bool {
+func (c *collector) addKeys(sh *shard, keys []string) bool {
 	for _, key := range keys {
 		sh.mu.Lock()
 		e := sh.get(key)
 		sh.mu.Unlock()
-		if !s.add(c, e, 0, false) {
+		if !c.add(e, 0, false) {
 			return false
 		}
 	}
@@ -146,29 +147,30 @@ func (b *batch) cut(left int, f *follower) {
 
 // nextBatch returns the next message for a follower. It waits for access to the Store only if it needs that, so fresh
 // changes are confirmed while the next ones run.
-func (s *Service) nextBatch(sh *shard, t *tenure, f *follower, isBulk bool) (*batch, error) {
+func (f *follower) nextBatch(isBulk bool) (*batch, error) {
 	if !isBulk {
-		if b, isStuck := s.collectBatch(sh, t, f, false, false); !isStuck {
+		if b, isStuck := f.collectBatch(false, false); !isStuck {
 			return b, nil
 		}
 	}
-	if err := s.enter(f.ctx, &sh.access, shared); err != nil {
+	if err := f.s.enter(f.ctx, &f.shard.access, shared); err != nil {
 		return nil, err
 	}
-	defer sh.access.leave(shared)
-	b, _ := s.collectBatch(sh, t, f, isBulk, true)
+	defer f.shard.access.leave(shared)
+	b, _ := f.collectBatch(isBulk, true)
 	return b, nil
 }
 
 // collectBatch is nextBatch. isStuck reports that it has got nowhere without access.
-func (s *Service) collectBatch(sh *shard, t *tenure, f *follower, isBulk, hasAccess bool) (b *batch, isStuck bool) {
+func (f *follower) collectBatch(isBulk, hasAccess bool) (b *batch, isStuck bool) {
+	sh, t := f.shard, f.term
 	sh.mu.Lock()
-	b = &batch{Sync: shardedv1.Sync{Session: f.session, Horizon: t.horizon}, collector: s.newCollector(f.limit, hasAccess), sent: f.sent, filled: f.filled}
+	b = &batch{Sync: shardedv1.Sync{Session: f.session, Horizon: t.horizon}, collector: f.s.newCollector(f.limit, hasAccess), sent: f.sent, filled: f.filled}
 	sent, changes, backlogEnd := f.sent, sh.changes, f.backlogEnd
-	isWanted := t.isServing || f.state.WasComplete
-	mayComplete, isServing := t.isServing && sh.isComplete(t.lapses), t.isServing
-	unsent, lacking := f.unsent.copyKeys(), t.lackingKeys(sh, f)
-	if b.isRetry = isBulk && len(unsent)+len(lacking) > 0 && !s.node.Now().Before(f.retryAt); b.isRetry {
+	isWanted := t.isServing() || f.state.WasComplete
+	mayComplete, isServing := t.isServing() && sh.isComplete(t.lapses), t.isServing()
+	unsent, lacking := f.unsent.copyKeys(), f.lackingKeys()
+	if b.isRetry = isBulk && len(unsent)+len(lacking) > 0 && !f.s.node.Now().Before(f.retryAt); b.isRetry {
 		for _, key := range lacking[:min(len(lacking), f.limit)] {
 			b.PullKeys = append(b.PullKeys, []byte(key))
 		}
@@ -179,13 +181,13 @@ func (s *Service) collectBatch(sh *shard, t *tenure, f *follower, isBulk, hasAcc
 	sh.mu.Unlock()
 
 	if isWanted {
-		b.sent = s.addChanges(b.collector, sh, sent, changes, isServing)
+		b.sent = b.collector.addChanges(sh, sent, changes, isServing)
 	}
 	b.takesOne = isBulk && b.size <= batchBytes // or fresh changes could keep a large key from ever moving
 	if isWanted && isBulk {
-		b.filled = s.addChanges(b.collector, sh, b.filled, backlogEnd, false)
+		b.filled = b.collector.addChanges(sh, b.filled, backlogEnd, false)
 	}
-	hasUnsent := len(unsent) == 0 || b.isRetry && s.addKeys(b.collector, sh, unsent)
+	hasUnsent := len(unsent) == 0 || b.isRetry && b.collector.addKeys(sh, unsent)
 	b.Entries = b.entries
 	b.IsLast = mayComplete && b.sent == changes && b.filled == backlogEnd && hasUnsent && len(b.problems) == 0
 

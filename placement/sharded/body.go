@@ -25,34 +25,34 @@ const bodyRemedy = "let it put the bytes back into Request.Body, or move it insi
 
 // readContent is readBody for a request that has passed middleware, which may have read from the body. Unless that has left a
 // form, the request is refused. So is one for a key of this member, so that a test with a single node shows the mistake.
-func (s *Service) readContent(r *http.Request, limit int, room *gate) (c content, free func(), problem *answer) {
+func (h *web) readContent(r *http.Request, limit int, room *gate) (c content, free func(), problem *answer) {
 	before := progressOf(r)
-	body, free, problem := s.readBody(r, limit, room)
+	body, free, problem := h.readBody(r, limit, room)
 	switch {
 	case problem != nil:
 		return content{}, nil, problem
 	case before == begun || !seemsWhole(r, body):
 		free()
-		return s.readForm(r, limit, room)
+		return h.readForm(r, limit, room)
 	case before == unknownProgress && lacksAnnouncedContent(r, body):
 		free()
 		return content{}, nil, errorAnswer(http.StatusLengthRequired, "the request has a Content-Type, but neither content nor a length, "+
-			"and nothing was done: send Content-Length: 0. If middleware on %s has read the body, %s", s.node.ID(), bodyRemedy)
+			"and nothing was done: send Content-Length: 0. If middleware on %s has read the body, %s", h.s.node.ID(), bodyRemedy)
 	}
 	return content{body: body}, free, nil
 }
 
 // readForm is readContent for a request whose body middleware has read.
-func (s *Service) readForm(r *http.Request, limit int, room *gate) (c content, free func(), problem *answer) {
+func (h *web) readForm(r *http.Request, limit int, room *gate) (c content, free func(), problem *answer) {
 	form, err := encodeForm(r)
 	if err != nil {
 		return content{}, nil, errorAnswer(http.StatusInternalServerError,
-			"middleware on %s has read the body of the request (%v), and nothing was done: %s", s.node.ID(), err, bodyRemedy)
+			"middleware on %s has read the body of the request (%v), and nothing was done: %s", h.s.node.ID(), err, bodyRemedy)
 	}
 	defer form.Close()
 	again := *r
 	again.Body, again.ContentLength = form, -1
-	body, free, problem := s.readBody(&again, limit, room)
+	body, free, problem := h.readBody(&again, limit, room)
 	return content{body, true}, free, problem
 }
 

@@ -34,83 +34,72 @@ const (
 	keyMethod  = methods.PrivatePrefix + "sharded/key/"
 )
 
-func (s *Service) handleCalls() error {
+// calls is the end of a service's calls to and from other members.
+type calls struct {
+	s         *Service
+	transfers transfers
+}
+
+func (c *calls) handleCalls() error {
+	s := c.s
 	instance := instanceOf(s.identity.publicKey)
 	err := errors.Join(
-		s.node.HandleCalls(hearsay.Signature{Name: syncMethod + instance, Cancelable: true}, s.handlePiece),
-		s.node.HandleCalls(hearsay.Signature{Name: keyMethod + instance, Cancelable: true}, s.handleKeyCall),
+		s.node.HandleCalls(hearsay.Signature{Name: syncMethod + instance, Cancelable: true}, c.handlePiece),
+		s.node.HandleCalls(hearsay.Signature{Name: keyMethod + instance, Cancelable: true}, c.handleKeyCall),
 	)
 	if err == nil && s.config.WaitForData {
-		return s.handleBegin()
+		return s.reporter.handleBegin()
 	}
 	return err
 }
 
 // call calls a method of another member's service. encode returns the request with a token.
-func (s *Service) call(ctx context.Context, to *member, method string, encode func(token []byte) []byte) ([]byte, error) {
-	keys, err := s.identity.to(to)
+func (c *calls) call(ctx context.Context, to *member, method string, encode func(token []byte) []byte) ([]byte, error) {
+	keys, err := c.s.identity.to(to)
 	if err != nil {
 		return nil, methods.NotCalled(method, err)
 	}
-	answers, err := s.node.Call(ctx, method+keys.instance, encode(keys.token), to.ID)
+	answers, err := c.s.node.Call(ctx, method+keys.instance, encode(keys.token), to.ID)
 	if len(answers) == 0 {
 		return nil, err
 	}
 	if errors.Is(answers[0].Err, methods.ErrNoLink) {
-		s.noteMissingLink(to.ID)
+		c.s.links.noteMissingLink(to.ID)
 	}
 	return answers[0].Response, answers[0].Err
 }
 
 // checkCaller returns an error unless a call comes from the service of a member of the placement. Other programs on its node
 // lack the token.
-func (s *Service) checkCaller(ctx context.Context, token []byte) error {
-	m := s.world.Load().member(hearsay.CallerID(ctx))
-	if m == nil || m.isReleased() {
-		return refusef("%s does not know %s as a member of the placement yet", s.node.ID(), hearsay.CallerID(ctx))
+func (c *calls) checkCaller(ctx context.Context, token []byte) error {
+	m := c.s.topology.Load().member(hearsay.CallerID(ctx))
+	if m == nil || m.isV1() {
+		return refusef("%s does not know %s as a member of the placement yet", c.s.node.ID(), hearsay.CallerID(ctx))
 	}
-	return s.checkToken(m.annex, token)
+	return c.checkToken(m.advert, token)
 }
 
 // checkForwarder is checkCaller for a request of a client. A member that delays its return passes these on, too.
-func (s *Service) checkForwarder(ctx context.Context, token []byte) error {
-	err := s.checkCaller(ctx, token)
+func (c *calls) checkForwarder(ctx context.Context, token []byte) error {
+	err := c.checkCaller(ctx, token)
 	if err == nil {
 		return nil
 	}
-	var annex shardedv1.Annex
-	if encoded := s.inside.AnnexOfReturning(hearsay.CallerID(ctx)); encoded == nil || annex.Unmarshal(encoded) != nil {
+	var published advert
+	if encoded := c.s.inside.AdvertOfReturning(hearsay.CallerID(ctx)); encoded == nil || published.Unmarshal(encoded) != nil {
 		return err
 	}
-	return s.checkToken(&annex, token)
+	return c.checkToken(&published, token)
 }
 
-// checkToken returns an error unless a token is that of the service with an annex.
-func (s *Service) checkToken(annex *shardedv1.Annex, token []byte) error {
-	_, err := s.identity.from(annex.PublicKey, func(keys *pairKeys) bool { return subtle.ConstantTimeCompare(keys.token, token) == 1 })
+// checkToken returns an error unless a token is that of the service with an advert.
+func (c *calls) checkToken(advert *advert, token []byte) error {
+	_, err := c.s.identity.from(advert.PublicKey, func(keys *pairKeys) bool { return subtle.ConstantTimeCompare(keys.token, token) == 1 })
 	return err
 }
 
-// send sends a message of the holder of a shard to another member, on the way that both allow.
-func (s *Service) send(ctx context.Context, sh *shard, to *member, m *shardedv1.Sync, isServing bool) (*shardedv1.SyncReply, error) {
-	if to.isReleased() {
-		return s.sendToReleased(ctx, sh, to, m, isServing)
-	}
-	m.Shards = uint32(len(s.all))
-	carry := s.sendByHTTP
-	if s.syncsByCalls && to.annex.SyncsByCalls {
-		carry = s.sendInPieces
-	}
-	encoded, err := carry(ctx, to, m.AppendTo(nil))
-	if err != nil {
-		return nil, err
-	}
-	reply := &shardedv1.SyncReply{}
-	return reply, reply.UnmarshalLimits(encoded, messageLimits)
-}
-
-func (s *Service) sendPiece(ctx context.Context, to *member, p shardedv1.Piece) (*shardedv1.Piece, error) {
-	encoded, err := s.call(ctx, to, syncMethod, func(token []byte) []byte { p.Token = token; return p.AppendTo(nil) })
+func (c *calls) sendPiece(ctx context.Context, to *member, p shardedv1.Piece) (*shardedv1.Piece, error) {
+	encoded, err := c.call(ctx, to, syncMethod, func(token []byte) []byte { p.Token = token; return p.AppendTo(nil) })
 	if err != nil {
 		return nil, err
 	}
@@ -119,21 +108,21 @@ func (s *Service) sendPiece(ctx context.Context, to *member, p shardedv1.Piece) 
 }
 
 // sendInPieces sends a message by calls, and returns the reply.
-func (s *Service) sendInPieces(ctx context.Context, to *member, message []byte) ([]byte, error) {
+func (c *calls) sendInPieces(ctx context.Context, to *member, message []byte) ([]byte, error) {
 	p, answer := shardedv1.Piece{}, &shardedv1.Piece{}
 	if len(message) > pieceBytes {
-		p.Transfer, p.Total = s.newNumber(), uint32(len(message))
+		p.Transfer, p.Total = c.s.newNumber(), uint32(len(message))
 	}
 	for ; len(message) > 0; message, p.Offset = message[len(p.Data):], p.Offset+pieceBytes {
 		p.Data = message[:min(len(message), pieceBytes)]
 		var err error
-		if answer, err = s.sendPiece(ctx, to, p); err != nil {
+		if answer, err = c.sendPiece(ctx, to, p); err != nil {
 			return nil, err
 		}
 	}
 	reply := answer.Data
 	for len(reply) < int(min(answer.Total, maxMessageBytes)) {
-		next, err := s.sendPiece(ctx, to, shardedv1.Piece{Transfer: answer.Transfer, Offset: uint32(len(reply)), IsFetch: true})
+		next, err := c.sendPiece(ctx, to, shardedv1.Piece{Transfer: answer.Transfer, Offset: uint32(len(reply)), IsFetch: true})
 		if err != nil {
 			return nil, err
 		}
@@ -145,22 +134,23 @@ func (s *Service) sendInPieces(ctx context.Context, to *member, message []byte) 
 	return reply, nil
 }
 
-func (s *Service) handlePiece(ctx context.Context, encoded []byte) ([]byte, error) {
+func (c *calls) handlePiece(ctx context.Context, encoded []byte) ([]byte, error) {
+	s := c.s
 	var p shardedv1.Piece
 	if err := p.Unmarshal(encoded); err != nil {
 		return nil, err
 	}
-	if err := s.checkCaller(ctx, p.Token); err != nil {
+	if err := c.checkCaller(ctx, p.Token); err != nil {
 		return nil, err
 	}
 	id := transferID{hearsay.CallerID(ctx), p.Transfer}
 	if p.IsFetch {
-		data, err := s.transfers.fetch(id, int(p.Offset), s.node.Now())
+		data, err := c.transfers.fetch(id, int(p.Offset), s.node.Now())
 		return (&shardedv1.Piece{Data: data}).AppendTo(nil), err
 	}
 	message, err := p.Data, error(nil)
 	if p.Transfer != 0 {
-		message, err = s.transfers.add(id, &p, s.node.Now())
+		message, err = c.transfers.add(id, &p, s.node.Now())
 	}
 	if len(message) == 0 { // a test of the link, or more pieces follow
 		return nil, err
@@ -169,7 +159,7 @@ func (s *Service) handlePiece(ctx context.Context, encoded []byte) ([]byte, erro
 	answer := shardedv1.Piece{Data: reply}
 	if len(reply) > pieceBytes {
 		answer = shardedv1.Piece{Transfer: s.newNumber(), Total: uint32(len(reply)), Data: reply[:pieceBytes]}
-		err = s.transfers.keep(transferID{id.caller, answer.Transfer}, reply, len(reply), s.node.Now())
+		err = c.transfers.keep(transferID{id.caller, answer.Transfer}, reply, len(reply), s.node.Now())
 	}
 	return answer.AppendTo(nil), err
 }

@@ -99,7 +99,7 @@ func TestOnlyTheServiceCallsItsMethods(t *testing.T) {
 	servers{Copies: 2, Routes: handleTexts}.run(t, 2, func(t *testing.T, c *servers) {
 		roles := c.roles("a")
 		to, from := roles[0], roles[1]
-		keys, err := from.service.identity.to(from.service.world.Load().member(to.ID()))
+		keys, err := from.service.identity.to(from.service.topology.Load().member(to.ID()))
 		c.check(err)
 		requests := func(token []byte) map[string][]byte {
 			call := shardedv1.KeyCall{
@@ -126,7 +126,7 @@ func TestOnlyTheServiceCallsItsMethods(t *testing.T) {
 				t.Errorf("the admin API answers %d %s", w.Code, w.Body)
 			}
 		}
-		// The admin API of a released member does not know the prefix, and calls like this.
+		// The admin API of a version 1 member does not know the prefix, and calls like this.
 		for _, token := range [][]byte{nil, make([]byte, secretBytes), keys.mac[:secretBytes], keys.token} {
 			for method, request := range requests(token) {
 				answers, err := from.Call(t.Context(), method, request, to.ID())
@@ -194,11 +194,11 @@ func TestMessagesOfEachSizeCrossThePieces(t *testing.T) {
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 2})
 	roles := c.roles("a")
 	from, to := c.services[roles[0].ID()], c.services[roles[1].ID()]
-	sh, other := from.shardOf("a"), from.world.Load().member(roles[1].ID())
+	sh, other := from.shardOf("a"), from.topology.Load().member(roles[1].ID())
 	exchange := func(m *shardedv1.Sync) (reply *shardedv1.SyncReply) {
 		var err error
 		m.Shard = uint32(sh.number)
-		if c.in(roles[0], func() { reply, err = from.send(context.Background(), sh, other, m, true) }); err != nil {
+		if c.in(roles[0], func() { reply, err = from.peer(other).sync(context.Background(), sh, m, true) }); err != nil {
 			t.Fatal(err)
 		}
 		return reply
@@ -211,7 +211,7 @@ func TestMessagesOfEachSizeCrossThePieces(t *testing.T) {
 		*data = (*data)[len(m.AppendTo(nil))-size:]
 		exchange(m)
 		reply := exchange(&shardedv1.Sync{Session: session, Pull: 1, PullKeys: [][]byte{[]byte("a")}})
-		if len(reply.Entries) != 1 || !bytes.Equal(reply.Entries[0].Data, *data) || len(to.transfers.open) > 0 {
+		if len(reply.Entries) != 1 || !bytes.Equal(reply.Entries[0].Data, *data) || len(to.calls.transfers.open) > 0 {
 			t.Errorf("a message of %d bytes has not returned, or its transfer is still open", size)
 		}
 	}
@@ -275,15 +275,15 @@ func FuzzReceive(f *testing.F) {
 
 // sendAnything sends some bytes as each kind of message. The errors do not matter.
 func sendAnything(n *sim.Node, from, to *Service, input []byte) {
-	ctx, other := n.Context(time.Minute), from.world.Load().member(to.node.ID())
+	ctx, other := n.Context(time.Minute), from.topology.Load().member(to.node.ID())
 	for _, method := range []string{syncMethod, keyMethod} {
-		_, _ = from.call(ctx, other, method, func([]byte) []byte { return input })
-		_, _ = from.call(ctx, other, method, func(token []byte) []byte { // the token is the first field of both
+		_, _ = from.calls.call(ctx, other, method, func([]byte) []byte { return input })
+		_, _ = from.calls.call(ctx, other, method, func(token []byte) []byte { // the token is the first field of both
 			return (&shardedv1.Piece{Token: token}).AppendTo(bytes.Clone(input))
 		})
 	}
-	_, _ = from.sendInPieces(ctx, other, (&shardedv1.Sync{Session: to.all[0].session}).AppendTo(bytes.Clone(input)))
-	_, _ = from.sendByHTTP(ctx, other, input)
+	_, _ = from.calls.sendInPieces(ctx, other, (&shardedv1.Sync{Session: to.all[0].session}).AppendTo(bytes.Clone(input)))
+	_, _ = from.web.sendSync(ctx, other, input)
 	var f shardedv1.Forward
 	_ = f.Unmarshal(input)
 	for _, uri := range []string{"/keys/a", Path} {

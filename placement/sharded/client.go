@@ -75,7 +75,8 @@ func (c *client) checkSocket(address string) {
 
 // request sends an HTTP request to another member, and returns its answer of up to limit bytes. It ends when the member is
 // gone. The error is a refusal, which says whether the member may have got the request.
-func (s *Service) request(ctx context.Context, to *member, r *http.Request, limit int) (*answer, error) {
+func (h *web) request(ctx context.Context, to *member, r *http.Request, limit int) (*answer, error) {
+	s := h.s
 	address, ok := to.Service(s.config.Service)
 	switch {
 	case s.client == nil:
@@ -101,7 +102,7 @@ func (s *Service) request(ctx context.Context, to *member, r *http.Request, limi
 	if err == nil {
 		return a, nil
 	}
-	s.testLink(to.ID)
+	s.links.testLink(to.ID)
 	op, _ := errors.AsType[*net.OpError](err)
 	isUnsent := !hasConnected.Load() && (isConnecting.Load() || op != nil && op.Op == "dial")
 	if ctx.Err() != nil {

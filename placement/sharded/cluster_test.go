@@ -190,8 +190,8 @@ func (c *cluster) isSettled() bool {
 			if sh.hasCopy != isOwner || len(sh.garbage) > 0 || isOwner && !sh.isComplete(n.Contact().Lapses) {
 				return false
 			}
-			if t := sh.tenure; t != nil {
-				if !t.isServing || !s.shards.HoldsShard(sh.number) || t.confirmed != sh.changes || slices.ContainsFunc(t.followers, func(f *follower) bool { return f.isTended }) {
+			if t := sh.term; t != nil {
+				if !t.isServing() || !s.shards.HoldsShard(sh.number) || t.confirmed != sh.changes || slices.ContainsFunc(t.followers, func(f *follower) bool { return f.isTended }) {
 					return false
 				}
 				held++

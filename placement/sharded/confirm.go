@@ -15,12 +15,12 @@ type waiter struct {
 }
 
 // neededFollowers returns the number of other members that must have a change.
-func (s *Service) neededFollowers(sh *shard, w *world) int {
-	return min(s.config.Placement.Copies, len(w.table.OwnersOf(sh.number))) - 1
+func (sh *shard) neededFollowers(top *topology) int {
+	return min(sh.s.config.Placement.Copies, len(top.table.OwnersOf(sh.number))) - 1
 }
 
 // openSessions returns the number of the followers that get each change.
-func (t *tenure) openSessions() (count int) {
+func (t *term) openSessions() (count int) {
 	for _, f := range t.followers {
 		if f.session != 0 {
 			count++
@@ -30,13 +30,14 @@ func (t *tenure) openSessions() (count int) {
 }
 
 // confirm confirms the changes that all followers have, and answers the requests that wait for them.
-func (s *Service) confirm(sh *shard, t *tenure, w *world) {
-	needed, upTo := s.neededFollowers(sh, w), sh.changes
+func (t *term) confirm(top *topology) {
+	sh := t.shard
+	needed, upTo := sh.neededFollowers(top), sh.changes
 	spare := t.openSessions() - needed
 	for _, f := range t.followers {
 		if f.isOccupied && f.session != 0 && spare > 0 {
 			spare--
-		} else if f.isAwaited {
+		} else if f.isAwaited() {
 			upTo = min(upTo, f.sent)
 		}
 	}
@@ -48,7 +49,7 @@ func (s *Service) confirm(sh *shard, t *tenure, w *world) {
 	if len(t.waiters) == 0 {
 		return
 	}
-	linkProblem := s.linkProblem(t, needed)
+	linkProblem := t.linkProblem(needed)
 	t.waiters = slices.DeleteFunc(t.waiters, func(r *waiter) bool {
 		if r.change > t.confirmed {
 			if r.err = linkProblem; r.err == nil {
@@ -66,7 +67,7 @@ func (s *Service) confirm(sh *shard, t *tenure, w *world) {
 }
 
 // keyProblem returns why the last change of a key is not confirmed although later ones are, or nil.
-func (t *tenure) keyProblem(key string, needed int) (problem *keyProblem) {
+func (t *term) keyProblem(key string, needed int) (problem *keyProblem) {
 	having := 0
 	for _, f := range t.followers {
 		switch p := f.unsent.byKey[key]; {
@@ -87,30 +88,31 @@ func (t *tenure) keyProblem(key string, needed int) (problem *keyProblem) {
 }
 
 // linkProblem returns an error if no change can be confirmed because a link is missing.
-func (s *Service) linkProblem(t *tenure, needed int) error {
+func (t *term) linkProblem(needed int) error {
 	for _, f := range t.followers {
-		if (f.isAwaited || t.isServing && t.openSessions() < needed) && s.links.isMissing(f.member.ID) {
-			return s.missingLink(f.member.ID)
+		if (f.isAwaited() || t.isServing() && t.openSessions() < needed) && t.s.links.isMissing(f.member.ID) {
+			return t.s.links.missingLink(f.member.ID)
 		}
 	}
 	return nil
 }
 
 // awaitConfirmed waits until a change of a key is confirmed. The lease is valid at that time.
-func (s *Service) awaitConfirmed(ctx context.Context, sh *shard, t *tenure, key string, change uint64) error {
+func (t *term) awaitConfirmed(ctx context.Context, key string, change uint64) error {
+	s, sh := t.s, t.shard
 	sh.mu.Lock()
-	if sh.tenure != t {
+	if sh.term != t {
 		sh.mu.Unlock()
 		return ErrUnconfirmed
 	}
-	needed := s.neededFollowers(sh, s.world.Load())
-	if fence, isValid := s.inside.Tenure(sh.number); fence == t.fence && isValid && change <= t.confirmed && t.keyProblem(key, needed) == nil {
+	needed := sh.neededFollowers(s.topology.Load())
+	if fence, isValid := s.inside.Lease(sh.number); fence == t.fence && isValid && change <= t.confirmed && t.keyProblem(key, needed) == nil {
 		sh.mu.Unlock()
 		return nil
 	}
 	r := &waiter{key: key, change: change, done: make(chan struct{})}
 	if t.waiters = append(t.waiters, r); change <= t.confirmed || len(s.links.missingIDs()) > 0 {
-		s.review(sh) // it may fail at once
+		sh.review() // it may fail at once
 	}
 	sh.mu.Unlock()
 	err := s.node.WaitSignal(ctx, r.done)
@@ -130,7 +132,7 @@ func (s *Service) awaitConfirmed(ctx context.Context, sh *shard, t *tenure, key 
 	return refusef("the other replicas did not confirm the key's last write in time%s", t.delay())
 }
 
-func (t *tenure) failWaiters(err error) {
+func (t *term) failWaiters(err error) {
 	for _, w := range t.waiters {
 		w.err = err
 		close(w.done)

@@ -59,7 +59,7 @@ func (s *Service) undrained() (mayWait bool, problem error) {
 	}
 	for _, sh := range s.all {
 		sh.mu.Lock()
-		isLeft := sh.hasCopy || sh.tenure != nil || s.disk != nil && len(sh.garbage) > 0
+		isLeft := sh.hasCopy || sh.term != nil || s.disk != nil && len(sh.garbage) > 0
 		sh.mu.Unlock()
 		if isLeft || slices.Contains(table.OwnersOf(sh.number), self) {
 			why := s.reporter.firstProblem()
@@ -87,16 +87,16 @@ func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (m
 	if left.entries == 0 {
 		return false, nil
 	}
-	w := s.world.Load()
+	top := s.topology.Load()
 	isArriving := func(m *member) bool { return m.Status == hearsay.StatusJoining }
-	if w.view != view || view != s.node.View() || w.table != table || slices.ContainsFunc(w.others, isArriving) {
+	if top.view != view || view != s.node.View() || top.table != table || slices.ContainsFunc(top.others, isArriving) {
 		s.wake()
 		return true, errors.New("the members are changing")
 	}
 	away, latest := s.absences.awayMembers()
-	away = slices.DeleteFunc(away, func(id string) bool { m, _ := w.view.Get(id); return m.Status == hearsay.StatusRemoved }) // the others are dead, or start again
+	away = slices.DeleteFunc(away, func(id string) bool { m, _ := top.view.Get(id); return m.Status == hearsay.StatusRemoved }) // the others are dead, or start again
 	if len(away) > 0 {
-		return w.now.Sub(latest) < s.timing.drainPatience(), fmt.Errorf("no member can take its %d keys, because %s does not answer", left.keys, strings.Join(away, ", "))
+		return top.now.Sub(latest) < s.timing.drainPatience(), fmt.Errorf("no member can take its %d keys, because %s does not answer", left.keys, strings.Join(away, ", "))
 	}
 	if left.keys > 0 && s.disk == nil && !s.hasWarnedOfEnd.Swap(true) {
 		s.log.Warn("no other member can take this member's data, so it is lost when the process exits", "placement", s.config.Placement.Name, "keys", left.keys)

@@ -31,6 +31,27 @@ type DurableStore interface {
 	SetNote(name string, note []byte) error
 }
 
+// BatchStore is a DurableStore that commits the data and notes of many keys at once. That is several times faster than a sync
+// for each write.
+//
+// Handlers and Load change only its memory, where Save sees their writes at once. The service passes each change to Commit, and
+// confirms nothing before that has returned. It does not call SetNote, and Start does not read the data of keys that have a note.
+type BatchStore interface {
+	DurableStore
+	// Commit writes a batch atomically, and returns when it is durable. Calls do not overlap with each other, but with all other
+	// methods. A key can have changed again since the batch was made, and Save must then keep returning the later data. After an
+	// error, the next batch includes this one.
+	Commit(Batch) error
+}
+
+// Batch is a group of writes to a [BatchStore]. A nil value is a deletion. Do not modify it.
+type Batch struct {
+	// Data has results of Store.Save, by key.
+	Data map[string][]byte
+	// Notes has notes, by name.
+	Notes map[string][]byte
+}
+
 // The names of notes, and the version of their format.
 const (
 	keyNotePrefix  = "k"
@@ -40,6 +61,7 @@ const (
 
 // disk keeps the notes of a DurableStore. The methods of a nil disk do nothing.
 type disk struct {
+	s        *Service
 	store    DurableStore
 	openedAt time.Time
 
@@ -77,13 +99,13 @@ func tornVersion(noted version) version { return version{noted.fence, max(noted.
 
 // openDisk reads what a DurableStore has. No other function of the service runs yet.
 func (s *Service) openDisk(store DurableStore) error {
-	s.disk = &disk{store: store, openedAt: s.node.Now()}
+	s.disk = &disk{s: s, store: store, openedAt: s.node.Now()}
 	notes, notesErr := store.Notes()
 	keys, keysErr := store.Keys()
 	if err := errors.Join(notesErr, keysErr); err != nil {
 		return fmt.Errorf("sharded: the Store cannot list its notes and keys: %w", err)
 	}
-	if err := s.restoreMember(notes[memberNoteName]); err != nil {
+	if err := s.disk.restoreMember(notes[memberNoteName]); err != nil {
 		return err
 	}
 	keys = slices.Clone(keys)
@@ -94,19 +116,20 @@ func (s *Service) openDisk(store DurableStore) error {
 	}
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
-		s.restoreKey(key, notes[keyNotePrefix+key])
+		s.disk.restoreKey(key, notes[keyNotePrefix+key])
 	}
 	if len(notes[memberNoteName]) > 0 {
 		return nil
 	}
-	if err := s.disk.setNote(memberNoteName, s.memberNote(s.annex(nil))); err != nil {
+	if err := s.disk.setNote(memberNoteName, s.disk.memberNote(s.advert(nil))); err != nil {
 		return fmt.Errorf("sharded: %w", err)
 	}
 	return nil
 }
 
 // restoreMember reads the MemberNote, which may be empty. Until the members of the last run are back, their data is missing.
-func (s *Service) restoreMember(encoded []byte) error {
+func (d *disk) restoreMember(encoded []byte) error {
+	s := d.s
 	if len(encoded) == 0 {
 		return nil
 	}
@@ -133,7 +156,8 @@ func (s *Service) restoreMember(encoded []byte) error {
 func (sh *shard) restore() { sh.hasCopy, sh.wasComplete, sh.completeIn = true, true, ^uint32(0) }
 
 // restoreKey makes the entry of a key from its data and its note, which may be nil.
-func (s *Service) restoreKey(key string, encoded []byte) {
+func (d *disk) restoreKey(key string, encoded []byte) {
+	s := d.s
 	var note shardedv1.KeyNote
 	if note.Unmarshal(encoded) != nil || note.Fence > maxVersion || note.Time > maxVersion {
 		note.Reset()
@@ -161,10 +185,10 @@ func (s *Service) restoreKey(key string, encoded []byte) {
 	}
 }
 
-func (s *Service) memberNote(annex *shardedv1.Annex) []byte {
-	stores := s.absences.missingStores()
-	if w := s.world.Load(); w != nil {
-		for _, m := range w.others {
+func (d *disk) memberNote(advert *advert) []byte {
+	stores := d.s.absences.missingStores()
+	if top := d.s.topology.Load(); top != nil {
+		for _, m := range top.others {
 			if !m.copies.isEmpty() {
 				if stores == nil {
 					stores = map[uint64]string{}
@@ -173,7 +197,7 @@ func (s *Service) memberNote(annex *shardedv1.Annex) []byte {
 			}
 		}
 	}
-	note := shardedv1.MemberNote{Format: noteFormat, Store: annex.Store, Copies: annex.Copies, IsEstablished: annex.IsEstablished, Shards: uint32(len(s.all))}
+	note := shardedv1.MemberNote{Format: noteFormat, Store: advert.Store, Copies: advert.Copies, IsEstablished: advert.IsEstablished, Shards: uint32(len(d.s.all))}
 	for _, store := range slices.Sorted(maps.Keys(stores)) {
 		note.Others = append(note.Others, shardedv1.OtherStore{Member: stores[store], Store: store})
 	}
@@ -181,12 +205,12 @@ func (s *Service) memberNote(annex *shardedv1.Annex) []byte {
 }
 
 // noteMember starts to write the MemberNote if it has changed.
-func (s *Service) noteMember(annex *shardedv1.Annex) {
-	d := s.disk
+func (d *disk) noteMember(advert *advert) {
 	if d == nil {
 		return
 	}
-	note := s.memberNote(annex)
+	s := d.s
+	note := d.memberNote(advert)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.wanted = note; d.isWriting || bytes.Equal(d.written, note) {

@@ -20,12 +20,14 @@ const (
 // each fresh change, and meanwhile the older ones, the backlog. In the other direction, the holder pulls what the
 // follower had before the session.
 type follower struct {
+	s      *Service
+	shard  *shard
+	term   *term
 	member *member
 	// ctx ends when the member is no longer a follower.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// isAwaited: it has a copy, so no change is confirmed without it.
-	isAwaited bool
+	role   role
 	// dismissedAt is when it has dropped its copy. For a while, it may still seem to publish one.
 	dismissedAt time.Time
 
@@ -61,22 +63,34 @@ type follower struct {
 	problem     error
 }
 
-func (s *Service) newFollower(m *member, t *tenure) *follower {
-	f := &follower{member: m, sent: t.confirmed, limit: maxBatchEntries}
-	f.ctx, f.cancel = context.WithCancel(s.ctx)
+// role is what the holder does with a follower.
+type role uint8
+
+const (
+	// roleIdle: it gets no changes.
+	roleIdle role = iota
+	// roleAwaited: no change is confirmed without it.
+	roleAwaited
+)
+
+func (f *follower) isAwaited() bool { return f.role == roleAwaited }
+
+func (t *term) newFollower(m *member) *follower {
+	f := &follower{s: t.s, shard: t.shard, term: t, member: m, sent: t.confirmed, limit: maxBatchEntries}
+	f.ctx, f.cancel = context.WithCancel(t.s.ctx)
 	return f
 }
 
 // update notes what the member publishes now.
 func (f *follower) update(m *member) {
-	if !m.isReleased() && m.annex.Lapses != f.member.annex.Lapses {
+	if m.advert.Lapses != f.member.advert.Lapses {
 		f.session = 0 // it no longer knows that it is complete
 	}
 	f.member = m
 }
 
 // hasAll reports whether the follower has all changes, except those of unsent.
-func (f *follower) hasAll(sh *shard) bool { return f.sent == sh.changes && f.filled == f.backlogEnd }
+func (f *follower) hasAll() bool { return f.sent == f.shard.changes && f.filled == f.backlogEnd }
 
 // isEmptyAndNew reports whether the member had nothing when the session began.
 func (f *follower) isEmptyAndNew() bool { return f.state.IsEmpty && !f.state.WasComplete }
@@ -89,61 +103,63 @@ type work struct {
 }
 
 // next returns the work for a follower. The caller holds sh.mu.
-func (s *Service) next(sh *shard, t *tenure, f *follower, w *world) work {
+func (f *follower) next(top *topology) work {
+	sh, t := f.shard, f.term
 	id := f.member.ID
 	switch {
-	case sh.tenure != t || f.ctx.Err() != nil || !t.invalidSince.IsZero():
+	case sh.term != t || f.ctx.Err() != nil || !t.invalidSince.IsZero():
 		return work{}
 	case f.session == 0:
-		return work{open: f.isAwaited || t.isServing && w.isOwner(sh.number, id)}
-	case (f.isPulled && len(t.lackingKeys(sh, f)) == 0 && f.pulledUpTo <= t.confirmed) && t.mayDismiss(sh, id, w):
+		return work{open: f.isAwaited() || t.isServing() && top.isOwner(sh.number, id)}
+	case (f.isPulled && len(f.lackingKeys()) == 0 && f.pulledUpTo <= t.confirmed) && t.mayDismiss(id, top):
 		return work{dismiss: true}
 	}
 	// A member that is no owner is filled only if a later holder would rely on it.
-	isFilled := f.state.WasComplete || w.isOwner(sh.number, id)
-	mayComplete := t.isServing && sh.isComplete(t.lapses) && f.hasAll(sh) && len(f.unsent.keys) == 0
-	isUnready := f.member.isReleased() && w.isOwner(sh.number, id) && !f.member.copies.has(sh.number)
-	isRetryDue := !w.now.Before(f.retryAt)
+	isFilled := f.state.WasComplete || top.isOwner(sh.number, id)
+	mayComplete := t.isServing() && sh.isComplete(t.lapses) && f.hasAll() && len(f.unsent.keys) == 0
+	isUnready := f.member.isV1() && top.isOwner(sh.number, id) && !f.member.copies.has(sh.number)
+	isRetryDue := !top.now.Before(f.retryAt)
 	return work{
-		fresh: f.sent < sh.changes && (t.isServing || f.state.WasComplete) || f.horizon != t.horizon ||
+		fresh: f.sent < sh.changes && (t.isServing() || f.state.WasComplete) || f.horizon != t.horizon ||
 			mayComplete && (!f.isComplete || isUnready && isRetryDue),
-		bulk: !f.isPulled || f.filled < f.backlogEnd && isFilled && (t.isServing || f.state.WasComplete) ||
-			isRetryDue && len(f.unsent.keys)+len(t.lackingKeys(sh, f)) > 0,
+		bulk: !f.isPulled || f.filled < f.backlogEnd && isFilled && (t.isServing() || f.state.WasComplete) ||
+			isRetryDue && len(f.unsent.keys)+len(f.lackingKeys()) > 0,
 	}
 }
 
 // tend starts the function that sends the messages to a follower, if there are some. The caller holds sh.mu.
-func (s *Service) tend(sh *shard, t *tenure, f *follower, w *world) {
-	switch todo := s.next(sh, t, f, w); {
+func (f *follower) tend(top *topology) {
+	switch todo := f.next(top); {
 	case todo == work{}:
 	case !f.isTended:
 		f.isTended = true
-		s.node.Go(func() { s.sendAll(sh, t, f) })
+		f.s.node.Go(f.sendAll)
 	case f.interrupt != nil && (todo.fresh || !todo.bulk):
 		f.interrupt()
 	}
 }
 
 // sendAll sends messages to a follower until there is no work.
-func (s *Service) sendAll(sh *shard, t *tenure, f *follower) {
+func (f *follower) sendAll() {
+	sh := f.shard
 	for wait := retryInterval; ; {
 		sh.mu.Lock()
-		todo := s.next(sh, t, f, s.world.Load())
+		todo := f.next(f.s.topology.Load())
 		if f.isTended = (todo != work{}); !f.isTended {
 			f.silentSince, f.problem = time.Time{}, nil
 			sh.mu.Unlock()
 			return
 		}
 		sh.mu.Unlock()
-		err := s.do(sh, t, f, todo)
+		err := f.do(todo)
 		sh.mu.Lock()
 		if f.problem = err; err == nil {
 			f.silentSince, wait = time.Time{}, retryInterval
 		}
-		s.review(sh)
+		sh.review()
 		sh.mu.Unlock()
 		if err != nil {
-			if s.pause(f.ctx, wait, nil) != nil {
+			if f.s.pause(f.ctx, wait, nil) != nil {
 				return
 			}
 			wait = min(2*wait, maxRetryInterval)
@@ -152,31 +168,32 @@ func (s *Service) sendAll(sh *shard, t *tenure, f *follower) {
 }
 
 // do sends one message.
-func (s *Service) do(sh *shard, t *tenure, f *follower, todo work) error {
+func (f *follower) do(todo work) error {
 	switch {
 	case todo.open:
-		return s.openSession(sh, t, f)
+		return f.openSession()
 	case todo.dismiss:
-		return s.dismiss(sh, t, f)
+		return f.dismiss()
 	case todo.bulk:
-		weight, hasRoom := s.findRoom(sh, t, f)
+		weight, hasRoom := f.findRoom()
 		if hasRoom {
-			defer s.moves.leave(weight)
+			defer f.s.moves.leave(weight)
 		} else if !todo.fresh {
 			return nil
 		}
 		todo.bulk = hasRoom
 	}
-	return s.exchange(sh, t, f, todo.bulk)
+	return f.exchange(todo.bulk)
 }
 
 // findRoom enters Service.moves. A fresh change does not wait for that.
-func (s *Service) findRoom(sh *shard, t *tenure, f *follower) (weight int, hasRoom bool) {
+func (f *follower) findRoom() (weight int, hasRoom bool) {
+	s, sh := f.s, f.shard
 	ctx, cancel := context.WithCancel(f.ctx)
 	defer cancel()
 	sh.mu.Lock()
 	weight = max(sh.batchBytes(), int(min(f.state.BatchBytes, moveBytes)))
-	isUrgent := s.next(sh, t, f, s.world.Load()).fresh
+	isUrgent := f.next(s.topology.Load()).fresh
 	f.interrupt = cancel
 	sh.mu.Unlock()
 	if isUrgent {

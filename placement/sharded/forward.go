@@ -51,23 +51,17 @@ func (q *request) outgoing(ctx context.Context) (*http.Request, error) {
 	return r, nil
 }
 
-// forward passes a request to another member, and sets its answer.
-func (s *Service) forward(ctx context.Context, to *member, op *shardedv1.Operation, q *request) error {
+func (p v2Peer) forward(ctx context.Context, op *shardedv1.Operation, q *request) error {
 	r, err := q.outgoing(ctx)
 	if err != nil {
-		return err
-	}
-	if to.isReleased() {
-		q.answer, err = s.forwardToReleased(ctx, to, r, op != nil)
-		q.served = to.Claims
 		return err
 	}
 	client := clientOf(q.http)
 	r.Header.Set("Accept-Encoding", "identity") // so nothing between the two services changes the answer
 	if op == nil {
-		op = &shardedv1.Operation{ID: s.newNumber()} // so equal requests have different proofs
+		op = &shardedv1.Operation{ID: p.s.newNumber()} // so equal requests have different proofs
 	}
-	a, forwarded, err := s.requestProven(ctx, to, r, q.body, MaxBytes, &shardedv1.Forward{Operation: op, Client: client})
+	a, forwarded, err := p.s.web.requestProven(ctx, p.member, r, q.body, MaxBytes, &shardedv1.Forward{Operation: op, Client: client})
 	if err == nil {
 		q.answer, q.served = a, forwarded.Served
 	}

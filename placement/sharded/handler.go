@@ -38,7 +38,7 @@ import (
 //     may not take effect.
 func (s *Service) Handler(keyOf func(*http.Request) string, handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.accept(w, r, func(q *request) *answer {
+		s.web.accept(w, r, func(q *request) *answer {
 			q.handler, q.header = handler, w.Header()
 			if q.from != fromMember {
 				q.key = keyOf(q.withBody(r.Context()))
@@ -51,7 +51,7 @@ func (s *Service) Handler(keyOf func(*http.Request) string, handler http.Handler
 				}
 			case fromMember:
 				err = s.serveFor(r.Context(), &q.routed, q.operationOf)
-			case fromReleased:
+			case fromV1:
 				ctx, cancel := s.node.WithTimeout(r.Context(), s.config.Timeout)
 				defer cancel()
 				err = s.serve(ctx, &q.routed)
@@ -70,17 +70,21 @@ func (r *refusal) answer() *answer {
 	return errorAnswer(http.StatusServiceUnavailable, "no member has answered for the key, and nothing was done: try again (%v)", r)
 }
 
+// web is the end of a service's HTTP requests, from clients and to and from other members.
+type web struct{ s *Service }
+
 // origin is the kind of sender that a request has.
 type origin int
 
 const (
 	fromClient origin = iota
 	fromMember
-	fromReleased
+	fromV1
 )
 
 // request is an HTTP request with its body.
 type request struct {
+	s *Service
 	routed
 	content
 	// http is the request as the client has sent it.
@@ -101,8 +105,8 @@ func isRead(method string) bool {
 	return method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions
 }
 
-func (s *Service) newRequest(r *http.Request, body content, from origin) *request {
-	q := &request{http: r, content: body, from: from}
+func (h *web) newRequest(r *http.Request, body content, from origin) *request {
+	q := &request{s: h.s, http: r, content: body, from: from}
 	switch {
 	case isRead(r.Method):
 		q.isRepeatable = true
@@ -112,23 +116,25 @@ func (s *Service) newRequest(r *http.Request, body content, from origin) *reques
 		q.isChange = true
 	}
 	q.run = func(uint64) bool {
-		s.runHandler(q.ctx, q)
+		q.runHandler(q.ctx)
 		return q.isIdempotent && q.answer.status < http.StatusMultipleChoices
 	}
-	q.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error { return s.forward(ctx, to, op, q) }
+	q.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error {
+		return h.s.peer(to).forward(ctx, op, q)
+	}
 	return q
 }
 
 // runHandler sets the answer of a request. A panic becomes one, too: another member would take a closed connection for a
 // crash, and repeat the request.
-func (s *Service) runHandler(ctx context.Context, q *request) {
-	if !s.runtime.Simulated() { // there a panic ends the run
+func (q *request) runHandler(ctx context.Context) {
+	if !q.s.runtime.Simulated() { // there a panic ends the run
 		defer func() {
 			if cause := recover(); cause != nil {
 				if cause != http.ErrAbortHandler {
-					s.log.Error("the handler of a request has panicked", "path", q.http.URL.Path, "panic", cause, "stack", string(debug.Stack()))
+					q.s.log.Error("the handler of a request has panicked", "path", q.http.URL.Path, "panic", cause, "stack", string(debug.Stack()))
 				}
-				q.answer = errorAnswer(http.StatusInternalServerError, "the handler has panicked: see the log of %s", s.node.ID()).complete(q.http.Method)
+				q.answer = errorAnswer(http.StatusInternalServerError, "the handler has panicked: see the log of %s", q.s.node.ID()).complete(q.http.Method)
 			}
 		}()
 	}
@@ -161,20 +167,21 @@ func (q *request) withBody(ctx context.Context) *http.Request {
 
 // accept reads a request of a client or another member, and writes the answer of a function in the form that the sender
 // expects. For another member, request.problem takes the place of the answer.
-func (s *Service) accept(w http.ResponseWriter, r *http.Request, serve func(*request) *answer) {
+func (h *web) accept(w http.ResponseWriter, r *http.Request, serve func(*request) *answer) {
+	s := h.s
 	switch {
 	case r.Header[proofHeader] != nil:
-		s.acceptProven(w, r, s.config.MaxBody, &s.memberBodies, serve)
+		h.acceptProven(w, r, s.config.MaxBody, &s.memberBodies, serve)
 	case r.Header[resultHeader] != nil:
-		s.acceptUnproven(w, r, serve)
+		s.version1.acceptUnproven(w, r, serve)
 	default:
-		body, free, problem := s.readContent(r, s.config.MaxBody, &s.clientBodies)
+		body, free, problem := h.readContent(r, s.config.MaxBody, &s.clientBodies)
 		if problem != nil {
 			problem.writeTo(w)
 			return
 		}
 		defer free()
-		serve(s.newRequest(r, body, fromClient)).writeTo(w)
+		serve(h.newRequest(r, body, fromClient)).writeTo(w)
 	}
 }
 
@@ -183,7 +190,7 @@ const smallBody = 64 << 10
 
 // readBody reads the body of a request. A large one waits for room in a gate, which may be nil. Unless there is a problem, the
 // caller calls free when it no longer needs the body.
-func (s *Service) readBody(r *http.Request, limit int, room *gate) (body []byte, free func(), problem *answer) {
+func (h *web) readBody(r *http.Request, limit int, room *gate) (body []byte, free func(), problem *answer) {
 	tooLarge := func() *answer {
 		return errorAnswer(http.StatusRequestEntityTooLarge, "the request has more than %d bytes: send less data per request", limit)
 	}
@@ -200,9 +207,9 @@ func (s *Service) readBody(r *http.Request, limit int, room *gate) (body []byte,
 	body, err := readUpTo(r.Body, nil, min(size, smallBody))
 	if err == nil && len(body) > smallBody {
 		if room != nil {
-			ctx, cancel := s.node.WithTimeout(r.Context(), s.config.Timeout)
+			ctx, cancel := h.s.node.WithTimeout(r.Context(), h.s.config.Timeout)
 			defer cancel()
-			if s.enter(ctx, room, size) != nil {
+			if h.s.enter(ctx, room, size) != nil {
 				return nil, nil, errorAnswer(http.StatusServiceUnavailable, "too many large requests are running, and nothing was done: try again")
 			}
 			free = func() { room.leave(size) }

@@ -18,6 +18,7 @@ const slowRequest = 400 * time.Millisecond
 
 // links knows the members that others reach, but this one does not. Only calls find that out.
 type links struct {
+	s *Service
 	// missing has their IDs, sorted. It is nil if there are none.
 	missing atomic.Pointer[[]string]
 
@@ -43,18 +44,17 @@ func (l *links) missingIDs() []string {
 func (l *links) isMissing(id string) bool { return slices.Contains(l.missingIDs(), id) }
 
 // missingLink returns the error for a member that isMissing.
-func (s *Service) missingLink(id string) *refusal {
-	return &refusal{isFinal: true, text: fmt.Sprintf("there is no direct link between %s and %s: open the route and the firewall between the two, in both directions", s.node.ID(), id)}
+func (l *links) missingLink(id string) *refusal {
+	return &refusal{isFinal: true, text: fmt.Sprintf("there is no direct link between %s and %s: open the route and the firewall between the two, in both directions", l.s.node.ID(), id)}
 }
 
 // noteMissingLink notes that a call has found no link to a member.
-func (s *Service) noteMissingLink(id string) {
-	s.setLink(id, true)
-	s.testLink(id)
+func (l *links) noteMissingLink(id string) {
+	l.setLink(id, true)
+	l.testLink(id)
 }
 
-func (s *Service) setLink(id string, isMissing bool) {
-	l := &s.links
+func (l *links) setLink(id string, isMissing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.isMissing(id) == isMissing {
@@ -67,15 +67,15 @@ func (s *Service) setLink(id string, isMissing bool) {
 	l.missing.Store(&ids)
 	for _, r := range l.requests {
 		if isMissing && r.to.ID == id {
-			r.cancel(s.missingLink(id))
+			r.cancel(l.missingLink(id))
 		}
 	}
-	s.wake()
+	l.s.wake()
 }
 
 // testLink starts to call a member, again and again while its link is missing.
-func (s *Service) testLink(id string) {
-	l := &s.links
+func (l *links) testLink(id string) {
+	s := l.s
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.tested[id] || !s.hasCalls {
@@ -86,30 +86,30 @@ func (s *Service) testLink(id string) {
 	}
 	l.tested[id] = true
 	s.node.Go(func() {
-		for m := s.world.Load().member(id); m != nil && !m.isReleased() && m.annex.HasCalls; m = s.world.Load().member(id) {
-			if _, err := s.sendPiece(s.ctx, m, shardedv1.Piece{}); !errors.Is(err, methods.ErrNoLink) || s.pause(s.ctx, tickInterval, nil) != nil {
+		for m := s.topology.Load().member(id); m != nil && m.advert.HasCalls; m = s.topology.Load().member(id) {
+			if _, err := s.calls.sendPiece(s.ctx, m, shardedv1.Piece{}); !errors.Is(err, methods.ErrNoLink) || s.pause(s.ctx, tickInterval, nil) != nil {
 				break
 			}
 		}
 		l.mu.Lock()
 		delete(l.tested, id)
 		l.mu.Unlock()
-		s.setLink(id, false)
+		l.setLink(id, false)
 	})
 }
 
 // testSlowLinks tests the links of the HTTP requests that take long.
-func (s *Service) testSlowLinks(now time.Time) {
+func (l *links) testSlowLinks(now time.Time) {
 	var ids []string
-	s.links.mu.Lock()
-	for _, r := range s.links.requests {
+	l.mu.Lock()
+	for _, r := range l.requests {
 		if now.Sub(r.since) > slowRequest {
 			ids = addSorted(ids, r.to.ID)
 		}
 	}
-	s.links.mu.Unlock()
+	l.mu.Unlock()
 	for _, id := range ids {
-		s.testLink(id)
+		l.testLink(id)
 	}
 }
 
@@ -130,11 +130,11 @@ func (l *links) watch(ctx context.Context, to *member, now time.Time) (_ context
 }
 
 // endRequests ends the HTTP requests to processes that are gone.
-func (l *links) endRequests(w *world) {
+func (l *links) endRequests(top *topology) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, r := range l.requests {
-		if m, _ := w.view.Get(r.to.ID); !m.Status.Live() || m.Generation != r.to.Generation {
+		if m, _ := top.view.Get(r.to.ID); !m.Status.Live() || m.Generation != r.to.Generation {
 			r.cancel(fmt.Errorf("%s did not answer, and is %v now", r.to.ID, m.Status))
 		}
 	}

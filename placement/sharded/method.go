@@ -138,22 +138,24 @@ func withCause(ctx context.Context, err error) error {
 
 // keyRequest is a call of a Method.
 type keyRequest struct {
+	s *Service
 	routed
 	call   *shardedv1.KeyCall
 	answer shardedv1.KeyAnswer
 }
 
 func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
-	k := &keyRequest{call: call}
+	k := &keyRequest{s: s, call: call}
 	k.isChange, k.isRepeatable = !call.IsRead, true
-	k.run = func(uint64) bool { s.runKeyHandler(k); return false }
+	k.run = func(uint64) bool { k.runKeyHandler(); return false }
 	k.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error {
-		return s.forwardKeyCall(ctx, to, op, k)
+		return s.peer(to).call(ctx, op, k)
 	}
 	return k
 }
 
-func (s *Service) runKeyHandler(k *keyRequest) {
+func (k *keyRequest) runKeyHandler() {
+	s := k.s
 	found, _ := s.methods.Load(k.call.Method)
 	h, ok := found.(keyHandler)
 	switch {
@@ -183,15 +185,21 @@ func (s *Service) runKeyHandler(k *keyRequest) {
 	}
 }
 
-func (s *Service) forwardKeyCall(ctx context.Context, to *member, op *shardedv1.Operation, k *keyRequest) error {
-	if to.isReleased() || !to.annex.HasCalls {
-		k.answer = shardedv1.KeyAnswer{HasNoHandler: true, Response: fmt.Appendf(nil, "%s holds the key, and has a version without typed calls: upgrade it", to.ID)}
-		if k.isRepeat {
-			return refusef("%s", k.answer.Response)
-		}
-		return nil
+// refuseWithoutCalls answers a request whose holder handles no calls.
+func (k *keyRequest) refuseWithoutCalls(holder string) error {
+	k.answer = shardedv1.KeyAnswer{HasNoHandler: true, Response: fmt.Appendf(nil, "%s holds the key, and has a version without typed calls: upgrade it", holder)}
+	if k.isRepeat {
+		return refusef("%s", k.answer.Response)
 	}
-	encoded, err := s.call(ctx, to, keyMethod, func(token []byte) []byte {
+	return nil
+}
+
+func (p v2Peer) call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) error {
+	s, to := p.s, p.member
+	if !to.advert.HasCalls {
+		return k.refuseWithoutCalls(to.ID)
+	}
+	encoded, err := s.calls.call(ctx, to, keyMethod, func(token []byte) []byte {
 		k.call.Token, k.call.Operation = token, op
 		return k.call.AppendTo(nil)
 	})
@@ -203,21 +211,21 @@ func (s *Service) forwardKeyCall(ctx context.Context, to *member, op *shardedv1.
 	}
 	r := refusef("%s: %v", to.ID, err)
 	if errors.Is(err, methods.ErrNoLink) {
-		r = s.missingLink(to.ID)
+		r = s.links.missingLink(to.ID)
 	}
 	r.mayHaveChanged = !errors.Is(err, hearsay.ErrNotCalled)
 	return r
 }
 
-func (s *Service) handleKeyCall(ctx context.Context, encoded []byte) ([]byte, error) {
+func (c *calls) handleKeyCall(ctx context.Context, encoded []byte) ([]byte, error) {
 	call := &shardedv1.KeyCall{}
 	if err := call.Unmarshal(encoded); err != nil || call.Operation == nil {
 		return nil, errors.Join(errors.New("this method is for the other members"), err)
 	}
-	k := s.newKeyRequest(call)
-	err := s.checkForwarder(ctx, call.Token)
+	k := c.s.newKeyRequest(call)
+	err := c.checkForwarder(ctx, call.Token)
 	if err == nil {
-		err = s.serveFor(ctx, &k.routed, call.Operation)
+		err = c.s.serveFor(ctx, &k.routed, call.Operation)
 	}
 	if err != nil {
 		k.answer = shardedv1.KeyAnswer{Outcome: outcomeOf(err)}

@@ -17,20 +17,20 @@ const Path = "/hearsay/sharded/"
 // syncTimeout limits a Sync over HTTP.
 const syncTimeout = time.Minute
 
-func (s *Service) path() string { return Path + url.PathEscape(s.config.Placement.Name) }
+func (h *web) path() string { return Path + url.PathEscape(h.s.config.Placement.Name) }
 
-// sendByHTTP sends a Sync to Path, and returns the reply.
-func (s *Service) sendByHTTP(ctx context.Context, to *member, message []byte) ([]byte, error) {
-	ctx, cancel := s.node.WithTimeout(ctx, syncTimeout)
+// sendSync sends a Sync to Path, and returns the reply.
+func (h *web) sendSync(ctx context.Context, to *member, message []byte) ([]byte, error) {
+	ctx, cancel := h.s.node.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.path(), bytes.NewReader(message))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, h.path(), bytes.NewReader(message))
 	if err != nil {
 		return nil, err
 	}
 	r.Header.Set("Accept-Encoding", "identity")
-	a, _, err := s.requestProven(ctx, to, r, message, maxMessageBytes, &shardedv1.Forward{})
+	a, _, err := h.requestProven(ctx, to, r, message, maxMessageBytes, &shardedv1.Forward{})
 	if err != nil {
-		return nil, refusef("%s: %v", s.path(), err)
+		return nil, refusef("%s: %v", h.path(), err)
 	}
 	if a.status != http.StatusOK {
 		return nil, refusef("%d: %s", a.status, bytes.TrimSpace(a.body))
@@ -41,10 +41,10 @@ func (s *Service) sendByHTTP(ctx context.Context, to *member, message []byte) ([
 // ServeHTTP receives replicated data from other members, and rejects all other senders. Register it at Path.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header[proofHeader] == nil {
-		s.servePush(w, r)
+		s.version1.servePush(w, r)
 		return
 	}
-	s.acceptProven(w, r, maxMessageBytes, nil, func(q *request) *answer {
+	s.web.acceptProven(w, r, maxMessageBytes, nil, func(q *request) *answer {
 		a := newAnswer()
 		if q.operationOf != nil { // a member has passed on the request of a client
 			return errorAnswer(http.StatusForbidden, forMembers).complete(r.Method)

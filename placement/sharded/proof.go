@@ -46,7 +46,8 @@ func answerMAC(keys *pairKeys, requestMAC, forwarded []byte, a *answer) []byte {
 }
 
 // requestProven sends a request with a proof, and returns the answer if that has one, too. The error is a refusal.
-func (s *Service) requestProven(ctx context.Context, to *member, r *http.Request, body []byte, limit int, f *shardedv1.Forward) (*answer, *shardedv1.Forwarded, error) {
+func (h *web) requestProven(ctx context.Context, to *member, r *http.Request, body []byte, limit int, f *shardedv1.Forward) (*answer, *shardedv1.Forwarded, error) {
+	s := h.s
 	keys, err := s.identity.to(to)
 	if err != nil {
 		return nil, nil, err
@@ -57,7 +58,7 @@ func (s *Service) requestProven(ctx context.Context, to *member, r *http.Request
 	forward := f.AppendTo(nil)
 	mac := requestMAC(keys, forward, r.Method, r.URL.RequestURI())
 	r.Header.Set(proofHeader, encodeProof(forward, mac))
-	a, err := s.request(ctx, to, r, limit)
+	a, err := h.request(ctx, to, r, limit)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -73,33 +74,34 @@ func (s *Service) requestProven(ctx context.Context, to *member, r *http.Request
 }
 
 // acceptProven is accept for a request with a proof. Its body has up to limit bytes.
-func (s *Service) acceptProven(w http.ResponseWriter, r *http.Request, limit int, room *gate, serve func(*request) *answer) {
+func (h *web) acceptProven(w http.ResponseWriter, r *http.Request, limit int, room *gate, serve func(*request) *answer) {
 	encoded, mac := decodeProof(r.Header)
 	f, uri := &shardedv1.Forward{}, r.RequestURI
 	if uri == "" {
 		uri = r.URL.RequestURI()
 	}
 	_ = f.Unmarshal(encoded) // then it has no key
-	keys, err := s.identity.from(f.PublicKey, func(keys *pairKeys) bool { return hmac.Equal(mac, requestMAC(keys, encoded, r.Method, uri)) })
+	keys, err := h.s.identity.from(f.PublicKey, func(keys *pairKeys) bool { return hmac.Equal(mac, requestMAC(keys, encoded, r.Method, uri)) })
 	if err != nil {
 		w.Header().Set(resultHeader, resultMoved)
 		http.Error(w, err.Error(), http.StatusMisdirectedRequest)
 		return
 	}
-	a, served, err := s.serveProven(r, f, mac, limit, room, serve)
+	a, served, err := h.serveProven(r, f, mac, limit, room, serve)
 	if err != nil {
 		a = errorAnswer(http.StatusMisdirectedRequest, "%v", err).complete(r.Method)
 	}
-	encoded = (&shardedv1.Forwarded{Outcome: outcomeOf(err), Clock: s.node.Now().UnixMicro(), Served: served}).AppendTo(nil)
+	encoded = (&shardedv1.Forwarded{Outcome: outcomeOf(err), Clock: h.s.node.Now().UnixMicro(), Served: served}).AppendTo(nil)
 	a.header.Set(proofHeader, encodeProof(encoded, answerMAC(keys, mac, encoded, a)))
 	a.writeTo(w)
 }
 
 // serveProven serves a request from inside the cluster.
-func (s *Service) serveProven(r *http.Request, f *shardedv1.Forward, mac []byte, limit int, room *gate, serve func(*request) *answer) (*answer, shardSet, error) {
+func (h *web) serveProven(r *http.Request, f *shardedv1.Forward, mac []byte, limit int, room *gate, serve func(*request) *answer) (*answer, shardSet, error) {
+	s := h.s
 	// An observer publishes no key, and that of a new member may still be on its way. Both can only pass on requests of clients.
-	m := s.world.Load().member(f.Sender)
-	if isMember := m != nil && !m.isReleased() && bytes.Equal(m.annex.PublicKey, f.PublicKey); !isMember && (m != nil || f.Operation == nil) {
+	m := s.topology.Load().member(f.Sender)
+	if isMember := m != nil && !m.isV1() && bytes.Equal(m.advert.PublicKey, f.PublicKey); !isMember && (m != nil || f.Operation == nil) {
 		return nil, nil, refusef("%s does not know this process of %s yet", s.node.ID(), f.Sender)
 	}
 	now := s.node.Now()
@@ -109,7 +111,7 @@ func (s *Service) serveProven(r *http.Request, f *shardedv1.Forward, mac []byte,
 	if !isRead(r.Method) && !s.identity.used.add(mac, now) {
 		return nil, nil, inDoubt(refusef("the request has reached %s twice", s.node.ID()))
 	}
-	received, free, problem := s.readContent(r, limit, room)
+	received, free, problem := h.readContent(r, limit, room)
 	if problem != nil {
 		if problem.status == http.StatusRequestEntityTooLarge {
 			return problem.complete(r.Method), nil, nil
@@ -120,7 +122,7 @@ func (s *Service) serveProven(r *http.Request, f *shardedv1.Forward, mac []byte,
 	if sum := sha256.Sum256(received.body); !bytes.Equal(sum[:], f.BodySum) {
 		return nil, nil, refusef("the body of the request has changed on its way to %s", s.node.ID())
 	}
-	q := s.newRequest(asFromClient(r, f.Client), received, fromMember)
+	q := h.newRequest(asFromClient(r, f.Client), received, fromMember)
 	if q.operationOf = f.Operation; f.Operation == nil && room != nil {
 		return nil, nil, refusef("this path is not sharded.Path on %s", s.node.ID())
 	}

@@ -67,7 +67,7 @@ func TestClientCannotActAsAMember(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		for _, m := range roles {
-			if text, greatest := m.store.text("a"), m.service.world.Load().greatestFence; text != "x" || greatest >= 1<<45 {
+			if text, greatest := m.store.text("a"), m.service.topology.Load().greatestFence; text != "x" || greatest >= 1<<45 {
 				t.Errorf("%s has the value %q and the token %d", m.ID(), text, greatest)
 			}
 		}

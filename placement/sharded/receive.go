@@ -25,24 +25,25 @@ func (s *Service) receive(ctx context.Context, encoded []byte) ([]byte, error) {
 		s.shards.Take(sh.number, m.Take)
 		return nil, nil
 	}
-	if err := s.checkEntries(sh, m.Entries); err != nil {
+	if err := sh.checkEntries(m.Entries); err != nil {
 		return nil, err
 	}
 	if err := s.enter(ctx, &sh.access, exclusive); err != nil {
 		return nil, err
 	}
 	defer sh.access.leave(exclusive)
-	if _, isValid := s.inside.Tenure(sh.number); isValid || s.inside.IsClosed() {
+	if _, isValid := s.inside.Lease(sh.number); isValid || s.inside.IsClosed() {
 		return nil, errTwoHolders
 	}
 	if m.Session == 0 {
-		return s.acceptSession(sh, m).AppendTo(nil), nil
+		return sh.acceptSession(m).AppendTo(nil), nil
 	}
-	return s.continueSession(sh, m).AppendTo(nil), nil
+	return sh.continueSession(m).AppendTo(nil), nil
 }
 
 // acceptSession opens a session. The caller has exclusive access.
-func (s *Service) acceptSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncReply {
+func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
+	s := sh.s
 	isInContact, lapses := s.inside.InContact(), s.node.Contact().Lapses
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -65,8 +66,8 @@ func (s *Service) acceptSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncRep
 }
 
 // continueSession handles a message of a session. The caller has exclusive access.
-func (s *Service) continueSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncReply {
-	lapses := s.node.Contact().Lapses
+func (sh *shard) continueSession(m *shardedv1.Sync) *shardedv1.SyncReply {
+	lapses := sh.s.node.Contact().Lapses
 	sh.mu.Lock()
 	// After a lapse, the message may be older than changes that were confirmed without this member.
 	if m.Session != sh.session || lapses != sh.sessionIn {
@@ -74,30 +75,30 @@ func (s *Service) continueSession(sh *shard, m *shardedv1.Sync) *shardedv1.SyncR
 		return &shardedv1.SyncReply{}
 	}
 	if sh.isOnlyCopy = false; m.IsDismissal {
-		s.drop(sh)
+		sh.drop()
 	}
-	sh.applied.merge(m.Applied, s.node.Now())
+	sh.applied.merge(m.Applied, sh.s.node.Now())
 	end := sh.pullEnd
 	sh.mu.Unlock()
 
 	reply := &shardedv1.SyncReply{Session: m.Session}
 	if m.Pull > 0 { // first, because the holder needs none of its own entries
-		c := s.newCollector(int(min(m.Pull, maxBatchEntries)), true)
+		c := sh.s.newCollector(int(min(m.Pull, maxBatchEntries)), true)
 		keys := make([]string, len(m.PullKeys))
 		for i, key := range m.PullKeys {
 			keys[i] = string(key)
 		}
-		s.addKeys(c, sh, keys)
-		reply.Pulled = s.addChanges(c, sh, m.PullAfter, end, false)
+		c.addKeys(sh, keys)
+		reply.Pulled = c.addChanges(sh, m.PullAfter, end, false)
 		reply.Entries, reply.Unsent, reply.HasMore = c.entries, c.problems, reply.Pulled < end
 	}
-	refused, left := s.merge(sh, m.Entries, maxBusy)
+	refused, left := sh.merge(m.Entries, maxBusy)
 	reply.Refused, reply.Left = problemsOf(m.Entries, refused), uint32(left)
-	s.forget(sh, m.Horizon)
+	sh.forget(m.Horizon)
 	if m.IsLast && len(refused)+left == 0 {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		s.setComplete(sh, lapses)
+		sh.setComplete(lapses)
 	}
 	return reply
 }

@@ -37,6 +37,7 @@ const (
 
 // reporter has what the service tells its operators.
 type reporter struct {
+	s  *Service
 	mu sync.Mutex
 	// begun has the shards that this member has recently begun without their data, and missing the members that had it.
 	// unannounced has those that the log lacks.
@@ -77,8 +78,8 @@ func addSorted[T int | string](all []T, more ...T) []T {
 }
 
 // announceBeginnings tells the log and Config.OnMissingData of the shards that have begun without their data.
-func (s *Service) announceBeginnings() {
-	r := &s.reporter
+func (r *reporter) announceBeginnings() {
+	s := r.s
 	r.mu.Lock()
 	shards, missing := addSorted(nil, r.unannounced...), slices.Clone(r.missing)
 	r.unannounced = nil
@@ -140,15 +141,16 @@ func (r *reporter) firstProblem() string {
 }
 
 // handleBegin adds the method with which an operator ends the wait of Config.WaitForData. It returns the number of shards.
-func (s *Service) handleBegin() error {
+func (r *reporter) handleBegin() error {
+	s := r.s
 	begin := func(context.Context, *wire.Empty) (*wire.Int64Value, error) {
 		count := &wire.Int64Value{}
 		for _, sh := range s.all {
 			sh.mu.Lock()
-			if t := sh.tenure; t != nil && t.isWaiting {
+			if t := sh.term; t != nil && t.phase == phaseWaiting {
 				t.mayBegin = true
 				count.Value++
-				s.review(sh)
+				sh.review()
 			}
 			sh.mu.Unlock()
 		}
@@ -160,18 +162,18 @@ func (s *Service) handleBegin() error {
 		name += "-" + instanceOf(s.identity.publicKey)
 		err = hearsay.NewMethod[wire.Empty, wire.Int64Value](name).Handle(s.node, begin)
 	}
-	s.reporter.mu.Lock()
-	defer s.reporter.mu.Unlock()
-	s.reporter.beginMethod = name
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.beginMethod = name
 	return err
 }
 
 // waitRemedy says what ends the wait for the data of some members.
-func (s *Service) waitRemedy(missing []string) string {
-	s.reporter.mu.Lock()
-	defer s.reporter.mu.Unlock()
+func (r *reporter) waitRemedy(missing []string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	giveUp := "restart the members without Config.WaitForData"
-	if name := s.reporter.beginMethod; name != "" {
+	if name := r.beginMethod; name != "" {
 		giveUp = "run: hearsay call '" + strings.ReplaceAll(name, "'", `'\''`) + "' '{}'"
 	}
 	return fmt.Sprintf("bring back the data of %s. To continue without it, %s", membersOr(missing, "the members that are gone"), giveUp)
@@ -211,14 +213,14 @@ func (v *survey) add(sh *shard, timeout, failureDelay time.Duration, now time.Ti
 		v.stuck = fmt.Sprintf("the handler for the key %.200q has run since %s, and blocks shard %d",
 			sh.running[0].key, sh.running[0].began.UTC().Format(time.TimeOnly+" MST"), sh.number)
 	}
-	t := sh.tenure
+	t := sh.term
 	if t == nil {
 		return
 	}
 	if t.doubt != "" && now.Sub(t.began) > failureDelay {
 		v.doubted, v.doubt = append(v.doubted, sh.number), t.doubt
 	}
-	if t.isWaiting {
+	if t.phase == phaseWaiting {
 		v.waiting, v.missing = append(v.waiting, sh.number), addSorted(v.missing, t.missing...)
 	}
 	for _, f := range t.followers {
@@ -236,15 +238,15 @@ func (v *survey) add(sh *shard, timeout, failureDelay time.Duration, now time.Ti
 }
 
 // report gives the node the findings and metrics, and logs the findings.
-func (s *Service) report(now time.Time) {
+func (r *reporter) report(now time.Time) {
+	s := r.s
 	var v survey
 	for _, sh := range s.all {
 		sh.mu.Lock()
 		v.add(sh, s.config.Timeout, s.timing.failureDelay(), now)
 		sh.mu.Unlock()
 	}
-	findings := s.findings(&v, now)
-	r := &s.reporter
+	findings := r.diagnose(&v, now)
 	r.mu.Lock()
 	r.findings = findings
 	beginnings := r.beginnings
@@ -273,12 +275,13 @@ func (s *Service) report(now time.Time) {
 // maxShardsNamed is the number of ranges of shards in a finding.
 const maxShardsNamed = 8
 
-func (s *Service) findings(v *survey, now time.Time) (all []hearsay.Finding) {
+func (r *reporter) diagnose(v *survey, now time.Time) (all []hearsay.Finding) {
+	s := r.s
 	add := func(kind, remedy, format string, args ...any) {
 		all = append(all, hearsay.Finding{Kind: kind, Problem: s.library() + ": " + fmt.Sprintf(format, args...), Remedy: remedy})
 	}
 	if len(v.waiting) > 0 {
-		add(kindDataMissing, s.waitRemedy(v.missing), "the shards %s are waiting for their data and reject all requests", ranges(v.waiting, maxShardsNamed))
+		add(kindDataMissing, r.waitRemedy(v.missing), "the shards %s are waiting for their data and reject all requests", ranges(v.waiting, maxShardsNamed))
 	}
 	if len(v.doubted) > 0 {
 		add(kindNotBegun, "wait for these members; if this persists, check their logs and run: hearsay doctor",
@@ -297,7 +300,6 @@ func (s *Service) findings(v *survey, now time.Time) (all []hearsay.Finding) {
 	if len(v.silent) > 0 {
 		add(kindCopyFailed, "see the log of that member, and whether its Store is slow", "the shards %s are not being replicated: %s", ranges(v.silent, maxShardsNamed), v.silence)
 	}
-	r := &s.reporter
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.storeProblem != nil && now.Sub(r.storeProblemAt) < logInterval {
@@ -310,8 +312,8 @@ func (s *Service) findings(v *survey, now time.Time) (all []hearsay.Finding) {
 			"the shards %s started serving without the data of %s, so confirmed changes may be missing", ranges(r.begun, maxShardsNamed), membersOr(r.missing, "their last leaseholders"))
 	}
 	var released []string
-	for _, m := range s.world.Load().others {
-		if m.isReleased() {
+	for _, m := range s.topology.Load().others {
+		if m.isV1() {
 			released = append(released, m.ID)
 		}
 	}

@@ -76,10 +76,10 @@ func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration,
 	if owner == "" || !s.onlyForwards() && !s.inside.InContact() { // after a pause of this member, the client has perhaps gone
 		return s.noContact()
 	}
-	w := s.world.Load()
-	to := w.member(owner)
+	top := s.topology.Load()
+	to := top.member(owner)
 	if to == nil {
-		return refusef("%s does not know %s as a member of the placement yet", w.self, owner)
+		return refusef("%s does not know %s as a member of the placement yet", top.self, owner)
 	}
 	op := &shardedv1.Operation{Key: []byte(r.key), ID: r.id, IsRepeat: r.isRepeat, Timeout: uint64(max(timeout.Microseconds(), 1))}
 	if !s.links.isMissing(owner) {
@@ -89,22 +89,22 @@ func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration,
 		}
 	}
 	if r.isChange || !mayRelay {
-		return s.missingLink(owner)
+		return s.links.missingLink(owner)
 	}
 	op.IsRelay = true
-	relays := slices.DeleteFunc(slices.Clone(w.others), func(m *member) bool {
-		return m.isReleased() || s.links.isMissing(m.ID) || m.Status != hearsay.StatusUp || !m.Available()
+	relays := slices.DeleteFunc(slices.Clone(top.others), func(m *member) bool {
+		return m.isV1() || s.links.isMissing(m.ID) || m.Status != hearsay.StatusUp || !m.Available()
 	})
 	for i, first := 0, s.newNumber(); i < min(len(relays), maxRelays); i++ {
 		if r.forward(ctx, relays[(first+uint64(i))%uint64(len(relays))], op) == nil {
 			return nil
 		}
 	}
-	return s.missingLink(owner)
+	return s.links.missingLink(owner)
 }
 
 // onlyForwards reports whether this node has no lease and needs none: it is an observer, or delays its return.
-func (s *Service) onlyForwards() bool { return s.node.Observer() || s.world.Load().isReturning }
+func (s *Service) onlyForwards() bool { return s.node.Observer() || s.topology.Load().isReturning }
 
 // serve runs a request on this member.
 func (s *Service) serve(ctx context.Context, r *routed) error {

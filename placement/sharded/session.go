@@ -9,15 +9,16 @@ import (
 
 // ask sends a message to a follower. The caller holds sh.mu, which is free meanwhile. Without an error, the answer belongs
 // to the present session, or is nil if that has ended.
-func (s *Service) ask(sh *shard, t *tenure, f *follower, m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
-	to, isServing := f.member, t.isServing
+func (f *follower) ask(m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
+	sh := f.shard
+	to, isServing := f.member, f.term.isServing()
 	if m.Shard = uint32(sh.number); f.silentSince.IsZero() {
-		f.silentSince = s.node.Now()
+		f.silentSince = f.s.node.Now()
 	}
 	reply, err := func() (*shardedv1.SyncReply, error) {
 		sh.mu.Unlock()
 		defer sh.mu.Lock()
-		return s.send(f.ctx, sh, to, m, isServing)
+		return f.s.peer(to).sync(f.ctx, sh, m, isServing)
 	}()
 	switch {
 	case err != nil:
@@ -33,27 +34,28 @@ func (s *Service) ask(sh *shard, t *tenure, f *follower, m *shardedv1.Sync) (*sh
 	return reply, nil
 }
 
-func (s *Service) openSession(sh *shard, t *tenure, f *follower) error {
+func (f *follower) openSession() error {
+	sh, t := f.shard, f.term
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	changes, applied, before := sh.changes, sh.applied.count(), f.member
-	reply, err := s.ask(sh, t, f, &shardedv1.Sync{Digest: sh.digest()})
-	if reply == nil || !before.isReleased() && before.annex.Lapses != f.member.annex.Lapses {
+	reply, err := f.ask(&shardedv1.Sync{Digest: sh.digest()})
+	if reply == nil || before.advert.Lapses != f.member.advert.Lapses {
 		return err
 	}
-	f.session, f.state, f.isAwaited, f.isComplete = reply.Session, shardedv1.CopyState{}, true, false
+	f.session, f.state, f.role, f.isComplete = reply.Session, shardedv1.CopyState{}, roleAwaited, false
 	if reply.State != nil {
 		f.state = *reply.State
 	}
-	sh.applied.merge(f.state.Applied, s.node.Now())
+	sh.applied.merge(f.state.Applied, f.s.node.Now())
 	f.state.Applied, f.horizon, f.pulled, f.isPulled = nil, 0, 0, f.state.IsEqual || f.state.IsEmpty
-	f.unpulled, f.mayBeComplete = keyProblems{}, f.state.WasComplete || f.member.isReleased()
+	f.unpulled, f.mayBeComplete = keyProblems{}, f.state.WasComplete || f.member.isV1()
 	if f.state.IsEqual {
 		f.sent, f.filled, f.backlogEnd, f.appliedSent, f.unsent = changes, 0, 0, applied, keyProblems{}
 		if f.state.IsEmpty { // equal entries prove nothing then
 			f.appliedSent = 0
 		}
-	} else if f.filled, f.appliedSent = 0, 0; t.isServing {
+	} else if f.filled, f.appliedSent = 0, 0; t.isServing() {
 		f.sent, f.backlogEnd = t.confirmed, t.confirmed
 	} else {
 		f.sent, f.backlogEnd = sh.changes, sh.changes
@@ -62,52 +64,50 @@ func (s *Service) openSession(sh *shard, t *tenure, f *follower) error {
 	return nil
 }
 
-func (s *Service) dismiss(sh *shard, t *tenure, f *follower) error {
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	if !s.next(sh, t, f, s.world.Load()).dismiss {
+func (f *follower) dismiss() error {
+	f.shard.mu.Lock()
+	defer f.shard.mu.Unlock()
+	if !f.next(f.s.topology.Load()).dismiss {
 		return nil
 	}
-	if !f.member.isReleased() { // which asks by itself
-		if reply, err := s.ask(sh, t, f, &shardedv1.Sync{Session: f.session, IsDismissal: true}); reply == nil {
-			return err
-		}
+	if reply, err := f.ask(&shardedv1.Sync{Session: f.session, IsDismissal: true}); reply == nil {
+		return err
 	}
-	f.dismiss(s.node.Now())
+	f.noteDismissal(f.s.node.Now())
 	return nil
 }
 
-// dismiss notes that the member has no copy any more.
-func (f *follower) dismiss(now time.Time) {
-	f.session, f.isAwaited, f.dismissedAt, f.isComplete = 0, false, now, false
+// noteDismissal notes that the member has no copy any more.
+func (f *follower) noteDismissal(now time.Time) {
+	f.session, f.role, f.dismissedAt, f.isComplete = 0, roleIdle, now, false
 	f.state, f.unsent, f.unpulled = shardedv1.CopyState{}, keyProblems{}, keyProblems{}
 }
 
 // exchange sends the next changes to a follower. With isBulk, it also sends a part of the backlog, and pulls.
-func (s *Service) exchange(sh *shard, t *tenure, f *follower, isBulk bool) error {
-	b, err := s.nextBatch(sh, t, f, isBulk)
+func (f *follower) exchange(isBulk bool) error {
+	b, err := f.nextBatch(isBulk)
 	if err != nil {
 		return err
 	}
-	reply, err := s.deliver(sh, t, f, b)
+	reply, err := f.deliver(b)
 	if reply == nil || b.Pull == 0 {
 		return err
 	}
-	return s.takePulled(sh, t, f, b, reply)
+	return f.takePulled(b, reply)
 }
 
-func (s *Service) deliver(sh *shard, t *tenure, f *follower, b *batch) (*shardedv1.SyncReply, error) {
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
+func (f *follower) deliver(b *batch) (*shardedv1.SyncReply, error) {
+	f.shard.mu.Lock()
+	defer f.shard.mu.Unlock()
 	if b.Session == 0 { // it has ended meanwhile
 		return nil, nil
 	}
 	if f.mayBeComplete, f.isOccupied = f.mayBeComplete || b.IsLast, b.isLarge; f.isOccupied {
-		s.review(sh)
+		f.shard.review()
 	}
-	reply, err := s.ask(sh, t, f, &b.Sync)
+	reply, err := f.ask(&b.Sync)
 	if f.isOccupied = false; reply != nil {
-		f.noteReply(b, reply, s.node.Now())
+		f.noteReply(b, reply, f.s.node.Now())
 	}
 	return reply, err
 }
@@ -146,11 +146,12 @@ func (f *follower) adapt(entries, left int) {
 }
 
 // takePulled merges the answer to a pull.
-func (s *Service) takePulled(sh *shard, t *tenure, f *follower, b *batch, reply *shardedv1.SyncReply) error {
-	if err := s.checkEntries(sh, reply.Entries); err != nil {
+func (f *follower) takePulled(b *batch, reply *shardedv1.SyncReply) error {
+	sh := f.shard
+	if err := sh.checkEntries(reply.Entries); err != nil {
 		return err
 	}
-	if err := s.enter(f.ctx, &sh.access, exclusive); err != nil {
+	if err := f.s.enter(f.ctx, &sh.access, exclusive); err != nil {
 		return err
 	}
 	defer sh.access.leave(exclusive)
@@ -160,7 +161,7 @@ func (s *Service) takePulled(sh *shard, t *tenure, f *follower, b *batch, reply 
 	if f.ctx.Err() != nil {
 		return nil // another holder may have a session by now
 	}
-	refused, left := s.merge(sh, reply.Entries, maxBusy)
+	refused, left := sh.merge(reply.Entries, maxBusy)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if f.session != b.Session {
@@ -183,6 +184,6 @@ func (s *Service) takePulled(sh *shard, t *tenure, f *follower, b *batch, reply 
 		}
 	}
 	f.pulled, f.isPulled = reply.Pulled, f.isPulled || !reply.HasMore
-	t.hasComplete = t.hasComplete || f.isPulled && f.state.IsComplete && len(t.lackingKeys(sh, f)) == 0
+	f.term.hasComplete = f.term.hasComplete || f.isPulled && f.state.IsComplete && len(f.lackingKeys()) == 0
 	return nil
 }

@@ -10,26 +10,26 @@ import (
 // majority. So no holder has, if most members are still the same processes, and none of them knows of one. That is the case
 // if all members have stood still, or have lacked a majority. Only Service.check uses it.
 type standing struct {
-	// last is the last world in contact, or nil.
-	last        *world
+	// last is the last topology in contact, or nil.
+	last        *topology
 	incarnation uint32
 	accusedAt   time.Time
 }
 
-// follow returns the Contact.Lapses of the last world in contact before this one, and whether a holder may have shown the
+// follow returns the Contact.Lapses of the last topology in contact before this one, and whether a holder may have shown the
 // member as dead since. A member that is in contact has answered all accusations.
-func (s *standing) follow(w *world) (lapses uint32, mayHaveDied bool) {
-	if self, _ := w.view.Get(w.self); self.Incarnation != s.incarnation || len(self.Accusers) > 0 {
-		s.incarnation, s.accusedAt = self.Incarnation, w.now
+func (s *standing) follow(top *topology) (lapses uint32, mayHaveDied bool) {
+	if self, _ := top.view.Get(top.self); self.Incarnation != s.incarnation || len(self.Accusers) > 0 {
+		s.incarnation, s.accusedAt = self.Incarnation, top.now
 	}
 	last := s.last
-	if w.isInContact {
-		s.last = w
+	if top.isInContact {
+		s.last = top
 	}
 	if last == nil {
 		return 0, true
 	}
-	return last.lapses, last.lapses != w.lapses && (!s.accusedAt.Before(last.now.Add(-w.timing.accusationLag())) || !areMostLive(last.view, w.view))
+	return last.lapses, last.lapses != top.lapses && (!s.accusedAt.Before(last.now.Add(-top.timing.accusationLag())) || !areMostLive(last.view, top.view))
 }
 
 // areMostLive reports whether more than half of the processes that were live in one view are live in a later one.

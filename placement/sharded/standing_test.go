@@ -12,12 +12,12 @@ func TestLapseCountsIfMostMembersHaveRestarted(t *testing.T) {
 	for restarts, want := range []bool{false, false, true} {
 		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1})
 		n, s := c.Node("n2"), standing{}
-		s.follow(&world{now: n.Now(), self: n.ID(), view: n.View(), isInContact: true})
+		s.follow(&topology{now: n.Now(), self: n.ID(), view: n.View(), isInContact: true})
 		for _, other := range c.Nodes()[:restarts] {
 			other.Restart()
 		}
 		c.run(10 * time.Second)
-		if lapses, got := s.follow(&world{now: n.Now(), self: n.ID(), view: n.View(), isInContact: true, lapses: 1}); got != want || lapses != 0 {
+		if lapses, got := s.follow(&topology{now: n.Now(), self: n.ID(), view: n.View(), isInContact: true, lapses: 1}); got != want || lapses != 0 {
 			t.Errorf("after %d restarts of 4 members, it may have died: %v", restarts, got)
 		}
 	}

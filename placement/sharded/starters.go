@@ -21,7 +21,7 @@ type starters struct {
 }
 
 // note notes the stage of a member that may have changed.
-func (s *starters) note(id string, stage inside.Stage, w *world) {
+func (s *starters) note(id string, stage inside.Stage, top *topology) {
 	if s.loading == nil {
 		s.loading, s.silent = map[string]bool{}, map[string]time.Time{}
 	}
@@ -35,26 +35,26 @@ func (s *starters) note(id string, stage inside.Stage, w *world) {
 		delete(s.silent, id)
 		s.loading[id] = true
 	case wasLoading: // it has failed, and may start again
-		s.silent[id] = w.now
-	case stage == inside.Silent && !isAwaited && s.isEarly(w):
-		s.silent[id] = w.now
+		s.silent[id] = top.now
+	case stage == inside.Silent && !isAwaited && s.isEarly(top):
+		s.silent[id] = top.now
 	}
 }
 
 // isEarly reports whether a silent member that appears now is awaited. Without this limit, members that come and go would keep
 // a new service from ever beginning.
-func (s *starters) isEarly(w *world) bool {
-	return s.contactAt.IsZero() || w.now.Sub(s.contactAt) < w.timing.startPatience()
+func (s *starters) isEarly(top *topology) bool {
+	return s.contactAt.IsZero() || top.now.Sub(s.contactAt) < top.timing.startPatience()
 }
 
 // awaited returns the sorted IDs of the members that are loading, and of the silent ones whose time is not over. Once
 // needsSilent is false, it stays so.
-func (s *starters) awaited(w *world, needsSilent bool) (loading, silent []string) {
-	if s.contactAt.IsZero() && w.isInContact {
-		s.contactAt = w.now
+func (s *starters) awaited(top *topology, needsSilent bool) (loading, silent []string) {
+	if s.contactAt.IsZero() && top.isInContact {
+		s.contactAt = top.now
 	}
 	maps.DeleteFunc(s.silent, func(_ string, since time.Time) bool {
-		return !needsSilent || !s.isEarly(w) && w.now.Sub(since) >= w.timing.startPatience()
+		return !needsSilent || !s.isEarly(top) && top.now.Sub(since) >= top.timing.startPatience()
 	})
 	return slices.Sorted(maps.Keys(s.loading)), slices.Sorted(maps.Keys(s.silent))
 }

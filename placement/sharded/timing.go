@@ -19,7 +19,7 @@ func (t timing) accusationLag() time.Duration { return t.periods(5) }
 // dismissalLag is the time in which the holder learns that a dismissed member publishes no copy.
 func (t timing) dismissalLag() time.Duration { return t.periods(5) }
 
-// maxInvalid is the time for which requests wait for the return of the lease. After a longer gap, the tenure ends.
+// maxInvalid is the time for which requests wait for the return of the lease. After a longer gap, the term ends.
 func (t timing) maxInvalid() time.Duration { return t.periods(2) }
 
 // failureDelay is the time after which a silent member is a problem. Before, it may have crashed.

@@ -53,7 +53,7 @@ func (s *Service) Do(ctx context.Context, key string, do func(fence uint64)) err
 // at the same time, and changes one after the other. The error matches ErrMoved or ErrUnconfirmed.
 func (s *Service) use(ctx context.Context, op *operation) error {
 	sh := s.shardOf(op.key)
-	t, weight, err := s.admit(ctx, sh, op)
+	t, weight, err := sh.admit(ctx, op)
 	if err != nil {
 		return err
 	}
@@ -61,14 +61,14 @@ func (s *Service) use(ctx context.Context, op *operation) error {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
 		if t.users--; t.users == 0 && !t.movedSince.IsZero() {
-			s.review(sh)
+			sh.review()
 		}
 	}()
-	change, err := s.runOn(ctx, sh, t, op, weight)
+	change, err := t.runOn(ctx, op, weight)
 	if err != nil {
 		return err
 	}
-	switch err = s.awaitConfirmed(ctx, sh, t, op.key, change); {
+	switch err = t.awaitConfirmed(ctx, op.key, change); {
 	case err == nil || err == ErrUnconfirmed && op.isChange:
 		return err
 	case op.isChange:
@@ -79,15 +79,15 @@ func (s *Service) use(ctx context.Context, op *operation) error {
 	return r
 }
 
-// admit makes an operation a user of the tenure. weight is the access that it needs.
-func (s *Service) admit(ctx context.Context, sh *shard, op *operation) (t *tenure, weight int, err error) {
+// admit makes an operation a user of the term. weight is the access that it needs.
+func (sh *shard) admit(ctx context.Context, op *operation) (t *term, weight int, err error) {
 	for limited := context.Context(nil); ; {
 		sh.mu.Lock()
-		mayWait, err := s.obstacle(sh, op)
-		if t = sh.tenure; err == nil {
+		mayWait, err := sh.obstacle(op)
+		if t = sh.term; err == nil {
 			t.users++
 			e := sh.get(op.key)
-			if weight = shared; op.isChange || sh.garbage[op.key] != nil || e.expires != 0 && e.expires <= micros(s.node.Now()) {
+			if weight = shared; op.isChange || sh.garbage[op.key] != nil || e.expires != 0 && e.expires <= micros(sh.s.node.Now()) {
 				weight = exclusive
 			}
 			sh.mu.Unlock()
@@ -100,10 +100,10 @@ func (s *Service) admit(ctx context.Context, sh *shard, op *operation) (t *tenur
 		sh.mu.Unlock()
 		if limited == nil {
 			var cancel context.CancelFunc
-			limited, cancel = s.node.WithTimeout(ctx, maxAdmission)
+			limited, cancel = sh.s.node.WithTimeout(ctx, maxAdmission)
 			defer cancel()
 		}
-		if !mayWait || limited.Err() != nil || s.node.WaitSignal(limited, changed) != nil {
+		if !mayWait || limited.Err() != nil || sh.s.node.WaitSignal(limited, changed) != nil {
 			return nil, 0, err
 		}
 	}
@@ -111,30 +111,31 @@ func (s *Service) admit(ctx context.Context, sh *shard, op *operation) (t *tenur
 
 // obstacle returns why an operation cannot run now, or nil. mayWait reports whether that is likely to change soon. The caller
 // holds sh.mu.
-func (s *Service) obstacle(sh *shard, op *operation) (mayWait bool, err error) {
-	t, self := sh.tenure, s.node.ID()
+func (sh *shard) obstacle(op *operation) (mayWait bool, err error) {
+	s := sh.s
+	t, self := sh.term, s.node.ID()
 	if owners := s.shards.Table().OwnersOf(sh.number); len(owners) == 0 || owners[0] != self {
 		return false, refusef("%s does not hold the key", self)
 	}
-	if fence, isValid := s.inside.Tenure(sh.number); t == nil || fence != t.fence || !isValid {
+	if fence, isValid := s.inside.Lease(sh.number); t == nil || fence != t.fence || !isValid {
 		if !s.inside.InContact() {
 			return false, s.noContact()
 		}
 		return true, refusef("%s has not taken over shard %d yet", self, sh.number)
 	}
-	needed := s.neededFollowers(sh, s.world.Load())
-	if t.isWaiting {
-		return false, refusef("%s waits for the data of shard %d: %s", self, sh.number, s.waitRemedy(t.missing))
+	needed := sh.neededFollowers(s.topology.Load())
+	if t.phase == phaseWaiting {
+		return false, refusef("%s waits for the data of shard %d: %s", self, sh.number, s.reporter.waitRemedy(t.missing))
 	}
-	if !t.isServing || op.isChange {
-		if err := s.linkProblem(t, needed); err != nil {
+	if !t.isServing() || op.isChange {
+		if err := t.linkProblem(needed); err != nil {
 			return false, err
 		}
 	}
 	switch {
 	case t.doubt != "":
 		return true, refusef("%s is not serving shard %d yet, because %s", self, sh.number, t.doubt)
-	case !t.isServing:
+	case !t.isServing():
 		return true, refusef("%s is still getting the data of shard %d%s", self, sh.number, t.delay())
 	case op.isChange && t.openSessions() < needed:
 		return true, refusef("shard %d has too few replicas%s", sh.number, t.delay())
@@ -156,7 +157,7 @@ func (s *Service) noContact() error {
 }
 
 // delay returns, as the end of a sentence, which follower has not answered. It may be empty.
-func (t *tenure) delay() string {
+func (t *term) delay() string {
 	for _, f := range t.followers {
 		if f.problem != nil {
 			return fmt.Sprintf(" (%s: %v)", f.member.ID, f.problem)
@@ -169,16 +170,17 @@ func (t *tenure) delay() string {
 }
 
 // runOn runs an admitted operation, and returns the change of its key that must be confirmed.
-func (s *Service) runOn(ctx context.Context, sh *shard, t *tenure, op *operation, weight int) (change uint64, err error) {
+func (t *term) runOn(ctx context.Context, op *operation, weight int) (change uint64, err error) {
+	s, sh := t.s, t.shard
 	if s.enter(ctx, &sh.access, weight) != nil {
-		return 0, s.busy(sh)
+		return 0, sh.busy()
 	}
 	defer sh.access.leave(weight)
-	if fence, isValid := s.inside.Tenure(sh.number); fence != t.fence || !isValid || ctx.Err() != nil {
+	if fence, isValid := s.inside.Lease(sh.number); fence != t.fence || !isValid || ctx.Err() != nil {
 		return 0, refusef("%s lost its lease, or the request timed out", s.node.ID())
 	}
 	if weight == exclusive {
-		if err := errors.Join(s.removeGarbage(sh, op.key), s.expire(sh, t, op.key)); err != nil {
+		if err := errors.Join(sh.removeGarbage(op.key), t.expire(op.key)); err != nil {
 			return 0, refusef("%v", err)
 		}
 	}
@@ -198,7 +200,7 @@ func (s *Service) runOn(ctx context.Context, sh *shard, t *tenure, op *operation
 	replaces := false
 	defer func() { // also after a panic
 		if op.isChange {
-			change, err = s.record(sh, t, op.key, op.id, replaces || overrides)
+			change, err = t.record(op.key, op.id, replaces || overrides)
 		}
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
@@ -225,19 +227,20 @@ func (sh *shard) checkRepetition(op *operation) error {
 }
 
 // busy returns the error of a request that has not got access to its shard in time.
-func (s *Service) busy(sh *shard) error {
+func (sh *shard) busy() error {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if len(sh.running) == 0 {
-		return refusef("shard %d is busy on %s", sh.number, s.node.ID())
+		return refusef("shard %d is busy on %s", sh.number, sh.s.node.ID())
 	}
 	op := sh.running[0]
-	return refusef("shard %d is busy on %s: the handler for the key %.200q has run for %v", sh.number, s.node.ID(), op.key, s.node.Now().Sub(op.began).Round(time.Millisecond))
+	return refusef("shard %d is busy on %s: the handler for the key %.200q has run for %v", sh.number, sh.s.node.ID(), op.key, sh.s.node.Now().Sub(op.began).Round(time.Millisecond))
 }
 
 // record gives a key a new version if its data has changed or isForced is true, and returns the last change of the key. id is
 // that of the request, or 0. The caller has exclusive access.
-func (s *Service) record(sh *shard, t *tenure, key string, id uint64, isForced bool) (change uint64, err error) {
+func (t *term) record(key string, id uint64, isForced bool) (change uint64, err error) {
+	s, sh := t.s, t.shard
 	data, saveErr := s.store.Save(key)
 	now := s.node.Now()
 	sh.mu.Lock()
@@ -265,6 +268,6 @@ func (s *Service) record(sh *shard, t *tenure, key string, id uint64, isForced b
 		sh.applied.add(id, v.time, now)
 	}
 	change = sh.set(e)
-	s.review(sh)
+	sh.review()
 	return change, err
 }

@@ -12,8 +12,8 @@ const NoLimit = time.Duration(math.MaxInt64)
 
 var (
 	// Start is placement.Start, with a placement.Config and a *placement.Shards. Other members never see the placement
-	// of this one without its annex.
-	Start func(node hearsay.AnyNode, config any, annex []byte) (shards any, err error)
+	// of this one without its advert.
+	Start func(node hearsay.AnyNode, config any, advert []byte) (shards any, err error)
 	// Announce tells the other members that this one is Loading the placement with a name. That makes it no owner.
 	Announce func(node hearsay.AnyNode, name string) (withdraw func(), err error)
 	// Attach returns the inside of a *placement.Shards. From then on, the member keeps each shard that it has taken until
@@ -24,9 +24,9 @@ var (
 
 // Shards is the inside of a placement.
 type Shards interface {
-	// Tenure returns the fencing token of a shard that this member has taken and not lost, and else 0. No other member
+	// Lease returns the fencing token of a shard that this member has taken and not lost, and else 0. No other member
 	// holds the shard while isValid is true.
-	Tenure(shard int) (fence uint64, isValid bool)
+	Lease(shard int) (fence uint64, isValid bool)
 	// InContact reports whether this member can rely on its view.
 	InContact() bool
 	// Explain says why no shard can be held here, or returns "".
@@ -40,10 +40,10 @@ type Shards interface {
 	Member(view *hearsay.View, id string) (Member, bool)
 	// Stage returns how far a member of a view has come with the placement.
 	Stage(view *hearsay.View, id string) Stage
-	// AnnexOfReturning returns the annex of a member that delays its return, or nil.
-	AnnexOfReturning(id string) []byte
-	// Publish replaces the annex, and changes the shards for which this member is ready.
-	Publish(annex []byte, ready, unready []int)
+	// AdvertOfReturning returns the advert of a member that delays its return, or nil.
+	AdvertOfReturning(id string) []byte
+	// Publish replaces the advert, and changes the shards for which this member is ready.
+	Publish(advert []byte, ready, unready []int)
 }
 
 // Stage is how far a member has come with a placement.
@@ -65,6 +65,6 @@ type Member struct {
 	Ready, Claims []byte
 	// Fence is the greatest fencing token that the member knows.
 	Fence uint64
-	// Annex is empty unless the member runs a version of package sharded that publishes one.
-	Annex []byte
+	// Advert is empty unless the member runs a version of package sharded that publishes one.
+	Advert []byte
 }

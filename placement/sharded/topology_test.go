@@ -15,10 +15,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
-	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-func TestWorldEqualsOneFromScratch(t *testing.T) {
+func TestTopologyEqualsOneFromScratch(t *testing.T) {
 	const members, shards = 12, 64
 	testenv.Virtual(t, func(t *testing.T) {
 		random, node := rand.New(rand.NewPCG(testenv.Seed(1), 1)), synthetic.Start(t, members)
@@ -37,7 +36,7 @@ func TestWorldEqualsOneFromScratch(t *testing.T) {
 		publish := func(m hearsay.Member) {
 			p := &hearsayv1.PlacementSettings{Shards: shards + random.Uint32N(8)/7, Ready: someShards(), Claims: someShards(), Fence: random.Uint64N(1 << 42)}
 			if random.IntN(4) > 0 {
-				p.Annex = (&shardedv1.Annex{Store: random.Uint64N(2), Copies: someShards()}).AppendTo(nil)
+				p.Annex = (&advert{Store: random.Uint64N(2), Copies: someShards()}).AppendTo(nil)
 			}
 			r := hearsayv1.NewPlacementStateReplica()
 			if random.IntN(8) > 0 {
@@ -49,17 +48,17 @@ func TestWorldEqualsOneFromScratch(t *testing.T) {
 			return a == b || a != nil && b != nil && a.Equal(b.Member.Member) && a.Fence == b.Fence && a.store() == b.store() && bytes.Equal(a.copies, b.copies)
 		}
 		s := newReader()
-		last := s.newWorld(nil)
+		last := s.newTopology(nil)
 		for range 500 {
 			lastOthers := slices.Clone(last.others)
 			for range 1 << random.IntN(7) >> random.IntN(7) {
 				node.Disturb(random, members, publish)
 			}
 			synctest.Wait()
-			got, want := s.newWorld(last), newReader().newWorld(nil)
+			got, want := s.newTopology(last), newReader().newTopology(nil)
 			if !slices.EqualFunc(got.others, want.others, isSame) || !bytes.Equal(got.claims, want.claims) || !bytes.Equal(got.copies, want.copies) ||
 				got.greatestFence != want.greatestFence || !slices.Equal(last.others, lastOthers) {
-				t.Fatalf("the world is %+v, want %+v, and the last one unchanged", got, want)
+				t.Fatalf("the topology is %+v, want %+v, and the last one unchanged", got, want)
 			}
 			for i := range members {
 				if id := synthetic.Member(i).ID; !isSame(got.member(id), last.member(id)) && !slices.Contains(got.changed, id) {
@@ -82,7 +81,7 @@ func (c counting) Member(view *hearsay.View, id string) (inside.Member, bool) {
 	return c.Shards.Member(view, id)
 }
 
-func TestWorldReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
+func TestTopologyReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		node, reads := synthetic.Start(t, 1000), 0
 		placed, err := placement.Start(node, placement.Config{Shards: 8})
@@ -91,9 +90,9 @@ func TestWorldReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
 		}
 		s := &Service{node: node, shards: placed, inside: counting{inside.Attach(placed, func() {}), &reads}, all: make([]*shard, 8)}
 		synctest.Wait()
-		w := s.newWorld(nil)
+		w := s.newTopology(nil)
 		reads = 0
-		if node.Restart(7, nil, func() { w = s.newWorld(w) }); reads != 5 {
+		if node.Restart(7, nil, func() { w = s.newTopology(w) }); reads != 5 {
 			t.Errorf("5 changes read %d members", reads)
 		}
 	})
@@ -108,11 +107,11 @@ func TestChangesOfOtherMembersCauseNoCheck(t *testing.T) {
 		}
 		<-time.After(10 * time.Second)
 		node.Churn(t, nil)
-		checks, last := 0, s.world.Load()
+		checks, last := 0, s.topology.Load()
 		for i := range 10 { // within one tickInterval
 			node.Restart(i, nil, func() {
-				if <-time.After(tickInterval / 100); s.world.Load() != last {
-					checks, last = checks+1, s.world.Load()
+				if <-time.After(tickInterval / 100); s.topology.Load() != last {
+					checks, last = checks+1, s.topology.Load()
 				}
 			})
 		}
@@ -121,7 +120,7 @@ func TestChangesOfOtherMembersCauseNoCheck(t *testing.T) {
 		}
 		for _, id := range []string{"m00001", "m00002"} { // a tick can come by chance only once
 			node.Set(hearsay.Member{ID: id, Generation: 9, Status: hearsay.StatusDead})
-			if <-time.After(tickInterval / 50); s.world.Load().view != node.View() {
+			if <-time.After(tickInterval / 50); s.topology.Load().view != node.View() {
 				t.Error("a death causes no check")
 			}
 		}

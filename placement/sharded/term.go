@@ -10,7 +10,7 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// tenure is the time from the taking of a shard to its release or loss. shard.mu protects it.
+// term is the time from the taking of a shard to its release or loss. shard.mu protects it.
 //
 // # Why no confirmed change is lost
 //
@@ -25,24 +25,25 @@ import (
 //  4. A member drops its copy only when the holder tells it to, after all owners have a complete one (mayDismiss).
 //
 // If all are gone, no copy that the holder finds can be known to be complete. It then waits, or says so (begin).
-type tenure struct {
+type term struct {
+	s     *Service
+	shard *shard
 	fence uint64
 	began time.Time
-	// lapses is the Contact.Lapses of the whole tenure.
+	phase phase
+	// lapses is the Contact.Lapses of the whole term.
 	lapses uint32
 	// followers has the owners and the other members with a copy, sorted by ID.
 	followers []*follower
 	// hasComplete: the holder has taken all entries of a complete copy.
 	hasComplete bool
-	// isWaiting: Config.WaitForData keeps it from serving, because of the members in missing. mayBegin: an operator has
-	// ended that. askedAt is when it has last asked the others about their copies.
-	isWaiting, mayBegin bool
-	missing             []string
-	askedAt             time.Time
+	// In phaseWaiting, it lacks the data of the members in missing. mayBegin: an operator has ended that. askedAt is when it has last
+	// asked the others about their copies.
+	mayBegin bool
+	missing  []string
+	askedAt  time.Time
 	// doubt says why it does not serve yet although it has gathered: other members may be about to bring data.
 	doubt string
-	// isServing: it runs requests.
-	isServing bool
 	// confirmed is the last change that is confirmed, except for keys that have failed.
 	confirmed uint64
 	// users is the number of admitted requests that have not ended, and waiters has those that wait for a confirmation.
@@ -56,27 +57,41 @@ type tenure struct {
 	gaps int
 }
 
+// phase is how far a holder has come with a shard.
+type phase uint8
+
+const (
+	// phaseGathering: it merges its replica with others.
+	phaseGathering phase = iota
+	// phaseWaiting: it has found no replica on which it can rely, and must not serve without one.
+	phaseWaiting
+	// phaseServing: it runs requests.
+	phaseServing
+)
+
+func (t *term) isServing() bool { return t.phase == phaseServing }
+
 // takeTimeout limits the message that passes a shard on. Later, the other member takes it anyway.
 const takeTimeout = time.Second
 
-// setTenure begins or ends the tenure of a shard. fence is its token from before the world was read. The caller of each
-// function with a tenure holds sh.mu, unless the function waits.
-func (s *Service) setTenure(sh *shard, fence uint64, w *world) {
-	if sh.tenure != nil && sh.tenure.fence != fence {
-		s.endTenure(sh)
+// setTerm begins or ends the term of a shard. fence is its token from before the topology was read. The caller of each
+// function with a term holds sh.mu, unless the function waits.
+func (sh *shard) setTerm(fence uint64, top *topology) {
+	if sh.term != nil && sh.term.fence != fence {
+		sh.endTerm()
 	}
-	if sh.tenure == nil && fence != 0 {
-		sh.tenure, sh.session = &tenure{fence: fence, began: w.now, lapses: w.lapses}, 0
+	if sh.term == nil && fence != 0 {
+		sh.term, sh.session = &term{s: sh.s, shard: sh, fence: fence, began: top.now, lapses: top.lapses}, 0
 	}
-	if t := sh.tenure; t != nil {
-		s.setFollowers(sh, t, w)
+	if t := sh.term; t != nil {
+		t.setFollowers(top)
 	}
-	s.review(sh)
+	sh.review()
 }
 
-func (s *Service) endTenure(sh *shard) {
-	t := sh.tenure
-	sh.tenure = nil
+func (sh *shard) endTerm() {
+	t := sh.term
+	sh.term = nil
 	for _, f := range t.followers {
 		f.cancel()
 	}
@@ -84,89 +99,91 @@ func (s *Service) endTenure(sh *shard) {
 	sh.releaseSaved(t.confirmed, sh.changes)
 }
 
-// setFollowers adds and removes followers, after a change of the world.
-func (s *Service) setFollowers(sh *shard, t *tenure, w *world) {
+// setFollowers adds and removes followers, after a change of the topology.
+func (t *term) setFollowers(top *topology) {
+	s, sh := t.s, t.shard
 	hasLostKeys := false
 	t.followers = slices.DeleteFunc(t.followers, func(f *follower) bool {
-		m := w.member(f.member.ID)
+		m := top.member(f.member.ID)
 		isGone := m == nil || m.process != f.member.process
-		if !isGone && (f.isAwaited || w.isOwner(sh.number, m.ID) || w.now.Sub(f.dismissedAt) < s.timing.dismissalLag()) {
+		if !isGone && (f.isAwaited() || top.isOwner(sh.number, m.ID) || top.now.Sub(f.dismissedAt) < s.timing.dismissalLag()) {
 			f.update(m)
 			return false
 		}
-		hasLostKeys = hasLostKeys || len(t.lackingKeys(sh, f)) > 0
+		hasLostKeys = hasLostKeys || len(f.lackingKeys()) > 0
 		f.cancel()
 		return true
 	})
-	if hasLostKeys && t.isServing && !sh.isComplete(t.lapses) { // gather again, which notices what is missing
-		s.endTenure(sh)
+	if hasLostKeys && t.isServing() && !sh.isComplete(t.lapses) { // gather again, which notices what is missing
+		sh.endTerm()
 		s.wake()
 		return
 	}
-	for _, m := range w.others {
-		hasCopy := m.copies.has(sh.number) && !m.isReleased()
-		if !hasCopy && !w.isOwner(sh.number, m.ID) {
+	for _, m := range top.others {
+		hasCopy := m.copies.has(sh.number) && !m.isV1()
+		if !hasCopy && !top.isOwner(sh.number, m.ID) {
 			continue
 		}
 		at, isKnown := slices.BinarySearchFunc(t.followers, m.ID, func(f *follower, id string) int { return strings.Compare(f.member.ID, id) })
 		if !isKnown {
-			t.followers = slices.Insert(t.followers, at, s.newFollower(m, t))
+			t.followers = slices.Insert(t.followers, at, t.newFollower(m))
 		}
-		if f := t.followers[at]; hasCopy && !f.isAwaited && w.now.Sub(f.dismissedAt) >= s.timing.dismissalLag() {
-			f.isAwaited, f.sent = true, t.confirmed
+		if f := t.followers[at]; hasCopy && !f.isAwaited() && top.now.Sub(f.dismissedAt) >= s.timing.dismissalLag() {
+			f.role, f.sent = roleAwaited, t.confirmed
 		}
 	}
 }
 
 // review does what the state of a shard allows now.
-func (s *Service) review(sh *shard) {
+func (sh *shard) review() {
 	if sh.changed != nil {
 		close(sh.changed)
 		sh.changed = nil
 	}
-	t, w := sh.tenure, s.world.Load()
+	t, top := sh.term, sh.s.topology.Load()
 	if t == nil {
 		return
 	}
-	fence, isValid := s.inside.Tenure(sh.number)
+	fence, isValid := sh.s.inside.Lease(sh.number)
 	switch {
 	case fence != t.fence:
-		s.endTenure(sh)
+		sh.endTerm()
 		return
 	case !isValid:
 		if t.invalidSince.IsZero() {
-			t.invalidSince = w.now
+			t.invalidSince = top.now
 			t.gaps++
-		} else if w.now.Sub(t.invalidSince) > s.timing.maxInvalid() {
+		} else if top.now.Sub(t.invalidSince) > sh.s.timing.maxInvalid() {
 			t.failWaiters(ErrUnconfirmed)
 		}
 		return
 	}
 	t.invalidSince = time.Time{}
-	if !t.isServing {
-		s.begin(sh, t, w)
+	if !t.isServing() {
+		t.begin(top)
 	}
-	if t.isServing {
-		if !sh.isComplete(t.lapses) && !t.lacksKeys(sh) {
-			s.setComplete(sh, t.lapses)
+	if t.isServing() {
+		if !sh.isComplete(t.lapses) && !t.lacksKeys() {
+			sh.setComplete(t.lapses)
 		}
-		sh.isOnlyCopy = !slices.ContainsFunc(t.followers, func(f *follower) bool { return f.isAwaited || w.isOwner(sh.number, f.member.ID) })
-		s.confirm(sh, t, w)
+		sh.isOnlyCopy = !slices.ContainsFunc(t.followers, func(f *follower) bool { return f.isAwaited() || top.isOwner(sh.number, f.member.ID) })
+		t.confirm(top)
 	}
-	if s.pass(sh, t, w) {
+	if t.pass(top) {
 		return
 	}
 	for _, f := range t.followers {
-		s.tend(sh, t, f, w)
+		f.tend(top)
 	}
 }
 
 // mayDismiss reports whether a member that is no owner may drop its copy, because the owners have all that it has.
-func (t *tenure) mayDismiss(sh *shard, id string, w *world) bool {
-	if !t.isServing || !sh.isComplete(t.lapses) || w.first(sh.number) != w.self || w.isOwner(sh.number, id) {
+func (t *term) mayDismiss(id string, top *topology) bool {
+	sh := t.shard
+	if !t.isServing() || !sh.isComplete(t.lapses) || top.first(sh.number) != top.self || top.isOwner(sh.number, id) {
 		return false
 	}
-	for _, owner := range w.table.OwnersOf(sh.number)[1:] {
+	for _, owner := range top.table.OwnersOf(sh.number)[1:] {
 		f := t.follower(owner) // a suspect has perhaps crashed with its copy
 		if f == nil || f.member.Status == hearsay.StatusSuspect || f.session == 0 || !f.isComplete || len(f.unsent.keys) > 0 || !f.member.copies.has(sh.number) {
 			return false
@@ -176,7 +193,7 @@ func (t *tenure) mayDismiss(sh *shard, id string, w *world) bool {
 }
 
 // follower returns the follower with an ID, or nil.
-func (t *tenure) follower(id string) *follower {
+func (t *term) follower(id string) *follower {
 	for _, f := range t.followers {
 		if f.member.ID == id {
 			return f
@@ -186,28 +203,29 @@ func (t *tenure) follower(id string) *follower {
 }
 
 // pass releases the shard if another member is its first owner, all requests have ended, and that member has the changes.
-// It reports whether the tenure has ended.
-func (s *Service) pass(sh *shard, t *tenure, w *world) bool {
-	next := t.follower(w.first(sh.number))
+// It reports whether the term has ended.
+func (t *term) pass(top *topology) bool {
+	s, sh := t.s, t.shard
+	next := t.follower(top.first(sh.number))
 	if next == nil {
 		t.movedSince = time.Time{}
 		return false
 	}
 	if t.movedSince.IsZero() {
-		t.movedSince = w.now
+		t.movedSince = top.now
 		t.gaps++
 	}
-	isOverdue := s.config.Placement.Handover > 0 && w.now.Sub(t.movedSince) >= minGather && !next.member.isReleased()
-	if t.users > 0 || t.isServing && !isOverdue && (next.session == 0 || !next.hasAll(sh)) {
+	isOverdue := s.config.Placement.Handover > 0 && top.now.Sub(t.movedSince) >= minGather && !next.member.isV1()
+	if t.users > 0 || t.isServing() && !isOverdue && (next.session == 0 || !next.hasAll()) {
 		return false
 	}
 	fence := s.shards.Release(sh.number, next.member.ID)
-	if still, _ := s.inside.Tenure(sh.number); still == t.fence {
+	if still, _ := s.inside.Lease(sh.number); still == t.fence {
 		return false // the lease has just ended
 	}
-	s.endTenure(sh)
+	sh.endTerm()
 	if fence != 0 { // else the other member takes the shard by itself
-		m := &shardedv1.Sync{Shard: uint32(sh.number), Take: fence, Session: next.session, IsLast: t.isServing && len(next.unsent.keys) == 0}
+		m := &shardedv1.Sync{Shard: uint32(sh.number), Take: fence, Session: next.session, IsLast: t.isServing() && len(next.unsent.keys) == 0}
 		to := next.member
 		s.node.Go(func() { s.offer(sh, to, m) })
 	}
@@ -219,7 +237,7 @@ func (s *Service) offer(sh *shard, to *member, m *shardedv1.Sync) {
 	ctx, cancel := s.node.WithTimeout(context.WithoutCancel(s.ctx), takeTimeout)
 	defer cancel()
 	for {
-		if _, err := s.send(ctx, sh, to, m, false); err == nil || s.pause(ctx, 5*retryInterval, nil) != nil {
+		if _, err := s.peer(to).sync(ctx, sh, m, false); err == nil || s.pause(ctx, 5*retryInterval, nil) != nil {
 			return
 		}
 	}

@@ -17,10 +17,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// This file has all that concerns released members, which speak version 1: ShardPush at Path, and forwarded requests without a
-// proof. In version 1 nobody pulls. Each member pushes its copy to the holder, and asks whether it may drop it.
+// version1 serves the members of release 0.2, which send ShardPush to Path, and forward requests without a proof. In that
+// protocol nobody pulls. Each member pushes its copy to the holder, and asks whether it may drop it.
+type version1 struct{ s *Service }
 
-// resultHeader is in the requests that a member passes on, and in the answers for released members.
+// resultHeader is in the requests that a member passes on, and in the answers for version 1 members.
 const resultHeader = "Hearsay-Sharded"
 
 // Values of resultHeader.
@@ -37,24 +38,24 @@ const (
 	maxPushEntries = 10_000
 	// receiveTimeout limits the time for which a push waits until the shard is free.
 	receiveTimeout = 2 * time.Second
-	// maxClockLead is how far the tokens and times of a released member may be ahead of what this member knows.
+	// maxClockLead is how far the tokens and times of a version 1 member may be ahead of what this member knows.
 	maxClockLead = time.Hour
 	forMembers   = "this path is for the other members of the cluster"
 )
 
-// releasedAt returns the released members that may send from the address of a request.
-func (s *Service) releasedAt(r *http.Request) (ids []string) {
+// v1MembersAt returns the version 1 members that may send from the address of a request.
+func (v *version1) v1MembersAt(r *http.Request) (ids []string) {
 	source, err := netip.ParseAddrPort(r.RemoteAddr)
-	if err != nil || s.config.RequireProof {
+	if err != nil || v.s.config.RequireProof {
 		return nil
 	}
 	isSource := func(published netip.Addr) bool {
 		a, b := published.Unmap().WithZone(""), source.Addr().Unmap().WithZone("")
 		return a == b || a.IsLoopback() && b.IsLoopback()
 	}
-	for _, m := range s.world.Load().others {
-		service, hasService := m.Service(s.config.Service)
-		if m.isReleased() && hasService && (isSource(service.Addr()) ||
+	for _, m := range v.s.topology.Load().others {
+		service, hasService := m.Service(v.s.config.Service)
+		if m.isV1() && hasService && (isSource(service.Addr()) ||
 			slices.ContainsFunc(m.Endpoints, func(e hearsay.Endpoint) bool { return isSource(e.Address.Addr()) })) {
 			ids = append(ids, m.ID)
 		}
@@ -62,18 +63,19 @@ func (s *Service) releasedAt(r *http.Request) (ids []string) {
 	return ids
 }
 
-// acceptUnproven is accept for a request that claims to come from a released member.
-func (s *Service) acceptUnproven(w http.ResponseWriter, r *http.Request, serve func(*request) *answer) {
-	if len(s.releasedAt(r)) == 0 {
+// acceptUnproven is accept for a request that claims to come from a version 1 member.
+func (v *version1) acceptUnproven(w http.ResponseWriter, r *http.Request, serve func(*request) *answer) {
+	s := v.s
+	if len(v.v1MembersAt(r)) == 0 {
 		w.Header().Set(resultHeader, resultMoved) // a member that is not known here yet tries again
 		http.Error(w, "the header "+resultHeader+" is for the members of the cluster: remove it", http.StatusMisdirectedRequest)
 		return
 	}
-	body, free, a := s.readContent(r, s.config.MaxBody, &s.memberBodies)
+	body, free, a := s.web.readContent(r, s.config.MaxBody, &s.memberBodies)
 	result := resultDone
 	if a == nil {
 		defer free()
-		q := s.newRequest(asFromClient(r, nil), body, fromReleased)
+		q := s.web.newRequest(asFromClient(r, nil), body, fromV1)
 		if a = serve(q); q.problem != nil {
 			if a, result = newAnswer(), resultMoved; errors.Is(q.problem, ErrUnconfirmed) {
 				result = resultUnconfirmed
@@ -85,37 +87,52 @@ func (s *Service) acceptUnproven(w http.ResponseWriter, r *http.Request, serve f
 	a.writeTo(w)
 }
 
-// requestUnproven sends a request to a released member.
-func (s *Service) requestUnproven(ctx context.Context, to *member, r *http.Request) (*answer, error) {
-	if s.config.RequireProof {
-		return nil, &refusal{isFinal: true, text: fmt.Sprintf("%s cannot prove who it is, and Config.RequireProof is set on %s: upgrade or stop %[1]s", to.ID, s.node.ID())}
+// requestUnproven sends a request to a version 1 member.
+func (v *version1) requestUnproven(ctx context.Context, to *member, r *http.Request) (*answer, error) {
+	if v.s.config.RequireProof {
+		return nil, &refusal{isFinal: true, text: fmt.Sprintf("%s cannot prove who it is, and Config.RequireProof is set on %s: upgrade or stop %[1]s", to.ID, v.s.node.ID())}
 	}
 	if r.Header["Accept-Encoding"] == nil {
 		r.Header.Set("Accept-Encoding", "identity") // else a transport may ask for gzip, and unpack it
 	}
-	return s.request(ctx, to, r, MaxBytes)
+	return v.s.web.request(ctx, to, r, MaxBytes)
 }
 
-// forwardToReleased passes a request to a released member. Only its answers for a key are marked.
-func (s *Service) forwardToReleased(ctx context.Context, to *member, r *http.Request, isForKey bool) (*answer, error) {
-	a, err := s.requestUnproven(ctx, to, r)
+// v1Peer is a member that speaks version 1.
+type v1Peer struct {
+	*version1
+	member *member
+}
+
+func (p v1Peer) forward(ctx context.Context, op *shardedv1.Operation, q *request) error {
+	r, err := q.outgoing(ctx)
 	if err != nil {
-		return nil, err
+		return err
+	}
+	a, err := p.requestUnproven(ctx, p.member, r)
+	if err != nil {
+		return err
 	}
 	switch result := a.header.Get(resultHeader); {
 	case result == resultMoved:
-		return nil, refusef("%s does not hold the key", to.ID)
+		return refusef("%s does not hold the key", p.member.ID)
 	case result == resultUnconfirmed:
-		return nil, ErrUnconfirmed
-	case result != resultDone && isForKey:
-		return nil, inDoubt(refusef("something other than the service of %s has answered at its address, with %d", to.ID, a.status))
+		return ErrUnconfirmed
+	case result != resultDone && op != nil: // only answers for a key are marked
+		return inDoubt(refusef("something other than the service of %s has answered at its address, with %d", p.member.ID, a.status))
 	}
 	removeHopHeaders(a.header)
-	return a, nil
+	q.answer, q.served = a, p.member.Claims
+	return nil
+}
+
+func (p v1Peer) call(_ context.Context, _ *shardedv1.Operation, k *keyRequest) error {
+	return k.refuseWithoutCalls(p.member.ID)
 }
 
 // push sends a ShardPush. It leaves out the keys that the member cannot decode, and returns them with those that it refuses.
-func (s *Service) push(ctx context.Context, sh *shard, to *member, p *shardedv1.ShardPush) (reply *shardedv1.ShardReply, refused []shardedv1.KeyProblem, err error) {
+func (v *version1) push(ctx context.Context, sh *shard, to *member, p *shardedv1.ShardPush) (reply *shardedv1.ShardReply, refused []shardedv1.KeyProblem, err error) {
+	s := v.s
 	all := p.Entries
 	p.Entries = nil
 	for _, e := range all {
@@ -133,16 +150,16 @@ func (s *Service) push(ctx context.Context, sh *shard, to *member, p *shardedv1.
 	sh.mu.Unlock()
 	ctx, cancel := s.node.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.path(), bytes.NewReader(p.AppendTo(nil)))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.web.path(), bytes.NewReader(p.AppendTo(nil)))
 	if err != nil {
 		return nil, nil, err
 	}
-	a, err := s.requestUnproven(ctx, to, r)
+	a, err := v.requestUnproven(ctx, to, r)
 	switch reply = (&shardedv1.ShardReply{}); {
 	case err != nil:
 		return nil, nil, err
 	case a.status == http.StatusNotFound:
-		return nil, nil, fmt.Errorf("its HTTP server does not know %s: register the service there, at sharded.Path", s.path())
+		return nil, nil, fmt.Errorf("its HTTP server does not know %s: register the service there, at sharded.Path", s.web.path())
 	case a.status != http.StatusOK || reply.Unmarshal(a.body) != nil || reply.Copy == 0:
 		return nil, nil, fmt.Errorf("%d: %.200q", a.status, bytes.TrimSpace(a.body))
 	}
@@ -153,9 +170,12 @@ func (s *Service) push(ctx context.Context, sh *shard, to *member, p *shardedv1.
 	return reply, append(refused, problemsOf(p.Entries, problems)...), nil
 }
 
-// sendToReleased is send for a released member. The number of its copy serves as the session.
-func (s *Service) sendToReleased(ctx context.Context, sh *shard, to *member, m *shardedv1.Sync, isServing bool) (*shardedv1.SyncReply, error) {
-	reply, refused, err := s.push(ctx, sh, to, &shardedv1.ShardPush{
+// sync uses the number of the member's copy as the session.
+func (p v1Peer) sync(ctx context.Context, sh *shard, m *shardedv1.Sync, isServing bool) (*shardedv1.SyncReply, error) {
+	if m.IsDismissal { // the member asks by itself
+		return &shardedv1.SyncReply{Session: m.Session}, nil
+	}
+	reply, refused, err := p.push(ctx, sh, p.member, &shardedv1.ShardPush{
 		ReceiverCopy: m.Session, Entries: m.Entries, IsLast: m.IsLast || m.Session == 0, Digest: m.Digest, IsHolder: isServing, Take: m.Take,
 	})
 	if err != nil {
@@ -164,42 +184,44 @@ func (s *Service) sendToReleased(ctx context.Context, sh *shard, to *member, m *
 	return &shardedv1.SyncReply{Session: reply.Copy, Refused: refused, State: &shardedv1.CopyState{IsEqual: reply.IsEqual, IsEmpty: true}}, nil
 }
 
-// giveToReleased starts to push the copy of this member if a released member is the first owner and lacks it, or if this member
+// giveToV1 starts to push the copy of this member if a version 1 member is the first owner and lacks it, or if this member
 // should drop it. The caller holds sh.mu.
-func (s *Service) giveToReleased(sh *shard, w *world) {
-	to := w.member(w.first(sh.number))
-	if to == nil || !to.isReleased() || !sh.hasCopy || sh.tenure != nil {
+func (sh *shard) giveToV1(top *topology) {
+	s := sh.s
+	to := top.member(top.first(sh.number))
+	if to == nil || !to.isV1() || !sh.hasCopy || sh.term != nil {
 		sh.givenTo = nil
 		return
 	}
-	if sh.isGiving || sh.givenTo == to.process && sh.givenIn == w.lapses && w.isOwner(sh.number, w.self) {
+	if sh.isGiving || sh.givenTo == to.process && sh.givenIn == top.lapses && top.isOwner(sh.number, top.self) {
 		return
 	}
 	sh.isGiving = true
 	s.node.Go(func() {
-		err := s.give(sh, to)
+		err := sh.give(to)
 		if err != nil {
 			_ = s.pause(s.ctx, maxRequestRetryInterval, nil) // the next check tries again
 		}
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
 		if sh.isGiving = false; err == nil {
-			sh.givenTo, sh.givenIn = to.process, w.lapses
+			sh.givenTo, sh.givenIn = to.process, top.lapses
 		}
 		s.wake()
 	})
 }
 
-// give pushes the copy to a released member. Unless this member is an owner, it then drops it, as soon as that member allows.
-func (s *Service) give(sh *shard, to *member) error {
+// give pushes the copy to a version 1 member. Unless this member is an owner, it then drops it, as soon as that member allows.
+func (sh *shard) give(to *member) error {
+	s := sh.s
 	sh.mu.Lock()
 	digest, end, session := sh.digest(), sh.changes, sh.session
 	sh.mu.Unlock()
 	isKept := func() bool { // the caller holds sh.mu
-		w := s.world.Load()
-		return w.isOwner(sh.number, w.self) || w.first(sh.number) != to.ID || sh.tenure != nil || sh.session != session
+		top := s.topology.Load()
+		return top.isOwner(sh.number, top.self) || top.first(sh.number) != to.ID || sh.term != nil || sh.session != session
 	}
-	reply, _, err := s.push(s.ctx, sh, to, &shardedv1.ShardPush{IsLast: true, Digest: digest})
+	reply, _, err := s.version1.push(s.ctx, sh, to, &shardedv1.ShardPush{IsLast: true, Digest: digest})
 	if err != nil {
 		return err
 	}
@@ -217,7 +239,7 @@ func (s *Service) give(sh *shard, to *member) error {
 			}
 			wait = min(2*wait, maxRetryInterval)
 		}
-		if sent, reply, err = s.giveNext(sh, to, receiver, sent, end); err != nil {
+		if sent, reply, err = sh.giveNext(to, receiver, sent, end); err != nil {
 			return err
 		}
 	}
@@ -228,13 +250,14 @@ func (s *Service) give(sh *shard, to *member) error {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if !isKept() {
-		s.drop(sh)
+		sh.drop()
 	}
 	return nil
 }
 
-// giveNext pushes the next changes up to end to a copy of a released member, and returns the last one.
-func (s *Service) giveNext(sh *shard, to *member, receiver, sent, end uint64) (uint64, *shardedv1.ShardReply, error) {
+// giveNext pushes the next changes up to end to a copy of a version 1 member, and returns the last one.
+func (sh *shard) giveNext(to *member, receiver, sent, end uint64) (uint64, *shardedv1.ShardReply, error) {
+	s := sh.s
 	if err := s.enter(s.ctx, &s.moves, batchBytes); err != nil {
 		return 0, nil, err
 	}
@@ -243,9 +266,9 @@ func (s *Service) giveNext(sh *shard, to *member, receiver, sent, end uint64) (u
 		return 0, nil, err
 	}
 	c := s.newCollector(maxBatchEntries, true)
-	sent = s.addChanges(c, sh, sent, end, false)
+	sent = c.addChanges(sh, sent, end, false)
 	sh.access.leave(shared)
-	reply, refused, err := s.push(s.ctx, sh, to, &shardedv1.ShardPush{ReceiverCopy: receiver, Entries: c.entries, IsLast: sent == end && len(c.problems) == 0})
+	reply, refused, err := s.version1.push(s.ctx, sh, to, &shardedv1.ShardPush{ReceiverCopy: receiver, Entries: c.entries, IsLast: sent == end && len(c.problems) == 0})
 	if refused = append(refused, c.problems...); len(refused) > 0 {
 		err = s.keyFailed(string(refused[0].Key), errors.New(refused[0].Reason))
 	} else if err == nil && reply.Copy != receiver {
@@ -255,13 +278,14 @@ func (s *Service) giveNext(sh *shard, to *member, receiver, sent, end uint64) (u
 }
 
 // servePush handles a request without a proof at Path.
-func (s *Service) servePush(w http.ResponseWriter, r *http.Request) {
-	senders := s.releasedAt(r)
+func (v *version1) servePush(w http.ResponseWriter, r *http.Request) {
+	s := v.s
+	senders := v.v1MembersAt(r)
 	if len(senders) == 0 {
 		http.Error(w, forMembers, http.StatusForbidden)
 		return
 	}
-	body, _, problem := s.readBody(r, maxPushBytes, nil)
+	body, _, problem := s.web.readBody(r, maxPushBytes, nil)
 	if problem != nil {
 		problem.writeTo(w)
 		return
@@ -277,7 +301,7 @@ func (s *Service) servePush(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := s.node.WithTimeout(r.Context(), receiveTimeout)
 	defer cancel()
-	reply, err := s.receivePush(ctx, s.all[m.Shard], m)
+	reply, err := s.all[m.Shard].receivePush(ctx, m)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)
 		return
@@ -286,35 +310,36 @@ func (s *Service) servePush(w http.ResponseWriter, r *http.Request) {
 }
 
 // checkClock returns an error if a push has a token or time that no member can have. Later ones could not replace it.
-func (s *Service) checkClock(m *shardedv1.ShardPush) error {
-	fence := max(uint64(s.node.Now().Add(maxClockLead).UnixMilli()), s.world.Load().greatestFence)
+func (v *version1) checkClock(m *shardedv1.ShardPush) error {
+	fence := max(uint64(v.s.node.Now().Add(maxClockLead).UnixMilli()), v.s.topology.Load().greatestFence)
 	limit := min(fence, maxVersion/1000)*1000 + uint64(maxClockLead.Microseconds())
 	if m.Take > fence || slices.ContainsFunc(m.Entries, func(e shardedv1.ShardEntry) bool { return e.Fence > fence || e.Time > limit }) {
-		return fmt.Errorf("a version is impossible, because it is more than %v ahead: correct the clocks of %s and %s", maxClockLead, m.Sender, s.node.ID())
+		return fmt.Errorf("a version is impossible, because it is more than %v ahead: correct the clocks of %s and %s", maxClockLead, m.Sender, v.s.node.ID())
 	}
 	return nil
 }
 
-// receivePush merges a push of a released member into the own copy.
-func (s *Service) receivePush(ctx context.Context, sh *shard, m *shardedv1.ShardPush) (*shardedv1.ShardReply, error) {
-	if err := errors.Join(s.checkEntries(sh, m.Entries), s.checkClock(m)); err != nil {
+// receivePush merges a push of a version 1 member into the own copy.
+func (sh *shard) receivePush(ctx context.Context, m *shardedv1.ShardPush) (*shardedv1.ShardReply, error) {
+	s := sh.s
+	if err := errors.Join(sh.checkEntries(m.Entries), s.version1.checkClock(m)); err != nil {
 		return nil, err
 	}
-	if _, isValid := s.inside.Tenure(sh.number); isValid && m.IsHolder {
+	if _, isValid := s.inside.Lease(sh.number); isValid && m.IsHolder {
 		return nil, errTwoHolders
 	}
 	if err := s.enter(ctx, &sh.access, exclusive); err != nil {
 		return nil, fmt.Errorf("the shard is in use: %w", err)
 	}
-	refused, _ := s.merge(sh, m.Entries, inside.NoLimit)
+	refused, _ := sh.merge(m.Entries, inside.NoLimit)
 	sh.mu.Lock()
 	reply := &shardedv1.ShardReply{Copy: sh.copy, IsEqual: m.IsLast && m.Digest == sh.digest()}
 	hasAll := reply.IsEqual || m.IsLast && m.ReceiverCopy == sh.copy && len(refused) == 0
 	if hasAll && (m.IsHolder || m.Take > 0) && s.inside.InContact() {
-		s.setComplete(sh, s.node.Contact().Lapses)
+		sh.setComplete(s.node.Contact().Lapses)
 	}
-	t, change := sh.tenure, sh.changes
-	s.review(sh)
+	t, change := sh.term, sh.changes
+	sh.review()
 	sh.mu.Unlock()
 	sh.access.leave(exclusive)
 	for i := range m.Entries {
@@ -329,25 +354,26 @@ func (s *Service) receivePush(ctx context.Context, sh *shard, m *shardedv1.Shard
 		s.shards.Take(sh.number, m.Take)
 	}
 	if t != nil && !m.IsHolder {
-		reply.MayDrop = s.mayDrop(ctx, sh, t, m.Sender, change)
+		reply.MayDrop = t.mayDrop(ctx, m.Sender, change)
 	}
 	return reply, nil
 }
 
-// mayDrop reports whether a released member may drop its copy, from which the changes up to one may have come.
-func (s *Service) mayDrop(ctx context.Context, sh *shard, t *tenure, id string, change uint64) bool {
+// mayDrop reports whether a version 1 member may drop its copy, from which the changes up to one may have come.
+func (t *term) mayDrop(ctx context.Context, id string, change uint64) bool {
+	sh := t.shard
 	mayDismiss := func() bool {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		return sh.tenure == t && t.mayDismiss(sh, id, s.world.Load())
+		return sh.term == t && t.mayDismiss(id, t.s.topology.Load())
 	}
-	if !mayDismiss() || s.awaitConfirmed(ctx, sh, t, "", change) != nil || !mayDismiss() {
+	if !mayDismiss() || t.awaitConfirmed(ctx, "", change) != nil || !mayDismiss() {
 		return false
 	}
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if f := t.follower(id); f != nil {
-		f.dismiss(s.node.Now())
+		f.noteDismissal(t.s.node.Now())
 	}
 	return true
 }
