@@ -19,6 +19,7 @@ var (
 	raftMethod    = hearsay.NewMethod[quorumv1.Batch, quorumv1.Batch](methodPrefix + "raft")
 	renewMethod   = hearsay.NewMethod[quorumv1.Renewal, quorumv1.Lease](calls.RenewalMethod)
 	inquireMethod = hearsay.NewMethod[quorumv1.Inquiry, quorumv1.Overview](methodPrefix + "inquire")
+	accessMethod  = hearsay.NewMethod[quorumv1.Access, quorumv1.Accessed](methodPrefix + "access")
 	// With wakeMethod, the leader of a group tells a process to renew now.
 	wakeMethod = hearsay.NewMethod[wire.UInt64Value, wire.Empty](methodPrefix + "wake")
 )
@@ -33,7 +34,7 @@ const (
 func (g *Group) handleCalls() error {
 	return errors.Join(
 		raftMethod.Handle(g.node, g.handleBatch), renewMethod.Handle(g.node, g.handleRenewal),
-		inquireMethod.Handle(g.node, g.handleInquiry), wakeMethod.Handle(g.node, g.handleWake),
+		inquireMethod.Handle(g.node, g.handleInquiry), wakeMethod.Handle(g.node, g.handleWake), accessMethod.Handle(g.node, g.handleAccess),
 	)
 }
 

@@ -57,6 +57,7 @@ func (l *leader) dispatch() {
 	if l.grantAt == 0 && table.Phase == quorumv1.PhaseGranting {
 		l.planGrants(plan, keys)
 	}
+	plan.Command.Write, l.writes = l.writes, nil
 	if plan.Command.Size() == 0 {
 		return
 	}

@@ -29,6 +29,8 @@ type leader struct {
 	expiring map[uint64]bool
 	// tickets numbers the requests for locks, so that they are served in order.
 	tickets uint64
+	// writes wait for the next command.
+	writes []quorumv1.Values
 	// mustDispatch and mustReconfigure: something has happened that may need a command, or a change of voters.
 	mustDispatch, mustReconfigure bool
 	// hasGreeted: it has told all sessions of itself.

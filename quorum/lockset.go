@@ -36,6 +36,17 @@ func (s service) Problem() (problem string) {
 	return problem
 }
 
+func (s service) Charter() locks.Charter {
+	s.g.mu.Lock()
+	defer s.g.mu.Unlock()
+	if c := s.g.log.Identity.Charter; c != nil {
+		return locks.Charter{Group: c.Group, Lineage: c.Lineage}
+	}
+	return locks.Charter{}
+}
+
+func (s service) IsEphemeral() bool { return s.g.config.Expect > 0 && !s.g.isPersistent() }
+
 // remaining returns the rest of the lease. It needs no mutex.
 func (g *Group) remaining() time.Duration { return g.lease.Load().remaining(g.readClocks()) }
 
@@ -49,6 +60,10 @@ type lockSet struct {
 	// wanted has no zeros at its end, and is replaced rather than changed.
 	wanted  locks.Bitmap
 	hasNews bool
+	// accesses wait for the leader. isAccessing: a function sends them.
+	accesses       []*access
+	isAccessing    bool
+	accessFailures int
 }
 
 func (g *Group) openSet(name string, slots int) (*lockSet, error) {

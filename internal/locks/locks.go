@@ -1,6 +1,10 @@
 package locks
 
-import "time"
+import (
+	"context"
+	"reflect"
+	"time"
+)
 
 // The limits of a Set.
 const (
@@ -10,7 +14,8 @@ const (
 	MaxToken = 1 << 62
 )
 
-// Service is the session of one process with its group. All methods here are safe for concurrent use, and none waits.
+// Service is the session of one process with its group. All methods here are safe for concurrent use, and only those with
+// a context wait.
 type Service interface {
 	// Open opens the locks with a name, which are numbered from 0 to slots-1. A process can have a name open only once.
 	// The group grants locks of one name for only one number of slots at a time. Group.Lead uses the prefix "lead/".
@@ -20,6 +25,24 @@ type Service interface {
 	Remaining() time.Duration
 	// Problem returns the reason why the process has no lease, with its remedy, or "".
 	Problem() string
+	// Charter identifies the present group. It is zero without one.
+	Charter() Charter
+	// IsEphemeral reports whether the process is a candidate whose log ends with it.
+	IsEphemeral() bool
+}
+
+// Charter identifies a group.
+type Charter struct {
+	// Lineage is the group from which this one descends by recoveries, or this one. A recovery keeps no values.
+	Group, Lineage uint64
+}
+
+// Value is what the holders of a lock have left with it.
+type Value struct {
+	// Data is empty before the first write.
+	Data []byte
+	// OtherSlots is 0, unless the name has values only from a set with this other number of slots.
+	OtherSlots int
 }
 
 // Set is an open set of locks.
@@ -33,6 +56,11 @@ type Set interface {
 	Token(slot int) uint64
 	// RaiseFloor makes the tokens of locks that are asked for from now on greater than a token from elsewhere.
 	RaiseFloor(token uint64)
+	// Read returns the last value that earlier holders have written, or one written under this token. Like Write, it keeps trying
+	// until ctx ends, and succeeds only if the lock has had the token.
+	Read(ctx context.Context, slot int, token uint64) (Value, error)
+	// Write replaces the value of a lock, unless it has a later version under this token. Versions start at 1.
+	Write(ctx context.Context, slot int, token, version uint64, data []byte) error
 	// Changed receives a value after a grant, and after the lease has begun or ended. It has one reader.
 	Changed() <-chan struct{}
 	// Close drops all locks, and frees the name.
@@ -50,5 +78,10 @@ func NewHandle(s Service) Handle { return Handle{s} }
 
 func (h Handle) service() Service { return h.s }
 
-// Of returns the service of a provider.
-func Of(p Provider) Service { return p.service() }
+// Of returns the service of a provider, or nil if that is nil or empty.
+func Of(p Provider) Service {
+	if v := reflect.ValueOf(p); p == nil || v.Kind() == reflect.Pointer && v.IsNil() {
+		return nil
+	}
+	return p.service()
+}

@@ -9,7 +9,7 @@ import (
 
 // Snapshot encodes the table. Equal tables give equal bytes.
 func (t *Table) Snapshot() []byte {
-	snapshot := quorumv1.Snapshot{Phase: t.Phase, LastToken: t.LastToken, Voters: t.Voters}
+	snapshot := quorumv1.Snapshot{Phase: t.Phase, LastToken: t.LastToken, Voters: t.Voters, Values: t.allValues()}
 	for _, s := range t.sessions {
 		snapshot.Sessions = append(snapshot.Sessions, s.Session)
 		snapshot.Grants = append(snapshot.Grants, s.Grants...)
@@ -36,6 +36,11 @@ func Restore(encoded []byte) (*Table, error) {
 	for _, g := range snapshot.Grants {
 		if g.Token == 0 || g.Token > t.LastToken || !t.grant(g) {
 			return nil, errInconsistent
+		}
+	}
+	for _, of := range snapshot.Values {
+		for _, v := range of.Values {
+			t.setValue(&of, v)
 		}
 	}
 	return t, nil

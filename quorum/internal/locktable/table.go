@@ -52,6 +52,7 @@ type Table struct {
 
 	sessions []*Session // sorted by key
 	sets     map[string]*set
+	values   map[valuesKey]map[uint32]quorumv1.Value // by slot
 }
 
 // Session is a process with its locks.
@@ -70,7 +71,9 @@ type set struct {
 }
 
 // New returns an empty table.
-func New() *Table { return &Table{sets: map[string]*set{}} }
+func New() *Table {
+	return &Table{sets: map[string]*set{}, values: map[valuesKey]map[uint32]quorumv1.Value{}}
+}
 
 // Period returns the duration for a period on the wire, within the range of probe intervals.
 func Period(microseconds uint64) time.Duration {
@@ -123,6 +126,9 @@ func (t *Table) Apply(c *quorumv1.Command) {
 	}
 	if len(c.Voters) > 0 {
 		t.Voters = c.Voters
+	}
+	for i := range c.Write {
+		t.write(&c.Write[i])
 	}
 }
 

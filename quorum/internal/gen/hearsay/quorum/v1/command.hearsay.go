@@ -23,6 +23,7 @@ type Command struct {
 	Grant []Grant
 	// If there are any, they replace the descriptions of voters and learners.
 	Voters []Voter
+	Write  []Values
 
 	unknown []byte
 }
@@ -53,6 +54,9 @@ func (m *Command) Size() int {
 	}
 	for i := range m.Voters {
 		n += 1 + wire.SizeBytes(m.Voters[i].Size())
+	}
+	for i := range m.Write {
+		n += 1 + wire.SizeBytes(m.Write[i].Size())
 	}
 	return n
 }
@@ -105,6 +109,12 @@ func (m *Command) AppendTo(b []byte) []byte {
 		b = append(b, 0x3a, 0)
 		start := len(b)
 		b = m.Voters[i].AppendTo(b)
+		b = wire.EndLength(b, start)
+	}
+	for i := range m.Write {
+		b = append(b, 0x42, 0)
+		start := len(b)
+		b = m.Write[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
@@ -305,6 +315,34 @@ func (m *Command) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// write
+	m.Write = m.Write[:0]
+	for i+1 < len(b) && b[i] == 0x42 {
+		start := i
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.EnterItem(72) {
+			return wire.ErrLimit
+		}
+		k := len(m.Write)
+		if k == cap(m.Write) {
+			m.Write = wire.Grow(m.Write, b[start:], 0x42, 72, budget)
+		}
+		m.Write = m.Write[:k+1]
+		if err := m.Write[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -440,6 +478,24 @@ func (m *Command) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x42:
+			// write
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.EnterItem(72) {
+				return wire.ErrLimit
+			}
+			k := len(m.Write)
+			if k == cap(m.Write) {
+				m.Write = wire.Grow(m.Write, b[start:], 0x42, 72, budget)
+			}
+			m.Write = m.Write[:k+1]
+			if err := m.Write[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -459,6 +515,7 @@ func (m *Command) Reset() {
 	m.Release = m.Release[:0]
 	m.Grant = m.Grant[:0]
 	m.Voters = m.Voters[:0]
+	m.Write = m.Write[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -508,6 +565,14 @@ func (m *Command) Equal(o *Command) bool {
 			return false
 		}
 	}
+	if len(m.Write) != len(o.Write) {
+		return false
+	}
+	for i := range m.Write {
+		if !m.Write[i].Equal(&o.Write[i]) {
+			return false
+		}
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -549,6 +614,10 @@ func (m *Command) CopyFrom(o *Command) {
 	m.Voters = wire.Resize(m.Voters, len(o.Voters))
 	for i := range o.Voters {
 		m.Voters[i].CopyFrom(&o.Voters[i])
+	}
+	m.Write = wire.Resize(m.Write, len(o.Write))
+	for i := range o.Write {
+		m.Write[i].CopyFrom(&o.Write[i])
 	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }

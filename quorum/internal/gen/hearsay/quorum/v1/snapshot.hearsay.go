@@ -15,6 +15,7 @@ type Snapshot struct {
 	Sessions  []Session
 	Grants    []Grant
 	Voters    []Voter
+	Values    []Values
 
 	unknown []byte
 }
@@ -39,6 +40,9 @@ func (m *Snapshot) Size() int {
 	}
 	for i := range m.Voters {
 		n += 1 + wire.SizeBytes(m.Voters[i].Size())
+	}
+	for i := range m.Values {
+		n += 1 + wire.SizeBytes(m.Values[i].Size())
 	}
 	return n
 }
@@ -79,6 +83,12 @@ func (m *Snapshot) AppendTo(b []byte) []byte {
 		b = append(b, 0x2a, 0)
 		start := len(b)
 		b = m.Voters[i].AppendTo(b)
+		b = wire.EndLength(b, start)
+	}
+	for i := range m.Values {
+		b = append(b, 0x32, 0)
+		start := len(b)
+		b = m.Values[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
@@ -225,6 +235,34 @@ func (m *Snapshot) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// values
+	m.Values = m.Values[:0]
+	for i+1 < len(b) && b[i] == 0x32 {
+		start := i
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.EnterItem(72) {
+			return wire.ErrLimit
+		}
+		k := len(m.Values)
+		if k == cap(m.Values) {
+			m.Values = wire.Grow(m.Values, b[start:], 0x32, 72, budget)
+		}
+		m.Values = m.Values[:k+1]
+		if err := m.Values[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -312,6 +350,24 @@ func (m *Snapshot) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x32:
+			// values
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.EnterItem(72) {
+				return wire.ErrLimit
+			}
+			k := len(m.Values)
+			if k == cap(m.Values) {
+				m.Values = wire.Grow(m.Values, b[start:], 0x32, 72, budget)
+			}
+			m.Values = m.Values[:k+1]
+			if err := m.Values[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -329,6 +385,7 @@ func (m *Snapshot) Reset() {
 	m.Sessions = m.Sessions[:0]
 	m.Grants = m.Grants[:0]
 	m.Voters = m.Voters[:0]
+	m.Values = m.Values[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -364,6 +421,14 @@ func (m *Snapshot) Equal(o *Snapshot) bool {
 	}
 	for i := range m.Voters {
 		if !m.Voters[i].Equal(&o.Voters[i]) {
+			return false
+		}
+	}
+	if len(m.Values) != len(o.Values) {
+		return false
+	}
+	for i := range m.Values {
+		if !m.Values[i].Equal(&o.Values[i]) {
 			return false
 		}
 	}
@@ -403,6 +468,10 @@ func (m *Snapshot) CopyFrom(o *Snapshot) {
 	m.Voters = wire.Resize(m.Voters, len(o.Voters))
 	for i := range o.Voters {
 		m.Voters[i].CopyFrom(&o.Voters[i])
+	}
+	m.Values = wire.Resize(m.Values, len(o.Values))
+	for i := range o.Values {
+		m.Values[i].CopyFrom(&o.Values[i])
 	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
