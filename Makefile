@@ -198,7 +198,7 @@ holders: ## look for two holders of a shard and for lost writes in long simulati
 state-checker: ## run both checkers of cluster state RUNS (10,000) times; takes 15 minutes
 	$(GO) test -timeout=0 ./clusterstate/internal/ledger ./clusterstate -run='^TestLedgersEqualTheModel$$|^TestGuaranteesHoldUnderFaults$$' -runs=$(RUNS)
 
-models: ## check the models of cluster state; needs spin and gcc
+models: ## check the models of cluster state and of in-sync sets; needs spin and gcc
 	@.ci/models
 
 mechanisms: ## switch off each mechanism of protocol, lease, placement, calls and cluster state, and name a test that fails

@@ -7,6 +7,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/locks"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
@@ -18,10 +19,10 @@ func init() {
 	inside.Announce = announce
 	inside.Attach = func(shards any, wake func()) inside.Shards {
 		s := shards.(*Shards)
-		s.startHolding()
+		s.lease.begin()
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.wake = wake; s.reviewer != nil {
+		if s.wake, s.isSharded = wake, true; s.reviewer != nil {
 			s.reviewer.keepsUntilRelease = true
 		}
 		return opened{s, new(replicas.Cursor)}
@@ -51,6 +52,10 @@ type opened struct {
 
 // Lease implements inside.Shards.
 func (o opened) Lease(shard int) (fence uint64, isValid bool) {
+	if o.s.quorum != nil && !o.IsClosed() {
+		fence = o.s.lease.fence(shard)
+		return fence, fence != 0
+	}
 	c := o.s.custody.Load()
 	if c == nil || o.IsClosed() {
 		return 0, false
@@ -67,7 +72,31 @@ func (o opened) Lease(shard int) (fence uint64, isValid bool) {
 }
 
 // InContact implements inside.Shards.
-func (o opened) InContact() bool { return o.s.isInContact(o.s.node.Contact()) }
+func (o opened) InContact() bool {
+	if o.s.config.stage() == StageQuorum {
+		return o.s.quorum.hasMajority()
+	}
+	return o.s.isInContact(o.s.node.Contact())
+}
+
+// Locks implements inside.Shards.
+func (o opened) Locks() locks.Set {
+	if o.s.quorum == nil {
+		return nil
+	}
+	return o.s.quorum.locks
+}
+
+// Withdraw implements inside.Shards.
+func (o opened) Withdraw(isWithdrawn bool) {
+	s := o.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if q := s.quorum; q != nil && q.session.isWithdrawn != isWithdrawn {
+		q.session.isWithdrawn = isWithdrawn
+		s.review()
+	}
+}
 
 // Explain implements inside.Shards.
 func (o opened) Explain() string { return o.s.explain() }

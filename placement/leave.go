@@ -32,6 +32,5 @@ func (s *Shards) resign() {
 func (s *Shards) hasDataToMove() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	isSharded := s.reviewer != nil && s.reviewer.keepsUntilRelease
-	return s.handover != nil && !isSharded && !s.isDrained(s.Table())
+	return s.handover != nil && !s.isSharded && !s.isDrained(s.Table())
 }

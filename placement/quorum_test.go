@@ -11,7 +11,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/locks"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
-	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -45,10 +44,6 @@ func TestQuorumSettingsAreChecked(t *testing.T) {
 			}
 		}
 		config := placement.Config{Shards: 1, Quorum: group}
-		_, err := sharded.Start(node, sharded.Config{Placement: config}, nil)
-		if err == nil || !strings.Contains(err.Error(), "support only the gossip lease") {
-			t.Errorf("sharded: %v", err)
-		}
 		members[0].open(t, config)
 		if _, err := placement.Start(node, config); !errors.Is(err, placement.ErrOpen) {
 			t.Errorf("a second placement: %v", err)

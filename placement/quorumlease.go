@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -80,6 +81,7 @@ func (q *quorumLease) watch() {
 	for s.node.WaitSignal(q.watching, q.locks.Changed()) == nil {
 		s.mu.Lock()
 		s.review()
+		s.wake()
 		s.mu.Unlock()
 	}
 }
@@ -102,6 +104,12 @@ func (q *quorumLease) review() {
 		t.firstOwnedBy(s.self, q.owned)
 	}
 	wanted := q.owned
+	if s.isSharded { // it finishes its requests, and then calls Release
+		wanted = slices.Clone(wanted)
+		for at := range wanted {
+			wanted[at] |= q.held[at]
+		}
+	}
 	isExclusive := !s.guard.isBarred() && (q.isExclusive || q.canHold())
 	if !isExclusive {
 		wanted = newBitset(s.config.Shards)

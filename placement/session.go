@@ -16,6 +16,8 @@ type session struct {
 	// looksBehind counts the looks in a row at which another owner could hold shards, and this member could not.
 	looksBehind int
 	hasResigned bool
+	// isWithdrawn: the service cannot use its store.
+	isWithdrawn bool
 }
 
 const (
@@ -33,7 +35,7 @@ func (q *quorumLease) canHold() bool { return q.hasMajority() && !q.s.guard.isBa
 
 func (q *quorumLease) reviewSession() {
 	switch {
-	case q.session.hasResigned:
+	case q.session.hasResigned, q.session.isWithdrawn:
 		q.setSession(sessionNone)
 	case q.canHold():
 		q.session.looksBehind = 0

@@ -27,6 +27,8 @@ type Shards struct {
 	config  Config
 	own     settings
 	lease   lease
+	// quorum is nil at StageGossip. Otherwise it is the lease, or a part of it.
+	quorum *quorumLease
 	// stop ends the functions that follow the node.
 	stop context.CancelFunc
 
@@ -52,10 +54,11 @@ type Shards struct {
 	guard       *guard
 	reported    reported
 	overlaps    overlaps
-	// advert and wake belong to package sharded, see package inside.
-	advert  []byte
-	wake    func()
-	vacancy *vacancy // nil while the placement has owners
+	// isSharded: package sharded runs the placement. advert and wake belong to it, see package inside.
+	isSharded bool
+	advert    []byte
+	wake      func()
+	vacancy   *vacancy // nil while the placement has owners
 }
 
 // snapshot is a table that is or was current.

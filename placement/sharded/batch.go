@@ -29,6 +29,8 @@ type collector struct {
 	// isFresh has all keys that were tried, and whether one of their changes is not confirmed yet.
 	isFresh     map[string]bool
 	size, limit int
+	// scope limits the keys of changes that are not fresh.
+	scope scope
 	// takesOne: the next key gets in also without room.
 	takesOne bool
 	// hasAccess: the caller may read the Store, until end.
@@ -86,7 +88,7 @@ func (c *collector) addChanges(sh *shard, after, upTo uint64, isFresh bool) uint
 	for {
 		sh.mu.Lock()
 		rest := sh.after(after)
-		for !isFresh && len(rest) > 0 && rest[0].isOutdated() {
+		for !isFresh && len(rest) > 0 && (rest[0].isOutdated() || !c.scope.has(rest[0].key)) {
 			rest = rest[1:]
 		}
 		if len(rest) == 0 || rest[0].change > upTo {
@@ -167,7 +169,7 @@ func (f *follower) collectBatch(isBulk, hasAccess bool) (b *batch, isStuck bool)
 	sh.mu.Lock()
 	b = &batch{Sync: shardedv1.Sync{Session: f.session, Horizon: t.horizon}, collector: f.s.newCollector(f.limit, hasAccess), sent: f.sent, filled: f.filled}
 	sent, changes, backlogEnd := f.sent, sh.changes, f.backlogEnd
-	isWanted := t.isServing() || f.state.WasComplete
+	isWanted, scope := t.rules.sendsTo(f), f.scope
 	mayComplete, isServing := t.isServing() && sh.isComplete(t.lapses), t.isServing()
 	unsent, lacking := f.unsent.copyKeys(), f.lackingKeys()
 	if b.isRetry = isBulk && len(unsent)+len(lacking) > 0 && !f.s.node.Now().Before(f.retryAt); b.isRetry {
@@ -185,6 +187,7 @@ func (f *follower) collectBatch(isBulk, hasAccess bool) (b *batch, isStuck bool)
 	}
 	b.takesOne = isBulk && b.size <= batchBytes // or fresh changes could keep a large key from ever moving
 	if isWanted && isBulk {
+		b.scope = scope
 		b.filled = b.collector.addChanges(sh, b.filled, backlogEnd, false)
 	}
 	hasUnsent := len(unsent) == 0 || b.isRetry && b.collector.addKeys(sh, unsent)
@@ -193,9 +196,7 @@ func (f *follower) collectBatch(isBulk, hasAccess bool) (b *batch, isStuck bool)
 
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if b.isLarge = b.size > 2*batchBytes && !f.mayBeComplete; b.isLarge {
-		b.IsLast = false
-	}
+	t.rules.seal(f, b)
 	b.Applied, b.applied = sh.applied.encode(f.appliedSent), sh.applied.count() // last, so that no entry comes before its request
 	return b, isWanted && b.sent == sent && sent < changes
 }

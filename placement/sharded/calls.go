@@ -47,10 +47,27 @@ func (c *calls) handleCalls() error {
 		s.node.HandleCalls(hearsay.Signature{Name: syncMethod + instance, Cancelable: true}, c.handlePiece),
 		s.node.HandleCalls(hearsay.Signature{Name: keyMethod + instance, Cancelable: true}, c.handleKeyCall),
 	)
+	if err == nil && s.quorum != nil && s.disk != nil {
+		err = s.binding.handleAdopt()
+	}
 	if err == nil && s.config.WaitForData {
 		return s.reporter.handleBegin()
 	}
 	return err
+}
+
+// handleCommand adds a method for operators, and returns its name.
+func (c *calls) handleCommand(verb string, run func() int64) (name string, err error) {
+	handle := func(context.Context, *wire.Empty) (*wire.Int64Value, error) {
+		return &wire.Int64Value{Value: run()}, nil
+	}
+	name = c.s.library() + "/" + verb
+	err = hearsay.NewMethod[wire.Empty, wire.Int64Value](name).Handle(c.s.node, handle)
+	if errors.Is(err, hearsay.ErrHandled) { // by an earlier service on this node
+		name += "-" + instanceOf(c.s.identity.publicKey)
+		err = hearsay.NewMethod[wire.Empty, wire.Int64Value](name).Handle(c.s.node, handle)
+	}
+	return name, err
 }
 
 // call calls a method of another member's service. encode returns the request with a token.

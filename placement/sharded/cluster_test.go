@@ -63,6 +63,8 @@ type setup struct {
 	configure func(*Config)
 	// wrap returns the Store of a service. It may be nil.
 	wrap func(*sim.Node, store) Store
+	// prepare changes the configuration, and replaces the data and the Store. It may be nil.
+	prepare func(*sim.Node, *Config) (store, Store, error)
 	// options changes the simulation. It may be nil.
 	options func(*sim.Options)
 }
@@ -147,6 +149,12 @@ func (c *cluster) start(n *sim.Node) error {
 	if c.wrap != nil {
 		wrapped = c.wrap(n, data)
 	}
+	if c.prepare != nil {
+		var err error
+		if data, wrapped, err = c.prepare(n, &config); err != nil {
+			return err
+		}
+	}
 	s, err := c.open(n, config, wrapped)
 	if err != nil {
 		return err
@@ -187,7 +195,7 @@ func (c *cluster) isSettled() bool {
 		}
 		for _, sh := range s.all {
 			isOwner := slices.Contains(s.shards.Table().OwnersOf(sh.number), n.ID())
-			if sh.hasCopy != isOwner || len(sh.garbage) > 0 || isOwner && !sh.isComplete(n.Contact().Lapses) {
+			if sh.hasCopy != isOwner || len(sh.garbage) > 0 || isOwner && !sh.isComplete(s.lapses()) {
 				return false
 			}
 			if t := sh.term; t != nil {

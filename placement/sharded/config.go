@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/locks"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -31,12 +32,13 @@ type Store interface {
 
 // Config configures a Service. Only Placement.Shards is required.
 type Config struct {
-	// Placement is passed to placement.Start. With Copies above 1, a single crash loses no data. By default, a handover
-	// waits until all data has moved. If Handover is set, the new owner starts serving after that timeout even without
-	// the data.
+	// Placement is passed to placement.Start. Set its Quorum, which records the replicas that are current. With Copies above 1,
+	// a single crash loses no data. Leave Handover at 0: without a quorum, a new owner starts serving after that timeout even
+	// without the data.
 	Placement placement.Config
 	// WaitForData makes a shard unavailable while all its replicas are missing. Requests fail until a replica returns or
-	// an operator runs the command given in the finding. By default, the leaseholder serves whatever data is left.
+	// an operator runs the command given in the finding. By default, the leaseholder serves whatever data is left. A
+	// DurableStore with Placement.Quorum always waits.
 	WaitForData bool
 	// OnMissingData, if set, is called when this member starts serving shards that may lack confirmed writes. The log, a
 	// finding and a metric also report this.
@@ -68,6 +70,9 @@ type Config struct {
 
 // withDefaults returns the configuration with its defaults, or all its problems.
 func (c Config) withDefaults(store Store, times timing) (Config, error) {
+	if q := c.Placement.Quorum; q != nil && locks.Of(q) == nil {
+		return Config{}, errors.New("sharded: Placement.Quorum is nil or empty: pass the result of quorum.Start, after checking its error")
+	}
 	var problems []error
 	if store == nil {
 		problems = append(problems, errors.New("the Store is nil: pass the value that keeps the data of the service"))
@@ -82,8 +87,11 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 	if c.Scheme != "http" && c.Scheme != "https" && c.Client == nil { // the transport of a program may know others
 		problems = append(problems, fmt.Errorf(`Config.Scheme is %q: use "http" or "https"`, c.Scheme))
 	}
-	if c.Placement.Quorum != nil {
-		problems = append(problems, errors.New("Config.Placement.Quorum is set, but sharded services support only the gossip lease so far: leave it unset"))
+	if _, isDurable := store.(DurableStore); isDurable && c.Placement.Quorum != nil {
+		if c.WaitForData = true; locks.Of(c.Placement.Quorum).IsEphemeral() {
+			problems = append(problems, errors.New("the Store is durable, but the quorum, which knows the current replicas, is not: "+
+				"set data_dir, and leave quorum.Config.Ephemeral unset"))
+		}
 	}
 	c.Placement.Copies = cmp.Or(c.Placement.Copies, 1)
 	if err := errors.Join(problems...); err != nil {
@@ -91,3 +99,6 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 	}
 	return c, nil
 }
+
+// keepsSets reports whether the member keeps in-sync sets for the shards that it holds.
+func (c *Config) keepsSets() bool { return c.Placement.Quorum != nil && !c.Placement.KeepGossipLease }

@@ -14,11 +14,6 @@ type waiter struct {
 	err  error
 }
 
-// neededFollowers returns the number of other members that must have a change.
-func (sh *shard) neededFollowers(top *topology) int {
-	return min(sh.s.config.Placement.Copies, len(top.table.OwnersOf(sh.number))) - 1
-}
-
 // openSessions returns the number of the followers that get each change.
 func (t *term) openSessions() (count int) {
 	for _, f := range t.followers {
@@ -32,7 +27,7 @@ func (t *term) openSessions() (count int) {
 // confirm confirms the changes that all followers have, and answers the requests that wait for them.
 func (t *term) confirm(top *topology) {
 	sh := t.shard
-	needed, upTo := sh.neededFollowers(top), sh.changes
+	needed, upTo := t.rules.neededFollowers(top), sh.changes
 	spare := t.openSessions() - needed
 	for _, f := range t.followers {
 		if f.isOccupied && f.session != 0 && spare > 0 {
@@ -41,7 +36,7 @@ func (t *term) confirm(top *topology) {
 			upTo = min(upTo, f.sent)
 		}
 	}
-	if upTo > t.confirmed && spare >= 0 {
+	if upTo > t.confirmed && spare >= 0 && len(t.evicted) == 0 {
 		sh.releaseSaved(t.confirmed, upTo)
 		t.confirmed = upTo
 		sh.compact(upTo)
@@ -68,6 +63,11 @@ func (t *term) confirm(top *topology) {
 
 // keyProblem returns why the last change of a key is not confirmed although later ones are, or nil.
 func (t *term) keyProblem(key string, needed int) (problem *keyProblem) {
+	for _, f := range t.evicted {
+		if p := f.unsent.byKey[key]; p != nil {
+			return p
+		}
+	}
 	having := 0
 	for _, f := range t.followers {
 		switch p := f.unsent.byKey[key]; {
@@ -75,8 +75,8 @@ func (t *term) keyProblem(key string, needed int) (problem *keyProblem) {
 			if f.session != 0 {
 				having++
 			}
-		case f.state.WasComplete || f.isComplete:
-			return p // a later holder would rely on this copy
+		case t.rules.reliesOn(f):
+			return p
 		case p.isFresh:
 			problem = p
 		}
@@ -105,8 +105,8 @@ func (t *term) awaitConfirmed(ctx context.Context, key string, change uint64) er
 		sh.mu.Unlock()
 		return ErrUnconfirmed
 	}
-	needed := sh.neededFollowers(s.topology.Load())
-	if fence, isValid := s.inside.Lease(sh.number); fence == t.fence && isValid && change <= t.confirmed && t.keyProblem(key, needed) == nil {
+	needed := t.rules.neededFollowers(s.topology.Load())
+	if t.hasLease() && change <= t.confirmed && t.keyProblem(key, needed) == nil {
 		sh.mu.Unlock()
 		return nil
 	}

@@ -54,6 +54,9 @@ func (s *Service) undrained() (mayWait bool, problem error) {
 	if s.inside.IsClosed() {
 		return false, hearsay.ErrClosed
 	}
+	if s.disk != nil && s.config.keepsSets() && s.staysInSets() {
+		return false, nil
+	}
 	if !slices.ContainsFunc(table.Members(), func(m placement.Member) bool { return m.ID != self && m.Weight > 0 }) {
 		return s.undrainedAsLast(view, table)
 	}
@@ -75,12 +78,31 @@ func (s *Service) undrained() (mayWait bool, problem error) {
 	return false, nil
 }
 
+// staysInSets reports whether a member with a disk has done what it can, because the in-sync sets cannot do without it, or cannot
+// change. It loses nothing by stopping.
+func (s *Service) staysInSets() bool {
+	top, successors := s.topology.Load(), 0
+	for _, m := range top.others {
+		if top.eligible[m.ID] {
+			successors++
+		}
+	}
+	if successors >= s.minReplicas() && s.inside.InContact() && top.isStoreUsable {
+		return false
+	}
+	if !s.usedShards().isEmpty() && !s.hasWarnedOfEnd.Swap(true) {
+		s.log.Warn("this member cannot hand over all its replicas: keep its disk", "placement", s.config.Placement.Name)
+	}
+	return true
+}
+
 // undrainedAsLast is undrained if no other member can take a shard.
 func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (mayWait bool, problem error) {
 	if view.Freshness == hearsay.FreshnessPending && s.stock().entries == 0 { // it has nothing to lose, and may never join
 		return false, nil
 	}
-	if !s.inside.InContact() { // there may be others on the other side of a cut
+	hasSeenAllLeave := s.config.keepsSets() && view.Freshness == hearsay.FreshnessCurrent
+	if !s.inside.InContact() && !hasSeenAllLeave { // there may be others on the other side of a cut
 		return true, s.noContact()
 	}
 	left := s.stock()

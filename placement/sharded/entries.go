@@ -37,6 +37,8 @@ type entry struct {
 	hash uint64
 	// expires is the time at which the key is deleted, or 0.
 	expires uint64
+	// commit is the number of the Batch that writes it, or 0.
+	commit uint64
 	// saved has the data until the change is confirmed, so that it is sent without access to the Store. It may be nil.
 	saved []byte
 }
@@ -48,6 +50,14 @@ const (
 )
 
 func (e *entry) isDeleted() bool { return e.sum == deletedSum }
+
+// dataHash is like hash, but includes the data.
+func (e *entry) dataHash() uint64 {
+	if e.hash == 0 {
+		return 0
+	}
+	return mix(e.hash + e.sum)
+}
 
 // sumOf returns the hash of a result of Store.Save.
 func sumOf(data []byte) uint64 {
@@ -69,6 +79,8 @@ type entries struct {
 	log     []logged
 	// hashes is the sum of entry.hash of all entries. They are up to date for the changes up to hashed.
 	hashes, hashed uint64
+	// dataHashes is the same for entry.dataHash.
+	dataHashes uint64
 	// bytes is the size of all keys with their data, and largest that of the largest one so far.
 	bytes, largest int
 	// oldestDeletion is at most the time of each deleted entry, and nextExpiry at most each time of expiry. Both are 0 if
@@ -114,6 +126,7 @@ func (e *entries) set(to entry) uint64 {
 
 func (e *entries) subtract(old *entry) {
 	e.hashes -= old.hash
+	e.dataHashes -= old.dataHash()
 	e.bytes -= old.size
 }
 
@@ -123,10 +136,28 @@ func (e *entries) digest() uint64 {
 		if !l.isOutdated() {
 			l.hash = hash(l.key, l.version)
 			e.hashes += l.hash
+			e.dataHashes += l.dataHash()
 		}
 	}
 	e.hashed = e.changes
 	return e.hashes
+}
+
+// dataDigest is digest with the data. A crash between a write and its note can give one version to different data.
+func (e *entries) dataDigest() uint64 {
+	e.digest()
+	return e.dataHashes
+}
+
+// remove removes the entry of a key, and returns it. The result is nil if there is none.
+func (e *entries) remove(key string) *entry {
+	found := e.byKey[key]
+	if found != nil {
+		e.subtract(found)
+		delete(e.byKey, key)
+		found.change = 0
+	}
+	return found
 }
 
 func (e *entries) noteTimes(of *entry) {
@@ -162,9 +193,7 @@ func (e *entries) forget(horizon uint64) (keys []string) {
 		switch {
 		case l.isOutdated():
 		case l.isDeleted() && l.time <= horizon:
-			e.subtract(l.entry)
-			delete(e.byKey, l.key)
-			l.entry.change, keys = 0, append(keys, l.key)
+			keys = append(keys, e.remove(l.key).key)
 		default:
 			e.noteTimes(l.entry)
 		}

@@ -22,7 +22,7 @@ func (sh *shard) expireKeys(now time.Time) {
 	sh.isExpiring = true
 	sh.s.node.Go(func() {
 		err := sh.forEach(sh.s.ctx, keys, func(key string) error {
-			if fence, isValid := sh.s.inside.Lease(sh.number); fence != t.fence || !isValid {
+			if !t.hasLease() {
 				return ErrMoved
 			}
 			return t.expire(key)
@@ -66,6 +66,8 @@ func (sh *shard) forgetDeletions(now time.Time) {
 	}
 	t, keep := sh.term, keepDeleted
 	switch {
+	case t == nil && s.config.keepsSets():
+		return
 	case t == nil:
 		keep += 5 * forgetInterval // its holder is a version 1 member, or there is none
 	case !t.isServing():
@@ -77,13 +79,18 @@ func (sh *shard) forgetDeletions(now time.Time) {
 		return
 	}
 	horizon := micros(now.Add(-keep))
+	if t != nil && !t.rules.mayForget(horizon) {
+		return
+	}
 	sh.isForgetting = true
 	s.node.Go(func() {
 		if s.enter(s.ctx, &sh.access, exclusive) != nil {
 			return
 		}
 		defer sh.access.leave(exclusive)
-		sh.forget(horizon)
+		if t == nil || t.ctx.Err() == nil {
+			sh.forget(horizon)
+		}
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
 		if sh.isForgetting = false; t != nil {

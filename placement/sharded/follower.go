@@ -2,6 +2,7 @@ package sharded
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
@@ -30,10 +31,21 @@ type follower struct {
 	role   role
 	// dismissedAt is when it has dropped its copy. For a while, it may still seem to publish one.
 	dismissedAt time.Time
+	// isDismissing: a dismissal was sent in this session, and may arrive at any time.
+	isDismissing bool
 
 	// session is 0 until the member has answered, with state.
 	session uint64
 	state   shardedv1.CopyState
+	// scope has the keys in which it differed. hasScope: it has been told so.
+	scope    scope
+	hasScope bool
+	// isCurrent: it has all confirmed changes, so it needs no overwriting. epoch is the last one
+	// that it has stored in this session.
+	isCurrent bool
+	epoch     epoch
+	// openedIn is the horizon of the term when the session opened.
+	openedIn uint64
 	// It has the changes up to sent, except the backlog: those after filled, up to backlogEnd.
 	sent, filled, backlogEnd uint64
 	// appliedSent is the applied.count that it has, and horizon the last one that it has got.
@@ -66,9 +78,14 @@ type follower struct {
 // role is what the holder does with a follower.
 type role uint8
 
+// Without a quorum, a follower is idle or awaited.
 const (
 	// roleIdle: it gets no changes.
 	roleIdle role = iota
+	// roleSource: the holder pulls its entries.
+	roleSource
+	// roleFilling: it gets all entries, but no change waits for it.
+	roleFilling
 	// roleAwaited: no change is confirmed without it.
 	roleAwaited
 )
@@ -79,6 +96,17 @@ func (t *term) newFollower(m *member) *follower {
 	f := &follower{s: t.s, shard: t.shard, term: t, member: m, sent: t.confirmed, limit: maxBatchEntries}
 	f.ctx, f.cancel = context.WithCancel(t.s.ctx)
 	return f
+}
+
+// isGone reports whether its process is no longer in a topology.
+func (f *follower) isGone(top *topology) bool {
+	m := top.member(f.member.ID)
+	return m == nil || m.process != f.member.process
+}
+
+// isJustDismissed reports whether it may still seem to publish a copy that it has dropped.
+func (f *follower) isJustDismissed(top *topology) bool {
+	return top.now.Sub(f.dismissedAt) < top.timing.dismissalLag()
 }
 
 // update notes what the member publishes now.
@@ -104,27 +132,10 @@ type work struct {
 
 // next returns the work for a follower. The caller holds sh.mu.
 func (f *follower) next(top *topology) work {
-	sh, t := f.shard, f.term
-	id := f.member.ID
-	switch {
-	case sh.term != t || f.ctx.Err() != nil || !t.invalidSince.IsZero():
+	if t := f.term; f.ctx.Err() != nil || !t.invalidSince.IsZero() || t.phase == phaseReading {
 		return work{}
-	case f.session == 0:
-		return work{open: f.isAwaited() || t.isServing() && top.isOwner(sh.number, id)}
-	case (f.isPulled && len(f.lackingKeys()) == 0 && f.pulledUpTo <= t.confirmed) && t.mayDismiss(id, top):
-		return work{dismiss: true}
 	}
-	// A member that is no owner is filled only if a later holder would rely on it.
-	isFilled := f.state.WasComplete || top.isOwner(sh.number, id)
-	mayComplete := t.isServing() && sh.isComplete(t.lapses) && f.hasAll() && len(f.unsent.keys) == 0
-	isUnready := f.member.isV1() && top.isOwner(sh.number, id) && !f.member.copies.has(sh.number)
-	isRetryDue := !top.now.Before(f.retryAt)
-	return work{
-		fresh: f.sent < sh.changes && (t.isServing() || f.state.WasComplete) || f.horizon != t.horizon ||
-			mayComplete && (!f.isComplete || isUnready && isRetryDue),
-		bulk: !f.isPulled || f.filled < f.backlogEnd && isFilled && (t.isServing() || f.state.WasComplete) ||
-			isRetryDue && len(f.unsent.keys)+len(f.lackingKeys()) > 0,
-	}
+	return f.term.rules.work(f, top)
 }
 
 // tend starts the function that sends the messages to a follower, if there are some. The caller holds sh.mu.
@@ -205,4 +216,19 @@ func (f *follower) findRoom() (weight int, hasRoom bool) {
 	defer sh.mu.Unlock()
 	f.interrupt = nil
 	return weight, hasRoom
+}
+
+// lackingKeys returns the keys of which a follower has a later version that the holder could not get.
+func (f *follower) lackingKeys() []string {
+	f.unpulled.retain(func(p *keyProblem) bool { return f.shard.get(p.key).isBefore(p.version) || f.shard.overwritten[p.key] })
+	return f.unpulled.keys
+}
+
+func (t *term) lacksKeys() bool {
+	return slices.ContainsFunc(t.followers, func(f *follower) bool { return len(f.lackingKeys()) > 0 })
+}
+
+// isRetryDue reports whether it is time to try the keys again that have failed.
+func (f *follower) isRetryDue(top *topology) bool {
+	return !top.now.Before(f.retryAt) && len(f.unsent.keys)+len(f.lackingKeys()) > 0
 }

@@ -119,7 +119,7 @@ func dataLines(t *testing.T) []string {
 	all.set(entry{key: "key", version: version{1, 2}})
 	all.set(entry{key: "other\xff", version: version{3, 4}})
 	notes := &recordedStore{notes: map[string][]byte{}}
-	if err := (&disk{store: notes}).noteKey(entry{key: "key", version: version{1, 2}, sum: sumOf([]byte("data"))}); err != nil {
+	if err := (&disk{store: notes}).noteKey(new(entry{key: "key", version: version{1, 2}, sum: sumOf([]byte("data"))}), nil); err != nil {
 		t.Fatal(err)
 	}
 	return []string{

@@ -113,13 +113,3 @@ func (t *term) askAgain(now time.Time) {
 		}
 	}
 }
-
-// lackingKeys returns the keys of which a follower has a later version that the holder could not get.
-func (f *follower) lackingKeys() []string {
-	f.unpulled.retain(func(p *keyProblem) bool { return f.shard.get(p.key).isBefore(p.version) })
-	return f.unpulled.keys
-}
-
-func (t *term) lacksKeys() bool {
-	return slices.ContainsFunc(t.followers, func(f *follower) bool { return len(f.lackingKeys()) > 0 })
-}

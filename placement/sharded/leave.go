@@ -33,7 +33,7 @@ var errClosedWithData = errors.New("sharded: the placement was closed before its
 func (s *Service) lossByClose() error {
 	view := s.node.View()
 	_, isOpenAgain := s.inside.Member(view, s.node.ID())
-	if s.stock().entries == 0 || isOpenAgain && s.disk != nil {
+	if s.stock().entries == 0 || s.disk != nil && (isOpenAgain || s.config.keepsSets()) {
 		return nil
 	}
 	if !s.inside.InContact() { // they may be behind a cut

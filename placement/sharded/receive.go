@@ -28,6 +28,32 @@ func (s *Service) receive(ctx context.Context, encoded []byte) ([]byte, error) {
 	if err := sh.checkEntries(m.Entries); err != nil {
 		return nil, err
 	}
+	if err := s.checkStore(m); err != nil {
+		return nil, err
+	}
+	reply, err := sh.receive(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.disk.flush(ctx); err != nil { // also for what the reply says about earlier writes
+		return nil, err
+	}
+	return reply.AppendTo(nil), nil
+}
+
+// checkStore returns an error if the Store must not take a message.
+func (s *Service) checkStore(m *shardedv1.Sync) error {
+	if !m.HasSet {
+		return s.disk.commitProblem()
+	}
+	if m.IsOriginal {
+		s.binding.checkOrigin(int(m.Shard))
+	}
+	return s.storeProblem()
+}
+
+func (sh *shard) receive(ctx context.Context, m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
+	s := sh.s
 	if err := s.enter(ctx, &sh.access, exclusive); err != nil {
 		return nil, err
 	}
@@ -36,17 +62,21 @@ func (s *Service) receive(ctx context.Context, encoded []byte) ([]byte, error) {
 		return nil, errTwoHolders
 	}
 	if m.Session == 0 {
-		return sh.acceptSession(m).AppendTo(nil), nil
+		return sh.acceptSession(m), nil
 	}
-	return sh.continueSession(m).AppendTo(nil), nil
+	return sh.continueSession(m)
 }
 
 // acceptSession opens a session. The caller has exclusive access.
 func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 	s := sh.s
-	isInContact, lapses := s.inside.InContact(), s.node.Contact().Lapses
+	isInContact, lapses := s.inside.InContact(), s.lapses()
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
+	if sh.term != nil && s.quorum != nil { // its token can return after a gap
+		sh.term.restart()
+	}
+	sh.scope, sh.overwritten = nil, nil
 	sh.session, sh.sessionIn, sh.pullEnd = s.newNumber(), lapses, sh.changes
 	if !sh.hasCopy {
 		sh.hasCopy = true
@@ -55,6 +85,11 @@ func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 	state := &shardedv1.CopyState{
 		IsEqual: m.Digest == sh.digest(), IsEmpty: len(sh.byKey) == 0, BatchBytes: uint32(sh.batchBytes()),
 		WasComplete: sh.wasComplete, IsComplete: isInContact && sh.isComplete(lapses),
+	}
+	if m.HasSet {
+		if state.Epoch, state.IsEqual = sh.epoch.encode(), m.Digest == sh.dataDigest(); !state.IsEqual {
+			state.Buckets = sh.buckets()
+		}
 	}
 	if !state.IsComplete {
 		state.Missing = s.absences.missingMembers()
@@ -66,39 +101,101 @@ func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 }
 
 // continueSession handles a message of a session. The caller has exclusive access.
-func (sh *shard) continueSession(m *shardedv1.Sync) *shardedv1.SyncReply {
-	lapses := sh.s.node.Contact().Lapses
-	sh.mu.Lock()
-	// After a lapse, the message may be older than changes that were confirmed without this member.
-	if m.Session != sh.session || lapses != sh.sessionIn {
-		sh.mu.Unlock()
-		return &shardedv1.SyncReply{}
+func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
+	lapses := sh.s.lapses()
+	if !sh.noteMessage(m, lapses) {
+		return &shardedv1.SyncReply{}, nil
 	}
-	if sh.isOnlyCopy = false; m.IsDismissal {
-		sh.drop()
-	}
-	sh.applied.merge(m.Applied, sh.s.node.Now())
-	end := sh.pullEnd
-	sh.mu.Unlock()
-
-	reply := &shardedv1.SyncReply{Session: m.Session}
-	if m.Pull > 0 { // first, because the holder needs none of its own entries
-		c := sh.s.newCollector(int(min(m.Pull, maxBatchEntries)), true)
-		keys := make([]string, len(m.PullKeys))
-		for i, key := range m.PullKeys {
-			keys[i] = string(key)
+	if !m.HasSet {
+		if err := sh.setEpoch(epoch{}); err != nil {
+			return nil, err
 		}
-		c.addKeys(sh, keys)
-		reply.Pulled = c.addChanges(sh, m.PullAfter, end, false)
-		reply.Entries, reply.Unsent, reply.HasMore = c.entries, c.problems, reply.Pulled < end
+	}
+	reply := &shardedv1.SyncReply{Session: m.Session}
+	if m.IsDismissal {
+		return reply, sh.acceptDismissal(m)
+	}
+	if m.Pull > 0 { // first, because the holder needs none of its own entries
+		sh.answerPull(m, reply)
 	}
 	refused, left := sh.merge(m.Entries, maxBusy)
 	reply.Refused, reply.Left = problemsOf(m.Entries, refused), uint32(left)
-	sh.forget(m.Horizon)
-	if m.IsLast && len(refused)+left == 0 {
+	if sh.forget(m.Horizon); len(refused)+left > 0 {
+		return reply, nil
+	}
+	var err error
+	if m.Epoch != nil {
+		reply.HasEpoch, err = sh.acceptEpoch(epochOf(m.Epoch))
+	}
+	if m.IsLast || reply.HasEpoch {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
 		sh.setComplete(lapses)
 	}
-	return reply
+	return reply, err
+}
+
+// noteMessage reports whether a message belongs to the present session, and then takes the parts that need no Store.
+func (sh *shard) noteMessage(m *shardedv1.Sync, lapses uint32) bool {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	// After a lapse, the message may be older than changes that were confirmed without this member.
+	if m.Session != sh.session || lapses != sh.sessionIn {
+		return false
+	}
+	if sh.isOnlyCopy = false; sh.scope == nil && len(m.Scope) > 0 {
+		if sh.scope = m.Scope; m.Overwrites {
+			sh.beginOverwrite(sh.scope)
+		}
+	}
+	sh.applied.merge(m.Applied, sh.s.node.Now())
+	return true
+}
+
+func (sh *shard) answerPull(m *shardedv1.Sync, reply *shardedv1.SyncReply) {
+	c := sh.s.newCollector(int(min(m.Pull, maxBatchEntries)), true)
+	keys := make([]string, len(m.PullKeys))
+	for i, key := range m.PullKeys {
+		keys[i] = string(key)
+	}
+	c.addKeys(sh, keys)
+	sh.mu.Lock()
+	end := sh.pullEnd
+	c.scope = sh.scope
+	sh.mu.Unlock()
+	reply.Pulled = c.addChanges(sh, m.PullAfter, end, false)
+	reply.Entries, reply.Unsent, reply.HasMore = c.entries, c.problems, reply.Pulled < end
+}
+
+// acceptEpoch reports whether the replica has stored an epoch. If it is still pruning, the holder asks again.
+func (sh *shard) acceptEpoch(e epoch) (bool, error) {
+	if isDone, err := sh.prune(); !isDone {
+		return false, err
+	}
+	err := sh.setEpoch(e)
+	return err == nil, err
+}
+
+// acceptDismissal drops the replica. A member with a disk only parks it while it may be about to own the shard again.
+func (sh *shard) acceptDismissal(m *shardedv1.Sync) error {
+	parks := m.HasSet && sh.mayBeOwnedAgain()
+	if !parks {
+		if err := sh.setEpoch(epoch{}); err != nil {
+			return err
+		}
+	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if !parks {
+		sh.drop()
+		return nil
+	}
+	sh.isParked, sh.hasCopy, sh.wasComplete, sh.session = true, false, false, 0
+	sh.s.wake()
+	return nil
+}
+
+func (sh *shard) mayBeOwnedAgain() bool {
+	top := sh.s.topology.Load()
+	return sh.s.disk != nil && (!top.eligible[top.self] || top.isOwner(sh.number, top.self))
 }

@@ -2,7 +2,6 @@ package sharded
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // The kinds of findings. docs/operate/shards.md lists them.
@@ -24,6 +22,9 @@ const (
 	kindLinkMissing  = "shard_link_missing"
 	kindCopyFailed   = "shard_copy_failed"
 	kindStuck        = "shard_handler_stuck"
+	kindTooFew       = "shard_too_few_replicas"
+	kindForeign      = "shard_store_foreign"
+	kindMismatch     = "shard_settings_differ"
 	kindUnproven     = "shard_unproven_members"
 )
 
@@ -142,26 +143,18 @@ func (r *reporter) firstProblem() string {
 
 // handleBegin adds the method with which an operator ends the wait of Config.WaitForData. It returns the number of shards.
 func (r *reporter) handleBegin() error {
-	s := r.s
-	begin := func(context.Context, *wire.Empty) (*wire.Int64Value, error) {
-		count := &wire.Int64Value{}
-		for _, sh := range s.all {
+	name, err := r.s.calls.handleCommand("begin", func() (count int64) {
+		for _, sh := range r.s.all {
 			sh.mu.Lock()
 			if t := sh.term; t != nil && t.phase == phaseWaiting {
 				t.mayBegin = true
-				count.Value++
+				count++
 				sh.review()
 			}
 			sh.mu.Unlock()
 		}
-		return count, nil
-	}
-	name := s.library() + "/begin"
-	err := hearsay.NewMethod[wire.Empty, wire.Int64Value](name).Handle(s.node, begin)
-	if errors.Is(err, hearsay.ErrHandled) { // by an earlier service on this node
-		name += "-" + instanceOf(s.identity.publicKey)
-		err = hearsay.NewMethod[wire.Empty, wire.Int64Value](name).Handle(s.node, begin)
-	}
+		return count
+	})
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.beginMethod = name
@@ -174,9 +167,17 @@ func (r *reporter) waitRemedy(missing []string) string {
 	defer r.mu.Unlock()
 	giveUp := "restart the members without Config.WaitForData"
 	if name := r.beginMethod; name != "" {
-		giveUp = "run: hearsay call '" + strings.ReplaceAll(name, "'", `'\''`) + "' '{}'"
+		giveUp = "run: " + callCommand(name)
+	}
+	if len(missing) == 0 && r.s.config.keepsSets() {
+		return "the quorum has no record of the current replicas. Start all members that still have data, and then " + giveUp
 	}
 	return fmt.Sprintf("bring back the data of %s. To continue without it, %s", membersOr(missing, "the members that are gone"), giveUp)
+}
+
+// callCommand returns the command that calls a method on all members.
+func callCommand(method string) string {
+	return "hearsay call '" + strings.ReplaceAll(method, "'", `'\''`) + "' '{}'"
 }
 
 func membersOr(ids []string, otherwise string) string {
@@ -197,6 +198,9 @@ type survey struct {
 	// doubted has the shards that wait for members that start, and doubt says why one does.
 	doubted []int
 	doubt   string
+	// short has the shards with too few replicas, and shortage describes one.
+	short    []int
+	shortage string
 	// failedKeys is the number of keys that cannot be copied, and failedKey one of them.
 	failedKeys int
 	failedKey  *keyProblem
@@ -219,6 +223,9 @@ func (v *survey) add(sh *shard, timeout, failureDelay time.Duration, now time.Ti
 	}
 	if t.doubt != "" && now.Sub(t.began) > failureDelay {
 		v.doubted, v.doubt = append(v.doubted, sh.number), t.doubt
+	}
+	if t.shortage != "" && now.Sub(t.shortSince) > failureDelay {
+		v.short, v.shortage = append(v.short, sh.number), t.shortage
 	}
 	if t.phase == phaseWaiting {
 		v.waiting, v.missing = append(v.waiting, sh.number), addSorted(v.missing, t.missing...)
@@ -260,9 +267,13 @@ func (r *reporter) report(now time.Time) {
 		}
 	}
 	r.mu.Unlock()
+	gauges := map[string]float64{"keys": float64(v.keys), "keys_failed": float64(v.failedKeys), "shards_waiting_for_data": float64(len(v.waiting))}
+	if s.quorum != nil {
+		gauges["shards_short_of_replicas"] = float64(len(v.short))
+	}
 	s.node.Report(s.library(), hearsay.Report{
 		Findings: findings,
-		Gauges:   map[string]float64{"keys": float64(v.keys), "keys_failed": float64(v.failedKeys), "shards_waiting_for_data": float64(len(v.waiting))},
+		Gauges:   gauges,
 		Counters: map[string]float64{"shards_begun_without_data": float64(beginnings)},
 	})
 	for _, f := range due {
@@ -279,6 +290,16 @@ func (r *reporter) diagnose(v *survey, now time.Time) (all []hearsay.Finding) {
 	s := r.s
 	add := func(kind, remedy, format string, args ...any) {
 		all = append(all, hearsay.Finding{Kind: kind, Problem: s.library() + ": " + fmt.Sprintf(format, args...), Remedy: remedy})
+	}
+	if f := s.binding.finding(); f != nil {
+		add(f.Kind, f.Remedy, "%s, so this member stores no shards", f.Problem)
+	}
+	if err := s.disk.problem(); err != nil {
+		r.noteStore(err, now)
+	}
+	if len(v.short) > 0 {
+		add(kindTooFew, "start the missing members, or add new ones; a single member needs Copies 1",
+			"the shards %s have too few replicas; of the last one, %s", ranges(v.short, maxShardsNamed), v.shortage)
 	}
 	if len(v.waiting) > 0 {
 		add(kindDataMissing, r.waitRemedy(v.missing), "the shards %s are waiting for their data and reject all requests", ranges(v.waiting, maxShardsNamed))
@@ -303,7 +324,7 @@ func (r *reporter) diagnose(v *survey, now time.Time) (all []hearsay.Finding) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.storeProblem != nil && now.Sub(r.storeProblemAt) < logInterval {
-		add(kindStoreFailed, "correct the Store", "%s", reasonOf(r.storeProblem))
+		add(kindStoreFailed, "free or replace the disk, or correct the Store", "%s", reasonOf(r.storeProblem))
 	}
 	if now.Sub(r.begunAt) > beginningAge {
 		r.begun, r.missing = nil, nil

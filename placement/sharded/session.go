@@ -12,7 +12,7 @@ import (
 func (f *follower) ask(m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
 	sh := f.shard
 	to, isServing := f.member, f.term.isServing()
-	if m.Shard = uint32(sh.number); f.silentSince.IsZero() {
+	if m.Shard, m.HasSet = uint32(sh.number), f.s.config.keepsSets(); f.silentSince.IsZero() {
 		f.silentSince = f.s.node.Now()
 	}
 	reply, err := func() (*shardedv1.SyncReply, error) {
@@ -39,17 +39,18 @@ func (f *follower) openSession() error {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	changes, applied, before := sh.changes, sh.applied.count(), f.member
-	reply, err := f.ask(&shardedv1.Sync{Digest: sh.digest()})
+	f.openedIn = t.horizon
+	reply, err := f.ask(t.rules.opening())
 	if reply == nil || before.advert.Lapses != f.member.advert.Lapses {
 		return err
 	}
-	f.session, f.state, f.role, f.isComplete = reply.Session, shardedv1.CopyState{}, roleAwaited, false
+	f.session, f.state, f.isComplete = reply.Session, shardedv1.CopyState{}, false
 	if reply.State != nil {
 		f.state = *reply.State
 	}
 	sh.applied.merge(f.state.Applied, f.s.node.Now())
 	f.state.Applied, f.horizon, f.pulled, f.isPulled = nil, 0, 0, f.state.IsEqual || f.state.IsEmpty
-	f.unpulled, f.mayBeComplete = keyProblems{}, f.state.WasComplete || f.member.isV1()
+	f.unpulled, f.isDismissing = keyProblems{}, false
 	if f.state.IsEqual {
 		f.sent, f.filled, f.backlogEnd, f.appliedSent, f.unsent = changes, 0, 0, applied, keyProblems{}
 		if f.state.IsEmpty { // equal entries prove nothing then
@@ -60,16 +61,20 @@ func (f *follower) openSession() error {
 	} else {
 		f.sent, f.backlogEnd = sh.changes, sh.changes
 	}
-	t.hasComplete = t.hasComplete || f.isPulled && f.state.IsComplete
+	t.rules.noteSession(f)
 	return nil
 }
 
 func (f *follower) dismiss() error {
+	if err := f.s.disk.flush(f.ctx); err != nil {
+		return err
+	}
 	f.shard.mu.Lock()
 	defer f.shard.mu.Unlock()
 	if !f.next(f.s.topology.Load()).dismiss {
 		return nil
 	}
+	f.isDismissing = true
 	if reply, err := f.ask(&shardedv1.Sync{Session: f.session, IsDismissal: true}); reply == nil {
 		return err
 	}
@@ -93,7 +98,10 @@ func (f *follower) exchange(isBulk bool) error {
 	if reply == nil || b.Pull == 0 {
 		return err
 	}
-	return f.takePulled(b, reply)
+	if err := f.takePulled(b, reply); err != nil {
+		return err
+	}
+	return f.s.disk.flush(f.ctx)
 }
 
 func (f *follower) deliver(b *batch) (*shardedv1.SyncReply, error) {
@@ -117,6 +125,9 @@ func (f *follower) noteReply(b *batch, reply *shardedv1.SyncReply, now time.Time
 	b.cut(int(min(reply.Left, maxBatchEntries)), f)
 	f.sent, f.filled, f.appliedSent, f.horizon = max(f.sent, b.sent), b.filled, b.applied, b.Horizon
 	f.isComplete = f.isComplete || b.IsLast && len(reply.Refused) == 0
+	if f.hasScope = true; reply.HasEpoch {
+		f.epoch, f.isComplete = epochOf(b.Epoch), true
+	}
 	wasFresh := map[string]bool{}
 	if len(f.unsent.keys) > 0 {
 		f.unsent.retain(func(p *keyProblem) bool {

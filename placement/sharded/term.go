@@ -6,35 +6,29 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
 // term is the time from the taking of a shard to its release or loss. shard.mu protects it.
-//
-// # Why no confirmed change is lost
-//
-// The placement gives a shard to one member at a time, and that member keeps it until it has released it. The holder is
-// the only one that acts for the shard. All other members only answer it.
-//
-//  1. A member publishes that it has a copy when it gets the first part of one.
-//  2. A holder confirms a change when each live member with a complete copy has it, when enough copies have it, and while
-//     its lease is valid (confirm). A read returns only confirmed changes.
-//  3. A new holder first gathers: it takes the later version of each key from the live members with a copy, and gives them
-//     its own (isGathered). By rule 2, one of them has each confirmed change, unless all that had it are gone.
-//  4. A member drops its copy only when the holder tells it to, after all owners have a complete one (mayDismiss).
-//
-// If all are gone, no copy that the holder finds can be known to be complete. It then waits, or says so (begin).
 type term struct {
 	s     *Service
 	shard *shard
 	fence uint64
 	began time.Time
 	phase phase
+	rules rules
+	// ctx ends with the term.
+	ctx    context.Context
+	cancel context.CancelFunc
 	// lapses is the Contact.Lapses of the whole term.
 	lapses uint32
 	// followers has the owners and the other members with a copy, sorted by ID.
 	followers []*follower
+	// evicted has the former followers on which a later holder may still rely. Nothing is confirmed until there are none.
+	evicted []*follower
+	// shortage says why there are too few replicas to confirm a change, or is empty. That is so since shortSince.
+	shortage   string
+	shortSince time.Time
 	// hasComplete: the holder has taken all entries of a complete copy.
 	hasComplete bool
 	// In phaseWaiting, it lacks the data of the members in missing. mayBegin: an operator has ended that. askedAt is when it has last
@@ -60,16 +54,52 @@ type term struct {
 // phase is how far a holder has come with a shard.
 type phase uint8
 
+// Without a quorum, a holder only gathers, waits and serves.
 const (
-	// phaseGathering: it merges its replica with others.
-	phaseGathering phase = iota
+	// phaseReading: it asks the quorum for the in-sync set.
+	phaseReading phase = iota
+	// phaseSurveying: it asks the other members about their replicas.
+	phaseSurveying
 	// phaseWaiting: it has found no replica on which it can rely, and must not serve without one.
 	phaseWaiting
+	// phaseFetching: it overwrites its stale replica with a current one.
+	phaseFetching
+	// phasePruning: it deletes the keys that the current one lacks.
+	phasePruning
+	// phaseGathering: it merges its replica with others.
+	phaseGathering
+	// phaseRecording: it forms the first in-sync set of the term.
+	phaseRecording
 	// phaseServing: it runs requests.
 	phaseServing
 )
 
 func (t *term) isServing() bool { return t.phase == phaseServing }
+
+// rules decide which replicas are current. quorumRules have that on record, and gossipRules infer it from failure detection.
+// The rest of a term moves the data.
+type rules interface {
+	// follow adds and removes followers after a change of the topology, and advance takes the next steps while the lease is valid.
+	// Both can end the term.
+	follow(*topology)
+	advance(*topology)
+	// work returns what a follower must be sent.
+	work(*follower, *topology) work
+	// opening returns the message that opens a session, and noteSession follows its answer.
+	opening() *shardedv1.Sync
+	noteSession(*follower)
+	// sendsTo reports whether a follower gets the holder's entries, and seal completes a batch for it.
+	sendsTo(*follower) bool
+	seal(*follower, *batch)
+	// reliesOn reports whether a later holder can take a follower's replica for current.
+	reliesOn(*follower) bool
+	// neededFollowers returns the number of sessions without which no change is confirmed.
+	neededFollowers(*topology) int
+	// mayPass reports whether the shard may go to the next first owner.
+	mayPass(next *follower, top *topology) bool
+	// mayForget reports whether the deletions up to a time may be forgotten.
+	mayForget(horizon uint64) bool
+}
 
 // takeTimeout limits the message that passes a shard on. Later, the other member takes it anyway.
 const takeTimeout = time.Second
@@ -81,12 +111,73 @@ func (sh *shard) setTerm(fence uint64, top *topology) {
 		sh.endTerm()
 	}
 	if sh.term == nil && fence != 0 {
-		sh.term, sh.session = &term{s: sh.s, shard: sh, fence: fence, began: top.now, lapses: top.lapses}, 0
+		sh.beginTerm(fence, top)
 	}
 	if t := sh.term; t != nil {
-		t.setFollowers(top)
+		t.rules.follow(top)
 	}
 	sh.review()
+}
+
+func (sh *shard) beginTerm(fence uint64, top *topology) {
+	t := &term{s: sh.s, shard: sh, fence: fence, began: top.now, lapses: top.lapses}
+	t.ctx, t.cancel = context.WithCancel(sh.s.ctx)
+	if sh.term, sh.session = t, 0; sh.s.config.keepsSets() {
+		t.rules = newQuorumRules(t)
+	} else {
+		t.rules = newGossipRules(t)
+	}
+}
+
+// restart ends a term, so that the next check begins another.
+func (t *term) restart() {
+	t.shard.endTerm()
+	t.s.wake()
+}
+
+// background runs a function that waits. If it succeeds within the term, then follows under shard.mu. Otherwise it is repeated.
+func (t *term) background(do func() error, then func()) {
+	t.s.node.Go(func() {
+		for do() != nil {
+			if t.s.pause(t.ctx, maxRetryInterval, nil) != nil {
+				return
+			}
+		}
+		sh := t.shard
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		if sh.term == t {
+			then()
+			sh.review()
+		}
+	})
+}
+
+// exclusively runs a function with exclusive access, unless the term is over by then.
+func (t *term) exclusively(do func() error) error {
+	if err := t.s.enter(t.ctx, &t.shard.access, exclusive); err != nil {
+		return err
+	}
+	defer t.shard.access.leave(exclusive)
+	if !t.hasLease() {
+		return ErrMoved
+	}
+	return do()
+}
+
+// hasLease reports whether the term lasts, and no other member holds the shard. It needs no mutex.
+func (t *term) hasLease() bool {
+	fence, isValid := t.s.inside.Lease(t.shard.number)
+	return fence == t.fence && isValid && t.ctx.Err() == nil
+}
+
+// addFollower returns the follower for a member, which may be a new one.
+func (t *term) addFollower(m *member) *follower {
+	at, isKnown := slices.BinarySearchFunc(t.followers, m.ID, func(f *follower, id string) int { return strings.Compare(f.member.ID, id) })
+	if !isKnown {
+		t.followers = slices.Insert(t.followers, at, t.newFollower(m))
+	}
+	return t.followers[at]
 }
 
 func (sh *shard) endTerm() {
@@ -95,43 +186,9 @@ func (sh *shard) endTerm() {
 	for _, f := range t.followers {
 		f.cancel()
 	}
+	t.cancel()
 	t.failWaiters(ErrUnconfirmed)
 	sh.releaseSaved(t.confirmed, sh.changes)
-}
-
-// setFollowers adds and removes followers, after a change of the topology.
-func (t *term) setFollowers(top *topology) {
-	s, sh := t.s, t.shard
-	hasLostKeys := false
-	t.followers = slices.DeleteFunc(t.followers, func(f *follower) bool {
-		m := top.member(f.member.ID)
-		isGone := m == nil || m.process != f.member.process
-		if !isGone && (f.isAwaited() || top.isOwner(sh.number, m.ID) || top.now.Sub(f.dismissedAt) < s.timing.dismissalLag()) {
-			f.update(m)
-			return false
-		}
-		hasLostKeys = hasLostKeys || len(f.lackingKeys()) > 0
-		f.cancel()
-		return true
-	})
-	if hasLostKeys && t.isServing() && !sh.isComplete(t.lapses) { // gather again, which notices what is missing
-		sh.endTerm()
-		s.wake()
-		return
-	}
-	for _, m := range top.others {
-		hasCopy := m.copies.has(sh.number) && !m.isV1()
-		if !hasCopy && !top.isOwner(sh.number, m.ID) {
-			continue
-		}
-		at, isKnown := slices.BinarySearchFunc(t.followers, m.ID, func(f *follower, id string) int { return strings.Compare(f.member.ID, id) })
-		if !isKnown {
-			t.followers = slices.Insert(t.followers, at, t.newFollower(m))
-		}
-		if f := t.followers[at]; hasCopy && !f.isAwaited() && top.now.Sub(f.dismissedAt) >= s.timing.dismissalLag() {
-			f.role, f.sent = roleAwaited, t.confirmed
-		}
-	}
 }
 
 // review does what the state of a shard allows now.
@@ -159,14 +216,10 @@ func (sh *shard) review() {
 		return
 	}
 	t.invalidSince = time.Time{}
-	if !t.isServing() {
-		t.begin(top)
+	if t.rules.advance(top); sh.term != t {
+		return
 	}
 	if t.isServing() {
-		if !sh.isComplete(t.lapses) && !t.lacksKeys() {
-			sh.setComplete(t.lapses)
-		}
-		sh.isOnlyCopy = !slices.ContainsFunc(t.followers, func(f *follower) bool { return f.isAwaited() || top.isOwner(sh.number, f.member.ID) })
 		t.confirm(top)
 	}
 	if t.pass(top) {
@@ -175,21 +228,6 @@ func (sh *shard) review() {
 	for _, f := range t.followers {
 		f.tend(top)
 	}
-}
-
-// mayDismiss reports whether a member that is no owner may drop its copy, because the owners have all that it has.
-func (t *term) mayDismiss(id string, top *topology) bool {
-	sh := t.shard
-	if !t.isServing() || !sh.isComplete(t.lapses) || top.first(sh.number) != top.self || top.isOwner(sh.number, id) {
-		return false
-	}
-	for _, owner := range top.table.OwnersOf(sh.number)[1:] {
-		f := t.follower(owner) // a suspect has perhaps crashed with its copy
-		if f == nil || f.member.Status == hearsay.StatusSuspect || f.session == 0 || !f.isComplete || len(f.unsent.keys) > 0 || !f.member.copies.has(sh.number) {
-			return false
-		}
-	}
-	return true
 }
 
 // follower returns the follower with an ID, or nil.
@@ -215,8 +253,7 @@ func (t *term) pass(top *topology) bool {
 		t.movedSince = top.now
 		t.gaps++
 	}
-	isOverdue := s.config.Placement.Handover > 0 && top.now.Sub(t.movedSince) >= minGather && !next.member.isV1()
-	if t.users > 0 || t.isServing() && !isOverdue && (next.session == 0 || !next.hasAll()) {
+	if t.users > 0 || !t.rules.mayPass(next, top) {
 		return false
 	}
 	fence := s.shards.Release(sh.number, next.member.ID)

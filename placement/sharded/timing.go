@@ -31,3 +31,15 @@ func (t timing) drainPatience() time.Duration { return t.periods(60) }
 
 // startPatience is the time that a member gets between its join and its call of Start.
 func (t timing) startPatience() time.Duration { return t.periods(60) }
+
+// surveyPatience is how long a new holder waits for further members of the in-sync set, if it can do without them.
+func (t timing) surveyPatience() time.Duration { return t.periods(2) }
+
+// replicaPatience is the silence after which a live member is removed from an in-sync set. A request outlasts it.
+func (t timing) replicaPatience() time.Duration { return t.periods(5) }
+
+// shunTime is how long such a member stays out, unless it is needed. Each return can delay the writes again.
+func (t timing) shunTime() time.Duration { return t.periods(30) }
+
+// restartPatience is the time in which a member that has drained is expected back with its disk.
+func (t timing) restartPatience() time.Duration { return t.periods(120) }

@@ -48,6 +48,11 @@ type topology struct {
 	greatestFence, ownFence uint64
 	isInContact             bool
 	lapses                  uint32
+	// With a quorum, eligible has the members that may own shards, and restartUntil is the end of awaitsRestart.
+	eligible     map[string]bool
+	restartUntil time.Time
+	// isStoreUsable: this member can be in in-sync sets. hasOwnPast is its advert's HasPast.
+	isStoreUsable, hasOwnPast bool
 	// isReturning: this member delays its return.
 	isReturning bool
 	// loading and silent have the members that starters awaits.
@@ -93,10 +98,15 @@ func (s *Service) newTopology(last *topology) *topology {
 		*top = *last
 	}
 	top.now, top.changed = s.node.Now(), nil
-	if !s.node.Observer() { // first, so that the view has what the node has learned by then
+	if s.config.keepsSets() {
+		top.followLease(s, last)
+	} else if !s.node.Observer() { // first, so that the view has what the node has learned by then
 		top.lapses, top.isInContact = s.node.Contact().Lapses, s.inside.InContact()
 	}
 	top.table, top.view = s.shards.Table(), s.node.View()
+	if s.quorum != nil && (last == nil || last.table != top.table) {
+		top.followEligible(s.disk != nil)
+	}
 	hasNewSets, ownFence := false, top.ownFence
 	for _, id := range s.inside.Changed(top.view) {
 		stage := s.inside.Stage(top.view, id) // first, so that a member that opens meanwhile is not overlooked
@@ -126,6 +136,15 @@ func (s *Service) newTopology(last *topology) *topology {
 		top.findGreatestFence()
 	}
 	return top
+}
+
+// followLease counts the lapses of a member without the gossip lease. They only keep it from claiming shards with stale replicas.
+func (top *topology) followLease(s *Service, last *topology) {
+	self, _ := s.node.View().Get(top.self)
+	top.isInContact = s.inside.InContact() && self.Status != hearsay.StatusDead
+	if last != nil && last.isInContact && (!top.isInContact || top.now.Sub(last.now) > top.timing.replicaPatience()) {
+		top.lapses++
+	}
 }
 
 // setMember replaces another member of a new topology, or removes it if m is nil.
@@ -230,4 +249,19 @@ func (top *topology) hasAllShards(own shardSet) bool {
 // isEstablished reports whether another member knows that all shards have been in use.
 func (top *topology) isEstablished() bool {
 	return slices.ContainsFunc(top.others, func(m *member) bool { return m.advert.IsEstablished })
+}
+
+// hasPast reports whether a member has a Store that is older than the quorum.
+func (top *topology) hasPast() bool {
+	return top.hasOwnPast || slices.ContainsFunc(top.others, func(m *member) bool { return m.advert.HasPast })
+}
+
+// foreignMembers returns the other members that have the Store of another quorum.
+func (top *topology) foreignMembers() (ids []string) {
+	for _, m := range top.others {
+		if m.advert.IsForeign {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }

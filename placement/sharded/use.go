@@ -23,6 +23,8 @@ type operation struct {
 	run func(fence uint64) (replaces bool)
 	// began is when run was called.
 	began time.Time
+	// commit is the entry.commit of the key after run.
+	commit uint64
 }
 
 // maxAdmission is the time for which a request waits for a member that cannot serve yet, before its sender tries again.
@@ -68,7 +70,10 @@ func (s *Service) use(ctx context.Context, op *operation) error {
 	if err != nil {
 		return err
 	}
-	switch err = t.awaitConfirmed(ctx, op.key, change); {
+	if err = s.disk.await(ctx, op.commit); err == nil {
+		err = t.awaitConfirmed(ctx, op.key, change)
+	}
+	switch {
 	case err == nil || err == ErrUnconfirmed && op.isChange:
 		return err
 	case op.isChange:
@@ -87,7 +92,7 @@ func (sh *shard) admit(ctx context.Context, op *operation) (t *term, weight int,
 		if t = sh.term; err == nil {
 			t.users++
 			e := sh.get(op.key)
-			if weight = shared; op.isChange || sh.garbage[op.key] != nil || e.expires != 0 && e.expires <= micros(sh.s.node.Now()) {
+			if weight = shared; op.isChange || sh.s.disk.lacks(e) || sh.garbage[op.key] != nil || e.expires != 0 && e.expires <= micros(sh.s.node.Now()) {
 				weight = exclusive
 			}
 			sh.mu.Unlock()
@@ -123,7 +128,7 @@ func (sh *shard) obstacle(op *operation) (mayWait bool, err error) {
 		}
 		return true, refusef("%s has not taken over shard %d yet", self, sh.number)
 	}
-	needed := sh.neededFollowers(s.topology.Load())
+	needed := t.rules.neededFollowers(s.topology.Load())
 	if t.phase == phaseWaiting {
 		return false, refusef("%s waits for the data of shard %d: %s", self, sh.number, s.reporter.waitRemedy(t.missing))
 	}
@@ -132,9 +137,16 @@ func (sh *shard) obstacle(op *operation) (mayWait bool, err error) {
 			return false, err
 		}
 	}
+	if op.isChange {
+		if err := s.disk.commitProblem(); err != nil {
+			return false, refusef("%v", err)
+		}
+	}
 	switch {
 	case t.doubt != "":
 		return true, refusef("%s is not serving shard %d yet, because %s", self, sh.number, t.doubt)
+	case t.shortage != "" && (op.isChange || !t.isServing()):
+		return true, refusef("shard %d has too few replicas: %s%s", sh.number, t.shortage, t.delay())
 	case !t.isServing():
 		return true, refusef("%s is still getting the data of shard %d%s", self, sh.number, t.delay())
 	case op.isChange && t.openSessions() < needed:
@@ -150,6 +162,9 @@ func (sh *shard) obstacle(op *operation) (mayWait bool, err error) {
 
 // noContact returns the error of a member that cannot rely on its view, or has no owner for a key.
 func (s *Service) noContact() error {
+	if err := s.storeProblem(); err != nil && err != errUnbound {
+		return refusef("%v", err)
+	}
 	if why := s.inside.Explain(); why != "" {
 		return refusef("%s", why)
 	}
@@ -176,7 +191,7 @@ func (t *term) runOn(ctx context.Context, op *operation, weight int) (change uin
 		return 0, sh.busy()
 	}
 	defer sh.access.leave(weight)
-	if fence, isValid := s.inside.Lease(sh.number); fence != t.fence || !isValid || ctx.Err() != nil {
+	if !t.hasLease() || ctx.Err() != nil {
 		return 0, refusef("%s lost its lease, or the request timed out", s.node.ID())
 	}
 	if weight == exclusive {
@@ -185,7 +200,10 @@ func (t *term) runOn(ctx context.Context, op *operation, weight int) (change uin
 		}
 	}
 	sh.mu.Lock()
-	err = sh.checkRepetition(op)
+	isUnsaved := s.disk.lacks(sh.get(op.key))
+	if err = sh.checkRepetition(op); isUnsaved && weight != exclusive {
+		err = refusef("the last write of the key is not committed")
+	}
 	// A repetition also counts if it changes nothing, so that its first attempt cannot return with a member that is away.
 	// But that must not delete data which only such a member has.
 	overrides := op.isRepeat && s.config.Placement.Copies > 1 && !sh.applied.isIncomplete()
@@ -199,11 +217,12 @@ func (t *term) runOn(ctx context.Context, op *operation, weight int) (change uin
 	}
 	replaces := false
 	defer func() { // also after a panic
-		if op.isChange {
+		if op.isChange || isUnsaved {
 			change, err = t.record(op.key, op.id, replaces || overrides)
 		}
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
+		op.commit = sh.get(op.key).commit
 		sh.running = slices.DeleteFunc(sh.running, func(other *operation) bool { return other == op })
 	}()
 	replaces = op.run(t.fence)
@@ -255,7 +274,7 @@ func (t *term) record(key string, id uint64, isForced bool) (change uint64, err 
 	}
 	hasChanged := isForced || e.sum != last.sum || e.sum == unknownSum
 	if hasChanged {
-		if err = s.disk.noteKey(e); err != nil {
+		if err = s.disk.noteKey(&e, data); err != nil {
 			err = inDoubt(s.keyFailed(key, err))
 		}
 	}

@@ -342,6 +342,9 @@ func (sh *shard) receivePush(ctx context.Context, m *shardedv1.ShardPush) (*shar
 	sh.review()
 	sh.mu.Unlock()
 	sh.access.leave(exclusive)
+	if err := s.disk.flush(ctx); err != nil {
+		return nil, err
+	}
 	for i := range m.Entries {
 		if err := refused[i]; err != nil {
 			if err = s.keyFailed(string(m.Entries[i].Key), err); !m.MayRefuse {

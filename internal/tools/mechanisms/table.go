@@ -263,7 +263,7 @@ var suites = []suite{
 		{"tokens of calls", "placement/sharded/calls.go", "func (c *calls) checkCaller(", "return nil", "TestOnlyTheServiceCallsItsMethods"},
 		{"https beside plaintext", "runtime.go", "func (r Runtime) Encrypted(", "return true", "TestDataIsAsSecretAsTheBetterChannel"},
 		{"requests end with their member", "placement/sharded/links.go", "func (l *links) endRequests(", "return", "TestRequestLeavesAFrozenHolder"},
-		{"data that does not match its note", "placement/sharded/durable.go", "func tornVersion(", "return noted", "TestDataThatDoesNotMatchItsNoteIsReplaced"},
+		{"data that does not match its note", "placement/sharded/restore.go", "func tornVersion(", "return noted", "TestDataThatDoesNotMatchItsNoteIsReplaced"},
 		{"wait for members that start", "placement/sharded/gather.go", "func (top *topology) doubtOfNewService(", `return ""`, "TestEmptyMemberWaitsForThoseThatReadTheirDisks"},
 		{"data moves in Leave", "placement/sharded/leave.go", "func (s *Service) leave(", "return nil", "TestNoOrderOfAStopLosesAWriteSilently"},
 		{"consumed bodies", "placement/sharded/body.go", "func seemsWhole(", "return true", "TestBodyThatMiddlewareHasReadIsNeverLost"},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/locks"
 )
 
 // NoLimit as placement.Config.Handover lets a handover take any time.
@@ -27,7 +28,11 @@ type Shards interface {
 	// Lease returns the fencing token of a shard that this member has taken and not lost, and else 0. No other member
 	// holds the shard while isValid is true.
 	Lease(shard int) (fence uint64, isValid bool)
-	// InContact reports whether this member can rely on its view.
+	// Locks returns the locks of the shards, or nil without a quorum.
+	Locks() locks.Set
+	// Withdraw makes a member with a quorum own no shards, or undoes that.
+	Withdraw(isWithdrawn bool)
+	// InContact reports whether this member has the lease with which it can hold shards.
 	InContact() bool
 	// Explain says why no shard can be held here, or returns "".
 	Explain() string

@@ -26,6 +26,9 @@ type Annex struct {
 	SyncsByCalls bool
 	// Whether it knows that all shards have been in use.
 	IsEstablished bool
+	// With a quorum: whether its Store is older than the group, and whether the member refuses to use it there.
+	HasPast   bool
+	IsForeign bool
 
 	unknown []byte
 }
@@ -58,6 +61,12 @@ func (m *Annex) Size() int {
 		n += 2
 	}
 	if m.IsEstablished {
+		n += 2
+	}
+	if m.HasPast {
+		n += 2
+	}
+	if m.IsForeign {
 		n += 2
 	}
 	return n
@@ -111,6 +120,12 @@ func (m *Annex) AppendTo(b []byte) []byte {
 	}
 	if m.IsEstablished {
 		b = append(b, 0x40, 1)
+	}
+	if m.HasPast {
+		b = append(b, 0x48, 1)
+	}
+	if m.IsForeign {
+		b = append(b, 0x50, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -257,6 +272,32 @@ func (m *Annex) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsEstablished = false
 	}
+	// has_past
+	if i+1 < len(b) && b[i] == 0x48 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.HasPast = v != 0
+	} else {
+		m.HasPast = false
+	}
+	// is_foreign
+	if i+1 < len(b) && b[i] == 0x50 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsForeign = v != 0
+	} else {
+		m.IsForeign = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -332,6 +373,20 @@ func (m *Annex) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsEstablished = v != 0
+		case 0x48:
+			// has_past
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.HasPast = v != 0
+		case 0x50:
+			// is_foreign
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsForeign = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -352,6 +407,8 @@ func (m *Annex) Reset() {
 	m.HasCalls = false
 	m.SyncsByCalls = false
 	m.IsEstablished = false
+	m.HasPast = false
+	m.IsForeign = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -382,6 +439,12 @@ func (m *Annex) Equal(o *Annex) bool {
 		return false
 	}
 	if m.IsEstablished != o.IsEstablished {
+		return false
+	}
+	if m.HasPast != o.HasPast {
+		return false
+	}
+	if m.IsForeign != o.IsForeign {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -415,6 +478,8 @@ func (m *Annex) CopyFrom(o *Annex) {
 	m.HasCalls = o.HasCalls
 	m.SyncsByCalls = o.SyncsByCalls
 	m.IsEstablished = o.IsEstablished
+	m.HasPast = o.HasPast
+	m.IsForeign = o.IsForeign
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

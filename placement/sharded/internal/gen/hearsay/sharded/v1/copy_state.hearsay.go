@@ -22,8 +22,12 @@ type CopyState struct {
 	Applied []byte
 	// The bytes that one answer to a pull is expected to have.
 	BatchBytes uint32
+	// With Sync.has_set: its epoch and, unless it is equal, 8 bytes of digest for each bucket of keys.
+	Epoch   *Epoch
+	Buckets []byte
 
-	unknown []byte
+	spareEpoch *Epoch
+	unknown    []byte
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -52,6 +56,12 @@ func (m *CopyState) Size() int {
 	}
 	if m.BatchBytes != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.BatchBytes))
+	}
+	if m.Epoch != nil {
+		n += 1 + wire.SizeBytes(m.Epoch.Size())
+	}
+	if len(m.Buckets) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Buckets))
 	}
 	return n
 }
@@ -97,6 +107,20 @@ func (m *CopyState) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x38), v)
 		}
+	}
+	if m.Epoch != nil {
+		b = append(b, 0x42, 0)
+		start := len(b)
+		b = m.Epoch.AppendTo(b)
+		b = wire.EndLength(b, start)
+	}
+	if n := len(m.Buckets); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x4a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x4a), uint64(n))
+		}
+		b = append(b, m.Buckets...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -244,6 +268,50 @@ func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.BatchBytes = 0
 	}
+	// epoch
+	if i+1 < len(b) && b[i] == 0x42 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(48) {
+			return wire.ErrLimit
+		}
+		if m.spareEpoch == nil {
+			m.spareEpoch = new(Epoch)
+		}
+		m.Epoch = m.spareEpoch
+		if err := m.Epoch.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Epoch = nil
+	}
+	// buckets
+	if i+1 < len(b) && b[i] == 0x4a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.Buckets = append(m.Buckets[:0], s...)
+	} else {
+		m.Buckets = m.Buckets[:0]
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -325,6 +393,40 @@ func (m *CopyState) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.BatchBytes = uint32(v)
+		case 0x42:
+			// epoch
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Epoch != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Epoch.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(48) {
+					return wire.ErrLimit
+				}
+				if m.spareEpoch == nil {
+					m.spareEpoch = new(Epoch)
+				}
+				m.Epoch = m.spareEpoch
+				if err := m.Epoch.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
+		case 0x4a:
+			// buckets
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Buckets = append(m.Buckets[:0], s...)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -344,6 +446,8 @@ func (m *CopyState) Reset() {
 	m.Missing = m.Missing[:0]
 	m.Applied = m.Applied[:0]
 	m.BatchBytes = 0
+	m.Epoch = nil
+	m.Buckets = m.Buckets[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -371,6 +475,12 @@ func (m *CopyState) Equal(o *CopyState) bool {
 		return false
 	}
 	if m.BatchBytes != o.BatchBytes {
+		return false
+	}
+	if (m.Epoch == nil) != (o.Epoch == nil) || !m.Epoch.Equal(o.Epoch) {
+		return false
+	}
+	if !bytes.Equal(m.Buckets, o.Buckets) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -403,6 +513,16 @@ func (m *CopyState) CopyFrom(o *CopyState) {
 	m.Missing = append(m.Missing[:0], o.Missing...)
 	m.Applied = append(m.Applied[:0], o.Applied...)
 	m.BatchBytes = o.BatchBytes
+	if o.Epoch == nil {
+		m.Epoch = nil
+	} else {
+		if m.spareEpoch == nil {
+			m.spareEpoch = new(Epoch)
+		}
+		m.Epoch = m.spareEpoch
+		m.Epoch.CopyFrom(o.Epoch)
+	}
+	m.Buckets = append(m.Buckets[:0], o.Buckets...)
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

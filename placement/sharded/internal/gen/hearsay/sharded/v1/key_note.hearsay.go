@@ -15,6 +15,9 @@ type KeyNote struct {
 	Time  uint64
 	// A hash of the data, or 0 for a deleted key.
 	Sum uint64
+	// In a BatchStore: the bytes of key and data, and the time of expiry or 0.
+	Bytes   uint64
+	Expires uint64
 
 	unknown []byte
 }
@@ -33,6 +36,12 @@ func (m *KeyNote) Size() int {
 	}
 	if m.Sum != 0 {
 		n += 9
+	}
+	if m.Bytes != 0 {
+		n += 1 + wire.SizeVarint(m.Bytes)
+	}
+	if m.Expires != 0 {
+		n += 1 + wire.SizeVarint(m.Expires)
 	}
 	return n
 }
@@ -59,6 +68,20 @@ func (m *KeyNote) AppendTo(b []byte) []byte {
 	}
 	if v := m.Sum; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x19), v)
+	}
+	if v := m.Bytes; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x20, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x20), v)
+		}
+	}
+	if v := m.Expires; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x28, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x28), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -128,6 +151,32 @@ func (m *KeyNote) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Sum = 0
 	}
+	// bytes
+	if i+1 < len(b) && b[i] == 0x20 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Bytes = v
+	} else {
+		m.Bytes = 0
+	}
+	// expires
+	if i+1 < len(b) && b[i] == 0x28 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Expires = v
+	} else {
+		m.Expires = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -168,6 +217,20 @@ func (m *KeyNote) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Sum = v
+		case 0x20:
+			// bytes
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Bytes = v
+		case 0x28:
+			// expires
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Expires = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -183,6 +246,8 @@ func (m *KeyNote) Reset() {
 	m.Fence = 0
 	m.Time = 0
 	m.Sum = 0
+	m.Bytes = 0
+	m.Expires = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -198,6 +263,12 @@ func (m *KeyNote) Equal(o *KeyNote) bool {
 		return false
 	}
 	if m.Sum != o.Sum {
+		return false
+	}
+	if m.Bytes != o.Bytes {
+		return false
+	}
+	if m.Expires != o.Expires {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -226,6 +297,8 @@ func (m *KeyNote) CopyFrom(o *KeyNote) {
 	m.Fence = o.Fence
 	m.Time = o.Time
 	m.Sum = o.Sum
+	m.Bytes = o.Bytes
+	m.Expires = o.Expires
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

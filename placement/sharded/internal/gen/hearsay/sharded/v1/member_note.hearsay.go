@@ -11,7 +11,7 @@ import (
 
 // MemberNote is the note of a DurableStore with the name "member".
 type MemberNote struct {
-	// The version of the format of all notes: 1.
+	// The version of the format of all notes: 1, or 2 if the Store must not be opened without a quorum.
 	Format uint32
 	// As in Annex.
 	Store         uint64
@@ -20,6 +20,12 @@ type MemberNote struct {
 	Shards        uint32
 	// The other members that may have data.
 	Others []OtherStore
+	// The quorum and the placement to which the Store belongs. Without a lineage, its epochs are void.
+	Lineage   uint64
+	Placement string
+	// As in Annex, and the shards that had data before the Store came to this quorum.
+	HasPast   bool
+	Inherited []byte
 
 	unknown []byte
 }
@@ -47,6 +53,18 @@ func (m *MemberNote) Size() int {
 	}
 	for i := range m.Others {
 		n += 1 + wire.SizeBytes(m.Others[i].Size())
+	}
+	if m.Lineage != 0 {
+		n += 9
+	}
+	if len(m.Placement) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Placement))
+	}
+	if m.HasPast {
+		n += 2
+	}
+	if len(m.Inherited) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Inherited))
 	}
 	return n
 }
@@ -90,6 +108,28 @@ func (m *MemberNote) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Others[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := m.Lineage; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x39), v)
+	}
+	if n := len(m.Placement); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x42, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x42), uint64(n))
+		}
+		b = append(b, m.Placement...)
+	}
+	if m.HasPast {
+		b = append(b, 0x48, 1)
+	}
+	if n := len(m.Inherited); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x52, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x52), uint64(n))
+		}
+		b = append(b, m.Inherited...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -217,6 +257,66 @@ func (m *MemberNote) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// lineage
+	if i+8 < len(b) && b[i] == 0x39 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.Lineage = v
+	} else {
+		m.Lineage = 0
+	}
+	// placement
+	if i+1 < len(b) && b[i] == 0x42 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if m.Placement != string(s) {
+			var ok bool
+			if m.Placement, ok = budget.String(s); !ok {
+				return wire.ErrUTF8
+			}
+		}
+	} else {
+		m.Placement = ""
+	}
+	// has_past
+	if i+1 < len(b) && b[i] == 0x48 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.HasPast = v != 0
+	} else {
+		m.HasPast = false
+	}
+	// inherited
+	if i+1 < len(b) && b[i] == 0x52 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.Inherited = append(m.Inherited[:0], s...)
+	} else {
+		m.Inherited = m.Inherited[:0]
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -289,6 +389,39 @@ func (m *MemberNote) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x39:
+			// lineage
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Lineage = v
+		case 0x42:
+			// placement
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Placement != string(s) {
+				var ok bool
+				if m.Placement, ok = budget.String(s); !ok {
+					return wire.ErrUTF8
+				}
+			}
+		case 0x48:
+			// has_past
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.HasPast = v != 0
+		case 0x52:
+			// inherited
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Inherited = append(m.Inherited[:0], s...)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -307,6 +440,10 @@ func (m *MemberNote) Reset() {
 	m.IsEstablished = false
 	m.Shards = 0
 	m.Others = m.Others[:0]
+	m.Lineage = 0
+	m.Placement = ""
+	m.HasPast = false
+	m.Inherited = m.Inherited[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -337,6 +474,18 @@ func (m *MemberNote) Equal(o *MemberNote) bool {
 		if !m.Others[i].Equal(&o.Others[i]) {
 			return false
 		}
+	}
+	if m.Lineage != o.Lineage {
+		return false
+	}
+	if m.Placement != o.Placement {
+		return false
+	}
+	if m.HasPast != o.HasPast {
+		return false
+	}
+	if !bytes.Equal(m.Inherited, o.Inherited) {
+		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -370,6 +519,10 @@ func (m *MemberNote) CopyFrom(o *MemberNote) {
 	for i := range o.Others {
 		m.Others[i].CopyFrom(&o.Others[i])
 	}
+	m.Lineage = o.Lineage
+	m.Placement = o.Placement
+	m.HasPast = o.HasPast
+	m.Inherited = append(m.Inherited[:0], o.Inherited...)
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -34,8 +34,19 @@ type Sync struct {
 	IsDismissal bool
 	// The fencing token with which the holder has released the shard to the member. It needs no session.
 	Take uint64
+	// Whether the holder keeps an in-sync set. The digest then includes the data, and the next fields apply.
+	HasSet bool
+	// As in InSyncSet, when a session opens.
+	IsOriginal bool
+	// The buckets of CopyState in which the copies differ, as a bitmap. Only the first one of a session counts.
+	Scope []byte
+	// Whether the holder's entries replace those in the scope, whatever their versions.
+	Overwrites bool
+	// The member has all entries with this message. It is to delete the other overwritten ones, and to store the epoch.
+	Epoch *Epoch
 
-	unknown []byte
+	spareEpoch *Epoch
+	unknown    []byte
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -82,6 +93,21 @@ func (m *Sync) Size() int {
 	}
 	if m.Take != 0 {
 		n += 1 + wire.SizeVarint(m.Take)
+	}
+	if m.HasSet {
+		n += 2
+	}
+	if m.IsOriginal {
+		n += 2
+	}
+	if len(m.Scope) > 0 {
+		n += 2 + wire.SizeBytes(len(m.Scope))
+	}
+	if m.Overwrites {
+		n += 3
+	}
+	if m.Epoch != nil {
+		n += 2 + wire.SizeBytes(m.Epoch.Size())
 	}
 	return n
 }
@@ -172,6 +198,29 @@ func (m *Sync) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x68), v)
 		}
+	}
+	if m.HasSet {
+		b = append(b, 0x70, 1)
+	}
+	if m.IsOriginal {
+		b = append(b, 0x78, 1)
+	}
+	if n := len(m.Scope); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x82, 0x01, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x82, 0x01), uint64(n))
+		}
+		b = append(b, m.Scope...)
+	}
+	if m.Overwrites {
+		b = append(b, 0x88, 0x01, 1)
+	}
+	if m.Epoch != nil {
+		b = append(b, 0x92, 0x01, 0)
+		start := len(b)
+		b = m.Epoch.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -402,6 +451,89 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Take = 0
 	}
+	// has_set
+	if i+1 < len(b) && b[i] == 0x70 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.HasSet = v != 0
+	} else {
+		m.HasSet = false
+	}
+	// is_original
+	if i+1 < len(b) && b[i] == 0x78 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsOriginal = v != 0
+	} else {
+		m.IsOriginal = false
+	}
+	// scope
+	if i+2 < len(b) && b[i] == 0x82 && b[i+1] == 0x01 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.Scope = append(m.Scope[:0], s...)
+	} else {
+		m.Scope = m.Scope[:0]
+	}
+	// overwrites
+	if i+2 < len(b) && b[i] == 0x88 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Overwrites = v != 0
+	} else {
+		m.Overwrites = false
+	}
+	// epoch
+	if i+2 < len(b) && b[i] == 0x92 && b[i+1] == 0x01 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(48) {
+			return wire.ErrLimit
+		}
+		if m.spareEpoch == nil {
+			m.spareEpoch = new(Epoch)
+		}
+		m.Epoch = m.spareEpoch
+		if err := m.Epoch.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Epoch = nil
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -531,6 +663,61 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Take = v
+		case 0x70:
+			// has_set
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.HasSet = v != 0
+		case 0x78:
+			// is_original
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsOriginal = v != 0
+		case 0x82:
+			// scope
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Scope = append(m.Scope[:0], s...)
+		case 0x88:
+			// overwrites
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Overwrites = v != 0
+		case 0x92:
+			// epoch
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Epoch != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Epoch.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(48) {
+					return wire.ErrLimit
+				}
+				if m.spareEpoch == nil {
+					m.spareEpoch = new(Epoch)
+				}
+				m.Epoch = m.spareEpoch
+				if err := m.Epoch.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -556,6 +743,11 @@ func (m *Sync) Reset() {
 	m.Horizon = 0
 	m.IsDismissal = false
 	m.Take = 0
+	m.HasSet = false
+	m.IsOriginal = false
+	m.Scope = m.Scope[:0]
+	m.Overwrites = false
+	m.Epoch = nil
 	m.unknown = m.unknown[:0]
 }
 
@@ -613,6 +805,21 @@ func (m *Sync) Equal(o *Sync) bool {
 	if m.Take != o.Take {
 		return false
 	}
+	if m.HasSet != o.HasSet {
+		return false
+	}
+	if m.IsOriginal != o.IsOriginal {
+		return false
+	}
+	if !bytes.Equal(m.Scope, o.Scope) {
+		return false
+	}
+	if m.Overwrites != o.Overwrites {
+		return false
+	}
+	if (m.Epoch == nil) != (o.Epoch == nil) || !m.Epoch.Equal(o.Epoch) {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -655,6 +862,19 @@ func (m *Sync) CopyFrom(o *Sync) {
 	m.Horizon = o.Horizon
 	m.IsDismissal = o.IsDismissal
 	m.Take = o.Take
+	m.HasSet = o.HasSet
+	m.IsOriginal = o.IsOriginal
+	m.Scope = append(m.Scope[:0], o.Scope...)
+	m.Overwrites = o.Overwrites
+	if o.Epoch == nil {
+		m.Epoch = nil
+	} else {
+		if m.spareEpoch == nil {
+			m.spareEpoch = new(Epoch)
+		}
+		m.Epoch = m.spareEpoch
+		m.Epoch.CopyFrom(o.Epoch)
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -23,6 +23,8 @@ type SyncReply struct {
 	Unsent  []KeyProblem
 	Pulled  uint64
 	HasMore bool
+	// Whether the member has stored the epoch of the message.
+	HasEpoch bool
 
 	spareState *CopyState
 	unknown    []byte
@@ -56,6 +58,9 @@ func (m *SyncReply) Size() int {
 		n += 1 + wire.SizeVarint(m.Pulled)
 	}
 	if m.HasMore {
+		n += 2
+	}
+	if m.HasEpoch {
 		n += 2
 	}
 	return n
@@ -114,6 +119,9 @@ func (m *SyncReply) AppendTo(b []byte) []byte {
 	}
 	if m.HasMore {
 		b = append(b, 0x40, 1)
+	}
+	if m.HasEpoch {
+		b = append(b, 0x48, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -175,7 +183,7 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(88) {
+		if !budget.Enter(128) {
 			return wire.ErrLimit
 		}
 		if m.spareState == nil {
@@ -312,6 +320,19 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.HasMore = false
 	}
+	// has_epoch
+	if i+1 < len(b) && b[i] == 0x48 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.HasEpoch = v != 0
+	} else {
+		m.HasEpoch = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -353,7 +374,7 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(88) {
+				if !budget.Enter(128) {
 					return wire.ErrLimit
 				}
 				if m.spareState == nil {
@@ -440,6 +461,13 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.HasMore = v != 0
+		case 0x48:
+			// has_epoch
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.HasEpoch = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -460,6 +488,7 @@ func (m *SyncReply) Reset() {
 	m.Unsent = m.Unsent[:0]
 	m.Pulled = 0
 	m.HasMore = false
+	m.HasEpoch = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -505,6 +534,9 @@ func (m *SyncReply) Equal(o *SyncReply) bool {
 		return false
 	}
 	if m.HasMore != o.HasMore {
+		return false
+	}
+	if m.HasEpoch != o.HasEpoch {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -555,6 +587,7 @@ func (m *SyncReply) CopyFrom(o *SyncReply) {
 	}
 	m.Pulled = o.Pulled
 	m.HasMore = o.HasMore
+	m.HasEpoch = o.HasEpoch
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -1,0 +1,152 @@
+package sharded
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/quorum"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+func TestSwitchToTheQuorumAndBackLosesNoWrite(t *testing.T) {
+	for _, kind := range []storeKind{inMemory, plain, batched} {
+		t.Run(string(kind), func(t *testing.T) {
+			d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4}, kind, placement.StageGossip)
+			confirmed, isOver := map[string][]string{}, false
+			d.client.Go(func() {
+				for i := 0; !isOver; i++ {
+					key, mark, hosts := fmt.Sprint("k", i%deployedKeys), fmt.Sprint("<", i, ">"), d.running()
+					if status, _, _ := d.send(http.MethodPost, hosts[i%len(hosts)].ID(), key, mark); status == http.StatusOK {
+						confirmed[key] = append(confirmed[key], mark)
+					}
+					sleep(d.client, 50*time.Millisecond)
+				}
+			})
+			for _, d.stage = range []placement.Stage{"both", "quorum", "both", "gossip", "both", "quorum"} {
+				d.roll()
+			}
+			if isOver = true; len(confirmed) != deployedKeys || len(d.begun) > 0 {
+				t.Errorf("%d keys were written, and the shards %v have lacked data", len(confirmed), d.begun)
+			}
+			d.run(15 * time.Second)
+			for _, key := range slices.Sorted(maps.Keys(confirmed)) {
+				value := d.must(http.MethodGet, d.hosts[0], key, "")
+				for _, mark := range append(confirmed[key], "old") {
+					if strings.Count(value, mark) != 1 {
+						t.Fatalf("%s is %s, want %s once", key, value, mark)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestStoresFromBeforeTheQuorumWaitForEachOther(t *testing.T) {
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageGossip)
+	d.run(10 * time.Second) // the quorum forms
+	forAll(d.hosts, (*sim.Node).Crash)
+	late := d.disks["n2"]
+	d.stage, d.disks["n2"] = placement.StageQuorum, nil
+	forAll(d.hosts[:2], (*sim.Node).Start)
+	d.run(0)
+	d.configure = func(c *Config) { c.Placement.Name = "other" } // so n2 runs without the service
+	d.hosts[2].Start()
+	d.run(time.Minute)
+	d.expectFinding(kindDataMissing, "n2")
+	d.disks["n2"], d.configure = late, nil
+	d.hosts[2].Restart()
+	d.settle()
+	d.expectAll("old")
+}
+
+func TestForeignStoreIsKeptUntilItIsAdopted(t *testing.T) {
+	for stage, problem := range map[placement.Stage]string{placement.StageQuorum: "belongs to the quorum", placement.StageGossip: "from before the quorum"} {
+		foreign := deploy(t, setup{seed: testenv.Seed(2), nodes: 3}, plain, stage).disks["n2"].clone()
+		d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+		d.disks["n2"] = foreign
+		for range 2 {
+			d.hosts[2].Restart()
+			d.run(30 * time.Second)
+			if d.putAll("new"); foreign.loads > 0 || len(foreign.store) != deployedKeys {
+				t.Fatalf("the Store of stage %s was changed", stage)
+			}
+		}
+		d.paste(d.expectFinding(kindForeign, problem))
+		d.settle()
+		d.expectAll("new")
+		d.checkCopies()
+	}
+}
+
+func TestStoresOutliveAllFilesOfTheQuorum(t *testing.T) {
+	onDisks(t, 4, func(d *deployment) {
+		forAll(d.hosts, (*sim.Node).Crash)
+		d.dir = "other"
+		forAll(d.hosts, (*sim.Node).Start)
+		d.run(30 * time.Second)
+		d.expect(http.MethodGet, d.hosts[0], "k0", "", http.StatusServiceUnavailable, "sharded/adopt")
+		d.paste(d.expectFinding(kindForeign, "belongs to the quorum"))
+		d.run(10 * time.Second)
+		d.paste(d.expectFinding(kindDataMissing, "no record"))
+		d.settle()
+		d.expectAll("old")
+	})
+}
+
+func TestSurvivorServesItsDataAfterARecovery(t *testing.T) {
+	onDisks(t, 3, func(d *deployment) {
+		forAll(d.hosts[1:], (*sim.Node).Crash)
+		d.dir, d.disks["n1"], d.disks["n2"] = "other", nil, nil
+		forAll(d.hosts[1:], (*sim.Node).Start)
+		d.run(30 * time.Second)
+		d.in(d.hosts[0], func() {
+			if err := d.groups["n0"].Recover(context.Background()); err != nil {
+				d.t.Error(err)
+			}
+		})
+		d.run(30 * time.Second)
+		d.paste(d.expectFinding(kindDataMissing, "no record"))
+		d.settle()
+		d.expectAll("old")
+	})
+}
+
+func TestStartRefusesAStoreWithOtherSettings(t *testing.T) {
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+	ephemeral, err := quorum.Start(d.client, quorum.Config{Expect: 3, Ephemeral: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, config := range map[string]placement.Config{
+		"set Shards to 16":        {Shards: 8, Quorum: d.groups["n0"]},
+		"its own Store":           {Shards: 16, Quorum: d.groups["n0"], Name: "other"},
+		"last used with a quorum": {Shards: 16},
+		"set data_dir":            {Shards: 16, Quorum: ephemeral},
+		"nil or empty":            {Shards: 16, Quorum: (*quorum.Group)(nil)},
+	} {
+		disk := d.disks["n0"].clone()
+		_, err := Start(d.client, Config{Placement: config}, disk)
+		if err == nil || !strings.Contains(err.Error(), want) || !maps.EqualFunc(disk.notes, d.disks["n0"].notes, bytes.Equal) {
+			t.Errorf("got %v, want an error with %q, and unchanged notes", err, want)
+		}
+	}
+}
+
+func TestEmptyMembersWithAnotherNumberOfShardsBeginNothing(t *testing.T) {
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+	forAll(d.hosts, (*sim.Node).Crash)
+	d.shards, d.disks = 8, map[string]*simDisk{}
+	forAll(d.hosts, (*sim.Node).Start)
+	d.run(30 * time.Second)
+	d.expect(http.MethodGet, d.hosts[0], "k0", "", http.StatusServiceUnavailable, "set Shards to 16")
+	d.expectFinding(kindMismatch, "16 shards")
+}

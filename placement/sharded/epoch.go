@@ -1,0 +1,72 @@
+package sharded
+
+import (
+	"fmt"
+
+	"github.com/hearsay-gossip/hearsay"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// epoch names one in-sync set of a shard. The zero epoch is that of a replica which is in none.
+type epoch struct{ group, fence, number uint64 }
+
+// setFormat is the version of InSyncSet.
+const setFormat = 1
+
+func epochOf(e *shardedv1.Epoch) epoch {
+	if e == nil {
+		return epoch{}
+	}
+	return epoch{e.Group, e.Fence, e.Number}
+}
+
+func (e epoch) encode() *shardedv1.Epoch {
+	if e == (epoch{}) {
+		return nil
+	}
+	return &shardedv1.Epoch{Group: e.group, Fence: e.fence, Number: e.number}
+}
+
+func (e epoch) isBefore(o epoch) bool {
+	return e.fence < o.fence || e.fence == o.fence && e.number < o.number
+}
+
+// setEpoch stores the epoch of the replica, unless it has a later one of the same group. The caller has exclusive access.
+func (sh *shard) setEpoch(e epoch) error {
+	if e.group == sh.epoch.group && !sh.epoch.isBefore(e) {
+		return nil
+	}
+	if err := sh.s.disk.noteEpoch(sh.number, e); err != nil {
+		return err
+	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	sh.epoch = e
+	return nil
+}
+
+// readSet returns the in-sync set that the quorum has for the shard. If this member cannot use it, it withdraws.
+func (t *term) readSet() (*shardedv1.InSyncSet, error) {
+	s, set := t.s, new(shardedv1.InSyncSet)
+	value, err := s.inside.Locks().Read(t.ctx, t.shard.number, t.fence)
+	switch {
+	case err != nil:
+		return nil, err
+	case value.OtherSlots != 0 && s.config.WaitForData:
+		return nil, s.binding.refuse(hearsay.Finding{
+			Kind: kindMismatch, Problem: fmt.Sprintf("the service has %d shards, but Placement.Shards is %d here", value.OtherSlots, len(s.all)),
+			Remedy: shardsRemedy(value.OtherSlots),
+		})
+	case set.Unmarshal(value.Data) != nil || set.Format > setFormat:
+		return nil, s.binding.refuse(hearsay.Finding{Kind: kindMismatch, Problem: "a newer version has written the in-sync sets", Remedy: "upgrade this member"})
+	}
+	return set, nil
+}
+
+func shardsRemedy(shards int) string {
+	return fmt.Sprintf("set Shards to %d; to change the number, copy the keys to a service with another name and an empty Store", shards)
+}
+
+func (t *term) writeSet(version uint64, set *shardedv1.InSyncSet) error {
+	return t.s.inside.Locks().Write(t.ctx, t.shard.number, t.fence, version, set.AppendTo(nil))
+}

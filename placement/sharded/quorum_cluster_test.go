@@ -1,0 +1,268 @@
+package sharded
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/quorum"
+	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// simDisk is a DurableStore that outlives the processes of its host.
+type simDisk struct {
+	store
+	notes store
+	// err fails all writes, and loads counts those of values.
+	err   error
+	loads int
+}
+
+func (d *simDisk) Load(key string, saved []byte) error {
+	if d.err != nil {
+		return d.err
+	}
+	if saved != nil {
+		d.loads++
+	}
+	return d.store.Load(key, saved)
+}
+
+func (d *simDisk) Keys() ([]string, error)           { return slices.Collect(maps.Keys(d.store)), nil }
+func (d *simDisk) Notes() (map[string][]byte, error) { return d.notes, nil }
+
+func (d *simDisk) SetNote(name string, note []byte) error {
+	if d.err != nil {
+		return d.err
+	}
+	return d.notes.Load(name, note)
+}
+
+func (d *simDisk) clone() *simDisk {
+	return &simDisk{store: maps.Clone(d.store), notes: maps.Clone(d.notes)}
+}
+
+// batchDisk is a BatchStore whose process has the data in memory. A commit takes time, and is lost in a crash meanwhile.
+type batchDisk struct {
+	*simDisk
+	node   *sim.Node
+	memory store
+}
+
+const commitTime = 5 * time.Millisecond
+
+func (d batchDisk) Save(key string) ([]byte, error)     { return d.memory.Save(key) }
+func (d batchDisk) Load(key string, saved []byte) error { return d.memory.Load(key, saved) }
+
+func (d batchDisk) Commit(b Batch) error {
+	if b.Data != nil { // Start cannot wait
+		if sleep(d.node, commitTime); !d.node.Running() {
+			return hearsay.ErrClosed
+		}
+	}
+	for key, saved := range b.Data {
+		_ = d.simDisk.Load(key, saved)
+	}
+	for name, note := range b.Notes {
+		_ = d.SetNote(name, note)
+	}
+	return d.err
+}
+
+// storeKind is the Store of a deployment.
+type storeKind string
+
+const (
+	inMemory storeKind = "memory"
+	plain    storeKind = "plain"
+	batched  storeKind = "batched"
+)
+
+// deployment is a cluster with a quorum, three copies, and disks unless its kind is inMemory.
+type deployment struct {
+	*cluster
+	kind storeKind
+	// stage and dir are for the next starts. dir is that of the quorum.
+	stage  placement.Stage
+	dir    string
+	disks  map[string]*simDisk
+	groups map[string]*quorum.Group
+	hosts  []*sim.Node
+}
+
+const deployedKeys = 48
+
+// deploy returns a deployment whose keys have the value "old".
+func deploy(t *testing.T, s setup, kind storeKind, stage placement.Stage) *deployment {
+	t.Helper()
+	d := &deployment{kind: kind, stage: stage, disks: map[string]*simDisk{}, groups: map[string]*quorum.Group{}}
+	s.copies, s.prepare, s.link = cmp.Or(s.copies, 3), d.prepare, sim.Link{Latency: time.Millisecond}
+	s.options = func(o *sim.Options) {
+		o.SeedNodes = s.nodes
+		o.Config = func(int) hearsay.Config {
+			return hearsay.Config{Services: map[string]string{"http": ":80"}, DataDir: "data"}
+		}
+	}
+	var err error
+	if d.cluster, err = newCluster(t, s); err != nil {
+		t.Fatal(err)
+	}
+	d.hosts = slices.Clone(d.Nodes()[:s.nodes])
+	d.run(5 * time.Second)
+	d.settle()
+	d.putAll("old")
+	return d
+}
+
+// onDisks runs a test with both kinds of disks.
+func onDisks(t *testing.T, nodes int, test func(d *deployment)) {
+	for _, kind := range []storeKind{plain, batched} {
+		t.Run(string(kind), func(t *testing.T) {
+			test(deploy(t, setup{seed: testenv.Seed(1), nodes: nodes}, kind, placement.StageQuorum))
+		})
+	}
+}
+
+func (d *deployment) prepare(n *sim.Node, config *Config) (store, Store, error) {
+	group, err := quorum.Start(n, quorum.Config{Expect: 3, Dir: d.dir})
+	if d.groups[n.ID()] = group; d.stage != placement.StageGossip {
+		config.Placement.Quorum, config.Placement.KeepGossipLease = group, d.stage == placement.StageBoth
+	}
+	if d.disks[n.ID()] == nil || d.kind == inMemory {
+		d.disks[n.ID()] = &simDisk{store: store{}, notes: store{}}
+	}
+	switch disk := d.disks[n.ID()]; d.kind {
+	case inMemory:
+		return disk.store, disk.store, err
+	case plain:
+		return disk.store, disk, err
+	default:
+		memory := maps.Clone(disk.store)
+		return memory, batchDisk{disk, n, memory}, err
+	}
+}
+
+func (d *deployment) running() []*sim.Node {
+	return slices.DeleteFunc(slices.Clone(d.hosts), func(n *sim.Node) bool { return !n.Running() })
+}
+
+// settle waits until all running members own their shards, and have them.
+func (d *deployment) settle() {
+	d.t.Helper()
+	d.run(0)
+	isSettled := func() bool {
+		return !slices.ContainsFunc(d.running(), func(n *sim.Node) bool {
+			return len(d.services[n.ID()].shards.Table().Members()) != len(d.running())
+		}) && d.isSettled()
+	}
+	for end := d.Now() + 3*time.Minute; !isSettled(); d.run(100 * time.Millisecond) {
+		if d.Now() > end {
+			d.t.Fatalf("the shards do not settle\n%s", d.describe())
+		}
+	}
+}
+
+func (d *deployment) describe() string {
+	var b strings.Builder
+	for _, n := range d.running() {
+		s := d.services[n.ID()]
+		findings, _ := n.Findings()
+		fmt.Fprintln(&b, n, s.topology.Load().eligible, findings)
+		for _, sh := range s.all {
+			if t := sh.term; t != nil {
+				fmt.Fprintf(&b, "  shard %d of %v: phase %d, %d evicted", sh.number, s.shards.Table().OwnersOf(sh.number), t.phase, len(t.evicted))
+				for _, f := range t.followers {
+					fmt.Fprintf(&b, "; %s: role %d, session %v, %v", f.member.ID, f.role, f.session != 0, f.problem)
+				}
+				fmt.Fprintln(&b)
+			}
+		}
+	}
+	return b.String()
+}
+
+func (d *deployment) putAll(value string) {
+	d.t.Helper()
+	if ok := d.each(http.MethodPut, d.running()[0], deployedKeys, value); ok != deployedKeys {
+		d.t.Fatalf("%d of %d writes have succeeded\n%s", ok, deployedKeys, d.describe())
+	}
+}
+
+// expectAll checks that all keys have a value. "" stands for none.
+func (d *deployment) expectAll(value string) {
+	d.t.Helper()
+	for i := range deployedKeys {
+		status, body := d.do(http.MethodGet, d.running()[0], fmt.Sprint("k", i), "")
+		if body != value || status != http.StatusOK && status != http.StatusNotFound {
+			d.t.Fatalf("%v: k%d: %d %q, want %q\n%s", d.Now(), i, status, body, value, d.describe())
+		}
+	}
+}
+
+// stop drains and stops a member.
+func (d *deployment) stop(n *sim.Node) {
+	d.t.Helper()
+	if err := d.drain(n, 20*time.Second); err != nil {
+		d.t.Fatalf("%v: %v\n%s", n, err, d.describe())
+	}
+	n.Go(func() { _ = n.LeaveAndWait(n.Context(20 * time.Second)) })
+	d.until(func() bool { return !n.Running() })
+}
+
+func (d *deployment) roll() {
+	d.t.Helper()
+	for _, n := range d.hosts {
+		d.stop(n)
+		d.run(3 * time.Second)
+		n.Start()
+		d.settle()
+	}
+}
+
+func (d *deployment) loads() (sum int) {
+	for _, disk := range d.disks {
+		sum += disk.loads
+	}
+	return sum
+}
+
+// expectFinding returns the finding of a kind that a running member has, which must contain a text.
+func (d *deployment) expectFinding(kind, text string) string {
+	d.t.Helper()
+	for _, n := range d.running() {
+		if found := d.finding(n, kind); found != "" && strings.Contains(found, text) {
+			return found
+		}
+	}
+	d.t.Fatalf("no finding %s with %q\n%s", kind, text, d.describe())
+	return ""
+}
+
+// paste runs the command at the end of a finding.
+func (d *deployment) paste(finding string) {
+	d.t.Helper()
+	_, command, _ := strings.Cut(finding, "hearsay call '")
+	method := hearsay.NewMethod[wire.Empty, wire.Int64Value](strings.TrimSuffix(command, "' '{}'"))
+	for _, n := range d.running() {
+		d.in(d.client, func() {
+			if _, err := method.Call(d.client.Context(time.Second), d.client, n.ID(), &wire.Empty{}); err != nil {
+				d.t.Error(err)
+			}
+		})
+	}
+}
+
+func forAll(nodes []*sim.Node, do func(*sim.Node)) {
+	for _, n := range nodes {
+		do(n)
+	}
+}
