@@ -98,7 +98,7 @@ func (b *binding) note() shardedv1.MemberNote {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.lineage == 0 {
-		return shardedv1.MemberNote{Format: noteFormat, HasPast: b.hasPast}
+		return shardedv1.MemberNote{Format: noteFormat, Placement: b.s.config.Placement.Name, HasPast: b.hasPast}
 	}
 	note := shardedv1.MemberNote{Format: noteFormat, Lineage: b.lineage, Placement: b.s.config.Placement.Name, HasPast: b.hasPast, Inherited: b.inherited}
 	if b.s.config.keepsSets() {
@@ -113,7 +113,7 @@ func (b *binding) restore(note *shardedv1.MemberNote) error {
 	case s.quorum == nil && note.Format == quorumNoteFormat:
 		return errors.New("sharded: the Store was last used with a quorum, which knows whether it is current: set Placement.Quorum; " +
 			"to give up the quorum, first run all members with Placement.KeepGossipLease")
-	case s.quorum == nil || note.Lineage == 0:
+	case s.quorum == nil || note.Lineage == 0 && !s.isMap: // the Store of a Map has its name from the first start on
 		return nil
 	case note.Placement != s.config.Placement.Name:
 		return fmt.Errorf("sharded: the Store belongs to the placement %.64q, not to %q: give each service its own Store", note.Placement, s.config.Placement.Name)

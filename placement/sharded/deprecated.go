@@ -59,7 +59,7 @@ func New(node Node, shards *placement.Shards, config Config, store Store) (*Serv
 	}
 	config.Logger = cmp.Or(config.Logger, slog.Default())
 	config.Placement.Shards = shards.Table().Shards()
-	s, err := newService(adapted, config, store)
+	s, err := newService(adapted, config, store, nil)
 	if err != nil {
 		return nil, err
 	}

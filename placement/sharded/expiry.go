@@ -38,7 +38,7 @@ func (sh *shard) expireKeys(now time.Time) {
 // expire deletes a key if its lifetime has ended. The caller holds the shard, and has exclusive access.
 func (t *term) expire(key string) error {
 	s := t.s
-	if s.config.Lifetime == nil {
+	if s.config.Lifetime == nil && !s.isMap {
 		return nil
 	}
 	t.shard.mu.Lock()

@@ -164,7 +164,7 @@ func TestRecordedNotesOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	s, err := newService(c.Nodes()[0], Config{Placement: placement.Config{Shards: 2}}, data)
+	s, err := newService(c.Nodes()[0], Config{Placement: placement.Config{Shards: 2}}, data, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
@@ -52,7 +53,7 @@ func (m Method[Request, Response]) Handle(s *Service, handler func(ctx context.C
 		return m.method.Handle(keyCaller{s: s}, nil)
 	}
 	return m.method.Handle(keyCaller{s: s, isRead: m.isRead}, func(ctx context.Context, request *Request) (*Response, error) {
-		return handler(ctx, ctx.Value(keyOfCall{}).(string), request)
+		return handler(ctx, calledKey(ctx), request)
 	})
 }
 
@@ -77,10 +78,23 @@ func (m Method[Request, Response]) Call(ctx context.Context, s *Service, key str
 // keyOfCall is the key of the context value with the key for which a handler runs.
 type keyOfCall struct{}
 
+func calledKey(ctx context.Context) string { return ctx.Value(keyOfCall{}).(string) }
+
 // keyHandler is the handler of a Method.
 type keyHandler struct {
 	handle hearsay.Handler
 	isRead bool
+	// These are as in routed. Only a Map sets them.
+	isIdempotent, isDeletion, isScan bool
+}
+
+// failedAttempt is an error of a keyHandler that is not its answer, so the request is tried again.
+type failedAttempt struct{ error }
+
+func (s *Service) keyHandler(method string) (keyHandler, bool) {
+	found, _ := s.methods.Load(method)
+	h, ok := found.(keyHandler)
+	return h, ok
 }
 
 // keyCaller gives a hearsay.Method, which encodes the messages, the way to the holder of a key.
@@ -96,7 +110,7 @@ func (c keyCaller) HandleCalls(method hearsay.Signature, handler hearsay.Handler
 	if method.Name == "" || handler == nil {
 		return fmt.Errorf("sharded: handle %q: a method needs a name and a handler", method.Name)
 	}
-	if _, isTaken := c.s.methods.LoadOrStore(method.Name, keyHandler{handler, c.isRead}); isTaken {
+	if _, isTaken := c.s.methods.LoadOrStore(method.Name, keyHandler{handle: handler, isRead: c.isRead}); isTaken {
 		return fmt.Errorf("sharded: handle %q: %w", method.Name, errortext.Cause(hearsay.ErrHandled))
 	}
 	return nil
@@ -147,7 +161,12 @@ type keyRequest struct {
 func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 	k := &keyRequest{s: s, call: call}
 	k.isChange, k.isRepeatable = !call.IsRead, true
-	k.run = func(uint64) bool { k.runKeyHandler(); return false }
+	h, _ := s.keyHandler(call.Method)
+	k.isIdempotent, k.isDeletion, k.isScan = h.isIdempotent, h.isDeletion, h.isScan
+	k.run = func(uint64) bool {
+		k.runKeyHandler()
+		return k.isIdempotent && k.failure == nil && !k.answer.HasFailed
+	}
 	k.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error {
 		return s.peer(to).call(ctx, op, k)
 	}
@@ -156,9 +175,11 @@ func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 
 func (k *keyRequest) runKeyHandler() {
 	s := k.s
-	found, _ := s.methods.Load(k.call.Method)
-	h, ok := found.(keyHandler)
+	h, ok := s.keyHandler(k.call.Method)
 	switch {
+	case !ok && strings.HasPrefix(k.call.Method, updatePrefix):
+		k.answer = shardedv1.KeyAnswer{HasNoHandler: true, Response: fmt.Appendf(nil, "pass the update to StartMap on %s", s.node.ID())}
+		return
 	case !ok:
 		k.answer = shardedv1.KeyAnswer{HasNoHandler: true, Response: fmt.Appendf(nil, "call Handle on %s", s.node.ID())}
 		return
@@ -175,7 +196,10 @@ func (k *keyRequest) runKeyHandler() {
 			}
 		}()
 	}
-	switch response, err := h.handle(context.WithValue(k.ctx, keyOfCall{}, k.key), k.call.Request); {
+	response, err := h.handle(context.WithValue(k.ctx, keyOfCall{}, k.key), k.call.Request)
+	switch attempt, isAttempt := err.(failedAttempt); {
+	case isAttempt:
+		k.failure = attempt.error
 	case err != nil:
 		fail(err)
 	case len(response) > pieceBytes:

@@ -151,7 +151,7 @@ func (sh *shard) restoreKey(key string, encoded []byte, now time.Time) {
 	if isTorn {
 		e.version = tornVersion(e.version)
 	}
-	if note.Time == 0 && e.expires != 0 {
+	if note.Time == 0 && e.expires != 0 && !s.isMap {
 		e.expires += micros(now) // its lifetime begins now
 	}
 	sh.set(e)

@@ -21,6 +21,10 @@ type routed struct {
 	operation
 	// isRepeatable: it is tried again after an attempt that may have run.
 	isRepeatable bool
+	// isScan: it reads a whole shard, whose number is its key. operation.run gets access to each key by itself.
+	isScan bool
+	// failure is set by operation.run if the attempt has no answer.
+	failure error
 	// ctx is that of the present attempt, for operation.run.
 	ctx context.Context
 	// forward passes it to another member. The error is a refusal.
@@ -69,7 +73,7 @@ func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration,
 	if r.try != nil {
 		return r.try(ctx)
 	}
-	owner := s.shards.Owner([]byte(r.key))
+	owner := s.ownerOf(r)
 	if owner == s.node.ID() {
 		return s.serve(ctx, r)
 	}
@@ -103,13 +107,29 @@ func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration,
 	return s.links.missingLink(owner)
 }
 
+// ownerOf returns the first owner for a request, or "".
+func (s *Service) ownerOf(r *routed) string {
+	if !r.isScan {
+		return s.shards.Owner([]byte(r.key))
+	}
+	if sh := s.scannedShard(r.key); sh != nil {
+		return s.topology.Load().first(sh.number)
+	}
+	return ""
+}
+
 // onlyForwards reports whether this node has no lease and needs none: it is an observer, or delays its return.
 func (s *Service) onlyForwards() bool { return s.node.Observer() || s.topology.Load().isReturning }
 
 // serve runs a request on this member.
 func (s *Service) serve(ctx context.Context, r *routed) error {
-	r.ctx = ctx
-	return s.use(ctx, &r.operation)
+	r.ctx, r.failure = ctx, nil
+	if r.isScan {
+		r.run(0)
+	} else if err := s.use(ctx, &r.operation); err != nil {
+		return err
+	}
+	return r.failure
 }
 
 // serveFor runs or relays a request that another member has forwarded.

@@ -173,7 +173,7 @@ var importRules = []importRule{
 		because: "it connects a placement to a simulated node"},
 	{from: "placement/sharded/internal/gen/...", own: []string{"wire"},
 		because: "generated types are plain values"},
-	{from: "placement/sharded", own: []string{"internal/errortext", ".", "internal/legacy", "internal/locks", "internal/methods", "placement", "placement/internal/inside", "placement/sharded/internal/gen/...", "wire"},
+	{from: "placement/sharded", own: []string{"internal/decoding", "internal/errortext", ".", "internal/legacy", "internal/locks", "internal/methods", "placement", "placement/internal/inside", "placement/sharded/internal/gen/...", "wire"},
 		because: "it works with real and simulated nodes"},
 	{from: "placement/sharded/shardedtest", own: []string{".", "placement", "placement/placementtest", "placement/sharded", "sim"},
 		third: []string{"github.com/anishathalye/porcupine"}, because: "it judges a service by its public methods, and only tests import it"},

@@ -1,0 +1,137 @@
+package sharded
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/placement"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// The defaults of a Map. The number of shards can never change, because stores depend on it.
+const (
+	defaultMapShards = 256
+	defaultMapCopies = 3
+)
+
+// ErrNotFound is the error of Map.Get for a key that does not exist.
+var ErrNotFound = errors.New("sharded: the key does not exist")
+
+// Map is a replicated map from strings to generated messages of type T. Any member can use any key, and operations on a key
+// are linearizable. A key has up to 2 KiB, and an encoded value up to 250 KiB. A Map is safe for concurrent use, and neither
+// keeps nor shares the messages that its methods take and return.
+//
+// During a handover or failover, an operation waits for up to Config.Timeout. The error of a write matches
+// hearsay.ErrNotCalled if it had no effect, and ErrUnconfirmed if the outcome is unknown.
+type Map[T any] struct {
+	s     *Service
+	codec codec[T]
+}
+
+// StartMap starts this member's part of a map. Give only the first type argument. The map stops with the node, and
+// hearsay.Node.Drain and Leave hand over its data.
+//
+// Only Config.Placement.Quorum is required. Shards defaults to 256, and Copies to 3. Lifetime, Service and KeepGossipLease
+// must be unset. Each map of a node needs its own Placement.Name and its own Store.
+//
+// With a nil Store, the data is in memory, and is lost when all its replicas stop. Package diskstore keeps it on disk.
+//
+// updates are those that this member can run. They are in place before it gets its first request.
+func StartMap[T any, P hearsay.Message[T]](node hearsay.AnyNode, config Config, store Store, updates ...AnyUpdate[T]) (*Map[T], error) {
+	if err := checkMapConfig(node, config); err != nil {
+		return nil, fmt.Errorf("sharded: %w", err)
+	}
+	config.Placement.Shards = cmp.Or(config.Placement.Shards, defaultMapShards)
+	config.Placement.Copies = cmp.Or(config.Placement.Copies, defaultMapCopies)
+	if store == nil {
+		store = &memoryStore{}
+	}
+	m := &Map[T]{codec: codecOf[T, P]()}
+	_, err := start(node, config, store, func(s *Service) error {
+		m.s, s.isMap = s, true
+		mapHolder{s}.register()
+		return m.registerUpdates(updates)
+	})
+	if errors.Is(err, placement.ErrOpen) {
+		return nil, fmt.Errorf("%w: give each map its own Placement.Name", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+func checkMapConfig(node hearsay.AnyNode, config Config) error {
+	switch {
+	case node.Observer():
+		return errors.New("an observer cannot use a Map: start the node as a member, and exclude it with Placement.Filter if it should store nothing")
+	case config.Placement.Quorum == nil:
+		return errors.New("a Map needs a quorum, which knows the current replicas: set Config.Placement.Quorum to the result of quorum.Start")
+	case config.Placement.KeepGossipLease:
+		return errors.New("a Map never uses the gossip lease: leave Config.Placement.KeepGossipLease unset")
+	case config.Lifetime != nil:
+		return errors.New("a Map has an expiry for each key: leave Config.Lifetime unset, and pass a ttl to Put")
+	case config.Service != "":
+		return errors.New("a Map uses calls and no HTTP server: leave Config.Service unset")
+	}
+	return nil
+}
+
+// Shards returns the placement of the map.
+func (m *Map[T]) Shards() *placement.Shards { return m.s.shards }
+
+// Get returns the value of a key. The error is ErrNotFound if the key does not exist or has expired.
+func (m *Map[T]) Get(ctx context.Context, key string) (*T, error) {
+	saved, err := m.call(ctx, getMethod, key, nil)
+	if err != nil {
+		return nil, err
+	}
+	if len(saved) == 0 {
+		return nil, ErrNotFound
+	}
+	value, _, err := m.codec.decodeSaved(saved)
+	if err != nil {
+		return nil, fmt.Errorf("sharded: key %.200q: %w", key, err)
+	}
+	return value, nil
+}
+
+// Put sets the value of a key, and returns once all current replicas have it. The key expires after ttl, by the clock of its
+// leaseholder, or never if ttl is 0. That replaces an earlier expiry, even if the value is the same.
+//
+// If the leaseholder fails, Put is retried on the next one, unless that could undo a later write.
+func (m *Map[T]) Put(ctx context.Context, key string, value *T, ttl time.Duration) error {
+	if value == nil {
+		return methods.NotCalled(putMethod, errors.New("the value is nil: use Delete to remove a key"))
+	}
+	message, err := m.codec.encode(value)
+	if err = cmp.Or(err, checkTTL(ttl)); err != nil {
+		return methods.NotCalled(putMethod, err)
+	}
+	_, err = m.call(ctx, putMethod, key, (&shardedv1.MapPut{Message: message, TTL: int64(ttl)}).AppendTo(nil))
+	return err
+}
+
+// Delete removes a key, which need not exist. It is confirmed and retried like Put.
+func (m *Map[T]) Delete(ctx context.Context, key string) error {
+	_, err := m.call(ctx, deleteMethod, key, nil)
+	return err
+}
+
+// call runs a method on the holder of a key.
+func (m *Map[T]) call(ctx context.Context, method, key string, request []byte) ([]byte, error) {
+	if err := checkKey(key); err != nil {
+		return nil, methods.NotCalled(method, err)
+	}
+	h, _ := m.s.keyHandler(method)
+	answers, err := keyCaller{s: m.s, key: key, isRead: h.isRead}.Call(ctx, method, request)
+	if err != nil {
+		return nil, err
+	}
+	return answers[0].Response, nil
+}

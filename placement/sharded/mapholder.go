@@ -1,0 +1,70 @@
+package sharded
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// The methods of a Map.
+const (
+	getMethod    = "map/get"
+	putMethod    = "map/put"
+	deleteMethod = "map/delete"
+	scanMethod   = "map/scan"
+	updatePrefix = "map/update/"
+)
+
+// mapHolder runs the requests of a Map on the holder of their key. It never decodes the application's messages, so its own
+// version of their schema does not matter.
+type mapHolder struct{ s *Service }
+
+func (h mapHolder) register() {
+	h.s.methods.Store(getMethod, keyHandler{handle: h.get, isRead: true})
+	h.s.methods.Store(putMethod, keyHandler{handle: h.put, isIdempotent: true})
+	h.s.methods.Store(deleteMethod, keyHandler{handle: h.delete, isIdempotent: true, isDeletion: true})
+	h.s.methods.Store(scanMethod, keyHandler{handle: h.scan, isRead: true, isScan: true})
+}
+
+func (h mapHolder) get(ctx context.Context, _ []byte) ([]byte, error) {
+	saved, err := h.read(calledKey(ctx))
+	if saved != nil && len(saved) == 0 { // the caller would take it for no data
+		return nil, errValueFormat
+	}
+	return bytes.Clone(saved), err // the response outlasts the access to the Store
+}
+
+func (h mapHolder) put(ctx context.Context, request []byte) ([]byte, error) {
+	var put shardedv1.MapPut
+	if err := put.Unmarshal(request); err != nil {
+		return nil, err
+	}
+	expires := cmp.Or(expiryAfter(time.Duration(put.TTL), h.s.node.Now()), put.Expires)
+	return nil, h.write(calledKey(ctx), encodeValue(shardedv1.MapValue{Message: put.Message, Expires: expires}))
+}
+
+func (h mapHolder) delete(ctx context.Context, _ []byte) ([]byte, error) {
+	return nil, h.write(calledKey(ctx), nil)
+}
+
+// read returns what the Store has for a key.
+func (h mapHolder) read(key string) ([]byte, error) {
+	saved, err := h.s.store.Save(key)
+	if err != nil {
+		h.s.disk.suspect()
+		return nil, failedAttempt{h.s.keyFailed(key, fmt.Errorf("Store.Save has failed on %s: %w", h.s.node.ID(), err))}
+	}
+	return saved, nil
+}
+
+// write changes the Store. After an error the request is tried again, because a member whose disk fails gives up its shards.
+func (h mapHolder) write(key string, saved []byte) error {
+	if err := h.s.load(key, saved); err != nil {
+		return failedAttempt{inDoubt(h.s.keyFailed(key, err))}
+	}
+	return nil
+}
