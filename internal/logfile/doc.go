@@ -1,4 +1,4 @@
-// Package logfile keeps the deltas of cluster state or of the quorum in a file, or in memory for simulations.
+// Package logfile keeps the deltas of cluster state, the quorum or a disk store in a file, or in memory for simulations.
 // docs/internals/file-formats.md has the format.
 //
 // A log only grows at its end, until [Log.Replace] renames a new file over it. So each prefix is an earlier state, and so

@@ -236,7 +236,7 @@ func (f *file) Sync() error {
 		err = f.replace(f.copyTo)
 	}
 	if err == nil && !f.isNameSynced {
-		err = f.syncFolder()
+		err = syncFolder(filepath.Dir(f.name), f.sync)
 		f.isNameSynced = err == nil
 	}
 	return err
@@ -247,14 +247,16 @@ func (f *file) copyTo(w io.Writer) error {
 	return err
 }
 
-// syncFolder does nothing where the system or the rights do not allow it.
-func (f *file) syncFolder() error {
+// SyncFolder makes the names in a folder durable. It does nothing where the system or the rights do not allow it.
+func SyncFolder(name string) error { return syncFolder(name, (*os.File).Sync) }
+
+func syncFolder(name string, sync func(*os.File) error) error {
 	if runtime.GOOS == "windows" {
 		return nil
 	}
-	folder, err := os.Open(filepath.Dir(f.name))
+	folder, err := os.Open(name)
 	if err == nil {
-		err = f.sync(folder)
+		err = sync(folder)
 		_ = folder.Close()
 	}
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) {

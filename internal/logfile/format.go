@@ -17,6 +17,7 @@ type Kind string
 const (
 	ClusterState Kind = "\x89hearsay kv\n"
 	Quorum       Kind = "\x89hearsay qu\n"
+	Store        Kind = "\x89hearsay st\n"
 )
 
 // Header identifies a log. One with another header does not open.

@@ -171,6 +171,8 @@ var importRules = []importRule{
 		because: "it reads a node through its public methods"},
 	{from: "placement/placementtest", own: []string{".", gen, "placement", "sim"},
 		because: "it connects a placement to a simulated node"},
+	{from: "placement/sharded/diskstore", own: []string{"internal/logfile", "internal/smallfile", "placement/sharded"},
+		third: []string{"go.etcd.io/bbolt/..."}, because: "only programs that use it link a database"},
 	{from: "placement/sharded/internal/gen/...", own: []string{"wire"},
 		because: "generated types are plain values"},
 	{from: "placement/sharded", own: []string{"internal/decoding", "internal/errortext", ".", "internal/legacy", "internal/locks", "internal/methods", "placement", "placement/internal/inside", "placement/sharded/internal/gen/...", "wire"},

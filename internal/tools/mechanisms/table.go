@@ -290,7 +290,7 @@ var suites = []suite{
 		{"file: the lock", "internal/logfile/lock_flock.go", "func flock(", "return nil", "TestLockHasNoGapAtReplacements"},
 		{"file: check of its name", "internal/logfile/file.go", "func (f *file) checkName(", "return nil", "TestConfirmedDeltaIsUnderTheName"},
 		{"file: symbolic links", "internal/logfile/file.go", "func resolve(", "return filepath.Abs(name)", "TestSymbolicLinkStays"},
-		{"file: sync of the folder", "internal/logfile/file.go", "func (f *file) syncFolder(", "return nil", "TestFailedSyncOfFileLosesNothing"},
+		{"file: sync of the folder", "internal/logfile/file.go", "func syncFolder(", "return nil", "TestFailedSyncOfFileLosesNothing"},
 	}},
 	{"admin", []mechanism{
 		{"kv: no reads before loading", "admin/kvread.go", "func (h *handler) loadedKV(", "if h.kv != nil { return h.kv, nil }", "TestKVClaimsNothingWithoutTheLoadedState"},

@@ -1,0 +1,100 @@
+package diskstore
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+const (
+	// diskVariable has the directory on which a process with its own mount namespace puts its disk.
+	diskVariable = "DISKSTORE_TEST_DISK"
+	diskBytes    = 4 << 20
+)
+
+// onSmallDisk runs a test in another process, with a file system that only it sees.
+func onSmallDisk(t *testing.T, test func(disk string)) {
+	if disk := os.Getenv(diskVariable); disk != "" {
+		must(t, syscall.Mount("none", disk, "tmpfs", 0, fmt.Sprint("size=", diskBytes)))
+		test(disk)
+		return
+	}
+	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=2m")
+	child.Env = append(os.Environ(), diskVariable+"="+t.TempDir())
+	child.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	if output, err := child.CombinedOutput(); errors.Is(err, os.ErrPermission) {
+		testenv.Unavailable(t, "a mount namespace needs root: %v", err)
+	} else if err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+}
+
+// fill leaves some bytes of a disk free, until its result is called.
+func fill(t *testing.T, disk string, free int64) (release func()) {
+	ballast, err := os.Create(filepath.Join(disk, "ballast"))
+	must(t, err)
+	size, _ := ballast.Write(make([]byte, diskBytes))
+	must(t, errors.Join(ballast.Truncate(int64(size)-free), ballast.Close()))
+	return func() { must(t, os.Remove(ballast.Name())) }
+}
+
+// The free space decides whether a log or a checkpoint meets the end of the disk first.
+func TestFullDiskIsAnErrorUntilThereIsRoom(t *testing.T) {
+	testenv.Long(t)
+	onSmallDisk(t, func(disk string) {
+		for i := range int64(40) {
+			s := open(t, filepath.Join(disk, "store"))
+			must(t, s.engine.checkpoint.await())
+			release := fill(t, disk, i/2*4096)
+			committed := map[string][]byte{}
+			next := func() error {
+				batch := map[string][]byte{fmt.Sprint(len(committed)): make([]byte, 1500)}
+				err := write(s, batch)
+				if err == nil {
+					maps.Copy(committed, batch)
+				}
+				return err
+			}
+			var err error
+			for err == nil {
+				err = next()
+			}
+			requireText(t, err, s.dir, "no space left", "free some space")
+			if i%2 == 0 {
+				must(t, s.Close())
+				s = open(t, s.dir)
+			}
+			must(t, readAll(t, s, committed))
+			release()
+			for range 10 {
+				must(t, next())
+			}
+			must(t, errors.Join(s.Close(), openAndRead(t, s.dir, committed), os.RemoveAll(s.dir)))
+		}
+	})
+}
+
+func TestOpenExplainsAFullOrReadOnlyDisk(t *testing.T) {
+	testenv.Long(t)
+	onSmallDisk(t, func(disk string) {
+		dir := filepath.Join(disk, "store")
+		for pages := range int64(9) {
+			must(t, os.RemoveAll(dir))
+			release := fill(t, disk, pages*4096)
+			requireText(t, openAndRead(t, dir, nil), dir, "free some space")
+			release()
+			must(t, openAndRead(t, dir, nil))
+		}
+		must(t, syscall.Mount("", disk, "", syscall.MS_REMOUNT|syscall.MS_RDONLY, ""))
+		for _, dir := range []string{dir, dir + "-new"} {
+			requireText(t, openAndRead(t, dir, nil), dir, "read-only", "mount it for writing")
+		}
+	})
+}
