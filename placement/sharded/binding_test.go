@@ -58,7 +58,7 @@ func TestStoresFromBeforeTheQuorumWaitForEachOther(t *testing.T) {
 	d.stage, d.disks["n2"] = placement.StageQuorum, nil
 	forAll(d.hosts[:2], (*sim.Node).Start)
 	d.run(0)
-	d.configure = func(c *Config) { c.Placement.Name = "other" } // so n2 runs without the service
+	d.configure = func(c *Config) { c.Placement.Name, c.Placement.Filter = "other", placement.Role("none") } // so n2 lacks the service
 	d.hosts[2].Start()
 	d.run(time.Minute)
 	d.expectFinding(kindDataMissing, "n2")
