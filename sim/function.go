@@ -144,8 +144,8 @@ func (c *Cluster) continueFunction(f *function) {
 // endFunctions ends the functions that cannot continue: those of crashed processes, and all if the run
 // has ended. The one that runs now ends at its next wait.
 func (c *Cluster) endFunctions() {
-	for _, f := range c.functions {
-		if f != c.running && !f.hasEnded && (f.process.hasCrashed || c.runErr != nil) {
+	for i := 0; i < len(c.functions); i++ { // a deferred function can start others
+		if f := c.functions[i]; f != c.running && !f.hasEnded && (f.process.hasCrashed || c.runErr != nil) {
 			f.hasEnded = true
 			f.Kill()
 		}

@@ -98,6 +98,7 @@ func TestFunctionEndsWithProcess(t *testing.T) {
 	for _, n := range c.Nodes() {
 		n.Go(func() {
 			defer func() { log = append(log, "deferred "+n.ID()) }()
+			defer n.Go(func() {})
 			err := n.Await(t.Context(), never)
 			log = append(log, fmt.Sprint(n, ": ", errors.Is(err, hearsay.ErrClosed), " ", err))
 			if again := sleep(n, time.Second); again != err {
