@@ -62,7 +62,7 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -187,6 +187,9 @@ test-seeds: ## run the quick tests under SHIFTS (30) shifts of their seeds
 
 test-hostile: ## run the quick tests with hostile members under 200 shifts
 	@GO=$(GO) .ci/seeds 200 $(HOSTILE)
+
+shard-checker: ## play 2,000 simulated lives of durable shards with a quorum, without excuses
+	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run=ManyLives -first-life=0 -lives=2000 -v
 
 holders: ## look for two holders of a shard and for lost writes in long simulations
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run='ManySeeds|Lossy' -seeds=2000 -lossy-seeds=100 -v

@@ -62,3 +62,6 @@ func (r *run) simulateLosses(d time.Duration, losses []Loss) (unserved int, err 
 	}
 	return r.load.finish()
 }
+
+// HistoryOf returns a history with the time of a simulation.
+func HistoryOf(c *sim.Cluster) *History { return &History{clock: c.Now} }

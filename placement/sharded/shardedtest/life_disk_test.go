@@ -1,0 +1,122 @@
+package shardedtest_test
+
+import (
+	"maps"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement/sharded"
+)
+
+// disk has what a store has made durable.
+type disk struct{ data, notes files }
+
+type files map[string][]byte
+
+func (f files) set(name string, content []byte) {
+	if f[name] = slices.Clone(content); content == nil {
+		delete(f, name)
+	}
+}
+
+func newDisk() *disk { return &disk{files{}, files{}} }
+
+func (d *disk) clone() *disk { return &disk{maps.Clone(d.data), maps.Clone(d.notes)} }
+
+// diskFault is what is wrong with the disk of a host.
+type diskFault struct {
+	// delay is the longest time that is added to a write, and failures the share of the writes that fail.
+	delay    time.Duration
+	failures float64
+	// Save refuses the keys in unreadable, and Load those in unwritable.
+	unreadable, unwritable []string
+	// onWrite, unless nil, is called after each write.
+	onWrite func()
+	// hasFailed: a write has just failed.
+	hasFailed bool
+}
+
+// syncTime is the longest time of a write to a sound disk.
+const syncTime = 4 * time.Millisecond
+
+func newStore(p *program) sharded.Store {
+	if p.l.isBatched {
+		return batchStore{plainStore{p}, maps.Clone(p.disk.data)}
+	}
+	return plainStore{p}
+}
+
+// plainStore is a DurableStore. Each write takes time, so a crash can come between data and note.
+type plainStore struct{ *program }
+
+func (s plainStore) write(change func()) error {
+	if s.runs() { // the deferred functions of a process run after its crash
+		s.sleep(s.l.upTo(syncTime + s.fault.delay))
+	}
+	if !s.runs() {
+		return hearsay.ErrClosed
+	}
+	if s.fault.hasFailed = s.l.random.Float64() < s.fault.failures; s.fault.hasFailed {
+		return syscall.ENOSPC
+	}
+	if change(); s.fault.onWrite != nil {
+		s.fault.onWrite()
+	}
+	return nil
+}
+
+func (s plainStore) read(from files, key string) ([]byte, error) {
+	if slices.Contains(s.fault.unreadable, key) {
+		return nil, syscall.EIO
+	}
+	return from[key], nil
+}
+
+func (s plainStore) Save(key string) ([]byte, error) { return s.read(s.disk.data, key) }
+
+func (s plainStore) Load(key string, saved []byte) error {
+	if slices.Contains(s.fault.unwritable, key) {
+		return syscall.EINVAL
+	}
+	return s.write(func() { s.disk.data.set(key, saved) })
+}
+
+func (s plainStore) SetNote(name string, note []byte) error {
+	return s.write(func() { s.disk.notes.set(name, note) })
+}
+
+func (s plainStore) Keys() ([]string, error) {
+	s.spendStartTime()
+	return slices.Sorted(maps.Keys(s.disk.data)), nil
+}
+
+func (s plainStore) Notes() (map[string][]byte, error) { return maps.Clone(s.disk.notes), nil }
+
+// batchStore is a BatchStore. What it has not committed ends with the process.
+type batchStore struct {
+	plainStore
+	memory files
+}
+
+func (s batchStore) Save(key string) ([]byte, error) { return s.read(s.memory, key) }
+
+func (s batchStore) Load(key string, saved []byte) error {
+	if slices.Contains(s.fault.unwritable, key) {
+		return syscall.EINVAL
+	}
+	s.memory.set(key, saved)
+	return nil
+}
+
+func (s batchStore) Commit(b sharded.Batch) error {
+	return s.write(func() {
+		for key, saved := range b.Data {
+			s.disk.data.set(key, saved)
+		}
+		for name, note := range b.Notes {
+			s.disk.notes.set(name, note)
+		}
+	})
+}

@@ -1,0 +1,113 @@
+package shardedtest_test
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
+	"github.com/hearsay-gossip/hearsay/quorum"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// program is what a process of a life runs.
+type program struct {
+	*host
+	group   *quorum.Group
+	store   sharded.Store
+	service *sharded.Service
+	// requests counts those that the clients have open here.
+	requests              int
+	isSettled, isStopping bool
+}
+
+func (p *program) runs() bool { return p != nil && p.host.program == p && p.Running() }
+
+func (p *program) main() {
+	switch err := p.open(); {
+	case err == nil:
+		p.isSettled = p.service.Shards().WaitSettled(context.Background()) == nil
+	case p.isStopping:
+	case p.fault.hasFailed:
+		p.l.after(0, func() { p.crash(time.Second) })
+	default:
+		p.l.fail("%v cannot start: %v", p, err)
+	}
+}
+
+func (p *program) open() (err error) {
+	l := p.l
+	if l.oneIn(3) {
+		p.spendStartTime()
+	}
+	if p.group, err = quorum.Start(p.Node, quorum.Config{Expect: l.size}); err != nil {
+		return err
+	}
+	if l.oneIn(2) { // otherwise within sharded.Start
+		p.spendStartTime()
+	}
+	p.store = newStore(p)
+	p.service, err = sharded.Start(p.Node, sharded.Config{
+		Placement:     placement.Config{Shards: l.shards, Copies: replicas, Quorum: p.group},
+		OnMissingData: func(shards []int) { l.fail("%v misses the data of the shards %v", p, shards) },
+	}, p.store)
+	for kind := shardedtest.Read; kind <= shardedtest.Delete && err == nil; kind++ {
+		err = methodFor(kind).Handle(p.service, func(_ context.Context, key string, word *wire.BytesValue) (*wire.BytesValue, error) {
+			text, err := p.handle(kind, key, word.Value)
+			return &wire.BytesValue{Value: text}, err
+		})
+	}
+	return err
+}
+
+func (p *program) spendStartTime() {
+	if d := p.startTime; d > 0 {
+		p.startTime = 0
+		p.sleep(d)
+	}
+}
+
+func methodFor(kind shardedtest.Kind) sharded.Method[wire.BytesValue, wire.BytesValue] {
+	method := sharded.ByKey(hearsay.NewMethod[wire.BytesValue, wire.BytesValue]("texts/" + kind.String()))
+	if kind == shardedtest.Read {
+		return method.ReadOnly()
+	}
+	return method
+}
+
+func (p *program) handle(kind shardedtest.Kind, key string, word []byte) ([]byte, error) {
+	switch kind {
+	case shardedtest.Put:
+		return nil, p.store.Load(key, word)
+	case shardedtest.Delete:
+		return nil, p.store.Load(key, nil)
+	}
+	text, err := p.store.Save(key)
+	if err != nil || kind == shardedtest.Read {
+		return text, err
+	}
+	return nil, p.store.Load(key, slices.Concat(text, word))
+}
+
+func (p *program) call(op shardedtest.Operation) (string, error) {
+	text, err := methodFor(op.Kind).Call(context.Background(), p.service, op.Key, &wire.BytesValue{Value: []byte(op.Word)})
+	if err != nil {
+		return "", err
+	}
+	return string(text.Value), nil
+}
+
+func (p *program) shutDown() {
+	err := cmp.Or(
+		p.Drain(p.Context(stopTime)),
+		p.Await(p.Context(stopTime), func() bool { return p.requests == 0 }),
+		p.LeaveAndWait(p.Context(stopTime)),
+	)
+	if err != nil && p.l.clients.mustSucceed {
+		p.l.fail("the planned stop of %v has failed: %v", p, err)
+	}
+}

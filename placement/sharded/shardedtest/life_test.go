@@ -1,0 +1,234 @@
+package shardedtest_test
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+var (
+	lives     = flag.Uint64("lives", 20, "the number of seeds of TestManyLives")
+	firstLife = flag.Uint64("first-life", 3, "the first seed of TestManyLives")
+	episodes  = flag.Int("episodes", 2, "the number of episodes of a life, after its first start")
+)
+
+func TestFewLives(t *testing.T) { checkLives(t, 0, 3) }
+
+func TestManyLives(t *testing.T) {
+	testenv.Long(t)
+	checkLives(t, *firstLife, *lives)
+}
+
+func checkLives(t *testing.T, first, count uint64) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // a run keeps only a few MiB
+	var sum shardedtest.Summary
+	var simulated time.Duration
+	for i := range count {
+		seed := testenv.Seed(first + i)
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			l := newLife(t, seed)
+			defer func() { sum, simulated = add(sum, l.end()), simulated+l.Now() }()
+			l.play()
+		})
+	}
+	t.Logf("%d seeds, %.1f simulated hours: %+v", count, simulated.Hours(), sum)
+}
+
+// life is the life of a deployment with a quorum and three durable replicas. It consists of episodes: planned events, single
+// incidents, and storms of overlapping faults. No operator comes, and nothing is excused:
+//
+//   - Each key is linearizable, and each confirmed write is on two disks.
+//   - OnMissingData is never called.
+//   - No request to a ready member fails during a planned event.
+//   - Soon after the faults, each key is served, even if one host stays away.
+//   - After each episode, each key has three equal replicas.
+//
+// It is up to the episodes to keep the assumptions of these guarantees.
+type life struct {
+	*sim.Cluster
+	t      *testing.T
+	seed   uint64
+	random *rand.Rand
+	shape
+	// hosts is by the index of the node.
+	hosts   []*host
+	clients *clients
+	// hasLoss: the present episode has destroyed a disk.
+	hasLoss bool
+	diary   []string
+}
+
+// shape is what a seed decides before the start.
+type shape struct {
+	size, seedNodes, zones, shards int
+	isBatched                      bool
+}
+
+const (
+	replicas = 3
+	// Large clusters and long absences take most of the CPU time, so only every n-th seed has them.
+	largeEvery   = 149
+	hoursEvery   = 101
+	minutesEvery = 47
+)
+
+func newLife(t *testing.T, seed uint64) *life {
+	l := &life{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 1))}
+	l.shape = shape{
+		size: pick(l, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 9), seedNodes: pick(l, 1, 3, 3), zones: pick(l, 1, 3), shards: pick(l, 2, 4),
+		isBatched: seed%2 == 1,
+	}
+	if l.isEvery(hoursEvery) {
+		l.size = min(l.size, 4)
+	} else if l.isEvery(largeEvery) {
+		l.size, l.shards = pick(l, 16, 30, 30), 16
+	}
+	for range l.size {
+		l.newHost(server, l.emptiestZone())
+	}
+	options := sim.Options{
+		Nodes: l.size, SeedNodes: l.seedNodes, Seed: seed, StartSpread: 2 * time.Second,
+		Config: func(i int) hearsay.Config { return hearsay.Config{DataDir: dataDir, Zone: l.hosts[i].zone} },
+		Main:   func(n *sim.Node) error { l.hosts[n.Index()].boot(n); return nil },
+	}
+	if *showsLog {
+		options.Log = os.Stdout
+	}
+	var err error
+	if l.Cluster, err = sim.New(options); err != nil {
+		t.Fatal(err)
+	}
+	for i, n := range l.Nodes() {
+		l.hosts[i].attach(n)
+		l.hosts[i].downUntil = options.StartSpread
+	}
+	l.clients = newClients(l)
+	return l
+}
+
+func (l *life) isEvery(n uint64) bool { return l.seed%n == n-1 }
+
+func (l *life) play() {
+	l.playEpisode(episode{"first start", (*life).firstStart})
+	for i := range *episodes {
+		switch {
+		case i == 0 && l.isEvery(hoursEvery):
+			l.playEpisode(episode{"absence of hours", (*life).absenceOfHours})
+		case i == 0 && l.isEvery(minutesEvery):
+			l.playEpisode(episode{"long partition", (*life).longPartition})
+		case l.oneIn(7):
+			l.clients.mustSucceed = true
+			l.playEpisode(pick(l, plannedEvents...))
+		case l.oneIn(4):
+			l.playEpisode(pick(l, incidents...))
+		default:
+			l.playEpisode(episode{"storm", (*life).storm})
+		}
+	}
+}
+
+// episode begins with a deployment that is whole.
+type episode struct {
+	name string
+	play func(*life)
+}
+
+func (l *life) playEpisode(e episode) {
+	l.note("EPISODE: %s", e.name)
+	l.clients.chooseKeys()
+	e.play(l)
+	l.repair(nil)
+	l.expectServed()
+	l.expectWhole()
+	l.clients.mustSucceed, l.hasLoss = false, false
+}
+
+// end judges the history.
+func (l *life) end() shardedtest.Summary {
+	summary, err := l.clients.history.Check()
+	if err != nil {
+		l.t.Error(err)
+	}
+	if l.t.Failed() {
+		l.t.Logf("%+v\n%s\n%srepeat with: TEST_LONG=1 go test ./placement/sharded/shardedtest -run ManyLives -lives 1 -first-life %d -episodes %d",
+			l.shape, strings.Join(l.diary, "\n"), l.describe(), l.seed, *episodes)
+	}
+	for _, h := range l.hosts {
+		h.program = nil
+	}
+	l.Close()
+	return summary
+}
+
+func (l *life) describe() string {
+	var b strings.Builder
+	for _, h := range l.hosts {
+		if h.isServing() {
+			findings, _ := h.Findings()
+			fmt.Fprintf(&b, "%v: ready %v, %d members, findings %v\n", h, h.isReady(), len(slices.Collect(h.Members())), findings)
+		}
+	}
+	return b.String()
+}
+
+// note records an event. The clients are busiest after one.
+func (l *life) note(format string, args ...any) {
+	l.diary = append(l.diary, fmt.Sprintf("%9.3fs ", l.Now().Seconds())+fmt.Sprintf(format, args...))
+	l.clients.hurry()
+}
+
+// fail ends the life at its next step. Simulated processes may call it.
+func (l *life) fail(format string, args ...any) {
+	if !l.t.Failed() {
+		l.t.Errorf("at %.3fs, %s", l.Now().Seconds(), fmt.Sprintf(format, args...))
+	}
+}
+
+const step = 100 * time.Millisecond
+
+// run lets time pass, in which the clients work and a service manager starts the processes that have ended.
+func (l *life) run(d time.Duration) {
+	for end := l.Now() + d; l.Now() < end; {
+		for _, h := range l.hosts {
+			h.supervise()
+		}
+		l.clients.step()
+		if err := l.Run(min(step, end-l.Now())); err != nil {
+			l.fail("%v", err)
+		}
+		if l.t.Failed() {
+			l.t.FailNow()
+		}
+	}
+}
+
+func (l *life) after(d time.Duration, do func()) { l.At(l.Now()+d, do) }
+
+func (l *life) oneIn(n int) bool { return l.random.IntN(n) == 0 }
+
+func (l *life) upTo(d time.Duration) time.Duration {
+	return time.Duration(l.random.Int64N(int64(d) + 1))
+}
+
+func pick[T any](l *life, choices ...T) T { return choices[l.random.IntN(len(choices))] }
+
+func shuffled[T any](l *life, all []T) []T {
+	all = slices.Clone(all)
+	l.random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
+}
