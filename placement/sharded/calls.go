@@ -160,6 +160,9 @@ func (c *calls) handlePiece(ctx context.Context, encoded []byte) ([]byte, error)
 	if err := c.checkCaller(ctx, p.Token); err != nil {
 		return nil, err
 	}
+	if len(p.Parts) > 0 {
+		return c.receiveBundle(ctx, p.Parts)
+	}
 	id := transferID{hearsay.CallerID(ctx), p.Transfer}
 	if p.IsFetch {
 		data, err := c.transfers.fetch(id, int(p.Offset), s.node.Now())

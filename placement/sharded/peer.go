@@ -33,7 +33,9 @@ func (p v2Peer) sync(ctx context.Context, _ *shard, m *shardedv1.Sync, _ bool) (
 	m.Shards = uint32(len(p.s.all))
 	carry := p.s.web.sendSync
 	if p.s.syncsByCalls && p.member.advert.SyncsByCalls {
-		carry = p.s.calls.sendInPieces
+		if carry = p.s.calls.sendInPieces; p.member.advert.TakesBundles && fitsBundle(m) {
+			carry = p.s.calls.sendInBundle
+		}
 	}
 	encoded, err := carry(ctx, p.member, m.AppendTo(nil))
 	if err != nil {

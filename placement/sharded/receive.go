@@ -13,6 +13,18 @@ var errTwoHolders = errors.New("sharded: another member holds the shard")
 
 // receive handles a message of the holder of a shard. Its sender has proven that it is a member.
 func (s *Service) receive(ctx context.Context, encoded []byte) ([]byte, error) {
+	reply, err := s.apply(ctx, encoded)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.disk.flush(ctx); err != nil { // also for what the reply says about earlier writes
+		return nil, err
+	}
+	return reply, nil
+}
+
+// apply is receive without the wait for the disk.
+func (s *Service) apply(ctx context.Context, encoded []byte) ([]byte, error) {
 	m := &shardedv1.Sync{}
 	if err := m.UnmarshalLimits(encoded, messageLimits); err != nil {
 		return nil, err
@@ -33,9 +45,6 @@ func (s *Service) receive(ctx context.Context, encoded []byte) ([]byte, error) {
 	}
 	reply, err := sh.receive(ctx, m)
 	if err != nil {
-		return nil, err
-	}
-	if err := s.disk.flush(ctx); err != nil { // also for what the reply says about earlier writes
 		return nil, err
 	}
 	return reply.AppendTo(nil), nil

@@ -79,6 +79,7 @@ type process struct {
 	keys atomic.Pointer[pairKeys]
 	// clockOffset is its clock minus that of this member, in microseconds.
 	clockOffset atomic.Int64
+	bundler     bundler
 }
 
 func (m *member) isV1() bool { return len(m.Advert) == 0 }

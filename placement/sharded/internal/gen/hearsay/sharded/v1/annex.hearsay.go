@@ -29,6 +29,8 @@ type Annex struct {
 	// With a quorum: whether its Store is older than the group, and whether the member refuses to use it there.
 	HasPast   bool
 	IsForeign bool
+	// Whether it takes Piece.parts.
+	TakesBundles bool
 
 	unknown []byte
 }
@@ -67,6 +69,9 @@ func (m *Annex) Size() int {
 		n += 2
 	}
 	if m.IsForeign {
+		n += 2
+	}
+	if m.TakesBundles {
 		n += 2
 	}
 	return n
@@ -126,6 +131,9 @@ func (m *Annex) AppendTo(b []byte) []byte {
 	}
 	if m.IsForeign {
 		b = append(b, 0x50, 1)
+	}
+	if m.TakesBundles {
+		b = append(b, 0x58, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -298,6 +306,19 @@ func (m *Annex) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsForeign = false
 	}
+	// takes_bundles
+	if i+1 < len(b) && b[i] == 0x58 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.TakesBundles = v != 0
+	} else {
+		m.TakesBundles = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -387,6 +408,13 @@ func (m *Annex) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsForeign = v != 0
+		case 0x58:
+			// takes_bundles
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.TakesBundles = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -409,6 +437,7 @@ func (m *Annex) Reset() {
 	m.IsEstablished = false
 	m.HasPast = false
 	m.IsForeign = false
+	m.TakesBundles = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -447,6 +476,9 @@ func (m *Annex) Equal(o *Annex) bool {
 	if m.IsForeign != o.IsForeign {
 		return false
 	}
+	if m.TakesBundles != o.TakesBundles {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -480,6 +512,7 @@ func (m *Annex) CopyFrom(o *Annex) {
 	m.IsEstablished = o.IsEstablished
 	m.HasPast = o.HasPast
 	m.IsForeign = o.IsForeign
+	m.TakesBundles = o.TakesBundles
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -20,6 +20,8 @@ type Piece struct {
 	Data     []byte
 	// Whether the caller asks for the piece of the reply at offset.
 	IsFetch bool
+	// Whole messages for several shards, or their replies in the same order. A message with an empty reply must be sent alone.
+	Parts []Part
 
 	unknown []byte
 }
@@ -47,6 +49,9 @@ func (m *Piece) Size() int {
 	}
 	if m.IsFetch {
 		n += 2
+	}
+	for i := range m.Parts {
+		n += 1 + wire.SizeBytes(m.Parts[i].Size())
 	}
 	return n
 }
@@ -96,6 +101,12 @@ func (m *Piece) AppendTo(b []byte) []byte {
 	}
 	if m.IsFetch {
 		b = append(b, 0x30, 1)
+	}
+	for i := range m.Parts {
+		b = append(b, 0x3a, 0)
+		start := len(b)
+		b = m.Parts[i].AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -217,6 +228,34 @@ func (m *Piece) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsFetch = false
 	}
+	// parts
+	m.Parts = m.Parts[:0]
+	for i+1 < len(b) && b[i] == 0x3a {
+		start := i
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.EnterItem(48) {
+			return wire.ErrLimit
+		}
+		k := len(m.Parts)
+		if k == cap(m.Parts) {
+			m.Parts = wire.Grow(m.Parts, b[start:], 0x3a, 48, budget)
+		}
+		m.Parts = m.Parts[:k+1]
+		if err := m.Parts[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -278,6 +317,24 @@ func (m *Piece) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsFetch = v != 0
+		case 0x3a:
+			// parts
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.EnterItem(48) {
+				return wire.ErrLimit
+			}
+			k := len(m.Parts)
+			if k == cap(m.Parts) {
+				m.Parts = wire.Grow(m.Parts, b[start:], 0x3a, 48, budget)
+			}
+			m.Parts = m.Parts[:k+1]
+			if err := m.Parts[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -296,6 +353,7 @@ func (m *Piece) Reset() {
 	m.Offset = 0
 	m.Data = m.Data[:0]
 	m.IsFetch = false
+	m.Parts = m.Parts[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -321,6 +379,14 @@ func (m *Piece) Equal(o *Piece) bool {
 	}
 	if m.IsFetch != o.IsFetch {
 		return false
+	}
+	if len(m.Parts) != len(o.Parts) {
+		return false
+	}
+	for i := range m.Parts {
+		if !m.Parts[i].Equal(&o.Parts[i]) {
+			return false
+		}
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -351,6 +417,10 @@ func (m *Piece) CopyFrom(o *Piece) {
 	m.Offset = o.Offset
 	m.Data = append(m.Data[:0], o.Data...)
 	m.IsFetch = o.IsFetch
+	m.Parts = wire.Resize(m.Parts, len(o.Parts))
+	for i := range o.Parts {
+		m.Parts[i].CopyFrom(&o.Parts[i])
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
