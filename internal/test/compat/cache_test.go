@@ -88,13 +88,17 @@ type writer struct {
 
 func (w *writer) path(key int) string { return fmt.Sprintf("/keys/%d-%d", w.number, key) }
 
-// fill starts the members, and writes each key.
-func (c *cacheCluster) fill(v version) {
+func (c *cacheCluster) addWriters() {
 	seed := testenv.Seed(1)
 	c.t.Logf("seed %d", seed)
 	for i := range cacheWriters {
 		c.writers = append(c.writers, &writer{number: i, random: rand.New(rand.NewPCG(seed, uint64(i)))})
 	}
+}
+
+// fill starts the members, and writes each key.
+func (c *cacheCluster) fill(v version) {
+	c.addWriters()
 	for _, id := range cacheIDs {
 		c.start(id, v, c.freeAddress())
 	}
@@ -109,14 +113,19 @@ func (c *cacheCluster) freeAddress() string {
 	return listener.Addr().String()
 }
 
-// start starts a member, and waits under load until it is ready.
-func (c *cacheCluster) start(id string, v version, address string) {
+// launch starts the process of a member.
+func (c *cacheCluster) launch(id string, v version, address string) *cacheMember {
 	var seeds []string
 	for _, m := range c.ready {
 		seeds = append(seeds, m.address)
 	}
 	settings := settingsOf(id, "seeds="+strings.Join(seeds, ","), "udp.listen="+address, "services=http="+address)
-	m := &cacheMember{process: v.start(c.t, id, c.program, slices.Concat([]string{"-config", c.file()}, settings, c.settings)...), address: address}
+	return &cacheMember{process: v.start(c.t, id, c.program, slices.Concat([]string{"-config", c.file()}, settings, c.settings)...), address: address}
+}
+
+// start starts a member, and waits under load until it is ready.
+func (c *cacheCluster) start(id string, v version, address string) {
+	m := c.launch(id, v, address)
 	c.underLoad(m.name+" to be ready", func() bool { return m.hasEnded() || m.confirms("/ready") })
 	switch {
 	case !m.hasEnded():

@@ -26,6 +26,7 @@ const (
 	echoPackage    = "./internal/test/compat/testdata/echo"
 	notesPackage   = "./internal/test/compat/testdata/notes"
 	densePackage   = "./internal/test/compat/testdata/dense"
+	disksPackage   = "./internal/test/compat/testdata/disks"
 )
 
 func buildToday(t *testing.T) version {
@@ -35,6 +36,7 @@ func buildToday(t *testing.T) version {
 	run(t, "go", "-C", "../../..", "build", "-buildvcs=false", "-o", v.folder, commandPackage, cachePackage, echoPackage, notesPackage, densePackage)
 	if isFull() {
 		v.buildBridge(t, "../../..")
+		run(t, "go", "-C", "../../..", "build", "-buildvcs=false", "-tags=quorum", "-o", v.folder, disksPackage)
 	}
 	return v
 }
@@ -51,7 +53,7 @@ func (r release) build(t *testing.T) version {
     git clone                  if this folder is no clone`, r, err, bytes.TrimSpace(output))
 	}
 	run(t, "tar", "-x", "-f", archive, "-C", source)
-	for _, program := range []string{echoPackage, notesPackage, densePackage} {
+	for _, program := range []string{echoPackage, notesPackage, densePackage, disksPackage} {
 		must(t, os.RemoveAll(filepath.Join(source, program)))
 		must(t, os.CopyFS(filepath.Join(source, program), os.DirFS(filepath.Join("../../..", program))))
 	}
@@ -62,6 +64,7 @@ func (r release) build(t *testing.T) version {
 	run(t, "go", append([]string{"-C", source, "build", "-trimpath", "-buildvcs=false", "-o", v.folder}, packages...)...)
 	if isFull() && !r.isEarly() {
 		v.buildBridge(t, source)
+		run(t, "go", "-C", source, "build", "-trimpath", "-buildvcs=false", "-o", v.folder, disksPackage)
 	}
 	return v
 }

@@ -1,0 +1,56 @@
+//go:build unix
+
+package compat
+
+import (
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
+)
+
+// switchOfDisks returns a test that opens the stores of a release at a first stage, and goes through further stages in rolling
+// restarts under load. At the end, the release opens the stores again. Each step must keep all keys.
+func switchOfDisks(first placement.Stage, further ...placement.Stage) clusterTest {
+	return func(c *cluster, released, today version) {
+		cache := &cacheCluster{cluster: c, program: "disks", hasAppends: true}
+		cache.addWriters()
+		cache.restartAll(released)
+		cache.eachKey(cache.write)
+		cache.setStage(first)
+		cache.restartAll(today)
+		for _, stage := range further {
+			cache.setStage(stage)
+			for _, id := range cacheIDs {
+				cache.start(id, today, cache.stopOldest())
+			}
+			cache.eachKey(cache.verify)
+		}
+		cache.restartAll(released)
+		cache.eachKey(cache.write)
+		c.t.Logf("%d writes of each client, and %d appends of all with the status 504", cache.writers[0].writes, cache.doubts.Load())
+	}
+}
+
+func (c *cacheCluster) setStage(stage placement.Stage) {
+	c.settings = []string{"labels=stage=" + string(stage)}
+}
+
+// restartAll kills all members, so that a version has only their files, and reads all keys from it.
+func (c *cacheCluster) restartAll(v version) {
+	for _, m := range c.ready {
+		must(c.t, m.command.Process.Kill())
+		testenv.Receive(c.t, "the end of "+m.name, m.running.Done())
+	}
+	for c.ready = nil; len(c.ready) < len(cacheIDs); {
+		m := c.launch(cacheIDs[len(c.ready)], v, c.freeAddress())
+		testenv.Eventually(c.t, "the start of "+m.name, func() bool { return m.hasEnded() || m.confirms("/started") })
+		if !m.hasEnded() {
+			c.ready = append(c.ready, m)
+		} else if !m.hasLostPort() {
+			c.t.Fatalf("%v has ended", m)
+		}
+	}
+	for _, m := range c.ready {
+		testenv.Eventually(c.t, m.name+" to be ready", func() bool { return m.confirms("/ready") })
+	}
+	c.eachKey(c.verify)
+}
