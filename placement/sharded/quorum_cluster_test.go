@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -25,11 +26,16 @@ type simDisk struct {
 	// err fails all writes, and loads counts those of values.
 	err   error
 	loads int
+	// Load of a plain disk refuses the key unwritable, and Save of a batched one the key unreadable.
+	unwritable, unreadable string
 }
 
 func (d *simDisk) Load(key string, saved []byte) error {
 	if d.err != nil {
 		return d.err
+	}
+	if key == d.unwritable {
+		return syscall.EINVAL
 	}
 	if saved != nil {
 		d.loads++
@@ -60,7 +66,13 @@ type batchDisk struct {
 
 const commitTime = 5 * time.Millisecond
 
-func (d batchDisk) Save(key string) ([]byte, error)     { return d.memory.Save(key) }
+func (d batchDisk) Save(key string) ([]byte, error) {
+	if key == d.unreadable {
+		return nil, syscall.EIO
+	}
+	return d.memory.Save(key)
+}
+
 func (d batchDisk) Load(key string, saved []byte) error { return d.memory.Load(key, saved) }
 
 func (d batchDisk) Commit(b Batch) error {

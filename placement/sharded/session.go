@@ -178,8 +178,9 @@ func (f *follower) takePulled(b *batch, reply *shardedv1.SyncReply) error {
 	if f.session != b.Session {
 		return nil
 	}
-	if f.sent == before && len(refused) == 0 {
-		f.sent = sh.changes // it does not need its own entries
+	// It does not need its own entries, except in an in-sync set: it may have failed to commit one as an earlier holder.
+	if f.sent == before && len(refused) == 0 && !f.s.config.keepsSets() {
+		f.sent = sh.changes
 	}
 	if sh.changes > before {
 		f.pulledUpTo = sh.changes

@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -152,12 +153,20 @@ func (sh *shard) obstacle(op *operation) (mayWait bool, err error) {
 	case op.isChange && t.openSessions() < needed:
 		return true, refusef("shard %d has too few replicas%s", sh.number, t.delay())
 	}
-	for _, f := range t.followers {
-		if p := f.unpulled.byKey[op.key]; p != nil && sh.get(op.key).isBefore(p.version) && !op.isDeletion {
-			return !p.isFinal, p.refusal()
-		}
+	if p := cmp.Or(laterVersion(t.followers, op.key), laterVersion(t.evicted, op.key)); p != nil && !op.isDeletion {
+		return !p.isFinal, p.refusal()
 	}
 	return false, nil
+}
+
+// laterVersion returns why the holder cannot get a later version of a key that one of some followers has, or nil.
+func laterVersion(followers []*follower, key string) *keyProblem {
+	for _, f := range followers {
+		if p := f.unpulled.byKey[key]; p != nil && f.shard.get(key).isBefore(p.version) {
+			return p
+		}
+	}
+	return nil
 }
 
 // noContact returns the error of a member that cannot rely on its view, or has no owner for a key.
