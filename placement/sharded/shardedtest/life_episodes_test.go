@@ -27,6 +27,9 @@ var incidents = []episode{
 	{"recent backup", (*life).restoreRecentBackup},
 	{"old backups", (*life).restoreOldBackups},
 	{"two lost stores", (*life).loseTwoStores},
+	{"missed deletions", func(l *life) { l.missDeletions(func(h *host, _ []string) { h.crash(untilRepair) }) }},
+	{"refused deletions", func(l *life) { l.missDeletions(func(h *host, keys []string) { h.fault.unwritable = keys }) }},
+	{"deletions that are forgotten in a storm", (*life).forgetInAStorm},
 	{"two full disks", (*life).fillTwoDisks},
 	{"stale holder", func(l *life) { l.staleMajority(0) }},
 	{"stale follower", func(l *life) { l.staleMajority(2) }},
@@ -278,13 +281,48 @@ func (l *life) split(side []*host) {
 	l.Split(nodes)
 }
 
+// reserveKeys returns keys that have values, and that the clients leave alone during the episode.
+func (l *life) reserveKeys() []string {
+	c := l.clients
+	keys := filter(c.keys, func(key string) bool { return !slices.Contains(c.lists, key) })
+	c.active = c.lists
+	l.expectEach(shardedtest.Put, keys)
+	return keys
+}
+
+// deletionLifetime is the age at which a deletion is forgotten.
+const deletionLifetime = 61 * time.Minute
+
+// pauseAll lets time pass at no cost.
+func (l *life) pauseAll(d time.Duration) {
+	l.note("all pause for %v", d)
+	for _, h := range l.hosts {
+		h.Pause(d)
+	}
+	l.run(d)
+}
+
+// missDeletions lets deletions grow old that a follower has missed because of a fault.
+func (l *life) missDeletions(fault func(h *host, keys []string)) {
+	deleted := l.reserveKeys()
+	fault(l.ownersOf(deleted[0])[1], deleted)
+	_ = l.clients.sendEach(shardedtest.Delete, deleted) // a refusal fails them
+	l.pauseAll(deletionLifetime)
+	l.run(30 * time.Second)
+}
+
+func (l *life) forgetInAStorm() {
+	s := l.newStorm()
+	l.expectEach(shardedtest.Delete, l.reserveKeys())
+	l.pauseAll(deletionLifetime - l.upTo(30*time.Second))
+	l.clients.chooseKeys()
+	s.rage()
+}
+
 // absenceOfHours keeps a host away until the others have forgotten the deletions that it has missed. It returns in a storm.
 func (l *life) absenceOfHours() {
 	c, s := l.clients, l.newStorm()
-	h := s.suspects[0]
-	deleted := filter(c.keys, func(key string) bool { return !slices.Contains(c.lists, key) })
-	c.active = c.lists
-	l.expectEach(shardedtest.Put, deleted)
+	h, deleted := s.suspects[0], l.reserveKeys()
 	l.backUpAll()
 	pick(l, h.crash, h.stop, func(time.Duration) { l.split([]*host{h}) })(untilRepair)
 	c.avoided = h

@@ -101,6 +101,12 @@ func (p *program) call(op shardedtest.Operation) (string, error) {
 	return string(text.Value), nil
 }
 
+func (p *program) setHealth(health hearsay.Health) {
+	if p.runs() && !p.isStopping {
+		_ = p.SetHealth(health) // it fails only without a process
+	}
+}
+
 func (p *program) shutDown() {
 	err := cmp.Or(
 		p.Drain(p.Context(stopTime)),

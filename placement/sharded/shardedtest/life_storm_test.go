@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -21,22 +22,29 @@ type storm struct {
 }
 
 const (
-	maxFaults     = 6
+	maxFaults     = 9
 	shortestFault = 100 * time.Millisecond
-	longestFault  = time.Minute
+	longestFault  = 45 * time.Second
 )
 
-// stormFaults end after their time, or with the storm.
-var stormFaults = []struct {
+// stormFault ends after its time, or with the storm.
+type stormFault struct {
 	name  string
 	begin func(s *storm, h *host, d time.Duration)
-}{
+}
+
+var processFaults = []stormFault{
 	{"crash", func(_ *storm, h *host, d time.Duration) { h.crash(d) }},
 	{"crash during a write", func(s *storm, h *host, d time.Duration) { s.duringWrite(h, func() { h.crash(d) }) }},
 	{"power cut", func(s *storm, _ *host, d time.Duration) { s.cutPower(d) }},
 	{"power cut during a write", func(s *storm, h *host, d time.Duration) { s.duringWrite(h, func() { s.cutPower(d) }) }},
 	{"slow start", func(_ *storm, h *host, d time.Duration) { h.crash(0); h.startTime = d }},
 	{"clean stop", func(_ *storm, h *host, d time.Duration) { h.stop(d) }},
+	{"failing health check", func(s *storm, h *host, d time.Duration) {
+		p := h.program
+		p.setHealth(hearsay.HealthUnhealthy)
+		s.after(d, func() { p.setHealth(hearsay.HealthHealthy) })
+	}},
 	{"hasty update", func(s *storm, _ *host, d time.Duration) {
 		for _, h := range s.someServers() {
 			s.after(s.upTo(d), func() { h.stop(0) })
@@ -50,6 +58,9 @@ var stormFaults = []struct {
 	}},
 	{"pause", func(_ *storm, h *host, d time.Duration) { h.Pause(d) }},
 	{"suspension", func(_ *storm, h *host, d time.Duration) { h.Sleep(d) }},
+}
+
+var networkFaults = []stormFault{
 	{"outage", func(_ *storm, h *host, d time.Duration) { h.CutOff(d) }},
 	{"one-way outage", func(_ *storm, h *host, d time.Duration) { h.CutOffOneWay(d) }},
 	{"partition", func(_ *storm, h *host, d time.Duration) { h.SplitOff(d) }},
@@ -59,6 +70,9 @@ var stormFaults = []struct {
 	{"bad link", func(s *storm, h *host, _ time.Duration) {
 		s.SetLink(h.Node, nil, sim.Link{Latency: s.upTo(300 * time.Millisecond), Spread: s.upTo(time.Second), Loss: s.random.Float64() / 2, Duplicate: 0.1})
 	}},
+}
+
+var diskFaults = []stormFault{
 	{"slow disk", func(s *storm, h *host, d time.Duration) {
 		setFor(s, &h.fault.delay, pick(s.life, 200*time.Millisecond, 2*time.Second, 10*time.Second), d)
 	}},
@@ -82,13 +96,14 @@ func (l *life) newStorm() *storm {
 
 func (s *storm) rage() {
 	var calmAt time.Duration
+	kinds := [][]stormFault{processFaults, diskFaults, pick(s.life, networkFaults, diskFaults)}
 	for range 1 + s.random.IntN(maxFaults) {
 		d := time.Duration(float64(shortestFault) * math.Pow(float64(longestFault/shortestFault), math.Sqrt(s.random.Float64())))
-		fault, h := pick(s.life, stormFaults...), pick(s.life, pick(s.life, s.suspects, s.suspects, s.servers())...)
+		fault, h := pick(s.life, pick(s.life, kinds...)...), pick(s.life, pick(s.life, s.suspects, s.suspects, s.servers())...)
 		s.note("%s of %v for %v", fault.name, h, d.Round(time.Millisecond))
 		fault.begin(s, h, d)
 		calmAt = max(calmAt, s.Now()+d)
-		s.run(s.upTo(min(2*d, 12*time.Second)))
+		s.run(s.upTo(min(2*d, 8*time.Second)))
 	}
 	if s.run(calmAt - s.Now()); s.mayLose && s.oneIn(2) {
 		straggler := s.anyStraggler(s.suspects)

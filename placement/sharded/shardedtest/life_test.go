@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	lives     = flag.Uint64("lives", 20, "the number of seeds of TestManyLives")
+	lives     = flag.Uint64("lives", 12, "the number of seeds of TestManyLives")
 	firstLife = flag.Uint64("first-life", 3, "the first seed of TestManyLives")
 	episodes  = flag.Int("episodes", 2, "the number of episodes of a life, after its first start")
 )
@@ -30,17 +30,36 @@ func TestManyLives(t *testing.T) {
 	checkLives(t, *firstLife, *lives)
 }
 
+// TestEachEpisode plays what a few random lives may leave out, with the kinds of stores in turn.
+func TestEachEpisode(t *testing.T) {
+	testenv.Long(t)
+	defer debug.SetGCPercent(debug.SetGCPercent(800))
+	for i, e := range slices.Concat(incidents, plannedEvents) {
+		t.Run(e.name, func(t *testing.T) {
+			seed := testenv.Seed(uint64(i))
+			l := newLife(t, seed, func(*life) shape { return shape{size: 3, seedNodes: 3, zones: 3, shards: 2, isBatched: seed%2 == 1} })
+			defer l.end()
+			l.playEpisode(episode{"first start", func(*life) {}})
+			l.clients.mustSucceed = i >= len(incidents)
+			l.playEpisode(e)
+		})
+	}
+}
+
 func checkLives(t *testing.T, first, count uint64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // a run keeps only a few MiB
 	var sum shardedtest.Summary
 	var simulated time.Duration
 	for i := range count {
 		seed := testenv.Seed(first + i)
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			l := newLife(t, seed)
+		hasPassed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			l := newLife(t, seed, (*life).anyShape)
 			defer func() { sum, simulated = add(sum, l.end()), simulated+l.Now() }()
 			l.play()
 		})
+		if !hasPassed {
+			t.Logf("repeat with: TEST_LONG=1 go test ./placement/sharded/shardedtest -run ManyLives -lives 1 -first-life %d -episodes %d", seed, *episodes)
+		}
 	}
 	t.Logf("%d seeds, %.1f simulated hours: %+v", count, simulated.Hours(), sum)
 }
@@ -83,17 +102,22 @@ const (
 	minutesEvery = 47
 )
 
-func newLife(t *testing.T, seed uint64) *life {
-	l := &life{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 1))}
-	l.shape = shape{
+func (l *life) anyShape() shape {
+	s := shape{
 		size: pick(l, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 9), seedNodes: pick(l, 1, 3, 3), zones: pick(l, 1, 3), shards: pick(l, 2, 4),
-		isBatched: seed%2 == 1,
+		isBatched: l.isEvery(2),
 	}
 	if l.isEvery(hoursEvery) {
-		l.size = min(l.size, 4)
+		s.size = min(s.size, 4)
 	} else if l.isEvery(largeEvery) {
-		l.size, l.shards = pick(l, 16, 30, 30), 16
+		s.size, s.shards = pick(l, 16, 30, 30), 16
 	}
+	return s
+}
+
+func newLife(t *testing.T, seed uint64, chooseShape func(*life) shape) *life {
+	l := &life{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 1))}
+	l.shape = chooseShape(l)
 	for range l.size {
 		l.newHost(server, l.emptiestZone())
 	}
@@ -161,8 +185,7 @@ func (l *life) end() shardedtest.Summary {
 		l.t.Error(err)
 	}
 	if l.t.Failed() {
-		l.t.Logf("%+v\n%s\n%srepeat with: TEST_LONG=1 go test ./placement/sharded/shardedtest -run ManyLives -lives 1 -first-life %d -episodes %d",
-			l.shape, strings.Join(l.diary, "\n"), l.describe(), l.seed, *episodes)
+		l.t.Logf("%+v\n%s\n%s", l.shape, strings.Join(l.diary, "\n"), l.describe())
 	}
 	for _, h := range l.hosts {
 		h.program = nil
