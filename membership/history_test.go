@@ -42,6 +42,21 @@ func TestSlowMemberGetsPatienceForTenMinutes(t *testing.T) {
 	}
 }
 
+func TestRestartJustAfterADeathEarnsNoPatience(t *testing.T) {
+	c := formed(t, 5100, 5, nil)
+	witness, crashed := c.nodes[0], c.nodes[1]
+	c.crash(crashed)
+	c.within(time.Minute, "the death", func() bool { return c.allSee(4, StatusUp) && witness.deathsOf(crashed) == 1 })
+	c.run(3*period, nil)
+	c.start(crashed.cfg, witness.at)
+	c.within(time.Minute, "the restart", func() bool { return c.allSee(5, StatusUp) })
+	for _, n := range c.nodes {
+		if n.wasSlow(n.table.LookupID(crashed.cfg.ID)) {
+			t.Errorf("%s takes the new process for slow", n.cfg.ID)
+		}
+	}
+}
+
 func TestNewNodeIsPatientWithASlowMember(t *testing.T) {
 	c := formed(t, 5101, 5, nil)
 	slow := c.nodes[1]
