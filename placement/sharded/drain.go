@@ -87,7 +87,8 @@ func (s *Service) staysInSets() bool {
 			successors++
 		}
 	}
-	if successors >= s.minReplicas() && s.inside.InContact() && top.isStoreUsable {
+	hasQuorum := top.now.Sub(top.leasedAt) < top.timing.failureDelay() // it may just be electing a leader
+	if successors >= s.minReplicas() && hasQuorum && top.isStoreUsable {
 		return false
 	}
 	if !s.usedShards().isEmpty() && !s.hasWarnedOfEnd.Swap(true) {

@@ -51,6 +51,8 @@ type topology struct {
 	// With a quorum, eligible has the members that may own shards, and restartUntil is the end of awaitsRestart.
 	eligible     map[string]bool
 	restartUntil time.Time
+	// leasedAt is when this member was last in contact with its quorum.
+	leasedAt time.Time
 	// isStoreUsable: this member can be in in-sync sets. hasOwnPast is its advert's HasPast.
 	isStoreUsable, hasOwnPast bool
 	// isReturning: this member delays its return.
@@ -142,7 +144,9 @@ func (s *Service) newTopology(last *topology) *topology {
 // followLease counts the lapses of a member without the gossip lease. They only keep it from claiming shards with stale replicas.
 func (top *topology) followLease(s *Service, last *topology) {
 	self, _ := s.node.View().Get(top.self)
-	top.isInContact = s.inside.InContact() && self.Status != hearsay.StatusDead
+	if top.isInContact = s.inside.InContact() && self.Status != hearsay.StatusDead; top.isInContact {
+		top.leasedAt = top.now
+	}
 	if last != nil && last.isInContact && (!top.isInContact || top.now.Sub(last.now) > top.timing.replicaPatience()) {
 		top.lapses++
 	}
