@@ -62,7 +62,7 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-events compare-sharded compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -218,6 +218,9 @@ quorum-checker: quorum-processes ## look for two holders of a lock with real pro
 quorum-processes: ## the part of quorum-checker with real processes, for twice CHECKTIME (5m); needs Linux and root
 	@GO=$(GO) TARGET=quorum-processes .ci/net-test -run='^TestOneHolder$$' -timeout=0 -parallel=4 -check-time=$(CHECKTIME)
 
+disk-checker: ## kill the processes of a map on disk for CHECKTIME (5m), and damage its files
+	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/diskstore -run='RandomKills|FlippedBit' -check-time=$(CHECKTIME) -flips=3000 -v
+
 fuzz-long: ## fuzz for an hour: also generated decoders, with FUZZINPUTS (10,000,000) corrupted inputs
 	@GO=$(GO) FUZZTIME=2m GENFUZZTIME=1m .ci/fuzz
 	@cd hearsaymemberlist && GO=$(GO) FUZZTIME=2m ../.ci/fuzz
@@ -270,6 +273,13 @@ compare-serf: ## compare serf on memberlist and on the bridge, with SIZES (16,12
 
 compare-sharded: ## compare the CPU of a change in package sharded with plain HTTP and Redis; needs redis-server; takes 2 minutes
 	cd internal/tools/compare && $(GO) run ./sharded
+
+compare-durable: ## compare synced writes to a map on disk with Redis; needs redis-server 7.2; takes 2 minutes
+	cd internal/tools/compare && $(GO) run ./sharded -durable -each 3s
+
+disk-size: ## measure the start and the memory of a map on disk, with many keys and with large values; needs Linux; takes 2 minutes
+	cd internal/tools/compare && $(GO) run ./disksize -keys 100000,1000000
+	cd internal/tools/compare && $(GO) run -exec 'prlimit --data=536870912' ./disksize -keys 32768 -bytes 65536 -read
 
 compare-ring: ## compare the traffic of package placement with the hash ring of Mimir and Loki; takes 5 minutes
 	cd internal/tools/compare/ring && $(GO) run .

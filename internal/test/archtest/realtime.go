@@ -63,6 +63,7 @@ var notSockets = []string{"net.Listener"}
 var timedFolders = map[string]string{
 	"internal/test/nettest/hosts":   "faults of real hosts last for a time, and the tests report how long the agents took",
 	"internal/test/largest":         "it reports how long the largest inputs take",
+	"placement/sharded/diskstore":   "a timer spaces the requests of the load, and the tests report how long a recovery took",
 	"placement/sharded/shardedtest": "a timer spaces the requests of the load",
 	"example":                       "in the module protoactor: a timer spaces the requests of the load",
 }

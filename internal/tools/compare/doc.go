@@ -9,5 +9,7 @@
 //	make compare-calls     # calls, beside gRPC and the messages of serf and memberlist
 //	make compare-events    # the time until event handlers start, beside serf
 //	make compare-sharded   # changes in a sharded service, beside plain HTTP and Redis
+//	make compare-durable   # synced changes in a map on disk, beside Redis
+//	make disk-size         # the start and the memory of a large map on disk
 //	make compare-ring      # distribution of keys over members
 package compare

@@ -4,6 +4,7 @@
 //	go run ./sharded
 //	taskset -c 0 go run ./sharded             # on one core
 //	go run ./sharded -profile udp/typed/64    # a CPU profile of one cell, in cpu.out
+//	go run ./sharded -durable -each 3s        # 100,000 keys, synced by both replicas, in TMPDIR
 //
 // Each change sets one of 2,000 keys to 100 new bytes. Three members and all clients are in this process, on loopback. The
 // CPU time is that of this process, and for Redis also that of its two servers. The rows take turns in several rounds,
@@ -48,10 +49,15 @@ func main() {
 	each := flag.Duration("each", 500*time.Millisecond, "time of each measurement")
 	profile := flag.String("profile", "", "write a CPU profile of one cell, such as udp/typed/64")
 	file := flag.String("o", "cpu.out", "the file for -profile")
+	isDurable := flag.Bool("durable", false, "compare changes that both replicas sync to disk, with 64 clients")
 	flag.Parse()
+	with := withRows
+	if *isDurable {
+		with, clientCounts = withDurableRows, []int{64}
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	err := withRows(ctx, func(rows []row, redisVersion string) error {
+	err := with(ctx, func(rows []row, redisVersion string) error {
 		if *profile != "" {
 			return profileCell(ctx, rows, *profile, *file)
 		}

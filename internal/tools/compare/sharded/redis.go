@@ -15,8 +15,10 @@ import (
 	"time"
 )
 
-// redisPair is a primary and its replica, without encryption and without files.
+// redisPair is a primary and its replica, without encryption.
 type redisPair struct {
+	// options are for both servers. Without any, they have no files.
+	options   []string
 	processes []*exec.Cmd
 	// servers has a connection to each process, and clients one to the primary for each client.
 	servers, clients []*redisConn
@@ -57,7 +59,7 @@ func (p *redisPair) startServer(ctx context.Context, folder string, more ...stri
 	if err := errors.Join(err, listener.Close()); err != nil {
 		return "", err
 	}
-	process := exec.Command("redis-server", append([]string{"--bind", "127.0.0.1", "--port", port, "--dir", own, "--save", "", "--repl-diskless-sync-delay", "0"}, more...)...)
+	process := exec.Command("redis-server", slices.Concat([]string{"--bind", "127.0.0.1", "--port", port, "--dir", own, "--save", "", "--repl-diskless-sync-delay", "0"}, p.options, more)...)
 	if err := process.Start(); err != nil {
 		return "", fmt.Errorf("%w: install it, on Debian with apt-get install redis-server", err)
 	}
@@ -94,6 +96,32 @@ func (p *redisPair) set(_ context.Context, client int, key string, value []byte)
 		return err
 	}
 	return fmt.Errorf("%s replicas have the change", replicas)
+}
+
+// durableRows returns the rows of servers that sync each change. Only WAITAOF promises that the replica has done so.
+func (p *redisPair) durableRows(ctx context.Context, keys []string) []row {
+	weaker := p.row(keys)
+	weaker.label = "Redis: SET and WAIT 1, not waiting for the replica's sync"
+	if err := p.setSynced(ctx, 0, "first", nil); err != nil {
+		fmt.Fprintf(os.Stderr, "no row for WAITAOF (%v): put redis-server 7.2 or later first in PATH\n", err)
+		return []row{weaker}
+	}
+	return []row{{name: "redis-synced", label: "Redis: SET and WAITAOF 1 1", change: p.setSynced, otherCPU: p.cpu, keys: keys}, weaker}
+}
+
+// setSynced is set with WAITAOF.
+func (p *redisPair) setSynced(_ context.Context, client int, key string, value []byte) error {
+	c := p.clients[client]
+	c.add("SET", key, string(value))
+	c.add("WAITAOF", "1", "1", "10000")
+	for _, want := range []string{"OK", "2", "1", "1"} { // an array of two: the primaries and the replicas that have synced
+		if got, err := c.reply(); err != nil {
+			return err
+		} else if got != want {
+			return fmt.Errorf("the change is not synced: the reply has %s instead of %s", got, want)
+		}
+	}
+	return nil
 }
 
 // cpu returns the CPU time of both servers.
@@ -137,7 +165,7 @@ func (c *redisConn) add(words ...string) {
 	}
 }
 
-// reply returns the next reply, which is a string or a number.
+// reply returns the next reply, which is a string, a number or the length of an array.
 func (c *redisConn) reply() (string, error) {
 	if len(c.unsent) > 0 {
 		if _, err := c.Write(c.unsent); err != nil {
@@ -150,7 +178,7 @@ func (c *redisConn) reply() (string, error) {
 		return "", err
 	}
 	text := strings.TrimSpace(line[1:])
-	if line[0] == '+' || line[0] == ':' {
+	if line[0] == '+' || line[0] == ':' || line[0] == '*' {
 		return text, nil
 	}
 	size, err := strconv.Atoi(text)
