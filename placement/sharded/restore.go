@@ -1,12 +1,9 @@
 package sharded
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
@@ -23,15 +20,15 @@ func (s *Service) openDisk(store DurableStore) error {
 	if batched, ok := store.(BatchStore); ok {
 		s.disk.committer = &committer{s: s, store: batched}
 	}
-	notes, notesErr := store.Notes()
-	keys, keysErr := store.Keys()
-	if err := errors.Join(notesErr, keysErr); err != nil {
+	listed, err := listStore(store, len(s.all))
+	if err != nil {
 		return fmt.Errorf("sharded: the Store cannot list its notes and keys: %w", err)
 	}
+	notes := listed.otherNotes
 	if err := s.disk.restoreMember(notes[memberNoteName]); err != nil {
 		return err
 	}
-	s.disk.restoreKeys(keys, notes)
+	s.disk.restoreKeys(listed)
 	changes := s.disk.restoreEpochs(notes)
 	if s.quorum != nil && s.binding.lineage == 0 {
 		s.binding.hasPast = !s.usedShards().isEmpty()
@@ -79,31 +76,19 @@ func (d *disk) restoreEpochs(notes map[string][]byte) (deletions map[string][]by
 }
 
 // restoreKeys makes the entries, one shard after the other.
-func (d *disk) restoreKeys(keys []string, notes map[string][]byte) {
-	type stored struct {
-		key  string
-		note []byte
-	}
-	byShard := make([][]stored, len(d.s.all))
-	add := func(key string, note []byte) {
-		number := d.s.shardOf(key).number
-		byShard[number] = append(byShard[number], stored{key, note})
-	}
-	for name, note := range notes {
-		if key, ok := strings.CutPrefix(name, keyNotePrefix); ok {
-			add(key, note)
+func (d *disk) restoreKeys(listed *listing) {
+	var noted, stored []listedKey
+	for i, sh := range d.s.all {
+		noted, stored = listed.keyNotes[i].take(noted), listed.keys[i].take(stored)
+		count, now := max(len(noted), len(stored)), d.s.node.Now()
+		sh.byKey, sh.log = make(map[string]*entry, count), make([]logged, 0, count)
+		for _, k := range noted {
+			sh.restoreKey(string(k.key), k.note, now)
 		}
-	}
-	for _, key := range keys {
-		add(key, nil)
-	}
-	for number, all := range byShard {
-		slices.SortFunc(all, func(a, b stored) int { return cmp.Or(strings.Compare(a.key, b.key), len(b.note)-len(a.note)) })
-		all = slices.CompactFunc(all, func(a, b stored) bool { return a.key == b.key })
-		sh, now := d.s.all[number], d.s.node.Now()
-		sh.byKey, sh.log = make(map[string]*entry, len(all)), make([]logged, 0, len(all))
-		for _, k := range all {
-			sh.restoreKey(k.key, k.note, now)
+		for _, k := range stored {
+			if sh.byKey[string(k.key)] == nil {
+				sh.restoreKey(string(k.key), nil, now)
+			}
 		}
 	}
 }

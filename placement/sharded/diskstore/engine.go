@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"sync"
@@ -119,46 +120,32 @@ func (e *engine) logged(key string) (value []byte, ok bool) {
 	return value, ok
 }
 
-func (e *engine) keys() (keys []string, err error) {
-	err = e.tree.scan(keysBucket, func(key string, _ []byte) {
-		if _, isLogged := e.logged(key); !isLogged {
-			keys = append(keys, key)
+func (e *engine) scanKeys(visit func(key []byte)) error {
+	return e.scan(keysBucket, e.frozen.contents.Data, e.active.contents.Data, func(key, _ []byte) { visit(key) })
+}
+
+func (e *engine) scanNotes(visit func(name, note []byte)) error {
+	return e.scan(notesBucket, e.frozen.contents.Notes, e.active.contents.Notes, visit)
+}
+
+// scan visits the records of an index, as the changes in both logs leave them.
+func (e *engine) scan(bucket []byte, older, newer map[string][]byte, visit func(name, content []byte)) error {
+	changes := maps.Clone(older)
+	maps.Copy(changes, newer)
+	err := e.tree.scan(bucket, func(name, content []byte) {
+		if _, isChanged := changes[string(name)]; !isChanged {
+			visit(name, content)
 		}
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for key, value := range e.frozen.contents.Data {
-		if _, isOutdated := e.active.contents.Data[key]; !isOutdated && value != nil {
-			keys = append(keys, key)
+	for name, content := range changes {
+		if content != nil {
+			visit([]byte(name), content)
 		}
 	}
-	for key, value := range e.active.contents.Data {
-		if value != nil {
-			keys = append(keys, key)
-		}
-	}
-	return keys, nil
-}
-
-func (e *engine) notes() (map[string][]byte, error) {
-	notes := map[string][]byte{}
-	set := func(name string, note []byte) {
-		if note == nil {
-			delete(notes, name)
-		} else {
-			notes[name] = bytes.Clone(note)
-		}
-	}
-	if err := e.tree.scan(notesBucket, set); err != nil {
-		return nil, err
-	}
-	for _, log := range []*wal{e.frozen, e.active} {
-		for name, note := range log.contents.Notes {
-			set(name, note)
-		}
-	}
-	return notes, nil
+	return nil
 }
 
 // commit makes a batch durable, and then visible. It calls prepare between the two, when readers are already kept out.

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 
 	"go.etcd.io/bbolt"
 )
@@ -85,8 +86,8 @@ func (x index) put(name string, content []byte) error {
 	return x.bucket.SetSequence(x.bucket.Sequence() - uint64(old.sum) + uint64(sum))
 }
 
-// scan visits all records. A content is valid until visit returns.
-func (x index) scan(visit func(name string, content []byte)) error {
+// scan visits all records. The bytes are valid until visit returns.
+func (x index) scan(visit func(name, content []byte)) error {
 	var total uint64
 	cursor := x.bucket.Cursor()
 	for id, stored := cursor.First(); id != nil; id, stored = cursor.Next() {
@@ -95,7 +96,8 @@ func (x index) scan(visit func(name string, content []byte)) error {
 			return err
 		}
 		total += uint64(r.sum)
-		visit(string(id[1:min(len(id), 1+headBytes)])+string(r.tail), r.content)
+		head := slices.Clip(id[1:min(len(id), 1+headBytes)])
+		visit(append(head, r.tail...), r.content)
 	}
 	if total != x.bucket.Sequence() {
 		return damagef("records in %s are missing or outdated", treeName)

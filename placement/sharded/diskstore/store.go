@@ -100,19 +100,29 @@ func (s *Store) Load(key string, value []byte) error {
 // Keys returns the keys that have a committed value, in any order. It reads no values.
 func (s *Store) Keys() (keys []string, err error) {
 	err = s.read(func() error {
-		keys, err = s.engine.keys()
-		return err
+		return s.engine.scanKeys(func(key []byte) { keys = append(keys, string(key)) })
 	})
 	return keys, err
 }
 
 // Notes returns all notes by their names.
-func (s *Store) Notes() (notes map[string][]byte, err error) {
-	err = s.read(func() error {
-		notes, err = s.engine.notes()
-		return err
+func (s *Store) Notes() (map[string][]byte, error) {
+	notes := map[string][]byte{}
+	err := s.read(func() error {
+		return s.engine.scanNotes(func(name, note []byte) { notes[string(name)] = bytes.Clone(note) })
 	})
 	return notes, err
+}
+
+// Scan passes the results of Keys and Notes to two functions, which must neither keep nor change the bytes, nor use the Store.
+// sharded.Start prefers it, because it is faster.
+func (s *Store) Scan(visitKey func(key []byte), visitNote func(name, note []byte)) error {
+	return s.read(func() error {
+		if err := s.engine.scanKeys(visitKey); err != nil {
+			return err
+		}
+		return s.engine.scanNotes(visitNote)
+	})
 }
 
 func (s *Store) read(do func() error) error {

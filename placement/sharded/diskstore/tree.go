@@ -145,7 +145,7 @@ func (t *tree) has(key string, value []byte) (isEqual bool) {
 	return isEqual && err == nil
 }
 
-func (t *tree) scan(bucket []byte, visit func(name string, content []byte)) error {
+func (t *tree) scan(bucket []byte, visit func(name, content []byte)) error {
 	return t.view(func(tx *bbolt.Tx) error { return index{tx.Bucket(bucket)}.scan(visit) })
 }
 
