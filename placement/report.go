@@ -14,6 +14,7 @@ type reported struct {
 	isVacant bool
 	overlap  *hearsay.Finding
 	skipped  *hearsay.Finding
+	overload *hearsay.Finding
 }
 
 // library is the name under which the placement reports to its node.
@@ -24,7 +25,7 @@ func (s *Shards) library() string { return strings.TrimSuffix("placement/"+s.con
 func (s *Shards) report() {
 	now := reported{
 		table: s.Table(), held: s.lease.heldCount(), isVacant: s.isLongVacant(),
-		overlap: s.overlaps.found, skipped: s.guard.finding.Load(),
+		overlap: s.overlaps.found, skipped: s.guard.finding.Load(), overload: s.longOverload(),
 	}
 	if s.isClosed || now == s.reported {
 		return
@@ -41,11 +42,10 @@ func (s *Shards) report() {
 	if now.isVacant {
 		findings = append(findings, s.noOwner())
 	}
-	if now.overlap != nil {
-		findings = append(findings, *now.overlap)
-	}
-	if now.skipped != nil {
-		findings = append(findings, *now.skipped)
+	for _, f := range []*hearsay.Finding{now.overlap, now.skipped, now.overload} {
+		if f != nil {
+			findings = append(findings, *f)
+		}
 	}
 	s.node.Report(s.library(), hearsay.Report{
 		Findings: findings,

@@ -58,7 +58,8 @@ type Shards struct {
 	isSharded bool
 	advert    []byte
 	wake      func()
-	vacancy   *vacancy // nil while the placement has owners
+	vacancy   *vacancy  // nil while the placement has owners
+	overload  *overload // nil while this member has about its share
 }
 
 // snapshot is a table that is or was current.

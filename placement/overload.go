@@ -1,0 +1,113 @@
+package placement
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+const (
+	// overloadFactor is the multiple of its share from which a member is overloaded. In zones of equal size, the absence of one
+	// member stays below it.
+	overloadFactor = 2
+	// minExcess is the least number of extra shards that counts. Few shards are uneven by chance.
+	minExcess = 8
+	// overloadPatience is for how long that must last, so that members can start, or restart in batches.
+	overloadPatience = time.Minute
+)
+
+// overload is a time in which this member owns far more than its share, because replicas go to different zones and its own
+// is small.
+type overload struct {
+	finding *hearsay.Finding
+	// isLong: it has lasted for overloadPatience.
+	isLong bool
+}
+
+// longOverload returns the finding for an overload that has lasted, or nil. When that time is over, it warns and calls report.
+// The caller holds mu.
+func (s *Shards) longOverload() *hearsay.Finding {
+	table := s.Table()
+	if table != s.reported.table {
+		s.noteOverload(s.findOverload(table))
+	}
+	if s.overload == nil || !s.overload.isLong {
+		return nil
+	}
+	return s.overload.finding
+}
+
+func (s *Shards) noteOverload(found *hearsay.Finding) {
+	switch {
+	case found == nil:
+		s.overload = nil
+	case s.overload != nil:
+		s.overload.finding = found
+	default:
+		begun := &overload{finding: found}
+		s.overload = begun
+		s.node.After(overloadPatience, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if s.overload == begun && !s.isClosed {
+				begun.isLong = true
+				s.warn(begun.finding.String(), "finding", begun.finding.Kind)
+				s.report()
+			}
+		})
+	}
+}
+
+// findOverload returns a finding if a table overloads this member, and otherwise nil.
+func (s *Shards) findOverload(t *Table) *hearsay.Finding {
+	at, isOwner := slices.BinarySearchFunc(t.members, Member{ID: s.self, Weight: 1}, compareMembers)
+	if !isOwner || s.config.Copies == 1 {
+		return nil
+	}
+	self := t.members[at]
+	weights, total, largest := map[string]int{}, 0, self.Zone
+	for _, m := range t.members {
+		total += m.Weight
+		if weights[m.Zone] += m.Weight; weights[m.Zone] > weights[largest] {
+			largest = m.Zone
+		}
+	}
+	if weights[largest] <= overloadFactor*weights[self.Zone] {
+		return nil
+	}
+	owned, replicas := t.replicasOf(at)
+	share := float64(replicas) * float64(self.Weight) / float64(total)
+	if float64(owned) < max(overloadFactor*share, share+minExcess) {
+		return nil
+	}
+	cause, remedy := explainZone(self.Zone, largest)
+	return &hearsay.Finding{
+		Kind: "uneven_zones", Nodes: []string{s.self},
+		Problem: fmt.Sprintf("owns %d of the %d shards of placement %q, where its share is %.0f: replicas go to different zones, and %s",
+			owned, t.Shards(), s.config.Name, share, cause),
+		Remedy: remedy + "; to list the zones, run: hearsay members",
+	}
+}
+
+// replicasOf returns how many replicas the member with an index has after all handovers, and how many there are.
+func (t *Table) replicasOf(member int) (own, all int) {
+	for _, owners := range t.assigned {
+		if all += len(owners); slices.Contains(owners, int32(member)) {
+			own++
+		}
+	}
+	return own, all
+}
+
+func explainZone(own, largest string) (cause, remedy string) {
+	switch {
+	case own == "":
+		return "it has no zone, which counts as a small one", fmt.Sprintf("restart it with the setting zone, such as %q", largest)
+	case largest == "":
+		return fmt.Sprintf("its zone %q is far smaller than the group of members without one", own),
+			"remove its setting zone, or give all members one, with the steps in docs/operate/zones.md"
+	}
+	return fmt.Sprintf("its zone %q is far smaller than %q", own, largest), "correct its setting zone if that is misspelled, or start more members in that zone"
+}
