@@ -17,6 +17,9 @@ import (
 const (
 	defaultMapShards = 256
 	defaultMapCopies = 3
+	// defaultMapPeriods is Config.Timeout in probe intervals. It covers the failover of a member that was slow recently, whose
+	// crash takes three times as long to detect.
+	defaultMapPeriods = 20
 )
 
 // ErrNotFound is the error of Map.Get for a key that does not exist.
@@ -36,10 +39,11 @@ type Map[T any] struct {
 // StartMap starts this member's part of a map. Give only the first type argument. The map stops with the node, and
 // hearsay.Node.Drain and Leave hand over its data.
 //
-// Only Config.Placement.Quorum is required. Shards defaults to 256, and Copies to 3. Lifetime, Service and KeepGossipLease
-// must be unset. Each map of a node needs its own Placement.Name and its own Store.
+// Only Config.Placement.Quorum is required. Shards defaults to 256, Copies to 3, and Timeout to twice that of [Start].
+// Lifetime, Service and KeepGossipLease must be unset. Each map of a node needs its own Placement.Name and its own Store.
 //
-// With a nil Store, the data is in memory, and is lost when all its replicas stop. Package diskstore keeps it on disk.
+// With a nil Store, the data is in memory, and a shard whose replicas are all down or cut off starts empty, unless
+// Config.WaitForData is set. Package diskstore keeps the data on disk.
 //
 // updates are those that this member can run. They are in place before it gets its first request.
 func StartMap[T any, P hearsay.Message[T]](node hearsay.AnyNode, config Config, store Store, updates ...AnyUpdate[T]) (*Map[T], error) {
@@ -48,6 +52,7 @@ func StartMap[T any, P hearsay.Message[T]](node hearsay.AnyNode, config Config, 
 	}
 	config.Placement.Shards = cmp.Or(config.Placement.Shards, defaultMapShards)
 	config.Placement.Copies = cmp.Or(config.Placement.Copies, defaultMapCopies)
+	config.Timeout = cmp.Or(config.Timeout, timing{hearsay.RuntimeOf(node).ProbeInterval()}.periods(defaultMapPeriods))
 	if store == nil {
 		store = &memoryStore{}
 	}
