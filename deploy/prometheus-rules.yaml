@@ -77,7 +77,7 @@ groups:
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayNoMajority
-        # For the gossip lease, which sharded services use. It can be configured to hold shards without a majority.
+        # For the gossip lease, which can be configured to hold shards without a majority.
         expr: hearsay_findings{kind="no_majority"} > 0 unless on (job, instance) hearsay_library_value{name="shards_held"} > 0
         for: 30s
         labels: {severity: critical}
@@ -191,6 +191,15 @@ groups:
         annotations:
           summary: "Members whose state is incomplete on {{ $labels.instance }}: {{ $value }}"
           description: Increase state_memory if the log has a warning about it.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
+      - alert: HearsayShardsShortOfReplicas
+        expr: hearsay_library_value{name="shards_short_of_replicas"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has shards with too few replicas to accept writes"
+          description: Run hearsay doctor. It names the shards, and the members that are missing.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayShardDataMissing

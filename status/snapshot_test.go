@@ -101,7 +101,7 @@ func number(stats *hearsay.Stats) int64 {
 		},
 		"placement": {Gauges: map[string]float64{"shards_owned": 16, "shards_held": 15}},
 		"limiter":   {Counters: map[string]float64{"refused": 3}},
-		"sharded":   {Gauges: map[string]float64{"shards_waiting_for_data": 0}, Counters: map[string]float64{"shards_begun_without_data": 2}},
+		"sharded":   {Gauges: map[string]float64{"shards_waiting_for_data": 0, "shards_short_of_replicas": 0}, Counters: map[string]float64{"shards_begun_without_data": 2}},
 	}
 	return next
 }

@@ -33,7 +33,10 @@ type server struct {
 
 // start starts a member on a real or simulated node. client sends the requests to other members. On a real node it
 // may be nil.
-func start(node hearsay.AnyNode, client *http.Client, shards placement.Config) (*server, error) {
+func start(node hearsay.AnyNode, client *http.Client, shards placement.Config, lease leaseConfig) (*server, error) {
+	if _, err := lease.start(node, &shards); err != nil {
+		return nil, err
+	}
 	stats, err := hearsay.Attach(node, cachev1.NewStatsReplica())
 	if err != nil {
 		return nil, err

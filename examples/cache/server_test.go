@@ -19,9 +19,14 @@ func withHTTP(int) hearsay.Config { return hearsay.Config{Services: map[string]s
 
 // The function start of the program runs unchanged in virtual time. Copy this test to begin your own.
 func TestSimulatedValueOutlivesAMemberThatStops(t *testing.T) {
+	t.Run("quorum", func(t *testing.T) { stopOwner(t, leaseConfig{expect: 2}) })
+	t.Run("gossip", func(t *testing.T) { stopOwner(t, leaseConfig{}) })
+}
+
+func stopOwner(t *testing.T, lease leaseConfig) {
 	servers := map[string]*server{}
 	c, err := sim.New(sim.Options{Nodes: 2, Seed: testenv.Seed(1), Config: withHTTP, Main: func(n *sim.Node) (err error) {
-		servers[n.ID()], err = start(n, n.Client(), placement.Config{Shards: 16})
+		servers[n.ID()], err = start(n, n.Client(), placement.Config{Shards: 16}, lease)
 		n.Handle(servers[n.ID()])
 		return err
 	}})
@@ -31,6 +36,9 @@ func TestSimulatedValueOutlivesAMemberThatStops(t *testing.T) {
 	defer c.Close()
 	if err := c.Until(func() bool { return c.Agreed() && servers["n0"].isSettled.Load() }, time.Minute); err != nil {
 		t.Fatal(err)
+	}
+	if stages, err := placement.Stages(c.Node("n0")); err != nil || (stages[0].Stage == placement.StageQuorum) != (lease.expect > 0) {
+		t.Fatalf("the stages are %v: %v", stages, err)
 	}
 	put, get := httptest.NewRecorder(), httptest.NewRecorder()
 	owner := c.Node(servers["n0"].service.Shards().Owner([]byte("color")))
@@ -50,7 +58,7 @@ func TestSimulatedValueOutlivesAMemberThatStops(t *testing.T) {
 func TestSimulatedAnswersFollowTheFreshnessOfTheView(t *testing.T) {
 	servers := map[string]*server{}
 	c, err := sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Config: withHTTP, Main: func(n *sim.Node) (err error) {
-		servers[n.ID()], err = start(n, n.Client(), placement.Config{Shards: 16})
+		servers[n.ID()], err = start(n, n.Client(), placement.Config{Shards: 16}, leaseConfig{})
 		if err != nil {
 			return err
 		}

@@ -67,7 +67,7 @@ func (s *simulation) start(n *sim.Node) error {
 	if n.ID() == "client" {
 		return nil
 	}
-	member, err := start(n, n.Client(), placement.Config{Shards: simulatedShards})
+	member, err := start(n, n.Client(), placement.Config{Shards: simulatedShards}, leaseConfig{})
 	if err != nil {
 		return err
 	}

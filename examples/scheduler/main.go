@@ -19,6 +19,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/config"
+	"github.com/hearsay-gossip/hearsay/placement"
 )
 
 // stopTimeout limits the time to give all jobs to other members.
@@ -27,21 +28,22 @@ const stopTimeout = 25 * time.Second
 func main() {
 	file := flag.String("config", "scheduler.yaml", "configuration file")
 	dataDir := flag.String("data-dir", "", "directory in which this member remembers its cluster across restarts")
-	expect := flag.Int("expect", 0, "usual number of members, whose quorum then grants each run; 0 means no quorum")
+	expect := flag.Int("expect", 0, "usual number of members, whose quorum then decides who holds and runs a job; 0 means no quorum")
+	stage := flag.String("stage", "", "for adding -expect to a running cluster: gossip, then both, then quorum, which is the default with -expect")
 	flag.Usage = func() {
-		fmt.Fprintln(flag.CommandLine.Output(), "usage: scheduler [-config FILE] [-data-dir DIRECTORY] [-expect N] [SETTING=VALUE ...]")
+		fmt.Fprintln(flag.CommandLine.Output(), "usage: scheduler [-config FILE] [-data-dir DIRECTORY] [-expect N] [-stage STAGE] [SETTING=VALUE ...]")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	if err := run(ctx, *file, *dataDir, *expect, flag.Args()); err != nil {
+	if err := run(ctx, *file, *dataDir, leaseConfig{*expect, placement.Stage(*stage)}, flag.Args()); err != nil {
 		log.Fatal(err)
 	}
 }
 
 // run runs a member until ctx ends.
-func run(ctx context.Context, file, dataDir string, expect int, flags []string) error {
+func run(ctx context.Context, file, dataDir string, lease leaseConfig, flags []string) error {
 	settings, err := config.Load(file, os.Environ(), flags)
 	if err != nil {
 		return err
@@ -62,7 +64,7 @@ func run(ctx context.Context, file, dataDir string, expect int, flags []string) 
 		return err
 	}
 	defer node.Close()
-	s, err := start(node, nil, &http.Client{Timeout: callTimeout}, shardsConfig, expect)
+	s, err := start(node, nil, &http.Client{Timeout: callTimeout}, shardsConfig, lease)
 	if err != nil {
 		return err
 	}

@@ -61,14 +61,12 @@ type scheduler struct {
 }
 
 // start starts a member on a real or simulated node. jobs calls the URLs of the jobs. members sends the requests to
-// other members, and may be nil on a real node. expect is the usual number of members, or 0 for no quorum.
-func start(node hearsay.AnyNode, members, jobs *http.Client, shards placement.Config, expect int) (*scheduler, error) {
+// other members, and may be nil on a real node.
+func start(node hearsay.AnyNode, members, jobs *http.Client, shards placement.Config, lease leaseConfig) (*scheduler, error) {
 	s := &scheduler{node: node, routes: http.NewServeMux(), client: jobs, jobs: map[string]job{}, running: map[string]bool{}}
 	var err error
-	if expect != 0 {
-		if s.group, err = quorum.Start(node, quorum.Config{Expect: expect}); err != nil {
-			return nil, err
-		}
+	if s.group, err = lease.start(node, &shards); err != nil {
+		return nil, err
 	}
 	if s.service, err = sharded.Start(node, sharded.Config{Placement: shards, Service: "http", Client: members}, s); err != nil {
 		return nil, err

@@ -39,7 +39,7 @@ type simulation struct {
 	*sim.Cluster
 	t          *testing.T
 	client     *sim.Node
-	expect     int                   // of the next process
+	lease      leaseConfig           // of the next process
 	schedulers map[string]*scheduler // of the latest process, by node ID
 	runs       map[string][]begun    // by job
 	holders    placementtest.OneHolder
@@ -49,7 +49,7 @@ type simulation struct {
 
 // simulate starts a cluster with jobs that run once a second.
 func simulate(t *testing.T, seed uint64, jobs int) *simulation {
-	s := &simulation{t: t, expect: members, schedulers: map[string]*scheduler{}, runs: map[string][]begun{}}
+	s := &simulation{t: t, lease: leaseConfig{expect: members}, schedulers: map[string]*scheduler{}, runs: map[string][]begun{}}
 	var err error
 	s.Cluster, err = sim.New(sim.Options{Nodes: members, Seed: seed, Main: s.start, Config: withHTTP})
 	if err != nil {
@@ -86,7 +86,7 @@ func (s *simulation) start(n *sim.Node) error {
 		n.Handle(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		return nil
 	}
-	sch, err := start(n, n.Client(), &http.Client{Transport: recorder{s, n}}, placement.Config{Shards: 64, Copies: shardsConfig.Copies}, s.expect)
+	sch, err := start(n, n.Client(), &http.Client{Transport: recorder{s, n}}, placement.Config{Shards: 64, Copies: shardsConfig.Copies}, s.lease)
 	if err != nil {
 		return err
 	}
@@ -216,11 +216,12 @@ func TestSimulatedRunEndsBeforeTheNextBegins(t *testing.T) {
 func TestSimulatedJobsOutlastAChangeOfExpect(t *testing.T) {
 	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
 		s := simulate(t, seed, fewJobs)
-		for _, s.expect = range []int{0, members} {
+		both, gossip := leaseConfig{members, placement.StageBoth}, leaseConfig{members, placement.StageGossip}
+		for _, s.lease = range []leaseConfig{both, gossip, {}, gossip, both, {expect: members}} {
 			s.rollingRestart(nil)
 			s.run(20 * time.Second)
 			if gap := s.longestGap(s.Now() - 5*time.Second); gap > 2*time.Second {
-				t.Errorf("with -expect %d, a job has not run for %v", s.expect, gap)
+				t.Errorf("with %+v, a job has not run for %v", s.lease, gap)
 			}
 		}
 	})

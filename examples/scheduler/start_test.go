@@ -21,7 +21,7 @@ func withHTTP(int) hearsay.Config {
 func TestSimulatedJobRunsOnceInEachInterval(t *testing.T) {
 	var runs []string
 	c, err := sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Config: withHTTP, Main: func(n *sim.Node) error {
-		s, err := start(n, n.Client(), n.Client(), placement.Config{Shards: 16, Copies: 2}, 3)
+		s, err := start(n, n.Client(), n.Client(), placement.Config{Shards: 16, Copies: 2}, leaseConfig{expect: 3})
 		if err == nil {
 			s.routes.HandleFunc("/work", func(_ http.ResponseWriter, r *http.Request) { runs = append(runs, r.Header.Get(runHeader)) })
 			n.Handle(s.routes)

@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -119,9 +120,12 @@ func startTexts(node hearsay.AnyNode, dir string) (*sharded.Service, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
+	group, err := quorum.Start(node, quorum.Config{Expect: 3})
+	if err != nil {
+		return nil, err
+	}
 	store := fileStore(dir)
-	// With WaitForData, the first members to start wait for the data of the later ones.
-	service, err := sharded.Start(node, sharded.Config{Placement: placement.Config{Shards: 8, Copies: 2}, WaitForData: true}, store)
+	service, err := sharded.Start(node, sharded.Config{Placement: placement.Config{Shards: 8, Copies: 3, Quorum: group}}, store)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +147,8 @@ func ExampleDurableStore() {
 	}
 	defer os.RemoveAll(dir)
 	services := map[string]*sharded.Service{}
-	cluster, err := sim.New(sim.Options{Nodes: 3, Seed: 1, Main: func(n *sim.Node) (err error) {
+	withDataDir := func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} }
+	cluster, err := sim.New(sim.Options{Nodes: 3, Seed: 1, Config: withDataDir, Main: func(n *sim.Node) (err error) {
 		services[n.ID()], err = startTexts(n, filepath.Join(dir, n.ID()))
 		return err
 	}})

@@ -12,6 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -64,9 +65,13 @@ func (f *failedLogins) get(_ context.Context, user string, _ *wire.Empty) (*wire
 
 // startLogins starts the service on a real or simulated node.
 func startLogins(node hearsay.AnyNode) (*sharded.Service, error) {
+	group, err := quorum.Start(node, quorum.Config{Expect: 3})
+	if err != nil {
+		return nil, err
+	}
 	store := &failedLogins{}
 	service, err := sharded.Start(node, sharded.Config{
-		Placement: placement.Config{Shards: 64, Copies: 2},
+		Placement: placement.Config{Shards: 64, Copies: 3, Quorum: group},
 		Lifetime:  func(string, []byte) time.Duration { return time.Minute },
 	}, store)
 	if err != nil {

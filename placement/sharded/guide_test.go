@@ -14,6 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -56,9 +57,13 @@ func (s *cartStore) list(_ context.Context, user string, _ *wire.Empty) (*wire.S
 }
 
 func startCarts(node hearsay.AnyNode) (*sharded.Service, error) {
+	group, err := quorum.Start(node, quorum.Config{Expect: 3})
+	if err != nil {
+		return nil, err
+	}
 	store := &cartStore{}
 	service, err := sharded.Start(node, sharded.Config{
-		Placement:   placement.Config{Shards: 256, Copies: 2},
+		Placement:   placement.Config{Shards: 64, Copies: 3, Quorum: group},
 		WaitForData: true,
 	}, store)
 	if err != nil {
@@ -85,9 +90,13 @@ func stopCarts(node hearsay.AnyNode) error {
 }
 
 func startCartsHTTP(node hearsay.AnyNode, client *http.Client) (http.Handler, error) {
+	group, err := quorum.Start(node, quorum.Config{Expect: 3})
+	if err != nil {
+		return nil, err
+	}
 	store := &cartStore{}
 	service, err := sharded.Start(node, sharded.Config{
-		Placement:   placement.Config{Shards: 256, Copies: 2},
+		Placement:   placement.Config{Shards: 64, Copies: 3, Quorum: group},
 		WaitForData: true,
 		Service:     "http",
 		Client:      client, // nil for plain HTTP; sim.Node.Client in a simulation
@@ -236,7 +245,7 @@ func (s *cartShop) wantCart(want string) {
 	}
 }
 
-// roles returns the cart's leaseholder and its other replica.
+// roles returns the cart's leaseholder and another replica.
 func (s *cartShop) roles() (leaseholder, other *sim.Node) {
 	owners := s.services[s.Nodes()[0]].Shards().Owners([]byte(customer))
 	return s.Node(owners[0]), s.Node(owners[1])

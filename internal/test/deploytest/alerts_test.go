@@ -38,6 +38,7 @@ func TestAlertsOfTheQuorumFire(t *testing.T) {
 		{"two groups that meet", "HearsayQuorumConflict", []string{`hearsay_findings{kind="quorum_conflict"} 1x20`}},
 		{"a full disk", "HearsayQuorumCandidateFaulty", []string{`hearsay_findings{kind="quorum_disk"} 1x20`}},
 		{"a skipped stage", "HearsaySkippedStage", []string{`hearsay_findings{kind="skipped_stage"} 1x20`}},
+		{"too few replicas", "HearsayShardsShortOfReplicas", []string{`hearsay_library_value{name="shards_short_of_replicas"} 0x9 3x10`}},
 		{"repeated pauses", "HearsayQuorumLeaseUnstable", []string{lost + "0x9 1x2 2x2 3x4"}},
 	} {
 		if got := strings.Join(firedAlerts(t, parseSeries(t, c.series)), ", "); got != c.want {

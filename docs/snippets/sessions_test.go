@@ -1,0 +1,164 @@
+package snippets_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/diskstore"
+	"github.com/hearsay-gossip/hearsay/quorum"
+	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// This file has the code of docs/guides/sharded-map.md.
+
+type Session = wire.StringValue
+
+func startSessions(node hearsay.AnyNode, dir string) (*sharded.Map[Session], io.Closer, error) {
+	group, err := quorum.Start(node, quorum.Config{Expect: 3})
+	if err != nil {
+		return nil, nil, err
+	}
+	store, err := diskstore.Open(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	sessions, err := sharded.StartMap[Session](node, sharded.Config{Placement: placement.Config{Quorum: group}}, store)
+	if err != nil {
+		return nil, nil, errors.Join(err, store.Close())
+	}
+	return sessions, store, nil
+}
+
+func logIn(ctx context.Context, sessions *sharded.Map[Session], token, user string) error {
+	return sessions.Put(ctx, token, &Session{Value: user}, 24*time.Hour)
+}
+
+func isLoggedIn(ctx context.Context, sessions *sharded.Map[Session], token string) (bool, error) {
+	_, err := sessions.Get(ctx, token)
+	if errors.Is(err, sharded.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func stopSessions(ctx context.Context, node hearsay.AnyNode, store io.Closer) error {
+	return errors.Join(node.Drain(ctx), node.LeaveAndWait(ctx), store.Close())
+}
+
+func backUp(ctx context.Context, sessions *sharded.Map[Session], path string) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = sessions.Export(ctx, file)
+	return errors.Join(err, file.Sync(), file.Close())
+}
+
+// The cluster is simulated, and the files of the stores are real.
+func TestSessionsSurviveRestartsOfAllAndAPartition(t *testing.T) {
+	testenv.Long(t)
+	s, ctx := startSite(t), context.Background()
+	a, b, c := s.Node("n0"), s.Node("n1"), s.Node("n2")
+	s.must(s.on(a, func() error {
+		return errors.Join(logIn(ctx, s.maps[a], "t1", "ada"), logIn(ctx, s.maps[a], "t2", "bob"))
+	}))
+
+	s.Split([]*sim.Node{a})
+	s.must(s.on(b, func() error { return s.maps[b].Delete(ctx, "t2") }))
+	if err := s.on(a, func() error { _, err := isLoggedIn(ctx, s.maps[a], "t2"); return err }); err == nil {
+		t.Error("the minority side answers")
+	}
+
+	// After a power cut, the member with the stale disk returns, and one of the two others.
+	for _, n := range s.Nodes() {
+		n.Crash()
+		s.must(s.stores[n].Close())
+	}
+	s.Heal()
+	a.Start()
+	b.Start()
+	s.want(a, "t1", true)
+	s.want(a, "t2", false)
+	c.Start()
+	s.must(s.Run(10 * time.Second))
+
+	backup := filepath.Join(t.TempDir(), "backup")
+	s.must(s.on(c, func() error { return errors.Join(backUp(ctx, s.maps[c], backup), s.maps[c].Delete(ctx, "t1")) }))
+	file, err := os.Open(backup)
+	s.must(err)
+	defer file.Close()
+	s.must(s.on(b, func() error { _, err := s.maps[b].Import(ctx, file); return err }))
+
+	for _, n := range s.Nodes() {
+		s.must(s.on(n, func() error { return stopSessions(n.Context(25*time.Second), n, s.stores[n]) }))
+	}
+	for _, n := range s.Nodes() {
+		n.Start()
+	}
+	s.want(c, "t1", true)
+	s.want(c, "t2", false)
+}
+
+// site is a simulated cluster that keeps sessions.
+type site struct {
+	*sim.Cluster
+	t      *testing.T
+	maps   map[*sim.Node]*sharded.Map[Session]
+	stores map[*sim.Node]io.Closer
+}
+
+func startSite(t *testing.T) *site {
+	s, dir := &site{t: t, maps: map[*sim.Node]*sharded.Map[Session]{}, stores: map[*sim.Node]io.Closer{}}, t.TempDir()
+	var err error
+	s.Cluster, err = sim.New(sim.Options{
+		Nodes: 3, SeedNodes: 3, Seed: testenv.Seed(1), Config: func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} },
+		Main: func(n *sim.Node) error {
+			sessions, store, err := startSessions(n, filepath.Join(dir, n.ID()))
+			if err == nil {
+				s.maps[n], s.stores[n] = sessions, store
+				t.Cleanup(func() { _ = store.Close() })
+			}
+			return err
+		},
+	})
+	s.must(err)
+	t.Cleanup(s.Close)
+	s.must(s.Run(15 * time.Second))
+	return s
+}
+
+func (s *site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// on calls f on a node, and runs the simulation until it returns.
+func (s *site) on(n *sim.Node, f func() error) (err error) {
+	s.t.Helper()
+	s.must(s.Run(0))
+	isDone := false
+	n.Go(func() { err, isDone = f(), true })
+	s.must(s.Until(func() bool { return isDone }, time.Minute))
+	return err
+}
+
+func (s *site) want(n *sim.Node, token string, want bool) {
+	s.t.Helper()
+	var got bool
+	s.must(s.on(n, func() (err error) { got, err = isLoggedIn(context.Background(), s.maps[n], token); return err }))
+	if got != want {
+		s.t.Errorf("%s is logged in: %v, want %v", token, got, want)
+	}
+}
