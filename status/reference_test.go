@@ -75,7 +75,7 @@ func familyTable(t *testing.T, s *snapshot, group []family) string {
 // metrics, and this test compares it with the keys in every source file that builds a report.
 func TestMetricsReferenceListsLibraryMetrics(t *testing.T) {
 	var (
-		definition = regexp.MustCompile(`map\[string\]float64\{[^}]*\}|\.(Gauges|Counters)\["[^"]+"`)
+		definition = regexp.MustCompile(`map\[string\]float64\{[^}]*\}|\b(?i:gauges|counters)\["[^"]+"`)
 		key        = regexp.MustCompile(`"(\w+)\.?"`)
 		row        = regexp.MustCompile("(?m)^\\| `(\\w+)[^|]*\\| (gauge|counter) \\|")
 	)

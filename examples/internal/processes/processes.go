@@ -68,9 +68,7 @@ type Cluster struct {
 func Start(t *testing.T, name, path string, shards placement.Config, pauseTolerance time.Duration, flags ...string) *Cluster {
 	c := New(t, name, path, "udp", pauseTolerance)
 	c.Flags = func(string) []string { return flags }
-	for i := range c.Members {
-		c.StartMember(i)
-	}
+	c.StartAll() // with a quorum, none is ready alone
 	observer := c.startNode(hearsay.Config{NodeID: "observer", Observer: true, Seeds: []string{c.Node.LocalAddr().String()}})
 	var err error
 	if c.Shards, err = placement.Start(observer, shards); err != nil {
