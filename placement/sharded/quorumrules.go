@@ -85,6 +85,9 @@ func (r *quorumRules) advance(top *topology) {
 	if r.phase == phaseFetching {
 		r.finishFetching(top)
 	}
+	if r.phase == phaseGathering || r.phase == phaseRecording {
+		r.gatherLatecomers()
+	}
 	if r.phase == phaseGathering {
 		r.finishGathering(top)
 	}

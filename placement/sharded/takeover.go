@@ -212,6 +212,17 @@ func (r *quorumRules) pruneOwn() (err error) {
 	return err
 }
 
+// gatherLatecomers also merges the current replicas that answer before the first epoch is offered. If the holder's own is from a
+// recent backup, they have confirmed changes that it lacks.
+func (r *quorumRules) gatherLatecomers() {
+	for _, f := range r.followers {
+		if r.set.epoch == (epoch{}) && f.role == roleIdle && f.session != 0 && r.isCurrent(epochOf(f.state.Epoch)) {
+			f.isCurrent = true
+			r.pull(phaseGathering, []*follower{f})
+		}
+	}
+}
+
 func (r *quorumRules) finishGathering(top *topology) {
 	switch {
 	case !r.hasPulled():

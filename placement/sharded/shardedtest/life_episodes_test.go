@@ -25,6 +25,8 @@ var incidents = []episode{
 	{"stop of all", (*life).stopAll},
 	{"flapping", (*life).flap},
 	{"recent backup", (*life).restoreRecentBackup},
+	{"recent backup that starts first", (*life).startRecentBackupFirst},
+	{"slow disks in a set of two", (*life).slowDownTwoDisks},
 	{"old backups", (*life).restoreOldBackups},
 	{"two lost stores", (*life).loseTwoStores},
 	{"missed deletions", func(l *life) { l.missDeletions(func(h *host, _ []string) { h.crash(untilRepair) }) }},
@@ -201,6 +203,35 @@ func (l *life) restoreRecentBackup() {
 	h.crash(pick(l, 0, l.upTo(10*time.Second)))
 	pick(l, h.restoreStore, h.restoreAll)(recent)
 	l.run(h.downUntil - l.Now())
+}
+
+// startRecentBackupFirst restores such a store in a power cut. Only among three servers must it meet a current replica then.
+func (l *life) startRecentBackupFirst() {
+	if len(l.servers()) > replicas {
+		l.restoreRecentBackup()
+		return
+	}
+	owners := l.anyOwners()
+	recent := owners[0].backUp()
+	l.expectServed()
+	crashAll(owners, 0)
+	owners[0].restoreStore(recent)
+	for _, h := range owners[1:] {
+		h.startTime = 20*time.Second + l.upTo(10*time.Second)
+	}
+	l.run(30 * time.Second)
+}
+
+// slowDownTwoDisks makes first the holder and then its follower the last to have a write.
+func (l *life) slowDownTwoDisks() {
+	owners := l.ownersOf(l.clients.lists[0])
+	owners[2].crash(untilRepair)
+	for _, h := range owners[:2] {
+		l.expectServed()
+		h.fault.delay = time.Second
+		l.expectServed()
+		h.fault.delay = 0
+	}
 }
 
 // backUpAll makes backups, and waits until they are old. Later episodes use them too.

@@ -30,19 +30,21 @@ func TestManyLives(t *testing.T) {
 	checkLives(t, *firstLife, *lives)
 }
 
-// TestEachEpisode plays what a few random lives may leave out, with the kinds of stores in turn.
+// TestEachEpisode plays what a few random lives may leave out.
 func TestEachEpisode(t *testing.T) {
 	testenv.Long(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(800))
 	for i, e := range slices.Concat(incidents, plannedEvents) {
-		t.Run(e.name, func(t *testing.T) {
-			seed := testenv.Seed(uint64(i))
-			l := newLife(t, seed, func(*life) shape { return shape{size: 3, seedNodes: 3, zones: 3, shards: 2, isBatched: seed%2 == 1} })
-			defer l.end()
-			l.playEpisode(episode{"first start", func(*life) {}})
-			l.clients.mustSucceed = i >= len(incidents)
-			l.playEpisode(e)
-		})
+		for j, kind := range []string{"plain", "batched"} {
+			t.Run(e.name+"/"+kind, func(t *testing.T) {
+				small := shape{size: 3, seedNodes: 3, zones: 3, shards: 2, isBatched: kind == "batched"}
+				l := newLife(t, testenv.Seed(uint64(2*i+j)), func(*life) shape { return small })
+				defer l.end()
+				l.playEpisode(episode{"first start", func(*life) {}})
+				l.clients.mustSucceed = i >= len(incidents)
+				l.playEpisode(e)
+			})
+		}
 	}
 }
 
