@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"runtime"
 	"sync"
 	"time"
 )
@@ -64,7 +65,9 @@ func (c *committer) run() {
 	}
 }
 
+// take begins the open commit. It first lets the writers that are ready to run join it, which saves many syncs on a busy machine.
 func (c *committer) take() *commit {
+	runtime.Gosched()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.running, c.open, c.isActive, c.runningSince = c.open, nil, c.open != nil, c.s.node.Now()
