@@ -15,13 +15,15 @@ type checkpoint struct {
 	log     *wal
 	tree    *tree
 	visible sync.Locker
-	// steps wakes a waiting commit after each transaction. It is closed when err has the result.
-	steps chan struct{}
-	err   error
+	// moved is the number of changes that are in the tree.
+	moved int
+	// progress tells a waiting commit their share after each transaction. It is closed when err has the result.
+	progress chan float64
+	err      error
 }
 
 func (c *checkpoint) run() {
-	defer close(c.steps)
+	defer close(c.progress)
 	c.err = c.moveLog()
 }
 
@@ -48,24 +50,27 @@ func (c *checkpoint) move(changes map[string][]byte, put func(names []string, fr
 		if err != nil {
 			return err
 		}
-		names = names[written:]
+		names, c.moved = names[written:], c.moved+written
 		select {
-		case c.steps <- struct{}{}:
+		case c.progress <- float64(c.moved) / float64(c.log.changes()):
 		default:
 		}
 	}
 	return nil
 }
 
-// awaitStep waits for the next transaction, and returns false if the checkpoint has ended instead.
-func (c *checkpoint) awaitStep() bool {
-	_, isRunning := <-c.steps
-	return isRunning
+// awaitProgress waits for a transaction after which more than a share of the changes is moved, or for the end.
+func (c *checkpoint) awaitProgress(share float64) (hasEnded bool) {
+	for moved := range c.progress {
+		if moved > share {
+			return false
+		}
+	}
+	return true
 }
 
 // await waits for the end, and returns the result.
 func (c *checkpoint) await() error {
-	for c.awaitStep() {
-	}
+	c.awaitProgress(1)
 	return c.err
 }

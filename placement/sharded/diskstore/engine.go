@@ -165,13 +165,14 @@ func (e *engine) commit(batch sharded.Batch, prepare func(data map[string][]byte
 	return e.active.apply(encoded)
 }
 
-// makeRoom changes logs if the active one is full. While the other is not free yet, each commit waits for one step of the
-// checkpoint. So a slow disk delays all commits a little, and none for so long that it counts as hung.
+// makeRoom changes logs if the active one is full. Until the other is free, it may grow to twice its size, in step with the
+// checkpoint. So a slow disk delays all commits a little, instead of one for so long that it counts as hung.
 func (e *engine) makeRoom() error {
-	if e.active.file.Size() < e.logBytes {
+	excess := float64(e.active.file.Size())/float64(e.logBytes) - 1
+	if excess < 0 {
 		return nil
 	}
-	if e.checkpoint.awaitStep() {
+	if hasEnded := e.checkpoint.awaitProgress(excess); !hasEnded {
 		return nil
 	}
 	if e.checkpoint.err != nil {
@@ -193,7 +194,7 @@ func (e *engine) rotate() {
 }
 
 func (e *engine) startCheckpoint() {
-	e.checkpoint = &checkpoint{log: e.frozen, tree: e.tree, visible: e.visible, steps: make(chan struct{})}
+	e.checkpoint = &checkpoint{log: e.frozen, tree: e.tree, visible: e.visible, progress: make(chan float64)}
 	go e.checkpoint.run()
 }
 

@@ -226,3 +226,14 @@ func TestClosedStoreFails(t *testing.T) {
 		requireText(t, err, s.dir, "is closed")
 	}
 }
+
+func TestCommitsCannotOutrunCheckpoints(t *testing.T) {
+	s := open(t, t.TempDir())
+	for i := range 5 {
+		values := numbered(3*stepRecords, fmt.Sprint(i))
+		must(t, write(s, values))
+		if size := s.engine.active.file.Size(); size > 2*s.engine.logBytes+2*int64(sizeOf(values)) {
+			t.Fatalf("the log has %d bytes", size)
+		}
+	}
+}

@@ -70,7 +70,8 @@ func (w *wal) replay(delta []byte) error {
 	return nil
 }
 
-func (w *wal) isEmpty() bool { return len(w.contents.Data)+len(w.contents.Notes) == 0 }
+func (w *wal) changes() int  { return len(w.contents.Data) + len(w.contents.Notes) }
+func (w *wal) isEmpty() bool { return w.changes() == 0 }
 
 // restart atomically replaces the file by one without batches.
 func (w *wal) restart(generation uint64) error {

@@ -106,7 +106,10 @@ func (s *sample) check() error {
 
 // forKeys starts the member, and calls a function for each key.
 func (s *sample) forKeys(do func(m member, key string) error) error {
-	const clients = 256
+	clients := 64
+	if *valueBytes < 1<<10 {
+		clients = 256 // for fewer syncs
+	}
 	return withMember(s.dir, func(m member) error {
 		problems := make([]error, clients)
 		var all sync.WaitGroup
