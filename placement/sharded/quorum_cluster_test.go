@@ -67,7 +67,7 @@ type batchDisk struct {
 const commitTime = 5 * time.Millisecond
 
 func (d batchDisk) Save(key string) ([]byte, error) {
-	if key == d.unreadable {
+	if d.unreadable != "" && key == d.unreadable {
 		return nil, syscall.EIO
 	}
 	return d.memory.Save(key)
