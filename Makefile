@@ -178,9 +178,9 @@ memberlist: ## check the module hearsaymemberlist, its variant, and the modules 
 
 ### Every night
 
-soak: ## draw fresh seeds, and run test-long and the next seven targets; takes hours
+soak: ## draw fresh seeds, and run test-long and the next eight targets; takes hours
 	TEST_SEED_SHIFT=$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')000 && echo "TEST_SEED_SHIFT=$$TEST_SEED_SHIFT" && \
-	    $(MAKE) -k TEST_SEED_SHIFT=$$TEST_SEED_SHIFT test-seeds test-hostile test-long holders state-checker models mechanisms fuzz
+	    $(MAKE) -k TEST_SEED_SHIFT=$$TEST_SEED_SHIFT test-seeds test-hostile test-long shard-checker holders state-checker models mechanisms fuzz
 
 test-seeds: ## run the quick tests under SHIFTS (30) shifts of their seeds
 	@GO=$(GO) .ci/seeds $(SHIFTS) ./...

@@ -345,6 +345,15 @@ var suites = []suite{
 		{"rules: expiry", "clusterstate/rules.go", "func (c *clock) hasReached(", "return false", "TestGeneratedHandlesFollowTheLaws"},
 		{"rules: sum", "clusterstate/rules.go", "func readSum(", "slots = slots[:min(len(slots), 1)]", "TestGeneratedHandlesFollowTheLaws"},
 	}},
+	{"placement/sharded/diskstore", []mechanism{
+		{"disk store: a key returns to its committed value", "placement/sharded/diskstore/store.go", "func (s *Store) rebase(", "for key, value := range data { if isSame(s.overlay[key], value) { delete(s.overlay, key) } }; return nil", "TestStoreAgreesWithAMap"},
+		{"disk store: a Load without a change takes no memory", "placement/sharded/diskstore/tree.go", "func (t *tree) has(", "return false", "TestStoreAgreesWithAMap"},
+		{"disk store: values leave the memory", "placement/sharded/diskstore/engine.go", "func (e *engine) makeRoom(", "return nil", "TestConcurrentWritersReadTheirWritesDuringCheckpoints"},
+		{"disk store: generations", "placement/sharded/diskstore/engine.go", "func (e *engine) checkGenerations(", "return nil", "TestMissingOrTruncatedFileIsAnError"},
+		{"disk store: checksums", "placement/sharded/diskstore/index.go", "func checksum(", "return 0", "TestDamagedValueFailsAloneAndCanBeReplaced"},
+		{"disk store: check of the free pages", "placement/sharded/diskstore/pages.go", "func (c pageCheck) checkFreelist(", "return nil", "TestDamagedStructureIsAnError"},
+		{"disk store: panics of bbolt", "placement/sharded/diskstore/tree.go", "func guard(", "return do()", "TestDamagedStructureIsAnError"},
+	}},
 	{"placement/sharded/shardedtest", []mechanism{
 		{"checker: confirmation", "placement/sharded/confirm.go", "func (t *term) awaitConfirmed(", "return nil", "TestManySeeds"},
 		{"checker: gathering", "placement/sharded/gather.go", "func (t *term) isGathered(", "return true", "TestManySeeds"},
