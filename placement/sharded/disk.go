@@ -32,6 +32,7 @@ type disk struct {
 	openedAt time.Time
 	// committer is nil unless it is a BatchStore.
 	committer *committer
+	stalls    stalls
 
 	mu sync.Mutex
 	// wanted is the MemberNote that should be in the Store, and written the one that is.
@@ -101,7 +102,7 @@ func (d *disk) setNote(name string, note []byte) error {
 	case d.committer != nil:
 		d.committer.add(func(b Batch) { b.Notes[name] = note })
 	default:
-		if err := d.store.SetNote(name, note); err != nil {
+		if err := d.setTimedNote(name, note); err != nil {
 			d.suspect()
 			return fmt.Errorf("Store.SetNote has failed: %w", err)
 		}
@@ -141,6 +142,9 @@ func (d *disk) commitProblem() error {
 func (d *disk) problem() error {
 	if d == nil || d.isBatched() {
 		return d.commitProblem()
+	}
+	if err := d.stallProblem(); err != nil {
+		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -253,7 +253,8 @@ func (t *term) pass(top *topology) bool {
 		t.movedSince = top.now
 		t.gaps++
 	}
-	if t.users > 0 || !t.rules.mayPass(next, top) {
+	mayHang := s.config.keepsSets() && !top.isStoreUsable // its requests then end as after a loss of the lease
+	if t.users > 0 && !mayHang || !t.rules.mayPass(next, top) {
 		return false
 	}
 	fence := s.shards.Release(sh.number, next.member.ID)

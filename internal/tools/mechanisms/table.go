@@ -373,6 +373,7 @@ var suites = []suite{
 		{"in-sync: deletions that a replica lacks", "placement/sharded/quorumrules.go", "func (r *quorumRules) mayForget(", "return true", "TestEachEpisode"},
 		{"in-sync: merging of current replicas", "placement/sharded/quorumrules.go", "func (r *quorumRules) assign(", "f.isPulled = f.isPulled || f.isCurrent", "TestEachEpisode"},
 		{"in-sync: merging of latecomers", "placement/sharded/takeover.go", "func (r *quorumRules) gatherLatecomers(", "return", "TestEachEpisode"},
+		{"in-sync: withdrawal with a hanging disk", "placement/sharded/stalls.go", "func (d *disk) stallProblem(", "return nil", "TestEachEpisode"},
 		{"in-sync: commit of the holder", "placement/sharded/disk.go", "func (d *disk) await(", "if commit != math.MaxUint64 { return nil }", "TestEachEpisode"},
 		{"in-sync: commit of a follower", "placement/sharded/disk.go", "func (d *disk) flush(", "return nil", "TestEachEpisode"},
 		{"in-sync: repetition of a failed commit", "placement/sharded/committer.go", "func (c *committer) finish(", "clear(c.running.Data)", "TestEachEpisode"},

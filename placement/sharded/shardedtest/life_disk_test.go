@@ -1,6 +1,7 @@
 package shardedtest_test
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"syscall"
@@ -30,6 +31,8 @@ type diskFault struct {
 	// delay is the longest time that is added to a write, and failures the share of the writes that fail.
 	delay    time.Duration
 	failures float64
+	// hangs: no write returns.
+	hangs bool
 	// Save refuses the keys in unreadable, and Load those in unwritable.
 	unreadable, unwritable []string
 	// onWrite, unless nil, is called after each write.
@@ -54,6 +57,7 @@ type plainStore struct{ *program }
 func (s plainStore) write(change func()) error {
 	if s.runs() { // the deferred functions of a process run after its crash
 		s.sleep(s.l.upTo(syncTime + s.fault.delay))
+		_ = s.Await(context.Background(), func() bool { return !s.fault.hangs }) // or the process has ended
 	}
 	if !s.runs() {
 		return hearsay.ErrClosed

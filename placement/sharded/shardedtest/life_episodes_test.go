@@ -20,6 +20,7 @@ var plannedEvents = []episode{
 // incidents need a certain order, or are within the assumptions only if nothing else happens.
 var incidents = []episode{
 	{"lasting fault of one host", (*life).lastingFault},
+	{"hanging disk of a holder", (*life).hangDisk},
 	{"lost zone", (*life).loseZone},
 	{"replacements without a leave", (*life).replaceAbruptly},
 	{"stop of all", (*life).stopAll},
@@ -127,6 +128,13 @@ func (l *life) lastingFault() {
 		func() { h.fault.delay = 40 * time.Second },
 	)()
 	l.clients.avoided = h
+	l.expectServed()
+	l.clients.avoided = nil
+}
+
+func (l *life) hangDisk() {
+	h := l.ownersOf(l.clients.lists[0])[0]
+	h.fault.hangs, l.clients.avoided = true, h
 	l.expectServed()
 	l.clients.avoided = nil
 }
