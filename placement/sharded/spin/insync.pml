@@ -4,7 +4,7 @@
  * At any time the lock can pass to any member, and the holder can give up on any replica. One message can arrive at any later
  * time. The disk of replica 0 can be emptied, or restored from a backup with an earlier epoch than the recorded one.
  *
- * Claim: no answer is older than an earlier one. So no write is lost, and no deleted key returns.
+ * Claim: neither an answer nor a current replica is older than an earlier answer. So no write is lost, and no deleted key returns.
  *
  * The model takes the lock from the quorum, and has neither buckets, torn writes nor recoveries.
  *
@@ -69,6 +69,7 @@ inline await(r) { awaited = awaited | BIT(r); state = due; stored = 0 }
 
 inline step(r) {
 	if
+	:: IS_CURRENT(r) -> assert(entry[r] >= answered || entry[r] == 0 && writes == DELETION)
 	:: terms < TERMS ->
 		terms++; holder = r; phase = surveying; sessions = 0; awaited = 0; behind = 0; hasEvicted = false;
 		open(r); await(r)
