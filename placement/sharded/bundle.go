@@ -2,6 +2,7 @@ package sharded
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"time"
 
@@ -64,7 +65,7 @@ func (u *bundler) add(message []byte) (b *bundle, index int) {
 		u.open = &bundle{isDue: make(chan struct{}), done: make(chan struct{})}
 	}
 	b = u.open
-	if b.parts = append(b.parts, shardedv1.Part{Data: message}); len(b.parts) == maxParts || u.inFlight < bundlesInFlight {
+	if b.parts = append(b.parts, shardedv1.Part{Data: message}); len(b.parts) == maxParts {
 		u.release()
 	}
 	return b, len(b.parts) - 1
@@ -79,6 +80,10 @@ func (u *bundler) release() {
 
 func (c *calls) sendBundle(to *member, b *bundle) {
 	s, u := c.s, &to.process.bundler
+	runtime.Gosched() // so that the shards that are ready to send can join
+	u.mu.Lock()
+	u.releaseIfRoom()
+	u.mu.Unlock()
 	_ = s.pause(s.ctx, bundleDelay, b.isDue) // then the call fails, too
 	u.mu.Lock()
 	if u.open == b {
@@ -90,7 +95,13 @@ func (c *calls) sendBundle(to *member, b *bundle) {
 	close(b.done)
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.inFlight--; u.open != nil && u.inFlight < bundlesInFlight {
+	u.inFlight--
+	u.releaseIfRoom()
+}
+
+// releaseIfRoom releases the open bundle, unless enough others are in flight. The caller holds mu.
+func (u *bundler) releaseIfRoom() {
+	if u.open != nil && u.inFlight < bundlesInFlight {
 		u.release()
 	}
 }
