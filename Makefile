@@ -277,7 +277,7 @@ compare-sharded: ## compare the CPU of a change in package sharded with plain HT
 compare-durable: ## compare synced writes to a map on disk with Redis; needs redis-server 7.2; takes 2 minutes
 	cd internal/tools/compare && $(GO) run ./sharded -durable -each 3s
 
-disk-size: ## measure the start and the memory of a map on disk, with many keys and with large values; needs Linux; takes 2 minutes
+disk-size: ## measure the start and the memory of a map on disk, with many keys and with large values; needs Linux; takes 5 minutes
 	cd internal/tools/compare && $(GO) run ./disksize -keys 100000,1000000
 	cd internal/tools/compare && $(GO) run -exec 'prlimit --data=536870912' ./disksize -keys 32768 -bytes 65536 -read
 
