@@ -27,6 +27,7 @@ func TestBusyShardDelaysNoOtherOfItsBundle(t *testing.T) {
 		key := fmt.Sprint("k", i)
 		statuses[key] = 0
 		d.client.Go(func() { statuses[key], _, _ = d.send(http.MethodPut, roles[0].ID(), key, "new") })
+		d.run(100 * time.Microsecond) // so that bundles stay open beyond an instant
 	}
 	if d.run(time.Second); largest < 2 {
 		t.Error("no messages have shared a call")
