@@ -81,6 +81,8 @@ type entries struct {
 	hashes, hashed uint64
 	// dataHashes is the same for entry.dataHash.
 	dataHashes uint64
+	// unreadable counts the entries with unknownSum. No digest can show that their data is equal.
+	unreadable int
 	// bytes is the size of all keys with their data, and largest that of the largest one so far.
 	bytes, largest int
 	// oldestDeletion is at most the time of each deleted entry, and nextExpiry at most each time of expiry. Both are 0 if
@@ -120,7 +122,9 @@ func (e *entries) set(to entry) uint64 {
 	*current = to
 	e.log = append(e.log, logged{e.changes, current})
 	e.bytes, e.largest = e.bytes+to.size, max(e.largest, to.size)
-	e.noteTimes(current)
+	if e.noteTimes(current); to.sum == unknownSum {
+		e.unreadable++
+	}
 	return e.changes
 }
 
@@ -128,6 +132,9 @@ func (e *entries) subtract(old *entry) {
 	e.hashes -= old.hash
 	e.dataHashes -= old.dataHash()
 	e.bytes -= old.size
+	if old.sum == unknownSum {
+		e.unreadable--
+	}
 }
 
 // digest returns a hash of the keys and versions of all entries. It works for the keys that have changed since its last call.

@@ -62,6 +62,11 @@ func (e *entries) differences(other []byte) scope {
 			differing.Add(i)
 		}
 	}
+	for key, found := range e.byKey { // the order does not matter
+		if found.sum == unknownSum {
+			differing.Add(bucketOf(key, buckets))
+		}
+	}
 	return scope(differing)
 }
 

@@ -96,7 +96,7 @@ func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 		WasComplete: sh.wasComplete, IsComplete: isInContact && sh.isComplete(lapses),
 	}
 	if m.HasSet {
-		if state.Epoch, state.IsEqual = sh.epoch.encode(), m.Digest == sh.dataDigest(); !state.IsEqual {
+		if state.Epoch, state.IsEqual = sh.epoch.encode(), m.Digest == sh.dataDigest() && sh.unreadable == 0; !state.IsEqual {
 			state.Buckets = sh.buckets()
 		}
 	}
