@@ -114,7 +114,7 @@ func (o opened) Member(view *hearsay.View, id string) (inside.Member, bool) {
 	if p == nil {
 		return inside.Member{}, false
 	}
-	return inside.Member{Member: m, Shards: int(p.Shards), Ready: p.Ready, Claims: p.Claims, Fence: p.Fence, Advert: p.Annex}, true
+	return inside.Member{Member: m, Shards: int(p.Shards), Copies: int(p.Copies), Ready: p.Ready, Claims: p.Claims, Fence: p.Fence, Advert: p.Annex}, true
 }
 
 // Stage implements inside.Shards.

@@ -1,8 +1,10 @@
 package sharded
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -17,11 +19,11 @@ type binding struct {
 	mu sync.Mutex
 	// lineage identifies the quorum over its recoveries. It is 0 until the member has had a lease.
 	lineage uint64
-	// hasPast: the Store had data before. inherited has the shards of that data, unless an operator has allowed to overwrite it.
+	// hasPast: the Store had data before. inherited has the shards of that data.
 	hasPast   bool
 	inherited shardSet
-	// refusal is why the member stays out, or nil.
-	refusal *hearsay.Finding
+	// refusal is why the member stays out, or nil. mismatch is such a reason that ends by itself.
+	refusal, mismatch *hearsay.Finding
 	// adoptMethod is the name of the method that ends a refusal of kindForeign.
 	adoptMethod string
 }
@@ -46,7 +48,8 @@ func (b *binding) follow() {
 			b.hasPast, b.inherited = true, used
 		}
 	default:
-		b.setForeign(fmt.Sprintf("the Store belongs to the quorum %016x, but the member is in %016x", b.lineage, lineage))
+		b.setForeign(fmt.Sprintf("the Store belongs to the quorum %016x, but the member is in %016x", b.lineage, lineage),
+			"start the member with its own Store or an empty one; only if all files of the old quorum are lost, back up the Store, and run: "+callCommand(b.adoptMethod))
 	}
 }
 
@@ -68,14 +71,15 @@ func (b *binding) checkOrigin(shard int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.inherited.has(shard) && b.refusal == nil {
-		b.setForeign(fmt.Sprintf("the Store has data from before the quorum, and shard %d has begun without it", shard))
+		b.setForeign(fmt.Sprintf("the Store has data from before the quorum, and shard %d has begun without it", shard),
+			"move the Store aside, and start the member with an empty one; to serve its data instead, stop all members, and move "+
+				"the Stores that have begun without it and each quorum.db aside")
 		b.s.wake()
 	}
 }
 
-func (b *binding) setForeign(problem string) {
-	b.refusal = &hearsay.Finding{Kind: kindForeign, Problem: problem, Remedy: "start the member with its own Store or an empty one; " +
-		"to use this Store for the shards that have not begun, and overwrite the others, run: " + callCommand(b.adoptMethod)}
+func (b *binding) setForeign(problem, remedy string) {
+	b.refusal = &hearsay.Finding{Kind: kindForeign, Problem: problem, Remedy: remedy}
 }
 
 // refuse keeps the member out of the service, and returns the reason as an error.
@@ -90,7 +94,29 @@ func (b *binding) refuse(f hearsay.Finding) error {
 func (b *binding) finding() *hearsay.Finding {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.refusal
+	return cmp.Or(b.refusal, b.mismatch)
+}
+
+// compareShards keeps a member without replicas out while another one has some, with another number of shards. It would own
+// shards whose locks it never gets.
+func (b *binding) compareShards(top *topology) {
+	var found *hearsay.Finding
+	differs := func(m *member) bool { return m.Shards != len(b.s.all) && !shardSet(m.advert.Copies).isEmpty() }
+	if at := slices.IndexFunc(top.others, differs); at >= 0 && b.s.hasNothing() {
+		found = new(b.s.otherShards(top.others[at].Shards))
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mismatch = found
+}
+
+// hasNothing reports whether the member has no entry, and is in no in-sync set.
+func (s *Service) hasNothing() bool {
+	return !slices.ContainsFunc(s.all, func(sh *shard) bool {
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		return len(sh.byKey) > 0 || sh.epoch != epoch{}
+	})
 }
 
 // note returns the fields of a MemberNote that belong to the binding.
@@ -127,13 +153,13 @@ func (b *binding) restore(note *shardedv1.MemberNote) error {
 // handleAdopt adds the method with which an operator binds a foreign Store to the present quorum. It returns 1 if it has.
 func (b *binding) handleAdopt() error {
 	name, err := b.s.calls.handleCommand("adopt", func() int64 {
-		lineage := b.s.quorum.Charter().Lineage
+		lineage, used := b.s.quorum.Charter().Lineage, b.s.usedShards()
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if b.refusal == nil || b.refusal.Kind != kindForeign || lineage == 0 {
+		if b.refusal == nil || b.refusal.Kind != kindForeign || lineage == 0 || lineage == b.lineage {
 			return 0
 		}
-		b.lineage, b.hasPast, b.inherited, b.refusal = lineage, true, nil, nil
+		b.lineage, b.hasPast, b.inherited, b.refusal = lineage, true, used, nil
 		b.s.wake()
 		return 1
 	})

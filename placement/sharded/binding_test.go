@@ -68,7 +68,7 @@ func TestStoresFromBeforeTheQuorumWaitForEachOther(t *testing.T) {
 	d.expectAll("old")
 }
 
-func TestForeignStoreIsKeptUntilItIsAdopted(t *testing.T) {
+func TestForeignStoreIsNeverOverwrittenByANewService(t *testing.T) {
 	for stage, problem := range map[placement.Stage]string{placement.StageQuorum: "belongs to the quorum", placement.StageGossip: "from before the quorum"} {
 		foreign := deploy(t, setup{seed: testenv.Seed(2), nodes: 3}, plain, stage).disks["n2"].clone()
 		d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
@@ -80,9 +80,21 @@ func TestForeignStoreIsKeptUntilItIsAdopted(t *testing.T) {
 				t.Fatalf("the Store of stage %s was changed", stage)
 			}
 		}
-		d.paste(d.expectFinding(kindForeign, problem))
-		d.settle()
+		if finding := d.expectFinding(kindForeign, problem); stage == placement.StageQuorum {
+			d.paste(finding)
+			d.run(30 * time.Second)
+		}
+		d.expectFinding(kindForeign, "to serve its data instead")
 		d.expectAll("new")
+		forAll(d.hosts, (*sim.Node).Crash)
+		d.dir, d.disks["n0"], d.disks["n1"] = "other", nil, nil
+		forAll(d.hosts, (*sim.Node).Start)
+		for _, kind := range []string{kindForeign, kindDataMissing} {
+			d.run(30 * time.Second)
+			d.paste(d.expectFinding(kind, "hearsay call"))
+		}
+		d.settle()
+		d.expectAll("old")
 		d.checkCopies()
 	}
 }
@@ -149,4 +161,39 @@ func TestEmptyMembersWithAnotherNumberOfShardsBeginNothing(t *testing.T) {
 	d.run(30 * time.Second)
 	d.expect(http.MethodGet, d.hosts[0], "k0", "", http.StatusServiceUnavailable, "set Shards to 16")
 	d.expectFinding(kindMismatch, "16 shards")
+}
+
+func TestNewMemberWithWrongSettingsDoesNoHarm(t *testing.T) {
+	for name, mistake := range map[string]func(*Config){
+		"shards": func(c *Config) { c.Placement.Shards *= 2 },
+		"copies": func(c *Config) { c.Placement.Copies = 1 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+			d.configure = mistake
+			wrong := d.Add("n3")
+			d.hosts = append(d.hosts, wrong)
+			d.run(30 * time.Second)
+			if d.putAll("new"); name == "shards" {
+				d.expectFinding(kindMismatch, "set Shards to 16")
+			}
+			wrong.Crash()
+			d.settle()
+			d.expectAll("new")
+			d.configure = nil
+			wrong.Start()
+			d.settle()
+			d.checkCopies()
+		})
+	}
+}
+
+func TestEmptyMemberDrainsWhileShardsWaitForData(t *testing.T) {
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+	forAll(d.hosts, (*sim.Node).Crash)
+	d.disks = map[string]*simDisk{}
+	forAll(d.hosts, (*sim.Node).Start)
+	d.run(30 * time.Second)
+	d.expectFinding(kindDataMissing, "n0, n1, n2")
+	d.stop(d.hosts[0])
 }

@@ -54,7 +54,7 @@ func (s *Service) undrained() (mayWait bool, problem error) {
 	if s.inside.IsClosed() {
 		return false, hearsay.ErrClosed
 	}
-	if s.disk != nil && s.config.keepsSets() && s.staysInSets() {
+	if s.config.keepsSets() && (s.hasNothing() || s.disk != nil && s.staysInSets()) {
 		return false, nil
 	}
 	if !slices.ContainsFunc(table.Members(), func(m placement.Member) bool { return m.ID != self && m.Weight > 0 }) {

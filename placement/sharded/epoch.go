@@ -53,14 +53,16 @@ func (t *term) readSet() (*shardedv1.InSyncSet, error) {
 	case err != nil:
 		return nil, err
 	case value.OtherSlots != 0 && s.config.WaitForData:
-		return nil, s.binding.refuse(hearsay.Finding{
-			Kind: kindMismatch, Problem: fmt.Sprintf("the service has %d shards, but Placement.Shards is %d here", value.OtherSlots, len(s.all)),
-			Remedy: shardsRemedy(value.OtherSlots),
-		})
+		return nil, s.binding.refuse(s.otherShards(value.OtherSlots))
 	case set.Unmarshal(value.Data) != nil || set.Format > setFormat:
 		return nil, s.binding.refuse(hearsay.Finding{Kind: kindMismatch, Problem: "a newer version has written the in-sync sets", Remedy: "upgrade this member"})
 	}
 	return set, nil
+}
+
+func (s *Service) otherShards(shards int) hearsay.Finding {
+	problem := fmt.Sprintf("the service has %d shards, but Placement.Shards is %d here", shards, len(s.all))
+	return hearsay.Finding{Kind: kindMismatch, Problem: problem, Remedy: shardsRemedy(shards)}
 }
 
 func shardsRemedy(shards int) string {

@@ -40,11 +40,13 @@ const (
 const epochLifetime = time.Minute
 
 // minReplicas returns the size below which an in-sync set does not shrink.
-func (s *Service) minReplicas() int {
+func (s *Service) minReplicas() int { return s.minReplicasOf(s.config.Placement.Copies) }
+
+func (s *Service) minReplicasOf(copies int) int {
 	if s.disk == nil {
 		return 1
 	}
-	return (s.config.Placement.Copies + 1) / 2
+	return (copies + 1) / 2
 }
 
 // evictFailed gives up on the followers that do not play their role. Without one of its sources, a takeover begins anew.

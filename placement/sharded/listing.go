@@ -37,6 +37,12 @@ func listStore(store DurableStore, shards int) (*listing, error) {
 	return l, errors.Join(notesErr, keysErr)
 }
 
+// isUnused reports whether the Store has nothing but the note of its member.
+func (l *listing) isUnused() bool {
+	hasKeys := func(p packedKeys) bool { return len(p.chunks) > 0 }
+	return len(l.otherNotes) <= 1 && !slices.ContainsFunc(l.keys, hasKeys) && !slices.ContainsFunc(l.keyNotes, hasKeys)
+}
+
 func (l *listing) addKey(key []byte) { l.keys[placement.ShardOf(key, len(l.keys))].add(key, nil) }
 
 func (l *listing) addNote(name, note []byte) {

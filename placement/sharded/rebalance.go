@@ -43,7 +43,8 @@ func (r *quorumRules) isSpare(f *follower, top *topology) bool {
 	case top.awaitsRestart() && !top.eligible[f.member.ID] && r.outlastsRestart(top, (*follower).isAwaited):
 		return true
 	}
-	return len(owners) >= r.s.minReplicas() && !slices.ContainsFunc(owners[1:], func(id string) bool {
+	// A holder with a lower setting than the follower's must not become the only replica.
+	return len(owners) >= max(r.s.minReplicas(), r.s.minReplicasOf(f.member.Copies)) && !slices.ContainsFunc(owners[1:], func(id string) bool {
 		owner := r.follower(id) // a suspect has perhaps crashed with its replica
 		return owner == nil || !owner.isAwaited() || owner.member.Status == hearsay.StatusSuspect
 	})

@@ -319,7 +319,7 @@ func (r *reporter) diagnose(v *survey, now time.Time) (all []hearsay.Finding) {
 		add(kindKeyFailed, "correct the Store, or replace or delete the key", "%v; %d keys have failed", v.failedKey.refusal(), v.failedKeys)
 	}
 	if len(v.silent) > 0 {
-		add(kindCopyFailed, "see the log of that member, and whether its Store is slow", "the shards %s are not being replicated: %s", ranges(v.silent, maxShardsNamed), v.silence)
+		add(kindCopyFailed, "see the findings and the log of that member; its Store may be slow", "the shards %s are not being replicated: %s", ranges(v.silent, maxShardsNamed), v.silence)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -329,7 +329,11 @@ func (r *reporter) diagnose(v *survey, now time.Time) (all []hearsay.Finding) {
 	if now.Sub(r.begunAt) > beginningAge {
 		r.begun, r.missing = nil, nil
 	} else if len(r.begun) > 0 {
-		add(kindBeganWithout, "restore these shards if the service needs their data. More Placement.Copies or Config.WaitForData prevent this",
+		remedy := "restore these shards if the service needs their data"
+		if !s.config.WaitForData {
+			remedy += ". More Placement.Copies or Config.WaitForData prevent this"
+		}
+		add(kindBeganWithout, remedy,
 			"the shards %s started serving without the data of %s, so confirmed changes may be missing", ranges(r.begun, maxShardsNamed), membersOr(r.missing, "their last leaseholders"))
 	}
 	var released []string

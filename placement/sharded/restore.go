@@ -25,7 +25,7 @@ func (s *Service) openDisk(store DurableStore) error {
 		return fmt.Errorf("sharded: the Store cannot list its notes and keys: %w", err)
 	}
 	notes := listed.otherNotes
-	if err := s.disk.restoreMember(notes[memberNoteName]); err != nil {
+	if err := s.disk.restoreMember(notes[memberNoteName], listed.isUnused()); err != nil {
 		return err
 	}
 	s.disk.restoreKeys(listed)
@@ -94,7 +94,7 @@ func (d *disk) restoreKeys(listed *listing) {
 }
 
 // restoreMember reads the MemberNote, which may be empty. Until the members of the last run are back, their data is missing.
-func (d *disk) restoreMember(encoded []byte) error {
+func (d *disk) restoreMember(encoded []byte, isUnused bool) error {
 	s := d.s
 	if len(encoded) == 0 {
 		return nil
@@ -105,6 +105,9 @@ func (d *disk) restoreMember(encoded []byte) error {
 	}
 	if note.Format != noteFormat && (note.Format != quorumNoteFormat || note.Lineage == 0) {
 		return fmt.Errorf("sharded: the notes of the Store have the format %d, which this version cannot read: run the version that has written them", note.Format)
+	}
+	if isUnused && s.quorum != nil && int(note.Shards) != len(s.all) { // the number of its first start was a mistake
+		note.Shards, note.Copies = uint32(len(s.all)), nil
 	}
 	if err := s.binding.restore(&note); err != nil {
 		return err

@@ -277,7 +277,7 @@ var suites = []suite{
 		{"in-sync: waiting for a restart", "placement/sharded/rebalance.go", "func (top *topology) awaitsRestart(", "return false", "TestRollingRestartMovesNoValues"},
 		{"in-sync: drain of the last members", "placement/sharded/drain.go", "func (s *Service) staysInSets(", "return false", "TestOrderlyStopKeepsAllDisks"},
 		{"in-sync: withdrawal with a failed disk", "placement/sharded/disk.go", "func (d *disk) problem(", "return nil", "TestFullDisksCostOnlyTheirReplicas"},
-		{"in-sync: foreign stores", "placement/sharded/binding.go", "func (b *binding) setForeign(", "return", "TestForeignStoreIsKeptUntilItIsAdopted"},
+		{"in-sync: foreign stores", "placement/sharded/binding.go", "func (b *binding) setForeign(", "return", "TestForeignStoreIsNeverOverwrittenByANewService"},
 		{"in-sync: sets lost in a recovery", "placement/sharded/takeover.go", "func (r *quorumRules) hasLostSet(", "return false", "TestSurvivorServesItsDataAfterARecovery"},
 	}},
 	{"clusterstate/internal/ledger", []mechanism{

@@ -65,7 +65,7 @@ const (
 // Member is a member with what it has published for a placement. Its slices are shared.
 type Member struct {
 	hearsay.Member
-	Shards int
+	Shards, Copies int
 	// Ready and Claims have the form of placement.ReadySet.
 	Ready, Claims []byte
 	// Fence is the greatest fencing token that the member knows.
