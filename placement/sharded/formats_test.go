@@ -119,7 +119,12 @@ func dataLines(t *testing.T) []string {
 	all.set(entry{key: "key", version: version{1, 2}})
 	all.set(entry{key: "other\xff", version: version{3, 4}})
 	notes := &recordedStore{notes: map[string][]byte{}}
-	if err := (&disk{store: notes}).noteKey(new(entry{key: "key", version: version{1, 2}, sum: sumOf([]byte("data"))}), nil); err != nil {
+	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if err := (&disk{s: &Service{node: c.Nodes()[0]}, store: notes}).noteKey(new(entry{key: "key", version: version{1, 2}, sum: sumOf([]byte("data"))}), nil); err != nil {
 		t.Fatal(err)
 	}
 	return []string{

@@ -24,6 +24,8 @@ type clients struct {
 	avoided *host
 	// mustSucceed: the episode is a planned event. isResting: there are only the requests of checks.
 	mustSucceed, isResting bool
+	// planned has the requests that must succeed.
+	planned []*request
 }
 
 const (
@@ -97,7 +99,9 @@ func (r *request) isOpen() bool { return r.err == errNoAnswer && r.at.runs() }
 
 func (c *clients) send(p *program, kind shardedtest.Kind, key string) *request {
 	r, mustSucceed := &request{p, errNoAnswer}, c.mustSucceed
-	p.requests++
+	if p.requests++; mustSucceed {
+		c.planned = append(c.planned, r)
+	}
 	p.Go(func() {
 		r.err = c.history.Do(p.ID(), kind, key, func(op shardedtest.Operation) (string, error) {
 			text, err := p.call(op)
@@ -111,6 +115,12 @@ func (c *clients) send(p *program, kind shardedtest.Kind, key string) *request {
 		}
 	})
 	return r
+}
+
+// finishPlanned waits for the requests of a planned event, so that they meet no fault of the next episode.
+func (c *clients) finishPlanned() {
+	c.l.until("the end of the requests", servedLimit, func() bool { return !slices.ContainsFunc(c.planned, (*request).isOpen) })
+	c.planned = nil
 }
 
 // checkDurable checks that words which a client has written to a list, or read from it, would outlast a power cut and a lost disk.

@@ -156,6 +156,7 @@ func (l *life) play() {
 		case l.oneIn(7):
 			l.clients.mustSucceed = true
 			l.playEpisode(pick(l, plannedEvents...))
+			l.clients.finishPlanned()
 		case l.oneIn(4):
 			l.playEpisode(pick(l, incidents...))
 		default:
