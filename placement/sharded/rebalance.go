@@ -29,12 +29,13 @@ func (r *quorumRules) needsNewReplica(f *follower, top *topology) bool {
 // outlastsRestart reports whether enough replicas, among those of the holder and of some followers, are on members that stay.
 func (r *quorumRules) outlastsRestart(top *topology, includes func(*follower) bool) bool {
 	staying := r.count(func(f *follower) bool {
-		return includes(f) && top.eligible[f.member.ID] && f.member.Status != hearsay.StatusSuspect
+		return includes(f) && top.eligible[f.member.ID]
 	})
 	return top.eligible[top.self] && staying >= max(r.s.minReplicas(), 2)
 }
 
-// isSpare reports whether the shard can do without the replica of a follower.
+// isSpare reports whether the shard can do without the replica of a follower. Suspects count: one that has crashed
+// does not store the next epoch, which comes before the dismissal.
 func (r *quorumRules) isSpare(f *follower, top *topology) bool {
 	owners := top.table.OwnersOf(r.shard.number)
 	switch {
@@ -45,8 +46,8 @@ func (r *quorumRules) isSpare(f *follower, top *topology) bool {
 	}
 	// A holder with a lower setting than the follower's must not become the only replica.
 	return len(owners) >= max(r.s.minReplicas(), r.s.minReplicasOf(f.member.Copies)) && !slices.ContainsFunc(owners[1:], func(id string) bool {
-		owner := r.follower(id) // a suspect has perhaps crashed with its replica
-		return owner == nil || !owner.isAwaited() || owner.member.Status == hearsay.StatusSuspect
+		owner := r.follower(id)
+		return owner == nil || !owner.isAwaited()
 	})
 }
 
