@@ -152,16 +152,16 @@ func (b *binding) restore(note *shardedv1.MemberNote) error {
 
 // handleAdopt adds the method with which an operator binds a foreign Store to the present quorum. It returns 1 if it has.
 func (b *binding) handleAdopt() error {
-	name, err := b.s.calls.handleCommand("adopt", func() int64 {
+	name, err := b.s.calls.handleCommand("adopt", func() (int64, error) {
 		lineage, used := b.s.quorum.Charter().Lineage, b.s.usedShards()
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if b.refusal == nil || b.refusal.Kind != kindForeign || lineage == 0 || lineage == b.lineage {
-			return 0
+			return 0, nil
 		}
 		b.lineage, b.hasPast, b.inherited, b.refusal = lineage, true, used, nil
 		b.s.wake()
-		return 1
+		return 1, nil
 	})
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -11,10 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 func TestSwitchToTheQuorumAndBackLosesNoWrite(t *testing.T) {
@@ -129,6 +131,48 @@ func TestSurvivorServesItsDataAfterARecovery(t *testing.T) {
 		d.paste(d.expectFinding(kindDataMissing, "no record"))
 		d.settle()
 		d.expectAll("old")
+	})
+}
+
+func TestSoleSurvivorAsksForMembersBeforeItBegins(t *testing.T) {
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+	forAll(d.hosts[1:], (*sim.Node).Crash)
+	d.run(2 * time.Minute)
+	d.in(d.hosts[0], func() {
+		if err := d.groups["n0"].Recover(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	d.run(30 * time.Second)
+	d.in(d.client, func() {
+		_, err := hearsay.NewMethod[wire.Empty, wire.Int64Value]("sharded/begin").Call(d.client.Context(time.Second), d.client, "n0", &wire.Empty{})
+		if err == nil || !strings.Contains(err.Error(), "start more") {
+			t.Errorf("got %v, want a request for more members", err)
+		}
+	})
+	d.dir, d.disks["n1"] = "other", nil
+	d.hosts[1].Start()
+	d.run(30 * time.Second)
+	d.paste(d.expectFinding(kindDataMissing, "no record"))
+	d.settle()
+	d.expectAll("old")
+}
+
+func TestRollingRestartChangesCopies(t *testing.T) {
+	onDisks(t, 5, func(d *deployment) {
+		value := "old"
+		for _, d.copies = range []int{5, 2, 3} {
+			for _, n := range d.hosts {
+				d.stop(n)
+				n.Start()
+				d.run(10 * time.Second)
+				d.expectAll(value)
+				value = fmt.Sprint(d.copies, n)
+				d.putAll(value)
+			}
+			d.settle()
+			d.checkCopies()
+		}
 	})
 }
 

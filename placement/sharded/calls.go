@@ -57,9 +57,10 @@ func (c *calls) handleCalls() error {
 }
 
 // handleCommand adds a method for operators, and returns its name.
-func (c *calls) handleCommand(verb string, run func() int64) (name string, err error) {
+func (c *calls) handleCommand(verb string, run func() (int64, error)) (name string, err error) {
 	handle := func(context.Context, *wire.Empty) (*wire.Int64Value, error) {
-		return &wire.Int64Value{Value: run()}, nil
+		count, err := run()
+		return &wire.Int64Value{Value: count}, err
 	}
 	name = c.s.library() + "/" + verb
 	err = hearsay.NewMethod[wire.Empty, wire.Int64Value](name).Handle(c.s.node, handle)

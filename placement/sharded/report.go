@@ -143,7 +143,11 @@ func (r *reporter) firstProblem() string {
 
 // handleBegin adds the method with which an operator ends the wait of Config.WaitForData. It returns the number of shards.
 func (r *reporter) handleBegin() error {
-	name, err := r.s.calls.handleCommand("begin", func() (count int64) {
+	name, err := r.s.calls.handleCommand("begin", func() (count int64, err error) {
+		// The word of the operator lasts for one term, and new members would end that before it can serve.
+		if has, needed := len(r.s.topology.Load().eligible), r.s.minReplicas(); r.s.config.keepsSets() && has < needed {
+			return 0, fmt.Errorf("a shard needs %d members for its replicas, and the service has %d: start more, and run this command again", needed, has)
+		}
 		for _, sh := range r.s.all {
 			sh.mu.Lock()
 			if t := sh.term; t != nil && t.phase == phaseWaiting {
@@ -153,7 +157,7 @@ func (r *reporter) handleBegin() error {
 			}
 			sh.mu.Unlock()
 		}
-		return count
+		return count, nil
 	})
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -30,6 +30,12 @@ func TestManyLives(t *testing.T) {
 	checkLives(t, *firstLife, *lives)
 }
 
+// In this life, a member drains while another one is still shown as suspect after a bad link.
+func TestDrainBesideASuspect(t *testing.T) {
+	testenv.Long(t)
+	checkLives(t, 1712, 1)
+}
+
 // TestEachEpisode plays what a few random lives may leave out.
 func TestEachEpisode(t *testing.T) {
 	testenv.Long(t)
