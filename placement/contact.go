@@ -50,6 +50,9 @@ func (s *Shards) noOwner() hearsay.Finding {
 		f.Problem += " and can hold shards through the quorum"
 		f.Remedy += "; to check the quorum, run: hearsay quorum status"
 	}
+	if !s.node.Joined() {
+		f.Remedy = "this node has not joined the cluster yet: start a seed, or correct the seeds"
+	}
 	if len(s.Table().members) > 0 {
 		f.Problem += ", so its shards stay with the members that have their data"
 	}

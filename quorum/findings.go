@@ -100,8 +100,8 @@ func (g *Group) outage() *hearsay.Finding {
 	case isForming:
 		return g.finding(findingForming, "the quorum has its candidates, and is about to start", "if this persists, check their network with: hearsay doctor")
 	case len(present) > len(missing) && g.ago(s.answeredAt) < stuckPeriods*s.period || len(missing) == 0:
-		return g.finding(findingLost, "reaches no leader of the quorum, although most voters seem to be running: "+namesOf(present),
-			"if this persists, check their network with: hearsay doctor")
+		return g.finding(findingLost, "reaches no leader of the quorum, but does not know yet whether these voters are down: "+namesOf(present),
+			"start those that have stopped; if all are running, check the network between them")
 	}
 	return g.finding(findingLost,
 		fmt.Sprintf("the quorum lacks %d of its %d votes (%s), so this member neither leads nor holds shards", len(missing), len(s.voters), namesOf(missing)),
@@ -136,7 +136,8 @@ func (g *Group) conflict() *hearsay.Finding {
 		slices.Sort(sides)
 		return g.finding(findingConflict,
 			fmt.Sprintf("the cluster has two quorums, so a lock can have two holders: one has %s, and the other %s", sides[0], sides[1]),
-			fmt.Sprintf("stop %s, delete %s in their data directories, and start them again; set expect to the usual number of candidates", strings.Join(smaller.members, ", "), raftlog.Name))
+			fmt.Sprintf("stop %s, delete %s in their data directories, and start them again; if they have the sharded data that you want to keep, "+
+				"do so with the other quorum instead; set expect to the usual number of candidates", strings.Join(smaller.members, ", "), raftlog.Name))
 	}
 	return nil
 }
