@@ -2,6 +2,7 @@ package gossiper
 
 import (
 	"errors"
+	"runtime"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -67,16 +68,24 @@ func (g *Gossiper) loop() {
 	ticker := g.cfg.NewTicker(g.cfg.TickInterval)
 	defer ticker.Stop()
 	ready := g.cfg.Transport.Ready()
+	isPosted := false // a call of Post has woken the loop
 	for now := clock(); ; now = clock() {
 		if g.err = g.stepLoop(now); g.err != nil {
 			return
 		}
 		ticker.Reset(g.waitTime(clock()))
+		wasPosted := isPosted
+		isPosted = false
 		select {
 		case <-ticker.C():
 		case <-ready:
 		case c := <-g.mailbox:
 			g.run(c, clock())
+			// Go runs the loop directly after the goroutine that has woken it. In a burst of calls, each would get a step and a
+			// datagram of its own, so let the other goroutines post theirs first.
+			if isPosted = c.done == nil; isPosted && wasPosted && clock().Sub(now) < burstGap {
+				runtime.Gosched()
+			}
 		case <-g.stop:
 			return
 		}
@@ -88,6 +97,9 @@ func (g *Gossiper) loop() {
 		}
 	}
 }
+
+// burstGap is the longest time between two calls of Post that belong to a burst.
+const burstGap = 200 * time.Microsecond
 
 // stepLoop takes one step. It returns the reason if the loop must end, or nil.
 func (g *Gossiper) stepLoop(now membership.Instant) error {
