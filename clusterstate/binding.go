@@ -30,7 +30,7 @@ func Bind(store *Store, name string) *Binding {
 	if other, _ := boundNames.LoadOrStore(id, name); other != name {
 		panic(fmt.Sprintf("clusterstate: the messages %s and %s have the same type ID, so their values would mix: rename the newer one", name, other))
 	}
-	return &Binding{store: store, name: name, typeID: id}
+	return (&Binding{store: store, name: name, typeID: id}).Describe("", name)
 }
 
 // place is a key of a field.

@@ -181,7 +181,7 @@ func (s *Store) handleInherit(_ context.Context, last *clusterstatev1.Write) (*w
 	}
 	defer s.settle()
 	before := s.ledger.Changes()
-	if s.renewAfterGap(); !s.ledger.Inherit(s.node.Now().UnixMilli(), last.Writer, last.Number) {
+	if s.renewAfterGap(); !s.ledger.Inherit(s.node.Now().UnixMilli(), last.Writer, last.Number, true) {
 		return nil, errors.New("the member has seen other writes of the caller")
 	}
 	if s.custody.saved == before {

@@ -21,7 +21,7 @@ func (c *Counter) Get() int64 {
 // Add adds an amount, which may be negative.
 func (c *Counter) Add(amount int64) error { return c.field.add("", amount) }
 
-// Remove sets the sum to 0. It is not a reliable reset: see [Counters.Remove].
+// Remove resets the sum to 0, like [Counters.Remove].
 func (c *Counter) Remove() error { return c.field.remove("") }
 
 // Changes yields the current sum, and then the new sum after each change.
@@ -44,7 +44,7 @@ type Counters[K comparable] struct{ field keyed[K, int64] }
 
 // NewCounters is for generated code.
 func NewCounters[K mapKey](b *Binding, f Field[int64]) *Counters[K] {
-	return &Counters[K]{keyed[K, int64]{newField(b, f, true)}}
+	return &Counters[K]{newKeyed[K](b, f, true)}
 }
 
 // Get returns the sum of a key, or 0. It wraps around as an int64 does.
@@ -68,8 +68,7 @@ func (c *Counters[K]) Add(key K, amount int64) error {
 	return c.field.add(encoded, amount)
 }
 
-// Remove deletes the subtotals that this member has seen for a key. It is not a reliable reset: if another member adds
-// to the key concurrently, that member's whole subtotal survives.
+// Remove deletes a key, with all additions that this member has seen. Only concurrent additions survive.
 func (c *Counters[K]) Remove(key K) error { return c.field.remove(encodeKey(key)) }
 
 // All yields the keys and their sums in ascending key order, from a snapshot taken when the loop starts.

@@ -25,6 +25,8 @@ type Field[V any] struct {
 	Expires func(V) *wire.Timestamp
 	// MaxBytes is the size of the largest encoded value, or 0.
 	MaxBytes int
+	// ByNumber and ExpiresNumber are the numbers of the fields that the options by and expires name, or 0.
+	ByNumber, ExpiresNumber uint32
 }
 
 // field reads and writes a field by encoded keys. All handles consist of it.
@@ -35,10 +37,29 @@ type field[V any] struct {
 	id      ledger.Field
 	// isSum selects MERGE_SUM. V is int64 then.
 	isSum bool
+	shape shape
 }
 
 func newField[V any](b *Binding, f Field[V], isSum bool) field[V] {
-	return field[V]{Field: f, codec: codecOf[V](), binding: b, id: ledger.Field{Type: b.typeID, Number: f.Number}, isSum: isSum}
+	return bindField(b, f, shapeOf(f, classNone, isSum), func(key string) bool { return key == "" })
+}
+
+func newKeyed[K comparable, V any](b *Binding, f Field[V], isSum bool) keyed[K, V] {
+	return keyed[K, V]{bindField(b, f, shapeOf(f, classOf[K](), isSum), func(key string) bool {
+		_, ok := decodeKey[K](key)
+		return ok
+	})}
+}
+
+func bindField[V any](b *Binding, f Field[V], own shape, isKey func(string) bool) field[V] {
+	id, codec := ledger.Field{Type: b.typeID, Number: f.Number}, codecOf[V]()
+	if b.update == nil {
+		b.store.schemas.addField(id, b.name+"."+f.Name, own, func(e *ledger.Entry) bool {
+			_, err := codec.decode(e.Value())
+			return err == nil && isKey(e.Key())
+		})
+	}
+	return field[V]{Field: f, codec: codec, binding: b, id: id, isSum: own.rule == ruleSum, shape: own}
 }
 
 func (f *field[V]) clock() clock { return clock{store: f.binding.store} }
@@ -55,7 +76,7 @@ func (f *field[V]) get(key string, isText bool) (value V, ok bool) {
 	if isText && len(slots) > 0 && !slots[0].KeyIsText() {
 		return value, false
 	}
-	if len(slots) != 1 || own != nil || slots[0].Expires() != 0 {
+	if len(slots) != 1 || own != nil || slots[0].Expires() != 0 || !f.shape.reads(slots[0].Entry) {
 		now := f.clock()
 		value, r := f.read(slots, own, &now)
 		return value, r.isPresent
@@ -93,7 +114,7 @@ func (f *field[V]) set(key string, value V) error {
 	if err != nil {
 		return f.refuse("value", ErrInvalid, err)
 	}
-	s := step{Op: ledger.Op{Kind: ledger.Set, Key: key, Value: encoded}}
+	s := step{Op: ledger.Op{Kind: ledger.Set, Key: key, Value: encoded, Shape: f.shape.encode(encoded)}}
 	if f.Expires != nil {
 		s.Expires = expiryOf(f.Expires(value))
 	}
@@ -119,7 +140,7 @@ func (f *field[V]) remove(key string) error {
 }
 
 func (f *field[V]) add(key string, amount int64) error {
-	return f.write(step{Op: ledger.Op{Kind: ledger.Add, Key: key, Amount: amount}})
+	return f.write(step{Op: ledger.Op{Kind: ledger.Add, Key: key, Amount: amount, Shape: f.shape.encode(nil)}})
 }
 
 func (f *field[V]) write(s step) error {

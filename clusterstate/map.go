@@ -9,7 +9,8 @@ import (
 // [Value]. Its methods are safe for concurrent use.
 //
 // Reads use the local replica and never block. They allocate only for messages and bytes, which they copy. A value is
-// treated as absent if it has expired by this member's clock or cannot be decoded.
+// treated as absent if it has expired by this member's clock, cannot be decoded, or was written with another type or
+// merge rule.
 //
 // A write is visible locally at once and replicates in the background: see [Store.Wait]. A failed write changes
 // nothing. Errors match [ErrNotLoaded], [ErrInvalid], [ErrTooLarge], [ErrFull] or hearsay.ErrClosed.
@@ -17,7 +18,7 @@ type Map[K comparable, V any] struct{ field keyed[K, V] }
 
 // NewMap is for generated code.
 func NewMap[K mapKey, V any](b *Binding, f Field[V]) *Map[K, V] {
-	return &Map[K, V]{keyed[K, V]{newField(b, f, false)}}
+	return &Map[K, V]{newKeyed[K](b, f, false)}
 }
 
 // Get returns the value of a key and reports whether it exists. Zero, false and "" count as values. The field's merge

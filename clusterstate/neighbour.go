@@ -152,6 +152,7 @@ func (s *Store) handleSync(ctx context.Context, request *clusterstatev1.Request)
 	defer s.settle()
 	s.renewAfterGap()
 	reply, err := s.ledger.Answer(request)
+	s.ledger.TakeResets(s.node.Now().UnixMilli())
 	if request.IsClosing {
 		s.noteHandover(hearsay.CallerID(ctx))
 	}

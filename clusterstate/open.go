@@ -143,5 +143,6 @@ func (s *Store) tick() {
 		s.settle()
 	}
 	s.mu.Unlock()
+	s.auditSchemas()
 	s.report()
 }

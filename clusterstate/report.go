@@ -24,7 +24,8 @@ type health struct {
 	// fullUntil is the second in which the finding about the last refusal ends.
 	fullUntil int
 	// reported has the kinds of the findings in the last report.
-	reported []string
+	reported       []string
+	schemaFindings []hearsay.Finding
 }
 
 func (s *Store) noteFull() {
@@ -118,5 +119,5 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 		}
 		add("file", problem.Error(), "free space on its disk, or repair the disk; the node retries automatically")
 	}
-	return findings
+	return append(findings, s.schemaFindings...)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// A rule is a function of the set of a key's entries that can be decoded and have not expired. So the order in which they
+// A rule is a function of the set of a key's entries that fit the schema and have not expired. So the order in which they
 // have arrived cannot matter.
 
 // reading identifies the result of a read: equal values have equal readings.
@@ -27,7 +27,7 @@ func (f *field[V]) read(slots []ledger.Slot, own *effect, now *clock) (value V, 
 	}
 	switch {
 	case f.isSum:
-		r = readSum(slots, own, now)
+		r = f.readSum(slots, own, now)
 		return any(r.sum).(V), r
 	case own != nil && own.isWritten && !now.hasReached(own.expires):
 		value, _ = f.decode(own.value) // set has decoded it
@@ -63,12 +63,12 @@ func (f *field[V]) ranked(slots []ledger.Slot, now *clock) (values []V) {
 	return values
 }
 
-func readSum(slots []ledger.Slot, own *effect, now *clock) (r reading) {
-	for _, s := range slots {
-		if _, ok := varintOf(s.Value()); ok && !now.hasReached(s.Expires()) {
-			r.isPresent, r.sum = true, r.sum+s.Part()
+func (f *field[V]) readSum(slots []ledger.Slot, own *effect, now *clock) (r reading) {
+	ledger.Amounts(slots, func(e *ledger.Entry, amount int64) {
+		if _, ok := varintOf(e.Value()); ok && !now.hasReached(e.Expires()) && f.shape.reads(e) {
+			r.isPresent, r.sum = true, r.sum+amount
 		}
-	}
+	})
 	if own != nil && own.isWritten {
 		r.isPresent, r.sum = true, r.sum+own.amount
 	}
@@ -83,7 +83,7 @@ type candidate[V any] struct {
 
 // candidate decodes an entry. The result has no entry if it does not count.
 func (f *field[V]) candidate(e *ledger.Entry, now *clock) candidate[V] {
-	if !now.hasReached(e.Expires()) {
+	if !now.hasReached(e.Expires()) && f.shape.reads(e) {
 		if value, err := f.decode(e.Value()); err == nil {
 			return candidate[V]{e, value}
 		}

@@ -30,6 +30,9 @@ type Store struct {
 	isLoaded, hasDiskHung atomic.Bool
 	// outward orders what the store tells its node: its participation and its report. It is taken before mu.
 	outward sync.Mutex
+	// auditing protects the audits in schemas. It is taken before mu.
+	auditing sync.Mutex
+	schemas  schemas
 
 	// mu protects all below. Readers of entries do not take it.
 	mu     sync.Mutex

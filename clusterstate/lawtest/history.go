@@ -97,7 +97,7 @@ func (h *history) step() (err error) {
 		w.sum = randomNumber(h.random)
 		note("Add %d to key %d", w.sum, key)
 		err = errorOf(h.call(m, "Add", key, reflect.ValueOf(w.sum)))
-		m.model.add(w)
+		m.model[w] = false
 	case choice == 6 && len(present) > 0:
 		note("Set key %d to the result of Get", key)
 		w.value, w.text = present[0].value, present[0].text

@@ -18,7 +18,7 @@ type write struct {
 	at     time.Time
 	value  protoreflect.Value
 	text   string
-	// sum is all that the writer has added.
+	// sum is the amount of an Add.
 	sum int64
 }
 
@@ -36,16 +36,6 @@ func (m model) end(key int) {
 	for w := range m {
 		m[w] = m[w] || w.key == key
 	}
-}
-
-// add replaces the writer's sum.
-func (m model) add(next *write) {
-	for w, hasEnded := range m {
-		if !hasEnded && w.key == next.key && w.writer == next.writer {
-			m[w], next.sum = true, next.sum+w.sum
-		}
-	}
-	m[next] = false
 }
 
 // set ends the writes of the key, unless the best one is better.

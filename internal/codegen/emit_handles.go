@@ -44,11 +44,12 @@ func emitHandlesType(file *j.File, m *Message) {
 	})
 	file.Line()
 	// func NewControlState(store *clusterstate.Store) *ControlState {
-	// 	return bindControlState(clusterstate.Bind(store, "app.v1.Control"))
+	// 	return bindControlState(clusterstate.Bind(store, "app.v1.Control").Describe((*Control).ProtoDescriptor(nil)))
 	// }
 	file.Commentf("// %s returns the handles of %s in a store.", s.New, m.Name)
 	file.Func().Id(s.New).Params(j.Id("store").Op("*").Qual(clusterPath, "Store")).Op("*").Id(s.Name).Block(
-		j.Return(j.Id(s.Bind).Call(j.Qual(clusterPath, "Bind").Call(j.Id("store"), j.Lit(m.FullName)))),
+		j.Return(j.Id(s.Bind).Call(j.Qual(clusterPath, "Bind").Call(j.Id("store"), j.Lit(m.FullName)).
+			Dot("Describe").Call(j.Parens(j.Op("*").Id(m.Name)).Dot("ProtoDescriptor").Call(j.Nil())))),
 	)
 	file.Line()
 }
@@ -146,6 +147,12 @@ func handleField(h *Handle) *j.Statement {
 		}
 		if h.MaxBytes > 0 {
 			g.Id("MaxBytes").Op(":").Lit(h.MaxBytes)
+		}
+		if h.By != nil {
+			g.Id("ByNumber").Op(":").Lit(h.By.Number)
+		}
+		if h.Expires != nil {
+			g.Id("ExpiresNumber").Op(":").Lit(h.Expires.Number)
 		}
 		if h.By != nil && h.By == h.Expires {
 			g.Id("IsByExpiry").Op(":").True()

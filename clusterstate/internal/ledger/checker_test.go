@@ -17,7 +17,7 @@ import (
 
 var runs = flag.Int("runs", 60, "runs of the checker")
 
-// The checker moves each call of a few ledgers in single stages, so that everything can happen between them: writes, splits,
+// The checker moves each call of a few ledgers in single stages, so that everything can happen between them: writes, resets, splits,
 // lost and late requests, and starts from empty, old, foreign and torn files. After each change, the ledger must equal a model
 // that knows no numbers, heads or spans. The model only records which operations a member has heard of, its past, and which
 // earlier ones each operation ends.
@@ -30,7 +30,7 @@ func TestLedgersEqualTheModel(t *testing.T) {
 	}
 	t.Logf("%d runs: %v", *runs, seen)
 	for _, what := range []string{"deltas of several pages", "late pages", "repeated requests", "starts from a torn file",
-		"starts from an old file", "expiries", "inheritances", "deferrals"} {
+		"starts from an old file", "expiries", "inheritances", "deferrals", "resets of a later part", "imports", "additions of release 0.3"} {
 		if seen[what] == 0 {
 			t.Errorf("no run had %s", what)
 		}
@@ -38,10 +38,10 @@ func TestLedgersEqualTheModel(t *testing.T) {
 }
 
 type operation struct {
-	key     string
-	isValue bool
-	amount  int64
-	expires int64
+	key                 string
+	isValue, isAddition bool
+	amount              int64
+	expires             int64
 	// ends has a bit for each earlier operation that this one ends.
 	ends *big.Int
 }
@@ -67,6 +67,8 @@ type member struct {
 	ledger *Ledger
 	past   *big.Int
 	calls  map[int]*call
+	// isReleased: the process has release 0.3, which knows no resets.
+	isReleased bool
 
 	disk    *logfile.Memory
 	log     logfile.Log
@@ -130,7 +132,7 @@ func (w *world) run() {
 			}
 		case dice < writes:
 			w.write(m, keys)
-		case dice < 200:
+		case dice < 220:
 			w.disturb(m, w.members[to], dice)
 		default:
 			for range 1 + w.IntN(6) {
@@ -144,15 +146,12 @@ func (w *world) run() {
 
 func (w *world) disturb(m, other *member, dice int) {
 	switch {
-	case dice < 75:
-		amount := w.Int64N(200) - 50
-		w.record(m, operation{amount: amount}, func(operation) bool { return false })
-		w.must(m.ledger.Write(w.now, Op{Kind: Add, Field: counter, Amount: amount}))
-		w.check(m)
+	case dice < 75 || dice >= 200:
+		w.count(m)
 	case dice < 80:
 		w.expire(m)
 	case dice < 83:
-		if id := m.ledger.ID(); other.ledger != nil && w.IntN(2) == 0 && other.ledger.Inherit(w.now, id, m.ledger.Head(id)) {
+		if id := m.ledger.ID(); other.ledger != nil && !other.isReleased && other.ledger.Inherit(w.now, id, m.ledger.Head(id), false) {
 			w.seen["inheritances"]++
 			w.check(other)
 		}
@@ -223,16 +222,17 @@ func (w *world) expire(m *member) {
 // check compares a ledger with the model of its past.
 func (w *world) check(m *member) {
 	w.t.Helper()
-	live, sum := new(big.Int), int64(0)
+	live := new(big.Int)
 	for i, op := range w.ops {
 		if m.past.Bit(i) == 1 {
-			if live.AndNot(live, op.ends); op.isValue {
+			if live.AndNot(live, op.ends); op.isValue || op.isAddition {
 				live.SetBit(live, i, 1)
 			}
-			sum += op.amount
 		}
 	}
 	snapshot := m.ledger.Snapshot()
+	w.checkCounter(snapshot, lastingKey, live)
+	w.checkCounter(snapshot, resetKey, live)
 	for slots := range snapshot.All(values) {
 		for _, s := range slots {
 			i, _ := strconv.Atoi(s.Value())
@@ -244,12 +244,6 @@ func (w *world) check(m *member) {
 	}
 	if live.Sign() != 0 {
 		w.failf("operation %d is lost", live.BitLen()-1)
-	}
-	for _, s := range snapshot.Get(counter, "") {
-		sum -= s.Part()
-	}
-	if sum != 0 {
-		w.failf("the counter lacks %d", sum)
 	}
 }
 
@@ -273,6 +267,7 @@ func (w *world) restart(m, other *member) {
 
 func (w *world) start(m *member, file backup) {
 	m.ledger, m.calls, m.past, m.saved = New(w.Uint64, 1<<30), map[int]*call{}, new(big.Int), nil
+	m.isReleased = w.IntN(5) == 0
 	m.ledger.sizes, m.disk = w.sizes, &logfile.Memory{Bytes: slices.Clone(file.bytes)}
 	var delta Delta
 	var err error
@@ -340,6 +335,9 @@ func (w *world) deliver(to *member, encoded []byte) *clusterstatev1.Reply {
 	changes := to.ledger.Changes()
 	reply, err := to.ledger.Answer(&request)
 	w.must(err)
+	if !to.isReleased {
+		to.ledger.TakeResets(w.now)
+	}
 	isMerged := request.Transfer != 0 && !request.HasMore && reply.Refusal == 0
 	if isMerged {
 		to.past = new(big.Int).Or(to.past, w.pasts[transferID{request.Sender, request.Transfer}])
@@ -389,5 +387,10 @@ func (w *world) finish() {
 		}
 		w.check(m)
 		checkBooks(w.t, m.ledger)
+	}
+	for _, m := range w.members { // nothing is on its way any more
+		m.ledger.ForgetInheritances(w.now)
+		m.ledger.End(m.ledger.Snapshot().SpentResets(func(uint64) bool { return true }))
+		w.check(m)
 	}
 }

@@ -4,7 +4,7 @@
 // A writer is one process, with a random ID that is never used again. It numbers its writes. For each writer, a [Ledger]
 // has the head, which is the greatest number that it has seen, and the live entries. A number up to the head without an
 // entry is dead. So each write goes one way, from unknown to live to dead, and a merge takes the later stage. A write
-// ends the entries of its key that its writer has, and a removal leaves nothing behind.
+// ends the entries of its key that its writer has, and the removal of a value leaves nothing behind.
 //
 // A [Delta] says which writes of some ranges are live. It is merged whole or not at all, and then the receiver has all
 // that the sender had at one instant. Otherwise the end of a value could spread without its successor.
@@ -12,6 +12,7 @@
 //	entry.go     the bytes of a write
 //	ledger.go    the writers, and the merge
 //	write.go     the own writes, as deltas
+//	tally.go     how counters are reset; counter.go has their writes
 //	snapshot.go  the entries by key, for readers without a lock; tree.go has its data structure
 //	delta.go     deltas, and their pages
 //	debts.go     what a neighbour or a file lacks

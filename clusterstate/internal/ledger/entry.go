@@ -37,7 +37,7 @@ type Entry struct {
 	writer, number uint64
 	expires        int64
 	value          extent
-	// keyInfo has the length of the key, and two flags. With fields of their own, an entry would take 16 more bytes.
+	// keyInfo has the length of the key, and four flags. With fields of their own, an entry would take 16 more bytes.
 	keyFrom, keyInfo uint16
 }
 
@@ -45,7 +45,9 @@ type Entry struct {
 const (
 	keyIsText   = 1 << 15
 	valueIsText = 1 << 14
-	keyLength   = valueIsText - 1
+	isPart      = 1 << 13
+	isReset     = 1 << 12
+	keyLength   = isReset - 1
 )
 
 // extent is a part of Entry.raw.
@@ -79,7 +81,22 @@ func (e *Entry) Stamp() int64 { return e.parts().stamp }
 func (e *Entry) Field() Field { return e.parts().field }
 
 // IsPart reports whether the entry is a part of a counter.
-func (e *Entry) IsPart() bool { return e.parts().isPart }
+func (e *Entry) IsPart() bool { return e.keyInfo&isPart != 0 }
+
+// IsReset reports whether the entry says how much of a counter a removal has seen. It has no value.
+func (e *Entry) IsReset() bool { return e.keyInfo&isReset != 0 }
+
+// Shape returns Op.Shape. It is the first field of an entry, so that each read finds it at once.
+func (e *Entry) Shape() string {
+	if len(e.raw) < 2 || e.raw[0] != tagShape {
+		return ""
+	}
+	if length := e.raw[1]; length < 0x80 {
+		return e.raw[2 : 2+length]
+	}
+	length, size := binary.Uvarint([]byte(e.raw[1:min(len(e.raw), 1+binary.MaxVarintLen64)]))
+	return e.raw[1+max(size, 0):][:length]
+}
 
 // Part returns the amount of a part of a counter.
 func (e *Entry) Part() int64 {
@@ -92,10 +109,10 @@ func (e *Entry) memory() int { return len(e.raw) + entryOverhead }
 
 // entryParts are all fields of an entry. Entry keeps only those that each read needs.
 type entryParts struct {
-	field          Field
-	stamp, expires int64
-	key, value     extent
-	isPart         bool
+	field             Field
+	stamp, expires    int64
+	key, value, tally extent
+	isPart            bool
 }
 
 func (e *Entry) parts() entryParts {
@@ -117,6 +134,11 @@ func newEntry(writer, number uint64, raw []byte) (*Entry, error) {
 	if utf8.ValidString(e.Value()) {
 		e.keyInfo |= valueIsText
 	}
+	if parts.isPart {
+		e.keyInfo |= isPart
+	} else if parts.tally.to > parts.tally.from {
+		e.keyInfo |= isReset
+	}
 	return e, nil
 }
 
@@ -129,6 +151,8 @@ const (
 	tagExpires = 5 << 3
 	tagValue   = 6<<3 | 2
 	tagIsPart  = 7 << 3
+	tagShape   = 8<<3 | 2
+	tagTally   = 9<<3 | 2
 )
 
 // scanEntry is the decoder of clusterstatev1.Entry that finds the key and the value, instead of copying them.
@@ -157,6 +181,10 @@ func scanEntry(raw []byte) (parts entryParts, ok bool) {
 			parts.expires = int64(v)
 		case tagValue:
 			parts.value, i = scanExtent(raw, i)
+		case tagShape:
+			_, i = scanExtent(raw, i)
+		case tagTally:
+			parts.tally, i = scanExtent(raw, i)
 		case tagIsPart:
 			v, i = wire.Varint(raw, i)
 			parts.isPart = v != 0
@@ -176,11 +204,13 @@ func scanExtent(raw []byte, i int) (found extent, next int) {
 	return extent{uint16(next - len(content)), uint16(next)}, next
 }
 
-// encodeEntry returns the bytes of the entry that an operation writes.
-func encodeEntry(op *Op, stamp int64) []byte {
-	e := clusterstatev1.Entry{Type: op.Field.Type, Field: op.Field.Number, Key: []byte(op.Key), Stamp: stamp, Expires: op.Expires, Value: op.Value}
-	if op.Kind == Add {
-		e.Value, e.IsPart = binary.AppendVarint(nil, op.Amount), true
+// encodeEntry puts the shape first. It leaves that out of an entry that would be too large with it, because release 0.3 has
+// accepted such a value.
+func encodeEntry(e clusterstatev1.Entry) []byte {
+	size, shape := e.Size(), clusterstatev1.Entry{Shape: e.Shape}
+	raw := make([]byte, 0, size)
+	if e.Shape = nil; size <= MaxEntryBytes {
+		raw = shape.AppendTo(raw)
 	}
-	return e.AppendTo(make([]byte, 0, e.Size()))
+	return e.AppendTo(raw)
 }

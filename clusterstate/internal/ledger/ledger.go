@@ -25,6 +25,8 @@ type Ledger struct {
 	changes, transfers uint64
 	debts              []*Debts
 	receiver           receiver
+	// arrivedResets has those that links have brought since the last TakeResets.
+	arrivedResets []*Entry
 }
 
 // sizes are constants of the protocol that only cost or save time. The checker makes them small.
@@ -156,6 +158,9 @@ func (l *Ledger) merge(delta Delta, source uint64) {
 		news := s.above(w.head)
 		for _, c := range news {
 			born, l.memory, w.sum = append(born, c.entry), l.memory+c.entry.memory(), w.sum+mix(w.id+c.number)
+			if source != 0 && c.entry.IsReset() {
+				l.arrivedResets = append(l.arrivedResets, c.entry)
+			}
 		}
 		w.cells, w.head, hasRisen = append(w.cells, news...), s.to, true
 	}

@@ -10,9 +10,9 @@ import (
 type Snapshot struct {
 	// fields is sorted. A search in a few is faster than a map.
 	fields []fieldTree
-	// entries counts all entries, and expiring those with a time of expiry.
-	entries, expiring int
-	outdated          chan struct{}
+	// entries counts all entries, expiring those with a time of expiry, and resets those of counters.
+	entries, expiring, resets int
+	outdated                  chan struct{}
 }
 
 // fieldTree has the entries of a field.
@@ -102,7 +102,7 @@ func (s *Snapshot) ExpiredBy(millis int64) (expired []*Entry) {
 
 // with returns a snapshot with some further entries, and without some that it has.
 func (s *Snapshot) with(born, dead []*Entry) *Snapshot {
-	next := &Snapshot{fields: slices.Clone(s.fields), entries: s.entries, expiring: s.expiring, outdated: make(chan struct{})}
+	next := &Snapshot{fields: slices.Clone(s.fields), entries: s.entries, expiring: s.expiring, resets: s.resets, outdated: make(chan struct{})}
 	changes := make(map[Field][]Slot)
 	note := func(entries []*Entry, step int) {
 		for _, e := range entries {
@@ -110,6 +110,9 @@ func (s *Snapshot) with(born, dead []*Entry) *Snapshot {
 			changes[field] = append(changes[field], Slot{e, hashOf(e.Key())})
 			if next.entries += step; e.expires != 0 {
 				next.expiring += step
+			}
+			if e.IsReset() {
+				next.resets += step
 			}
 		}
 	}

@@ -288,7 +288,7 @@ var suites = []suite{
 		{"ledger: ends among owed writes", "clusterstate/internal/ledger/link.go", "func (l *Link) narrow(", "if q.isTail && q.from > 0 { return }", "TestLedgersEqualTheModel"},
 		{"ledger: comparison of writes", "clusterstate/internal/ledger/link.go", "func (l *Link) narrow(", "if q.from == 0 { return }", "TestLedgersEqualTheModel"},
 		{"ledger: ends are passed on", "clusterstate/internal/ledger/debts.go", "func (d *Debts) oweEnds(", "if to == from+1 { return }", "TestLedgersEqualTheModel"},
-		{"ledger: heirs have all writes", "clusterstate/internal/ledger/write.go", "func (l *Ledger) Inherit(", "head = l.Head(writer)", "TestLedgersEqualTheModel"},
+		{"ledger: heirs have all writes", "clusterstate/internal/ledger/counter.go", "func (l *Ledger) Inherit(", "head = l.Head(writer)", "TestLedgersEqualTheModel"},
 		{"ledger: turns", "clusterstate/internal/ledger/receiver.go", "func (r *receiver) grantTurn(", "return true", "TestOneNeighbourSendsALargeDelta"},
 		{"ledger: transfers continue", "clusterstate/internal/ledger/link.go", "func (l *Link) Next(", "if l.open != nil && l.open.Page > 1 { l.Reset(l.Receiver()) }", "TestTransferContinuesAfterLostRequestsAndReplies"},
 	}},
@@ -343,7 +343,7 @@ var suites = []suite{
 		{"rules: last write", "clusterstate/rules.go", "func compareWrites(", "return cmp.Compare(a.Writer(), b.Writer())", "TestGeneratedHandlesFollowTheLaws"},
 		{"rules: max and min", "clusterstate/rules.go", "func (f *field[V]) compareValues(", "return 0", "TestGeneratedHandlesFollowTheLaws"},
 		{"rules: expiry", "clusterstate/rules.go", "func (c *clock) hasReached(", "return false", "TestGeneratedHandlesFollowTheLaws"},
-		{"rules: sum", "clusterstate/rules.go", "func readSum(", "slots = slots[:min(len(slots), 1)]", "TestGeneratedHandlesFollowTheLaws"},
+		{"rules: sum", "clusterstate/rules.go", "func (f *field[V]) readSum(", "slots = slots[:min(len(slots), 1)]", "TestGeneratedHandlesFollowTheLaws"},
 	}},
 	{"placement/sharded/diskstore", []mechanism{
 		{"disk store: a key returns to its committed value", "placement/sharded/diskstore/store.go", "func (s *Store) rebase(", "for key, value := range data { if isSame(s.overlay[key], value) { delete(s.overlay, key) } }; return nil", "TestStoreAgreesWithAMap"},

@@ -22,6 +22,12 @@ type Entry struct {
 	Value   []byte
 	// Whether the entry is a writer's part of a counter. The value is then a varint in zigzag encoding.
 	IsPart bool
+	// The types and the merge rule of the field in the writer's schema. It counts only as the first field of the encoded
+	// entry. Release 0.3 writes none.
+	Shape []byte
+	// An encoded Tally. An entry that has one and is no part is a reset: it has no value, and its one run says how much
+	// a removal has seen.
+	Tally []byte
 
 	unknown []byte
 }
@@ -52,6 +58,12 @@ func (m *Entry) Size() int {
 	}
 	if m.IsPart {
 		n += 2
+	}
+	if len(m.Shape) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Shape))
+	}
+	if len(m.Tally) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Tally))
 	}
 	return n
 }
@@ -104,6 +116,22 @@ func (m *Entry) AppendTo(b []byte) []byte {
 	}
 	if m.IsPart {
 		b = append(b, 0x38, 1)
+	}
+	if n := len(m.Shape); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x42, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x42), uint64(n))
+		}
+		b = append(b, m.Shape...)
+	}
+	if n := len(m.Tally); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x4a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x4a), uint64(n))
+		}
+		b = append(b, m.Tally...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -233,6 +261,40 @@ func (m *Entry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsPart = false
 	}
+	// shape
+	if i+1 < len(b) && b[i] == 0x42 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.Shape = append(m.Shape[:0], s...)
+	} else {
+		m.Shape = m.Shape[:0]
+	}
+	// tally
+	if i+1 < len(b) && b[i] == 0x4a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.Tally = append(m.Tally[:0], s...)
+	} else {
+		m.Tally = m.Tally[:0]
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -301,6 +363,20 @@ func (m *Entry) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsPart = v != 0
+		case 0x42:
+			// shape
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Shape = append(m.Shape[:0], s...)
+		case 0x4a:
+			// tally
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Tally = append(m.Tally[:0], s...)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -320,6 +396,8 @@ func (m *Entry) Reset() {
 	m.Expires = 0
 	m.Value = m.Value[:0]
 	m.IsPart = false
+	m.Shape = m.Shape[:0]
+	m.Tally = m.Tally[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -347,6 +425,12 @@ func (m *Entry) Equal(o *Entry) bool {
 		return false
 	}
 	if m.IsPart != o.IsPart {
+		return false
+	}
+	if !bytes.Equal(m.Shape, o.Shape) {
+		return false
+	}
+	if !bytes.Equal(m.Tally, o.Tally) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -379,6 +463,8 @@ func (m *Entry) CopyFrom(o *Entry) {
 	m.Expires = o.Expires
 	m.Value = append(m.Value[:0], o.Value...)
 	m.IsPart = o.IsPart
+	m.Shape = append(m.Shape[:0], o.Shape...)
+	m.Tally = append(m.Tally[:0], o.Tally...)
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -11,8 +11,12 @@ import (
 // Page is a part of a delta in a file.
 type Page struct {
 	Spans []Span
+	// The last one in a file counts. Release 0.3 writes neither this nor the time of the delta, in milliseconds since 1970.
+	Home    *Home
+	Written int64
 
-	unknown []byte
+	spareHome *Home
+	unknown   []byte
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -23,6 +27,12 @@ func (m *Page) Size() int {
 	n := len(m.unknown)
 	for i := range m.Spans {
 		n += 1 + wire.SizeBytes(m.Spans[i].Size())
+	}
+	if m.Home != nil {
+		n += 1 + wire.SizeBytes(m.Home.Size())
+	}
+	if m.Written != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Written))
 	}
 	return n
 }
@@ -38,6 +48,19 @@ func (m *Page) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Spans[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if m.Home != nil {
+		b = append(b, 0x12, 0)
+		start := len(b)
+		b = m.Home.AppendTo(b)
+		b = wire.EndLength(b, start)
+	}
+	if v := uint64(m.Written); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x18, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x18), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -101,6 +124,46 @@ func (m *Page) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// home
+	if i+1 < len(b) && b[i] == 0x12 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(72) {
+			return wire.ErrLimit
+		}
+		if m.spareHome == nil {
+			m.spareHome = new(Home)
+		}
+		m.Home = m.spareHome
+		if err := m.Home.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Home = nil
+	}
+	// written
+	if i+1 < len(b) && b[i] == 0x18 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Written = int64(v)
+	} else {
+		m.Written = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -138,6 +201,40 @@ func (m *Page) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x12:
+			// home
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Home != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Home.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(72) {
+					return wire.ErrLimit
+				}
+				if m.spareHome == nil {
+					m.spareHome = new(Home)
+				}
+				m.Home = m.spareHome
+				if err := m.Home.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
+		case 0x18:
+			// written
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Written = int64(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -151,6 +248,8 @@ func (m *Page) MergeWithin(b []byte, budget *wire.Budget) error {
 // Reset empties m. It keeps the memory of slices and decoded messages for reuse.
 func (m *Page) Reset() {
 	m.Spans = m.Spans[:0]
+	m.Home = nil
+	m.Written = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -166,6 +265,12 @@ func (m *Page) Equal(o *Page) bool {
 		if !m.Spans[i].Equal(&o.Spans[i]) {
 			return false
 		}
+	}
+	if (m.Home == nil) != (o.Home == nil) || !m.Home.Equal(o.Home) {
+		return false
+	}
+	if m.Written != o.Written {
+		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -194,6 +299,16 @@ func (m *Page) CopyFrom(o *Page) {
 	for i := range o.Spans {
 		m.Spans[i].CopyFrom(&o.Spans[i])
 	}
+	if o.Home == nil {
+		m.Home = nil
+	} else {
+		if m.spareHome == nil {
+			m.spareHome = new(Home)
+		}
+		m.Home = m.spareHome
+		m.Home.CopyFrom(o.Home)
+	}
+	m.Written = o.Written
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

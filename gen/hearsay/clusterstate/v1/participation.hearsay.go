@@ -20,6 +20,10 @@ type Participation struct {
 	// makes this member an overlay peer, too.
 	Detours []string
 	Storage Storage
+	// The guard of its state. Only participants that know one of these writers, or none at all, exchange writes with it.
+	Guard []uint64
+	// With STORAGE_UNREAD_FILE: its file has moved or is damaged, and it waits for the others to tell what to do with it.
+	IsVetting bool
 
 	unknown []byte
 }
@@ -41,6 +45,12 @@ func (m *Participation) Size() int {
 	}
 	if m.Storage != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Storage))
+	}
+	if len(m.Guard) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Guard)*8)
+	}
+	if m.IsVetting {
+		n += 2
 	}
 	return n
 }
@@ -72,6 +82,15 @@ func (m *Participation) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x20), v)
 		}
+	}
+	if n := len(m.Guard); n > 0 {
+		b = wire.AppendVarint(append(b, 0x2a), uint64(n*8))
+		for _, x := range m.Guard {
+			b = binary.LittleEndian.AppendUint64(b, x)
+		}
+	}
+	if m.IsVetting {
+		b = append(b, 0x30, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -174,6 +193,48 @@ func (m *Participation) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Storage = 0
 	}
+	// guard
+	m.Guard = m.Guard[:0]
+	for i+1 < len(b) && b[i] == 0x2a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if len(s)%8 != 0 {
+			return wire.ErrTruncated
+		}
+		k := len(s) / 8
+		if k > 8-len(m.Guard) {
+			return wire.ErrLimit
+		}
+		if !budget.Charge(k, 8) {
+			return wire.ErrLimit
+		}
+		m.Guard = wire.GrowBy(m.Guard, k, k, 8, budget)
+		for ; len(s) > 0; s = s[8:] {
+			m.Guard = append(m.Guard, binary.LittleEndian.Uint64(s))
+		}
+	}
+	// is_vetting
+	if i+1 < len(b) && b[i] == 0x30 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsVetting = v != 0
+	} else {
+		m.IsVetting = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -237,6 +298,49 @@ func (m *Participation) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Storage = Storage(v)
+		case 0x29:
+			// guard
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if len(m.Guard) >= 8 {
+				return wire.ErrLimit
+			}
+			if !budget.Charge(1, 8) {
+				return wire.ErrLimit
+			}
+			if len(m.Guard) == cap(m.Guard) {
+				m.Guard = wire.Grow(m.Guard, b[start:], 0x29, 8, budget)
+			}
+			m.Guard = append(m.Guard, v)
+		case 0x2a:
+			// guard, packed
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if len(s)%8 != 0 {
+				return wire.ErrTruncated
+			}
+			k := len(s) / 8
+			if k > 8-len(m.Guard) {
+				return wire.ErrLimit
+			}
+			if !budget.Charge(k, 8) {
+				return wire.ErrLimit
+			}
+			m.Guard = wire.GrowBy(m.Guard, k, k, 8, budget)
+			for ; len(s) > 0; s = s[8:] {
+				m.Guard = append(m.Guard, binary.LittleEndian.Uint64(s))
+			}
+		case 0x30:
+			// is_vetting
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsVetting = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -253,6 +357,8 @@ func (m *Participation) Reset() {
 	m.IsLoaded = false
 	m.Detours = m.Detours[:0]
 	m.Storage = 0
+	m.Guard = m.Guard[:0]
+	m.IsVetting = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -271,6 +377,12 @@ func (m *Participation) Equal(o *Participation) bool {
 		return false
 	}
 	if m.Storage != o.Storage {
+		return false
+	}
+	if !slices.Equal(m.Guard, o.Guard) {
+		return false
+	}
+	if m.IsVetting != o.IsVetting {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -300,6 +412,8 @@ func (m *Participation) CopyFrom(o *Participation) {
 	m.IsLoaded = o.IsLoaded
 	m.Detours = append(m.Detours[:0], o.Detours...)
 	m.Storage = o.Storage
+	m.Guard = append(m.Guard[:0], o.Guard...)
+	m.IsVetting = o.IsVetting
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

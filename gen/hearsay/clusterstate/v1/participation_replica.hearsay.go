@@ -27,6 +27,10 @@ const (
 	// makes this member an overlay peer, too.
 	ParticipationFieldDetours ParticipationField = 3
 	ParticipationFieldStorage ParticipationField = 4
+	// The guard of its state. Only participants that know one of these writers, or none at all, exchange writes with it.
+	ParticipationFieldGuard ParticipationField = 5
+	// With STORAGE_UNREAD_FILE: its file has moved or is damaged, and it waits for the others to tell what to do with it.
+	ParticipationFieldIsVetting ParticipationField = 6
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -40,6 +44,10 @@ func (v ParticipationField) String() string {
 		return "detours"
 	case ParticipationFieldStorage:
 		return "storage"
+	case ParticipationFieldGuard:
+		return "guard"
+	case ParticipationFieldIsVetting:
+		return "is_vetting"
 	default:
 		return "ParticipationField(" + strconv.Itoa(int(v)) + ")"
 	}
@@ -87,6 +95,18 @@ func (r *ParticipationReplica) SetStorage(value Storage) error {
 	return r.WriteField(ParticipationFieldStorage, &Participation{Storage: value})
 }
 
+// SetGuard sets the field guard of this node.
+// It replaces all elements.
+func (r *ParticipationReplica) SetGuard(value []uint64) error {
+	return r.WriteField(ParticipationFieldGuard, &Participation{Guard: value})
+}
+
+// SetIsVetting sets the field is_vetting of this node.
+// The zero value clears the field.
+func (r *ParticipationReplica) SetIsVetting(value bool) error {
+	return r.WriteField(ParticipationFieldIsVetting, &Participation{IsVetting: value})
+}
+
 // participationType describes Participation to package replica.
 var participationType = replica.Type[Participation]{
 	Name: "hearsay.clusterstate.v1.Participation",
@@ -95,6 +115,8 @@ var participationType = replica.Type[Participation]{
 		{Name: "is_loaded", Number: 2, Slot: 2},
 		{Name: "detours", Number: 3, Slot: 3},
 		{Name: "storage", Number: 4, Slot: 4},
+		{Name: "guard", Number: 5, Slot: 5},
+		{Name: "is_vetting", Number: 6, Slot: 6},
 	},
 	Clone:   (*Participation).Clone,
 	Apply:   (*Participation).applyState,
@@ -113,6 +135,10 @@ func (m *Participation) applyState(c *state.Change) error {
 		m.Detours = m.Detours[:0]
 	case ParticipationFieldStorage:
 		m.Storage = 0
+	case ParticipationFieldGuard:
+		m.Guard = m.Guard[:0]
+	case ParticipationFieldIsVetting:
+		m.IsVetting = false
 	default:
 		return nil
 	}
@@ -151,6 +177,17 @@ func (m *Participation) appendState(b []byte, number uint32) []byte {
 			} else {
 				b = wire.AppendVarint(append(b, 0x20), v)
 			}
+		}
+	case ParticipationFieldGuard:
+		if n := len(m.Guard); n > 0 {
+			b = wire.AppendVarint(append(b, 0x2a), uint64(n*8))
+			for _, x := range m.Guard {
+				b = binary.LittleEndian.AppendUint64(b, x)
+			}
+		}
+	case ParticipationFieldIsVetting:
+		if m.IsVetting {
+			b = append(b, 0x30, 1)
 		}
 	}
 	return b

@@ -22,8 +22,11 @@ type Reply struct {
 	HasTurn      bool
 	// With fingerprints, whether the receiver is still loading. It then needs a delta, also an empty one.
 	IsLoading bool
+	// With fingerprints of writers, the latest fork in the receiver's state.
+	Fork *Fork
 
-	unknown []byte
+	spareFork *Fork
+	unknown   []byte
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -53,6 +56,9 @@ func (m *Reply) Size() int {
 	}
 	if m.IsLoading {
 		n += 2
+	}
+	if m.Fork != nil {
+		n += 1 + wire.SizeBytes(m.Fork.Size())
 	}
 	return n
 }
@@ -92,6 +98,12 @@ func (m *Reply) AppendTo(b []byte) []byte {
 	}
 	if m.IsLoading {
 		b = append(b, 0x30, 1)
+	}
+	if m.Fork != nil {
+		b = append(b, 0x3a, 0)
+		start := len(b)
+		b = m.Fork.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -227,6 +239,33 @@ func (m *Reply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsLoading = false
 	}
+	// fork
+	if i+1 < len(b) && b[i] == 0x3a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(64) {
+			return wire.ErrLimit
+		}
+		if m.spareFork == nil {
+			m.spareFork = new(Fork)
+		}
+		m.Fork = m.spareFork
+		if err := m.Fork.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Fork = nil
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -335,6 +374,33 @@ func (m *Reply) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsLoading = v != 0
+		case 0x3a:
+			// fork
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Fork != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Fork.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(64) {
+					return wire.ErrLimit
+				}
+				if m.spareFork == nil {
+					m.spareFork = new(Fork)
+				}
+				m.Fork = m.spareFork
+				if err := m.Fork.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -353,6 +419,7 @@ func (m *Reply) Reset() {
 	m.Fingerprints = m.Fingerprints[:0]
 	m.HasTurn = false
 	m.IsLoading = false
+	m.Fork = nil
 	m.unknown = m.unknown[:0]
 }
 
@@ -377,6 +444,9 @@ func (m *Reply) Equal(o *Reply) bool {
 		return false
 	}
 	if m.IsLoading != o.IsLoading {
+		return false
+	}
+	if (m.Fork == nil) != (o.Fork == nil) || !m.Fork.Equal(o.Fork) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -408,6 +478,15 @@ func (m *Reply) CopyFrom(o *Reply) {
 	m.Fingerprints = append(m.Fingerprints[:0], o.Fingerprints...)
 	m.HasTurn = o.HasTurn
 	m.IsLoading = o.IsLoading
+	if o.Fork == nil {
+		m.Fork = nil
+	} else {
+		if m.spareFork == nil {
+			m.spareFork = new(Fork)
+		}
+		m.Fork = m.spareFork
+		m.Fork.CopyFrom(o.Fork)
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -29,6 +29,9 @@ type Request struct {
 	IsLoading bool
 	// Whether the sender closes its store. The receiver may then be the only one that keeps its writes.
 	IsClosing bool
+	// With spans, the guard of the sender's state, and a writer that it knows from the guard of the receiver's.
+	Guard   []uint64
+	Witness uint64
 
 	unknown []byte
 }
@@ -71,6 +74,12 @@ func (m *Request) Size() int {
 	}
 	if m.IsClosing {
 		n += 2
+	}
+	if len(m.Guard) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Guard)*8)
+	}
+	if m.Witness != 0 {
+		n += 9
 	}
 	return n
 }
@@ -130,6 +139,15 @@ func (m *Request) AppendTo(b []byte) []byte {
 	}
 	if m.IsClosing {
 		b = append(b, 0x58, 1)
+	}
+	if n := len(m.Guard); n > 0 {
+		b = wire.AppendVarint(append(b, 0x62), uint64(n*8))
+		for _, x := range m.Guard {
+			b = binary.LittleEndian.AppendUint64(b, x)
+		}
+	}
+	if v := m.Witness; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x69), v)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -341,6 +359,43 @@ func (m *Request) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsClosing = false
 	}
+	// guard
+	m.Guard = m.Guard[:0]
+	for i+1 < len(b) && b[i] == 0x62 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if len(s)%8 != 0 {
+			return wire.ErrTruncated
+		}
+		k := len(s) / 8
+		if k > 8-len(m.Guard) {
+			return wire.ErrLimit
+		}
+		if !budget.Charge(k, 8) {
+			return wire.ErrLimit
+		}
+		m.Guard = wire.GrowBy(m.Guard, k, k, 8, budget)
+		for ; len(s) > 0; s = s[8:] {
+			m.Guard = append(m.Guard, binary.LittleEndian.Uint64(s))
+		}
+	}
+	// witness
+	if i+8 < len(b) && b[i] == 0x69 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.Witness = v
+	} else {
+		m.Witness = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -482,6 +537,49 @@ func (m *Request) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsClosing = v != 0
+		case 0x61:
+			// guard
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if len(m.Guard) >= 8 {
+				return wire.ErrLimit
+			}
+			if !budget.Charge(1, 8) {
+				return wire.ErrLimit
+			}
+			if len(m.Guard) == cap(m.Guard) {
+				m.Guard = wire.Grow(m.Guard, b[start:], 0x61, 8, budget)
+			}
+			m.Guard = append(m.Guard, v)
+		case 0x62:
+			// guard, packed
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if len(s)%8 != 0 {
+				return wire.ErrTruncated
+			}
+			k := len(s) / 8
+			if k > 8-len(m.Guard) {
+				return wire.ErrLimit
+			}
+			if !budget.Charge(k, 8) {
+				return wire.ErrLimit
+			}
+			m.Guard = wire.GrowBy(m.Guard, k, k, 8, budget)
+			for ; len(s) > 0; s = s[8:] {
+				m.Guard = append(m.Guard, binary.LittleEndian.Uint64(s))
+			}
+		case 0x69:
+			// witness
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Witness = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -505,6 +603,8 @@ func (m *Request) Reset() {
 	m.HasMore = false
 	m.IsLoading = false
 	m.IsClosing = false
+	m.Guard = m.Guard[:0]
+	m.Witness = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -556,6 +656,12 @@ func (m *Request) Equal(o *Request) bool {
 	if m.IsClosing != o.IsClosing {
 		return false
 	}
+	if !slices.Equal(m.Guard, o.Guard) {
+		return false
+	}
+	if m.Witness != o.Witness {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -596,6 +702,8 @@ func (m *Request) CopyFrom(o *Request) {
 	m.HasMore = o.HasMore
 	m.IsLoading = o.IsLoading
 	m.IsClosing = o.IsClosing
+	m.Guard = append(m.Guard[:0], o.Guard...)
+	m.Witness = o.Witness
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

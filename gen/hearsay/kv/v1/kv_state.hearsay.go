@@ -26,7 +26,7 @@ type KVState struct {
 
 // NewKVState returns the handles of KV in a store.
 func NewKVState(store *clusterstate.Store) *KVState {
-	return bindKVState(clusterstate.Bind(store, "hearsay.kv.v1.KV"))
+	return bindKVState(clusterstate.Bind(store, "hearsay.kv.v1.KV").Describe((*KV).ProtoDescriptor(nil)))
 }
 
 // Update calls f once, and then applies the writes made through tx atomically.
@@ -43,7 +43,7 @@ func (s *KVState) Update(f func(tx *KVState) error) error {
 // bindKVState returns the handles for a store or an update.
 func bindKVState(b *clusterstate.Binding) *KVState {
 	return &KVState{
-		Values: clusterstate.NewMap[string](b, clusterstate.Field[*Value]{Name: "values", Number: 1, Expires: func(m *Value) *wire.Timestamp {
+		Values: clusterstate.NewMap[string](b, clusterstate.Field[*Value]{Name: "values", Number: 1, ExpiresNumber: 2, Expires: func(m *Value) *wire.Timestamp {
 			return m.ExpiresAt
 		}}),
 		Counters: clusterstate.NewCounters[string](b, clusterstate.Field[int64]{Name: "counters", Number: 2}),

@@ -25,7 +25,7 @@ type ControlState struct {
 
 // NewControlState returns the handles of Control in a store.
 func NewControlState(store *clusterstate.Store) *ControlState {
-	return bindControlState(clusterstate.Bind(store, "test.Control"))
+	return bindControlState(clusterstate.Bind(store, "test.Control").Describe((*Control).ProtoDescriptor(nil)))
 }
 
 // Update calls f once, and then applies the writes made through tx atomically.
@@ -43,7 +43,7 @@ func (s *ControlState) Update(f func(tx *ControlState) error) error {
 func bindControlState(b *clusterstate.Binding) *ControlState {
 	return &ControlState{
 		Flags: clusterstate.NewMap[string](b, clusterstate.Field[bool]{Name: "flags", Number: 1}),
-		Bans: clusterstate.NewMap[string](b, clusterstate.Field[*Ban]{Name: "bans", Number: 2, IsMax: true, IsByExpiry: true, Expires: func(m *Ban) *wire.Timestamp {
+		Bans: clusterstate.NewMap[string](b, clusterstate.Field[*Ban]{Name: "bans", Number: 2, IsMax: true, ByNumber: 1, ExpiresNumber: 1, IsByExpiry: true, Expires: func(m *Ban) *wire.Timestamp {
 			return m.Until
 		}}),
 		Signups: clusterstate.NewCounter(b, clusterstate.Field[int64]{Name: "signups", Number: 3}),

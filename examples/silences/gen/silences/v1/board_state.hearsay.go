@@ -29,7 +29,7 @@ type BoardState struct {
 
 // NewBoardState returns the handles of Board in a store.
 func NewBoardState(store *clusterstate.Store) *BoardState {
-	return bindBoardState(clusterstate.Bind(store, "silences.v1.Board"))
+	return bindBoardState(clusterstate.Bind(store, "silences.v1.Board").Describe((*Board).ProtoDescriptor(nil)))
 }
 
 // Update calls f once, and then applies the writes made through tx atomically.
@@ -46,10 +46,10 @@ func (s *BoardState) Update(f func(tx *BoardState) error) error {
 // bindBoardState returns the handles for a store or an update.
 func bindBoardState(b *clusterstate.Binding) *BoardState {
 	return &BoardState{
-		Silences: clusterstate.NewMap[string](b, clusterstate.Field[*Silence]{Name: "silences", Number: 1, IsMax: true, IsByExpiry: true, Expires: func(m *Silence) *wire.Timestamp {
+		Silences: clusterstate.NewMap[string](b, clusterstate.Field[*Silence]{Name: "silences", Number: 1, IsMax: true, ByNumber: 3, ExpiresNumber: 3, IsByExpiry: true, Expires: func(m *Silence) *wire.Timestamp {
 			return m.Ends
 		}}),
-		Revocations: clusterstate.NewMap[string](b, clusterstate.Field[*Revocation]{Name: "revocations", Number: 2, Expires: func(m *Revocation) *wire.Timestamp {
+		Revocations: clusterstate.NewMap[string](b, clusterstate.Field[*Revocation]{Name: "revocations", Number: 2, ExpiresNumber: 1, Expires: func(m *Revocation) *wire.Timestamp {
 			return m.Until
 		}}),
 		binding: b,

@@ -1,0 +1,142 @@
+package layout
+
+import (
+	"iter"
+	"strings"
+	"sync"
+
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// Message has the field types of a message. It is immutable. nil stands for a message of which no field is known.
+type Message struct {
+	kind   kind
+	fields map[uint64]field
+}
+
+type field struct {
+	name string
+	kind kind
+	// message is set for a field with messages.
+	message *Message
+}
+
+// Generated is a pointer to a generated message.
+type Generated interface {
+	ProtoDescriptor() (set, name string)
+}
+
+// known has a *Message for each argument of Of.
+var known sync.Map
+
+// Of returns the field types of a generated message. Pass a nil pointer: the result is cached by it.
+func Of(m Generated) *Message {
+	found, ok := known.Load(m)
+	if !ok {
+		found, _ = known.LoadOrStore(m, Parse(m.ProtoDescriptor()))
+	}
+	return found.(*Message)
+}
+
+// Parse returns a message of an encoded FileDescriptorSet. What the set lacks has no known fields.
+func Parse(set, name string) *Message {
+	all := messages{}
+	for _, file := range fieldsOf([]byte(set)) {
+		for number, content := range fieldsOf(file) {
+			if number == fileMessage {
+				all.add(string(find(file, filePackage)), content, 0)
+			}
+		}
+	}
+	return all.named(name)
+}
+
+// Kind returns a number that differs for each well-known message, and is the same for all others. It is between 11 and 127.
+func (m *Message) Kind() byte { return byte(m.kind) }
+
+// KindName returns the name for a result of Message.Kind.
+func KindName(k byte) string { return kind(k).String() }
+
+// The numbers of fields and values in descriptor.proto.
+const (
+	filePackage, fileMessage                                    = 2, 4
+	messageName, messageField, messageNested                    = 1, 2, 3
+	fieldName, fieldNumber, fieldLabel, fieldType, fieldMessage = 1, 3, 4, 5, 6
+	labelRepeated                                               = 3
+)
+
+// maxDepth is more than any decoder accepts.
+const maxDepth = 1000
+
+// messages has messages by their full names.
+type messages map[string]*Message
+
+func (all messages) named(name string) *Message {
+	if name = strings.TrimPrefix(name, "."); all[name] == nil {
+		all[name] = &Message{kind: kindOfMessage(name), fields: map[uint64]field{}}
+	}
+	return all[name]
+}
+
+// add reads a DescriptorProto.
+func (all messages) add(scope string, encoded []byte, depth int) {
+	name := scope + "." + string(find(encoded, messageName))
+	for number, content := range fieldsOf(encoded) {
+		switch {
+		case number == messageNested && depth < maxDepth:
+			all.add(name, content, depth+1)
+		case number == messageField:
+			all.named(name).fields[findNumber(content, fieldNumber)] = all.field(content)
+		}
+	}
+}
+
+// field reads a FieldDescriptorProto.
+func (all messages) field(encoded []byte) field {
+	f := field{name: string(find(encoded, fieldName)), kind: kind(findNumber(encoded, fieldType)).element()}
+	if f.kind == kindMessage {
+		f.message = all.named(string(find(encoded, fieldMessage)))
+		f.kind = f.message.kind
+	}
+	if findNumber(encoded, fieldLabel) == labelRepeated {
+		f.kind |= repeated
+	}
+	return f
+}
+
+// fieldsOf yields the number and the content of each field of an encoded message, up to the first malformed one.
+func fieldsOf(encoded []byte) iter.Seq2[uint64, []byte] {
+	const lengthDelimited = 2
+	return func(yield func(uint64, []byte) bool) {
+		budget := wire.Limits{}.Budget(len(encoded))
+		for end := 0; end < len(encoded); {
+			tag, start := wire.Tag(encoded, end)
+			if start < 0 {
+				return
+			}
+			if end = wire.Skip(encoded, start, tag, &budget); end < 0 {
+				return
+			}
+			if tag&7 == lengthDelimited {
+				_, start = wire.Varint(encoded, start)
+			}
+			if !yield(tag>>3, encoded[start:end]) {
+				return
+			}
+		}
+	}
+}
+
+func find(encoded []byte, wanted uint64) []byte {
+	for number, content := range fieldsOf(encoded) {
+		if number == wanted {
+			return content
+		}
+	}
+	return nil
+}
+
+func findNumber(encoded []byte, wanted uint64) uint64 {
+	v, _ := wire.Varint(find(encoded, wanted), 0)
+	return v
+}
