@@ -28,6 +28,10 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -schema clusterstate/internal/testschema/schema/before -out clusterstate/internal/testschema/gen/before -tests=false
 //go:generate go run ./cmd/hearsay-gen -schema clusterstate/internal/testschema/schema/after -out clusterstate/internal/testschema/gen/after -tests=false
 
+// The same for member state.
+//go:generate go run ./cmd/hearsay-gen -schema internal/replicas/testschema/schema/before -out internal/replicas/testschema/gen/before -tests=false
+//go:generate go run ./cmd/hearsay-gen -schema internal/replicas/testschema/schema/after -out internal/replicas/testschema/gen/after -tests=false
+
 // The replicated state of the gateway in the module protoactor.
 //go:generate go run ./cmd/hearsay-gen -schema protoactor/gateway/schema -out protoactor/gateway/internal/gen -tests=false
 

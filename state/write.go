@@ -66,6 +66,9 @@ func (s *Store) checkLimit(changes []Change) error {
 		if len(ch.Key) > MaxKeyBytes {
 			return ErrFieldTooLarge
 		}
+		if ch.Type == OutlineType {
+			continue
+		}
 		cost, before := ch.cost(), 0
 		if r := s.registers.get(&ch.Slot); r != nil {
 			before = r.cost()
@@ -85,10 +88,23 @@ func (s *Store) checkLimit(changes []Change) error {
 		shrinks = shrinks && cost <= before
 		bytes += cost - before
 	}
-	if bytes > s.cfg.Limit && !shrinks {
+	if bytes <= s.cfg.Limit || shrinks {
+		return nil
+	}
+	if bytes -= s.outlineBytes(); bytes > s.cfg.Limit {
 		return &BudgetError{Bytes: bytes, Budget: s.cfg.Limit}
 	}
 	return nil
+}
+
+// outlineBytes returns the size of the slots of OutlineType, which have a high priority.
+func (s *Store) outlineBytes() (bytes int) {
+	for r := range s.registers.ascending(indexOfRank(PriorityHigh.rank()), 0, math.MaxUint64) {
+		if r.Type == OutlineType {
+			bytes += r.cost()
+		}
+	}
+	return bytes
 }
 
 // CollectTombstones drops the owner's tombstones up to a version and raises the

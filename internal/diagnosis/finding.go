@@ -48,6 +48,7 @@ const (
 	Excluded       = "excluded"
 	PacketLoss     = "packet_loss"
 	TooFar         = "too_far"
+	SchemaDiffers  = "schema_differs"
 	Clock          = "clock"
 	SettingsDiffer = "settings_differ"
 	Incomplete     = "incomplete"
@@ -58,7 +59,7 @@ var (
 	LocalKinds = []string{
 		NotJoined, Alone, CutOff, Split, ViewNotCurrent, NoMajority, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
 		Paused, Overloaded, Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
-		NoAnswer, Excluded, PacketLoss, TooFar,
+		NoAnswer, Excluded, PacketLoss, TooFar, SchemaDiffers,
 	}
 	Kinds = slices.Concat(LocalKinds, []string{Clock, SettingsDiffer, Incomplete})
 )

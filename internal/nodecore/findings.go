@@ -146,6 +146,9 @@ func (m *Machine) Facts(now membership.Instant) diagnosis.Facts {
 	for _, report := range m.Reports() { // Find sorts them
 		f.Reported = append(f.Reported, report.Findings...)
 	}
+	for difference, members := range m.Replicas.Differences() {
+		f.Reported = append(f.Reported, diagnosis.OfSchema(m.cfg.ID, difference, members))
+	}
 	m.driver.AddFacts(&f)
 	return f
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
+	"github.com/hearsay-gossip/hearsay/state/replica"
 )
 
 // viewVersion is a view whose changes all replicas have received.
@@ -83,6 +84,11 @@ func (h host) EarlierMember(isAttaching bool) (id string) {
 		return nil
 	})
 	return id
+}
+
+// CheckTypes receives the schema of a replica that is attaching, which runs in the loop.
+func (h host) CheckTypes(set, name string, fields []replica.Field) {
+	h.Replicas.CheckTypes(set, name, fields)
 }
 
 // WaitSignal lets a loop over the changes of a replica wait.

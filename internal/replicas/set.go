@@ -37,8 +37,10 @@ type Set struct {
 	OnWrite func([]state.Change)
 
 	coordinator *membership.Coordinator
-	open        map[uint32]Replica // by type of state
-	updates     []replica.Update   // reused
+	self        string
+	open        map[uint32]Replica    // by type of state
+	checks      map[uint32]*typeCheck // by type of state; not all replicas have one
+	updates     []replica.Update      // reused
 	// hasNewState: state has changed since the last call of Feed.
 	hasNewState bool
 }
@@ -58,15 +60,18 @@ func (s *Set) Open(now membership.Instant, r Replica, host replica.Host) error {
 	s.feedChanges() // r must not receive these changes again after the known state
 	written, err := r.Attach(host)
 	if err != nil {
+		delete(s.checks, r.TypeID())
 		return fmt.Errorf("hearsay: %s: %w", r.TypeName(), errortext.Cause(err))
 	}
-	r.Feed(s.knownState(host.Self(), r.TypeID()))
+	s.self = host.Self()
+	r.Feed(s.checked(r.TypeID(), s.knownState(r.TypeID())))
 	if s.open == nil {
 		s.open = map[uint32]Replica{}
 	}
 	s.open[r.TypeID()] = r
 	if err := s.Write(now, written); err != nil {
 		delete(s.open, r.TypeID())
+		delete(s.checks, r.TypeID())
 		r.Close() // ends the loops over its changes, which the node no longer closes
 		return fmt.Errorf("hearsay: %s: %w", r.TypeName(), errortext.Cause(err))
 	}
@@ -76,6 +81,7 @@ func (s *Set) Open(now membership.Instant, r Replica, host replica.Host) error {
 
 // Write changes the node's own state.
 func (s *Set) Write(now membership.Instant, changes []state.Change) error {
+	changes = s.withOutline(changes)
 	err := s.coordinator.WriteState(now, changes)
 	if err == nil && len(changes) > 0 && s.OnWrite != nil {
 		s.OnWrite(changes)
@@ -93,18 +99,8 @@ func (s *Set) Get(typeID uint32) Replica { return s.open[typeID] }
 
 // knownState returns the status of all members in the view, and the state of one
 // type that the node holds.
-func (s *Set) knownState(self string, typeID uint32) []replica.Update {
+func (s *Set) knownState(typeID uint32) []replica.Update {
 	var updates []replica.Update
-	add := func(id string, held *state.Store) {
-		if held == nil {
-			return
-		}
-		for ch := range held.All() {
-			if ch.Type == typeID {
-				updates = append(updates, replica.Update{Member: id, Generation: held.Generation(), Change: ch})
-			}
-		}
-	}
 	// Later status events continue from the view, not from the table.
 	view := s.coordinator.View()
 	for m := range view.Members() {
@@ -118,10 +114,23 @@ func (s *Set) knownState(self string, typeID uint32) []replica.Update {
 			updates = append(updates, replica.Update{Kind: replica.Died, Member: m.ID})
 		}
 	}
-	add(self, s.coordinator.OwnState())
+	updates = appendState(updates, s.self, s.coordinator.OwnState(), typeID)
 	for _, entries := range [][]*records.Entry{s.coordinator.Table().Peers(), s.coordinator.Table().Gone()} {
 		for _, e := range entries {
-			add(e.ID(), e.State())
+			updates = appendState(updates, e.ID(), e.State(), typeID)
+		}
+	}
+	return updates
+}
+
+// appendState appends a member's contents of one type. held may be nil.
+func appendState(updates []replica.Update, id string, held *state.Store, typeID uint32) []replica.Update {
+	if held == nil {
+		return updates
+	}
+	for ch := range held.All() {
+		if ch.Type == typeID {
+			updates = append(updates, replica.Update{Member: id, Generation: held.Generation(), Change: ch})
 		}
 	}
 	return updates
@@ -149,6 +158,9 @@ func (s *Set) feedChanges() {
 	for len(changes) > 0 {
 		first := &changes[0]
 		if first.Reset {
+			for _, check := range s.checks {
+				check.forget(first.ID)
+			}
 			s.feedAll(replica.Update{Kind: replica.Reset, Member: first.ID})
 			changes = changes[1:]
 			continue
@@ -165,14 +177,17 @@ func (s *Set) feedChanges() {
 			s.updates = append(s.updates, replica.Update{Member: ch.ID, Generation: uint64(ch.Generation), Change: ch.Change})
 			changes = changes[1:]
 		}
-		if r := s.open[kind]; r != nil {
-			r.Feed(s.updates)
+		if kind == state.OutlineType {
+			s.noteOutlines(s.updates)
+		} else if r := s.open[kind]; r != nil {
+			r.Feed(s.checked(kind, s.updates))
 		}
 		clear(s.updates)
 	}
 	if cap(s.updates) > maxKeptUpdates {
 		s.updates = nil
 	}
+	s.feedWaiting()
 }
 
 // feedStatus passes on which members the view shows as live or gone, and which it

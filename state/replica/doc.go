@@ -33,6 +33,11 @@
 // returns when the change is queued for sending. Readers on this node see it at
 // once.
 //
+// # Other schemas
+//
+// If a field has another type in the schema of the member that publishes it, it reads as unset, and the node has the
+// finding schema_differs. Replicas without a node do not compare types.
+//
 // # Limits of decoding
 //
 // A value is a field, or an entry of a map. It is dense if it exceeds the default limits

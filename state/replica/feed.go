@@ -62,7 +62,26 @@ func (r *Replica[M, F]) Attach(host Host) ([]state.Change, error) {
 		r.forget(other)
 	}
 	r.host, r.self, r.local, r.others = host, host.Self(), nil, nil
+	r.describeTo(host)
 	return written, nil
+}
+
+// checkingHost is the Host of every node, real or simulated. The method is not part of Host, which other programs implement.
+type checkingHost interface {
+	// CheckTypes makes the host withhold the values whose type differs from that in a descriptor. Only Attach calls it.
+	CheckTypes(set, name string, fields []Field)
+}
+
+// describeTo passes the schema of the message to the host. Code of every version of the generator has it.
+func (r *Replica[M, F]) describeTo(host Host) {
+	checking, canCheck := host.(checkingHost)
+	message, isGenerated := any(new(M)).(interface{ ProtoDescriptor() (set, name string) })
+	if !canCheck || !isGenerated {
+		return
+	}
+	if set, name := message.ProtoDescriptor(); name == r.typ.Name {
+		checking.CheckTypes(set, name, r.typ.Fields)
+	}
 }
 
 // TypeID returns the number that identifies the message type on the wire.
@@ -117,6 +136,9 @@ func (r *Replica[M, F]) applyChange(id string, generation uint64, ch state.Chang
 	}
 	m.generation, m.version = generation, max(m.version, ch.Version)
 	hadContent := m.store(&ch)
+	if ch.Deleted && !hadContent {
+		return // a key of another type could decode to that of a different entry
+	}
 	if r.isHidden(id, ch.Field) {
 		return
 	}

@@ -195,6 +195,14 @@ var suites = []suite{
 		{"rounds wait for distant helpers", "membership/prober.go", "func (p *prober) awaitsDistantAnswers(", "return false", "TestDistantClustersAreQuietAndNoticeFailures"},
 		{"expired datagrams on long links", "membership/prober.go", "func (p *prober) hasLongLinks(", "return false", "TestDistantCrashIsDetectedWithNoticesAndHandshakes"},
 	}},
+	{"internal/replicas", []mechanism{
+		{"types of member state", "internal/replicas/typecheck.go", "func (c *typeCheck) difference(", "return \"\"", "TestSimulatedUpgradeWithChangedTypes"},
+		{"slots of member state", "internal/replicas/typecheck.go", "func (c *typeCheck) slotDifference(", "return \"\"", "TestSimulatedUpgradeWithChangedTypes"},
+		{"waiting for an outline", "internal/replicas/typecheck.go", "func hasAllUpTo(", "return true", "TestValuesWaitForTheOutlineThatTheyHaveOvertaken"},
+		{"members without an outline", "internal/replicas/typecheck.go", "func hasAllUpTo(", "return false", "TestEarlierReleaseIsReadOnceNoOutlineCanCome"},
+		{"replaced outlines", "internal/replicas/typecheck.go", "func (c *typeCheck) noteOutline(", "return", "TestValuesReturnWhenAFalseOutlineIsReplaced"},
+		{"outlines beside the budget", "state/write.go", "func (s *Store) outlineBytes(", "return 0", "TestSimulatedOutlineLeavesTheWholeBudget"},
+	}},
 	{"state/replica", []mechanism{
 		{"memory for the dense values of a member", "state/replica/dense.go", "func (d *denseValues) fits(", "return memory < neverFits", "TestHostileStateTakesBoundedMemory"},
 		{"dense values that wait", "state/replica/dense.go", "func (r *Replica[M, F]) showWaiting(", "return", "TestDenseValueWaitsForTheChangeThatMadeRoom"},
