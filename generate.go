@@ -3,26 +3,29 @@ package hearsay
 // Codecs are generated first, because the other packages import them, and the
 // well-known types of protobuf before all others. The generators do not import
 // generated code, so they also run if it is missing or does not compile.
+//
+// -strict refuses a breaking change of a schema. For a part that was never released, run its line once with the
+// -accept that the error suggests.
 
 //go:generate go run ./internal/codegen/internal/wellknown wire
-//go:generate go run ./cmd/hearsay-gen -schema schema -out gen
+//go:generate go run ./cmd/hearsay-gen -strict -schema schema -out gen
 
 // Codecs that internal/tools/compare, a separate module, compares with other implementations.
-//go:generate go run ./cmd/hearsay-gen -schema internal/tools/compare/codec/schema -out internal/tools/compare/codec/hearsay -M delta.proto=github.com/hearsay-gossip/hearsay/internal/tools/compare/codec/hearsay;hearsaydelta
+//go:generate go run ./cmd/hearsay-gen -strict -schema internal/tools/compare/codec/schema -out internal/tools/compare/codec/hearsay -M delta.proto=github.com/hearsay-gossip/hearsay/internal/tools/compare/codec/hearsay;hearsaydelta
 
 // These examples have a schema. The first two are separate modules.
-//go:generate go run ./cmd/hearsay-gen -schema examples/tutorial/schema -out examples/tutorial/gen
-//go:generate go run ./cmd/hearsay-gen -schema examples/state/schema -out examples/state/gen
-//go:generate go run ./cmd/hearsay-gen -schema examples/limiter/schema -out examples/limiter/gen
-//go:generate go run ./cmd/hearsay-gen -schema examples/cache/schema -out examples/cache/gen
-//go:generate go run ./cmd/hearsay-gen -schema examples/calls/schema -out examples/calls/gen
-//go:generate go run ./cmd/hearsay-gen -schema examples/silences/schema -out examples/silences/gen
+//go:generate go run ./cmd/hearsay-gen -strict -schema examples/tutorial/schema -out examples/tutorial/gen
+//go:generate go run ./cmd/hearsay-gen -strict -schema examples/state/schema -out examples/state/gen
+//go:generate go run ./cmd/hearsay-gen -strict -schema examples/limiter/schema -out examples/limiter/gen
+//go:generate go run ./cmd/hearsay-gen -strict -schema examples/cache/schema -out examples/cache/gen
+//go:generate go run ./cmd/hearsay-gen -strict -schema examples/calls/schema -out examples/calls/gen
+//go:generate go run ./cmd/hearsay-gen -strict -schema examples/silences/schema -out examples/silences/gen
 
 // The messages between the members of a sharded service.
-//go:generate go run ./cmd/hearsay-gen -schema placement/sharded/internal/schema -out placement/sharded/internal/gen -tests=false
+//go:generate go run ./cmd/hearsay-gen -strict -schema placement/sharded/internal/schema -out placement/sharded/internal/gen -tests=false
 
 // The messages and the file of the quorum.
-//go:generate go run ./cmd/hearsay-gen -schema quorum/internal/schema -out quorum/internal/gen -tests=false
+//go:generate go run ./cmd/hearsay-gen -strict -schema quorum/internal/schema -out quorum/internal/gen -tests=false
 
 // Two versions of a schema, for the tests of cluster state.
 //go:generate go run ./cmd/hearsay-gen -schema clusterstate/internal/testschema/schema/before -out clusterstate/internal/testschema/gen/before -tests=false
@@ -33,7 +36,7 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -schema internal/replicas/testschema/schema/after -out internal/replicas/testschema/gen/after -tests=false
 
 // The replicated state of the gateway in the module protoactor.
-//go:generate go run ./cmd/hearsay-gen -schema protoactor/gateway/schema -out protoactor/gateway/internal/gen -tests=false
+//go:generate go run ./cmd/hearsay-gen -strict -schema protoactor/gateway/schema -out protoactor/gateway/internal/gen -tests=false
 
 //go:generate go tool -modfile=internal/tools/tools.mod mockgen -source=transport/transport.go -destination=gen/mocks/mocktransport/transport.go -package=mocktransport
 //go:generate go tool -modfile=internal/tools/tools.mod mockgen -source=gossiper/interfaces.go -destination=gen/mocks/mockgossiper/interfaces.go -package=mockgossiper

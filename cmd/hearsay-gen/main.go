@@ -4,6 +4,7 @@
 // Usage:
 //
 //	hearsay-gen -schema DIR -out DIR [-I DIR]... [-M file.proto=import/path;name]... [-tests=false]
+//	            [-strict] [-baseline DIR] [-accept NAME]...
 //	hearsay-gen -protos DIR
 //
 // It reads all .proto files below the schema directory. The code for app/v1/service.proto is
@@ -25,6 +26,10 @@
 // well-known files are in package wire. If a schema has errors, hearsay-gen reports the first 20 as
 // file:line:col: message, and writes nothing.
 //
+// hearsay-gen compares the schema with the one in the code that it replaces, or with the generated code in the directory of
+// -baseline. It warns of each change that breaks a cluster in which both versions run. With -strict it fails instead,
+// and writes nothing. -accept allows an intended change.
+//
 // In each directory that it writes to, hearsay-gen removes the files of deleted messages. It
 // never changes a file that it did not generate.
 //
@@ -32,7 +37,7 @@
 //
 //	go get -tool github.com/hearsay-gossip/hearsay/cmd/hearsay-gen
 //
-//	//go:generate go tool hearsay-gen -schema schema -out gen
+//	//go:generate go tool hearsay-gen -strict -schema schema -out gen
 package main
 
 import (
@@ -52,10 +57,11 @@ import (
 )
 
 const usage = `Usage: hearsay-gen -schema DIR -out DIR [-I DIR]... [-M file.proto=import/path;name]... [-tests=false]
+                   [-strict] [-baseline DIR] [-accept NAME]...
        hearsay-gen -protos DIR
 
 Generates Go types with codecs from .proto files, and typed APIs for member state,
-cluster state and calls.
+cluster state and calls. Warns of changes that break a rolling upgrade.
 
 `
 
@@ -63,7 +69,7 @@ func main() {
 	os.Exit(run(os.Args[1:], os.Stderr))
 }
 
-// run executes the command and returns its exit status: 1 for an invalid schema or an
+// run executes the command and returns its exit status: 1 for an invalid or refused schema or an
 // error with files, 2 for invalid arguments.
 func run(args []string, stderr io.Writer) int {
 	c, err := parseArgs(args, stderr)
@@ -103,6 +109,11 @@ func parseArgs(args []string, stderr io.Writer) (*command, error) {
 	flags.StringVar(&c.out, "out", "", "output `directory` for Go files, with the same subdirectories as the schema")
 	flags.StringVar(&c.protos, "protos", "", "only write hearsay's .proto files to this `directory`")
 	flags.BoolVar(&c.options.Tests, "tests", true, "generate a test file for each message")
+	check := &c.options.Check
+	check.Report = func(p codegen.Problem) { fmt.Fprintln(stderr, c.located(p)) }
+	flags.BoolVar(&check.IsStrict, "strict", false, "fail and write nothing if the schema has a breaking change")
+	flags.Func("baseline", "compare the schema with the generated code in this `directory`, instead of that in -out", check.SetBaseline)
+	flags.Func("accept", "allow breaking changes of the field, type, rpc, service or package with this full `name` (repeatable)", check.Accept)
 	flags.Func("I", "`directory` with imported .proto files that get no code (repeatable)", func(s string) error {
 		c.imports = append(c.imports, filepath.SplitList(s)...)
 		return nil
@@ -153,6 +164,7 @@ func (c *command) run() error {
 
 func (c *command) generate() error {
 	c.options.Root, c.options.HasCode = codegen.FolderPath(c.out), codegen.CodeFinder()
+	c.options.Check.Out = c.out
 	for _, folder := range c.imports {
 		if err := c.addImports(folder); err != nil {
 			return fmt.Errorf("hearsay-gen: -I: %w", err)
@@ -161,7 +173,10 @@ func (c *command) generate() error {
 	root := smallfile.Folder(c.schema, codegen.MaxFileBytes)
 	files, err := codegen.Generate(root, c.options)
 	if problems, ok := errors.AsType[codegen.Problems](err); ok {
-		return c.located(problems)
+		return errors.New(errortext.Lines(len(problems), func(i int) string { return c.located(problems[i]).String() }))
+	}
+	if errors.Is(err, codegen.ErrRefused) {
+		return fmt.Errorf("hearsay-gen: %w", err)
 	}
 	if err != nil {
 		return fmt.Errorf("hearsay-gen: schema directory %s: %w", c.schema, err)
@@ -184,17 +199,14 @@ func (c *command) addImports(folder string) error {
 	return errors.Join(readErr, fromErr, toErr)
 }
 
-// located returns the first problems, with file names relative to the current folder, so that
-// editors find the files.
-func (c *command) located(problems codegen.Problems) error {
-	for i, p := range problems {
-		for _, folder := range append([]string{c.schema}, c.imports...) {
-			file := filepath.Join(folder, filepath.FromSlash(p.File))
-			if _, err := os.Stat(file); err == nil {
-				problems[i].File = file
-				break
-			}
+// located returns a problem with a file name relative to the current folder, so that editors find the file.
+func (c *command) located(p codegen.Problem) codegen.Problem {
+	for _, folder := range append([]string{c.schema}, c.imports...) {
+		file := filepath.Join(folder, filepath.FromSlash(p.File))
+		if _, err := os.Stat(file); err == nil {
+			p.File = file
+			break
 		}
 	}
-	return errors.New(errortext.Lines(len(problems), func(i int) string { return problems[i].String() }))
+	return p
 }

@@ -13,13 +13,16 @@
 //	    out: gen
 //	    opt: paths=source_relative
 //
-// The options are separated by commas. All except tests are options of protoc-gen-go:
+// The options are separated by commas. paths, module and M are options of protoc-gen-go:
 //
 //	paths=source_relative        write to the directories of the .proto files
 //	paths=import                 write to the directories of the import paths (default)
 //	module=example.test/app      omit this prefix of import paths from directories
 //	Mfile.proto=import/path;name Go package of a .proto file
 //	tests=false                  generate no test files
+//	baseline=gen                 warn of breaking changes since the code in this directory was generated
+//	strict=true                  fail on a breaking change; requires baseline
+//	accept=app.v1.Control.bans   allow breaking changes of this name (repeatable)
 //
 // The Go package of a .proto file is, in this order: the option M, hearsay's option
 // go_package, protobuf's option go_package. Pass all files of one Go package
@@ -49,7 +52,7 @@ func main() {
 	if len(os.Args) > 1 {
 		os.Exit(explain(os.Args[1], os.Stdout, os.Stderr))
 	}
-	if err := run(os.Stdin, os.Stdout); err != nil {
+	if err := run(os.Stdin, os.Stdout, os.Stderr); err != nil {
 		fmt.Fprintln(os.Stderr, "protoc-gen-hearsay:", err)
 		os.Exit(1)
 	}
@@ -66,6 +69,9 @@ Options, separated by commas:
   module=example.test/app      omit this prefix of import paths from folders
   Mfile.proto=import/path;name Go package of a .proto file
   tests=false                  generate no test files
+  baseline=gen                 warn of breaking changes since the code in this directory was generated
+  strict=true                  fail on a breaking change; requires baseline
+  accept=app.v1.Control.bans   allow breaking changes of this name (repeatable)
 
 hearsay-gen generates the same code without protoc and buf.
 `
@@ -91,7 +97,7 @@ func explain(arg string, stdout, stderr io.Writer) int {
 
 // run answers the request on stdin. Errors in the schema are part of the answer. run
 // returns an error only if it cannot communicate with protoc.
-func run(stdin io.Reader, stdout io.Writer) error {
+func run(stdin io.Reader, stdout, stderr io.Writer) error {
 	raw, err := io.ReadAll(stdin)
 	if err != nil {
 		return err
@@ -100,7 +106,7 @@ func run(stdin io.Reader, stdout io.Writer) error {
 	if err := proto.Unmarshal(raw, request); err != nil {
 		return fmt.Errorf("the standard input is not a protoc request: %w", err)
 	}
-	raw, err = proto.Marshal(answer(request))
+	raw, err = proto.Marshal(answer(request, stderr))
 	if err != nil {
 		return err
 	}
@@ -108,14 +114,15 @@ func run(stdin io.Reader, stdout io.Writer) error {
 	return err
 }
 
-// answer generates the requested files.
-func answer(request *pluginpb.CodeGeneratorRequest) *pluginpb.CodeGeneratorResponse {
+// answer generates the requested files. It writes breaking changes to stderr, because a response has no warnings.
+func answer(request *pluginpb.CodeGeneratorRequest, stderr io.Writer) *pluginpb.CodeGeneratorResponse {
 	response := &pluginpb.CodeGeneratorResponse{
 		SupportedFeatures: proto.Uint64(uint64(pluginpb.CodeGeneratorResponse_FEATURE_PROTO3_OPTIONAL | pluginpb.CodeGeneratorResponse_FEATURE_SUPPORTS_EDITIONS)),
 		MinimumEdition:    proto.Int32(int32(descriptorpb.Edition_EDITION_PROTO2)),
 		MaximumEdition:    proto.Int32(int32(descriptorpb.Edition_EDITION_2023)),
 	}
 	options, err := parseParameter(request.GetParameter())
+	options.Check.Report = func(p codegen.Problem) { fmt.Fprintln(stderr, p) }
 	var files []codegen.File
 	if err == nil {
 		files, err = codegen.GenerateRequest(request, options)
@@ -154,6 +161,9 @@ func parseParameter(parameter string) (codegen.Options, error) {
 	if options.Module != "" && !options.ByImportPath {
 		return options, errors.New("the option module requires paths=import")
 	}
+	if options.Check.IsStrict && options.Check.Baseline == "" {
+		return options, errors.New("the option strict requires baseline, because a plugin is not told its output directory: name that directory, as in baseline=gen")
+	}
 	return options, nil
 }
 
@@ -170,10 +180,18 @@ func setOption(options *codegen.Options, name, value string) (err error) {
 		if options.Tests, err = strconv.ParseBool(value); err != nil {
 			return errors.New("want tests=true or tests=false")
 		}
+	case name == "strict":
+		if options.Check.IsStrict, err = strconv.ParseBool(value); err != nil {
+			return errors.New("want strict=true or strict=false")
+		}
+	case name == "baseline":
+		return options.Check.SetBaseline(value)
+	case name == "accept":
+		return options.Check.Accept(value)
 	case isPackage:
 		return options.SetPackage(file, value)
 	default:
-		return errors.New("unknown option: want paths, module, tests or M")
+		return errors.New("unknown option: want paths, module, tests, baseline, strict, accept or M")
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"errors"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -49,7 +50,7 @@ func ask(t *testing.T, request *pluginpb.CodeGeneratorRequest) *pluginpb.CodeGen
 		t.Fatal(err)
 	}
 	var stdout bytes.Buffer
-	if err := run(bytes.NewReader(raw), &stdout); err != nil {
+	if err := run(bytes.NewReader(raw), &stdout, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	response := new(pluginpb.CodeGeneratorResponse)
@@ -73,9 +74,14 @@ func TestParametersSelectFiles(t *testing.T) {
 		{"empty options", ",,", "example.test/app/gen", all, ""},
 		{"paths", "paths=flat", "", "", `option "paths=flat": want paths=import or paths=source_relative`},
 		{"tests", "tests=maybe", "", "", "want tests=true or tests=false"},
+		{"strict", "strict=maybe", "", "", "want strict=true or strict=false"},
+		{"strict without a baseline", "strict=true", "", "", "as in baseline=gen"},
+		{"empty baseline", "baseline=", "", "", "want a directory with generated code"},
+		{"baseline without code", "baseline=testdata", "", "", "testdata is no directory with generated code"},
+		{"accept", "accept=a b", "", "", "want one full name"},
 		{"other module", "module=example.test/other", "", "", `app/v1/app.proto:1:1: Go package "example.test/app/gen" is not in the module "example.test/other"`},
 		{"module without import paths", "module=example.test/app,paths=source_relative", "", "", "the option module requires paths=import"},
-		{"unknown option", "plugins=grpc", "", "", `option "plugins=grpc": unknown option: want paths, module, tests or M`},
+		{"unknown option", "plugins=grpc", "", "", `option "plugins=grpc": unknown option: want paths, module, tests, baseline, strict, accept or M`},
 		{"invalid package", "Mapp/v1/app.proto=a b", "", "", "not a Go import path"},
 	}
 	for _, test := range tests {
@@ -126,11 +132,11 @@ func TestSchemaErrorsStartOnTheirOwnLine(t *testing.T) {
 }
 
 func TestInvalidRequestsAreErrors(t *testing.T) {
-	if err := run(strings.NewReader("\xff"), new(bytes.Buffer)); err == nil || !strings.Contains(err.Error(), "not a protoc request") {
+	if err := run(strings.NewReader("\xff"), io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "not a protoc request") {
 		t.Errorf("error is %v", err)
 	}
 	broken := errors.New("broken pipe")
-	if err := run(iotest.ErrReader(broken), new(bytes.Buffer)); !errors.Is(err, broken) {
+	if err := run(iotest.ErrReader(broken), io.Discard, io.Discard); !errors.Is(err, broken) {
 		t.Errorf("error is %v", err)
 	}
 }

@@ -8,4 +8,7 @@
 //
 // Schemas that the generator does not support are rejected. The error lists all problems
 // of a schema with their positions.
+//
+// Before Emit, a Check looks for breaking changes. It reads the earlier schema from the descriptors in generated
+// code (baseline.go), compares both versions (compare*.go), and reports or refuses what it finds (check.go).
 package codegen

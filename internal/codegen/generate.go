@@ -16,6 +16,8 @@ type Options struct {
 	// that are inside the schema folder.
 	Imports []fs.FS
 	Skipped []string
+	// Check compares the schema with an earlier version.
+	Check Check
 
 	isPlugin bool
 }
@@ -52,6 +54,10 @@ func generate(schema *Schema, parseErr error, options Options) ([]File, error) {
 	model, buildErr := Build(schema, options)
 	if parseErr != nil || buildErr != nil {
 		return nil, joinProblems(parseErr, buildErr)
+	}
+	check := checker{Check: options.Check, isPlugin: options.isPlugin, model: model}
+	if err := check.run(schema); err != nil {
+		return nil, err
 	}
 	return Emit(model, options.Tests)
 }

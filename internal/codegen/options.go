@@ -2,6 +2,7 @@ package codegen
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"sync"
 
@@ -84,6 +85,22 @@ func imports(file protoreflect.FileDescriptor, other string, mustBePublic bool) 
 
 // option returns the value of an option of d. It returns false if the option is not set.
 func (b *builder) option(d protoreflect.Descriptor, name protoreflect.Name) (protoreflect.Value, bool) {
+	value, err := readOption(d, name)
+	if err != nil {
+		b.problems.at(d, "%v", err)
+	}
+	return value, value.IsValid()
+}
+
+// optionOf returns the value of an option in a schema that Build has accepted, or zero if the option is not set.
+func optionOf[T any](d protoreflect.Descriptor, name protoreflect.Name) T {
+	value, _ := readOption(d, name)
+	typed, _ := value.Interface().(T)
+	return typed
+}
+
+// readOption returns the value of an option of d, which is invalid if the option is not set.
+func readOption(d protoreflect.Descriptor, name protoreflect.Name) (protoreflect.Value, error) {
 	for _, file := range []string{annotationsFile, optionsFile} {
 		if !d.Options().ProtoReflect().IsValid() || !sees(d.ParentFile(), file) {
 			continue
@@ -92,22 +109,21 @@ func (b *builder) option(d protoreflect.Descriptor, name protoreflect.Name) (pro
 		set := d.Options().ProtoReflect().New()
 		raw, err := proto.Marshal(d.Options())
 		if err = errors.Join(err, proto.UnmarshalOptions{Resolver: optionTypes()[file]}.Unmarshal(raw, set.Interface())); err != nil {
-			b.problems.at(d, "the options of %s do not fit %s: replace its copy with hearsay-gen -protos DIR", d.FullName(), file)
-			break
+			return protoreflect.Value{}, fmt.Errorf("the options of %s do not fit %s: replace its copy with hearsay-gen -protos DIR", d.FullName(), file)
 		}
 		for extension, value := range set.Range {
 			switch {
 			case !extension.IsExtension():
 			case extension.Name() == name:
-				return value, true
+				return value, nil
 			case extension.Message() != nil:
 				if field := extension.Message().Fields().ByName(name); field != nil && value.Message().Has(field) {
-					return value.Message().Get(field), true
+					return value.Message().Get(field), nil
 				}
 			}
 		}
 	}
-	return protoreflect.Value{}, false
+	return protoreflect.Value{}, nil
 }
 
 // number returns the value of a numeric option of a field, or 0 if the option is not set.

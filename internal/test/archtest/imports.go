@@ -50,7 +50,7 @@ var importRules = []importRule{
 		third: []string{"github.com/golang/mock/gomock"}, because: "a mock imports the interface that it implements"},
 	{from: "internal/protoset", third: []string{"github.com/bufbuild/protocompile/protoutil", protobuf},
 		because: "the generator and the agent share it"},
-	{from: "internal/codegen", own: []string{"schema", "internal/protoset", "internal/codegen/..."},
+	{from: "internal/codegen", own: []string{"schema", "internal/protoset", "internal/smallfile", "internal/codegen/..."},
 		third:   []string{"github.com/dave/jennifer/jen", "github.com/bufbuild/protocompile/...", "golang.org/x/mod/...", protobuf},
 		because: "only the generator may import an emitter"},
 	{from: "docs/...", because: "it contains texts and their tests"},

@@ -1,0 +1,172 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/manual"
+)
+
+const (
+	control = `syntax = "proto3";
+package app.v1;
+import "hearsay/v1/annotations.proto";
+message Control {
+  option (hearsay.v1.message).state = STATE_SCOPE_CLUSTER;
+  int32 limit = 1;
+}
+`
+	controlFile    = "schema/app/v1/control.proto"
+	descriptorFile = "gen/app/v1/descriptor.hearsay.go"
+)
+
+// enterProject changes to a new module with the schema control and its code.
+func enterProject(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, "go.mod", "module example.test/app\n")
+	write(t, controlFile, control)
+	expectRun(t, "-strict", 0, "")
+}
+
+// expectRun generates with further flags, and returns the output. It must contain want, or be empty if want is.
+func expectRun(t *testing.T, flags string, status int, want string) string {
+	t.Helper()
+	var stderr strings.Builder
+	got := run(strings.Fields("-schema schema -out gen -tests=false "+flags), &stderr)
+	output := filepath.ToSlash(stderr.String())
+	if got != status || !strings.Contains(output, want) || want == "" && output != "" {
+		t.Fatalf("%s: want status %d and %q, got %d:\n%s", flags, status, want, got, output)
+	}
+	return output
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	content, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+func edit(t *testing.T, name, old, text string) {
+	t.Helper()
+	write(t, name, strings.ReplaceAll(read(t, name), old, text))
+}
+
+func rename(t *testing.T, from, to string) {
+	t.Helper()
+	if err := os.Rename(from, to); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestBreakingChangeWarnsByDefault(t *testing.T) {
+	enterProject(t)
+	edit(t, controlFile, "int32", "string")
+	expectRun(t, "", 0, controlFile+":6:3: warning: breaking change")
+	expectRun(t, "-strict", 0, "")
+}
+
+func TestStrictWritesNothingUntilAccepted(t *testing.T) {
+	guide := strings.Fields(string(manual.ReadFile(t, "docs/guides/schema-changes.md")))
+	enterProject(t)
+	before := read(t, descriptorFile)
+	edit(t, controlFile, "int32", "string")
+	output := expectRun(t, "-strict", 1, "-accept app.v1.Control.limit\n")
+	if !strings.Contains(strings.Join(guide, " "), strings.Join(strings.Fields(output), " ")) {
+		t.Errorf("the guide does not show:\n%s", output)
+	}
+	expectRun(t, "-strict -accept app.v1.Control.lim", 1, "matches no change")
+	expectRun(t, "-strict -accept a,b", 2, "want one full name")
+	if read(t, descriptorFile) != before {
+		t.Error("the code has changed")
+	}
+	expectRun(t, "-strict -accept app.v1.Control.limit", 0, "")
+	expectRun(t, "-strict", 0, "")
+}
+
+func TestBaselineReplacesTheOutput(t *testing.T) {
+	enterProject(t)
+	expectRun(t, "-out released", 0, "")
+	edit(t, controlFile, "= 1;", "= 1; bool unreleased = 2;")
+	expectRun(t, "-strict -baseline released", 0, "")
+	edit(t, controlFile, "bool", "string")
+	expectRun(t, "-strict -baseline released", 0, "")
+
+	edit(t, controlFile, "int32", "string")
+	expectRun(t, "", 0, "warning")
+	expectRun(t, "-strict -baseline released", 1, "from int32 to string")
+	expectRun(t, "-strict -baseline released -accept app.v1", 0, "")
+	for _, wrong := range []string{"missing", "schema", "go.mod"} {
+		expectRun(t, "-baseline "+wrong, 1, "is no directory with generated code")
+	}
+	expectRun(t, "-baseline=", 2, "want a directory")
+}
+
+func TestPackageRenamedWithItsFolder(t *testing.T) {
+	enterProject(t)
+	edit(t, controlFile, "app.v1", "app.v2")
+	rename(t, "schema/app/v1", "schema/app/v2")
+	expectRun(t, "-strict", 1, "app.v1.Control is renamed to app.v2.Control")
+	expectRun(t, "-strict -accept app.v1", 0, "")
+	expectRun(t, "-strict", 0, "")
+}
+
+func TestMovedFileIsComparedWithItsLatestCode(t *testing.T) {
+	enterProject(t)
+	edit(t, controlFile, "int32", "string")
+	rename(t, "schema/app", "schema/moved")
+	expectRun(t, "", 0, "from int32 to string")
+	expectRun(t, "-strict", 0, "")
+}
+
+func TestSchemasShareAnOutputFolder(t *testing.T) {
+	enterProject(t)
+	write(t, "second/shop/shop.proto", strings.NewReplacer("app.v1", "shop", "limit", "stock").Replace(control))
+	expectRun(t, "-strict -schema second", 0, "")
+	expectRun(t, "-strict", 0, "")
+	expectRun(t, "-strict -baseline gen", 1, "shop.Control is removed")
+}
+
+func TestDamagedCodeIsNoBaseline(t *testing.T) {
+	enterProject(t)
+	code := read(t, descriptorFile)
+	for _, damaged := range []string{
+		code[:len(code)/2],
+		strings.Replace(code, "+\n", "+\n<<<<<<< HEAD\n", 1),
+		strings.Replace(code, `""`, `"\xff"`, 1),
+		strings.ReplaceAll(code, "fileDescriptorSet", "other"),
+	} {
+		write(t, descriptorFile, damaged)
+		expectRun(t, "-strict", 1, "cannot compare the schema with "+descriptorFile)
+		expectRun(t, "", 0, "warning: cannot compare")
+	}
+	edit(t, descriptorFile, "\n", "\r\n")
+	expectRun(t, "-strict", 0, "")
+}
+
+func TestCodeOfReleasesIsABaseline(t *testing.T) {
+	schemas, _ := filepath.Glob("../../internal/test/compat/testdata/*/user/schema")
+	if len(schemas) < 3 {
+		t.Fatalf("the recorded schemas are %v", schemas)
+	}
+	for _, schema := range schemas {
+		user := filepath.Dir(schema)
+		t.Run(filepath.Base(filepath.Dir(user)), func(t *testing.T) {
+			dir := t.TempDir()
+			if err := os.CopyFS(dir, os.DirFS(user)); err != nil {
+				t.Fatal(err)
+			}
+			t.Chdir(dir)
+			const file = "schema/app/v1/app.proto"
+			released := read(t, file)
+			edit(t, file, "string ", "bytes ")
+			expectRun(t, "-strict", 1, "from string to bytes")
+			write(t, file, released)
+			expectRun(t, "-strict", 0, "")
+		})
+	}
+}

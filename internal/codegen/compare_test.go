@@ -1,0 +1,205 @@
+package codegen
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// firstVersion is the schema that the tests change.
+var firstVersion = map[string]string{
+	"app/v1/app.proto": `syntax = "proto3";
+package app.v1;
+import "google/protobuf/duration.proto";
+import "google/protobuf/empty.proto";
+import "google/protobuf/timestamp.proto";
+import "hearsay/v1/annotations.proto";
+import "geo/place.proto";
+message Control {
+  option (hearsay.v1.message).state = STATE_SCOPE_CLUSTER;
+  map<string, string> bans = 1;
+  int32 limit = 2;
+  float ratio = 3;
+  int64 level = 4;
+  int64 hits = 5 [(hearsay.v1.field).merge = MERGE_SUM];
+  Offer best = 6 [(hearsay.v1.field).merge = MERGE_MAX, (hearsay.v1.field).by = "price"];
+  map<string, Offer> offers = 7 [(hearsay.v1.field).expires = "until"];
+  Offer latest = 8;
+  reserved 20 to 29;
+}
+message Offer {
+  int64 price = 1;
+  int64 amount = 2;
+  google.protobuf.Timestamp until = 3;
+  google.protobuf.Timestamp since = 4;
+  Offer previous = 5;
+  geo.Place place = 6;
+}
+message Worker {
+  option (hearsay.v1.message).state = STATE_SCOPE_MEMBER;
+  uint32 load = 1;
+  Health health = 2;
+  repeated string tags = 3 [(hearsay.v1.field).max_items = 8];
+  oneof drain { bool soon = 5; bool never = 6; } bool idle = 7;
+}
+enum Health { HEALTH_UNKNOWN = 0; HEALTH_GOOD = 1; HEALTH_BAD = 2; reserved 9; }
+service Cache {
+  option (hearsay.v1.service).calls = true;
+  rpc Drop(Key) returns (google.protobuf.Empty);
+  rpc Find(Key) returns (Offer);
+}
+message Key { string name = 1; }
+message Loose { message Inner { sint32 x = 1; } }
+service Grpc { rpc Other(Key) returns (Key); }
+`,
+	"geo/place.proto": `syntax = "proto3";
+package geo;
+message Place { double north = 1; }
+`,
+}
+
+// editedVersion builds firstVersion with pairs of replacements. geo/place.proto is only imported.
+func editedVersion(t *testing.T, pairs ...string) (*Schema, *Model) {
+	t.Helper()
+	fsys := fstest.MapFS{}
+	for name, text := range firstVersion {
+		fsys[name] = &fstest.MapFile{Data: []byte(strings.NewReplacer(pairs...).Replace(text))}
+	}
+	for pair := range slices.Chunk(pairs, 2) {
+		if !strings.Contains(fmt.Sprint(firstVersion), pair[0]) {
+			t.Fatalf("the schema has no %q", pair[0])
+		}
+	}
+	schema, err := Parse(fsys, "app/v1/app.proto")
+	if err != nil {
+		t.Fatal(err)
+	}
+	packages := map[string]string{"app/v1/app.proto": "example.test/app", "geo/place.proto": "other.test/geo"}
+	model, err := Build(schema, Options{BuildOptions: BuildOptions{Packages: packages}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return schema, model
+}
+
+// schemaChanges has pairs of replacements in firstVersion, and for each report its line and a part of its text.
+var schemaChanges = []struct {
+	name       string
+	edit, want []string
+}{
+	{"nothing", nil, nil},
+	{"field renamed", []string{"bans", "blocks"}, nil},
+	{"fields of by and expires renamed", []string{"price", "cost", "until", "end"}, nil},
+	{"enum and its values renamed", []string{"Health", "Mood", "HEALTH", "MOOD"}, nil},
+	{"oneof renamed and reordered", []string{"drain { bool soon = 5; bool never = 6;", "exit { bool never = 6; bool soon = 5;"}, nil},
+	{"additions", []string{"limit = 2;", "limit = 2; bool on = 30;", "never = 6;", "never = 6; bool late = 8;",
+		"reserved 9;", "reserved 9; HEALTH_ODD = 10;", "rpc Find", "rpc Add(Key) returns (Key); rpc Find"}, nil},
+	{"successor takes the name", []string{"int32 limit = 2;", "int32 old_limit = 2; string limit = 9;"}, nil},
+	{"removed and reserved", []string{"uint32 load = 1;", "reserved 1;", "HEALTH_BAD = 2;", "reserved 2;"}, nil},
+	{"reservation split", []string{"20 to 29", "25 to max, 20 to 24"}, nil},
+	{"same encoding", []string{"int32 limit", "sfixed32 limit", "Health health", "int32 health"}, nil},
+	{"presence", []string{"uint32 load", "optional uint32 load", "bool idle = 7;", "oneof rest { bool idle = 7; bool off = 8; }"}, nil},
+	{"default rule written out", []string{"level = 4", "level = 4 [(hearsay.v1.field).merge = MERGE_LAST]"}, nil},
+	{"older form of an option", []string{"(hearsay.v1.message).state = STATE_SCOPE_MEMBER", "(hearsay.v1.state) = STATE_SCOPE_MEMBER",
+		"package app.v1;", `package app.v1; import "hearsay/v1/options.proto";`}, nil},
+	{"empty response filled", []string{"(google.protobuf.Empty)", "(Key)"}, nil},
+	{"service without calls", []string{"rpc Other", "rpc Another"}, nil},
+	{"unused message removed", []string{"message Inner { sint32 x = 1; }", ""}, nil},
+
+	{"string to message", []string{"string> bans", "Key> bans"}, []string{"10 from map<string, string> to map<string, app.v1.Key>"}},
+	{"int32 to string", []string{"int32 limit", "string limit"}, []string{"11 are absent for the other; members of release 0.3 can misread"}},
+	{"float to double", []string{"float", "double"}, []string{"12 Control.ratio changes its type from float to double"}},
+	{"key", []string{"<string, string>", "<int64, string>"}, []string{"10 to map<int64, string>"}},
+	{"last to sum", []string{"level = 4", "level = 4 [(hearsay.v1.field).merge = MERGE_SUM]"}, []string{"13 from MERGE_LAST to MERGE_SUM"}},
+	{"sum to last", []string{"MERGE_SUM", "MERGE_LAST"}, []string{"14 from MERGE_SUM to MERGE_LAST"}},
+	{"last to max", []string{"level = 4", "level = 4 [(hearsay.v1.field).merge = MERGE_MAX]"}, []string{"13 from MERGE_LAST to MERGE_MAX"}},
+	{"field removed", []string{"int32 limit = 2;", ""}, []string{`8 add "reserved 2;" to Control`}},
+	{"field removed and reserved", []string{"int32 limit = 2;", "reserved 2;"}, []string{"8 note: field app.v1.Control.limit is removed\n\teffect: its entries stay"}},
+
+	{"max to min", []string{"MERGE_MAX", "MERGE_MIN"}, []string{"15 to MERGE_MIN"}},
+	{"by", []string{`"price"`, `"amount"`}, []string{`15 by from "price" (field 1) to "amount" (field 2)`}},
+	{"presence of by", []string{"int64 price", "optional int64 price"}, []string{"15 (optional field 1)"}},
+	{"expires changed", []string{`"until"`, `"since"`}, []string{`16 to "since"`}},
+	{"expires removed", []string{`[(hearsay.v1.field).expires = "until"]`, ""}, []string{"16 to none"}},
+	{"expires added", []string{"latest = 8", `latest = 8 [(hearsay.v1.field).expires = "until"]`}, []string{"17 expires from none"}},
+	{"max_items lowered", []string{"max_items = 8", "max_items = 4"}, []string{"32 upgraded members reject values with more than 4"}},
+	{"max_items raised", []string{"max_items = 8", "max_items = 9"}, []string{"32 note: field app.v1.Worker.tags"}},
+
+	{"wider in cluster state", []string{"int32 limit", "int64 limit"}, []string{"11 does not fit the reader's type is absent"}},
+	{"wider in member state", []string{"uint32 load", "uint64 load"}, []string{"30 does not fit the reader's type"}},
+	{"list", []string{"uint32 load", "repeated uint32 load"}, []string{"30 to repeated uint32"}},
+	{"map to value", []string{"map<string, string>", "string"}, []string{"10 to string"}},
+	{"inside a value", []string{"int64 amount", "sint64 amount"}, []string{"22 Offer.amount changes its type"}},
+	{"inside an import", []string{"double north", "string north"}, []string{"3 geo.Place.north changes its type"}},
+	{"inside an unused message", []string{"sint32 x", "int32 x"}, []string{"42 Loose.Inner.x changes its type"}},
+	{"inside a renamed request", []string{"Key", "Query", "string name", "bool name"}, []string{"41 note: message app.v1.Key is renamed", "41 Query.name changes"}},
+	{"well-known type", []string{"Timestamp since", "Duration since"}, []string{"24 to google.protobuf.Duration"}},
+	{"other message", []string{"Offer latest", "Key latest"}, []string{"17 from app.v1.Offer to app.v1.Key"}},
+
+	{"renumbered", []string{"load = 1", "load = 11"}, []string{"30 changes its number from 1 to 11"}},
+	{"numbers swapped", []string{"soon = 5", "soon = 6", "never = 6", "never = 5"}, []string{"33 soon changes its number", "33 never changes its number"}},
+	{"number reused", []string{"uint32 load", "string zone"}, []string{"30 reuses the number 1 of load"}},
+	{"reserved number reused", []string{"20 to 29;", "20 to 28; bool on = 29;"}, []string{"18 reuses the reserved number 29"}},
+	{"reservation dropped", []string{"20 to 29", "20 to 28"}, []string{"8 no longer reserves the number 29"}},
+	{"enum value renumbered", []string{"BAD = 2", "BAD = 3"}, []string{"35 Health.HEALTH_BAD changes its number"}},
+	{"enum renamed and renumbered", []string{"Health", "Mood", "HEALTH", "MOOD", "GOOD = 1", "BAD = 1", "BAD = 2", "ILL = 2"}, []string{"35 MOOD_BAD changes its number"}},
+	{"enum value removed", []string{"HEALTH_BAD = 2;", ""}, []string{`35 add "reserved 2;" to Health`}},
+	{"enum number reused", []string{"reserved 9;", "HEALTH_ODD = 9;"}, []string{"35 reuses the reserved number 9"}},
+
+	{"into a oneof", []string{"} bool idle = 7;", "bool idle = 7; }"}, []string{"33 idle now shares a oneof with soon"}},
+	{"out of a oneof", []string{"bool never = 6; }", "} bool never = 6;"}, []string{"33 never no longer shares"}},
+	{"lower case added", []string{"never = 6;", "never = 6; bool late = 4;"}, []string{"33 Worker.drain changes from 5 to 4"}},
+	{"lowest case removed", []string{"oneof drain { bool soon = 5;", "reserved 5; oneof drain {"}, []string{"33 from 5 to 6"}},
+
+	{"state renamed", []string{"Control", "Settings"}, []string{"8 cluster state app.v1.Control is renamed to app.v1.Settings"}},
+	{"state replaced", []string{"Worker", "Host", "load", "cores"}, []string{"1 member state app.v1.Worker is removed"}},
+	{"scope removed", []string{"SCOPE_MEMBER", "SCOPE_UNSPECIFIED"}, []string{"28 is no longer declared"}},
+	{"scope changed", []string{"SCOPE_MEMBER", "SCOPE_CLUSTER", "repeated string", "//", "oneof", "//"}, []string{"28 becomes cluster state"}},
+	{"package renamed", []string{"app.v1;", "app.v2;"}, []string{"8 to app.v2.Control", "20 note:", "28 to app.v2.Worker", "36 to app.v2.Cache", "41 note:", "42 note:"}},
+	{"service renamed", []string{"Cache", "Store"}, []string{"36 service app.v1.Cache is renamed to app.v1.Store"}},
+	{"calls removed", []string{"calls = true", "calls = false"}, []string{"36 is no longer declared"}},
+	{"rpc renamed", []string{"Drop", "Evict"}, []string{"36 rpc app.v1.Cache.Drop is removed or renamed"}},
+	{"request", []string{"Drop(Key)", "Drop(Offer)"}, []string{"38 changes its request"}},
+	{"response", []string{"returns (Offer)", "returns (Key)"}, []string{"39 changes its response"}},
+}
+
+func TestSchemaChangesAreReported(t *testing.T) {
+	out := t.TempDir()
+	_, model := editedVersion(t)
+	files, err := Emit(model, false)
+	if err == nil {
+		err = Write(out, files)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range schemaChanges {
+		t.Run(test.name, func(t *testing.T) {
+			var got Problems
+			schema, model := editedVersion(t, test.edit...)
+			check := checker{model: model, Check: Check{Out: out, IsStrict: true, Report: func(p Problem) { got = append(got, p) }}}
+			isBreaking := slices.ContainsFunc(test.want, func(want string) bool { return !strings.Contains(want, "note:") })
+			if err := check.run(schema); (err != nil) != isBreaking {
+				t.Errorf("error is %v", err)
+			}
+			if !slices.EqualFunc(got, test.want, func(p Problem, want string) bool {
+				line, text, _ := strings.Cut(want, " ")
+				return fmt.Sprint(p.Line) == line && strings.Contains(p.Message, text)
+			}) {
+				t.Fatalf("want %q, got:\n%v", test.want, got)
+			}
+			for _, p := range got {
+				if _, name, ok := strings.Cut(p.Message, "-accept "); ok {
+					if err := check.Accept(name); err != nil {
+						t.Error(err)
+					}
+				}
+			}
+			if err := check.run(schema); err != nil {
+				t.Errorf("with the suggested names accepted: %v", err)
+			}
+		})
+	}
+}
