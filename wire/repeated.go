@@ -30,8 +30,8 @@ func GrowBy[T any](s []T, charged, n, size int, budget *Budget) []T {
 // count returns the number of fields with the given tag in the valid part of b, at least 1.
 func count(b []byte, tag uint64) int {
 	budget := Budget{depth: DefaultDepth}
-	n := 0
-	for i := 0; i < len(b); {
+	n, i := countShort(b, tag)
+	for i < len(b) {
 		var t uint64
 		if t, i = Tag(b, i); i < 0 {
 			break
@@ -44,6 +44,22 @@ func count(b []byte, tag uint64) int {
 		}
 	}
 	return max(n, 1)
+}
+
+// countShort is the fast path of count. It counts the fields at the start of b that have the given tag and a length, in one
+// byte each, and returns the position after them.
+func countShort(b []byte, tag uint64) (n, next int) {
+	if tag >= 0x80 || tag&7 != typeBytes {
+		return 0, 0
+	}
+	for next+1 < len(b) && b[next] == byte(tag) && b[next+1] < 0x80 {
+		end := next + 2 + int(b[next+1])
+		if end > len(b) {
+			break
+		}
+		n, next = n+1, end
+	}
+	return n, next
 }
 
 // CountVarints returns the number of complete varints in b.

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"encoding/binary"
 	"hash/maphash"
 	"sync/atomic"
 	"unicode/utf8"
@@ -60,8 +61,21 @@ func (b *Budget) String(s []byte) (string, bool) {
 	if b.strings != nil && len(s) <= maxCacheLen {
 		return b.strings.get(s)
 	}
-	if !utf8.Valid(s) {
+	if !isShortASCII(s) && !utf8.Valid(s) {
 		return "", false
 	}
 	return string(s), true
+}
+
+// isShortASCII reports whether s is ASCII of 8 to 64 bytes, as most names and addresses are. utf8.Valid reads the last
+// bytes one by one, which takes most of its time for such a string. Here the last word overlaps the one before it.
+func isShortASCII(s []byte) bool {
+	if len(s) < 8 || len(s) > 64 {
+		return false
+	}
+	bits := binary.LittleEndian.Uint64(s[len(s)-8:])
+	for ; len(s) > 8; s = s[8:] {
+		bits |= binary.LittleEndian.Uint64(s)
+	}
+	return bits&0x8080808080808080 == 0
 }

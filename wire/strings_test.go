@@ -67,6 +67,20 @@ func TestStringCacheRejectsInvalidUTF8(t *testing.T) {
 	}
 }
 
+func TestEveryByteOfAStringIsValidated(t *testing.T) {
+	var budget wire.Budget
+	for size := range 70 {
+		for at := range size + 1 {
+			for part, isValid := range map[string]bool{"\x7f": true, "é": true, "\x80": false} {
+				text := strings.Repeat("a", at) + part + strings.Repeat("z", size-at)
+				if got, ok := budget.String([]byte(text)); ok != isValid || ok && got != text {
+					t.Fatalf("%q gives %q, %v", text, got, ok)
+				}
+			}
+		}
+	}
+}
+
 // TestStringCacheReturnsRightStrings decodes more strings than the cache keeps, of all
 // lengths, in several goroutines.
 func TestStringCacheReturnsRightStrings(t *testing.T) {

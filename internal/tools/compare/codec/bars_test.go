@@ -3,6 +3,7 @@ package codec
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -14,21 +15,22 @@ var (
 
 // bar is the minimum speed of hearsay's codec relative to another one.
 type bar struct {
-	contenders []contender
-	other      string
-	factor     float64
+	contenders  []contender
+	ours, other string
+	factor      float64
 }
 
 // The fastest mode of vtprotobuf does less work: its decoded strings refer to the input and may
 // not be UTF-8. On our machine, hearsay is 1.4 times as fast. The bar of 1.3 allows for other
 // machines.
 var allBars = []bar{
-	{encoders, "protobuf-go", 6},
-	{encoders, "vtprotobuf, reused buffer", 1.3},
-	{encoders, "msgpack as memberlist calls it", 20},
-	{decoders, "protobuf-go", 6},
-	{decoders, "vtprotobuf, unsafe and pool", 1.3},
-	{decoders, "msgpack as memberlist calls it", 20},
+	{encoders, "hearsay", "protobuf-go", 6},
+	{encoders, "hearsay", "vtprotobuf, reused buffer", 1.3},
+	{encoders, "hearsay", "msgpack as memberlist calls it", 20},
+	{decoders, "hearsay, same nodes", "protobuf-go", 6},
+	{decoders, "hearsay, same nodes", "vtprotobuf, unsafe and pool", 1.3},
+	{decoders, "hearsay, same nodes", "msgpack as memberlist calls it", 20},
+	{decoders, "hearsay, new message", "vtprotobuf", 1},
 }
 
 // result is the best of many short measurements. Other load on the machine can only make a
@@ -64,9 +66,9 @@ func TestHearsayReachesMinimumSpeeds(t *testing.T) {
 	}
 	t.Log(table.String())
 	for _, b := range allBars {
-		ours, theirs := measured[key(b.contenders, b.contenders[0].name)], measured[key(b.contenders, b.other)]
+		ours, theirs := measured[key(b.contenders, b.ours)], measured[key(b.contenders, b.other)]
 		if got := theirs.nanoseconds / ours.nanoseconds; got < b.factor {
-			t.Errorf("%s: hearsay is %.2f times as fast as %s, want at least %.1f", direction(b.contenders), got, b.other, b.factor)
+			t.Errorf("%s: %q is %.2f times as fast as %q, want at least %.1f", direction(b.contenders), b.ours, got, b.other, b.factor)
 		}
 	}
 }
@@ -85,8 +87,12 @@ func measure(t *testing.T, group []contender) map[string]result {
 		t.Fatal(err)
 	}
 	best := map[string]result{}
+	order := slices.Clone(group)
 	for range *rounds {
-		for _, c := range group {
+		// While a codec allocates nothing, the runtime returns memory to the system. In a fixed order, the next codec
+		// would pay for the page faults in every round.
+		slices.Reverse(order)
+		for _, c := range order {
 			r := testing.Benchmark(c.run)
 			took := float64(r.T.Nanoseconds()) / float64(r.N)
 			if before, ok := best[c.name]; !ok || took < before.nanoseconds {
