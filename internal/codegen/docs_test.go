@@ -91,6 +91,24 @@ func TestBufWorksAsDocumented(t *testing.T) {
 		t.Errorf("gen has %v, %v", folders, err)
 	}
 	runGo(t, module, "vet", "./...")
+	checkBufRefusesBreakingChange(t, module)
+}
+
+// checkBufRefusesBreakingChange uses the options from the guide to schema changes in a module with generated code.
+func checkBufRefusesBreakingChange(t *testing.T, module string) {
+	options := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(manual.ReadFile(t, "docs/guides/schema-changes.md")))
+	write(t, filepath.Join(module, "buf.gen.yaml"), []byte(options[1]))
+	file := filepath.Join(module, "schema/app/v1/service.proto")
+	source, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, file, bytes.Replace(source, []byte("string version"), []byte("int64 version"), 1))
+	buf := exec.Command("buf", "generate")
+	buf.Dir = module
+	if output, err := buf.CombinedOutput(); err == nil || !bytes.Contains(output, []byte("service.proto:14:3: breaking change")) {
+		t.Errorf("buf generate: %v\n%s", err, output)
+	}
 }
 
 func TestWholeSchemasInAllPagesGenerate(t *testing.T) {
