@@ -44,8 +44,10 @@ func (c *comparison) rules(old, now protoreflect.FieldDescriptor) {
 	switch {
 	case was.merge != is.merge:
 		report(optionMerge, effectOfShape)
-	case was.by != is.by || was.byHasPresence != is.byHasPresence:
-		report(optionBy, "old and upgraded members rank values differently, so they can miss each other's values or choose different winners")
+	case was.by != is.by:
+		report(optionBy, effectOfShape)
+	case was.byHasPresence != is.byHasPresence:
+		report(optionBy, "old and upgraded members rank a zero differently, so they can choose different winners")
 	}
 	if was.expires != is.expires {
 		report(optionExpires, "a value expires by the schema of its writer, so values of the other version stay too long or vanish")

@@ -54,7 +54,8 @@ func (c *comparison) isSuccessor(old, now protoreflect.Descriptor) bool {
 	case old.FullName() == now.FullName():
 		return true
 	case isProtobufs(old.ParentFile().Path()) || isProtobufs(now.ParentFile().Path()):
-		return isMessage && len(partNames(old)) == 0 // Timestamp and Duration have the same fields
+		// Fields do not tell well-known types apart: Timestamp and Duration have the same. Only Empty can be extended.
+		return isMessage && len(partNames(old)) == 0 && (!isProtobufs(now.ParentFile().Path()) || len(partNames(now)) == 0)
 	case c.current.byName[old.FullName()] == nil: // renamed
 		return true
 	}
@@ -85,7 +86,7 @@ func effectOfType(old, now protoreflect.FieldDescriptor, e encoding, fit fit) st
 	case fit == fitsPartly && e == clusterEncoding:
 		return "an entry that does not fit the reader's type is absent for it"
 	case fit == fitsPartly:
-		return "a value that does not fit the reader's type is cut off or rejected"
+		return "a value that does not fit the reader's type is absent in state, and cut off or rejected in calls"
 	case namedType(old) != nil && valueOf(old).Kind() == valueOf(now).Kind() && namedType(old).FullName() != namedType(now).FullName():
 		return "old and upgraded members miss each other's values, or give them another meaning where the encodings agree"
 	case e == clusterEncoding:
