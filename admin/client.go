@@ -67,7 +67,6 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 // send sends a request and returns the answer, which has the status 200. The
 // caller must close its body.
 func (c *Client) send(ctx context.Context, method, path string, query url.Values, body any) (*http.Response, error) {
-	target := url.URL{Scheme: "http", Host: "localhost", Path: path, RawQuery: query.Encode()}
 	text, err := json.Marshal(body)
 	if err != nil {
 		return nil, fmt.Errorf("admin: %w", err)
@@ -75,12 +74,18 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 	if method == http.MethodGet {
 		text = nil
 	}
-	request, err := http.NewRequestWithContext(ctx, method, target.String(), bytes.NewReader(text))
+	return c.sendBytes(ctx, method, path, query, "application/json", bytes.NewReader(text))
+}
+
+// sendBytes is send for a body of any type.
+func (c *Client) sendBytes(ctx context.Context, method, path string, query url.Values, contentType string, body io.Reader) (*http.Response, error) {
+	target := url.URL{Scheme: "http", Host: "localhost", Path: path, RawQuery: query.Encode()}
+	request, err := http.NewRequestWithContext(ctx, method, target.String(), body)
 	if err != nil {
 		return nil, fmt.Errorf("admin: %w", err)
 	}
 	if method != http.MethodGet {
-		request.Header.Set("Content-Type", "application/json")
+		request.Header.Set("Content-Type", contentType)
 	}
 	answer, err := c.http.Do(request)
 	if err != nil {

@@ -21,7 +21,7 @@ const (
 	// CodeMethod: the endpoint does not support the method. The header Allow lists
 	// the supported ones.
 	CodeMethod Code = "method_not_allowed"
-	// CodeContentType: the content type of the body is not application/json.
+	// CodeContentType: the content type of the body is not application/json, or for an import application/octet-stream.
 	CodeContentType Code = "content_type"
 	// CodeTooLarge: the body is larger than MaxBodyBytes, MaxCallBodyBytes or MaxKVBodyBytes, the request of a call
 	// is larger than hearsay.MaxCallBytes, or a key, an entry or an update of cluster state is too large.

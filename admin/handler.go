@@ -33,6 +33,8 @@ type handler struct {
 	loopWaiter chan struct{}
 	// streams and commands each have MaxStreams places.
 	streams, commands places
+	// imports has one place, because an import keeps its input in memory.
+	imports places
 
 	lender                    lending.Lender
 	lockWaiters, lockRenewals places
@@ -58,6 +60,7 @@ func newHandler(node *hearsay.Node, cfg Config, served routes) *handler {
 		node: node, Config: cfg, routes: served,
 		status: status.JSON(node), metrics: status.Metrics(node),
 		loopWaiter: make(chan struct{}, 1), streams: make(places, cfg.MaxStreams), commands: make(places, cfg.MaxStreams),
+		imports:     make(places, 1),
 		lender:      lending.Lender{Stopped: node.Done()},
 		lockWaiters: make(places, maxLockWaiters), lockRenewals: make(places, maxLockRenewals),
 	}

@@ -1,11 +1,11 @@
 package admin
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"time"
 	"unicode/utf8"
+
+	"github.com/hearsay-gossip/hearsay/internal/exactjson"
 )
 
 // KVEntry is a key of the message hearsay.kv.v1.KV, with its value or its counter. If two members have created
@@ -81,15 +81,15 @@ func kvLineOf(c KVChange) kvLine {
 
 // kvValue is a value in JSON. It has one of its fields, or none if there is no value.
 type kvValue struct {
-	Text   *exactText `json:"value,omitempty"`
-	Base64 []byte     `json:"base64,omitzero"`
+	Text   *exactjson.Text `json:"value,omitempty"`
+	Base64 []byte          `json:"base64,omitzero"`
 }
 
 func kvValueOf(value []byte) kvValue {
 	if value == nil || !utf8.Valid(value) {
 		return kvValue{Base64: value}
 	}
-	return kvValue{Text: new(exactText(value))}
+	return kvValue{Text: new(exactjson.Text(value))}
 }
 
 func (v kvValue) bytes() []byte {
@@ -97,27 +97,4 @@ func (v kvValue) bytes() []byte {
 		return append([]byte{}, *v.Text...)
 	}
 	return v.Base64
-}
-
-// exactText is a string that JSON carries without loss. Package json replaces all that is not UTF-8 by U+FFFD, and
-// reports no error.
-type exactText string
-
-var errNotText = errors.New("a key or value is not valid UTF-8: keys must be text; send other values as base64")
-
-// UnmarshalJSON refuses bytes that are not UTF-8, and halves of surrogate pairs.
-func (t *exactText) UnmarshalJSON(data []byte) error {
-	if err := json.Unmarshal(data, (*string)(t)); err != nil {
-		return err
-	}
-	replacement := []byte(string(utf8.RuneError))
-	found := bytes.Count([]byte(*t), replacement)
-	if found == 0 {
-		return nil
-	}
-	escapes := bytes.ToLower(bytes.ReplaceAll(data, []byte(`\\`), []byte(" ")))
-	if found > bytes.Count(data, replacement)+bytes.Count(escapes, []byte(`\ufffd`)) {
-		return errNotText
-	}
-	return nil
 }

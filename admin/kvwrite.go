@@ -14,6 +14,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
+	"github.com/hearsay-gossip/hearsay/internal/exactjson"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -23,7 +24,7 @@ type KVWrite struct{ write kvWrite }
 // KVSet sets the value of a key that is not a counter. The value expires after lifetime, by the node's clock, or never
 // if lifetime is 0.
 func KVSet(key string, value []byte, lifetime time.Duration) KVWrite {
-	w := kvWrite{Set: new(exactText(key)), kvValue: kvValueOf(append([]byte{}, value...))}
+	w := kvWrite{Set: new(exactjson.Text(key)), kvValue: kvValueOf(append([]byte{}, value...))}
 	if lifetime != 0 {
 		w.For = new(duration(lifetime))
 	}
@@ -31,24 +32,24 @@ func KVSet(key string, value []byte, lifetime time.Duration) KVWrite {
 }
 
 // KVRemove removes the value or the counter of a key. The key need not exist.
-func KVRemove(key string) KVWrite { return KVWrite{kvWrite{Remove: new(exactText(key))}} }
+func KVRemove(key string) KVWrite { return KVWrite{kvWrite{Remove: new(exactjson.Text(key))}} }
 
 // KVAdd adds an amount to the counter of a key that has no value. A new counter begins at 0.
 func KVAdd(key string, amount int64) KVWrite {
-	return KVWrite{kvWrite{Add: new(exactText(key)), Amount: &amount}}
+	return KVWrite{kvWrite{Add: new(exactjson.Text(key)), Amount: &amount}}
 }
 
 // kvWrite is a write in the body of a request. One of Set, Remove and Add has its key.
 type kvWrite struct {
-	Set    *exactText `json:"set,omitempty"`
-	Remove *exactText `json:"remove,omitempty"`
-	Add    *exactText `json:"add,omitempty"`
+	Set    *exactjson.Text `json:"set,omitempty"`
+	Remove *exactjson.Text `json:"remove,omitempty"`
+	Add    *exactjson.Text `json:"add,omitempty"`
 	kvValue
 	For    *duration `json:"for,omitempty"`
 	Amount *int64    `json:"amount,omitempty"`
 }
 
-func (w *kvWrite) key() string { return string(*cmp.Or(w.Set, w.Remove, w.Add, new(exactText))) }
+func (w *kvWrite) key() string { return string(*cmp.Or(w.Set, w.Remove, w.Add, new(exactjson.Text))) }
 
 func (w *kvWrite) check() error {
 	switch {
@@ -57,7 +58,7 @@ func (w *kvWrite) check() error {
 	case w.key() == "":
 		return errors.New("the key is empty")
 	case !utf8.ValidString(w.key()):
-		return errNotText
+		return exactjson.ErrNotText
 	case count(w.Text != nil, w.Base64 != nil) != count(w.Set != nil):
 		return errors.New("set needs either value or base64, and the other writes have neither")
 	case (w.Amount != nil) != (w.Add != nil):

@@ -547,6 +547,74 @@ paths:
               example: {type: 3128405961, field: 1, key_base64: Y2hlY2tvdXQ=, base64: AQ==, writer: "6129484611666145821", written_ms: 1798279984221}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/kv/backup:
+    get:
+      operationId: backUpState
+      summary: Export the cluster state in a form whose completeness an import can check
+      x-read-only: true
+      x-errors: [no_kv, not_loaded, ended, refused, busy]
+      responses:
+        "200":
+          description: A finite stream. The schema describes one line. The version comes first, and the total last.
+          content:
+            application/x-ndjson:
+              schema:
+                oneOf:
+                  - {type: object, required: [hearsay_backup], properties: {hearsay_backup: {type: integer}}}
+                  - $ref: "#/components/schemas/RawEntry"
+                  - {type: object, required: [total_entries], properties: {total_entries: {type: integer}}}
+              example: {total_entries: 20}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/kv/import:
+    post:
+      operationId: importState
+      summary: Import cluster state as new writes
+      description: After the error unconfirmed, some or all keys were written. After any other error, none were.
+      x-read-only: false
+      x-errors: [no_kv, not_loaded, ended, refused, busy, full, timeout, unconfirmed]
+      parameters:
+        - $ref: "#/components/parameters/prefix"
+        - {name: type, in: query, description: Only the message with this full name., schema: {type: string}}
+        - {name: replace, in: query, description: Also remove the selected keys that the body lacks., schema: {type: boolean}}
+        - {name: dry_run, in: query, description: Write nothing., schema: {type: boolean}}
+        - {name: partial, in: query, description: Accept what is intact of a truncated or damaged body., schema: {type: boolean}}
+        - {name: wait, in: query, description: "A number of members, or all. The default is 1 if the node has a file, and otherwise all.", schema: {type: string}}
+        - {name: timeout, in: query, schema: {$ref: "#/components/schemas/Duration", default: 5m}}
+        - {name: changes, in: query, description: Report each key that differs., schema: {type: boolean}}
+        - {name: progress, in: query, description: Report each batch of writes., schema: {type: boolean}}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {description: "A backup, an export, a kv.db, or the output of consul kv export.", type: string}
+            example: '{"key":"flags/checkout","value":"on"}'
+      responses:
+        "200":
+          description: A finite stream that ends with the result. The schema describes one line.
+          content:
+            application/x-ndjson:
+              schema:
+                type: object
+                properties:
+                  change:
+                    type: object
+                    required: [action, type, field, key_base64]
+                    properties:
+                      action: {enum: [add, change, remove]}
+                      type: {type: integer, format: int64}
+                      field: {type: integer}
+                      key_base64: {$ref: "#/components/schemas/Bytes"}
+                  progress: {$ref: "#/components/schemas/ImportResult"}
+                  result: {$ref: "#/components/schemas/ImportResult"}
+                  failure:
+                    description: An error after the first line of changes or progress. It accompanies the result.
+                    type: object
+                    required: [code, error]
+                    properties: {code: {$ref: "#/components/schemas/Code"}, error: {type: string}}
+              example: {result: {added: 1, changed: 0, unchanged: 0, removed: 0, expired: 0, written: 1}}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/call:
     post:
       operationId: call
@@ -1146,6 +1214,19 @@ components:
         - {required: [base64], properties: {base64: {$ref: "#/components/schemas/Bytes"}}}
         - {required: [counter], properties: {counter: {type: integer, format: int64}}}
 
+    ImportResult:
+      description: Numbers of keys.
+      type: object
+      required: [added, changed, unchanged, removed, expired, written]
+      properties:
+        added: {type: integer}
+        changed: {type: integer}
+        unchanged: {type: integer}
+        removed: {type: integer}
+        expired: {type: integer}
+        written: {description: It ends as the sum of the first four., type: integer}
+        warnings: {type: array, items: {type: string}}
+
     RawEntry:
       description: An entry of a schema that the agent does not know, as it is encoded.
       type: object
@@ -1158,6 +1239,8 @@ components:
         writer: {description: A 64-bit number that identifies the writing process., type: string}
         written_ms: {description: Milliseconds since 1970., type: integer, format: int64}
         expires_ms: {type: integer, format: int64}
+        is_part: {description: The entry is a subtotal of a counter., type: boolean}
+        shape_base64: {$ref: "#/components/schemas/Bytes", description: The types and the merge rule in the writer's schema.}
 
     Write:
       description: A key is UTF-8 text of 1 to 256 bytes.

@@ -1,12 +1,13 @@
 package clusterstate
 
 import (
-	"encoding/binary"
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
 	"iter"
-	"slices"
-	"strings"
 
-	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/backup"
 )
 
 // RawEntry is a stored write, not interpreted by any schema.
@@ -23,7 +24,7 @@ type RawEntry struct {
 	// milliseconds.
 	Written int64 `json:"written_ms"`
 	Expires int64 `json:"expires_ms,omitempty"`
-	// IsPart reports whether the entry is a subtotal of a counter.
+	// IsPart reports whether the entry is a subtotal of a counter. Export sets it only in entries with a Shape.
 	IsPart bool `json:"is_part,omitempty"`
 	// Shape encodes the field's types and merge rule in the writer's schema. It is empty in entries of release 0.3.
 	Shape []byte `json:"shape_base64,omitempty"`
@@ -34,31 +35,37 @@ type RawEntry struct {
 // an expired entry appears until the store deletes it.
 func (s *Store) Export() iter.Seq[RawEntry] {
 	return func(yield func(RawEntry) bool) {
-		snapshot := s.snapshot()
-		for _, field := range snapshot.Fields() {
-			if field.Type == 0 { // the store's own
-				continue
-			}
-			keys := slices.SortedFunc(snapshot.All(field), func(a, b []ledger.Slot) int { return strings.Compare(a[0].Key(), b[0].Key()) })
-			for _, slots := range keys {
-				for _, e := range rawEntries(field, slots) {
-					if !yield(e) {
-						return
-					}
-				}
+		for e := range backup.All(s.snapshot()) {
+			e.IsPart = e.IsPart && e.Shape != "" // entries of release 0.3 stay as that has exported them
+			if !yield(rawEntryOf(e)) {
+				return
 			}
 		}
 	}
 }
 
-// rawEntries returns the entries of a key, after the resets of a counter.
-func rawEntries(field ledger.Field, slots []ledger.Slot) (entries []RawEntry) {
-	ledger.Amounts(slots, func(e *ledger.Entry, amount int64) {
-		value := []byte(e.Value())
-		if e.IsPart() {
-			value = binary.AppendVarint(nil, amount)
+// WriteBackup writes a snapshot of all entries for [Store.Import], as JSON lines: a header, each [RawEntry], and a trailer
+// by which an import notices missing lines. It fails with [ErrNotLoaded] until the store is loaded, and delays no write.
+func (s *Store) WriteBackup(w io.Writer) error {
+	if !s.IsLoaded() {
+		return fmt.Errorf("clusterstate: %w: wait with Store.WaitLoaded", ErrNotLoaded)
+	}
+	out := bufio.NewWriter(w) // it keeps its first error
+	lines, entries := json.NewEncoder(out), 0
+	fmt.Fprintf(out, backup.Header, backup.Version)
+	for e := range backup.All(s.snapshot()) {
+		if err := lines.Encode(rawEntryOf(e)); err != nil {
+			return wrap(err)
 		}
-		entries = append(entries, RawEntry{field.Type, field.Number, []byte(e.Key()), value, e.Writer(), e.Stamp(), e.Expires(), e.IsPart(), []byte(e.Shape())})
-	})
-	return entries
+		entries++
+	}
+	fmt.Fprintf(out, backup.Trailer, entries)
+	return wrap(out.Flush())
+}
+
+func rawEntryOf(e backup.Entry) RawEntry {
+	return RawEntry{
+		Type: e.Field.Type, Field: e.Field.Number, Key: []byte(e.Key), Value: []byte(e.Value),
+		Writer: e.Writer, Written: e.Written, Expires: e.Expires, IsPart: e.IsPart, Shape: append([]byte(nil), e.Shape...),
+	}
 }

@@ -136,9 +136,11 @@ func (s *Store) checkWritable() error {
 	return nil
 }
 
-func (s *Store) apply(ops []ledger.Op) error {
+func (s *Store) apply(ops []ledger.Op) error { return s.applyWith((*ledger.Ledger).Write, ops) }
+
+func (s *Store) applyWith(write func(*ledger.Ledger, int64, ...ledger.Op) error, ops []ledger.Op) error {
 	s.renewAfterGap()
-	if err := s.ledger.Write(s.node.Now().UnixMilli(), ops...); err != nil {
+	if err := write(s.ledger, s.node.Now().UnixMilli(), ops...); err != nil {
 		return err
 	}
 	s.last.Writer, s.last.Number, s.hasSkipped = s.ledger.ID(), s.ledger.Head(s.ledger.ID()), false

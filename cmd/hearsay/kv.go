@@ -27,7 +27,7 @@ stale, commands use its local state and print a warning to standard error.`,
 		Example: `  hearsay kv set ban/10.0.0.7 abuse -for 1h -wait all
   hearsay kv get ban/10.0.0.7
   hearsay kv list ban/`,
-	}, kvSetCommand(h), kvGetCommand(h), kvListCommand(h), kvRemoveCommand(h), kvAddCommand(h), kvWatchCommand(h), kvExportCommand(h))
+	}, kvSetCommand(h), kvGetCommand(h), kvListCommand(h), kvRemoveCommand(h), kvAddCommand(h), kvWatchCommand(h), kvExportCommand(h), kvImportCommand(h))
 }
 
 func checkKey(key string) error {

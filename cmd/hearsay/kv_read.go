@@ -175,27 +175,3 @@ func printChange(w io.Writer, change admin.KVChange, asJSON bool) error {
 	_, err := fmt.Fprintf(w, "%s  %s  %s\n", time.Now().Format("15:04:05.000"), kvWord(e.Key), text)
 	return err
 }
-
-func kvExportCommand(h host) *cobra.Command {
-	return queryCommand(h, &cobra.Command{
-		Use:   "export",
-		Short: "Export all cluster state as JSON, including custom types",
-		Long: `Prints one JSON object per line: first the values and counters, in the format of "list -json",
-then the entries of all other types. The agent does not know the schemas of those types, so type
-and field are numbers, and key and value are base64.
-
-If the command fails, the output is incomplete; a large state may need a longer -timeout. An
-agent cannot load an export. For a restorable backup, copy the agent's -kv-file.`,
-		Example: "  hearsay kv export > state.ndjson",
-	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
-		for line, err := range node.ExportKV(ctx) {
-			if err == nil {
-				_, err = fmt.Fprintf(escaped{stdout}, "%s\n", line)
-			}
-			if err != nil {
-				return kvError(err)
-			}
-		}
-		return nil
-	})
-}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
@@ -96,15 +97,7 @@ additions by different members all count. The command fails if the key holds a v
 func kvWriteCommand(h host, c *cobra.Command, writesOf func(c *cobra.Command, operands []string) ([]admin.KVWrite, error)) *cobra.Command {
 	f, wait := nodeFlags{host: h}, 0
 	f.register(c.Flags())
-	c.Flags().Func("wait", "wait until this `number` of members, including the agent, have the write; \"all\" waits for every live member that replicates cluster state", func(text string) error {
-		n, err := strconv.ParseUint(text, 10, 31)
-		if wait = int(n); strings.EqualFold(text, "all") {
-			wait = clusterstate.All
-		} else if err != nil || n == 0 {
-			return errors.New("give all, or a positive number")
-		}
-		return nil
-	})
+	waitVar(c.Flags(), &wait)
 	c.RunE = func(c *cobra.Command, operands []string) error {
 		writes, err := writesOf(c, operands)
 		if err != nil {
@@ -134,4 +127,17 @@ func kvWriteCommand(h host, c *cobra.Command, writesOf func(c *cobra.Command, op
 		return withRemedy(f.address, kvError(err))
 	}
 	return c
+}
+
+// waitVar adds the flag -wait.
+func waitVar(flags *pflag.FlagSet, wait *int) {
+	flags.Func("wait", "wait until this `number` of members, including the agent, have the write; \"all\" waits for every live member that replicates cluster state", func(text string) error {
+		n, err := strconv.ParseUint(text, 10, 31)
+		if *wait = int(n); strings.EqualFold(text, "all") {
+			*wait = clusterstate.All
+		} else if err != nil || n == 0 {
+			return errors.New("give all, or a positive number")
+		}
+		return nil
+	})
 }

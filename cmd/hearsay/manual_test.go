@@ -130,15 +130,18 @@ func (m *manualRun) curlLock(args []string) {
 
 // curl sends the request of a command line, whose last argument is the URL.
 func (m *manualRun) curl(args []string) {
-	method, body := http.MethodGet, ""
-	if args[0] == "--json" {
+	method, body, contentType := http.MethodGet, "", "application/json"
+	switch args[0] {
+	case "--json":
 		method, body = http.MethodPost, args[1]
+	case "--data-binary":
+		method, body, contentType = http.MethodPost, args[1], strings.TrimPrefix(args[3], "Content-Type: ")
 	}
 	request, err := http.NewRequestWithContext(m.t.Context(), method, args[len(args)-1], strings.NewReader(body))
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("Content-Type", contentType)
 	if err := m.api.CheckRequest(method, request.URL, []byte(body)); err != nil {
 		m.t.Errorf("curl %s: %v", args, err)
 	}

@@ -11,7 +11,7 @@
 //
 //	entry.go     the bytes of a write
 //	ledger.go    the writers, and the merge
-//	write.go     the own writes, as deltas
+//	write.go     the own writes, as deltas; restore.go has those of imports
 //	tally.go     how counters are reset; counter.go has their writes
 //	snapshot.go  the entries by key, for readers without a lock; tree.go has its data structure
 //	delta.go     deltas, and their pages

@@ -50,9 +50,7 @@ type Op struct {
 // in milliseconds since 1970. After an error, nothing has changed.
 func (l *Ledger) Write(stamp int64, ops ...Op) error {
 	w := l.newWrite(stamp)
-	for _, s := range combine(ops) {
-		w.apply(&s)
-	}
+	w.applyAll(ops)
 	if w.err != nil {
 		return w.err
 	}
@@ -121,6 +119,12 @@ type ownWrite struct {
 
 func (l *Ledger) newWrite(stamp int64) *ownWrite {
 	return &ownWrite{ledger: l, snapshot: l.Snapshot(), stamp: stamp, head: l.Head(l.id)}
+}
+
+func (w *ownWrite) applyAll(ops []Op) {
+	for _, s := range combine(ops) {
+		w.apply(&s)
+	}
 }
 
 func (w *ownWrite) apply(s *step) {

@@ -56,7 +56,7 @@ func (r release) scenarios() []scenario {
 	if r.isEarly() {
 		list = append(list, scenario{"kv", udp, testKVUpgrade}, scenario{"dense", udp, testDenseState})
 	} else {
-		list = append(list, scenario{"kv", networks, testStateUpgrade}, scenario{"files", udp, testAgentFiles})
+		list = append(list, scenario{"kv", networks, testStateUpgrade}, scenario{"files", udp, testAgentFiles}, scenario{"kv-mixed", udp, testMixedState})
 	}
 	if r == firstRelease { // its cache has no package sharded, and loses its entries in an upgrade
 		return append(list, scenario{"calls", networks, testCallsOfFirstRelease})

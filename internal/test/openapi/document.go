@@ -148,6 +148,9 @@ func (d *Document) CheckRequest(method string, target *url.URL, body []byte) err
 	if len(body) == 0 && !operation.Has("requestBody") {
 		return nil
 	}
+	if operation.Get("requestBody", "content").Has("application/octet-stream") {
+		return nil
+	}
 	return d.checkBody(d.Resolve(operation.Get("requestBody")), "application/json", body)
 }
 

@@ -1,0 +1,41 @@
+package admin
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+func TestImportWritesNothingOfAnUploadThatBreaks(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		const line = `{"key":"a","value":"1"}` + "\n"
+		k := keepers(t, Config{}, "a")[0]
+		send := func(input io.Reader) error {
+			_, err := k.client.ImportKV(t.Context(), input, 0, clusterstate.ImportOptions{})
+			return err
+		}
+		if code := codeOf(t, sendBody(t, k.handler, "/v1/kv/import", line)); code != CodeContentType {
+			t.Errorf("JSON gets %s", code)
+		}
+		input, upload := io.Pipe()
+		first := make(chan error)
+		go func() { first <- send(input) }()
+		_, _ = io.WriteString(upload, line)
+		synctest.Wait()
+		if refusal, ok := errors.AsType[*Error](send(strings.NewReader(line))); !ok || refusal.Code != CodeBusy {
+			t.Errorf("a second import gets %v", refusal)
+		}
+		if upload.CloseWithError(errors.New("the disk fails")); <-first == nil {
+			t.Error("the broken upload succeeds")
+		}
+		synctest.Wait()
+		k.requireList("")
+		must(t, send(strings.NewReader(line)))
+		k.requireList("", "a=1")
+	})
+}

@@ -1,0 +1,163 @@
+package clusterstate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/state"
+)
+
+// ImportOptions configures [Store.Import]. The zero value imports every key, and keeps those that the input lacks.
+type ImportOptions struct {
+	// Prefix limits the import, including Replace, to the keys that begin with it, in all maps. Type limits it to the
+	// message with this full name.
+	Prefix, Type string
+	// Replace also removes the keys that the input lacks. An export of Consul replaces only hearsay.kv.v1.KV.
+	Replace bool
+	// DryRun makes all checks, and writes nothing.
+	DryRun bool
+	// Partial accepts what is intact of a truncated input or a damaged file. It cannot be combined with Replace.
+	Partial bool
+	// Wait is the number of members for [Store.Wait]. The default is 1 if this member has a file, and otherwise All.
+	Wait int
+	// OnChange is called for each key that differs, after the checks and before the first write. OnProgress is called
+	// after each batch of writes. Both may be nil, and run on the goroutine of Import without a lock.
+	OnChange   func(ImportChange)
+	OnProgress func(ImportResult)
+}
+
+func (o *ImportOptions) validate() error {
+	switch {
+	case o.Partial && o.Replace:
+		return errors.New("a replacement would remove the keys that a partial input has lost: ask for only one of them")
+	case o.Wait < 0 && o.Wait != All:
+		return fmt.Errorf("cannot wait for %d members: give at least 1, or clusterstate.All", o.Wait)
+	}
+	return nil
+}
+
+func (o *ImportOptions) selects(at place) bool {
+	return strings.HasPrefix(at.key, o.Prefix) && (o.Type == "" || at.field.Type == state.TypeID(o.Type))
+}
+
+// ImportAction is what an import does to a key.
+type ImportAction string
+
+// The actions.
+const (
+	ImportAdds    ImportAction = "add"
+	ImportChanges ImportAction = "change"
+	ImportRemoves ImportAction = "remove"
+	importKeeps   ImportAction = "keep"
+)
+
+// ImportChange is a key that an import changes. Type, Field and Key are as in [RawEntry].
+type ImportChange struct {
+	Action ImportAction `json:"action"`
+	Type   uint32       `json:"type"`
+	Field  uint32       `json:"field"`
+	Key    []byte       `json:"key_base64"`
+}
+
+// ImportResult counts the keys of an import.
+type ImportResult struct {
+	// These compare the input with the state before the import.
+	Added     int `json:"added"`
+	Changed   int `json:"changed"`
+	Unchanged int `json:"unchanged"`
+	Removed   int `json:"removed"`
+	// Expired counts the keys that are treated as missing from the input, because their values have expired.
+	Expired int `json:"expired"`
+	// Written counts the keys that have been written or removed so far.
+	Written int `json:"written"`
+	// Warnings say what was left out of the input, or could not be checked.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Total returns the value that Written has at the end of the import.
+func (r ImportResult) Total() int { return r.Added + r.Changed + r.Unchanged + r.Removed }
+
+// Import restores keys into the running cluster. input is the output of [Store.WriteBackup], "hearsay kv export" or
+// "consul kv export", or a copy of the file of any cluster. It needs no schema, and keeps the selected keys in memory.
+//
+// Each key gets the value or the sum that it has in the input, whatever its merge rule. These are new writes, even for
+// unchanged keys, so no earlier removal undoes them. An import can be repeated, but two members that import a counter
+// concurrently double it.
+//
+// Import first checks the whole input, and that it fits Config.Memory. It then writes in batches, which readers see one
+// by one and ctx no longer interrupts, and finally calls [Store.Wait]. Give ctx a timeout.
+//
+// After an error, the result's Written keys are not rolled back. The error can match those of writes and of Wait.
+func (s *Store) Import(ctx context.Context, input io.Reader, options ImportOptions) (ImportResult, error) {
+	plan, err := s.planImport(ctx, input, options)
+	if err != nil {
+		return ImportResult{}, fmt.Errorf("clusterstate: nothing was imported: %w", errortext.Cause(err))
+	}
+	plan.reportChanges()
+	if options.DryRun {
+		return plan.result, nil
+	}
+	if err := s.writeImport(plan); err != nil {
+		return plan.result, fmt.Errorf("clusterstate: only %d of %d keys were imported, so repeat the import: %w",
+			plan.result.Written, plan.result.Total(), errortext.Cause(err))
+	}
+	if err := s.Wait(ctx, s.importWait(options)); err != nil {
+		return plan.result, fmt.Errorf("clusterstate: the import has happened on this member and is not undone, but the wait has failed: %w", errortext.Cause(err))
+	}
+	return plan.result, nil
+}
+
+func (s *Store) importWait(options ImportOptions) (members int) {
+	switch {
+	case options.Wait != 0:
+		return options.Wait
+	case s.config.File == "":
+		return All
+	}
+	return 1
+}
+
+// A batch ends with the key that reaches one of these limits. Other writes wait for it.
+const (
+	importBatchOps   = 4096
+	importBatchBytes = ledger.MaxWriteBytes
+)
+
+func (s *Store) writeImport(plan *importPlan) error {
+	for rest := plan.inWritingOrder(); len(rest) > 0; {
+		ops, keys := nextImportBatch(rest)
+		if err := s.writeImportBatch(ops); err != nil {
+			return err
+		}
+		clear(rest[:keys]) // frees the input
+		rest = rest[keys:]
+		if plan.result.Written += keys; plan.OnProgress != nil {
+			plan.OnProgress(plan.result)
+		}
+	}
+	return nil
+}
+
+func nextImportBatch(rest []importKey) (ops []ledger.Op, keys int) {
+	for bytes := 0; keys < len(rest) && len(ops) < importBatchOps && bytes < importBatchBytes; keys++ {
+		for _, op := range rest[keys].ops() {
+			ops, bytes = append(ops, op), bytes+len(op.Key)+len(op.Value)
+		}
+	}
+	return ops, keys
+}
+
+func (s *Store) writeImportBatch(ops []ledger.Op) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.checkWritable(); err != nil {
+		return err
+	}
+	defer s.settle()
+	return s.applyWith((*ledger.Ledger).Restore, ops)
+}

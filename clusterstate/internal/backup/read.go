@@ -1,0 +1,95 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
+)
+
+// Format is a kind of input.
+type Format string
+
+// The formats.
+const (
+	// Backup has raw entries between a Header and a Trailer.
+	Backup Format = "backup"
+	// Export has values, counters and raw entries, and nothing that marks its end.
+	Export Format = "export"
+	// File is a copy of a store's file.
+	File Format = "kv.db"
+	// Consul is the output of "consul kv export".
+	Consul Format = "consul"
+)
+
+// Reader reads one input.
+type Reader struct {
+	// Add gets the entries in the order of the input. Its error ends the reading.
+	Add func(Entry) error
+	// Memory limits the state in a File, in bytes.
+	Memory int
+
+	// Format is set before the first call of Add. It stays empty for JSON without objects.
+	Format Format
+	// Flagged counts the entries of Consul whose flags are not 0.
+	Flagged int
+}
+
+// ErrIncomplete means that Add has received the intact entries of an input that has lost others.
+var ErrIncomplete = errors.New("the input is incomplete")
+
+const byteOrderMark = "\xef\xbb\xbf"
+
+// wrongStarts identify the files that are easily given by mistake.
+var wrongStarts = []struct{ start, problem string }{
+	{"\xff\xfe", "is UTF-16: convert it with iconv -f UTF-16 -t UTF-8"},
+	{"\xfe\xff", "is UTF-16: convert it with iconv -f UTF-16 -t UTF-8"},
+	{"\x1f\x8b", `is compressed: unpack it with gzip -dc. If it is a snapshot of Consul, use "consul kv export" instead`},
+	{string(logfile.Quorum), "is the file of a quorum: give kv.db"},
+	{string(logfile.Store), "is the file of a sharded service: give kv.db"},
+}
+
+// Read reads the input to its end, or to the first error.
+func (r *Reader) Read(input io.Reader) error {
+	source := &source{reader: input}
+	err := r.read(bufio.NewReader(source))
+	if source.err != nil {
+		return fmt.Errorf("cannot read the input: %w", source.err)
+	}
+	return err
+}
+
+func (r *Reader) read(in *bufio.Reader) error {
+	start, _ := in.Peek(len(logfile.ClusterState)) // the input may be shorter
+	if string(start) == string(logfile.ClusterState) {
+		r.Format = File
+		return r.readFile(in)
+	}
+	for _, wrong := range wrongStarts {
+		if bytes.HasPrefix(start, []byte(wrong.start)) {
+			return errors.New("the input " + wrong.problem)
+		}
+	}
+	if bytes.HasPrefix(start, []byte(byteOrderMark)) {
+		_, _ = in.Discard(len(byteOrderMark))
+	}
+	return r.readText(in)
+}
+
+// source keeps the failure of a reader, so that no parser takes a broken connection for the end of a file.
+type source struct {
+	reader io.Reader
+	err    error
+}
+
+// Read implements io.Reader.
+func (s *source) Read(p []byte) (int, error) {
+	n, err := s.reader.Read(p)
+	if err != nil && err != io.EOF {
+		s.err = err
+	}
+	return n, err
+}

@@ -1,0 +1,46 @@
+package backup
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+)
+
+// ownType is the type of the entries that a store writes for itself. They are never exported or imported.
+const ownType = 0
+
+// All yields the result of EntriesOf for all keys, sorted by field and key.
+func All(snapshot *ledger.Snapshot) iter.Seq[Entry] {
+	return func(yield func(Entry) bool) {
+		for _, field := range snapshot.Fields() {
+			keys := slices.SortedFunc(snapshot.All(field), func(a, b []ledger.Slot) int { return strings.Compare(a[0].Key(), b[0].Key()) })
+			for _, slots := range keys {
+				for _, e := range EntriesOf(field, slots) {
+					if !yield(e) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// EntriesOf returns the entries of a key by writer and number, after the resets of a counter.
+func EntriesOf(field ledger.Field, slots []ledger.Slot) (entries []Entry) {
+	if field.Type == ownType {
+		return nil
+	}
+	ledger.Amounts(slots, func(e *ledger.Entry, amount int64) {
+		entry := Entry{
+			Field: field, Key: e.Key(), Value: e.Value(), Shape: e.Shape(),
+			Writer: e.Writer(), Written: e.Stamp(), Expires: e.Expires(), IsPart: e.IsPart(),
+		}
+		if e.IsPart() {
+			entry.SetAmount(amount)
+		}
+		entries = append(entries, entry)
+	})
+	return entries
+}

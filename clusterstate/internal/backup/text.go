@@ -1,0 +1,101 @@
+package backup
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+)
+
+// Header is the first line of a Backup, and Trailer its last. They are formats for Version and for the number of entries.
+const (
+	Header  = `{"` + headerField + `":%d}` + "\n"
+	Trailer = `{"` + trailerField + `":%d}` + "\n"
+	Version = 1
+
+	headerField  = "hearsay_backup"
+	trailerField = "total_entries"
+)
+
+// textReader reads the formats in JSON.
+type textReader struct {
+	*Reader
+	objects
+	// entries counts those that were read, and total is the number in the trailer.
+	entries, total int64
+	hasTrailer     bool
+}
+
+func (r *Reader) readText(in *bufio.Reader) error {
+	t := &textReader{Reader: r, objects: objects{in: in}}
+	err := t.each(t.use)
+	if err == nil {
+		err = t.checkEnd()
+	}
+	if err != nil {
+		return fmt.Errorf("line %d: %w", t.line, err)
+	}
+	return nil
+}
+
+func (t *textReader) use(f *fields) error {
+	switch {
+	case t.hasTrailer, f.has(headerField) && t.Format != "":
+		return errors.New("a backup is combined with other entries: import one file at a time")
+	case f.has(headerField):
+		return t.useHeader(f)
+	case f.has(trailerField):
+		t.hasTrailer = true
+		f.required(trailerField, &t.total)
+		return f.end()
+	case t.Format == "" && f.has("flags"):
+		t.Format = Consul
+	case t.Format == "":
+		t.Format = Export
+	}
+	e := t.entryOf(f)
+	if err := f.end(); err != nil {
+		return err
+	}
+	e.Line = t.line
+	t.entries++
+	return t.Add(e)
+}
+
+func (t *textReader) useHeader(f *fields) error {
+	var version int64
+	if f.required(headerField, &version); version != Version {
+		f.fail("the backup has format %d, and this version of hearsay reads format %d: import it on a newer member", version, Version)
+	}
+	t.Format = Backup
+	return f.end()
+}
+
+func (t *textReader) entryOf(f *fields) Entry {
+	switch {
+	case t.Format == Consul:
+		e, flags := consulEntry(f)
+		if flags != 0 {
+			t.Flagged++
+		}
+		return e
+	case f.has("type"):
+		e := rawEntry(f)
+		e.MayBePart = t.Format == Export && e.Shape == "" && !e.IsPart && isAmount(e.Value)
+		return e
+	case t.isArray && f.has("value"):
+		f.fail(`in an array without "flags", a value may be text or base64: convert the file with jq -c '.[]' for text, or with jq '.[].flags=0' for base64`)
+	}
+	return kvEntry(f)
+}
+
+func (t *textReader) checkEnd() error {
+	switch {
+	case t.Format == Backup && !t.hasTrailer:
+		return errCutShort
+	case t.Format != Backup && t.hasTrailer:
+		return fmt.Errorf("%w: the backup lacks its first line", ErrIncomplete)
+	case t.hasTrailer && t.total != t.entries:
+		return fmt.Errorf("%w: the backup had %d entries, but now has %d", ErrIncomplete, t.total, t.entries)
+	}
+	return nil
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hearsay-gossip/hearsay/admin"
+)
+
+func kvExportCommand(h host) *cobra.Command {
+	var isBackup bool
+	c := queryCommand(h, &cobra.Command{
+		Use:   "export",
+		Short: "Export all cluster state as JSON, including custom types",
+		Long: `Prints one JSON object per line: first the values and counters, in the format of "list -json",
+then the entries of all other types, with type and field as numbers, and key and value in base64.
+
+With -backup, all entries have the second form and are from one instant, and a first and a last
+line let "hearsay kv import" notice if any are missing. It can import both forms.
+
+If the command fails, the output is incomplete; a large state may need a longer -timeout.`,
+		Example: "  hearsay kv export > state.ndjson\n  hearsay kv export -backup > backup.ndjson",
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
+		if !isBackup {
+			return kvError(printExport(stdout, node.ExportKV(ctx)))
+		}
+		err := printExport(stdout, node.BackupKV(ctx))
+		if refusal, ok := errors.AsType[*admin.Error](err); ok && refusal.Code == admin.CodeNotFound {
+			return errors.New("the node runs an earlier version of hearsay: upgrade it, or omit -backup")
+		}
+		return kvError(err)
+	})
+	c.Flags().BoolVar(&isBackup, "backup", false, "print every stored entry, in a form whose completeness an import can check")
+	return c
+}
+
+// printExport closes an object only when it knows what follows. So the output of a command that fails or is killed ends in
+// the middle of an object, and an import cannot take it for a whole export.
+func printExport(w io.Writer, lines iter.Seq2[json.RawMessage, error]) error {
+	ending := ""
+	for line, err := range lines {
+		if err != nil {
+			return err
+		}
+		last := len(line) - 1
+		if _, err := fmt.Fprintf(escaped{w}, "%s%s", ending, line[:last]); err != nil {
+			return err
+		}
+		ending = string(line[last:]) + "\n"
+	}
+	_, err := io.WriteString(w, ending)
+	return err
+}

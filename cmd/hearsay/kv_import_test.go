@@ -1,0 +1,119 @@
+package main
+
+import (
+	"encoding/json"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/manual"
+)
+
+func saveInput(t *testing.T, name, content string) {
+	t.Helper()
+	if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Each command of the page runs on the same spoilt state.
+func TestRecipesForBackups(t *testing.T) {
+	recipes := regexp.MustCompile(`(?m)^hearsay kv (.*)`).FindAllStringSubmatch(manual.ReadFile(t, "docs/operate/backup.md"), -1)
+	const (
+		flag, extra, count = `{"key":"flags/a","value":"on"}` + "\n", `{"key":"flags/b","value":"x"}` + "\n", `{"key":"n","counter":7}` + "\n"
+		notCount           = `{"key":"n","value":"x"}` + "\n"
+		good, spoilt       = flag + count, extra + notCount
+	)
+	wants := []struct{ output, state string }{
+		{`{"total_entries":2}`, good},
+		{"add     flags/a\nremove  flags/b\nremove  n\nadd     n\ndry run", spoilt},
+		{"imported: 2 added, 0 changed, 0 unchanged, 2 removed, 0 expired", good},
+		{"1 removed", flag + notCount},
+		{"2 added", flag + extra + count},
+		{"add     flags/a", spoilt},
+		{"drops those of 1 keys\nimported: 1 added", flag + spoilt},
+	}
+	if len(recipes) != len(wants) {
+		t.Fatalf("the page has %d commands, want %d", len(recipes), len(wants))
+	}
+	t.Chdir(t.TempDir())
+	inBubble(t, func(t *testing.T, h host) {
+		staging := h.startKV(t, "staging", "-kv-file", "kv.db", "-set", "cluster=staging")
+		a := h.startKV(t, "a")
+		b := h.startKV(t, "b", "-join", a.bound)
+		// Unlike h.kv, run accepts warnings.
+		run := func(agent agentUnderTest, args ...string) string {
+			code, stdout, stderr := h.invoke(t, append(append([]string{"kv"}, args...), "-admin", agent.address)...)
+			if code != exitDone {
+				t.Fatalf("%v: exit code %d, %s", args, code, stderr)
+			}
+			return stderr + stdout
+		}
+		setState := func(agent agentUnderTest, lines string) {
+			h.stdin = strings.NewReader(lines)
+			run(agent, "import", "-", "-replace")
+		}
+		setState(staging, good)
+		setState(a, good)
+		file, _ := os.ReadFile("kv.db")
+		saveInput(t, "damaged.db", string(file)+"not a frame")
+		saveInput(t, "consul.json", "[\n\t{\n\t\t\"key\": \"flags/a\",\n\t\t\"flags\": 42,\n\t\t\"value\": \"b24=\"\n\t}\n]\n")
+		for i, recipe := range recipes {
+			command, target, isRedirected := strings.Cut(recipe[1], " > ")
+			output := run(a, strings.Fields(command)...)
+			if requireAll(t, output, wants[i].output); isRedirected {
+				saveInput(t, strings.TrimSpace(target), output)
+			}
+			if got := h.kv(t, b, "export"); got != wants[i].state {
+				t.Errorf("after %s:\n%swant\n%s", recipe[0], got, wants[i].state)
+			}
+			setState(a, spoilt)
+		}
+	})
+}
+
+func TestKVImportRestoresAnExportExactly(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		a, b := h.startKV(t, "a"), h.startKV(t, "b")
+		for key, value := range map[string]string{"empty": "", "k\n\u202e": "\U000e0001\ufffd\\\"{:}", "bytes": "\xff", "large": strings.Repeat("\x01", 65400)} {
+			h.kv(t, a, "set", key, value, "-for", "1h1ns")
+		}
+		h.kv(t, a, "add", "n", "-9223372036854775808")
+		export := h.kv(t, a, "export")
+		for want, agent := range map[string]agentUnderTest{"5 unchanged": a, "5 added": b} {
+			h.stdin = strings.NewReader(export)
+			if requireAll(t, h.kv(t, agent, "import", "-"), want); h.kv(t, agent, "export") != export {
+				t.Errorf("the export differs after %s", want)
+			}
+		}
+	})
+}
+
+func TestKVImportExitCodesSayWhetherKeysWereWritten(t *testing.T) {
+	const line = `{"key":"a","value":"1"}`
+	var failedExport strings.Builder
+	_ = printExport(&failedExport, func(yield func(json.RawMessage, error) bool) {
+		_ = yield([]byte(line), nil) && yield(nil, io.ErrUnexpectedEOF)
+	})
+	inBubble(t, func(t *testing.T, h host) {
+		a := h.startKV(t, "a")
+		for _, c := range []struct {
+			input, flag, want string
+			code              int
+		}{
+			{"", "-replace", "no entries", exitFailure},
+			{failedExport.String(), "-replace", "incomplete", exitFailure},
+			{line + "\n" + strings.Repeat("x", 4<<20), "-replace", "line 2", exitFailure},
+			{line, "-prefix=", "-prefix is empty", exitUsage},
+			{line, "-wait=2", "is not undone", exitNotConverged},
+		} {
+			h.stdin = strings.NewReader(c.input)
+			h.requireFailure(t, c.code, c.want, "kv", "import", "-", c.flag, "-admin", a.address)
+			if state := h.kv(t, a, "export"); (state != "") != (c.code == exitNotConverged) {
+				t.Errorf("after %q, the state is %q", c.want, state)
+			}
+		}
+	})
+}
