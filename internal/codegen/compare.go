@@ -261,7 +261,7 @@ func (c *comparison) service(old, now protoreflect.ServiceDescriptor) {
 
 // payload compares the request or the response of an rpc.
 func (c *comparison) payload(rpc protoreflect.MethodDescriptor, part string, old, now protoreflect.MessageDescriptor) {
-	if c.isSuccessor(old, now) {
+	if old.Fields().Len() == 0 || c.isSuccessor(old, now) {
 		c.contents(old, now)
 		return
 	}

@@ -35,7 +35,7 @@ message Offer {
   google.protobuf.Timestamp until = 3;
   google.protobuf.Timestamp since = 4;
   Offer previous = 5;
-  geo.Place place = 6;
+  geo.Place place = 6; google.protobuf.Empty mark = 7;
 }
 message Worker {
   option (hearsay.v1.message).state = STATE_SCOPE_MEMBER;
@@ -136,6 +136,7 @@ var schemaChanges = []struct {
 	{"inside an unused message", []string{"sint32 x", "int32 x"}, []string{"42 Loose.Inner.x changes its type"}},
 	{"inside a renamed request", []string{"Key", "Query", "string name", "bool name"}, []string{"41 note: message app.v1.Key is renamed", "41 Query.name changes"}},
 	{"well-known type", []string{"Timestamp since", "Duration since"}, []string{"24 to google.protobuf.Duration"}},
+	{"empty field filled", []string{"google.protobuf.Empty mark", "Key mark"}, []string{"26 from google.protobuf.Empty to app.v1.Key"}},
 	{"other message", []string{"Offer latest", "Key latest"}, []string{"17 from app.v1.Offer to app.v1.Key"}},
 
 	{"renumbered", []string{"load = 1", "load = 11"}, []string{"30 changes its number from 1 to 11"}},

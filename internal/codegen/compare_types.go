@@ -54,8 +54,7 @@ func (c *comparison) isSuccessor(old, now protoreflect.Descriptor) bool {
 	case old.FullName() == now.FullName():
 		return true
 	case isProtobufs(old.ParentFile().Path()) || isProtobufs(now.ParentFile().Path()):
-		// Fields do not tell well-known types apart: Timestamp and Duration have the same. Only Empty can be extended.
-		return isMessage && len(partNames(old)) == 0 && (!isProtobufs(now.ParentFile().Path()) || len(partNames(now)) == 0)
+		return false // members tell well-known types apart by name: Timestamp and Duration have the same fields
 	case c.current.byName[old.FullName()] == nil: // renamed
 		return true
 	}
