@@ -52,7 +52,7 @@ type scenario struct {
 // scenarios returns the tests for the features of a release.
 func (r release) scenarios() []scenario {
 	udp := []string{"udp"}
-	list := []scenario{{"agents", networks, testAgentUpgrade}, {"services", udp, testChangedServices}}
+	list := []scenario{{"agents", networks, testAgentUpgrade}, {"services", udp, testChangedServices}, {"outline", udp, testOutline}}
 	if r.isEarly() {
 		list = append(list, scenario{"kv", udp, testKVUpgrade}, scenario{"dense", udp, testDenseState})
 	} else {
