@@ -84,7 +84,7 @@ func (c *typeCheck) slotDifference(ch *state.Change) string {
 	}
 	switch f := &c.fields[at]; {
 	case f.Slot != ch.Field:
-		return fmt.Sprintf("%s.%s under the number %d instead of %d (a oneof has that of its first field)", c.name, f.Name, ch.Field, f.Slot)
+		return fmt.Sprintf("%s.%s under the number %d instead of %d (a oneof has the lowest of its fields)", c.name, f.Name, ch.Field, f.Slot)
 	case f.KeyTag == 0 && ch.Key != "":
 		return fmt.Sprintf("%s.%s as a map instead of a list", c.name, f.Name)
 	case f.KeyTag != 0 && ch.Key == "" && !hasEmptyKey(ch.Value):
