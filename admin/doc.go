@@ -41,7 +41,7 @@
 // fields and errors. In Go, an error is an [Error] with one of the Code constants, and a line of the stream of events is an [Event].
 //
 // Some endpoints need a field of [Config]. With ClusterState, /v1/kv serves the values and counters of the message
-// hearsay.kv.v1.KV, which Go programs use through kvv1.NewKVState.
+// hearsay.kv.v1.KV, which Go programs use through kvv1.NewKVState. /v1/fields serves all other messages as JSON.
 //
 // The endpoints for locks and the quorum need no field: they work once the program has called quorum.Start.
 //

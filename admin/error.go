@@ -63,6 +63,8 @@ const (
 	CodeNotLoaded Code = "not_loaded"
 	// CodeUnknownKey: the key has neither a value nor a counter.
 	CodeUnknownKey Code = "unknown_key"
+	// CodeUnknownField: no running member describes the field of cluster state, or it has no keys to clear.
+	CodeUnknownField Code = "unknown_field"
 	// CodeFull is clusterstate.ErrFull.
 	CodeFull Code = "full"
 	// CodeTooFew is clusterstate.ErrTooFew. The writes were applied and are not rolled back.
@@ -95,6 +97,7 @@ var httpStatuses = map[Code]int{
 	CodeNoKV:              http.StatusNotImplemented,
 	CodeNotLoaded:         http.StatusServiceUnavailable,
 	CodeUnknownKey:        http.StatusNotFound,
+	CodeUnknownField:      http.StatusNotFound,
 	CodeFull:              http.StatusInsufficientStorage,
 	CodeTooFew:            http.StatusConflict,
 	CodeUnconfirmed:       http.StatusGatewayTimeout,

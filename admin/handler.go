@@ -15,6 +15,7 @@ import (
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	"github.com/hearsay-gossip/hearsay/internal/agent/lending"
 	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+	"github.com/hearsay-gossip/hearsay/internal/typedstate"
 	"github.com/hearsay-gossip/hearsay/status"
 )
 
@@ -24,8 +25,10 @@ type handler struct {
 	Config
 	routes          routes
 	status, metrics http.Handler
-	// kv is nil without Config.ClusterState.
-	kv *kvv1.KVState
+	isReadOnly      bool
+	// kv and fields are nil without Config.ClusterState.
+	kv     *kvv1.KVState
+	fields *typedstate.Service
 
 	// loopWaiter has capacity 1 and contains a token while a goroutine waits for
 	// the node's loop. If the loop hangs, one goroutine hangs with it, not one for
@@ -51,7 +54,9 @@ func Handler(node *hearsay.Node, cfg Config) http.Handler { return newHandler(no
 // members. Its clients can read everything the node knows: members, metadata, member state, cluster state, findings and
 // metrics. Config.MaxStreams applies to each handler separately.
 func ReadOnlyHandler(node *hearsay.Node, cfg Config) http.Handler {
-	return newHandler(node, cfg, readingEndpoints)
+	h := newHandler(node, cfg, readingEndpoints)
+	h.isReadOnly = true
+	return h
 }
 
 func newHandler(node *hearsay.Node, cfg Config, served routes) *handler {
@@ -66,6 +71,7 @@ func newHandler(node *hearsay.Node, cfg Config, served routes) *handler {
 	}
 	if cfg.ClusterState != nil {
 		h.kv = kvv1.NewKVState(cfg.ClusterState)
+		h.fields = typedstate.NewService(typedstate.StoreOf(cfg.ClusterState))
 	}
 	return h
 }

@@ -84,7 +84,7 @@ func checkInvalidBodies(t *testing.T, handler http.Handler, path string) {
 	maxBytes := MaxBodyBytes
 	if path == "/v1/call" || path == "/v1/methods" {
 		maxBytes = MaxCallBodyBytes
-	} else if path == "/v1/kv" {
+	} else if path == "/v1/kv" || path == "/v1/fields/value" {
 		maxBytes = MaxKVBodyBytes
 	}
 	for _, test := range []struct {

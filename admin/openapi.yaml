@@ -615,6 +615,157 @@ paths:
               example: {result: {added: 1, changed: 0, unchanged: 0, removed: 0, expired: 0, written: 1}}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/fields:
+    get:
+      operationId: listFields
+      summary: List the fields of the typed cluster state
+      x-read-only: true
+      x-errors: [no_kv, not_loaded, ended, refused, timeout]
+      parameters:
+        - {name: local, in: query, description: Use only the node's own schemas. A read-only address does so for all of /v1/fields., schema: {type: boolean}}
+      responses:
+        "200":
+          description: The fields that members describe or that have keys.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [fields]
+                properties:
+                  fields: {type: array, items: {$ref: "#/components/schemas/Field"}}
+                  gaps:
+                    description: The members that may use fields without describing them.
+                    type: array
+                    items: {type: object, required: [members, reason], properties: {members: {type: array, items: {type: string}}, reason: {type: string}}}
+              example: {fields: [{name: app.v1.Control.4, type: 3128405961, number: 4, status: dropped, keys: 3}]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/fields/value:
+    get:
+      operationId: readField
+      summary: Read one typed value
+      x-read-only: true
+      x-errors: [unknown_field, unknown_key, no_kv, not_loaded, ended, refused, timeout]
+      parameters:
+        - $ref: "#/components/parameters/field"
+        - $ref: "#/components/parameters/schemaMember"
+        - {name: key, in: query, description: Required for a map., schema: {type: string}}
+      responses:
+        "200":
+          description: The value.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FieldEntry"}
+              example: {key: checkout, value: true}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: writeField
+      summary: Change one typed value
+      description: Give exactly one of set, add and remove. After too_few and unconfirmed, the write was applied.
+      x-read-only: false
+      x-errors: [unknown_field, no_kv, not_loaded, full, too_few, unconfirmed, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [field]
+              properties:
+                field: {type: string}
+                key: {description: Required for a map., type: string}
+                member: {description: Use only the schema of this member., type: string}
+                set: {description: The value in the protobuf JSON mapping.}
+                add: {description: The amount for a counter., type: integer}
+                remove: {const: true}
+                wait:
+                  description: Respond once this many members have the change, this one included.
+                  oneOf: [{type: integer}, {const: all}]
+                timeout: {$ref: "#/components/schemas/Duration", description: The timeout for wait., default: 10s}
+            example: {field: Control.flags, key: checkout, set: true, wait: all}
+      responses:
+        "200":
+          description: The effect of the request.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FieldResult"}
+              example: {outcome: written}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/fields/entries:
+    get:
+      operationId: listFieldEntries
+      summary: List the keys and values of a field
+      x-read-only: true
+      x-errors: [unknown_field, no_kv, not_loaded, ended, refused, timeout]
+      parameters:
+        - $ref: "#/components/parameters/field"
+        - $ref: "#/components/parameters/schemaMember"
+        - $ref: "#/components/parameters/prefix"
+        - {name: after, in: query, description: Only the keys that follow this one., schema: {type: string}}
+        - {name: limit, in: query, description: The largest number of lines., schema: {type: integer}}
+      responses:
+        "200":
+          description: A finite stream in the order of the keys. The schema describes one line.
+          content:
+            application/x-ndjson:
+              schema: {$ref: "#/components/schemas/FieldEntry"}
+              example: {key: checkout, value: true}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/fields/changes:
+    get:
+      operationId: followField
+      summary: Follow the keys and values of a field
+      x-read-only: true
+      x-errors: [unknown_field, busy, no_kv, not_loaded, ended, refused, timeout]
+      parameters:
+        - $ref: "#/components/parameters/field"
+        - $ref: "#/components/parameters/schemaMember"
+        - $ref: "#/components/parameters/prefix"
+      responses:
+        "200":
+          description: A stream. The schema describes one line. The existing entries come first, then complete, and then the changes. The freshness can come at any time.
+          content:
+            application/x-ndjson:
+              schema:
+                $ref: "#/components/schemas/FieldEntry"
+                properties: {removed: {const: true}, complete: {const: true}, freshness: {$ref: "#/components/schemas/Freshness"}}
+              example: {key: checkout, value: true}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/fields/clear:
+    post:
+      operationId: clearField
+      summary: Remove the keys of a field or message that no member uses
+      description: It takes several writes. If it stops halfway, the error says how many keys were removed.
+      x-read-only: false
+      x-errors: [unknown_field, no_kv, not_loaded, full, too_few, unconfirmed, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [name]
+              properties:
+                name: {description: "A message, or a message and the number of a field.", type: string}
+                unreadable: {description: "In a field that is in use, remove only the keys of another type or rule.", type: boolean}
+                force: {description: Clear even if it is unknown whether a member needs the keys., type: boolean}
+                wait:
+                  description: Respond once this many members have the change, this one included.
+                  oneOf: [{type: integer}, {const: all}]
+                timeout: {$ref: "#/components/schemas/Duration", description: The timeout for wait., default: 10s}
+            example: {name: app.v1.Control.4}
+      responses:
+        "200":
+          description: The effect of the request.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FieldResult"}
+              example: {outcome: written, cleared: 3}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/call:
     post:
       operationId: call
@@ -941,6 +1092,8 @@ components:
   parameters:
     member: {name: member, in: query, description: Only the member with this node ID., schema: {type: string}}
     prefix: {name: prefix, in: query, description: Only the keys that begin with it., schema: {type: string}}
+    field: {name: field, in: query, required: true, description: "A message and its field, such as app.v1.Control.flags. The package is optional.", schema: {type: string}}
+    schemaMember: {name: member, in: query, description: Use only the schema of the member with this node ID., schema: {type: string}}
 
   requestBodies:
     Empty:
@@ -975,6 +1128,7 @@ components:
         - {const: not_found, x-status: 404, description: There is no such path. The agent may have an earlier version.}
         - {const: unknown_member, x-status: 404, description: The node does not know the member.}
         - {const: unknown_key, x-status: 404, description: The key has neither a value nor a counter.}
+        - {const: unknown_field, x-status: 404, description: "No running member describes the field, or it has no keys to clear."}
         - {const: unknown_placement, x-status: 404, description: "No member has opened the placement, or the node cannot compute its owners."}
         - {const: no_match, x-status: 404, description: No live member matches the filter. Nobody was called.}
         - {const: method_not_allowed, x-status: 405, description: Use one of the methods in the Allow header.}
@@ -1202,6 +1356,34 @@ components:
           required: [reason]
           properties: {event: {const: ended}, reason: {type: string}}
 
+    Field:
+      type: object
+      required: [name, type, number, status, keys]
+      properties:
+        name: {description: It has numbers in place of unknown names., type: string}
+        type: {description: "The ID of the message, as in an export.", type: integer}
+        number: {type: integer}
+        status: {enum: [used, conflict, dropped, unknown]}
+        keys: {type: integer}
+        key_type: {description: Only for a map., type: string}
+        value_type: {type: string}
+        merge: {description: "One of last, max, min and sum.", type: string}
+        by: {type: string}
+        expires: {type: string}
+        max_bytes: {type: integer}
+        members: {description: The members that describe it., type: array, items: {type: string}}
+    FieldEntry:
+      type: object
+      properties:
+        key: {description: "Absent if the field is not a map, or the key has another type.", type: string}
+        value: {description: The value in the protobuf JSON mapping. A counter is a number.}
+        error: {description: Why the value cannot be shown., type: string}
+    FieldResult:
+      type: object
+      required: [outcome]
+      properties:
+        outcome: {description: A value is ignored if the current one wins by the merge rule., enum: [written, ignored, expired]}
+        cleared: {description: "The number of cleared keys, unless it is 0.", type: integer}
     Entry:
       description: A value or a counter. A value is in value if it is UTF-8, and otherwise in base64.
       type: object

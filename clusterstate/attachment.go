@@ -51,6 +51,8 @@ func (t *attachment) addHandlers(node hearsay.AnyNode) error {
 		handle(t, node, confirmMethod.Cancelable(), (*Store).handleConfirm),
 		handle(t, node, inheritMethod, (*Store).handleInherit),
 		handle(t, node, clockMethod, (*Store).handleClock),
+		handle(t, node, typesMethod, (*Store).handleTypes),
+		handle(t, node, schemaMethod, (*Store).handleSchema),
 	)
 }
 

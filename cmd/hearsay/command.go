@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -34,7 +35,7 @@ Run "hearsay help COMMAND" for details of a command.`,
 	}{
 		{"Run a node:", []*cobra.Command{agentCommand(h), devCommand(h), reloadCommand(h), leaveCommand(h), logLevelCommand(h)}},
 		{"Inspect the cluster:", []*cobra.Command{doctorCommand(h), statusCommand(h), checksCommand(h), membersCommand(h), watchCommand(h), topCommand(h), uiCommand(h), waitCommand(h), keysCommand(h), shardsCommand(h)}},
-		{"Change the cluster:", []*cobra.Command{joinCommand(h), healthCommand(h), renewCommand(h), serviceCommand(h), stateCommand(h), kvCommand(h), callCommand(h), forgetCommand(h), quarantineCommand(h), releaseCommand(h)}},
+		{"Change the cluster:", []*cobra.Command{joinCommand(h), healthCommand(h), renewCommand(h), serviceCommand(h), stateCommand(h), kvCommand(h), fieldCommand(h), callCommand(h), forgetCommand(h), quarantineCommand(h), releaseCommand(h)}},
 		{"Use the quorum:", []*cobra.Command{lockCommand(h), quorumCommand(h)}},
 		{"Create keys and certificates:", []*cobra.Command{keygenCommand(), certCommand()}},
 		{"Other commands:", []*cobra.Command{simCommand(), versionCommand(), help, completionCommand(), manCommand()}},
@@ -118,12 +119,13 @@ func checkOperands(c *cobra.Command) {
 		return
 	}
 	names := strings.Fields(c.Use)[1:]
+	required := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return strings.HasPrefix(name, "[") })
 	c.Args = func(c *cobra.Command, args []string) error {
 		switch {
 		case len(args) > len(names) && !strings.HasSuffix(c.Use, "..."):
 			return usagef("unexpected argument %q; see \"%s -help\"", args[len(names)], c.CommandPath())
-		case len(args) < len(names) && !strings.HasPrefix(names[len(args)], "["):
-			return usagef("%s is missing; see \"%s -help\"", names[len(args)], c.CommandPath())
+		case len(args) < len(required):
+			return usagef("%s is missing; see \"%s -help\"", required[len(args)], c.CommandPath())
 		}
 		return nil
 	}

@@ -48,6 +48,11 @@ Exit codes:
 		return printValue(stdout, e, isTerminal(stdout))
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: "+kvEntryFields)
+	return withCodeForMissingKey(c)
+}
+
+// withCodeForMissingKey keeps the exit code 1 of a command for a key that does not exist.
+func withCodeForMissingKey(c *cobra.Command) *cobra.Command {
 	get := c.RunE
 	c.RunE = func(c *cobra.Command, operands []string) error {
 		// A script must not take a failure for a missing key.
@@ -80,18 +85,23 @@ func printValue(w io.Writer, e admin.KVEntry, toTerminal bool) (err error) {
 
 func kvListCommand(h host) *cobra.Command {
 	var asJSON bool
-	c := queryCommand(h, &cobra.Command{
+	c := &cobra.Command{
 		Use:   "list [PREFIX]",
 		Short: "List the values and counters",
 		Long: `Prints the keys that begin with PREFIX and their values, one per line, sorted by key. Keys and
-values that contain spaces or special characters are quoted.`,
+values that contain spaces or special characters are quoted. The typed state of services is not
+included: see "hearsay field list".`,
 		Example: "  hearsay kv list\n  hearsay kv list ban/ -json",
-	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
+	}
+	queryCommand(h, c, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		entries, err := node.ListKV(ctx, strings.Join(operands, ""))
-		switch {
-		case err != nil:
+		if err != nil {
 			return kvError(err)
-		case asJSON:
+		}
+		if !asJSON || len(entries) == 0 {
+			defer noteTypedState(ctx, node, c.ErrOrStderr())
+		}
+		if asJSON {
 			return printJSON(stdout, entries)
 		}
 		table := newTable(stdout, "KEY\tKIND\tEXPIRES\tVALUE")
@@ -112,50 +122,57 @@ values that contain spaces or special characters are quoted.`,
 func kvWord(text string) string { return choose(text == "", `""`, word(text)) }
 
 func kvWatchCommand(h host) *cobra.Command {
-	f := nodeFlags{host: h}
 	var asJSON bool
-	c := &cobra.Command{
+	c := stateWatchCommand(h, &cobra.Command{
 		Use:   "watch [PREFIX]",
 		Short: "Stream changes to values and counters",
 		Long: `Prints the keys that begin with PREFIX, then a line for each change, removal or expiry until
 interrupted. If a key changes faster than the output is read, intermediate values are skipped.
 The command fails if the agent stops.`,
 		Example: "  hearsay kv watch\n  hearsay kv watch flags/ -json",
-		RunE: func(c *cobra.Command, operands []string) error {
-			node, err := f.connect()
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string, answered func()) error {
+		for change, err := range node.KVChanges(ctx, strings.Join(operands, "")) {
 			if err != nil {
 				return err
 			}
-			defer node.Close()
-			ctx, cancel := context.WithCancelCause(c.Context())
-			defer cancel(nil)
-			silence := time.AfterFunc(f.timeout, func() { cancel(fmt.Errorf("no answer within %v", f.timeout)) })
-			defer silence.Stop()
-			node.OnFreshness = noteStaleness(c.ErrOrStderr())
-			err = retryWhileNotYet(ctx, time.Now().Add(f.timeout), func() error {
-				for change, err := range node.KVChanges(ctx, strings.Join(operands, "")) {
-					if err != nil {
-						return err
-					}
-					silence.Stop()
-					if err := printChange(c.OutOrStdout(), change, asJSON); err != nil {
-						return err
-					}
-				}
-				return nil
-			})
-			if errors.Is(err, admin.ErrDisconnected) {
-				return fmt.Errorf("the agent has stopped, or the output was not read: start the command again\n%w", err)
+			answered()
+			if err := printChange(stdout, change, asJSON); err != nil {
+				return err
 			}
-			if c.Context().Err() != nil {
-				return nil // interrupted
-			}
-			return cmp.Or(withRemedy(f.address, kvError(err)), context.Cause(ctx))
-		},
+		}
+		return nil
+	})
+	c.Flags().BoolVar(&asJSON, "json", false, "print each change as a JSON object: "+kvEntryFields+", or removed; {\"complete\":true} follows the initial listing")
+	return c
+}
+
+// stateWatchCommand completes a command that follows cluster state. -timeout applies until watch calls answered.
+func stateWatchCommand(h host, c *cobra.Command, watch func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string, answered func()) error) *cobra.Command {
+	f := nodeFlags{host: h}
+	c.RunE = func(c *cobra.Command, operands []string) error {
+		node, err := f.connect()
+		if err != nil {
+			return err
+		}
+		defer node.Close()
+		ctx, cancel := context.WithCancelCause(c.Context())
+		defer cancel(nil)
+		silence := time.AfterFunc(f.timeout, func() { cancel(fmt.Errorf("no answer within %v", f.timeout)) })
+		defer silence.Stop()
+		node.OnFreshness = noteStaleness(c.ErrOrStderr())
+		err = retryWhileNotYet(ctx, time.Now().Add(f.timeout), func() error {
+			return watch(ctx, node, c.OutOrStdout(), operands, func() { silence.Stop() })
+		})
+		if errors.Is(err, admin.ErrDisconnected) {
+			return fmt.Errorf("the agent has stopped, or the output was not read: start the command again\n%w", err)
+		}
+		if c.Context().Err() != nil {
+			return nil // interrupted
+		}
+		return cmp.Or(withRemedy(f.address, kvError(err)), context.Cause(ctx))
 	}
 	f.register(c.Flags())
 	c.Flags().Lookup("timeout").Usage = "maximum `time` to wait for the agent to respond"
-	c.Flags().BoolVar(&asJSON, "json", false, "print each change as a JSON object: "+kvEntryFields+", or removed; {\"complete\":true} follows the initial listing")
 	return c
 }
 

@@ -95,38 +95,56 @@ additions by different members all count. The command fails if the key holds a v
 
 // kvWriteCommand completes a command that makes the writes of a function.
 func kvWriteCommand(h host, c *cobra.Command, writesOf func(c *cobra.Command, operands []string) ([]admin.KVWrite, error)) *cobra.Command {
-	f, wait := nodeFlags{host: h}, 0
-	f.register(c.Flags())
-	waitVar(c.Flags(), &wait)
+	f := newWriteFlags(h, c)
 	c.RunE = func(c *cobra.Command, operands []string) error {
 		writes, err := writesOf(c, operands)
 		if err != nil {
 			return err
 		}
-		node, err := f.connect()
-		if err != nil {
-			return err
-		}
-		defer node.Close()
-		// The node applies the timeout to its wait. The client waits longer, to learn which members are missing.
-		limit := f.timeout
-		if wait != 0 {
-			limit += min(time.Second, math.MaxInt64-limit)
-		}
-		ctx, cancel := context.WithTimeoutCause(c.Context(), limit, fmt.Errorf("not completed within %v", f.timeout))
-		defer cancel()
-		node.OnFreshness = noteStaleness(c.ErrOrStderr())
-		deadline := time.Now().Add(f.timeout)
-		err = retryWhileNotYet(ctx, deadline, func() error {
-			rest := max(time.Until(deadline).Round(time.Millisecond), time.Millisecond)
-			return node.WriteKV(ctx, wait, rest, writes...)
+		return f.send(c, kvError, func(ctx context.Context, node *admin.Client, timeout time.Duration) error {
+			return node.WriteKV(ctx, f.wait, timeout, writes...)
 		})
-		if _, isAnswer := errors.AsType[*admin.Error](err); err != nil && !isAnswer && !errors.Is(err, admin.ErrUnreachable) {
-			return fmt.Errorf("%w\nthe write may have happened", err)
-		}
-		return withRemedy(f.address, kvError(err))
 	}
 	return c
+}
+
+// writeFlags are the flags of a command that writes cluster state.
+type writeFlags struct {
+	nodeFlags
+	wait int
+}
+
+func newWriteFlags(h host, c *cobra.Command) *writeFlags {
+	f := &writeFlags{nodeFlags: nodeFlags{host: h}}
+	f.register(c.Flags())
+	waitVar(c.Flags(), &f.wait)
+	return f
+}
+
+// send calls write, again while the node is loading the state. explain gives the node's errors their remedies.
+func (f *writeFlags) send(c *cobra.Command, explain func(error) error, write func(ctx context.Context, node *admin.Client, timeout time.Duration) error) error {
+	node, err := f.connect()
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	// The node applies the timeout to its wait. The client waits longer, to learn which members are missing.
+	limit := f.timeout
+	if f.wait != 0 {
+		limit += min(time.Second, math.MaxInt64-limit)
+	}
+	ctx, cancel := context.WithTimeoutCause(c.Context(), limit, fmt.Errorf("not completed within %v", f.timeout))
+	defer cancel()
+	node.OnFreshness = noteStaleness(c.ErrOrStderr())
+	deadline := time.Now().Add(f.timeout)
+	err = retryWhileNotYet(ctx, deadline, func() error {
+		rest := max(time.Until(deadline).Round(time.Millisecond), time.Millisecond)
+		return write(ctx, node, rest)
+	})
+	if _, isAnswer := errors.AsType[*admin.Error](err); err != nil && !isAnswer && !errors.Is(err, admin.ErrUnreachable) {
+		return fmt.Errorf("%w\nthe write may have happened", err)
+	}
+	return withRemedy(f.address, explain(err))
 }
 
 // waitVar adds the flag -wait.

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 	"github.com/hearsay-gossip/hearsay/internal/test/openapi"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -77,6 +78,8 @@ func TestManualOfTheAPI(t *testing.T) {
 				continue // a lock runs out in seconds
 			default:
 				switch {
+				case strings.HasSuffix(step[1], "/v1/fields"):
+					startTypedService(t, h, gossip.Config{NodeID: "web1", Cluster: "hearsay", Seeds: []string{"127.0.0.1:7946"}}, controlFields).fill(t, 4, 3)
 				case strings.HasSuffix(step[1], "/v1/quorum/remove"):
 					startAndKill(t, h, "n3")
 				case strings.HasSuffix(step[1], "/v1/quorum/recover"):
@@ -96,7 +99,7 @@ func TestManualOfTheAPI(t *testing.T) {
 // apiExamples returns the walkthrough, the sections of other pages that continue it, and the reference.
 func apiExamples(t *testing.T) string {
 	text := manual.ReadFile(t, "docs/agent/http-api.md")
-	for _, page := range []string{"calls.md", "shards.md", "locks.md", "key-value.md"} {
+	for _, page := range []string{"calls.md", "shards.md", "locks.md", "key-value.md", "../operate/typed-state.md"} {
 		_, section, ok := strings.Cut(manual.ReadFile(t, "docs/agent/"+page), "## Use the HTTP API")
 		if !ok {
 			t.Fatalf("%s has no section about the HTTP API", page)

@@ -31,6 +31,7 @@ var referencePages = []struct{ file, title, commands string }{
 	{"membership", "Changing the membership", "join forget quarantine release"},
 	{"quorum", "Using locks and the quorum", "lock quorum"},
 	{"kv", "Using the key-value store", "kv"},
+	{"field", "Using typed cluster state", "field"},
 	{"call", "Calling methods", "call"},
 	{"keys", "Managing keys and certificates", "keygen cert keys"},
 	{"development", "Running demos and simulations", "dev sim"},

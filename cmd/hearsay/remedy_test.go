@@ -39,6 +39,7 @@ var remedies = map[string][]func(*ward){
 			w.Errorf("the view is %v after the remedy in %s", got, text)
 		}
 	}},
+	"internal/codegen/compare_fields.go field": {pastedBy("cmd/hearsay/field_test.go", "TestFieldClearSparesWhatMayBeInUse")},
 	"internal/diagnosis/node.go forget": {
 		func(w *ward) { // a silent host
 			w.startUDP(3)
@@ -233,6 +234,7 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 		for _, c := range printedCommands(w.T) {
 			switch name := c.args[0]; {
 			case name == "watch": // it does not end
+			case slices.Equal(c.args, []string{"field", "list"}): // it needs a store, and TestFieldCommands runs it
 			case slices.Contains(readingCommands, name), slices.Equal(c.args, []string{"quorum", "status"}):
 				w.host.mustRun(w.T, c.args...)
 			case slices.Contains(fileCommands, name):
@@ -255,7 +257,7 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 }
 
 // mentions name a command without being a line to paste. The file of cluster state begins with the words of one.
-var mentions = []string{"cmd/hearsay/state.go health", "internal/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
+var mentions = []string{"internal/typedstate/clear.go field", "internal/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
 
 type printedCommand struct {
 	file string
@@ -272,7 +274,7 @@ func printedCommands(t *testing.T) (found []printedCommand) {
 		names = append(names, c.Name())
 	}
 	// Only -status has a value in a command that reads.
-	form := regexp.MustCompile(`hearsay (` + strings.Join(names, "|") + `)\b((?: -status \w+| status\b| -all| -h\b)*)`)
+	form := regexp.MustCompile(`hearsay (` + strings.Join(names, "|") + `)\b((?: -status \w+| status\b| list\b| -all| -h\b)*)`)
 	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
 		name := filepath.ToSlash(strings.TrimPrefix(path, filepath.FromSlash("../../")))
 		if err != nil || path == "../.." {

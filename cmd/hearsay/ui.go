@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
 	"time"
 
@@ -12,8 +14,10 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/livepage"
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
+	"github.com/hearsay-gossip/hearsay/internal/typedstate"
 )
 
 // pageAddress is the usual address of the web UI.
@@ -22,16 +26,23 @@ const pageAddress = "127.0.0.1:9747"
 func uiCommand(h host) *cobra.Command {
 	f := clusterFlags{host: h}
 	var address string
+	var isEditable bool
 	c := &cobra.Command{
 		Use:   "ui",
 		Short: "Serve the web UI for a running cluster",
 		Long: `Serves the web UI until interrupted. It shows the members by zone, suspicions, and changes as
-they happen. The UI is read-only and is reachable only from this host.` + clusterHelp,
+they happen. The UI is reachable only from this host, and is read-only without -edit.
+
+With a running node, the command prints a second link to standard error, which shows the keys and
+values of the typed cluster state. That link contains a secret and works until the command ends.` + clusterHelp,
 		Example: `  hearsay ui
   hearsay ui -config node.yaml`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := f.check(); err != nil {
 				return err
+			}
+			if isEditable && f.admin == "" {
+				return usagef("-edit: an observer has no cluster state: use the local agent, or -admin")
 			}
 			listener, err := h.listenPage(c.Context(), address)
 			if err != nil {
@@ -44,12 +55,40 @@ they happen. The UI is read-only and is reachable only from this host.` + cluste
 			}
 			defer stop()
 			fmt.Fprintln(c.OutOrStdout(), "web UI:", pageURL(listener))
-			return admin.Serve(c.Context(), listener, livepage.Handler(source, nil))
+			page := livepage.Handler(source, nil)
+			if f.admin != "" {
+				client, err := h.newClient(f.admin)
+				if err != nil {
+					return err
+				}
+				defer client.Close()
+				fields := typedstate.ClientOf(client)
+				state := livepage.StatePage{Catalog: fields.Catalog, Client: fields, Token: rand.Text(), IsEditable: isEditable}
+				fmt.Fprintf(c.ErrOrStderr(), "typed state: %sstate/#%s\n", pageURL(listener), state.Token)
+				page = state.Beside(page)
+			}
+			return admin.Serve(c.Context(), listener, page)
 		},
 	}
 	f.register(c.Flags())
 	c.Flags().StringVar(&address, "web", pageAddress, "loopback `address` of the web UI")
+	c.Flags().BoolVar(&isEditable, "edit", false, "allow changes to the typed cluster state through the secret link")
 	return c
+}
+
+// agentPage returns the web UI of an agent. store may be nil. Nobody has a token, so it shows no keys or values.
+func agentPage(node *hearsay.Node, store *clusterstate.Store) http.Handler {
+	page := livepage.Handler(livepage.NodeSource(node), nil)
+	if store == nil {
+		return page
+	}
+	fields := typedstate.NewService(typedstate.StoreOf(store))
+	return livepage.StatePage{Catalog: func(ctx context.Context, isLocal bool) (typedstate.Catalog, error) {
+		if !store.IsLoaded() {
+			return typedstate.Catalog{}, clusterstate.ErrNotLoaded
+		}
+		return fields.Catalog(ctx, isLocal)
+	}}.Beside(page)
 }
 
 // listenPage opens the listener of the web UI. Its address must be a loopback one.

@@ -120,7 +120,7 @@ export class Page {
       gauges.file_failing ? "file: cannot be written" : gauges.file_bytes ? `file: ${size(gauges.file_bytes)}` : "no file"] : [];
     if (lines.join() === this.clusterState) return;
     this.clusterState = lines.join();
-    section.lastElementChild.replaceChildren(...lines.map(text => html("p", { textContent: text })));
+    section.querySelector("div").replaceChildren(...lines.map(text => html("p", { textContent: text })));
   }
 
   // showCalls lists the oldest open calls. The list stays after the first one, so that the page does not jump.

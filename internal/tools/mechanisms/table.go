@@ -394,6 +394,10 @@ var suites = []suite{
 		{"wait before a restart", "internal/agent/keys/keys.go", "func StartDelay(", "return 0", "TestAnswersOutlastWhatTheAgentDoes"},
 	}},
 	{"cmd/hearsay", []mechanism{
+		{"typed state: doubts before clearing", "internal/typedstate/clear.go", "func (s *survey) checkCertain(", "return nil", "TestFieldClearSparesWhatMayBeInUse"},
+		{"typed state: limits of all versions", "internal/typedstate/write.go", "func (c choice) parseValue(", "c.versions = nil", "TestFieldsOfMembersThatDiffer"},
+		{"typed state: known schemas", "internal/typedstate/survey.go", "func newSurvey(", "known = nil", "TestFieldSchemasAreFetchedOnDemandAndOnce"},
+		{"typed state: secret of the page", "internal/livepage/state.go", "func (p StatePage) accessOf(", "if p.IsEditable { return accessEdit }", "TestFieldPageNeedsItsSecretAndEdit"},
 		{"wait of an agent before its start", "cmd/hearsay/agent_placements.go", "func (p *placementsPart) beforeStart(", "return nil", "TestAnswerAboutAKeyOutlastsTheAgent"},
 		{"lock kept for a client's lease", "internal/agent/lending/loan.go", "func (l *loan) renew(", "context.AfterFunc(l.term, l.release)", "TestLeasesOfClientsOutlastWhatHappensToTheAgent"},
 		{"lock of a silent client", "internal/agent/lending/loan.go", "func (l *loan) expire(", "return", "TestAgentKeepsTheLockOfASilentClientForItsLease"},

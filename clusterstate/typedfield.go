@@ -1,0 +1,128 @@
+package clusterstate
+
+import (
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/internal/dynamic"
+	"github.com/hearsay-gossip/hearsay/internal/layout"
+	"github.com/hearsay-gossip/hearsay/internal/typedstate"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// newTypedHandle does for a description what generated code does for a schema. The store does not learn of the field, so
+// this member does not begin to count as one that uses it.
+func newTypedHandle(store *Store, d *typedstate.Field) *typedHandle {
+	keys, values, options := keyTypeOf(d.Key()), valueTypeOf(d.Schema, d.Value()), optionsOf(d)
+	own := shapeOf(options, keys.class, d.Merge == dynamic.MergeSum)
+	own.value, own.message = values.class, values.layout
+	if options.By == nil {
+		options.By = orderOf
+	}
+	return &typedHandle{keys: keys, field: field[any]{
+		Field: options, codec: values.codec, shape: own, isSum: own.rule == ruleSum,
+		id: ledger.Field(d.ID()), binding: &Binding{store: store, name: d.Message, typeID: d.ID().Type},
+	}}
+}
+
+func optionsOf(d *typedstate.Field) Field[any] {
+	f := Field[any]{Name: d.Name, Number: d.Number, IsMax: d.Merge == dynamic.MergeMax, IsMin: d.Merge == dynamic.MergeMin, MaxBytes: d.MaxBytes}
+	by, expires := d.Inner(d.By), d.Inner(d.Expires)
+	if by != nil {
+		f.ByNumber, f.IsByExpiry = by.Number, by == expires
+		f.By = func(value any) any { return orderOf(value.(*dynamic.Message).Get(by)) }
+	}
+	if expires != nil {
+		f.ExpiresNumber = expires.Number
+		f.Expires = func(value any) *wire.Timestamp { return dynamic.TimestampOf(value.(*dynamic.Message).Get(expires)) }
+	}
+	return f
+}
+
+// orderOf returns a value of package dynamic in a form that rankOf knows.
+func orderOf(value any) any {
+	if t := dynamic.TimestampOf(value); t != nil {
+		return t
+	}
+	return value
+}
+
+// valueType is a Go type of values that is chosen at run time.
+type valueType struct {
+	codec  codec[any]
+	class  class
+	layout *layout.Message
+}
+
+func valueTypeOf(schema *dynamic.Schema, f *dynamic.Field) valueType {
+	switch f.Kind.Plain() {
+	case dynamic.KindBool:
+		return valueTypeFor[bool]()
+	case dynamic.KindInt32:
+		return valueTypeFor[int32]()
+	case dynamic.KindInt64:
+		return valueTypeFor[int64]()
+	case dynamic.KindUint32:
+		return valueTypeFor[uint32]()
+	case dynamic.KindUint64:
+		return valueTypeFor[uint64]()
+	case dynamic.KindFloat:
+		return valueTypeFor[float32]()
+	case dynamic.KindDouble:
+		return valueTypeFor[float64]()
+	case dynamic.KindString:
+		return valueTypeFor[string]()
+	case dynamic.KindBytes:
+		return valueTypeFor[[]byte]()
+	case dynamic.KindEnum:
+		return valueTypeFor[dynamic.Enum]()
+	}
+	fields := layout.Parse(schema.Set, f.Type.Name)
+	return valueType{class: class(fields.Kind()), layout: fields, codec: codec[any]{
+		func(v any) []byte { return v.(message).AppendTo(nil) },
+		func(s string) (any, error) { return f.Type.Decode([]byte(s)) },
+	}}
+}
+
+func valueTypeFor[V any]() valueType {
+	c := codecOf[V]()
+	return valueType{class: classOf[V](), codec: codec[any]{
+		func(v any) []byte { return c.encode(v.(V)) },
+		func(s string) (any, error) { return c.decode(s) },
+	}}
+}
+
+// keyType is a Go type of keys that is chosen at run time.
+type keyType struct {
+	class  class
+	encode func(any) string
+	// decode returns nil if it fails.
+	decode func(string) (any, bool)
+}
+
+// keyTypeOf takes the key of a map, or nil for a field that is none.
+func keyTypeOf(f *dynamic.Field) keyType {
+	if f == nil {
+		return keyType{classNone, func(any) string { return "" }, func(s string) (any, bool) { return nil, s == "" }}
+	}
+	switch f.Kind.Plain() {
+	case dynamic.KindBool:
+		return keyTypeFor[bool]()
+	case dynamic.KindInt32:
+		return keyTypeFor[int32]()
+	case dynamic.KindInt64:
+		return keyTypeFor[int64]()
+	case dynamic.KindUint32:
+		return keyTypeFor[uint32]()
+	case dynamic.KindUint64:
+		return keyTypeFor[uint64]()
+	}
+	return keyTypeFor[string]()
+}
+
+func keyTypeFor[K mapKey]() keyType {
+	return keyType{classOf[K](), encodeKey[any], func(s string) (any, bool) {
+		if key, ok := decodeKey[K](s); ok {
+			return key, true
+		}
+		return nil, false
+	}}
+}

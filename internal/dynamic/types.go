@@ -1,0 +1,202 @@
+package dynamic
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// Kind is the type of a field, with the numbers of descriptor.proto.
+type Kind uint8
+
+// The kinds.
+const (
+	KindDouble Kind = iota + 1
+	KindFloat
+	KindInt64
+	KindUint64
+	KindInt32
+	KindFixed64
+	KindFixed32
+	KindBool
+	KindString
+	kindGroup
+	KindMessage
+	KindBytes
+	KindUint32
+	KindEnum
+	KindSfixed32
+	KindSfixed64
+	KindSint32
+	KindSint64
+)
+
+var kinds = [...]struct {
+	name     string
+	wireType wireType
+	plain    Kind
+}{
+	KindDouble:   {"double", wireFixed64, KindDouble},
+	KindFloat:    {"float", wireFixed32, KindFloat},
+	KindInt64:    {"int64", wireVarint, KindInt64},
+	KindUint64:   {"uint64", wireVarint, KindUint64},
+	KindInt32:    {"int32", wireVarint, KindInt32},
+	KindFixed64:  {"fixed64", wireFixed64, KindUint64},
+	KindFixed32:  {"fixed32", wireFixed32, KindUint32},
+	KindBool:     {"bool", wireVarint, KindBool},
+	KindString:   {"string", wireBytes, KindString},
+	KindMessage:  {"message", wireBytes, KindMessage},
+	KindBytes:    {"bytes", wireBytes, KindBytes},
+	KindUint32:   {"uint32", wireVarint, KindUint32},
+	KindEnum:     {"enum", wireVarint, KindEnum},
+	KindSfixed32: {"sfixed32", wireFixed32, KindInt32},
+	KindSfixed64: {"sfixed64", wireFixed64, KindInt64},
+	KindSint32:   {"sint32", wireVarint, KindInt32},
+	KindSint64:   {"sint64", wireVarint, KindInt64},
+}
+
+// Plain returns the kind that is named like the Go type: KindInt32 for KindSint32, for example.
+func (k Kind) Plain() Kind { return kinds[k].plain }
+
+func (k Kind) wireType() wireType { return kinds[k].wireType }
+
+// Merge is the option merge of annotations.proto.
+type Merge uint64
+
+// The merge rules.
+const (
+	MergeLast Merge = iota
+	MergeMax
+	MergeMin
+	MergeSum
+)
+
+// String returns the name of the rule without its prefix, in lower case.
+func (m Merge) String() string {
+	if m > MergeSum {
+		return fmt.Sprint(uint64(m))
+	}
+	return [...]string{"last", "max", "min", "sum"}[m]
+}
+
+// Type is the type of a message. It is immutable.
+type Type struct {
+	Name string
+	// Fields is sorted by number.
+	Fields []*Field
+
+	isMapEntry bool
+}
+
+// Field returns the field with a number, or nil.
+func (t *Type) Field(number uint32) *Field {
+	i, ok := slices.BinarySearchFunc(t.Fields, number, func(f *Field, number uint32) int { return cmp.Compare(f.Number, number) })
+	if !ok {
+		return nil
+	}
+	return t.Fields[i]
+}
+
+// Named returns the field with a name, or nil.
+func (t *Type) Named(name string) *Field {
+	for _, f := range t.Fields {
+		if f.Name == name {
+			return f
+		}
+	}
+	return nil
+}
+
+// Field is a field of a message.
+type Field struct {
+	Name   string
+	Number uint32
+	Kind   Kind
+	// Type is set for KindMessage.
+	Type *Type
+	// IsRepeated is also true for a map. HasPresence reports whether a zero value differs from none.
+	IsRepeated, HasPresence bool
+
+	// The options of annotations.proto.
+	MaxItems, MaxBytes int
+	Merge              Merge
+	By, Expires        string
+
+	jsonName, typeName string
+	enum               *enum
+	// oneof is the index of the field's oneof plus 1, or 0.
+	oneof      uint64
+	isExpanded bool
+}
+
+// Key returns the key of a map, or nil for another field.
+func (f *Field) Key() *Field {
+	if f.IsRepeated && f.Type != nil && f.Type.isMapEntry {
+		return f.Type.Fields[0]
+	}
+	return nil
+}
+
+// Value returns the value of a map, or else the field itself.
+func (f *Field) Value() *Field {
+	if f.Key() != nil {
+		return f.Type.Fields[1]
+	}
+	return f
+}
+
+// TypeName returns the type of one element, as a schema writes it.
+func (f *Field) TypeName() string {
+	if f.Kind == KindMessage || f.Kind == KindEnum {
+		return f.typeName
+	}
+	return kinds[f.Kind].name
+}
+
+// enum has the values of an enum. With aliases, names has the first one.
+type enum struct {
+	names   map[int32]string
+	numbers map[string]int32
+}
+
+// Extends reports whether the type of f has all the fields and enum values that the type of another field has, with the
+// same meaning and no lower limits. Names do not count.
+func (f *Field) Extends(other *Field) bool { return make(comparison).extends(f, other) }
+
+// comparison has the pairs of types that have been visited, because types can be recursive.
+type comparison map[[2]*Type]bool
+
+// maxComparedPairs is far more than two versions of one schema have.
+const maxComparedPairs = 1 << 16
+
+func (c comparison) extends(f, other *Field) bool {
+	if f.Kind.Plain() != other.Kind.Plain() || len(c) > maxComparedPairs {
+		return false
+	}
+	if f.Kind == KindEnum {
+		for number := range other.enum.names {
+			if f.enum.names[number] == "" {
+				return false
+			}
+		}
+	}
+	pair := [2]*Type{f.Type, other.Type}
+	if f.Type == other.Type || c[pair] {
+		return true
+	}
+	c[pair] = true
+	if isWellKnown(f.Type) || isWellKnown(other.Type) {
+		return false
+	}
+	for _, theirs := range other.Type.Fields {
+		ours := f.Type.Field(theirs.Number)
+		if ours == nil || ours.Kind != theirs.Kind || ours.IsRepeated != theirs.IsRepeated {
+			return false
+		}
+		isStricter := ours.MaxItems != 0 && (theirs.MaxItems == 0 || ours.MaxItems < theirs.MaxItems)
+		if isStricter || !c.extends(ours, theirs) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,129 @@
+package typedstate
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// splitName returns the two parts of MESSAGE.FIELD. The message is empty without a dot.
+func splitName(name string) (message, field string) {
+	dot := strings.LastIndex(name, ".")
+	return name[:max(dot, 0)], name[dot+1:]
+}
+
+func parseNumber(text string) (number uint32, ok bool) {
+	n, err := strconv.ParseUint(text, 10, 32)
+	return uint32(n), err == nil
+}
+
+// message returns the message with a type ID, a full name or the end of one, or nil.
+func (s *survey) message(name string) (found *message, _ error) {
+	if id, ok := parseNumber(name); ok {
+		return s.messages[id], nil
+	}
+	var meant []string
+	for _, m := range s.messages {
+		if m.name == name {
+			return m, nil
+		}
+		if strings.HasSuffix(m.name, "."+name) {
+			found, meant = m, append(meant, m.name)
+		}
+	}
+	if len(meant) > 1 {
+		slices.Sort(meant)
+		return nil, errorf(ErrBadRequest, "several messages are named %s: write one of %s", name, someOf(meant))
+	}
+	return found, nil
+}
+
+// named returns the descriptions of the field with a name or a number, and those that give its number another name.
+// Unless member is empty, only its descriptions count.
+func (m *message) named(name, member string) []*Field {
+	all := slices.DeleteFunc(slices.Clone(m.fields), func(f *Field) bool { return member != "" && !slices.Contains(f.members, member) })
+	isMeant := make(map[uint32]bool)
+	if number, ok := parseNumber(name); ok {
+		isMeant[number] = true
+	}
+	for _, f := range all {
+		if f.Name == name {
+			isMeant[f.Number] = true
+		}
+	}
+	return slices.DeleteFunc(all, func(f *Field) bool { return !isMeant[f.Number] })
+}
+
+// choice is the description of a field that includes all of its versions.
+type choice struct {
+	*Field
+	versions []*Field
+}
+
+func (s *survey) choose(t Target) (choice, error) {
+	messageName, fieldName := splitName(t.Field)
+	m, err := s.message(messageName)
+	if err != nil {
+		return choice{}, err
+	}
+	var versions []*Field
+	if m != nil {
+		versions = m.named(fieldName, t.Member)
+	}
+	switch found := widest(versions); {
+	case len(found) == 0:
+		return choice{}, s.unknownField(t, m)
+	case len(found) > 1:
+		return choice{}, conflictError(found)
+	case slices.ContainsFunc(versions, func(f *Field) bool { return !f.isSupported() }):
+		return choice{}, fmt.Errorf("%s has options that this node does not know: upgrade it", found[0].fullName())
+	default:
+		return choice{found[0], versions}, nil
+	}
+}
+
+// conflictError has the descriptions of a field that disagree.
+type conflictError []*Field
+
+func (e conflictError) problem() string {
+	return fmt.Sprintf("the members disagree about %s: %s", e[0].fullName(), listOf(e, "; ", (*Field).summary))
+}
+
+func (e conflictError) Error() string {
+	return e.problem() + ": finish the rollout, or choose one of these members with -member"
+}
+
+// unknownField explains why a target has no description. m is its message, or nil.
+func (s *survey) unknownField(t Target, m *message) error {
+	switch {
+	case t.IsLocal:
+		return errorf(ErrUnknownField, "this node does not describe a field %.200q, and a read-only address asks no other member: use the main address", t.Field)
+	case t.Member != "":
+		return errorf(ErrUnknownField, `the member %.200q does not describe a field %.200q: "hearsay field list" shows the fields and their members`, t.Member, t.Field)
+	}
+	text := fmt.Sprintf("no running member describes a field %.200q: start a service that uses it", t.Field)
+	var names []string
+	for _, other := range s.messages {
+		for _, f := range other.fields {
+			if m == nil || m == other {
+				names = append(names, f.fullName())
+			}
+		}
+	}
+	if slices.Sort(names); len(names) > 0 {
+		text += ", or write one of " + someOf(slices.Compact(names))
+	}
+	if gaps := s.gapsOf(m); len(gaps) > 0 {
+		text += "\n" + listOf(gaps, "\n", Gap.String)
+	}
+	return errorf(ErrUnknownField, "%s", text)
+}
+
+// gapsOf returns the reasons why a message, which may be nil, can have further descriptions.
+func (s *survey) gapsOf(m *message) []Gap {
+	if m == nil {
+		return s.gaps
+	}
+	return slices.Concat(m.gaps, s.gaps)
+}
