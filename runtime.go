@@ -100,6 +100,8 @@ func (n *Node) runtime() *nodecore.Runtime {
 		ProbeInterval: n.core.ProbeInterval(),
 		DataDir:       n.cfg.DataDir,
 		Clocks:        n.clocks,
+		Keys:          n.Keys,
+		Seeds:         n.cfg.Seeds,
 		IsEncrypted:   func() bool { return nodecore.AllEncrypt(n.Stats().Networks, n.Keys()) },
 	}
 }

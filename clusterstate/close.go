@@ -179,12 +179,15 @@ func (s *Store) handleInherit(_ context.Context, last *clusterstatev1.Write) (*w
 	if s.refusal != nil {
 		return nil, s.refusal
 	}
+	if s.vetting != nil {
+		return nil, ErrNotLoaded
+	}
 	defer s.settle()
 	before := s.ledger.Changes()
-	if s.renewAfterGap(); !s.ledger.Inherit(s.node.Now().UnixMilli(), last.Writer, last.Number, true) {
+	if s.renewAfterGap(); !s.ledger.Inherit(s.node.Now().UnixMilli(), last.Writer, last.Number, s.isWhole()) {
 		return nil, errors.New("the member has seen other writes of the caller")
 	}
-	if s.custody.saved == before {
+	if s.hasInherited = true; s.custody.saved == before {
 		s.custody.saved = s.ledger.Changes() // the sums are the same
 	}
 	return nil, nil

@@ -34,7 +34,8 @@ var (
 
 // Errors returned by [Open], which leaves the file untouched.
 var (
-	// ErrDamaged means that the file is corrupt or is not a cluster state file.
+	// ErrDamaged means that the file is corrupt or is not a cluster state file. Open returns it only for a Config.File that does
+	// not even begin like one.
 	ErrDamaged = logfile.ErrDamaged
 	// ErrOtherCluster means that the file was written under a different cluster name.
 	ErrOtherCluster = logfile.ErrOtherCluster

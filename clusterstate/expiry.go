@@ -32,6 +32,7 @@ func (s *Store) sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.refusal == nil {
+		s.origin = earliest.UnixMilli() - int64(s.seconds)*1000
 		s.endExpired(entries)
 		s.settle()
 	}
@@ -61,22 +62,28 @@ func (s *Store) handleClock(context.Context, *wire.Empty) (*wire.Int64Value, err
 	return &wire.Int64Value{Value: s.node.Now().UnixMilli()}, nil
 }
 
-// sweepAlone makes room in a full store that will never have anybody to ask for the time. It reports whether it has ended
-// entries.
-func (s *Store) sweepAlone() bool {
-	if s.readParticipants(); len(s.participants) > 0 || s.seconds < s.nextLoneSweep {
-		return false
+// expiredAlone returns the entries that a full store may end if it has nobody to ask for the time.
+func (s *Store) expiredAlone() []*ledger.Entry {
+	if s.keptExpired = 0; len(s.participants) > 0 {
+		return nil
 	}
-	if s.nextLoneSweep = s.seconds + 1; len(s.deadParticipants()) > 0 {
-		return false
+	entries := s.snapshot().ExpiredBy(s.node.Now().UnixMilli())
+	if all := len(entries); len(s.deadParticipants()) > 0 {
+		entries = slices.DeleteFunc(entries, func(e *ledger.Entry) bool { return !s.hasOutlasted(e) })
+		s.keptExpired = all - len(entries)
 	}
-	return s.endExpired(s.snapshot().ExpiredBy(s.node.Now().UnixMilli())) > 0
+	return entries
 }
 
-func (s *Store) endExpired(entries []*ledger.Entry) (ended int) {
+// hasOutlasted reports whether the ticks of the store confirm an expiry. So a clock that has jumped, or was wrong from the start,
+// destroys nothing on the other side of a split.
+func (s *Store) hasOutlasted(e *ledger.Entry) bool {
+	lifetime, uptime := e.Expires()-e.Stamp(), int64(s.seconds)*1000
+	return lifetime >= 0 && lifetime <= uptime && e.Expires() <= s.origin+uptime
+}
+
+func (s *Store) endExpired(entries []*ledger.Entry) {
 	before := s.snapshot().Len()
 	s.ledger.End(entries)
-	ended = before - s.snapshot().Len()
-	s.counts.expired += ended
-	return ended
+	s.counts.expired += before - s.snapshot().Len()
 }

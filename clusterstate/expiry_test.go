@@ -2,6 +2,7 @@ package clusterstate
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,5 +55,31 @@ func TestMemberThatIsCutOffDoesNotTrustItsClockWhenItIsFull(t *testing.T) {
 	r.must(r.Until(func() bool { return r.node(1).View().Len() == 1 }, time.Minute))
 	if err := writeOps(r.store(1), setOp(2, 60_000)); !errors.Is(err, ErrFull) || !hasKey(r.store(1), 1) {
 		t.Errorf("the write gives %v, and the member has the entry: %v", err, hasKey(r.store(1), 1))
+	}
+}
+
+// survivorOfTwo returns a cluster whose first member is full of entries that last for two minutes, and whose other one has crashed.
+func survivorOfTwo(t *testing.T) *rig {
+	r := newRig(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)}, func(int) (Config, bool) { return Config{Memory: minMemory}, true })
+	r.must(errors.Join(r.writeFor(0, 1, 30_000, 2*time.Minute), r.writeFor(1, 2, 30_000, 2*time.Minute)))
+	r.untilEqual(time.Second)
+	r.node(1).Crash()
+	return r
+}
+
+func TestSurvivorOfTwoEndsExpiredEntries(t *testing.T) {
+	r := survivorOfTwo(t)
+	if r.must(r.Run(2*time.Minute + 15*time.Second)); r.finding(0, "clusterstate-full") != "" {
+		t.Errorf("a member without keys has the finding %q", r.finding(0, "clusterstate-full"))
+	}
+	r.write(0, setOp(3, 60_000))
+}
+
+func TestSurvivorWhoseClockHasJumpedSaysWhatItWaitsFor(t *testing.T) {
+	r := survivorOfTwo(t)
+	r.node(0).ShiftClock(time.Hour)
+	r.must(r.Run(115 * time.Second))
+	if err := writeOps(r.store(0), setOp(3, 60_000)); !errors.Is(err, ErrFull) || !strings.Contains(err.Error(), "2 expired entries wait for a second clock: start or forget n1") {
+		t.Errorf("the write gives %v", err)
 	}
 }

@@ -26,6 +26,7 @@ type rig struct {
 	t      *testing.T
 	stores map[*sim.Node]*Store
 	disks  map[*sim.Node]*logfile.Memory
+	site   site
 }
 
 // newRig starts a cluster, and runs it until it is quiet. configure returns the settings of a node, and whether it takes part.
@@ -42,7 +43,7 @@ func newRig(t *testing.T, options sim.Options, configure func(index int) (Config
 			r.disks[n] = new(logfile.Memory)
 		}
 		if takesPart {
-			r.stores[n], err = openInMemory(n, config, r.disks[n])
+			r.stores[n], err = openInMemory(sitedNode{n, &r.site}, config, r.disks[n])
 		}
 		return err
 	}
@@ -117,9 +118,7 @@ func (r *rig) fill(i, entries, valueBytes int) {
 func hasKey(s *Store, key int) bool { return len(s.snapshot().Get(plainField, setOp(key, 0).Key)) > 0 }
 
 func sumOf(s *Store) (sum int64) {
-	for _, part := range s.snapshot().Get(sumField, "") {
-		sum += part.Part()
-	}
+	ledger.Amounts(s.snapshot().Get(sumField, ""), func(_ *ledger.Entry, amount int64) { sum += amount })
 	return sum
 }
 

@@ -1,32 +1,31 @@
 package clusterstate
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"iter"
 	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
 )
 
-const (
-	// fileRest is the time after a write of the file in which only Wait causes another.
-	fileRest = time.Second
-	// A file is written anew when it has twice the size of the state, and compactionSlack more.
-	compactionSlack = 32 << 10
-	// compactionRetry is the time after a failed compaction, in seconds.
-	compactionRetry = 60
-)
+// fileRest is the time after a write of the file in which only Wait causes another.
+const fileRest = time.Second
 
 // keeper keeps the file up to date. It owes the file changes as a link owes them to a neighbour, so a slow or full disk
 // delays no write and fills no queue.
 type keeper struct {
-	// io protects log, which is nil after its end, and unwritten. It is taken before Store.mu.
-	io  sync.Mutex
-	log logfile.Log
-	// unwritten is the delta of a failed attempt, or nil.
-	unwritten *fileDelta
+	// io protects log, which is nil without a usable file, and reserved. It is taken before Store.mu.
+	io       sync.Mutex
+	log      logfile.Log
+	reserved int64
+	// begin adds a suffix to the name of the file, and opens a new one.
+	begin func(suffix string) (logfile.Log, error)
 
 	// Store.mu protects the rest.
 	debts *ledger.Debts
@@ -34,39 +33,60 @@ type keeper struct {
 	synced, wanted              uint64
 	isBusy, isResting, isClosed bool
 	size                        int64
-	// failures counts the failed appends. problem is the error of the last one if that has failed, and
-	// compactionProblem the same for compactions.
-	failures                   int
-	problem, compactionProblem error
-	nextCompaction             int
+	// The file has savedHome, and should have home. Both can be nil. written is the time of its last change before the start.
+	home, savedHome *home
+	written         int64
+	// aside is nil unless the file must be set aside.
+	aside *aside
+	// failures counts the failed writes, and problem is the error of the last one if that has failed.
+	failures int
+	problem  error
+	compaction
 }
 
-// fileDelta is a delta, and the result of Ledger.Changes that it reaches.
-type fileDelta struct {
-	delta   ledger.Delta
-	changes uint64
+// loadFile merges a file into an empty ledger. After an error, that is still empty, and the keeper has no log.
+func loadFile(l *ledger.Ledger, name, cluster string, openLog logfile.Opener) (k *keeper, err error) {
+	k = &keeper{reserved: -1, begin: func(suffix string) (logfile.Log, error) {
+		header := logfile.Header{Kind: logfile.ClusterState, Cluster: cluster, Aside: suffix}
+		return openLog(name, header, func([]byte, bool) error { return logfile.ErrReplaced })
+	}}
+	if k.log, err = openLog(name, logfile.Header{Kind: logfile.ClusterState, Cluster: cluster}, k.reader(l)); err == nil {
+		k.size = k.log.Size()
+	} else {
+		l.Clear()
+	}
+	k.debts, k.synced, k.syncedBytes, k.home = l.NewDebts(), l.Changes(), int64(l.EncodedBytes()), k.savedHome
+	return k, err
 }
 
-// loadFile merges a file into an empty ledger.
-func loadFile(l *ledger.Ledger, name, cluster string, openLog logfile.Opener) (*keeper, error) {
+func (k *keeper) reader(l *ledger.Ledger) logfile.Reader {
 	var delta ledger.Delta
-	log, err := openLog(name, logfile.Header{Kind: logfile.ClusterState, Cluster: cluster}, func(page []byte, isLast bool) error {
-		if err := delta.AddPage(page); err != nil || !isLast {
+	var first *clusterstatev1.Page
+	return func(encoded []byte, isLast bool) error {
+		page := new(clusterstatev1.Page)
+		if err := page.Unmarshal(encoded); err != nil {
 			return err
 		}
-		defer func() { delta = nil }()
+		first = cmp.Or(first, page)
+		if err := delta.AddDecoded(page); err != nil || !isLast {
+			return err
+		}
+		k.savedHome, k.written = cmp.Or(first.Home, k.savedHome), cmp.Or(first.Written, k.written)
+		defer func() { delta, first = nil, nil }()
 		return l.Load(delta)
-	})
-	if err != nil {
-		return nil, err
 	}
-	return &keeper{log: log, debts: l.NewDebts(), synced: l.Changes(), size: log.Size()}, nil
+}
+
+// isFileBehind reports whether the keeper has work. An empty state has no home.
+func (s *Store) isFileBehind() bool {
+	k := s.file
+	return k.synced != s.ledger.Changes() || k.aside != nil || k.home != k.savedHome && s.ledger.Writers() > 0
 }
 
 // wakeKeeper writes the file if that is due.
 func (s *Store) wakeKeeper() {
 	k := s.file
-	if k == nil || k.isBusy || k.isClosed || k.synced == s.ledger.Changes() || k.isResting && k.wanted <= k.synced {
+	if k == nil || k.isBusy || k.isClosed || !s.isFileBehind() || k.isResting && k.wanted <= k.synced {
 		return
 	}
 	if k.isBusy = true; !k.isResting {
@@ -80,7 +100,7 @@ func (s *Store) wakeKeeper() {
 	}
 	s.node.Go(func() {
 		if s.flush() == nil {
-			s.compact()
+			s.maintainFile()
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -89,7 +109,7 @@ func (s *Store) wakeKeeper() {
 	})
 }
 
-// flush appends all that the file lacks.
+// flush writes all that the file lacks.
 func (s *Store) flush() error {
 	k := s.file
 	if k == nil {
@@ -97,72 +117,115 @@ func (s *Store) flush() error {
 	}
 	k.io.Lock()
 	defer k.io.Unlock()
-	if k.log == nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return k.problem // of the last attempt, which the end of the node may have caused
-	}
-	if k.unwritten != nil {
-		if err := s.append(k.unwritten); err != nil {
-			return err
-		}
-	}
-	s.mu.Lock()
-	next := &fileDelta{k.debts.Take(), s.ledger.Changes()}
-	s.mu.Unlock()
-	return s.append(next)
-}
-
-func (s *Store) append(next *fileDelta) (err error) {
-	k := s.file
-	if len(next.delta) > 0 {
-		err = k.log.Append(next.delta.Pages())
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.signalProgress()
-	if err != nil {
-		k.unwritten, k.problem, k.failures, k.wanted = next, fmt.Errorf("%w: %w", ErrFile, err), k.failures+1, 0
-		return k.problem
+	if k.isClosed || !s.isFileBehind() {
+		return k.problem // of the last attempt, which the end of the node may have caused
 	}
-	k.unwritten, k.problem, k.synced, k.size = nil, nil, next.changes, k.log.Size()
-	return nil
+	s.mu.Unlock()
+	err := s.catchUp()
+	if s.mu.Lock(); err != nil {
+		k.problem, k.failures, k.wanted = fmt.Errorf("%w: %w", ErrFile, err), k.failures+1, 0
+		s.signalProgress()
+	}
+	return k.problem
 }
 
-// compact writes the file anew if most of it is outdated. The debts stay, and repeat some of the new content.
-func (s *Store) compact() {
+// catchUp is flush without the locks. The caller holds keeper.io.
+func (s *Store) catchUp() error {
+	err := s.append()
+	if errors.Is(err, logfile.ErrReplaced) {
+		s.mu.Lock()
+		s.setAside(asideReplaced, "it has replaced the member's own file while that was in use")
+		s.mu.Unlock()
+		err = s.append()
+	}
+	if err == nil || s.file.log == nil {
+		return err
+	}
+	defer s.file.keepReserve()
+	return errUnless(s.compact(true), err)
+}
+
+func (s *Store) append() error {
+	if err := s.renewFile(); err != nil {
+		return err
+	}
+	return s.save(false)
+}
+
+// maintainFile follows a successful write.
+func (s *Store) maintainFile() {
 	k := s.file
 	k.io.Lock()
 	defer k.io.Unlock()
-	s.mu.Lock()
-	if k.log == nil || k.size <= 2*int64(s.ledger.EncodedBytes())+compactionSlack || s.seconds < k.nextCompaction {
-		s.mu.Unlock()
-		return
+	if k.log != nil {
+		s.compact(false)
+		k.keepReserve()
 	}
-	everything := s.ledger.Everything()
+}
+
+// save appends the debts, or replaces the file by the whole state. The caller holds keeper.io.
+func (s *Store) save(isWhole bool) (err error) {
+	k := s.file
+	s.mu.Lock()
+	delta, giveBack := k.debts.Borrow()
+	write, changes, bytes, home := k.log.Append, s.ledger.Changes(), s.stateBytes(), k.savedHome
+	if isWhole {
+		write, delta = k.log.Replace, s.ledger.Everything()
+	}
+	var notes clusterstatev1.Page
+	if len(delta) > 0 {
+		notes.Written = s.node.Now().UnixMilli()
+	}
+	if (isWhole || k.home != k.savedHome) && s.ledger.Writers() > 0 {
+		notes.Home, home = k.home, k.home
+	}
 	s.mu.Unlock()
-	err := k.log.Replace(everything.Pages())
+
+	if isWhole || notes.Size() > 0 {
+		err = write(withNotes(delta.Pages(), &notes))
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if k.size, k.compactionProblem = k.log.Size(), err; err != nil {
-		k.nextCompaction = s.seconds + compactionRetry
+	if k.size = k.log.Size(); err != nil {
+		giveBack()
+		return err
+	}
+	k.problem, k.synced, k.syncedBytes, k.savedHome = nil, changes, bytes, home
+	s.signalProgress()
+	return nil
+}
+
+// withNotes adds some fields to the first page.
+func withNotes(pages iter.Seq[[]byte], notes *clusterstatev1.Page) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		extra := notes.AppendTo(nil)
+		for page := range pages {
+			if !yield(append(page, extra...)) {
+				return
+			}
+			extra = nil
+		}
 	}
 }
 
 // releaseFile closes the file without writing it.
 func (s *Store) releaseFile() {
-	if k := s.file; k != nil {
-		k.io.Lock()
-		defer k.io.Unlock()
-		if k.log != nil {
-			_ = k.log.Close() // all that it has confirmed is on the disk
-			k.log = nil
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			k.debts.Close()
-			k.isClosed = true
-		}
+	k := s.file
+	if k == nil {
+		return
 	}
+	k.io.Lock()
+	defer k.io.Unlock()
+	if k.log != nil {
+		_ = k.log.Close() // all that it has confirmed is on the disk
+		k.log = nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	k.debts.Close()
+	k.isClosed = true
 }
 
 // syncRequest is the state of the ledger and the keeper when a function has asked for a write of the file.

@@ -3,7 +3,6 @@ package clusterstate
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -20,21 +19,44 @@ const gracePeriods = 2
 type loading struct {
 	// heard has the members that have sent a delta.
 	heard map[string]bool
-	// sources has the members that take no part, but may have the state: they read their file, or close their store.
-	sources map[string]bool
+	// sources has the members that take no part, but may have the state.
+	sources map[string]source
 	// grace is nil unless the store waits only for members that have announced no store.
 	grace *grace
 }
 
 type grace struct{ isOver bool }
 
+// source is the reason why a member takes no part.
+type source uint8
+
+const (
+	// sourceBusy: it reads its file, or closes its store.
+	sourceBusy source = iota
+	// sourceVetting: it waits for a state with which it can compare its file.
+	sourceVetting
+)
+
 // noteSource takes the member state of another member.
 func (l *loading) noteSource(id string, state *clusterstatev1.Participation) {
-	if state.Storage == clusterstatev1.StorageUnreadFile || state.Writer == 0 && state.IsLoaded {
-		l.sources[id] = true
-	} else {
+	switch {
+	case state.IsVetting:
+		l.sources[id] = sourceVetting
+	case state.Storage == clusterstatev1.StorageUnreadFile || state.Writer == 0 && state.IsLoaded:
+		l.sources[id] = sourceBusy
+	default:
 		delete(l.sources, id)
 	}
+}
+
+// firstSource returns the least ID among the sources of a kind, or "".
+func (l *loading) firstSource(kind source) (first string) {
+	for id, other := range l.sources {
+		if other == kind && (first == "" || id < first) {
+			first = id
+		}
+	}
+	return first
 }
 
 // reviewLoading makes the store the first loaded one, if nothing stands against that.
@@ -60,8 +82,10 @@ func (s *Store) obstacle() string {
 		return "no loaded member has sent all of it"
 	case !s.isViewCurrent():
 		return errViewNotCurrent.Error()
+	case s.firstSource(sourceBusy) != "":
+		return s.firstSource(sourceBusy) + " is still reading its file or handing over its state"
 	case len(s.sources) > 0:
-		return slices.Min(slices.Collect(maps.Keys(s.sources))) + " is still reading its file or handing over its state"
+		return "the file of " + s.firstSource(sourceVetting) + " is damaged or has moved"
 	case s.awaitsFiles():
 		return "no member that has it in its file has sent it"
 	}
@@ -104,6 +128,9 @@ func (s *Store) hasHeardNeighbours() bool {
 }
 
 func (s *Store) whyNotLoaded() string {
+	if s.vetting != nil {
+		return s.vetting.String()
+	}
 	if s.seconds < s.fullUntil {
 		return fmt.Sprintf("it does not fit the %d bytes of this member: give it the same limit as the others", s.config.Memory)
 	}

@@ -88,7 +88,9 @@ func (s *Store) nextRequest(n *neighbour) (request *clusterstatev1.Request, time
 		n.isBusy = false
 		return nil, 0
 	}
-	return n.link.Next(), min(callTimeout<<min(n.failures, 8), largeCallTimeout)
+	request = n.link.Next()
+	s.vouch(request, n.id)
+	return request, min(callTimeout<<min(n.failures, 8), largeCallTimeout)
 }
 
 // noteReply handles the result of a call, and returns the pause before the next one.
@@ -149,6 +151,12 @@ func (s *Store) handleSync(ctx context.Context, request *clusterstatev1.Request)
 	if s.refusal != nil {
 		return nil, s.refusal
 	}
+	if s.vetting != nil {
+		return nil, ErrNotLoaded
+	}
+	if !s.admits(request, hearsay.CallerID(ctx)) {
+		return nil, errForeign
+	}
 	defer s.settle()
 	s.renewAfterGap()
 	reply, err := s.ledger.Answer(request)
@@ -158,6 +166,8 @@ func (s *Store) handleSync(ctx context.Context, request *clusterstatev1.Request)
 	}
 	switch {
 	case err != nil:
+	case len(request.WriterRanges) > 0:
+		reply.Fork = s.fork()
 	case reply.Refusal == clusterstatev1.RefusalFull:
 		s.noteFull()
 	case reply.Refusal == clusterstatev1.RefusalUnspecified && request.Transfer != 0 && !request.HasMore && !s.ledger.IsLoaded:

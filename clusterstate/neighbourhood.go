@@ -62,8 +62,10 @@ func (p participant) hasFile() bool {
 	return p.storage == clusterstatev1.StorageEmptyFile || p.storage == clusterstatev1.StorageUsedFile
 }
 
-// servesReturning is false for the release d4a7459, which sends nothing to members that delay their return.
-func (p participant) servesReturning() bool { return p.storage != clusterstatev1.StorageUnspecified }
+// isReleased is true for release 0.3, which knows no resets and no guards, and sends nothing to members that delay their return.
+func (p participant) isReleased() bool {
+	return p.writer != 0 && p.storage == clusterstatev1.StorageUnspecified
+}
 
 // distance returns how far the participant is from this member in one direction of a ring.
 func (p participant) distance(direction int) uint64 {
@@ -91,7 +93,7 @@ func (s *Store) review() {
 	s.mu.Unlock()
 	if hasLoaded {
 		s.report() // readiness depends on it
-		s.node.Logger().Info("cluster state loaded", "entries", s.snapshot().Len(), "other_participants", others)
+		s.node.Logger().Info("cluster state loaded", "entries", s.entries(), "other_participants", others)
 	}
 	if err := s.publish(); err != nil && s.node.Err() == nil {
 		s.node.Logger().Warn("cluster state: cannot tell the other members that this one takes part", "error", err)
@@ -101,16 +103,19 @@ func (s *Store) review() {
 // readParticipants brings participants and neighbours up to date. The caller settles.
 func (s *Store) readParticipants() {
 	view := s.node.View()
-	for _, id := range s.cursor.Advance(view, s.attachment) {
+	for _, id := range append(s.misjudged(), s.cursor.Advance(view, s.attachment)...) {
 		if id != s.node.ID() {
 			m, _ := view.Get(id)
 			state := s.participationOf(m)
+			if s.noteGuard(id, state.Guard) {
+				state = new(clusterstatev1.Participation)
+			}
 			s.noteSource(id, state)
 			s.setParticipant(id, s.newParticipant(m, state))
 		}
 	}
 	s.hasCurrentView = s.isFedViewCurrent && view.Freshness == hearsay.FreshnessCurrent
-	if !s.hasJoined {
+	if !s.hasJoined || s.vetting != nil {
 		return
 	}
 	if s.needsChoice {
@@ -243,7 +248,7 @@ func (s *Store) chooseNeighbours() {
 func (s *Store) nextReturning(direction int) (ids []string) {
 	limit := uint64(math.MaxUint64)
 	for id, p := range s.participants {
-		if p.servesReturning() {
+		if !p.isReleased() {
 			limit = min(limit, p.distance(direction))
 		}
 		if p.isReturning {
@@ -289,8 +294,8 @@ func (s *Store) tickNeighbours() {
 		}
 		return !n.isChosen && (!n.link.IsInTransfer() || n.problemSeconds > ledger.TransferSeconds)
 	})
-	if !s.published.Equal(s.participation()) {
-		s.scheduleReview() // publish has failed
+	if !s.published.Equal(s.participation()) || len(s.misjudged()) > 0 {
+		s.scheduleReview() // a guard has come or gone, or publish has failed
 	}
 }
 
@@ -299,12 +304,14 @@ func (s *Store) participation() *clusterstatev1.Participation {
 	switch s.stage {
 	case stageReading:
 		return &clusterstatev1.Participation{Storage: clusterstatev1.StorageUnreadFile}
+	case stageVetting:
+		return &clusterstatev1.Participation{Storage: clusterstatev1.StorageUnreadFile, IsVetting: true}
 	case stageHandingOver:
 		return &clusterstatev1.Participation{IsLoaded: s.ledger.IsLoaded}
 	case stageEnding:
 		return new(clusterstatev1.Participation)
 	}
-	return &clusterstatev1.Participation{Writer: s.ledger.ID(), IsLoaded: s.ledger.IsLoaded, Detours: s.detours, Storage: s.storage}
+	return &clusterstatev1.Participation{Writer: s.ledger.ID(), IsLoaded: s.ledger.IsLoaded, Detours: s.detours, Storage: s.storage, Guard: s.guard()}
 }
 
 // publish writes the member state if it has changed.

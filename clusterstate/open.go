@@ -19,6 +19,9 @@ import (
 //
 // Call Open right after hearsay.Start, so that members without the state know to wait for this member's file.
 //
+// A file that is damaged or comes from another cluster of the same name is renamed once another member has shown its state, and the
+// store loads that instead. Until then, it is not loaded.
+//
 // Apart from configuration and file system errors, the error matches [ErrDamaged], [ErrOtherCluster], [ErrInUse],
 // hearsay.ErrObserver, hearsay.ErrClosed, or hearsay.ErrOpen if the node already has a store.
 func Open(node hearsay.AnyNode, config Config) (*Store, error) {
@@ -49,7 +52,8 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 	s := &Store{node: node, attachment: attachment, config: config, storage: clusterstatev1.StorageMemory}
 	s.ledger = ledger.New(hearsay.RuntimeOf(node).Rand().Uint64, config.Memory)
 	s.running, s.stopRunning = context.WithCancel(context.Background())
-	if config.File != "" {
+	s.readHome = s.homeSource()
+	if s.home = s.readHome(); config.File != "" {
 		err = s.readFile(openLog)
 	}
 	if err == nil {
@@ -68,19 +72,29 @@ func (s *Store) readFile(openLog logfile.Opener) (err error) {
 	if err := s.publish(); err != nil {
 		return err
 	}
-	if s.file, err = loadFile(s.ledger, s.config.File, s.node.Cluster(), openLog); err != nil {
+	k, err := loadFile(s.ledger, s.config.File, s.node.Cluster(), openLog)
+	if err != nil && !s.isDamage(err) {
 		return err
 	}
-	s.stage, s.storage = stageOpen, clusterstatev1.StorageEmptyFile
-	if s.ledger.Writers() > 0 {
-		s.storage = clusterstatev1.StorageUsedFile
+	s.file, s.stage, s.storage = k, stageOpen, clusterstatev1.StorageUsedFile
+	switch {
+	case err != nil:
+		s.stage, s.storage, s.vetting = stageVetting, clusterstatev1.StorageEmptyFile, &vetting{damage: err}
+	case s.ledger.Writers() == 0:
+		s.storage, k.home = clusterstatev1.StorageEmptyFile, s.home
+	case k.home == nil: // see adoptReleasedFile
+	case !isSameHome(k.home, s.home):
+		s.stage, s.vetting = stageVetting, &vetting{written: k.written}
+	case !k.home.Equal(s.home):
+		k.home = s.home
 	}
 	return nil
 }
 
 // start begins the work of a store.
 func (s *Store) start() error {
-	s.heard, s.sources = make(map[string]bool), make(map[string]bool)
+	s.heard, s.sources, s.guards, s.strangers = map[string]bool{}, map[string]source{}, map[string][]uint64{}, map[string]bool{}
+	s.origin = s.node.Now().UnixMilli()
 	s.clock.observe(s.node.Now())
 	s.sweepAt = int(s.ledger.ID() % sweepSeconds)
 	s.detach = []func(){
@@ -98,6 +112,9 @@ func (s *Store) start() error {
 	s.joinLeave()
 	s.node.Go(s.followViews)
 	s.node.Go(s.awaitJoin)
+	if s.file != nil {
+		s.node.Go(s.vet)
+	}
 	return nil
 }
 
@@ -131,12 +148,15 @@ func (s *Store) awaitJoin() {
 
 // tick runs once a second.
 func (s *Store) tick() {
+	home := s.readHome()
 	s.mu.Lock()
 	if s.ended == nil {
 		s.seconds++
 		s.ledger.Tick()
 		s.renewAfterGap()
+		s.followHome(home)
 		s.tickNeighbours()
+		s.tidy()
 		if s.seconds%sweepSeconds == s.sweepAt {
 			s.node.Go(s.sweep)
 		}

@@ -26,11 +26,31 @@ type health struct {
 	// reported has the kinds of the findings in the last report.
 	reported       []string
 	schemaFindings []hearsay.Finding
+	// asideFinding lasts until the second asideUntil.
+	asideFinding hearsay.Finding
+	asideUntil   int
+	// keptExpired counts the entries that a full store could not end, because only its wall clock says that they have expired.
+	keptExpired int
 }
 
 func (s *Store) noteFull() {
 	s.counts.refusedFull++
 	s.fullUntil = s.seconds + fullSeconds
+}
+
+// fullRemedy says how to make room.
+func (s *Store) fullRemedy() string {
+	const remedy = "remove entries, or raise the limit on all members"
+	if dead := s.deadParticipants(); s.keptExpired > 0 && len(dead) > 0 {
+		return fmt.Sprintf("%d expired entries wait for a second clock: start or forget %s, or %s", s.keptExpired, listOf(dead), remedy)
+	}
+	return remedy
+}
+
+// entries counts those of the application.
+func (s *Store) entries() int {
+	snapshot := s.snapshot()
+	return snapshot.Len() - snapshot.Resets() - len(snapshot.Get(forkField, ""))
 }
 
 // report gives the node the findings and metrics, and logs each new finding.
@@ -78,7 +98,7 @@ func (s *Store) metrics() hearsay.Report {
 	return hearsay.Report{
 		Settings: map[string]string{"memory of the cluster state": strconv.Itoa(s.config.Memory)},
 		Gauges: map[string]float64{
-			"loaded": loaded, "entries": float64(s.snapshot().Len()), "writers": float64(s.ledger.Writers()),
+			"loaded": loaded, "entries": float64(s.entries()), "writers": float64(s.ledger.Writers()),
 			"memory_bytes": float64(s.ledger.Memory()), "memory_limit_bytes": float64(s.config.Memory),
 			"participants": float64(1 + len(s.participants)), "neighbours": float64(len(s.neighbours)), "neighbours_behind": behind,
 			"file_bytes": fileBytes, "file_failing": fileFailing,
@@ -94,7 +114,16 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 	add := func(kind, problem, remedy string) {
 		findings = append(findings, hearsay.Finding{Kind: library + "-" + kind, Problem: problem, Remedy: remedy})
 	}
-	if !s.ledger.IsLoaded && s.seconds >= troubleSeconds {
+	if len(s.strangers) > 0 && s.vetting == nil {
+		findings = append(findings, s.strangersFinding())
+	}
+	if s.seconds < s.asideUntil {
+		findings = append(findings, s.asideFinding)
+	}
+	if v := s.vetting; v != nil && v.damage != nil && s.seconds >= gracePeriods {
+		add("damaged", "the cluster state is not loaded, because its file is damaged and no other member has shown a state",
+			"start a member that has the state; if there is none, stop this one and repair "+v.damage.Error())
+	} else if !s.ledger.IsLoaded && s.seconds >= troubleSeconds {
 		add("not-loaded", "the cluster state is not loaded, so writes fail: "+s.whyNotLoaded(),
 			"resolve the other findings of this node first; a large state on a slow link only needs time")
 	}
@@ -105,19 +134,19 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 			break
 		}
 	}
-	if used, limit := s.ledger.Memory(), s.config.Memory; used > limit-limit/10 || s.seconds < s.fullUntil {
+	if used, limit := s.ledger.Memory(), s.config.Memory; s.isNearlyFull() || s.seconds < s.fullUntil {
 		problem := "the cluster state is nearly full"
 		if s.seconds < s.fullUntil {
 			problem = "the cluster state has rejected a change that did not fit"
 		}
-		add("full", fmt.Sprintf("%s: it takes %d of %d bytes", problem, used, limit), "remove entries, or raise the limit on all members")
+		add("full", fmt.Sprintf("%s: it takes %d of %d bytes", problem, used, limit), s.fullRemedy())
 	}
 	if k := s.file; k != nil && cmp.Or(k.problem, k.compactionProblem) != nil {
 		problem := k.problem
 		if problem == nil {
 			problem = fmt.Errorf("the cluster state file keeps growing because it cannot be compacted: %w", k.compactionProblem)
 		}
-		add("file", problem.Error(), "free space on its disk, or repair the disk; the node retries automatically")
+		add("file", problem.Error(), "remove entries, free space on its disk, or repair the disk; the node retries automatically")
 	}
 	return append(findings, s.schemaFindings...)
 }

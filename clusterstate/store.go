@@ -42,6 +42,8 @@ type Store struct {
 	storage clusterstatev1.Storage
 	neighbourhood
 	loading
+	history
+	tidying
 	health
 	custody custody
 	stage   stage
@@ -58,8 +60,8 @@ type Store struct {
 	progress chan struct{}
 	// seconds counts the ticks. Its remainder sweepAt spreads the sweeps of the members over a minute.
 	seconds, sweepAt int
-	// nextLoneSweep is the second from which a full store without neighbours may look for expired entries again.
-	nextLoneSweep int
+	// origin is the time of the second 0 in milliseconds since 1970, by the earliest clock of the last sweep or else the own.
+	origin int64
 }
 
 // stage is the part of its life in which a store is.
@@ -69,6 +71,8 @@ const (
 	stageOpen stage = iota
 	// stageReading comes before stageOpen if there is a file.
 	stageReading
+	// stageVetting comes between the two if the file has moved or is damaged.
+	stageVetting
 	// stageHandingOver: the ledger changes no more, and the links still send.
 	stageHandingOver
 	// stageEnding: only the file is left to write, or nothing.
@@ -117,9 +121,9 @@ func (s *Store) write(operations func(*ledger.Snapshot) ([]ledger.Op, error)) er
 		if !errors.Is(err, ErrFull) {
 			return wrap(err)
 		}
-		if !s.sweepAlone() {
+		if !s.shed() {
 			s.noteFull()
-			return fmt.Errorf("clusterstate: %w: remove entries, or raise the limit on all members", err)
+			return fmt.Errorf("clusterstate: %w: %s", err, s.fullRemedy())
 		}
 	}
 }
@@ -140,12 +144,16 @@ func (s *Store) apply(ops []ledger.Op) error { return s.applyWith((*ledger.Ledge
 
 func (s *Store) applyWith(write func(*ledger.Ledger, int64, ...ledger.Op) error, ops []ledger.Op) error {
 	s.renewAfterGap()
+	resets := s.snapshot().Resets()
 	if err := write(s.ledger, s.node.Now().UnixMilli(), ops...); err != nil {
 		return err
 	}
 	s.last.Writer, s.last.Number, s.hasSkipped = s.ledger.ID(), s.ledger.Head(s.ledger.ID()), false
 	s.custody.written = s.ledger.Changes()
 	s.counts.writes++
+	if s.snapshot().Resets() > resets {
+		s.nextShedding = 0 // a removal makes room at once
+	}
 	return nil
 }
 
@@ -154,13 +162,14 @@ func (s *Store) settle() {
 	if s.ended != nil {
 		return
 	}
+	s.adoptReleasedFile()
 	s.isLoaded.Store(s.ledger.IsLoaded)
 	for _, n := range s.neighbours {
 		s.noteCopy(n)
 		s.wake(n)
 	}
 	s.wakeKeeper()
-	if s.refusal == nil && (s.published.Writer != s.ledger.ID() || s.published.IsLoaded != s.ledger.IsLoaded) {
+	if s.stage == stageOpen && (s.published.Writer != s.ledger.ID() || s.published.IsLoaded != s.ledger.IsLoaded) {
 		s.scheduleReview()
 	}
 	s.signalProgress()

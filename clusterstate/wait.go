@@ -225,5 +225,5 @@ func (s *Store) handleConfirm(ctx context.Context, write *clusterstatev1.Write) 
 }
 
 func (s *Store) hasSeen(write *clusterstatev1.Write) bool {
-	return s.ledger.Head(write.Writer) >= write.Number
+	return s.vetting == nil && s.ledger.Head(write.Writer) >= write.Number
 }

@@ -29,6 +29,11 @@ const (
 // An error names the file and a remedy, and leaves the content as it was. Until Close or the end of the process, each
 // other Open of the file fails with ErrInUse, also in this process.
 func Open(name string, header Header, read Reader) (Log, error) {
+	if header.Aside != "" {
+		if err := setAside(name, header.Aside); err != nil {
+			return nil, explain(name, err)
+		}
+	}
 	f, err := openFile(name)
 	if err != nil {
 		return nil, explain(name, err)
@@ -90,8 +95,9 @@ type file struct {
 }
 
 var (
-	errRemoved  = errors.New("the file was removed while in use")
-	errReplaced = errors.New("another file has taken the name while it was in use: remove that file, or restart the process to use it")
+	errRemoved = errors.New("the file was removed while in use")
+	// ErrReplaced is the error of a change.
+	ErrReplaced = errors.New("another file has taken the name while it was in use: remove that file, or restart the process to use it")
 )
 
 func openFile(name string) (*file, error) {
@@ -111,7 +117,7 @@ func openFile(name string) (*file, error) {
 		if err == nil {
 			return f, nil
 		}
-		if _ = f.Close(); err != errRemoved && err != errReplaced {
+		if _ = f.Close(); err != errRemoved && err != ErrReplaced {
 			return nil, err
 		}
 	}
@@ -157,7 +163,7 @@ func (f *file) checkName() error {
 	case errors.Is(err, fs.ErrNotExist):
 		return errRemoved
 	case err == nil && !os.SameFile(own, named):
-		return errReplaced
+		return ErrReplaced
 	}
 	return err
 }

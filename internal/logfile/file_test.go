@@ -26,7 +26,7 @@ func tempName(t *testing.T) string {
 func open(t *testing.T, name string, want ...string) Log {
 	t.Helper()
 	var got []string
-	l, err := Open(name, Header{ClusterState, cluster}, collect(&got))
+	l, err := Open(name, Header{Kind: ClusterState, Cluster: cluster}, collect(&got))
 	must(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	if !slices.Equal(got, want) {
@@ -102,14 +102,14 @@ func TestRefusedFileStaysAsItIs(t *testing.T) {
 		{damaged, cluster, ErrDamaged, fmt.Sprint("at offset ", ends[1])},
 		{ofVersion(t, 0), cluster, ErrDamaged, "at offset 0"},
 		{ofVersion(t, version+1), cluster, errNewer, "run the newer version"},
-		{[]byte(`{"version": 1, "cluster": "demo", "node_id": "n1"}`), cluster, errForeign, "choose another name"},
-		{[]byte("\n"), cluster, errForeign, "choose another name"},
-		{append(make([]byte, 1024), "a disk image"...), cluster, errForeign, "choose another name"},
+		{[]byte(`{"version": 1, "cluster": "demo", "node_id": "n1"}`), cluster, ErrOtherKind, "choose another name"},
+		{[]byte("\n"), cluster, ErrOtherKind, "choose another name"},
+		{append(make([]byte, 1024), "a disk image"...), cluster, ErrOtherKind, "choose another name"},
 	} {
 		name := tempName(t)
 		must(t, os.WriteFile(name, c.content, 0o600))
 		for range 2 { // the first failure must not keep the lock
-			_, err := Open(name, Header{ClusterState, c.cluster}, ignore)
+			_, err := Open(name, Header{Kind: ClusterState, Cluster: c.cluster}, ignore)
 			if requireText(t, err, name, c.text); !errors.Is(err, c.is) || errors.Is(err, ErrDamaged) != errors.Is(c.is, ErrDamaged) {
 				t.Errorf("the error is %v, want %v", err, c.is)
 			}
@@ -124,17 +124,17 @@ func TestNewFileBelongsToItsClusterAtOnce(t *testing.T) {
 	name := tempName(t)
 	must(t, os.WriteFile(name, nil, 0o600))
 	must(t, open(t, name).Close())
-	if _, err := Open(name, Header{ClusterState, "other"}, ignore); !errors.Is(err, ErrOtherCluster) {
+	if _, err := Open(name, Header{Kind: ClusterState, Cluster: "other"}, ignore); !errors.Is(err, ErrOtherCluster) {
 		t.Error(err)
 	}
 }
 
 func TestNameMustBeAFileInAFolder(t *testing.T) {
 	folder := t.TempDir()
-	_, err := Open(folder, Header{ClusterState, cluster}, ignore)
+	_, err := Open(folder, Header{Kind: ClusterState, Cluster: cluster}, ignore)
 	requireText(t, err, folder, "it is a directory")
 	name := filepath.Join(folder, "missing", "state.db")
-	_, err = Open(name, Header{ClusterState, cluster}, ignore)
+	_, err = Open(name, Header{Kind: ClusterState, Cluster: cluster}, ignore)
 	if requireText(t, err, name, "create its directory"); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
 	}
@@ -155,7 +155,7 @@ func TestLockHasNoGapAtReplacements(t *testing.T) {
 	l := open(t, name)
 	fileOf(l).sync = func(*os.File) error { return nil }
 	isRefused := func() bool {
-		other, err := Open(name, Header{ClusterState, cluster}, ignore)
+		other, err := Open(name, Header{Kind: ClusterState, Cluster: cluster}, ignore)
 		if err == nil {
 			_ = other.Close()
 		}

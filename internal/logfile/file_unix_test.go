@@ -49,7 +49,7 @@ func TestSymbolicLinkStays(t *testing.T) {
 		t.Error("a file has replaced the link")
 	}
 	requireDeltas(t, contentOf(t, target), "a")
-	if _, err := Open(target, Header{ClusterState, cluster}, ignore); !errors.Is(err, ErrInUse) {
+	if _, err := Open(target, Header{Kind: ClusterState, Cluster: cluster}, ignore); !errors.Is(err, ErrInUse) {
 		t.Errorf("by its other name: %v", err)
 	}
 }
@@ -70,7 +70,7 @@ func TestPipesAndDevicesAreRefused(t *testing.T) {
 	pipe := tempName(t)
 	must(t, syscall.Mkfifo(pipe, 0o600))
 	for _, name := range []string{pipe, "/dev/zero", os.DevNull} {
-		_, err := Open(name, Header{ClusterState, cluster}, ignore)
+		_, err := Open(name, Header{Kind: ClusterState, Cluster: cluster}, ignore)
 		requireText(t, err, name, "name a regular file")
 	}
 }
@@ -86,7 +86,7 @@ func TestMissingRightsFailAtOnce(t *testing.T) {
 	must(t, open(t, name).Close())
 	for path, mode := range map[string]fs.FileMode{name: 0o400, filepath.Dir(name): 0o500} {
 		must(t, os.Chmod(path, mode))
-		_, err := Open(name, Header{ClusterState, cluster}, ignore)
+		_, err := Open(name, Header{Kind: ClusterState, Cluster: cluster}, ignore)
 		must(t, os.Chmod(path, mode|0o200))
 		if requireText(t, err, name, "read and write the file and its directory"); !errors.Is(err, fs.ErrPermission) {
 			t.Error(err)
@@ -102,7 +102,7 @@ func TestRemedyForDamageWorksWhenPasted(t *testing.T) {
 		damaged := bytes.Clone(content)
 		damaged[at] ^= 4
 		must(t, os.WriteFile(name, damaged, 0o600))
-		_, err := Open(name, Header{ClusterState, cluster}, ignore)
+		_, err := Open(name, Header{Kind: ClusterState, Cluster: cluster}, ignore)
 		requireText(t, err, "cp -p")
 		command := err.Error()[strings.Index(err.Error(), "cp -p"):]
 		if output, err := exec.Command("sh", "-c", command).CombinedOutput(); err != nil {

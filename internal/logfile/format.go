@@ -24,6 +24,8 @@ const (
 type Header struct {
 	Kind    Kind
 	Cluster string
+	// Aside, unless empty, makes Open begin a new log. It adds this suffix to the name of the present file.
+	Aside string
 }
 
 // A log is a preamble, a frame with the name of the cluster, and a frame for each page.

@@ -57,7 +57,7 @@ func must(t testing.TB, err error) {
 // encoded returns a log with some deltas, and its size after the header and after each delta.
 func encoded(t testing.TB, deltas ...string) (content []byte, ends []int) {
 	var m Memory
-	l, err := m.Open(Header{ClusterState, cluster}, ignore)
+	l, err := m.Open(Header{Kind: ClusterState, Cluster: cluster}, ignore)
 	must(t, err)
 	ends = []int{int(l.Size())}
 	for _, delta := range deltas {
@@ -68,7 +68,7 @@ func encoded(t testing.TB, deltas ...string) (content []byte, ends []int) {
 }
 
 func decoded(content []byte) (deltas []string, err error) {
-	_, err = (&Memory{Bytes: content}).Open(Header{ClusterState, cluster}, collect(&deltas))
+	_, err = (&Memory{Bytes: content}).Open(Header{Kind: ClusterState, Cluster: cluster}, collect(&deltas))
 	return deltas, err
 }
 
@@ -102,7 +102,7 @@ func TestCrashAtAnyByteLeavesEarlierDeltas(t *testing.T) {
 		want, _ := encoded(t, append(samples[:complete:complete], "next")...)
 		for _, zeros := range []int{0, 1, 7, len(content) - cut, 5000} {
 			m, got := Memory{Bytes: append(content[:cut:cut], make([]byte, zeros)...)}, []string(nil)
-			l, err := m.Open(Header{ClusterState, cluster}, collect(&got))
+			l, err := m.Open(Header{Kind: ClusterState, Cluster: cluster}, collect(&got))
 			if err != nil || !slices.Equal(got, samples[:complete]) {
 				t.Fatalf("%d bytes and %d zeros: %q, %v", cut, zeros, got, err)
 			}
@@ -126,7 +126,7 @@ func TestEachFlippedBitIsDamage(t *testing.T) {
 			flipped := slices.Clone(content)
 			flipped[at] ^= 1 << (bit % 8)
 			m := Memory{Bytes: slices.Clone(flipped)}
-			_, err := m.Open(Header{ClusterState, cluster}, ignore)
+			_, err := m.Open(Header{Kind: ClusterState, Cluster: cluster}, ignore)
 			d, ok := errors.AsType[*damage](err)
 			if !ok || !errors.Is(err, ErrDamaged) || d.intact != int64(intact) || d.offset < d.intact || d.offset > int64(at) {
 				t.Fatalf("bit %d of byte %d of %d: %v, %+v", bit%8, at, len(content), err, d)
@@ -142,7 +142,7 @@ func TestEachFlippedBitIsDamage(t *testing.T) {
 func withLength(t testing.TB, length uint32) []byte {
 	var out bytes.Buffer
 	_, err := encode(&out, position{}, func(e *encoder) {
-		e.header(Header{ClusterState, cluster})
+		e.header(Header{Kind: ClusterState, Cluster: cluster})
 		e.putChecked(binary.LittleEndian.AppendUint32(nil, length))
 	})
 	must(t, err)
@@ -173,7 +173,7 @@ func TestOtherDamage(t *testing.T) {
 func TestErrorOfReaderIsDamage(t *testing.T) {
 	content, ends := encoded(t, "good", "good|bad")
 	cause := errors.New("a bad page")
-	_, err := (&Memory{Bytes: content}).Open(Header{ClusterState, cluster}, func(page []byte, _ bool) error {
+	_, err := (&Memory{Bytes: content}).Open(Header{Kind: ClusterState, Cluster: cluster}, func(page []byte, _ bool) error {
 		if string(page) == "bad" {
 			return cause
 		}
@@ -197,7 +197,7 @@ func ofVersion(t testing.TB, v uint32) []byte {
 
 func TestPageHasALimit(t *testing.T) {
 	var m Memory
-	l, err := m.Open(Header{ClusterState, cluster}, ignore)
+	l, err := m.Open(Header{Kind: ClusterState, Cluster: cluster}, ignore)
 	must(t, err)
 	largest := strings.Repeat("x", maxPageBytes)
 	if l.Append(pagesOf("a|x"+largest)) == nil || l.Replace(pagesOf("x"+largest)) == nil {
@@ -218,7 +218,7 @@ func allocatedBy(f func()) uint64 {
 func TestMemoryDoesNotGrowWithTheLog(t *testing.T) {
 	pages := slices.Repeat([][]byte{bytes.Repeat([]byte("x"), 64<<10)}, 128)
 	var m Memory
-	l, err := m.Open(Header{ClusterState, cluster}, ignore)
+	l, err := m.Open(Header{Kind: ClusterState, Cluster: cluster}, ignore)
 	must(t, err)
 	must(t, l.Append(slices.Values(pages)))
 	claim := withLength(t, maxPageBytes)
@@ -228,7 +228,7 @@ func TestMemoryDoesNotGrowWithTheLog(t *testing.T) {
 		run   func()
 	}{
 		{"writing 8 MiB", maxPageBytes, func() { _, err = encode(io.Discard, position{}, func(e *encoder) { e.delta(slices.Values(pages)) }) }},
-		{"reading 8 MiB", maxPageBytes, func() { _, err = m.Open(Header{ClusterState, cluster}, ignore) }},
+		{"reading 8 MiB", maxPageBytes, func() { _, err = m.Open(Header{Kind: ClusterState, Cluster: cluster}, ignore) }},
 		{"a length without its page", maxPageBytes / 4, func() { _, err = decoded(claim) }},
 	} {
 		if got := allocatedBy(c.run); got > c.limit || err != nil {
@@ -250,7 +250,7 @@ func FuzzOpen(f *testing.F) {
 		from := min(int(at), len(valid))
 		content := slices.Concat(valid[:from], inserted, valid[min(from+int(removed), len(valid)):])
 		m, got := Memory{Bytes: slices.Clone(content)}, []string(nil)
-		l, err := m.Open(Header{ClusterState, cluster}, collect(&got))
+		l, err := m.Open(Header{Kind: ClusterState, Cluster: cluster}, collect(&got))
 		if d, ok := errors.AsType[*damage](err); ok {
 			requireDeltas(t, content[:d.intact], got...) // the remedy
 		}

@@ -21,6 +21,8 @@ type Log interface {
 	// Replace makes a delta the only one. After a crash or an error, the log has all old deltas or the new one. It stays
 	// usable after an error.
 	Replace(pages iter.Seq[[]byte]) error
+	// Reserve keeps some space on the disk for later, as far as it can. 0 frees it, and that of a failed Append.
+	Reserve(bytes int64)
 	// Size returns the bytes of the log, without an incomplete last delta.
 	Size() int64
 	// Close lets another process open the log.
@@ -86,6 +88,9 @@ func (l *log) ensureHeader() error {
 // extend writes behind the end, and syncs. After a failed sync, the system may have dropped the bytes although the next
 // sync succeeds. So they count as torn, and are written again.
 func (l *log) extend(write func(*encoder)) error {
+	if err := l.checkContent(); err != nil {
+		return err
+	}
 	if err := l.cutTornTail(); err != nil {
 		return err
 	}
@@ -113,6 +118,9 @@ func (l *log) cutTornTail() error {
 }
 
 func (l *log) Replace(pages iter.Seq[[]byte]) error {
+	if err := l.checkContent(); err != nil {
+		return l.storage.explain(err)
+	}
 	var end position
 	err := l.storage.replace(func(w io.Writer) (err error) {
 		end, err = encode(w, position{}, func(e *encoder) {

@@ -14,7 +14,7 @@ var errDisk = errors.New("the disk fails")
 func TestFullMemoryLosesNothing(t *testing.T) {
 	large := strings.Repeat("x", 10_000) + "|y"
 	m := Memory{Err: errDisk}
-	l, err := m.Open(Header{ClusterState, cluster}, ignore)
+	l, err := m.Open(Header{Kind: ClusterState, Cluster: cluster}, ignore)
 	must(t, err)
 	var want []string
 	for _, delta := range []string{"first", large, "last"} {
@@ -41,7 +41,7 @@ func TestSlicesOfMemoryAreBackups(t *testing.T) {
 	content, ends := encoded(t, "a", "bbbbbbbb")
 	original := slices.Clone(content)
 	for _, cut := range []int{ends[1], ends[2] - 1} {
-		l, err := (&Memory{Bytes: content[:cut]}).Open(Header{ClusterState, cluster}, ignore)
+		l, err := (&Memory{Bytes: content[:cut]}).Open(Header{Kind: ClusterState, Cluster: cluster}, ignore)
 		must(t, err)
 		if must(t, l.Append(pagesOf("c"))); !bytes.Equal(content, original) {
 			t.Fatalf("a log of the first %d bytes has changed the others", cut)
@@ -51,9 +51,9 @@ func TestSlicesOfMemoryAreBackups(t *testing.T) {
 
 func TestOnlyTheLastOpeningOfMemoryWrites(t *testing.T) {
 	var m Memory
-	crashed, err := m.Open(Header{ClusterState, cluster}, ignore)
+	crashed, err := m.Open(Header{Kind: ClusterState, Cluster: cluster}, ignore)
 	must(t, err)
-	l, err := m.Open(Header{ClusterState, cluster}, ignore)
+	l, err := m.Open(Header{Kind: ClusterState, Cluster: cluster}, ignore)
 	must(t, err)
 	must(t, l.Append(pagesOf("new")))
 	if a, r := crashed.Append(pagesOf("old")), crashed.Replace(pagesOf("old")); !errors.Is(a, fs.ErrClosed) || !errors.Is(r, fs.ErrClosed) {
@@ -135,9 +135,9 @@ func TestFaultsAndPowerFailuresLoseNoConfirmedDelta(t *testing.T) {
 			faults >>= 1
 			return err
 		}
-		end, err := scan(bytes.NewReader(d.synced), int64(len(d.synced)), Header{ClusterState, cluster}, ignore)
+		end, err := scan(bytes.NewReader(d.synced), int64(len(d.synced)), Header{Kind: ClusterState, Cluster: cluster}, ignore)
 		must(t, err)
-		for l := newLog(d, Header{ClusterState, cluster}, end, int64(len(d.synced))); confirmed < len(deltas); check() {
+		for l := newLog(d, Header{Kind: ClusterState, Cluster: cluster}, end, int64(len(d.synced))); confirmed < len(deltas); check() {
 			if l.Append(pagesOf(deltas[confirmed])) == nil {
 				confirmed++
 			}

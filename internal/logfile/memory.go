@@ -34,6 +34,8 @@ type Memory struct {
 	Bytes []byte
 	// While Err is set, each write stores half of its bytes and fails with Err, as on a full disk.
 	Err error
+	// Aside has the contents that Header.Aside has moved away.
+	Aside [][]byte
 
 	user *memoryStorage
 }
@@ -41,6 +43,9 @@ type Memory struct {
 // Open is like the function Open. It never returns ErrInUse: a simulated process can end without Close, so the log of an
 // earlier Open counts as closed from now on.
 func (m *Memory) Open(header Header, read Reader) (Log, error) {
+	if header.Aside != "" {
+		m.Aside, m.Bytes = append(m.Aside, m.Bytes), nil
+	}
 	size := int64(len(m.Bytes))
 	end, err := scan(bytes.NewReader(m.Bytes), size, header, read)
 	if err != nil {

@@ -14,6 +14,7 @@ func OpenWithFolder(name string, header Header, read Reader) (Log, error) {
 	l, err := openWithFolder(name, header, read)
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		if _, err := os.Stat(name); errors.Is(err, os.ErrNotExist) {
+			header.Aside = "" // that is done
 			return &postponed{name: name, header: header}, nil
 		}
 	}
@@ -50,7 +51,7 @@ func (p *postponed) create() error {
 	}
 	if hasContent {
 		_ = l.Close() // nothing was written
-		return explain(p.name, errReplaced)
+		return explain(p.name, ErrReplaced)
 	}
 	p.log = l
 	return nil
@@ -68,6 +69,12 @@ func (p *postponed) Replace(pages iter.Seq[[]byte]) error {
 		return err
 	}
 	return p.log.Replace(pages)
+}
+
+func (p *postponed) Reserve(bytes int64) {
+	if p.log != nil {
+		p.log.Reserve(bytes)
+	}
 }
 
 func (p *postponed) Size() int64 {

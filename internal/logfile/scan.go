@@ -11,8 +11,9 @@ import (
 )
 
 var (
-	errForeign = fmt.Errorf("%w, or is another kind of file: choose another name, or move the file away", ErrDamaged)
-	errNewer   = errors.New("a newer version of hearsay has written the file")
+	// ErrOtherKind is ErrDamaged for a file that does not even begin as a log.
+	ErrOtherKind = fmt.Errorf("%w, or is another kind of file: choose another name, or move the file away", ErrDamaged)
+	errNewer     = errors.New("a newer version of hearsay has written the file")
 	// errEnd: the log has no further complete frame.
 	errEnd = errors.New("the log ends")
 )
@@ -93,12 +94,12 @@ func (s *scanner) readPreamble(magic string) error {
 	}
 	written := bytes.TrimRight(got, "\x00")
 	if n := min(len(written), len(magic)); string(written[:n]) != magic[:n] {
-		return errForeign
+		return ErrOtherKind
 	}
 	if isZero, err := s.isRestZero(); err != nil {
 		return err
 	} else if !isZero {
-		return errForeign
+		return ErrOtherKind
 	}
 	return errEnd
 }

@@ -28,6 +28,9 @@ type Runtime struct {
 	Clocks func() (membership.Instant, time.Time)
 	// IsEncrypted is a function, because a transport reads its keys again while it runs.
 	IsEncrypted func() bool
+	// Keys is hearsay.Node.Keys, and Seeds is Config.Seeds. A simulated node has neither.
+	Keys  func() []transport.Key
+	Seeds []string
 }
 
 // Scheduler has the methods of hearsay.AnyNode with which a machine runs the steps of libraries.

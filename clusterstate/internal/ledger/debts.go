@@ -79,6 +79,27 @@ func (d *Debts) Take() (delta Delta) {
 	return delta
 }
 
+// Borrow is Take for a delta that may not arrive. giveBack then makes it owed again, without the writes that end meanwhile.
+func (d *Debts) Borrow() (delta Delta, giveBack func()) {
+	before := d.byWriter
+	return d.Take(), func() {
+		for id, old := range before {
+			w := d.ledger.writers.find(id)
+			d.of(w).has = old.has
+			for _, r := range old.ends {
+				d.oweEnds(w, r.from, r.to)
+			}
+		}
+	}
+}
+
+// OweAll is for a creditor that has lost everything.
+func (d *Debts) OweAll() {
+	for _, w := range d.ledger.writers {
+		d.of(w).has = 0
+	}
+}
+
 // joinedEnds returns the ranges with ends up to has, sorted. Those that touch each other become one.
 func (d *debt) joinedEnds() (joined []numberRange) {
 	slices.SortFunc(d.ends, func(a, b numberRange) int { return cmp.Compare(a.from, b.from) })

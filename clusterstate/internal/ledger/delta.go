@@ -48,6 +48,11 @@ func (d *Delta) AddPage(encoded []byte) error {
 	if err := page.Unmarshal(encoded); err != nil {
 		return err
 	}
+	return d.AddDecoded(&page)
+}
+
+// AddDecoded is AddPage for a reader that also needs the other fields of the page.
+func (d *Delta) AddDecoded(page *clusterstatev1.Page) error {
 	_, err := d.add(page.Spans)
 	return err
 }

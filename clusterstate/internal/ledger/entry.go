@@ -107,6 +107,14 @@ func (e *Entry) Part() int64 {
 
 func (e *Entry) memory() int { return len(e.raw) + entryOverhead }
 
+// MemoryOf returns the part of Ledger.Memory that some entries take.
+func MemoryOf(entries []*Entry) (bytes int) {
+	for _, e := range entries {
+		bytes += e.memory()
+	}
+	return bytes
+}
+
 // entryParts are all fields of an entry. Entry keeps only those that each read needs.
 type entryParts struct {
 	field             Field

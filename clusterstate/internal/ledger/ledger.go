@@ -1,8 +1,10 @@
 package ledger
 
 import (
+	"cmp"
 	"errors"
 	"math"
+	"slices"
 	"sync/atomic"
 )
 
@@ -78,6 +80,21 @@ func (l *Ledger) EncodedBytes() int {
 
 // Writers returns the number of processes that have ever written.
 func (l *Ledger) Writers() int { return len(l.writers) }
+
+// BusiestWriters returns the writers with the most writes.
+func (l *Ledger) BusiestWriters(count int) (ids []uint64) {
+	sorted := slices.SortedStableFunc(slices.Values(l.writers), func(a, b *writer) int { return cmp.Compare(b.head, a.head) })
+	for _, w := range sorted[:min(len(sorted), count)] {
+		ids = append(ids, w.id)
+	}
+	return ids
+}
+
+// Clear forgets all that Load has merged. Nothing else may have changed the ledger, and it has no links.
+func (l *Ledger) Clear() {
+	l.writers, l.memory, l.changes = nil, 0, l.changes+1
+	close(l.snapshot.Swap(&Snapshot{outdated: make(chan struct{})}).outdated)
+}
 
 // Changes returns a number that rises with each change.
 func (l *Ledger) Changes() uint64 { return l.changes }

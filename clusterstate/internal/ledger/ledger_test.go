@@ -185,9 +185,7 @@ func TestOperationsOfAWriteApplyInTheirOrder(t *testing.T) {
 	} {
 		write(t, a, test.ops...)
 		var parts []int64
-		for _, s := range a.Snapshot().Get(counter, "") {
-			parts = append(parts, s.Part())
-		}
+		Amounts(a.Snapshot().Get(counter, ""), func(_ *Entry, amount int64) { parts = append(parts, amount) })
 		if slices.Sort(parts); !slices.Equal(parts, test.want) {
 			t.Errorf("the parts are %v, want %v", parts, test.want)
 		}

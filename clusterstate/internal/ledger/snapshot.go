@@ -27,6 +27,9 @@ func (s *Snapshot) Outdated() <-chan struct{} { return s.outdated }
 // Len returns the number of entries.
 func (s *Snapshot) Len() int { return s.entries }
 
+// Resets returns the number of the entries that are resets of counters.
+func (s *Snapshot) Resets() int { return s.resets }
+
 // Fields returns the fields that have entries, in their order.
 func (s *Snapshot) Fields() (fields []Field) {
 	for i := range s.fields {

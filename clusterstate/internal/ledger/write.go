@@ -67,6 +67,13 @@ func (l *Ledger) Write(stamp int64, ops ...Op) error {
 	return nil
 }
 
+// Force is Write for a small entry of the store itself, which a full ledger takes, too.
+func (l *Ledger) Force(stamp int64, op Op) {
+	w := l.newWrite(stamp)
+	w.apply(&step{Op: op})
+	w.mergeUnlessEmpty()
+}
+
 // End ends entries of one of the ledger's snapshots. Nobody waits for that, so it takes no number.
 func (l *Ledger) End(entries []*Entry) { l.merge(endsOf(entries), 0) }
 

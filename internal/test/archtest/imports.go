@@ -197,7 +197,7 @@ var importRules = []importRule{
 	{from: "clusterstate/lawtest", own: []string{"clusterstate", "clusterstate/internal/inside", "clusterstate/internal/ledger", "state", "wire", "wire/wiretest"},
 		third: []string{protobuf}, because: "its tests apply to all generated cluster state, and need no node"},
 	{from: "clusterstate/internal/inside", own: []string{".", "clusterstate/internal/ledger", "internal/logfile"}, because: "it only has variables"},
-	{from: "clusterstate", own: []string{"internal/dynamic", "internal/typedstate", "internal/layout", "internal/nodecore", "internal/logfile", "internal/errortext", ".", "clusterstate/internal/...", "gen/hearsay/clusterstate/v1", "internal/decoding", "internal/methods", "internal/records", "internal/replicas", "state", "wire"},
+	{from: "clusterstate", own: []string{"internal/dynamic", "internal/typedstate", "internal/layout", "internal/nodecore", "transport", "internal/logfile", "internal/errortext", ".", "clusterstate/internal/...", "gen/hearsay/clusterstate/v1", "internal/decoding", "internal/methods", "internal/records", "internal/replicas", "state", "wire"},
 		because: "it works with real and simulated nodes"},
 	{from: "clusterstate/clusterstatetest", own: []string{"internal/logfile", "internal/nodecore", ".", "clusterstate", "clusterstate/internal/...", "sim"},
 		because: "it connects a store to a simulated node"},

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -13,28 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-const (
-	// diskVariable has the directory on which a process with its own mount namespace puts its disk.
-	diskVariable = "DISKSTORE_TEST_DISK"
-	diskBytes    = 4 << 20
-)
-
-// onSmallDisk runs a test in another process, with a file system that only it sees.
-func onSmallDisk(t *testing.T, test func(disk string)) {
-	if disk := os.Getenv(diskVariable); disk != "" {
-		must(t, syscall.Mount("none", disk, "tmpfs", 0, fmt.Sprint("size=", diskBytes)))
-		test(disk)
-		return
-	}
-	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=2m")
-	child.Env = append(os.Environ(), diskVariable+"="+t.TempDir())
-	child.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
-	if output, err := child.CombinedOutput(); errors.Is(err, os.ErrPermission) {
-		testenv.Unavailable(t, "a mount namespace needs root: %v", err)
-	} else if err != nil {
-		t.Fatalf("%v\n%s", err, output)
-	}
-}
+const diskBytes = 4 << 20
 
 // fill leaves some bytes of a disk free, until its result is called.
 func fill(t *testing.T, disk string, free int64) (release func()) {
@@ -48,7 +26,7 @@ func fill(t *testing.T, disk string, free int64) (release func()) {
 // The free space decides whether a log or a checkpoint meets the end of the disk first.
 func TestFullDiskIsAnErrorUntilThereIsRoom(t *testing.T) {
 	testenv.Long(t)
-	onSmallDisk(t, func(disk string) {
+	testenv.OnSmallDisk(t, diskBytes, func(disk string) {
 		for i := range int64(40) {
 			s := open(t, filepath.Join(disk, "store"))
 			must(t, s.engine.checkpoint.await())
@@ -83,7 +61,7 @@ func TestFullDiskIsAnErrorUntilThereIsRoom(t *testing.T) {
 
 func TestOpenExplainsAFullOrReadOnlyDisk(t *testing.T) {
 	testenv.Long(t)
-	onSmallDisk(t, func(disk string) {
+	testenv.OnSmallDisk(t, diskBytes, func(disk string) {
 		dir := filepath.Join(disk, "store")
 		for pages := range int64(9) {
 			must(t, os.RemoveAll(dir))

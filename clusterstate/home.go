@@ -1,0 +1,81 @@
+package clusterstate
+
+import (
+	"path/filepath"
+	"slices"
+
+	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// home has the settings that make a node a member of one cluster, and not of another with the same name.
+type home = clusterstatev1.Home
+
+// maxHomeHashes limits each list of a home, which shares a page with a delta.
+const maxHomeHashes = 64
+
+// homeSource returns a function that reads the present home of the store. Keys can change while the node runs.
+func (s *Store) homeSource() func() *home {
+	query := nodecore.RuntimeQuery{Answer: new(nodecore.Runtime)}
+	_, _ = s.node.AttachReplica(&query) // a node without an answer has no keys and no seeds
+	seeds := query.Answer.Seeds
+	if len(seeds) == 0 {
+		name, _ := filepath.Abs(s.config.File)
+		if query.Answer.IsSimulated { // all its nodes are in one cluster
+			seeds = []string{""}
+		} else {
+			seeds = []string{s.node.ID() + "\x00" + name}
+		}
+	}
+	seedHashes := hashesOf(seeds)
+	return func() *home {
+		h := &home{Seeds: seedHashes}
+		if query.Answer.Keys != nil {
+			h.Keys = hashesOf(sharedFingerprints(query.Answer.Keys()))
+		}
+		return h
+	}
+}
+
+// sharedFingerprints leaves out the certificates of single nodes.
+func sharedFingerprints(keys []transport.Key) (fingerprints []string) {
+	for _, key := range keys {
+		if key.Use != transport.KeyIdentifies {
+			fingerprints = append(fingerprints, key.Fingerprint)
+		}
+	}
+	return fingerprints
+}
+
+func hashesOf(texts []string) (hashes []uint64) {
+	for _, text := range texts {
+		hashes = append(hashes, wire.Key(text))
+	}
+	slices.Sort(hashes)
+	return hashes[:min(len(hashes), maxHomeHashes)]
+}
+
+// isSameHome allows for the rotation of keys, and for seeds that come and go.
+func isSameHome(a, b *home) bool {
+	return overlap(a.Seeds, b.Seeds) && (overlap(a.Keys, b.Keys) || len(a.Keys)+len(b.Keys) == 0)
+}
+
+func overlap(a, b []uint64) bool {
+	return slices.ContainsFunc(a, func(x uint64) bool { return slices.Contains(b, x) })
+}
+
+// followHome takes the present home of a running node. If all its keys have changed at once, it may be in another cluster.
+func (s *Store) followHome(now *home) {
+	before := s.home
+	if s.home = now; s.stage != stageOpen || before.Equal(now) {
+		return
+	}
+	if len(before.Keys) > 0 && !isSameHome(before, now) && len(s.guard()) == 0 && s.ledger.Writers() > 0 {
+		s.found(s.witnesses())
+	}
+	if k := s.file; k != nil && k.home != nil {
+		k.home = now
+	}
+}
