@@ -26,7 +26,7 @@ func TestGuaranteesHoldUnderFaults(t *testing.T) {
 	goals := map[string]*sim.Goal{}
 	var all []*sim.Goal
 	for _, name := range []string{"a torn file", "an old file", "a year of absence", "a swept entry", "a confirmed write",
-		"a full disk in a wait", "an inherited part", "concurrent writes"} {
+		"a full disk in a wait", "an inherited part", "concurrent writes", "an import", "a reset", "a file of release 0.3", "a file set aside"} {
 		goals[name] = sim.Sometimes(name)
 		all = append(all, goals[name])
 	}
@@ -47,6 +47,9 @@ type checker struct {
 	ops       []checkedOp
 	// skipped is the time by which all clocks were moved forward.
 	skipped time.Duration
+	// hasOddFile: swapFile has brought one that needs vetting. stagingHas is the state of a foreign one.
+	hasOddFile bool
+	stagingHas *ledger.Ledger
 }
 
 type checkedHost struct {
@@ -95,7 +98,7 @@ func (k *checker) run(seed uint64) {
 	k.Nodes()[0].ShiftClock([]time.Duration{-10 * oneYear, 10 * oneYear}[k.Rand().IntN(2)])
 	const length = 80 * time.Second
 	faults := []func(*sim.Node, time.Duration){(*sim.Node).Pause, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff,
-		k.crash, k.crash, k.stayAwayAYear, k.closeAndCrash, k.fillDisk}
+		k.crash, k.crash, k.stayAwayAYear, k.closeAndCrash, k.fillDisk, k.swapFile, k.swapFile}
 	for range 2 {
 		k.Disturb(length, faults...)
 	}
@@ -110,6 +113,11 @@ func (k *checker) run(seed uint64) {
 	// Guarantee 1: all become equal. No store forgets what it has seen, so all then have what any of them has had.
 	k.must(k.Run(10 * time.Second))
 	k.must(k.Until(func() bool { return k.Agreed() }, 10*time.Minute))
+	if k.hasOddFile {
+		k.must(k.Run(30 * time.Second))
+		k.followRemedies()
+		k.must(k.Run(10 * time.Second))
+	}
 	k.must(k.Until(func() bool { return areStoresEqual(k.stores) }, time.Minute))
 }
 
@@ -190,7 +198,10 @@ func (k *checker) fillDisk(n *sim.Node, d time.Duration) {
 
 func (k *checker) act(h *checkedHost, keys int) {
 	p, random := h.process, k.Rand()
-	if random.IntN(10) == 0 {
+	if p.isOfStaging() {
+		return
+	}
+	if random.IntN(10) == 0 && p.store.vetting == nil {
 		other := k.hosts[k.Nodes()[random.IntN(len(k.Nodes()))]]
 		other.backups = append(other.backups, h.disk.Bytes)
 	}
@@ -203,7 +214,15 @@ func (k *checker) act(h *checkedHost, keys int) {
 		}
 		ops = append(ops, op)
 	}
-	if err := k.write(p, ops); err != nil {
+	write := writeOps
+	switch random.IntN(16) {
+	case 0:
+		write, ops = importOps, k.replacement(keys)
+	case 1:
+		ops = []ledger.Op{resetOp}
+		k.reach("a reset")
+	}
+	if err := k.write(p, write, ops); err != nil {
 		if p.store.IsLoaded() && p.store.refusal == nil {
 			k.t.Fatalf("a write fails: %v", err)
 		}
@@ -220,11 +239,11 @@ func (k *checker) act(h *checkedHost, keys int) {
 	}
 }
 
-func (k *checker) write(p *checkedProcess, ops []ledger.Op) error {
+func (k *checker) write(p *checkedProcess, write func(*Store, ...ledger.Op) error, ops []ledger.Op) error {
 	k.must(k.check(p))
 	l := p.store.ledger
 	writer, head := l.ID(), l.Head(l.ID())
-	if err := writeOps(p.store, ops...); err != nil {
+	if err := write(p.store, ops...); err != nil {
 		return err
 	}
 	if l.ID() != writer {
@@ -258,17 +277,21 @@ func (k *checker) checkAll() error {
 func (k *checker) check(p *checkedProcess) error {
 	l := p.store.ledger
 	p.changes = l.Changes()
+	switch {
+	case p.store.vetting != nil: // it is not loaded, and may yet drop its file
+		return nil
+	case p.isOfStaging():
+		return k.checkApart(p)
+	}
 	var needed, live big.Int
-	var sum int64
 	for i := range k.ops {
 		switch op, head := &k.ops[i], l.Head(k.ops[i].writer); {
 		case head >= op.last:
 			p.seen.SetBit(&p.seen, i, 1)
 			needed.Or(&needed, &op.past)
-			if live.AndNot(&live, &op.ends); op.Kind == ledger.Set {
+			if live.AndNot(&live, &op.ends); op.Kind != ledger.Remove {
 				live.SetBit(&live, i, 1)
 			}
-			sum += op.Amount
 		case head >= op.first || p.seen.Bit(i) == 1:
 			return fmt.Errorf("guarantee 2: the store has a part of the update with operation %d", i)
 		}
@@ -276,8 +299,15 @@ func (k *checker) check(p *checkedProcess) error {
 	if needed.AndNot(&needed, &p.seen).Sign() != 0 {
 		return fmt.Errorf("guarantee 2: the store shows a write without operation %d, which its writer had seen", needed.BitLen()-1)
 	}
+	var sum int64
+	for i := range k.ops {
+		if k.ops[i].Kind == ledger.Add && live.Bit(i) == 1 {
+			sum += k.ops[i].Amount
+			live.SetBit(&live, i, 0)
+		}
+	}
 	if got := sumOf(p.store); got != sum {
-		return fmt.Errorf("the counter is %d, want %d", got, sum)
+		return fmt.Errorf("guarantee 5: the counter is %d, want %d", got, sum)
 	}
 	return k.checkValues(p, &live)
 }
@@ -317,7 +347,8 @@ func (k *checker) checkValues(p *checkedProcess, live *big.Int) error {
 func (k *checker) checkConfirmed(waiter *checkedProcess, index, members int) {
 	op, holders := &k.ops[index], map[*sim.Node]bool{}
 	for _, p := range k.processes {
-		if p.store.ledger.Head(op.writer) < op.last || p.disk != nil && readDisk(k.t, p.disk.Bytes).Head(op.writer) < op.last {
+		if p.store.vetting != nil || p.store.ledger.Head(op.writer) < op.last ||
+			p.disk != nil && (p.store.file.aside != nil || readDisk(k.t, p.disk.Bytes).Head(op.writer) < op.last) {
 			continue
 		}
 		if h := k.hosts[p.node]; p.disk == h.disk {

@@ -50,7 +50,7 @@ func (s *storePart) prepare(c *agentConfig) error {
 	return nil
 }
 
-// start opens the store, if -kv is set. A file that is damaged or in use is an ordinary failure, like a damaged key: the
+// start opens the store, if -kv is set. A file that is unreadable or in use is an ordinary failure, like a damaged key: the
 // next start can succeed with the same configuration.
 func (s *storePart) start(_ context.Context, r *runningAgent) (err error) {
 	if !s.isOn {

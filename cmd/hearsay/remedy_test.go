@@ -23,6 +23,7 @@ import (
 // remedies has a test for each place at which the main module prints a command that changes something, by file and
 // command. The test causes the fault, pastes the command from the output, and checks that the fault is gone.
 var remedies = map[string][]func(*ward){
+	"clusterstate/aside.go kv":         {pastedBy("cmd/hearsay/kv_history_test.go", "TestFileOfStagingNeedsTheWordOfAnOperator")},
 	"seeds.go join":                    {lastNode(func(w *ward) string { return w.logs[2].String() })},
 	"internal/diagnosis/seeds.go join": {lastNode(func(w *ward) string { return w.want("not_joined[n2]", "", 2) })},
 	"internal/nodecore/join.go join":   {restartedAlone(func(w *ward) string { return w.logs[2].String() })},

@@ -30,7 +30,7 @@ func TestLedgersEqualTheModel(t *testing.T) {
 	}
 	t.Logf("%d runs: %v", *runs, seen)
 	for _, what := range []string{"deltas of several pages", "late pages", "repeated requests", "starts from a torn file",
-		"starts from an old file", "expiries", "inheritances", "deferrals", "resets of a later part", "imports", "additions of release 0.3"} {
+		"starts from an old file", "expiries", "inheritances", "deferrals", "resets of a later part", "imports", "foreign files", "additions of release 0.3"} {
 		if seen[what] == 0 {
 			t.Errorf("no run had %s", what)
 		}
@@ -269,6 +269,13 @@ func (w *world) start(m *member, file backup) {
 	m.ledger, m.calls, m.past, m.saved = New(w.Uint64, 1<<30), map[int]*call{}, new(big.Int), nil
 	m.isReleased = w.IntN(5) == 0
 	m.ledger.sizes, m.disk = w.sizes, &logfile.Memory{Bytes: slices.Clone(file.bytes)}
+	if len(file.bytes) == 0 && w.IntN(2) == 0 { // in place of a foreign file, which it has read and set aside
+		foreign := New(w.Uint64, 1<<30)
+		w.must(foreign.Write(0, Op{Field: values, Key: "foreign"}, Op{Kind: Add, Field: counter, Key: resetKey, Amount: 1}))
+		w.must(m.ledger.Load(foreign.Everything()))
+		m.ledger.Clear()
+		w.seen["foreign files"]++
+	}
 	var delta Delta
 	var err error
 	m.log, err = m.disk.Open(logfile.Header{Kind: logfile.ClusterState, Cluster: "checker"}, func(page []byte, isLast bool) error {
