@@ -3,10 +3,12 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"strconv"
 	"time"
 
@@ -60,13 +62,21 @@ func (h *handler) serveImport(w http.ResponseWriter, r *http.Request) error {
 	case answer.hasBegun:
 		answer.send(importLine{Result: &result, Failure: importError(result, err)})
 	default:
-		// A client that is still sending would see a broken connection instead of the error.
-		w.Header().Set("Connection", "close")
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(h.RequestTimeout))
-		_, _ = io.Copy(io.Discard, r.Body)
-		return importError(result, err)
+		h.refuseUpload(w, r, importError(result, err))
 	}
 	return nil
+}
+
+// refuseUpload answers at once, and then reads on for a while. A client that is still sending would otherwise see a broken
+// connection instead of the error.
+func (h *handler) refuseUpload(w http.ResponseWriter, r *http.Request, failure *Error) {
+	control := http.NewResponseController(w)
+	_ = control.EnableFullDuplex()
+	w.Header().Set("Connection", "close")
+	h.write(w, httpStatuses[failure.Code], failure)
+	_ = control.Flush()
+	_ = control.SetReadDeadline(time.Now().Add(h.RequestTimeout))
+	_, _ = io.Copy(io.Discard, r.Body)
 }
 
 func (h *handler) importKV(r *http.Request, answer *importAnswer) (none clusterstate.ImportResult, _ error) {
@@ -128,6 +138,9 @@ func importOptions(r *http.Request, answer *importAnswer) (o clusterstate.Import
 func importError(result clusterstate.ImportResult, err error) *Error {
 	if result.Written > 0 {
 		return newError(CodeUnconfirmed, "%s", messageOf(err))
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return newError(CodeTimeout, "nothing was imported: the input was not read to its end in time: raise the timeout")
 	}
 	return errorOf(err)
 }

@@ -1421,6 +1421,7 @@ components:
         writer: {description: A 64-bit number that identifies the writing process., type: string}
         written_ms: {description: Milliseconds since 1970., type: integer, format: int64}
         expires_ms: {type: integer, format: int64}
+        checksum: {description: An import refuses the entry if the other fields no longer match it., type: integer, format: int64}
         is_part: {description: The entry is a subtotal of a counter., type: boolean}
         shape_base64: {$ref: "#/components/schemas/Bytes", description: The types and the merge rule in the writer's schema.}
 

@@ -28,6 +28,8 @@ type RawEntry struct {
 	IsPart bool `json:"is_part,omitempty"`
 	// Shape encodes the field's types and merge rule in the writer's schema. It is empty in entries of release 0.3.
 	Shape []byte `json:"shape_base64,omitempty"`
+	// Checksum lets an import notice a change to the other fields, unless it is 0.
+	Checksum uint32 `json:"checksum,omitempty"`
 }
 
 // Export yields a snapshot of all entries, including those of types that this program does not know, sorted by type,
@@ -36,8 +38,11 @@ type RawEntry struct {
 func (s *Store) Export() iter.Seq[RawEntry] {
 	return func(yield func(RawEntry) bool) {
 		for e := range backup.All(s.snapshot()) {
-			e.IsPart = e.IsPart && e.Shape != "" // entries of release 0.3 stay as that has exported them
-			if !yield(rawEntryOf(e)) {
+			raw := rawEntryOf(e)
+			if e.Shape == "" { // entries of release 0.3 stay as that has exported them
+				raw.IsPart, raw.Checksum = false, 0
+			}
+			if !yield(raw) {
 				return
 			}
 		}
@@ -67,5 +72,6 @@ func rawEntryOf(e backup.Entry) RawEntry {
 	return RawEntry{
 		Type: e.Field.Type, Field: e.Field.Number, Key: []byte(e.Key), Value: []byte(e.Value),
 		Writer: e.Writer, Written: e.Written, Expires: e.Expires, IsPart: e.IsPart, Shape: append([]byte(nil), e.Shape...),
+		Checksum: e.Checksum(),
 	}
 }

@@ -332,3 +332,20 @@ func TestImportReplacesOnlyWhatIsSelected(t *testing.T) {
 		}
 	}
 }
+
+// Backups have this format, so it must stay readable.
+func TestImportNoticesEachChangedByteOfABackup(t *testing.T) {
+	const saved = `{"hearsay_backup":1}
+{"type":1,"field":2,"key_base64":"","base64":"Dg==","writer":"3","written_ms":4,"is_part":true,"checksum":231494843}
+{"total_entries":1}
+`
+	r := importRig(t, 1, 0)
+	if r.mustImport(0, saved, ImportOptions{}); sumOf(r.store(0)) != 7 {
+		t.Errorf("the state is %s", r.backUp(0))
+	}
+	for i := range saved {
+		changed := []byte(saved)
+		changed[i] ^= 1
+		_ = r.refusedImport(string(changed), ImportOptions{})
+	}
+}

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"encoding/binary"
+	"hash/crc32"
 	"strconv"
 	"time"
 
@@ -45,6 +46,18 @@ func (e *Entry) Amount() int64 {
 // SetAmount sets the value of a part.
 func (e *Entry) SetAmount(amount int64) { e.Value = string(binary.AppendVarint(nil, amount)) }
 
+// Checksum covers all that a raw entry says. Backups have it, so it must never change.
+func (e *Entry) Checksum() uint32 {
+	b := wire.AppendBool(make([]byte, 0, 128), e.IsPart)
+	for _, number := range []uint64{uint64(e.Field.Type), uint64(e.Field.Number), e.Writer, uint64(e.Written), uint64(e.Expires)} {
+		b = binary.AppendUvarint(b, number)
+	}
+	for _, text := range []string{e.Key, e.Shape, e.Value} {
+		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
+	}
+	return crc32.ChecksumIEEE(b)
+}
+
 func isAmount(value string) bool {
 	_, n := binary.Varint([]byte(value))
 	return n > 0 && n == len(value)
@@ -67,6 +80,9 @@ func rawEntry(f *fields) (e Entry) {
 	var err error
 	if e.Writer, err = strconv.ParseUint(writer, 10, 64); err != nil {
 		f.fail(`the field "writer" must be a decimal number, but is %.60q`, writer)
+	}
+	if sum := new(uint32); f.optional("checksum", sum) && *sum != e.Checksum() {
+		f.fail(`the entry has changed since the export: use another copy, or remove its field "checksum" if that is intended`)
 	}
 	if e.Field.Type == ownType {
 		f.fail(`the field "type" must not be 0`)

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -44,6 +45,9 @@ func (f *fields) optional(name string, target any) bool {
 	delete(f.unread, name)
 	if text == nil || string(text) == "null" {
 		return false
+	}
+	if _, isTime := target.(*time.Time); isTime {
+		text = bytes.Replace(text, []byte(" "), []byte("T"), 1) // RFC 3339 allows both
 	}
 	if text[0] == '[' || json.Unmarshal(text, target) != nil {
 		f.fail("the field %q must be %s, but is %#.60q", name, expectation(target), text)

@@ -324,6 +324,10 @@ var suites = []suite{
 	}},
 	{"clusterstate", []mechanism{
 		{"store: clocks of neighbours", "clusterstate/expiry.go", "func (s *Store) earliestClock(", "return own, true", "TestGuaranteesHoldUnderFaults"},
+		{"import: new writes for unchanged keys", "clusterstate/import_key.go", "func (k *importKey) ops(", "if k.action == importKeeps { return nil }", "TestImportOutlivesAHostThatIsOff"},
+		{"import: check of the room", "clusterstate/internal/ledger/restore.go", "func (l *Ledger) CheckRestore(", "return nil", "TestImportOfAFullState"},
+		{"import: wait for the files of others", "clusterstate/import.go", "func (s *Store) importWait(", "return 1", "TestImportIsOnADiskWhenItReturns"},
+		{"import: check of the trailer", "clusterstate/internal/backup/text.go", "func (t *textReader) checkEnd(", "return nil", "TestImportRefusesWhatIsCutShort"},
 		{"store: confirmation of the write", "clusterstate/wait.go", "func (s *Store) hasSeen(", "return true", "TestGuaranteesHoldUnderFaults"},
 		{"store: confirmation by the file", "clusterstate/keeper.go", "func (s *Store) awaitSync(", "return nil", "TestGuaranteesHoldUnderFaults"},
 		{"store: repetition of a failed append", "clusterstate/internal/ledger/debts.go", "func (d *Debts) Borrow(", "return d.Take(), func() {}", "TestGuaranteesHoldUnderFaults"},
