@@ -3,9 +3,11 @@ package admin
 import (
 	"errors"
 	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -37,5 +39,19 @@ func TestImportWritesNothingOfAnUploadThatBreaks(t *testing.T) {
 		k.requireList("")
 		must(t, send(strings.NewReader(line)))
 		k.requireList("", "a=1")
+	})
+}
+
+// After its last value, the export of a large state takes a while to find that there are no other types.
+func TestExportMayEndLongAfterItsLastLine(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		k, slow := keepers(t, Config{}, "a")[0], routes{}
+		slow.add(http.MethodGet, "/v1/kv/export", kvLines(func(_ *handler, _ *http.Request, out stream) {
+			out.writeLine(counterEntry("n", 1))
+			<-time.After(2 * DefaultRequestTimeout)
+		}))
+		for _, err := range piped(t, newHandler(k.node, Config{ClusterState: k.store}, slow)).ExportKV(t.Context()) {
+			must(t, err)
+		}
 	})
 }

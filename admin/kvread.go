@@ -155,6 +155,7 @@ func kvLines(write func(h *handler, r *http.Request, out stream), parameters ...
 		defer release()
 		if out := h.beginStream(w, typeLines); r.Method != http.MethodHead {
 			write(h, r, out)
+			h.setWriteDeadline(w) // for the end of the answer, which may come long after the last line
 		}
 		return nil
 	}}
