@@ -69,7 +69,7 @@ func TestEndpointsRefuseInvalidRequests(t *testing.T) {
 					t.Errorf("%s %s with an unknown parameter: %q", method, path, code)
 				}
 			}
-			if _, has := methods[http.MethodPost]; has {
+			if _, has := methods[http.MethodPost]; has && path != "/v1/kv/import" { // its body is a file
 				checkInvalidBodies(t, handler, path)
 			}
 		}

@@ -21,8 +21,15 @@ func TestImportWritesNothingOfAnUploadThatBreaks(t *testing.T) {
 			_, err := k.client.ImportKV(t.Context(), input, 0, clusterstate.ImportOptions{})
 			return err
 		}
-		if code := codeOf(t, sendBody(t, k.handler, "/v1/kv/import", line)); code != CodeContentType {
-			t.Errorf("JSON gets %s", code)
+		for _, contentType := range []string{"", "text/plain", "application/x-www-form-urlencoded", "multipart/form-data", "application/json"} {
+			if code := codeOf(t, request(t, k.handler, http.MethodPost, "/v1/kv/import", contentType, line)); code != CodeContentType {
+				t.Errorf("%q gets %s", contentType, code)
+			}
+		}
+		for _, query := range []string{"dry_run=yes", "wait=-1", "timeout=0"} {
+			if code := codeOf(t, request(t, k.handler, http.MethodPost, "/v1/kv/import?"+query, typeBytes, line)); code != CodeBadRequest {
+				t.Errorf("%s gets %s", query, code)
+			}
 		}
 		input, upload := io.Pipe()
 		first := make(chan error)
