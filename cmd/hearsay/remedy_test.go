@@ -258,7 +258,7 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 }
 
 // mentions name a command without being a line to paste. The file of cluster state begins with the words of one.
-var mentions = []string{"internal/typedstate/clear.go field", "internal/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
+var mentions = []string{"clusterstate/internal/backup/objects.go kv", "internal/typedstate/clear.go field", "internal/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
 
 type printedCommand struct {
 	file string
