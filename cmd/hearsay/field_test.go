@@ -170,6 +170,7 @@ func testFieldCommands(r *fieldRig, flags *clusterstate.Map[string, bool]) {
 	watch.await(r.T, `2J"  removed`)
 
 	r.want("get Control.flag x", exitNotJoined, `"app.v1.Control.flags"`)
+	r.want("list Control", exitFailure, "give MESSAGE.FIELD", `"app.v1.Control.flags"`)
 	for line, problem := range map[string]string{
 		"set Control.flags":            "VALUE is missing",
 		"set Control.flags true":       "give a key too",

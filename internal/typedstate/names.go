@@ -103,6 +103,9 @@ func (s *survey) unknownField(t Target, m *message) error {
 		return errorf(ErrUnknownField, `the member %.200q does not describe a field %.200q: "hearsay field list" shows the fields and their members`, t.Member, t.Field)
 	}
 	text := fmt.Sprintf("no running member describes a field %.200q: start a service that uses it", t.Field)
+	if whole, _ := s.message(t.Field); whole != nil || !strings.Contains(t.Field, ".") {
+		m, text = whole, fmt.Sprintf("%.200q is not the name of a field: give MESSAGE.FIELD", t.Field)
+	}
 	var names []string
 	for _, other := range s.messages {
 		for _, f := range other.fields {
