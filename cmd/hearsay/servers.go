@@ -10,6 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/dns"
+	"github.com/hearsay-gossip/hearsay/internal/livepage"
 	"github.com/hearsay-gossip/hearsay/status"
 )
 
@@ -123,7 +124,11 @@ func (s servers) serve(ctx context.Context, node *hearsay.Node, config admin.Con
 		start("the server at -metrics", func() error { return status.Serve(ctx, s.metrics, status.Handler(node)) })
 	}
 	if s.web != nil {
-		start("the server at -web", func() error { return admin.Serve(ctx, s.web, agentPage(node, config.ClusterState)) })
+		page := livepage.Handler(livepage.NodeSource(node), nil)
+		if config.ClusterState != nil {
+			page = agentStatePage(config.ClusterState).Beside(page)
+		}
+		start("the server at -web", func() error { return admin.Serve(ctx, s.web, page) })
 	}
 	running.Wait()
 	return failure

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"time"
 
@@ -76,19 +75,15 @@ values of the typed cluster state. That link contains a secret and works until t
 	return c
 }
 
-// agentPage returns the web UI of an agent. store may be nil. Nobody has a token, so it shows no keys or values.
-func agentPage(node *hearsay.Node, store *clusterstate.Store) http.Handler {
-	page := livepage.Handler(livepage.NodeSource(node), nil)
-	if store == nil {
-		return page
-	}
+// agentStatePage returns the typed state for the web UI of an agent. Nobody has a token, so it shows no keys or values.
+func agentStatePage(store *clusterstate.Store) livepage.StatePage {
 	fields := typedstate.NewService(typedstate.StoreOf(store))
 	return livepage.StatePage{Catalog: func(ctx context.Context, isLocal bool) (typedstate.Catalog, error) {
 		if !store.IsLoaded() {
 			return typedstate.Catalog{}, clusterstate.ErrNotLoaded
 		}
 		return fields.Catalog(ctx, isLocal)
-	}}.Beside(page)
+	}}
 }
 
 // listenPage opens the listener of the web UI. Its address must be a loopback one.

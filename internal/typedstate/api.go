@@ -14,11 +14,17 @@ var ClientOf func(client any) Client
 
 // Client reaches the Service of a node through its admin API. Its errors are those of admin.Client.
 type Client interface {
+	// Catalog lists the fields. With isLocal, the node calls no other member.
 	Catalog(ctx context.Context, isLocal bool) (Catalog, error)
+	// Get returns one value.
 	Get(ctx context.Context, q Query) (Entry, error)
+	// Entries yields the keys of a field. An error ends the loop.
 	Entries(ctx context.Context, q Query) iter.Seq2[Entry, error]
+	// Changes follows a field until ctx is done, or an error ends the loop.
 	Changes(ctx context.Context, q Query) iter.Seq2[Entry, error]
+	// Write changes one key.
 	Write(ctx context.Context, w Write, wait Wait) (Result, error)
+	// Clear removes keys that no member uses.
 	Clear(ctx context.Context, c Clearing, wait Wait) (Result, error)
 }
 

@@ -39,6 +39,7 @@ type FieldID struct{ Type, Number uint32 }
 // Handle reads and writes a field as a generated handle does. Keys and values have the Go types of package dynamic. The
 // key of a field that is not a map is nil.
 type Handle interface {
+	// Get returns a key, which may exist and be unreadable.
 	Get(key any) (row Row, exists bool)
 	// Rows yields the keys that a filter accepts in their order. It begins behind the key after unless that is nil, and
 	// ends after limit keys unless that is 0.
@@ -46,8 +47,11 @@ type Handle interface {
 	// Batches yields the readable keys, and then their changes.
 	Batches(ctx context.Context, filter func(key any) bool) iter.Seq[[]Row]
 
+	// Set replaces a value, unless the merge rule keeps the present one.
 	Set(key, value any) (Outcome, error)
+	// Add adds to a counter.
 	Add(key any, amount int64) error
+	// Remove removes a key, whatever type it was written with.
 	Remove(key any) error
 }
 
