@@ -55,7 +55,9 @@ func testMixedState(c *cluster, released, today version) {
 	}
 	for id, opener := range map[string]version{"n1": today, "n2": released} {
 		c.leaveAll()
-		startWithFile(id, opener)
+		heir := id + "-heir" // under its old ID, the node would wait for its former peers
+		save(heir+".db", readFile(c.t, filepath.Join(c.folder, id+".db")))
+		startWithFile(heir, opener)
 		c.requireExports("a start with the other version's file", values+`{"key":"sum","counter":16}`)
 	}
 	c.leaveAll()
