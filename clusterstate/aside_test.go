@@ -1,3 +1,5 @@
+//go:build unix
+
 package clusterstate
 
 import (
@@ -5,7 +7,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"runtime"
 	"testing"
 	"time"
 
@@ -29,9 +30,6 @@ func onRealFile(t *testing.T, dir string) *rig {
 }
 
 func TestFileThatReplacesTheOneInUseIsSetAside(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("the lock keeps other writers out")
-	}
 	for name, replace := range map[string]func(name string, content []byte) error{
 		"cp": func(name string, content []byte) error { return os.WriteFile(name, content, 0o600) },
 		"mv": func(name string, content []byte) error {

@@ -82,7 +82,7 @@ func (a *audit) finding(self string, names map[uint64]string) hearsay.Finding {
 		Problem: fmt.Sprintf("%s was written with another schema by %s, with %s; %s ignores %d of these %d entries",
 			a.name, listOf(writers), listOf(differences), self, hidden, total),
 		Remedy: "restore the field's earlier definition, and give the changed one a new number; " +
-			"or run one schema on all members, and then write these keys again or clear the field",
+			"or run one schema on all members, write the keys that you need again, and remove the rest: hearsay field clear " + a.name + " -unreadable",
 	}
 }
 

@@ -75,6 +75,14 @@ func TestSurvivorOfTwoEndsExpiredEntries(t *testing.T) {
 	r.write(0, setOp(3, 60_000))
 }
 
+func TestSurvivorOfTwoMakesRoomForAnImport(t *testing.T) {
+	r := survivorOfTwo(t)
+	r.must(r.Run(3 * time.Minute))
+	input := `{"key":"k","value":"` + strings.Repeat("v", 60_000) + `"}`
+	_, err := r.store(0).planImport(t.Context(), strings.NewReader(input), ImportOptions{})
+	r.must(err)
+}
+
 func TestSurvivorWhoseClockHasJumpedSaysWhatItWaitsFor(t *testing.T) {
 	r := survivorOfTwo(t)
 	r.node(0).ShiftClock(time.Hour)

@@ -246,6 +246,15 @@ func TestPartsThatStartedApartMergeAfterRestarts(t *testing.T) {
 	r.expectKeys(0, 0, 1)
 }
 
+func TestImportLeavesOutTheForkThatAReleasedMemberHasExported(t *testing.T) {
+	r := newSite(t, testenv.Seed(1), production)
+	const export = `{"type":0,"field":1,"key_base64":"","base64":"EAE=","writer":"1","written_ms":1}` + "\n" + `{"key":"k","value":"v"}`
+	plan, err := r.store(0).planImport(t.Context(), strings.NewReader(export), ImportOptions{})
+	if r.must(err); len(plan.keys) != 1 || plan.keys[0].key != "k" {
+		t.Errorf("the import has the keys %v", plan.keys)
+	}
+}
+
 func TestGuardEndsAfterAWeek(t *testing.T) {
 	r := newSite(t, testenv.Seed(1), staging)
 	r.write(0, setOp(0, 1))

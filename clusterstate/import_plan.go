@@ -25,7 +25,7 @@ type importPlan struct {
 	result  ImportResult
 }
 
-// planImport makes all checks, and changes nothing.
+// planImport makes all checks, and changes no key.
 func (s *Store) planImport(ctx context.Context, input io.Reader, options ImportOptions) (*importPlan, error) {
 	s.mu.Lock()
 	err := cmp.Or(options.validate(), s.checkWritable())
@@ -37,11 +37,22 @@ func (s *Store) planImport(ctx context.Context, input io.Reader, options ImportO
 	if err := p.read(ctx, input); err != nil {
 		return nil, err
 	}
+	s.shedFor(p.memory)
 	snapshot, now := s.snapshot(), &clock{store: s}
 	p.dropExpired(now)
 	p.addRemovals(snapshot)
 	p.compare(snapshot, now)
 	return p, cmp.Or(p.checkRoom(), context.Cause(ctx))
+}
+
+// shedFor makes the room that a write would make, if some more bytes may not fit.
+func (s *Store) shedFor(bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.checkWritable() == nil && int64(s.ledger.Memory())+2*bytes > int64(s.config.Memory) {
+		s.shed()
+		s.settle()
+	}
 }
 
 func (p *importPlan) warn(format string, args ...any) {

@@ -24,6 +24,7 @@ import (
 // command. The test causes the fault, pastes the command from the output, and checks that the fault is gone.
 var remedies = map[string][]func(*ward){
 	"clusterstate/aside.go kv":         {pastedBy("cmd/hearsay/kv_history_test.go", "TestFileOfStagingNeedsTheWordOfAnOperator")},
+	"clusterstate/audit.go field":      {pastedBy("cmd/hearsay/field_test.go", "TestFieldsOfMembersThatDiffer")},
 	"seeds.go join":                    {lastNode(func(w *ward) string { return w.logs[2].String() })},
 	"internal/diagnosis/seeds.go join": {lastNode(func(w *ward) string { return w.want("not_joined[n2]", "", 2) })},
 	"internal/nodecore/join.go join":   {restartedAlone(func(w *ward) string { return w.logs[2].String() })},

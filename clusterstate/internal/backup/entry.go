@@ -84,7 +84,7 @@ func rawEntry(f *fields) (e Entry) {
 	if sum := new(uint32); f.optional("checksum", sum) && *sum != e.Checksum() {
 		f.fail(`the entry has changed since the export: use another copy, or remove its field "checksum" if that is intended`)
 	}
-	if e.Field.Type == ownType {
+	if e.Field.Type == ownType && !e.isFork() {
 		f.fail(`the field "type" must not be 0`)
 	}
 	if e.IsPart && (!isAmount(e.Value) || e.Expires != 0) {

@@ -11,6 +11,11 @@ import (
 // ownType is the type of the entries that a store writes for itself. They are never exported or imported.
 const ownType = 0
 
+// isFork reports whether an entry is the one of that type that stores write. Release 0.3 exports it like any other.
+func (e *Entry) isFork() bool {
+	return e.Field == ledger.Field{Type: ownType, Number: 1} && e.Value != ""
+}
+
 // All yields the result of EntriesOf for all keys, sorted by field and key.
 func All(snapshot *ledger.Snapshot) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {

@@ -57,7 +57,9 @@ func (t *textReader) use(f *fields) error {
 		return err
 	}
 	e.Line = t.line
-	t.entries++
+	if t.entries++; e.isFork() {
+		return nil
+	}
 	return t.Add(e)
 }
 
