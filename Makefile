@@ -199,7 +199,7 @@ holders: ## look for two holders of a shard and for lost writes in long simulati
 	TEST_LONG=1 $(GO) test -timeout=0 ./internal/test/nodetest -run=RestartOfTheSeedsInManyRuns -restart-seeds=200
 
 state-checker: ## run both checkers of cluster state RUNS (10,000) times; takes 15 minutes
-	$(GO) test -timeout=0 ./clusterstate/internal/ledger ./clusterstate -run='^TestLedgersEqualTheModel$$|^TestGuaranteesHoldUnderFaults$$' -runs=$(RUNS)
+	$(GO) test -timeout=0 ./clusterstate/internal/ledger ./clusterstate -run='^TestLedgersEqualTheModel$$|^TestResetsFollowInheritedParts$$|^TestGuaranteesHoldUnderFaults$$' -runs=$(RUNS)
 
 models: ## check the models of cluster state and of in-sync sets; needs spin and gcc
 	@.ci/models

@@ -36,6 +36,10 @@ func TestRemovingABusyCounterResetsIt(t *testing.T) {
 			t.Fatalf("try %d: the sum is %d, want %d; %d resets are left", try, sumOf(r.store(0)), want, r.store(0).snapshot().Resets())
 		}
 	}
+	r.write(0, resetOp)
+	if r.untilEqual(time.Second); r.store(0).snapshot().Len() != 0 {
+		t.Errorf("an idle counter leaves %d entries", r.store(0).snapshot().Len())
+	}
 }
 
 func TestResetHoldsThroughALongSplitAndThenLeavesNothing(t *testing.T) {

@@ -74,13 +74,13 @@ func (s *Snapshot) SpentResets(isGone func(writer uint64) bool) (spent []*Entry)
 	defer tallyReaders.Put(c)
 	for _, field := range s.Fields() {
 		for slots := range s.All(field) {
-			for _, reset := range slots {
-				if !reset.IsReset() {
-					continue
-				}
-				id := idOf(&c.decode(reset.Entry)[0])
-				if isGone(id.writer) && !slices.ContainsFunc(slots, func(s Slot) bool { return s.IsPart() && c.decode(s.Entry).has(id) }) {
-					spent = append(spent, reset.Entry)
+			if !slices.ContainsFunc(slots, Slot.IsReset) {
+				continue
+			}
+			isLive := c.runsOfParts(slots)
+			for reset, id := range c.resetsOf(slots) {
+				if isGone(id.writer) && !isLive[id] {
+					spent = append(spent, reset)
 				}
 			}
 		}
@@ -132,12 +132,9 @@ func (p *part) add(op *Op) {
 func (w *ownWrite) finishPart(p *part) {
 	c := readResets(nil)
 	defer tallyReaders.Put(c)
-	for _, s := range p.slots {
-		if !s.IsReset() {
-			continue
-		}
-		if id := idOf(&c.decode(s.Entry)[0]); id.writer == w.ledger.id || p.tally.has(id) {
-			w.ended = append(w.ended, s.Entry)
+	for reset, id := range c.resetsOf(p.slots) {
+		if id.writer == w.ledger.id || p.tally.has(id) {
+			w.ended = append(w.ended, reset)
 		}
 	}
 	if !p.isChanged {
@@ -166,18 +163,22 @@ func (w *ownWrite) inherit(e *Entry, mayForget bool) {
 	}
 }
 
-// reset ends a part, and the resets that apply to it. Another writer may have replaced it already, so that gets a reset.
-func (w *ownWrite) reset(slots []Slot, part *Entry) {
-	t, _ := readTally(nil, part)
+// reset replaces the resets of a key's parts, which have ended, by ones that cover them whole. The own part needs none, because
+// nobody can have replaced it.
+func (w *ownWrite) reset(at place, slots []Slot) {
 	c := readResets(nil)
 	defer tallyReaders.Put(c)
-	for _, s := range slots {
-		if s.IsReset() && t.has(idOf(&c.decode(s.Entry)[0])) {
-			w.ended = append(w.ended, s.Entry)
+	isCovered := c.runsOfParts(slots)
+	for reset, id := range c.resetsOf(slots) {
+		if isCovered[id] {
+			w.ended = append(w.ended, reset)
 		}
 	}
-	if w.ended = append(w.ended, part); part.writer != w.ledger.id {
-		seen := clusterstatev1.Tally{Runs: []run{{Writer: part.writer, First: t[0].First, Count: t[0].Count, Total: t[0].Total}}}
-		w.put(placeOf(part), clusterstatev1.Entry{Tally: seen.AppendTo(nil)})
+	for _, s := range slots {
+		if s.IsPart() && s.writer != w.ledger.id {
+			r := &c.decode(s.Entry)[0]
+			seen := clusterstatev1.Tally{Runs: []run{{Writer: s.writer, First: r.First, Count: r.Count, Total: r.Total}}}
+			w.put(at, clusterstatev1.Entry{Tally: seen.AppendTo(nil)})
+		}
 	}
 }

@@ -158,6 +158,7 @@ func TestHundredThousandFormerWriters(t *testing.T) {
 		t.Errorf("%d parts have arrived; the join took %d bytes, and the repair of one write %d", parts, join, repair)
 	}
 	write(t, a, Op{Kind: Remove, Field: counter})
+	a.End(a.Snapshot().SpentResets(func(uint64) bool { return true })) // as a store does when the cluster is calm
 	push(t, a, b)
 	each := (heap() - before) / (2 * writers)
 	t.Logf("join: %d bytes, repair: %d; memory of a writer: %d", join, repair, each)

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"iter"
 	"slices"
 	"sync"
 
@@ -72,6 +73,30 @@ func (c *tallyReader) decode(e *Entry) tally {
 		own.Writer = e.writer
 	}
 	return c.decoded.Runs
+}
+
+// runsOfParts returns the runs that the parts of a key include.
+func (c *tallyReader) runsOfParts(slots []Slot) map[runID]bool {
+	runs := map[runID]bool{}
+	for _, s := range slots {
+		if s.IsPart() {
+			for _, r := range c.decode(s.Entry) {
+				runs[idOf(&r)] = true
+			}
+		}
+	}
+	return runs
+}
+
+// resetsOf yields the resets of a key with their runs.
+func (c *tallyReader) resetsOf(slots []Slot) iter.Seq2[*Entry, runID] {
+	return func(yield func(*Entry, runID) bool) {
+		for _, s := range slots {
+			if s.IsReset() && !yield(s.Entry, idOf(&c.decode(s.Entry)[0])) {
+				return
+			}
+		}
+	}
 }
 
 func (t tally) isValid() bool {

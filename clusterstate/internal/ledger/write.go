@@ -163,11 +163,12 @@ func (w *ownWrite) apply(s *step) {
 func (w *ownWrite) clear(at place) {
 	slots := w.snapshot.Get(at.field, at.key)
 	for _, old := range slots {
-		if old.IsPart() {
-			w.reset(slots, old.Entry)
-		} else if !old.IsReset() {
+		if !old.IsReset() {
 			w.ended = append(w.ended, old.Entry)
 		}
+	}
+	if slices.ContainsFunc(slots, Slot.IsPart) {
+		w.reset(at, slots)
 	}
 }
 

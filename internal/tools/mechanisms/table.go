@@ -298,9 +298,9 @@ var suites = []suite{
 		{"ledger: ends are passed on", "clusterstate/internal/ledger/debts.go", "func (d *Debts) oweEnds(", "if to == from+1 { return }", "TestLedgersEqualTheModel"},
 		{"ledger: heirs have all writes", "clusterstate/internal/ledger/counter.go", "func (l *Ledger) Inherit(", "head = l.Head(writer)", "TestLedgersEqualTheModel"},
 		{"ledger: turns", "clusterstate/internal/ledger/receiver.go", "func (r *receiver) grantTurn(", "return true", "TestOneNeighbourSendsALargeDelta"},
-		{"resets: notes of removals", "clusterstate/internal/ledger/counter.go", "func (w *ownWrite) reset(", "w.ended = append(w.ended, part); return", "TestLedgersEqualTheModel"},
-		{"resets: inherited runs", "clusterstate/internal/ledger/tally.go", "func (t tally) isCovered(", "return false", "TestLedgersEqualTheModel"},
-		{"resets: records in use", "clusterstate/internal/ledger/tally.go", "func (t tally) forget(", "return t[:1]", "TestLedgersEqualTheModel"},
+		{"resets: notes of removals", "clusterstate/internal/ledger/counter.go", "func (w *ownWrite) reset(", "return", "TestLedgersEqualTheModel"},
+		{"resets: inherited runs", "clusterstate/internal/ledger/tally.go", "func (t tally) isCovered(", "return false", "TestResetsFollowInheritedParts"},
+		{"resets: records in use", "clusterstate/internal/ledger/tally.go", "func (t tally) forget(", "return t[:1]", "TestResetsFollowInheritedParts"},
 		{"ledger: transfers continue", "clusterstate/internal/ledger/link.go", "func (l *Link) Next(", "if l.open != nil && l.open.Page > 1 { l.Reset(l.Receiver()) }", "TestTransferContinuesAfterLostRequestsAndReplies"},
 	}},
 	{"internal/logfile", []mechanism{
