@@ -82,7 +82,7 @@ func (a *aside) finding(name string) hearsay.Finding {
 	f := hearsay.Finding{
 		Kind:    library + "-set-aside",
 		Problem: fmt.Sprintf("has renamed its cluster state file to %s, because %s; it goes on with the state of the cluster", name, a.reason),
-		Remedy: "delete that file if you do not need it; to see what an import of it would change, run on that host: " +
+		Remedy: "import that file if the cluster should have its keys; to see what that would change, run on that host: " +
 			"hearsay kv import -dry-run '" + strings.ReplaceAll(name, "'", `'\''`) + "'",
 	}
 	if a.kind == asideDamaged {

@@ -58,9 +58,13 @@ func (s *Store) writeFork(f *clusterstatev1.Fork) {
 	s.ledger.Force(s.node.Now().UnixMilli(), ledger.Op{Kind: ledger.Set, Field: forkField, Value: f.AppendTo(nil)})
 }
 
-// found begins a fork.
-func (s *Store) found(guard []uint64) {
-	s.writeFork(&clusterstatev1.Fork{Founder: s.ledger.ID(), Founded: s.node.Now().UnixMilli(), Guard: guard})
+// found begins a fork of a state from a home, which is nil if it is unknown.
+func (s *Store) found(guard []uint64, from *home) {
+	f := &clusterstatev1.Fork{Founder: s.ledger.ID(), Founded: s.node.Now().UnixMilli(), Guard: guard}
+	if from == nil || from.Place != s.home.Place {
+		f.CopyOf = s.ledger.Fingerprint()
+	}
+	s.writeFork(f)
 }
 
 func (s *Store) guard() []uint64 {
@@ -135,8 +139,26 @@ func (s *Store) admits(request *clusterstatev1.Request, sender string) bool {
 	if len(request.Spans) == 0 {
 		return true
 	}
+	if len(request.Guard) > 0 && s.awaitsNativeFile() {
+		return false
+	}
 	own, cannotVouch := s.guard(), s.participants[sender].isReleased()
 	return s.passes(request.Guard) && (len(own) == 0 || slices.Contains(own, request.Witness) || overlap(own, request.Guard) || cannotVouch)
+}
+
+// awaitsNativeFile reports whether the store is empty, and can get a state that has not moved.
+func (s *Store) awaitsNativeFile() bool {
+	if s.ledger.Writers() > 0 {
+		return false
+	}
+	s.readParticipants()
+	s.scheduleReview()
+	for id, p := range s.participants {
+		if p.storage == clusterstatev1.StorageUsedFile && len(s.guards[id]) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // adoptReleasedFile gives a home to a file of release 0.3, once the store is loaded. The file may be a backup from another cluster,
@@ -147,7 +169,7 @@ func (s *Store) adoptReleasedFile() {
 		return
 	}
 	if k.home = s.home; s.fork() == nil && !slices.ContainsFunc(slices.Collect(maps.Values(s.participants)), participant.isReleased) {
-		s.found(nil)
+		s.found(nil, nil)
 	}
 }
 

@@ -164,10 +164,15 @@ func TestFileOfAnotherHistoryThatStartsFirstStaysApart(t *testing.T) {
 			n.ShiftClock(oneYear)
 		}
 		r.must(r.Run((calmSeconds + 60) * time.Second))
-		r.node(0).Restart()
+		r.node(1).Restart()
 		r.must(r.Run(time.Minute))
 		if r.expectKeys(2, 0, 1, 2); hasKey(r.store(0), 2) || !strings.Contains(r.finding(2, "clusterstate-foreign"), "of n0, n1 comes") {
 			r.t.Fatalf("the states have mixed, or the finding is %q", r.finding(2, "clusterstate-foreign"))
+		}
+		for range 3 {
+			r.restartWith(1, nil)
+			r.must(r.Until(r.store(1).IsLoaded, time.Minute))
+			r.expectKeys(1, 0, 1, 2) // a new member takes the state that is at home
 		}
 		r.node(1).Crash() // the remedy
 		r.restartWith(0, nil)
@@ -191,6 +196,39 @@ func TestForkRefusesItsOriginalThatHasGoneOn(t *testing.T) {
 	fork.rest()
 	fork.expectKeys(2, 0, 1)
 	fork.expectAside(2, r.file(2), asideForeign)
+}
+
+func TestCopyRefusesItsOriginalThatChangedBeforeTheCopyStarted(t *testing.T) {
+	r := newSite(t, testenv.Seed(1), staging)
+	r.fill(0, 2, 1)
+	r.rest()
+	copied := r.file(1)
+	r.write(0, removeOp(0))
+	r.rest()
+	changed := r.file(2)
+	r.site = production
+	r.restartAll(copied, nil)
+	r.rest()
+	r.restartWith(2, changed)
+	r.rest()
+	r.expectKeys(2, 0, 1)
+	r.expectAside(2, changed, asideForeign)
+}
+
+func TestNewSeedThatWritesFirstDisplacesOnlyFilesWithAnotherKey(t *testing.T) {
+	for key, want := range map[string][]int{"production": {0, 1}, "other": {1}} {
+		r := newSite(t, testenv.Seed(1), production)
+		r.write(0, setOp(0, 1))
+		r.rest()
+		r.site = site{[]string{key}, []string{"new"}}
+		r.restartAll(nil)
+		r.rest()
+		r.write(0, setOp(1, 1))
+		r.node(1).Start()
+		r.node(2).Start()
+		r.rest()
+		r.expectKeys(0, want...)
+	}
 }
 
 // Each member has a write that only its file has.

@@ -20,18 +20,19 @@ const maxHomeHashes = 64
 func (s *Store) homeSource() func() *home {
 	query := nodecore.RuntimeQuery{Answer: new(nodecore.Runtime)}
 	_, _ = s.node.AttachReplica(&query) // a node without an answer has no keys and no seeds
-	seeds := query.Answer.Seeds
-	if len(seeds) == 0 {
-		name, _ := filepath.Abs(s.config.File)
-		if query.Answer.IsSimulated { // all its nodes are in one cluster
-			seeds = []string{""}
-		} else {
-			seeds = []string{s.node.ID() + "\x00" + name}
-		}
+	seeds, place := hashesOf(query.Answer.Seeds), s.node.ID()
+	if name, err := filepath.Abs(s.config.File); err == nil && !query.Answer.IsSimulated {
+		place += "\x00" + name
 	}
-	seedHashes := hashesOf(seeds)
+	switch {
+	case len(seeds) > 0:
+	case query.Answer.IsSimulated: // all its nodes are in one cluster
+		seeds = []uint64{0}
+	default:
+		seeds = []uint64{wire.Key(place)}
+	}
 	return func() *home {
-		h := &home{Seeds: seedHashes}
+		h := &home{Seeds: seeds, Place: wire.Key(place)}
 		if query.Answer.Keys != nil {
 			h.Keys = hashesOf(sharedFingerprints(query.Answer.Keys()))
 		}
@@ -73,7 +74,7 @@ func (s *Store) followHome(now *home) {
 		return
 	}
 	if len(before.Keys) > 0 && !isSameHome(before, now) && len(s.guard()) == 0 && s.ledger.Writers() > 0 {
-		s.found(s.witnesses())
+		s.found(s.witnesses(), before)
 	}
 	if k := s.file; k != nil && k.home != nil {
 		k.home = now

@@ -166,8 +166,8 @@ func (s *Store) handleSync(ctx context.Context, request *clusterstatev1.Request)
 	}
 	switch {
 	case err != nil:
-	case len(request.WriterRanges) > 0:
-		reply.Fork = s.fork()
+	case request.IsVetting:
+		reply.Fork, reply.Oldest = s.fork(), s.ledger.OldestStamp()
 	case reply.Refusal == clusterstatev1.RefusalFull:
 		s.noteFull()
 	case reply.Refusal == clusterstatev1.RefusalUnspecified && request.Transfer != 0 && !request.HasMore && !s.ledger.IsLoaded:

@@ -90,7 +90,7 @@ func (s *Store) prepareInquiry() (ids []string, requests []*clusterstatev1.Reque
 		ids = ids[:maxAsked]
 	}
 	for _, id := range ids {
-		requests = append(requests, &clusterstatev1.Request{Sender: s.ledger.ID(), Receiver: s.participants[id].writer, WriterRanges: ranges})
+		requests = append(requests, &clusterstatev1.Request{Sender: s.ledger.ID(), Receiver: s.participants[id].writer, WriterRanges: ranges, IsVetting: true})
 	}
 	return ids, requests, true
 }
@@ -157,13 +157,28 @@ func (s *Store) testimonyOf(member string, reply *clusterstatev1.Reply) testimon
 		if t.isKin = t.isKin && s.passes(f.Guard) && !s.hasOutlived(f); len(f.Guard) > 0 {
 			t.guarded = f
 		}
+	} else if s.precedes(reply.Oldest) {
+		t.isKin = true
 	}
 	return t
 }
 
-// hasOutlived reports whether the file's cluster has gone on after a fork of it.
+// precedes reports whether the file has the cluster's key, and is older than all its entries. Then a new seed has begun to write
+// before the other members came back, and the file can delete none of that.
+func (s *Store) precedes(oldest int64) bool {
+	v := s.vetting
+	return v.damage == nil && v.written != 0 && v.written < oldest && overlap(s.file.savedHome.Keys, s.home.Keys)
+}
+
+// hasOutlived reports whether the file's cluster has gone on after a fork of it, or after the copy from which that began.
 func (s *Store) hasOutlived(f *clusterstatev1.Fork) bool {
-	return s.ledger.Head(f.Founder) == 0 && s.vetting.written > f.Founded
+	switch {
+	case s.ledger.Head(f.Founder) > 0:
+		return false
+	case f.CopyOf != 0:
+		return s.ledger.Fingerprint() != f.CopyOf
+	}
+	return s.vetting.written > f.Founded
 }
 
 // judgeAlone is judge if nobody has shown a state. It waits for the same things as the first store that is loaded.
@@ -181,7 +196,7 @@ func (s *Store) judgeAlone(hasAllAnswers bool) bool {
 	case !hasAllAnswers:
 		v.doubt = "some members do not answer"
 	case s.knowsAllStores(s.node.View()) || s.grace != nil && s.grace.isOver:
-		s.found(s.witnesses())
+		s.found(s.witnesses(), s.file.savedHome)
 		return true
 	default:
 		if v.doubt = ""; s.grace == nil {

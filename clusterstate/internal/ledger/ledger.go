@@ -90,6 +90,17 @@ func (l *Ledger) BusiestWriters(count int) (ids []uint64) {
 	return ids
 }
 
+// OldestStamp returns the least stamp among the first live entries of the writers, or 0.
+func (l *Ledger) OldestStamp() (oldest int64) {
+	for _, w := range l.writers {
+		if at := slices.IndexFunc(w.cells, func(c cell) bool { return c.entry != nil }); at >= 0 {
+			stamp := w.cells[at].entry.Stamp()
+			oldest = min(cmp.Or(oldest, stamp), stamp)
+		}
+	}
+	return oldest
+}
+
 // Clear forgets all that Load has merged. Nothing else may have changed the ledger, and it has no links.
 func (l *Ledger) Clear() {
 	l.writers, l.memory, l.changes = nil, 0, l.changes+1

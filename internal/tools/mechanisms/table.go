@@ -343,6 +343,8 @@ var suites = []suite{
 		{"history: guards", "clusterstate/history.go", "func (s *Store) passes(", "return true", "TestFileOfAnotherHistoryThatStartsFirstStaysApart"},
 		{"history: check at the merge", "clusterstate/history.go", "func (s *Store) admits(", "return true", "TestFileOfAnotherHistoryThatStartsFirstStaysApart"},
 		{"history: originals that go on", "clusterstate/vetting.go", "func (s *Store) hasOutlived(", "return false", "TestForkRefusesItsOriginalThatHasGoneOn"},
+		{"history: new seeds", "clusterstate/vetting.go", "func (s *Store) precedes(", "return false", "TestNewSeedThatWritesFirstDisplacesOnlyFilesWithAnotherKey"},
+		{"history: new members", "clusterstate/history.go", "func (s *Store) awaitsNativeFile(", "return false", "TestFileOfAnotherHistoryThatStartsFirstStaysApart"},
 		{"room: reserve", "clusterstate/compaction.go", "func (k *keeper) keepReserve(", "return", "TestRemovalsCleanUpAFileThatHasFilledItsDisk"},
 		{"room: lone survivors", "clusterstate/expiry.go", "func (s *Store) hasOutlasted(", "return false", "TestSurvivorOfTwoEndsExpiredEntries"},
 		{"store: new writer after a gap", "clusterstate/gap.go", "func (s *Store) renewAfterGap(", "return", "TestRestoredSnapshotReusesNoNumbers"},

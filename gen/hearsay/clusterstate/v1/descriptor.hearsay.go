@@ -44,7 +44,7 @@ const fileDescriptorSet = "" +
 	"d:W\n\aservice\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb" +
 	"\x05 \x01(\v2\x1a.hearsay.v1.ServiceOptionsR\aserviceB<Z:gi" +
 	"thub.com/hearsay-gossip/hearsay/gen/hearsay/v1;h" +
-	"earsayv1b\x06proto3\n\xc4\x12\n*hearsay/clusterstate/v1/clu" +
+	"earsayv1b\x06proto3\n\xaa\x13\n*hearsay/clusterstate/v1/clu" +
 	"sterstate.proto\x12\x17hearsay.clusterstate.v1\x1a\x1chearsa" +
 	"y/v1/annotations.proto\"\xe7\x01\n\rParticipation\x12\x16\n\x06writ" +
 	"er\x18\x01 \x01(\x06R\x06writer\x12\x1b\n\tis_loaded\x18\x02 \x01(\bR\bisLoaded\x12 \n" +
@@ -67,38 +67,40 @@ const fileDescriptorSet = "" +
 	"(\fR\aentries\"\x88\x01\n\x04Page\x123\n\x05spans\x18\x01 \x03(\v2\x1d.hearsay.cl" +
 	"usterstate.v1.SpanR\x05spans\x121\n\x04home\x18\x02 \x01(\v2\x1d.hearsa" +
 	"y.clusterstate.v1.HomeR\x04home\x12\x18\n\awritten\x18\x03 \x01(\x03R\aw" +
-	"ritten\"0\n\x04Home\x12\x12\n\x04keys\x18\x01 \x03(\x06R\x04keys\x12\x14\n\x05seeds\x18\x02 \x03(" +
-	"\x06R\x05seeds\"X\n\x04Fork\x12\x18\n\afounder\x18\x01 \x01(\x06R\afounder\x12\x18\n\afo" +
-	"unded\x18\x02 \x01(\x03R\afounded\x12\x1c\n\x05guard\x18\x03 \x03(\x06B\x06\x8a\xdb-\x02\b\bR\x05gua" +
-	"rd\"P\n\bQuestion\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x12\n\x04from\x18\x02" +
-	" \x01(\x04R\x04from\x12\x18\n\alengths\x18\x03 \x03(\x04R\alengths\"\xb8\x03\n\aRequest" +
-	"\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1a\n\breceiver\x18\x02 \x01(\x06R\brece" +
-	"iver\x12#\n\rwriter_ranges\x18\x03 \x03(\x06R\fwriterRanges\x12?\n\tque" +
-	"stions\x18\x04 \x03(\v2!.hearsay.clusterstate.v1.QuestionR" +
-	"\tquestions\x12\x1d\n\nwants_turn\x18\x05 \x01(\bR\twantsTurn\x12\x1a\n\btra" +
-	"nsfer\x18\x06 \x01(\x04R\btransfer\x12\x12\n\x04page\x18\a \x01(\x04R\x04page\x123\n\x05spa" +
-	"ns\x18\b \x03(\v2\x1d.hearsay.clusterstate.v1.SpanR\x05spans\x12\x19" +
-	"\n\bhas_more\x18\t \x01(\bR\ahasMore\x12\x1d\n\nis_loading\x18\n \x01(\bR\ti" +
-	"sLoading\x12\x1d\n\nis_closing\x18\v \x01(\bR\tisClosing\x12\x1c\n\x05guard" +
-	"\x18\f \x03(\x06B\x06\x8a\xdb-\x02\b\bR\x05guard\x12\x18\n\awitness\x18\r \x01(\x06R\awitness\"" +
-	"\x88\x02\n\x05Reply\x12:\n\arefusal\x18\x01 \x01(\x0e2 .hearsay.clusterstat" +
-	"e.v1.RefusalR\arefusal\x12\x1a\n\breceiver\x18\x02 \x01(\x06R\breceive" +
-	"r\x12\x16\n\x06counts\x18\x03 \x03(\x04R\x06counts\x12\"\n\ffingerprints\x18\x04 \x03(\x06R" +
-	"\ffingerprints\x12\x19\n\bhas_turn\x18\x05 \x01(\bR\ahasTurn\x12\x1d\n\nis_l" +
-	"oading\x18\x06 \x01(\bR\tisLoading\x121\n\x04fork\x18\a \x01(\v2\x1d.hearsay." +
-	"clusterstate.v1.ForkR\x04fork\"7\n\x05Write\x12\x16\n\x06writer\x18\x01 " +
-	"\x01(\x06R\x06writer\x12\x16\n\x06number\x18\x02 \x01(\x04R\x06number*~\n\aStorage\x12\x17" +
-	"\n\x13STORAGE_UNSPECIFIED\x10\x00\x12\x12\n\x0eSTORAGE_MEMORY\x10\x01\x12\x17\n\x13S" +
-	"TORAGE_UNREAD_FILE\x10\x02\x12\x16\n\x12STORAGE_EMPTY_FILE\x10\x03\x12\x15\n\x11" +
-	"STORAGE_USED_FILE\x10\x04*J\n\aRefusal\x12\x17\n\x13REFUSAL_UNSPEC" +
-	"IFIED\x10\x00\x12\x14\n\x10REFUSAL_OUTDATED\x10\x01\x12\x10\n\fREFUSAL_FULL\x10\x02B" +
-	"NZLgithub.com/hearsay-gossip/hearsay/gen/hearsay" +
-	"/clusterstate/v1;clusterstatev1b\x06proto3\n\xde\x02\n)hear" +
-	"say/clusterstate/v1/description.proto\x12\x17hearsay.c" +
-	"lusterstate.v1\"F\n\nBoundTypes\x128\n\x05types\x18\x01 \x03(\v2\".he" +
-	"arsay.clusterstate.v1.BoundTypeR\x05types\"7\n\tBoundT" +
-	"ype\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n\x06schema\x18\x02 \x01(\x06R\x06schema\"" +
-	"?\n\rSchemaRequest\x12\x16\n\x06schema\x18\x01 \x01(\x06R\x06schema\x12\x16\n\x06offs" +
-	"et\x18\x02 \x01(\rR\x06offsetBNZLgithub.com/hearsay-gossip/he" +
-	"arsay/gen/hearsay/clusterstate/v1;clusterstatev1" +
-	"b\x06proto3"
+	"ritten\"F\n\x04Home\x12\x12\n\x04keys\x18\x01 \x03(\x06R\x04keys\x12\x14\n\x05seeds\x18\x02 \x03(" +
+	"\x06R\x05seeds\x12\x14\n\x05place\x18\x03 \x01(\x06R\x05place\"q\n\x04Fork\x12\x18\n\afounde" +
+	"r\x18\x01 \x01(\x06R\afounder\x12\x18\n\afounded\x18\x02 \x01(\x03R\afounded\x12\x1c\n\x05gu" +
+	"ard\x18\x03 \x03(\x06B\x06\x8a\xdb-\x02\b\bR\x05guard\x12\x17\n\acopy_of\x18\x04 \x01(\x06R\x06copyO" +
+	"f\"P\n\bQuestion\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x12\n\x04from\x18\x02 " +
+	"\x01(\x04R\x04from\x12\x18\n\alengths\x18\x03 \x03(\x04R\alengths\"\xd7\x03\n\aRequest\x12" +
+	"\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1a\n\breceiver\x18\x02 \x01(\x06R\brecei" +
+	"ver\x12#\n\rwriter_ranges\x18\x03 \x03(\x06R\fwriterRanges\x12?\n\tques" +
+	"tions\x18\x04 \x03(\v2!.hearsay.clusterstate.v1.QuestionR\t" +
+	"questions\x12\x1d\n\nwants_turn\x18\x05 \x01(\bR\twantsTurn\x12\x1a\n\btran" +
+	"sfer\x18\x06 \x01(\x04R\btransfer\x12\x12\n\x04page\x18\a \x01(\x04R\x04page\x123\n\x05span" +
+	"s\x18\b \x03(\v2\x1d.hearsay.clusterstate.v1.SpanR\x05spans\x12\x19\n" +
+	"\bhas_more\x18\t \x01(\bR\ahasMore\x12\x1d\n\nis_loading\x18\n \x01(\bR\tis" +
+	"Loading\x12\x1d\n\nis_closing\x18\v \x01(\bR\tisClosing\x12\x1c\n\x05guard\x18" +
+	"\f \x03(\x06B\x06\x8a\xdb-\x02\b\bR\x05guard\x12\x18\n\awitness\x18\r \x01(\x06R\awitness\x12\x1d" +
+	"\n\nis_vetting\x18\x0e \x01(\bR\tisVetting\"\xa0\x02\n\x05Reply\x12:\n\arefus" +
+	"al\x18\x01 \x01(\x0e2 .hearsay.clusterstate.v1.RefusalR\arefu" +
+	"sal\x12\x1a\n\breceiver\x18\x02 \x01(\x06R\breceiver\x12\x16\n\x06counts\x18\x03 \x03(\x04R" +
+	"\x06counts\x12\"\n\ffingerprints\x18\x04 \x03(\x06R\ffingerprints\x12\x19\n\bh" +
+	"as_turn\x18\x05 \x01(\bR\ahasTurn\x12\x1d\n\nis_loading\x18\x06 \x01(\bR\tisLo" +
+	"ading\x121\n\x04fork\x18\a \x01(\v2\x1d.hearsay.clusterstate.v1.Fo" +
+	"rkR\x04fork\x12\x16\n\x06oldest\x18\b \x01(\x03R\x06oldest\"7\n\x05Write\x12\x16\n\x06wri" +
+	"ter\x18\x01 \x01(\x06R\x06writer\x12\x16\n\x06number\x18\x02 \x01(\x04R\x06number*~\n\aSto" +
+	"rage\x12\x17\n\x13STORAGE_UNSPECIFIED\x10\x00\x12\x12\n\x0eSTORAGE_MEMORY\x10" +
+	"\x01\x12\x17\n\x13STORAGE_UNREAD_FILE\x10\x02\x12\x16\n\x12STORAGE_EMPTY_FILE" +
+	"\x10\x03\x12\x15\n\x11STORAGE_USED_FILE\x10\x04*J\n\aRefusal\x12\x17\n\x13REFUSAL_" +
+	"UNSPECIFIED\x10\x00\x12\x14\n\x10REFUSAL_OUTDATED\x10\x01\x12\x10\n\fREFUSAL_F" +
+	"ULL\x10\x02BNZLgithub.com/hearsay-gossip/hearsay/gen/h" +
+	"earsay/clusterstate/v1;clusterstatev1b\x06proto3\n\xde\x02" +
+	"\n)hearsay/clusterstate/v1/description.proto\x12\x17hea" +
+	"rsay.clusterstate.v1\"F\n\nBoundTypes\x128\n\x05types\x18\x01 \x03(" +
+	"\v2\".hearsay.clusterstate.v1.BoundTypeR\x05types\"7\n\t" +
+	"BoundType\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n\x06schema\x18\x02 \x01(\x06R\x06s" +
+	"chema\"?\n\rSchemaRequest\x12\x16\n\x06schema\x18\x01 \x01(\x06R\x06schema\x12\x16" +
+	"\n\x06offset\x18\x02 \x01(\rR\x06offsetBNZLgithub.com/hearsay-gos" +
+	"sip/hearsay/gen/hearsay/clusterstate/v1;clusters" +
+	"tatev1b\x06proto3"

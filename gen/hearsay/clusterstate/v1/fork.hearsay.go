@@ -18,6 +18,8 @@ type Fork struct {
 	Founded int64
 	// Writers that only the file's earlier cluster knows. It is empty after the first week.
 	Guard []uint64
+	// The fingerprint of the file's state, unless its own member has brought it.
+	CopyOf uint64
 
 	unknown []byte
 }
@@ -36,6 +38,9 @@ func (m *Fork) Size() int {
 	}
 	if len(m.Guard) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Guard)*8)
+	}
+	if m.CopyOf != 0 {
+		n += 9
 	}
 	return n
 }
@@ -61,6 +66,9 @@ func (m *Fork) AppendTo(b []byte) []byte {
 		for _, x := range m.Guard {
 			b = binary.LittleEndian.AppendUint64(b, x)
 		}
+	}
+	if v := m.CopyOf; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x21), v)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -146,6 +154,14 @@ func (m *Fork) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 			m.Guard = append(m.Guard, binary.LittleEndian.Uint64(s))
 		}
 	}
+	// copy_of
+	if i+8 < len(b) && b[i] == 0x21 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.CopyOf = v
+	} else {
+		m.CopyOf = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -215,6 +231,13 @@ func (m *Fork) MergeWithin(b []byte, budget *wire.Budget) error {
 			for ; len(s) > 0; s = s[8:] {
 				m.Guard = append(m.Guard, binary.LittleEndian.Uint64(s))
 			}
+		case 0x21:
+			// copy_of
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.CopyOf = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -230,6 +253,7 @@ func (m *Fork) Reset() {
 	m.Founder = 0
 	m.Founded = 0
 	m.Guard = m.Guard[:0]
+	m.CopyOf = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -245,6 +269,9 @@ func (m *Fork) Equal(o *Fork) bool {
 		return false
 	}
 	if !slices.Equal(m.Guard, o.Guard) {
+		return false
+	}
+	if m.CopyOf != o.CopyOf {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -273,6 +300,7 @@ func (m *Fork) CopyFrom(o *Fork) {
 	m.Founder = o.Founder
 	m.Founded = o.Founded
 	m.Guard = append(m.Guard[:0], o.Guard...)
+	m.CopyOf = o.CopyOf
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

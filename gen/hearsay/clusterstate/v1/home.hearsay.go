@@ -14,8 +14,10 @@ import (
 type Home struct {
 	// Hashes of the fingerprints of the member's keys and certificate authorities.
 	Keys []uint64
-	// Hashes of its seeds. Without any, one of its ID and the name of the file.
+	// Hashes of its seeds. Without any, the place.
 	Seeds []uint64
+	// A hash of its ID and the name of the file. A copy of the file is used in another place.
+	Place uint64
 
 	unknown []byte
 }
@@ -31,6 +33,9 @@ func (m *Home) Size() int {
 	}
 	if len(m.Seeds) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Seeds)*8)
+	}
+	if m.Place != 0 {
+		n += 9
 	}
 	return n
 }
@@ -52,6 +57,9 @@ func (m *Home) AppendTo(b []byte) []byte {
 		for _, x := range m.Seeds {
 			b = binary.LittleEndian.AppendUint64(b, x)
 		}
+	}
+	if v := m.Place; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x19), v)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -139,6 +147,14 @@ func (m *Home) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 			m.Seeds = append(m.Seeds, binary.LittleEndian.Uint64(s))
 		}
 	}
+	// place
+	if i+8 < len(b) && b[i] == 0x19 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.Place = v
+	} else {
+		m.Place = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -218,6 +234,13 @@ func (m *Home) MergeWithin(b []byte, budget *wire.Budget) error {
 			for ; len(s) > 0; s = s[8:] {
 				m.Seeds = append(m.Seeds, binary.LittleEndian.Uint64(s))
 			}
+		case 0x19:
+			// place
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Place = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -232,6 +255,7 @@ func (m *Home) MergeWithin(b []byte, budget *wire.Budget) error {
 func (m *Home) Reset() {
 	m.Keys = m.Keys[:0]
 	m.Seeds = m.Seeds[:0]
+	m.Place = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -244,6 +268,9 @@ func (m *Home) Equal(o *Home) bool {
 		return false
 	}
 	if !slices.Equal(m.Seeds, o.Seeds) {
+		return false
+	}
+	if m.Place != o.Place {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -271,6 +298,7 @@ func (m *Home) CopyFrom(o *Home) {
 	}
 	m.Keys = append(m.Keys[:0], o.Keys...)
 	m.Seeds = append(m.Seeds[:0], o.Seeds...)
+	m.Place = o.Place
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

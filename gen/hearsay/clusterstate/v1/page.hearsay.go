@@ -137,7 +137,7 @@ func (m *Page) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(72) {
+		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
 		if m.spareHome == nil {
@@ -216,7 +216,7 @@ func (m *Page) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(72) {
+				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
 				if m.spareHome == nil {

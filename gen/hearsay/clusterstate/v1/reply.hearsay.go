@@ -22,8 +22,9 @@ type Reply struct {
 	HasTurn      bool
 	// With fingerprints, whether the receiver is still loading. It then needs a delta, also an empty one.
 	IsLoading bool
-	// With fingerprints of writers, the latest fork in the receiver's state.
-	Fork *Fork
+	// For is_vetting, the latest fork in the receiver's state, and the stamp of its oldest entry or 0.
+	Fork   *Fork
+	Oldest int64
 
 	spareFork *Fork
 	unknown   []byte
@@ -59,6 +60,9 @@ func (m *Reply) Size() int {
 	}
 	if m.Fork != nil {
 		n += 1 + wire.SizeBytes(m.Fork.Size())
+	}
+	if m.Oldest != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Oldest))
 	}
 	return n
 }
@@ -104,6 +108,13 @@ func (m *Reply) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Fork.AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := uint64(m.Oldest); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x40, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x40), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -252,7 +263,7 @@ func (m *Reply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(64) {
+		if !budget.Enter(72) {
 			return wire.ErrLimit
 		}
 		if m.spareFork == nil {
@@ -265,6 +276,19 @@ func (m *Reply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		budget.Leave()
 	} else {
 		m.Fork = nil
+	}
+	// oldest
+	if i+1 < len(b) && b[i] == 0x40 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Oldest = int64(v)
+	} else {
+		m.Oldest = 0
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -389,7 +413,7 @@ func (m *Reply) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(64) {
+				if !budget.Enter(72) {
 					return wire.ErrLimit
 				}
 				if m.spareFork == nil {
@@ -401,6 +425,13 @@ func (m *Reply) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
+		case 0x40:
+			// oldest
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Oldest = int64(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -420,6 +451,7 @@ func (m *Reply) Reset() {
 	m.HasTurn = false
 	m.IsLoading = false
 	m.Fork = nil
+	m.Oldest = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -447,6 +479,9 @@ func (m *Reply) Equal(o *Reply) bool {
 		return false
 	}
 	if (m.Fork == nil) != (o.Fork == nil) || !m.Fork.Equal(o.Fork) {
+		return false
+	}
+	if m.Oldest != o.Oldest {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -487,6 +522,7 @@ func (m *Reply) CopyFrom(o *Reply) {
 		m.Fork = m.spareFork
 		m.Fork.CopyFrom(o.Fork)
 	}
+	m.Oldest = o.Oldest
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

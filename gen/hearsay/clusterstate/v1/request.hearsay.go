@@ -32,6 +32,8 @@ type Request struct {
 	// With spans, the guard of the sender's state, and a writer that it knows from the guard of the receiver's.
 	Guard   []uint64
 	Witness uint64
+	// Whether the sender compares the history of its file with that of the receiver.
+	IsVetting bool
 
 	unknown []byte
 }
@@ -80,6 +82,9 @@ func (m *Request) Size() int {
 	}
 	if m.Witness != 0 {
 		n += 9
+	}
+	if m.IsVetting {
+		n += 2
 	}
 	return n
 }
@@ -148,6 +153,9 @@ func (m *Request) AppendTo(b []byte) []byte {
 	}
 	if v := m.Witness; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x69), v)
+	}
+	if m.IsVetting {
+		b = append(b, 0x70, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -396,6 +404,19 @@ func (m *Request) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Witness = 0
 	}
+	// is_vetting
+	if i+1 < len(b) && b[i] == 0x70 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsVetting = v != 0
+	} else {
+		m.IsVetting = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -580,6 +601,13 @@ func (m *Request) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Witness = v
+		case 0x70:
+			// is_vetting
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsVetting = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -605,6 +633,7 @@ func (m *Request) Reset() {
 	m.IsClosing = false
 	m.Guard = m.Guard[:0]
 	m.Witness = 0
+	m.IsVetting = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -662,6 +691,9 @@ func (m *Request) Equal(o *Request) bool {
 	if m.Witness != o.Witness {
 		return false
 	}
+	if m.IsVetting != o.IsVetting {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -704,6 +736,7 @@ func (m *Request) CopyFrom(o *Request) {
 	m.IsClosing = o.IsClosing
 	m.Guard = append(m.Guard[:0], o.Guard...)
 	m.Witness = o.Witness
+	m.IsVetting = o.IsVetting
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
