@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -268,7 +269,9 @@ func TestKilledProcessLosesNoConfirmedWrite(t *testing.T) {
 		if got > max(confirmed, last) {
 			unconfirmed++
 		}
-		if files, err := os.ReadDir(folder); len(files) != 1 || err != nil {
+		files, err := os.ReadDir(folder)
+		files = slices.DeleteFunc(files, func(f os.DirEntry) bool { return f.Name() == ".state.db.reserve" }) // it is meant to stay
+		if len(files) != 1 || err != nil {
 			t.Fatalf("after Open, the folder has %v; error %v", files, err)
 		}
 		last = got
