@@ -69,6 +69,7 @@ func (g *Gossiper) loop() {
 	defer ticker.Stop()
 	ready := g.cfg.Transport.Ready()
 	isPosted := false // a call of Post has woken the loop
+	var burst burstDetector
 	for now := clock(); ; now = clock() {
 		if g.err = g.stepLoop(now); g.err != nil {
 			return
@@ -81,10 +82,11 @@ func (g *Gossiper) loop() {
 		case <-ready:
 		case c := <-g.mailbox:
 			g.run(c, clock())
-			// Go runs the loop directly after the goroutine that has woken it. In a burst of calls, each would get a step and a
-			// datagram of its own, so let the other goroutines post theirs first.
-			if isPosted = c.done == nil; isPosted && wasPosted && clock().Sub(now) < burstGap {
-				runtime.Gosched()
+			if isPosted = c.done == nil; isPosted {
+				if at := clock(); burst.isLikely(wasPosted, at.Sub(now)) {
+					runtime.Gosched()
+					burst.yielded(len(g.mailbox), clock().Sub(at))
+				}
 			}
 		case <-g.stop:
 			return
@@ -97,9 +99,6 @@ func (g *Gossiper) loop() {
 		}
 	}
 }
-
-// burstGap is the longest time between two calls of Post that belong to a burst.
-const burstGap = 200 * time.Microsecond
 
 // stepLoop takes one step. It returns the reason if the loop must end, or nil.
 func (g *Gossiper) stepLoop(now membership.Instant) error {
