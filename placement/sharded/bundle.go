@@ -82,10 +82,11 @@ func (c *calls) sendBundle(to *member, b *bundle) {
 	s, u := c.s, &to.process.bundler
 	runtime.Gosched() // so that the shards that are ready to send can join
 	u.mu.Lock()
-	u.releaseIfRoom()
-	u.mu.Unlock()
-	_ = s.pause(s.ctx, bundleDelay, b.isDue) // then the call fails, too
-	u.mu.Lock()
+	if u.releaseIfRoom(); u.open == b {
+		u.mu.Unlock()
+		_ = s.pause(s.ctx, bundleDelay, b.isDue) // then the call fails, too
+		u.mu.Lock()
+	}
 	if u.open == b {
 		u.release()
 	}
@@ -119,5 +120,5 @@ func (c *calls) receiveBundle(ctx context.Context, parts []shardedv1.Part) ([]by
 	if err := c.s.disk.flush(ctx); err != nil {
 		return nil, err
 	}
-	return answer.AppendTo(nil), nil
+	return answer.AppendTo(make([]byte, 0, answer.Size())), nil
 }

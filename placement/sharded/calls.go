@@ -117,7 +117,7 @@ func (c *calls) checkToken(advert *advert, token []byte) error {
 }
 
 func (c *calls) sendPiece(ctx context.Context, to *member, p shardedv1.Piece) (*shardedv1.Piece, error) {
-	encoded, err := c.call(ctx, to, syncMethod, func(token []byte) []byte { p.Token = token; return p.AppendTo(nil) })
+	encoded, err := c.call(ctx, to, syncMethod, func(token []byte) []byte { p.Token = token; return p.AppendTo(make([]byte, 0, p.Size())) })
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +182,7 @@ func (c *calls) handlePiece(ctx context.Context, encoded []byte) ([]byte, error)
 		answer = shardedv1.Piece{Transfer: s.newNumber(), Total: uint32(len(reply)), Data: reply[:pieceBytes]}
 		err = c.transfers.keep(transferID{id.caller, answer.Transfer}, reply, len(reply), s.node.Now())
 	}
-	return answer.AppendTo(nil), err
+	return answer.AppendTo(make([]byte, 0, answer.Size())), err
 }
 
 // transfers has the messages that travel in several pieces.

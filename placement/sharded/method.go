@@ -225,7 +225,7 @@ func (p v2Peer) call(ctx context.Context, op *shardedv1.Operation, k *keyRequest
 	}
 	encoded, err := s.calls.call(ctx, to, keyMethod, func(token []byte) []byte {
 		k.call.Token, k.call.Operation = token, op
-		return k.call.AppendTo(nil)
+		return k.call.AppendTo(make([]byte, 0, k.call.Size()))
 	})
 	if err == nil {
 		err = k.answer.Unmarshal(encoded)

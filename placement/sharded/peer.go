@@ -37,7 +37,7 @@ func (p v2Peer) sync(ctx context.Context, _ *shard, m *shardedv1.Sync, _ bool) (
 			carry = p.s.calls.sendInBundle
 		}
 	}
-	encoded, err := carry(ctx, p.member, m.AppendTo(nil))
+	encoded, err := carry(ctx, p.member, m.AppendTo(make([]byte, 0, m.Size())))
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ func (s *Service) apply(ctx context.Context, encoded []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return reply.AppendTo(nil), nil
+	return reply.AppendTo(make([]byte, 0, reply.Size())), nil
 }
 
 // checkStore returns an error if the Store must not take a message.
