@@ -95,6 +95,14 @@ func listOf(texts []string) string {
 	return strings.Join(texts, ", ")
 }
 
+// hurryAudit begins an audit before the next second if many entries have ended, because the last one still holds them.
+func (s *Store) hurryAudit() {
+	if ended := s.snapshot().EndedMemory(); ended-s.auditedAt > int64(max(s.ledger.Memory()/16, 1<<20)) {
+		s.auditedAt = ended
+		s.node.Go(s.auditSchemas)
+	}
+}
+
 // auditSchemas updates the findings about schemas. It holds no lock that a write needs while it looks at entries.
 func (s *Store) auditSchemas() {
 	s.auditing.Lock()

@@ -324,3 +324,21 @@ func TestDamagedFileIsSetAsideOnceAnotherMemberHasTheState(t *testing.T) {
 	r.expectKeys(0, 0, 1, 2)
 	r.expectAside(0, damaged, asideDamaged)
 }
+
+// Member state can be late, so a member may not know yet that another is a stranger.
+func TestWritesOfAnotherHistoryAreRefusedAtTheMerge(t *testing.T) {
+	withStaging(t, func(r *rig, foreign []byte) {
+		r.restartAll(foreign, nil)
+		r.rest()
+		r.node(2).Start()
+		r.must(r.Until(r.store(2).IsLoaded, time.Minute))
+		for _, pair := range [][2]int{{0, 1}, {0, 2}, {2, 0}} {
+			from, to := pair[0], pair[1]
+			request := &clusterstatev1.Request{Spans: make([]clusterstatev1.Span, 1)}
+			r.store(from).vouch(request, r.node(to).ID())
+			if got := r.store(to).admits(request, r.node(from).ID()); got != (to == 1) {
+				r.t.Errorf("n%d admits the writes of n%d: %v", to, from, got)
+			}
+		}
+	})
+}

@@ -122,3 +122,18 @@ func TestReadOfACounterWithAResetAllocatesNothing(t *testing.T) {
 		t.Errorf("the read allocates, or the sum is %d", count())
 	}
 }
+
+func TestAuditHoldsFewEndedEntries(t *testing.T) {
+	r := newSite(t, testenv.Seed(1), production)
+	s := r.store(0)
+	write, _ := plainMap(strings.Repeat("x", 50_000))(Bind(s, "test.Shapes"))
+	for range 100 {
+		r.must(write())
+	}
+	r.must(r.Run(time.Microsecond))
+	for _, a := range s.schemas.fields {
+		if held := s.snapshot().EndedMemory() - a.snapshot.EndedMemory(); held > 1<<20 {
+			t.Errorf("the audit of %s is behind by %d bytes", a.name, held)
+		}
+	}
+}

@@ -45,8 +45,10 @@ type Store struct {
 	history
 	tidying
 	health
-	custody custody
-	stage   stage
+	// auditedAt is the EndedMemory of the snapshot at the latest start of an audit by hurryAudit.
+	auditedAt int64
+	custody   custody
+	stage     stage
 	// refusal is the error of writes and handlers from the beginning of Close, and ended that of all else after its end.
 	refusal, ended error
 	// handoverErr is the result of the handover, once isHandoverOver. isReported: Close has returned the store's errors.
@@ -169,6 +171,7 @@ func (s *Store) settle() {
 		s.wake(n)
 	}
 	s.wakeKeeper()
+	s.hurryAudit()
 	if s.stage == stageOpen && (s.published.Writer != s.ledger.ID() || s.published.IsLoaded != s.ledger.IsLoaded) {
 		s.scheduleReview()
 	}

@@ -12,7 +12,9 @@ type Snapshot struct {
 	fields []fieldTree
 	// entries counts all entries, expiring those with a time of expiry, and resets those of counters.
 	entries, expiring, resets int
-	outdated                  chan struct{}
+	// endedMemory is that of all entries that earlier snapshots had, and this one has not.
+	endedMemory int64
+	outdated    chan struct{}
 }
 
 // fieldTree has the entries of a field.
@@ -29,6 +31,10 @@ func (s *Snapshot) Len() int { return s.entries }
 
 // Resets returns the number of the entries that are resets of counters.
 func (s *Snapshot) Resets() int { return s.resets }
+
+// EndedMemory returns the memory of all entries that have ended. The difference to an earlier snapshot limits what that one
+// keeps from being freed.
+func (s *Snapshot) EndedMemory() int64 { return s.endedMemory }
 
 // Fields returns the fields that have entries, in their order.
 func (s *Snapshot) Fields() (fields []Field) {
@@ -106,6 +112,7 @@ func (s *Snapshot) ExpiredBy(millis int64) (expired []*Entry) {
 // with returns a snapshot with some further entries, and without some that it has.
 func (s *Snapshot) with(born, dead []*Entry) *Snapshot {
 	next := &Snapshot{fields: slices.Clone(s.fields), entries: s.entries, expiring: s.expiring, resets: s.resets, outdated: make(chan struct{})}
+	next.endedMemory = s.endedMemory + int64(MemoryOf(dead))
 	changes := make(map[Field][]Slot)
 	note := func(entries []*Entry, step int) {
 		for _, e := range entries {
