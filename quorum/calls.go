@@ -8,12 +8,11 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/calls"
-	"github.com/hearsay-gossip/hearsay/internal/methods"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-const methodPrefix = methods.PrivatePrefix + "quorum.v1/"
+const methodPrefix = calls.QuorumPrefix
 
 var (
 	raftMethod    = hearsay.NewMethod[quorumv1.Batch, quorumv1.Batch](methodPrefix + "raft")

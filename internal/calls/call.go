@@ -11,11 +11,26 @@ type Call struct {
 	// Results has one element for each receiver.
 	Results []Result
 
-	request    []byte
+	request    content
+	isUrgent   bool
 	deadline   Instant
 	deliveries []delivery
 	pending    int
 }
+
+// SetHeader gives the request a header of at most MaxHeaderBytes, and retains it. Call it directly after the start.
+// Receivers before version 3 do not see it.
+func (c *Call) SetHeader(header []byte) {
+	c.request.header = header[:min(len(header), MaxHeaderBytes)]
+	for i := range c.deliveries {
+		if own := c.deliveries[i].own; own != nil {
+			own.Header = c.request.header
+		}
+	}
+}
+
+// SetUrgent lets the call pass all that are not urgent. Call it directly after the start.
+func (c *Call) SetUrgent() { c.isUrgent = true }
 
 // IsOver reports whether all results are final.
 func (c *Call) IsOver() bool { return c.pending == 0 }
@@ -27,6 +42,8 @@ type Result struct {
 	Outcome Outcome
 	// Payload is the response if Outcome is Done, and the error text if it is Failed.
 	Payload []byte
+	// Code is the Request.Code of an error.
+	Code uint32
 	// MayHaveRun is false if it is certain that no handler has run, or will.
 	MayHaveRun bool
 	// HasNoLink is true if the receiver answered another member's probe while this node got no reply from it.
@@ -62,6 +79,8 @@ const (
 	Lost
 	// Leaving means that the receiver is leaving, and has refused the call.
 	Leaving
+	// Overloaded means that the call was not sent, because it would have missed its deadline behind the earlier ones.
+	Overloaded
 )
 
 // Target is a receiver of a call.

@@ -74,7 +74,7 @@ func (c *Caller) Start(now Instant, method uint32, request []byte, deadline Inst
 	c.lastNumber++
 	call := &Call{
 		Method: method, StartedAt: now, Results: make([]Result, len(targets)),
-		Number: c.lastNumber, request: request, deadline: deadline, deliveries: make([]delivery, len(targets)), pending: len(targets),
+		Number: c.lastNumber, request: content{body: request}, deadline: deadline, deliveries: make([]delivery, len(targets)), pending: len(targets),
 	}
 	if len(targets) == 0 {
 		c.Over = append(c.Over, call)
@@ -138,9 +138,11 @@ func (c *Caller) Cancel(call *Call) {
 // AnswerOwn is the equivalent of Receiver.Answer for a node's call to itself.
 func (c *Caller) AnswerOwn(now Instant, request *Request, response []byte, hasFailed bool) {
 	switch {
+	case request.local.isOver():
 	case now >= request.Deadline:
 		c.end(request.local, Canceled, nil)
 	case hasFailed:
+		request.local.result.Code = request.Code
 		c.end(request.local, Failed, response)
 	default:
 		c.end(request.local, Done, response)
@@ -242,7 +244,7 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 		c.Stats.Failed++
 	}
 	if d.call.pending--; d.call.pending == 0 {
-		d.call.request = nil
+		d.call.request = content{}
 		c.Over = append(c.Over, d.call)
 	}
 }

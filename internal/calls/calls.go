@@ -8,6 +8,8 @@ import (
 const (
 	// MaxBytes is the size of the largest request and of the largest response.
 	MaxBytes = 256 << 10
+	// MaxHeaderBytes is the size of the largest header, which a request has in addition.
+	MaxHeaderBytes = 8 << 10
 	// Overhead is the maximum size of an envelope with one message, not counting the payload.
 	Overhead = 96
 	// methodSlots limits the concurrent calls of one caller to one method at one receiver, and maxSlots those to all
@@ -54,5 +56,8 @@ func pop[T any](queue *[]T) T {
 	return first
 }
 
+// QuorumPrefix begins the names of the methods whose calls are urgent.
+const QuorumPrefix = "hearsay.private/quorum.v1/"
+
 // RenewalMethod is the name of the method that each member calls on the same receiver, in each probe interval.
-const RenewalMethod = "hearsay.private/quorum.v1/renew"
+const RenewalMethod = QuorumPrefix + "renew"

@@ -534,6 +534,7 @@ func TestReassemblyRejectsInvalidFragments(t *testing.T) {
 		"too many":       {{LastPiece: maxFragments}},
 		"after the last": {{Piece: 2, LastPiece: 1}},
 		"another number": {{LastPiece: 2}, {Piece: 1, LastPiece: 1}},
+		"large header":   {{Header: payloadOf(MaxHeaderBytes + 1)}},
 		"too large":      {{LastPiece: 1, Payload: half}, {Piece: 1, LastPiece: 1, Payload: half}},
 	} {
 		var a reassembly
@@ -573,13 +574,13 @@ func TestAnyMessagesEndWell(t *testing.T) {
 func TestOverheadAndFragmentsCoverAllMessages(t *testing.T) {
 	const most = 1<<32 - 1
 	e := hearsayv1.Envelope{Sender: 1, Generation: 1, Incarnation: 1, Digest: 1, Flags: 127, App: []hearsayv1.AppMessage{{
-		Channel: most, Payload: make([]byte, 65_000-Overhead), Number: 1<<64 - 1, Receiver: 1, TimeoutMillis: most,
+		Channel: most, Header: make([]byte, MaxHeaderBytes), Payload: make([]byte, 65_000-Overhead-MaxHeaderBytes), Number: 1<<64 - 1, Receiver: 1, TimeoutMillis: most,
 		Slot: maxSlots - 1, Piece: maxFragments - 1, LastPiece: maxFragments - 1, Serial: most, Outcome: 1, Run: 1,
 	}}}
 	if e.Size() > 65_000 {
-		t.Errorf("the overhead is %d bytes", e.Size()-len(e.App[0].Payload))
+		t.Errorf("the overhead is %d bytes", e.Size()-65_000+Overhead)
 	}
-	if last := lastFragment(payloadOf(MaxBytes), 320-Overhead); last >= maxFragments {
+	if last := (content{body: payloadOf(MaxBytes + MaxHeaderBytes)}).lastFragment(320 - Overhead); last >= maxFragments {
 		t.Errorf("the smallest datagrams need %d fragments", last+1)
 	}
 }

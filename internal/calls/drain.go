@@ -30,7 +30,7 @@ func (r *Receiver) FetchedAt(retry time.Duration) (at Instant) {
 		return 0
 	}
 	for s := range r.slots {
-		if len(s.response) > r.cfg.PieceBytes {
+		if s.response.size() > r.cfg.PieceBytes {
 			at = max(at, s.lastActiveAt.Add(2*r.cfg.Period))
 		}
 	}

@@ -3,6 +3,7 @@ package calls
 import (
 	"bytes"
 	"math/bits"
+	"slices"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
@@ -53,15 +54,22 @@ func (r run) split(count int) (head, tail run) {
 	return run{r.block, r.bits &^ tail.bits}, tail
 }
 
-// lastFragment returns the index of the last fragment of a payload.
-func lastFragment(payload []byte, fragmentBytes int) uint32 {
-	return uint32(max(len(payload)-1, 0) / fragmentBytes)
+// content is a request with its header, or a response. Its fragments are cut from both parts together.
+type content struct{ header, body []byte }
+
+func (c content) size() int { return len(c.header) + len(c.body) }
+
+// lastFragment returns the index of the last fragment.
+func (c content) lastFragment(fragmentBytes int) uint32 {
+	return uint32(max(c.size()-1, 0) / fragmentBytes)
 }
 
-// putFragment puts one fragment of a payload into a message. The index must not exceed lastFragment.
-func putFragment(m *hearsayv1.AppMessage, payload []byte, index uint32, fragmentBytes int) {
-	rest := payload[int(index)*fragmentBytes:]
-	m.Payload, m.Piece, m.LastPiece = rest[:min(len(rest), fragmentBytes)], index, lastFragment(payload, fragmentBytes)
+// putFragment puts one fragment into a message. The index must not exceed lastFragment.
+func (c content) putFragment(m *hearsayv1.AppMessage, index uint32, fragmentBytes int) {
+	from, border := int(index)*fragmentBytes, len(c.header)
+	to := min(from+fragmentBytes, c.size())
+	m.Header, m.Payload = c.header[min(from, border):min(to, border)], c.body[max(from-border, 0):max(to-border, 0)]
+	m.Piece, m.LastPiece = index, c.lastFragment(fragmentBytes)
 }
 
 // bufferGrowth limits the buffer of a reassembly to a multiple of the bytes that have arrived.
@@ -75,7 +83,8 @@ type reassembly struct {
 	next, last uint32
 	// arrived has the bits of each block.
 	arrived []uint64
-	size    int
+	// size counts the bytes of the body that have arrived, and headerSize those of the header.
+	size, headerSize int
 }
 
 // has reports whether all fragments of a run have arrived.
@@ -89,44 +98,53 @@ func (a *reassembly) inBlock(block uint32) uint64 {
 	return a.arrived[block]
 }
 
-// add copies the fragment in m, and returns the payload once it is complete. Duplicates are ignored. isValid is
+// add copies the fragment in m, and returns the content once it is complete. Duplicates are ignored. isValid is
 // false if the fragment exceeds a limit, or disagrees with the fragment count of the first one added.
-func (a *reassembly) add(m *hearsayv1.AppMessage) (payload []byte, isComplete, isValid bool) {
+func (a *reassembly) add(m *hearsayv1.AppMessage) (whole content, isComplete, isValid bool) {
 	fragment := runFrom(m.Piece, 1)
 	if a.arrived == nil {
 		a.last = m.LastPiece
 	}
 	switch {
 	case a.has(fragment):
-		return nil, false, true
-	case m.LastPiece != a.last || m.Piece > a.last || a.last >= maxFragments || a.size+len(m.Payload) > MaxBytes:
-		return nil, false, false
+		return content{}, false, true
+	case m.LastPiece != a.last, m.Piece > a.last, a.last >= maxFragments,
+		a.size+len(m.Payload) > MaxBytes, a.headerSize+len(m.Header) > MaxHeaderBytes:
+		return content{}, false, false
 	case a.last == 0:
-		return bytes.Clone(m.Payload), true, true
+		return content{header: bytes.Clone(m.Header), body: bytes.Clone(m.Payload)}, true, true
 	case a.arrived == nil:
 		a.arrived, a.early = make([]uint64, a.last/MaxRun+1), make(map[uint32][]byte)
 	}
 	a.arrived[fragment.block] |= fragment.bits
-	a.size += len(m.Payload)
-	if m.Piece != a.next {
-		a.early[m.Piece] = bytes.Clone(m.Payload)
-		return nil, false, true
+	a.size, a.headerSize = a.size+len(m.Payload), a.headerSize+len(m.Header)
+	data := m.Payload
+	if len(m.Header) > 0 || m.Piece != a.next {
+		data = slices.Concat(m.Header, m.Payload)
 	}
-	for a.extend(m.Payload); a.has(runFrom(a.next, 1)); delete(a.early, a.next-1) {
+	if m.Piece != a.next {
+		a.early[m.Piece] = data
+		return content{}, false, true
+	}
+	for a.extend(data); a.has(runFrom(a.next, 1)); delete(a.early, a.next-1) {
 		a.extend(a.early[a.next])
 	}
 	if a.next <= a.last {
-		return nil, false, true
+		return content{}, false, true
 	}
-	payload, *a = a.prefix, reassembly{}
-	return payload, true, true
+	if whole.body = a.prefix; a.headerSize > 0 { // the body keeps the start of the buffer
+		whole.header = bytes.Clone(a.prefix[:a.headerSize])
+		whole.body = slices.Delete(a.prefix, 0, a.headerSize)
+	}
+	*a = reassembly{}
+	return whole, true, true
 }
 
 // extend appends the next fragment to the prefix.
 func (a *reassembly) extend(fragment []byte) {
 	if size := len(a.prefix) + len(fragment); size > cap(a.prefix) {
 		expected := size + int(a.last-a.next)*len(fragment)
-		a.prefix = append(make([]byte, 0, min(expected, bufferGrowth*size, MaxBytes)), a.prefix...)
+		a.prefix = append(make([]byte, 0, min(expected, bufferGrowth*size, MaxBytes+a.headerSize)), a.prefix...)
 	}
 	a.prefix = append(a.prefix, fragment...)
 	a.next++

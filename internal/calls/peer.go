@@ -142,7 +142,7 @@ func (p *peer) nextRun(length, fragmentBytes int) *exchange {
 		case !p.hasRuns:
 			return d.startExchange(firstFragment)
 		default:
-			d.phase, d.end = sendingRest, lastFragment(d.call.request, fragmentBytes)+1
+			d.phase, d.end = sendingRest, d.call.request.lastFragment(fragmentBytes)+1
 			p.transfers = append(p.transfers, d)
 		}
 	}
@@ -166,7 +166,7 @@ func (p *peer) nextSmallCall(now Instant, allowed allowance, fragmentBytes int) 
 		if l == nil {
 			return nil
 		}
-		size := len(l.waiting[0].call.request)
+		size := l.waiting[0].call.request.size()
 		if size <= fragmentBytes && (!allowed.single || size > allowed.bytes) {
 			return nil
 		}

@@ -94,7 +94,8 @@ type slot struct {
 	method       uint32
 	deadline     Instant
 	request      reassembly
-	response     []byte
+	response     content
+	code         uint32
 	lastActiveAt Instant
 }
 
@@ -205,7 +206,7 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 // its last fragment arrives, and again if a later one completes it.
 func (r *Receiver) addRequestFragment(now Instant, id string, s *slot, m *hearsayv1.AppMessage) {
 	isNew, fragments := !s.request.has(runFrom(m.Piece, 1)), runOf(m)
-	payload, isComplete, isValid := s.request.add(m)
+	request, isComplete, isValid := s.request.add(m)
 	if !isValid {
 		r.remove(s)
 	}
@@ -216,7 +217,10 @@ func (r *Receiver) addRequestFragment(now Instant, id string, s *slot, m *hearsa
 		return
 	}
 	s.outcome = hearsayv1.CallOutcomeRunning
-	s.running = &Request{Caller: id, Method: s.method, Payload: payload, Deadline: s.deadline, From: s.session.Process, Number: s.number, slot: s}
+	s.running = &Request{
+		Caller: id, Method: s.method, Payload: request.body, Header: request.header, Deadline: s.deadline,
+		From: s.session.Process, Number: s.number, slot: s,
+	}
 	r.Stats.Running++
 	r.Stats.Handled++
 	r.delayedAcks = append(r.delayedAcks, delayedAck{s, now.Add(ackDelay)})
@@ -232,13 +236,13 @@ func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFai
 		return // the call was removed while its handler ran
 	}
 	if s.outcome = hearsayv1.CallOutcomeDone; hasFailed {
-		s.outcome = hearsayv1.CallOutcomeFailed
+		s.outcome, s.code = hearsayv1.CallOutcomeFailed, request.Code
 	}
 	if now >= s.deadline {
 		r.remove(s)
 		return
 	}
-	if s.response, s.lastActiveAt = response, now; len(response) > r.cfg.PieceBytes {
+	if s.response.body, s.lastActiveAt = response, now; len(response) > r.cfg.PieceBytes {
 		r.expiresAt = min(r.expiresAt, s.deadline)
 	}
 	r.capacity.addBytes(&s.session.usage, len(response))
@@ -250,7 +254,7 @@ func (r *Receiver) replyWithRun(now Instant, s *slot, wanted run) {
 	if len(r.Out) >= maxReplies {
 		return
 	}
-	if wanted.len() == 1 || wanted.highest() > lastFragment(s.response, r.cfg.PieceBytes) {
+	if wanted.len() == 1 || wanted.highest() > s.response.lastFragment(r.cfg.PieceBytes) {
 		r.reply(now, s, wanted.highest())
 		return
 	}
@@ -274,12 +278,12 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 			m.Channel = s.method // the refusal is only for this method
 		}
 	case hearsayv1.CallOutcomeDone, hearsayv1.CallOutcomeFailed:
-		if fragment > lastFragment(s.response, r.cfg.PieceBytes) {
+		if fragment > s.response.lastFragment(r.cfg.PieceBytes) {
 			m.Outcome = hearsayv1.CallOutcomeForgotten
 			break
 		}
-		r.answeredAt = now
-		if putFragment(&m, s.response, fragment, r.cfg.PieceBytes); fragment == 0 && m.LastPiece > 0 {
+		r.answeredAt, m.Code = now, s.code
+		if s.response.putFragment(&m, fragment, r.cfg.PieceBytes); fragment == 0 && m.LastPiece > 0 {
 			m.Run = firstFragment.bits
 		}
 	}
@@ -294,9 +298,9 @@ func (r *Receiver) remove(s *slot) {
 	if s.running != nil {
 		s.running.abandon()
 	}
-	r.capacity.addBytes(&s.session.usage, -slotOverhead-len(s.response))
+	r.capacity.addBytes(&s.session.usage, -slotOverhead-s.response.size())
 	s.session.slots[s.index] = nil
-	s.outcome, s.request, s.response = hearsayv1.CallOutcomeForgotten, reassembly{}, nil
+	s.outcome, s.request, s.response = hearsayv1.CallOutcomeForgotten, reassembly{}, content{}
 }
 
 // forget removes the session of a process that has ended.
@@ -353,7 +357,7 @@ func (r *Receiver) expire(now Instant) {
 	for s := range r.slots {
 		if now >= s.deadline {
 			r.remove(s)
-		} else if s.outcome == hearsayv1.CallOutcomeReceived || len(s.response) > r.cfg.PieceBytes {
+		} else if s.outcome == hearsayv1.CallOutcomeReceived || s.response.size() > r.cfg.PieceBytes {
 			r.expiresAt = min(r.expiresAt, max(s.deadline, now.Add(ackDelay)))
 		}
 	}

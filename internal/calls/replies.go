@@ -189,7 +189,7 @@ func (c *Caller) requestArrived(now Instant, d *delivery, fragments run) {
 		return
 	}
 	if d.phase == sendingFirst {
-		c.enterPhase(d, sendingRest, 1, lastFragment(d.call.request, c.cfg.PieceBytes)+1)
+		c.enterPhase(d, sendingRest, 1, d.call.request.lastFragment(c.cfg.PieceBytes)+1)
 	}
 	if d.next >= d.end { // only a faulty receiver acknowledges every fragment as incomplete
 		c.schedulePoll(now, d)
@@ -217,7 +217,8 @@ func (c *Caller) addResponseFragment(d *delivery, m *hearsayv1.AppMessage, outco
 	case !isValid:
 		c.end(d, Lost, nil)
 	case isComplete:
-		c.end(d, outcome, response)
+		d.result.Code = m.Code
+		c.end(d, outcome, response.body)
 	case d.phase < fetchingRest:
 		c.enterPhase(d, fetchingRest, 1, m.LastPiece+1)
 	default:

@@ -6,6 +6,10 @@ type Request struct {
 	Caller  string
 	Method  uint32
 	Payload []byte
+	// Header is that of Call.SetHeader. It must not be changed.
+	Header []byte
+	// Code can be set before the request is answered with an error.
+	Code uint32
 	// Deadline is the time at which the caller gives up, or Never.
 	Deadline Instant
 	// From is the calling process (zero if the node calls itself), and Number the sequence number of its call.

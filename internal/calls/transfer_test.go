@@ -66,7 +66,7 @@ func TestOnlyLostFragmentsAreRepeated(t *testing.T) {
 	}
 	before := w.caller.peers[0].path.window
 	w.echoLarge(t, 1)
-	fragments, after := int(lastFragment(payloadOf(MaxBytes), fragmentBytes))+1, w.caller.peers[0].path.window
+	fragments, after := int(content{body: payloadOf(MaxBytes)}.lastFragment(fragmentBytes))+1, w.caller.peers[0].path.window
 	if sent := len(w.sent) - w.withoutPayload(); sent != 2*fragments+2 || after >= before {
 		t.Errorf("%d fragments were sent, want %d; the window was %d, and is %d", sent, 2*fragments+2, before, after)
 	}
@@ -143,15 +143,15 @@ func TestQuestionsForRunsGetBoundedReplies(t *testing.T) {
 }
 
 func TestReassemblyTakesAnyOrderAndLittleMemory(t *testing.T) {
-	payload, random := payloadOf(MaxBytes), rand.New(rand.NewPCG(testenv.Seed(1), 0))
-	order := random.Perm(int(lastFragment(payload, fragmentBytes)) + 1)
+	payload, random := content{body: payloadOf(MaxBytes)}, rand.New(rand.NewPCG(testenv.Seed(1), 0))
+	order := random.Perm(int(payload.lastFragment(fragmentBytes)) + 1)
 	for _, order := range [][]int{order, slices.Sorted(slices.Values(order))} {
 		var a reassembly
 		for i, index := range order {
 			var m hearsayv1.AppMessage
-			putFragment(&m, payload, uint32(index), fragmentBytes)
+			payload.putFragment(&m, uint32(index), fragmentBytes)
 			got, isComplete, isValid := a.add(&m)
-			if !isValid || isComplete != (i == len(order)-1) || isComplete && !bytes.Equal(got, payload) || cap(a.prefix) > bufferGrowth*a.size {
+			if !isValid || isComplete != (i == len(order)-1) || isComplete && !bytes.Equal(got.body, payload.body) || cap(a.prefix) > bufferGrowth*a.size {
 				t.Fatalf("fragment %d: valid %v, complete %v, a buffer of %d for %d bytes", i, isValid, isComplete, cap(a.prefix), a.size)
 			}
 		}
@@ -175,5 +175,32 @@ func TestTransferRecoversWhenTheRouteBecomesLonger(t *testing.T) {
 	w.sent = nil
 	if w.run(period, nil); w.bytesTo(0) < 2e6 {
 		t.Errorf("%d bytes in a second; the smallest window moves 300,000", w.bytesTo(0))
+	}
+}
+
+func TestHeaderAndCodeArriveAndOlderReceiversGetTheRequestAlone(t *testing.T) {
+	for _, headerBytes := range []int{1, fragmentBytes - 10, fragmentBytes, MaxHeaderBytes} {
+		for _, size := range []int{0, 10, 11, MaxBytes} {
+			w, header := newWorld(2), bytes.Repeat([]byte{'h'}, headerBytes)
+			w.travel = func(m *message) (time.Duration, bool) {
+				if m.key == 0 {
+					m.Message.Header = nil
+				}
+				return time.Duration(3-m.Message.Piece%3) * time.Millisecond, true
+			}
+			w.handle = func(key uint64, r *Request) {
+				if !bytes.Equal(r.Payload, payloadOf(size)) || !bytes.Equal(r.Header, header[:int(key)*headerBytes]) {
+					t.Errorf("%d and %d bytes arrive at %d as %d and %d", headerBytes, size, key, len(r.Header), len(r.Payload))
+				}
+				r.Code = 404
+				w.receivers[key].Answer(w.now, r, r.Payload, true)
+			}
+			call := w.call(size, never)
+			call.SetHeader(header)
+			w.run(time.Minute, call.IsOver)
+			if wantOutcomes(t, call, Failed); call.Results[1].Code != 404 {
+				t.Errorf("the code is %d", call.Results[1].Code)
+			}
+		}
 	}
 }

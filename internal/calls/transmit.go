@@ -155,8 +155,8 @@ func (c *Caller) sendRequest(now Instant, x *exchange, out Outgoing) (size int) 
 		m.TimeoutMillis = uint32(min(d.call.deadline.Sub(now).Milliseconds()+1, math.MaxUint32))
 	}
 	for index := range x.fragments.all {
-		putFragment(m, d.call.request, index, c.cfg.PieceBytes)
-		c.Out, size = append(c.Out, out), size+len(m.Payload)
+		d.call.request.putFragment(m, index, c.cfg.PieceBytes)
+		c.Out, size = append(c.Out, out), size+len(m.Header)+len(m.Payload)
 	}
 	d.isSent, d.result.MayHaveRun = true, d.result.MayHaveRun || m.Piece == m.LastPiece
 	return size

@@ -98,6 +98,9 @@ func explain(r calls.Result, cause error) *matching {
 		return because("the member is in quarantine, or shares no transport with this node", ErrNoAnswer)
 	case calls.Silent:
 		return because("the member has not answered for 10 probe intervals", ErrNoAnswer)
+	case calls.Overloaded:
+		return because("the call would miss its deadline behind the earlier calls of this method to the member: make fewer, or allow more time",
+			ErrNoAnswer, context.DeadlineExceeded)
 	case calls.Lost:
 		return because("the member's answer is lost", ErrNoAnswer)
 	case calls.Open:

@@ -29,8 +29,8 @@ type AppMessage struct {
 	TimeoutMillis uint32
 	// Set in an answer.
 	Outcome CallOutcome
-	// The place of the call at its receiver, below 1,024 (version 1: 256). A
-	// caller uses it for the next call when this one is over.
+	// The place of the call at its receiver, below slots (version 1: 256, and
+	// version 2: 1,024). A caller uses it for the next call when this one is over.
 	Slot uint32
 	// The index of the piece, and that of the last one.
 	Piece     uint32
@@ -52,6 +52,15 @@ type AppMessage struct {
 	//
 	// Any answer in which it is not 0 shows that the receiver has version 2.
 	Run uint64
+	// A piece of the request's header. The header and the request are joined, in
+	// this order, and cut into pieces. Versions 1 and 2 ignore this field, and so
+	// get the request alone.
+	Header []byte
+	// With CALL_OUTCOME_FAILED: the code of the application's error, or 0.
+	Code uint32
+	// In an answer: the number of slots that the receiver has for each caller.
+	// Version 3 sets it when the caller uses many.
+	Slots uint32
 
 	unknown []byte
 }
@@ -97,6 +106,15 @@ func (m *AppMessage) Size() int {
 	}
 	if m.Run != 0 {
 		n += 9
+	}
+	if len(m.Header) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Header))
+	}
+	if m.Code != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Code))
+	}
+	if m.Slots != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Slots))
 	}
 	return n
 }
@@ -179,6 +197,28 @@ func (m *AppMessage) AppendTo(b []byte) []byte {
 	}
 	if v := m.Run; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x61), v)
+	}
+	if n := len(m.Header); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x6a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x6a), uint64(n))
+		}
+		b = append(b, m.Header...)
+	}
+	if v := uint64(m.Code); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x70, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x70), v)
+		}
+	}
+	if v := uint64(m.Slots); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x78, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x78), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -364,6 +404,49 @@ func (m *AppMessage) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Run = 0
 	}
+	// header
+	if i+1 < len(b) && b[i] == 0x6a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.Header = append(m.Header[:0], s...)
+	} else {
+		m.Header = m.Header[:0]
+	}
+	// code
+	if i+1 < len(b) && b[i] == 0x70 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Code = uint32(v)
+	} else {
+		m.Code = 0
+	}
+	// slots
+	if i+1 < len(b) && b[i] == 0x78 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Slots = uint32(v)
+	} else {
+		m.Slots = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -467,6 +550,27 @@ func (m *AppMessage) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Run = v
+		case 0x6a:
+			// header
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Header = append(m.Header[:0], s...)
+		case 0x70:
+			// code
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Code = uint32(v)
+		case 0x78:
+			// slots
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Slots = uint32(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -491,6 +595,9 @@ func (m *AppMessage) Reset() {
 	m.Serial = 0
 	m.IsOver = false
 	m.Run = 0
+	m.Header = m.Header[:0]
+	m.Code = 0
+	m.Slots = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -535,6 +642,15 @@ func (m *AppMessage) Equal(o *AppMessage) bool {
 	if m.Run != o.Run {
 		return false
 	}
+	if !bytes.Equal(m.Header, o.Header) {
+		return false
+	}
+	if m.Code != o.Code {
+		return false
+	}
+	if m.Slots != o.Slots {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -570,6 +686,9 @@ func (m *AppMessage) CopyFrom(o *AppMessage) {
 	m.Serial = o.Serial
 	m.IsOver = o.IsOver
 	m.Run = o.Run
+	m.Header = append(m.Header[:0], o.Header...)
+	m.Code = o.Code
+	m.Slots = o.Slots
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

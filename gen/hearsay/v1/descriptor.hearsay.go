@@ -96,7 +96,7 @@ const fileDescriptorSet = "" +
 	"\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_END_NONE\x10" +
 	"\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B<Z:githu" +
 	"b.com/hearsay-gossip/hearsay/gen/hearsay/v1;hear" +
-	"sayv1b\x06proto3\n\xe9 \n\x19hearsay/v1/envelope.proto\x12\nhea" +
+	"sayv1b\x06proto3\n\xab!\n\x19hearsay/v1/envelope.proto\x12\nhea" +
 	"rsay.v1\x1a\x1chearsay/v1/annotations.proto\x1a\x1bhearsay/v" +
 	"1/membership.proto\x1a\x16hearsay/v1/state.proto\"\xd8\b\n\bE" +
 	"nvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngeneration\x18\x02 " +
@@ -159,7 +159,7 @@ const fileDescriptorSet = "" +
 	"p\x18\x03 \x01(\fR\nobservedIp\x12#\n\robserved_port\x18\x04 \x01(\rR\fobse" +
 	"rvedPort\x12\x1b\n\tmember_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_" +
 	"port\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeput" +
-	"yIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\ndeputyPort\"\xda\x02\n\nAppMess" +
+	"yIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\ndeputyPort\"\x9c\x03\n\nAppMess" +
 	"age\x12\x18\n\achannel\x18\x01 \x01(\rR\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\a" +
 	"payload\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06number\x12\x1a\n\breceiver\x18\x04 \x01(" +
 	"\aR\breceiver\x12%\n\x0etimeout_millis\x18\x05 \x01(\rR\rtimeoutMill" +
@@ -167,88 +167,89 @@ const fileDescriptorSet = "" +
 	"tcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12" +
 	"\x1d\n\nlast_piece\x18\t \x01(\rR\tlastPiece\x12\x16\n\x06serial\x18\n \x01(\rR\x06" +
 	"serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03ru" +
-	"n*\x9f\x03\n\fEnvelopeFlag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17EN" +
-	"VELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DI" +
-	"FFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_" +
-	"FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVEL" +
-	"OPE_FLAG_CALLS\x10 \x12 \n\x1cENVELOPE_FLAG_MISSES_MEMBERS" +
-	"\x10@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FLAG_PEN" +
-	"DING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_LACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENV" +
-	"ELOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PROOF\x10\x80\x10\x12" +
-	"\"\n\x1dENVELOPE_FLAG_SMALL_DATAGRAMS\x10\x80 *X\n\vProbeResu" +
-	"lt\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT" +
-	"_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n" +
-	"\x18CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE" +
-	"\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAI" +
-	"LED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OU" +
-	"TCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11" +
-	"CALL_OUTCOME_BUSY\x10\aB<Z:github.com/hearsay-gossip" +
-	"/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf8\x03\n\x19he" +
-	"arsay/v1/metadata.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/" +
-	"annotations.proto\"\xf1\x01\n\bMetadata\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05r" +
-	"oles\x128\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1.Metadata.Label" +
-	"sEntryR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hearsay.v1.Node" +
-	"HealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\aversion\x18\x04 \x01(\tR\aversi" +
-	"on\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01" +
-	"(\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12\x1b\n\x17NODE_HEAL" +
-	"TH_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NOD" +
-	"E_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B<" +
-	"Z:github.com/hearsay-gossip/hearsay/gen/hearsay/" +
-	"v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/method.proto" +
-	"\x12\nhearsay.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d.he" +
-	"arsay.v1.MethodDescriptionR\amethods\"\xbf\x01\n\x11MethodDe" +
-	"scription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type\x18\x02 " +
-	"\x01(\tR\vrequestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\frespons" +
-	"eType\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0f" +
-	"response_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github." +
+	"n\x12\x16\n\x06header\x18\r \x01(\fR\x06header\x12\x12\n\x04code\x18\x0e \x01(\rR\x04code\x12\x14\n" +
+	"\x05slots\x18\x0f \x01(\rR\x05slots*\x9f\x03\n\fEnvelopeFlag\x12\x16\n\x12ENVELOPE" +
+	"_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aENV" +
+	"ELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWCO" +
+	"MER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOPE_FL" +
+	"AG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cENVELOPE_F" +
+	"LAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a\n" +
+	"\x15ENVELOPE_FLAG_PENDING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_LACKS" +
+	"_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVEL" +
+	"OPE_FLAG_PROOF\x10\x80\x10\x12\"\n\x1dENVELOPE_FLAG_SMALL_DATAGRA" +
+	"MS\x10\x80 *X\n\vProbeResult\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED" +
+	"\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*" +
+	"\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12\x17" +
+	"\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLEM" +
+	"ENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTC" +
+	"OME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB<Z:github." +
 	"com/hearsay-gossip/hearsay/gen/hearsay/v1;hearsa" +
-	"yv1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placement.proto\x12\nhear" +
-	"say.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePlaceme" +
-	"ntState\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Placeme" +
-	"ntState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fP" +
-	"lacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2" +
-	"\x1d.hearsay.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b" +
-	"\x01\"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06s" +
-	"hards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06f" +
-	"ilter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05r" +
-	"eady\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fen" +
-	"ce\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annex\x120\n\x05stage\x18\n" +
-	" \x01(\x0e2\x1a.hearsay.v1.PlacementStageR\x05stage\x126\n\asessi" +
-	"on\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSessionR\asession\x12" +
-	"\x1c\n\texclusive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_gossip\x18\r" +
-	" \x01(\bR\fmissesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\bR\fmisse" +
-	"sQuorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE_UNS" +
-	"PECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMEN" +
-	"T_STAGE_QUORUM\x10\x02*o\n\x10PlacementSession\x12!\n\x1dPLACEMEN" +
-	"T_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION_LAP" +
-	"SED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:github.com/" +
-	"hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b" +
-	"\x06proto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay.v1\x1a" +
-	"\x1chearsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05cloc" +
-	"k\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Re" +
-	"port.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings" +
-	"\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfindi" +
-	"ngs\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10" +
-	"R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18\n \x03" +
-	"(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;" +
-	"\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\t" +
-	"R\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind" +
-	"\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16" +
-	"\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18" +
-	"\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerprint" +
-	"\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresA" +
-	"t\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github.com/he" +
-	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
-	"roto3\n\xca\x04\n\x18hearsay/v1/sharded.proto\x12\nhearsay.v1\"\x86" +
-	"\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 " +
-	"\x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18" +
-	"\x04 \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v" +
-	"1.ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16" +
-	"\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHol" +
-	"der\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01" +
-	"(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR" +
-	"\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04" +
-	"time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equ" +
-	"al\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:" +
-	"github.com/hearsay-gossip/hearsay/gen/hearsay/v1" +
-	";hearsayv1b\x06proto3"
+	"yv1b\x06proto3\n\xf8\x03\n\x19hearsay/v1/metadata.proto\x12\nhears" +
+	"ay.v1\x1a\x1chearsay/v1/annotations.proto\"\xf1\x01\n\bMetadata" +
+	"\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05roles\x128\n\x06labels\x18\x02 \x03(\v2 .hearsay" +
+	".v1.Metadata.LabelsEntryR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e" +
+	"2\x16.hearsay.v1.NodeHealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\ave" +
+	"rsion\x18\x04 \x01(\tR\aversion\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\t" +
+	"R\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeH" +
+	"ealth\x12\x1b\n\x17NODE_HEALTH_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALT" +
+	"H_HEALTHY\x10\x01\x12\x18\n\x14NODE_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HE" +
+	"ALTH_UNHEALTHY\x10\x03B<Z:github.com/hearsay-gossip/he" +
+	"arsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hears" +
+	"ay/v1/method.proto\x12\nhearsay.v1\"E\n\nMethodList\x127\n\a" +
+	"methods\x18\x01 \x03(\v2\x1d.hearsay.v1.MethodDescriptionR\ame" +
+	"thods\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12" +
+	"!\n\frequest_type\x18\x02 \x01(\tR\vrequestType\x12#\n\rresponse_t" +
+	"ype\x18\x03 \x01(\tR\fresponseType\x12%\n\x0erequest_schema\x18\x04 \x01(\fR" +
+	"\rrequestSchema\x12'\n\x0fresponse_schema\x18\x05 \x01(\fR\x0erespons" +
+	"eSchemaB<Z:github.com/hearsay-gossip/hearsay/gen" +
+	"/hearsay/v1;hearsayv1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/pla" +
+	"cement.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations" +
+	".proto\"\xca\x01\n\x0ePlacementState\x12R\n\nplacements\x18\x01 \x03(\v2*." +
+	"hearsay.v1.PlacementState.PlacementsEntryB\x06\x8a\xdb-\x02\x10" +
+	"\x01R\nplacements\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03k" +
+	"ey\x123\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.PlacementSettings" +
+	"R\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rul" +
+	"e\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18" +
+	"\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18" +
+	"\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a " +
+	"\x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\f" +
+	"R\x05annex\x120\n\x05stage\x18\n \x01(\x0e2\x1a.hearsay.v1.PlacementSta" +
+	"geR\x05stage\x126\n\asession\x18\v \x01(\x0e2\x1c.hearsay.v1.Placemen" +
+	"tSessionR\asession\x12\x1c\n\texclusive\x18\f \x01(\bR\texclusive\x12" +
+	"#\n\rmisses_gossip\x18\r \x01(\bR\fmissesGossip\x12#\n\rmisses_q" +
+	"uorum\x18\x0e \x01(\bR\fmissesQuorum*g\n\x0ePlacementStage\x12\x1f\n\x1bP" +
+	"LACEMENT_STAGE_UNSPECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_" +
+	"BOTH\x10\x01\x12\x1a\n\x16PLACEMENT_STAGE_QUORUM\x10\x02*o\n\x10PlacementS" +
+	"ession\x12!\n\x1dPLACEMENT_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLA" +
+	"CEMENT_SESSION_LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NON" +
+	"E\x10\x02B<Z:github.com/hearsay-gossip/hearsay/gen/hea" +
+	"rsay/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/report." +
+	"proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\"" +
+	"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03" +
+	"(\v2 .hearsay.v1.Report.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bse" +
+	"ttings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFind" +
+	"ingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1" +
+	".ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12" +
+	"?\n\vauthorities\x18\n \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-" +
+	"\x02\b\bR\vauthorities\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03" +
+	"key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFinding\x12\x12" +
+	"\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproble" +
+	"m\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tRep" +
+	"ortKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18" +
+	"\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_" +
+	"at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorit" +
+	"yB<Z:github.com/hearsay-gossip/hearsay/gen/hears" +
+	"ay/v1;hearsayv1b\x06proto3\n\xca\x04\n\x18hearsay/v1/sharded.p" +
+	"roto\x12\nhearsay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06" +
+	"sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy" +
+	"\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aentries" +
+	"\x18\x05 \x03(\v2\x16.hearsay.v1.ShardEntryR\aentries\x12\x17\n\ais_la" +
+	"st\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_h" +
+	"older\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nSha" +
+	"rdEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n" +
+	"\nis_deleted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fen" +
+	"ce\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01" +
+	"(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18" +
+	"\x03 \x01(\bR\amayDropB<Z:github.com/hearsay-gossip/hear" +
+	"say/gen/hearsay/v1;hearsayv1b\x06proto3"
