@@ -44,6 +44,8 @@ type server struct {
 	state      connectivity.State
 	// listedIn is the number of the last list of addresses that had the server.
 	listedIn int
+	// isAvailable is what that list said about its member.
+	isAvailable bool
 }
 
 type balancerBuilder struct {
@@ -67,8 +69,10 @@ type memberBalancer struct {
 	client  balancer.ClientConn
 	servers map[serverKey]*server
 	// lists counts the lists of addresses.
-	lists  int
-	states balancer.ConnectivityStateEvaluator
+	lists int
+	// isStale reports whether the last list came from a stale view.
+	isStale bool
+	states  balancer.ConnectivityStateEvaluator
 	// resolverErr is the error since the last list, and connectionErr the last one of any connection.
 	resolverErr, connectionErr error
 
@@ -86,24 +90,18 @@ func (b *memberBalancer) UpdateClientConnState(state balancer.ClientConnState) e
 	b.mu.Lock()
 	b.policy.resolved(state.ResolverState)
 	b.mu.Unlock()
+	d := detailsOf(state.ResolverState)
+	hasRejoined := b.isStale && !d.isStale
+	b.isStale = d.isStale
 	for _, address := range state.ResolverState.Addresses {
-		key := serverKey{address: address.Addr}
-		if m := memberAt(address); m != nil {
-			if key.identity = m.identity; !b.policy.wants(m) {
-				continue
-			}
-		}
-		if s := b.servers[key]; s != nil {
-			s.listedIn = b.lists
-		} else {
-			b.connect(key, address)
-		}
+		b.list(address, hasRejoined)
 	}
-	for key, s := range b.servers {
+	for _, address := range d.unavailable {
+		b.list(address, hasRejoined)
+	}
+	for _, s := range b.servers {
 		if s.listedIn != b.lists {
-			delete(b.servers, key)
-			b.setState(s, connectivity.Shutdown)
-			s.connection.Shutdown() // its requests go on
+			b.disconnect(s)
 		}
 	}
 	if len(b.servers) == 0 {
@@ -114,8 +112,36 @@ func (b *memberBalancer) UpdateClientConnState(state balancer.ClientConnState) e
 	return nil
 }
 
-func (b *memberBalancer) connect(key serverKey, address resolver.Address) {
-	s := &server{serverKey: key, state: connectivity.Shutdown, listedIn: b.lists}
+// list handles one address of a list. When its member or the client's node has returned, it replaces a connection that
+// is not ready, because gRPC cannot shorten the backoff of a single one.
+func (b *memberBalancer) list(address resolver.Address, hasRejoined bool) {
+	key, isAvailable := serverKey{address: address.Addr}, true
+	if m := memberAt(address); m != nil {
+		if !b.policy.wants(m) {
+			return
+		}
+		m.source.hasOwnPolicy.Store(true)
+		key.identity, isAvailable = m.identity, m.isAvailable
+	}
+	switch s := b.servers[key]; {
+	case s == nil:
+		b.connect(key, address, isAvailable)
+	case s.state != connectivity.Ready && (hasRejoined || isAvailable && !s.isAvailable):
+		b.disconnect(s)
+		b.connect(key, address, isAvailable)
+	default:
+		s.listedIn, s.isAvailable = b.lists, isAvailable
+	}
+}
+
+func (b *memberBalancer) disconnect(s *server) {
+	delete(b.servers, s.serverKey)
+	b.setState(s, connectivity.Shutdown)
+	s.connection.Shutdown() // its requests go on
+}
+
+func (b *memberBalancer) connect(key serverKey, address resolver.Address, isAvailable bool) {
+	s := &server{serverKey: key, state: connectivity.Shutdown, listedIn: b.lists, isAvailable: isAvailable}
 	var err error
 	//lint:ignore SA1019 gRPC deprecates only a list of several addresses
 	s.connection, err = b.client.NewSubConn([]resolver.Address{address}, balancer.NewSubConnOptions{

@@ -17,7 +17,7 @@
 // [DialOptions], [WithKey] routes a request to the owner of a key, and [WithNearestKey] to its nearest replica.
 //
 // Client and server can briefly disagree about the owner. A server must check that it has the key's data, and return
-// codes.Unavailable if it does not. With a retryPolicy in its service config, the client then retries the request.
+// codes.Unavailable if it does not. With a retryPolicy in [WithServiceConfig], the client then retries the request.
 //
 // # Stopping a server
 //

@@ -49,7 +49,7 @@ func newOwnerPolicy() policy { return &ownerPolicy{byID: map[string]*server{}} }
 func (*ownerPolicy) wants(*member) bool { return true }
 
 func (p *ownerPolicy) resolved(state resolver.State) {
-	p.lastGood, _ = state.Attributes.Value(lastGoodKey{}).(*placement.Table)
+	p.lastGood = detailsOf(state).lastGood
 }
 
 func (p *ownerPolicy) add(s *server) { p.shards, p.byID[s.id] = s.source.shards, s }

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/attributes"
 	"google.golang.org/grpc/resolver"
 
@@ -20,22 +20,6 @@ import (
 
 // Scheme is the scheme of targets, such as "hearsay:///users" for the service "users".
 const Scheme = "hearsay"
-
-// DialOptions returns the options for grpc.NewClient with a target such as "hearsay:///users", followed by more:
-// the resolver, and the policy "hearsay_owner" with a placement or "round_robin" if shards is nil. Members are
-// reached directly, even if HTTPS_PROXY is set. A service config in more selects another policy, such as
-// PolicyZone.
-func DialOptions(node *hearsay.Node, shards *placement.Shards, more ...grpc.DialOption) []grpc.DialOption {
-	policy := PolicyOwner
-	if shards == nil {
-		policy = "round_robin"
-	}
-	return append([]grpc.DialOption{
-		grpc.WithResolvers(NewResolver(node, shards)),
-		grpc.WithDefaultServiceConfig(fmt.Sprintf(`{"loadBalancingConfig": [{%q: {}}]}`, policy)),
-		grpc.WithNoProxy(),
-	}, more...)
-}
 
 // NewResolver returns a resolver for grpc.WithResolvers. It finds the available members that offer
 // a service, see hearsay.Config.Services. If there is none, requests fail, unless they have grpc.WaitForReady.
@@ -47,12 +31,14 @@ func DialOptions(node *hearsay.Node, shards *placement.Shards, more ...grpc.Dial
 //
 // The policy "hearsay_owner" needs a placement on the same node. Otherwise shards is nil.
 func NewResolver(node *hearsay.Node, shards *placement.Shards) resolver.Builder {
-	return &builder{node, shards}
+	return &builder{node: node, shards: shards}
 }
 
 type builder struct {
 	node   hearsay.AnyNode
 	shards *placement.Shards
+	// hasOwnPolicy is set when a memberBalancer gets an address of this builder.
+	hasOwnPolicy atomic.Bool
 }
 
 // Scheme implements resolver.Builder.
@@ -98,6 +84,8 @@ type memberResolver struct {
 	freshness hearsay.Freshness
 	addresses []resolver.Address
 	offered   map[string]int
+	// available is the number of available servers in the last list.
+	available int
 }
 
 // memberKey is the key of the attribute with the member at an address.
@@ -109,10 +97,12 @@ type member struct {
 	isAvailable bool
 }
 
-// identity is the part of a member that lasts as long as its connection.
+// identity is the part of a member that lasts as long as its connection. So after a restart, every policy connects
+// anew instead of waiting for its backoff.
 type identity struct {
-	id, zone string
-	source   *builder
+	id, zone   string
+	generation hearsay.Generation
+	source     *builder
 }
 
 // Equal lets all policies keep a connection when only the availability of its member changes.
@@ -144,25 +134,53 @@ func (r *memberResolver) update(isForced bool) int {
 		hasNewOffers = r.countOffers(before, -1) || hasNewOffers
 	}
 	r.view, r.freshness = view, latest.Freshness
-	switch {
-	case len(r.addresses) > 0 && (hasNewServers || isForced):
-		_ = r.client.UpdateState(r.state()) // an error only asks for an earlier ResolveNow
-		return len(r.addresses)
-	case len(r.addresses) == 0 && (hasNewServers || hasNewOffers || isForced):
+	passed := 0
+	// gRPC keeps its servers after an error, so it needs the empty list too.
+	if hasNewServers || isForced && len(r.addresses) > 0 {
+		state := r.state()
+		_ = r.client.UpdateState(state) // an error only asks for an earlier ResolveNow
+		passed, r.available = len(r.addresses), len(state.Addresses)
+	}
+	if r.available == 0 && (hasNewServers || hasNewOffers || isForced) {
 		r.client.ReportError(r.noServerError())
 	}
-	return 0
+	return passed
 }
 
-// lastGoodKey is the key of the attribute with placement.Shards.LastGoodTable, which a state has while the view is stale.
-type lastGoodKey struct{}
+// detailsKey is the key of the attribute with the details of a state.
+type detailsKey struct{}
+
+// details is the part of a state that only the policies of this package read.
+type details struct {
+	// unavailable has the servers that may still own shards. Other policies must not use them.
+	unavailable []resolver.Address
+	isStale     bool
+	// lastGood is placement.Shards.LastGoodTable while the view is stale.
+	lastGood *placement.Table
+}
+
+// detailsOf returns the details of a state, which are empty for that of another resolver.
+func detailsOf(state resolver.State) details {
+	if d, ok := state.Attributes.Value(detailsKey{}).(*details); ok {
+		return *d
+	}
+	return details{}
+}
 
 func (r *memberResolver) state() resolver.State {
-	state := resolver.State{Addresses: slices.Clone(r.addresses)}
-	if r.shards != nil && r.freshness == hearsay.FreshnessStale {
-		state.Attributes = attributes.New(lastGoodKey{}, r.shards.LastGoodTable())
+	d := &details{isStale: r.freshness == hearsay.FreshnessStale}
+	if r.shards != nil && d.isStale {
+		d.lastGood = r.shards.LastGoodTable()
 	}
-	return state
+	available := make([]resolver.Address, 0, len(r.addresses))
+	for _, address := range r.addresses {
+		if memberAt(address).isAvailable {
+			available = append(available, address)
+		} else {
+			d.unavailable = append(d.unavailable, address)
+		}
+	}
+	return resolver.State{Addresses: available, Attributes: attributes.New(detailsKey{}, d)}
 }
 
 func (r *memberResolver) noServerError() error {
@@ -183,7 +201,7 @@ func (r *memberResolver) setServer(m hearsay.Member) bool {
 		}
 		return isListed
 	}
-	described := &member{identity{m.ID, m.Zone, r.builder}, m.Available()}
+	described := &member{identity{m.ID, m.Zone, m.Generation, r.builder}, m.Available()}
 	next := resolver.Address{Addr: address.String(), Attributes: attributes.New(memberKey{}, described)}
 	if !isListed {
 		r.addresses = slices.Insert(r.addresses, at, next)

@@ -1,9 +1,12 @@
 package hearsaygrpc
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -34,16 +37,18 @@ type recorder struct {
 }
 
 func (r *recorder) UpdateState(state resolver.State) error {
-	r.record(state.Addresses, nil)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.results, r.addresses, r.err = r.results+1, slices.Concat(state.Addresses, detailsOf(state).unavailable), nil
+	slices.SortFunc(r.addresses, func(a, b resolver.Address) int { return strings.Compare(memberAt(a).id, memberAt(b).id) })
 	return nil
 }
 
-func (r *recorder) ReportError(err error) { r.record(nil, err) }
-
-func (r *recorder) record(addresses []resolver.Address, err error) {
+// ReportError keeps the addresses, as gRPC does.
+func (r *recorder) ReportError(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.results, r.addresses, r.err = r.results+1, addresses, err
+	r.results, r.err = r.results+1, err
 }
 
 func record(tb testing.TB, node hearsay.AnyNode, shards *placement.Shards, service string) *recorder {
@@ -51,7 +56,7 @@ func record(tb testing.TB, node hearsay.AnyNode, shards *placement.Shards, servi
 	var target resolver.Target
 	target.URL.Path = "/" + service
 	r := &recorder{}
-	built, err := (&builder{node, shards}).Build(target, r, resolver.BuildOptions{})
+	built, err := (&builder{node: node, shards: shards}).Build(target, r, resolver.BuildOptions{})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -147,6 +152,34 @@ func TestResolverRestsOnlyWithManyServers(t *testing.T) {
 	}
 }
 
+func TestRestartEndsTheBackoff(t *testing.T) {
+	for _, policy := range []string{PolicyOwner, PolicyZone, policyRoundRobin, "pick_first"} {
+		testenv.Virtual(t, func(t *testing.T) {
+			node := synthetic.Start(t, 3)
+			var attempts atomic.Int64
+			refuse := func(context.Context, string) (net.Conn, error) {
+				attempts.Add(1)
+				return nil, errors.New("refused")
+			}
+			client, err := grpc.NewClient("hearsay:///users", grpc.WithResolvers(&builder{node: node}), grpc.WithContextDialer(refuse),
+				withDefaultPolicy("{}", policy), grpc.WithTransportCredentials(insecure.NewCredentials()))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close()
+			client.Connect()
+			synctest.Wait()
+			attempts.Store(0)
+			restarted := synthetic.Member(1)
+			restarted.Generation++
+			node.Set(restarted)
+			if synctest.Wait(); attempts.Load() != 1 {
+				t.Errorf("%s makes %d attempts to connect", policy, attempts.Load())
+			}
+		})
+	}
+}
+
 // instantBalancer is PolicyZone with connections that have no socket, and are ready at once.
 type instantBalancer struct {
 	balancer.Balancer
@@ -198,7 +231,7 @@ func TestTenThousandServersCostTheClientLittle(t *testing.T) {
 	testenv.Long(t)
 	testenv.Virtual(t, func(t *testing.T) {
 		node := synthetic.Start(t, 10000)
-		client, err := grpc.NewClient("hearsay:///users", grpc.WithResolvers(&builder{node, nil}), grpc.WithNoProxy(),
+		client, err := grpc.NewClient("hearsay:///users", grpc.WithResolvers(&builder{node: node}), grpc.WithNoProxy(),
 			grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"instant": {}}]}`), grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if err != nil {
 			t.Fatal(err)
