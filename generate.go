@@ -27,6 +27,9 @@ package hearsay
 // The messages and the file of the quorum.
 //go:generate go run ./cmd/hearsay-gen -strict -schema quorum/internal/schema -out quorum/internal/gen -tests=false
 
+// The protocol of topics.
+//go:generate go run ./cmd/hearsay-gen -strict -schema topic/internal/schema -out topic/internal/gen -tests=false
+
 // Two versions of a schema, for the tests of cluster state.
 //go:generate go run ./cmd/hearsay-gen -schema clusterstate/internal/testschema/schema/before -out clusterstate/internal/testschema/gen/before -tests=false
 //go:generate go run ./cmd/hearsay-gen -schema clusterstate/internal/testschema/schema/after -out clusterstate/internal/testschema/gen/after -tests=false

@@ -1,0 +1,55 @@
+package topic
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
+)
+
+// leave delivers the queued messages, and gossips a farewell with the final floors. It fails only if messages remain
+// and their subscribers may not learn of that.
+func (h *hub) leave(ctx context.Context) error {
+	h.mu.Lock()
+	h.isClosed = true
+	outboxes := inOrder(h.outboxes)
+	h.mu.Unlock()
+
+	flushErr := h.flushAll(ctx, outboxes)
+	h.stopSending()
+	if err := h.sayFarewell(ctx, outboxes); err != nil {
+		return flushErr
+	}
+	return nil
+}
+
+// flushAll returns the error of the first outbox that keeps messages.
+func (h *hub) flushAll(ctx context.Context, outboxes []*outbox) error {
+	ctx, cancel := h.within(ctx, flushPeriods)
+	defer cancel()
+	for _, o := range outboxes {
+		if _, err := o.flush(ctx); err != nil {
+			return fmt.Errorf("topic: messages of %q may be lost: %w", o.topic, errortext.Cause(err))
+		}
+	}
+	return nil
+}
+
+// sayFarewell returns nil when all live members have the farewell. It should arrive before the news of the leave,
+// which otherwise causes a notice.
+func (h *hub) sayFarewell(ctx context.Context, outboxes []*outbox) error {
+	farewell := &topicv1.Farewell{Generation: uint64(h.node.Generation()), Floors: map[string]*topicv1.Floor{}}
+	h.mu.Lock()
+	for _, o := range outboxes {
+		farewell.Floors[o.topic] = &topicv1.Floor{Process: h.process, Sequence: o.head()}
+	}
+	h.mu.Unlock()
+	if err := h.SetFarewell(farewell); err != nil {
+		return err
+	}
+	ctx, cancel := h.within(ctx, farewellPeriods)
+	defer cancel()
+	_, err := h.node.WaitConverged(ctx)
+	return err
+}

@@ -1,0 +1,69 @@
+package topic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// Publisher publishes to one topic from one node. [Topic.Publisher] returns it. It is safe for concurrent use.
+type Publisher[T any] struct {
+	topic  Topic[T]
+	outbox *outbox
+	// flushed is the last message whose fate Flush has reported.
+	flushed atomic.Uint64
+}
+
+// Publish queues a copy of a value for all subscribers, and never waits. nil is the empty value. If the queue is
+// full, its oldest messages are dropped, and the subscribers that lack them get a notice.
+//
+// The error matches hearsay.ErrTooLarge for more than [MaxBytes], and hearsay.ErrClosed once the node leaves or has
+// stopped. Nothing is published then, and nobody gets a notice.
+func (p *Publisher[T]) Publish(value *T) error {
+	if value == nil {
+		value = new(T)
+	}
+	record, err := p.topic.codec.encode(value)
+	if err == nil {
+		err = p.outbox.publish(record)
+	}
+	if err != nil {
+		return p.topic.failure("publish", err)
+	}
+	return nil
+}
+
+// Flush waits until the node has joined and found the subscribers, and each live one has queued the messages that
+// were published before the call. A node that leaves flushes by itself.
+//
+// It returns an error if ctx is done or the node stops first, if the node has lost contact with its cluster, or if a
+// message since the previous Flush was given up. Other subscribers may still have received it.
+func (p *Publisher[T]) Flush(ctx context.Context) error {
+	since := p.flushed.Load()
+	head, err := p.outbox.flush(ctx)
+	if err == nil {
+		p.flushed.Store(head)
+		err = p.outcome(since)
+	}
+	if err != nil {
+		return p.topic.failure("flush", err)
+	}
+	return nil
+}
+
+// outcome returns an error unless the messages after a certain one were delivered.
+func (p *Publisher[T]) outcome(since uint64) error {
+	h := p.outbox.hub
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch loss := p.outbox.lastLoss; {
+	case loss.sequence > since:
+		return fmt.Errorf("not all messages have reached %s: run hearsay doctor", loss.receiver)
+	case h.node.View().Freshness == hearsay.FreshnessStale:
+		return errors.New("this node has lost contact with other members, which may be subscribers: run hearsay doctor")
+	}
+	return nil
+}
