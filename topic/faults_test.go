@@ -1,0 +1,200 @@
+package topic_test
+
+import (
+	"flag"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+var scenarioSeeds = flag.Int("scenario-seeds", 2, "the number of seeds for each scenario")
+
+// scenario plays a fault among five nodes, and checks the guarantee afterwards. The sender has published before.
+func scenario(t *testing.T, play func(w *world, sender, subscriber *sim.Node)) {
+	sim.Seeds(t, *scenarioSeeds, func(t *testing.T, seed uint64) {
+		w := newWorld(t, sim.Options{Nodes: 5, Seed: seed, Config: func(int) hearsay.Config {
+			return hearsay.Config{StateFile: "state"}
+		}})
+		sender := w.Node("n4")
+		w.publish(sender)
+		w.verify()
+		w.resetCounts()
+		play(w, sender, w.Node("n3"))
+		w.verify()
+	})
+}
+
+func TestSimulatedBlockedLinkGivesANoticeForTheLastMessage(t *testing.T) {
+	scenario(t, func(w *world, sender, subscriber *sim.Node) {
+		w.Cut(sender, subscriber)
+		w.publish(sender)
+		if w.flush(sender) == nil {
+			w.t.Error("Flush has hidden the loss")
+		}
+		w.verify()
+		w.expectNoNotices(w.Nodes()[:3]...)
+		if !w.hasFinding(sender, "topic_undelivered") {
+			w.t.Error("there is no finding")
+		}
+		w.Heal()
+		w.run(time.Minute)
+		w.publish(sender)
+		must(w.t, w.flush(sender))
+		if w.hasFinding(sender, "topic_undelivered") {
+			w.t.Error("the finding stays")
+		}
+	})
+}
+
+func TestSimulatedShortFaultsLoseNothing(t *testing.T) {
+	scenario(t, func(w *world, sender, subscriber *sim.Node) {
+		w.Cut(subscriber, sender)
+		w.Node("n0").Pause(time.Second)
+		w.publish(sender)
+		w.publish(sender)
+		w.run(5 * time.Second)
+		w.Heal()
+		w.verify()
+		w.expectNoNotices(w.Nodes()...)
+	})
+}
+
+func TestSimulatedSubscriptionThatTheSenderDoesNotKnowYet(t *testing.T) {
+	scenario(t, func(w *world, sender, subscriber *sim.Node) {
+		w.reader(subscriber).stop()
+		w.run(5 * time.Second)
+		w.subscribe(subscriber, 0)
+		w.publish(sender)
+	})
+}
+
+func TestSimulatedShortLivedPublisher(t *testing.T) {
+	scenario(t, func(w *world, _, _ *sim.Node) {
+		n := w.Add("job")
+		n.Start()
+		w.publish(n)
+		must(w.t, w.flush(n))
+		w.publish(n)
+		w.publish(n)
+		must(w.t, w.await(n, n.LeaveAndWait))
+		w.verify()
+		w.expectNoNotices(w.Nodes()...)
+	})
+}
+
+func TestSimulatedLeaveBehindABlockedLink(t *testing.T) {
+	scenario(t, func(w *world, sender, subscriber *sim.Node) {
+		w.Cut(sender, subscriber)
+		w.publish(sender)
+		w.leave(sender)
+		w.verify()
+		w.expectNoNotices(w.Nodes()[:3]...)
+	})
+}
+
+func TestSimulatedCrashAfterTheFirstMessage(t *testing.T) {
+	scenario(t, func(w *world, _, other *sim.Node) {
+		w.publish(other)
+		other.Crash()
+	})
+}
+
+func TestSimulatedQuickRestartWithAQueue(t *testing.T) {
+	scenario(t, func(w *world, sender, _ *sim.Node) {
+		w.publish(sender)
+		sender.Restart()
+		w.publish(sender)
+	})
+}
+
+func TestSimulatedGenerationThatNobodySaw(t *testing.T) {
+	scenario(t, func(w *world, sender, _ *sim.Node) {
+		w.leave(sender)
+		sender.CutOff(time.Second)
+		sender.Start()
+		w.processes[sender].isKnown = true // to its state file
+		w.publish(sender)
+		sender.CrashFor(2 * time.Second)
+	})
+}
+
+func TestSimulatedSenderThatHearsNobody(t *testing.T) {
+	scenario(t, func(w *world, sender, _ *sim.Node) {
+		w.Cut(nil, sender)
+		must(w.t, w.Until(sender.Isolated, time.Hour))
+		w.run(time.Second)
+		w.publish(sender)
+		if w.flush(sender) == nil {
+			w.t.Error("Flush has hidden the loss")
+		}
+		w.Heal()
+		w.agree()
+	})
+}
+
+func TestSimulatedSenderThatIsCutOffAndNeverReturns(t *testing.T) {
+	scenario(t, func(w *world, sender, _ *sim.Node) {
+		w.Split([]*sim.Node{sender})
+		w.run(2 * time.Minute)
+		w.publish(sender)
+		sender.Crash()
+		w.run(4 * time.Minute)
+	})
+}
+
+func TestSimulatedSenderLivesOnlyBeyondAPartition(t *testing.T) {
+	for name, length := range map[string]time.Duration{"an hour": time.Hour, "until all is forgotten": 8 * 24 * time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, sim.Options{Nodes: 4, Seed: testenv.Seed(1), Config: func(int) hearsay.Config {
+				return hearsay.Config{ProbeInterval: time.Minute}
+			}})
+			near := w.Nodes()[2:4]
+			w.Split(near)
+			w.run(length)
+			n := w.Add("job")
+			n.Start()
+			w.run(10 * time.Minute)
+			w.publish(n)
+			n.Crash()
+			w.run(length)
+			w.Heal()
+			w.agree()
+			w.verify()
+		})
+	}
+}
+
+func TestSimulatedSenderComesAndGoesDuringAPause(t *testing.T) {
+	w := newWorld(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Config: func(int) hearsay.Config {
+		return hearsay.Config{ProbeInterval: 5 * time.Second}
+	}})
+	w.Node("n2").CutOff(2 * time.Hour) // or its socket would keep the gossip
+	w.Node("n2").Pause(2 * time.Hour)
+	w.run(5 * time.Minute)
+	n := w.Add("job")
+	n.Start()
+	w.run(time.Minute)
+	w.publish(n)
+	w.leave(n)
+	w.run(2 * time.Hour)
+	w.agree()
+	w.verify()
+}
+
+func TestSimulatedMemberWithoutTopics(t *testing.T) {
+	scenario(t, func(w *world, sender, _ *sim.Node) {
+		plain := w.Add("plain")
+		for range 2 {
+			plain.Start()
+			w.run(5 * time.Second)
+			w.publish(sender)
+			must(w.t, w.flush(sender))
+			w.leave(plain)
+		}
+		w.verify()
+		w.expectNoNotices(w.Nodes()...)
+	})
+}

@@ -1,0 +1,108 @@
+package topic_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/topic"
+)
+
+// flood is a number of the largest messages that no queue holds.
+const flood = 140
+
+func TestSimulatedSlowReaderDelaysNoOther(t *testing.T) {
+	w := newWorld(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
+	n := w.Node("n0")
+	slow := w.subscribe(n, 0)
+	slow.stalledUntil = w.Now() + 10*time.Second
+	for range flood {
+		w.publishTo(n, 0, topic.MaxBytes)
+		w.run(time.Millisecond)
+	}
+	w.verify()
+	if fast := w.reader(n); fast.messages != flood || fast.worstDelay > time.Millisecond {
+		t.Errorf("the other reader got %d messages within %v", fast.messages, fast.worstDelay)
+	}
+	if slow.notices != 1 || !w.hasFinding(n, "topic_overflow") {
+		t.Errorf("want a notice and a finding, got %d notices", slow.notices)
+	}
+}
+
+func TestSimulatedFullOutboxGivesANoticeBeforeTheNextMessage(t *testing.T) {
+	w := newWorld(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
+	for range flood {
+		w.publishTo(w.Node("n0"), 0, topic.MaxBytes)
+	}
+	w.verify()
+	if r := w.reader(w.Node("n1")); r.messages == 0 || r.messages == flood {
+		t.Errorf("%d of %d messages have arrived", r.messages, flood)
+	}
+}
+
+func TestSimulatedLoneMessageLeavesAtOnce(t *testing.T) {
+	scenario(t, func(w *world, sender, subscriber *sim.Node) {
+		w.Cut(sender, w.Node("n0"))
+		for range 5 {
+			w.publish(sender)
+			w.run(50 * time.Millisecond)
+		}
+		if r := w.reader(subscriber); r.messages != 5 || r.worstDelay > 2*time.Millisecond {
+			w.t.Errorf("%d messages within %v, over a link of at most 2 ms", r.messages, r.worstDelay)
+		}
+	})
+}
+
+// packetsIn returns the number of datagrams that all nodes send in a time.
+func (w *world) packetsIn(d time.Duration) uint64 {
+	before, _ := w.Sent()
+	w.run(d)
+	after, _ := w.Sent()
+	return after - before
+}
+
+func TestSimulatedIdleTopicsSendNothing(t *testing.T) {
+	scenario(t, func(w *world, _, _ *sim.Node) {
+		c, err := sim.New(sim.Options{Nodes: len(w.Nodes()), Seed: w.Rand().Uint64()})
+		must(w.t, err)
+		defer c.Close()
+		plain := &world{Cluster: c, t: w.t}
+		plain.run(2 * time.Minute)
+		w.run(2*time.Minute - w.Now())
+		if with, without := w.packetsIn(5*time.Minute), plain.packetsIn(5*time.Minute); with > without+without/100 {
+			w.t.Errorf("%d datagrams with topics, and %d without", with, without)
+		}
+	})
+}
+
+// keepsUp publishes 2,000 messages a second.
+func keepsUp(t *testing.T, nodes int, roundTrip, length time.Duration) {
+	w := newWorld(t, sim.Options{Nodes: nodes, Seed: testenv.Seed(1), Converged: true, Link: sim.Link{Latency: roundTrip / 2}})
+	sender := w.Nodes()[0]
+	stop := sender.Every(500*time.Microsecond, func() { w.publish(sender) })
+	packets := w.packetsIn(length)
+	stop()
+	w.verify()
+	w.expectNoNotices(w.Nodes()...)
+	var worst time.Duration
+	for _, r := range w.readers {
+		worst = max(worst, r.worstDelay)
+	}
+	perDelivery := float64(packets) / float64(len(w.published)*(nodes-1))
+	t.Logf("the worst delay is %v, with %.2f datagrams for each message and subscriber", worst, perDelivery)
+	if worst > length/2 || perDelivery > 0.5 {
+		t.Error("the sender falls behind, or does not batch")
+	}
+}
+
+func TestSimulatedMessagesAreBatched(t *testing.T) { keepsUp(t, 8, 200*time.Microsecond, time.Second) }
+
+func TestSimulatedDistantSubscribersKeepUp(t *testing.T) {
+	keepsUp(t, 8, 80*time.Millisecond, 4*time.Second)
+}
+
+func TestSimulatedManySubscribersKeepUp(t *testing.T) {
+	testenv.Long(t)
+	keepsUp(t, 128, time.Millisecond, time.Second)
+}
