@@ -45,7 +45,7 @@ SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./inte
     ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./placement/sharded/shardedtest ./sim ./state \
     ./clusterstate/... ./internal/agent/keys ./quorum/...
 # These have tests of both kinds. The simulations are those with this pattern.
-MIXED       := ./examples/cache ./examples/scheduler ./examples/silences ./internal/test/nodetest ./placement
+MIXED       := ./examples/cache ./examples/scheduler ./examples/silences ./internal/test/nodetest ./placement ./topic
 SIMULATIONS := ^TestSimulated
 # These need root or a browser, and have targets of their own.
 SEPARATE    := ./internal/test/nettest/hosts ./internal/livepage/pagetest
@@ -62,7 +62,7 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -180,7 +180,7 @@ memberlist: ## check the module hearsaymemberlist, its variant, and the modules 
 
 soak: ## draw fresh seeds, and run test-long and the next eight targets; takes hours
 	TEST_SEED_SHIFT=$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')000 && echo "TEST_SEED_SHIFT=$$TEST_SEED_SHIFT" && \
-	    $(MAKE) -k TEST_SEED_SHIFT=$$TEST_SEED_SHIFT test-seeds test-hostile test-long shard-checker holders state-checker models mechanisms fuzz
+	    $(MAKE) -k TEST_SEED_SHIFT=$$TEST_SEED_SHIFT test-seeds test-hostile test-long shard-checker topic-checker holders state-checker models mechanisms fuzz
 
 test-seeds: ## run the quick tests under SHIFTS (30) shifts of their seeds
 	@GO=$(GO) .ci/seeds $(SHIFTS) ./...
@@ -197,6 +197,9 @@ holders: ## look for two holders of a shard and for lost writes in long simulati
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run='Holder/n(64|300)' -holder-nodes=300
 	TEST_LONG=1 $(GO) test -timeout=0 ./internal/agent/keys -key-seeds=100
 	TEST_LONG=1 $(GO) test -timeout=0 ./internal/test/nodetest -run=RestartOfTheSeedsInManyRuns -restart-seeds=200
+
+topic-checker: ## look for duplicates, gaps without a notice and needless notices in topics, with 2,000 seeds
+	$(GO) test -timeout=0 ./topic -run=Checker -seeds=2000
 
 state-checker: ## run both checkers of cluster state RUNS (10,000) times; takes 15 minutes
 	$(GO) test -timeout=0 ./clusterstate/internal/ledger ./clusterstate -run='^TestLedgersEqualTheModel$$|^TestResetsFollowInheritedParts$$|^TestGuaranteesHoldUnderFaults$$' -runs=$(RUNS)

@@ -20,6 +20,7 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -strict -schema examples/cache/schema -out examples/cache/gen
 //go:generate go run ./cmd/hearsay-gen -strict -schema examples/calls/schema -out examples/calls/gen
 //go:generate go run ./cmd/hearsay-gen -strict -schema examples/silences/schema -out examples/silences/gen
+//go:generate go run ./cmd/hearsay-gen -strict -schema examples/invalidation/schema -out examples/invalidation/gen
 
 // The messages between the members of a sharded service.
 //go:generate go run ./cmd/hearsay-gen -strict -schema placement/sharded/internal/schema -out placement/sharded/internal/gen -tests=false

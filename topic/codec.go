@@ -66,23 +66,27 @@ func (bytesCodec) decode(r record) (*[]byte, error) {
 	return new(bytes.Clone(value)), err
 }
 
-type messageCodec[T any, Pointer hearsay.Message[T]] struct {
+// encodedCodec adds and checks the types of messages that are encoded already.
+type encodedCodec struct {
 	// types parses the schema at the first use, and not when a program starts.
 	types func() *layout.Message
 }
 
-func newMessageCodec[T any, Pointer hearsay.Message[T]]() codec[T] {
-	return messageCodec[T, Pointer]{sync.OnceValue(func() *layout.Message {
-		return layout.Parse(Pointer(new(T)).ProtoDescriptor())
-	})}
+func newEncodedCodec(descriptorSet, messageName string) encodedCodec {
+	return encodedCodec{sync.OnceValue(func() *layout.Message { return layout.Parse(descriptorSet, messageName) })}
 }
 
-func (c messageCodec[T, Pointer]) encode(value *T) (record, error) {
-	encoded := Pointer(value).AppendTo(nil)
-	return newRecord(c.types().Kind(), c.types().Append(nil, encoded), encoded)
+func (c encodedCodec) encode(value *[]byte) (record, error) {
+	return newRecord(c.types().Kind(), c.types().Append(nil, *value), *value)
 }
 
-func (c messageCodec[T, Pointer]) decode(r record) (*T, error) {
+func (c encodedCodec) decode(r record) (*[]byte, error) {
+	value, err := c.check(r)
+	return new(bytes.Clone(value)), err
+}
+
+// check returns the value within a record, unless it would be misread.
+func (c encodedCodec) check(r record) ([]byte, error) {
 	kind, fields, encoded, err := r.split()
 	switch own := c.types().Kind(); {
 	case err != nil:
@@ -94,6 +98,20 @@ func (c messageCodec[T, Pointer]) decode(r record) (*T, error) {
 	}
 	if conflict, ok := c.types().Check(string(fields)); !ok {
 		return nil, fmt.Errorf("it has %v", conflict)
+	}
+	return encoded, nil
+}
+
+type messageCodec[T any, Pointer hearsay.Message[T]] struct{ encoded encodedCodec }
+
+func (c messageCodec[T, Pointer]) encode(value *T) (record, error) {
+	return c.encoded.encode(new(Pointer(value).AppendTo(nil)))
+}
+
+func (c messageCodec[T, Pointer]) decode(r record) (*T, error) {
+	encoded, err := c.encoded.check(r)
+	if err != nil {
+		return nil, err
 	}
 	value := new(T)
 	return value, unmarshal(Pointer(value), encoded)

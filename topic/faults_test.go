@@ -110,14 +110,14 @@ func TestSimulatedQuickRestartWithAQueue(t *testing.T) {
 	})
 }
 
-func TestSimulatedGenerationThatNobodySaw(t *testing.T) {
-	scenario(t, func(w *world, sender, _ *sim.Node) {
+func TestSimulatedGenerationThatTheSubscriberNeverSaw(t *testing.T) {
+	scenario(t, func(w *world, sender, subscriber *sim.Node) {
 		w.leave(sender)
-		sender.CutOff(time.Second)
+		subscriber.CutOff(time.Second)
 		sender.Start()
-		w.processes[sender].isKnown = true // to its state file
+		w.run(300 * time.Millisecond)
 		w.publish(sender)
-		sender.CrashFor(2 * time.Second)
+		sender.Restart()
 	})
 }
 

@@ -110,6 +110,7 @@ func (h *hub) discover() {
 	defer h.mu.Unlock()
 	h.hasDiscovered = true
 	for _, o := range inOrder(h.outboxes) {
+		o.discovered = nil
 		o.trim()
 	}
 	h.wake()

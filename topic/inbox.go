@@ -31,7 +31,7 @@ func (h *hub) noticeAll() {
 	}
 }
 
-// handleBatch queues the messages of a batch that are new.
+// handleBatch handles deliverMethod.
 func (h *hub) handleBatch(ctx context.Context, request []byte) ([]byte, error) {
 	var batch topicv1.Batch
 	if err := unmarshal(&batch, request); err != nil {
@@ -44,9 +44,15 @@ func (h *hub) handleBatch(ctx context.Context, request []byte) ([]byte, error) {
 		return nil, nil
 	}
 	// The notice about a crash must come before the messages of the next generation. The sender tries again.
-	if p == nil || uint64(p.generation) != batch.Generation {
+	if !p.isAt(hearsay.Generation(batch.Generation)) {
 		return nil, errors.New("the subscriber does not know this generation of the sender")
 	}
+	in.accept(p, &batch)
+	return nil, nil
+}
+
+// accept queues the messages of a batch that are new, after a notice if earlier ones are missing.
+func (in *inbox) accept(p *peer, batch *topicv1.Batch) {
 	if p.skipTo(in.topic, batch.Process, batch.After) {
 		in.notice()
 	}
@@ -56,7 +62,6 @@ func (h *hub) handleBatch(ctx context.Context, request []byte) ([]byte, error) {
 		in.deliver(delivery{p.id, r})
 	}
 	p.positions[in.topic] += uint64(len(fresh))
-	return nil, nil
 }
 
 // subscribe adds a subscription, and gossips the first one of a topic.

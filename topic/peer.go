@@ -48,6 +48,11 @@ func (p *peer) update(m hearsay.Member) {
 	p.applyFloors()
 }
 
+// isAt reports whether a generation is the member's latest one. p is nil for an unknown member.
+func (p *peer) isAt(generation hearsay.Generation) bool {
+	return p != nil && p.generation == generation
+}
+
 // isMissing reports whether the member is gone, and may have taken messages with it.
 func (p *peer) isMissing() bool { return p.generation != 0 && !p.status.Live() && !p.hasFinished }
 

@@ -33,12 +33,19 @@ type Message[T any] struct {
 
 // New returns a topic of generated messages, or of those of package wire. Give only the first type argument.
 func New[T any, Pointer hearsay.Message[T]](name string) Topic[T] {
-	return Topic[T]{name, newMessageCodec[T, Pointer]()}
+	return Topic[T]{name, messageCodec[T, Pointer]{newEncodedCodec(Pointer(new(T)).ProtoDescriptor())}}
 }
 
 // Bytes returns a topic of plain bytes. Its subscribers get the messages of typed publishers in their encoded form.
 // A typed subscriber cannot check plain bytes, and gets a notice instead.
 func Bytes(name string) Topic[[]byte] { return Topic[[]byte]{name, bytesCodec{}} }
+
+// Encoded is [New] for a program that learns the schema when it runs. Its values are encoded messages. The last two
+// arguments are an encoded FileDescriptorSet and the full name of a message, as ProtoDescriptor returns them. Fields
+// that the set does not describe are not checked.
+func Encoded(name, descriptorSet, messageName string) Topic[[]byte] {
+	return Topic[[]byte]{name, newEncodedCodec(descriptorSet, messageName)}
+}
 
 // Name returns the name of the topic.
 func (t Topic[T]) Name() string { return t.name }

@@ -69,6 +69,7 @@ func Build(schema *Schema, options Options) (*Model, error) {
 	b.define()
 	b.clusterStates()
 	b.services(files)
+	b.topics(files)
 	b.acyclic(files)
 	if err := b.problems.errOrNil(); err != nil {
 		return nil, err

@@ -142,6 +142,7 @@ func compareSchemas(replaced, others []protoreflect.FileDescriptor, current vers
 		case isReplaced || current.file(now.ParentFile().Path()) != nil:
 			c.declaration(old, now)
 		}
+		c.topic(old, isReplaced)
 	}
 	return c.changes
 }

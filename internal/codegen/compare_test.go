@@ -53,6 +53,7 @@ service Cache {
 message Key { string name = 1; }
 message Loose { message Inner { sint32 x = 1; } }
 service Grpc { rpc Other(Key) returns (Key); }
+message Evicted { option (hearsay.v1.message).topic = "evictions"; fixed32 slot = 1; }
 `,
 	"geo/place.proto": `syntax = "proto3";
 package geo;
@@ -158,12 +159,19 @@ var schemaChanges = []struct {
 	{"state replaced", []string{"Worker", "Host", "load", "cores"}, []string{"1 member state app.v1.Worker is removed"}},
 	{"scope removed", []string{"SCOPE_MEMBER", "SCOPE_UNSPECIFIED"}, []string{"28 is no longer declared"}},
 	{"scope changed", []string{"SCOPE_MEMBER", "SCOPE_CLUSTER", "repeated string", "//", "oneof", "//"}, []string{"28 becomes cluster state"}},
-	{"package renamed", []string{"app.v1;", "app.v2;"}, []string{"8 to app.v2.Control", "20 note:", "28 to app.v2.Worker", "36 to app.v2.Cache", "41 note:", "42 note:"}},
+	{"package renamed", []string{"app.v1;", "app.v2;"}, []string{"8 to app.v2.Control", "20 note:", "28 to app.v2.Worker", "36 to app.v2.Cache", "41 note:", "42 note:", "44 note:"}},
 	{"service renamed", []string{"Cache", "Store"}, []string{"36 service app.v1.Cache is renamed to app.v1.Store"}},
 	{"calls removed", []string{"calls = true", "calls = false"}, []string{"36 is no longer declared"}},
 	{"rpc renamed", []string{"Drop", "Evict"}, []string{"36 rpc app.v1.Cache.Drop is removed or renamed"}},
 	{"request", []string{"Drop(Key)", "Drop(Offer)"}, []string{"38 changes its request"}},
 	{"response", []string{"returns (Offer)", "returns (Key)"}, []string{"39 changes its response"}},
+
+	{"topic added", []string{"message Key {", `message Key { option (hearsay.v1.message).topic = "keys";`}, nil},
+	{"topic renamed", []string{"evictions", "gone"}, []string{`44 topic "evictions" of app.v1.Evicted is removed or renamed`}},
+	{"topic removed with its message", []string{"message Evicted", "//"}, []string{"1 is removed or renamed"}},
+	{"message of a topic renamed", []string{"Evicted", "Gone"}, []string{"44 note:"}},
+	{"message of a topic replaced", []string{"Evicted", "Gone", "fixed32 slot", "string key"}, []string{"44 reuses the number 1"}},
+	{"topic moved", []string{"evictions", "gone", "message Key {", `message Key { option (hearsay.v1.message).topic = "evictions";`}, []string{"41 changes its message"}},
 }
 
 func TestSchemaChangesAreReported(t *testing.T) {

@@ -19,6 +19,7 @@ const (
 	replicatestPath = "github.com/hearsay-gossip/hearsay/state/replica/replicatest"
 	clusterPath     = "github.com/hearsay-gossip/hearsay/clusterstate"
 	lawtestPath     = "github.com/hearsay-gossip/hearsay/clusterstate/lawtest"
+	topicPath       = "github.com/hearsay-gossip/hearsay/topic"
 
 	codeEnding = ".hearsay.go"
 	testEnding = ".hearsay_test.go"
@@ -46,7 +47,7 @@ type File struct {
 	Content []byte
 }
 
-// Emit returns the files of a model: one for each message, replica, struct of handles, enum and service, and one
+// Emit returns the files of a model: one for each message, replica, struct of handles, enum, topic and service, and one
 // with the descriptor of each package. If tests is true, the first three also have a test file.
 func Emit(model *Model, tests bool) ([]File, error) {
 	e := &emitter{tests: tests}
@@ -68,6 +69,11 @@ func Emit(model *Model, tests bool) ([]File, error) {
 			}
 			if m.Handles != nil {
 				e.message(m, m.Handles.File, emitHandles, emitHandlesTest)
+			}
+			if m.Topic != nil {
+				file := newFile(pkg, m.Source)
+				emitTopic(file, m)
+				e.add(pkg, m.Topic.File+codeEnding, file)
 			}
 		}
 		for _, service := range pkg.Services {

@@ -47,6 +47,14 @@ type Method struct {
 	Request, Response *Message
 }
 
+// Topic is the topic of a message. In Go it is a variable of type topic.Topic.
+type Topic struct {
+	Name     string // Go name
+	FullName string // the name by which members know it, such as users/changed
+	Doc      []string
+	File     string // file name without ending
+}
+
 // Enum is an enum of the schema. Its Go type is an int32.
 type Enum struct {
 	Package *Package
@@ -86,6 +94,8 @@ type Message struct {
 	// Replica is nil unless the message is member state, and Handles unless it is cluster state.
 	Replica *Replica
 	Handles *Handles
+	// Topic is nil unless the message has the option topic.
+	Topic *Topic
 }
 
 // Handles has the Go names of the handles of a message of cluster state.

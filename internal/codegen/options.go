@@ -39,6 +39,7 @@ const (
 // option of its own.
 const (
 	optionCalls   = "calls"
+	optionTopic   = "topic"
 	optionMerge   = "merge"
 	optionBy      = "by"
 	optionExpires = "expires"
@@ -48,7 +49,7 @@ const (
 func annotations() []string {
 	const file, message, field, service = "(hearsay.v1.file).", "(hearsay.v1.message).", "(hearsay.v1.field).", "(hearsay.v1.service)."
 	return []string{
-		file + optionGoPackage, message + optionState, service + optionCalls,
+		file + optionGoPackage, message + optionState, message + optionTopic, service + optionCalls,
 		field + optionMaxItems, field + optionPriority, field + optionMaxBytes, field + optionWhenDead, field + optionDropAfter,
 		field + optionMerge, field + optionBy, field + optionExpires,
 	}

@@ -13,6 +13,28 @@ type suite struct {
 }
 
 var suites = []suite{
+	{"topic", []mechanism{
+		{"topic: gossiped floors", "topic/outbox.go", "func (o *outbox) announceFloor(", "return", "TestSimulatedCheckerFindsNoGapWithoutANotice"},
+		{"topic: expiry", "topic/outbox.go", "func (o *outbox) expire(", "return", "TestSimulatedBlockedLinkGivesANoticeForTheLastMessage"},
+		{"topic: floor for a new subscriber", "topic/cursor.go", "func (o *outbox) addCursor(", "defer func(old uint64) { o.skipped = old }(o.skipped)", "TestSimulatedSubscriptionThatTheSenderDoesNotKnowYet"},
+		{"topic: gaps between batches", "topic/inbox.go", "func (in *inbox) accept(", "p.skipTo(in.topic, batch.Process, batch.After)", "TestSimulatedFullOutboxGivesANoticeBeforeTheNextMessage"},
+		{"topic: duplicates", "topic/inbox.go", "func (in *inbox) accept(", "p.positions[in.topic] = min(p.positions[in.topic], batch.After)", "TestSimulatedShortFaultsLoseNothing"},
+		{"topic: generation of a batch", "topic/peer.go", "func (p *peer) isAt(", "return p != nil", "TestSimulatedBatchesFromPeersAreChecked"},
+		{"topic: deaths and returns", "topic/peer.go", "func (p *peer) isMissing(", "return false", "TestSimulatedCrashAfterTheFirstMessage"},
+		{"topic: returns", "topic/peer.go", "func (p *peer) update(", "if m.Status.Live() { p.status = m.Status }", "TestSimulatedSenderLivesOnlyBeyondAPartition"},
+		{"topic: restarts", "topic/peer.go", "func (p *peer) beginGeneration(", "p.hasFinished = true", "TestSimulatedCheckerFindsNoGapWithoutANotice"},
+		{"topic: unseen generations", "topic/peer.go", "func (p *peer) beginGeneration(", "if p.generation != 0 { p.generation = next }", "TestSimulatedGenerationThatTheSubscriberNeverSaw"},
+		{"topic: forgotten members", "topic/follow.go", "func (h *hub) noteForgotten(", "delete(h.peers, id)", "TestSimulatedSenderLivesOnlyBeyondAPartition"},
+		{"topic: own return", "topic/follow.go", "func (h *hub) followReturns(", "return", "TestSimulatedSenderComesAndGoesDuringAPause"},
+		{"topic: reminders", "topic/peer.go", "func (p *peer) remindAfter(", "return", "TestSimulatedSenderThatIsCutOffAndNeverReturns"},
+		{"topic: discovery", "topic/outbox.go", "func (o *outbox) trim(", "o.hub.hasDiscovered = true", "TestSimulatedCheckerFindsNoNeedlessNotice"},
+		{"topic: flush at a leave", "topic/leave.go", "func (h *hub) flushAll(", "return nil", "TestSimulatedCheckerFindsNoNeedlessNotice"},
+		{"topic: farewell", "topic/leave.go", "func (h *hub) sayFarewell(", "return nil", "TestSimulatedCheckerFindsNoNeedlessNotice"},
+		{"topic: final floors", "topic/leave.go", "func (h *hub) sayFarewell(", "outboxes = nil", "TestSimulatedLeaveBehindABlockedLink"},
+		{"topic: notice of an overflow", "topic/subscription.go", "func (s *subscription) push(", "if s.bytes+d.record.cost() > maxQueueBytes { return }", "TestSimulatedSlowReaderDelaysNoOther"},
+		{"topic: batches", "topic/outbox.go", "func (o *outbox) release(", "defer func() { o.isPausing = false }()", "TestSimulatedMessagesAreBatched"},
+		{"topic: field types", "topic/codec.go", "func newRecord(", "fields = nil", "TestSimulatedIncompatibleTypesGiveNotices"},
+	}},
 	{"quorum", []mechanism{
 		{"quorum: confirmed rounds", "quorum/leader.go", "func (l *leader) age(", "return 0", "TestLeaderThatWakesAsDeposedGivesNoLease"},
 		{"quorum: wait of a new leader", "quorum/leader.go", "func (l *leader) isSilent(", "l.graceAt = longAgo", "TestNewLeaderWaitsForTheLeasesOfTheOldOne"},

@@ -12,95 +12,96 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\x8d\f\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
+	"\n\xb2\f\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
 	"oogle/protobuf/descriptor.proto\"@\n\vFileOptions\x12\"" +
 	"\n\ngo_package\x18\x01 \x01(\tH\x00R\tgoPackage\x88\x01\x01B\r\n\v_go_packag" +
-	"e\"\xb8\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
-	".MessageOptions.StateScopeH\x00R\x05state\x88\x01\x01\"Z\n\nStateS" +
-	"cope\x12\x1b\n\x17STATE_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCOPE" +
-	"_MEMBER\x10\x01\x12\x17\n\x13STATE_SCOPE_CLUSTER\x10\x02B\b\n\x06_state\"\xf4\x05\n" +
-	"\fFieldOptions\x12 \n\tmax_items\x18\x01 \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12" +
-	"G\n\bpriority\x18\x02 \x01(\x0e2&.hearsay.v1.FieldOptions.Stat" +
-	"ePriorityH\x01R\bpriority\x88\x01\x01\x12 \n\tmax_bytes\x18\x03 \x01(\rH\x02R\bm" +
-	"axBytes\x88\x01\x01\x12H\n\twhen_dead\x18\x04 \x01(\x0e2&.hearsay.v1.Field" +
-	"Options.StateWhenDeadH\x03R\bwhenDead\x88\x01\x01\x121\n\x12drop_aft" +
-	"er_seconds\x18\x05 \x01(\rH\x04R\x10dropAfterSeconds\x88\x01\x01\x129\n\x05merge" +
-	"\x18\x06 \x01(\x0e2\x1e.hearsay.v1.FieldOptions.MergeH\x05R\x05merge\x88" +
-	"\x01\x01\x12\x13\n\x02by\x18\a \x01(\tH\x06R\x02by\x88\x01\x01\x12\x1d\n\aexpires\x18\b \x01(\tH\aR\aexpi" +
-	"res\x88\x01\x01\"[\n\rStatePriority\x12\x19\n\x15STATE_PRIORITY_NORMAL" +
-	"\x10\x00\x12\x17\n\x13STATE_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRIORITY_LO" +
-	"W\x10\x02\"]\n\rStateWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_KEEP\x10\x00\x12\x18" +
-	"\n\x14STATE_WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_DEAD_DROP" +
-	"\x10\x02\"D\n\x05Merge\x12\x0e\n\nMERGE_LAST\x10\x00\x12\r\n\tMERGE_MAX\x10\x01\x12\r\n\tME" +
-	"RGE_MIN\x10\x02\x12\r\n\tMERGE_SUM\x10\x03B\f\n\n_max_itemsB\v\n\t_prior" +
-	"ityB\f\n\n_max_bytesB\f\n\n_when_deadB\x15\n\x13_drop_after_s" +
-	"econdsB\b\n\x06_mergeB\x05\n\x03_byB\n\n\b_expires\"5\n\x0eServiceOp" +
-	"tions\x12\x19\n\x05calls\x18\x01 \x01(\bH\x00R\x05calls\x88\x01\x01B\b\n\x06_calls:K\n\x04fi" +
-	"le\x12\x1c.google.protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17.hears" +
-	"ay.v1.FileOptionsR\x04file:W\n\amessage\x12\x1f.google.prot" +
-	"obuf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.Message" +
-	"OptionsR\amessage:O\n\x05field\x12\x1d.google.protobuf.Fiel" +
-	"dOptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR\x05fiel" +
-	"d:W\n\aservice\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb" +
-	"\x05 \x01(\v2\x1a.hearsay.v1.ServiceOptionsR\aserviceB<Z:gi" +
-	"thub.com/hearsay-gossip/hearsay/gen/hearsay/v1;h" +
-	"earsayv1b\x06proto3\n\xaa\x13\n*hearsay/clusterstate/v1/clu" +
-	"sterstate.proto\x12\x17hearsay.clusterstate.v1\x1a\x1chearsa" +
-	"y/v1/annotations.proto\"\xe7\x01\n\rParticipation\x12\x16\n\x06writ" +
-	"er\x18\x01 \x01(\x06R\x06writer\x12\x1b\n\tis_loaded\x18\x02 \x01(\bR\bisLoaded\x12 \n" +
-	"\adetours\x18\x03 \x03(\tB\x06\x8a\xdb-\x02\b\x10R\adetours\x12:\n\astorage\x18\x04 \x01(\x0e" +
-	"2 .hearsay.clusterstate.v1.StorageR\astorage\x12\x1c\n\x05g" +
-	"uard\x18\x05 \x03(\x06B\x06\x8a\xdb-\x02\b\bR\x05guard\x12\x1d\n\nis_vetting\x18\x06 \x01(\bR\ti" +
-	"sVetting:\x06\x8a\xdb-\x02\b\x01\"\xce\x01\n\x05Entry\x12\x12\n\x04type\x18\x01 \x01(\aR\x04type\x12\x14" +
-	"\n\x05field\x18\x02 \x01(\rR\x05field\x12\x10\n\x03key\x18\x03 \x01(\fR\x03key\x12\x14\n\x05stamp\x18" +
-	"\x04 \x01(\x03R\x05stamp\x12\x18\n\aexpires\x18\x05 \x01(\x03R\aexpires\x12\x14\n\x05value\x18" +
-	"\x06 \x01(\fR\x05value\x12\x17\n\ais_part\x18\a \x01(\bR\x06isPart\x12\x14\n\x05shape\x18\b" +
-	" \x01(\fR\x05shape\x12\x14\n\x05tally\x18\t \x01(\fR\x05tally\"A\n\x05Tally\x128\n\x04ru" +
-	"ns\x18\x01 \x03(\v2\x1c.hearsay.clusterstate.v1.RunB\x06\x8a\xdb-\x02\b R\x04" +
-	"runs\"\xd8\x01\n\x03Run\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x14\n\x05first\x18\x02 " +
-	"\x01(\x04R\x05first\x12\x14\n\x05count\x18\x03 \x01(\x04R\x05count\x12\x14\n\x05total\x18\x04 \x01(\x12R" +
-	"\x05total\x12\x1f\n\vreset_count\x18\x05 \x01(\x04R\nresetCount\x12\x1f\n\vreset" +
-	"_total\x18\x06 \x01(\x12R\nresetTotal\x12\x12\n\x04heir\x18\a \x01(\rR\x04heir\x12!\n\f" +
-	"inherited_at\x18\b \x01(\x04R\vinheritedAt\"z\n\x04Span\x12\x16\n\x06write" +
-	"r\x18\x01 \x01(\x06R\x06writer\x12\x12\n\x04from\x18\x02 \x01(\x04R\x04from\x12\x16\n\x06length\x18\x03 " +
-	"\x01(\x04R\x06length\x12\x14\n\x05steps\x18\x04 \x03(\x04R\x05steps\x12\x18\n\aentries\x18\x05 \x03" +
-	"(\fR\aentries\"\x88\x01\n\x04Page\x123\n\x05spans\x18\x01 \x03(\v2\x1d.hearsay.cl" +
-	"usterstate.v1.SpanR\x05spans\x121\n\x04home\x18\x02 \x01(\v2\x1d.hearsa" +
-	"y.clusterstate.v1.HomeR\x04home\x12\x18\n\awritten\x18\x03 \x01(\x03R\aw" +
-	"ritten\"F\n\x04Home\x12\x12\n\x04keys\x18\x01 \x03(\x06R\x04keys\x12\x14\n\x05seeds\x18\x02 \x03(" +
-	"\x06R\x05seeds\x12\x14\n\x05place\x18\x03 \x01(\x06R\x05place\"q\n\x04Fork\x12\x18\n\afounde" +
-	"r\x18\x01 \x01(\x06R\afounder\x12\x18\n\afounded\x18\x02 \x01(\x03R\afounded\x12\x1c\n\x05gu" +
-	"ard\x18\x03 \x03(\x06B\x06\x8a\xdb-\x02\b\bR\x05guard\x12\x17\n\acopy_of\x18\x04 \x01(\x06R\x06copyO" +
-	"f\"P\n\bQuestion\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x12\n\x04from\x18\x02 " +
-	"\x01(\x04R\x04from\x12\x18\n\alengths\x18\x03 \x03(\x04R\alengths\"\xd7\x03\n\aRequest\x12" +
-	"\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1a\n\breceiver\x18\x02 \x01(\x06R\brecei" +
-	"ver\x12#\n\rwriter_ranges\x18\x03 \x03(\x06R\fwriterRanges\x12?\n\tques" +
-	"tions\x18\x04 \x03(\v2!.hearsay.clusterstate.v1.QuestionR\t" +
-	"questions\x12\x1d\n\nwants_turn\x18\x05 \x01(\bR\twantsTurn\x12\x1a\n\btran" +
-	"sfer\x18\x06 \x01(\x04R\btransfer\x12\x12\n\x04page\x18\a \x01(\x04R\x04page\x123\n\x05span" +
-	"s\x18\b \x03(\v2\x1d.hearsay.clusterstate.v1.SpanR\x05spans\x12\x19\n" +
-	"\bhas_more\x18\t \x01(\bR\ahasMore\x12\x1d\n\nis_loading\x18\n \x01(\bR\tis" +
-	"Loading\x12\x1d\n\nis_closing\x18\v \x01(\bR\tisClosing\x12\x1c\n\x05guard\x18" +
-	"\f \x03(\x06B\x06\x8a\xdb-\x02\b\bR\x05guard\x12\x18\n\awitness\x18\r \x01(\x06R\awitness\x12\x1d" +
-	"\n\nis_vetting\x18\x0e \x01(\bR\tisVetting\"\xa0\x02\n\x05Reply\x12:\n\arefus" +
-	"al\x18\x01 \x01(\x0e2 .hearsay.clusterstate.v1.RefusalR\arefu" +
-	"sal\x12\x1a\n\breceiver\x18\x02 \x01(\x06R\breceiver\x12\x16\n\x06counts\x18\x03 \x03(\x04R" +
-	"\x06counts\x12\"\n\ffingerprints\x18\x04 \x03(\x06R\ffingerprints\x12\x19\n\bh" +
-	"as_turn\x18\x05 \x01(\bR\ahasTurn\x12\x1d\n\nis_loading\x18\x06 \x01(\bR\tisLo" +
-	"ading\x121\n\x04fork\x18\a \x01(\v2\x1d.hearsay.clusterstate.v1.Fo" +
-	"rkR\x04fork\x12\x16\n\x06oldest\x18\b \x01(\x03R\x06oldest\"7\n\x05Write\x12\x16\n\x06wri" +
-	"ter\x18\x01 \x01(\x06R\x06writer\x12\x16\n\x06number\x18\x02 \x01(\x04R\x06number*~\n\aSto" +
-	"rage\x12\x17\n\x13STORAGE_UNSPECIFIED\x10\x00\x12\x12\n\x0eSTORAGE_MEMORY\x10" +
-	"\x01\x12\x17\n\x13STORAGE_UNREAD_FILE\x10\x02\x12\x16\n\x12STORAGE_EMPTY_FILE" +
-	"\x10\x03\x12\x15\n\x11STORAGE_USED_FILE\x10\x04*J\n\aRefusal\x12\x17\n\x13REFUSAL_" +
-	"UNSPECIFIED\x10\x00\x12\x14\n\x10REFUSAL_OUTDATED\x10\x01\x12\x10\n\fREFUSAL_F" +
-	"ULL\x10\x02BNZLgithub.com/hearsay-gossip/hearsay/gen/h" +
-	"earsay/clusterstate/v1;clusterstatev1b\x06proto3\n\xde\x02" +
-	"\n)hearsay/clusterstate/v1/description.proto\x12\x17hea" +
-	"rsay.clusterstate.v1\"F\n\nBoundTypes\x128\n\x05types\x18\x01 \x03(" +
-	"\v2\".hearsay.clusterstate.v1.BoundTypeR\x05types\"7\n\t" +
-	"BoundType\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n\x06schema\x18\x02 \x01(\x06R\x06s" +
-	"chema\"?\n\rSchemaRequest\x12\x16\n\x06schema\x18\x01 \x01(\x06R\x06schema\x12\x16" +
-	"\n\x06offset\x18\x02 \x01(\rR\x06offsetBNZLgithub.com/hearsay-gos" +
-	"sip/hearsay/gen/hearsay/clusterstate/v1;clusters" +
-	"tatev1b\x06proto3"
+	"e\"\xdd\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
+	".MessageOptions.StateScopeH\x00R\x05state\x88\x01\x01\x12\x19\n\x05topic\x18" +
+	"\x02 \x01(\tH\x01R\x05topic\x88\x01\x01\"Z\n\nStateScope\x12\x1b\n\x17STATE_SCOPE_U" +
+	"NSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCOPE_MEMBER\x10\x01\x12\x17\n\x13STATE_SC" +
+	"OPE_CLUSTER\x10\x02B\b\n\x06_stateB\b\n\x06_topic\"\xf4\x05\n\fFieldOptio" +
+	"ns\x12 \n\tmax_items\x18\x01 \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12G\n\bpriority" +
+	"\x18\x02 \x01(\x0e2&.hearsay.v1.FieldOptions.StatePriorityH\x01" +
+	"R\bpriority\x88\x01\x01\x12 \n\tmax_bytes\x18\x03 \x01(\rH\x02R\bmaxBytes\x88\x01\x01\x12" +
+	"H\n\twhen_dead\x18\x04 \x01(\x0e2&.hearsay.v1.FieldOptions.Sta" +
+	"teWhenDeadH\x03R\bwhenDead\x88\x01\x01\x121\n\x12drop_after_seconds\x18" +
+	"\x05 \x01(\rH\x04R\x10dropAfterSeconds\x88\x01\x01\x129\n\x05merge\x18\x06 \x01(\x0e2\x1e.he" +
+	"arsay.v1.FieldOptions.MergeH\x05R\x05merge\x88\x01\x01\x12\x13\n\x02by\x18\a " +
+	"\x01(\tH\x06R\x02by\x88\x01\x01\x12\x1d\n\aexpires\x18\b \x01(\tH\aR\aexpires\x88\x01\x01\"[\n\rS" +
+	"tatePriority\x12\x19\n\x15STATE_PRIORITY_NORMAL\x10\x00\x12\x17\n\x13STATE" +
+	"_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRIORITY_LOW\x10\x02\"]\n\rStat" +
+	"eWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_KEEP\x10\x00\x12\x18\n\x14STATE_WHE" +
+	"N_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_DEAD_DROP\x10\x02\"D\n\x05Merge" +
+	"\x12\x0e\n\nMERGE_LAST\x10\x00\x12\r\n\tMERGE_MAX\x10\x01\x12\r\n\tMERGE_MIN\x10\x02\x12\r" +
+	"\n\tMERGE_SUM\x10\x03B\f\n\n_max_itemsB\v\n\t_priorityB\f\n\n_max" +
+	"_bytesB\f\n\n_when_deadB\x15\n\x13_drop_after_secondsB\b\n\x06_" +
+	"mergeB\x05\n\x03_byB\n\n\b_expires\"5\n\x0eServiceOptions\x12\x19\n\x05ca" +
+	"lls\x18\x01 \x01(\bH\x00R\x05calls\x88\x01\x01B\b\n\x06_calls:K\n\x04file\x12\x1c.google" +
+	".protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17.hearsay.v1.FileO" +
+	"ptionsR\x04file:W\n\amessage\x12\x1f.google.protobuf.Messag" +
+	"eOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.MessageOptionsR\ame" +
+	"ssage:O\n\x05field\x12\x1d.google.protobuf.FieldOptions\x18\xb1\xdb" +
+	"\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR\x05field:W\n\aservic" +
+	"e\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hea" +
+	"rsay.v1.ServiceOptionsR\aserviceB<Z:github.com/he" +
+	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
+	"roto3\n\xaa\x13\n*hearsay/clusterstate/v1/clusterstate.p" +
+	"roto\x12\x17hearsay.clusterstate.v1\x1a\x1chearsay/v1/annota" +
+	"tions.proto\"\xe7\x01\n\rParticipation\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06w" +
+	"riter\x12\x1b\n\tis_loaded\x18\x02 \x01(\bR\bisLoaded\x12 \n\adetours\x18\x03 " +
+	"\x03(\tB\x06\x8a\xdb-\x02\b\x10R\adetours\x12:\n\astorage\x18\x04 \x01(\x0e2 .hearsay." +
+	"clusterstate.v1.StorageR\astorage\x12\x1c\n\x05guard\x18\x05 \x03(\x06B" +
+	"\x06\x8a\xdb-\x02\b\bR\x05guard\x12\x1d\n\nis_vetting\x18\x06 \x01(\bR\tisVetting:\x06\x8a" +
+	"\xdb-\x02\b\x01\"\xce\x01\n\x05Entry\x12\x12\n\x04type\x18\x01 \x01(\aR\x04type\x12\x14\n\x05field\x18\x02 \x01" +
+	"(\rR\x05field\x12\x10\n\x03key\x18\x03 \x01(\fR\x03key\x12\x14\n\x05stamp\x18\x04 \x01(\x03R\x05stam" +
+	"p\x12\x18\n\aexpires\x18\x05 \x01(\x03R\aexpires\x12\x14\n\x05value\x18\x06 \x01(\fR\x05valu" +
+	"e\x12\x17\n\ais_part\x18\a \x01(\bR\x06isPart\x12\x14\n\x05shape\x18\b \x01(\fR\x05shape" +
+	"\x12\x14\n\x05tally\x18\t \x01(\fR\x05tally\"A\n\x05Tally\x128\n\x04runs\x18\x01 \x03(\v2\x1c." +
+	"hearsay.clusterstate.v1.RunB\x06\x8a\xdb-\x02\b R\x04runs\"\xd8\x01\n\x03Ru" +
+	"n\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x14\n\x05first\x18\x02 \x01(\x04R\x05first\x12" +
+	"\x14\n\x05count\x18\x03 \x01(\x04R\x05count\x12\x14\n\x05total\x18\x04 \x01(\x12R\x05total\x12\x1f\n\vr" +
+	"eset_count\x18\x05 \x01(\x04R\nresetCount\x12\x1f\n\vreset_total\x18\x06 \x01(" +
+	"\x12R\nresetTotal\x12\x12\n\x04heir\x18\a \x01(\rR\x04heir\x12!\n\finherited_a" +
+	"t\x18\b \x01(\x04R\vinheritedAt\"z\n\x04Span\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06wr" +
+	"iter\x12\x12\n\x04from\x18\x02 \x01(\x04R\x04from\x12\x16\n\x06length\x18\x03 \x01(\x04R\x06length" +
+	"\x12\x14\n\x05steps\x18\x04 \x03(\x04R\x05steps\x12\x18\n\aentries\x18\x05 \x03(\fR\aentries" +
+	"\"\x88\x01\n\x04Page\x123\n\x05spans\x18\x01 \x03(\v2\x1d.hearsay.clusterstate." +
+	"v1.SpanR\x05spans\x121\n\x04home\x18\x02 \x01(\v2\x1d.hearsay.clusterst" +
+	"ate.v1.HomeR\x04home\x12\x18\n\awritten\x18\x03 \x01(\x03R\awritten\"F\n\x04H" +
+	"ome\x12\x12\n\x04keys\x18\x01 \x03(\x06R\x04keys\x12\x14\n\x05seeds\x18\x02 \x03(\x06R\x05seeds\x12\x14\n" +
+	"\x05place\x18\x03 \x01(\x06R\x05place\"q\n\x04Fork\x12\x18\n\afounder\x18\x01 \x01(\x06R\afo" +
+	"under\x12\x18\n\afounded\x18\x02 \x01(\x03R\afounded\x12\x1c\n\x05guard\x18\x03 \x03(\x06B\x06" +
+	"\x8a\xdb-\x02\b\bR\x05guard\x12\x17\n\acopy_of\x18\x04 \x01(\x06R\x06copyOf\"P\n\bQuesti" +
+	"on\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x12\n\x04from\x18\x02 \x01(\x04R\x04from\x12\x18" +
+	"\n\alengths\x18\x03 \x03(\x04R\alengths\"\xd7\x03\n\aRequest\x12\x16\n\x06sender\x18\x01" +
+	" \x01(\x06R\x06sender\x12\x1a\n\breceiver\x18\x02 \x01(\x06R\breceiver\x12#\n\rwrit" +
+	"er_ranges\x18\x03 \x03(\x06R\fwriterRanges\x12?\n\tquestions\x18\x04 \x03(\v" +
+	"2!.hearsay.clusterstate.v1.QuestionR\tquestions\x12\x1d" +
+	"\n\nwants_turn\x18\x05 \x01(\bR\twantsTurn\x12\x1a\n\btransfer\x18\x06 \x01(\x04R" +
+	"\btransfer\x12\x12\n\x04page\x18\a \x01(\x04R\x04page\x123\n\x05spans\x18\b \x03(\v2\x1d.h" +
+	"earsay.clusterstate.v1.SpanR\x05spans\x12\x19\n\bhas_more\x18\t" +
+	" \x01(\bR\ahasMore\x12\x1d\n\nis_loading\x18\n \x01(\bR\tisLoading\x12\x1d\n\n" +
+	"is_closing\x18\v \x01(\bR\tisClosing\x12\x1c\n\x05guard\x18\f \x03(\x06B\x06\x8a\xdb-\x02" +
+	"\b\bR\x05guard\x12\x18\n\awitness\x18\r \x01(\x06R\awitness\x12\x1d\n\nis_vettin" +
+	"g\x18\x0e \x01(\bR\tisVetting\"\xa0\x02\n\x05Reply\x12:\n\arefusal\x18\x01 \x01(\x0e2 ." +
+	"hearsay.clusterstate.v1.RefusalR\arefusal\x12\x1a\n\brece" +
+	"iver\x18\x02 \x01(\x06R\breceiver\x12\x16\n\x06counts\x18\x03 \x03(\x04R\x06counts\x12\"\n\f" +
+	"fingerprints\x18\x04 \x03(\x06R\ffingerprints\x12\x19\n\bhas_turn\x18\x05 \x01" +
+	"(\bR\ahasTurn\x12\x1d\n\nis_loading\x18\x06 \x01(\bR\tisLoading\x121\n\x04fo" +
+	"rk\x18\a \x01(\v2\x1d.hearsay.clusterstate.v1.ForkR\x04fork\x12\x16\n" +
+	"\x06oldest\x18\b \x01(\x03R\x06oldest\"7\n\x05Write\x12\x16\n\x06writer\x18\x01 \x01(\x06R\x06" +
+	"writer\x12\x16\n\x06number\x18\x02 \x01(\x04R\x06number*~\n\aStorage\x12\x17\n\x13STO" +
+	"RAGE_UNSPECIFIED\x10\x00\x12\x12\n\x0eSTORAGE_MEMORY\x10\x01\x12\x17\n\x13STORAG" +
+	"E_UNREAD_FILE\x10\x02\x12\x16\n\x12STORAGE_EMPTY_FILE\x10\x03\x12\x15\n\x11STORA" +
+	"GE_USED_FILE\x10\x04*J\n\aRefusal\x12\x17\n\x13REFUSAL_UNSPECIFIED" +
+	"\x10\x00\x12\x14\n\x10REFUSAL_OUTDATED\x10\x01\x12\x10\n\fREFUSAL_FULL\x10\x02BNZLgi" +
+	"thub.com/hearsay-gossip/hearsay/gen/hearsay/clus" +
+	"terstate/v1;clusterstatev1b\x06proto3\n\xde\x02\n)hearsay/c" +
+	"lusterstate/v1/description.proto\x12\x17hearsay.cluste" +
+	"rstate.v1\"F\n\nBoundTypes\x128\n\x05types\x18\x01 \x03(\v2\".hearsay" +
+	".clusterstate.v1.BoundTypeR\x05types\"7\n\tBoundType\x12\x12" +
+	"\n\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n\x06schema\x18\x02 \x01(\x06R\x06schema\"?\n\rSc" +
+	"hemaRequest\x12\x16\n\x06schema\x18\x01 \x01(\x06R\x06schema\x12\x16\n\x06offset\x18\x02 " +
+	"\x01(\rR\x06offsetBNZLgithub.com/hearsay-gossip/hearsay" +
+	"/gen/hearsay/clusterstate/v1;clusterstatev1b\x06pro" +
+	"to3"

@@ -9,7 +9,7 @@ import (
 
 // Chat has the methods that the servers of a chat call on each other.
 
-// ChatForget removes the profile of a user from the member's cache.
+// ChatForget closes a user's connections to the member.
 var ChatForget = hearsay.NewMethod[User, wire.Empty]("chat.v1.Chat/Forget")
 
 // ChatCountOnline returns the number of users that are connected to the member.
