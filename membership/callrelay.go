@@ -106,6 +106,7 @@ func (c *Coordinator) StartCall(now Instant, method uint32, request []byte, dead
 		r.caller = calls.NewCaller(calls.CallerConfig{
 			ID: r.cfg.ID, Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Reach: r.reach, RoundTrip: r.rtt.Mean,
 			MinTimeout: r.minTimeout, Measured: r.noteCallTime, HasStreams: r.cfg.MaxEnvelopeBytes >= 2*r.cfg.DatagramBudget,
+			UrgentMethods: urgentMethods(),
 		})
 		r.version, r.callerNonce = r.table.Version(), r.nonce
 		r.greeting, r.witnessing, r.greeted = r.random.sequence(), r.random.sequence(), make(map[netip.AddrPort]Instant)
@@ -125,7 +126,7 @@ func callTooLarge(kind string, payload []byte) error {
 // CancelCall cancels a call at the members that have not answered.
 func (c *Coordinator) CancelCall(now Instant, call *Call) {
 	c.begin(now)
-	c.calls.caller.Cancel(call)
+	c.calls.caller.Cancel(c.now, call)
 }
 
 // TakeCalls returns the calls of this node that are over, and the calls that it must handle, since the last time.
@@ -194,7 +195,7 @@ func (r *callRelay) pieceBytes() int { return r.cfg.DatagramBudget - calls.Overh
 func (r *callRelay) openReceiver() {
 	if r.receiver == nil {
 		r.receiver = calls.NewReceiver(calls.ReceiverConfig{
-			Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Admit: r.admit,
+			Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Admit: r.admit, UrgentMethods: urgentMethods(),
 			IsKnown: func(p calls.Process) bool { return r.entryOf(p) != nil },
 			IsLive:  func(p calls.Process) bool { return r.member(p.Key) != nil },
 		})
@@ -254,6 +255,14 @@ func (r *callRelay) reach(p calls.Process) calls.Reach {
 }
 
 var renewalMethod = state.TypeID(calls.RenewalMethod)
+
+// urgentMethods returns those of the quorum, whose leases would expire behind other calls.
+func urgentMethods() (ids []uint32) {
+	for _, name := range calls.QuorumMethods() {
+		ids = append(ids, state.TypeID(name))
+	}
+	return ids
+}
 
 // minTimeout slows the retransmission of renewals in a large cluster. If their receiver falls behind, all members would otherwise
 // multiply its load at the same moment.

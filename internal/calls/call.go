@@ -12,7 +12,6 @@ type Call struct {
 	Results []Result
 
 	request    content
-	isUrgent   bool
 	deadline   Instant
 	deliveries []delivery
 	pending    int
@@ -29,11 +28,11 @@ func (c *Call) SetHeader(header []byte) {
 	}
 }
 
-// SetUrgent lets the call pass all that are not urgent. Call it directly after the start.
-func (c *Call) SetUrgent() { c.isUrgent = true }
-
 // IsOver reports whether all results are final.
 func (c *Call) IsOver() bool { return c.pending == 0 }
+
+// timeout returns the time that a call with a deadline had at its start.
+func (c *Call) timeout() time.Duration { return c.deadline.Sub(c.StartedAt) }
 
 // Result is the result of a call at one receiver.
 type Result struct {
@@ -115,24 +114,41 @@ const (
 type delivery struct {
 	call   *Call
 	result *Result
-	// If the node calls itself, own is the request, and peer is nil. lane is nil until the delivery has a slot.
-	own   *Request
-	peer  *peer
-	lane  *lane
-	slot  uint32
-	phase phase
+	// If the node calls itself, own is the request, and peer is nil. lane is nil until the delivery is admitted.
+	own     *Request
+	peer    *peer
+	lane    *lane
+	slot    uint32
+	hasSlot bool
+	phase   phase
 	// isSent: a fragment has been sent. isAccepted: a reply has shown that the receiver has taken the call.
 	isSent, isAccepted bool
+	// isDeferred: it counts in lane.deferred. hasStalled: the receiver has stopped replying during it.
+	isDeferred, hasStalled bool
 	// The fragments in [next, end) have no exchange yet. exchanges holds the unfinished exchanges.
 	next, end uint32
 	exchanges []*exchange
 	// serial is the sequence number of the next transmission, and startedAt the time at which the call got its slot.
 	serial    uint32
 	startedAt Instant
-	response  reassembly
+	// sentAt is the time of the latest transmission, and turn the place among the transfers of the lane.
+	sentAt   Instant
+	turn     uint64
+	response reassembly
 }
 
 func (d *delivery) isOver() bool { return d.result.Outcome != Open }
+
+func (d *delivery) isTransfer() bool { return d.phase == sendingRest || d.phase == fetchingRest }
+
+func (d *delivery) setDeferred(isDeferred bool) {
+	if isDeferred && !d.isDeferred {
+		d.lane.deferred++
+	} else if !isDeferred && d.isDeferred {
+		d.lane.deferred--
+	}
+	d.isDeferred = isDeferred
+}
 
 // startExchange adds the exchange for some fragments. It sends nothing.
 func (d *delivery) startExchange(fragments run) *exchange {
@@ -171,9 +187,12 @@ type exchange struct {
 	isInWindow, isRun bool
 	// isGreeting: a probe was sent instead. isLowLoad: fewer than minWindow fragments were in flight.
 	isGreeting, isLowLoad bool
-	// isMeasure: it was sent for path.isMeasuring. isSampled: a reply has given its round-trip time.
-	isMeasure, isSampled bool
-	timeout              time.Duration
+	// isSampled: a reply has given its round-trip time.
+	isSampled bool
+	// charge is what it takes of the windows, and flight was path.inFlight with it.
+	charge  charge
+	flight  int
+	timeout time.Duration
 	// dueAt is when the retransmission timeout or the pause expires. heapIndex is the position in the timerHeap.
 	dueAt     Instant
 	heapIndex int

@@ -18,6 +18,8 @@ type CallerConfig struct {
 	// HasStreams tells that the transport sends runs on streams. It then retransmits by itself, and small messages
 	// overtake them.
 	HasStreams bool
+	// UrgentMethods have calls that wait for no others.
+	UrgentMethods []uint32
 	// Reach reports whether messages can be sent to a process.
 	Reach func(Process) Reach
 	// RoundTrip returns the mean round-trip time (RTT) to members, or 0 if it is unknown.
@@ -47,12 +49,17 @@ type Caller struct {
 	Stats    CallerStats
 
 	lastNumber uint64
+	// segment is the cost of a full fragment.
+	segment int
 	// peers holds the recently called processes by key, and peerList holds them in a deterministic order.
-	// sendQueue is the round-robin queue of those that may have something to send. paced wait for the time of a run.
+	// sendQueue is the round-robin queue of those that may have something to send. paced wait for their path.sendAt.
 	peers                      map[uint64]*peer
 	peerList, sendQueue, paced []*peer
-	window                     window
-	timers                     timerHeap
+	// called have arrivals, and urgent may have urgent calls to send.
+	called, urgent []*peer
+	refusals       []refusal
+	window         window
+	timers         timerHeap
 	// asked counts the requests for indirect probes since the last sweep. No call ends early before patientUntil.
 	asked        int
 	patientUntil Instant
@@ -60,7 +67,7 @@ type Caller struct {
 
 // NewCaller returns a caller without calls.
 func NewCaller(cfg CallerConfig) *Caller {
-	return &Caller{cfg: cfg, peers: make(map[uint64]*peer)}
+	return &Caller{cfg: cfg, segment: cfg.PieceBytes + datagramOverhead, peers: make(map[uint64]*peer)}
 }
 
 // Start begins a call to the targets, which must be distinct. It retains the request, which must not exceed MaxBytes.
@@ -69,7 +76,7 @@ func NewCaller(cfg CallerConfig) *Caller {
 // probe interval late.
 func (c *Caller) Start(now Instant, method uint32, request []byte, deadline Instant, targets []Target) *Call {
 	if len(c.peerList) == 0 { // the network may have changed since the last call
-		c.window = newWindow(c.cfg.Period, c.cfg.RoundTrip())
+		c.window = newWindow(c.segment, c.cfg.Period, c.cfg.RoundTrip())
 	}
 	c.lastNumber++
 	call := &Call{
@@ -105,7 +112,7 @@ func (c *Caller) enqueue(now Instant, d *delivery, to Process) {
 		if p != nil {
 			c.endAll(p, Gone)
 		}
-		p = &peer{Process: to, silentSince: never, path: newPath(c.cfg.RoundTrip())}
+		p = &peer{Process: to, silentSince: never, slots: slotTable{limit: slotsOfVersion1}, path: newPath(now, c.segment, c.cfg.RoundTrip())}
 		c.peers[to.Key], c.peerList = p, append(c.peerList, p)
 	}
 	d.peer, p.usedAt = p, now
@@ -115,8 +122,9 @@ func (c *Caller) enqueue(now Instant, d *delivery, to Process) {
 	case now < p.link.missingUntil:
 		c.end(d, Silent, nil)
 	default:
-		p.wait(d)
-		c.schedule(p)
+		if p.arrivals = append(p.arrivals, d); len(p.arrivals) == 1 {
+			c.called = append(c.called, p)
+		}
 	}
 }
 
@@ -129,9 +137,9 @@ func (c *Caller) peer(process Process) *peer {
 }
 
 // Cancel ends a call at the receivers that have not answered.
-func (c *Caller) Cancel(call *Call) {
+func (c *Caller) Cancel(now Instant, call *Call) {
 	for i := range call.deliveries {
-		c.end(&call.deliveries[i], Canceled, nil)
+		c.giveUp(now, &call.deliveries[i])
 	}
 }
 
@@ -172,7 +180,7 @@ func (c *Caller) Awaits(process Process) bool {
 // receivers suppress duplicates per generation, so a retransmission could run a handler twice.
 func (c *Caller) Renewed() {
 	for _, p := range c.peerList {
-		for _, d := range p.slots {
+		for _, d := range p.slots.calls {
 			if d != nil && d.isSent {
 				c.end(d, Lost, nil)
 			}
@@ -198,7 +206,6 @@ func (c *Caller) endAll(p *peer, outcome Outcome) {
 	for d := range p.deliveries {
 		c.end(d, outcome, nil)
 	}
-	p.removeFinished()
 }
 
 // refuse ends the calls to a peer that it cannot have received in full, and all later ones.
@@ -234,10 +241,7 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 			c.sendOver(p, d.slot, d.call.Number)
 		}
 		if d.lane != nil {
-			c.enterPhase(d, d.phase, 0, 0)
-			p.slots[d.slot], d.response = nil, reassembly{}
-			d.lane.started--
-			c.schedule(p)
+			c.leaveLane(d)
 		}
 	}
 	if c.Stats.Open--; outcome != Done {
@@ -247,6 +251,18 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 		d.call.request = content{}
 		c.Over = append(c.Over, d.call)
 	}
+}
+
+// leaveLane frees what a finished delivery has taken.
+func (c *Caller) leaveLane(d *delivery) {
+	if d.lane.pending--; d.hasSlot {
+		c.enterPhase(d, d.phase, 0, 0)
+		d.setDeferred(false)
+		d.peer.slots.release(d)
+		d.response = reassembly{}
+		d.lane.started--
+	}
+	c.schedule(d.peer)
 }
 
 // sendOver tells a receiver that nobody waits for a call any more.
@@ -259,9 +275,12 @@ func (c *Caller) enterPhase(d *delivery, phase phase, next, end uint32) {
 	for len(d.exchanges) > 0 {
 		c.close(d.exchanges[0])
 	}
+	if d.next < d.end {
+		d.lane.removeTransfer(d)
+	}
 	d.phase, d.next, d.end = phase, next, end
 	if next < end {
-		d.peer.transfers = append(d.peer.transfers, d)
+		d.lane.addTransfer(d)
 		c.schedule(d.peer)
 	}
 }
@@ -288,12 +307,15 @@ func (c *Caller) Sweep(now Instant) {
 		for d := range p.deliveries {
 			switch call := d.call; {
 			case now >= call.deadline:
-				c.end(d, Canceled, nil)
+				c.giveUp(now, d)
 			case call.deadline == never && (max(p.silentSince, call.StartedAt) <= idleCutoff || slices.ContainsFunc(d.exchanges, isUnanswered)):
 				c.end(d, Silent, nil)
 			}
 		}
-		p.removeFinished()
+		p.tidy(idleCutoff)
+		if p.path.loadedAt <= idleCutoff {
+			p.path.restart(now)
+		}
 		if p.usedAt > idleCutoff {
 			return false
 		}

@@ -12,10 +12,8 @@ const (
 	MaxHeaderBytes = 8 << 10
 	// Overhead is the maximum size of an envelope with one message, not counting the payload.
 	Overhead = 96
-	// methodSlots limits the concurrent calls of one caller to one method at one receiver, and maxSlots those to all
-	// methods. A receiver of version 1 has methodSlots in all.
-	methodSlots = 256
-	maxSlots    = 4 * methodSlots
+	// datagramOverhead is what a message costs in a window besides its payload, with the headers of transport and network.
+	datagramOverhead = 128
 	// idleTimeoutPeriods is the number of probe intervals that a call without a deadline waits for a reply.
 	// A receiver keeps an idle call for at least as long.
 	idleTimeoutPeriods = 10
@@ -61,3 +59,8 @@ const QuorumPrefix = "hearsay.private/quorum.v1/"
 
 // RenewalMethod is the name of the method that each member calls on the same receiver, in each probe interval.
 const RenewalMethod = QuorumPrefix + "renew"
+
+// QuorumMethods returns the names of the quorum's methods.
+func QuorumMethods() []string {
+	return []string{RenewalMethod, QuorumPrefix + "raft", QuorumPrefix + "inquire", QuorumPrefix + "access", QuorumPrefix + "wake"}
+}

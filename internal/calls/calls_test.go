@@ -18,7 +18,8 @@ const (
 	period        = time.Second
 	fragmentBytes = 1000
 	// method and the higher ones have a handler.
-	method = 7
+	method       = 7
+	urgentMethod = 100
 )
 
 var self = Process{Key: 1000, Nonce: 1}
@@ -59,7 +60,7 @@ func newWorld(receivers int) *world {
 	w.handle = func(key uint64, r *Request) { w.receivers[key].Answer(w.now, r, r.Payload, false) }
 	w.caller = NewCaller(CallerConfig{
 		Period: period, PieceBytes: fragmentBytes, Reach: func(p Process) Reach { return w.reach[p.Key] },
-		RoundTrip: func() time.Duration { return 2 * time.Millisecond },
+		RoundTrip: func() time.Duration { return 2 * time.Millisecond }, UrgentMethods: []uint32{urgentMethod},
 	})
 	for range receivers {
 		w.receivers = append(w.receivers, newReceiver())
@@ -70,6 +71,7 @@ func newWorld(receivers int) *world {
 func newReceiver() *Receiver {
 	return NewReceiver(ReceiverConfig{
 		Period: period, PieceBytes: fragmentBytes, IsKnown: func(Process) bool { return true }, IsLive: func(Process) bool { return true },
+		UrgentMethods: []uint32{urgentMethod},
 		Admit: func(m uint32) Admission {
 			if m >= method {
 				return Implemented
@@ -207,7 +209,7 @@ func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 			},
 			"cancel": func(t *rapid.T) {
 				if len(started) > 0 {
-					w.caller.Cancel(started[rapid.IntRange(0, len(started)-1).Draw(t, "call")])
+					w.caller.Cancel(w.now, started[rapid.IntRange(0, len(started)-1).Draw(t, "call")])
 				}
 			},
 			"drain": func(t *rapid.T) {
@@ -256,7 +258,7 @@ func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 				}
 			}
 		}
-		if c := w.caller; c.Stats.Open+c.window.inFlight+c.window.exchanges+len(c.timers)+len(c.peers) != 0 {
+		if c := w.caller; c.Stats.Open+c.window.inFlight+c.window.queued+len(c.timers)+len(c.peers) != 0 {
 			t.Fatalf("the caller keeps %d calls, %d messages in flight, %d timers and %d members", c.Stats.Open, c.window.inFlight, len(c.timers), len(c.peers))
 		}
 		for _, r := range w.receivers {
@@ -279,7 +281,7 @@ func TestCallSurvivesThousandsOfLaterOnes(t *testing.T) {
 	}
 	w.run(5*period, first.IsOver)
 	wantOutcomes(t, first, Done)
-	if slots := len(w.receivers[0].sessions[self.Key].slots); slots > peerWindow+1 {
+	if slots := len(w.receivers[0].sessions[self.Key].slots); slots > MaxRunning {
 		t.Errorf("the receiver keeps %d answers", slots)
 	}
 }

@@ -9,6 +9,10 @@ const (
 	maxStoredBytes = 32 << 20
 	callerBytes    = maxStoredBytes / 4
 	slotOverhead   = 192
+	// maxRequestBytes is the size of the large requests at which a receiver defers more, except for methods with fewer than
+	// sparePlaces calls.
+	maxRequestBytes = MaxRunning * MaxBytes
+	sparePlaces     = 4
 )
 
 // usage is what one caller, or all together, take of a receiver.
@@ -34,6 +38,8 @@ type capacity struct {
 	// counted is the sum of the callers' bytes, each up to callerBytes. Handlers that were already running can
 	// bring a caller above that, which must not stop the others.
 	counted int
+	// requestBytes is the size of the requests that have a place.
+	requestBytes int
 }
 
 // hasPlace reports whether a caller may begin another call of a method.
@@ -47,12 +53,18 @@ func (c *capacity) hasBytes(caller *usage) bool {
 	return caller.bytes < callerBytes && c.counted < maxStoredBytes
 }
 
+// hasRequestBytes reports whether there is room for another large request of a method.
+func (c *capacity) hasRequestBytes(method uint32) bool {
+	return c.requestBytes < maxRequestBytes || c.places[method] < sparePlaces
+}
+
 // isLow reports whether half of the response cache is in use.
 func (c *capacity) isLow() bool { return c.bytes > maxStoredBytes/2 }
 
-func (c *capacity) addPlaces(caller *usage, method uint32, count int) {
-	c.usage.addPlaces(method, count)
-	caller.addPlaces(method, count)
+func (c *capacity) addPlaces(s *slot, count int) {
+	c.usage.addPlaces(s.method, count)
+	s.session.usage.addPlaces(s.method, count)
+	c.requestBytes += count * s.requestBytes
 }
 
 func (c *capacity) addBytes(caller *usage, bytes int) {

@@ -62,13 +62,13 @@ func TestCallsThatWereOvertakenStillGetASlot(t *testing.T) {
 	var held []*Request
 	w.handle = func(_ uint64, r *Request) { held = append(held, r) }
 	for i := range uint32(3 * maxSlots) {
-		w.caller.Start(w.now, method+i/300%6, nil, never, []Target{{}})
+		w.caller.Start(w.now, method+i/300%24, nil, never, []Target{{}})
 	}
-	if w.run(2*period, nil); len(held) != maxSlots {
-		t.Fatalf("%d handlers run, want %d", len(held), maxSlots)
+	if w.run(2*period, nil); len(held) != maxSlots-urgentSlots {
+		t.Fatalf("%d handlers run, want %d", len(held), maxSlots-urgentSlots)
 	}
 	for len(held) > 0 {
-		for range min(len(held), 37) { // the youngest first
+		for range min(len(held), 4*37) { // the youngest first
 			w.receivers[0].Answer(w.now, held[len(held)-1], nil, false)
 			held = held[:len(held)-1]
 		}

@@ -17,7 +17,7 @@ func (r *Receiver) Drain() {
 	r.isDraining = true
 	for s := range r.slots {
 		if s.outcome == hearsayv1.CallOutcomeReceived {
-			r.capacity.addPlaces(&s.session.usage, s.method, -1)
+			r.capacity.addPlaces(s, -1)
 			s.outcome, s.request = hearsayv1.CallOutcomeUnimplemented, reassembly{}
 		}
 	}

@@ -3,72 +3,58 @@ package calls
 import "time"
 
 const (
-	// peerWindow is the smallest window of one member, and the most exchanges in flight to it that are not runs. Those
-	// and their replies must leave room for probes in the queue of a connection.
-	peerWindow = 24
-	// A run has an eighth of the window, and at least minRun fragments.
+	// A run has an eighth of the window. With a small one it has shortRun fragments, or a third.
 	runsPerWindow = 8
-	minRun        = 4
-	// A reply is late if queues have delayed it by a quarter of the round-trip time, and at least by minQueueDelay.
-	// lateReplies in a row are congestion; fewer may be jitter.
-	minQueueDelay = 10 * time.Millisecond
-	lateReplies   = 3
-	// After doubtReplies late replies in a row at the smallest window, the round trip itself may have become longer.
-	doubtReplies = 16
-	// pacingSlack is how early a run may be sent. Timers are not more exact.
+	shortRun      = 4
+	// pacingSlack is how early a message may be sent. Timers are not more exact.
 	pacingSlack = time.Millisecond
+	// collapseTimeouts in a row are persistent congestion (RFC 9002, section 7.6).
+	collapseTimeouts = 3
 )
 
-// path is the congestion control of the transfers to and from one member. It fills the link, and keeps the queue of
-// the bottleneck short, so that probes and small calls are neither dropped nor much delayed.
-//
-// The window grows by half in each round trip until the first congestion. Doubling would overflow a queue of one
-// round trip before a reply can tell. Afterwards it grows by one fragment in each round trip, and faster the longer
-// that goes well (as in H-TCP). A loss or late replies reduce it to 0.7 (RFC 9438), which empties the queue.
+// path is the congestion control of all calls to one member, in both directions. Sizes are in bytes.
 type path struct {
-	window, inFlight int
-	// credit counts the fragments that have arrived in time since the window last grew, and rounds the increases since
-	// the last reduction. reductionOrder is window.sent at that reduction, or 0.
-	credit, rounds int
-	reductionOrder uint64
-	// late counts the late replies in a row.
-	late int
-	// sendAt is the time for the next run.
-	sendAt Instant
-	// latestRTT is the last round-trip time. minRTT estimates it without the queues that this node causes, and baseRTT
-	// without those of this path. All start at the mean of all members. A lower sample replaces both estimates, and
-	// so does one taken under low load, from refreshAt on.
-	latestRTT, minRTT, baseRTT time.Duration
-	refreshAt                  Instant
-	// isMeasuring: runs wait until a single fragment has been sent with none of them ahead of it. Its round-trip time
-	// replaces baseRTT (as ProbeRTT in BBR). measureAt is the earliest time for that.
-	isMeasuring bool
-	measureAt   Instant
+	controller controller
+	delay      delayLimit
+	// segment is the cost of a full fragment.
+	segment, inFlight int
+	// lossOrder is window.sent at the last loss that has reduced the window. lostExchange is its cause, while that may be only late.
+	lossOrder    uint64
+	lostExchange *exchange
+	lostSerial   uint32
+	// sendAt is the time for the next message, and loadedAt the last time at which more than a segment was in flight.
+	sendAt, loadedAt Instant
+	// latestRTT is the last round-trip time, and minRTT estimates it without the queues that this node causes. Both start at the
+	// mean of all members. A lower sample replaces the estimate, and so does one taken under low load, from refreshAt on.
+	latestRTT, minRTT time.Duration
+	refreshAt         Instant
 }
 
-func newPath(meanRTT time.Duration) path {
-	return path{window: peerWindow, latestRTT: meanRTT, minRTT: meanRTT, baseRTT: meanRTT}
+func newPath(now Instant, segment int, meanRTT time.Duration) path {
+	p := path{segment: segment, latestRTT: meanRTT, minRTT: meanRTT}
+	p.restart(now)
+	return p
 }
 
-// pace notes that a run is sent. Runs are spread over two thirds of a round trip, because a burst of a whole
-// window can overflow the queue of the bottleneck.
-func (p *path) pace(now Instant, fragments int) {
-	p.sendAt = max(p.sendAt, now).Add(p.baseRTT * time.Duration(2*fragments) / time.Duration(3*p.window))
+// restart forgets the capacity of a path that has not been used for a while (RFC 7661).
+func (p *path) restart(now Instant) {
+	p.controller, p.lostExchange, p.loadedAt = newCubic(p.segment), nil, now
+	p.delay = delayLimit{segment: p.segment, size: initialDelayLimit * p.segment, baseRTT: p.minRTT}
 }
 
-// observe adds a round-trip time, which may include the time of a handler up to handlerTime. It reports congestion.
-func (p *path) observe(sample, handlerTime time.Duration) (isCongested bool) {
-	p.latestRTT, p.minRTT, p.baseRTT = sample, min(p.minRTT, sample), min(p.baseRTT, sample)
-	if p.late++; sample <= p.baseRTT+max(p.baseRTT/4, minQueueDelay)+handlerTime {
-		p.late = 0
-	}
-	return p.late >= lateReplies
+func (p *path) window() int { return min(p.controller.window(), p.delay.size) }
+
+// runLength returns the number of fragments in a run. shared is the window of all members.
+func (p *path) runLength(shared int) int {
+	fragments := min(p.window(), shared) / p.segment
+	return min(max(fragments/runsPerWindow, min(fragments/3, shortRun), 1), MaxRun)
 }
 
-// doubt begins a measurement if the smallest window does not end the delay, at most once in an interval.
-func (p *path) doubt(now Instant, interval time.Duration) {
-	if p.late >= doubtReplies && p.window == peerWindow && now >= p.measureAt {
-		p.isMeasuring, p.measureAt = true, now.Add(interval)
+// pace notes that bytes were sent. Beyond the initial window they are spread over two thirds of a round trip, because a burst can
+// overflow the queue of the bottleneck.
+func (p *path) pace(now Instant, bytes int) {
+	if p.inFlight >= initialPeerWindow*p.segment {
+		p.sendAt = max(p.sendAt, now).Add(p.delay.baseRTT * time.Duration(2*bytes) / time.Duration(3*p.window()))
 	}
 }
 
@@ -77,26 +63,48 @@ func (p *path) queueDelay() time.Duration { return p.latestRTT - p.minRTT }
 
 // isQueued reports whether a window would keep maxQueued fragments in queues, at the latest delay (TCP Vegas).
 func (p *path) isQueued(window int) bool {
-	return time.Duration(window)*(p.latestRTT-p.baseRTT) > maxQueued*p.latestRTT
+	return time.Duration(window/p.segment)*(p.latestRTT-p.delay.baseRTT) > maxQueued*p.latestRTT
 }
 
-// grow enlarges the window after fragments have arrived, if they were timely and at least a quarter of it is in use.
-func (p *path) grow(fragments int) {
-	if p.late > 0 || 4*p.inFlight < p.window || p.isQueued(p.window) {
-		return
-	}
-	switch p.credit += fragments; {
-	case p.reductionOrder == 0:
-		p.window, p.credit = p.window+p.credit/2, p.credit%2
-	case p.credit >= p.window:
-		p.window, p.credit, p.rounds = p.window+1+min(p.rounds, p.window/8), 0, p.rounds+1
-	}
-	p.window = min(p.window, maxWindow)
+// localShare returns how many of some bytes in flight can be in the queues of the transports. The others are on the wire.
+func (p *path) localShare(bytes int) int {
+	return bytes / max(int(p.minRTT/(2*pacingSlack)), 1)
 }
 
-// congested reduces the window, once for all exchanges that were in flight together. sent is window.sent.
-func (p *path) congested(x *exchange, sent uint64) {
-	if x.sendOrder > p.reductionOrder && (x.isRun || p.window > peerWindow) { // small calls alone do not end the fast start
-		p.window, p.credit, p.rounds, p.reductionOrder = max(p.window*7/10, peerWindow), 0, 0, sent
+// grow enlarges the window after bytes of an exchange have arrived, as far as it is in use.
+func (p *path) grow(now Instant, x *exchange, bytes int) {
+	if 2*max(p.inFlight, x.flight) >= p.controller.window() && x.sendOrder > p.lossOrder {
+		p.controller.acked(now, bytes, p.latestRTT)
+	}
+	if 4*p.inFlight >= p.delay.size && !p.isQueued(p.delay.size) {
+		p.delay.grow(bytes)
+	}
+}
+
+// lost reduces the window, once for all exchanges that were in flight together. sent is window.sent. A single datagram has not
+// used the window, and its timer backs off (RFC 8085, section 3.1.3).
+func (p *path) lost(x *exchange, sent uint64) {
+	if x.sendOrder > p.lossOrder && x.flight > p.segment && !x.isGreeting {
+		p.controller.lost(max(x.flight, p.inFlight))
+		p.lossOrder, p.lostExchange, p.lostSerial = sent, x, x.last.serial
+	}
+}
+
+// arrived notes which transmission has completed an exchange. If that has counted as lost, it was only late (RFC 4015).
+func (p *path) arrived(x *exchange, serial uint32) {
+	if p.lostExchange == x && p.lostSerial == serial {
+		p.controller.undo()
+		p.lostExchange = nil
+	}
+}
+
+// delayed reacts to late replies, once for all exchanges that were in flight together. sent is window.sent.
+func (p *path) delayed(x *exchange, sent uint64, patientUntil Instant) {
+	switch {
+	case x.sendOrder <= p.delay.reductionOrder || x.flight <= minPeerWindow*p.segment:
+	case p.delay.isFutile():
+		p.delay.suspend(patientUntil, p.latestRTT)
+	default:
+		p.delay.reduce(p.window(), sent)
 	}
 }

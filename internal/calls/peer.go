@@ -5,22 +5,22 @@ import "slices"
 // peer is the caller's state for one receiver.
 type peer struct {
 	Process
-	// hasRuns: the receiver has version 2 of the protocol. refusal, unless it is Open, ends each new call at once.
+	// hasRuns: the receiver has at least version 2 of the protocol. refusal, unless it is Open, ends each new call at once.
 	hasRuns bool
 	refusal Outcome
 
-	// slots holds the started deliveries by slot index, or nil, and numbers the latest call number of each slot.
-	slots   []*delivery
-	numbers []uint64
-	// The send queues are retransmits, transfers (calls with fragments left), large (large requests with a slot,
-	// not begun) and lanes (calls without a slot). Finished entries are removed lazily.
-	retransmits      []*exchange
-	transfers, large []*delivery
-	lanes            []*lane
-	// pending counts the unfinished calls, and singles the exchanges in flight that are not runs.
-	pending, singles int
-	// isScheduled is true while the peer is in Caller.sendQueue, and isPaced while it is in Caller.paced.
-	isScheduled, isPaced, isCallNext bool
+	// A new call waits in arrivals until the next step, then in a lane, and then has a slot.
+	arrivals []*delivery
+	lanes    []*lane
+	slots    slotTable
+	// served is the virtual time of the latest turn of a lane.
+	served int64
+	// pending counts the unfinished calls.
+	pending int
+	// These are parts of path.inFlight: that of small calls, and what of all single messages can be in local queues.
+	smallInFlight, queued int
+	// The peer is in Caller.sendQueue, Caller.urgent and Caller.paced while these are true.
+	isScheduled, isUrgent, isPaced bool
 
 	path     path
 	progress ackProgress
@@ -33,175 +33,46 @@ type peer struct {
 	silentSince, usedAt Instant
 }
 
-// lane has the calls of one method, so that a method whose handlers hang blocks no other.
-type lane struct {
-	method  uint32
-	waiting []*delivery
-	// started counts the calls that have a slot.
-	started int
-}
-
-func (p *peer) hasRunsInFlight() bool { return p.path.inFlight > p.singles }
-
-// wait adds a delivery to those without a slot.
-func (p *peer) wait(d *delivery) {
-	at := slices.IndexFunc(p.lanes, func(l *lane) bool { return l.method == d.call.Method })
-	if at < 0 {
-		at, p.lanes = len(p.lanes), append(p.lanes, &lane{method: d.call.Method})
+// laneOf returns the lane of a method, which it adds if necessary.
+func (c *Caller) laneOf(now Instant, p *peer, method uint32) *lane {
+	for _, l := range p.lanes {
+		if l.method == method {
+			return l
+		}
 	}
-	p.lanes[at].waiting = append(p.lanes[at].waiting, d)
+	l := &lane{method: method, isUrgent: slices.Contains(c.cfg.UrgentMethods, method), replyBytes: c.cfg.PieceBytes / 3, usedAt: now}
+	p.lanes = append(p.lanes, l)
+	return l
 }
 
 // deliveries iterates over the unfinished deliveries of a peer.
 func (p *peer) deliveries(yield func(*delivery) bool) {
-	for i := -1; i < len(p.lanes); i++ {
-		list := p.slots
-		if i >= 0 {
-			list = p.lanes[i].waiting
-		}
-		for _, d := range list {
-			if d != nil && !d.isOver() && !yield(d) {
-				return
-			}
-		}
-	}
+	stops := func(d *delivery) bool { return d != nil && !d.isOver() && !yield(d) }
+	stopsIn := func(l *lane) bool { return slices.ContainsFunc(l.small, stops) || slices.ContainsFunc(l.large, stops) }
+	_ = slices.ContainsFunc(p.slots.calls, stops) || slices.ContainsFunc(p.lanes, stopsIn) || slices.ContainsFunc(p.arrivals, stops)
 }
 
-// removeFinished removes the finished entries from the send queues.
-func (p *peer) removeFinished() {
-	p.retransmits = slices.DeleteFunc(p.retransmits, func(x *exchange) bool { return x.state == closed })
-	p.transfers = slices.DeleteFunc(p.transfers, (*delivery).isOver)
-	p.large = slices.DeleteFunc(p.large, (*delivery).isOver)
+// tidy removes the finished entries from the lanes, and the lanes that have been idle since a time.
+func (p *peer) tidy(idleSince Instant) {
 	p.lanes = slices.DeleteFunc(p.lanes, func(l *lane) bool {
-		l.waiting = slices.DeleteFunc(l.waiting, (*delivery).isOver)
-		return len(l.waiting)+l.started == 0
+		l.removeFinished()
+		return l.pending == 0 && l.usedAt <= idleSince
 	})
 }
 
-// allowance says what may be sent to a peer.
-type allowance struct {
-	// run is the number of fragments in a run. It is 0 if transfers must wait.
-	run int
-	// single: a call with a small request may begin. Its request must not exceed bytes.
-	single bool
-	bytes  int
+// hasSlotFor reports whether a waiting call can begin.
+func (p *peer) hasSlotFor(d *delivery) bool {
+	if d.lane.started >= MaxRunning && d.lane.started >= d.lane.slotLimit(p) {
+		return false
+	}
+	if usable := p.slots.usable(d.call.Number, d.lane.isUrgent); usable != 1 {
+		return usable > 1
+	}
+	return !p.hasOlder(d)
 }
 
-// next returns the exchange to send, or nil. Retransmissions come first, except after a timeout: then new calls do,
-// because the path may drop only the retransmitted messages, such as large ones. Small calls alternate with the runs
-// of transfers.
-func (p *peer) next(now Instant, allowed allowance, fragmentBytes int) *exchange {
-	if p.timeouts > 0 {
-		if x := p.nextSmallCall(now, allowed, fragmentBytes); x != nil {
-			return x
-		}
-	}
-	if x := p.nextRetransmit(allowed); x != nil {
-		return x
-	}
-	if p.isCallNext = !p.isCallNext; !p.isCallNext {
-		if x := p.nextRun(allowed.run, fragmentBytes); x != nil {
-			return x
-		}
-	}
-	if x := p.nextSmallCall(now, allowed, fragmentBytes); x != nil {
-		return x
-	}
-	return p.nextRun(allowed.run, fragmentBytes)
-}
-
-// nextRetransmit returns the first queued exchange that may be sent. It splits a run that is too long by now.
-func (p *peer) nextRetransmit(allowed allowance) *exchange {
-	for len(p.retransmits) > 0 && p.retransmits[0].state != queued {
-		pop(&p.retransmits)
-	}
-	at := slices.IndexFunc(p.retransmits, func(x *exchange) bool {
-		return x.state == queued && (x.fragments.len() == 1 && allowed.single || x.fragments.len() > 1 && allowed.run > 0)
-	})
-	if at < 0 {
-		return nil
-	}
-	x := p.retransmits[at]
-	if head, tail := x.fragments.split(max(allowed.run, 1)); tail.bits != 0 {
-		x.fragments, p.retransmits[at] = head, x.delivery.startExchange(tail)
-	} else {
-		p.retransmits = slices.Delete(p.retransmits, at, at+1)
-	}
-	return x
-}
-
-// nextRun returns the next run of a transfer, or nil. Transfers take turns, because the receiver discards idle
-// calls. A large request begins when the one before it has been sent.
-func (p *peer) nextRun(length, fragmentBytes int) *exchange {
-	if length == 0 {
-		return nil
-	}
-	for len(p.large) > 0 && !slices.ContainsFunc(p.transfers, func(d *delivery) bool { return d.phase == sendingRest && d.next < d.end }) {
-		switch d := pop(&p.large); {
-		case d.isOver():
-		case !p.hasRuns:
-			return d.startExchange(firstFragment)
-		default:
-			d.phase, d.end = sendingRest, d.call.request.lastFragment(fragmentBytes)+1
-			p.transfers = append(p.transfers, d)
-		}
-	}
-	for len(p.transfers) > 0 {
-		if d := pop(&p.transfers); d.next < d.end {
-			fragments := runFrom(d.next, min(length, int(d.end-d.next)))
-			if d.next += uint32(fragments.len()); d.next < d.end {
-				p.transfers = append(p.transfers, d)
-			}
-			return d.startExchange(fragments)
-		}
-	}
-	return nil
-}
-
-// nextSmallCall begins the oldest call with a request of one fragment that can get a slot, and returns its exchange.
-// It gives slots to the older large calls on the way, so that it can overtake them.
-func (p *peer) nextSmallCall(now Instant, allowed allowance, fragmentBytes int) *exchange {
-	for {
-		l, slot := p.nextLane()
-		if l == nil {
-			return nil
-		}
-		size := l.waiting[0].call.request.size()
-		if size <= fragmentBytes && (!allowed.single || size > allowed.bytes) {
-			return nil
-		}
-		if slot == len(p.slots) {
-			p.slots, p.numbers = append(p.slots, nil), append(p.numbers, 0)
-		}
-		d := pop(&l.waiting)
-		l.started++
-		d.lane, d.slot, d.startedAt = l, uint32(slot), now
-		if p.slots[slot], p.numbers[slot] = d, d.call.Number; size <= fragmentBytes {
-			return d.startExchange(firstFragment)
-		}
-		p.large = append(p.large, d)
-	}
-}
-
-// nextLane returns the lane with the oldest call that can get a slot, and that slot.
-//
-// The call numbers in a slot must increase. Calls overtake another only while its method has all its slots. Those
-// have lower numbers, and no younger call gets one of them first. So each call gets a slot in the end.
-func (p *peer) nextLane() (oldest *lane, slot int) {
-	for _, l := range p.lanes {
-		for len(l.waiting) > 0 && l.waiting[0].isOver() {
-			pop(&l.waiting)
-		}
-		if len(l.waiting) == 0 || l.started == methodSlots || oldest != nil && oldest.waiting[0].call.Number < l.waiting[0].call.Number {
-			continue
-		}
-		free := 0
-		for free < len(p.slots) && (p.slots[free] != nil || p.numbers[free] > l.waiting[0].call.Number) {
-			free++
-		}
-		if free < methodSlots || p.hasRuns && free < maxSlots {
-			oldest, slot = l, free
-		}
-	}
-	return oldest, slot
+// hasOlder reports whether a call that began before d waits for a slot.
+func (p *peer) hasOlder(d *delivery) bool {
+	isOlder := func(other *delivery) bool { return other != nil && other.call.Number < d.call.Number }
+	return slices.ContainsFunc(p.lanes, func(l *lane) bool { return isOlder(head(&l.small)) || isOlder(head(&l.large)) })
 }

@@ -37,6 +37,8 @@ type ReceiverConfig struct {
 	PieceBytes int
 	// Admit reports whether a method has a handler.
 	Admit func(method uint32) Admission
+	// UrgentMethods are taken whatever memory the others use.
+	UrgentMethods []uint32
 	// IsKnown reports whether a process may still send messages, even if it is now considered dead. If not,
 	// the receiver discards its state for that process, including what it needs to detect duplicates.
 	IsKnown func(Process) bool
@@ -89,11 +91,13 @@ type slot struct {
 	index, serial uint32
 	number        uint64
 	// outcome is Received while the request is incomplete. running is set while it is Running.
-	outcome      hearsayv1.CallOutcome
-	running      *Request
-	method       uint32
-	deadline     Instant
-	request      reassembly
+	outcome  hearsayv1.CallOutcome
+	running  *Request
+	method   uint32
+	deadline Instant
+	request  reassembly
+	// requestBytes is the size with which the request counts while it has a place.
+	requestBytes int
 	response     content
 	code         uint32
 	lastActiveAt Instant
@@ -180,7 +184,7 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 		return s
 	case r.refuses(m.Channel):
 		return s
-	case admission == NotYet || !r.capacity.hasBytes(&caller.usage) || admission == Implemented && !r.capacity.hasPlace(&caller.usage, s.method),
+	case admission == NotYet || !r.hasMemory(caller, m) || admission == Implemented && !r.capacity.hasPlace(&caller.usage, s.method),
 		timeout > 0 && timeout <= r.stall.longestWait(now, r.cfg.Period): // a caller that still waits sends it again
 		if s.outcome = hearsayv1.CallOutcomeBusy; m.Piece == runOf(m).highest() {
 			r.Stats.Deferred++
@@ -188,7 +192,8 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 		return s
 	case admission == Implemented:
 		s.outcome = hearsayv1.CallOutcomeReceived
-		r.capacity.addPlaces(&caller.usage, s.method, 1)
+		s.requestBytes = min(int(min(m.LastPiece, maxFragments))*r.cfg.PieceBytes, MaxBytes)
+		r.capacity.addPlaces(s, 1)
 	}
 	if timeout > 0 {
 		s.deadline = now.Add(timeout)
@@ -200,6 +205,12 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 	caller.slots[m.Slot], caller.lastNumbers[m.Slot] = s, m.Number
 	r.capacity.addBytes(&caller.usage, slotOverhead)
 	return s
+}
+
+// hasMemory reports whether there is room for the request and the response of a new call.
+func (r *Receiver) hasMemory(caller *session, m *hearsayv1.AppMessage) bool {
+	return r.capacity.hasBytes(&caller.usage) && (m.LastPiece == 0 || r.capacity.hasRequestBytes(m.Channel)) ||
+		slices.Contains(r.cfg.UrgentMethods, m.Channel)
 }
 
 // addRequestFragment passes the request to the application if it is now complete. Otherwise it acknowledges a run when
@@ -231,7 +242,7 @@ func (r *Receiver) addRequestFragment(now Instant, id string, s *slot, m *hearsa
 func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFailed bool) {
 	r.Stats.Running--
 	s := request.slot
-	r.capacity.addPlaces(&s.session.usage, s.method, -1)
+	r.capacity.addPlaces(s, -1)
 	if s.running = nil; s.outcome != hearsayv1.CallOutcomeRunning {
 		return // the call was removed while its handler ran
 	}
@@ -267,6 +278,9 @@ func (r *Receiver) replyWithRun(now Instant, s *slot, wanted run) {
 // reply sends the state of a call. It acknowledges a request fragment, or carries a response fragment if there is one.
 func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 	m := hearsayv1.AppMessage{Number: s.number, Receiver: s.session.Nonce, Outcome: s.outcome, Slot: s.index, Serial: s.serial}
+	if s.index >= manySlots && fragment == 0 {
+		m.Slots = maxSlots
+	}
 	switch s.outcome {
 	case hearsayv1.CallOutcomeReceived:
 		m.Piece, m.Run = fragment, s.request.inBlock(fragment/MaxRun)
@@ -293,7 +307,7 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 // remove frees a slot. The call number stays in the session, so that a duplicate cannot run the handler.
 func (r *Receiver) remove(s *slot) {
 	if s.outcome == hearsayv1.CallOutcomeReceived {
-		r.capacity.addPlaces(&s.session.usage, s.method, -1)
+		r.capacity.addPlaces(s, -1)
 	}
 	if s.running != nil {
 		s.running.abandon()

@@ -20,13 +20,13 @@ func (c *Caller) Greeted(from Process, knowsCalls bool) {
 		return
 	}
 	p.timeouts, p.link = 0, link{}
-	c.grow(p, c.repeatGreetings(p))
+	c.growShared(p, c.repeatGreetings(p)*c.segment)
 	c.schedule(p)
 }
 
 // repeatGreetings queues the exchanges of a peer for which a greeting is in flight, and returns their number.
 func (c *Caller) repeatGreetings(p *peer) (count int) {
-	for _, d := range p.slots {
+	for _, d := range p.slots.calls {
 		if d == nil {
 			continue
 		}
@@ -47,14 +47,16 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 		return
 	}
 	p.timeouts, p.silentSince, p.progress.at, p.link = 0, never, now, link{}
-	p.hasRuns = p.hasRuns || m.Run != 0
+	if m.Run != 0 || m.Slots != 0 {
+		p.hasRuns, p.slots.limit = true, max(p.slots.limit, slotsOfVersion2, int(min(m.Slots, maxSlots)))
+	}
 	c.schedule(p)
-	if m.Slot >= uint32(len(p.slots)) {
+	if m.Slot >= uint32(len(p.slots.calls)) {
 		return
 	}
-	d := p.slots[m.Slot]
+	d := p.slots.calls[m.Slot]
 	if d == nil || d.call.Number != m.Number {
-		if m.Outcome == hearsayv1.CallOutcomeRunning && m.Number <= p.numbers[m.Slot] { // it has missed the end of the call
+		if m.Outcome == hearsayv1.CallOutcomeRunning && m.Number <= p.slots.numbers[m.Slot] { // it has missed the end of the call
 			c.sendOver(p, m.Slot, m.Number)
 		}
 		return
@@ -67,15 +69,16 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 		c.retryLater(now, d)
 		return
 	}
+	d.setDeferred(false)
 	switch d.isAccepted = true; {
 	case m.Outcome == hearsayv1.CallOutcomeReceived:
-		c.requestArrived(now, d, runOf(m))
+		c.requestArrived(now, d, m)
 	case m.Outcome == hearsayv1.CallOutcomeRunning:
 		c.schedulePoll(now, d)
 	case m.Outcome == hearsayv1.CallOutcomeDone:
-		c.addResponseFragment(d, m, Done)
+		c.addResponseFragment(now, d, m, Done)
 	case m.Outcome == hearsayv1.CallOutcomeFailed:
-		c.addResponseFragment(d, m, Failed)
+		c.addResponseFragment(now, d, m, Failed)
 	case m.Outcome == hearsayv1.CallOutcomeUnimplemented && m.IsOver:
 		c.end(d, Leaving, nil)
 		if m.Channel == 0 { // otherwise it still takes the calls of other methods
@@ -84,7 +87,7 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 	case m.Outcome == hearsayv1.CallOutcomeUnimplemented:
 		c.end(d, NoHandler, nil)
 	case now >= d.call.deadline:
-		c.end(d, Canceled, nil)
+		c.giveUp(now, d)
 	default:
 		c.end(d, Lost, nil)
 	}
@@ -99,6 +102,10 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 		return
 	}
 	x, p := d.exchanges[at], d.peer
+	isWhole := m.Outcome != hearsayv1.CallOutcomeReceived && d.phase != fetchingRest // arrived handles the others
+	if isWhole {
+		p.path.arrived(x, m.Serial)
+	}
 	if c.window.progress.at = now; x.isSampled {
 		return
 	}
@@ -109,13 +116,10 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 		c.window.progress.note(now, x.sendOrder)
 	}
 	c.window.rtt.Observe(sample)
-	switch {
-	case x.isRun:
-	case x.isLowLoad && (x.isMeasure || now >= p.path.refreshAt): // the route may have changed
-		p.path.minRTT, p.path.baseRTT, p.path.refreshAt = sample, sample, now.Add(idleTimeoutPeriods*c.cfg.Period)
-	case x.isMeasure:
-		p.path.baseRTT = sample
+	if !x.isRun && x.isLowLoad && now >= p.path.refreshAt || p.path.minRTT == 0 { // the route may have changed
+		p.path.minRTT, p.path.delay.baseRTT, p.path.refreshAt = sample, sample, now.Add(idleTimeoutPeriods*c.cfg.Period)
 	}
+	p.path.latestRTT, p.path.minRTT = sample, min(p.path.minRTT, sample)
 	var handlerTime time.Duration
 	if m.Outcome != hearsayv1.CallOutcomeReceived && d.phase < polling {
 		handlerTime = ackDelay
@@ -127,30 +131,32 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 		}
 		c.cfg.Measured(p.Process, sample-handlerTime, most)
 	}
-	if p.path.observe(sample, handlerTime) {
-		p.path.congested(x, c.window.sent)
-		p.path.doubt(now, 2*c.cfg.Period)
+	if p.path.delay.observe(now, sample, handlerTime) {
+		p.path.delayed(x, c.window.sent, now.Add(idleTimeoutPeriods*c.cfg.Period))
 	}
 	if p.path.queueDelay() > c.cfg.Period/queueDelayDivisor {
 		c.window.congested(x)
-	} else if m.Outcome != hearsayv1.CallOutcomeReceived && d.phase != fetchingRest { // arrived counts the others
-		c.grow(p, x.fragments.len())
+	} else if isWhole {
+		c.grow(now, x, max(x.charge.path, x.charge.shared))
 	}
 }
 
-// grow enlarges the windows after fragments to or from a peer have arrived, unless queues are long.
-func (c *Caller) grow(p *peer, fragments int) {
+// grow enlarges the windows after an exchange has delivered up to a number of bytes.
+func (c *Caller) grow(now Instant, x *exchange, bytes int) {
+	c.growShared(x.delivery.peer, bytes)
+	x.delivery.peer.path.grow(now, x, min(bytes, x.charge.path))
+}
+
+// growShared enlarges the window of all members after bytes to or from a peer have arrived, unless queues are long.
+func (c *Caller) growShared(p *peer, bytes int) {
 	// The window doubles in each round trip, and the delay with it.
 	if 2*p.path.queueDelay() <= c.cfg.Period/queueDelayDivisor && !p.path.isQueued(c.window.size) {
-		c.window.grow(fragments)
-	}
-	if p.hasRuns {
-		p.path.grow(fragments)
+		c.window.grow(bytes)
 	}
 }
 
 // arrived removes fragments from the exchanges of a delivery, and closes those that have none left.
-func (c *Caller) arrived(d *delivery, fragments run) {
+func (c *Caller) arrived(now Instant, d *delivery, fragments run, serial uint32) {
 	for i := len(d.exchanges) - 1; i >= 0; i-- {
 		x := d.exchanges[i]
 		count := bits.OnesCount64(x.fragments.bits & fragments.bits)
@@ -158,11 +164,12 @@ func (c *Caller) arrived(d *delivery, fragments run) {
 			continue
 		}
 		if x.state == inFlight {
-			c.grow(d.peer, count)
-			c.charge(x, 0, -count)
+			c.grow(now, x, count*c.segment)
+			c.setCharge(x, x.charge.without(count*c.segment))
 			x.first, x.attempts = x.last, 1
 		}
 		if x.fragments.bits &^= fragments.bits; x.fragments.bits == 0 {
+			d.peer.path.arrived(x, serial)
 			c.close(x)
 		}
 	}
@@ -173,6 +180,7 @@ func (c *Caller) retryLater(now Instant, d *delivery) {
 	if d.isAccepted {
 		return
 	}
+	d.setDeferred(true)
 	if d.phase != sendingFirst {
 		c.enterPhase(d, sendingFirst, 0, 0)
 		d.startExchange(firstFragment)
@@ -181,11 +189,11 @@ func (c *Caller) retryLater(now Instant, d *delivery) {
 }
 
 // requestArrived handles the acknowledgement of request fragments. The receiver still lacks others.
-func (c *Caller) requestArrived(now Instant, d *delivery, fragments run) {
+func (c *Caller) requestArrived(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	if d.phase > sendingRest {
 		return
 	}
-	if c.arrived(d, fragments); len(d.exchanges) > 0 {
+	if c.arrived(now, d, runOf(m), m.Serial); len(d.exchanges) > 0 {
 		return
 	}
 	if d.phase == sendingFirst {
@@ -208,20 +216,26 @@ func (c *Caller) schedulePoll(now Instant, d *delivery) {
 }
 
 // addResponseFragment adds a fragment to the response, and ends the delivery if the response is complete or invalid.
-func (c *Caller) addResponseFragment(d *delivery, m *hearsayv1.AppMessage, outcome Outcome) {
+func (c *Caller) addResponseFragment(now Instant, d *delivery, m *hearsayv1.AppMessage, outcome Outcome) {
 	if d.phase < fetchingRest && m.Piece != 0 {
 		return
+	}
+	if l := d.lane; d.phase < fetchingRest {
+		l.replyBytes += (min(len(m.Payload), c.cfg.PieceBytes) - l.replyBytes) / 8
+	} else {
+		c.arrived(now, d, runFrom(m.Piece, 1), m.Serial)
 	}
 	response, isComplete, isValid := d.response.add(m)
 	switch {
 	case !isValid:
 		c.end(d, Lost, nil)
 	case isComplete:
+		if d.lane.load.answers++; !d.hasStalled {
+			d.lane.load.observe(now.Sub(d.startedAt))
+		}
 		d.result.Code = m.Code
 		c.end(d, outcome, response.body)
 	case d.phase < fetchingRest:
 		c.enterPhase(d, fetchingRest, 1, m.LastPiece+1)
-	default:
-		c.arrived(d, runFrom(m.Piece, 1))
 	}
 }

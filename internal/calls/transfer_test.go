@@ -64,31 +64,31 @@ func TestOnlyLostFragmentsAreRepeated(t *testing.T) {
 		}
 		return time.Millisecond, true
 	}
-	before := w.caller.peers[0].path.window
+	before := w.caller.peers[0].path.window()
 	w.echoLarge(t, 1)
-	fragments, after := int(content{body: payloadOf(MaxBytes)}.lastFragment(fragmentBytes))+1, w.caller.peers[0].path.window
+	fragments, after := int(content{body: payloadOf(MaxBytes)}.lastFragment(fragmentBytes))+1, w.caller.peers[0].path.window()
 	if sent := len(w.sent) - w.withoutPayload(); sent != 2*fragments+2 || after >= before {
 		t.Errorf("%d fragments were sent, want %d; the window was %d, and is %d", sent, 2*fragments+2, before, after)
 	}
 }
 
-// A node of version 1 neither writes nor reads runs. It moves peerWindow fragments in each round trip.
+// A node of version 1 neither writes nor reads runs. It moves at least 24 fragments in each round trip.
 func TestVersion1KeepsItsSpeed(t *testing.T) {
 	w := newWorld(1)
 	w.travel = func(m *message) (time.Duration, bool) {
-		if !m.isAnswer && (m.Message.Run != 0 || m.Message.Slot >= methodSlots) {
+		if !m.isAnswer && (m.Message.Run != 0 || m.Message.Slot >= slotsOfVersion1) {
 			t.Fatalf("version 1 gets %v", m.Message)
 		}
-		m.Message.Run = 0
+		m.Message.Run, m.Message.Slots = 0, 0
 		return 25 * time.Millisecond, true
 	}
 	w.caller.cfg.RoundTrip = func() time.Duration { return 50 * time.Millisecond }
-	roundTrips := 2 * (MaxBytes/fragmentBytes/peerWindow + 2)
+	roundTrips := 2 * (MaxBytes/fragmentBytes/24 + 2)
 	if took := w.echoLarge(t, 1); took > time.Duration(roundTrips)*50*time.Millisecond {
 		t.Errorf("a call takes %v, want %d round trips", took, roundTrips)
 	}
 	w.handle = func(uint64, *Request) {}
-	for i := range uint32(2 * methodSlots) {
+	for i := range uint32(2 * slotsOfVersion1) {
 		w.caller.Start(w.now, method+i%2, nil, never, []Target{{}})
 	}
 	w.run(5*period, nil)

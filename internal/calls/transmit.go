@@ -17,8 +17,6 @@ const (
 	maxDoublings = 6
 	// streamTimeouts is how many retransmission timeouts a run on a stream may take.
 	streamTimeouts = 8
-	// messageOverhead is the approximate size in bytes of a message without its payload.
-	messageOverhead = 24
 )
 
 // Step handles expired timers, sends what the windows allow, and returns when Step must be called again.
@@ -26,20 +24,28 @@ func (c *Caller) Step(now Instant) Instant {
 	for len(c.timers) > 0 && c.timers[0].dueAt <= now {
 		c.expire(now, c.timers[0])
 	}
+	for len(c.called) > 0 {
+		c.admit(now, pop(&c.called))
+	}
 	c.paced = slices.DeleteFunc(c.paced, func(p *peer) bool {
 		if p.isPaced = p.path.sendAt > now.Add(pacingSlack); !p.isPaced {
 			c.schedule(p)
 		}
 		return !p.isPaced
 	})
+	for len(c.urgent) > 0 {
+		p := pop(&c.urgent)
+		c.sendUrgent(now, p)
+		p.isUrgent = false
+	}
 	for len(c.sendQueue) > 0 && c.window.hasRoom() {
 		p := pop(&c.sendQueue)
 		p.isScheduled = false
 		c.sendBatch(now, p)
 	}
-	next := never
+	next := c.endRefused(now)
 	if len(c.timers) > 0 {
-		next = c.timers[0].dueAt
+		next = min(next, c.timers[0].dueAt)
 	}
 	for _, p := range c.paced {
 		next = min(next, p.path.sendAt.Add(-pacingSlack/2))
@@ -47,76 +53,20 @@ func (c *Caller) Step(now Instant) Instant {
 	return next
 }
 
-// schedule adds a peer to the send queue if it may have something to send and is not queued yet.
-func (c *Caller) schedule(p *peer) {
-	hasWaiting := func(l *lane) bool { return len(l.waiting) > 0 }
-	if !p.isScheduled && (len(p.retransmits)+len(p.transfers)+len(p.large) > 0 || slices.ContainsFunc(p.lanes, hasWaiting)) {
-		p.isScheduled, c.sendQueue = true, append(c.sendQueue, p)
-	}
-}
-
-// sendBatch sends a run to a peer, or about one datagram of small messages. Then it is the next peer's turn.
-func (c *Caller) sendBatch(now Instant, p *peer) {
-	greets := c.checkReach(p) == Unheard || p.timeouts >= greetAfterTimeouts
-	room := c.cfg.PieceBytes
-	for room >= 0 && c.window.hasRoom() {
-		allowed := c.allow(now, p, greets)
-		allowed.bytes = room
-		x := p.next(now, allowed, c.cfg.PieceBytes)
-		if x == nil {
-			break
-		}
-		room -= c.send(now, x, greets) + messageOverhead
-	}
-	if room < c.cfg.PieceBytes {
-		c.schedule(p)
-	}
-}
-
-// allow returns what may be sent to a peer now. One that is unresponsive or never heard gets one message at a time.
-func (c *Caller) allow(now Instant, p *peer, greets bool) allowance {
-	single := p.singles < peerWindow
-	if greets || p.timeouts > 0 {
-		single = p.path.inFlight == 0
-	}
-	switch {
-	case greets || p.timeouts > 0 || !p.hasRuns:
-		if single {
-			return allowance{run: 1, single: true}
-		}
-	case p.path.isMeasuring:
-		if single && !p.hasRunsInFlight() {
-			return allowance{run: 1, single: true}
-		}
-	case p.path.inFlight >= p.path.window:
-	case p.path.sendAt > now.Add(pacingSlack):
-		if !p.isPaced {
-			p.isPaced, c.paced = true, append(c.paced, p)
-		}
-	default:
-		return allowance{run: min(max(min(p.path.window, c.window.size)/runsPerWindow, minRun), MaxRun), single: single}
-	}
-	return allowance{single: single}
-}
-
 // send transmits an exchange, or a probe instead if greets is true. It returns the size of the payload.
 func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
 	d := x.delivery
 	p := d.peer
 	if now >= d.call.deadline {
-		c.end(d, Canceled, nil)
+		c.giveUp(now, d)
 		return 0
 	}
 	x.isRun = x.fragments.len() > 1
-	if x.isMeasure = p.path.isMeasuring && !p.hasRunsInFlight(); x.isMeasure {
-		p.path.isMeasuring = false
-	}
 	out := Outgoing{To: p.Process, Message: hearsayv1.AppMessage{
 		Number: d.call.Number, Receiver: p.Nonce, Slot: d.slot, Piece: x.fragments.lowest(), Serial: d.serial,
 	}}
 	if x.isRun {
 		out.Message.Run = x.fragments.bits
-		p.path.pace(now, x.fragments.len())
 	}
 	switch {
 	case greets:
@@ -134,8 +84,14 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
 	c.window.sent++
 	// Messages to unresponsive peers do not count against the window, so that dead members cannot block other calls.
 	x.state, x.sendOrder, x.isInWindow, x.isGreeting = inFlight, c.window.sent, p.timeouts == 0, greets
-	x.isLowLoad, x.isSampled = c.window.inFlight < minWindow, false
-	c.charge(x, 1, x.fragments.len())
+	x.isLowLoad, x.isSampled = c.window.inFlight < minWindow*c.segment, false
+	c.setCharge(x, c.chargeOf(x, size))
+	if x.flight, d.sentAt = p.path.inFlight, now; x.flight > c.segment {
+		p.path.loadedAt = now
+	}
+	p.path.pace(now, x.charge.path)
+	c.noteTurn(d, x.charge.path)
+	d.hasStalled = d.hasStalled || p.timeouts > 0
 	p.silentSince = min(p.silentSince, now)
 	x.timeout = c.backOff(x, max(x.attempts, p.timeouts))
 	if c.cfg.MinTimeout != nil {
@@ -160,18 +116,6 @@ func (c *Caller) sendRequest(now Instant, x *exchange, out Outgoing) (size int) 
 	}
 	d.isSent, d.result.MayHaveRun = true, d.result.MayHaveRun || m.Piece == m.LastPiece
 	return size
-}
-
-// charge changes the numbers of exchanges and fragments in flight, in the windows against which x counts.
-func (c *Caller) charge(x *exchange, exchanges, fragments int) {
-	p := x.delivery.peer
-	if p.path.inFlight += fragments; !x.isRun {
-		p.singles += exchanges
-	}
-	if x.isInWindow {
-		c.window.inFlight += fragments
-		c.window.exchanges += exchanges
-	}
 }
 
 // timeout returns the retransmission timeout for a peer, before backoff.
@@ -205,28 +149,35 @@ func (c *Caller) expire(now Instant, x *exchange) {
 			return
 		}
 		c.Stats.Repeated++
-		p.path.congested(x, c.window.sent)
+		p.path.lost(x, c.window.sent)
 		if x.isInWindow {
 			c.window.congested(x)
 		}
 		if p.progress.at <= x.last.at && x.sendOrder > p.timeoutOrder {
 			p.timeouts, p.timeoutOrder = p.timeouts+1, c.window.sent
+			if p.timeouts == collapseTimeouts && p.path.lostExchange != nil {
+				p.path.controller.collapsed()
+			}
 		}
+		x.delivery.hasStalled = x.delivery.hasStalled || p.timeouts > 0
 	}
 	c.requeue(x)
 }
 
 // requeue queues an exchange for retransmission.
 func (c *Caller) requeue(x *exchange) {
-	p := x.delivery.peer
-	p.retransmits = append(p.retransmits, x)
+	d := x.delivery
+	d.lane.retransmits = append(d.lane.retransmits, x)
 	c.setState(x, queued)
-	c.schedule(p)
+	c.schedule(d.peer)
 }
 
 // pause delays the next transmission by half the call's age or the retransmission timeout if longer, at most longest.
 func (c *Caller) pause(now Instant, x *exchange, longest time.Duration) {
 	d := x.delivery
+	if age := now.Sub(d.startedAt); age > d.lane.load.latency && !d.hasStalled { // handlers that hang give no other sample
+		d.lane.load.observe(age)
+	}
 	c.setState(x, paused)
 	x.attempts, x.dueAt = 0, now.Add(min(max(c.timeout(d.peer), now.Sub(d.startedAt)/2), longest))
 	heap.Push(&c.timers, x)
@@ -235,6 +186,9 @@ func (c *Caller) pause(now Instant, x *exchange, longest time.Duration) {
 func (c *Caller) close(x *exchange) {
 	d := x.delivery
 	c.setState(x, closed)
+	if d.peer.path.lostExchange == x {
+		d.peer.path.lostExchange = nil
+	}
 	d.exchanges = slices.DeleteFunc(d.exchanges, func(other *exchange) bool { return other == x })
 }
 
@@ -244,7 +198,7 @@ func (c *Caller) setState(x *exchange, next exchangeState) {
 		heap.Remove(&c.timers, x.heapIndex)
 	}
 	if x.state == inFlight {
-		c.charge(x, -1, -x.fragments.len())
+		c.setCharge(x, charge{})
 		c.schedule(x.delivery.peer)
 	}
 	x.state = next

@@ -133,9 +133,6 @@ func (s *Set) Start(now membership.Instant, method string, request []byte, deadl
 	if err != nil {
 		return nil, err
 	}
-	if strings.HasPrefix(method, calls.QuorumPrefix) {
-		call.SetUrgent()
-	}
 	if s.open == nil {
 		s.open = make(map[*membership.Call]openCall)
 	}
