@@ -309,6 +309,10 @@ fleet: ## measure AGENTS (200) agents with SEEDS (3) that start GAP (0s) apart; 
 quorum-fleet: ## kill the Raft leader of AGENTS (200) agents; fails if another lease has a gap above 1 s; needs Linux and root
 	@GO=$(GO) TARGET=quorum-fleet .ci/net-test -run='^TestFleetLeases$$' -timeout=30m -fleet=$(AGENTS)
 
+.PHONY: compare-fairness
+compare-fairness: ## let calls share a thin link with TCP; fails if a bar is missed; needs Linux and root; takes 2 minutes
+	@GO=$(GO) TARGET=compare-fairness .ci/net-test -run='^TestFairness$$' -fairness=30s
+
 quic-peers: ## measure memory, goroutines and CPU of PEERS (1,000) idle QUIC connections
 	$(GO) test ./transport/quic -run='^$$' -bench='^BenchmarkIdleConnection$$' -benchtime=1x -args -peers=$(PEERS)
 

@@ -54,7 +54,7 @@ func pop[T any](queue *[]T) T {
 	return first
 }
 
-// QuorumPrefix begins the names of the methods whose calls are urgent.
+// QuorumPrefix begins the names of the quorum's methods.
 const QuorumPrefix = "hearsay.private/quorum.v1/"
 
 // RenewalMethod is the name of the method that each member calls on the same receiver, in each probe interval.

@@ -104,3 +104,33 @@ func TestShortStallsDoNotAddUp(t *testing.T) {
 		r.Step(now.Add(30 * time.Millisecond))
 	}
 }
+
+// Small calls overtake a large one, and would give all slots of an old receiver a higher number.
+func TestOldestCallKeepsItsLastSlot(t *testing.T) {
+	p := &peer{slots: slotTable{limit: 2}, lanes: []*lane{{}}}
+	numbered := func(number uint64) *delivery {
+		return &delivery{call: &Call{Number: number}, result: new(Result), lane: p.lanes[0]}
+	}
+	oldest, second := numbered(1), numbered(2)
+	p.lanes[0].large = []*delivery{oldest}
+	if p.slots.take(second); p.hasSlotFor(numbered(3)) || !p.hasSlotFor(oldest) {
+		t.Fatal("the last slot is not kept for the oldest call")
+	}
+	p.slots.release(second)
+	if p.slots.take(numbered(3)); !p.hasSlotFor(oldest) {
+		t.Error("a later call has taken it instead of a used one")
+	}
+}
+
+func TestLargeRequestsHaveOneLimit(t *testing.T) {
+	r := newReceiver()
+	for i := range uint32(3 * MaxRunning) {
+		r.Receive(0, self, "", &hearsayv1.AppMessage{Channel: method + i/MaxRunning, Number: 1 + uint64(i), Slot: i, LastPiece: MaxBytes/fragmentBytes + 1})
+	}
+	if p := r.capacity.places; p[method] != MaxRunning || p[method+1] != sparePlaces || p[method+2] != sparePlaces {
+		t.Errorf("the methods have %v requests", p)
+	}
+	if r.Sweep(Instant(time.Minute)); r.capacity.requestBytes != 0 {
+		t.Errorf("%d bytes stay counted", r.capacity.requestBytes)
+	}
+}

@@ -10,8 +10,9 @@ const (
 	// lateReplies in a row are congestion; fewer may be jitter.
 	minQueueDelay = 10 * time.Millisecond
 	lateReplies   = 3
-	// If replies are still late after futileReductions, the queue is not this node's.
-	futileReductions = 5
+	// If replies are still late after futileReductions, the queue is not this node's. Delay is then ignored for competingPeriods.
+	futileReductions = 4
+	competingPeriods = 30
 )
 
 // delayLimit keeps the queue of the bottleneck short while only this node fills it, so that probes and small calls are neither

@@ -13,5 +13,8 @@
 // So no duplicate runs a handler, and a caller that makes one call at a time needs only one cached response.
 //
 // Version 1 of the protocol has runs of one fragment, and fewer slots. A caller keeps to that until a reply shows
-// that the receiver has version 2.
+// that the receiver has version 2. Version 3 adds headers, error codes and more slots.
+//
+// At the caller, a call is admitted or refused (load.go), waits with those of its method (lane.go) for its turn
+// (schedule.go) and a slot (slots.go), and is sent within the window of its member (path.go) and that of all (window.go).
 package calls

@@ -99,11 +99,11 @@ func (p *path) arrived(x *exchange, serial uint32) {
 }
 
 // delayed reacts to late replies, once for all exchanges that were in flight together. sent is window.sent.
-func (p *path) delayed(x *exchange, sent uint64, patientUntil Instant) {
+func (p *path) delayed(x *exchange, sent uint64, competeUntil Instant) {
 	switch {
 	case x.sendOrder <= p.delay.reductionOrder || x.flight <= minPeerWindow*p.segment:
 	case p.delay.isFutile():
-		p.delay.suspend(patientUntil, p.latestRTT)
+		p.delay.suspend(competeUntil, p.latestRTT)
 	default:
 		p.delay.reduce(p.window(), sent)
 	}
