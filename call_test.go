@@ -1,7 +1,7 @@
 package hearsay_test
 
 import (
-	"sync"
+	"log/slog"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -10,12 +10,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// forgetEverywhere has a timeout, so it runs in virtual time and not in ExampleMethod.
-func TestForgetEverywhere(t *testing.T) {
+// setLevelEverywhere has a timeout, so it runs in virtual time and not in ExampleMethod.
+func TestSetLevelEverywhere(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		var node *hearsay.Node
 		var seeds []string
-		caches := map[string]*sync.Map{"n1": {}, "n2": {}}
+		levels := map[string]*slog.LevelVar{"n1": {}, "n2": {}}
 		for _, id := range []string{"n1", "n2"} {
 			var err error
 			node, err = hearsay.Start(t.Context(), hearsay.Config{
@@ -26,17 +26,16 @@ func TestForgetEverywhere(t *testing.T) {
 			}
 			defer node.Close()
 			seeds = []string{node.LocalAddr().String()}
-			caches[id].Store("ada", true)
-			if err := handleForget(node, caches[id]); err != nil {
+			if err := handleSetLevel(node, levels[id]); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := forgetEverywhere(t.Context(), node, "ada"); err != nil {
+		if err := setLevelEverywhere(t.Context(), node, "debug"); err != nil {
 			t.Error(err)
 		}
-		for id, cache := range caches {
-			if _, isCached := cache.Load("ada"); isCached {
-				t.Errorf("%s has not forgotten the user", id)
+		for id, level := range levels {
+			if level.Level() != slog.LevelDebug {
+				t.Errorf("%s has the old level", id)
 			}
 		}
 	})

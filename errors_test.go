@@ -52,7 +52,7 @@ func testErrorsHaveOnePrefix(t *testing.T) {
 		"services":       {err: running.UpdateServices(map[string]string{"http": "x"})},
 		"quarantine":     {running.Quarantine(hearsay.QuarantineTarget{}, time.Hour), hearsay.ErrInvalidQuarantine},
 		"roster":         {errorOf(hearsay.Rosters(ctx, running, closed.Metadata())), hearsay.ErrNotOpen},
-		"call":           {errorOf(forget.CallAll(ctx, closed, nil)), hearsay.ErrClosed},
+		"call":           {errorOf(setLevel.CallAll(ctx, closed, nil)), hearsay.ErrClosed},
 		"wait":           {closed.WaitMembers(ctx, 9, nil), hearsay.ErrClosed},
 	} {
 		if c.err == nil || c.is != nil && !errors.Is(c.err, c.is) {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -16,20 +16,19 @@ import (
 
 // docs/guides/calls.md shows the declarations of this file.
 
-var forget = hearsay.NewMethod[wire.StringValue, wire.Empty]("users/forget")
+var setLevel = hearsay.NewMethod[wire.StringValue, wire.Empty]("log/set-level")
 
 // Each member calls this right after hearsay.Start.
-func handleForget(node *hearsay.Node, cache *sync.Map) error {
-	return forget.Handle(node, func(ctx context.Context, user *wire.StringValue) (*wire.Empty, error) {
-		cache.Delete(user.Value)
-		return nil, nil
+func handleSetLevel(node *hearsay.Node, level *slog.LevelVar) error {
+	return setLevel.Handle(node, func(ctx context.Context, name *wire.StringValue) (*wire.Empty, error) {
+		return nil, level.UnmarshalText([]byte(name.Value))
 	})
 }
 
-func forgetEverywhere(ctx context.Context, node *hearsay.Node, user string) error {
+func setLevelEverywhere(ctx context.Context, node *hearsay.Node, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	_, err := forget.CallAll(ctx, node, &wire.StringValue{Value: user})
+	_, err := setLevel.CallAll(ctx, node, &wire.StringValue{Value: name})
 	return err // such as "n7: the member has not answered in time"
 }
 

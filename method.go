@@ -13,14 +13,13 @@ import (
 
 // Method is a function that members call on each other. Callers and receivers use the same variable:
 //
-//	var forget = hearsay.NewMethod[wire.StringValue, wire.Empty]("users/forget")
+//	var setLevel = hearsay.NewMethod[wire.StringValue, wire.Empty]("log/set-level")
 //
-//	err := forget.Handle(node, func(_ context.Context, user *wire.StringValue) (*wire.Empty, error) {
-//		cache.Delete(user.Value)
-//		return nil, nil
+//	err := setLevel.Handle(node, func(_ context.Context, name *wire.StringValue) (*wire.Empty, error) {
+//		return nil, level.UnmarshalText([]byte(name.Value))
 //	})
 //	…
-//	_, err = forget.CallAll(ctx, node, &wire.StringValue{Value: id}) // "n7: the member has not answered in time"
+//	_, err = setLevel.CallAll(ctx, node, &wire.StringValue{Value: "debug"}) // "n7: the member has not answered in time"
 //
 // Each receiver handles a call at most once, and the caller gets exactly one answer for each: a response or an
 // error. Calls are unordered and are not stored. Data that must eventually reach all members belongs in member

@@ -16,11 +16,13 @@
 //
 // The module in the directory state configures its transport in code, and tests its member state in a simulation.
 //
-// The program calls shows calls between members, with a service of a schema: it forgets a
-// cache entry everywhere, counts who is online, asks the owner of a key, and reloads a
+// The program calls shows calls between members, with a service of a schema: it disconnects a
+// user everywhere, counts who is online, asks the owner of a key, and reloads a
 // configuration.
 //
 //	go run ./examples/calls -transport quic
+//
+// The program invalidation keeps the caches of all members fresh with a topic.
 //
 // The programs cache and scheduler are services that are distributed over several processes: a
 // cache for any values, and jobs that each run on one member.

@@ -66,7 +66,7 @@ func TestNodesAgreeOverEveryTransport(t *testing.T) {
 	}
 }
 
-const callsOutput = `forget: no member has the profile of ada
+const callsOutput = `forget: eve is disconnected
 online: 3 connections
 owner:  n2 has counted visit 1 of ada
 owner:  n2 has counted visit 2 of ada
@@ -88,6 +88,15 @@ func TestMembersCallEachOtherOverEveryTransport(t *testing.T) {
 				t.Errorf("%v, output:\n%s", err, output)
 			}
 		})
+	}
+}
+
+func TestCachesAreInvalidated(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	output, err := exec.CommandContext(testenv.Context(t), build(t, "invalidation")).CombinedOutput()
+	if err != nil || string(output) != "all members read Ada Byron\nall members read Ada Lovelace\n" {
+		t.Errorf("%v, output:\n%s", err, output)
 	}
 }
 

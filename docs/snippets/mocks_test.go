@@ -14,11 +14,11 @@ import (
 
 var _ hearsay.AnyNode = (*mockhearsay.MockAnyNode)(nil)
 
-var forget = hearsay.NewMethod[wire.StringValue, wire.Empty]("users/forget")
+var setLevel = hearsay.NewMethod[wire.StringValue, wire.Empty]("log/set-level")
 
-// forgetEverywhere is the code under test. It returns the members that may still have the user.
-func forgetEverywhere(ctx context.Context, node hearsay.Caller, user string) (failed []string) {
-	answers, _ := forget.CallAll(ctx, node, &wire.StringValue{Value: user})
+// setLevelEverywhere is the code under test. It returns the members that may still have the old level.
+func setLevelEverywhere(ctx context.Context, node hearsay.Caller, name string) (failed []string) {
+	answers, _ := setLevel.CallAll(ctx, node, &wire.StringValue{Value: name})
 	for _, answer := range answers {
 		if answer.Err != nil {
 			failed = append(failed, answer.Member)
@@ -27,15 +27,15 @@ func forgetEverywhere(ctx context.Context, node hearsay.Caller, user string) (fa
 	return failed
 }
 
-func TestForgetNamesTheMemberThatDoesNotAnswer(t *testing.T) {
+func TestSetLevelNamesTheMemberThatDoesNotAnswer(t *testing.T) {
 	node := mockhearsay.NewMockCaller(gomock.NewController(t))
-	request := &wire.StringValue{Value: "alice"}
-	node.EXPECT().CallAll(gomock.Any(), forget.Name(), request.AppendTo(nil)).Return([]hearsay.Answer[[]byte]{
+	request := &wire.StringValue{Value: "debug"}
+	node.EXPECT().CallAll(gomock.Any(), setLevel.Name(), request.AppendTo(nil)).Return([]hearsay.Answer[[]byte]{
 		{Member: "n1", Response: new(wire.Empty).AppendTo(nil)},
 		{Member: "n2", Err: hearsay.ErrNoAnswer},
 	}, hearsay.ErrNoAnswer)
 
-	if failed := forgetEverywhere(t.Context(), node, "alice"); !slices.Equal(failed, []string{"n2"}) {
+	if failed := setLevelEverywhere(t.Context(), node, "debug"); !slices.Equal(failed, []string{"n2"}) {
 		t.Errorf("got %q", failed)
 	}
 }

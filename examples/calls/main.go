@@ -1,5 +1,5 @@
-// Command calls runs three members of a chat service that use calls for four common tasks: invalidating a cache
-// entry everywhere, counting online users, querying a key's owner and reloading the configuration.
+// Command calls runs three members of a chat service that use calls for four common tasks: disconnecting a
+// user everywhere, counting online users, querying a key's owner and reloading the configuration.
 //
 //	calls [-transport udp|quic|memory]
 //
@@ -91,11 +91,12 @@ func show(ctx context.Context, n1, n2, n3 *server) error {
 	n1.connect("ada")
 	n2.connect("ada")
 	n3.connect("bob")
+	n1.connect("eve")
 
-	if err := n3.forget(ctx, "ada"); err != nil {
+	if err := n3.forget(ctx, "eve"); err != nil {
 		return err
 	}
-	fmt.Println("forget: no member has the profile of ada")
+	fmt.Println("forget: eve is disconnected")
 
 	online, err := n1.countOnline(ctx)
 	if err != nil {

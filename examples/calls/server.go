@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -23,11 +24,10 @@ type server struct {
 	shards     *placement.Shards
 	configFile string
 
-	mu       sync.Mutex        // each call has a goroutine of its own
-	profiles map[string]string // a cache, by user
-	online   []string          // the users that are connected to this member
-	visits   map[string]uint32 // of the users that this member owns
-	config   config
+	mu     sync.Mutex        // each call has a goroutine of its own
+	online []string          // the users that are connected to this member
+	visits map[string]uint32 // of the users that this member owns
+	config config
 }
 
 type config struct{ Greeting string }
@@ -38,7 +38,7 @@ func start(node hearsay.AnyNode, configFile string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &server{node: node, shards: shards, configFile: configFile, profiles: map[string]string{}, visits: map[string]uint32{}}
+	s := &server{node: node, shards: shards, configFile: configFile, visits: map[string]uint32{}}
 	return s, errors.Join(
 		chatv1.ChatForget.Handle(node, s.handleForget),
 		chatv1.ChatCountOnline.Handle(node, s.handleCountOnline),
@@ -52,10 +52,9 @@ func (s *server) connect(user string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.online = append(s.online, user)
-	s.profiles[user] = "the profile of " + user
 }
 
-// forget removes a profile from the caches of all live members. The error names those that may still have it.
+// forget closes a user's connections to all live members. The error names those that have not confirmed it.
 func (s *server) forget(ctx context.Context, user string) error {
 	_, err := chatv1.ChatForget.CallAll(ctx, s.node, &chatv1.User{Name: user})
 	return err
@@ -64,7 +63,7 @@ func (s *server) forget(ctx context.Context, user string) error {
 func (s *server) handleForget(_ context.Context, user *chatv1.User) (*wire.Empty, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.profiles, user.Name)
+	s.online = slices.DeleteFunc(s.online, func(name string) bool { return name == user.Name })
 	return nil, nil
 }
 

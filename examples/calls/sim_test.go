@@ -24,6 +24,7 @@ func TestCallsReachAllLiveMembersAndNameTheCrashedOne(t *testing.T) {
 	defer c.Close()
 	for _, s := range servers {
 		s.connect("ada")
+		s.connect("bob")
 	}
 	ctx := c.Node("n0").Context(time.Minute)
 
@@ -31,8 +32,8 @@ func TestCallsReachAllLiveMembersAndNameTheCrashedOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id, s := range servers {
-		if len(s.profiles) > 0 {
-			t.Errorf("%s still has %v", id, s.profiles)
+		if len(s.online) != 1 {
+			t.Errorf("%s still has %v", id, s.online)
 		}
 	}
 
