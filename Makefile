@@ -199,7 +199,7 @@ holders: ## look for two holders of a shard and for lost writes in long simulati
 	TEST_LONG=1 $(GO) test -timeout=0 ./internal/test/nodetest -run=RestartOfTheSeedsInManyRuns -restart-seeds=200
 
 topic-checker: ## look for duplicates, gaps without a notice and needless notices in topics, with 2,000 seeds
-	$(GO) test -timeout=0 ./topic -run=Checker -seeds=2000
+	GOGC=400 $(GO) test -timeout=0 ./topic -run=Checker -seeds=2000
 
 state-checker: ## run both checkers of cluster state RUNS (10,000) times; takes 15 minutes
 	$(GO) test -timeout=0 ./clusterstate/internal/ledger ./clusterstate -run='^TestLedgersEqualTheModel$$|^TestResetsFollowInheritedParts$$|^TestGuaranteesHoldUnderFaults$$' -runs=$(RUNS)

@@ -2,6 +2,7 @@ package topic_test
 
 import (
 	"flag"
+	"strings"
 	"testing"
 	"time"
 
@@ -92,6 +93,25 @@ func TestSimulatedLeaveBehindABlockedLink(t *testing.T) {
 		w.leave(sender)
 		w.verify()
 		w.expectNoNotices(w.Nodes()[:3]...)
+	})
+}
+
+func TestSimulatedLeaveOvertakesTheStateOfANewPublisher(t *testing.T) {
+	scenario(t, func(w *world, _, other *sim.Node) {
+		other.CutOff(4500 * time.Millisecond)
+		w.publish(other)
+		w.leave(other)
+	})
+}
+
+func TestSimulatedLeaveReportsALossThatNobodyElseCan(t *testing.T) {
+	scenario(t, func(w *world, _, other *sim.Node) {
+		w.Split([]*sim.Node{other})
+		w.publish(other)
+		w.run(time.Minute)
+		if err := w.await(other, other.LeaveAndWait); err == nil || !strings.Contains(err.Error(), "may be lost") {
+			w.t.Errorf("the leave returns %v", err)
+		}
 	})
 }
 

@@ -103,12 +103,12 @@ func (h *hub) discover() {
 			break
 		}
 	}
-	_, _ = h.node.WaitConverged(ctx) // a subscriber that is found later gets a notice
+	_, err := h.node.WaitConverged(ctx) // a subscriber that is found later gets a notice
 	h.refresh()
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.hasDiscovered = true
+	h.hasDiscovered, h.isKnown = true, err == nil
 	for _, o := range inOrder(h.outboxes) {
 		o.discovered = nil
 		o.trim()

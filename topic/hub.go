@@ -48,9 +48,11 @@ type hub struct {
 	queuedBytes int
 	// hasDiscovered is set once the node has had the chance to learn the subscriptions that are older than itself.
 	hasDiscovered bool
-	isClosed      bool
-	isTicking     bool
-	report        report
+	// isKnown is set if all members have confirmed at that time that they have its state.
+	isKnown   bool
+	isClosed  bool
+	isTicking bool
+	report    report
 }
 
 // attachHub returns the hub of a node, and starts it at the first use.

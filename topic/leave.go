@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -8,7 +9,7 @@ import (
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
-// leave delivers the queued messages, and gossips a farewell with the final floors. It fails only if messages remain
+// leave delivers the queued messages, and gossips a farewell with the final floors. It fails only if messages are lost
 // and their subscribers may not learn of that.
 func (h *hub) leave(ctx context.Context) error {
 	h.mu.Lock()
@@ -19,7 +20,20 @@ func (h *hub) leave(ctx context.Context) error {
 	flushErr := h.flushAll(ctx, outboxes)
 	h.stopSending()
 	if err := h.sayFarewell(ctx, outboxes); err != nil {
-		return flushErr
+		return cmp.Or(flushErr, h.unreportedLoss(outboxes))
+	}
+	return nil
+}
+
+// unreportedLoss returns an error if messages have been lost earlier, and the subscribers may not know that this node
+// uses topics. They would not miss its farewell.
+func (h *hub) unreportedLoss(outboxes []*outbox) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, o := range outboxes {
+		if err := o.lossAfter(0); err != nil && !h.isKnown {
+			return fmt.Errorf("topic: messages of %q may be lost: %w", o.topic, err)
+		}
 	}
 	return nil
 }

@@ -2,10 +2,12 @@ package topic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
@@ -196,6 +198,17 @@ func (o *outbox) noteLoss(l loss) {
 	if l.sequence >= o.lastLoss.sequence {
 		o.lastLoss = l
 	}
+}
+
+// lossAfter returns an error if a subscriber may lack discarded messages after a certain one.
+func (o *outbox) lossAfter(since uint64) error {
+	switch loss := o.lastLoss; {
+	case loss.sequence > since:
+		return fmt.Errorf("not all messages have reached %s: run hearsay doctor", loss.receiver)
+	case o.head() > since && o.hub.node.View().Freshness == hearsay.FreshnessStale:
+		return errors.New("this node has lost contact with other members, which may be subscribers: run hearsay doctor")
+	}
+	return nil
 }
 
 // discard raises the floor.

@@ -18,6 +18,8 @@ type peer struct {
 	incarnation uint32
 	// state is the last one known of this generation.
 	state topicv1.State
+	// usesTopics is set once this generation has shown any state. It then owes a farewell.
+	usesTopics bool
 	// hasFinished is set if this generation has left in good order, so that its floors tell all that was missed.
 	hasFinished bool
 	// positions has, by topic, the last message of process that was delivered or covered by a notice.
@@ -62,7 +64,8 @@ func (p *peer) beginGeneration(next hearsay.Generation) {
 	if hasCrashed || hasSkipped {
 		p.hub.noticeAll()
 	}
-	p.generation, p.state, p.hasFinished = next, topicv1.State{}, false
+	p.generation, p.state = next, topicv1.State{}
+	p.usesTopics, p.hasFinished = false, false
 }
 
 func (p *peer) readState() {
@@ -77,10 +80,10 @@ func (p *peer) readState() {
 		state, _ = p.hub.Of(p.id)
 	}
 	if state != nil {
-		p.state = *state
+		p.state, p.usesTopics = *state, true
 	}
 	hasLeft := p.status == hearsay.StatusLeaving || p.status == hearsay.StatusRemoved
-	p.hasFinished = p.hasFarewell() || hasLeft && len(p.state.Floors) == 0
+	p.hasFinished = p.hasFarewell() || hasLeft && !p.usesTopics
 }
 
 func (p *peer) hasFarewell() bool {

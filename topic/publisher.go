@@ -2,11 +2,7 @@ package topic
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync/atomic"
-
-	"github.com/hearsay-gossip/hearsay"
 )
 
 // Publisher publishes to one topic from one node. [Topic.Publisher] returns it. It is safe for concurrent use.
@@ -59,11 +55,5 @@ func (p *Publisher[T]) outcome(since uint64) error {
 	h := p.outbox.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	switch loss := p.outbox.lastLoss; {
-	case loss.sequence > since:
-		return fmt.Errorf("not all messages have reached %s: run hearsay doctor", loss.receiver)
-	case h.node.View().Freshness == hearsay.FreshnessStale:
-		return errors.New("this node has lost contact with other members, which may be subscribers: run hearsay doctor")
-	}
-	return nil
+	return p.outbox.lossAfter(since)
 }
