@@ -98,9 +98,15 @@ func TestSimulatedLeaveBehindABlockedLink(t *testing.T) {
 
 func TestSimulatedLeaveOvertakesTheStateOfANewPublisher(t *testing.T) {
 	scenario(t, func(w *world, _, other *sim.Node) {
-		other.CutOff(4500 * time.Millisecond)
+		w.Cut(other, nil)
 		w.publish(other)
-		w.leave(other)
+		other.Leave()
+		must(w.t, w.Until(func() bool {
+			own, _ := other.View().Get(other.ID())
+			return own.Status == hearsay.StatusRemoved
+		}, time.Minute))
+		w.Heal()
+		w.Cut(nil, other) // nobody can ask for its state
 	})
 }
 
@@ -185,6 +191,41 @@ func TestSimulatedSenderLivesOnlyBeyondAPartition(t *testing.T) {
 			w.verify()
 		})
 	}
+}
+
+func TestSimulatedSubscriberAndSenderStartOnDifferentSides(t *testing.T) {
+	for _, length := range []time.Duration{time.Minute, 2 * time.Hour} {
+		t.Run(length.String(), func(t *testing.T) {
+			w := newWorld(t, sim.Options{Nodes: 4, SeedNodes: 4, Seed: testenv.Seed(1), Config: func(int) hearsay.Config {
+				return hearsay.Config{ProbeInterval: min(length/60, time.Minute)}
+			}})
+			step := min(length, time.Hour)
+			w.Split(w.Nodes()[2:4])
+			w.run(length)
+			w.Node("n3").Restart()
+			n := w.Add("job")
+			n.Start()
+			w.run(step)
+			w.publish(n)
+			n.Crash()
+			w.run(step)
+			w.Heal()
+			w.agree()
+			w.run(step)
+			w.verify()
+		})
+	}
+}
+
+func TestSimulatedFirstMessageDuringALeave(t *testing.T) {
+	scenario(t, func(w *world, _, _ *sim.Node) {
+		n := w.Add("plain")
+		n.Start()
+		w.run(5 * time.Second)
+		n.Leave()
+		w.start(n)
+		w.publish(n)
+	})
 }
 
 func TestSimulatedSenderComesAndGoesDuringAPause(t *testing.T) {

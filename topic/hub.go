@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,10 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
+	"github.com/hearsay-gossip/hearsay/state"
+	"github.com/hearsay-gossip/hearsay/state/replica"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
@@ -22,6 +26,7 @@ const deliverMethod = methods.PrivatePrefix + "topic.v1/Deliver"
 type hub struct {
 	*topicv1.StateReplica
 	node    hearsay.AnyNode
+	machine *nodecore.Machine
 	started func() error
 	period  time.Duration
 	rand    *rand.Rand
@@ -57,7 +62,11 @@ type hub struct {
 
 // attachHub returns the hub of a node, and starts it at the first use.
 func attachHub(node hearsay.AnyNode) (*hub, error) {
-	fresh := &hub{StateReplica: topicv1.NewStateReplica(), node: node}
+	var query nodecore.RuntimeQuery
+	if _, _ = node.AttachReplica(&query); query.Answer == nil || query.Answer.Machine == nil {
+		return nil, cmp.Or(node.Err(), errors.New("topics need a real or simulated node: test with package sim instead of a mock"))
+	}
+	fresh := &hub{StateReplica: topicv1.NewStateReplica(), node: node, machine: query.Answer.Machine}
 	fresh.started = sync.OnceValue(fresh.start)
 	attached, err := node.AttachReplica(fresh)
 	if err != nil && !errors.Is(err, replicas.ErrOpen) {
@@ -68,6 +77,15 @@ func attachHub(node hearsay.AnyNode) (*hub, error) {
 		return nil, fmt.Errorf("the node has another replica of %s: do not open that type yourself", fresh.TypeName())
 	}
 	return h, h.started()
+}
+
+// Attach implements hearsay.Replica, and runs in the node's loop. It refuses a node whose leave is past the steps of
+// libraries: that would send neither messages nor a farewell.
+func (h *hub) Attach(host replica.Host) ([]state.Change, error) {
+	if h.machine.Methods.IsDrained() {
+		return nil, hearsay.ErrClosed
+	}
+	return h.StateReplica.Attach(host)
 }
 
 func (h *hub) start() error {

@@ -201,7 +201,7 @@ var importRules = []importRule{
 		because: "it works with real and simulated nodes"},
 	{from: "clusterstate/clusterstatetest", own: []string{"internal/logfile", "internal/nodecore", ".", "clusterstate", "clusterstate/internal/...", "sim"},
 		because: "it connects a store to a simulated node"},
-	{from: "topic", own: []string{".", "internal/decoding", "internal/errortext", "internal/layout", "internal/methods", "internal/replicas", "topic/internal/...", "wire"},
+	{from: "topic", own: []string{".", "internal/decoding", "internal/errortext", "internal/layout", "internal/methods", "internal/nodecore", "internal/replicas", "state", "state/replica", "topic/internal/...", "wire"},
 		because: "it works with real and simulated nodes"},
 	{from: "topic/internal/gen/...", own: []string{"wire", "state", "state/replica"}, because: "generated types are plain values"},
 	{from: "internal/locks", because: "it lets placements use a quorum without linking Raft"},
