@@ -62,7 +62,7 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-topics compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -267,6 +267,9 @@ compare-large: ## compare one node among 10,000 members with memberlist; LARGEFL
 
 compare-calls: ## compare calls with the events and queries of serf, with memberlist and with gRPC; takes 5 minutes
 	cd internal/tools/compare && $(GO) run ./cluster -calls
+
+compare-topics: ## compare topics with NATS; TOPICFLAGS=-h lists options; needs Linux and nats-server; takes 3 minutes
+	cd internal/tools/compare && $(GO) run ./topics $(TOPICFLAGS)
 
 compare-events: ## compare the time from a changed label to the handlers of 16 agents with serf; takes a minute
 	cd internal/tools/compare && $(GO) run ./events

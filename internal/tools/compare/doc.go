@@ -7,6 +7,7 @@
 //	make compare-detector  # failure detection under faults, in virtual time
 //	make compare-large     # one node among 10,000 synthetic members
 //	make compare-calls     # calls, beside gRPC and the messages of serf and memberlist
+//	make compare-topics    # topics, beside NATS
 //	make compare-events    # the time until event handlers start, beside serf
 //	make compare-sharded   # changes in a sharded service, beside plain HTTP and Redis
 //	make compare-durable   # synced changes in a map on disk, beside Redis

@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"time"
+)
+
+// cluster has the processes of one round.
+type cluster struct {
+	shape
+	// processes includes the server.
+	processes []*exec.Cmd
+	orders    []*json.Encoder
+	reports   []*json.Decoder
+	trials    uint32
+}
+
+func (c *cluster) start(ctx context.Context, p product) (err error) {
+	var address string
+	if p == productNATS {
+		address, err = c.startServer(ctx)
+	}
+	for i := 0; i < c.members && err == nil; i++ {
+		address, err = c.startMember(ctx, p, setup{Index: i, Address: address})
+	}
+	return err
+}
+
+func (c *cluster) startServer(ctx context.Context) (address string, _ error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return "", err
+	}
+	_ = listener.Close()
+	address = listener.Addr().String()
+	server := exec.CommandContext(ctx, "nats-server", "-a", "127.0.0.1", "-p", strconv.Itoa(listener.Addr().(*net.TCPAddr).Port))
+	if err := server.Start(); err != nil {
+		return "", err
+	}
+	c.processes = append(c.processes, server)
+	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+		if conn, err := net.Dial("tcp", address); err == nil {
+			return address, conn.Close()
+		}
+	}
+	return "", errors.New("nats-server does not listen")
+}
+
+// startMember returns the address to which the next member connects.
+func (c *cluster) startMember(ctx context.Context, p product, s setup) (address string, _ error) {
+	process := exec.CommandContext(ctx, "/proc/self/exe", "-member", string(p))
+	process.Stderr = os.Stderr
+	in, inErr := process.StdinPipe()
+	out, outErr := process.StdoutPipe()
+	if err := errors.Join(inErr, outErr); err != nil {
+		return "", err
+	}
+	if err := process.Start(); err != nil {
+		return "", err
+	}
+	c.processes = append(c.processes, process)
+	c.orders, c.reports = append(c.orders, json.NewEncoder(in)), append(c.reports, json.NewDecoder(out))
+	err := errors.Join(c.orders[s.Index].Encode(s), c.reports[s.Index].Decode(&address))
+	return address, err
+}
+
+func (c *cluster) askAll(o order) ([]report, error) {
+	for i, orders := range c.orders {
+		if err := orders.Encode(o); err != nil {
+			return nil, fmt.Errorf("member %d: %w", i, err)
+		}
+	}
+	all := make([]report, c.members)
+	for i, reports := range c.reports {
+		if err := reports.Decode(&all[i]); err != nil {
+			return nil, fmt.Errorf("member %d: %w", i, err)
+		}
+	}
+	return all, nil
+}
+
+// cpu returns the CPU time of all processes, in user mode and in the kernel. Go ends no threads.
+func (c *cluster) cpu() (total time.Duration, _ error) {
+	for _, process := range c.processes {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", process.Process.Pid))
+		if len(threads) == 0 {
+			return 0, errors.New("/proc has no schedstat: use a Linux kernel with CONFIG_SCHED_INFO")
+		}
+		for _, path := range threads {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				return 0, err
+			}
+			var used time.Duration
+			if _, err := fmt.Sscan(string(text), &used); err != nil {
+				return 0, fmt.Errorf("%s: %w", path, err)
+			}
+			total += used
+		}
+	}
+	return total, nil
+}
+
+func (c *cluster) close() {
+	for _, process := range c.processes {
+		_ = process.Process.Kill()
+	}
+	for _, process := range c.processes {
+		_ = process.Wait()
+	}
+}

@@ -1,0 +1,44 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/topic"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
+)
+
+const topicName = "compare"
+
+func connectHearsay(ctx context.Context, s setup, receive func([]byte)) (client, error) {
+	cfg := hearsay.Config{
+		NodeID: fmt.Sprint("n", s.Index), Cluster: "compare",
+		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
+	}
+	if s.Address != "" {
+		cfg.Seeds = []string{s.Address}
+	}
+	node, err := hearsay.Start(ctx, cfg)
+	if err != nil {
+		return client{}, err
+	}
+	compared := topic.Bytes(topicName)
+	messages, err := compared.Subscribe(ctx, node)
+	if err != nil {
+		return client{}, err
+	}
+	go func() {
+		for m := range messages {
+			if !m.Missed { // the reports count the losses
+				receive(*m.Value)
+			}
+		}
+	}()
+	publisher, err := compared.Publisher(node)
+	if err != nil {
+		return client{}, err
+	}
+	return client{node.LocalAddr().String(), func(message []byte) error { return publisher.Publish(&message) }}, node.WaitJoined(ctx)
+}

@@ -1,0 +1,124 @@
+// Command topics compares package topic with nats-server and its Go client. Each member is a process on loopback that
+// subscribes to one topic. Neither product encrypts. It needs Linux, and nats-server in PATH.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"slices"
+	"strings"
+	"time"
+)
+
+// product is one side of the comparison.
+type product string
+
+const (
+	productHearsay product = "hearsay"
+	productNATS    product = "NATS"
+)
+
+// shape is the size of a cluster. The publishers are among the members, and share the rate.
+type shape struct{ members, publishers int }
+
+var (
+	shapes    = flag.String("shapes", "8/1,8/8,128/1", "clusters, each as members/publishers")
+	rounds    = flag.Int("rounds", 3, "rounds for each product; the table has their medians")
+	rate      = flag.Int("rate", 2000, "messages a second, of all publishers together")
+	roundTime = flag.Duration("each", 2*time.Second, "length of a round")
+	trialTime = flag.Duration("trial", time.Second, "length of a trial in the search for the greatest rate; 0 omits the search")
+	asMember  = flag.String("member", "", "run as one member of this product; the comparison sets it")
+)
+
+func main() {
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	run := compare
+	if *asMember != "" {
+		run = serveMember
+	}
+	if err := run(ctx); err != nil {
+		fmt.Fprintln(os.Stderr, "topics:", err)
+		os.Exit(1)
+	}
+}
+
+func compare(ctx context.Context) error {
+	var all []shape
+	for text := range strings.SplitSeq(*shapes, ",") {
+		var s shape
+		if _, err := fmt.Sscanf(text, "%d/%d", &s.members, &s.publishers); err != nil || s.members < 2 || s.publishers < 1 || s.publishers > s.members {
+			return fmt.Errorf("-shapes has %q: give at least two members, and how many of them publish, such as 8/1", text)
+		}
+		all = append(all, s)
+	}
+	if *rounds < 1 || *rate < 1 || *roundTime < time.Second {
+		return errors.New("give at least -rounds 1, -rate 1 and -each 1s")
+	}
+	version, err := exec.CommandContext(ctx, "nats-server", "-v").Output()
+	if err != nil {
+		return fmt.Errorf("%w: install it, on Debian with apt-get install nats-server", err)
+	}
+	fmt.Printf("%d messages of %d bytes a second; %s\n", *rate, messageBytes, version)
+	fmt.Println("| Members | Publishers | Product | CPU per message, µs | Publish, µs | p99 | Delivery, ms | p99 | Lost | Greatest rate, 1/s |")
+	fmt.Println("|---:|---:|---|---:|---:|---:|---:|---:|---:|---:|")
+	for _, s := range all {
+		if err := compareShape(ctx, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compareShape alternates between the products, and prints a row for each.
+func compareShape(ctx context.Context, s shape) error {
+	products, results := []product{productHearsay, productNATS}, map[product][]result{}
+	for round := range *rounds {
+		for _, p := range products {
+			r, err := runRound(ctx, p, s, round == 0 && *trialTime > 0)
+			if err != nil {
+				return fmt.Errorf("%s with %d members: %w", p, s.members, err)
+			}
+			results[p] = append(results[p], r)
+		}
+	}
+	for _, p := range products {
+		printRow(p, s, results[p])
+	}
+	return nil
+}
+
+func printRow(p product, s shape, results []result) {
+	median := func(unit time.Duration, of func(result) time.Duration) float64 {
+		var values []time.Duration
+		for _, r := range results {
+			values = append(values, of(r))
+		}
+		return float64(percentile(values, 50)) / float64(unit)
+	}
+	lost := 0
+	for _, r := range results {
+		lost += r.lost
+	}
+	fmt.Printf("| %d | %d | %s | %.0f | %.1f | %.1f | %.2f | %.2f | %d | %d |\n", s.members, s.publishers, p,
+		median(time.Microsecond, func(r result) time.Duration { return r.cpu }),
+		median(time.Microsecond, func(r result) time.Duration { return percentile(r.publishing, 50) }),
+		median(time.Microsecond, func(r result) time.Duration { return percentile(r.publishing, 99) }),
+		median(time.Millisecond, func(r result) time.Duration { return percentile(r.delivery, 50) }),
+		median(time.Millisecond, func(r result) time.Duration { return percentile(r.delivery, 99) }),
+		lost, results[0].greatestRate)
+}
+
+func percentile(values []time.Duration, percent int) time.Duration {
+	if len(values) == 0 {
+		return 0
+	}
+	slices.Sort(values)
+	return values[len(values)*percent/100]
+}
