@@ -24,7 +24,7 @@ const (
 	// CodeContentType: the content type of the body is not application/json, or for an import application/octet-stream.
 	CodeContentType Code = "content_type"
 	// CodeTooLarge: the body is larger than MaxBodyBytes, MaxCallBodyBytes or MaxKVBodyBytes, the request of a call
-	// is larger than hearsay.MaxCallBytes, or a key, an entry or an update of cluster state is too large.
+	// is larger than hearsay.MaxCallBytes, or a message, or a key, an entry or an update of cluster state is too large.
 	CodeTooLarge Code = "too_large"
 	// CodeBadRequest: the body or a parameter is invalid.
 	CodeBadRequest Code = "bad_request"
@@ -150,7 +150,7 @@ func errorOf(err error) *Error {
 	return &Error{Code: CodeRefused, Message: messageOf(err)}
 }
 
-var packagePrefixes = regexp.MustCompile(`^((hearsay|membership|clusterstate|quorum|state|replica): )+`)
+var packagePrefixes = regexp.MustCompile(`^((hearsay|membership|clusterstate|quorum|state|replica|topic): )+`)
 
 // messageOf returns the text of an error without its Go package prefix, which means nothing to an HTTP client.
 func messageOf(err error) string { return packagePrefixes.ReplaceAllString(err.Error(), "") }

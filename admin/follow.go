@@ -14,8 +14,8 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-// ErrDisconnected: an event stream closed without an Ended event, or a stream of key changes closed. Either the reader
-// was too slow or the server stopped.
+// ErrDisconnected: an event stream closed without an Ended event, or a stream of key changes or messages closed.
+// Either the reader was too slow or the server stopped.
 var ErrDisconnected = errors.New("admin: the stream of events was interrupted")
 
 // Events returns an iterator over the events of the node, like Node.Events. The
@@ -73,9 +73,14 @@ func readEvents(stream io.Reader, yield func(Event) bool) error {
 
 // readLines returns an iterator over the lines of an answer. An error ends the loop.
 func readLines[T any](ctx context.Context, c *Client, path string, query url.Values) iter.Seq2[T, error] {
+	return requestLines[T](ctx, c, http.MethodGet, path, query, nil)
+}
+
+// requestLines is readLines for any request.
+func requestLines[T any](ctx context.Context, c *Client, method, path string, query url.Values, body any) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
-		answer, err := c.send(ctx, http.MethodGet, path, query, nil)
+		answer, err := c.send(ctx, method, path, query, body)
 		if err != nil {
 			yield(none, err)
 			return

@@ -86,6 +86,8 @@ func checkInvalidBodies(t *testing.T, handler http.Handler, path string) {
 		maxBytes = MaxCallBodyBytes
 	} else if path == "/v1/kv" || path == "/v1/fields/value" {
 		maxBytes = MaxKVBodyBytes
+	} else if path == "/v1/publish" {
+		maxBytes = maxPublishBodyBytes
 	}
 	for _, test := range []struct {
 		contentType, body string

@@ -798,6 +798,62 @@ paths:
                   - {member: n2, failure: no_handler, error: the member does not handle this method, not_called: true}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/publish:
+    post:
+      operationId: publish
+      summary: Publish a message to a topic
+      x-read-only: false
+      x-errors: [observer, ended, refused, busy, timeout, unconfirmed]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              description: At most one of text, base64 and json. If the agent's schema declares the topic, the payload must be JSON in any of these forms.
+              required: [topic]
+              properties:
+                topic: {type: string}
+                text: {description: The payload as text., type: string}
+                base64: {$ref: "#/components/schemas/Bytes", description: The payload as bytes.}
+                json: {description: The payload as JSON.}
+                wait: {$ref: "#/components/schemas/Duration", description: How long to wait until all live subscribers have queued the message.}
+            example: {topic: deploy, text: v1.4.2, wait: 5s}
+      responses:
+        "200":
+          description: The node has queued the message. With wait, so have all live subscribers.
+          content:
+            application/json:
+              schema: {type: object, properties: {}}
+              example: {}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/subscribe:
+    post:
+      operationId: subscribe
+      summary: Follow the messages of a topic
+      x-read-only: false
+      x-errors: [observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [topic], properties: {topic: {type: string}}}
+            example: {topic: deploy}
+      responses:
+        "200":
+          description: A stream. The schema describes one line. missed is the notice that earlier messages may have been missed. The first line is a notice, and the end of the stream counts as one.
+          content:
+            application/x-ndjson:
+              schema:
+                oneOf:
+                  - {type: object, required: [missed], properties: {missed: {const: true}}}
+                  - {type: object, required: [sender, text], properties: {sender: {type: string}, text: {type: string}}}
+                  - {type: object, required: [sender, base64], properties: {sender: {type: string}, base64: {$ref: "#/components/schemas/Bytes"}}}
+                  - {type: object, required: [sender, json], properties: {sender: {type: string}, json: {description: A message of a topic in the agent's schema.}}}
+              example: {sender: n1, text: v1.4.2}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/methods:
     post:
       operationId: listMethods

@@ -27,7 +27,7 @@ func init() {
 
 // agentTable returns all settings of an agent in the order of the documentation.
 func agentTable() []setting {
-	return slices.Concat(table(), serviceSettings(), handlerSettings(), hookSettings(), accessSettings(), placementSettings(), quorumSettings())
+	return slices.Concat(table(), serviceSettings(), handlerSettings(), hookSettings(), subscriberSettings(), accessSettings(), placementSettings(), quorumSettings())
 }
 
 // tableFor returns the settings of an agent, or those of any other program.

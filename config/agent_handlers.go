@@ -14,7 +14,7 @@ import (
 // handlerSettings are the agent's settings for the handlers of calls.
 func handlerSettings() []setting {
 	schema := file("agent.schema", func(s *Settings) *string { return &s.agent.Handlers.Schema },
-		"Directory of your services' .proto files. Handlers and `/v1/call` use JSON for the RPCs defined there. Flag: `-schema`.").withDefault("none")
+		"Directory of your services' .proto files. Handlers and the HTTP API use JSON for the RPCs and topics defined there. Flag: `-schema`.").withDefault("none")
 	schema.typeName = "directory"
 	return []setting{
 		records("agent.handlers", func(s *Settings) *[]settings.Handler { return &s.agent.Handlers.List },

@@ -46,13 +46,14 @@ type agent struct {
 	isCheck      bool
 	isStrict     bool
 
-	kv         storePart
-	service    servicePart
-	handlers   handlersPart
-	quorum     quorumPart
-	placements placementsPart
-	hooks      hooksPart
-	access     accessPart
+	kv          storePart
+	service     servicePart
+	handlers    handlersPart
+	quorum      quorumPart
+	placements  placementsPart
+	hooks       hooksPart
+	subscribers subscribersPart
+	access      accessPart
 }
 
 func agentCommand(h host) *cobra.Command {

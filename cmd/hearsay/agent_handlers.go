@@ -17,7 +17,7 @@ type handlersPart struct {
 
 func (*handlersPart) register(flags agentFlags) {
 	flags.entries("handle", "agent.handlers", "handle calls to a method with a program (`name=program`) or a local HTTP service (name=http://127.0.0.1:port/path) (repeatable)")
-	flags.file("schema", "agent.schema", "`directory` of .proto files; handlers for their RPCs receive and return JSON")
+	flags.file("schema", "agent.schema", "`directory` of .proto files; the agent uses JSON for their RPCs and topics")
 }
 
 func (p *handlersPart) prepare(c *agentConfig) (err error) {
@@ -32,6 +32,7 @@ func (p *handlersPart) prepare(c *agentConfig) (err error) {
 			return fmt.Errorf("agent.schema: %w", err)
 		}
 	}
+	c.schema = p.schema
 	if p.set, err = handlers.New(s.List, c.directoryOf("agent.handlers"), p.schema); err != nil {
 		return fmt.Errorf("agent.handlers: %w", err)
 	}

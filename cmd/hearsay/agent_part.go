@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/config"
+	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
@@ -60,7 +61,7 @@ type closingPart interface {
 // parts returns the parts in the order in which they start. Handlers come first, because callers wait for a missing one
 // only in the node's first second. The store follows, because other members wait for its file only when they know of it.
 func (a *agent) parts() []agentPart {
-	return []agentPart{&a.handlers, &a.kv, &a.service, &a.quorum, &a.placements, &a.hooks, &a.access}
+	return []agentPart{&a.handlers, &a.kv, &a.service, &a.quorum, &a.placements, &a.hooks, &a.subscribers, &a.access}
 }
 
 // agentConfig is a valid configuration of an agent.
@@ -71,6 +72,8 @@ type agentConfig struct {
 	node  *hearsay.Config
 	files agentFiles
 	log   *slog.Logger
+	// schema is set when handlersPart is prepared.
+	schema messages.Schema
 }
 
 // directoryOf returns the folder in which the programs of a setting are found: that of the configuration file, or ""

@@ -99,7 +99,7 @@ func TestManualOfTheAPI(t *testing.T) {
 // apiExamples returns the walkthrough, the sections of other pages that continue it, and the reference.
 func apiExamples(t *testing.T) string {
 	text := manual.ReadFile(t, "docs/agent/http-api.md")
-	for _, page := range []string{"calls.md", "shards.md", "locks.md", "key-value.md", "../operate/typed-state.md"} {
+	for _, page := range []string{"calls.md", "topics.md", "shards.md", "locks.md", "key-value.md", "../operate/typed-state.md"} {
 		_, section, ok := strings.Cut(manual.ReadFile(t, "docs/agent/"+page), "## Use the HTTP API")
 		if !ok {
 			t.Fatalf("%s has no section about the HTTP API", page)

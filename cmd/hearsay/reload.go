@@ -14,9 +14,9 @@ func reloadCommand(h host) *cobra.Command {
 	return nodeCommand(h, &cobra.Command{
 		Use:   "reload",
 		Short: "Reload an agent's configuration",
-		Long: `Reloads an agent's services, labels, roles, version, health checks and event handlers from its
-configuration, as SIGHUP does, and lists any changed settings that require a restart. If the
-configuration is invalid, nothing changes and the exit code is 1.
+		Long: `Reloads an agent's services, labels, roles, version, health checks, event handlers and message
+handlers from its configuration, as SIGHUP does, and lists any changed settings that require a
+restart. If the configuration is invalid, nothing changes and the exit code is 1.
 
 A value set at run time is kept, unless that value has since been changed in the configuration.`,
 		Example: "  hearsay reload",

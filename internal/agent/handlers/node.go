@@ -13,7 +13,7 @@ import (
 // run them.
 func CheckNode(cfg *hearsay.Config) error {
 	if cfg.Observer {
-		return errors.New("an observer is not a member and cannot handle calls: remove the handlers, or the setting observer")
+		return errors.New("an observer is not a member and cannot handle calls or messages: remove the handlers, or the setting observer")
 	}
 	for _, opener := range append([]transport.Opener{cfg.Transport}, cfg.AdditionalTransports...) {
 		switch c, isUDP := opener.(udp.Config); {

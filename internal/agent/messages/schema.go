@@ -13,6 +13,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/topics"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
@@ -26,10 +27,11 @@ type Method struct {
 	hasStream bool
 }
 
-// Schema has the rpcs in the agent's .proto files. The zero value has none. It implements admin.Converter, and is safe
+// Schema has the rpcs and topics in the agent's .proto files. The zero value has none. It implements admin.Converter, and is safe
 // for concurrent use.
 type Schema struct {
 	methods map[string]Method
+	topics  map[string]topics.Topic
 }
 
 // Load reads the .proto files below a folder. Their imports are relative to it.
@@ -60,12 +62,19 @@ func parse(folder fs.FS) (Schema, error) {
 		}
 		return NewType(sets[file], string(message.FullName()))
 	}
-	s := Schema{make(map[string]Method)}
+	s := Schema{make(map[string]Method), make(map[string]topics.Topic)}
 	for name, rpc := range rpcsOf(files) {
 		s.methods[name] = Method{name, typeOf(rpc.Input()), typeOf(rpc.Output()), rpc.IsStreamingClient() || rpc.IsStreamingServer()}
 	}
-	if len(s.methods) == 0 {
-		return Schema{}, errors.New("no file has a service with an rpc: add one, or omit the schema")
+	declared, err := topicsOf(files)
+	if err != nil {
+		return Schema{}, err
+	}
+	for name, message := range declared {
+		s.topics[name] = topics.Typed(name, typeOf(message))
+	}
+	if len(s.methods)+len(s.topics) == 0 {
+		return Schema{}, errors.New("no file has a service with an rpc, or a topic: add one, or omit the schema")
 	}
 	return s, nil
 }
@@ -118,6 +127,14 @@ func (m Method) check() error {
 		return fmt.Errorf("the description of %s has %d bytes, and callers can read %d: move its messages to a directory of their own", m.Name, size, hearsay.MaxCallBytes)
 	}
 	return nil
+}
+
+// Topic returns a topic of the schema, or else one of plain bytes.
+func (s Schema) Topic(name string) topics.Topic {
+	if t, ok := s.topics[name]; ok {
+		return t
+	}
+	return topics.Plain(name)
 }
 
 // Describe implements admin.Converter.

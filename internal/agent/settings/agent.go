@@ -11,6 +11,8 @@ type Agent struct {
 	Access     Access
 	Placements Placements
 	Quorum     Quorum
+
+	Subscribers []Subscriber
 }
 
 // Load is config.Load for the agent: it also reads the section agent. node is a *config.Settings. Package config sets

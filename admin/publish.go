@@ -1,0 +1,129 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/topics"
+	"github.com/hearsay-gossip/hearsay/topic"
+)
+
+// maxPublishBodyBytes has room for the largest message, even if JSON needs six bytes for each of its bytes.
+const maxPublishBodyBytes = 8 * topic.MaxBytes
+
+func init() {
+	changing(http.MethodPost, "/v1/publish", postUpTo(maxPublishBodyBytes, "", (*handler).publish))
+}
+
+// topicConverter is a Converter that also knows the types of topics.
+type topicConverter interface {
+	Topic(name string) topics.Topic
+}
+
+func (h *handler) findTopic(name string) (topics.Topic, error) {
+	if name == "" {
+		return topics.Topic{}, newError(CodeBadRequest, "topic is missing: give a name, such as users/changed")
+	}
+	if schema, ok := h.Converter.(topicConverter); ok {
+		return schema.Topic(name), nil
+	}
+	return topics.Plain(name), nil
+}
+
+// payloadForms has a payload in at most one of three forms.
+type payloadForms struct {
+	Text   *string         `json:"text,omitempty"`
+	Base64 []byte          `json:"base64,omitempty"`
+	JSON   json.RawMessage `json:"json,omitempty"`
+}
+
+func (p payloadForms) bytes() ([]byte, error) {
+	switch {
+	case p.Text == nil && p.JSON == nil:
+		return p.Base64, nil
+	case p.Text == nil && p.Base64 == nil:
+		return p.JSON, nil
+	case p.JSON == nil && p.Base64 == nil:
+		return []byte(*p.Text), nil
+	}
+	return nil, newError(CodeBadRequest, "the payload has several forms: give one of text, base64 and json")
+}
+
+// publishRequest is the body of /v1/publish.
+type publishRequest struct {
+	Topic string `json:"topic"`
+	payloadForms
+	Wait duration `json:"wait,omitempty"`
+}
+
+// value returns what the request publishes.
+func (r *publishRequest) value(t topics.Topic) ([]byte, error) {
+	payload, err := r.bytes()
+	if err != nil {
+		return nil, err
+	}
+	value, err := t.Encode(payload)
+	switch {
+	case err != nil:
+		return nil, newError(CodeBadRequest, "%v", err)
+	case len(value) > topic.MaxBytes:
+		return nil, newError(CodeTooLarge, "the message has %d bytes, and the limit is %d: publish a key by which subscribers fetch the data", len(value), topic.MaxBytes)
+	}
+	return value, nil
+}
+
+func (h *handler) publish(ctx context.Context, body *publishRequest) (any, error) {
+	wait := time.Duration(body.Wait)
+	if wait < 0 {
+		return nil, newError(CodeBadRequest, "wait is %v: give a positive duration, or omit it", wait)
+	}
+	t, err := h.findTopic(body.Topic)
+	if err != nil {
+		return nil, err
+	}
+	value, err := body.value(t)
+	if err != nil {
+		return nil, err
+	}
+	if wait > 0 {
+		release, err := h.acquireCommand(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+	}
+	err = h.publishValue(ctx, t, value, wait)
+	if err != nil || h.Logger.Enabled(ctx, slog.LevelDebug) { // messages may be frequent, large or secret
+		h.logChange("publish", map[string]any{"topic": body.Topic, "bytes": len(value)}, err)
+	}
+	return empty{}, err
+}
+
+func (h *handler) publishValue(ctx context.Context, t topics.Topic, value []byte, wait time.Duration) error {
+	publisher, err := askLoop(ctx, h, func() (*topic.Publisher[[]byte], error) { return t.Publisher(h.node) })
+	if err != nil {
+		return err
+	}
+	if err := publisher.Publish(&value); err != nil || wait == 0 {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	if err := publisher.Flush(ctx); err != nil {
+		return newError(CodeUnconfirmed, "the message was published, but not all subscribers have confirmed it: %s", messageOf(err))
+	}
+	return nil
+}
+
+// Publish makes the node publish a message; see package topic. The payload is JSON if the node is an agent whose schema
+// declares the topic, and otherwise any bytes.
+//
+// With a wait of 0, it returns when the node has queued the message. Otherwise the node waits up to that long until all
+// live subscribers have queued it. If they have not, the error has CodeUnconfirmed, and the message may still arrive.
+// With a node of an earlier version, the error has CodeNotFound.
+func (c *Client) Publish(ctx context.Context, topic string, payload []byte, wait time.Duration) error {
+	return c.post(ctx, "/v1/publish", publishRequest{topic, payloadForms{Base64: payload}, duration(wait)}, nil)
+}
