@@ -27,6 +27,9 @@ const (
 	// A batch costs a call for each subscriber, so the pause after it grows with their number.
 	pausePerSubscriber = 2 * time.Millisecond
 	maxPause           = 100 * time.Millisecond
+	// A pause that has gathered fewer than thinBatch messages is followed by one that is thinFactor times as long.
+	thinBatch  = 16
+	thinFactor = 3
 	// firstRetry is the wait after a failed call. It doubles up to a probe interval.
 	firstRetry = 10 * time.Millisecond
 	// reminderFactor is the growth of the time between the notices about a member that stays dead.

@@ -98,6 +98,16 @@ func keepsUp(t *testing.T, nodes int, roundTrip, length time.Duration) {
 
 func TestSimulatedMessagesAreBatched(t *testing.T) { keepsUp(t, 8, 200*time.Microsecond, time.Second) }
 
+func TestSimulatedTricklesAreBatched(t *testing.T) {
+	w := newWorld(t, sim.Options{Nodes: 8, Seed: testenv.Seed(1), Converged: true})
+	sender := w.Node("n0")
+	sender.Every(4*time.Millisecond, func() { w.publishTo(sender, 0, 10) })
+	calls := int(w.packetsIn(2*time.Second)) / 2
+	if perCall := 7 * len(w.published) / calls; perCall < 7 {
+		t.Errorf("a call carries %d messages", perCall)
+	}
+}
+
 func TestSimulatedDistantSubscribersKeepUp(t *testing.T) {
 	keepsUp(t, 8, 80*time.Millisecond, 4*time.Second)
 }

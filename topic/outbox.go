@@ -28,6 +28,8 @@ type outbox struct {
 	heldBytes int
 	isPausing bool
 	lastBatch encodedBatch
+	// gathered is the number of messages that were held at the end of the last pause.
+	gathered uint64
 
 	// skipped is the last message that some subscriber will not be sent. The floor is gossiped until announced reaches it.
 	skipped, announced uint64
@@ -141,14 +143,23 @@ func (o *outbox) release() {
 	o.trim()
 	if !o.isPausing && len(o.cursors) > 0 {
 		o.isPausing = true
-		o.hub.node.After(min(time.Duration(len(o.cursors))*pausePerSubscriber, maxPause), o.endPause)
+		o.hub.node.After(o.pause(), o.endPause)
 	}
+}
+
+// pause returns the time between two batches. A steady trickle waits longer, because its calls cost more than its messages.
+func (o *outbox) pause() time.Duration {
+	pause := time.Duration(len(o.cursors)) * pausePerSubscriber
+	if o.gathered > 0 && o.gathered < thinBatch {
+		pause *= thinFactor
+	}
+	return min(pause, maxPause)
 }
 
 func (o *outbox) endPause() {
 	o.hub.mu.Lock()
 	defer o.hub.mu.Unlock()
-	o.isPausing = false
+	o.isPausing, o.gathered = false, o.head()-o.released
 	o.release()
 }
 

@@ -35,6 +35,7 @@ var suites = []suite{
 		{"topic: missing farewell", "topic/peer.go", "func (p *peer) readState(", "defer func() { p.hasFinished = p.hasFinished || p.status == hearsay.StatusRemoved }()", "TestSimulatedLeaveOvertakesTheStateOfANewPublisher"},
 		{"topic: notice of an overflow", "topic/subscription.go", "func (s *subscription) push(", "if s.bytes+d.record.cost() > maxQueueBytes { return }", "TestSimulatedSlowReaderDelaysNoOther"},
 		{"topic: batches", "topic/outbox.go", "func (o *outbox) release(", "defer func() { o.isPausing = false }()", "TestSimulatedMessagesAreBatched"},
+		{"topic: longer pauses", "topic/outbox.go", "func (o *outbox) pause(", "o.gathered = 0", "TestSimulatedTricklesAreBatched"},
 		{"topic: field types", "topic/codec.go", "func newRecord(", "fields = nil", "TestSimulatedIncompatibleTypesGiveNotices"},
 	}},
 	{"quorum", []mechanism{
