@@ -74,6 +74,8 @@ func (p *peer) readState() {
 	case p.status == hearsay.StatusUnknown:
 		p.state = topicv1.State{}
 		return
+	case p.hasFarewell():
+		return // it is final, and the replica can have the next generation before the view does
 	case p.status.Live():
 		state = p.hub.Shared(p.id, uint64(p.generation))
 	default:
