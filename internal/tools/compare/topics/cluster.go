@@ -29,7 +29,13 @@ func (c *cluster) start(ctx context.Context, p product) (err error) {
 		address, err = c.startServer(ctx)
 	}
 	for i := 0; i < c.members && err == nil; i++ {
-		address, err = c.startMember(ctx, p, setup{Index: i, Address: address})
+		err = c.startMember(ctx, p, setup{Index: i, Address: address, IsPublisher: i < c.publishers})
+		if i == 0 && err == nil {
+			err = c.reports[0].Decode(&address)
+		}
+	}
+	for i := 1; i < c.members && err == nil; i++ { // these have started together
+		err = c.reports[i].Decode(new(string))
 	}
 	return err
 }
@@ -54,22 +60,21 @@ func (c *cluster) startServer(ctx context.Context) (address string, _ error) {
 	return "", errors.New("nats-server does not listen")
 }
 
-// startMember returns the address to which the next member connects.
-func (c *cluster) startMember(ctx context.Context, p product, s setup) (address string, _ error) {
+// startMember does not wait. When the member has subscribed, it prints the address to which others can connect.
+func (c *cluster) startMember(ctx context.Context, p product, s setup) error {
 	process := exec.CommandContext(ctx, "/proc/self/exe", "-member", string(p))
 	process.Stderr = os.Stderr
 	in, inErr := process.StdinPipe()
 	out, outErr := process.StdoutPipe()
 	if err := errors.Join(inErr, outErr); err != nil {
-		return "", err
+		return err
 	}
 	if err := process.Start(); err != nil {
-		return "", err
+		return err
 	}
 	c.processes = append(c.processes, process)
 	c.orders, c.reports = append(c.orders, json.NewEncoder(in)), append(c.reports, json.NewDecoder(out))
-	err := errors.Join(c.orders[s.Index].Encode(s), c.reports[s.Index].Decode(&address))
-	return address, err
+	return c.orders[s.Index].Encode(s)
 }
 
 func (c *cluster) askAll(o order) ([]report, error) {

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log"
 	"math"
 	"time"
 )
@@ -11,7 +13,9 @@ const (
 	// lead is the time in which all members get their orders.
 	lead = 50 * time.Millisecond
 	// grace is how long after the end of a trial a message still counts as on time. More would measure the queues.
-	grace = 150 * time.Millisecond
+	grace = 250 * time.Millisecond
+	// settlePerMember lets the gossip about the start end.
+	settlePerMember = 10 * time.Millisecond
 	// roundLimit only ends a round that hangs.
 	roundLimit = 3 * time.Minute
 )
@@ -21,15 +25,20 @@ type result struct {
 	// cpu is that of all processes, for one message.
 	cpu                  time.Duration
 	publishing, delivery []time.Duration
-	// lost counts the deliveries that did not happen, and late those that were not on time.
+	// lost counts the deliveries that were missing when no more came, and late those that were not on time.
 	lost, late   int
 	greatestRate int
 }
 
 // runRound starts a cluster, so that the other product is not running meanwhile.
-func runRound(ctx context.Context, p product, s shape, withSearch bool) (result, error) {
+func runRound(ctx context.Context, p product, s shape, withSearch bool) (_ result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, roundLimit+*roundTime)
 	defer cancel()
+	defer func() {
+		if err != nil && ctx.Err() != nil { // which has killed the processes
+			err = fmt.Errorf("the round has not finished: %w: use an idle machine, or follow the trials with -v", ctx.Err())
+		}
+	}()
 	c := &cluster{shape: s}
 	defer c.close()
 	if err := c.start(ctx, p); err != nil {
@@ -38,6 +47,7 @@ func runRound(ctx context.Context, p product, s shape, withSearch bool) (result,
 	if err := c.warmUp(); err != nil {
 		return result{}, err
 	}
+	time.Sleep(time.Duration(s.members) * settlePerMember)
 	r, err := c.run(*rate, *roundTime, true)
 	if err == nil && withSearch {
 		r.greatestRate, err = c.greatestRate()
@@ -47,37 +57,31 @@ func runRound(ctx context.Context, p product, s shape, withSearch bool) (result,
 
 // warmUp returns when every publisher reaches every member.
 func (c *cluster) warmUp() error {
-	for range 100 {
-		if r, err := c.run(50*c.publishers, 100*time.Millisecond, false); err != nil || r.lost+r.late == 0 {
+	for range 30 {
+		if r, err := c.run(50*c.publishers, 100*time.Millisecond, false); err != nil || r.lost == 0 {
 			return err
 		}
 	}
 	return errors.New("some members get no messages")
 }
 
-// greatestRate returns the greatest rate at which all messages arrive on time, to within 20 %.
-func (c *cluster) greatestRate() (int, error) {
-	passed, failed, next := 0, math.MaxInt, 1_024_000/c.members
-	for next > 100 && float64(failed) > 1.2*float64(passed) {
-		r, err := c.run(next, *trialTime, false)
-		if err != nil {
+// greatestRate raises the rate in steps of √2, and returns the last one at which all messages have arrived on time. It ends
+// with the second failure. A bisection would begin trials with the backlog of a severe overload.
+func (c *cluster) greatestRate() (passed int, _ error) {
+	next := max(250, 1_024_000/float64(c.members*c.members))
+	for range 2 {
+		if err := c.warmUp(); err != nil {
 			return 0, err
 		}
-		if r.lost+r.late == 0 {
-			passed = next
-		} else {
-			failed = next
-			if err := c.warmUp(); err != nil {
+		for ; ; next *= math.Sqrt2 {
+			r, err := c.run(int(next), *trialTime, false)
+			if err != nil {
 				return 0, err
 			}
-		}
-		switch {
-		case failed == math.MaxInt:
-			next *= 2
-		case passed == 0:
-			next /= 2
-		default:
-			next = int(math.Sqrt(float64(passed) * float64(failed)))
+			if r.lost+r.late > 0 {
+				break
+			}
+			passed = int(next)
 		}
 	}
 	return passed, nil
@@ -112,6 +116,9 @@ func (c *cluster) run(rate int, length time.Duration, isTimed bool) (result, err
 		r.late += report.Late
 		r.publishing = append(r.publishing, report.Publishing...)
 		r.delivery = append(r.delivery, report.Delivery...)
+	}
+	if *isVerbose {
+		log.Printf("%d messages a second for %v: %d deliveries lost, %d late, %v of CPU", rate, length, r.lost, r.late, after-before)
 	}
 	return r, err
 }

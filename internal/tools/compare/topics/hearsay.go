@@ -36,9 +36,13 @@ func connectHearsay(ctx context.Context, s setup, receive func([]byte)) (client,
 			}
 		}
 	}()
-	publisher, err := compared.Publisher(node)
-	if err != nil {
-		return client{}, err
+	c := client{address: node.LocalAddr().String()}
+	if s.IsPublisher {
+		publisher, err := compared.Publisher(node)
+		if err != nil {
+			return client{}, err
+		}
+		c.publish = func(message []byte) error { return publisher.Publish(&message) }
 	}
-	return client{node.LocalAddr().String(), func(message []byte) error { return publisher.Publish(&message) }}, node.WaitJoined(ctx)
+	return c, node.WaitJoined(ctx)
 }

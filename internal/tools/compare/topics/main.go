@@ -32,6 +32,7 @@ var (
 	rate      = flag.Int("rate", 2000, "messages a second, of all publishers together")
 	roundTime = flag.Duration("each", 2*time.Second, "length of a round")
 	trialTime = flag.Duration("trial", time.Second, "length of a trial in the search for the greatest rate; 0 omits the search")
+	isVerbose = flag.Bool("v", false, "log each trial")
 	asMember  = flag.String("member", "", "run as one member of this product; the comparison sets it")
 )
 
@@ -66,7 +67,7 @@ func compare(ctx context.Context) error {
 		return fmt.Errorf("%w: install it, on Debian with apt-get install nats-server", err)
 	}
 	fmt.Printf("%d messages of %d bytes a second; %s\n", *rate, messageBytes, version)
-	fmt.Println("| Members | Publishers | Product | CPU per message, µs | Publish, µs | p99 | Delivery, ms | p99 | Lost | Greatest rate, 1/s |")
+	fmt.Println("| Members | Publishers | Product | CPU per message, µs | Publish, µs | p99 | Delivery, ms | p99 | Missing | Greatest rate, 1/s |")
 	fmt.Println("|---:|---:|---|---:|---:|---:|---:|---:|---:|---:|")
 	for _, s := range all {
 		if err := compareShape(ctx, s); err != nil {

@@ -19,8 +19,9 @@ const (
 
 // setup is the first input of a member. Address is that of the server or of a seed.
 type setup struct {
-	Index   int
-	Address string
+	Index       int
+	Address     string
+	IsPublisher bool
 }
 
 // order is each further input, to which the member answers with a report.
@@ -49,7 +50,7 @@ type report struct {
 
 // client is a subscribed client of a product.
 type client struct {
-	// address is for the next member.
+	// address is for the other members.
 	address string
 	publish func([]byte) error
 }
@@ -105,7 +106,7 @@ func (m *member) begin(t trial) {
 		m.report = report{}
 	}
 	m.trial = t
-	if m.Index < t.Publishers {
+	if m.IsPublisher {
 		go m.publishAll(t)
 	}
 }
