@@ -98,13 +98,18 @@ func (w *world) start(n *sim.Node) {
 	for i := range topics {
 		p.readers[i] = w.subscribe(n, i)
 	}
-	n.OnEvent(func(event hearsay.Event) {
-		if e, ok := event.(hearsay.MemberStatusChanged); ok && w.Cluster != nil && e.Member.ID != n.ID() {
+	n.Go(func() { w.noteListed(n) })
+}
+
+// noteListed marks the processes that a node lists.
+func (w *world) noteListed(n *sim.Node) {
+	for event := range n.Events(context.Background(), 256) {
+		if e, ok := event.(hearsay.MemberStatusChanged); ok && e.Member.ID != n.ID() {
 			if other := w.processes[w.Node(e.Member.ID)]; other != nil && other.node.Generation() == e.Member.Generation {
 				other.isKnown = true
 			}
 		}
-	})
+	}
 }
 
 func (w *world) run(d time.Duration) {
