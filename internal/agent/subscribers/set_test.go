@@ -126,9 +126,9 @@ func TestFailedRunIsFollowedByANotice(t *testing.T) {
 		r.finish("p message 2", errProgram)
 		for _, pause := range []time.Duration{firstPause, 2 * firstPause} {
 			r.finish("p missed", errProgram)
-			time.Sleep(pause - 1)
+			time.Sleep(pause - time.Nanosecond)
 			r.expect("")
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 		}
 		r.expectFindings(2)
 		r.finish("p missed", nil)
