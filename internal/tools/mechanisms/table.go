@@ -474,12 +474,12 @@ var suites = []suite{
 	}},
 	{"internal/agent/handlers", []mechanism{
 		{"no handlers with plaintext", "internal/agent/handlers/node.go", "func CheckNode(", "return nil", "TestPlaintextBeyondLoopbackIsRefused"},
-	}},
-	{"internal/agent/subscribers", []mechanism{
-		{"a notice after a failed message handler", "internal/agent/subscribers/loop.go", "func (l *loop) note(", "return true", "TestFailedRunIsFollowedByANotice"},
 		{"reserved names of methods", "internal/agent/handlers/set.go", "func (s *Set) checkName(", "return nil", "TestNewRefusesInvalidHandlers"},
 		{"cause before the caller's deadline", "internal/agent/handlers/set.go", "func (h handler) withTimeout(", "ctx = context.WithoutCancel(ctx)", "TestCallerGetsResponseOrCauseOfService"},
 		{"end of a handler with its call", "internal/agent/handlers/set.go", "func (h handler) handle(", "ctx = context.WithoutCancel(ctx)", "TestHandlerEndsWhenCallerCancels"},
+	}},
+	{"internal/agent/subscribers", []mechanism{
+		{"a notice after a failed message handler", "internal/agent/subscribers/loop.go", "func (l *loop) note(", "return true", "TestFailedRunIsFollowedByANotice"},
 	}},
 	{"internal/agent/messages", []mechanism{
 		{"limit of a message's JSON", "internal/agent/messages/type.go", "func (r *room) take(", "return true", "TestSmallMessageCannotGiveHugeJSON"},
