@@ -363,6 +363,7 @@ func (r *callRelay) step() Instant {
 	if receiver := r.receiver; receiver != nil {
 		next = receiver.Step(r.now)
 		r.collect(&receiver.Out)
+		r.outbox.spent, receiver.Spent = append(r.outbox.spent, receiver.Spent...), nil
 	}
 	if caller := r.caller; caller != nil {
 		if r.callerNonce != r.nonce {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/buffers"
 	"github.com/hearsay-gossip/hearsay/internal/records"
 )
 
@@ -171,6 +172,8 @@ type outbox struct {
 	// isTaken: the driver has the envelopes in out. Their drafts are free again at the
 	// next input.
 	isTaken bool
+	// spent has pooled buffers to which only these envelopes can still refer.
+	spent [][]byte
 	// isOversized: the drafts are not used again.
 	isOversized bool
 	// transferPeriods is the number of periods for which a transfer keeps all drafts.
@@ -184,6 +187,10 @@ func (b *outbox) begin() {
 		return
 	}
 	b.isTaken, b.used, b.out = false, 0, b.out[:0]
+	for _, buffer := range b.spent {
+		buffers.Put(buffer)
+	}
+	b.spent = nil
 	if b.isOversized {
 		b.drafts, b.out, b.isOversized = nil, nil, false
 	}

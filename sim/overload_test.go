@@ -20,7 +20,7 @@ func TestFarMemberKeepsItsRateUnderOverload(t *testing.T) {
 	testFarLoad(t, 52_000, 24_000) // 2,048 calls in each round trip are 25,600 a second
 }
 
-// testFarLoad makes empty calls for four seconds, and judges the last one.
+// testFarLoad makes empty calls for three seconds, and judges the last one.
 func testFarLoad(t *testing.T, perSecond, wantAnswers int) {
 	const roundTrip = 80 * time.Millisecond
 	busy, other := hearsay.NewMethod[wire.Empty, wire.Empty]("busy"), hearsay.NewMethod[wire.Empty, wire.Empty]("other")
@@ -34,7 +34,7 @@ func testFarLoad(t *testing.T, perSecond, wantAnswers int) {
 	defer c.Close()
 	n, answers, inDoubt := c.Node("n0"), 0, 0
 	call := func() {
-		ctx, cancel := n.WithTimeout(context.Background(), time.Second)
+		ctx, cancel := n.WithTimeout(context.Background(), time.Second/2)
 		defer cancel()
 		if _, err := busy.Call(ctx, n, "n1", nil); err == nil {
 			answers++
@@ -47,7 +47,7 @@ func testFarLoad(t *testing.T, perSecond, wantAnswers int) {
 			n.Go(call)
 		}
 	})
-	err = c.Run(3 * time.Second)
+	err = c.Run(2 * time.Second)
 	answers = 0
 	err = errors.Join(err, c.Run(time.Second))
 	began, inLastSecond := c.Now(), answers

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/buffers"
 )
 
 const (
@@ -98,8 +99,8 @@ func (a *reassembly) inBlock(block uint32) uint64 {
 	return a.arrived[block]
 }
 
-// add copies the fragment in m, and returns the content once it is complete. Duplicates are ignored. isValid is
-// false if the fragment exceeds a limit, or disagrees with the fragment count of the first one added.
+// add copies the fragment in m, and returns the content once it is complete. Its body then belongs to the caller.
+// Duplicates are ignored. isValid is false if the fragment exceeds a limit, or disagrees with the first one about their count.
 func (a *reassembly) add(m *hearsayv1.AppMessage) (whole content, isComplete, isValid bool) {
 	fragment := runFrom(m.Piece, 1)
 	if a.arrived == nil {
@@ -144,7 +145,12 @@ func (a *reassembly) add(m *hearsayv1.AppMessage) (whole content, isComplete, is
 func (a *reassembly) extend(fragment []byte) {
 	if size := len(a.prefix) + len(fragment); size > cap(a.prefix) {
 		expected := size + int(a.last-a.next)*len(fragment)
-		a.prefix = append(make([]byte, 0, min(expected, bufferGrowth*size, MaxBytes+a.headerSize)), a.prefix...)
+		most, outgrown := bufferGrowth*size*4/5, a.prefix // Get adds up to a quarter
+		if expected > most {                              // a second buffer is needed, so this one should fill as soon as it justifies that
+			expected = max(expected*5/4/bufferGrowth+len(fragment), 2*size)
+		}
+		a.prefix = append(buffers.Get(min(expected, most, MaxBytes+a.headerSize)), outgrown...)
+		buffers.Put(outgrown)
 	}
 	a.prefix = append(a.prefix, fragment...)
 	a.next++

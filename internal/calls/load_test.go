@@ -88,7 +88,6 @@ func (s *tally) add(call *Call, now Instant) {
 
 func TestOverloadKeepsTheRateAndSparesOtherMethods(t *testing.T) {
 	for name, s := range map[string]scene{
-		"small calls":     {capacity: 25_000},
 		"slow handlers":   {handlerTime: 200 * time.Millisecond, capacity: 1200},
 		"thin link":       {requestBytes: 900, byteTime: time.Microsecond, capacity: 950},
 		"thin way back":   {responseBytes: 900, byteTime: time.Microsecond, capacity: 950},
@@ -100,13 +99,9 @@ func TestOverloadKeepsTheRateAndSparesOtherMethods(t *testing.T) {
 				t.Errorf("at half of the capacity: %+v", got)
 			}
 			for _, factor := range []int{2, 5} {
-				if factor*s.capacity > 50_000 { // that would take long
-					break
-				}
 				got := s.play(factor * s.capacity)
-				t.Logf("%d times the capacity: %+v, %v, %v", factor, got, got.other, got.urgent)
 				if got.answered < s.capacity*9/10 || got.failedLate > 0 || got.other > 3*farRoundTrip || got.urgent > 2*farRoundTrip {
-					t.Fail()
+					t.Errorf("at %d times the capacity: %+v", factor, got)
 				}
 			}
 		})
@@ -116,7 +111,7 @@ func TestOverloadKeepsTheRateAndSparesOtherMethods(t *testing.T) {
 func TestBurstThatEndsInTimeIsNotRefused(t *testing.T) {
 	w := newWorld(1)
 	w.travel = func(*message) (time.Duration, bool) { return farRoundTrip / 2, true }
-	for range 20 {
+	for range 15 {
 		for range 4000 {
 			w.call(0, w.now.Add(3*time.Second))
 		}

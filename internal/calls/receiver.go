@@ -59,7 +59,9 @@ type Receiver struct {
 	// Out holds the messages to send, and Requests the calls to handle. The code that drives the Receiver drains both.
 	Out      []Outgoing
 	Requests []*Request
-	Stats    ReceiverStats
+	// Spent has pooled responses that are free once the messages in Out have been sent.
+	Spent [][]byte
+	Stats ReceiverStats
 
 	// answeredAt is the time at which the latest response or fragment of one was sent, and calledAt that of the latest
 	// message that a reply can help. Both are 0 before the first.
@@ -100,6 +102,7 @@ type slot struct {
 	requestBytes int
 	response     content
 	code         uint32
+	isPooled     bool
 	lastActiveAt Instant
 }
 
@@ -253,6 +256,7 @@ func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFai
 		r.remove(s)
 		return
 	}
+	s.isPooled = request.hasPooledResponse
 	if s.response.body, s.lastActiveAt = response, now; len(response) > r.cfg.PieceBytes {
 		r.expiresAt = min(r.expiresAt, s.deadline)
 	}
@@ -313,6 +317,9 @@ func (r *Receiver) remove(s *slot) {
 		s.running.abandon()
 	}
 	r.capacity.addBytes(&s.session.usage, -slotOverhead-s.response.size())
+	if s.isPooled {
+		r.Spent, s.isPooled = append(r.Spent, s.response.body), false
+	}
 	s.session.slots[s.index] = nil
 	s.outcome, s.request, s.response = hearsayv1.CallOutcomeForgotten, reassembly{}, content{}
 }

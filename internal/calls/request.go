@@ -20,9 +20,13 @@ type Request struct {
 	slot  *slot
 	local *delivery
 	// onAbandon is nil after it has been called.
-	onAbandon   func()
-	isAbandoned bool
+	onAbandon         func()
+	isAbandoned       bool
+	hasPooledResponse bool
 }
+
+// PassResponse says that the response to a request is a pooled buffer, whose ownership passes with the answer.
+func PassResponse(r *Request) { r.hasPooledResponse = true }
 
 // IsOwn reports whether the node has called itself. If so, answer the request with Caller.AnswerOwn.
 func (r *Request) IsOwn() bool { return r.local != nil }

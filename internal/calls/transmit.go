@@ -48,7 +48,7 @@ func (c *Caller) Step(now Instant) Instant {
 		next = min(next, c.timers[0].dueAt)
 	}
 	for _, p := range c.paced {
-		next = min(next, p.path.sendAt.Add(-pacingSlack/2))
+		next = min(next, p.path.sendAt-p.path.sendAt%Instant(pacingSlack)) // one step serves all members
 	}
 	return next
 }
