@@ -18,7 +18,7 @@ var (
 	ErrNoAnswer = methods.ErrNoAnswer
 	// ErrNoHandler: the member has no handler for the method, or a version of hearsay without calls.
 	ErrNoHandler = methods.ErrNoHandler
-	// ErrTooLarge: the request has more than MaxCallBytes.
+	// ErrTooLarge: the request has more than MaxCallBytes, or its headers have more than 8 KiB.
 	ErrTooLarge = membership.ErrCallTooLarge
 	// ErrNotCalled matches, in addition to the cause, when the handler has definitely not run and never will. After
 	// any other error it may have run. The combined error of a call matches only if every answer does.
@@ -38,8 +38,7 @@ type (
 	Answer[T any] = methods.Answer[T]
 
 	// HandlerError is in the error of an answer if the handler has returned an error, or has panicked. Only the
-	// text of an error crosses the network, up to 1,000 bytes. Errors that a program must tell apart belong
-	// in the response.
+	// text of an error crosses the network, up to 1,000 bytes, and its code: see [WithCode].
 	//
 	//	type HandlerError struct{ Text string }
 	HandlerError = methods.HandlerError

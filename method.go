@@ -2,11 +2,9 @@ package hearsay
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/decoding"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -31,8 +29,8 @@ import (
 type Method[Request, Response any] struct {
 	name         string
 	isCancelable bool
-	request      func(*Request) encodable
-	response     func(*Response) encodable
+	request      codec[Request]
+	response     codec[Response]
 }
 
 // Message is a pointer to a generated message of type T, or to one of package wire, such as wire.Empty.
@@ -52,8 +50,8 @@ type encodable interface {
 func NewMethod[Request, Response any, RequestPointer Message[Request], ResponsePointer Message[Response]](name string) Method[Request, Response] {
 	return Method[Request, Response]{
 		name:     name,
-		request:  func(m *Request) encodable { return RequestPointer(m) },
-		response: func(m *Response) encodable { return ResponsePointer(m) },
+		request:  codecOf[Request, RequestPointer](),
+		response: codecOf[Response, ResponsePointer](),
 	}
 }
 
@@ -77,7 +75,7 @@ func (m Method[Request, Response]) Cancelable() Method[Request, Response] {
 // as soon as it has joined, and wait for a missing handler only in its first second.
 //
 // Each call runs on a goroutine of its own, up to 256 of other members at a time for each method; further calls
-// wait. The context has the deadline of the caller and its [CallerID], and is cancelled when the node stops. If
+// wait. The context has the caller's deadline, headers and [CallerID], and is cancelled when the node stops. If
 // the caller cancels, the handler continues, unless the method is [Method.Cancelable]. A nil response is an empty
 // one. An error or a panic becomes a [HandlerError] at the caller, and a panic is logged, too. The handler may
 // call all methods of the node. [Node.Leave] waits for it. After Close, the caller gets [ErrGone].
@@ -87,17 +85,20 @@ func (m Method[Request, Response]) Handle(node Caller, handler func(ctx context.
 	if m.name == "" || handler == nil {
 		return node.HandleCalls(Signature{Name: m.name}, nil) // for its error
 	}
-	signature := Signature{Name: m.name, Request: m.request(new(Request)), Response: m.response(new(Response)), Cancelable: m.isCancelable}
+	signature := Signature{Name: m.name, Request: m.request.message(new(Request)), Response: m.response.message(new(Response)), Cancelable: m.isCancelable}
 	return node.HandleCalls(signature, func(ctx context.Context, encoded []byte) ([]byte, error) {
-		request := new(Request)
-		if err := unmarshal(m.request(request), encoded); err != nil {
-			return nil, fmt.Errorf("the member cannot decode the request: %w", err)
+		request, err := m.request.decodeRequest(ctx, encoded)
+		if m.request.release(node, encoded); err != nil {
+			return nil, err
 		}
 		response, err := handler(ctx, request)
 		if err != nil || response == nil {
 			return nil, err
 		}
-		return m.response(response).AppendTo(nil), nil
+		if m.response.isPooled(node) {
+			methods.PassResponse(ctx)
+		}
+		return m.response.encode(node, response), nil
 	})
 }
 
@@ -115,7 +116,10 @@ func (m Method[Request, Response]) Call(ctx context.Context, node Caller, member
 // that join later are not called. Neither are those that the view shows as dead, although they may run on the
 // other side of a partition. It also calls the members that delay their return (Member.Returning).
 func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, request *Request) ([]Answer[*Response], error) {
-	return m.decode(node.CallAll(ctx, m.name, m.encode(request)))
+	encoded := m.request.encode(node, request)
+	answers, err := node.CallAll(ctx, m.name, encoded)
+	m.request.release(node, encoded)
+	return m.decode(node, answers, err)
 }
 
 // CallEach calls the method on some members at the same time, and returns one answer for each, in their order. An ID
@@ -136,17 +140,14 @@ func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, req
 //		return err // the call has not begun
 //	}
 func (m Method[Request, Response]) CallEach(ctx context.Context, node Caller, members []string, request *Request) ([]Answer[*Response], error) {
-	return m.decode(node.Call(ctx, m.name, m.encode(request), members...))
+	encoded := m.request.encode(node, request)
+	answers, err := node.Call(ctx, m.name, encoded, members...)
+	m.request.release(node, encoded)
+	return m.decode(node, answers, err)
 }
 
-func (m Method[Request, Response]) encode(request *Request) []byte {
-	if request == nil || m.request == nil {
-		return nil
-	}
-	return m.request(request).AppendTo(nil)
-}
-
-func (m Method[Request, Response]) decode(encoded []Answer[[]byte], err error) ([]Answer[*Response], error) {
+// decode decodes the responses. It keeps err, which an interceptor may have replaced, unless it has errors to add.
+func (m Method[Request, Response]) decode(node Caller, encoded []Answer[[]byte], err error) ([]Answer[*Response], error) {
 	if encoded == nil {
 		return nil, err
 	}
@@ -155,22 +156,17 @@ func (m Method[Request, Response]) decode(encoded []Answer[[]byte], err error) (
 		if answers[i].Member, answers[i].Err = a.Member, a.Err; a.Err != nil {
 			continue
 		}
-		response := new(Response)
-		if err := unmarshal(m.response(response), a.Response); err != nil {
-			answers[i].Err = fmt.Errorf("cannot decode the response: %w", err)
+		if response, invalid := m.response.decode(a.Response); invalid != nil {
+			answers[i].Err, err = fmt.Errorf("cannot decode the response: %w", invalid), nil
 		} else {
 			answers[i].Response = response
 		}
+		if n, ok := node.(*Node); ok && a.Member != n.ID() { // the node's own handler may keep its response
+			m.response.release(node, a.Response)
+		}
 	}
-	return answers, methods.Join(answers)
-}
-
-// unmarshal decodes a request or a response into an empty message. Unmarshal is the only method that each Message
-// has, and it leaves a generated one empty after an error.
-func unmarshal(message encodable, encoded []byte) error {
-	err := message.Unmarshal(encoded)
-	if errors.Is(err, wire.ErrLimit) {
-		_, err = decoding.Merge(message, encoded)
+	if err == nil {
+		err = methods.Join(answers)
 	}
-	return err
+	return answers, err
 }

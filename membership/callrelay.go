@@ -63,6 +63,8 @@ type (
 	//		Caller   string // ID of the calling member
 	//		Method   uint32
 	//		Payload  []byte
+	//		Header   []byte // of Call.SetHeader
+	//		Code     uint32 // can be set before an answer with an error
 	//		Deadline Instant // when the caller gives up, or Never
 	//		From     Process // key and nonce of the caller
 	//		Number   uint64  // of the call

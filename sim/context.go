@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/methods"
 )
 
 // Context returns a context that expires after a time. To wait for a time, use it with a condition
@@ -25,14 +27,12 @@ func (n *Node) WithTimeout(parent context.Context, timeout time.Duration) (conte
 	if earlier, ok := deadlineOf(parent); ok {
 		deadline = min(deadline, earlier)
 	}
-	return virtualContext{context.WithValue(ctx, deadlineKey{}, deadline)}, func() { cancel(nil) }
+	return virtualContext{context.WithValue(ctx, methods.DeadlineKey{}, deadline)}, func() { cancel(nil) }
 }
-
-type deadlineKey struct{}
 
 // deadlineOf returns the virtual time at which WithTimeout ends a context, if it does.
 func deadlineOf(ctx context.Context) (deadline time.Duration, ok bool) {
-	deadline, ok = ctx.Value(deadlineKey{}).(time.Duration)
+	deadline, ok = ctx.Value(methods.DeadlineKey{}).(time.Duration)
 	return deadline, ok && ctx.Done() != nil // context.WithoutCancel keeps the values
 }
 

@@ -2,9 +2,11 @@ package sim_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -35,5 +37,41 @@ func TestCallsDecodeDenseMessages(t *testing.T) {
 	}
 	if _, err := echo.Call(t.Context(), c.Node("n0"), "n1", nested(5001)); err == nil || !strings.Contains(err.Error(), "more than 10000 nested messages") {
 		t.Errorf("a request that is too deep gives the error %v", err)
+	}
+}
+
+// Each request takes almost 8 MiB when it is decoded.
+func TestDecodedRequestsShareOneBudget(t *testing.T) {
+	hold, other := hearsay.NewMethod[wire.ListValue, wire.Empty]("test/hold"), hearsay.NewMethod[wire.ListValue, wire.Empty]("test/other")
+	list := &wire.ListValue{Values: slices.Repeat([]wire.Value{{Kind: wire.ValueKindBoolValue, BoolValue: true}}, 65_000)}
+	begun, answered, release := 0, 0, make(chan struct{})
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
+		err := other.Handle(n, func(context.Context, *wire.ListValue) (*wire.Empty, error) { return nil, nil })
+		return errors.Join(err, hold.Handle(n, func(ctx context.Context, _ *wire.ListValue) (*wire.Empty, error) {
+			begun++
+			return nil, n.WaitSignal(ctx, release)
+		}))
+	}})
+	n := c.Node("n0")
+	for range 32 {
+		n.Go(func() {
+			if _, err := hold.Call(context.Background(), n, "n1", list); err == nil {
+				answered++
+			}
+		})
+	}
+	if err := c.Run(20 * time.Second); err != nil || begun < 4 || begun > 9 {
+		t.Fatalf("%d handlers have their requests, with the error %v", begun, err)
+	}
+	if _, err := other.Call(n.Context(time.Second), n, "n1", list); err != nil {
+		t.Errorf("another method fails: %v", err)
+	}
+	if _, err := hold.Call(n.Context(time.Second), n, "n1", list); !errors.Is(err, hearsay.ErrNoAnswer) {
+		t.Errorf("a call that waits too long has the error %v", err)
+	}
+	err := c.Run(time.Second)
+	close(release)
+	if err = errors.Join(err, c.Run(time.Second)); err != nil || begun != 32 || answered != 32 {
+		t.Errorf("%d handlers have begun and %d have answered, with the error %v", begun, answered, err)
 	}
 }

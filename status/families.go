@@ -10,7 +10,7 @@ import (
 )
 
 // families are all metrics in the order of the exposition.
-var families = slices.Concat(nodeFamilies, viewFamilies, protocolFamilies, waitFamilies, loopFamilies, transportFamilies)
+var families = slices.Concat(nodeFamilies, viewFamilies, protocolFamilies, waitFamilies, callFamilies, loopFamilies, transportFamilies)
 
 // newCounter returns a family with one counter.
 func newCounter(name, help string, value func(*hearsay.Stats) uint64) family {

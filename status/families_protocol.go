@@ -3,6 +3,7 @@ package status
 import (
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -128,11 +129,16 @@ var waitFamilies = []family{
 func addWaits(s *snapshot, add func(float64, ...Label)) {
 	waits := &s.stats.Membership.ConvergenceWaits
 	for i, bound := range membership.DurationBounds {
-		le := strconv.FormatFloat(bound.Seconds(), 'f', -1, 64)
-		if !strings.Contains(le, ".") {
-			le += ".0" // as OpenMetrics requires
-		}
-		add(float64(waits.Buckets[i]), Label{"le", le})
+		add(float64(waits.Buckets[i]), boundLabel(bound))
 	}
 	add(float64(waits.Count), Label{"le", "+Inf"})
+}
+
+// boundLabel returns the label of a bucket.
+func boundLabel(bound time.Duration) Label {
+	le := strconv.FormatFloat(bound.Seconds(), 'f', -1, 64)
+	if !strings.Contains(le, ".") {
+		le += ".0" // as OpenMetrics requires
+	}
+	return Label{"le", le}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -54,7 +55,8 @@ func sampleSnapshot(t *testing.T) *snapshot {
 		t.Fatal(err)
 	}
 	s := &snapshot{
-		id: "a \"b\\c\"\nd", cluster: "prod", generation: 3<<32 | 1, joined: true, isolated: true,
+		calls: []methods.Series{{Labels: methods.Labels{Direction: "outgoing", Method: "users/get", Outcome: "ok"}, Buckets: [...]uint64{1, 1, 2, 2, 2, 2, 2}, Count: 3, Seconds: 12.02}},
+		id:    "a \"b\\c\"\nd", cluster: "prod", generation: 3<<32 | 1, joined: true, isolated: true,
 		addresses: map[string]netip.AddrPort{
 			"udp": netip.MustParseAddrPort("10.0.0.1:7946"), "quic": netip.MustParseAddrPort("[fd00::1]:7947"),
 		},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/calls"
@@ -22,6 +23,8 @@ var (
 
 // ErrNoLink matches besides ErrNoAnswer if other members reach the member.
 var ErrNoLink = errors.New("there is no direct link to the member")
+
+var errOverloaded = errors.New("the call would miss its deadline behind the earlier calls of this method to the member: make fewer, or allow more time")
 
 // Answer is the answer of one member.
 type Answer[T any] struct {
@@ -83,7 +86,7 @@ func explain(r calls.Result, cause error) *matching {
 	switch r.Outcome {
 	case calls.Failed:
 		text := strings.ToValidUTF8(string(r.Payload[:min(len(r.Payload), maxErrorBytes)]), "")
-		return because(text, &HandlerError{text})
+		return because(text, WithCode(&HandlerError{text}, r.Code))
 	case calls.NoHandler:
 		return because(ErrNoHandler.Error(), ErrNoHandler)
 	case calls.Unsupported:
@@ -99,8 +102,7 @@ func explain(r calls.Result, cause error) *matching {
 	case calls.Silent:
 		return because("the member has not answered for 10 probe intervals", ErrNoAnswer)
 	case calls.Overloaded:
-		return because("the call would miss its deadline behind the earlier calls of this method to the member: make fewer, or allow more time",
-			ErrNoAnswer, context.DeadlineExceeded)
+		return because(errOverloaded.Error(), errOverloaded, ErrNoAnswer, context.DeadlineExceeded)
 	case calls.Lost:
 		return because("the member's answer is lost", ErrNoAnswer)
 	case calls.Open:
@@ -121,6 +123,9 @@ const (
 // Join returns nil if no answer has an error, and otherwise one that matches them all, but ErrNotCalled only if each
 // answer does. Its text has a line for each text among them, with the members that have it.
 func Join[T any](answers []Answer[T]) error {
+	if !slices.ContainsFunc(answers, func(a Answer[T]) bool { return a.Err != nil }) {
+		return nil
+	}
 	joined := &matching{isNotCalled: true}
 	var texts []string
 	members := make(map[string][]string)
@@ -138,9 +143,6 @@ func Join[T any](answers []Answer[T]) error {
 			texts = append(texts, text)
 		}
 		members[text] = append(members[text], a.Member)
-	}
-	if len(texts) == 0 {
-		return nil
 	}
 	var lines []string
 	for _, text := range texts[:min(len(texts), maxLines)] {

@@ -12,11 +12,13 @@ import (
 
 // Job is a call that the node handles.
 type Job struct {
-	handler   handler
-	request   *membership.CallRequest
-	startedAt membership.Instant
-	response  []byte
-	hasFailed bool
+	handler             handler
+	request             *membership.CallRequest
+	startedAt           membership.Instant
+	response            []byte
+	code                uint32
+	hasFailed, isPooled bool
+	ctx                 handlerContext
 	// cancel is nil unless the method is cancelable. isLeaving: the handler has called Leave.
 	cancel    context.CancelCauseFunc
 	isLeaving bool
@@ -34,7 +36,8 @@ var errAbandoned = fmt.Errorf("the caller has canceled the call, or is gone: %w"
 
 // Context returns the context for Run, without the deadline. Only the goroutine of the protocol may call it.
 func (j *Job) Context(node context.Context) context.Context {
-	ctx := context.WithValue(node, jobKey{}, j)
+	j.ctx.Context = node
+	var ctx context.Context = &j.ctx
 	if j.handler.Cancelable {
 		ctx, j.cancel = context.WithCancelCause(ctx)
 		j.request.OnAbandon(func() { j.cancel(errAbandoned) })
@@ -58,7 +61,7 @@ func (j *Job) Run(ctx context.Context, finish func(problem error)) {
 		}
 		if err != nil {
 			text := fmt.Sprint(err) // it survives a panic in the method Error
-			j.response, j.hasFailed = []byte(text[:min(len(text), maxErrorBytes)]), true
+			j.response, j.code, j.hasFailed = []byte(text[:min(len(text), maxErrorBytes)]), CodeOf(err), true
 		}
 		if j.cancel != nil {
 			j.cancel(nil)
@@ -69,21 +72,12 @@ func (j *Job) Run(ctx context.Context, finish func(problem error)) {
 		err = fmt.Errorf("the handler has not begun: %w", context.Cause(ctx))
 		return
 	}
-	j.response, err = j.handler.handle(ctx, j.request.Payload)
+	j.response, err = j.ctx.run(ctx, j.handler.handle, j.request.Payload)
 }
 
-type jobKey struct{}
-
-// jobOf returns the job whose handler has a context, or nil.
-func jobOf(ctx context.Context) *Job {
-	j, _ := ctx.Value(jobKey{}).(*Job)
-	return j
-}
-
-// CallerID returns the ID of the caller from the context of a handler, or "".
-func CallerID(ctx context.Context) string {
+// PassResponse says that the handler with a context returns a pooled buffer, and gives it up.
+func PassResponse(ctx context.Context) {
 	if j := jobOf(ctx); j != nil {
-		return j.request.Caller
+		j.isPooled = true
 	}
-	return ""
 }

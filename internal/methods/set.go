@@ -44,6 +44,7 @@ type Set struct {
 	OnCall func(call *membership.Call, isOver bool)
 
 	coordinator *membership.Coordinator
+	pipeline    *Pipeline
 	// The maps are nil before the first use.
 	handlers map[uint32]handler
 	open     map[*membership.Call]openCall
@@ -64,7 +65,7 @@ type openCall struct {
 }
 
 // New returns the empty set of a coordinator.
-func New(c *membership.Coordinator) *Set { return &Set{coordinator: c} }
+func New(c *membership.Coordinator, p *Pipeline) *Set { return &Set{coordinator: c, pipeline: p} }
 
 var errNoName = errors.New(`the method has no name: give one, such as "users/forget"`)
 
@@ -186,6 +187,9 @@ func (s *Set) Step(now membership.Instant, start func(*Job)) {
 	}
 	for _, request := range requests {
 		job := &Job{handler: s.handlers[request.Method], request: request, startedAt: now}
+		job.ctx.handling = handling{
+			CallInfo: CallInfo{Method: job.handler.Name, Incoming: true}, pipeline: s.pipeline, caller: request.Caller, headers: request.Header, job: job,
+		}
 		s.running[job] = struct{}{}
 		start(job)
 	}
@@ -195,6 +199,9 @@ func (s *Set) Step(now membership.Instant, start func(*Job)) {
 func (s *Set) Answer(now membership.Instant, j *Job) {
 	delete(s.running, j)
 	delete(s.awaited, j)
+	if j.request.Code = j.code; j.isPooled {
+		calls.PassResponse(j.request)
+	}
 	s.coordinator.AnswerCall(now, j.request, j.response, j.hasFailed)
 }
 

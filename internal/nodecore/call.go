@@ -20,6 +20,14 @@ func (m *Machine) HandleCalls(method methods.Signature, handler methods.Handler)
 
 // Call is that of hearsay.Node. members selects the receivers when the node has joined.
 func (m *Machine) Call(ctx context.Context, method string, request []byte, members func(*membership.View) []string) ([]methods.Answer[[]byte], error) {
+	return m.Pipeline.Call(ctx, methods.CallInfo{Method: method}, func(ctx context.Context) ([]methods.Answer[[]byte], error) {
+		return m.send(ctx, method, request, members)
+	})
+}
+
+// send makes a call. When it returns, nothing refers to the request any more.
+func (m *Machine) send(ctx context.Context, method string, request []byte, members func(*membership.View) []string) ([]methods.Answer[[]byte], error) {
+	headers, _ := methods.EncodedHeaders(ctx) // only a private method gets here with too many, and needs none
 	if err := m.waitCallable(ctx); err != nil {
 		return nil, methods.NotCalled(method, err)
 	}
@@ -30,6 +38,8 @@ func (m *Machine) Call(ctx context.Context, method string, request []byte, membe
 		receivers := members(m.Coordinator.View()) // not older than any view that the caller has seen
 		if call, refusal = m.StartCall(now, method, request, m.driver.Deadline(ctx), receivers, func() { close(isOver) }); refusal != nil {
 			close(isOver)
+		} else {
+			call.SetHeader(headers)
 		}
 	}); err != nil && ctx.Err() != nil {
 		return nil, methods.NotCalled(method, err)

@@ -52,6 +52,9 @@ type Config struct {
 
 // Machine is one process of a node.
 type Machine struct {
+	// Pipeline is for all goroutines.
+	Pipeline *methods.Pipeline
+
 	// Only the loop uses the fields up to view.
 	Coordinator *membership.Coordinator
 	Replicas    *replicas.Set
@@ -106,7 +109,8 @@ func New(cfg Config, driver Driver) (*Machine, error) {
 			m.Coordinator.Expect(m.keeper.expected)
 		}
 	}
-	m.Replicas, m.Methods = replicas.New(m.Coordinator), methods.New(m.Coordinator)
+	m.Pipeline = methods.NewPipeline(cfg.ID, driver)
+	m.Replicas, m.Methods = replicas.New(m.Coordinator), methods.New(m.Coordinator, m.Pipeline)
 	m.view.Store(&viewVersion{m.Coordinator.View(), make(chan struct{})})
 	m.contact.Store(&contact{lease: m.Coordinator.Lease()})
 	m.beginExamination()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/state/replica"
@@ -85,4 +86,12 @@ func HasVirtualTime(node Scheduler) bool {
 	defer cancel()
 	_, isReal := ctx.Deadline()
 	return !isReal
+}
+
+// Pipeline returns that of the node that has answered, or nil for a mock.
+func (q *RuntimeQuery) Pipeline() *methods.Pipeline {
+	if q.Answer == nil || q.Answer.Machine == nil {
+		return nil
+	}
+	return q.Answer.Machine.Pipeline
 }

@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,8 @@ func (m Method[Request, Response]) ReadOnly() Method[Request, Response] {
 
 // Handle registers the method's handler. Call it on every member right after Start. The handler may access only its
 // own key in the Store, and its writes are kept even if it returns an error. Its context is cancelled when the
-// caller stops waiting, even without hearsay.Method.Cancelable.
+// caller stops waiting, even without hearsay.Method.Cancelable. It has the caller's ID and headers, but none of its other
+// values, even if the key is local.
 //
 // The handler must not wait for another request to the same service, whose key may be in the same shard.
 //
@@ -118,6 +120,16 @@ func (c keyCaller) HandleCalls(method hearsay.Signature, handler hearsay.Handler
 
 // Call implements hearsay.Caller.
 func (c keyCaller) Call(ctx context.Context, method string, request []byte, _ ...string) ([]hearsay.Answer[[]byte], error) {
+	answers, err := c.s.pipeline.Call(ctx, hearsay.CallInfo{Method: method, Key: c.key}, func(ctx context.Context) ([]hearsay.Answer[[]byte], error) {
+		return c.send(ctx, method, request)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return answers, nil
+}
+
+func (c keyCaller) send(ctx context.Context, method string, request []byte) ([]hearsay.Answer[[]byte], error) {
 	if size := len(c.key) + len(method) + len(request); size > pieceBytes {
 		return nil, methods.NotCalled(method, fmt.Errorf("%w: key, name and request have %d bytes, and the limit is %d", hearsay.ErrTooLarge, size, pieceBytes))
 	}
@@ -137,7 +149,7 @@ func (c keyCaller) Call(ctx context.Context, method string, request []byte, _ ..
 	case k.answer.HasNoHandler:
 		return nil, methods.NotCalled(method, fmt.Errorf("%w: %s", hearsay.ErrNoHandler, k.answer.Response))
 	case k.answer.HasFailed:
-		return nil, &hearsay.HandlerError{Text: string(k.answer.Response)}
+		return nil, hearsay.WithCode(&hearsay.HandlerError{Text: string(k.answer.Response)}, k.answer.Code)
 	}
 	return []hearsay.Answer[[]byte]{{Response: k.answer.Response}}, nil
 }
@@ -187,7 +199,9 @@ func (k *keyRequest) runKeyHandler() {
 		k.answer = shardedv1.KeyAnswer{HasNoHandler: true, Response: fmt.Appendf(nil, "it is ReadOnly at the caller, but not on %s", s.node.ID())}
 		return
 	}
-	fail := func(err error) { k.answer = shardedv1.KeyAnswer{HasFailed: true, Response: []byte(reasonOf(err))} }
+	fail := func(err error) {
+		k.answer = shardedv1.KeyAnswer{HasFailed: true, Code: hearsay.CodeOf(err), Response: []byte(reasonOf(err))}
+	}
 	if !s.runtime.Simulated() { // there a panic ends the run
 		defer func() {
 			if cause := recover(); cause != nil {
@@ -196,10 +210,16 @@ func (k *keyRequest) runKeyHandler() {
 			}
 		}()
 	}
-	response, err := h.handle(context.WithValue(k.ctx, keyOfCall{}, k.key), k.call.Request)
-	switch attempt, isAttempt := err.(failedAttempt); {
-	case isAttempt:
-		k.failure = attempt.error
+	handle := func(ctx context.Context, request []byte) ([]byte, error) {
+		response, err := h.handle(context.WithValue(ctx, keyOfCall{}, k.key), request)
+		if attempt, ok := err.(failedAttempt); ok { // an interceptor may replace the error
+			k.failure = attempt.error
+		}
+		return response, err
+	}
+	call := hearsay.CallInfo{Method: k.call.Method, Key: k.key, Incoming: true}
+	switch response, err := s.pipeline.HandleKeyed(k.ctx, call, cmp.Or(k.call.Caller, s.node.ID()), handle, k.call.Request); {
+	case k.failure != nil:
 	case err != nil:
 		fail(err)
 	case len(response) > pieceBytes:
@@ -245,6 +265,9 @@ func (c *calls) handleKeyCall(ctx context.Context, encoded []byte) ([]byte, erro
 	call := &shardedv1.KeyCall{}
 	if err := call.Unmarshal(encoded); err != nil || call.Operation == nil {
 		return nil, errors.Join(errors.New("this method is for the other members"), err)
+	}
+	if call.Caller == "" || !call.IsRead { // only reads are relayed
+		call.Caller = hearsay.CallerID(ctx)
 	}
 	k := c.s.newKeyRequest(call)
 	err := c.checkForwarder(ctx, call.Token)

@@ -40,6 +40,29 @@ func testCalls(c *cluster, released, today version) {
 		}
 		a.checkContact(c.network)
 	}
+	c.checkHeadersAndCodes(callers[0], "n3")
+}
+
+// checkHeadersAndCodes sends headers to a released member, and the code of an error to a released agent.
+func (c *cluster) checkHeadersAndCodes(caller *agent, member string) {
+	t, n := c.t, c.startNode("n5", caller.bound(c.network))
+	echo := hearsay.NewMethod[wire.StringValue, wire.StringValue]("compat/echo")
+	must(t, echo.Handle(n, func(context.Context, *wire.StringValue) (*wire.StringValue, error) {
+		return nil, hearsay.WithCode(errors.New("the reason"), 404)
+	}))
+	caller.operate("wait", "-members", "5")
+	for _, headerBytes := range []int{1, 8000} {
+		for _, size := range callSizes {
+			ctx, text := hearsay.WithHeader(testenv.Context(t), "name", strings.Repeat("h", headerBytes)), strings.Repeat("x", size)
+			if response, err := echo.Call(ctx, n, member, &wire.StringValue{Value: text}); err != nil || response.Value != member+": "+text {
+				t.Errorf("%d bytes with a header of %d get a wrong response, or the error %v", size, headerBytes, err)
+			}
+		}
+	}
+	answers, err := caller.client.Call(testenv.Context(t), echo.Name(), nil, admin.Receivers{Members: []string{n.ID()}})
+	if err != nil || answers[0].Failure != admin.FailureHandler || answers[0].Error != "the reason" {
+		t.Errorf("an error with a code arrives as %+v, %v", answers, err)
+	}
 }
 
 // checkCalls lets the agent make calls with each outcome.

@@ -161,6 +161,12 @@ var suites = []suite{
 		{"released members keep those that left", "membership/lastrun.go", "func (l *lease) doAllKeepRuns(", "return true", "TestRestartsIntoSplitsWithReleasedMembers"},
 		{"majority of the last run", "membership/lastrun.go", "func (l *lease) isMinorityOfLastRun(", "return false", "TestRestartedNodesNeedAMajorityOfTheirLastRun"},
 	}},
+	{"sim", []mechanism{
+		{"calls: budget of decoded requests", "internal/methods/budget.go", "func (b *budget) hasRoom(", "return true", "TestDecodedRequestsShareOneBudget"},
+	}},
+	{"placement/sharded", []mechanism{
+		{"calls: one context for all keys", "internal/methods/context.go", "func (c withoutValues) Value(", "return c.Context.Value(key)", "TestSimulatedKeyedCallIsAlikeWhereverTheKeyIs"},
+	}},
 	{"internal/calls", []mechanism{
 		{"calls run at most once", "internal/calls/receiver.go", "func (r *Receiver) accept(", "caller.lastNumbers = nil", "TestEachReceiverRunsACallAtMostOnce"},
 		{"smaller window after a loss", "internal/calls/window.go", "func (w *window) congested(", "return", "TestSlowLinkKeepsItsQueueShort"},

@@ -40,7 +40,7 @@ const fileDescriptorSet = "" +
 	"\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDrop\x12\x18\n\are" +
 	"fused\x18\x04 \x03(\rR\arefusedB_Z]github.com/hearsay-gossi" +
 	"p/hearsay/placement/sharded/internal/gen/hearsay" +
-	"/sharded/v1;shardedv1b\x06proto3\n\xfb\x1e\n hearsay/sharde" +
+	"/sharded/v1;shardedv1b\x06proto3\n\xa7\x1f\n hearsay/sharde" +
 	"d/v1/members.proto\x12\x12hearsay.sharded.v1\x1a\x1dhearsay/" +
 	"sharded/v1/push.proto\"\xc9\x02\n\x05Annex\x12\x1d\n\npublic_key\x18\x01 " +
 	"\x01(\fR\tpublicKey\x12\x12\n\x04salt\x18\x02 \x01(\fR\x04salt\x12\x14\n\x05store\x18\x03 \x01(" +
@@ -91,36 +91,37 @@ const fileDescriptorSet = "" +
 	"s_relay\x18\x04 \x01(\bR\aisRelay\x12\x18\n\atimeout\x18\x05 \x01(\x04R\atimeout" +
 	"\"h\n\aOutcome\x12\x18\n\aproblem\x18\x01 \x01(\tR\aproblem\x12(\n\x10may_hav" +
 	"e_changed\x18\x02 \x01(\bR\x0emayHaveChanged\x12\x19\n\bis_final\x18\x03 \x01(" +
-	"\bR\aisFinal\"\xa7\x01\n\aKeyCall\x12\x14\n\x05token\x18\x01 \x01(\fR\x05token\x12;\n\t" +
+	"\bR\aisFinal\"\xbf\x01\n\aKeyCall\x12\x14\n\x05token\x18\x01 \x01(\fR\x05token\x12;\n\t" +
 	"operation\x18\x02 \x01(\v2\x1d.hearsay.sharded.v1.OperationR\t" +
 	"operation\x12\x16\n\x06method\x18\x03 \x01(\tR\x06method\x12\x18\n\arequest\x18\x04 \x01" +
-	"(\fR\arequest\x12\x17\n\ais_read\x18\x05 \x01(\bR\x06isRead\"\xa3\x01\n\tKeyAnsw" +
-	"er\x125\n\aoutcome\x18\x01 \x01(\v2\x1b.hearsay.sharded.v1.Outcome" +
-	"R\aoutcome\x12\x1a\n\bresponse\x18\x02 \x01(\fR\bresponse\x12\x1d\n\nhas_fai" +
-	"led\x18\x03 \x01(\bR\thasFailed\x12$\n\x0ehas_no_handler\x18\x04 \x01(\bR\fha" +
-	"sNoHandler\"\xe5\x01\n\aForward\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x1d" +
-	"\n\npublic_key\x18\x02 \x01(\fR\tpublicKey\x12\x17\n\asent_at\x18\x03 \x01(\x03R\x06" +
-	"sentAt\x12\x19\n\bbody_sum\x18\x04 \x01(\fR\abodySum\x12;\n\toperation\x18\x05" +
-	" \x01(\v2\x1d.hearsay.sharded.v1.OperationR\toperation\x122" +
-	"\n\x06client\x18\x06 \x01(\v2\x1a.hearsay.sharded.v1.ClientR\x06clie" +
-	"nt\"\xfb\x01\n\x06Client\x12\x18\n\aaddress\x18\x01 \x01(\tR\aaddress\x12'\n\x0faccep" +
-	"t_encoding\x18\x02 \x03(\fR\x0eacceptEncoding\x12\x1f\n\vtls_version\x18" +
-	"\x03 \x01(\rR\ntlsVersion\x12!\n\fcipher_suite\x18\x04 \x01(\rR\vcipherS" +
-	"uite\x12\x1f\n\vserver_name\x18\x05 \x01(\fR\nserverName\x12\"\n\fcertifi" +
-	"cates\x18\x06 \x03(\fR\fcertificates\x12%\n\x0everified_chain\x18\a \x03(" +
-	"\fR\rverifiedChain\"p\n\tForwarded\x125\n\aoutcome\x18\x01 \x01(\v2\x1b" +
-	".hearsay.sharded.v1.OutcomeR\aoutcome\x12\x14\n\x05clock\x18\x02 " +
-	"\x01(\x03R\x05clock\x12\x16\n\x06served\x18\x03 \x01(\fR\x06served\"u\n\aKeyNote\x12\x14\n" +
-	"\x05fence\x18\x01 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x02 \x01(\x04R\x04time\x12\x10\n\x03sum\x18\x03" +
-	" \x01(\x06R\x03sum\x12\x14\n\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x18\n\aexpires\x18\x05 \x01(\x04" +
-	"R\aexpires\"\xba\x02\n\nMemberNote\x12\x16\n\x06format\x18\x01 \x01(\rR\x06format" +
-	"\x12\x14\n\x05store\x18\x02 \x01(\x06R\x05store\x12\x16\n\x06copies\x18\x03 \x01(\fR\x06copies\x12%" +
-	"\n\x0eis_established\x18\x04 \x01(\bR\risEstablished\x12\x16\n\x06shards\x18" +
-	"\x05 \x01(\rR\x06shards\x126\n\x06others\x18\x06 \x03(\v2\x1e.hearsay.sharded." +
-	"v1.OtherStoreR\x06others\x12\x18\n\alineage\x18\a \x01(\x06R\alineage\x12" +
-	"\x1c\n\tplacement\x18\b \x01(\tR\tplacement\x12\x19\n\bhas_past\x18\t \x01(\bR" +
-	"\ahasPast\x12\x1c\n\tinherited\x18\n \x01(\fR\tinherited\":\n\nOtherS" +
-	"tore\x12\x16\n\x06member\x18\x01 \x01(\tR\x06member\x12\x14\n\x05store\x18\x02 \x01(\x06R\x05sto" +
-	"reB_Z]github.com/hearsay-gossip/hearsay/placemen" +
-	"t/sharded/internal/gen/hearsay/sharded/v1;sharde" +
-	"dv1b\x06proto3"
+	"(\fR\arequest\x12\x17\n\ais_read\x18\x05 \x01(\bR\x06isRead\x12\x16\n\x06caller\x18\x06" +
+	" \x01(\tR\x06caller\"\xb7\x01\n\tKeyAnswer\x125\n\aoutcome\x18\x01 \x01(\v2\x1b.he" +
+	"arsay.sharded.v1.OutcomeR\aoutcome\x12\x1a\n\bresponse\x18\x02 " +
+	"\x01(\fR\bresponse\x12\x1d\n\nhas_failed\x18\x03 \x01(\bR\thasFailed\x12$\n\x0e" +
+	"has_no_handler\x18\x04 \x01(\bR\fhasNoHandler\x12\x12\n\x04code\x18\x05 \x01(\r" +
+	"R\x04code\"\xe5\x01\n\aForward\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x1d\n\npu" +
+	"blic_key\x18\x02 \x01(\fR\tpublicKey\x12\x17\n\asent_at\x18\x03 \x01(\x03R\x06sent" +
+	"At\x12\x19\n\bbody_sum\x18\x04 \x01(\fR\abodySum\x12;\n\toperation\x18\x05 \x01(\v" +
+	"2\x1d.hearsay.sharded.v1.OperationR\toperation\x122\n\x06cl" +
+	"ient\x18\x06 \x01(\v2\x1a.hearsay.sharded.v1.ClientR\x06client\"\xfb" +
+	"\x01\n\x06Client\x12\x18\n\aaddress\x18\x01 \x01(\tR\aaddress\x12'\n\x0faccept_en" +
+	"coding\x18\x02 \x03(\fR\x0eacceptEncoding\x12\x1f\n\vtls_version\x18\x03 \x01(" +
+	"\rR\ntlsVersion\x12!\n\fcipher_suite\x18\x04 \x01(\rR\vcipherSuite" +
+	"\x12\x1f\n\vserver_name\x18\x05 \x01(\fR\nserverName\x12\"\n\fcertificate" +
+	"s\x18\x06 \x03(\fR\fcertificates\x12%\n\x0everified_chain\x18\a \x03(\fR\rv" +
+	"erifiedChain\"p\n\tForwarded\x125\n\aoutcome\x18\x01 \x01(\v2\x1b.hea" +
+	"rsay.sharded.v1.OutcomeR\aoutcome\x12\x14\n\x05clock\x18\x02 \x01(\x03R" +
+	"\x05clock\x12\x16\n\x06served\x18\x03 \x01(\fR\x06served\"u\n\aKeyNote\x12\x14\n\x05fen" +
+	"ce\x18\x01 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x02 \x01(\x04R\x04time\x12\x10\n\x03sum\x18\x03 \x01(\x06" +
+	"R\x03sum\x12\x14\n\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x18\n\aexpires\x18\x05 \x01(\x04R\aex" +
+	"pires\"\xba\x02\n\nMemberNote\x12\x16\n\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n\x05" +
+	"store\x18\x02 \x01(\x06R\x05store\x12\x16\n\x06copies\x18\x03 \x01(\fR\x06copies\x12%\n\x0eis" +
+	"_established\x18\x04 \x01(\bR\risEstablished\x12\x16\n\x06shards\x18\x05 \x01(" +
+	"\rR\x06shards\x126\n\x06others\x18\x06 \x03(\v2\x1e.hearsay.sharded.v1.O" +
+	"therStoreR\x06others\x12\x18\n\alineage\x18\a \x01(\x06R\alineage\x12\x1c\n\tp" +
+	"lacement\x18\b \x01(\tR\tplacement\x12\x19\n\bhas_past\x18\t \x01(\bR\ahas" +
+	"Past\x12\x1c\n\tinherited\x18\n \x01(\fR\tinherited\":\n\nOtherStore" +
+	"\x12\x16\n\x06member\x18\x01 \x01(\tR\x06member\x12\x14\n\x05store\x18\x02 \x01(\x06R\x05storeB_" +
+	"Z]github.com/hearsay-gossip/hearsay/placement/sh" +
+	"arded/internal/gen/hearsay/sharded/v1;shardedv1b" +
+	"\x06proto3"

@@ -15,6 +15,8 @@ type KeyAnswer struct {
 	// Whether the handler has returned an error, whose text is the response.
 	HasFailed    bool
 	HasNoHandler bool
+	// The code of the handler's error, or 0.
+	Code uint32
 
 	spareOutcome *Outcome
 	unknown      []byte
@@ -37,6 +39,9 @@ func (m *KeyAnswer) Size() int {
 	}
 	if m.HasNoHandler {
 		n += 2
+	}
+	if m.Code != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Code))
 	}
 	return n
 }
@@ -66,6 +71,13 @@ func (m *KeyAnswer) AppendTo(b []byte) []byte {
 	}
 	if m.HasNoHandler {
 		b = append(b, 0x20, 1)
+	}
+	if v := uint64(m.Code); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x28, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x28), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -171,6 +183,19 @@ func (m *KeyAnswer) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.HasNoHandler = false
 	}
+	// code
+	if i+1 < len(b) && b[i] == 0x28 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Code = uint32(v)
+	} else {
+		m.Code = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -238,6 +263,13 @@ func (m *KeyAnswer) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.HasNoHandler = v != 0
+		case 0x28:
+			// code
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Code = uint32(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -254,6 +286,7 @@ func (m *KeyAnswer) Reset() {
 	m.Response = m.Response[:0]
 	m.HasFailed = false
 	m.HasNoHandler = false
+	m.Code = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -272,6 +305,9 @@ func (m *KeyAnswer) Equal(o *KeyAnswer) bool {
 		return false
 	}
 	if m.HasNoHandler != o.HasNoHandler {
+		return false
+	}
+	if m.Code != o.Code {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -309,6 +345,7 @@ func (m *KeyAnswer) CopyFrom(o *KeyAnswer) {
 	m.Response = append(m.Response[:0], o.Response...)
 	m.HasFailed = o.HasFailed
 	m.HasNoHandler = o.HasNoHandler
+	m.Code = o.Code
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -16,6 +16,8 @@ type KeyCall struct {
 	Method    string
 	Request   []byte
 	IsRead    bool
+	// The member that has made the call, if the sender only relays it.
+	Caller string
 
 	spareOperation *Operation
 	unknown        []byte
@@ -41,6 +43,9 @@ func (m *KeyCall) Size() int {
 	}
 	if m.IsRead {
 		n += 2
+	}
+	if len(m.Caller) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Caller))
 	}
 	return n
 }
@@ -83,6 +88,14 @@ func (m *KeyCall) AppendTo(b []byte) []byte {
 	}
 	if m.IsRead {
 		b = append(b, 0x28, 1)
+	}
+	if n := len(m.Caller); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x32, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x32), uint64(n))
+		}
+		b = append(b, m.Caller...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -214,6 +227,28 @@ func (m *KeyCall) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsRead = false
 	}
+	// caller
+	if i+1 < len(b) && b[i] == 0x32 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if m.Caller != string(s) {
+			var ok bool
+			if m.Caller, ok = budget.String(s); !ok {
+				return wire.ErrUTF8
+			}
+		}
+	} else {
+		m.Caller = ""
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -293,6 +328,18 @@ func (m *KeyCall) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsRead = v != 0
+		case 0x32:
+			// caller
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Caller != string(s) {
+				var ok bool
+				if m.Caller, ok = budget.String(s); !ok {
+					return wire.ErrUTF8
+				}
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -310,6 +357,7 @@ func (m *KeyCall) Reset() {
 	m.Method = ""
 	m.Request = m.Request[:0]
 	m.IsRead = false
+	m.Caller = ""
 	m.unknown = m.unknown[:0]
 }
 
@@ -331,6 +379,9 @@ func (m *KeyCall) Equal(o *KeyCall) bool {
 		return false
 	}
 	if m.IsRead != o.IsRead {
+		return false
+	}
+	if m.Caller != o.Caller {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -369,6 +420,7 @@ func (m *KeyCall) CopyFrom(o *KeyCall) {
 	m.Method = o.Method
 	m.Request = append(m.Request[:0], o.Request...)
 	m.IsRead = o.IsRead
+	m.Caller = o.Caller
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
