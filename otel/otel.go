@@ -1,4 +1,4 @@
-// Package otel exports the metrics of a node to OpenTelemetry. It is a module of its own, so
+// Package otel exports the metrics of a node to OpenTelemetry, and traces its calls. It is a module of its own, so
 // that programs without OpenTelemetry do not depend on it.
 //
 //	go get github.com/hearsay-gossip/hearsay/otel
@@ -6,6 +6,7 @@
 //	import hearsayotel "github.com/hearsay-gossip/hearsay/otel"
 //
 //	registration, err := hearsayotel.Register(provider, node)
+//	err = hearsay.Intercept(node, hearsayotel.Trace(tracerProvider, nil))
 //
 // The metrics are those of package status. Their names begin with "hearsay." instead of
 // "hearsay_", and counters have no suffix _total: hearsay_probes_sent_total is
@@ -30,7 +31,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 )
 
-// scope is the name of the meter.
+// scope is the name of the meter and the tracer.
 const scope = "github.com/hearsay-gossip/hearsay/otel"
 
 // Register creates an instrument for each of a node's metrics. Each collection reads the node once, and nothing runs
