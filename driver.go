@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"runtime"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/gossiper"
@@ -70,6 +71,7 @@ func (d *driver) StartHandler(job *methods.Job) {
 	n := (*Node)(d)
 	ctx := job.Context(n.running)
 	go func() {
+		growStack()
 		if timeout, ok := job.Timeout(n.gossiper.At(time.Now())); ok {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, timeout)
@@ -83,6 +85,14 @@ func (d *driver) StartHandler(job *methods.Job) {
 			}
 		})
 	}()
+}
+
+// growStack gives a new goroutine the stack that a handler needs. Growing costs time for each frame, and now there is only one.
+//
+//go:noinline
+func growStack() {
+	var frame [4 << 10]byte
+	runtime.KeepAlive(&frame)
 }
 
 // Save leaves the writing to keepState.

@@ -86,13 +86,15 @@ func TestCallsShareALinkWithTCP(t *testing.T) {
 }
 
 func TestPauseOfTheReceiverLeavesTheWindow(t *testing.T) {
-	w := newWorld(1)
-	w.echoLarge(t, 4)
-	before, resumesAt := w.caller.peers[0].path.controller.window(), w.now.Add(50*time.Millisecond)
-	w.travel = func(*message) (time.Duration, bool) { return max(resumesAt.Sub(w.now), time.Millisecond), true }
-	w.echoLarge(t, 1)
-	if after := w.caller.peers[0].path.controller.window(); after < before || w.caller.Stats.Repeated == 0 {
-		t.Errorf("the window was %d, and is %d after %d timeouts", before, after, w.caller.Stats.Repeated)
+	for _, size := range []int{3 * fragmentBytes, MaxBytes} {
+		w := newWorld(1)
+		w.echoLarge(t, 4)
+		before, resumesAt := w.caller.peers[0].path.controller.window(), w.now.Add(50*time.Millisecond)
+		w.travel = func(*message) (time.Duration, bool) { return max(resumesAt.Sub(w.now), time.Millisecond), true }
+		w.run(period, w.call(size, never).IsOver)
+		if after := w.caller.peers[0].path.controller.window(); after < before || w.caller.Stats.Repeated == 0 {
+			t.Errorf("the window was %d, and is %d after %d timeouts", before, after, w.caller.Stats.Repeated)
+		}
 	}
 }
 

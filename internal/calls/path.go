@@ -3,7 +3,7 @@ package calls
 import "time"
 
 const (
-	// A run has an eighth of the window. With a small one it has shortRun fragments, or a third.
+	// A run has at least an eighth of the window. After losses, a small window has runs of up to shortRun fragments.
 	runsPerWindow = 8
 	shortRun      = 4
 	// pacingSlack is how early a message may be sent. Timers are not more exact.
@@ -22,6 +22,8 @@ type path struct {
 	lossOrder    uint64
 	lostExchange *exchange
 	lostSerial   uint32
+	// losses counts the reductions that were not undone.
+	losses int
 	// sendAt is the time for the next message, and loadedAt the last time at which more than a segment was in flight.
 	sendAt, loadedAt Instant
 	// latestRTT is the last round-trip time, and minRTT estimates it without the queues that this node causes. Both start at the
@@ -38,16 +40,24 @@ func newPath(now Instant, segment int, meanRTT time.Duration) path {
 
 // restart forgets the capacity of a path that has not been used for a while (RFC 7661).
 func (p *path) restart(now Instant) {
-	p.controller, p.lostExchange, p.loadedAt = newCubic(p.segment), nil, now
+	p.controller, p.lostExchange, p.losses, p.loadedAt = newCubic(p.segment), nil, 0, now
 	p.delay = delayLimit{segment: p.segment, size: initialDelayLimit * p.segment, baseRTT: p.minRTT}
 }
 
 func (p *path) window() int { return min(p.controller.window(), p.delay.size) }
 
-// runLength returns the number of fragments in a run. shared is the window of all members.
+// runLength returns the number of fragments in a run. Long runs save CPU time, because each wakes both processes, but can overflow
+// a short queue. shared is the window of all members.
 func (p *path) runLength(shared int) int {
 	fragments := min(p.window(), shared) / p.segment
-	return min(max(fragments/runsPerWindow, min(fragments/3, shortRun), 1), MaxRun)
+	least := min(fragments*2/3, initialPeerWindow) // as long as the first burst
+	switch {
+	case p.losses > 0:
+		least = min(fragments/3, shortRun)
+	case p.delay.baseRTT < pacingSlack: // the window is not paced anyway
+		least = max(least, fragments/2)
+	}
+	return min(max(fragments/runsPerWindow, least, 1), MaxRun)
 }
 
 // pace notes that bytes were sent. Beyond the initial window they are spread over two thirds of a round trip, because a burst can
@@ -86,6 +96,7 @@ func (p *path) grow(now Instant, x *exchange, bytes int) {
 func (p *path) lost(x *exchange, sent uint64) {
 	if x.sendOrder > p.lossOrder && x.flight > p.segment && !x.isGreeting {
 		p.controller.lost(max(x.flight, p.inFlight))
+		p.losses++
 		p.lossOrder, p.lostExchange, p.lostSerial = sent, x, x.last.serial
 	}
 }
@@ -94,7 +105,7 @@ func (p *path) lost(x *exchange, sent uint64) {
 func (p *path) arrived(x *exchange, serial uint32) {
 	if p.lostExchange == x && p.lostSerial == serial {
 		p.controller.undo()
-		p.lostExchange = nil
+		p.lostExchange, p.losses = nil, p.losses-1
 	}
 }
 
@@ -102,6 +113,7 @@ func (p *path) arrived(x *exchange, serial uint32) {
 func (p *path) delayed(x *exchange, sent uint64, competeUntil Instant) {
 	switch {
 	case x.sendOrder <= p.delay.reductionOrder || x.flight <= minPeerWindow*p.segment:
+	case p.delay.reductionOrder == 0 && x.flight <= initialDelayLimit*p.segment*2/3: // so little is hardly the cause
 	case p.delay.isFutile():
 		p.delay.suspend(competeUntil, p.latestRTT)
 	default:

@@ -103,6 +103,8 @@ type slot struct {
 	response     content
 	code         uint32
 	isPooled     bool
+	// isAcked: a reply has said that the handler runs.
+	isAcked      bool
 	lastActiveAt Instant
 }
 
@@ -135,6 +137,9 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	}
 	if s == nil {
 		s = r.accept(now, caller, m)
+	}
+	if s.running != nil && !s.isAcked && m.Serial != s.serial { // the caller must learn that its first transmission was only late
+		r.reply(now, s, 0)
 	}
 	if s.lastActiveAt, s.serial = now, m.Serial; s.running == nil {
 		r.calledAt = now
@@ -289,6 +294,7 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 	case hearsayv1.CallOutcomeReceived:
 		m.Piece, m.Run = fragment, s.request.inBlock(fragment/MaxRun)
 	case hearsayv1.CallOutcomeRunning, hearsayv1.CallOutcomeBusy:
+		s.isAcked = true
 		m.Run = firstFragment.bits // shows version 2
 	case hearsayv1.CallOutcomeUnimplemented:
 		m.IsOver = r.refuses(s.method)
