@@ -478,9 +478,12 @@ func TestCallsThatAreNeverAnsweredBlockNoOthers(t *testing.T) {
 		w.call(900, Instant(time.Hour))
 	}
 	w.run(20*period, nil)
-	small := w.call(10, never)
-	w.run(2*period, small.IsOver)
-	wantOutcomes(t, small, Done)
+	for pause := range time.Duration(20) { // in each phase of the retransmissions and greetings
+		small := w.call(10, never)
+		w.run(2*period, small.IsOver)
+		wantOutcomes(t, small, Done)
+		w.run(pause*period/10, nil)
+	}
 }
 
 func TestFullReceiverAcceptsOneCallOfANewCaller(t *testing.T) {

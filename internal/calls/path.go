@@ -3,7 +3,7 @@ package calls
 import "time"
 
 const (
-	// A run has at least an eighth of the window. After losses, a small window has runs of up to shortRun fragments.
+	// A run has at least an eighth of the window. After congestion, a small window has runs of up to shortRun fragments.
 	runsPerWindow = 8
 	shortRun      = 4
 	// pacingSlack is how early a message may be sent. Timers are not more exact.
@@ -50,12 +50,13 @@ func (p *path) window() int { return min(p.controller.window(), p.delay.size) }
 // a short queue. shared is the window of all members.
 func (p *path) runLength(shared int) int {
 	fragments := min(p.window(), shared) / p.segment
-	least := min(fragments*2/3, initialPeerWindow) // as long as the first burst
+	least := min(fragments/3, shortRun)
 	switch {
 	case p.losses > 0:
-		least = min(fragments/3, shortRun)
-	case p.delay.baseRTT < pacingSlack: // the window is not paced anyway
-		least = max(least, fragments/2)
+	case p.delay.baseRTT < pacingSlack/2: // the link is fast, and the window not paced anyway
+		least = fragments / 2
+	case p.delay.reductionOrder == 0: // otherwise the link may be so slow that a long run makes itself late
+		least = min(fragments*2/3, initialPeerWindow)
 	}
 	return min(max(fragments/runsPerWindow, least, 1), MaxRun)
 }

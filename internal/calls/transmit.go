@@ -167,7 +167,11 @@ func (c *Caller) expire(now Instant, x *exchange) {
 // requeue queues an exchange for retransmission.
 func (c *Caller) requeue(x *exchange) {
 	d := x.delivery
-	d.lane.retransmits = append(d.lane.retransmits, x)
+	at := len(d.lane.retransmits)
+	if !d.isSent { // only a greeting was sent for it, so it does not wait for those that the path may always drop
+		at = 0
+	}
+	d.lane.retransmits = slices.Insert(d.lane.retransmits, at, x)
 	c.setState(x, queued)
 	c.schedule(d.peer)
 }
