@@ -259,3 +259,17 @@ func TestSimulatedMemberWithoutTopics(t *testing.T) {
 		w.expectNoNotices(w.Nodes()...)
 	})
 }
+
+func TestSimulatedSenderLeavesWhileTheSubscriberJoins(t *testing.T) {
+	for _, delay := range []time.Duration{time.Millisecond, 2 * time.Second, 20 * time.Minute} {
+		scenario(t, func(w *world, sender, subscriber *sim.Node) {
+			w.leave(subscriber)
+			subscriber.CutOff(delay)
+			subscriber.Start()
+			w.publish(sender)
+			w.leave(sender)
+			w.run(delay)
+			w.agree()
+		})
+	}
+}

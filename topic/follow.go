@@ -23,6 +23,21 @@ func (h *hub) follow() {
 		}
 	})
 	h.node.Go(h.followReturns)
+	if h.node.View().Freshness == hearsay.FreshnessPending {
+		h.node.Go(h.settle)
+	}
+}
+
+// settle gives a notice once the members know a new node. A sender that has left until then did not wait for it to get the farewell,
+// and may be forgotten by the time of the join.
+func (h *hub) settle() {
+	if h.node.WaitJoined(context.Background()) != nil {
+		return
+	}
+	_ = h.awaitCluster() // a member that does not confirm is about to die, which gives another notice
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.noticeAll()
 }
 
 // followReturns gives a notice when the others had declared this node dead. A sender may have come and gone meanwhile.
@@ -96,14 +111,7 @@ func (h *hub) discover() {
 	if h.node.WaitJoined(context.Background()) != nil {
 		return
 	}
-	ctx, cancel := h.within(context.Background(), discoveryPeriods)
-	defer cancel()
-	for view := range h.node.Views(ctx) {
-		if view.Freshness != hearsay.FreshnessPending {
-			break
-		}
-	}
-	_, err := h.node.WaitConverged(ctx) // a subscriber that is found later gets a notice
+	err := h.awaitCluster() // a subscriber that is found later gets a notice
 	h.refresh()
 
 	h.mu.Lock()
@@ -114,4 +122,17 @@ func (h *hub) discover() {
 		o.trim()
 	}
 	h.wake()
+}
+
+// awaitCluster waits for a while until the view is current, and all members have the state of this node.
+func (h *hub) awaitCluster() error {
+	ctx, cancel := h.within(context.Background(), discoveryPeriods)
+	defer cancel()
+	for view := range h.node.Views(ctx) {
+		if view.Freshness != hearsay.FreshnessPending {
+			break
+		}
+	}
+	_, err := h.node.WaitConverged(ctx)
+	return err
 }
