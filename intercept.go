@@ -30,7 +30,7 @@ func CodeOf(err error) uint32 { return methods.CodeOf(err) }
 type (
 	// Interceptor wraps the calls that a node makes and handles. [Intercept] adds it.
 	//
-	// It lets a call proceed by calling next once, on its own goroutine, with ctx or a context derived from it. It refuses a call by
+	// It lets a call proceed by calling next once, without starting a goroutine, with ctx or a context derived from it. It refuses a call by
 	// returning an error instead. It can replace the error of next, but returning nil does not hide it.
 	//
 	//	type Interceptor func(ctx context.Context, call CallInfo, next func(context.Context) error) error

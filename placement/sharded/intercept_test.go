@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -60,5 +61,44 @@ func TestSimulatedKeyedCallIsAlikeWhereverTheKeyIs(t *testing.T) {
 	})
 	if err := errors.Join(err, c.Run(time.Minute)); err != nil || len(holders) != 3 {
 		t.Errorf("the handlers ran on %v, with the error %v", holders, err)
+	}
+}
+
+func TestSimulatedInterceptorFailsOnlyTheWritesThatItPrevents(t *testing.T) {
+	withDisk := func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} }
+	var values *sharded.Map[wire.Empty]
+	c, err := sim.New(sim.Options{Nodes: 1, Config: withDisk, Seed: testenv.Seed(1), Main: func(n *sim.Node) (err error) {
+		group, err := quorum.Start(n, quorum.Config{Expect: 1})
+		if err != nil {
+			return err
+		}
+		if values, err = sharded.StartMap[wire.Empty](n, sharded.Config{Placement: placement.Config{Shards: 4, Copies: 1, Quorum: group}}, nil); err != nil {
+			return err
+		}
+		return hearsay.Intercept(n, func(ctx context.Context, call hearsay.CallInfo, next func(context.Context) error) error {
+			if !call.Incoming || call.Method != "map/put" {
+				return next(ctx)
+			}
+			if call.Key == "after" {
+				_ = next(ctx)
+			}
+			return errors.New("refused")
+		})
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	err = c.Run(30 * time.Second)
+	var succeeded []bool
+	c.Node("n0").Go(func() {
+		for _, key := range []string{"before", "after"} {
+			putErr := values.Put(context.Background(), key, &wire.Empty{}, 0)
+			_, getErr := values.Get(context.Background(), key)
+			succeeded = append(succeeded, putErr == nil, getErr == nil)
+		}
+	})
+	if err := errors.Join(err, c.Run(time.Minute)); err != nil || !slices.Equal(succeeded, []bool{false, false, true, true}) {
+		t.Errorf("the puts and gets have succeeded: %v, with the error %v", succeeded, err)
 	}
 }

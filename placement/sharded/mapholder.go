@@ -25,8 +25,8 @@ type mapHolder struct{ s *Service }
 
 func (h mapHolder) register() {
 	h.s.methods.Store(getMethod, keyHandler{handle: h.get, isRead: true})
-	h.s.methods.Store(putMethod, keyHandler{handle: h.put, isIdempotent: true})
-	h.s.methods.Store(deleteMethod, keyHandler{handle: h.delete, isIdempotent: true, isDeletion: true})
+	h.s.methods.Store(putMethod, keyHandler{handle: h.put, isAtomic: true, isIdempotent: true})
+	h.s.methods.Store(deleteMethod, keyHandler{handle: h.delete, isAtomic: true, isIdempotent: true, isDeletion: true})
 	h.s.methods.Store(scanMethod, keyHandler{handle: h.scan, isRead: true, isScan: true})
 }
 

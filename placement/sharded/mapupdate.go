@@ -103,7 +103,7 @@ func (u Update[T, Request, Response]) register(m *Map[T]) error {
 		})
 		return response, err
 	}
-	if _, isTaken := m.s.methods.LoadOrStore(updatePrefix+u.name, keyHandler{handle: handle}); isTaken {
+	if _, isTaken := m.s.methods.LoadOrStore(updatePrefix+u.name, keyHandler{handle: handle, isAtomic: true}); isTaken {
 		return fmt.Errorf("two updates have the name %q: rename one", u.name)
 	}
 	return nil

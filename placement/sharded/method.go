@@ -88,6 +88,8 @@ type keyHandler struct {
 	isRead bool
 	// These are as in routed. Only a Map sets them.
 	isIdempotent, isDeletion, isScan bool
+	// isAtomic: an error promises that nothing has changed, so no interceptor can add one after a success.
+	isAtomic bool
 }
 
 // failedAttempt is an error of a keyHandler that is not its answer, so the request is tried again.
@@ -168,6 +170,8 @@ type keyRequest struct {
 	routed
 	call   *shardedv1.KeyCall
 	answer shardedv1.KeyAnswer
+	// isApplied: an atomic handler has succeeded in the present attempt.
+	isApplied bool
 }
 
 func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
@@ -187,6 +191,7 @@ func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 
 func (k *keyRequest) runKeyHandler() {
 	s := k.s
+	k.isApplied = false
 	h, ok := s.keyHandler(k.call.Method)
 	switch {
 	case !ok && strings.HasPrefix(k.call.Method, updatePrefix):
@@ -200,6 +205,9 @@ func (k *keyRequest) runKeyHandler() {
 		return
 	}
 	fail := func(err error) {
+		if k.isApplied {
+			return
+		}
 		k.answer = shardedv1.KeyAnswer{HasFailed: true, Code: hearsay.CodeOf(err), Response: []byte(reasonOf(err))}
 	}
 	if !s.runtime.Simulated() { // there a panic ends the run
@@ -214,6 +222,8 @@ func (k *keyRequest) runKeyHandler() {
 		response, err := h.handle(context.WithValue(ctx, keyOfCall{}, k.key), request)
 		if attempt, ok := err.(failedAttempt); ok { // an interceptor may replace the error
 			k.failure = attempt.error
+		} else if err == nil && h.isAtomic {
+			k.answer, k.isApplied = shardedv1.KeyAnswer{Response: response}, true
 		}
 		return response, err
 	}
