@@ -123,8 +123,8 @@ type delivery struct {
 	phase   phase
 	// isSent: a fragment has been sent. isAccepted: a reply has shown that the receiver has taken the call.
 	isSent, isAccepted bool
-	// isDeferred: it counts in lane.deferred. hasStalled: the receiver has stopped replying during it.
-	isDeferred, hasStalled bool
+	// isDeferred: it counts in lane.deferred.
+	isDeferred bool
 	// The fragments in [next, end) have no exchange yet. exchanges holds the unfinished exchanges.
 	next, end uint32
 	exchanges []*exchange
@@ -148,6 +148,14 @@ func (d *delivery) setDeferred(isDeferred bool) {
 		d.lane.deferred--
 	}
 	d.isDeferred = isDeferred
+}
+
+// noteAge gives the age of a started call to its lane, unless the receiver has stopped replying meanwhile. A call that is not
+// answered only shows that calls can take longer.
+func (d *delivery) noteAge(now Instant, isAnswered bool) {
+	if age := now.Sub(d.startedAt); d.peer.stalledAt <= d.startedAt && (isAnswered || age > d.lane.load.latency) {
+		d.lane.load.observe(age)
+	}
 }
 
 // startExchange adds the exchange for some fragments. It sends nothing.
@@ -189,6 +197,8 @@ type exchange struct {
 	isGreeting, isLowLoad bool
 	// isSampled: a reply has given its round-trip time.
 	isSampled bool
+	// opensDatagram: it was the first message to its member in a step.
+	opensDatagram bool
 	// charge is what it takes of the windows, and flight was path.inFlight with it.
 	charge  charge
 	flight  int

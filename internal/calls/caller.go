@@ -260,7 +260,9 @@ func (c *Caller) leaveLane(d *delivery) {
 		d.setDeferred(false)
 		d.peer.slots.release(d)
 		d.response = reassembly{}
-		d.lane.started--
+		if d.lane.started--; !d.isAccepted {
+			d.lane.unaccepted--
+		}
 	}
 	c.schedule(d.peer)
 }

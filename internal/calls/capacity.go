@@ -21,14 +21,17 @@ type usage struct {
 	places map[uint32]int
 	// bytes is the size of the cached responses.
 	bytes int
+	// large counts those of several fragments, for each method of a caller that has any.
+	large map[uint32]int
 }
 
-func (u *usage) addPlaces(method uint32, count int) {
-	if u.places == nil {
-		u.places = make(map[uint32]int)
+// addCount changes the count of a method, in a map that has no zeros.
+func addCount(counts *map[uint32]int, method uint32, count int) {
+	if *counts == nil {
+		*counts = make(map[uint32]int)
 	}
-	if u.places[method] += count; u.places[method] == 0 {
-		delete(u.places, method)
+	if (*counts)[method] += count; (*counts)[method] == 0 {
+		delete(*counts, method)
 	}
 }
 
@@ -48,9 +51,10 @@ func (c *capacity) hasPlace(caller *usage, method uint32) bool {
 	return taken < MaxRunning || caller.places[method] == 0 && taken < 2*MaxRunning
 }
 
-// hasBytes reports whether the response cache has room for another call of a caller.
-func (c *capacity) hasBytes(caller *usage) bool {
-	return caller.bytes < callerBytes && c.counted < maxStoredBytes
+// hasBytes reports whether the response cache has room for another call of a caller. Its large responses block only their
+// own methods.
+func (c *capacity) hasBytes(caller *usage, method uint32) bool {
+	return (caller.bytes < callerBytes || len(caller.large) > 0 && caller.large[method] == 0) && c.counted < maxStoredBytes
 }
 
 // hasRequestBytes reports whether there is room for another large request of a method.
@@ -62,8 +66,8 @@ func (c *capacity) hasRequestBytes(method uint32) bool {
 func (c *capacity) isLow() bool { return c.bytes > maxStoredBytes/2 }
 
 func (c *capacity) addPlaces(s *slot, count int) {
-	c.usage.addPlaces(s.method, count)
-	s.session.usage.addPlaces(s.method, count)
+	addCount(&c.places, s.method, count)
+	addCount(&s.session.usage.places, s.method, count)
 	c.requestBytes += count * s.requestBytes
 }
 

@@ -25,6 +25,9 @@ func TestOneCallerCannotTakeAllBytes(t *testing.T) {
 	if isTaken(r, 0, self, hearsayv1.AppMessage{Channel: method, Number: 1000, Slot: MaxRunning}) {
 		t.Error("the caller can store even more")
 	}
+	if !isTaken(r, 0, self, hearsayv1.AppMessage{Channel: method + 1, Number: 1001, Slot: MaxRunning}) {
+		t.Error("another method must wait")
+	}
 	if !isTaken(r, 0, Process{Key: 1}, hearsayv1.AppMessage{Channel: method, Number: 1}) {
 		t.Error("another caller must wait")
 	}

@@ -16,6 +16,8 @@ type lane struct {
 	retransmits             []*exchange
 	// pending counts the unfinished calls, started those with a slot, and deferred those that a busy receiver has not taken yet.
 	pending, started, deferred int
+	// unaccepted counts the started calls without isAccepted. fetchFragments is the usual number of fragments after the first of a response.
+	unaccepted, fetchFragments int
 	// served is the virtual time of the lane's next turn, in bytes. lead is by how many bytes small calls are ahead of transfers.
 	served, lead int64
 	// transferred counts the fragments of all runs.
@@ -31,10 +33,8 @@ func (l *lane) hasWork() bool {
 	return len(l.small)+len(l.large)+len(l.transfers)+len(l.retransmits) > 0
 }
 
-// hasBacklog reports whether calls wait for others.
-func (l *lane) hasBacklog() bool {
-	return l.pending > l.started || l.deferred > 0 || len(l.transfers) > 1
-}
+// backlog returns the number of calls that wait for others.
+func (l *lane) backlog() int { return l.pending - l.started + l.deferred + max(len(l.transfers)-1, 0) }
 
 // slotLimit returns how many calls may have a slot: those that the receiver runs at once, and those that are on the wire meanwhile.
 func (l *lane) slotLimit(p *peer) int {
@@ -44,6 +44,20 @@ func (l *lane) slotLimit(p *peer) int {
 	onWire := max(p.path.minRTT-ackDelay/2, 0) // a round trip can include a part of a handler's time
 	atReceiver := max(l.load.latency-onWire, time.Millisecond)
 	return int(min(MaxRunning+MaxRunning*onWire/atReceiver, time.Duration(p.slots.limit/2)))
+}
+
+// isFetchingTooMuch reports whether the responses to earlier calls will take a quarter of a call's timeout. It then waits unsent,
+// because it can still be refused, and its first fragment would only slow them down.
+func (l *lane) isFetchingTooMuch(d *delivery) bool {
+	p := &d.peer.path
+	if d.call.deadline == never || l.fetchFragments == 0 || l.replyBytes < p.segment/3 {
+		return false
+	}
+	fragments := l.unaccepted * l.fetchFragments
+	for _, other := range l.transfers {
+		fragments += int(other.end - other.next)
+	}
+	return time.Duration(fragments)*p.latestRTT/time.Duration(p.window()/p.segment) > d.call.timeout()/4
 }
 
 // spread reports whether a call may begin now, and if so notes that. In an overloaded lane each answer begins the next call, so a

@@ -51,10 +51,12 @@ func (l *load) missed(now Instant, period, timeout time.Duration) {
 	l.until, l.timeout = now.Add(period), max(l.timeout, timeout)
 }
 
-// refuses reports whether a new call should not wait behind a number of others. It begins to refuse when such a call would be
-// too late, and then admits those that need half of their time.
-func (l *load) refuses(now Instant, period, timeout time.Duration, ahead int) bool {
+// refuses reports whether a new call should not wait behind a number of others, some of which wait too. It begins to refuse
+// when such a call would be too late, and then admits those that need half of their time.
+func (l *load) refuses(now Instant, period, timeout time.Duration, ahead, backlog int) bool {
 	switch needed := time.Duration(ahead) * l.spacing; {
+	case time.Duration(backlog)*l.spacing < timeout/8: // the handlers are slow, but keep up
+		return false
 	case l.isSteady && needed > timeout:
 		l.missed(now, period, timeout)
 	case now < l.until && timeout <= 2*l.timeout && needed > timeout/2:
@@ -83,9 +85,9 @@ func (c *Caller) admit(now Instant, p *peer) {
 			continue
 		}
 		l := c.laneOf(now, p, d.call.Method)
-		isBehind := l.hasBacklog() && p.timeouts == 0
+		isBehind := l.backlog() > 0 && p.timeouts == 0
 		l.load.measure(now, c.cfg.Period, isBehind)
-		if isBehind && !l.isUrgent && d.call.deadline != never && l.load.refuses(now, c.cfg.Period, d.call.timeout(), l.pending) {
+		if isBehind && !l.isUrgent && d.call.deadline != never && l.load.refuses(now, c.cfg.Period, d.call.timeout(), l.pending, l.backlog()) {
 			p.pending--
 			d.peer, c.refusals = nil, append(c.refusals, refusal{d, now.Add(refusalDelay)})
 			continue
@@ -115,8 +117,11 @@ func (c *Caller) endRefused(now Instant) Instant {
 
 // giveUp ends a call that nobody waits for any more.
 func (c *Caller) giveUp(now Instant, d *delivery) {
-	if l := d.lane; l != nil && !d.isOver() && now >= d.call.deadline && l.hasBacklog() && d.peer.timeouts == 0 {
+	if l := d.lane; l != nil && !d.isOver() && now >= d.call.deadline && l.backlog() > 0 && d.peer.timeouts == 0 {
 		l.load.missed(now, c.cfg.Period, d.call.timeout())
+		if d.hasSlot {
+			d.noteAge(now, false)
+		}
 	}
 	c.end(d, Canceled, nil)
 }

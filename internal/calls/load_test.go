@@ -13,6 +13,8 @@ type scene struct {
 	handlerTime                 time.Duration
 	// byteTime limits the link in each direction, with a queue of one round trip.
 	byteTime time.Duration
+	// One message in lossEvery is lost, unless that is 0.
+	lossEvery int
 	// capacity is about the most calls that can be answered in a second.
 	capacity int
 }
@@ -28,9 +30,9 @@ func (s scene) play(perSecond int) (sum tally) {
 	const warmUp, seconds = 8, 4
 	w, request, response := newWorld(1), payloadOf(s.requestBytes), payloadOf(s.responseBytes)
 	w.caller.cfg.RoundTrip = func() time.Duration { return farRoundTrip }
-	freeAt := map[bool]Instant{}
+	freeAt, count := map[bool]Instant{}, 0
 	w.travel = func(m *message) (time.Duration, bool) {
-		if freeAt[m.isAnswer].Sub(w.now) > farRoundTrip {
+		if count++; freeAt[m.isAnswer].Sub(w.now) > farRoundTrip || s.lossEvery > 0 && count%s.lossEvery == 0 {
 			return 0, false
 		}
 		freeAt[m.isAnswer] = max(freeAt[m.isAnswer], w.now).Add(time.Duration(len(m.Message.Payload)+Overhead) * s.byteTime)
@@ -164,5 +166,52 @@ func TestMethodsGetEqualShares(t *testing.T) {
 	}
 	if least := min(bytes[method], bytes[method+1], bytes[method+2]); least < w.bytesTo(0)/4 {
 		t.Errorf("the methods have sent %v", bytes)
+	}
+}
+
+func TestSlowHandlersOnALossyLinkAreNoOverload(t *testing.T) {
+	if got := (scene{handlerTime: time.Second, lossEvery: 50}).play(150); got.answered < 145 || got.refusedAtOnce > 0 {
+		t.Errorf("of 150 calls a second: %+v", got)
+	}
+}
+
+// The link carries about two of these responses in a second.
+func TestFloodOfCallsForLargeResponsesStillGetsAnswers(t *testing.T) {
+	w := newWorld(1)
+	link := bottleneck{byteTime: 4 * time.Microsecond, queue: farRoundTrip, oneWay: farRoundTrip / 2}
+	w.travel = func(m *message) (time.Duration, bool) {
+		if !m.isAnswer {
+			return link.oneWay, true
+		}
+		return link.pass(w.now, len(m.Message.Payload))
+	}
+	w.handle = func(_ uint64, r *Request) { w.receivers[0].Answer(w.now, r, payloadOf(100_000), false) }
+	for range 1000 {
+		w.call(0, w.now.Add(3*time.Second))
+		w.run(10*time.Millisecond, nil)
+	}
+	if s := w.caller.Stats; int(s.Started-s.Failed)-s.Open < 10 || len(w.runs) > 60 {
+		t.Errorf("%d handlers have run in ten seconds, for %+v", len(w.runs), s)
+	}
+}
+
+func TestShortCutIsNoOverload(t *testing.T) {
+	w := newWorld(1)
+	w.travel = func(*message) (time.Duration, bool) {
+		return time.Millisecond, w.now < Instant(period) || w.now > Instant(3*period)
+	}
+	var running []*Request
+	w.handle = func(_ uint64, r *Request) { running = append(running, r) }
+	for range 60 {
+		for len(running) > 0 {
+			w.receivers[0].Answer(w.now, pop(&running), nil, false)
+		}
+		for range 40 {
+			w.call(0, w.now.Add(4*period))
+		}
+		w.run(period/10, nil)
+	}
+	if w.caller.Stats.Failed > 0 {
+		t.Errorf("%+v", w.caller.Stats)
 	}
 }

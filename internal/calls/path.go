@@ -85,7 +85,11 @@ func (p *path) localShare(bytes int) int {
 // grow enlarges the window after bytes of an exchange have arrived, as far as it is in use.
 func (p *path) grow(now Instant, x *exchange, bytes int) {
 	if 2*max(p.inFlight, x.flight) >= p.controller.window() && x.sendOrder > p.lossOrder {
-		p.controller.acked(now, bytes, p.latestRTT)
+		credit := bytes
+		if x.opensDatagram { // a small one is lost as often as a full one, so it must count as much (RFC 4828)
+			credit = max(bytes, p.segment)
+		}
+		p.controller.acked(now, credit, p.latestRTT)
 	}
 	if 4*p.inFlight >= p.delay.size && !p.isQueued(p.delay.size) {
 		p.delay.grow(bytes)

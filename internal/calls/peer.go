@@ -31,6 +31,8 @@ type peer struct {
 	timeoutOrder uint64
 	// silentSince is the time of the first transmission after the last reply, or never.
 	silentSince, usedAt Instant
+	// sentAt is the time of the last transmission, and stalledAt that of the last one after several timeouts.
+	sentAt, stalledAt Instant
 }
 
 // laneOf returns the lane of a method, which it adds if necessary.

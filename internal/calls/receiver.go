@@ -217,7 +217,7 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 
 // hasMemory reports whether there is room for the request and the response of a new call.
 func (r *Receiver) hasMemory(caller *session, m *hearsayv1.AppMessage) bool {
-	return r.capacity.hasBytes(&caller.usage) && (m.LastPiece == 0 || r.capacity.hasRequestBytes(m.Channel)) ||
+	return r.capacity.hasBytes(&caller.usage, m.Channel) && (m.LastPiece == 0 || r.capacity.hasRequestBytes(m.Channel)) ||
 		slices.Contains(r.cfg.UrgentMethods, m.Channel)
 }
 
@@ -263,6 +263,7 @@ func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFai
 	}
 	s.isPooled = request.hasPooledResponse
 	if s.response.body, s.lastActiveAt = response, now; len(response) > r.cfg.PieceBytes {
+		addCount(&s.session.usage.large, s.method, 1)
 		r.expiresAt = min(r.expiresAt, s.deadline)
 	}
 	r.capacity.addBytes(&s.session.usage, len(response))
@@ -323,6 +324,9 @@ func (r *Receiver) remove(s *slot) {
 		s.running.abandon()
 	}
 	r.capacity.addBytes(&s.session.usage, -slotOverhead-s.response.size())
+	if s.response.size() > r.cfg.PieceBytes {
+		addCount(&s.session.usage.large, s.method, -1)
+	}
 	if s.isPooled {
 		r.Spent, s.isPooled = append(r.Spent, s.response.body), false
 	}

@@ -70,6 +70,9 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 		return
 	}
 	d.setDeferred(false)
+	if !d.isAccepted {
+		d.lane.unaccepted--
+	}
 	switch d.isAccepted = true; {
 	case m.Outcome == hearsayv1.CallOutcomeReceived:
 		c.requestArrived(now, d, m)
@@ -222,6 +225,7 @@ func (c *Caller) addResponseFragment(now Instant, d *delivery, m *hearsayv1.AppM
 	}
 	if l := d.lane; d.phase < fetchingRest {
 		l.replyBytes += (min(len(m.Payload), c.cfg.PieceBytes) - l.replyBytes) / 8
+		l.fetchFragments = (l.fetchFragments + int(min(m.LastPiece, maxFragments))) / 2
 	} else {
 		c.arrived(now, d, runFrom(m.Piece, 1), m.Serial)
 	}
@@ -230,9 +234,8 @@ func (c *Caller) addResponseFragment(now Instant, d *delivery, m *hearsayv1.AppM
 	case !isValid:
 		c.end(d, Lost, nil)
 	case isComplete:
-		if d.lane.load.answers++; !d.hasStalled {
-			d.lane.load.observe(now.Sub(d.startedAt))
-		}
+		d.lane.load.answers++
+		d.noteAge(now, true)
 		d.result.Code = m.Code
 		c.end(d, outcome, response.body)
 	case d.phase < fetchingRest:

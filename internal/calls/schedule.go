@@ -196,11 +196,12 @@ func (c *Caller) begin(now Instant, queue *[]*delivery, maxBytes int) *delivery 
 		d.lane.load.missed(now, c.cfg.Period, d.call.timeout())
 		c.end(d, Overloaded, nil)
 	}
-	if d == nil || d.call.request.size() > maxBytes || !d.peer.hasSlotFor(d) || !d.lane.spread(now, d.peer) {
+	if d == nil || d.call.request.size() > maxBytes || !d.peer.hasSlotFor(d) || d.lane.isFetchingTooMuch(d) || !d.lane.spread(now, d.peer) {
 		return nil
 	}
 	d.peer.slots.take(pop(queue))
 	d.lane.started++
+	d.lane.unaccepted++
 	d.startedAt, d.sentAt = now, now
 	return d
 }

@@ -91,7 +91,9 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
 	}
 	p.path.pace(now, x.charge.path)
 	c.noteTurn(d, x.charge.path)
-	d.hasStalled = d.hasStalled || p.timeouts > 0
+	if x.opensDatagram, p.sentAt = p.sentAt != now, now; p.timeouts > 1 {
+		p.stalledAt = now.Add(1)
+	}
 	p.silentSince = min(p.silentSince, now)
 	x.timeout = c.backOff(x, max(x.attempts, p.timeouts))
 	if c.cfg.MinTimeout != nil {
@@ -159,7 +161,6 @@ func (c *Caller) expire(now Instant, x *exchange) {
 				p.path.controller.collapsed()
 			}
 		}
-		x.delivery.hasStalled = x.delivery.hasStalled || p.timeouts > 0
 	}
 	c.requeue(x)
 }
@@ -179,11 +180,14 @@ func (c *Caller) requeue(x *exchange) {
 // pause delays the next transmission by half the call's age or the retransmission timeout if longer, at most longest.
 func (c *Caller) pause(now Instant, x *exchange, longest time.Duration) {
 	d := x.delivery
-	if age := now.Sub(d.startedAt); age > d.lane.load.latency && !d.hasStalled { // handlers that hang give no other sample
-		d.lane.load.observe(age)
+	d.noteAge(now, false)
+	age := now.Sub(d.startedAt)
+	wait := max(c.timeout(d.peer), age/2)
+	if d.phase == polling && d.lane.started > manySlots { // early polls of many calls would fill the window
+		wait = max(wait, d.lane.load.latency*9/8-age)
 	}
 	c.setState(x, paused)
-	x.attempts, x.dueAt = 0, now.Add(min(max(c.timeout(d.peer), now.Sub(d.startedAt)/2), longest))
+	x.attempts, x.dueAt = 0, now.Add(min(wait, longest))
 	heap.Push(&c.timers, x)
 }
 

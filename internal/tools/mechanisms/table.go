@@ -14,6 +14,7 @@ type suite struct {
 
 var suites = []suite{
 	{"topic", []mechanism{
+		{"topics: notice at the join", "topic/follow.go", "func (h *hub) settle(", "return", "TestSimulatedSenderLeavesWhileTheSubscriberJoins"},
 		{"topic: gossiped floors", "topic/outbox.go", "func (o *outbox) announceFloor(", "return", "TestSimulatedCheckerFindsNoGapWithoutANotice"},
 		{"topic: expiry", "topic/outbox.go", "func (o *outbox) expire(", "return", "TestSimulatedBlockedLinkGivesANoticeForTheLastMessage"},
 		{"topic: floor for a new subscriber", "topic/cursor.go", "func (o *outbox) addCursor(", "defer func(old uint64) { o.skipped = old }(o.skipped)", "TestSimulatedSubscriptionThatTheSenderDoesNotKnowYet"},
@@ -179,6 +180,7 @@ var suites = []suite{
 		{"calls: hopeless calls", "internal/calls/load.go", "func (l *load) isHopeless(", "return false", "TestCallThatHasWaitedTooLongIsNotSent"},
 		{"calls: slots for the wire", "internal/calls/lane.go", "func (l *lane) slotLimit(", "return MaxRunning", "TestOverloadKeepsTheRateAndSparesOtherMethods"},
 		{"calls: waves", "internal/calls/lane.go", "func (l *lane) spread(", "return true", "TestOverloadKeepsTheRateAndSparesOtherMethods"},
+		{"calls: backlog of responses", "internal/calls/lane.go", "func (l *lane) isFetchingTooMuch(", "return false", "TestFloodOfCallsForLargeResponsesStillGetsAnswers"},
 		{"calls: turns of methods", "internal/calls/schedule.go", "func (c *Caller) noteTurn(", "return", "TestMethodsGetEqualShares"},
 		{"calls: urgent methods", "internal/calls/schedule.go", "func (c *Caller) sendUrgent(", "return", "TestUrgentCallWaitsForNothing"},
 		{"calls: the last slot", "internal/calls/peer.go", "func (p *peer) hasOlder(", "return false", "TestOldestCallKeepsItsLastSlot"},
