@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261227233016-1d2b5f926498
+	github.com/hearsay-gossip/hearsay v0.0.0-20261228181513-e79a56f90a31
 	google.golang.org/grpc v1.86.0
 )
 
