@@ -24,6 +24,7 @@ func TestTypedTopicOfAGoServiceIsJSON(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer service.Close()
+		time.Sleep(5 * time.Second) // a node that is still catching up would begin with a notice
 		messages, subscribeErr := usersv1.UserChangedTopic.Subscribe(testenv.Context(t), service)
 		publisher, publishErr := usersv1.UserChangedTopic.Publisher(service)
 		if err := errors.Join(subscribeErr, publishErr); err != nil {
