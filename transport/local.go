@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 )
 
 const (
@@ -43,6 +44,10 @@ type LocalNode struct {
 	// Implementations pass it on as InboxConfig.OnReady, and the Inbox calls
 	// it. They must not call it while they hold a lock that Poll takes.
 	OnReady func()
+	// Advertised returns the address that the node publishes for a network, or the zero value if it has none.
+	// It may run on any goroutine. Only a transport whose peers cannot see the address needs it. The default
+	// is the address at which the transport listens.
+	Advertised func(network string) netip.AddrPort
 }
 
 // Validate returns all problems of l, joined, or nil. Each problem names its

@@ -31,6 +31,9 @@ type Info struct {
 	// HasConnections reports whether the first network needs a connection for each peer. The node then
 	// sends most envelopes to a few members.
 	HasConnections bool
+	// Reliable reports whether the transport retransmits and paces envelopes itself, and keeps those with
+	// Outbound.Bulk in order. It still loses envelopes when a connection ends or a queue is full.
+	Reliable bool
 	// Keys are the keys and certificates in use: first those of this node, then the
 	// certificates of connected peers. It is empty on transports without keys.
 	Keys []Key
