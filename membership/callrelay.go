@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -28,10 +27,7 @@ type callRelay struct {
 	// The caller knows of the changes up to the table's version, and of the node's generation with callerNonce.
 	version     uint64
 	callerNonce uint32
-	// greeting is the sequence of all greetings, and witnessing that of all requests for indirect probes. greeted has
-	// the time of the last greeting to each address.
-	greeting, witnessing uint32
-	greeted              map[netip.AddrPort]Instant
+	greeter     callGreeter
 	// drainedAt is the time of the last DrainCalls before Leave, and lingerUntil the limit of the latest one.
 	drainedAt, lingerUntil Instant
 	// awaited are the members that have left, and may still answer open calls.
@@ -111,7 +107,7 @@ func (c *Coordinator) StartCall(now Instant, method uint32, request []byte, dead
 			UrgentMethods: urgentMethods(),
 		})
 		r.version, r.callerNonce = r.table.Version(), r.nonce
-		r.greeting, r.witnessing, r.greeted = r.random.sequence(), r.random.sequence(), make(map[netip.AddrPort]Instant)
+		r.greeter.start(r.caller)
 	}
 	targets := make([]calls.Target, len(members))
 	for i, id := range members {
@@ -314,47 +310,6 @@ func (r *callRelay) receive(from *sender) {
 	}
 }
 
-// handleAck handles the ack of a greeting.
-func (r *callRelay) handleAck(from *sender) {
-	if env := from.envelope; env.Ack == r.greeting {
-		r.caller.Greeted(calls.Process{Key: env.Sender, Nonce: env.Generation}, hasFlag(from, hearsayv1.EnvelopeFlagCalls))
-	}
-}
-
-// handleProbeReply reports whether a reply is for an indirect probe of askOthers.
-func (r *callRelay) handleProbeReply(from *sender) bool {
-	reply := from.envelope.ProbeReply
-	if r.caller == nil || reply.Sequence != r.witnessing {
-		return false
-	}
-	if from.isCurrent && reply.Result == hearsayv1.ProbeResultAck {
-		r.caller.Witnessed(r.now, calls.Process{Key: reply.Target, Nonce: reply.Generation})
-	}
-	return true
-}
-
-// witnesses is the number of members that askOthers asks.
-const witnesses = 2
-
-// askOthers asks for indirect probes of a member that answers no greeting. The result is no evidence for the detector.
-func (r *callRelay) askOthers(e *records.Entry) {
-	if !e.Live() || e.Accused() || !r.pace.mayContact(extraPeer) {
-		return
-	}
-	for _, helper := range r.peers.pickPeers(witnesses, func(helper *records.Entry) bool { return !r.peers.canHelp(helper, e) }) {
-		d := r.open(r.peers.addressOf(helper))
-		d.setProbeRequest(e.Subject(), r.witnessing, r.cfg.ProbeInterval/2)
-		r.post(d)
-	}
-}
-
-// explains reports whether a notice is probably about calls. Greetings to a crashed member expire in the queue of
-// a connection several times in each period, and each notice would void the probes of that member.
-func (r *callRelay) explains(in *Inbound) bool {
-	_, isGreeted := r.greeted[in.Source]
-	return isGreeted && in.Notice == NoticeExpired
-}
-
 // step sends what is due, and returns the time of its next call. It comes after the other parts, so that their
 // envelopes are first in the queue of the transport.
 func (r *callRelay) step() Instant {
@@ -447,16 +402,11 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 	if !ok {
 		return 1
 	}
-	d := r.open(to)
 	if first.IsGreeting {
-		d.envelope.Probe, d.envelope.Sequence = to.key, r.greeting
-		d.envelope.App = append(d.messages, hearsayv1.AppMessage{})
-		r.greeted[to.address] = r.now
-		if r.post(d); first.AsksOthers {
-			r.askOthers(e)
-		}
+		r.greeter.greet(e, to, first.AsksOthers)
 		return 1
 	}
+	d := r.open(to)
 	if d.measure(r.cfg.DatagramBudget); first.IsBulk {
 		d.room += r.cfg.MaxEnvelopeBytes - r.cfg.DatagramBudget
 		r.outbox.noteTransfer()
@@ -492,7 +442,7 @@ func (r *callRelay) sweep() {
 	if r.caller != nil {
 		r.caller.Out = append([]calls.Outgoing(nil), r.caller.Out...)
 		r.caller.Sweep(r.now)
-		maps.DeleteFunc(r.greeted, func(_ netip.AddrPort, at Instant) bool { return at < r.afterPeriods(-2) })
+		r.greeter.sweep()
 	}
 }
 

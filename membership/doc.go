@@ -44,7 +44,7 @@
 //
 //	coordinator   routes each input to the parts: Handle, Tick
 //	examiner      what an operator needs to know; no other part depends on it
-//	callrelay     calls of the application; no other part depends on it
+//	callrelay     calls of the application; callgreeter: to silent members; no other part depends on them
 //	lease         whether the node is in contact with a majority, and why that is safe; lastrun: after a
 //	              restart; shortfall: whom it lacks for one; grant: its phases
 //	checklist     whether all members have what was there at some time, in a cluster that keeps changing

@@ -1,0 +1,84 @@
+package membership
+
+import (
+	"maps"
+	"net/netip"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/calls"
+	"github.com/hearsay-gossip/hearsay/internal/records"
+)
+
+// callGreeter sends the probes that replace the messages of calls while a member is silent or has never been heard.
+type callGreeter struct {
+	base
+	// caller is nil before the first call.
+	caller *calls.Caller
+	// greeting is the sequence of all greetings, and witnessing that of all requests for indirect probes. greeted has
+	// the time of the last greeting to each address.
+	greeting, witnessing uint32
+	greeted              map[netip.AddrPort]Instant
+}
+
+// start prepares for the greetings of a caller.
+func (g *callGreeter) start(caller *calls.Caller) {
+	g.caller, g.greeted = caller, make(map[netip.AddrPort]Instant)
+	g.greeting, g.witnessing = g.random.sequence(), g.random.sequence()
+}
+
+// greet greets a member on its route.
+func (g *callGreeter) greet(e *records.Entry, to destination, asksOthers bool) {
+	d := g.open(to)
+	d.envelope.Probe, d.envelope.Sequence = to.key, g.greeting
+	d.envelope.App = append(d.messages, hearsayv1.AppMessage{})
+	g.greeted[to.address] = g.now
+	if g.post(d); asksOthers {
+		g.askOthers(e)
+	}
+}
+
+// handleAck handles the ack of a greeting.
+func (g *callGreeter) handleAck(from *sender) {
+	if env := from.envelope; env.Ack == g.greeting {
+		g.caller.Greeted(calls.Process{Key: env.Sender, Nonce: env.Generation}, hasFlag(from, hearsayv1.EnvelopeFlagCalls))
+	}
+}
+
+// handleProbeReply reports whether a reply is for an indirect probe of askOthers.
+func (g *callGreeter) handleProbeReply(from *sender) bool {
+	reply := from.envelope.ProbeReply
+	if g.caller == nil || reply.Sequence != g.witnessing {
+		return false
+	}
+	if from.isCurrent && reply.Result == hearsayv1.ProbeResultAck {
+		g.caller.Witnessed(g.now, calls.Process{Key: reply.Target, Nonce: reply.Generation})
+	}
+	return true
+}
+
+// witnesses is the number of members that askOthers asks.
+const witnesses = 2
+
+// askOthers asks for indirect probes of a member that answers no greeting. The result is no evidence for the detector.
+func (g *callGreeter) askOthers(e *records.Entry) {
+	if !e.Live() || e.Accused() || !g.pace.mayContact(extraPeer) {
+		return
+	}
+	for _, helper := range g.peers.pickPeers(witnesses, func(helper *records.Entry) bool { return !g.peers.canHelp(helper, e) }) {
+		d := g.open(g.peers.addressOf(helper))
+		d.setProbeRequest(e.Subject(), g.witnessing, g.cfg.ProbeInterval/2)
+		g.post(d)
+	}
+}
+
+// explains reports whether a notice is probably about calls. Greetings to a crashed member expire in the queue of
+// a connection several times in each period, and each notice would void the probes of that member.
+func (g *callGreeter) explains(in *Inbound) bool {
+	_, isGreeted := g.greeted[in.Source]
+	return isGreeted && in.Notice == NoticeExpired
+}
+
+// sweep runs once per period.
+func (g *callGreeter) sweep() {
+	maps.DeleteFunc(g.greeted, func(_ netip.AddrPort, at Instant) bool { return at < g.afterPeriods(-2) })
+}
