@@ -104,14 +104,14 @@ func (c *Coordinator) StartCall(now Instant, method uint32, request []byte, dead
 		r.caller = calls.NewCaller(calls.CallerConfig{
 			ID: r.cfg.ID, Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Reach: r.reach, RoundTrip: r.rtt.Mean,
 			MinTimeout: r.minTimeout, Measured: r.noteCallTime, HasStreams: r.cfg.MaxEnvelopeBytes >= 2*r.cfg.DatagramBudget,
-			UrgentMethods: urgentMethods(),
+			UrgentMethods: urgentMethods(), IsReliable: r.reliability(),
 		})
 		r.version, r.callerNonce = r.table.Version(), r.nonce
 		r.greeter.start(r.caller)
 	}
-	targets := make([]calls.Target, len(members))
-	for i, id := range members {
-		targets[i] = r.target(id, method)
+	targets := slices.Grow(make([]calls.Target, 0, 1), len(members)) // one stays on the stack
+	for _, id := range members {
+		targets = append(targets, r.target(id, method))
 	}
 	return r.caller.Start(r.now, method, request, deadline, targets), nil
 }
@@ -193,7 +193,7 @@ func (r *callRelay) pieceBytes() int { return r.cfg.DatagramBudget - calls.Overh
 func (r *callRelay) openReceiver() {
 	if r.receiver == nil {
 		r.receiver = calls.NewReceiver(calls.ReceiverConfig{
-			Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Admit: r.admit, UrgentMethods: urgentMethods(),
+			Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Admit: r.admit, UrgentMethods: urgentMethods(), IsReliable: r.reliability(),
 			IsKnown: func(p calls.Process) bool { return r.entryOf(p) != nil },
 			IsLive:  func(p calls.Process) bool { return r.member(p.Key) != nil },
 		})
@@ -252,6 +252,25 @@ func (r *callRelay) reach(p calls.Process) calls.Reach {
 	return calls.Reachable
 }
 
+// reliability returns the test of whether large calls to and from a process can travel whole, or nil if none can.
+func (r *callRelay) reliability() func(calls.Process) bool {
+	if len(r.cfg.ReliableNetworks) == 0 {
+		return nil
+	}
+	return func(p calls.Process) bool {
+		e := r.entryOf(p)
+		if e == nil {
+			return false
+		}
+		to, ok := r.peers.route(e)
+		return ok && r.isReliable(to)
+	}
+}
+
+func (r *callRelay) isReliable(to destination) bool {
+	return slices.Contains(r.cfg.ReliableNetworks, to.network)
+}
+
 var renewalMethod = state.TypeID(calls.RenewalMethod)
 
 // urgentMethods returns those of the quorum, whose leases would expire behind other calls.
@@ -297,7 +316,7 @@ func (r *callRelay) receive(from *sender) {
 		isAnswer := m.Outcome != hearsayv1.CallOutcomeUnspecified
 		switch {
 		case m.Number == 0 && from.envelope.Probe != 0: // a greeting
-		case m.Receiver != r.nonce || m.Number == 0 || !r.hasRecord() || process.Key == r.key:
+		case m.Receiver != r.nonce || m.Number|m.Mark|m.Echo == 0 || !r.hasRecord() || process.Key == r.key:
 			r.stats.PartsIgnored++
 		case isAnswer && r.caller != nil:
 			r.caller.Answered(r.now, process, m)
@@ -390,8 +409,8 @@ func (r *callRelay) sendAll(messages []calls.Outgoing) {
 // send sends one envelope with the first messages, and returns their number. It goes to the endpoint in the
 // member's record, because the source of a call may be forged. Updates fill the rest.
 //
-// If the transport takes large envelopes, each run has one of its own. Other messages always fit a datagram, so that
-// they do not wait behind runs.
+// Each whole message has a large envelope of its own. So has each run if the transport takes those, unless it would wait
+// behind whole messages. The others always fit a datagram, so that they wait for neither.
 func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 	first := &messages[0]
 	e := r.entryOf(first.To)
@@ -407,8 +426,17 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 		return 1
 	}
 	d := r.open(to)
-	if d.measure(r.cfg.DatagramBudget); first.IsBulk {
-		d.room += r.cfg.MaxEnvelopeBytes - r.cfg.DatagramBudget
+	switch isReliable := r.isReliable(to); {
+	case first.IsOrdered && isReliable:
+		d.isBulk = true
+		d.measure(calls.WholeEnvelopeBytes)
+	case first.IsBulk && !isReliable:
+		d.measure(r.cfg.MaxEnvelopeBytes)
+	default:
+		d.measure(r.cfg.DatagramBudget)
+	}
+	isTransfer := first.IsBulk || first.IsOrdered
+	if isTransfer {
 		r.outbox.noteTransfer()
 	}
 	hasCall := false
@@ -419,7 +447,7 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 	if hasCall && !r.table.HasDoubt() { // this node is new, and the receiver may not have its record yet
 		d.addEntry(r.table.Self())
 	}
-	if first.IsBulk || !e.Live() {
+	if isTransfer || !e.Live() {
 		r.post(d)
 	} else {
 		r.updates.postFilled(d, e)
@@ -430,7 +458,13 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 // sharesEnvelope reports whether a message can travel with an earlier one.
 func sharesEnvelope(first, next *calls.Outgoing) bool {
 	a, b := &first.Message, &next.Message
-	return next.To == first.To && !next.IsGreeting && next.IsBulk == first.IsBulk && (!first.IsBulk || a.Number == b.Number && a.Serial == b.Serial)
+	switch {
+	case next.To != first.To, next.IsGreeting, next.IsBulk != first.IsBulk, next.IsOrdered != first.IsOrdered:
+		return false
+	case first.IsOrdered:
+		return next == first || b.Mark != 0
+	}
+	return !first.IsBulk || a.Number == b.Number && a.Serial == b.Serial
 }
 
 // sweep runs once per period.

@@ -34,6 +34,8 @@ type draft struct {
 	envelope hearsayv1.Envelope
 	// room is the number of bytes that still fit. measure sets it.
 	room int
+	// isBulk becomes Outbound.Bulk.
+	isBulk bool
 	// shownDeadFor goes with the verdict against the receiver (shownDeadFor).
 	shownDeadFor uint32
 
@@ -54,7 +56,7 @@ type draft struct {
 
 // reset empties the draft and keeps its memory.
 func (d *draft) reset(to destination) {
-	d.to, d.room = to, 0
+	d.to, d.room, d.isBulk = to, 0, false
 	clear(d.records)
 	d.records, d.accusations, d.stateDeltas = d.records[:0], d.accusations[:0], d.stateDeltas[:0]
 	clear(d.messages)
@@ -228,7 +230,7 @@ func (b *outbox) send(d *draft) {
 	}
 	b.used++
 	b.out = append(b.out, Outbound{
-		Target: d.to.address, Network: d.to.network, ExpectedID: d.to.id, Version: d.to.version, Envelope: &d.envelope,
+		Target: d.to.address, Network: d.to.network, ExpectedID: d.to.id, Version: d.to.version, Envelope: &d.envelope, Bulk: d.isBulk,
 	})
 }
 

@@ -34,6 +34,14 @@ func Get(size int) []byte {
 	return make([]byte, 0, sizes[class])
 }
 
+// Clone returns a buffer with a copy of b, or nil if b is nil.
+func Clone(b []byte) []byte {
+	if len(b) < MinBytes {
+		return slices.Clone(b)
+	}
+	return append(Get(len(b)), b...)
+}
+
 // Put gives a buffer up. Nothing may refer to it afterwards.
 func Put(b []byte) {
 	if cap(b) < MinBytes {

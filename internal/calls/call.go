@@ -1,6 +1,9 @@
 package calls
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // Call is one RPC to any number of members. Only its Caller modifies it, and never after IsOver is true.
 type Call struct {
@@ -15,6 +18,22 @@ type Call struct {
 	deadline   Instant
 	deliveries []delivery
 	pending    int
+}
+
+// newCall returns a call with a result and a delivery for each receiver. The usual one takes a single allocation.
+func newCall(receivers int) *Call {
+	if receivers != 1 {
+		return &Call{Results: make([]Result, receivers), deliveries: make([]delivery, receivers), pending: receivers}
+	}
+	one := new(struct {
+		call      Call
+		result    [1]Result
+		delivery  [1]delivery
+		exchanges [1]*exchange
+	})
+	one.delivery[0].exchanges = one.exchanges[:0]
+	one.call.Results, one.call.deliveries, one.call.pending = one.result[:], one.delivery[:], 1
+	return &one.call
 }
 
 // SetHeader gives the request a header of at most MaxHeaderBytes, and retains it. Call it directly after the start.
@@ -33,6 +52,14 @@ func (c *Call) IsOver() bool { return c.pending == 0 }
 
 // timeout returns the time that a call with a deadline had at its start.
 func (c *Call) timeout() time.Duration { return c.deadline.Sub(c.StartedAt) }
+
+// millisLeft returns the timeout for a request that is sent now, or 0 without a deadline.
+func (c *Call) millisLeft(now Instant) uint32 {
+	if c.deadline == never {
+		return 0
+	}
+	return uint32(min(c.deadline.Sub(now).Milliseconds()+1, math.MaxUint32))
+}
 
 // Result is the result of a call at one receiver.
 type Result struct {
@@ -125,6 +152,11 @@ type delivery struct {
 	isSent, isAccepted bool
 	// isDeferred: it counts in lane.deferred.
 	isDeferred bool
+	// pushTime is its part of lane.pushTime.
+	pushTime time.Duration
+	// passageSerial is the value of serial at the last change of passage.
+	passage       passage
+	passageSerial uint32
 	// The fragments in [next, end) have no exchange yet. exchanges holds the unfinished exchanges.
 	next, end uint32
 	exchanges []*exchange
@@ -148,6 +180,11 @@ func (d *delivery) setDeferred(isDeferred bool) {
 		d.lane.deferred--
 	}
 	d.isDeferred = isDeferred
+}
+
+func (d *delivery) setPushTime(next time.Duration) {
+	d.lane.pushTime += next - d.pushTime
+	d.pushTime = next
 }
 
 // noteAge gives the age of a started call to its lane, unless the receiver has stopped replying meanwhile. A call that is not

@@ -18,6 +18,8 @@ type CallerConfig struct {
 	// HasStreams tells that the transport sends runs on streams. It then retransmits by itself, and small messages
 	// overtake them.
 	HasStreams bool
+	// IsReliable, if set, reports whether the present route to a process is a reliable network that takes WholeEnvelopeBytes.
+	IsReliable func(Process) bool
 	// UrgentMethods have calls that wait for no others.
 	UrgentMethods []uint32
 	// Reach reports whether messages can be sent to a process.
@@ -33,7 +35,7 @@ type CallerConfig struct {
 
 // CallerStats are the counters of a Caller. A call counts once for each receiver. Open is the number in progress.
 type CallerStats struct {
-	// Started counts calls, Failed those that ended without a response, and Repeated retransmission timeouts.
+	// Started counts calls, Failed those that ended without a response, and Repeated retransmission timeouts and lost whole requests.
 	Started, Failed, Repeated uint64
 	Open                      int
 }
@@ -60,6 +62,9 @@ type Caller struct {
 	refusals       []refusal
 	window         window
 	timers         timerHeap
+	// piped have whole requests in their pipes, of which pipedBytes count against maxPipedBytes. held wait for that limit.
+	piped, held []*peer
+	pipedBytes  int
 	// asked counts the requests for indirect probes since the last sweep. No call ends early before patientUntil.
 	asked        int
 	patientUntil Instant
@@ -79,10 +84,8 @@ func (c *Caller) Start(now Instant, method uint32, request []byte, deadline Inst
 		c.window = newWindow(c.segment, c.cfg.Period, c.cfg.RoundTrip())
 	}
 	c.lastNumber++
-	call := &Call{
-		Method: method, StartedAt: now, Results: make([]Result, len(targets)),
-		Number: c.lastNumber, request: content{body: request}, deadline: deadline, deliveries: make([]delivery, len(targets)), pending: len(targets),
-	}
+	call := newCall(len(targets))
+	call.Number, call.Method, call.StartedAt, call.request.body, call.deadline = c.lastNumber, method, now, request, deadline
 	if len(targets) == 0 {
 		c.Over = append(c.Over, call)
 	}
@@ -258,6 +261,7 @@ func (c *Caller) leaveLane(d *delivery) {
 	if d.lane.pending--; d.hasSlot {
 		c.enterPhase(d, d.phase, 0, 0)
 		d.setDeferred(false)
+		d.setPushTime(0)
 		d.peer.slots.release(d)
 		d.response = reassembly{}
 		if d.lane.started--; !d.isAccepted {
@@ -330,6 +334,6 @@ func (c *Caller) Sweep(now Instant) {
 		c.patientUntil = now.Add(patientPeriods * c.cfg.Period)
 	}
 	if len(c.peerList) == 0 {
-		c.peerList, c.sendQueue, c.paced, c.timers = nil, nil, nil, nil
+		c.peerList, c.sendQueue, c.paced, c.piped, c.held, c.timers = nil, nil, nil, nil, nil, nil
 	}
 }

@@ -12,6 +12,8 @@ const (
 	MaxHeaderBytes = 8 << 10
 	// Overhead is the maximum size of an envelope with one message, not counting the payload.
 	Overhead = 96
+	// WholeEnvelopeBytes is the size of the envelopes that a network must take for whole messages.
+	WholeEnvelopeBytes = MaxBytes + MaxHeaderBytes + 2*Overhead
 	// datagramOverhead is what a message costs in a window besides its payload, with the headers of transport and network.
 	datagramOverhead = 128
 	// idleTimeoutPeriods is the number of probe intervals that a call without a deadline waits for a reply.
@@ -36,6 +38,8 @@ type Outgoing struct {
 	Message hearsayv1.AppMessage
 	// IsBulk marks the fragments of a run. If the transport has streams, they should travel in one envelope.
 	IsBulk bool
+	// IsOrdered marks a whole message or a mark. A reliable network must keep their order, and let the others pass them.
+	IsOrdered bool
 	// IsGreeting means: send a probe (a "greeting") instead of Message, and pass its ack to Caller.Greeted.
 	// With AsksOthers, also request an indirect probe, and pass its ack to Caller.Witnessed.
 	IsGreeting, AsksOthers bool

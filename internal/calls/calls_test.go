@@ -36,12 +36,20 @@ type world struct {
 	isOld map[uint64]bool
 	// isWitnessed has the receivers that other members reach.
 	isWitnessed map[uint64]bool
+	// isReliable tells whether the route is a reliable network, by isAnswer. orderedAt is the arrival of its last ordered message.
+	isReliable map[bool]bool
+	orderedAt  map[direction]Instant
 	// handle is called for each request. The default answers with the request.
 	handle func(key uint64, r *Request)
 
 	flying, sent []message
 	runs         map[handling]int
 	sweepAt      Instant
+}
+
+type direction struct {
+	key      uint64
+	isAnswer bool
 }
 
 type handling struct{ key, number uint64 }
@@ -104,6 +112,10 @@ func (w *world) send(m message) {
 	w.sent = append(w.sent, m)
 	if took, arrives := w.travel(&m); arrives {
 		m.arrivesAt = w.now.Add(took)
+		if way := (direction{m.key, m.isAnswer}); m.IsOrdered && w.isReliable[m.isAnswer] {
+			m.arrivesAt = max(m.arrivesAt, w.orderedAt[way])
+			w.orderedAt[way] = m.arrivesAt
+		}
 		at, _ := slices.BinarySearchFunc(w.flying, m.arrivesAt+1, func(m message, at Instant) int { return cmp.Compare(m.arrivesAt, at) })
 		w.flying = slices.Insert(w.flying, at, m)
 	}
@@ -185,10 +197,16 @@ func wantOutcomes(t *testing.T, call *Call, want ...Outcome) {
 	}
 }
 
-// Messages are lost, delayed and replayed at any later time, handlers take any time, and calls are canceled.
+// Messages are lost, delayed and replayed at any later time, handlers take any time, and calls are canceled. Each direction
+// changes between datagrams and a reliable network, whose connections end.
 func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
-		w := newWorld(2)
+		w := newWorld(2).reliable()
+		reroute := func(t *rapid.T) {
+			w.isReliable[false], w.isReliable[true] = rapid.Bool().Draw(t, "out"), rapid.Bool().Draw(t, "back")
+		}
+		reroute(t)
+		sizes := map[uint64]int{}
 		type job struct {
 			key     uint64
 			request *Request
@@ -198,7 +216,10 @@ func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 		w.handle = func(key uint64, r *Request) { jobs = append(jobs, job{key, r}) }
 		answer := func(j job) { w.receivers[j.key].Answer(w.now, j.request, j.request.Payload, false) }
 		delays := []time.Duration{time.Millisecond}
-		w.travel = func(*message) (time.Duration, bool) {
+		w.travel = func(m *message) (time.Duration, bool) {
+			if m.isWhole() && !(m.IsOrdered && w.isReliable[m.isAnswer]) {
+				t.Fatalf("a datagram has %d bytes", len(m.Message.Payload))
+			}
 			d := delays[len(w.sent)%len(delays)]
 			return d, d > 0
 		}
@@ -206,7 +227,11 @@ func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 			"call": func(t *rapid.T) {
 				started = append(started, w.call(rapid.SampledFrom([]int{0, 10, 1000, 1001, 4500, 70_000}).Draw(t, "size"),
 					rapid.SampledFrom([]Instant{never, never, w.now.Add(20 * time.Millisecond), w.now.Add(time.Minute)}).Draw(t, "deadline")))
+				call := started[len(started)-1]
+				sizes[call.Number] = call.request.size()
 			},
+			"route":      reroute,
+			"disconnect": func(*rapid.T) { w.disconnect() },
 			"cancel": func(t *rapid.T) {
 				if len(started) > 0 {
 					w.caller.Cancel(w.now, started[rapid.IntRange(0, len(started)-1).Draw(t, "call")])
@@ -247,22 +272,23 @@ func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 		}
 		w.run(25*period, nil) // and the last deadline has passed
 
+		w.wantNoWholeRepeated(t)
 		if len(w.caller.Over) != len(started) {
 			t.Fatalf("%d of %d calls are over", len(w.caller.Over), len(started))
 		}
 		for _, call := range started {
 			for key, r := range call.Results {
 				runs := w.runs[handling{uint64(key), call.Number}]
-				if runs > 1 || r.Outcome == Done && (runs == 0 || !bytes.Equal(r.Payload, payloadOf(len(r.Payload)))) || !r.MayHaveRun && runs > 0 {
+				if runs > 1 || r.Outcome == Done && (runs == 0 || !bytes.Equal(r.Payload, payloadOf(sizes[call.Number]))) || !r.MayHaveRun && runs > 0 {
 					t.Fatalf("call %d has run %d times at %d, with the result %+v", call.Number, runs, key, r)
 				}
 			}
 		}
-		if c := w.caller; c.Stats.Open+c.window.inFlight+c.window.queued+len(c.timers)+len(c.peers) != 0 {
+		if c := w.caller; c.Stats.Open+c.window.inFlight+c.window.queued+len(c.timers)+len(c.peers)+len(c.piped)+len(c.held) != 0 {
 			t.Fatalf("the caller keeps %d calls, %d messages in flight, %d timers and %d members", c.Stats.Open, c.window.inFlight, len(c.timers), len(c.peers))
 		}
 		for _, r := range w.receivers {
-			if r.capacity.bytes != 0 || len(r.capacity.places) != 0 || r.Stats.Running != 0 {
+			if r.capacity.bytes != 0 || len(r.capacity.places) != 0 || r.Stats.Running+len(r.pushing) != 0 {
 				t.Fatalf("a receiver keeps %d bytes, %d incomplete requests and %d handlers", r.capacity.bytes, r.capacity.places[method], r.Stats.Running)
 			}
 		}
@@ -555,6 +581,10 @@ func TestReassemblyRejectsInvalidFragments(t *testing.T) {
 func TestAnyMessagesEndWell(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		w := newWorld(1)
+		if rapid.Bool().Draw(t, "reliable") {
+			w.reliable()
+		}
+		marks := rapid.SampledFrom([]uint64{0, 0, 0, 0, 1, 2500, 1<<64 - 1})
 		w.travel = func(*message) (time.Duration, bool) { return 0, false }
 		calls := []*Call{w.call(10, never), w.call(2500, never)}
 		small := rapid.SampledFrom([]uint32{0, 0, 0, 1, 1, 2, 3, maxSlots, maxFragments, 1<<32 - 1})
@@ -564,7 +594,8 @@ func TestAnyMessagesEndWell(t *testing.T) {
 				Channel: small.Draw(t, "channel") * method, Payload: payloadOf(int(small.Draw(t, "size") % 3000)), Number: uint64(small.Draw(t, "number")),
 				Outcome: hearsayv1.CallOutcome(rapid.IntRange(-1, 8).Draw(t, "outcome")), Slot: small.Draw(t, "slot"), Piece: small.Draw(t, "fragment"),
 				LastPiece: small.Draw(t, "last"), Serial: small.Draw(t, "serial"), TimeoutMillis: small.Draw(t, "timeout"), IsOver: rapid.IntRange(0, 9).Draw(t, "over") == 9,
-				Run: rapid.SampledFrom([]uint64{0, 0, 1, 2, 6, 1 << 63, 1<<64 - 1}).Draw(t, "run"),
+				Run:  rapid.SampledFrom([]uint64{0, 0, 1, 2, 6, 1 << 63, 1<<64 - 1}).Draw(t, "run"),
+				Mark: marks.Draw(t, "mark"), Echo: marks.Draw(t, "echo"),
 			}
 			w.deliver(message{Outgoing: Outgoing{Message: m}})
 			w.deliver(message{Outgoing: Outgoing{Message: m}, isAnswer: true})

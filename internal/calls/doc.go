@@ -13,7 +13,10 @@
 // So no duplicate runs a handler, and a caller that makes one call at a time needs only one cached response.
 //
 // Version 1 of the protocol has runs of one fragment, and fewer slots. A caller keeps to that until a reply shows
-// that the receiver has version 2. Version 3 adds headers, error codes and more slots.
+// that the receiver has version 2. Version 3 adds headers, error codes, more slots and marks.
+//
+// Over a reliable network, a large request (wholerequest.go) or response (wholeresponse.go) first travels in one message, and in
+// fragments only if a mark behind it shows that it is lost (pipe.go).
 //
 // At the caller, a call is admitted or refused (load.go), waits with those of its method (lane.go) for its turn
 // (schedule.go) and a slot (slots.go), and is sent within the window of its member (path.go) and that of all (window.go).

@@ -103,6 +103,9 @@ func (a *reassembly) inBlock(block uint32) uint64 {
 // Duplicates are ignored. isValid is false if the fragment exceeds a limit, or disagrees with the first one about their count.
 func (a *reassembly) add(m *hearsayv1.AppMessage) (whole content, isComplete, isValid bool) {
 	fragment := runFrom(m.Piece, 1)
+	if m.LastPiece == 0 { // a whole message can arrive after fragments that were to replace it
+		*a = reassembly{}
+	}
 	if a.arrived == nil {
 		a.last = m.LastPiece
 	}
@@ -113,7 +116,7 @@ func (a *reassembly) add(m *hearsayv1.AppMessage) (whole content, isComplete, is
 		a.size+len(m.Payload) > MaxBytes, a.headerSize+len(m.Header) > MaxHeaderBytes:
 		return content{}, false, false
 	case a.last == 0:
-		return content{header: bytes.Clone(m.Header), body: bytes.Clone(m.Payload)}, true, true
+		return content{header: bytes.Clone(m.Header), body: buffers.Clone(m.Payload)}, true, true
 	case a.arrived == nil:
 		a.arrived, a.early = make([]uint64, a.last/MaxRun+1), make(map[uint32][]byte)
 	}

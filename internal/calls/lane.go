@@ -18,6 +18,8 @@ type lane struct {
 	pending, started, deferred int
 	// unaccepted counts the started calls without isAccepted. fetchFragments is the usual number of fragments after the first of a response.
 	unaccepted, fetchFragments int
+	// pushTime is the time that the whole responses under way take up the link, as the receiver says. usualPushTime is that of one.
+	pushTime, usualPushTime time.Duration
 	// served is the virtual time of the lane's next turn, in bytes. lead is by how many bytes small calls are ahead of transfers.
 	served, lead int64
 	// transferred counts the fragments of all runs.
@@ -50,7 +52,13 @@ func (l *lane) slotLimit(p *peer) int {
 // because it can still be refused, and its first fragment would only slow them down.
 func (l *lane) isFetchingTooMuch(d *delivery) bool {
 	p := &d.peer.path
-	if d.call.deadline == never || l.fetchFragments == 0 || l.replyBytes < p.segment/3 {
+	if d.call.deadline == never || l.replyBytes < p.segment/3 {
+		return false
+	}
+	if l.pushTime+time.Duration(l.unaccepted)*l.usualPushTime > d.call.timeout()/4 {
+		return true
+	}
+	if l.fetchFragments == 0 {
 		return false
 	}
 	fragments := l.unaccepted * l.fetchFragments

@@ -15,6 +15,8 @@ type scene struct {
 	byteTime time.Duration
 	// One message in lossEvery is lost, unless that is 0.
 	lossEvery int
+	// isWhole: the network is reliable.
+	isWhole bool
 	// capacity is about the most calls that can be answered in a second.
 	capacity int
 }
@@ -37,6 +39,9 @@ func (s scene) play(perSecond int) (sum tally) {
 		}
 		freeAt[m.isAnswer] = max(freeAt[m.isAnswer], w.now).Add(time.Duration(len(m.Message.Payload)+Overhead) * s.byteTime)
 		return freeAt[m.isAnswer].Sub(w.now) + farRoundTrip/2, true
+	}
+	if s.isWhole {
+		w.reliable().limit(s.byteTime, farRoundTrip/2)
 	}
 	var running []*Request
 	var doneAt []Instant
@@ -95,6 +100,8 @@ func TestOverloadKeepsTheRateAndSparesOtherMethods(t *testing.T) {
 		"thin way back":   {responseBytes: 900, byteTime: time.Microsecond, capacity: 950},
 		"large requests":  {requestBytes: 50_000, byteTime: time.Microsecond, capacity: 17},
 		"large responses": {responseBytes: 50_000, byteTime: time.Microsecond, capacity: 17},
+		"whole requests":  {requestBytes: 50_000, byteTime: time.Microsecond, capacity: 19, isWhole: true},
+		"whole responses": {responseBytes: 50_000, byteTime: time.Microsecond, capacity: 19, isWhole: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := s.play(s.capacity / 2); got.answered < s.capacity/2-1 || got.refusedAtOnce+got.failedLate > 0 {

@@ -19,8 +19,12 @@ type peer struct {
 	pending int
 	// These are parts of path.inFlight: that of small calls, and what of all single messages can be in local queues.
 	smallInFlight, queued int
-	// The peer is in Caller.sendQueue, Caller.urgent and Caller.paced while these are true.
-	isScheduled, isUrgent, isPaced bool
+	// The peer is in Caller.sendQueue, urgent, paced, piped and held while these are true.
+	isScheduled, isUrgent, isPaced, isPiped, isHeld bool
+
+	// pipe has the whole requests, and releasable the slots whose whole responses have arrived since the receiver's last mark.
+	pipe       pipe[*delivery]
+	releasable []uint32
 
 	path     path
 	progress ackProgress

@@ -35,6 +35,8 @@ type ReceiverConfig struct {
 	Period time.Duration
 	// PieceBytes is the maximum size of a response fragment.
 	PieceBytes int
+	// IsReliable, if set, reports whether the present route to a process is a reliable network that takes WholeEnvelopeBytes.
+	IsReliable func(Process) bool
 	// Admit reports whether a method has a handler.
 	Admit func(method uint32) Admission
 	// UrgentMethods are taken whatever memory the others use.
@@ -74,6 +76,8 @@ type Receiver struct {
 	drainedMethods []uint32
 	// delayedAcks holds the requests to acknowledge after ackDelay if their handler is still running, oldest first.
 	delayedAcks []delayedAck
+	// pushing are the sessions with whole responses under way.
+	pushing []*session
 	// expiresAt is not after the deadline of any call that is stored with several fragments.
 	expiresAt Instant
 }
@@ -85,6 +89,8 @@ type session struct {
 	lastNumbers []uint64
 	slots       []*slot
 	usage       usage
+	// outlet is nil unless the caller has lately got whole responses.
+	outlet *outlet
 }
 
 // slot holds the latest call in one slot of a session, with its cached response.
@@ -103,6 +109,8 @@ type slot struct {
 	response     content
 	code         uint32
 	isPooled     bool
+	// isPushed: the response is to travel whole, and has not passed the pipe.
+	isPushed bool
 	// isAcked: a reply has said that the handler runs.
 	isAcked      bool
 	lastActiveAt Instant
@@ -120,7 +128,11 @@ func NewReceiver(cfg ReceiverConfig) *Receiver {
 
 // Receive handles a message from the caller with the node ID id. It does not retain m or its payload.
 func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.AppMessage) {
-	if m.Slot >= maxSlots || m.Number == 0 {
+	if m.Number == 0 {
+		r.receiveMark(now, from, m)
+		return
+	}
+	if m.Slot >= maxSlots {
 		return
 	}
 	caller := r.sessionOf(from, m.Slot)
@@ -200,7 +212,7 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 		return s
 	case admission == Implemented:
 		s.outcome = hearsayv1.CallOutcomeReceived
-		s.requestBytes = min(int(min(m.LastPiece, maxFragments))*r.cfg.PieceBytes, MaxBytes)
+		s.requestBytes = r.requestBytes(m)
 		r.capacity.addPlaces(s, 1)
 	}
 	if timeout > 0 {
@@ -215,9 +227,17 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 	return s
 }
 
+// requestBytes estimates the size of a large request from any of its messages. It is 0 for a small one.
+func (r *Receiver) requestBytes(m *hearsayv1.AppMessage) int {
+	if m.LastPiece == 0 && len(m.Payload) > r.cfg.PieceBytes {
+		return min(len(m.Payload), MaxBytes)
+	}
+	return min(int(min(m.LastPiece, maxFragments))*r.cfg.PieceBytes, MaxBytes)
+}
+
 // hasMemory reports whether there is room for the request and the response of a new call.
 func (r *Receiver) hasMemory(caller *session, m *hearsayv1.AppMessage) bool {
-	return r.capacity.hasBytes(&caller.usage, m.Channel) && (m.LastPiece == 0 || r.capacity.hasRequestBytes(m.Channel)) ||
+	return r.capacity.hasBytes(&caller.usage, m.Channel) && (r.requestBytes(m) == 0 || r.capacity.hasRequestBytes(m.Channel)) ||
 		slices.Contains(r.cfg.UrgentMethods, m.Channel)
 }
 
@@ -267,7 +287,9 @@ func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFai
 		r.expiresAt = min(r.expiresAt, s.deadline)
 	}
 	r.capacity.addBytes(&s.session.usage, len(response))
-	r.reply(now, s, 0)
+	if !r.push(now, s) {
+		r.reply(now, s, 0)
+	}
 }
 
 // replyWithRun answers a question for response fragments.
@@ -287,11 +309,11 @@ func (r *Receiver) replyWithRun(now Instant, s *slot, wanted run) {
 
 // reply sends the state of a call. It acknowledges a request fragment, or carries a response fragment if there is one.
 func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
-	m := hearsayv1.AppMessage{Number: s.number, Receiver: s.session.Nonce, Outcome: s.outcome, Slot: s.index, Serial: s.serial}
-	if s.index >= manySlots && fragment == 0 {
-		m.Slots = maxSlots
+	m := s.replyHeader(fragment)
+	if s.isPushed {
+		m.Outcome = hearsayv1.CallOutcomeRunning
 	}
-	switch s.outcome {
+	switch m.Outcome {
 	case hearsayv1.CallOutcomeReceived:
 		m.Piece, m.Run = fragment, s.request.inBlock(fragment/MaxRun)
 	case hearsayv1.CallOutcomeRunning, hearsayv1.CallOutcomeBusy:
@@ -315,6 +337,18 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 	r.Out = append(r.Out, Outgoing{To: s.session.Process, Message: m})
 }
 
+// replyHeader returns the fields that all replies about a fragment have.
+func (s *slot) replyHeader(fragment uint32) hearsayv1.AppMessage {
+	m := hearsayv1.AppMessage{Number: s.number, Receiver: s.session.Nonce, Outcome: s.outcome, Slot: s.index, Serial: s.serial}
+	if s.index >= manySlots && fragment == 0 {
+		m.Slots = maxSlots
+	}
+	if s.isPushed {
+		m.TimeoutMillis = s.session.outlet.pipe.millisFor(s.response.size())
+	}
+	return m
+}
+
 // remove frees a slot. The call number stays in the session, so that a duplicate cannot run the handler.
 func (r *Receiver) remove(s *slot) {
 	if s.outcome == hearsayv1.CallOutcomeReceived {
@@ -326,6 +360,10 @@ func (r *Receiver) remove(s *slot) {
 	r.capacity.addBytes(&s.session.usage, -slotOverhead-s.response.size())
 	if s.response.size() > r.cfg.PieceBytes {
 		addCount(&s.session.usage.large, s.method, -1)
+	}
+	if s.isPushed {
+		s.session.outlet.withdraw(s)
+		s.endPush()
 	}
 	if s.isPooled {
 		r.Spent, s.isPooled = append(r.Spent, s.response.body), false
@@ -368,9 +406,9 @@ func (r *Receiver) Step(now Instant) Instant {
 	if now >= r.expiresAt {
 		r.expire(now)
 	}
-	next := r.expiresAt
+	next := min(r.expiresAt, r.stepOutlets(now))
 	for len(r.delayedAcks) > 0 {
-		if ack := r.delayedAcks[0]; ack.slot.outcome == hearsayv1.CallOutcomeRunning {
+		if ack := r.delayedAcks[0]; ack.slot.outcome == hearsayv1.CallOutcomeRunning || ack.slot.isPushed {
 			if now < ack.dueAt {
 				next = min(next, ack.dueAt)
 				break
@@ -407,6 +445,9 @@ func (r *Receiver) Sweep(now Instant) {
 	maps.DeleteFunc(r.sessions, func(_ uint64, caller *session) bool {
 		if caller.usage.bytes == 0 {
 			caller.slots = nil
+			if o := caller.outlet; o != nil && !o.isActive && now >= max(o.pipe.stuckUntil, o.pipe.movedAt.Add(idleTimeoutPeriods*r.cfg.Period)) {
+				caller.outlet = nil
+			}
 		}
 		return !r.cfg.IsKnown(caller.Process)
 	})

@@ -42,15 +42,23 @@ func (c *Caller) repeatGreetings(p *peer) (count int) {
 
 // Answered handles a reply from a receiver. It does not retain m or its payload.
 func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
+	if m.Mark != 0 {
+		c.echo(from, m.Mark)
+		return
+	}
 	p := c.peer(from)
 	if p == nil {
 		return
 	}
 	p.timeouts, p.silentSince, p.progress.at, p.link = 0, never, now, link{}
-	if m.Run != 0 || m.Slots != 0 {
+	if m.Run != 0 || m.Slots != 0 || m.Echo != 0 {
 		p.hasRuns, p.slots.limit = true, max(p.slots.limit, slotsOfVersion2, int(min(m.Slots, maxSlots)))
 	}
 	c.schedule(p)
+	if m.Echo != 0 {
+		p.pipe.echoed(now, m.Echo, func(d *delivery) { c.requestPassed(now, d) })
+		return
+	}
 	if m.Slot >= uint32(len(p.slots.calls)) {
 		return
 	}
@@ -64,12 +72,15 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 	if !d.isSent { // only a faulty receiver replies to such a call
 		return
 	}
-	c.sampleRTT(now, d, m)
+	if c.sampleRTT(now, d, m); c.missesWhole(now, d, m) {
+		return
+	}
 	if m.Outcome == hearsayv1.CallOutcomeBusy {
 		c.retryLater(now, d)
 		return
 	}
 	d.setDeferred(false)
+	d.setPushTime(min(time.Duration(m.TimeoutMillis)*time.Millisecond, stuckPeriods*c.cfg.Period))
 	if !d.isAccepted {
 		d.lane.unaccepted--
 	}
@@ -105,8 +116,8 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 		return
 	}
 	x, p := d.exchanges[at], d.peer
-	isWhole := m.Outcome != hearsayv1.CallOutcomeReceived && d.phase != fetchingRest // arrived handles the others
-	if isWhole {
+	isComplete := m.Outcome != hearsayv1.CallOutcomeReceived && d.phase != fetchingRest // arrived handles the others
+	if isComplete {
 		p.path.arrived(x, m.Serial)
 	}
 	if c.window.progress.at = now; x.isSampled {
@@ -139,7 +150,7 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	}
 	if p.path.queueDelay() > c.cfg.Period/queueDelayDivisor {
 		c.window.congested(x)
-	} else if isWhole {
+	} else if isComplete {
 		c.grow(now, x, max(x.charge.path, x.charge.shared))
 	}
 }
@@ -225,6 +236,7 @@ func (c *Caller) addResponseFragment(now Instant, d *delivery, m *hearsayv1.AppM
 	}
 	if l := d.lane; d.phase < fetchingRest {
 		l.replyBytes += (min(len(m.Payload), c.cfg.PieceBytes) - l.replyBytes) / 8
+		l.usualPushTime = (l.usualPushTime + d.pushTime) / 2
 		l.fetchFragments = (l.fetchFragments + int(min(m.LastPiece, maxFragments))) / 2
 	} else {
 		c.arrived(now, d, runFrom(m.Piece, 1), m.Serial)
@@ -234,6 +246,9 @@ func (c *Caller) addResponseFragment(now Instant, d *delivery, m *hearsayv1.AppM
 	case !isValid:
 		c.end(d, Lost, nil)
 	case isComplete:
+		if m.LastPiece == 0 && m.Run != 0 {
+			d.peer.noteWholeResponse(d.slot)
+		}
 		d.lane.load.answers++
 		d.noteAge(now, true)
 		d.result.Code = m.Code

@@ -65,6 +65,7 @@ func (c *Caller) greets(p *peer) bool {
 // sendBatch sends a run to a peer, or about one datagram of small messages. Then it is the next peer's turn.
 func (c *Caller) sendBatch(now Instant, p *peer) {
 	greets := c.greets(p)
+	c.fillPipe(now, p)
 	room := c.cfg.PieceBytes
 	for room >= 0 && c.window.hasRoom() {
 		allowed := c.allow(now, p, greets)
@@ -176,7 +177,7 @@ func (c *Caller) nextRun(now Instant, l *lane, allowed allowance) *exchange {
 	if allowed.run == 0 {
 		return nil
 	}
-	if len(l.large) > 0 && !l.isSendingRequest() {
+	if len(l.large) > 0 && !l.isSendingRequest() && !c.sendsWhole(now, l.large[0].peer, l) {
 		switch d := c.begin(now, &l.large, MaxBytes+MaxHeaderBytes); {
 		case d == nil:
 		case !d.peer.hasRuns:

@@ -2,7 +2,6 @@ package calls
 
 import (
 	"container/heap"
-	"math"
 	"slices"
 	"time"
 
@@ -38,6 +37,7 @@ func (c *Caller) Step(now Instant) Instant {
 		c.sendUrgent(now, p)
 		p.isUrgent = false
 	}
+	c.stepPipes(now)
 	for len(c.sendQueue) > 0 && c.window.hasRoom() {
 		p := pop(&c.sendQueue)
 		p.isScheduled = false
@@ -49,6 +49,9 @@ func (c *Caller) Step(now Instant) Instant {
 	}
 	for _, p := range c.paced {
 		next = min(next, p.path.sendAt-p.path.sendAt%Instant(pacingSlack)) // one step serves all members
+	}
+	for _, p := range c.piped {
+		next = min(next, p.pipe.markAt)
 	}
 	return next
 }
@@ -108,10 +111,7 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
 // sendRequest sends the request fragments of an exchange, each as a copy of out. It returns their size.
 func (c *Caller) sendRequest(now Instant, x *exchange, out Outgoing) (size int) {
 	d, m := x.delivery, &out.Message
-	m.Channel, out.IsBulk = d.call.Method, x.isRun
-	if d.call.deadline != never {
-		m.TimeoutMillis = uint32(min(d.call.deadline.Sub(now).Milliseconds()+1, math.MaxUint32))
-	}
+	m.Channel, m.TimeoutMillis, out.IsBulk = d.call.Method, d.call.millisLeft(now), x.isRun
 	for index := range x.fragments.all {
 		d.call.request.putFragment(m, index, c.cfg.PieceBytes)
 		c.Out, size = append(c.Out, out), size+len(m.Header)+len(m.Payload)
@@ -185,6 +185,9 @@ func (c *Caller) pause(now Instant, x *exchange, longest time.Duration) {
 	wait := max(c.timeout(d.peer), age/2)
 	if d.phase == polling && d.lane.started > manySlots { // early polls of many calls would fill the window
 		wait = max(wait, d.lane.load.latency*9/8-age)
+	}
+	if d.passage == inPipe { // the poll can only show that the member replies
+		wait = max(wait, c.cfg.Period/4)
 	}
 	c.setState(x, paused)
 	x.attempts, x.dueAt = 0, now.Add(min(wait, longest))

@@ -26,6 +26,9 @@ type AppMessage struct {
 	Receiver uint32
 	// In a piece of a request: the time until the caller gives up, in
 	// milliseconds. 0 means no limit. Version 1 has it only in the first piece.
+	//
+	// In an answer about a response that travels in one piece (see mark): the time
+	// for which it takes up the link, or 0 if that is unknown.
 	TimeoutMillis uint32
 	// Set in an answer.
 	Outcome CallOutcome
@@ -61,6 +64,13 @@ type AppMessage struct {
 	// In an answer: the number of slots that the receiver has for each caller.
 	// Version 3 sets it when the caller uses many.
 	Slots uint32
+	// Version 3, over a reliable network: a request or response may be one piece of
+	// any size, and such a response has run = 1. A mark follows those pieces in
+	// order, and has the number of their bytes so far. The other side returns it as
+	// echo. Both messages have no number, and a receiver gives them
+	// CALL_OUTCOME_RECEIVED.
+	Mark uint64
+	Echo uint64
 
 	unknown []byte
 }
@@ -115,6 +125,12 @@ func (m *AppMessage) Size() int {
 	}
 	if m.Slots != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Slots))
+	}
+	if m.Mark != 0 {
+		n += 2 + wire.SizeVarint(m.Mark)
+	}
+	if m.Echo != 0 {
+		n += 2 + wire.SizeVarint(m.Echo)
 	}
 	return n
 }
@@ -218,6 +234,20 @@ func (m *AppMessage) AppendTo(b []byte) []byte {
 			b = append(b, 0x78, byte(v))
 		} else {
 			b = wire.AppendVarint(append(b, 0x78), v)
+		}
+	}
+	if v := m.Mark; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x80, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x80, 0x01), v)
+		}
+	}
+	if v := m.Echo; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x88, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x88, 0x01), v)
 		}
 	}
 	if len(m.unknown) > 0 {
@@ -447,6 +477,32 @@ func (m *AppMessage) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Slots = 0
 	}
+	// mark
+	if i+2 < len(b) && b[i] == 0x80 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Mark = v
+	} else {
+		m.Mark = 0
+	}
+	// echo
+	if i+2 < len(b) && b[i] == 0x88 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Echo = v
+	} else {
+		m.Echo = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -571,6 +627,20 @@ func (m *AppMessage) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Slots = uint32(v)
+		case 0x80:
+			// mark
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Mark = v
+		case 0x88:
+			// echo
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Echo = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -598,6 +668,8 @@ func (m *AppMessage) Reset() {
 	m.Header = m.Header[:0]
 	m.Code = 0
 	m.Slots = 0
+	m.Mark = 0
+	m.Echo = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -651,6 +723,12 @@ func (m *AppMessage) Equal(o *AppMessage) bool {
 	if m.Slots != o.Slots {
 		return false
 	}
+	if m.Mark != o.Mark {
+		return false
+	}
+	if m.Echo != o.Echo {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -689,6 +767,8 @@ func (m *AppMessage) CopyFrom(o *AppMessage) {
 	m.Header = append(m.Header[:0], o.Header...)
 	m.Code = o.Code
 	m.Slots = o.Slots
+	m.Mark = o.Mark
+	m.Echo = o.Echo
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

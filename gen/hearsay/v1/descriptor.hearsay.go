@@ -97,7 +97,7 @@ const fileDescriptorSet = "" +
 	"R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_END_NONE\x10\x00\x12\x11\n\rSTATE_" +
 	"END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B<Z:github.com/hears" +
 	"ay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06prot" +
-	"o3\n\xab!\n\x19hearsay/v1/envelope.proto\x12\nhearsay.v1\x1a\x1che" +
+	"o3\n\xd3!\n\x19hearsay/v1/envelope.proto\x12\nhearsay.v1\x1a\x1che" +
 	"arsay/v1/annotations.proto\x1a\x1bhearsay/v1/membershi" +
 	"p.proto\x1a\x16hearsay/v1/state.proto\"\xd8\b\n\bEnvelope\x12\x16\n\x06" +
 	"sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngeneration\x18\x02 \x01(\aR\ngenera" +
@@ -160,7 +160,7 @@ const fileDescriptorSet = "" +
 	"servedIp\x12#\n\robserved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n" +
 	"\tmember_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR" +
 	"\nmemberPort\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdepu" +
-	"ty_port\x18\b \x01(\rR\ndeputyPort\"\x9c\x03\n\nAppMessage\x12\x18\n\achan" +
+	"ty_port\x18\b \x01(\rR\ndeputyPort\"\xc4\x03\n\nAppMessage\x12\x18\n\achan" +
 	"nel\x18\x01 \x01(\rR\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n\x06" +
 	"number\x18\x03 \x01(\x04R\x06number\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiver" +
 	"\x12%\n\x0etimeout_millis\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aoutco" +
@@ -169,88 +169,89 @@ const fileDescriptorSet = "" +
 	"ce\x18\t \x01(\rR\tlastPiece\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ai" +
 	"s_over\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run\x12\x16\n\x06header" +
 	"\x18\r \x01(\fR\x06header\x12\x12\n\x04code\x18\x0e \x01(\rR\x04code\x12\x14\n\x05slots\x18\x0f \x01(" +
-	"\rR\x05slots*\x9f\x03\n\fEnvelopeFlag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10" +
-	"\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_" +
-	"VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16EN" +
-	"VELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17" +
-	"\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cENVELOPE_FLAG_MISSES_" +
-	"MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_F" +
-	"LAG_PENDING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_LACKS_MEMBERS\x10\x80\x04" +
-	"\x12\x1a\n\x15ENVELOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PR" +
-	"OOF\x10\x80\x10\x12\"\n\x1dENVELOPE_FLAG_SMALL_DATAGRAMS\x10\x80 *X\n\vPr" +
-	"obeResult\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE" +
-	"_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOut" +
-	"come\x12\x1c\n\x18CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCO" +
-	"ME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTC" +
-	"OME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16" +
-	"CALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVE" +
-	"D\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB<Z:github.com/hearsay" +
-	"-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3" +
-	"\n\xf8\x03\n\x19hearsay/v1/metadata.proto\x12\nhearsay.v1\x1a\x1chear" +
-	"say/v1/annotations.proto\"\xf1\x01\n\bMetadata\x12\x14\n\x05roles\x18\x01" +
-	" \x03(\tR\x05roles\x128\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1.Metadat" +
-	"a.LabelsEntryR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hearsay." +
-	"v1.NodeHealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\aversion\x18\x04 \x01(\t" +
-	"R\aversion\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05va" +
-	"lue\x18\x02 \x01(\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12\x1b\n\x17NO" +
-	"DE_HEALTH_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01" +
-	"\x12\x18\n\x14NODE_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEAL" +
-	"THY\x10\x03B<Z:github.com/hearsay-gossip/hearsay/gen/h" +
-	"earsay/v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/metho" +
-	"d.proto\x12\nhearsay.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03" +
-	"(\v2\x1d.hearsay.v1.MethodDescriptionR\amethods\"\xbf\x01\n\x11M" +
-	"ethodDescription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_" +
-	"type\x18\x02 \x01(\tR\vrequestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\f" +
-	"responseType\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSch" +
-	"ema\x12'\n\x0fresponse_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:" +
-	"github.com/hearsay-gossip/hearsay/gen/hearsay/v1" +
-	";hearsayv1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placement.prot" +
-	"o\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0e" +
-	"PlacementState\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1." +
-	"PlacementState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacemen" +
-	"ts\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value" +
-	"\x18\x02 \x01(\v2\x1d.hearsay.v1.PlacementSettingsR\x05value:\x028\x01" +
-	":\x06\x8a\xdb-\x02\b\x01\"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04ru" +
-	"le\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copi" +
-	"es\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weig" +
-	"ht\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims" +
-	"\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annex\x120\n\x05" +
-	"stage\x18\n \x01(\x0e2\x1a.hearsay.v1.PlacementStageR\x05stage\x126" +
-	"\n\asession\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSessionR\as" +
-	"ession\x12\x1c\n\texclusive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_g" +
-	"ossip\x18\r \x01(\bR\fmissesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\b" +
-	"R\fmissesQuorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_ST" +
-	"AGE_UNSPECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16P" +
-	"LACEMENT_STAGE_QUORUM\x10\x02*o\n\x10PlacementSession\x12!\n\x1dP" +
-	"LACEMENT_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SESS" +
-	"ION_LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:gith" +
-	"ub.com/hearsay-gossip/hearsay/gen/hearsay/v1;hea" +
-	"rsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhear" +
-	"say.v1\x1a\x1chearsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12" +
-	"\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsa" +
-	"y.v1.Report.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bf" +
-	"indings\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b " +
-	"R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB" +
-	"\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorit" +
-	"ies\x18\n \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthor" +
-	"ities\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05valu" +
-	"e\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(" +
-	"\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\apr" +
-	"oblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\an" +
-	"etwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfing" +
-	"erprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\te" +
-	"xpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github" +
-	".com/hearsay-gossip/hearsay/gen/hearsay/v1;hears" +
-	"ayv1b\x06proto3\n\xca\x04\n\x18hearsay/v1/sharded.proto\x12\nhears" +
-	"ay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05s" +
-	"hard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceive" +
-	"r_copy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.he" +
-	"arsay.v1.ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06i" +
-	"sLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\b" +
-	"R\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03" +
-	"key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted" +
-	"\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18" +
-	"\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n" +
-	"\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayD" +
-	"ropB<Z:github.com/hearsay-gossip/hearsay/gen/hea" +
-	"rsay/v1;hearsayv1b\x06proto3"
+	"\rR\x05slots\x12\x12\n\x04mark\x18\x10 \x01(\x04R\x04mark\x12\x12\n\x04echo\x18\x11 \x01(\x04R\x04echo" +
+	"*\x9f\x03\n\fEnvelopeFlag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENV" +
+	"ELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIF" +
+	"FERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_F" +
+	"LAG_MINORITY\x10\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELO" +
+	"PE_FLAG_CALLS\x10 \x12 \n\x1cENVELOPE_FLAG_MISSES_MEMBERS\x10" +
+	"@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FLAG_PEND" +
+	"ING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_LACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVE" +
+	"LOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PROOF\x10\x80\x10\x12\"" +
+	"\n\x1dENVELOPE_FLAG_SMALL_DATAGRAMS\x10\x80 *X\n\vProbeResul" +
+	"t\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_" +
+	"ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18" +
+	"CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10" +
+	"\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAIL" +
+	"ED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUT" +
+	"COME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11C" +
+	"ALL_OUTCOME_BUSY\x10\aB<Z:github.com/hearsay-gossip/" +
+	"hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf8\x03\n\x19hea" +
+	"rsay/v1/metadata.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/a" +
+	"nnotations.proto\"\xf1\x01\n\bMetadata\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05ro" +
+	"les\x128\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1.Metadata.Labels" +
+	"EntryR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hearsay.v1.NodeH" +
+	"ealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\aversion\x18\x04 \x01(\tR\aversio" +
+	"n\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(" +
+	"\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12\x1b\n\x17NODE_HEALT" +
+	"H_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NODE" +
+	"_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B<Z" +
+	":github.com/hearsay-gossip/hearsay/gen/hearsay/v" +
+	"1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/method.proto\x12" +
+	"\nhearsay.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hea" +
+	"rsay.v1.MethodDescriptionR\amethods\"\xbf\x01\n\x11MethodDes" +
+	"cription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01" +
+	"(\tR\vrequestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\fresponse" +
+	"Type\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fr" +
+	"esponse_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github.c" +
+	"om/hearsay-gossip/hearsay/gen/hearsay/v1;hearsay" +
+	"v1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placement.proto\x12\nhears" +
+	"ay.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePlacemen" +
+	"tState\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Placemen" +
+	"tState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPl" +
+	"acementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d" +
+	".hearsay.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01" +
+	"\"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06sh" +
+	"ards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06fi" +
+	"lter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05re" +
+	"ady\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fenc" +
+	"e\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annex\x120\n\x05stage\x18\n " +
+	"\x01(\x0e2\x1a.hearsay.v1.PlacementStageR\x05stage\x126\n\asessio" +
+	"n\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSessionR\asession\x12\x1c" +
+	"\n\texclusive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_gossip\x18\r " +
+	"\x01(\bR\fmissesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\bR\fmisses" +
+	"Quorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE_UNSP" +
+	"ECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMENT" +
+	"_STAGE_QUORUM\x10\x02*o\n\x10PlacementSession\x12!\n\x1dPLACEMENT" +
+	"_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION_LAPS" +
+	"ED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:github.com/h" +
+	"earsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06" +
+	"proto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay.v1\x1a\x1c" +
+	"hearsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock" +
+	"\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Rep" +
+	"ort.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18" +
+	"\x03 \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfindin" +
+	"gs\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R" +
+	"\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18\n \x03(" +
+	"\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n" +
+	"\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR" +
+	"\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12" +
+	"\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n" +
+	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01" +
+	" \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12" +
+	"\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresAt" +
+	"\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github.com/hea" +
+	"rsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06pr" +
+	"oto3\n\xca\x04\n\x18hearsay/v1/sharded.proto\x12\nhearsay.v1\"\x86\x02" +
+	"\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01" +
+	"(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04" +
+	" \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1" +
+	".ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n" +
+	"\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHold" +
+	"er\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(" +
+	"\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\t" +
+	"isDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04t" +
+	"ime\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equa" +
+	"l\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:g" +
+	"ithub.com/hearsay-gossip/hearsay/gen/hearsay/v1;" +
+	"hearsayv1b\x06proto3"
