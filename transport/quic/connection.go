@@ -3,25 +3,12 @@ package quic
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"sync/atomic"
 	"time"
 
 	quicgo "github.com/quic-go/quic-go"
 
-	"github.com/hearsay-gossip/hearsay/transport"
-)
-
-// Error codes of a closed connection. They help to read a packet trace. Peers do
-// not evaluate them.
-const (
-	codeLeave      quicgo.ApplicationErrorCode = 0 // the transport was closed
-	codeSuperseded quicgo.ApplicationErrorCode = 1 // the pair of nodes has another connection
-	codeEvicted    quicgo.ApplicationErrorCode = 2 // MaxConnections was exceeded
-	codeForgotten  quicgo.ApplicationErrorCode = 3 // Forget was called
-	codeExpired    quicgo.ApplicationErrorCode = 4 // the peer's certificate expired or is no longer trusted
-	codeIdentity   quicgo.ApplicationErrorCode = 5 // the handshake yielded no valid identity or wire version
-	codeBusy       quicgo.ApplicationErrorCode = 6 // the handshake gave way to another one
+	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
 )
 
 // Error codes of an aborted stream.
@@ -30,94 +17,67 @@ const (
 	streamRefused  quicgo.StreamErrorCode = 2 // the envelope is too large, or StreamBytes is exhausted
 )
 
-// connection is a QUIC connection to a node with a verified identity.
+// closeRequest is the content of a stream that asks the peer to close the
+// connection after it has read everything. No encoded envelope has this content.
+var closeRequest = []byte{0}
+
+// connection implements mesh.Conn.
 type connection struct {
-	conn *quicgo.Conn
-	// origin is the template of every Inbound that the connection delivers.
-	origin        transport.Inbound
-	identity      string
-	address       netip.AddrPort
-	isOutgoing    bool // dialled by this node
-	establishedAt time.Time
-	certificate   transport.Key // of the peer
-
-	// isConfirmed is set when the first packet of the peer arrives, which proves
-	// that the peer accepted this node's certificate.
-	isConfirmed atomic.Bool
-	// lastUsedAt is the time of the last packet sent or received, in Unix
-	// nanoseconds.
-	lastUsedAt atomic.Int64
-
-	// The mesh's lock guards the following fields.
-	link        *link // nil if the connection is only read
-	silence     silence
-	slowest     slowest
-	unconfirmed sentEntries
-	// streams and callStreams are the envelopes that wait for a stream, with the one that is being sent.
-	// isStreaming is set while a goroutine sends them.
-	streams, callStreams queue
-	isStreaming          bool
-	// isSuperseded is set when the pair has a better connection, so that
-	// this one is only read. hasReceivedEndMarker is set when the peer
-	// sends nothing more over it.
-	isSuperseded, hasReceivedEndMarker bool
-	// A node that closes its transport sends a close request; see closeRequest.
-	hasSentCloseRequest, hasReceivedCloseRequest bool
+	network    *network
+	conn       *quicgo.Conn
+	inMesh     *mesh.Connection
+	isOutgoing bool
 	// streamCount is the number of streams that are being received.
-	streamCount int
-	isAttached  bool
-	// closeTimer closes the connection when it is superseded or its certificate
-	// expires.
-	closeTimer *time.Timer
+	streamCount     atomic.Int32
+	hasCloseRequest atomic.Bool
 }
 
-// newConnection returns a connection whose handshake is complete. It fails only if
-// TLS accepted a peer against its configuration.
-func newConnection(conn *quicgo.Conn, address netip.AddrPort, isOutgoing bool, cluster string) (*connection, error) {
-	state := conn.ConnectionState()
-	id, err := peerIdentity(state.TLS, cluster)
-	if err != nil {
+// newConnection wraps a connection whose handshake is complete, or closes it.
+func (n *network) newConnection(conn *quicgo.Conn, h mesh.Handshake) (*mesh.Connection, error) {
+	if err := h.ReadTLS(conn.ConnectionState().TLS, n.local.Cluster); err != nil {
+		closeFor(conn, mesh.ReasonIdentity)
 		return nil, err
 	}
-	version, err := negotiatedVersion(state.TLS.NegotiatedProtocol)
-	if err != nil {
-		return nil, err
+	c := &connection{network: n, conn: conn, isOutgoing: h.IsOutgoing}
+	c.inMesh = n.NewConnection(c, h)
+	return c.inMesh, nil
+}
+
+// closeFor ends a connection and waits for quic-go's goroutines, but not for the network.
+func closeFor(conn *quicgo.Conn, reason mesh.Reason) {
+	_ = conn.CloseWithError(quicgo.ApplicationErrorCode(reason), reason.String()) // always nil
+}
+
+// Close implements mesh.Conn.
+func (c *connection) Close(reason mesh.Reason) { closeFor(c.conn, reason) }
+
+// Err implements mesh.Conn.
+func (c *connection) Err() error { return context.Cause(c.conn.Context()) }
+
+// Activity implements mesh.Conn.
+func (c *connection) Activity() mesh.Activity {
+	stats := c.conn.ConnectionStats()
+	return mesh.Activity{Heard: stats.PacketsReceived, LatestRTT: stats.LatestRTT, SmoothedRTT: stats.SmoothedRTT}
+}
+
+// SendDatagram implements mesh.Conn. It blocks while quic-go's queue of 32 datagrams is full.
+func (c *connection) SendDatagram(d mesh.Datagram) error {
+	err := c.conn.SendDatagram(d.Payload)
+	if _, tooLarge := errors.AsType[*quicgo.DatagramTooLargeError](err); tooLarge {
+		return mesh.ErrNeedsStream // the path or the peer supports smaller datagrams than QUIC requires
 	}
-	now := time.Now()
-	c := &connection{
-		conn:          conn,
-		origin:        transport.Inbound{Source: address, Network: Network, Identity: id, Version: version},
-		identity:      id,
-		address:       address,
-		isOutgoing:    isOutgoing,
-		establishedAt: now,
-		certificate:   describe(state.TLS.PeerCertificates[0], id),
-	}
-	c.lastUsedAt.Store(now.UnixNano())
-	return c, nil
+	return err
 }
 
-// markUsed records that the connection is in use.
-func (c *connection) markUsed(now time.Time) { c.lastUsedAt.Store(now.UnixNano()) }
+// SendEndMarker implements mesh.Conn.
+func (c *connection) SendEndMarker() error { return c.SendStream(nil, false) }
 
-// hasEnded reports whether the connection has ended.
-func (c *connection) hasEnded() bool { return c.conn.Context().Err() != nil }
+// SendCloseRequest implements mesh.Conn.
+func (c *connection) SendCloseRequest() error { return c.SendStream(closeRequest, false) }
 
-// close ends the connection and waits for quic-go's goroutines, but not for the
-// network.
-func (c *connection) close(code quicgo.ApplicationErrorCode, reason string) {
-	// CloseWithError always returns nil.
-	_ = c.conn.CloseWithError(code, reason)
-}
-
-// sendDatagram sends a copy of the payload once. It blocks while quic-go's queue of
-// 32 datagrams is full.
-func (c *connection) sendDatagram(payload []byte) error {
-	return c.conn.SendDatagram(payload)
-}
-
-// sendStream sends a payload on a new stream, within the timeout.
-func (c *connection) sendStream(payload []byte, timeout time.Duration) error {
+// SendStream implements mesh.Conn. It uses a new stream, and takes at most StreamTimeout.
+func (c *connection) SendStream(payload []byte, _ bool) error {
+	timeout := c.network.config.StreamTimeout
 	stream, err := c.conn.OpenUniStream()
 	if _, limited := errors.AsType[*quicgo.StreamLimitReachedError](err); limited {
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)

@@ -9,7 +9,7 @@ import (
 )
 
 // Socket returns the socket of a transport that has one of the kernel.
-func Socket(t transport.Transport) *net.UDPConn { return t.(*mesh).socket.(*systemSocket).UDPConn }
+func Socket(t transport.Transport) *net.UDPConn { return t.(*network).socket.(*systemSocket).UDPConn }
 
 // ReadTrains lets conn receive trains, and returns the function that reads its packets.
 func ReadTrains(conn *net.UDPConn) func([]ipv4.Message, int) (int, error) {

@@ -5,114 +5,56 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/internal/handshakes"
+	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
 )
 
-// Connections returns the number of connections.
-func Connections(t transport.Transport) int {
-	m := t.(*mesh)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return len(m.connections)
-}
+func meshOf(t transport.Transport) *mesh.Mesh { return t.(*network).Mesh }
 
-// OutgoingConnections returns the number of connections that this node dialled.
-func OutgoingConnections(t transport.Transport) (count int) {
-	m := t.(*mesh)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for c := range m.connections {
-		if c.isOutgoing {
-			count++
-		}
-	}
-	return count
-}
+func Connections(t transport.Transport) int         { return meshOf(t).Connections() }
+func OutgoingConnections(t transport.Transport) int { return mesh.Count(meshOf(t)).Outgoing }
+func Peers(t transport.Transport) int               { return mesh.Count(meshOf(t)).Peers }
+func HasIdleDrainer(t transport.Transport) bool     { return mesh.Count(meshOf(t)).HasIdleDrainer }
 
-// Peers returns the number of target addresses with state.
-func Peers(t transport.Transport) int {
-	m := t.(*mesh)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return len(m.peers)
-}
+func SetDialTime(t transport.Transport, took time.Duration)     { mesh.SetDialTime(meshOf(t), took) }
+func SetFlushTimeout(t transport.Transport, d time.Duration)    { mesh.SetFlushTimeout(meshOf(t), d) }
+func StopTimers(t transport.Transport)                          { mesh.StopTimers(meshOf(t)) }
+func ResetSilence(t transport.Transport)                        { mesh.ResetSilence(meshOf(t)) }
+func CloseUntrusted(t transport.Transport, pool *x509.CertPool) { meshOf(t).CloseUntrusted(pool) }
+func Reload(t transport.Transport)                              { t.(*network).certificates.Reload() }
 
 // Crash closes a transport without informing its peers, as a crash of the process
 // does.
 func Crash(t transport.Transport) error {
-	m := t.(*mesh)
-	_ = m.socket.Close() // Close returns this error again
-	_ = m.Close()
+	n := t.(*network)
+	_ = n.socket.Close() // Close returns this error again
+	_ = n.Close()
 	return nil
 }
 
-// CloseUntrusted applies new authorities, as a reload of CAFile does.
-func CloseUntrusted(t transport.Transport, authorities *x509.CertPool) {
-	t.(*mesh).closeUntrusted(authorities)
-}
-
 // FreeStreamMemory returns the number of bytes that streams may still use.
-func FreeStreamMemory(t transport.Transport) int64 { return t.(*mesh).streamMemory.free.Load() }
-
-// SetDialTime sets the measured duration of a dial, and a dial window of 1.
-func SetDialTime(t transport.Transport, took time.Duration) {
-	m := t.(*mesh)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.dialWindow.dialTime, m.dialWindow.size = took, 1
-}
+func FreeStreamMemory(t transport.Transport) int64 { return t.(*network).streamMemory.Free() }
 
 // PendingHandshakes returns the number of incoming handshakes in progress.
 func PendingHandshakes(t transport.Transport) int {
-	m := t.(*mesh)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.incoming.unproven + m.incoming.strangers.count + m.incoming.members.count
+	n := t.(*network)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.incoming.Len()
 }
 
 // LimitHandshakes sets the number of incoming handshakes of unknown clients in progress. All clients must
 // prove their addresses.
 func LimitHandshakes(t transport.Transport, strangers int) {
-	m := t.(*mesh)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.incoming.strangers.limit, m.incoming.perSecond = strangers, 1e-6
+	n := t.(*network)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.incoming = handshakes.NewTable(1e-6, strangers, time.Now())
 }
 
-// Reload checks the certificate files now.
-func Reload(t transport.Transport) {
-	s := t.(*mesh).credentials
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.reload(time.Now())
-}
-
-// SetFlushTimeout sets the longest time for which Close waits for peers.
-func SetFlushTimeout(t transport.Transport, limit time.Duration) { t.(*mesh).flushTimeout = limit }
-
-// StopTimers stops the timers of all connections, as a suspension of the host does.
-func StopTimers(t transport.Transport) {
-	m := t.(*mesh)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for c := range m.connections {
-		c.closeTimer.Stop()
-	}
-}
-
-// ResetSilence makes all connections count as if their peers had just answered.
-func ResetSilence(t transport.Transport) {
-	m := t.(*mesh)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for c := range m.connections {
-		c.silence = silence{}
-	}
-}
-
-// HasIdleDrainer reports whether a goroutine waits for envelopes of calls.
-func HasIdleDrainer(t transport.Transport) bool {
-	m := t.(*mesh)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.callDrainer.next != nil && !m.callDrainer.isBusy
+// IdleTimeouts returns the idle timeouts of the next connections that a node dials and accepts.
+func IdleTimeouts(t transport.Transport) (dialled, accepted time.Duration) {
+	n := t.(*network)
+	accepting, _ := n.listenerConfig().GetConfigForClient(nil) // never fails
+	return n.connectionConfig().MaxIdleTimeout, accepting.MaxIdleTimeout
 }

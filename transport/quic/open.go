@@ -2,28 +2,28 @@ package quic
 
 import (
 	"cmp"
-	crand "crypto/rand"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
-	"slices"
-	"strings"
 	"time"
 
 	quicgo "github.com/quic-go/quic-go"
 
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
+	"github.com/hearsay-gossip/hearsay/transport/internal/handshakes"
+	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mismatch"
-	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
 
 // connectionIDLength makes collisions of connection IDs improbable. Every packet
 // contains one ID.
 const connectionIDLength = 8
+
+// silenceLimit is generous: a peer that receives packets acknowledges them within milliseconds.
+const silenceLimit = 2 * time.Second
 
 var _ transport.Opener = Config{}
 
@@ -35,12 +35,12 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 		return nil, fmt.Errorf("quic: %w", err)
 	}
 	c, local = c.withDefaults(), local.WithDefaults()
-	log := cmp.Or(local.Logger, slog.New(slog.DiscardHandler)).With("transport", Network)
-	store, loaded, err := newCredentialStore(c, local, log)
+	local.Logger = cmp.Or(local.Logger, slog.New(slog.DiscardHandler)).With("transport", Network)
+	store, err := certs.Open(c.certificates(), local, local.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("quic: %w", err)
 	}
-	resetKey, err := loaded.resetKey(local.NodeID)
+	resetKey, err := deriveResetKey(store.PrivateKey(), local.NodeID)
 	if err != nil {
 		return nil, fmt.Errorf("quic: KeyFile %s: %w", c.KeyFile, err)
 	}
@@ -57,26 +57,25 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 		}
 	}
 	bound := addrPort(conn.LocalAddr()) // Validate has checked that of Conn
-	m := &mesh{
-		config: c, local: local, log: log, inbox: inbox, mismatches: mismatch.NewLog(log),
-		credentials: store, localAddress: bound, quicConfig: newQUICConfig(c),
-		peers:         make(map[netip.AddrPort]*peer),
-		links:         make(map[linkKey]*link),
-		connections:   make(map[*connection]struct{}),
-		dialWindow:    newDialWindow(c.MaxDialsInFlight),
-		incoming:      newHandshakeTable(c.HandshakeRate, time.Now()),
-		random:        newRandom(),
-		flushProgress: make(chan struct{}, 1),
-		flushTimeout:  min(c.QueueExpiry, maxFlushTimeout),
+	n := &network{
+		config: c, local: local, inbox: inbox, mismatches: mismatch.NewLog(local.Logger),
+		certificates: store, quicConfig: newQUICConfig(c),
+		incoming: handshakes.NewTable(float64(c.HandshakeRate), handshakes.StrangerPlaces, time.Now()),
 	}
-	m.streamMemory.free.Store(int64(c.StreamBytes))
-	store.onReload, store.onCheck = m.closeUntrusted, m.closeExpired
-	m.socket, err = newPacketSocket(conn, packetFilter{
+	n.Mesh = mesh.New(mesh.Config{
+		Network: Network, LocalAddr: bound, Filter: c.Filter, Certificates: store, SilenceLimit: silenceLimit,
+		MaxDatagramBytes: c.MaxDatagramBytes, MaxEnvelopeBytes: c.MaxEnvelopeBytes,
+		QueueEnvelopes: c.QueueEnvelopes, QueueBytes: c.QueueBytes, QueueExpiry: c.QueueExpiry,
+		MaxConnections: c.MaxConnections, MaxDialsInFlight: c.MaxDialsInFlight,
+		DialTimeout: c.DialTimeout, BackoffMin: c.BackoffMin, BackoffMax: c.BackoffMax,
+	}, local, inbox, n)
+	n.streamMemory = mesh.NewMemory(c.StreamBytes)
+	n.socket, err = newPacketSocket(conn, packetFilter{
 		bound: bound, addresses: c.Filter, permitsAll: len(c.Filter.Allow) == 0 && len(c.Filter.Deny) == 0,
-		countDrop: inbox.CountDrop, reportUDP: func(from netip.AddrPort) { m.mismatches.ReportLasting(otherTransport, from) },
-	}, socketReports{unreachable: m.handleUnreachable, refused: m.handleRefused})
+		countDrop: inbox.CountDrop, reportUDP: func(from netip.AddrPort) { n.mismatches.ReportLasting(otherTransport, from) },
+	}, socketReports{unreachable: n.HandleUnreachable, refused: n.handleRefused})
 	if err == nil {
-		err = m.start(resetKey)
+		err = n.start(resetKey)
 	}
 	if err != nil {
 		if c.Conn == nil {
@@ -84,49 +83,28 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 		}
 		return nil, fmt.Errorf("quic: %w", err)
 	}
-	store.start()
-	return m, nil
+	return n, nil
 }
 
 // start listens on the socket and accepts connections.
-func (m *mesh) start(resetKey quicgo.StatelessResetKey) (err error) {
-	m.quicTransport = &quicgo.Transport{
-		Conn:                m.socket,
+func (n *network) start(resetKey quicgo.StatelessResetKey) (err error) {
+	n.quicTransport = &quicgo.Transport{
+		Conn:                n.socket,
 		ConnectionIDLength:  connectionIDLength,
 		StatelessResetKey:   &resetKey,
-		VerifySourceAddress: m.needsProof,
-		ConnContext:         m.trackHandshake,
-		Tracer:              dropCounter{m.inbox},
+		VerifySourceAddress: n.needsProof,
+		ConnContext:         n.trackHandshake,
+		Tracer:              dropCounter{n.inbox},
 	}
-	m.listener, err = m.quicTransport.ListenEarly(&tls.Config{
-		MinVersion:         tls.VersionTLS13,
-		GetConfigForClient: m.selectTLSConfig,
-	}, m.listenerConfig())
+	n.listener, err = n.quicTransport.ListenEarly(&tls.Config{
+		MinVersion: tls.VersionTLS13,
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			return n.certificates.Server(hello, n.inbox.CountDrop)
+		},
+	}, n.listenerConfig())
 	if err != nil {
-		return errors.Join(err, m.quicTransport.Close())
+		return errors.Join(err, n.quicTransport.Close())
 	}
-	m.goroutines.Go(m.accept)
+	n.Start(n.accept)
 	return nil
-}
-
-// selectTLSConfig returns the TLS configuration for an incoming handshake. It
-// refuses a client of another cluster before the expensive part of the handshake.
-func (m *mesh) selectTLSConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-	if want := identity.ServerName(m.local.Cluster); !strings.EqualFold(hello.ServerName, want) {
-		m.inbox.CountDrop(transport.DropWrongCluster)
-		return nil, fmt.Errorf("%w: %q, not %q", identity.ErrOtherCluster, hello.ServerName, want)
-	}
-	server := m.credentials.tlsConfigs().server
-	spoken := func(protocol string) bool { return slices.Contains(server.NextProtos, protocol) }
-	if !slices.ContainsFunc(hello.SupportedProtos, spoken) {
-		m.inbox.CountDrop(transport.DropVersion) // TLS refuses the handshake with the correct alert
-	}
-	return server, nil
-}
-
-// newRandom returns the random source of the back-off.
-func newRandom() *rand.Rand {
-	var seed [16]byte
-	_, _ = crand.Read(seed[:]) // never fails
-	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(seed[:8]), binary.LittleEndian.Uint64(seed[8:])))
 }

@@ -43,17 +43,6 @@ func (f *packetFilter) accepts(from net.Addr, packet []byte) bool {
 	return true
 }
 
-// canReach reports whether the socket's address family can reach target. An IPv4
-// socket cannot reach IPv6 addresses. A socket that is bound to an IPv6 address
-// cannot reach IPv4 addresses.
-func (f *packetFilter) canReach(target netip.Addr) bool {
-	bound := f.bound.Addr()
-	if target.Is4() {
-		return bound.Is4() || bound.IsUnspecified()
-	}
-	return bound.Is6()
-}
-
 // addrPort converts an address of this socket. It returns IPv4 addresses without
 // the IPv6 mapping.
 func addrPort(address net.Addr) netip.AddrPort {

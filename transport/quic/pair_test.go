@@ -280,3 +280,17 @@ func TestCloseEndsAllGoroutines(t *testing.T) {
 		}
 	})
 }
+
+func TestBothEndsDeriveIdleTimeoutFromTheirConnections(t *testing.T) {
+	inMemory(t, func(t *testing.T, l *lab) {
+		hub, fixed := l.open("hub", nil), l.open("fixed", func(c *quic.Config) { c.IdleTimeout = time.Minute })
+		for i := range 50 {
+			exchange(t, hub, l.open(fmt.Sprint("n", i), nil), 1)
+		}
+		for n, want := range map[*node]time.Duration{hub: 200 * time.Second, fixed: time.Minute} {
+			if dialled, accepted := quic.IdleTimeouts(n.Transport); dialled != want || accepted != want {
+				t.Errorf("%s dials with %v and accepts with %v, want %v", n.id, dialled, accepted, want)
+			}
+		}
+	})
+}

@@ -15,28 +15,6 @@ func TestDefaultIdleTimeoutGrowsWithConnections(t *testing.T) {
 			t.Errorf("with %d connections %v, want %v", connections, got, want)
 		}
 	}
-	// Both ends of a new connection derive the timeout from their own number of
-	// connections.
-	m := &mesh{connections: make(map[*connection]struct{}), quicConfig: newQUICConfig(Config{}.withDefaults())}
-	for range 100 {
-		m.connections[new(connection)] = struct{}{}
-	}
-	accepting, err := m.listenerConfig().GetConfigForClient(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for end, got := range map[string]time.Duration{
-		"dialling": m.connectionConfig().MaxIdleTimeout, "accepting": accepting.MaxIdleTimeout,
-	} {
-		if got != 400*time.Second {
-			t.Errorf("%s: %v, want 400 s", end, got)
-		}
-	}
-	m.config.IdleTimeout = time.Minute
-	m.quicConfig = newQUICConfig(Config{IdleTimeout: time.Minute}.withDefaults())
-	if got := m.connectionConfig().MaxIdleTimeout; got != time.Minute {
-		t.Errorf("%v, want the configured minute", got)
-	}
 }
 
 func TestShortIdleTimeoutIsTheSameAtBothEnds(t *testing.T) {

@@ -1,23 +1,14 @@
 package quic
 
 import (
-	"errors"
-	"fmt"
 	"net"
 	"net/netip"
-	"syscall"
 
 	"golang.org/x/net/ipv4"
 
 	"github.com/hearsay-gossip/hearsay/transport/internal/bind"
 	"github.com/hearsay-gossip/hearsay/transport/internal/icmp"
 )
-
-// packetSocket is the node's socket as quic-go uses it.
-type packetSocket interface {
-	net.PacketConn
-	canReach(netip.Addr) bool
-}
 
 // systemSocket is a UDP socket of the operating system. It drops filtered packets
 // before QUIC processes them, and without an answer. quic-go's own hooks would send
@@ -33,22 +24,12 @@ type systemSocket struct {
 // socket for both families.
 func listenUDP(address netip.AddrPort) (*net.UDPConn, error) {
 	conn, err := bind.UDP(address)
-	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("Listen = %v: %w: stop the process that uses the port, or give another port (0 lets the system choose)", address, err)
-	case errors.Is(err, syscall.EACCES):
-		return nil, fmt.Errorf("Listen = %v: %w: give a port that the node's user may bind, such as one above 1023", address, err)
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return nil, fmt.Errorf("Listen = %v: %w: give an address of this host, or 0.0.0.0 or ::", address, err)
-	case err != nil:
-		return nil, fmt.Errorf("Listen = %v: %w", address, err)
-	}
-	return conn, nil
+	return conn, bind.Explain(address, err)
 }
 
-// newPacketSocket returns a packetSocket for a connection. If it fails, the caller
+// newPacketSocket returns a net.PacketConn for a connection. If it fails, the caller
 // keeps the connection.
-func newPacketSocket(conn net.PacketConn, filter packetFilter, reports socketReports) (packetSocket, error) {
+func newPacketSocket(conn net.PacketConn, filter packetFilter, reports socketReports) (net.PacketConn, error) {
 	system, ok := conn.(*net.UDPConn)
 	if !ok {
 		return &customSocket{PacketConn: conn, packetFilter: filter, errorFilter: errorFilter{socketReports: reports}}, nil

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/internal/bind"
+	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
 )
 
 // Validate returns all problems of c, joined. Each one names its field. It does not
@@ -24,52 +26,34 @@ func (c Config) Validate() error {
 	case c.Conn != nil:
 		_, err := localAddress(c.Conn)
 		add(err)
-	case !c.Listen.IsValid():
-		add(errors.New("Listen is missing: give an address and a port, such as 0.0.0.0:7946 or [::]:7946"))
-	case c.Listen.Addr().IsMulticast():
-		add(fmt.Errorf("Listen = %v is a multicast address: give an address of this host, or 0.0.0.0 or ::", c.Listen))
+	default:
+		add(bind.Validate(c.Listen))
 	}
-	add(requireFile("CertFile", c.CertFile))
-	add(requireFile("KeyFile", c.KeyFile))
-	add(requireFile("CAFile", c.CAFile))
+	problems = append(problems, c.certificates().Validate()...)
 	if err := c.Filter.Validate(); err != nil {
 		add(fmt.Errorf("Filter: %w", err))
 	}
 
-	add(checkRange("HandshakeRate", filled.HandshakeRate, 1, MaxHandshakeRate))
-	add(checkRange("MaxDatagramBytes", filled.MaxDatagramBytes, MinMaxDatagramBytes, MaxMaxDatagramBytes))
-	add(checkRange("MaxEnvelopeBytes", filled.MaxEnvelopeBytes, filled.MaxDatagramBytes, MaxMaxEnvelopeBytes))
-	add(checkRange("QueueEnvelopes", filled.QueueEnvelopes, 1, MaxQueueEnvelopes))
-	add(checkRange("QueueBytes", filled.QueueBytes, MinQueueBytes, MaxQueueBytes))
-	add(checkRange("InboxSlots", filled.InboxSlots, 1, transport.MaxInboxSlots))
-	add(checkRange("StreamBytes", filled.StreamBytes, filled.MaxEnvelopeBytes, MaxStreamBytes))
-	add(checkRange("MaxConnections", filled.MaxConnections, MinMaxConnections, MaxMaxConnections))
-	add(checkRange("MaxDialsInFlight", filled.MaxDialsInFlight, 1, MaxMaxDialsInFlight))
+	add(mesh.CheckRange("HandshakeRate", filled.HandshakeRate, 1, MaxHandshakeRate))
+	add(mesh.CheckRange("MaxDatagramBytes", filled.MaxDatagramBytes, MinMaxDatagramBytes, MaxMaxDatagramBytes))
+	add(mesh.CheckRange("MaxEnvelopeBytes", filled.MaxEnvelopeBytes, filled.MaxDatagramBytes, MaxMaxEnvelopeBytes))
+	add(mesh.CheckRange("QueueEnvelopes", filled.QueueEnvelopes, 1, MaxQueueEnvelopes))
+	add(mesh.CheckRange("QueueBytes", filled.QueueBytes, MinQueueBytes, MaxQueueBytes))
+	add(mesh.CheckRange("InboxSlots", filled.InboxSlots, 1, transport.MaxInboxSlots))
+	add(mesh.CheckRange("StreamBytes", filled.StreamBytes, filled.MaxEnvelopeBytes, MaxStreamBytes))
+	add(mesh.CheckRange("MaxConnections", filled.MaxConnections, MinMaxConnections, MaxMaxConnections))
+	add(mesh.CheckRange("MaxDialsInFlight", filled.MaxDialsInFlight, 1, MaxMaxDialsInFlight))
 
-	add(checkRange("ReloadInterval", filled.ReloadInterval, MinReloadInterval, MaxReloadInterval))
-	add(checkRange("QueueExpiry", filled.QueueExpiry, MinQueueExpiry, MaxQueueExpiry))
-	add(checkRange("StreamTimeout", filled.StreamTimeout, MinStreamTimeout, MaxStreamTimeout))
-	add(checkRange("DialTimeout", filled.DialTimeout, MinDialTimeout, MaxDialTimeout))
-	add(checkRange("BackoffMin", filled.BackoffMin, MinBackoff, MaxBackoff))
-	add(checkRange("BackoffMax", filled.BackoffMax, filled.BackoffMin, MaxBackoff))
+	add(mesh.CheckRange("ReloadInterval", filled.ReloadInterval, MinReloadInterval, MaxReloadInterval))
+	add(mesh.CheckRange("QueueExpiry", filled.QueueExpiry, MinQueueExpiry, MaxQueueExpiry))
+	add(mesh.CheckRange("StreamTimeout", filled.StreamTimeout, MinStreamTimeout, MaxStreamTimeout))
+	add(mesh.CheckRange("DialTimeout", filled.DialTimeout, MinDialTimeout, MaxDialTimeout))
+	add(mesh.CheckRange("BackoffMin", filled.BackoffMin, MinBackoff, MaxBackoff))
+	add(mesh.CheckRange("BackoffMax", filled.BackoffMax, filled.BackoffMin, MaxBackoff))
 	idle := cmp.Or(c.IdleTimeout, DefaultIdleTimeout)
-	add(checkRange("IdleTimeout", idle, MinIdleTimeout, MaxIdleTimeout))
+	add(mesh.CheckRange("IdleTimeout", idle, MinIdleTimeout, MaxIdleTimeout))
 	if c.KeepAlive != 0 {
-		add(checkRange("KeepAlive", c.KeepAlive, MinKeepAlive, idle/2))
+		add(mesh.CheckRange("KeepAlive", c.KeepAlive, MinKeepAlive, idle/2))
 	}
 	return errors.Join(problems...)
-}
-
-func requireFile(field, file string) error {
-	if file == "" {
-		return fmt.Errorf(`%s is missing: give a PEM file; "hearsay cert" creates files for development`, field)
-	}
-	return nil
-}
-
-func checkRange[T cmp.Ordered](field string, value, least, most T) error {
-	if value < least || value > most {
-		return fmt.Errorf("%s = %v: give %v to %v", field, value, least, most)
-	}
-	return nil
 }

@@ -191,7 +191,7 @@ var suites = []suite{
 		{"greetings before a link is missing", "internal/calls/link.go", "func (l *link) isInDoubt(", "return false", "TestLossAndShortCutsAreNoMissingLink"},
 	}},
 	{"internal/test/nodetest", []mechanism{
-		{"dial after a stateless reset", "transport/quic/silence.go", "func (m *mesh) resumeAfterReset(", "return", "TestMemberIsBackSoonAfterAShortOutage"},
+		{"dial after a stateless reset", "transport/internal/mesh/silence.go", "func (m *Mesh) resumeAfterReset(", "return", "TestMemberIsBackSoonAfterAShortOutage"},
 		{"shards of unreachable members", "placement/internal/inside/eligible.go", "func IsEligible(", "return m.Available()", "TestKilledMemberKeepsItsShardsUntilItIsDead"},
 		{"closed ports in the event stream", "internal/agent/changes/change.go", "func (n *Net) kindsBetween(", "n.reportsUnreachable = false", "TestEventStreamReportsAClosedPortBeforeTheDeath"},
 		{"places for each method", "internal/calls/capacity.go", "func (c *capacity) hasPlace(", "for _, n := range c.places { if n >= MaxRunning { return false } }", "TestHandlersThatHangBlockNoOtherMethod"},
@@ -201,7 +201,7 @@ var suites = []suite{
 		{"a leave waits for calls", "internal/methods/set.go", "func (s *Set) Unfinished(", "return 0, 0", "TestLeaveFinishesCallsAndRefusesNewOnes"},
 		{"a leave refuses calls", "internal/calls/drain.go", "func (r *Receiver) Drain(", "return", "TestLeaveFinishesCallsAndRefusesNewOnes"},
 		{"view: search for seeds", "membership/seedsearch.go", "func (l *lifecycle) searchSeeds(", "l.search.dueAt = Never; return", "TestRestartedFirstHostIsFoundInTime"},
-		{"view: search without backoff", "transport/quic/peer.go", "func (p *peer) noteSearch(", "return", "TestRestartedFirstHostIsFoundInTime"},
+		{"view: search without backoff", "transport/internal/mesh/peer.go", "func (p *peer) noteSearch(", "return", "TestRestartedFirstHostIsFoundInTime"},
 		{"view: wait to be found", "membership/assessor.go", "func (a *assessor) findDoubt(", "a.foundBy = 0", "TestSimulatedRestartOfTheSeeds"},
 		{"view: expected members", "membership/assessor.go", "func (c *Coordinator) Expect(", "return", "TestSimulatedSeedWaitsForTheMembersInItsFile"},
 		{"view: minority", "membership/assessor.go", "func (a *assessor) findDoubt(", "a.outage.isMajor = false", "TestSimulatedLossOfGossipKeepsTheRoster"},

@@ -1,4 +1,3 @@
-// Package bind opens the UDP sockets of the transports.
 package bind
 
 import (

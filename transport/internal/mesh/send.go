@@ -1,53 +1,50 @@
-package quic
+package mesh
 
 import (
-	"context"
 	"errors"
 	"net/netip"
 	"time"
-
-	quicgo "github.com/quic-go/quic-go"
 
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 // Send implements transport.Transport. It encodes the envelope before the wire
 // version is negotiated, because all versions of this build have the same encoding.
-func (m *mesh) Send(out transport.Outbound) error {
+func (m *Mesh) Send(out transport.Outbound) error {
 	if err := m.send(out); err != nil {
 		return &transport.SendError{Target: out.Target, Err: err}
 	}
 	return nil
 }
 
-func (m *mesh) send(out transport.Outbound) error {
+func (m *Mesh) send(out transport.Outbound) error {
 	if m.isClosing.Load() {
 		return transport.ErrClosed
 	}
-	out, err := m.local.ResolveOutbound(out, Network, m.config.Filter)
+	out, err := m.local.ResolveOutbound(out, m.config.Network, m.config.Filter)
 	if err != nil {
 		return err
 	}
-	if !m.socket.canReach(out.Target.Addr()) {
+	if !m.canReach(out.Target.Addr()) {
 		return transport.ErrInvalidTarget
 	}
 	size := out.Envelope.Size()
 	if size > m.config.MaxEnvelopeBytes {
 		return transport.ErrTooLarge
 	}
-	payload := newPayload(size)
+	payload := NewPayload(size)
 	*payload = out.Envelope.AppendTo(*payload)
 	e := entry{payload: payload, queued: time.Now(), expect: out.ExpectedID, isCall: len(out.Envelope.App) > 0, isJoin: out.Envelope.Join != nil}
 	e.isSearch = e.isJoin && out.Envelope.Delta != nil
 	if err := m.enqueue(out.Target, e); err != nil {
-		freePayload(payload)
+		FreePayload(payload)
 		return err
 	}
 	return nil
 }
 
 // enqueue adds e to the queue of target, and starts to send it or to dial.
-func (m *mesh) enqueue(target netip.AddrPort, e entry) error {
+func (m *Mesh) enqueue(target netip.AddrPort, e entry) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.isClosing.Load() {
@@ -71,7 +68,7 @@ func (m *mesh) enqueue(target netip.AddrPort, e entry) error {
 	}
 	c := p.connection()
 	isStream := len(*e.payload) > m.config.MaxDatagramBytes && c.matches(e.expect)
-	if isStream && !c.hasRoomForStream(e, streamEnvelopes*m.config.MaxEnvelopeBytes) {
+	if isStream && !c.hasRoomForStream(e, StreamEnvelopes*m.config.MaxEnvelopeBytes) {
 		return transport.ErrQueueFull
 	}
 	switch m.discardExpired(p, e.queued); {
@@ -85,7 +82,7 @@ func (m *mesh) enqueue(target netip.AddrPort, e entry) error {
 	}
 	m.inbox.CountSent(len(*e.payload))
 	if c != nil {
-		if c.noteSend(e.queued); c.isSilent() && m.dialWindow.hasRoom(e.queued) {
+		if c.noteSend(e.queued, m.config.SilenceLimit); c.isSilent() && m.dialWindow.hasRoom(e.queued) {
 			m.requestDial(p, e.queued)
 		}
 	}
@@ -101,7 +98,7 @@ const dialWaitDivisor = 4
 // the envelope at once. The failure detector thus knows that a probe was not sent, and
 // does not accuse the target. Envelopes to connected peers are not affected. The caller
 // must hold the lock.
-func (m *mesh) hasDialBacklog(now time.Time) bool {
+func (m *Mesh) hasDialBacklog(now time.Time) bool {
 	return !m.dialWindow.hasRoom(now) && m.dialWindow.expectedDelay(len(m.dialQueue)) > m.config.QueueExpiry/dialWaitDivisor
 }
 
@@ -109,7 +106,7 @@ func (m *mesh) hasDialBacklog(now time.Time) bool {
 // connection leads to the expected node, and otherwise requests a dial. It discards
 // the envelope if a newer connection leads to another node. The caller must hold
 // the lock.
-func (m *mesh) processQueue(p *peer, now time.Time) {
+func (m *Mesh) processQueue(p *peer, now time.Time) {
 	isNotified := false
 	for !p.isDraining && p.queue.len() > 0 {
 		first, c := p.queue.first(), p.connection()
@@ -136,9 +133,9 @@ func (m *mesh) processQueue(p *peer, now time.Time) {
 }
 
 // drain sends p's queue over its connection until the queue is empty or the next envelope
-// expects another node. It runs in a separate goroutine, because quic-go may block it.
+// expects another node. It runs in a separate goroutine, because the Conn may block it.
 // Other peers are then not delayed.
-func (m *mesh) drain(p *peer) {
+func (m *Mesh) drain(p *peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for !m.isClosed.Load() && !p.isRemoved && p.queue.len() > 0 {
@@ -153,14 +150,13 @@ func (m *mesh) drain(p *peer) {
 			continue
 		}
 		m.mu.Unlock()
-		err := c.sendDatagram(*e.payload)
+		err := c.conn.SendDatagram(Datagram{Payload: *e.payload})
 		m.mu.Lock()
 		if err == nil {
 			c.noteSent(e, m.config)
 			continue
 		}
-		if _, tooLarge := errors.AsType[*quicgo.DatagramTooLargeError](err); tooLarge {
-			// The path or the peer supports smaller datagrams than QUIC requires.
+		if errors.Is(err, ErrNeedsStream) {
 			(*streamSender)(m).add(c, e)
 			continue
 		}
@@ -170,7 +166,7 @@ func (m *mesh) drain(p *peer) {
 		}
 		// The envelope was not sent and waits for the next connection.
 		p.queue.pushFront(e)
-		m.handleEnd(c, context.Cause(c.conn.Context()))
+		m.handleEnd(c, c.conn.Err())
 	}
 	p.isDraining = false
 	if !m.isClosed.Load() && !p.isRemoved {
@@ -180,31 +176,31 @@ func (m *mesh) drain(p *peer) {
 
 // noteSent keeps an envelope that was sent over an unconfirmed or silent connection, because it may have to be
 // sent again. It frees any other one. The caller must hold the lock.
-func (c *connection) noteSent(e entry, config Config) {
+func (c *Connection) noteSent(e entry, config Config) {
 	switch {
 	case c.isOutgoing && c.isAttached && !c.isConfirmed.Load():
 		c.unconfirmed.add(e, config)
 	case c.isSilent():
 		c.silence.keep(e)
 	default:
-		freePayload(e.payload)
+		FreePayload(e.payload)
 	}
 }
 
 // notify delivers a notice about p. The caller must hold the lock.
-func (m *mesh) notify(p *peer, notice transport.Notice, identity string) {
-	m.inbox.Notify(transport.Inbound{Source: p.address, Network: Network, Identity: identity, Notice: notice})
+func (m *Mesh) notify(p *peer, notice transport.Notice, identity string) {
+	m.inbox.Notify(transport.Inbound{Source: p.address, Network: m.config.Network, Identity: identity, Notice: notice})
 }
 
 // discard counts an unsent entry and frees its payload.
-func (m *mesh) discard(e entry) {
+func (m *Mesh) discard(e entry) {
 	m.inbox.CountDrop(transport.DropSend)
-	freePayload(e.payload)
+	FreePayload(e.payload)
 }
 
 // discardAll discards p's queue and reports whether it contained an entry. The
 // caller must hold the lock.
-func (m *mesh) discardAll(p *peer) bool {
+func (m *Mesh) discardAll(p *peer) bool {
 	count := p.queue.len()
 	for range count {
 		m.discard(p.queue.pop())

@@ -1,16 +1,10 @@
-package quic
+package mesh
 
 import (
 	"errors"
+	"net/netip"
 	"time"
-
-	quicgo "github.com/quic-go/quic-go"
 )
-
-// silenceLimit is the time without a packet from the peer, and in addition to four round
-// trips, after which a connection is silent. A peer that receives packets acknowledges them
-// within milliseconds.
-const silenceLimit = 2 * time.Second
 
 // An overloaded peer acknowledges late, and a handshake would add to its load. So for slowMemory, the longest round trip
 // replaces the usual one, up to maxSlowRoundTrip.
@@ -50,31 +44,35 @@ type silence struct {
 // isSilent reports whether the peer should be dialled again. The connection stays in use until
 // a new one replaces it, because a peer that only pauses will read it. The caller must hold the
 // mesh's lock.
-func (c *connection) isSilent() bool { return c != nil && c.silence.isOn }
+func (c *Connection) isSilent() bool { return c != nil && c.silence.isOn }
 
 // noteSend records that an envelope will be sent over c. The caller must hold the lock.
-func (c *connection) noteSend(now time.Time) {
-	stats := c.conn.ConnectionStats()
+func (c *Connection) noteSend(now time.Time, limit time.Duration) {
+	stats := c.conn.Activity()
 	switch s := &c.silence; {
-	case s.since.IsZero() || s.heard != stats.PacketsReceived:
+	case s.since.IsZero() || s.heard != stats.Heard:
 		c.slowest.note(max(stats.LatestRTT, s.length), now) // QUIC measures only the last of the packets that have waited
-		*s = silence{since: now, heard: stats.PacketsReceived}
+		*s = silence{since: now, heard: stats.Heard}
 	default:
 		s.length = now.Sub(s.since)
-		s.isOn = s.isOn || s.length > silenceLimit+4*max(stats.SmoothedRTT, c.slowest.roundTrip)
+		s.isOn = s.isOn || s.length > limit+4*max(stats.SmoothedRTT, c.slowest.roundTrip)
 	}
 }
 
-// markSilent records that no packet from the peer can arrive over c. The caller must hold the
-// lock.
-func (c *connection) markSilent(now time.Time) {
-	c.silence = silence{since: now, heard: c.conn.ConnectionStats().PacketsReceived, isOn: true}
+// MarkSilent records that no packet can arrive over the connection to an address.
+func (m *Mesh) MarkSilent(address netip.AddrPort) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.peers[address]; p != nil && p.link != nil {
+		c := p.connection()
+		c.silence = silence{since: time.Now(), heard: c.conn.Activity().Heard, isOn: true}
+	}
 }
 
 // keep replaces lastSent.
 func (s *silence) keep(e entry) {
 	if s.lastSent.payload != nil {
-		freePayload(s.lastSent.payload)
+		FreePayload(s.lastSent.payload)
 	}
 	s.lastSent = e
 }
@@ -82,12 +80,11 @@ func (s *silence) keep(e entry) {
 // errPathRestored cancels a dial that began while the path was down. QUIC would repeat its packets only after seconds.
 var errPathRestored = errors.New("the peer answers again")
 
-// resumeAfterReset handles the end of a connection of p. A stateless reset that ends a silence shows that the path works
+// resumeAfterReset handles the reset of a connection of p. A stateless reset that ends a silence shows that the path works
 // again, and that the peer has dropped the connection meanwhile. The datagram that has caused the reset is then sent
 // again, and its dial does not wait for those that the outage has spoiled. The caller must hold the lock.
-func (m *mesh) resumeAfterReset(p *peer, c *connection, err error, now time.Time) {
-	_, isReset := errors.AsType[*quicgo.StatelessResetError](err)
-	if !isReset || !c.isSilent() || p.connection() != c || p.hasWrongIdentity {
+func (m *Mesh) resumeAfterReset(p *peer, c *Connection, now time.Time) {
+	if !c.isSilent() || p.connection() != c || p.hasWrongIdentity {
 		return
 	}
 	p.resetBackoff()

@@ -1,4 +1,4 @@
-package quic
+package mesh
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package quic
+package mesh
 
 import "time"
 
@@ -14,7 +14,7 @@ type sentEntries struct {
 func (s *sentEntries) add(e entry, c Config) {
 	s.discardBefore(e.queued.Add(-c.QueueExpiry))
 	if len(s.entries) >= c.QueueEnvelopes || s.bytes+len(*e.payload) > c.QueueBytes {
-		freePayload(e.payload)
+		FreePayload(e.payload)
 		return
 	}
 	s.entries = append(s.entries, e)
@@ -25,7 +25,7 @@ func (s *sentEntries) add(e entry, c Config) {
 func (s *sentEntries) discardBefore(before time.Time) {
 	for len(s.entries) > 0 && s.entries[0].queued.Before(before) {
 		s.bytes -= len(*s.entries[0].payload)
-		freePayload(s.entries[0].payload)
+		FreePayload(s.entries[0].payload)
 		s.entries = s.entries[1:]
 	}
 }
@@ -33,7 +33,7 @@ func (s *sentEntries) discardBefore(before time.Time) {
 // discardAll discards all entries.
 func (s *sentEntries) discardAll() {
 	for _, e := range s.entries {
-		freePayload(e.payload)
+		FreePayload(e.payload)
 	}
 	*s = sentEntries{}
 }

@@ -1,4 +1,4 @@
-package quic
+package mesh
 
 import "time"
 
@@ -81,7 +81,7 @@ type dialAttempt struct {
 }
 
 // startAttempt occupies a place in the dial window. The caller must hold the lock.
-func (m *mesh) startAttempt(now time.Time) *dialAttempt {
+func (m *Mesh) startAttempt(now time.Time) *dialAttempt {
 	m.dialWindow.activeCount++
 	a := &dialAttempt{startedAt: now}
 	a.timer = time.AfterFunc(overdueDialTime, func() {
@@ -99,7 +99,7 @@ func (m *mesh) startAttempt(now time.Time) *dialAttempt {
 }
 
 // finishAttempt releases the place. The caller must hold the lock.
-func (m *mesh) finishAttempt(a *dialAttempt, succeeded bool, now time.Time) {
+func (m *Mesh) finishAttempt(a *dialAttempt, succeeded bool, now time.Time) {
 	a.isFinished = true
 	a.timer.Stop()
 	if a.isOverdue {

@@ -1,4 +1,4 @@
-package quic
+package certs
 
 import (
 	"bytes"
@@ -70,13 +70,13 @@ func TestEarliestEndOfChainIsWatched(t *testing.T) {
 					t.Fatal(err)
 				}
 				var log bytes.Buffer
-				config, end := Config{CertFile: "a.pem", KeyFile: "a.key", CAFile: "ca.pem"}.withDefaults(), time.Now().Add(test.end*day)
+				config, end := Config{CertFile: "a.pem", KeyFile: "a.key", CAFile: "ca.pem"}, time.Now().Add(test.end*day)
 				local := transport.LocalNode{NodeID: "a", Cluster: "prod", Logger: slog.New(slog.NewTextHandler(&log, nil))}.WithDefaults()
-				store, loaded, err := newCredentialStore(config, local, local.Logger)
+				store, err := Open(config, local, local.Logger)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if !loaded.own.ExpiresAt.Equal(end) || loaded.own.Authority != test.authority || len(loaded.trusted) != 3 {
+				if loaded := store.current.Load(); !loaded.own.ExpiresAt.Equal(end) || loaded.own.Authority != test.authority || len(loaded.trusted) != 3 {
 					t.Errorf("%+v, want the end %v of %q; authorities %+v", loaded.own, end, test.authority, loaded.trusted)
 				}
 				after := func(wait time.Duration, want string) {
@@ -85,7 +85,7 @@ func TestEarliestEndOfChainIsWatched(t *testing.T) {
 					log.Reset()
 					store.reload(time.Now())
 					store.reload(time.Now())
-					problems := store.problems()
+					problems := store.Problems()
 					if n := min(len(want), 1); len(problems) != n || strings.Count(log.String(), "\n") != n {
 						t.Fatalf("want %q once: %v, %s", want, problems, &log)
 					}

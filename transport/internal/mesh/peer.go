@@ -1,4 +1,4 @@
-package quic
+package mesh
 
 import (
 	"context"
@@ -56,7 +56,7 @@ const (
 )
 
 // connection returns the peer's current connection, or nil.
-func (p *peer) connection() *connection {
+func (p *peer) connection() *Connection {
 	if p.link == nil {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (p *peer) connection() *connection {
 
 // matches reports whether c leads to the expected node. An empty expect matches
 // every node, and a nil c matches none.
-func (c *connection) matches(expect string) bool {
+func (c *Connection) matches(expect string) bool {
 	return c != nil && (expect == "" || expect == c.identity)
 }
 
@@ -74,7 +74,7 @@ func (c *connection) matches(expect string) bool {
 // a replacement, the link is removed.
 type link struct {
 	key        linkKey
-	connection *connection
+	connection *Connection
 	peers      []*peer // the addresses that lead to this node
 }
 

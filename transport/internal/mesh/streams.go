@@ -1,10 +1,12 @@
-package quic
+package mesh
 
 import (
-	"context"
 	"slices"
 	"time"
 )
+
+// StreamEnvelopes is the number of the largest envelopes that may be in flight on a connection, or wait for it.
+const StreamEnvelopes = 4
 
 // answerDuration is the time within which a node sends all envelopes of an answer.
 const answerDuration = 10 * time.Millisecond
@@ -13,13 +15,13 @@ const answerDuration = 10 * time.Millisecond
 // If envelopes of an earlier answer still wait, the link is slow, and a new answer would mostly
 // repeat what is on its way. The peer asks again when it has the first one. Calls have their own congestion
 // control. The caller must hold the lock.
-func (c *connection) hasRoomForStream(e entry, maxBytes int) bool {
+func (c *Connection) hasRoomForStream(e entry, maxBytes int) bool {
 	q := c.streamsFor(e)
 	return q.len() == 0 || (e.isCall || e.queued.Sub(q.first().queued) < answerDuration) && q.bytes+len(*e.payload) <= maxBytes
 }
 
 // streamsFor returns the queue in which an envelope waits for a stream.
-func (c *connection) streamsFor(e entry) *queue {
+func (c *Connection) streamsFor(e entry) *queue {
 	if e.isCall {
 		return &c.callStreams
 	}
@@ -28,7 +30,7 @@ func (c *connection) streamsFor(e entry) *queue {
 
 // nextStreams returns the queue with the next envelope for a stream. Calls come last, so that a long
 // transfer does not delay the protocol.
-func (c *connection) nextStreams() *queue {
+func (c *Connection) nextStreams() *queue {
 	if c.streams.len() > 0 {
 		return &c.streams
 	}
@@ -36,28 +38,28 @@ func (c *connection) nextStreams() *queue {
 }
 
 // streamSender is the part of a mesh that sends envelopes on streams.
-type streamSender mesh
+type streamSender Mesh
 
 // add adds an envelope to those that are sent on streams. Datagrams do not wait for them. The caller
 // must hold the lock.
-func (s *streamSender) add(c *connection, e entry) {
+func (s *streamSender) add(c *Connection, e entry) {
 	c.streamsFor(e).push(e)
 	if !c.isStreaming {
 		c.isStreaming = true
-		(*mesh)(s).spawn(func() { s.run(c) })
+		(*Mesh)(s).spawn(func() { s.run(c) })
 	}
 }
 
 // run sends the waiting envelopes one after the other. If they shared the link, all of them would
 // arrive late, and some would exceed StreamTimeout.
-func (s *streamSender) run(c *connection) {
-	m := (*mesh)(s)
+func (s *streamSender) run(c *Connection) {
+	m := (*Mesh)(s)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for q := c.nextStreams(); q.len() > 0 && !m.isClosed.Load(); q = c.nextStreams() {
 		e := *q.first() // it stays in the queue until it is sent
 		m.mu.Unlock()
-		err := c.sendStream(*e.payload, m.config.StreamTimeout)
+		err := c.conn.SendStream(*e.payload, e.isCall)
 		m.mu.Lock()
 		if err != nil && c.hasEnded() {
 			s.returnAll(c)
@@ -75,8 +77,8 @@ func (s *streamSender) run(c *connection) {
 
 // returnAll lets the waiting envelopes of a connection that has ended wait for the next one.
 // The caller must hold the lock.
-func (s *streamSender) returnAll(c *connection) {
-	m := (*mesh)(s)
+func (s *streamSender) returnAll(c *Connection) {
+	m := (*Mesh)(s)
 	for c.callStreams.len() > 0 { // calls are repeated, and would take the room of probes
 		m.discard(c.callStreams.pop())
 	}
@@ -92,7 +94,7 @@ func (s *streamSender) returnAll(c *connection) {
 			m.discard(e)
 		}
 	}
-	m.handleEnd(c, context.Cause(c.conn.Context()))
+	m.handleEnd(c, c.conn.Err())
 	if p != nil && !p.isRemoved {
 		m.processQueue(p, now)
 		m.setTimer(p, now)

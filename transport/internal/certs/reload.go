@@ -1,6 +1,7 @@
-package quic
+package certs
 
 import (
+	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -17,10 +18,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/internal/secretfile"
 )
 
-// credentialStore reloads the credentials when their files change. It checks the
+// Store reloads the credentials when their files change. It checks the
 // files each ReloadInterval and not only for handshakes, because the removal of an
 // authority must close existing connections.
-type credentialStore struct {
+type Store struct {
 	config Config
 	local  transport.LocalNode
 	log    *slog.Logger
@@ -28,8 +29,6 @@ type credentialStore struct {
 	// onReload receives the authorities of reloaded files. The store's lock is held
 	// during the call.
 	onReload func(*x509.CertPool)
-	// onCheck receives the time of each periodic check.
-	onCheck func(now time.Time)
 
 	current atomic.Pointer[tlsConfigPair]
 	// failure points to the result of the last check of the files.
@@ -51,23 +50,22 @@ type tlsConfigPair struct {
 	*credentials
 }
 
-// newCredentialStore loads the files for the first time. It also returns the
-// credentials, from which the caller derives the stateless reset key.
-func newCredentialStore(config Config, local transport.LocalNode, log *slog.Logger) (*credentialStore, *credentials, error) {
-	s := &credentialStore{config: config, local: local, log: log}
+// Open loads the files for the first time.
+func Open(config Config, local transport.LocalNode, log *slog.Logger) (*Store, error) {
+	s := &Store{config: config, local: local, log: log}
 	// The stamps are read before the contents. A file that changes in between is
 	// then loaded again.
 	s.stamps, _ = s.readStamps()
 	loaded, err := loadCredentials(config, local.Cluster, local.NodeID, time.Now())
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	s.install(loaded)
 	s.warnBeforeExpiry(time.Now())
-	return s, loaded, nil
+	return s, nil
 }
 
-func (s *credentialStore) install(c *credentials) {
+func (s *Store) install(c *credentials) {
 	server, client := c.tlsConfigs(s.local, s.config.PostQuantum)
 	s.leaf, s.warned = c.certificate.Leaf, make([]expiryStage, len(c.expiries))
 	s.current.Store(&tlsConfigPair{server, client, c})
@@ -76,13 +74,24 @@ func (s *credentialStore) install(c *credentials) {
 	}
 }
 
-// tlsConfigs returns the current configurations.
-func (s *credentialStore) tlsConfigs() *tlsConfigPair { return s.current.Load() }
+// Client returns the current configuration for outgoing handshakes.
+func (s *Store) Client() *tls.Config { return s.current.Load().client }
 
-// start starts the periodic check of the files.
-func (s *credentialStore) start() {
+// PrivateKey returns the key of the current certificate.
+func (s *Store) PrivateKey() crypto.PrivateKey { return s.current.Load().certificate.PrivateKey }
+
+// Keys describes the certificate of this node, those of its peers, and then the authorities.
+func (s *Store) Keys(peers []transport.Key) []transport.Key {
+	current := s.current.Load()
+	return slices.Concat([]transport.Key{current.own}, peers, current.trusted)
+}
+
+// Start starts the periodic check of the files. onCheck receives the time of each check, and onReload the
+// authorities of files that have changed.
+func (s *Store) Start(onReload func(*x509.CertPool), onCheck func(now time.Time)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.onReload = onReload
 	s.timer = time.AfterFunc(s.config.ReloadInterval, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -91,13 +100,13 @@ func (s *credentialStore) start() {
 		}
 		now := time.Now()
 		s.reload(now)
-		s.onCheck(now)
+		onCheck(now)
 		s.timer.Reset(s.config.ReloadInterval)
 	})
 }
 
-// stop ends the periodic check and waits for a check in progress.
-func (s *credentialStore) stop() {
+// Stop ends the periodic check and waits for a check in progress.
+func (s *Store) Stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.timer != nil {
@@ -106,8 +115,15 @@ func (s *credentialStore) stop() {
 	}
 }
 
+// Reload checks the files now.
+func (s *Store) Reload() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reload(time.Now())
+}
+
 // reload loads the files if they have changed. The caller must hold the lock.
-func (s *credentialStore) reload(now time.Time) {
+func (s *Store) reload(now time.Time) {
 	stamps, err := s.readStamps()
 	defer s.failure.Store(&err)
 	if err == nil && slices.EqualFunc(stamps[:], s.stamps[:], secretfile.IsUnchanged) {
@@ -136,8 +152,8 @@ func (s *credentialStore) reload(now time.Time) {
 	s.warnBeforeExpiry(now)
 }
 
-// problems returns the faults of the files. It does not wait for a check.
-func (s *credentialStore) problems() (found []transport.Problem) {
+// Problems returns the faults of the files. It does not wait for a check.
+func (s *Store) Problems() (found []transport.Problem) {
 	if err := s.failure.Load(); err != nil && *err != nil {
 		found = append(found, reloadProblem(*err))
 	}
@@ -162,7 +178,7 @@ func reloadProblem(err error) transport.Problem {
 }
 
 // warnBeforeExpiry logs one warning when a certificate of the chain should have been renewed, and one when it has expired.
-func (s *credentialStore) warnBeforeExpiry(now time.Time) {
+func (s *Store) warnBeforeExpiry(now time.Time) {
 	for i, e := range s.current.Load().expiries {
 		if stage := e.stage(now); stage > s.warned[i] {
 			s.warned[i] = stage
@@ -171,7 +187,7 @@ func (s *credentialStore) warnBeforeExpiry(now time.Time) {
 	}
 }
 
-func (s *credentialStore) readStamps() (stamps [3]fs.FileInfo, err error) {
+func (s *Store) readStamps() (stamps [3]fs.FileInfo, err error) {
 	for i, file := range []string{s.config.CertFile, s.config.KeyFile, s.config.CAFile} {
 		if stamps[i], err = os.Stat(file); err != nil {
 			return stamps, err

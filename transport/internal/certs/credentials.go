@@ -1,7 +1,6 @@
-package quic
+package certs
 
 import (
-	"crypto/hkdf"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -18,6 +17,26 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/internal/secretfile"
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
+
+// Config has the fields of a transport's configuration that concern certificates.
+type Config struct {
+	// Network is the name of the transport.
+	Network                   string
+	CertFile, KeyFile, CAFile string
+	ReloadInterval            time.Duration
+	PostQuantum               bool
+}
+
+// Validate returns a problem for each missing file name.
+func (c Config) Validate() []error {
+	var problems []error
+	for _, file := range []struct{ field, name string }{{"CertFile", c.CertFile}, {"KeyFile", c.KeyFile}, {"CAFile", c.CAFile}} {
+		if file.name == "" {
+			problems = append(problems, fmt.Errorf(`%s is missing: give a PEM file; "hearsay cert" creates files for development`, file.field))
+		}
+	}
+	return problems
+}
 
 // CertificateError reports a problem with one of the files of a Config.
 type CertificateError struct {
@@ -81,10 +100,10 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 	if err != nil {
 		return nil, err
 	}
-	loaded := &credentials{certificate: pair, authorities: poolOf(roots), own: describe(leaf, nodeID), expiries: expiriesOf(chain, c)}
+	loaded := &credentials{certificate: pair, authorities: poolOf(roots), own: Describe(c.Network, leaf, nodeID), expiries: expiriesOf(chain, c)}
 	loaded.own.ExpiresAt, loaded.own.Authority = loaded.expiries[0].at, loaded.expiries[0].authority
 	for _, root := range slices.Concat(chain[len(chain)-1:], roots) {
-		key := describe(root, "")
+		key := Describe(c.Network, root, "")
 		if key.Use, key.Authority = transport.KeyCertifies, nameOf(root); !slices.Contains(loaded.trusted, key) {
 			loaded.trusted = append(loaded.trusted, key)
 		}
@@ -111,7 +130,7 @@ func poolOf(certificates []*x509.Certificate) *x509.CertPool {
 }
 
 // CheckFiles returns the error that Open would return for the certificates and the key of a node, and
-// logs its warnings if the node has a logger. hearsay.Config.CheckFiles calls it.
+// logs its warnings if the node has a logger.
 func (c Config) CheckFiles(node transport.LocalNode) error {
 	now := time.Now()
 	loaded, err := loadCredentials(c, node.Cluster, node.NodeID, now)
@@ -149,12 +168,12 @@ func readPEM(field, file string) ([]byte, error) {
 	return content, nil
 }
 
-// describe describes the certificate of a node. The fingerprint begins like the one
+// Describe describes the certificate of a node. The fingerprint begins like the one
 // that openssl prints for SHA-256.
-func describe(certificate *x509.Certificate, nodeID string) transport.Key {
+func Describe(network string, certificate *x509.Certificate, nodeID string) transport.Key {
 	sum := sha256.Sum256(certificate.Raw)
 	return transport.Key{
-		Network: Network, NodeID: nodeID, Fingerprint: hex.EncodeToString(sum[:4]),
+		Network: network, NodeID: nodeID, Fingerprint: hex.EncodeToString(sum[:4]),
 		Use: transport.KeyIdentifies, ExpiresAt: certificate.NotAfter,
 	}
 }
@@ -241,19 +260,4 @@ func authorityError(c Config, authority *x509.Certificate, isRoot bool, now time
 		e.Err, e.Advice = fmt.Errorf("certificate authority %q is not valid before %v", nameOf(authority), authority.NotBefore), adviceWait
 	}
 	return e
-}
-
-// resetKey derives the key for stateless resets, with which a restarted node
-// rejects packets of its former connections. The key must survive a restart:
-// otherwise the peers would use those connections until the idle timeout. It is
-// derived from the private key and the node ID, because several nodes may share a
-// private key.
-func (c *credentials) resetKey(nodeID string) (key [32]byte, err error) {
-	private, err := x509.MarshalPKCS8PrivateKey(c.certificate.PrivateKey)
-	if err != nil {
-		return key, err
-	}
-	derived, err := hkdf.Key(sha256.New, private, nil, "hearsay quic stateless reset v1 "+nodeID, len(key))
-	copy(key[:], derived)
-	return key, err
 }

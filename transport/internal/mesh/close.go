@@ -1,7 +1,6 @@
-package quic
+package mesh
 
 import (
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -16,7 +15,7 @@ const maxFlushTimeout = time.Second
 // accepted, because the last messages of a leaving node are among them. Then it
 // closes every connection: closing the socket alone would leave the peers waiting
 // for their idle timeout.
-func (m *mesh) Close() error {
+func (m *Mesh) Close() error {
 	m.mu.Lock()
 	first := !m.isClosing.Swap(true)
 	m.mu.Unlock()
@@ -25,7 +24,9 @@ func (m *mesh) Close() error {
 		return nil
 	}
 	m.inbox.Close()
-	m.credentials.stop()
+	if store := m.config.Certificates; store != nil {
+		store.Stop()
+	}
 	m.flush()
 
 	m.mu.Lock()
@@ -39,20 +40,19 @@ func (m *mesh) Close() error {
 	m.mu.Unlock()
 
 	m.closeAll(open)
-	err := errors.Join(m.listener.Close(), m.quicTransport.Close(), m.socket.Close())
+	err := m.network.Shutdown()
 	m.goroutines.Wait()
-	m.mismatches.Close()
 	return err
 }
 
 // flush returns when the peers have read all accepted envelopes, when the envelopes
 // are discarded, or after flushTimeout.
 //
-// quic-go accepts a datagram before it sends it, and silently discards the unsent
+// A Conn accepts a datagram before it sends it, and may discard the unsent
 // datagrams of a closed connection. Each recently used connection therefore carries a
 // close request after the last datagram. The peer closes the connection when it has
 // read everything before the request.
-func (m *mesh) flush() {
+func (m *Mesh) flush() {
 	timeout := time.NewTimer(m.flushTimeout)
 	defer timeout.Stop()
 	for m.sendCloseRequests(time.Now()) {
@@ -66,10 +66,10 @@ func (m *mesh) flush() {
 
 // sendCloseRequests sends a close request over every connection that has nothing
 // else to send. It reports whether flush must keep waiting.
-func (m *mesh) sendCloseRequests(now time.Time) (pending bool) {
+func (m *Mesh) sendCloseRequests(now time.Time) (pending bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	busy := make(map[*connection]bool)
+	busy := make(map[*Connection]bool)
 	for _, p := range m.peers {
 		if p.queue.len() > 0 || p.isDraining {
 			busy[p.connection()] = true
@@ -88,8 +88,8 @@ func (m *mesh) sendCloseRequests(now time.Time) (pending bool) {
 		}
 		c.hasSentCloseRequest, pending = true, true
 		m.spawn(func() {
-			if c.sendStream(closeRequest, m.config.StreamTimeout) != nil {
-				c.close(codeLeave, "leaving")
+			if c.conn.SendCloseRequest() != nil {
+				c.conn.Close(ReasonLeave)
 			}
 		})
 	}
@@ -97,7 +97,7 @@ func (m *mesh) sendCloseRequests(now time.Time) (pending bool) {
 }
 
 // signalFlush wakes flush, if it is running, after a change.
-func (m *mesh) signalFlush() {
+func (m *Mesh) signalFlush() {
 	if m.isClosing.Load() {
 		select {
 		case m.flushProgress <- struct{}{}:
@@ -106,37 +106,15 @@ func (m *mesh) signalFlush() {
 	}
 }
 
-// closeRequest is the content of a stream that asks the peer to close the
-// connection after it has read everything. No encoded envelope has this content.
-var closeRequest = []byte{0}
-
-// handleCloseRequest records that the peer has nothing more to send.
-func (m *mesh) handleCloseRequest(c *connection) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	c.hasReceivedCloseRequest = true
-}
-
-// finishStream records that a stream of c was read. It closes c if the peer has
-// requested that and no other stream is being read.
-func (m *mesh) finishStream(c *connection) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	c.streamCount--
-	if c.hasReceivedCloseRequest && c.streamCount == 0 {
-		m.spawn(func() { c.close(codeLeave, "goodbye") })
-	}
-}
-
 // closeAll closes connections, several at the same time.
-func (m *mesh) closeAll(open []*connection) {
+func (m *Mesh) closeAll(open []*Connection) {
 	const workers = 8
-	next := make(chan *connection)
+	next := make(chan *Connection)
 	var closing sync.WaitGroup
 	for range min(workers, len(open)) {
 		closing.Go(func() {
 			for c := range next {
-				c.close(codeLeave, "leaving")
+				c.conn.Close(ReasonLeave)
 			}
 		})
 	}

@@ -1,12 +1,10 @@
-package quic
+package handshakes
 
 import (
 	"hash/maphash"
 	"net/netip"
 	"slices"
 	"time"
-
-	quicgo "github.com/quic-go/quic-go"
 
 	"github.com/hearsay-gossip/hearsay/transport/internal/rate"
 )
@@ -17,9 +15,8 @@ const (
 	// maxUnproven is the number of handshakes whose clients have not proven their
 	// addresses. From then on, each further client must do so.
 	maxUnproven = 512
-	// strangerPlaces and memberPlaces are the numbers of handshakes with proven
-	// addresses: of unknown clients, and of addresses at which a member is known.
-	strangerPlaces, memberPlaces = 512, 256
+	// StrangerPlaces is the usual number of handshakes of unknown clients with proven addresses.
+	StrangerPlaces = 512
 	// maxIncomplete is the number of handshakes of one origin with a proven address and
 	// an incomplete ClientHello. quic-go cannot end such a handshake before its timeout.
 	maxIncomplete = 32
@@ -31,18 +28,18 @@ const (
 	originBuckets = 256
 )
 
-// handshake is an incoming handshake in progress.
-type handshake struct {
+// Handshake is an incoming handshake in progress.
+type Handshake struct {
 	origin netip.Prefix
 	places *places // nil if the address is not proven
-	// conn is set when the ClientHello is complete.
-	conn      *quicgo.Conn
+	// End aborts the handshake without blocking. quic-go can do that only when the ClientHello is complete.
+	End       func()
 	isRemoved bool
 }
 
-// handshakeTable limits the incoming handshakes in progress and their rate. The mesh's lock
-// guards it.
-type handshakeTable struct {
+// Table limits the incoming handshakes in progress and their rate. It is not safe for
+// concurrent use.
+type Table struct {
 	perSecond float64 // HandshakeRate
 	seed      maphash.Seed
 	startedAt time.Time // the origin of time for the buckets
@@ -53,16 +50,17 @@ type handshakeTable struct {
 	strangers, members places
 }
 
-func newHandshakeTable(perSecond int, now time.Time) *handshakeTable {
-	return &handshakeTable{
-		perSecond: float64(perSecond), seed: maphash.MakeSeed(), startedAt: now,
-		strangers: places{limit: strangerPlaces, byOrigin: make(map[netip.Prefix][]*handshake)},
-		members:   places{limit: memberPlaces, byOrigin: make(map[netip.Prefix][]*handshake)},
+// NewTable returns a table with a number of places for strangers, and half as many for members.
+func NewTable(perSecond float64, strangers int, now time.Time) *Table {
+	return &Table{
+		perSecond: perSecond, seed: maphash.MakeSeed(), startedAt: now,
+		strangers: places{limit: strangers, byOrigin: make(map[netip.Prefix][]*Handshake)},
+		members:   places{limit: max(1, strangers/2), byOrigin: make(map[netip.Prefix][]*Handshake)},
 	}
 }
 
-// needsProof reports whether a client must prove that it receives packets at its address.
-func (t *handshakeTable) needsProof(now time.Time) bool {
+// NeedsProof reports whether a client must prove that it receives packets at its address.
+func (t *Table) NeedsProof(now time.Time) bool {
 	at := now.Sub(t.startedAt)
 	if t.unproven >= maxUnproven || !t.unprovenRate.Has(t.perSecond, at) {
 		return true
@@ -72,14 +70,14 @@ func (t *handshakeTable) needsProof(now time.Time) bool {
 }
 
 // bucketOf returns the token bucket for the origin of a client.
-func (t *handshakeTable) bucketOf(client netip.Addr) *rate.Bucket {
+func (t *Table) bucketOf(client netip.Addr) *rate.Bucket {
 	return &t.originRates[maphash.Comparable(t.seed, originOf(client))%originBuckets]
 }
 
-// add adds a handshake of a client, or returns nil if the client must try again later.
+// Add adds a handshake of a client, or returns nil if the client must try again later.
 // displaced is another handshake that gave way, or nil. The caller must end it.
-func (t *handshakeTable) add(client netip.Addr, isProven, isMember bool, now time.Time) (added, displaced *handshake) {
-	h := &handshake{origin: originOf(client)}
+func (t *Table) Add(client netip.Addr, isProven, isMember bool, now time.Time) (added, displaced *Handshake) {
+	h := &Handshake{origin: originOf(client)}
 	switch {
 	case !isProven:
 		t.unproven++
@@ -101,8 +99,11 @@ func (t *handshakeTable) add(client netip.Addr, isProven, isMember bool, now tim
 	return h, displaced
 }
 
-// remove removes a handshake that has ended. Further calls have no effect.
-func (t *handshakeTable) remove(h *handshake) {
+// Len returns the number of handshakes in progress.
+func (t *Table) Len() int { return t.unproven + t.strangers.count + t.members.count }
+
+// Remove removes a handshake that has ended. Further calls have no effect.
+func (t *Table) Remove(h *Handshake) {
 	switch {
 	case h.isRemoved:
 	case h.places == nil:
@@ -116,16 +117,16 @@ func (t *handshakeTable) remove(h *handshake) {
 // places holds a bounded number of handshakes, by origin and the oldest first.
 type places struct {
 	limit, count int
-	byOrigin     map[netip.Prefix][]*handshake
+	byOrigin     map[netip.Prefix][]*Handshake
 }
 
 // add adds a handshake if there is a place. If all are taken, the oldest handshake of the
 // origin with the most handshakes gives way, unless the new one's origin would then have
 // more.
-func (p *places) add(h *handshake) (displaced *handshake, ok bool) {
+func (p *places) add(h *Handshake) (displaced *Handshake, ok bool) {
 	incomplete := 0
 	for _, other := range p.byOrigin[h.origin] {
-		if other.conn == nil {
+		if other.End == nil {
 			incomplete++
 		}
 	}
@@ -146,19 +147,19 @@ func (p *places) add(h *handshake) (displaced *handshake, ok bool) {
 
 // replaceable returns the oldest handshake that can be ended, of the origin with the most
 // handshakes. It returns nil if no origin has more than the given number.
-func (p *places) replaceable(most int) (found *handshake) {
+func (p *places) replaceable(most int) (found *Handshake) {
 	for _, all := range p.byOrigin {
 		if len(all) <= most {
 			continue
 		}
-		if i := slices.IndexFunc(all, func(h *handshake) bool { return h.conn != nil }); i >= 0 {
+		if i := slices.IndexFunc(all, func(h *Handshake) bool { return h.End != nil }); i >= 0 {
 			found, most = all[i], len(all)
 		}
 	}
 	return found
 }
 
-func (p *places) remove(h *handshake) {
+func (p *places) remove(h *Handshake) {
 	p.count--
 	all := p.byOrigin[h.origin]
 	if len(all) == 1 {

@@ -1,4 +1,4 @@
-package quic
+package mesh
 
 import "time"
 
@@ -16,20 +16,20 @@ const (
 )
 
 // isPreferred reports whether the newer of two connections of a pair is kept.
-func (m *mesh) isPreferred(newer, older *connection) bool {
+func (m *Mesh) isPreferred(newer, older *Connection) bool {
 	return older.isSilent() || !m.areSimultaneous(newer, older) || newer.diallerID(m.local.NodeID) < older.diallerID(m.local.NodeID)
 }
 
 // areSimultaneous reports whether both nodes of a pair dialled at the same time. A
 // later dial, or a second dial by the same node, replaces a connection that its
 // node has lost.
-func (m *mesh) areSimultaneous(newer, older *connection) bool {
+func (m *Mesh) areSimultaneous(newer, older *Connection) bool {
 	return newer.isOutgoing != older.isOutgoing && newer.establishedAt.Sub(older.establishedAt) <= m.config.DialTimeout
 }
 
 // diallerID returns the ID of the node that dialled the connection. The argument
 // self is the ID of this node.
-func (c *connection) diallerID(self string) string {
+func (c *Connection) diallerID(self string) string {
 	if c.isOutgoing {
 		return self
 	}
@@ -37,9 +37,9 @@ func (c *connection) diallerID(self string) string {
 }
 
 // supersede closes the connection loser after its last packets have arrived. After
-// simultaneous dials, the nodes exchange end markers; the package documentation lists
+// simultaneous dials, the nodes exchange end markers; package quic lists
 // the steps. The caller must hold the lock.
-func (m *mesh) supersede(loser, winner *connection) {
+func (m *Mesh) supersede(loser, winner *Connection) {
 	loser.link = nil
 	switch {
 	case loser.isSilent():
@@ -57,12 +57,12 @@ func (m *mesh) supersede(loser, winner *connection) {
 
 // sendEndMarker informs the peer that this node sends nothing more over c. If that
 // fails, c stays open until endMarkerTimeout. The caller must hold the lock.
-func (m *mesh) sendEndMarker(c *connection) {
-	m.spawn(func() { _ = c.sendStream(nil, m.config.StreamTimeout) })
+func (m *Mesh) sendEndMarker(c *Connection) {
+	m.spawn(func() { _ = c.conn.SendEndMarker() })
 }
 
-// handleEndMarker records that the peer sends nothing more over c.
-func (m *mesh) handleEndMarker(c *connection) {
+// HandleEndMarker records that the peer sends nothing more over c.
+func (m *Mesh) HandleEndMarker(c *Connection) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if c.hasReceivedEndMarker {
@@ -80,10 +80,10 @@ func (m *mesh) handleEndMarker(c *connection) {
 
 // closeAfter closes a superseded connection after a delay. The caller must hold the
 // lock.
-func (m *mesh) closeAfter(c *connection, delay time.Duration) {
+func (m *Mesh) closeAfter(c *Connection, delay time.Duration) {
 	if !c.isAttached {
 		return
 	}
 	c.closeTimer.Stop()
-	c.closeTimer = time.AfterFunc(delay, func() { c.close(codeSuperseded, "superseded") })
+	c.closeTimer = time.AfterFunc(delay, func() { c.conn.Close(ReasonSuperseded) })
 }

@@ -1,4 +1,4 @@
-package quic
+package certs
 
 import (
 	"bytes"

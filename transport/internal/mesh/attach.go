@@ -1,4 +1,4 @@
-package quic
+package mesh
 
 import (
 	"net/netip"
@@ -7,14 +7,27 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
+// Accept adds a connection that a peer has dialled. After Close, it closes the connection.
+func (m *Mesh) Accept(c *Connection) {
+	m.mu.Lock()
+	isClosed := m.isClosed.Load()
+	if !isClosed {
+		m.attach(c, c.establishedAt)
+	}
+	m.mu.Unlock()
+	if isClosed {
+		c.conn.Close(ReasonLeave)
+	}
+}
+
 // attach adds a connection to the mesh, chooses between the two connections of a
 // pair, and starts to read. The caller must hold the lock.
-func (m *mesh) attach(c *connection, now time.Time) {
+func (m *Mesh) attach(c *Connection, now time.Time) {
 	m.handshakes.made.Add(1)
 	m.connections[c] = struct{}{}
 	c.isAttached = true
 	// At ExpiresAt the certificate is still valid, so a new handshake would succeed.
-	c.closeTimer = time.AfterFunc(time.Until(c.certificate.ExpiresAt.Add(time.Nanosecond)), func() { c.close(codeExpired, "certificate expired") })
+	c.closeTimer = time.AfterFunc(time.Until(c.certificate.ExpiresAt.Add(time.Nanosecond)), func() { c.conn.Close(ReasonExpired) })
 	key := linkKey{identity: c.identity}
 	if c.identity == m.local.NodeID {
 		key.address = c.address
@@ -50,8 +63,7 @@ func (m *mesh) attach(c *connection, now time.Time) {
 	if p != nil && !c.isOutgoing && !p.hasWrongIdentity {
 		p.resetBackoff() // the peer verified this node before the handshake ended
 	}
-	m.spawn(func() { m.receiveDatagrams(c) })
-	m.spawn(func() { m.receiveStreams(c) })
+	m.spawn(func() { m.receive(c) })
 	m.closeLeastUsed(c)
 	if p != nil {
 		m.processQueue(p, now)
@@ -61,7 +73,7 @@ func (m *mesh) attach(c *connection, now time.Time) {
 // detach removes a connection that has ended or is about to end. Peers that it
 // served are dialled again if envelopes wait for them. The caller must hold the
 // lock.
-func (m *mesh) detach(c *connection) {
+func (m *Mesh) detach(c *Connection) {
 	if !c.isAttached {
 		return
 	}
@@ -89,22 +101,22 @@ func (m *mesh) detach(c *connection) {
 
 // closeLeastUsed closes the least recently used connections until MaxConnections is
 // met. It never closes kept. The caller must hold the lock.
-func (m *mesh) closeLeastUsed(kept *connection) {
+func (m *Mesh) closeLeastUsed(kept *Connection) {
 	for len(m.connections) > m.config.MaxConnections {
-		var leastUsed *connection
+		var leastUsed *Connection
 		for c := range m.connections {
 			if c != kept && (leastUsed == nil || c.lastUsedAt.Load() < leastUsed.lastUsedAt.Load()) {
 				leastUsed = c
 			}
 		}
 		m.detach(leastUsed)
-		m.spawn(func() { leastUsed.close(codeEvicted, "evicted") })
+		m.spawn(func() { leastUsed.conn.Close(ReasonEvicted) })
 	}
 }
 
 // peerAt returns the peer at an address. It creates a missing one, or returns nil
 // if the mesh has no room for it. The caller must hold the lock.
-func (m *mesh) peerAt(address netip.AddrPort) *peer {
+func (m *Mesh) peerAt(address netip.AddrPort) *peer {
 	p := m.peers[address]
 	if p == nil && m.makeRoomForPeer() {
 		p = &peer{address: address}
@@ -119,7 +131,7 @@ func (m *mesh) peerAt(address netip.AddrPort) *peer {
 
 // makeRoomForPeer reports whether the mesh has room for one more peer. It may
 // remove a replaceable one. The caller must hold the lock.
-func (m *mesh) makeRoomForPeer() bool {
+func (m *Mesh) makeRoomForPeer() bool {
 	// Each connection has one address, and as many other addresses may be dialled.
 	if len(m.peers) < 2*m.config.MaxConnections {
 		return true
@@ -138,7 +150,7 @@ func (m *mesh) makeRoomForPeer() bool {
 }
 
 // removeIfEmpty removes p if it holds no data. The caller must hold the lock.
-func (m *mesh) removeIfEmpty(p *peer) {
+func (m *Mesh) removeIfEmpty(p *peer) {
 	if p.isEmpty() && !p.isRemoved {
 		m.removePeer(p)
 	}
@@ -146,7 +158,7 @@ func (m *mesh) removeIfEmpty(p *peer) {
 
 // handleTimer discards expired envelopes of p and dials p again if its back-off is
 // over.
-func (m *mesh) handleTimer(p *peer) {
+func (m *Mesh) handleTimer(p *peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p.isTimerSet = false
@@ -162,7 +174,7 @@ func (m *mesh) handleTimer(p *peer) {
 // setTimer sets p's timer for the next expiry or the end of the back-off. It leaves
 // an earlier timer alone, because the queue is usually empty before the timer
 // fires. The caller must hold the lock.
-func (m *mesh) setTimer(p *peer, now time.Time) {
+func (m *Mesh) setTimer(p *peer, now time.Time) {
 	first := p.queue.first()
 	if p.isRemoved || first == nil {
 		return
@@ -184,7 +196,7 @@ func (m *mesh) setTimer(p *peer, now time.Time) {
 
 // discardExpired discards the envelopes that have waited in p's queue for
 // QueueExpiry. The caller must hold the lock.
-func (m *mesh) discardExpired(p *peer, now time.Time) {
+func (m *Mesh) discardExpired(p *peer, now time.Time) {
 	expired := false
 	for p.queue.len() > 0 && now.Sub(p.queue.first().queued) >= m.config.QueueExpiry {
 		e := p.queue.pop()

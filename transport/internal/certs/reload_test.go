@@ -1,4 +1,4 @@
-package quic
+package certs
 
 import (
 	"bytes"
@@ -30,8 +30,8 @@ func TestReloadKeepsOldCertificatesIfFilesAreInvalid(t *testing.T) {
 	}
 	pair := issue()
 	var log bytes.Buffer
-	config := Config{CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: filepath.Join(dir, "ca.pem")}.withDefaults()
-	store, _, err := newCredentialStore(config, transport.LocalNode{NodeID: "a", Cluster: "prod"}.WithDefaults(), slog.New(slog.NewTextHandler(&log, nil)))
+	config := Config{CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: filepath.Join(dir, "ca.pem")}
+	store, err := Open(config, transport.LocalNode{NodeID: "a", Cluster: "prod"}.WithDefaults(), slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,8 +105,8 @@ func TestReloadNoticesReplacedFilesOfEqualSizeAndTime(t *testing.T) {
 		return pair
 	}
 	pair := issue()
-	config := Config{CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: ca.Pair.CertFile(dir)}.withDefaults()
-	store, _, err := newCredentialStore(config, transport.LocalNode{NodeID: "a", Cluster: "prod"}.WithDefaults(), slog.New(slog.DiscardHandler))
+	config := Config{CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: ca.Pair.CertFile(dir)}
+	store, err := Open(config, transport.LocalNode{NodeID: "a", Cluster: "prod"}.WithDefaults(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package quic
+package mesh
 
 import (
 	"math/bits"
@@ -8,7 +8,7 @@ import (
 
 // entry is an encoded envelope in a queue.
 type entry struct {
-	payload  *[]byte // from newPayload
+	payload  *[]byte // from NewPayload
 	queued   time.Time
 	expect   string // ID of the expected node; empty for any
 	isCall   bool   // the envelope has messages of calls
@@ -86,8 +86,8 @@ var payloads [bits.UintSize]sync.Pool
 
 const minPayloadBytes = 256
 
-// newPayload returns an empty buffer whose capacity is the least power of two that fits size.
-func newPayload(size int) *[]byte {
+// NewPayload returns an empty buffer whose capacity is the least power of two that fits size.
+func NewPayload(size int) *[]byte {
 	class := bits.Len(uint(max(size, minPayloadBytes) - 1))
 	if buffer, ok := payloads[class].Get().(*[]byte); ok {
 		return buffer
@@ -95,7 +95,8 @@ func newPayload(size int) *[]byte {
 	return new(make([]byte, 0, 1<<class))
 }
 
-func freePayload(buffer *[]byte) {
+// FreePayload gives up a buffer of NewPayload.
+func FreePayload(buffer *[]byte) {
 	*buffer = (*buffer)[:0]
 	payloads[bits.Len(uint(cap(*buffer)))-1].Put(buffer)
 }

@@ -1,10 +1,13 @@
-package quic
+package certs
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
@@ -22,8 +25,8 @@ func protocols(local transport.LocalNode) []string {
 	return names
 }
 
-// negotiatedVersion returns the wire version of an ALPN protocol.
-func negotiatedVersion(protocol string) (uint8, error) {
+// NegotiatedVersion returns the wire version of an ALPN protocol.
+func NegotiatedVersion(protocol string) (uint8, error) {
 	digits, found := strings.CutPrefix(protocol, protocolPrefix)
 	version, err := strconv.ParseUint(digits, 10, 8)
 	if !found || err != nil {
@@ -48,7 +51,7 @@ func (c *credentials) tlsConfigs(local transport.LocalNode, postQuantum bool) (s
 		CurvePreferences:       curves,
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
-			_, err := peerIdentity(state, local.Cluster)
+			_, err := PeerIdentity(state, local.Cluster)
 			return err
 		},
 	}
@@ -61,10 +64,38 @@ func (c *credentials) tlsConfigs(local transport.LocalNode, postQuantum bool) (s
 	return server, client
 }
 
-// peerIdentity returns the node ID in the peer's certificate.
-func peerIdentity(state tls.ConnectionState, cluster string) (string, error) {
+// PeerIdentity returns the node ID in the peer's certificate.
+func PeerIdentity(state tls.ConnectionState, cluster string) (string, error) {
 	if len(state.PeerCertificates) == 0 {
 		return "", identity.ErrNoIdentity
 	}
 	return identity.NodeID(state.PeerCertificates[0], cluster)
+}
+
+// Server returns the TLS configuration for an incoming handshake. It
+// refuses a client of another cluster before the expensive part of the handshake.
+func (s *Store) Server(hello *tls.ClientHelloInfo, countDrop func(transport.DropCause)) (*tls.Config, error) {
+	if want := identity.ServerName(s.local.Cluster); !strings.EqualFold(hello.ServerName, want) {
+		countDrop(transport.DropWrongCluster)
+		return nil, fmt.Errorf("%w: %q, not %q", identity.ErrOtherCluster, hello.ServerName, want)
+	}
+	server := s.current.Load().server
+	spoken := func(protocol string) bool { return slices.Contains(server.NextProtos, protocol) }
+	if !slices.ContainsFunc(hello.SupportedProtos, spoken) {
+		countDrop(transport.DropVersion) // TLS refuses the handshake with the correct alert
+	}
+	return server, nil
+}
+
+// IsTrusted reports whether the peer's certificate would still pass a handshake.
+func IsTrusted(chain []*x509.Certificate, authorities *x509.CertPool) bool {
+	intermediates := x509.NewCertPool()
+	for _, certificate := range chain[1:] {
+		intermediates.AddCert(certificate)
+	}
+	_, err := chain[0].Verify(x509.VerifyOptions{
+		Roots: authorities, Intermediates: intermediates, CurrentTime: time.Now(),
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
+	return err == nil
 }

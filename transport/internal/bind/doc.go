@@ -1,0 +1,2 @@
+// Package bind opens the listening sockets of the transports.
+package bind

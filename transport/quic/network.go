@@ -1,0 +1,85 @@
+package quic
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+
+	quicgo "github.com/quic-go/quic-go"
+
+	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
+	"github.com/hearsay-gossip/hearsay/transport/internal/handshakes"
+	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
+	"github.com/hearsay-gossip/hearsay/transport/internal/mismatch"
+)
+
+// network is the open transport: a mesh of QUIC connections on one socket.
+type network struct {
+	*mesh.Mesh
+	config Config
+	local  transport.LocalNode
+	inbox  *transport.Inbox
+	// mismatches logs peers whose configuration differs.
+	mismatches *mismatch.Log
+
+	certificates  *certs.Store
+	socket        net.PacketConn
+	quicTransport *quicgo.Transport
+	listener      *quicgo.EarlyListener
+	quicConfig    *quicgo.Config
+	streamMemory  *mesh.Memory // for streams that are being received
+
+	mu       sync.Mutex
+	incoming *handshakes.Table
+}
+
+// Poll implements transport.Transport.
+func (n *network) Poll(dst []transport.Inbound) (int, error) {
+	count, err := n.inbox.Poll(dst)
+	n.noteTransfers(dst[:count])
+	return count, err
+}
+
+// noteTransfers asks the socket for trains when the first transfer arrives. Config.Conn keeps its options,
+// because its owner may pass it to a process that does not expect trains.
+func (n *network) noteTransfers(arrived []transport.Inbound) {
+	s, ok := n.socket.(*systemSocket)
+	if !ok || n.config.Conn != nil || s.batches.isWanted.Load() {
+		return
+	}
+	if slices.ContainsFunc(arrived, func(in transport.Inbound) bool { return isTransfer(in.Envelope) }) {
+		s.batches.isWanted.Store(true)
+	}
+}
+
+// Dial implements mesh.Network.
+func (n *network) Dial(ctx context.Context, address netip.AddrPort) (*mesh.Connection, error) {
+	conn, err := n.quicTransport.Dial(ctx, net.UDPAddrFromAddrPort(address), n.certificates.Client(), n.connectionConfig())
+	if err != nil {
+		return nil, err
+	}
+	return n.newConnection(conn, mesh.Handshake{Address: address, IsOutgoing: true})
+}
+
+// handleRefused handles a packet that the system refused to send.
+func (n *network) handleRefused(address netip.AddrPort, err error) {
+	if errors.Is(err, errSourceGone) {
+		n.MarkSilent(address) // the peer answers to the old address
+		return
+	}
+	if errors.Is(err, syscall.EMSGSIZE) && n.Knows(address) {
+		n.mismatches.Report(tooLarge, address, err)
+	}
+	n.HandleRefused(address, hasNoRoute(err))
+}
+
+// Shutdown implements mesh.Network.
+func (n *network) Shutdown() error {
+	defer n.mismatches.Close()
+	return errors.Join(n.listener.Close(), n.quicTransport.Close(), n.socket.Close())
+}
