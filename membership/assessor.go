@@ -223,7 +223,7 @@ func (a *assessor) hasOutlivedOnlyPeer() bool {
 
 // noteClosedPort notes that no member is at an address, by the word of its host.
 func (a *assessor) noteClosedPort(address netip.AddrPort) {
-	if peers := a.table.Peers(); len(peers) == 1 && peers[0].ListensAt("", address) {
+	if peers := a.table.Peers(); len(peers) == 1 && peers[0].ListensAt("", address) && !a.peers.hasFallbackRoute(peers[0].Key()) {
 		a.closedAt = a.now
 	}
 }

@@ -26,15 +26,32 @@ func (g *callGreeter) start(caller *calls.Caller) {
 	g.greeting, g.witnessing = g.random.sequence(), g.random.sequence()
 }
 
-// greet greets a member on its route.
+// greet greets a member on its route, and looks for another route if the member is silent.
 func (g *callGreeter) greet(e *records.Entry, to destination, asksOthers bool) {
+	g.send(to)
+	if g.table.IsDoubted(e) { // its first greeting follows no silence
+		g.peers.routes.noteQuestion(to.key)
+	} else {
+		g.peers.routes.check(e)
+	}
+	if asksOthers {
+		g.askOthers(e)
+	}
+}
+
+// noteNewRoute greets a member on its new route if calls wait for it. That also makes the member check the route of its answers.
+func (g *callGreeter) noteNewRoute(e *records.Entry) {
+	if g.caller != nil && g.caller.Awaits(processOf(e)) {
+		g.send(g.peers.addressOf(e))
+	}
+}
+
+func (g *callGreeter) send(to destination) {
 	d := g.open(to)
 	d.envelope.Probe, d.envelope.Sequence = to.key, g.greeting
 	d.envelope.App = append(d.messages, hearsayv1.AppMessage{})
 	g.greeted[to.address] = g.now
-	if g.post(d); asksOthers {
-		g.askOthers(e)
-	}
+	g.post(d)
 }
 
 // handleAck handles the ack of a greeting.

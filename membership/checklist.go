@@ -180,6 +180,7 @@ func (k *checklist) ask(i int) bool {
 		d.envelope.Checklist.Padding = make([]byte, short)
 	}
 	k.post(d)
+	k.peers.routes.noteQuestion(m.key)
 	return true
 }
 

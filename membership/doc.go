@@ -74,7 +74,8 @@
 //	courier       delivers the node's writes to the other zones
 //	greeter       connects to overlay peers, paced by their responses
 //	broadcaster   passes updates on
-//	peers         whom to send to, and at which address; quarantine: whom not; zonemap: in which zone
+//	peers         whom to send to, and at which address; quarantine: whom not; zonemap: in which zone;
+//	              routecheck: on which network
 //	distance      round trips by member and zone, and the waits that follow from them
 //	pathmtu       how large a datagram may be; finds paths on which large ones vanish
 //	pace          how long to wait, whom to contact and whether silence is evidence, while many nodes start;

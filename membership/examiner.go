@@ -80,6 +80,8 @@ type Condition struct {
 	// Blocked has the IDs of live members that have answered the last probes only through helpers, and send nothing
 	// to this node.
 	Blocked []string
+	// Fallbacks has the members that answer only on another network than the preferred one, sorted by ID.
+	Fallbacks []FallbackRouteUsed
 	// LossPercent is the share of this node's probes in the last 120 periods that had to be repeated, although the member
 	// runs. It is 0 below 20, and if nearly all of them were probes of one member.
 	LossPercent int
@@ -107,7 +109,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 	c.begin(now)
 	found := Condition{
 		Connectivity: c.Connectivity(), ProbeInterval: c.cfg.ProbeInterval, PauseTolerance: c.cfg.PauseTolerance,
-		Unreached: make(map[string]netip.AddrPort), Shortfall: c.Shortfall(),
+		Unreached: make(map[string]netip.AddrPort), Shortfall: c.Shortfall(), Fallbacks: c.peers.routes.reported(),
 	}
 	if c.standing == standingOut {
 		found.ReturnIn = max(0, c.own.delay.liveAt.Sub(c.now))
@@ -264,6 +266,7 @@ func (x *examiner) ask(i int, padding []byte, isRepeated bool) {
 	d.envelope.Checkup = padding[d.envelope.Size()+checkupOverhead:]
 	x.post(d)
 	if isRepeated {
+		x.peers.routes.check(e)
 		x.post(x.openProbe(to, x.checkup.rollcall.sequence(i, checkupSmallProbe)))
 	}
 }

@@ -12,6 +12,7 @@ type peers struct {
 	*core
 	neighbours neighbours
 	zones      zoneMap
+	routes     routeCheck
 	// picks is reused by pickPeers.
 	picks []*records.Entry
 }
@@ -273,8 +274,11 @@ func (p *peers) partnerList() []*records.Entry {
 // cluster moves to a new network and a firewall still blocks its port. Such members must stay alive and receive updates.
 type fallbackRoute struct {
 	network string
-	// times counts the probes in a row that were answered in this way.
-	times int
+	// times counts the probes in a row that were answered in this way. Those before countsAt are repetitions.
+	times    int
+	countsAt Instant
+	// retryAt is when the routeCheck tries the preferred network again.
+	retryAt Instant
 }
 
 // reportedAnswers is the number of such answers in a row before an event reports the
@@ -307,6 +311,17 @@ func (p *peers) alternateRoute(e *records.Entry) (destination, bool) {
 		return to, true
 	}
 	return first, hasFirst
+}
+
+func (p *peers) hasFallbackRoute(key uint64) bool {
+	return p.watched(key).fallback.times > 0
+}
+
+// hasSecondRoute reports whether this node can send to a member on several networks.
+func (p *peers) hasSecondRoute(e *records.Entry) bool {
+	first, _ := p.preferredRoute(e)
+	_, ok := p.routeExcept(first.network, e)
+	return ok
 }
 
 // routeExcept returns the first address of a member that is not on one network.
@@ -378,8 +393,12 @@ func (p *peers) noteAnswerVia(e *records.Entry, network string) {
 		return
 	}
 	p.stats.FallbackAnswers++
-	p.watch(e).fallback = fallbackRoute{network, d.times + 1}
-	if d.times+1 == reportedAnswers {
+	route := &p.watch(e).fallback
+	if route.network = network; p.now < route.countsAt {
+		return
+	}
+	route.times, route.countsAt = route.times+1, p.now.Add(p.cfg.ProbeInterval*3/4)
+	if route.times == reportedAnswers {
 		p.emit(FallbackRouteUsed{Member: e.ID(), Network: to.network, Fallback: network})
 	}
 }

@@ -278,6 +278,8 @@ type multiNetwork struct {
 	now    Instant
 	nodes  []*Coordinator
 	closed map[netip.AddrPort]bool
+	// notice is what the sender to a closed address gets.
+	notice Notice
 	// reported are the fallback routes that each node has reported.
 	reported map[string][]FallbackRouteUsed
 }
@@ -327,8 +329,15 @@ func (s *multiNetwork) run(span time.Duration) {
 	for end := s.now.Add(span); s.now < end; s.now = s.now.Add(5 * time.Millisecond) {
 		for i, n := range s.nodes {
 			n.Tick(s.now, time.Time{})
+			var notices []Inbound
 			for _, out := range n.Outbound() {
+				if s.closed[out.Target] && s.notice != NoticeNone {
+					notices = append(notices, Inbound{Source: out.Target, Network: out.Network, Notice: s.notice})
+				}
 				s.deliver(i, out)
+			}
+			for _, in := range notices {
+				n.Handle(s.now, in)
 			}
 			for _, event := range n.Events() {
 				if e, ok := event.(FallbackRouteUsed); ok {

@@ -52,6 +52,7 @@ func (r *rollcall) probe(updates *broadcaster, to destination) uint32 {
 	sequence := r.first + r.count
 	r.count++
 	updates.sendProbe(to, sequence)
+	updates.peers.routes.noteQuestion(to.key)
 	return sequence
 }
 

@@ -163,7 +163,7 @@ func remedyFor(setting string) string {
 	case SettingVersion:
 		return "finish the upgrade; until then, the versions work together"
 	case settingAuthorities:
-		return "give all hosts the same quic.ca_file before any node gets a certificate from a new CA; hearsay keys -all lists the CAs"
+		return "give all hosts the same quic.ca_file or tcp.ca_file before any node gets a certificate from a new CA; hearsay keys -all lists the CAs"
 	case settingKeys:
 		return "finish the rotation: give all hosts the newest key file, and the same udp.plaintext; hearsay keys -all lists the keys"
 	}

@@ -45,6 +45,7 @@ const (
 	ReloadFailed   = "reload_failed"
 	StateFile      = "state_file"
 	NoAnswer       = "no_answer"
+	FallbackRoute  = "fallback_route"
 	Excluded       = "excluded"
 	PacketLoss     = "packet_loss"
 	TooFar         = "too_far"
@@ -59,7 +60,7 @@ var (
 	LocalKinds = []string{
 		NotJoined, Alone, CutOff, Split, ViewNotCurrent, NoMajority, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
 		Paused, Overloaded, Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
-		NoAnswer, Excluded, PacketLoss, TooFar, SchemaDiffers,
+		NoAnswer, Excluded, PacketLoss, TooFar, SchemaDiffers, FallbackRoute,
 	}
 	Kinds = slices.Concat(LocalKinds, []string{Clock, SettingsDiffer, Incomplete})
 )

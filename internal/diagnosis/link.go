@@ -22,6 +22,7 @@ func (f *Facts) findInLinks(l *findings) {
 			*l = append(*l, noAnswer(m.ID, self))
 		}
 	}
+	f.findFallbackRoutes(l)
 	if f.IsLossy {
 		f.addLossyLink(l)
 	} else if f.LossPercent > 0 {
@@ -32,6 +33,20 @@ func (f *Facts) findInLinks(l *findings) {
 		roundTrip := f.ExcessiveRoundTrip.Round(f.ProbeInterval / 10) // so that nodes of one zone have the same text
 		l.add(TooFar, fmt.Sprintf("needs about %v for a round trip to other members, which is too long for probe_interval %v", roundTrip, f.ProbeInterval),
 			fmt.Sprintf("unless the hosts or links are overloaded, set probe_interval to %v or more on all nodes", 4*roundTrip), self)
+	}
+}
+
+// findFallbackRoutes names the members that a node reaches only over its second transport. The finding is the node's own, so that
+// its report stays small if that is true of all members.
+func (f *Facts) findFallbackRoutes(l *findings) {
+	members := make(map[[2]string][]string)
+	for _, route := range f.Fallbacks {
+		networks := [2]string{route.Network, route.Fallback}
+		members[networks] = append(members[networks], route.Member)
+	}
+	for networks, ids := range members {
+		l.add(FallbackRoute, fmt.Sprintf("reaches %s only over %s, not over %s", List(ids), networks[1], networks[0]),
+			fmt.Sprintf("open the port of the transport %s between these hosts, in both directions; until then, keep the transport %s", networks[0], networks[1]), f.View.Self)
 	}
 }
 
