@@ -54,12 +54,14 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	var advertised address.Advertised
 	t, err := cfg.opener().Open(transport.LocalNode{
-		NodeID:  cfg.NodeID,
-		Cluster: cfg.Cluster,
-		WireMin: transport.MinWireVersion,
-		WireMax: transport.MaxWireVersion,
-		Logger:  cfg.Logger,
+		NodeID:     cfg.NodeID,
+		Cluster:    cfg.Cluster,
+		WireMin:    transport.MinWireVersion,
+		WireMax:    transport.MaxWireVersion,
+		Logger:     cfg.Logger,
+		Advertised: advertised.On,
 	})
 	if err != nil {
 		file.release()
@@ -70,6 +72,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		file.release()
 		return nil, errors.Join(err, t.Close())
 	}
+	if !cfg.Observer {
+		advertised.Follow(n.core.Addresses)
+	}
 	if err := n.begin(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("hearsay: start: %w", errortext.Cause(err)), n.Close())
 	}
@@ -79,7 +84,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 // openError makes the error from opening a transport say where it comes from. The prefix of a built-in transport
 // already does, and tells which of several has failed.
 func (c Config) openError(err error) error {
-	if name, _, _ := strings.Cut(err.Error(), ": "); name == "udp" || name == "quic" || name == "memory" {
+	if name, _, _ := strings.Cut(err.Error(), ": "); name == "udp" || name == "quic" || name == "tcp" || name == "memory" {
 		return err
 	}
 	field := "Transport"
@@ -226,7 +231,9 @@ func (c Config) networks(info transport.Info) ([]address.Network, error) {
 	var networks []address.Network
 	for name, described := range info.ByNetwork() {
 		bound := described.LocalAddr
-		networks = append(networks, address.Network{Name: name, Bound: bound, Configured: c.configuredAddress(name, bound, info.LocalAddr)})
+		networks = append(networks, address.Network{
+			Name: name, Bound: bound, Configured: c.configuredAddress(name, bound, info.LocalAddr), DialsFromOtherPorts: described.Reliable,
+		})
 	}
 	return networks, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -18,6 +19,8 @@ type Network struct {
 	// Configured is the address from the configuration, or the zero value. Port 0 stands for the
 	// bound port.
 	Configured netip.AddrPort
+	// DialsFromOtherPorts means that the port at which peers see the node says nothing, as over TCP.
+	DialsFromOtherPorts bool
 }
 
 // IsGuess reports whether the network has neither a configured address nor a bound one.
@@ -34,6 +37,8 @@ type Chooser struct {
 	host     Host
 	networks []Network
 	chosen   []choice
+	// endpoints has the chosen addresses for other goroutines.
+	endpoints atomic.Pointer[[]membership.Endpoint]
 	// seeds are targets for the first choice, until there is a peer.
 	seeds []netip.AddrPort
 	// last is the argument of the last Step that looked at the host. The next look is due at lookAt.
@@ -63,15 +68,24 @@ func New(host Host, networks []Network, seeds []netip.AddrPort) *Chooser {
 
 func (c *Chooser) choose(i int, address netip.AddrPort) {
 	c.chosen[i] = choice{address, !c.host.Has(address.Addr())}
-}
-
-// Endpoints returns the chosen addresses.
-func (c *Chooser) Endpoints() []membership.Endpoint {
 	endpoints := make([]membership.Endpoint, len(c.networks))
 	for i, n := range c.networks {
 		endpoints[i] = membership.Endpoint{Network: n.Name, Address: c.chosen[i].AddrPort}
 	}
-	return endpoints
+	c.endpoints.Store(&endpoints)
+}
+
+// Endpoints returns the chosen addresses, which the caller must not change. It is safe for concurrent use.
+func (c *Chooser) Endpoints() []membership.Endpoint { return *c.endpoints.Load() }
+
+// Observed returns the address at which peers see the node, with a port at which it may be reached.
+func (c *Chooser) Observed(r membership.Reach) netip.AddrPort {
+	for i, n := range c.networks {
+		if n.Name == r.Observed.Network && n.DialsFromOtherPorts {
+			return netip.AddrPortFrom(r.Observed.Address.Addr(), c.chosen[i].Port())
+		}
+	}
+	return r.Observed.Address
 }
 
 // Stuck reports that no member reaches the node at its addresses, and that the Chooser has no other.
@@ -148,7 +162,7 @@ func (c *Chooser) candidates(i int, r membership.Reach) []netip.AddrPort {
 	for _, ip := range c.sources(r.Peer) {
 		add(ip, port)
 	}
-	if observed := r.Observed.Address; isUsable(observed) && isRemote(observed) {
+	if observed := c.Observed(r); isUsable(observed) && isRemote(observed) {
 		if r.Observed.Network == n.Name {
 			add(observed.Addr(), observed.Port())
 		}

@@ -3,6 +3,7 @@ package nodecore
 import (
 	"log/slog"
 	"net/netip"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -58,7 +59,7 @@ func (m *Machine) learnAddress(now membership.Instant) {
 	if m.Addresses.Stuck() == (known != nil) {
 		return
 	}
-	event := AddressUnreachable{Advertised: m.Addresses.Endpoints(), Observed: reach.Observed.Address, Recovered: known != nil}
+	event := AddressUnreachable{Advertised: slices.Clone(m.Addresses.Endpoints()), Observed: m.Addresses.Observed(reach), Recovered: known != nil}
 	if event.Recovered {
 		m.unreachable.Store(nil)
 	} else {

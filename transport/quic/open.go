@@ -64,7 +64,7 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 	}
 	n.Mesh = mesh.New(mesh.Config{
 		Network: Network, LocalAddr: bound, Filter: c.Filter, Certificates: store, SilenceLimit: silenceLimit,
-		MaxDatagramBytes: c.MaxDatagramBytes, MaxEnvelopeBytes: c.MaxEnvelopeBytes,
+		MaxDatagramBytes: c.MaxDatagramBytes, MaxEnvelopeBytes: c.MaxEnvelopeBytes, StreamQueueBytes: streamEnvelopes * c.MaxEnvelopeBytes,
 		QueueEnvelopes: c.QueueEnvelopes, QueueBytes: c.QueueBytes, QueueExpiry: c.QueueExpiry,
 		MaxConnections: c.MaxConnections, MaxDialsInFlight: c.MaxDialsInFlight,
 		DialTimeout: c.DialTimeout, BackoffMin: c.BackoffMin, BackoffMax: c.BackoffMax,

@@ -76,7 +76,7 @@ var linked = []struct {
 	because  string
 }{
 	{
-		packages: []string{"", "/gossiper", "/membership", "/transport", "/transport/memory", "/transport/multi", "/eventstream", "/discovery", "/gen/hearsay/v1", "/state", "/status", "/wire"},
+		packages: []string{"", "/gossiper", "/membership", "/transport", "/transport/memory", "/transport/multi", "/transport/tcp", "/eventstream", "/discovery", "/gen/hearsay/v1", "/state", "/status", "/wire"},
 		because:  "importing hearsay adds no other module to a service",
 	},
 	{

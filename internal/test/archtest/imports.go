@@ -137,6 +137,8 @@ var importRules = []importRule{
 		because: "no other package may depend on quic-go"},
 	{from: "transport/quic/...", own: []string{"internal/smallfile", "transport", "transport/quic/...", "wire"},
 		because: "creating certificates needs no connection"},
+	{from: "transport/tcp", own: []string{"transport", "transport/internal/...", "transport/quic/identity"},
+		because: "it shares certificates and connection rules with QUIC, without quic-go"},
 	{from: "transport/multi", own: []string{"transport"},
 		because: "it combines any transports"},
 	{from: "gossiper", own: []string{"internal/errortext", "membership", "transport", "eventstream", gen},

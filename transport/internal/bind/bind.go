@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"context"
 	"net"
 	"net/netip"
 )
@@ -33,4 +34,19 @@ func hasIPv6() bool {
 	}
 	_ = conn.Close() // it was never used
 	return true
+}
+
+// TCP listens at an address of this host, with the address families of UDP.
+func TCP(address netip.AddrPort) (net.Listener, error) {
+	network := "tcp"
+	if address.Addr() == netip.IPv6Unspecified() && !hasIPv6() {
+		address = netip.AddrPortFrom(netip.IPv4Unspecified(), address.Port())
+	}
+	if address.Addr().Unmap().Is4() {
+		network = "tcp4"
+	}
+	// The kernel's keep-alive would reach only the nearest proxy.
+	config := net.ListenConfig{KeepAlive: -1}
+	config.SetMultipathTCP(false)
+	return config.Listen(context.Background(), network, net.TCPAddrFromAddrPort(address).String())
 }

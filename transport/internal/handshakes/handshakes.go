@@ -33,7 +33,9 @@ type Handshake struct {
 	origin netip.Prefix
 	places *places // nil if the address is not proven
 	// End aborts the handshake without blocking. quic-go can do that only when the ClientHello is complete.
-	End       func()
+	End func()
+	// hasBegun is set by Table.Begin.
+	hasBegun  bool
 	isRemoved bool
 }
 
@@ -74,6 +76,16 @@ func (t *Table) bucketOf(client netip.Addr) *rate.Bucket {
 	return &t.originRates[maphash.Comparable(t.seed, originOf(client))%originBuckets]
 }
 
+// takeFromOrigin reports whether the origin of a client may begin another handshake now.
+func (t *Table) takeFromOrigin(client netip.Addr, now time.Time) bool {
+	bucket, at := t.bucketOf(client), now.Sub(t.startedAt)
+	if !bucket.Has(provenRate, at) {
+		return false
+	}
+	bucket.Take(provenRate, at)
+	return true
+}
+
 // Add adds a handshake of a client, or returns nil if the client must try again later.
 // displaced is another handshake that gave way, or nil. The caller must end it.
 func (t *Table) Add(client netip.Addr, isProven, isMember bool, now time.Time) (added, displaced *Handshake) {
@@ -84,12 +96,9 @@ func (t *Table) Add(client netip.Addr, isProven, isMember bool, now time.Time) (
 		return h, nil
 	case isMember:
 		h.places = &t.members
+	case !t.takeFromOrigin(client, now):
+		return nil, nil
 	default:
-		bucket, at := t.bucketOf(client), now.Sub(t.startedAt)
-		if !bucket.Has(provenRate, at) {
-			return nil, nil
-		}
-		bucket.Take(provenRate, at)
 		h.places = &t.strangers
 	}
 	displaced, ok := h.places.add(h)

@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"math"
 	"net/netip"
 	"time"
 
@@ -8,16 +9,18 @@ import (
 )
 
 // Accept adds a connection that a peer has dialled. After Close, it closes the connection.
-func (m *Mesh) Accept(c *Connection) {
+func (m *Mesh) Accept(c *Connection) (isClaimGranted bool) {
 	m.mu.Lock()
 	isClosed := m.isClosed.Load()
 	if !isClosed {
+		m.grantClaim(c)
 		m.attach(c, c.establishedAt)
 	}
 	m.mu.Unlock()
 	if isClosed {
 		c.conn.Close(ReasonLeave)
 	}
+	return c.claim.IsValid() && !c.isAnonymous
 }
 
 // attach adds a connection to the mesh, chooses between the two connections of a
@@ -26,10 +29,14 @@ func (m *Mesh) attach(c *Connection, now time.Time) {
 	m.handshakes.made.Add(1)
 	m.connections[c] = struct{}{}
 	c.isAttached = true
-	// At ExpiresAt the certificate is still valid, so a new handshake would succeed.
-	c.closeTimer = time.AfterFunc(time.Until(c.certificate.ExpiresAt.Add(time.Nanosecond)), func() { c.conn.Close(ReasonExpired) })
+	validity := time.Duration(math.MaxInt64)
+	if len(c.chain) > 0 {
+		// At ExpiresAt the certificate is still valid, so a new handshake would succeed.
+		validity = time.Until(c.certificate.ExpiresAt.Add(time.Nanosecond))
+	}
+	c.closeTimer = time.AfterFunc(validity, func() { c.conn.Close(ReasonExpired) })
 	key := linkKey{identity: c.identity}
-	if c.identity == m.local.NodeID {
+	if c.identity == m.local.NodeID || m.config.IsReliable {
 		key.address = c.address
 	}
 	p := m.peerAt(c.address)
@@ -58,9 +65,11 @@ func (m *Mesh) attach(c *Connection, now time.Time) {
 		}
 		if p != nil {
 			l.bind(p)
+			p.isBroken = false
 		}
 	}
-	if p != nil && !c.isOutgoing && !p.hasWrongIdentity {
+	c.isConfirmed.Store(m.config.IsReliable)
+	if p != nil && (!c.isOutgoing || m.config.IsReliable) && !p.hasWrongIdentity {
 		p.resetBackoff() // the peer verified this node before the handshake ended
 	}
 	m.spawn(func() { m.receive(c) })
@@ -79,6 +88,7 @@ func (m *Mesh) detach(c *Connection) {
 	}
 	c.isAttached = false
 	c.closeTimer.Stop()
+	c.watch.stop()
 	delete(m.connections, c)
 	c.unconfirmed.discardAll()
 	m.signalFlush()

@@ -10,6 +10,25 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 )
 
+// Defaults and ranges of both transports.
+const (
+	DefaultReloadInterval   = time.Minute
+	DefaultMaxDatagramBytes = 1160
+	DefaultQueueExpiry      = time.Second
+	DefaultMaxConnections   = 2048
+	DefaultMaxDialsInFlight = 32
+	DefaultDialTimeout      = 5 * time.Second
+	DefaultBackoffMin       = 250 * time.Millisecond
+	DefaultBackoffMax       = 5 * time.Second
+	DefaultIdleTimeout      = 3 * time.Minute
+	DefaultHandshakeRate    = 200
+
+	MinReloadInterval, MaxReloadInterval = time.Second, 24 * time.Hour
+	MinMaxConnections, MaxMaxConnections = 2, 65_536
+	MinDialTimeout, MaxDialTimeout       = 100 * time.Millisecond, 30 * time.Second
+	MinIdleTimeout, MaxIdleTimeout       = time.Second, 2 * time.Hour
+)
+
 // Config has the settings of a Mesh. Most are explained at the fields of quic.Config with the same names.
 type Config struct {
 	// Network is the name of the transport.
@@ -18,11 +37,14 @@ type Config struct {
 	Filter    transport.Filter
 	// Certificates is nil for plaintext.
 	Certificates *certs.Store
-	// IsReliable is transport.Info.Reliable.
+	// IsReliable is transport.Info.Reliable: connections are byte streams, which may pass through proxies. Each then
+	// serves one address, and is confirmed by its handshake.
 	IsReliable bool
 	// SilenceLimit is the time without a packet from the peer, in addition to four round trips, after which a
 	// connection is silent.
 	SilenceLimit time.Duration
+	// StreamQueueBytes bounds the large envelopes that wait on a connection: those of calls, and again the others.
+	StreamQueueBytes int
 
 	MaxDatagramBytes, MaxEnvelopeBytes  int
 	QueueEnvelopes, QueueBytes          int

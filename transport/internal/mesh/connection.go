@@ -19,6 +19,8 @@ type Connection struct {
 	identity      string
 	address       netip.AddrPort
 	isOutgoing    bool // dialled by this node
+	isAnonymous   bool
+	claim         netip.AddrPort
 	establishedAt time.Time
 	certificate   transport.Key // of the peer
 	chain         []*x509.Certificate
@@ -34,6 +36,7 @@ type Connection struct {
 	link        *link // nil if the connection is only read
 	silence     silence
 	slowest     slowest
+	watch       silenceWatch
 	unconfirmed sentEntries
 	// streams and callStreams are the envelopes that wait for a stream, with the one that is being sent.
 	// isStreaming is set while a goroutine sends them.
@@ -61,6 +64,10 @@ type Handshake struct {
 	// Address is the one that this node has dialled, or from which the peer has.
 	Address    netip.AddrPort
 	IsOutgoing bool
+	// IsAnonymous means that the accepting node knows the dialling one only by the address of its socket, where nothing listens.
+	IsAnonymous bool
+	// Claim is the address at which an anonymous peer says that it listens, or the zero value.
+	Claim netip.AddrPort
 }
 
 // ReadTLS takes the identity, the chain and the version from TLS. It fails only if TLS accepted a peer against
@@ -83,6 +90,8 @@ func (m *Mesh) NewConnection(conn Conn, h Handshake) *Connection {
 		address:       h.Address,
 		isOutgoing:    h.IsOutgoing,
 		establishedAt: time.Now(),
+		isAnonymous:   h.IsAnonymous,
+		claim:         h.Claim,
 		chain:         h.Chain,
 	}
 	if len(h.Chain) > 0 {
@@ -90,6 +99,11 @@ func (m *Mesh) NewConnection(conn Conn, h Handshake) *Connection {
 	}
 	c.markUsed(c.establishedAt)
 	return c
+}
+
+// PeerAddress returns the address of the peer, and whether it listens there. Call it only after Accept or Dial.
+func (c *Connection) PeerAddress() (_ netip.AddrPort, isListening bool) {
+	return c.address, c.canRedial()
 }
 
 // markUsed records that the connection is in use.

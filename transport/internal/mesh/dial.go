@@ -33,7 +33,7 @@ func (m *Mesh) startDials(now time.Time) {
 			continue
 		}
 		c, first := p.connection(), p.queue.first()
-		if (first == nil || c.matches(first.expect)) && !c.isSilent() {
+		if (first == nil || p.carries(first)) && !c.isSilent() {
 			// The envelopes have expired, or the peer has dialled this node.
 			m.processQueue(p, now)
 			continue
@@ -73,6 +73,7 @@ func (m *Mesh) dial(ctx context.Context, p *peer, a *dialAttempt) {
 		if first := p.queue.first(); first != nil && c.matches(first.expect) {
 			p.hasWrongIdentity = false
 		}
+		m.settleClaim(p, c, now)
 		// Two running nodes may answer at one address in turn. Each envelope could then cost a handshake.
 		if old := p.connection(); old != nil && old.identity != c.identity {
 			m.backOff(p, now)
@@ -137,11 +138,12 @@ func (m *Mesh) handleDialFailure(p *peer, err error, now time.Time) {
 	if c := p.connection(); c != nil {
 		// The dial was for envelopes that expect a node other than the connected one. The
 		// remaining envelopes use the existing connection.
-		m.discardMismatched(p, c.identity)
+		m.discardMismatched(p)
 		m.processQueue(p, now)
 		return
 	}
 	failure := m.classify(err)
+	p.isBroken = p.isBroken && failure != FailureBusy || failure == FailureBroken
 	p.isAbsent = failure != FailureBusy && failure != FailureRefused
 	if isTimeout(err) && now.Sub(p.soughtAt) < m.config.DialTimeout/2 {
 		// QUIC has doubled its pauses, and sent nothing for seconds. To wait for the next search would add to that gap.
@@ -150,7 +152,7 @@ func (m *Mesh) handleDialFailure(p *peer, err error, now time.Time) {
 		return
 	}
 	switch failure {
-	case FailureBusy:
+	case FailureBusy, FailureBroken:
 		// The envelopes wait for the next dial until they expire.
 		m.setTimer(p, now)
 	case FailureRefused:
@@ -164,12 +166,12 @@ func (m *Mesh) handleDialFailure(p *peer, err error, now time.Time) {
 	}
 }
 
-// discardMismatched discards the envelopes in p's queue that expect another node
-// than identity. The caller must hold the lock.
-func (m *Mesh) discardMismatched(p *peer, identity string) {
+// discardMismatched discards the envelopes in p's queue that its connection may not
+// carry. The caller must hold the lock.
+func (m *Mesh) discardMismatched(p *peer) {
 	discarded := false
 	for range p.queue.len() {
-		if e := p.queue.pop(); e.expect == "" || e.expect == identity {
+		if e := p.queue.pop(); p.carries(&e) {
 			p.queue.push(e)
 		} else {
 			m.discard(e)

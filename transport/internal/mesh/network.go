@@ -46,6 +46,8 @@ type Conn interface {
 // Datagram is an encoded envelope of at most MaxDatagramBytes.
 type Datagram struct {
 	Payload []byte
+	// IsAnswer means that the Mesh of a reliable transport expects no Activity in return.
+	IsAnswer bool
 }
 
 // ErrNeedsStream means that a Conn cannot send a datagram of this size.
@@ -95,4 +97,7 @@ const (
 	FailureClosed
 	// FailureReset means that the peer no longer knows a connection that it had accepted.
 	FailureReset
+	// FailureBroken means that the other end has closed without a reason: the peer has crashed, or a proxy
+	// does not reach it. Envelopes wait for the next dial.
+	FailureBroken
 )

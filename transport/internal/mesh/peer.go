@@ -13,6 +13,7 @@ type peer struct {
 	// link leads to the node that answered at the address. It is nil before the
 	// first answer and after the connection has ended.
 	link  *link
+	claim claim
 	queue queue
 	// joins are Joins that have waited for QueueExpiry, and wait on for the dial in flight.
 	joins queue
@@ -36,6 +37,9 @@ type peer struct {
 	// hasWrongIdentity is set when a node other than the expected one answered. The
 	// back-off then continues although the connection to that node works.
 	hasWrongIdentity bool
+	// isBroken is set from a FailureBroken until the next connection. Envelopes then vanish as datagrams to a dead host do,
+	// because NoticeExpired would void each probe of the peer.
+	isBroken bool
 	// isAbsent is set when no process has answered the last dial. soughtAt is the time of the last search.
 	isAbsent bool
 	soughtAt time.Time
@@ -80,7 +84,7 @@ type link struct {
 
 // linkKey identifies a node. The address is set only to distinguish a second process that
 // may use the same ID: for this node's own ID, and after dials in both directions at the
-// same time that have different addresses.
+// same time that have different addresses. A reliable transport always sets it.
 type linkKey struct {
 	identity string
 	address  netip.AddrPort
@@ -126,5 +130,6 @@ func (p *peer) isReplaceable() bool {
 
 // isEmpty reports whether p can be removed: a new peer would have the same data.
 func (p *peer) isEmpty() bool {
-	return p.link == nil && p.queue.len() == 0 && !p.isDraining && p.dialState == dialIdle && p.failureCount == 0
+	return p.link == nil && p.queue.len() == 0 && !p.isDraining && p.dialState == dialIdle && p.failureCount == 0 &&
+		!p.isBroken && p.claim.identity == ""
 }

@@ -12,6 +12,8 @@ type entry struct {
 	queued   time.Time
 	expect   string // ID of the expected node; empty for any
 	isCall   bool   // the envelope has messages of calls
+	isBulk   bool   // it waits behind the large envelopes of calls, whatever its size
+	isAnswer bool   // no envelope will answer it
 	isJoin   bool   // the envelope asks a seed to admit this node
 	isSearch bool   // it is the Join of a member, which looks for a seed that may have restarted
 }

@@ -46,6 +46,9 @@ func (m *Mesh) handleEnd(c *Connection, err error) {
 	if p != nil && failure == FailureReset {
 		m.resumeAfterReset(p, c, now)
 	}
+	if p != nil && failure == FailureBroken && p.connection() == c && c.canRedial() {
+		p.isBroken = true
+	}
 	if p == nil || !c.isOutgoing || c.isConfirmed.Load() || failure == FailureClosed || failure == FailureReset {
 		m.detach(c)
 		return

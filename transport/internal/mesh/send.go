@@ -36,6 +36,13 @@ func (m *Mesh) send(out transport.Outbound) error {
 	*payload = out.Envelope.AppendTo(*payload)
 	e := entry{payload: payload, queued: time.Now(), expect: out.ExpectedID, isCall: len(out.Envelope.App) > 0, isJoin: out.Envelope.Join != nil}
 	e.isSearch = e.isJoin && out.Envelope.Delta != nil
+	if m.config.IsReliable {
+		e.isBulk = out.Bulk || e.isCall && size > m.config.MaxDatagramBytes
+		e.isCall, e.isAnswer = e.isCall || e.isBulk, out.Envelope.Ack != 0 && out.Envelope.Probe == 0
+	}
+	if m.config.Certificates == nil {
+		e.expect = ""
+	}
 	if err := m.enqueue(out.Target, e); err != nil {
 		FreePayload(payload)
 		return err
@@ -59,16 +66,16 @@ func (m *Mesh) enqueue(target netip.AddrPort, e entry) error {
 	}
 	// The back-off does not apply to a connected peer, or to one that is being
 	// dialled. Without a failure of the peer, retryAt is the time of the next dial only.
-	if p.failureCount > 0 && p.dialState == dialIdle && e.queued.Before(p.retryAt) && !p.connection().matches(e.expect) {
+	if p.failureCount > 0 && p.dialState == dialIdle && e.queued.Before(p.retryAt) && !p.carries(&e) {
 		return transport.ErrBackoff
 	}
-	if p.dialState == dialIdle && !p.connection().matches(e.expect) && m.hasDialBacklog(e.queued) {
+	if p.dialState == dialIdle && !p.carries(&e) && m.hasDialBacklog(e.queued) {
 		m.removeIfEmpty(p)
 		return transport.ErrQueueFull
 	}
 	c := p.connection()
-	isStream := len(*e.payload) > m.config.MaxDatagramBytes && c.matches(e.expect)
-	if isStream && !c.hasRoomForStream(e, StreamEnvelopes*m.config.MaxEnvelopeBytes) {
+	isStream := m.needsStream(e) && p.carries(&e)
+	if isStream && !c.hasRoomForStream(e, m.config.StreamQueueBytes) {
 		return transport.ErrQueueFull
 	}
 	switch m.discardExpired(p, e.queued); {
@@ -81,14 +88,19 @@ func (m *Mesh) enqueue(target netip.AddrPort, e entry) error {
 		return transport.ErrQueueFull
 	}
 	m.inbox.CountSent(len(*e.payload))
-	if c != nil {
+	if c != nil && c.canRedial() && !e.isBulk && !e.isAnswer {
 		if c.noteSend(e.queued, m.config.SilenceLimit); c.isSilent() && m.dialWindow.hasRoom(e.queued) {
 			m.requestDial(p, e.queued)
 		}
+		m.watchSilence(c, e.queued)
 	}
 	m.processQueue(p, e.queued)
 	m.setTimer(p, e.queued)
 	return nil
+}
+
+func (m *Mesh) needsStream(e entry) bool {
+	return e.isBulk || len(*e.payload) > m.config.MaxDatagramBytes
 }
 
 // The longest acceptable wait for a dial is QueueExpiry/dialWaitDivisor.
@@ -110,11 +122,15 @@ func (m *Mesh) processQueue(p *peer, now time.Time) {
 	isNotified := false
 	for !p.isDraining && p.queue.len() > 0 {
 		first, c := p.queue.first(), p.connection()
-		if c.matches(first.expect) {
+		if p.carries(first) {
 			m.startDrain(p)
 			break
 		}
-		if c != nil && !first.queued.After(c.establishedAt) {
+		if c != nil && m.answersRefutedClaim(p, first) {
+			m.discard(p.queue.pop())
+			continue
+		}
+		if c != nil && !p.isClaimed() && !first.queued.After(c.establishedAt) {
 			// The connection is newer than the envelope, so the expected node is no
 			// longer at this address.
 			if !isNotified {
@@ -140,17 +156,17 @@ func (m *Mesh) drain(p *peer) {
 	defer m.mu.Unlock()
 	for !m.isClosed.Load() && !p.isRemoved && p.queue.len() > 0 {
 		c := p.connection()
-		if !c.matches(p.queue.first().expect) {
+		if !p.carries(p.queue.first()) {
 			break
 		}
 		e := p.queue.pop()
 		c.markUsed(time.Now())
-		if len(*e.payload) > m.config.MaxDatagramBytes {
+		if m.needsStream(e) {
 			(*streamSender)(m).add(c, e)
 			continue
 		}
 		m.mu.Unlock()
-		err := c.conn.SendDatagram(Datagram{Payload: *e.payload})
+		err := c.conn.SendDatagram(Datagram{Payload: *e.payload, IsAnswer: e.isAnswer})
 		m.mu.Lock()
 		if err == nil {
 			c.noteSent(e, m.config)
@@ -189,6 +205,9 @@ func (c *Connection) noteSent(e entry, config Config) {
 
 // notify delivers a notice about p. The caller must hold the lock.
 func (m *Mesh) notify(p *peer, notice transport.Notice, identity string) {
+	if notice == transport.NoticeExpired && p.isBroken {
+		return
+	}
 	m.inbox.Notify(transport.Inbound{Source: p.address, Network: m.config.Network, Identity: identity, Notice: notice})
 }
 

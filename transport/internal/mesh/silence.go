@@ -55,8 +55,57 @@ func (c *Connection) noteSend(now time.Time, limit time.Duration) {
 		*s = silence{since: now, heard: stats.Heard}
 	default:
 		s.length = now.Sub(s.since)
-		s.isOn = s.isOn || s.length > limit+4*max(stats.SmoothedRTT, c.slowest.roundTrip)
+		s.isOn = s.isOn || s.length > c.patience(limit, stats)
 	}
+}
+
+// patience returns the time without a packet after which c is silent.
+func (c *Connection) patience(limit time.Duration, stats Activity) time.Duration {
+	return limit + 4*max(stats.SmoothedRTT, c.slowest.roundTrip)
+}
+
+// canRedial reports whether the peer listens at the address of c.
+func (c *Connection) canRedial() bool { return c.isOutgoing || !c.isAnonymous }
+
+// silenceWatch finds a silence without a further envelope. A firewall that forgets its flows ends all TCP connections
+// of a member at once, which would be dead by the time that each had been used twice.
+type silenceWatch struct {
+	timer *time.Timer
+	isSet bool
+}
+
+func (w *silenceWatch) stop() {
+	if w.timer != nil {
+		w.timer.Stop()
+	}
+}
+
+// watchSilence calls checkSilence when c may have become silent. The caller must hold the lock.
+func (m *Mesh) watchSilence(c *Connection, now time.Time) {
+	w := &c.watch
+	if !m.config.IsReliable || w.isSet || c.isSilent() {
+		return
+	}
+	wait := c.silence.since.Add(c.patience(m.config.SilenceLimit, c.conn.Activity())).Sub(now) + time.Millisecond
+	if w.isSet = true; w.timer == nil {
+		w.timer = time.AfterFunc(wait, func() { m.checkSilence(c) })
+	} else {
+		w.timer.Reset(wait)
+	}
+}
+
+func (m *Mesh) checkSilence(c *Connection) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c.watch.isSet = false
+	p, now := m.peers[c.address], time.Now()
+	if m.isClosing.Load() || p == nil || p.connection() != c || c.conn.Activity().Heard != c.silence.heard {
+		return
+	}
+	if c.noteSend(now, m.config.SilenceLimit); c.isSilent() {
+		m.requestDial(p, now)
+	}
+	m.watchSilence(c, now)
 }
 
 // MarkSilent records that no packet can arrive over the connection to an address.

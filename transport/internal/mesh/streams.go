@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// StreamEnvelopes is the number of the largest envelopes that may be in flight on a connection, or wait for it.
-const StreamEnvelopes = 4
-
 // answerDuration is the time within which a node sends all envelopes of an answer.
 const answerDuration = 10 * time.Millisecond
 

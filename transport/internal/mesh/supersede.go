@@ -17,6 +17,9 @@ const (
 
 // isPreferred reports whether the newer of two connections of a pair is kept.
 func (m *Mesh) isPreferred(newer, older *Connection) bool {
+	if newer.isAnonymous != older.isAnonymous && !older.isSilent() && m.areSimultaneous(newer, older) {
+		return older.isAnonymous // the peer does not know that both lead to this node
+	}
 	return older.isSilent() || !m.areSimultaneous(newer, older) || newer.diallerID(m.local.NodeID) < older.diallerID(m.local.NodeID)
 }
 
@@ -44,7 +47,7 @@ func (m *Mesh) supersede(loser, winner *Connection) {
 	switch {
 	case loser.isSilent():
 		m.closeAfter(loser, 0) // a goroutine may be waiting to send over it
-	case !m.areSimultaneous(loser, winner) || !m.areSimultaneous(winner, loser):
+	case loser.isAnonymous || !m.areSimultaneous(loser, winner) || !m.areSimultaneous(winner, loser):
 		m.closeAfter(loser, replacedCloseDelay)
 	default:
 		m.closeAfter(loser, endMarkerTimeout)

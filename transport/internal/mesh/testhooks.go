@@ -52,3 +52,10 @@ func ResetSilence(m *Mesh) {
 		c.silence = silence{}
 	}
 }
+
+// SetQueueExpiry lets envelopes wait for a slow machine.
+func SetQueueExpiry(m *Mesh, expiry time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.config.QueueExpiry = expiry
+}
