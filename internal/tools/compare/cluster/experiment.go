@@ -68,13 +68,13 @@ type node struct {
 // runCluster runs a cluster in this process and returns its measurements.
 func runCluster(p plan) (samples, error) {
 	e := &experiment{plan: p, library: openLibrary(p.Library, p.Sealed), nodes: make([]node, p.Size), results: samples{}}
-	if p.Library == nameQUIC {
+	if (variant{library: p.Library}).hasCertificates() {
 		dir, err := os.MkdirTemp("", "certificates")
 		if err != nil {
 			return nil, err
 		}
 		defer os.RemoveAll(dir)
-		library := quicLibrary{dir: dir, countsSocket: p.Calls.Broadcasts > 0}
+		library := tlsLibrary{name: p.Library, dir: dir, countsSocket: p.Calls.Broadcasts > 0}
 		if err := library.issue(p.Size); err != nil {
 			return nil, err
 		}

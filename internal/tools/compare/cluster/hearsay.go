@@ -11,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -71,10 +72,11 @@ func (l hearsayLibrary) transport() (udp.Config, uint64, error) {
 	return udp.Config{Listen: loopback, Keys: keys}, sealedFraming, err
 }
 
-// quicLibrary starts nodes over QUIC, with the certificates in a folder.
-type quicLibrary struct {
-	dir string
-	// countsSocket: the bytes are those of the socket, which then reads and writes one packet at a time. Otherwise
+// tlsLibrary starts nodes over QUIC or TCP, with the certificates in a folder.
+type tlsLibrary struct {
+	name string // nameQUIC or nameTCP
+	dir  string
+	// countsSocket: the bytes are those of QUIC's socket, which then reads and writes one packet at a time. Otherwise
 	// they are those of the envelopes alone, without the headers, acknowledgements and handshakes of QUIC.
 	countsSocket bool
 }
@@ -83,7 +85,7 @@ type quicLibrary struct {
 const quicReadBuffer = 7 << 20
 
 // issue writes the certificates of a cluster.
-func (l quicLibrary) issue(size int) error {
+func (l tlsLibrary) issue(size int) error {
 	ca, err := devca.New(clusterName, devca.Options{})
 	if err != nil {
 		return err
@@ -100,11 +102,28 @@ func (l quicLibrary) issue(size int) error {
 	return os.WriteFile(filepath.Join(l.dir, "ca.pem"), ca.Pair.CertPEM(), 0o600)
 }
 
-func (l quicLibrary) start(id, seed string) (member, error) {
-	cfg := quic.Config{
-		Listen:   netip.MustParseAddrPort("127.0.0.1:0"),
-		CertFile: filepath.Join(l.dir, id+".pem"), KeyFile: filepath.Join(l.dir, id+".key"), CAFile: filepath.Join(l.dir, "ca.pem"),
+// files returns the paths of a node's certificate and key, and of the authority's certificate.
+func (l tlsLibrary) files(id string) (cert, key, ca string) {
+	return filepath.Join(l.dir, id+".pem"), filepath.Join(l.dir, id+".key"), filepath.Join(l.dir, "ca.pem")
+}
+
+func (l tlsLibrary) start(id, seed string) (member, error) {
+	if l.name == nameQUIC {
+		return l.startQUIC(id, seed)
 	}
+	cfg := tcp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0")}
+	cfg.CertFile, cfg.KeyFile, cfg.CAFile = l.files(id)
+	m, err := startHearsay(hearsay.Config{NodeID: id, Transport: cfg}, seed, 0)
+	if err != nil {
+		return nil, err
+	}
+	m.isStream = true
+	return m, nil
+}
+
+func (l tlsLibrary) startQUIC(id, seed string) (member, error) {
+	cfg := quic.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0")}
+	cfg.CertFile, cfg.KeyFile, cfg.CAFile = l.files(id)
 	var counted *countingSocket
 	if l.countsSocket {
 		socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(cfg.Listen))
@@ -129,9 +148,10 @@ func (l quicLibrary) start(id, seed string) (member, error) {
 }
 
 type hearsayMember struct {
-	node    *hearsay.Node
-	framing uint64
-	socket  *countingSocket // nil if the counters of the transport count
+	node     *hearsay.Node
+	framing  uint64
+	socket   *countingSocket // nil if the counters of the transport count
+	isStream bool            // the envelopes count as TCP payload
 	// partial is the last view that has all members but does not show all of them as up.
 	partial *hearsay.View
 }
@@ -181,6 +201,9 @@ func (m *hearsayMember) crash() { _ = m.node.Close() }
 
 func (m *hearsayMember) sent() traffic {
 	stats := m.node.Stats().Transport
+	if m.isStream {
+		return traffic{packets: stats.Sent, streamBytes: stats.SentBytes}
+	}
 	if m.socket != nil { // with the acknowledgements of QUIC among the packets, the cluster would never count as quiet
 		return traffic{packets: stats.Sent, packetBytes: m.socket.sent().packetBytes}
 	}

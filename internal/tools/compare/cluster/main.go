@@ -5,7 +5,7 @@
 //
 // Each cluster runs alone in a process of its own, with the default configuration of its library:
 // memberlist's LAN configuration over UDP and TCP, and hearsay over UDP. Both run in plaintext and
-// encrypted, and hearsay also over QUIC.
+// encrypted, and hearsay also over QUIC and TCP. Their datagrams and payload are envelopes, without TLS.
 //
 // The variants take turns in several rounds, and the tables show medians. Every round
 // measures how the nodes join. The first round also measures everything else. With -repeat, every
@@ -21,13 +21,11 @@
 //	go run ./cluster -speed                # only the second table
 //	go run ./cluster -profile udp/large    # a CPU profile of one of its cells, in cpu.out
 //
-// The columns are grpc, udp and quic, and the rows small, large, requests and responses.
+// The columns are grpc, udp, quic and tcp, and the rows small, medium, large, requests and responses.
 //
 // # Performance targets
 //
-// Relative to gRPC, a small call takes at most 0.6 times the CPU over UDP, and no more over QUIC. A
-// large call takes at most 3 times the CPU, and a transfer reaches a third of the throughput. Not all
-// of these are reached: see docs/benchmarks/calls.md. The row labels give the targets beside serf.
+// The row labels give the targets. Not all of them are reached: see docs/benchmarks/calls.md.
 // Targets do not affect the exit code.
 package main
 
@@ -66,7 +64,7 @@ func main() {
 	flag.StringVar(&c.data, "data", "", "write all samples to this JSON `file`")
 	calls := flag.Bool("calls", false, "compare calls with the messages of serf and memberlist, and with gRPC")
 	speed := flag.Bool("speed", false, "only compare calls with gRPC")
-	profile := flag.String("profile", "", "write a CPU profile of one cell of -speed: grpc, udp or quic, a slash, and small, large, requests or responses")
+	profile := flag.String("profile", "", "write a CPU profile of one cell of -speed: grpc, udp, quic or tcp, a slash, and small, medium, large, requests or responses")
 	profileFile := flag.String("o", "cpu.out", "the file for -profile")
 	planned := flag.String("plan", "", "run one cluster that is described by this JSON, and print its measurements (used for child processes)")
 	flag.Parse()
@@ -158,7 +156,7 @@ func (c *comparison) run(ctx context.Context) error {
 func (c *comparison) runSize(n int, run func(variant, plan) error) error {
 	for round := range c.rounds {
 		for _, v := range variants {
-			if c.only != "" && c.only != v.String() || c.encrypted && !v.sealed && v.library != nameQUIC {
+			if c.only != "" && c.only != v.String() || c.encrypted && !v.sealed && !v.hasCertificates() {
 				continue
 			}
 			err := run(v, c.plan(v, n, round))

@@ -77,6 +77,7 @@ type library interface {
 const (
 	nameHearsay    = "hearsay"
 	nameQUIC       = "hearsay, QUIC"
+	nameTCP        = "hearsay, TCP"
 	nameMemberlist = "memberlist"
 	nameSerf       = "serf"
 )

@@ -29,12 +29,15 @@ func openUDPPair(response []byte) (pair, error) {
 	return p, p.start(openLibrary(nameHearsay, true), response)
 }
 
-func openQUICPair(response []byte) (pair, error) {
+func openQUICPair(response []byte) (pair, error) { return openTLSPair(nameQUIC, response) }
+func openTCPPair(response []byte) (pair, error)  { return openTLSPair(nameTCP, response) }
+
+func openTLSPair(name string, response []byte) (pair, error) {
 	dir, err := os.MkdirTemp("", "certificates")
 	if err != nil {
 		return nil, err
 	}
-	p, library := &hearsayPair{dir: dir}, quicLibrary{dir: dir}
+	p, library := &hearsayPair{dir: dir}, tlsLibrary{name: name, dir: dir}
 	if err := library.issue(2); err != nil {
 		p.close()
 		return nil, err

@@ -24,9 +24,12 @@ func (c variant) String() string {
 	return c.library
 }
 
+// hasCertificates reports whether a variant always uses TLS. Such a one has no counterpart in another library.
+func (c variant) hasCertificates() bool { return c.library == nameQUIC || c.library == nameTCP }
+
 // variants is the order of the columns, and of the runs in each round.
 var variants = []variant{
-	{nameMemberlist, false}, {nameHearsay, false}, {nameMemberlist, true}, {nameHearsay, true}, {nameQUIC, false},
+	{nameMemberlist, false}, {nameHearsay, false}, {nameMemberlist, true}, {nameHearsay, true}, {nameQUIC, false}, {nameTCP, false},
 }
 
 // row is one line of the table.
@@ -73,13 +76,13 @@ var rows = []row{
 func table(variants []variant, rows []row, results map[variant]samples) string {
 	var b strings.Builder
 	b.WriteString("|")
-	for i, v := range variants {
+	for _, v := range variants {
 		fmt.Fprintf(&b, " | %v", v)
-		if i%2 == 1 {
+		if v.library == nameHearsay {
 			b.WriteString(" | ×")
 		}
 	}
-	b.WriteString(" |\n|---|---:|---:|---:|---:|---:|---:|---:|\n")
+	fmt.Fprintf(&b, " |\n|---|%s\n", strings.Repeat("---:|", strings.Count(b.String(), " | ")))
 	for _, r := range rows {
 		if !r.isMeasured(variants, results) {
 			continue
@@ -88,7 +91,7 @@ func table(variants []variant, rows []row, results map[variant]samples) string {
 		for i, v := range variants {
 			got := results[v][r.metric]
 			fmt.Fprintf(&b, " | %s", r.cell(got))
-			if i%2 == 1 {
+			if v.library == nameHearsay {
 				fmt.Fprintf(&b, " | %s", ratio(results[variants[i-1]][r.metric].median(), got.median()))
 			}
 		}
