@@ -69,13 +69,14 @@ func (d *driver) Publish(events ...Event) { d.events.Publish(events...) }
 // StartHandler runs the handler of a call. The end of the node does not wait for it, so that it can call Leave.
 func (d *driver) StartHandler(job *methods.Job) {
 	n := (*Node)(d)
-	ctx := job.Context(n.running)
+	parent := job.Context(n.running)
 	go func() {
 		growStack()
-		if timeout, ok := job.Timeout(n.gossiper.At(time.Now())); ok {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, timeout)
-			defer cancel()
+		ctx, now := parent, time.Now()
+		if timeout, ok := job.Timeout(n.gossiper.At(now)); ok {
+			limited := &lazyDeadline{ctx: parent, deadline: now.Add(timeout)}
+			defer limited.cancel()
+			ctx = limited
 		}
 		job.Run(ctx, func(problem error) {
 			// Post fails if the node has ended. The caller learns that from the cluster.

@@ -64,7 +64,7 @@ func (g *Gossiper) Stop() error {
 func (g *Gossiper) loop() {
 	defer g.cfg.OnEnd()
 	defer close(g.done)
-	clock := func() membership.Instant { return g.At(time.Now()) }
+	clock := func() membership.Instant { return membership.Instant(time.Since(g.startedAt)) } // reads one clock, and time.Now two
 	ticker := g.cfg.NewTicker(g.cfg.TickInterval)
 	defer ticker.Stop()
 	ready := g.cfg.Transport.Ready()
@@ -81,9 +81,10 @@ func (g *Gossiper) loop() {
 		case <-ticker.C():
 		case <-ready:
 		case c := <-g.mailbox:
-			g.run(c, clock())
+			at := clock()
+			g.run(c, at)
 			if isPosted = c.done == nil; isPosted {
-				if at := clock(); burst.isLikely(wasPosted, at.Sub(now)) {
+				if burst.isLikely(wasPosted, at.Sub(now)) {
 					runtime.Gosched()
 					burst.yielded(len(g.mailbox), clock().Sub(at))
 				}

@@ -1,12 +1,15 @@
 package transport_test
 
 import (
+	"bytes"
 	"context"
 	"testing"
 	"testing/synctest"
 
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 )
 
 func TestDeliverWaitLosesNothingAndLeavesRoom(t *testing.T) {
@@ -50,4 +53,25 @@ func TestDeliverWaitEndsWithItsContextOrTheInbox(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestDeliverWaitReusesNoPayloadBeforeTheNextPoll(t *testing.T) {
+	inbox, from := newInbox(t, transport.InboxConfig{MaxEnvelopeBytes: 1 << 20}), transport.Inbound{Source: peer}
+	var previous *hearsayv1.Envelope
+	polled := make([]transport.Inbound, 1)
+	for i := range 60 {
+		next := transporttest.EnvelopeOfSize("peer", 3000)
+		if size := []int{0, 10, 3000, 3000, 250_000}[i%5]; size > 0 {
+			next = &hearsayv1.Envelope{App: []hearsayv1.AppMessage{{Payload: bytes.Repeat([]byte{byte(i)}, size)}, {Mark: 1}}}
+		}
+		encoded := next.AppendTo(nil)
+		if inbox.DeliverWait(t.Context(), from, encoded[:len(encoded)-1]) || !inbox.DeliverWait(t.Context(), from, encoded) {
+			t.Fatalf("want envelope %d queued, but not its truncated copy", i)
+		}
+		if previous != nil && !polled[0].Envelope.Equal(previous) {
+			t.Fatalf("envelope %d has changed", i-1)
+		}
+		previous = next
+		_, _ = inbox.Poll(polled)
+	}
 }
