@@ -1239,7 +1239,7 @@ components:
         type: object
         required: [network, address]
         properties:
-          network: {description: "Such as udp or quic.", type: string}
+          network: {description: "Such as udp, quic or tcp.", type: string}
           address: {$ref: "#/components/schemas/Address"}
           scope: {description: "The private network in which the address is valid, if any.", type: string}
 

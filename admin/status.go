@@ -18,7 +18,7 @@ type Status struct {
 	// Findings is the result of Node.Findings. It is nil whenever Agreement is, and for a node of an earlier release.
 	Findings []hearsay.Finding `json:"findings"`
 	// Keys are the keys and certificates that the node uses, and the certificates of the
-	// members to which it has a QUIC connection.
+	// members to which it has a QUIC or TCP connection.
 	Keys []transport.Key `json:"keys"`
 	// Stats are the node's counters.
 	Stats json.RawMessage `json:"stats"`

@@ -20,7 +20,7 @@ func (r *reader) check(name string) {
 		if !row.isRequired || row.isOfTransport() && !slices.Contains(s.transports(), row.section()) {
 			continue
 		}
-		if _, isSet := r.places[row.key]; !isSet {
+		if !r.isSet(row.key) {
 			r.reportSetting(row.key, Problem{Source: name, Field: row.key}, "is missing: "+lowerFirst(row.description))
 		}
 	}
@@ -50,6 +50,8 @@ func (r *reader) checkTransport(name, transport string) {
 		r.reportPackage(name, transport, c.Validate())
 	case "quic":
 		r.reportPackage(name, transport, s.quicConfig().Validate())
+	case "tcp":
+		r.checkTCP(name)
 	case "memory":
 		r.reportPackage(name, transport, s.Memory.Network.Validate())
 	}

@@ -26,6 +26,15 @@ quic:
   key_file: "{node_id}.key"
   ca_file: ca.pem
 `,
+	"tcp": `
+cluster: demo
+node_id: n1
+transport: tcp
+tcp:
+  cert_file: "{node_id}.pem"
+  key_file: "{node_id}.key"
+  ca_file: ca.pem
+`,
 	"memory": `
 cluster: demo
 node_id: n1
@@ -44,6 +53,7 @@ func complete(t interface {
 		t.Fatal(err)
 	}
 	s.UDP.Listen, s.UDP.Insecure = s.QUIC.Listen, true
+	s.TCP.Listen, s.TCP.Insecure = s.QUIC.Listen, true
 	return s
 }
 
@@ -55,6 +65,8 @@ func validate(s *Settings, section string) error {
 		return err
 	case "udp":
 		return s.UDP.Validate()
+	case "tcp":
+		return s.TCP.Validate()
 	case "quic":
 		return s.QUIC.Validate()
 	}

@@ -19,25 +19,25 @@ var hostname = os.Hostname
 // setComputedDefaults sets the defaults that depend on the host or on other
 // settings.
 func (r *reader) setComputedDefaults() {
-	isSet := func(key string) bool { _, isSet := r.places[key]; return isSet }
-	if !isSet("node_id") {
+	if !r.isSet("node_id") {
 		id, err := hostID()
 		if err != nil {
 			r.reportSetting("node_id", Problem{Source: "configuration", Field: "node_id"}, err.Error())
 		}
 		r.settings.Node.NodeID = id
 	}
+	r.setTCPDefaults()
 	if r.settings.Transport != "udp" {
 		return
 	}
 	// Without a key and without a choice of plaintext, only this host can reach the
 	// node.
 	c, ip := &r.settings.UDP, allAddresses()
-	isLocal := !isSet("udp.key_file") && !isSet("udp.insecure")
+	isLocal := !r.isSet("udp.key_file") && !r.isSet("udp.insecure")
 	if isLocal {
 		ip = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}
-	if !isSet("udp.listen") {
+	if !r.isSet("udp.listen") {
 		c.Listen = netip.AddrPortFrom(ip, DefaultPort)
 	}
 	if isLocal {

@@ -11,7 +11,10 @@
 //
 // The setting transport selects a transport, and the section of the same name
 // configures it. additional_transports lists further ones, for a cluster that
-// migrates from one transport to another. A program starts a node from its
+// migrates from one transport to another. Settings that the section tcp lacks are
+// inherited from quic, and addresses and filters also from udp.
+//
+// A program starts a node from its
 // configuration file like this:
 //
 //	settings, err := config.Load("node.yaml", os.Environ(), nil)

@@ -34,7 +34,7 @@ var introductions = map[string]string{
 
 <!-- Generated from the table in config/ by "make config-docs". Do not edit. -->
 
-This page lists every setting of a node. Only QUIC has required settings; a UDP node can start without any.
+This page lists every setting of a node. Only QUIC and TCP have required settings; a UDP node can start without any.
 [Configure a node](../guides/configuration.md) explains how to supply settings, and
 [Configuration syntax](configuration-syntax.md) how to write their values. An *envelope* is the message that a transport
 carries from one node to another.
@@ -47,8 +47,11 @@ carries from one node to another.
 Only the agent reads this section. A Go program rejects a file that contains it, and ignores its environment variables.
 A row such as ` + "`" + `agent.checks[].interval` + "`" + ` describes a field of a [list entry](configuration-syntax.md#lists-of-entries).
 `,
-	"udp":    "\n## UDP\n",
-	"quic":   "\n## QUIC\n",
+	"udp":  "\n## UDP\n",
+	"quic": "\n## QUIC\n",
+	"tcp": "\n## TCP\n\nA setting that is missing here is inherited from the `quic` section, even if the node does not use QUIC. Failing that,\n" +
+		"`listen`, `advertise`, `allow` and `deny` are inherited from `udp`. `advertise` is inherited only from the section that\n" +
+		"supplies `listen`, and TLS settings are not inherited with `insecure`. The defaults below apply last.\n",
 	"memory": "\n## Memory\n\nThe memory transport simulates a network inside one process, for tests and demos.\n",
 }
 

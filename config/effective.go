@@ -16,7 +16,8 @@ type Value struct {
 	// Text is the parsed value, with strings and file names in quotes. If the node computes the default at
 	// run time, Text describes that default instead.
 	Text string
-	// Source is "file:line", the name of an environment variable, "flag" or "default".
+	// Source is "file:line", the name of an environment variable, "flag" or "default". For a setting that
+	// TCP inherits, it is the key of the other setting, such as "quic.cert_file".
 	Source string
 }
 
@@ -32,6 +33,8 @@ func (s *Settings) Values() []Value {
 		}
 		value := Value{row.key, row.get(s), sourceDefault}
 		switch at, isSet := s.places[row.key]; {
+		case s.inherited[row.key] != "":
+			value.Source = s.inherited[row.key]
 		case at.Line > 0:
 			value.Source = fmt.Sprintf("%s:%d", at.Source, at.Line)
 		case at.Source == sourceEnvironment:

@@ -44,7 +44,7 @@ udp:
 	_, err := config.Parse("node.yaml", []byte(file), nil, nil)
 	fmt.Println(err)
 	// Output:
-	// node.yaml:3: transport: "upd" is not one of udp, quic, memory, did you mean "udp"?
+	// node.yaml:3: transport: "upd" is not one of udp, quic, tcp, memory, did you mean "udp"?
 	// node.yaml:4: probe_interval: 5 has no unit: write 5s or 5ms
 	// node.yaml:6: udp.listn: is not a setting, did you mean "listen"?
 	// node.yaml:7: udp.max_datagram_bytes: 9000 is out of range: give 512 to 1400

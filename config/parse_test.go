@@ -221,7 +221,7 @@ func TestNodesOfOneConfigurationShareSimulatedNetwork(t *testing.T) {
 	if network, _ := s.Network(); network != nil {
 		t.Error("the UDP transport has a simulated network")
 	}
-	s.Transport = "tcp"
+	s.Transport = "sctp"
 	if _, err := s.opener(s.Transport); err == nil {
 		t.Error("an unknown transport is accepted")
 	}

@@ -105,7 +105,7 @@ x.yaml:9: udp.deny: entry 1: "10.0.0.1/8" has bits set beyond its length: write 
 x.yaml:10: udp.send_queue: "1.5" is not a whole number: give 1 to 65536`},
 
 	{name: "a setting in the wrong place", source: minimal["memory"] + "listen: 127.0.0.1:0\n? [a, b]\n: c\n", want: `
-x.yaml:5: listen: is not a setting here, did you mean udp.listen or quic.listen?
+x.yaml:5: listen: is not a setting here, did you mean udp.listen or quic.listen or tcp.listen?
 x.yaml:6: a key is a list: write a name`},
 
 	{name: "seed for seeds", source: minimal["memory"] + "seed: [a:1]\nlatency: 1ms\n", want: `

@@ -27,6 +27,14 @@ type place struct {
 	Problem
 	// isReported is true if a problem of the setting was reported.
 	isReported bool
+	// values are the texts that the source has given.
+	values []string
+}
+
+// isSet reports whether a setting has a value from a source, valid or not.
+func (r *reader) isSet(key string) bool {
+	_, isSet := r.places[key]
+	return isSet
 }
 
 // keyMarks are the characters between the words of a key.
@@ -58,7 +66,7 @@ func (r *reader) apply(s setting, values []string, at Problem) {
 	for _, value := range values[:min(len(values), maxSuggestions)] {
 		r.warnAboutText(s, value, at)
 	}
-	r.places[s.key] = place{Problem: at, isReported: r.places[s.key].isReported}
+	r.places[s.key] = place{Problem: at, isReported: r.places[s.key].isReported, values: values}
 }
 
 // applyText sets one setting to the value of a variable or a flag.

@@ -13,7 +13,7 @@ import (
 // table returns all settings in the order of the documentation. The reader, the
 // documentation and the tests use it.
 func table() []setting {
-	return slices.Concat(nodeSettings(), stateSettings(), protocolSettings(), udpSettings(), quicSettings(), memorySettings())
+	return slices.Concat(nodeSettings(), stateSettings(), protocolSettings(), udpSettings(), quicSettings(), tcpSettings(), memorySettings())
 }
 
 // nodeSettings are the identity of the node, and how it finds and joins the
@@ -36,10 +36,11 @@ func nodeSettings() []setting {
 			"Replaces a running process that has the same [node ID](../operate/node-ids.md). By default, the node does not join "+
 				"if such a process responds at another address."),
 		choice("transport", transportNames, func(s *Settings) *string { return &s.Transport },
-			"Transport to use, configured by the section of the same name. Sections for unused transports are validated but have no effect.").withValue("udp"),
+			"Transport to use, configured by the section of the same name. Sections for unused transports are validated but have no effect, "+
+				"except for the settings that [TCP](#tcp) inherits.").withValue("udp"),
 		choices("additional_transports", additionalTransportNames, func(s *Settings) *[]string { return &s.AdditionalTransports },
-			"Extra transports to listen on while [switching transports](../operate/switch-transport.md), each configured by its "+
-				"own section. They are used to reach members that do not listen on `transport`."),
+			"Extra transports to listen on as a fallback or while [switching transports](../operate/switch-transport.md), each configured by its "+
+				"own section. They are used to reach members that do not listen or respond on `transport`."),
 		list("seeds", "list of host:port", parseSeed, func(s *Settings) *[]string { return &s.Node.Seeds },
 			"IP addresses or DNS names to contact when joining; the default port is 7946. One running seed is enough, and the "+
 				"list may include the node itself. A node with no other seed starts a new cluster. Agent flag: `-join`."),

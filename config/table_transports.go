@@ -13,10 +13,10 @@ import (
 
 // transportNames are the values of the setting transport. Each is also the name
 // of a section.
-var transportNames = []string{"udp", "quic", "memory"}
+var transportNames = []string{"udp", "quic", "tcp", "memory"}
 
 // additionalTransportNames are the values of the setting additional_transports.
-var additionalTransportNames = []string{"udp", "quic"}
+var additionalTransportNames = []string{"udp", "quic", "tcp"}
 
 // advertise is the address at which other nodes reach the node by one
 // transport.
@@ -115,17 +115,11 @@ func quicSettings() []setting {
 			"The UDP address to bind for incoming and outgoing connections. Use `[::]:7946` for all IPv4 and IPv6 addresses, or "+
 				"`0.0.0.0:7946` for IPv4 only. Port 0 picks a free port.").required(),
 		advertise("quic"),
-		file("quic.cert_file", func(s *Settings) *string { return &s.QUIC.CertFile },
-			"The node's certificate for mutual TLS, followed by any intermediates, in PEM format. The path may contain `{node_id}`.").required(),
-		file("quic.key_file", func(s *Settings) *string { return &s.QUIC.KeyFile },
-			"The private key of the certificate, in PEM format. The path may contain `{node_id}`.").required(),
-		file("quic.ca_file", func(s *Settings) *string { return &s.QUIC.CAFile },
-			"The certificates of the CAs trusted to issue peer certificates, in PEM format.").required(),
-		duration("quic.reload_interval", quic.MinReloadInterval, quic.MaxReloadInterval, quic.DefaultReloadInterval,
-			func(s *Settings) *time.Duration { return &s.QUIC.ReloadInterval },
-			"How often to check the certificate, key and CA files for changes."),
-		boolean("quic.post_quantum", func(s *Settings) *bool { return &s.QUIC.PostQuantum },
-			"Enables the hybrid key exchange X25519MLKEM768, at the cost of more CPU time and an extra packet per handshake."),
+		certFile("quic", func(s *Settings) *string { return &s.QUIC.CertFile }).required(),
+		keyFile("quic", func(s *Settings) *string { return &s.QUIC.KeyFile }).required(),
+		caFile("quic", func(s *Settings) *string { return &s.QUIC.CAFile }).required(),
+		reloadInterval("quic", func(s *Settings) *time.Duration { return &s.QUIC.ReloadInterval }),
+		postQuantum("quic", func(s *Settings) *bool { return &s.QUIC.PostQuantum }),
 		number("quic.handshake_rate", "handshakes per second", 1, quic.MaxHandshakeRate, quic.DefaultHandshakeRate,
 			func(s *Settings) *int { return &s.QUIC.HandshakeRate },
 			"Rate of incoming handshakes above which clients must first validate their address."),
@@ -153,16 +147,11 @@ func quicSettings() []setting {
 			func(s *Settings) *time.Duration { return &s.QUIC.StreamTimeout },
 			"Time limit for sending or receiving one envelope on a stream."),
 
-		number("quic.max_connections", "connections", quic.MinMaxConnections, quic.MaxMaxConnections, quic.DefaultMaxConnections,
-			func(s *Settings) *int { return &s.QUIC.MaxConnections },
-			"Maximum number of open connections. A node normally needs about ten, but a seed, or a node waiting for convergence,"+
-				" temporarily has one per member."),
+		maxConnections("quic", func(s *Settings) *int { return &s.QUIC.MaxConnections }),
 		number("quic.max_dials_in_flight", "handshakes", 1, quic.MaxMaxDialsInFlight, quic.DefaultMaxDialsInFlight,
 			func(s *Settings) *int { return &s.QUIC.MaxDialsInFlight },
 			"Maximum number of concurrent outgoing handshakes; others wait. The node lowers the limit while handshakes are slow."),
-		duration("quic.dial_timeout", quic.MinDialTimeout, quic.MaxDialTimeout, quic.DefaultDialTimeout,
-			func(s *Settings) *time.Duration { return &s.QUIC.DialTimeout },
-			"Time limit for a handshake."),
+		dialTimeout("quic", func(s *Settings) *time.Duration { return &s.QUIC.DialTimeout }),
 		duration("quic.backoff_min", quic.MinBackoff, quic.MaxBackoff, quic.DefaultBackoffMin,
 			func(s *Settings) *time.Duration { return &s.QUIC.BackoffMin },
 			"Delay before retrying a failed handshake. It doubles with each further failure."),
@@ -170,9 +159,7 @@ func quicSettings() []setting {
 			func(s *Settings) *time.Duration { return &s.QUIC.BackoffMax },
 			"Maximum delay between handshake retries. Must be at least `backoff_min`.").
 			withDefault("5s, or `backoff_min` if that is longer"),
-		duration("quic.idle_timeout", quic.MinIdleTimeout, quic.MaxIdleTimeout, quic.DefaultIdleTimeout,
-			func(s *Settings) *time.Duration { return &s.QUIC.IdleTimeout },
-			"Closes a connection that has received nothing for this long. Allow at least 60 probe intervals to avoid needless handshakes.").
+		idleTimeout("quic", func(s *Settings) *time.Duration { return &s.QUIC.IdleTimeout }).
 			withDefault("4s for each open connection, within 3m to 2h"),
 		duration("quic.keep_alive", quic.MinKeepAlive, quic.MaxIdleTimeout/2, 0,
 			func(s *Settings) *time.Duration { return &s.QUIC.KeepAlive },
@@ -180,6 +167,29 @@ func quicSettings() []setting {
 				"`idle_timeout`, or 90s if that is unset.").withDefault("disabled"),
 	}
 	return append(rows, filter("quic", func(s *Settings) *transport.Filter { return &s.QUIC.Filter })...)
+}
+
+func tcpSettings() []setting {
+	const needed = "none. Required unless `insecure` is true"
+	rows := []setting{
+		listen("tcp", func(s *Settings) *netip.AddrPort { return &s.TCP.Listen },
+			"The TCP address to bind. It may have the port number of UDP or QUIC. Port 0 picks a free port.").withDefault("`[::]:7946`"),
+		advertise("tcp"),
+		certFile("tcp", func(s *Settings) *string { return &s.TCP.CertFile }).withDefault(needed),
+		keyFile("tcp", func(s *Settings) *string { return &s.TCP.KeyFile }).withDefault(needed),
+		caFile("tcp", func(s *Settings) *string { return &s.TCP.CAFile }).withDefault(needed),
+		boolean("tcp.insecure", func(s *Settings) *bool { return &s.TCP.Insecure },
+			"Runs without encryption or authentication, so any host that can reach the port can join. Meant for a "+
+				"[service mesh](../operate/proxies.md) that provides both."),
+		reloadInterval("tcp", func(s *Settings) *time.Duration { return &s.TCP.ReloadInterval }),
+		postQuantum("tcp", func(s *Settings) *bool { return &s.TCP.PostQuantum }),
+		inboxSlots("tcp", func(s *Settings) *int { return &s.TCP.InboxSlots }),
+		maxConnections("tcp", func(s *Settings) *int { return &s.TCP.MaxConnections }).
+			withDefault(fmt.Sprint(quic.DefaultMaxConnections, ", or an eighth of the limit of open files if that is less")),
+		dialTimeout("tcp", func(s *Settings) *time.Duration { return &s.TCP.DialTimeout }),
+		idleTimeout("tcp", func(s *Settings) *time.Duration { return &s.TCP.IdleTimeout }),
+	}
+	return append(rows, filter("tcp", func(s *Settings) *transport.Filter { return &s.TCP.Filter })...)
 }
 
 func memorySettings() []setting {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"regexp"
 	"slices"
@@ -27,11 +28,16 @@ func (r *reader) warnAboutRepetition(s setting, at Problem) {
 	}
 }
 
-// warnAboutSections warns about each section of a transport that the node does not use.
+// warnAboutSections warns about each section of a transport that the node does not use. If TCP inherits from the
+// section, it warns about the other settings there.
 func (r *reader) warnAboutSections() {
-	known := r.settings.transports()
+	known, origins := r.settings.transports(), slices.Collect(maps.Values(r.settings.inherited))
 	for _, s := range r.table {
-		if at, isSet := r.places[s.key]; isSet && s.isOfTransport() && !slices.Contains(known, s.section()) {
+		switch at, isSet := r.places[s.key]; {
+		case !isSet || !s.isOfTransport() || slices.Contains(known, s.section()) || slices.Contains(origins, s.key):
+		case slices.ContainsFunc(origins, func(key string) bool { return strings.HasPrefix(key, s.section()+".") }):
+			r.warn(at.Problem, "has no effect, because the node does not run over %s, and tcp does not inherit it: remove it", s.section())
+		default:
 			known = append(known, s.section())
 			r.warn(at.Problem, "the settings of %s have no effect, because the node runs over %s: to use them, write transport: %[1]s", s.section(), r.settings.Transport)
 		}

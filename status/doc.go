@@ -28,7 +28,7 @@
 //	           within a second, or has stopped
 //	findings   the problems that the node knows: kind, nodes, problem, remedy; null like agreement
 //	keys       keys and certificates of the node, and the certificates of members to which it
-//	           has a QUIC connection: network, node_id, fingerprint, use, expires_at
+//	           has a TLS connection: network, node_id, fingerprint, use, expires_at
 //	stats      the fields of hearsay.Stats in snake_case. Durations are in seconds and end in
 //	           _seconds. Dropped messages are counted by cause. A histogram has its count and sum
 //

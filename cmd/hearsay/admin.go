@@ -35,7 +35,7 @@ func adminAddress(flag string, create bool) (string, error) {
 	}
 	address, err := defaultAddress(systemFolder, create)
 	if err != nil {
-		return "", fmt.Errorf("-admin has no default here: %w; give an address such as tcp://127.0.0.1:7946", err)
+		return "", fmt.Errorf("-admin has no default here: %w; give an address such as tcp://127.0.0.1:9748", err)
 	}
 	if !create {
 		address = sharedAddress(systemFolder, address)

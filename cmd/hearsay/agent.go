@@ -32,10 +32,8 @@ type agent struct {
 	host host
 	file string
 	// settings override the file, in the order of the command line.
-	settings []string
-	names    settingNames
-	// udpFlag is the name of a flag that sets UDP, or empty if there is none.
-	udpFlag      string
+	settings     []string
+	names        settingNames
 	seeds        []string
 	address      string
 	metrics      string
@@ -66,6 +64,7 @@ func agentCommand(h host) *cobra.Command {
 By default, the node ID is the host name and only nodes on this host can join. To accept other
 hosts on port 7946, create a key file with "hearsay keygen -file FILE", copy it to every node
 and pass it with -key. Alternatively, -insecure accepts other hosts without encryption.
+Where UDP is blocked, use -set transport=tcp with certificates from "hearsay cert".
 
 With -data-dir, the agent remembers its peers and any changes made at run time across restarts.
 With -health-check, the member is unhealthy until every check has passed, and whenever one
@@ -109,22 +108,19 @@ The exit code is the same whether the agent is stopped by "hearsay leave" or by 
 func (a *agent) register(set *pflag.FlagSet) {
 	a.names.shorthands = make(map[string]string)
 	flags := agentFlags{set, &a.settings, &a.names}
-	udp := func(name, key string) func(string) error {
-		return func(value string) error {
-			a.settings, a.udpFlag = append(a.settings, key+"="+value), name
-			return nil
-		}
-	}
 	flags.define("join", "seeds", "seed node to join, as `host` or host:port (repeatable)", addSeeds(&a.seeds))
 	flags.define("key", "udp.key_file", "accept other hosts, and encrypt traffic with the keys in this `file`", func(name string) error {
 		path, err := filepath.Abs(name) // settings are relative to the configuration file
-		a.settings, a.udpFlag = append(a.settings, "udp.key_file="+path, "udp.insecure=false"), "key"
+		a.settings = append(a.settings, "udp.key_file="+path, "udp.insecure=false")
 		return err
 	})
 	flags.BoolFunc("insecure", "accept other hosts without encryption; any host that can reach the port can join",
-		flags.shorthand("insecure", "udp.insecure", udp("insecure", "udp.insecure")))
+		flags.shorthand("insecure", "udp.insecure", func(value string) error {
+			a.settings = append(a.settings, "udp.insecure="+value)
+			return nil
+		}))
 	flags.setting("id", "node_id", "unique `ID` of the node (default: the host name)")
-	flags.define("listen", "udp.listen", "UDP `address` to bind, such as 10.0.0.1:7946, or :7946 for all interfaces", udp("listen", "udp.listen"))
+	flags.setting("listen", "udp.listen", "`address` to bind for UDP, and by default for TCP, such as 10.0.0.1:7946, or :7946 for all interfaces")
 	flags.StringVar(&a.file, "config", "", "YAML configuration `file`; environment variables and other flags override it")
 	flags.Func("set", "override any setting, as `key=value`, such as zone=eu-1 (repeatable)", func(pair string) error {
 		key, _, _ := strings.Cut(pair, "=")
@@ -236,10 +232,10 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	}
 	a.names.nameFlags(s.Warnings)
 	if s.Transport == "memory" {
-		return nil, errors.New("transport is memory: it connects nodes within one process only; give udp or quic")
+		return nil, errors.New("transport is memory: it connects nodes within one process only; give udp, quic or tcp")
 	}
-	if a.udpFlag != "" && s.Transport != "udp" && !slices.Contains(s.AdditionalTransports, "udp") {
-		return nil, usagef("-%s is for UDP, but the transport is %[2]s: change the settings of %[2]s in the file or with -set", a.udpFlag, s.Transport)
+	if err := a.checkUDPFlags(s); err != nil {
+		return nil, err
 	}
 	if s.Transport == "udp" && s.UDP.Listen.Addr().IsLoopback() {
 		if err := a.checkLoopback(s, log); err != nil {
@@ -250,7 +246,7 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	node, err := s.Config()
 	c := &agentConfig{settings: s, agent: own, node: &node, log: log}
 	c.files = a.files(c)
-	return c, errors.Join(err, c.files.checkDistinct())
+	return c, errors.Join(err, c.files.checkDistinct(), a.checkTCPPort(s, own))
 }
 
 // checkLoopback handles a node that listens only to this host. If -join names another host, it

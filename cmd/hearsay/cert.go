@@ -17,7 +17,7 @@ func certCommand() *cobra.Command {
 	return newParent(&cobra.Command{
 		Use:   "cert COMMAND",
 		Short: "Create development certificates for mutual TLS (mTLS)",
-		Long: `Creates certificates for the QUIC transport, which authenticates nodes with mutual TLS. A node's
+		Long: `Creates certificates for QUIC and TCP, which authenticate nodes with mutual TLS. A node's
 certificate contains its node ID and the cluster name. Each node needs its own certificate and
 private key, plus ca.pem. Never distribute ca.key: anyone who has it can add nodes to the
 cluster.`,

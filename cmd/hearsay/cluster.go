@@ -22,6 +22,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 )
 
 // clusterFlags is a command that reads the view of a cluster. It either joins
@@ -49,7 +50,7 @@ Pass the configuration file of any node, even a running one: the observer uses i
 and port, and leaves the node's data untouched. It contacts that node and its seeds. Members
 neither list nor probe an observer. HEARSAY_ environment variables override the file as usual.
 
-Over QUIC, an observer needs its own certificate, signed by the cluster's CA:
+Over QUIC or TCP with TLS, an observer needs its own certificate, signed by the cluster's CA:
 
   hearsay cert node -cluster NAME -id ops -dir DIR
   hearsay members -config FILE -id ops -cert DIR/ops.pem -key DIR/ops.key
@@ -60,9 +61,9 @@ Observers that run at the same time need different certificates.`
 func (c *clusterFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.file, "config", "", "join as an observer, using a node's configuration `file`")
 	flags.StringVar(&c.admin, "admin", "", adminHelp)
-	flags.StringVar(&c.id, "id", "", "unique node `ID` of the observer; over QUIC it must match the certificate (default: observer- and a random suffix)")
-	flags.StringVar(&c.certFile, "cert", "", "PEM `file` with the observer's QUIC certificate (default quic.cert_file, with -id as {node_id})")
-	flags.StringVar(&c.keyFile, "key", "", "PEM `file` with the observer's QUIC private key (default quic.key_file, with -id as {node_id})")
+	flags.StringVar(&c.id, "id", "", "unique node `ID` of the observer; with TLS it must match the certificate (default: observer- and a random suffix)")
+	flags.StringVar(&c.certFile, "cert", "", "PEM `file` with the observer's certificate (default: cert_file of quic or tcp, with -id as {node_id})")
+	flags.StringVar(&c.keyFile, "key", "", "PEM `file` with the observer's private key (default: key_file of quic or tcp, with -id as {node_id})")
 	flags.Func("seed", "additional seed for the observer, as `host` or host:port (repeatable)", addSeeds(&c.seeds))
 	durationVar(flags, &c.timeout, "timeout", cmp.Or(c.timeout, defaultTimeout), "maximum `time` to wait for the cluster")
 }
@@ -88,14 +89,15 @@ func (c *clusterFlags) configuration(environ []string) (hearsay.Config, error) {
 	if err != nil {
 		return hearsay.Config{}, err
 	}
-	networks := append([]string{s.Transport}, s.AdditionalTransports...)
-	switch usesQUIC := slices.Contains(networks, quic.Network); {
+	networks := networksOf(s)
+	usesTLS := slices.Contains(networks, quic.Network) || slices.Contains(networks, tcp.Network) && !s.TCP.Insecure
+	switch {
 	case s.Transport == "memory":
 		return hearsay.Config{}, fmt.Errorf("%s: transport is memory: it connects nodes within one process only", c.file)
 	case c.id == s.Node.NodeID:
 		return hearsay.Config{}, usagef("-id %s is the node of %s: give another node ID", c.id, c.file)
-	case c.id == "" && usesQUIC:
-		return hearsay.Config{}, usagef("with QUIC, an observer needs its own certificate: create one and give -id, -cert and -key; see \"hearsay members -h\"")
+	case c.id == "" && usesTLS:
+		return hearsay.Config{}, usagef("with QUIC or TCP, an observer needs its own certificate: create one and give -id, -cert and -key; see \"hearsay members -h\"")
 	case c.id == "":
 		c.id = randomID()
 	}
@@ -117,9 +119,11 @@ func (c *clusterFlags) recordFlags() {
 	}
 	if c.certFile != "" {
 		c.names.record("quic.cert_file", "-cert")
+		c.names.record("tcp.cert_file", "-cert")
 	}
 	if c.keyFile != "" {
 		c.names.record("quic.key_file", "-key")
+		c.names.record("tcp.key_file", "-key")
 	}
 }
 
@@ -134,6 +138,11 @@ func (c *clusterFlags) makeObserver(s *config.Settings, networks []string) {
 	s.UDP.Listen, s.QUIC.Listen = c.host.observerAddress(s.UDP.Listen), c.host.observerAddress(s.QUIC.Listen)
 	s.QUIC.CertFile = cmp.Or(c.certFile, s.QUIC.CertFile)
 	s.QUIC.KeyFile = cmp.Or(c.keyFile, s.QUIC.KeyFile)
+	s.TCP.Listen = c.host.observerAddress(s.TCP.Listen)
+	if !s.TCP.Insecure {
+		s.TCP.CertFile = cmp.Or(c.certFile, s.TCP.CertFile)
+		s.TCP.KeyFile = cmp.Or(c.keyFile, s.TCP.KeyFile)
+	}
 }
 
 // nodeAddresses returns the advertised and the bound addresses of the node in
@@ -150,8 +159,11 @@ func nodeAddresses(s *config.Settings, networks []string) []string {
 	}
 	for _, network := range networks {
 		listen := s.UDP.Listen
-		if network == quic.Network {
+		switch network {
+		case quic.Network:
 			listen = s.QUIC.Listen
+		case tcp.Network:
+			listen = s.TCP.Listen
 		}
 		switch byNetwork, advertised := s.Node.AdvertiseBy[network], s.Node.Advertise; {
 		case byNetwork.IsValid():
@@ -208,7 +220,7 @@ func (c *clusterFlags) join(ctx context.Context) (*hearsay.Node, error) {
 	err = c.names.reword(err)
 	if _, ok := errors.AsType[*quic.CertificateError](err); ok {
 		return nil, fmt.Errorf("%w\nan observer needs its own certificate: run hearsay cert node -cluster %q -id %q "+
-			"on the host with the CA key, and then give -id %s; give -cert and -key too if quic.cert_file does not contain {node_id}",
+			"on the host with the CA key, and then give -id %s; give -cert and -key too if cert_file does not contain {node_id}",
 			err, cfg.Cluster, cfg.NodeID, cfg.NodeID)
 	}
 	if err != nil {

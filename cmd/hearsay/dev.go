@@ -22,6 +22,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -80,7 +81,7 @@ the network. Build the simulator's files with "make sim-page" in the hearsay rep
 func (d *dev) register(flags *pflag.FlagSet) {
 	flags.IntVar(&d.nodes, "nodes", 8, "`number` of nodes")
 	flags.IntVar(&d.shards, "shards", 256, "`number` of shards to distribute among the nodes; 0 for none")
-	flags.StringVar(&d.transport, "transport", udp.NetworkName, "`name` of the transport: udp, quic or memory")
+	flags.StringVar(&d.transport, "transport", udp.NetworkName, "`name` of the transport: udp, quic, tcp or memory")
 	flags.StringVar(&d.address, "web", pageAddress, "loopback `address` of the web UI")
 	flags.StringVar(&d.simulator, "simulator", "", "serve the browser simulator from this `directory`, such as dist/simulator")
 }
@@ -245,20 +246,20 @@ func (d *dev) opener(ctx context.Context) (open func(id string) (transport.Opene
 		}
 		go func() { _ = memory.Drive(ctx, network, time.Millisecond) }() // ends with ctx
 		return func(string) (transport.Opener, error) { return memory.Config{Network: network}, nil }, remove, nil
-	case quic.Network:
+	case quic.Network, tcp.Network:
 		folder, err := os.MkdirTemp("", "hearsay-dev")
 		if err != nil {
 			return nil, nil, err
 		}
-		open, err := quicOpener(folder)
+		open, err := d.certifiedOpener(folder)
 		return open, func() { _ = os.RemoveAll(folder) }, err
 	}
-	return nil, nil, usagef("-transport %q: give udp, quic or memory", d.transport)
+	return nil, nil, usagef("-transport %q: give udp, quic, tcp or memory", d.transport)
 }
 
-// quicOpener creates an authority in a folder, and returns a function that issues the
+// certifiedOpener creates an authority in a folder, and returns a function that issues the
 // certificate of each node.
-func quicOpener(folder string) (func(id string) (transport.Opener, error), error) {
+func (d *dev) certifiedOpener(folder string) (func(id string) (transport.Opener, error), error) {
 	authority, err := devca.New(devCluster, devca.Options{})
 	if err != nil {
 		return nil, err
@@ -274,7 +275,10 @@ func quicOpener(folder string) (func(id string) (transport.Opener, error), error
 		if err := certificate.Write(folder, true); err != nil {
 			return nil, err
 		}
-		return quic.Config{Listen: loopback, CertFile: certificate.CertFile(folder),
-			KeyFile: certificate.KeyFile(folder), CAFile: authority.Pair.CertFile(folder)}, nil
+		cert, key, ca := certificate.CertFile(folder), certificate.KeyFile(folder), authority.Pair.CertFile(folder)
+		if d.transport == tcp.Network {
+			return tcp.Config{Listen: loopback, CertFile: cert, KeyFile: key, CAFile: ca}, nil
+		}
+		return quic.Config{Listen: loopback, CertFile: cert, KeyFile: key, CAFile: ca}, nil
 	}, nil
 }

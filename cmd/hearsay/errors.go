@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/config"
@@ -15,8 +16,8 @@ import (
 
 // libraryPrefixes only say which layer an error passed through.
 var libraryPrefixes = []string{
-	"hearsay", "admin", "clusterstate", "discovery", "membership", "placement", "quic", "quorum", "udp",
-	"Transport", "AdditionalTransports", "AdditionalTransports[0]", "Config.Services", "Services", "join", "quarantine",
+	"hearsay", "admin", "clusterstate", "discovery", "membership", "placement", "quic", "quorum", "tcp", "udp",
+	"Transport", "AdditionalTransports", "AdditionalTransports[0]", "AdditionalTransports[1]", "Config.Services", "Services", "join", "quarantine",
 }
 
 // userText matches a quote or a position in a file. What follows it may be the user's own text, such as a YAML key.
@@ -83,6 +84,8 @@ func (n settingNames) typed(v config.Value) string {
 		return flags[len(flags)-1]
 	case strings.HasPrefix(v.Source, "HEARSAY_"):
 		return v.Source
+	case inheritedKey.MatchString(v.Source):
+		return n.typed(config.Value{Key: v.Source})
 	case v.Source == "default":
 		return cmp.Or(n.shorthands[v.Key], v.Key)
 	}
@@ -90,8 +93,12 @@ func (n settingNames) typed(v config.Value) string {
 }
 
 var (
-	// aboutQUIC tells QUIC's errors from UDP's, whose fields have the same names.
-	aboutQUIC = regexp.MustCompile(`\bquic: |\b(Cert|Key|CA)File `)
+	// inheritedKey matches the source of a setting that TCP inherits.
+	inheritedKey = regexp.MustCompile(`^(udp|quic)\.\w+$`)
+	// transportPrefix matches the prefix of a transport's error.
+	transportPrefix = regexp.MustCompile(`(?:^|: )(quic|tcp): `)
+	// certificateFile matches a certificate error, from its field on.
+	certificateFile = regexp.MustCompile(`\b((?:Cert|Key|CA)File) (.*)`)
 	// subject matches the first word of a line, where the agent's own errors name their setting.
 	subject = regexp.MustCompile(`^[^\s:,]*`)
 )
@@ -108,11 +115,26 @@ func (n settingNames) reword(err error) error {
 	return rewordedError{err, text.String()}
 }
 
-func (n settingNames) rewordLine(line string) string {
-	transport := "udp"
-	if aboutQUIC.MatchString(line) {
-		transport = "quic"
+// transportOf returns the transport that a line of an error is about. The fields of transports have the same names.
+func (n settingNames) transportOf(line string) string {
+	if prefix := transportPrefix.FindStringSubmatch(line); prefix != nil {
+		return prefix[1]
 	}
+	file := certificateFile.FindStringSubmatch(line)
+	if file == nil {
+		return "udp"
+	}
+	for _, v := range n.values {
+		name, _ := strconv.Unquote(v.Text)
+		if strings.HasPrefix(v.Key, "tcp.") && notation.GoField(v.Key) == file[1] && strings.HasPrefix(file[2], name+":") {
+			return "tcp"
+		}
+	}
+	return "quic"
+}
+
+func (n settingNames) rewordLine(line string) string {
+	transport := n.transportOf(line)
 	line = withoutPrefixes(line)
 	first := subject.FindString(line)
 	fields := make(map[string]string)

@@ -32,7 +32,7 @@ func TestInvalidConfigurationEndsAgentWithItsOwnCode(t *testing.T) {
 		{"missing file", []string{"-config", filepath.Join(dir, "missing.yaml")}, exitConfig, "does not exist"},
 		{"folder", []string{"-config", dir}, exitConfig, "is a directory"},
 		{"invalid -set", []string{"-set", "probe_interval=5"}, exitConfig, "has no unit"},
-		{"transport within one process", []string{"-set", "transport=memory"}, exitConfig, "give udp or quic"},
+		{"transport within one process", []string{"-set", "transport=memory"}, exitConfig, "give udp, quic or tcp"},
 		{"folder as the state file", []string{"-config", write("state.yaml", id+"state_file: .\n")}, exitConfig, "is not a regular file"},
 		{"missing key", []string{"-config", write("key.yaml", "node_id: a\nudp: {listen: '127.0.0.1:0', key_file: keys}\n")}, exitFailure, "copy the file from another node"},
 		{"unknown flag", []string{"-confg", "x"}, exitUsage, "-config"},

@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -57,11 +58,16 @@ func startInMemory(ctx context.Context, t *testing.T, cfg gossip.Config) (*gossi
 		return nil, errors.New("a node in memory has only one transport")
 	}
 	var socket net.PacketConn
+	var listener net.Listener
 	var err error
 	switch c := cfg.Transport.(type) {
 	case udp.Config:
 		socket, err = testnode.Network(t).ListenPacket(c.Listen)
 		c.Conn, c.Listen = socket, netip.AddrPort{}
+		cfg.Transport = c
+	case tcp.Config:
+		listener, err = testnode.Network(t).Listen(c.Listen)
+		c.Listener, c.Listen, c.Dial = listener, netip.AddrPort{}, testnode.Network(t).DialContext
 		cfg.Transport = c
 	case quic.Config:
 		socket, err = testnode.Network(t).ListenPacket(c.Listen)
@@ -75,6 +81,9 @@ func startInMemory(ctx context.Context, t *testing.T, cfg gossip.Config) (*gossi
 	node, err := gossip.Start(ctx, cfg)
 	if err != nil && socket != nil {
 		_ = socket.Close()
+	}
+	if err != nil && listener != nil {
+		_ = listener.Close()
 	}
 	return node, err
 }

@@ -22,8 +22,8 @@ func keysCommand(h host) *cobra.Command {
 		Use:   "keys",
 		Short: "List a running node's keys and certificates",
 		Long: `Lists a node's keys and the expiry dates of its certificates, without revealing any secret. Over
-QUIC, it also lists the trusted CAs and the certificates of connected peers. With -all, it asks
-every member for its own keys and CAs, and exits with code 4 if any member does not respond.
+QUIC and TCP, it also lists the trusted CAs and the certificates of connected peers. With -all, it
+asks every member for its own keys and CAs, and exits with code 4 if any member does not respond.
 
 KEY is the name of a UDP key, as shown by "hearsay keygen list", or the beginning of a
 certificate's SHA-256 fingerprint. For a node's own certificate, EXPIRES is the earliest expiry

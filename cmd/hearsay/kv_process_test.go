@@ -29,10 +29,10 @@ func (c *kvCluster) start(id string, hasFile bool) {
 	if hasFile {
 		args = append(args, "-kv-file", filepath.Join(c.folder, id+".db"))
 	}
-	if c.network == "quic" {
+	if c.network != "udp" {
 		name := filepath.Join(c.folder, id)
-		args = append(args, "-config", configure(c.T, "transport: quic\nquic: {listen: '127.0.0.1:0', cert_file: %q, key_file: %q, ca_file: %q}\n",
-			name+".pem", name+".key", filepath.Join(c.folder, "ca.pem")))
+		args = append(args, "-config", configure(c.T, "transport: %s\n%[1]s: {listen: '127.0.0.1:0', cert_file: %q, key_file: %q, ca_file: %q}\n",
+			c.network, name+".pem", name+".key", filepath.Join(c.folder, "ca.pem")))
 	}
 	for _, other := range c.agents {
 		args = append(args, "-join", other.bound)
@@ -62,7 +62,7 @@ func (c *kvCluster) requireEverywhere(key, want string) {
 
 func TestKVOfProcessesSurvivesRestarts(t *testing.T) {
 	testenv.Long(t)
-	for _, network := range []string{"udp", "quic"} {
+	for _, network := range []string{"udp", "quic", "tcp"} {
 		t.Run(network, func(t *testing.T) {
 			t.Parallel()
 			c := &kvCluster{t, thisHost(), network, t.TempDir(), make(map[string]process)}

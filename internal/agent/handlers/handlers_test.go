@@ -18,6 +18,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -182,18 +183,21 @@ func TestPlaintextBeyondLoopbackIsRefused(t *testing.T) {
 	local, all := netip.MustParseAddrPort("127.0.0.1:1"), netip.MustParseAddrPort("[::]:1")
 	safe := udp.Config{Listen: all, KeyFile: "keys"}
 	for _, c := range []struct {
-		udp  udp.Config
-		want string
+		opener transport.Opener
+		want   string
 	}{
 		{safe, "<nil>"},
+		{tcp.Config{Listen: all, CertFile: "n1.pem"}, "<nil>"},
+		{tcp.Config{Listen: local, Insecure: true}, "<nil>"},
+		{tcp.Config{Listen: all, Insecure: true}, "instead of tcp.insecure"},
 		{udp.Config{Listen: local, Insecure: true}, "<nil>"},
 		{udp.Config{Listen: all, KeyFile: "keys", Plaintext: udp.PlaintextRefuse}, "<nil>"},
 		{udp.Config{Listen: all, Insecure: true}, "give -key FILE"},
 		{udp.Config{Listen: all, KeyFile: "keys", Plaintext: udp.PlaintextSend}, "udp.plaintext is send"},
 		{udp.Config{Listen: all, KeyFile: "keys", Plaintext: udp.PlaintextAccept}, "udp.plaintext is accept"},
 	} {
-		requirePart(t, CheckNode(&hearsay.Config{Transport: c.udp}), c.want)
-		requirePart(t, CheckNode(&hearsay.Config{Transport: safe, AdditionalTransports: []transport.Opener{c.udp}}), c.want)
+		requirePart(t, CheckNode(&hearsay.Config{Transport: c.opener}), c.want)
+		requirePart(t, CheckNode(&hearsay.Config{Transport: safe, AdditionalTransports: []transport.Opener{c.opener}}), c.want)
 	}
 	requirePart(t, CheckNode(&hearsay.Config{Transport: safe, Observer: true}), "observer")
 }

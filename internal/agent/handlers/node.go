@@ -6,6 +6,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -16,6 +17,10 @@ func CheckNode(cfg *hearsay.Config) error {
 		return errors.New("an observer is not a member and cannot handle calls or messages: remove the handlers, or the setting observer")
 	}
 	for _, opener := range append([]transport.Opener{cfg.Transport}, cfg.AdditionalTransports...) {
+		if c, ok := opener.(tcp.Config); ok && c.Insecure && !c.Listen.Addr().IsLoopback() {
+			return fmt.Errorf("TCP accepts plaintext at %v, so every host that reaches the port could run the handlers: "+
+				"give it certificates instead of tcp.insecure, or listen on 127.0.0.1 behind a proxy that authenticates", c.Listen)
+		}
 		switch c, isUDP := opener.(udp.Config); {
 		case !isUDP || c.Listen.Addr().IsLoopback():
 		case c.Insecure:

@@ -2,6 +2,7 @@ package memnet
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -41,6 +42,17 @@ func (n *Network) Listen(at netip.AddrPort) (*Listener, error) {
 // DialContext connects to the listener with an address such as 127.0.0.1:80. As with TCP, it does
 // not wait for Accept. It has the signature that http.Transport needs.
 func (n *Network) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return n.dial(ctx, netip.Addr{}, network, address)
+}
+
+// DialFrom returns a DialContext whose connections come from an IP address other than loopback.
+func (n *Network) DialFrom(ip netip.Addr) func(ctx context.Context, network, address string) (net.Conn, error) {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		return n.dial(ctx, ip, network, address)
+	}
+}
+
+func (n *Network) dial(ctx context.Context, from netip.Addr, network, address string) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err == nil {
 		err = ctx.Err()
@@ -56,7 +68,7 @@ func (n *Network) DialContext(ctx context.Context, network, address string) (net
 	}
 	state := new(monitor)
 	state.init()
-	client := &conn{state: state, at: netip.AddrPortFrom(loopback(to.Addr()), n.listeners.choose())}
+	client := &conn{state: state, at: netip.AddrPortFrom(cmp.Or(from, loopback(to.Addr())), n.listeners.choose())}
 	client.peer = &conn{state: state, at: to, peer: client}
 	l.state.update(func() { l.backlog = append(l.backlog, client.peer) })
 	return client, nil
