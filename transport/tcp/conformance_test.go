@@ -1,6 +1,7 @@
 package tcp
 
 import (
+	"net"
 	"net/netip"
 	"testing"
 
@@ -79,7 +80,10 @@ func TestConformanceOnKernelSockets(t *testing.T) {
 		h.SilentAddress, h.Timeout = nil, testenv.Hung
 		h.ClosedPort = func(t testing.TB) netip.AddrPort { // a connection holds it, so that no other program gets it
 			l := &lab{TB: t}
-			return addrPort(l.connect(addrPort(l.listen(netip.AddrPort{}).Addr())).LocalAddr())
+			conn, err := net.Dial("tcp", l.listen(netip.AddrPort{}).Addr().String())
+			l.check(err)
+			t.Cleanup(func() { conn.Close() })
+			return addrPort(conn.LocalAddr())
 		}
 		t.Run(name, func(t *testing.T) { transporttest.Run(t, h) })
 	}

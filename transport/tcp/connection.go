@@ -2,8 +2,9 @@ package tcp
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
@@ -26,7 +27,11 @@ type connection struct {
 }
 
 // newSession returns a number that no other connection has, not even one of an earlier process. It is no secret.
-func newSession() uint64 { return rand.Uint64() }
+func newSession() uint64 {
+	var random [8]byte
+	_, _ = rand.Read(random[:]) // never fails
+	return binary.BigEndian.Uint64(random[:])
+}
 
 // newConnection returns the connection of a main socket.
 func (n *network) newConnection(s *socket, h mesh.Handshake, peer hello, roundTrip time.Duration) *connection {

@@ -34,8 +34,11 @@ type bulkSocket struct {
 func (s *bulkSocket) sendWatched(payload []byte) error {
 	s.mu.Lock()
 	s.isSending, s.heardAtSend = true, s.raw.heard.Load()
+	if s.heardAtSend != s.heardAtTick {
+		s.heardAtTick, s.quiet = s.heardAtSend, 0
+	}
 	if !s.isWatched {
-		s.isWatched, s.heardAtTick, s.quiet = true, s.heardAtSend, 0
+		s.isWatched = true
 		time.AfterFunc(stallTick, s.tick)
 	}
 	s.mu.Unlock()

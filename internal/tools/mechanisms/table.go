@@ -13,6 +13,21 @@ type suite struct {
 }
 
 var suites = []suite{
+	{"transport/tcp", []mechanism{
+		{"tcp: claims", "transport/internal/mesh/claim.go", "func (m *Mesh) grantClaim(", "return", "TestAddressBehindAProxyCountsOnceItWasReached"},
+		{"tcp: no claim to a taken address", "transport/internal/mesh/claim.go", "func (m *Mesh) grantClaim(", "if p := m.peers[c.claim]; p != nil { p.unbind() }", "TestClaimDisplacesNoConnection"},
+		{"tcp: a dial settles a claim", "transport/internal/mesh/claim.go", "func (p *peer) isClaimed(", "return false", "TestEarlierClaimGetsNothingOfTheOwner"},
+		{"tcp: a false claim is no evidence", "transport/internal/mesh/claim.go", "func (m *Mesh) answersRefutedClaim(", "return false", "TestAnswerToALiarIsNoEvidenceAgainstTheOwner"},
+		{"tcp: no claim before the address works", "transport/tcp/claim.go", "func (n *network) addClaim(", "n.reachedAt = n.ownAddress(s)", "TestIncomingConnectionHidesNoWrongAddress"},
+		{"tcp: second addresses", "transport/tcp/claim.go", "func (n *network) readClaim(", "h.target = n.ownAddress(s)", "TestAnswersComeFromTheDialledAddress"},
+		{"tcp: watch for silence", "transport/internal/mesh/silence.go", "func (m *Mesh) watchSilence(", "return", "TestForgottenFlowIsReplacedAfterOneEnvelope"},
+		{"tcp: receipts", "transport/tcp/socket.go", "func (s *socket) oweReceipt(", "return", "TestEnvelopesWithoutAnAnswerKeepTheirConnection"},
+		{"tcp: no expiry after a crash", "transport/internal/mesh/send.go", "func (m *Mesh) notify(", "p.isBroken = false", "TestDeadBackendCausesNoNotice"},
+		{"tcp: connections of one member", "transport/internal/mesh/attach.go", "func (m *Mesh) leastUsed(", "defer func() { count = 0 }()", "TestOneMemberCannotTakeAllConnections"},
+		{"tcp: bulk socket", "transport/tcp/bulk.go", "func (c *connection) bulkSocketFor(", "return nil", "TestProbePassesLargeCallsOnASlowLink"},
+		{"tcp: stalls", "transport/tcp/stall.go", "func (s *stalls) exceeds(", "return false", "TestForgottenBulkSocketIsReplaced"},
+		{"tcp: idle sockets give way first", "transport/tcp/accept.go", "func (n *network) mayBegin(", "return true", "TestIdleSocketsAndHealthChecksKeepNoMemberOut"},
+	}},
 	{"topic", []mechanism{
 		{"topics: notice at the join", "topic/follow.go", "func (h *hub) settle(", "return", "TestSimulatedSenderLeavesWhileTheSubscriberJoins"},
 		{"topic: gossiped floors", "topic/outbox.go", "func (o *outbox) announceFloor(", "return", "TestSimulatedCheckerFindsNoGapWithoutANotice"},

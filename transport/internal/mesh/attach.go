@@ -113,15 +113,29 @@ func (m *Mesh) detach(c *Connection) {
 // met. It never closes kept. The caller must hold the lock.
 func (m *Mesh) closeLeastUsed(kept *Connection) {
 	for len(m.connections) > m.config.MaxConnections {
-		var leastUsed *Connection
-		for c := range m.connections {
-			if c != kept && (leastUsed == nil || c.lastUsedAt.Load() < leastUsed.lastUsedAt.Load()) {
-				leastUsed = c
-			}
+		leastUsed, count := m.leastUsed(func(c *Connection) bool { return c != kept && c.identity == kept.identity })
+		if count < usualConnections {
+			leastUsed, _ = m.leastUsed(func(c *Connection) bool { return c != kept })
 		}
 		m.detach(leastUsed)
 		m.spawn(func() { leastUsed.conn.Close(ReasonEvicted) })
 	}
+}
+
+// usualConnections is the most that one node has for a good reason. Further ones displace only its own.
+const usualConnections = 3
+
+// leastUsed returns the least recently used of some connections, and their number. The caller must hold the lock.
+func (m *Mesh) leastUsed(isCandidate func(*Connection) bool) (found *Connection, count int) {
+	for c := range m.connections {
+		if !isCandidate(c) {
+			continue
+		}
+		if count++; found == nil || c.lastUsedAt.Load() < found.lastUsedAt.Load() {
+			found = c
+		}
+	}
+	return found, count
 }
 
 // peerAt returns the peer at an address. It creates a missing one, or returns nil

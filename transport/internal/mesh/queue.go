@@ -23,6 +23,8 @@ type queue struct {
 	entries []entry // entries[head:] are in the queue
 	head    int
 	bytes   int
+	// bulkCount and bulkBytes are the part of the entries with isBulk, which have a bound of their own.
+	bulkCount, bulkBytes int
 }
 
 func (q *queue) len() int { return len(q.entries) - q.head }
@@ -31,7 +33,17 @@ func (q *queue) len() int { return len(q.entries) - q.head }
 // queue accepts every size: otherwise an envelope above maxBytes could never be
 // sent.
 func (q *queue) fits(size, maxEntries, maxBytes int) bool {
-	return q.len() == 0 || (q.len() < maxEntries && q.bytes+size <= maxBytes)
+	count := q.len() - q.bulkCount
+	return count == 0 || (count < maxEntries && q.bytes-q.bulkBytes+size <= maxBytes)
+}
+
+// account adds an entry to the sums, or with sign -1 removes it.
+func (q *queue) account(e entry, sign int) {
+	q.bytes += sign * len(*e.payload)
+	if e.isBulk {
+		q.bulkCount += sign
+		q.bulkBytes += sign * len(*e.payload)
+	}
 }
 
 func (q *queue) push(e entry) {
@@ -41,12 +53,12 @@ func (q *queue) push(e entry) {
 		q.entries, q.head = q.entries[:kept], 0
 	}
 	q.entries = append(q.entries, e)
-	q.bytes += len(*e.payload)
+	q.account(e, 1)
 }
 
 // pushFront returns an entry of pop to the front.
 func (q *queue) pushFront(e entry) {
-	q.bytes += len(*e.payload)
+	q.account(e, 1)
 	if q.head > 0 {
 		q.head--
 		q.entries[q.head] = e
@@ -70,7 +82,7 @@ func (q *queue) pop() entry {
 	e := q.entries[q.head]
 	q.entries[q.head] = entry{}
 	q.head++
-	q.bytes -= len(*e.payload)
+	q.account(e, -1)
 	if q.head == len(q.entries) {
 		q.entries, q.head = q.entries[:0], 0
 		if cap(q.entries) > maxRetainedEntries {

@@ -79,10 +79,11 @@ func (m *Mesh) enqueue(target netip.AddrPort, e entry) error {
 		return transport.ErrQueueFull
 	}
 	switch m.discardExpired(p, e.queued); {
-	case isStream && e.isCall: // it would fill the queue of the peer
+	case isStream && e.isCall && p.queue.bulkCount == 0: // it would fill the queue of the peer, and overtakes no other
 		c.markUsed(e.queued)
 		(*streamSender)(m).add(c, e)
-	case p.queue.fits(len(*e.payload), m.config.QueueEnvelopes, m.config.QueueBytes):
+	case e.isBulk && p.queue.bulkBytes+len(*e.payload) <= m.config.StreamQueueBytes,
+		!e.isBulk && p.queue.fits(len(*e.payload), m.config.QueueEnvelopes, m.config.QueueBytes):
 		p.queue.push(e)
 	default:
 		return transport.ErrQueueFull
