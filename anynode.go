@@ -6,6 +6,8 @@ import (
 	"iter"
 	"log/slog"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 )
 
 // AnyNode is either a real [*Node] or a simulated node from package sim. Code that accepts an AnyNode runs
@@ -152,16 +154,17 @@ func (*Node) Go(f func()) { go f() }
 //
 // The sender closes the channel, or sends to its buffer. In a simulation, a send that blocks would stop the whole run.
 func (n *Node) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
+	if nodecore.Receives(signal) { // each call waits for the join, and this takes no lock
+		return nil
+	}
 	select {
 	case <-signal:
 		return nil
 	case <-n.done:
 	case <-ctx.Done():
 	}
-	select {
-	case <-signal: // of several reasons, the result does not depend on chance
+	if nodecore.Receives(signal) { // of several reasons, the result does not depend on chance
 		return nil
-	default:
 	}
 	if err := n.Err(); err != nil {
 		return err

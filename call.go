@@ -82,7 +82,7 @@ type Caller interface {
 }
 
 // CallerID returns the ID of the calling member from the context of a handler, and "" from other contexts. Over
-// QUIC its certificate proves it. Over UDP every holder of the key can claim it.
+// QUIC and TCP with TLS, its certificate proves it. Over UDP every holder of the key can claim it.
 func CallerID(ctx context.Context) string { return methods.CallerID(ctx) }
 
 // HandleCalls is [Method.Handle] for encoded messages.

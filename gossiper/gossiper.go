@@ -24,10 +24,10 @@ type Gossiper struct {
 	events      []membership.Event // of this step, before those of the coordinator
 	errs        []error
 	failedSends []membership.Inbound // notices for the next step
-	ran         []*command           // in this step
+	ran         []*waiter            // in this step
 	deadline    membership.Instant
 
-	mailbox chan *command
+	mailbox chan command
 	counts  counters
 
 	mu        sync.Mutex
@@ -49,7 +49,7 @@ func New(cfg Config) (*Gossiper, error) {
 	g := &Gossiper{
 		cfg:     cfg,
 		inbox:   make([]transport.Inbound, cfg.PollBatch),
-		mailbox: make(chan *command, mailboxSize),
+		mailbox: make(chan command, mailboxSize),
 		stop:    make(chan struct{}),
 		done:    make(chan struct{}),
 	}

@@ -34,12 +34,10 @@ func (g *Gossiper) Start() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.isStarted {
-		select {
-		case <-g.done:
+		if g.hasEnded() {
 			return ErrStopped
-		default:
-			return ErrStarted
 		}
+		return ErrStarted
 	}
 	g.isStarted, g.startedAt = true, time.Now()
 	go g.loop()
@@ -83,7 +81,7 @@ func (g *Gossiper) loop() {
 		case c := <-g.mailbox:
 			at := clock()
 			g.run(c, at)
-			if isPosted = c.done == nil; isPosted {
+			if isPosted = c.waiter == nil; isPosted {
 				if burst.isLikely(wasPosted, at.Sub(now)) {
 					runtime.Gosched()
 					burst.yielded(len(g.mailbox), clock().Sub(at))

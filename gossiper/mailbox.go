@@ -11,13 +11,17 @@ import (
 // callers of Do block until there is room.
 const mailboxSize = 64
 
-// command is a function on its way from a caller of Do to the driver. The
-// driver takes it to run it; the caller takes it back when it gives up. Only
-// the first of them succeeds.
+// command is a function on its way to the driver.
 type command struct {
-	do    func(now membership.Instant)
+	do     func(now membership.Instant)
+	waiter *waiter // nil for Post
+}
+
+// waiter is a caller of Do. The driver takes its command to run it; the caller
+// takes it back when it gives up. Only the first of them succeeds.
+type waiter struct {
 	taken atomic.Bool
-	done  chan struct{} // nil if nobody waits
+	done  chan struct{}
 }
 
 // Do makes the driver call do at once. It blocks until the step that follows
@@ -27,8 +31,8 @@ type command struct {
 // An error means that do has not run and never will. It is ErrStopped after the end of the
 // loop, or the cause of ctx if ctx is done first. Before Start, Do blocks.
 func (g *Gossiper) Do(ctx context.Context, do func(now membership.Instant)) error {
-	c := &command{do: do, done: make(chan struct{})}
-	if err := g.enqueue(ctx, c); err != nil {
+	c := &waiter{done: make(chan struct{})}
+	if err := g.enqueue(ctx, command{do, c}); err != nil {
 		return err
 	}
 	err := ErrStopped
@@ -50,10 +54,17 @@ func (g *Gossiper) Do(ctx context.Context, do func(now membership.Instant)) erro
 // functions of one goroutine run in order. do is not called after an error, or
 // if the loop stops first.
 func (g *Gossiper) Post(ctx context.Context, do func(now membership.Instant)) error {
-	return g.enqueue(ctx, &command{do: do})
+	return g.enqueue(ctx, command{do: do})
 }
 
-func (g *Gossiper) enqueue(ctx context.Context, c *command) error {
+func (g *Gossiper) enqueue(ctx context.Context, c command) error {
+	if ctx.Err() == nil && !g.hasEnded() { // a select with one case is much cheaper
+		select {
+		case g.mailbox <- c:
+			return nil
+		default:
+		}
+	}
 	select {
 	case <-g.done:
 		return ErrStopped
@@ -61,6 +72,15 @@ func (g *Gossiper) enqueue(ctx context.Context, c *command) error {
 		return context.Cause(ctx)
 	case g.mailbox <- c:
 		return nil
+	}
+}
+
+func (g *Gossiper) hasEnded() bool {
+	select {
+	case <-g.done:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -75,11 +95,12 @@ func (g *Gossiper) runMailbox(now membership.Instant) {
 	}
 }
 
-func (g *Gossiper) run(c *command, now membership.Instant) {
-	if c.taken.CompareAndSwap(false, true) {
-		if c.do(now); c.done != nil {
-			g.ran = append(g.ran, c)
-		}
+func (g *Gossiper) run(c command, now membership.Instant) {
+	if c.waiter == nil {
+		c.do(now)
+	} else if c.waiter.taken.CompareAndSwap(false, true) {
+		c.do(now)
+		g.ran = append(g.ran, c.waiter)
 	}
 }
 

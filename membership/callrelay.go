@@ -339,7 +339,8 @@ func (r *callRelay) step() Instant {
 	if receiver := r.receiver; receiver != nil {
 		next = receiver.Step(r.now)
 		r.collect(&receiver.Out)
-		r.outbox.spent, receiver.Spent = append(r.outbox.spent, receiver.Spent...), nil
+		r.outbox.spent = append(r.outbox.spent, receiver.Spent...)
+		receiver.Spent = slices.Delete(receiver.Spent, 0, len(receiver.Spent))
 	}
 	if caller := r.caller; caller != nil {
 		if r.callerNonce != r.nonce {

@@ -192,7 +192,7 @@ func (b *outbox) begin() {
 	for _, buffer := range b.spent {
 		buffers.Put(buffer)
 	}
-	b.spent = nil
+	b.spent = slices.Delete(b.spent, 0, len(b.spent))
 	if b.isOversized {
 		b.drafts, b.out, b.isOversized = nil, nil, false
 	}

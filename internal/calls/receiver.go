@@ -6,6 +6,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/buffers"
 )
 
 const (
@@ -365,7 +366,7 @@ func (r *Receiver) remove(s *slot) {
 		s.session.outlet.withdraw(s)
 		s.endPush()
 	}
-	if s.isPooled {
+	if s.isPooled && cap(s.response.body) >= buffers.MinBytes {
 		r.Spent, s.isPooled = append(r.Spent, s.response.body), false
 	}
 	s.session.slots[s.index] = nil

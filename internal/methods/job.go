@@ -45,6 +45,8 @@ func (j *Job) Context(node context.Context) context.Context {
 	return ctx
 }
 
+var errGoexit = errors.New("the handler called runtime.Goexit")
+
 // maxErrorBytes limits the text of a handler's error.
 const maxErrorBytes = 1000
 
@@ -52,7 +54,7 @@ const maxErrorBytes = 1000
 // If the handler has panicked, problem has the value and the stack. Otherwise one bad request to all members would
 // end them all.
 func (j *Job) Run(ctx context.Context, finish func(problem error)) {
-	err := errors.New("the handler called runtime.Goexit")
+	err := errGoexit
 	defer func() {
 		var problem error
 		if cause := recover(); cause != nil {

@@ -14,6 +14,8 @@ import (
 const (
 	// stallTimeout ends a socket whose peer takes no byte, or sends no further byte of a frame.
 	stallTimeout = 15 * time.Second
+	// deadlineSlack is by how much a write may time out early, which spares most writes the change of a timer.
+	deadlineSlack = 100 * time.Millisecond
 	// batchBytes is the most that one system call writes. TLS alone would make one for each record.
 	batchBytes = 128 << 10
 	// readAheadBytes is the same for reading a bulk socket.
@@ -48,6 +50,8 @@ type rawConn struct {
 	writing chan struct{}
 	// batch collects writes between hold and flush.
 	batch *[]byte
+	// writeDeadline is the one that is set.
+	writeDeadline time.Time
 }
 
 // Read implements io.Reader.
@@ -122,7 +126,10 @@ func (c *rawConn) writeBatch() error {
 
 func (c *rawConn) writePatiently(p []byte) (written int, _ error) {
 	for written < len(p) {
-		_ = c.SetWriteDeadline(time.Now().Add(stallTimeout)) // if it fails, so does the write
+		if time.Until(c.writeDeadline) < stallTimeout-deadlineSlack {
+			c.writeDeadline = time.Now().Add(stallTimeout)
+			_ = c.SetWriteDeadline(c.writeDeadline) // if it fails, so does the write
+		}
 		count, err := c.Conn.Write(p[written:])
 		if written += count; !errors.Is(err, os.ErrDeadlineExceeded) {
 			return written, err

@@ -16,6 +16,9 @@ import (
 // receiptDelay is the time for which a receipt waits for another frame that makes it unnecessary.
 const receiptDelay = 30 * time.Millisecond
 
+// recordBytes is the most that a record of TLS holds. A frame up to that size takes one write.
+const recordBytes = 16 << 10
+
 // errGoodbye ends a socket that one of its nodes has closed on purpose.
 var errGoodbye = errors.New("closed on purpose")
 
@@ -86,7 +89,7 @@ func (s *socket) sendInTurn(kind frameKind, payload []byte) error {
 }
 
 func (s *socket) write(kind frameKind, payload []byte) error {
-	head := payload[:min(len(payload), smallFrameBytes)]
+	head := payload[:min(len(payload), recordBytes-headerBytes)]
 	buffer := mesh.NewPayload(headerBytes + len(head))
 	defer mesh.FreePayload(buffer)
 	*buffer = append(appendHeader(*buffer, kind, len(payload)), head...)

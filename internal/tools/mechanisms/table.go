@@ -252,6 +252,7 @@ var suites = []suite{
 		{"stuck whole messages", "internal/calls/pipe.go", "func (p *pipe[T]) giveUpIfStuck(", "return", "TestCallsGetAroundAPipeThatNeverMoves"},
 		{"calls wait behind whole responses", "internal/calls/pipe.go", "func (p *pipe[T]) millisFor(", "return 0", "TestOverloadKeepsTheRateAndSparesOtherMethods"},
 		{"late whole responses yield", "internal/calls/wholeresponse.go", "func (o *outlet) isHopeless(", "return false", "TestResponseThatWouldBeLateYieldsItsPlace"},
+		{"whole calls over TCP", "config.go", "func reliableNetworks(", "return nil", "TestLargeCallsTravelWholeOverTCP"},
 		{"requests after a stall", "internal/calls/stall.go", "func (s *stall) longestWait(", "return 0", "TestNoHandlerBeginsAfterAPauseBeyondTheDeadline"},
 		{"waits for distant members", "membership/distance.go", "func (c *core) distanceWait(", "return 0", "TestDistantMemberWithoutAZoneIsAccusedOnce"},
 		{"wait for an unmeasured zone", "membership/distance.go", "func (c *core) firstDistanceWait(", "return c.distanceWait(e)", "TestFirstProbeOfADistantZoneAccusesNobody"},

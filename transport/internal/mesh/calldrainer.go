@@ -4,28 +4,38 @@ package mesh
 // goroutine for each envelope must grow its stack, which makes a small call about 5% more expensive. It starts
 // with the first call, so a node that only gossips has none. The mesh's lock guards it.
 type callDrainer struct {
-	next chan *peer // has room for the one peer that makes it busy
+	next chan drainJob // has room for the one job that makes it busy
 	// isBusy is set while it drains a queue. A Conn may block it, so other peers do not wait for it.
 	isBusy bool
 }
 
-// take begins to drain the queue of p, unless d is busy. The mesh must not be closed.
-func (d *callDrainer) take(m *Mesh, p *peer) bool {
+// drainJob is the queue of a peer, or else the streams of a connection.
+type drainJob struct {
+	peer    *peer
+	streams *Connection
+}
+
+// take begins a job, unless d is busy. The mesh must not be closed.
+func (d *callDrainer) take(m *Mesh, job drainJob) bool {
 	if d.isBusy {
 		return false
 	}
 	if d.next == nil {
-		d.next = make(chan *peer, 1)
+		d.next = make(chan drainJob, 1)
 		m.spawn(func() { d.run(m) })
 	}
 	d.isBusy = true
-	d.next <- p
+	d.next <- job
 	return true
 }
 
 func (d *callDrainer) run(m *Mesh) {
-	for p := range d.next {
-		m.drain(p)
+	for job := range d.next {
+		if job.peer != nil {
+			m.drain(job.peer)
+		} else {
+			(*streamSender)(m).run(job.streams)
+		}
 		m.mu.Lock()
 		d.isBusy = false
 		m.mu.Unlock()

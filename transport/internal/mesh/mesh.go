@@ -183,7 +183,7 @@ func (m *Mesh) startDrain(p *peer) {
 		return
 	}
 	p.isDraining = true
-	if !p.queue.first().isCall || !m.callDrainer.take(m, p) {
+	if !p.queue.first().isCall || !m.callDrainer.take(m, drainJob{peer: p}) {
 		m.goroutines.Add(1)
 		go p.drain()
 	}

@@ -41,9 +41,12 @@ type streamSender Mesh
 // must hold the lock.
 func (s *streamSender) add(c *Connection, e entry) {
 	c.streamsFor(e).push(e)
-	if !c.isStreaming {
-		c.isStreaming = true
-		(*Mesh)(s).spawn(func() { s.run(c) })
+	if c.isStreaming {
+		return
+	}
+	c.isStreaming = true
+	if m := (*Mesh)(s); !e.isBulk || m.isClosed.Load() || !m.callDrainer.take(m, drainJob{streams: c}) {
+		m.spawn(func() { s.run(c) })
 	}
 }
 
