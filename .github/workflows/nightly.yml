@@ -37,7 +37,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/setup
-      - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends iproute2 iptables conntrack etcd-server
+      - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends iproute2 iptables conntrack haproxy etcd-server
       - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false make -k quorum-checker disk-checker quorum-fleet compare-election compare-fairness AGENTS=20 TEST_SEED_SHIFT=${{ github.run_number }}0000
   memberlist:
     runs-on: ubuntu-latest

@@ -18,6 +18,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -65,7 +66,10 @@ func newDualCluster(t *testing.T, count int, order, lastOrder [2]string) *dualCl
 }
 
 func (c *dualCluster) open(network, id string, ip netip.Addr) transport.Opener {
-	socket, err := c.network.ListenPacket(netip.AddrPortFrom(ip, 0))
+	if network == tcp.Network {
+		return c.openTCP(id, ip)
+	}
+	socket, err := c.network.ListenPacket(netip.AddrPortFrom(ip, map[string]uint16{"udp": 7946, "quic": 7947}[network]))
 	must(c.t, err)
 	conn := filteredSocket{socket, func(to netip.Addr) bool { return c.drops(network, ip, to) }}
 	if network == "udp" {
@@ -74,6 +78,53 @@ func (c *dualCluster) open(network, id string, ip netip.Addr) transport.Opener {
 	cfg := c.issue(id)
 	cfg.Conn = conn
 	return cfg
+}
+
+// openTCP has the port number of UDP. A block in either direction stops a connection, because it needs acks.
+func (c *dualCluster) openTCP(id string, ip netip.Addr) transport.Opener {
+	listener, err := c.network.Listen(netip.AddrPortFrom(ip, 7946))
+	must(c.t, err)
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		to := netip.MustParseAddrPort(address).Addr()
+		drops := func() bool { return c.drops(tcp.Network, ip, to) || c.drops(tcp.Network, to, ip) }
+		if drops() {
+			<-ctx.Done()
+		}
+		conn, err := c.network.DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return &filteredStream{Conn: conn, drops: drops}, nil
+	}
+	files := c.issue(id)
+	return tcp.Config{Listener: listener, Dial: dial, CertFile: files.CertFile, KeyFile: files.KeyFile, CAFile: files.CAFile}
+}
+
+// filteredStream stays silent in both directions after its first loss.
+type filteredStream struct {
+	net.Conn
+	drops   func() bool
+	hasLost atomic.Bool
+}
+
+func (s *filteredStream) isSilent() bool {
+	s.hasLost.CompareAndSwap(false, s.drops())
+	return s.hasLost.Load()
+}
+
+func (s *filteredStream) Read(buffer []byte) (int, error) {
+	for {
+		if n, err := s.Conn.Read(buffer); err != nil || !s.isSilent() {
+			return n, err
+		}
+	}
+}
+
+func (s *filteredStream) Write(data []byte) (int, error) {
+	if s.isSilent() {
+		return len(data), nil
+	}
+	return s.Conn.Write(data)
 }
 
 func (c *dualCluster) drops(network string, from, to netip.Addr) bool {
@@ -139,7 +190,7 @@ func (c *dualCluster) wantNoAccusation() {
 
 // inEachOrder runs a test in virtual time for pairs of transports.
 func inEachOrder(t *testing.T, run func(t *testing.T, order [2]string)) {
-	for _, order := range [][2]string{{"udp", "quic"}, {"quic", "udp"}} {
+	for _, order := range [][2]string{{"udp", "quic"}, {"quic", "udp"}, {"udp", "tcp"}, {"tcp", "udp"}} {
 		t.Run(order[0]+","+order[1], func(t *testing.T) { testenv.Virtual(t, func(t *testing.T) { run(t, order) }) })
 	}
 }

@@ -1,10 +1,12 @@
 package hosts
 
 import (
+	"flag"
 	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,15 +24,17 @@ const (
 )
 
 var (
-	// transports are the transports with which every scenario runs.
-	transports = []string{"udp", "quic"}
+	// transports are the transports with which every scenario runs. TCP has scenarios of its own, and runs the others
+	// with -transports=tcp.
+	transports         = []string{"udp", "quic"}
+	scenarioTransports = flag.String("transports", strings.Join(transports, ","), "the transports of the scenarios")
 	// ports are the ports of the nodes. Each node has a host of its own.
-	ports = map[string]uint16{"udp": 7946, "quic": 7947}
+	ports = map[string]uint16{"udp": 7946, "quic": 7947, "tcp": 7946}
 )
 
 // onEachTransport runs a scenario with each transport.
 func onEachTransport(t *testing.T, hosts int, interfaces []nic, scenario func(*cluster)) {
-	for _, transport := range transports {
+	for transport := range strings.SplitSeq(*scenarioTransports, ",") {
 		t.Run(transport, func(t *testing.T) {
 			t.Parallel()
 			scenario(newCluster(t, transport, "lab", newLab(t, hosts, interfaces...)))
@@ -145,6 +149,9 @@ func (c *cluster) start(h *host, flags ...string) *agent {
 	file := filepath.Join(c.dir, h.name+".yaml")
 	c.must(os.WriteFile(file, fmt.Appendf(nil, nodeFile, c.name, c.transport, strings.Join(c.additional, ", "), c.probeInterval, c.pauseTolerance, h.name,
 		netip.AddrPortFrom(wildcard, ports["udp"]), c.udpKeys, netip.AddrPortFrom(wildcard, ports["quic"])), 0o600))
+	if c.transport == "tcp" || slices.Contains(c.additional, "tcp") { // it takes the other settings from QUIC; releases know none
+		flags = append([]string{fmt.Sprint("-set tcp.listen=", netip.AddrPortFrom(wildcard, ports["tcp"]))}, flags...)
+	}
 	return h.agent("-config " + file + " " + strings.Join(flags, " "))
 }
 

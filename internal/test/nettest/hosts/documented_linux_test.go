@@ -98,6 +98,7 @@ func TestDocumentedCommandsAreFound(t *testing.T) {
 	}
 	serviceOfSystemd(t)
 	flagsOfKubernetes(t)
+	filesOfMoveToTCP(t)
 }
 
 // service is what systemd needs to run an agent.

@@ -34,6 +34,9 @@ var (
 	fleetLogs   = flag.String("logs", "", "folder for the logs of the agents")
 )
 
+// fleetTransports are the columns of the table. The others are compared with the first.
+var fleetTransports = []string{"udp", "quic", "tcp"}
+
 // After a start, the fleet gets calmTime to make its connections, and to declare any death that the start has caused.
 // An idle fleet is measured for idleTime.
 const calmTime, idleTime = 10 * time.Second, 10 * time.Second
@@ -81,7 +84,7 @@ func TestFleet(t *testing.T) {
 	quotas := newQuotas(t, l, *fleetQuota)
 	var labels []string
 	rows := map[string]map[string]float64{}
-	for _, transport := range transports {
+	for _, transport := range fleetTransports {
 		t.Run(transport, func(t *testing.T) {
 			f := &fleet{
 				cluster: newCluster(t, transport, "fleet", l), agents: map[string]*fleetAgent{}, quotas: quotas,
@@ -102,25 +105,29 @@ func TestFleet(t *testing.T) {
 	if *fleetQuota > 0 {
 		fmt.Printf(", quota: %dm", *fleetQuota)
 	}
-	fmt.Print(" | UDP | QUIC | QUIC / UDP |\n|---|---:|---:|---:|\n")
+	fmt.Print(" | UDP | QUIC | TCP | QUIC / UDP | TCP / UDP |\n|---|---:|---:|---:|---:|---:|\n")
 	for _, label := range labels {
 		fmt.Printf("| %s | %s |\n", label, strings.Join(fleetCells(rows[label]), " | "))
 	}
 }
 
-// fleetCells returns the value of each transport that has one, and their ratio.
+// fleetCells returns the value of each transport that has one, and their ratios to UDP.
 func fleetCells(values map[string]float64) (cells []string) {
-	for _, transport := range transports {
+	for _, transport := range fleetTransports {
 		cell := ""
 		if value, ok := values[transport]; ok {
 			cell = fmt.Sprintf("%.3g", value)
 		}
 		cells = append(cells, cell)
 	}
-	if values["udp"] == 0 || values["quic"] == 0 {
-		return append(cells, "")
+	for _, transport := range fleetTransports[1:] {
+		cell := ""
+		if values["udp"] != 0 && values[transport] != 0 {
+			cell = fmt.Sprintf("%.2f", values[transport]/values["udp"])
+		}
+		cells = append(cells, cell)
 	}
-	return append(cells, fmt.Sprintf("%.2f", values["quic"]/values["udp"]))
+	return cells
 }
 
 func (f *fleet) measure() {
@@ -181,6 +188,7 @@ const fleetFile = `cluster: fleet
 transport: %s
 udp: {listen: "0.0.0.0:7946", key_file: %[2]s/keys}
 quic: {listen: "0.0.0.0:7947", cert_file: "%[2]s/{node_id}.pem", key_file: "%[2]s/{node_id}.key", ca_file: %[2]s/trusted.pem}
+tcp: {listen: "0.0.0.0:7946"}
 `
 
 // boot boots hosts. The agent of each starts when its gate is closed.

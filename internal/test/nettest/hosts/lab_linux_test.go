@@ -267,7 +267,7 @@ func (l *lab) batch(namespace string, commands ...string) {
 	}
 }
 
-// container creates a container of Docker on the host. Docker publishes one UDP port of the
+// container creates a container of Docker on the host. Docker publishes one port of the
 // container at the host's address. The containers of all hosts have the same address.
 func (h *host) container(port uint16) *host {
 	h.lab.t.Helper()
@@ -277,6 +277,7 @@ func (h *host) container(port uint16) *host {
 		"link add veth0 type veth peer name eth0 netns "+c.namespace, "link set veth0 master docker0 up")
 	c.ip("addr add 172.17.0.2/16 dev eth0", "link set eth0 up", "route add default via 172.17.0.1")
 	h.iptables(fmt.Sprintf("-t nat -A PREROUTING -i eth0 -p udp --dport %d -j DNAT --to-destination 172.17.0.2", port),
+		fmt.Sprintf("-t nat -A PREROUTING -i eth0 -p tcp --dport %d -j DNAT --to-destination 172.17.0.2", port),
 		"-t nat -A POSTROUTING -s 172.17.0.0/16 -o eth0 -j MASQUERADE")
 	h.setKernel("net/ipv4/ip_forward", 1)
 	return c

@@ -31,7 +31,7 @@ func TestFleetLeases(t *testing.T) {
 	if *fleetSize < maxVoters || *fleetSize > 250 {
 		t.Fatalf("%d agents: give %d to 250", *fleetSize, maxVoters)
 	}
-	for _, transport := range transports {
+	for _, transport := range fleetTransports {
 		t.Run(transport, func(t *testing.T) {
 			f := &fleet{cluster: newCluster(t, transport, "fleet", newLab(t, *fleetSize, lan4)), agents: map[string]*fleetAgent{}}
 			f.flags = fmt.Sprintf(" -expect %d -data-dir /%s", *fleetSize, contestData)

@@ -31,6 +31,9 @@ func TestNodeNeedsOneSocketAndOnePort(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
+		if c.transport == "tcp" {
+			return // it has a socket for each connection: see TestClusterWithoutUDP
+		}
 		c.lab.allowOnly(ports[c.transport])
 		all := c.startAll(c.lab.hosts...)
 		for _, a := range all {
