@@ -221,10 +221,10 @@ func (a *agent) prepare(log *slog.Logger) (*agentConfig, error) {
 func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	s, own, err := a.load()
 	if invalid, ok := errors.AsType[*config.Error](err); ok {
-		needsKey := slices.ContainsFunc(invalid.Problems, func(p config.Problem) bool { return p.Field == "udp.key_file" })
+		remedy := a.remedyByFlags(invalid.Problems)
 		a.names.nameFlags(invalid.Problems)
-		if needsKey {
-			return nil, fmt.Errorf("%w\nto accept other hosts, give -key FILE, or -insecure for plaintext", err)
+		if remedy != "" {
+			return nil, fmt.Errorf("%w\n%s", err, remedy)
 		}
 	}
 	if err != nil {

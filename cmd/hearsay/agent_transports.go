@@ -20,6 +20,24 @@ func networksOf(s *config.Settings) []string {
 	return append([]string{s.Transport}, s.AdditionalTransports...)
 }
 
+// remedyByFlags returns what the remedy for missing keys or certificates needs besides settings, or "".
+func (a *agent) remedyByFlags(problems []config.Problem) string {
+	lacks := func(key string) bool {
+		return slices.ContainsFunc(problems, func(p config.Problem) bool { return p.Field == key })
+	}
+	if lacks("udp.key_file") {
+		return "to accept other hosts, give -key FILE, or -insecure for plaintext"
+	}
+	if lacks("tcp.cert_file") {
+		if s, _, err := a.load("tcp.insecure=true"); err == nil { // what would fail next?
+			if err := a.checkUDPFlags(s); err != nil {
+				return err.Error()
+			}
+		}
+	}
+	return ""
+}
+
 // checkUDPFlags refuses a flag that stands for a setting of UDP, if it would have no effect.
 func (a *agent) checkUDPFlags(s *config.Settings) error {
 	if slices.Contains(networksOf(s), udp.NetworkName) {

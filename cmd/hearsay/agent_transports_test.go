@@ -60,6 +60,7 @@ func TestCheckOfAnAgentOverTCP(t *testing.T) {
 			{"-strict -listen 127.0.0.1:7001", `tcp.listen +udp.listen +127.0.0.1:7001`, exitDone},
 			{"-listen :7001 -set tcp.listen=7002", "-listen is for UDP", exitUsage},
 			{"-key keys -listen :7001", "-key is for UDP", exitUsage},
+			{"-key keys -set tcp.insecure=false", "(?s)hearsay cert ca.*-key is for UDP.*remove it", exitConfig},
 			{"-admin tcp://127.0.0.1:7946", "-admin tcp://127.0.0.1:7946" + clash, exitConfig},
 			{"-admin tcp://127.0.0.1:7946 -listen 127.0.0.2", "is valid", exitDone},
 			{"-read-only tcp://127.0.0.1:7946", "-read-only .*" + clash, exitConfig},
@@ -115,6 +116,8 @@ func TestCommandsOverTCP(t *testing.T) {
 			requireAll(t, line("keys"), test.keys)
 			requireAll(t, line("status -metrics"), `hearsay_transport_sent_bytes_total{network="tcp"}`)
 			if test.observer != "" {
+				plain := configure(t, "transport: tcp\ntcp: {insecure: true, listen: '127.0.0.1:7946'}\n")
+				h.requireFailure(t, exitFailure, "the peer speaks TLS, and this node plaintext", "members", "-config", plain)
 				h.requireFailure(t, exitUsage, "its own certificate", words("members -config FILE")...)
 				h.requireFailure(t, exitFailure, "hearsay cert node", words("members -config FILE -id ops")...)
 			}

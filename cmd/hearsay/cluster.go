@@ -19,6 +19,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/discovery"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
@@ -227,11 +228,18 @@ func (c *clusterFlags) join(ctx context.Context) (*hearsay.Node, error) {
 		return nil, err
 	}
 	if err := node.WaitJoined(ctx); err != nil {
-		_ = node.Close() // completes the counters
+		findings, _ := node.Findings() // without them, the counters give hints
+		_ = node.Close()               // completes the counters
 		if problem := node.SeedError(); problem != nil {
 			return nil, fmt.Errorf("%w; %w", err, problem)
 		}
-		return nil, fmt.Errorf("%w; contacted %s%s", err, strings.Join(cfg.Seeds, ", "), joinHints(node.Stats().Transport))
+		hints := joinHints(node.Stats().Transport)
+		for _, f := range findings {
+			if f.Kind == diagnosis.PeerRefused {
+				hints += "\n" + printable(f.String())
+			}
+		}
+		return nil, fmt.Errorf("%w; contacted %s%s", err, strings.Join(cfg.Seeds, ", "), hints)
 	}
 	return node, nil
 }
