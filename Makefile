@@ -69,7 +69,7 @@ LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 
 
 ### Every day
 
-run: ## run the five-node example; TRANSPORT=udp (default), quic or memory; V=1 shows events
+run: ## run the five-node example; TRANSPORT=udp (default), quic, tcp or memory; V=1 shows events
 	$(GO) run ./examples/$(TRANSPORT) $(if $(V),-v)
 
 test: ## run the quick tests of all packages

@@ -1,12 +1,13 @@
 // Package examples contains programs to read and to run.
 //
 // Start with the directory tutorial. It is a separate module, as your service would be: one program, its schema, and a
-// configuration file for each transport.
+// configuration file each for UDP and QUIC.
 //
-// Three programs run the same cluster of five nodes, each over a different transport:
+// Four programs run the same cluster of five nodes, each over a different transport:
 //
 //	go run ./examples/udp
 //	go run ./examples/quic
+//	go run ./examples/tcp
 //	go run ./examples/memory
 //
 // The program hello runs one node and prints the members. Start it in several terminals:

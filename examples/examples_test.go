@@ -51,7 +51,7 @@ Try next, in this directory:
 func TestNodesAgreeOverEveryTransport(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	for _, name := range []string{"udp", "quic", "memory"} {
+	for _, name := range []string{"udp", "quic", "tcp", "memory"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			program := build(t, name)
@@ -80,7 +80,7 @@ func TestMembersCallEachOtherOverEveryTransport(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	program := build(t, "calls")
-	for _, name := range []string{"udp", "quic", "memory"} {
+	for _, name := range []string{"udp", "quic", "tcp", "memory"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			output, err := exec.CommandContext(testenv.Context(t), program, "-transport", name).CombinedOutput()

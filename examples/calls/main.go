@@ -1,7 +1,7 @@
 // Command calls runs three members of a chat service that use calls for four common tasks: disconnecting a
 // user everywhere, counting online users, querying a key's owner and reloading the configuration.
 //
-//	calls [-transport udp|quic|memory]
+//	calls [-transport udp|quic|tcp|memory]
 //
 // The code to copy is in server.go, and the service is defined in schema/chat/v1/chat.proto. After changing the
 // schema, run:
@@ -32,7 +32,7 @@ var members = []struct{ id, config string }{
 }
 
 func main() {
-	kind := flag.String("transport", "udp", "udp, quic or memory")
+	kind := flag.String("transport", "udp", "udp, quic, tcp or memory")
 	flag.Parse()
 	if err := demo.UntilSignal(func(ctx context.Context) error { return run(ctx, *kind) }); err != nil {
 		log.Fatal(err)

@@ -10,18 +10,19 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // transports returns a function for the transport of each member. It writes certificates to dir. The examples udp,
-// quic and memory explain each kind.
+// quic, tcp and memory explain each kind.
 func transports(ctx context.Context, kind, dir string) (func(id string) (transport.Opener, error), error) {
 	listen := netip.MustParseAddrPort("127.0.0.1:0")
 	switch kind {
 	case "udp":
 		keys, err := udp.NewKeyring(udp.NewKey())
 		return func(string) (transport.Opener, error) { return udp.Config{Listen: listen, Keys: keys}, nil }, err
-	case "quic":
+	case "quic", "tcp":
 		ca, err := devca.New(cluster, devca.Options{})
 		if err != nil {
 			return nil, err
@@ -30,6 +31,9 @@ func transports(ctx context.Context, kind, dir string) (func(id string) (transpo
 			own, err := ca.Issue(id, devca.Options{})
 			if err != nil {
 				return nil, err
+			}
+			if kind == "tcp" {
+				return tcp.Config{Listen: listen, CertFile: own.CertFile(dir), KeyFile: own.KeyFile(dir), CAFile: ca.Pair.CertFile(dir)}, own.Write(dir, false)
 			}
 			return quic.Config{Listen: listen, CertFile: own.CertFile(dir), KeyFile: own.KeyFile(dir), CAFile: ca.Pair.CertFile(dir)}, own.Write(dir, false)
 		}, ca.Write(dir, false)
@@ -41,5 +45,5 @@ func transports(ctx context.Context, kind, dir string) (func(id string) (transpo
 		go memory.Drive(ctx, network, time.Millisecond)
 		return func(string) (transport.Opener, error) { return memory.Config{Network: network}, nil }, nil
 	}
-	return nil, fmt.Errorf("-transport %q: use udp, quic or memory", kind)
+	return nil, fmt.Errorf("-transport %q: use udp, quic, tcp or memory", kind)
 }

@@ -36,7 +36,7 @@ func endsOf(answer string) map[string]time.Time {
 
 func TestSilencesOutliveAllProcesses(t *testing.T) {
 	testenv.Long(t)
-	for transport, dataFlag := range map[string]string{"udp": "-data-dir", "quic": "-data"} {
+	for transport, dataFlag := range map[string]string{"udp": "-data-dir", "quic": "-data", "tcp": "-data-dir"} {
 		t.Run(transport, func(t *testing.T) {
 			c, dir := processes.New(t, "silences", "/silences", transport, processes.NoDeaths), t.TempDir()
 			c.Flags = func(id string) []string { return []string{dataFlag, filepath.Join(dir, id)} }

@@ -12,7 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
-// Cluster is the name of the cluster, which QUIC certificates contain.
+// Cluster is the name of the cluster, which the certificates contain.
 const Cluster = "demo"
 
 // timeout bounds the whole run, which takes about 6 seconds.

@@ -21,6 +21,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -49,7 +50,8 @@ type Cluster struct {
 	t              *testing.T
 	name, path     string
 	pauseTolerance time.Duration
-	// With QUIC, ca issues the certificates of all nodes to the folder certs.
+	transport      string
+	// With QUIC and TCP, ca issues the certificates of all nodes to the folder certs.
 	ca    *devca.Authority
 	certs string
 	// Flags returns further flags of a member. It may be nil.
@@ -78,14 +80,14 @@ func Start(t *testing.T, name, path string, shards placement.Config, pauseTolera
 	return c
 }
 
-// New is Start for a program without a placement. It starts no member. transport is "udp" or "quic".
+// New is Start for a program without a placement. It starts no member. transport is "udp", "quic" or "tcp".
 func New(t *testing.T, name, path, transport string, pauseTolerance time.Duration) *Cluster {
 	if runtime.GOOS == "windows" {
 		testenv.NotApplicable(t, "Windows cannot interrupt a process")
 	}
 	t.Parallel()
-	c := &Cluster{t: t, name: name, path: path, pauseTolerance: pauseTolerance, Members: make([]*exec.Cmd, 3)}
-	if transport == "quic" {
+	c := &Cluster{t: t, name: name, path: path, transport: transport, pauseTolerance: pauseTolerance, Members: make([]*exec.Cmd, 3)}
+	if transport != "udp" {
 		var err error
 		if c.ca, err = devca.New(name, devca.Options{}); err != nil {
 			t.Fatal(err)
@@ -130,8 +132,13 @@ func (c *Cluster) id(i int) string { return fmt.Sprint(c.name, "-", i) }
 // startNode starts a node in the test.
 func (c *Cluster) startNode(cfg hearsay.Config) *hearsay.Node {
 	cfg.Cluster, cfg.PauseTolerance = c.name, c.pauseTolerance
-	cfg.Transport = udp.Config{Listen: anyPort, Insecure: true}
-	if c.ca != nil {
+	switch c.transport {
+	case "udp":
+		cfg.Transport = udp.Config{Listen: anyPort, Insecure: true}
+	case "tcp":
+		q := c.quicConfig(cfg.NodeID)
+		cfg.Transport = tcp.Config{Listen: anyPort, CertFile: q.CertFile, KeyFile: q.KeyFile, CAFile: q.CAFile}
+	case "quic":
 		cfg.Transport = c.quicConfig(cfg.NodeID)
 	}
 	node, err := hearsay.Start(c.t.Context(), cfg)
@@ -174,8 +181,8 @@ func (c *Cluster) launch(i int) {
 	args = append(args, "node_id="+id, "pause_tolerance="+c.pauseTolerance.String(),
 		"seeds="+c.Node.LocalAddr().String(), "udp.listen="+anyPort.String(), "services=http="+freeAddress(c.t))
 	if c.ca != nil {
-		q := c.quicConfig(id)
-		args = append(args, "transport=quic", "quic.listen="+q.Listen.String(), "quic.cert_file="+q.CertFile, "quic.key_file="+q.KeyFile, "quic.ca_file="+q.CAFile)
+		q := c.quicConfig(id) // TCP inherits these settings
+		args = append(args, "transport="+c.transport, "quic.listen="+q.Listen.String(), "quic.cert_file="+q.CertFile, "quic.key_file="+q.KeyFile, "quic.ca_file="+q.CAFile)
 	}
 	member := exec.Command(program, args...)
 	member.Env = append(os.Environ(), variable+"=1")
