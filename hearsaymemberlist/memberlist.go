@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -72,6 +73,9 @@ func (o Options) Create(conf *memberlist.Config) (_ *Memberlist, err error) {
 	warn := lineWriter(func(line string) { _, text, _ := strings.Cut(line, " msg="); m.logf("WARN", "%s", text) })
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.NewTextHandler(warn, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	if m.node, err = hearsay.Start(m.running, c); err != nil {
+		if errors.Is(err, syscall.EADDRINUSE) {
+			err = fmt.Errorf("%w; memberlist has port %d for both UDP and TCP, so AdditionalTransports need another one", err, conf.BindPort)
+		}
 		m.stop()
 		return nil, errors.Join(err, m.original.Shutdown())
 	}

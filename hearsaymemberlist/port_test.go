@@ -18,6 +18,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -284,4 +286,24 @@ func TestMembersOfBothAddressFamiliesFormOneCluster(t *testing.T) {
 		}
 	}
 	testenv.Eventually(t, "one cluster", func() bool { return all[0].NumMembers() == 3 && all[1].NumMembers() == 3 && all[2].NumMembers() == 3 })
+}
+
+// tcpOnPortOf is a TCP transport on the port that memberlist has chosen.
+type tcpOnPortOf struct{ conf *memberlist.Config }
+
+func (o tcpOnPortOf) Open(node transport.LocalNode) (transport.Transport, error) {
+	return tcp.Config{Listen: netip.AddrPortFrom(netip.MustParseAddr(o.conf.BindAddr), uint16(o.conf.BindPort)), Insecure: true}.Open(node)
+}
+
+func TestTCPTransportOnThePortOfMemberlistIsRefused(t *testing.T) {
+	testenv.Kernel(t)
+	if runtime.GOOS == "windows" {
+		testenv.NotApplicable(t, "Windows has its own error numbers")
+	}
+	p := newProgram("n1", Both)
+	p.conf.BindAddr, p.conf.BindPort = "127.0.0.1", 0
+	p.options.Config.AdditionalTransports = []transport.Opener{tcpOnPortOf{p.conf}}
+	if err := p.create(); err == nil || !strings.Contains(err.Error(), fmt.Sprint("memberlist has port ", p.conf.BindPort)) {
+		t.Errorf("got %v", err)
+	}
 }
