@@ -2,6 +2,9 @@
 #
 #   hearsay keygen -file keys
 #   kubectl create secret generic hearsay --from-file=keys
+#
+# For TCP, change the protocol of both gossip ports, and replace -key and its secret with the settings in
+# docs/operate/proxies.md.
 apiVersion: v1
 kind: Service
 metadata:

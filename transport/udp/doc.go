@@ -19,7 +19,7 @@
 // NAT changes them.
 //
 // All members share the key, so a node that has the key can impersonate any member. If
-// members must not be able to do that, use the QUIC transport.
+// members must not be able to do that, use the QUIC or TCP transport.
 //
 // A node drops a datagram that it has received before. It accepts a datagram that an
 // attacker has recorded and replays in two cases, once each: if the node has just started,

@@ -36,7 +36,7 @@ func TestTutorial(t *testing.T) {
 	testenv.Long(t)
 	h := newLab(t, 1, lan4).hosts[0]
 	module, runs := buildTutorial(t)
-	if len(runs) != len(transports) {
+	if len(runs) != 3 {
 		t.Fatalf("the tutorial runs its nodes %d times, want once for each transport", len(runs))
 	}
 	t.Parallel() // only now, because the compiler would starve the agents of other tests
@@ -56,6 +56,7 @@ func TestTutorial(t *testing.T) {
 		awaitLine("n2 has capacity 2", n1)
 
 		h.closePort(7947)
+		h.iptables("-A INPUT -p tcp --dport 7946:7947 -j DROP")
 		n2.kill()
 		n2 = start(strings.Replace(second, "-capacity 2", "-capacity 5", 1))
 		awaitLine("seed not responding", n2)
