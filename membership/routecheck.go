@@ -11,8 +11,8 @@ import (
 // routeCheck chooses the network for a member that shares several with this node. Regular probes do that too, but in a large
 // cluster they come too late for a call, and with partners most members get none.
 //
-// A check probes a member on all networks at once, and the first in this node's order that brings an ack becomes the route. So
-// a network that is blocked in one direction is not used at all. Silence is no evidence for the detector.
+// A check probes a member on all networks at once, and the first in this node's order that brings an ack becomes the route.
+// Silence is no evidence for the detector.
 type routeCheck struct {
 	*peers
 	// sequence is that of all probes, or 0 before the first one.

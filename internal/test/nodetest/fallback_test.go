@@ -203,7 +203,14 @@ func TestCallsFallBackAndReturn(t *testing.T) {
 			c.block.Store(&b)
 			c.callAcross()
 			after(6 * time.Second)
-			c.wantFindings(fmt.Sprintf("and 23 more: reaches n31 only over %s, not over %s", order[1], order[0]), "n31: reaches n0, n1, ")
+			// An end whose messages arrive need not fall back, if the other end has done so before the call.
+			only := fmt.Sprintf(" only over %s, not over %s", order[1], order[0])
+			if b.in {
+				c.wantFindings("and 23 more: reaches n31" + only)
+			}
+			if b.out {
+				c.wantFindings("n31: reaches n0, n1, ", "and 23 more"+only)
+			}
 			c.callAcross()
 			c.block.Store(nil)
 			after(20 * time.Second)
