@@ -60,9 +60,24 @@ func (n *network) dialSocket(ctx context.Context, address netip.AddrPort, own he
 	return d, nil
 }
 
-// connect makes a TCP connection. It comes from the address at which the node listens, as filters expect. A node behind a
-// sidecar listens on loopback, and cannot reach other hosts from there.
+// connectAttempt is the time for two SYN packets. The kernel would send further ones at growing intervals.
+const connectAttempt = 2 * time.Second
+
+// connect makes a TCP connection. A longer DialTimeout is for long links, and prolongs the attempts too.
 func (n *network) connect(ctx context.Context, address netip.AddrPort) (net.Conn, error) {
+	for {
+		end := time.Now().Add(max(connectAttempt, n.config.DialTimeout/3))
+		attempt, cancel := context.WithDeadline(ctx, end)
+		conn, err := n.connectOnce(attempt, address)
+		if cancel(); err == nil || ctx.Err() != nil || time.Now().Before(end) {
+			return conn, err
+		}
+	}
+}
+
+// connectOnce is one attempt. It comes from the address at which the node listens, as filters expect. A node behind a
+// sidecar listens on loopback, and cannot reach other hosts from there.
+func (n *network) connectOnce(ctx context.Context, address netip.AddrPort) (net.Conn, error) {
 	if n.config.Dial != nil {
 		return n.config.Dial(ctx, "tcp", address.String())
 	}

@@ -103,6 +103,9 @@ func open(c Config, local transport.LocalNode) (n *network, err error) {
 		}
 	}
 	n.bound = addrPort(n.listener.Addr())
+	if c.Insecure && !n.bound.Addr().IsLoopback() {
+		local.Logger.Warn("tcp transport accepts plaintext: anyone who can reach the port can act as a member")
+	}
 	n.running, n.stop = context.WithCancel(context.Background())
 	n.Mesh = mesh.New(mesh.Config{
 		Network: Network, LocalAddr: n.bound, Filter: c.Filter, Certificates: n.certificates,

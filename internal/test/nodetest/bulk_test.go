@@ -59,7 +59,7 @@ func transfer(t *testing.T, n *hearsay.Node, requestBytes, megabytes int) float6
 func testRate(t *testing.T, l link, megabytes int, least float64) {
 	for direction, size := range directions {
 		t.Run(fmt.Sprintf("%d Mbit, loss %v, %s", l.bitsPerSecond/1e6, l.loss, direction), func(t *testing.T) {
-			onLinks(t, link{roundTrip: l.roundTrip}, func(t *testing.T, links *links, open func(string) transport.Opener) {
+			onDatagramLinks(t, link{roundTrip: l.roundTrip}, func(t *testing.T, links *links, open func(string) transport.Opener) {
 				nodes := startStores(t, open)
 				links.update(func() { links.link, links.sent = l, 0 })
 				rate := transfer(t, nodes[0], size, megabytes)
@@ -94,7 +94,7 @@ func TestSimulatedLongTransferLeavesRoomOnASlowLink(t *testing.T) {
 func testSlowLink(t *testing.T, megabytes int) {
 	for direction, size := range directions {
 		t.Run(direction, func(t *testing.T) {
-			onLinks(t, link{roundTrip: farAway, bitsPerSecond: 10e6}, func(t *testing.T, links *links, open func(string) transport.Opener) {
+			onDatagramLinks(t, link{roundTrip: farAway, bitsPerSecond: 10e6}, func(t *testing.T, links *links, open func(string) transport.Opener) {
 				nodes := startStores(t, open)
 				var isOver atomic.Bool
 				var slowest [3]time.Duration

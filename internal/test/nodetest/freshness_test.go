@@ -251,6 +251,9 @@ func hostAddress(i int) netip.AddrPort {
 func newHosts(t *testing.T, network string) hosts {
 	issue := newAuthority(t, cluster)
 	return hosts{t, func(id string, at netip.AddrPort) transport.Opener {
+		if network == "tcp" {
+			return tcpAt(t, at, issue(id))
+		}
 		socket, err := testnode.Network(t).ListenPacket(at)
 		succeed(t, err)
 		if network == udp.NetworkName {
@@ -280,7 +283,7 @@ func wantFreshness(t *testing.T, n *hearsay.Node, freshness hearsay.Freshness, m
 
 // The absences cover all phases of a dial of QUIC and of its backoff. A placement takes shards after 3 s.
 func TestRestartedFirstHostIsFoundInTime(t *testing.T) {
-	for _, network := range []string{"udp", "quic"} {
+	for _, network := range []string{"udp", "quic", "tcp"} {
 		t.Run(network, func(t *testing.T) {
 			testenv.Virtual(t, func(t *testing.T) {
 				h := newHosts(t, network)

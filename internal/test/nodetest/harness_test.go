@@ -14,6 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -34,10 +35,11 @@ var transports = []transportCase{
 	{"memory", func(tb testing.TB) func(string) transport.Opener { return openMemory(tb, time.Millisecond) }},
 	{"udp", openUDP},
 	{"quic", openQUIC},
+	{"tcp", openTCP},
 }
 
 // kernelTransports use the sockets of the kernel, and so run in real time.
-var kernelTransports = []transportCase{{"udp", openKernelUDP}, {"quic", openKernelQUIC}}
+var kernelTransports = []transportCase{{"udp", openKernelUDP}, {"quic", openKernelQUIC}, {"tcp", openKernelTCP}}
 
 // inVirtualTime runs a test with testing/synctest on a memory network.
 func inVirtualTime(t *testing.T, run func(t *testing.T, open func(string) transport.Opener)) {
@@ -119,6 +121,29 @@ func openKernelQUIC(tb testing.TB) func(string) transport.Opener {
 		cfg := issue(id)
 		cfg.Listen = loopback
 		return cfg
+	}
+}
+
+func openTCP(tb testing.TB) func(string) transport.Opener {
+	issue := newAuthority(tb, cluster)
+	return func(id string) transport.Opener { return tcpAt(tb, loopback, issue(id)) }
+}
+
+// tcpAt returns a TCP transport in the network of a test, with the files of a QUIC transport.
+func tcpAt(tb testing.TB, at netip.AddrPort, files quic.Config) tcp.Config {
+	network := testnode.Network(tb)
+	listener, err := network.Listen(at)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return tcp.Config{Listener: listener, Dial: network.DialFrom(at.Addr()), CertFile: files.CertFile, KeyFile: files.KeyFile, CAFile: files.CAFile}
+}
+
+func openKernelTCP(tb testing.TB) func(string) transport.Opener {
+	issue := newAuthority(tb, cluster)
+	return func(id string) transport.Opener {
+		files := issue(id)
+		return tcp.Config{Listen: loopback, CertFile: files.CertFile, KeyFile: files.KeyFile, CAFile: files.CAFile}
 	}
 }
 

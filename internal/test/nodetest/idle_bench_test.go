@@ -28,9 +28,9 @@ func BenchmarkIdle(b *testing.B) {
 			return udp.Config{Listen: loopback, Keys: keys}
 		}
 	}}
-	for _, m := range []transportCase{kernelTransports[0], sealed, kernelTransports[1]} {
+	for _, m := range []transportCase{kernelTransports[0], sealed, kernelTransports[1], kernelTransports[2]} {
 		for _, n := range []int{16, 128, 256, 512} {
-			if m.name == "quic" && n > 256 {
+			if (m.name == "quic" || m.name == "tcp") && n > 256 {
 				continue // 131,000 connections, each with both ends in this process
 			}
 			b.Run(fmt.Sprintf("%s/n=%d", m.name, n), func(b *testing.B) { benchmarkIdle(b, m, n) })

@@ -115,9 +115,18 @@ func (s *linkedSocket) WriteTo(payload []byte, to net.Addr) (int, error) {
 	return len(payload), nil
 }
 
-// onLinks runs a test in virtual time, over UDP and over QUIC.
+// onLinks runs a test in virtual time, over UDP, QUIC and TCP.
 func onLinks(t *testing.T, first link, run func(t *testing.T, l *links, open func(string) transport.Opener)) {
-	for _, name := range []string{"udp", "quic"} {
+	onLinksOf(t, []string{"udp", "quic", "tcp"}, first, run)
+}
+
+// onDatagramLinks is onLinks for tests of rates and of heavy loss. Over TCP these depend on the kernel.
+func onDatagramLinks(t *testing.T, first link, run func(t *testing.T, l *links, open func(string) transport.Opener)) {
+	onLinksOf(t, []string{"udp", "quic"}, first, run)
+}
+
+func onLinksOf(t *testing.T, networks []string, first link, run func(t *testing.T, l *links, open func(string) transport.Opener)) {
+	for _, name := range networks {
 		t.Run(name, func(t *testing.T) {
 			testenv.Virtual(t, func(t *testing.T) {
 				seed := testnode.Seed(t)
@@ -129,6 +138,9 @@ func onLinks(t *testing.T, first link, run func(t *testing.T, l *links, open fun
 						return udp.Config{Conn: l.socket(t), Insecure: true}
 					}
 					cfg := issue(id)
+					if name == "tcp" {
+						return l.streams(t, tcpAt(t, loopback, cfg))
+					}
 					cfg.Conn = l.socket(t)
 					return cfg
 				})

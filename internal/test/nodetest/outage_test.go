@@ -84,7 +84,7 @@ func wantReturn(t *testing.T, size int, outage, limit time.Duration) {
 func TestLossyMemberReportsItAndIsUnavailableOnce(t *testing.T) {
 	for name, loss := range map[string]struct{ in, out float64 }{"in": {0.8, 0}, "out": {0, 0.8}, "both": {0.8, 0.8}} {
 		t.Run(name, func(t *testing.T) {
-			onLinks(t, localLink, func(t *testing.T, l *links, open func(string) transport.Opener) {
+			onDatagramLinks(t, localLink, func(t *testing.T, l *links, open func(string) transport.Opener) {
 				var log strings.Builder
 				nodes := startQuiet(t, open, 5, slog.New(slog.NewTextHandler(&log, nil)))
 				witness, lossy := nodes[0], nodes[4]

@@ -42,8 +42,8 @@ func (m *Mesh) attach(c *Connection, now time.Time) {
 	p := m.peerAt(c.address)
 	// A connection that was accepted from this node's own ID is only read. It is
 	// the other end of a connection that this node dialled, or a second process
-	// uses the same ID.
-	if c.identity != m.local.NodeID || c.isOutgoing {
+	// uses the same ID. An anonymous one is the only way to answer that process.
+	if c.identity != m.local.NodeID || c.isOutgoing || c.isAnonymous {
 		l := m.links[key]
 		if l != nil && l.connection.address != c.address && m.areSimultaneous(c, l.connection) {
 			// A second process may use the same ID. If not, the pair has two

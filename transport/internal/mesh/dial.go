@@ -129,9 +129,12 @@ func (m *Mesh) HandleRefused(address netip.AddrPort, hasNoRoute bool) {
 func (m *Mesh) handleDialFailure(p *peer, err error, now time.Time) {
 	m.handshakes.failed.Add(1)
 	p.hasWrongIdentity = false
-	if p.wasRefused {
+	switch {
+	case p.wasRefused:
 		p.retryAt = now.Add(m.config.BackoffMin)
-	} else {
+	case m.config.IsReliable && p.connection().isSilent() && isTimeout(err):
+		p.retryAt = now // only a dial finds the end of an outage soon, because the kernel retransmits ever more rarely
+	default:
 		m.backOff(p, now)
 	}
 	m.log.Debug("dial failed", "peer", p.address, "error", err, "failures", p.failureCount)
