@@ -10,7 +10,8 @@ type Problem struct {
 	// PeerText replaces Text for a peer that is a known member, such as "it uses a different key". It is empty if the fault may
 	// be this node's, or if another process may have the member's address.
 	PeerText string
-	// Peers has the addresses of some of the peers concerned. An attacker can forge them.
+	// Peers has the addresses of some of the peers concerned. An attacker can forge them. The port is 0 for
+	// a peer that has dialled over TCP.
 	Peers []netip.AddrPort
 }
 

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -88,7 +89,7 @@ func (l *Log) Report(cause string, peer netip.AddrPort, err error) {
 	if l.isClosed || s.isWriting || time.Since(s.loggedAt) < Interval {
 		return
 	}
-	args := []any{"peers", s.peers, "count", s.count}
+	args := []any{"peers", texts(s.peers), "count", s.count}
 	if err != nil {
 		args = append(args, "error", shortText(err))
 	}
@@ -119,6 +120,14 @@ func (l *Log) ReportLasting(cause string, peer netip.AddrPort) {
 	if isLasting {
 		l.Report(cause, peer, nil)
 	}
+}
+
+// texts leaves out the port 0, which stands for any port of a host.
+func texts(peers []netip.AddrPort) (all []string) {
+	for _, peer := range peers {
+		all = append(all, strings.TrimSuffix(peer.String(), ":0"))
+	}
+	return all
 }
 
 func shortText(err error) string {
