@@ -1,12 +1,15 @@
 package tcp
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"os"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -203,5 +206,28 @@ func playFaults(t *testing.T, l *lab, random *rand.Rand) {
 		if free := n.memory.Free(); free != frameMemory {
 			t.Errorf("frames keep %d bytes", frameMemory-free)
 		}
+	}
+}
+
+func TestDialOutlastsLostPacketsAndLongLinks(t *testing.T) {
+	for name, delays := range map[string][2]time.Duration{"lost": {time.Hour, 0}, "long": {2 * reconnectInterval, 2 * reconnectInterval}} {
+		t.Run(name, func(t *testing.T) {
+			inMemory(t, func(t *testing.T, l *lab) {
+				var attempts atomic.Int32
+				a := l.open("a", func(s *setup) {
+					s.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+						select {
+						case <-time.After(delays[min(attempts.Add(1)/3, 1)]):
+						case <-ctx.Done():
+						}
+						return l.memnet.DialContext(ctx, network, address)
+					}
+				})
+				b := l.open("b")
+				a.send(a.probe(b, 1))
+				time.Sleep(2 * reconnectInterval)
+				b.expect(1)
+			})
+		})
 	}
 }

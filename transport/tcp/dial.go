@@ -60,19 +60,44 @@ func (n *network) dialSocket(ctx context.Context, address netip.AddrPort, own he
 	return d, nil
 }
 
-// connectAttempt is the time for two SYN packets. The kernel would send further ones at growing intervals.
-const connectAttempt = 2 * time.Second
+// reconnectInterval is the time between further attempts while the first one has no answer. The kernel repeats that one only
+// after one and three seconds, and would find the end of an outage late.
+const reconnectInterval = 400 * time.Millisecond
 
-// connect makes a TCP connection. A longer DialTimeout is for long links, and prolongs the attempts too.
+// connect makes a TCP connection. The first attempt goes on beside the others, because the link may be long.
 func (n *network) connect(ctx context.Context, address netip.AddrPort) (net.Conn, error) {
-	for {
-		end := time.Now().Add(max(connectAttempt, n.config.DialTimeout/3))
-		attempt, cancel := context.WithDeadline(ctx, end)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	further := make(chan net.Conn, 1)
+	timer := time.AfterFunc(reconnectInterval, func() {
+		further <- n.reconnect(ctx, address)
+		cancel()
+	})
+	conn, err := n.connectOnce(ctx, address)
+	if cancel(); timer.Stop() {
+		return conn, err
+	}
+	if other := <-further; other != nil && err != nil {
+		return other, nil
+	} else if other != nil {
+		_ = other.Close() // it was never used
+	}
+	return conn, err
+}
+
+// reconnect makes short attempts until one succeeds. It returns nil when ctx has ended.
+func (n *network) reconnect(ctx context.Context, address netip.AddrPort) net.Conn {
+	for ctx.Err() == nil {
+		attempt, cancel := context.WithTimeout(ctx, reconnectInterval)
 		conn, err := n.connectOnce(attempt, address)
-		if cancel(); err == nil || ctx.Err() != nil || time.Now().Before(end) {
-			return conn, err
+		if err != nil {
+			<-attempt.Done()
+		}
+		if cancel(); err == nil {
+			return conn
 		}
 	}
+	return nil
 }
 
 // connectOnce is one attempt. It comes from the address at which the node listens, as filters expect. A node behind a
