@@ -1,6 +1,8 @@
 package membership
 
 import (
+	"slices"
+
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/state"
@@ -45,6 +47,8 @@ type stateAnswer struct {
 	draft *draft
 	// isCut: the last delta in the draft does not end the state of its member.
 	isCut bool
+	// isBulk: the state of one member has filled an envelope. On a reliable network, probes must not wait behind the rest.
+	isBulk bool
 }
 
 // add adds the requested state of one member. It reports whether there is room for
@@ -108,6 +112,8 @@ func (a *stateAnswer) flush() bool {
 	if a.isCut && a.remaining == 0 {
 		d.stateDeltas[len(d.stateDeltas)-1].End = hearsayv1.StateEndCut
 	}
+	a.isBulk = a.isBulk || a.isCut && d.stateDeltas[0].Owner == d.stateDeltas[len(d.stateDeltas)-1].Owner
+	d.isBulk = a.isBulk && slices.Contains(a.relay.cfg.ReliableNetworks, a.to.network)
 	a.relay.stats.StateAnswers += uint64(len(d.stateDeltas))
 	a.relay.post(d)
 	return true

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"container/heap"
+	"slices"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -28,6 +29,8 @@ type stateGap struct {
 	// it here.
 	passesOn bool
 	since    uint64
+	// Until streamsUntil, an answer is probably on its way over a reliable network.
+	streamsUntil Instant
 	// index is the index in the queue.
 	index int
 }
@@ -149,6 +152,11 @@ func (s *stateRelay) gapAnswered(e *records.Entry, source uint64, advanced bool,
 		gap.holder, gap.isAnswering, gap.attempts = source, true, 0
 		s.gaps.schedule(gap, s.now.Add(s.rtt.Timeout()))
 	}
+	if end == hearsayv1.StateEndAll || end == hearsayv1.StateEndCut {
+		gap.streamsUntil = 0
+	} else if to, ok := s.peers.routeTo(source); ok && advanced {
+		s.awaitStream(gap, to)
+	}
 	switch end {
 	case hearsayv1.StateEndAll:
 		gap.requestedAt = 0 // the next peer that has the rest can be asked at once
@@ -165,4 +173,16 @@ func (s *stateRelay) gapAnswered(e *records.Entry, source uint64, advanced bool,
 		}
 	}
 	return gap.cutAt != state.Position{} && e.State().Reached(gap.cutAt)
+}
+
+// awaitStream holds back the next request if the peer's network is reliable. That loses an answer only with its connection. On a
+// slow link, each repetition would put another copy behind it.
+func (s *stateRelay) awaitStream(gap *stateGap, peer destination) {
+	switch {
+	case !slices.Contains(s.cfg.ReliableNetworks, peer.network):
+	case gap.passesOn || gap.isAnswering: // the state is large, or comes from afar
+		gap.streamsUntil = s.now.Add(s.cfg.PauseTolerance)
+	case gap.attempts == 0:
+		gap.streamsUntil = s.now.Add(s.cfg.ProbeInterval / 2)
+	}
 }

@@ -39,6 +39,9 @@ func (s *stateRelay) step() Instant {
 		case e == nil || !e.HasStateGap() || gap.attempts >= maxAttempts: // it is closed, or no member seems to have the state
 			heap.Pop(&s.gaps)
 			continue
+		case gap.streamsUntil > s.now:
+			s.gaps.schedule(gap, s.now.Add(s.retryDelay()))
+			continue
 		case requests == maxStateRequests:
 			return gap.nextAt
 		}
@@ -48,7 +51,9 @@ func (s *stateRelay) step() Instant {
 		}
 		source := s.nextSource(gap, random)
 		if to, ok := s.peers.routeTo(source); ok {
-			s.requestState(to, func(gap *stateGap) bool { return gap.nextAt <= s.now && s.nextSource(gap, random) == source })
+			s.requestState(to, func(gap *stateGap) bool {
+				return max(gap.nextAt, gap.streamsUntil) <= s.now && s.nextSource(gap, random) == source
+			})
 		} else {
 			s.postpone(gap)
 		}
@@ -141,6 +146,7 @@ func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) boo
 		}
 		d.syncRequest.States = append(d.syncRequest.States, request)
 		gap.requestedFrom, gap.requestedAt, gap.cutAt = to.key, s.now, state.Position{}
+		s.awaitStream(gap, to)
 		s.postpone(gap)
 		if gap.attempts > steadyAttempts { // the short end of each answer may be all that arrives
 			s.mtu.suspect(to)

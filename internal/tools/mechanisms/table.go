@@ -161,6 +161,7 @@ var suites = []suite{
 		{"obsolete polls end no lease", "membership/lease.go", "func (l *lease) isPollLost(", "return l.poll.hasAsked() && g.wonAt != l.poll.beganAt && l.now >= l.poll.endsAt", "TestObsoletePollEndsNoLease"},
 		{"second ack of a late probe", "membership/prober.go", "func (p *prober) awaitNextAck(", "return", "TestOneLateProbeShowsALongerRoute"},
 		{"greeting of the successor", "membership/prober.go", "func (p *prober) greetSuccessor(", "return", ""},
+		{"state on reliable networks", "membership/stategap.go", "func (s *stateRelay) awaitStream(", "return", "TestLargeStateCrossesASlowReliableLinkOnce"},
 		{"fallback: expired checks", "membership/routecheck.go", "func (r *routeCheck) explains(", "return false", "TestExpiredRouteCheckVoidsNoProbe"},
 		{"fallback: handshake", "membership/prober.go", "func (p *prober) awaitSecondRoute(", "return", "TestRejectedProbeWaitsForAHandshakeOnTheSecondNetwork"},
 		{"fallback: notices by network", "membership/prober.go", "func (p *prober) isOfOtherNetwork(", "return false", "TestNoticeOfAnotherNetworkLeavesAProbeAlone"},
