@@ -147,11 +147,12 @@ func (c *cluster) start(h *host, flags ...string) *agent {
 	}
 	c.issue(h.name, c.ca)
 	file := filepath.Join(c.dir, h.name+".yaml")
-	c.must(os.WriteFile(file, fmt.Appendf(nil, nodeFile, c.name, c.transport, strings.Join(c.additional, ", "), c.probeInterval, c.pauseTolerance, h.name,
-		netip.AddrPortFrom(wildcard, ports["udp"]), c.udpKeys, netip.AddrPortFrom(wildcard, ports["quic"])), 0o600))
-	if c.transport == "tcp" || slices.Contains(c.additional, "tcp") { // it takes the other settings from QUIC; releases know none
-		flags = append([]string{fmt.Sprint("-set tcp.listen=", netip.AddrPortFrom(wildcard, ports["tcp"]))}, flags...)
+	text := fmt.Appendf(nil, nodeFile, c.name, c.transport, strings.Join(c.additional, ", "), c.probeInterval, c.pauseTolerance, h.name,
+		netip.AddrPortFrom(wildcard, ports["udp"]), c.udpKeys, netip.AddrPortFrom(wildcard, ports["quic"]))
+	if c.transport == "tcp" || slices.Contains(c.additional, "tcp") { // releases refuse the section; it inherits the rest from QUIC
+		text = fmt.Appendf(text, "tcp: {listen: %q}\n", netip.AddrPortFrom(wildcard, ports["tcp"]))
 	}
+	c.must(os.WriteFile(file, text, 0o600))
 	return h.agent("-config " + file + " " + strings.Join(flags, " "))
 }
 

@@ -108,7 +108,7 @@ func TestRejectingFirewallKillsNobody(t *testing.T) {
 		c.pauseTolerance = longestTolerance
 		all := c.startAll(c.lab.hosts...)
 		others, rejecting := all[:4], all[4]
-		const rule = "INPUT -i eth0 -p udp -j REJECT --reject-with icmp-port-unreachable"
+		const rule = "INPUT -i eth0 -j REJECT --reject-with icmp-port-unreachable"
 		rejecting.host.iptables("-A " + rule)
 		awaitAny(c.t, "a closed port", others, func(a *agent) bool {
 			m, _ := a.view.Get(rejecting.id)

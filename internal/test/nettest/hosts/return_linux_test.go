@@ -121,19 +121,20 @@ func (a *agent) awaitErrors(count int) {
 	}
 }
 
-// errorCount returns the number of ICMP errors that the agent's host has received.
-func (a *agent) errorCount() int {
+// errorCount returns the number of ICMP errors that the agent's host has received, and of its failed TCP dials.
+func (a *agent) errorCount() (sum int) {
 	a.t.Helper()
 	counters, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/snmp", a.cmd.Process.Pid))
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	// The first line with this prefix has the names of the counters.
-	_, values, _ := strings.Cut(string(counters), "\nIcmp: ")
-	_, values, _ = strings.Cut(values, "\nIcmp: ")
-	count, err := strconv.Atoi(strings.Fields(values)[3]) // InDestUnreachs
-	if err != nil {
-		a.t.Fatal(err)
+	for prefix, column := range map[string]int{"\nIcmp: ": 3, "\nTcp: ": 6} { // InDestUnreachs and AttemptFails
+		// The first line with the prefix has the names of the counters.
+		count, err := strconv.Atoi(strings.Fields(strings.Split(string(counters), prefix)[2])[column])
+		if err != nil {
+			a.t.Fatal(err)
+		}
+		sum += count
 	}
-	return count
+	return sum
 }
