@@ -54,7 +54,8 @@
 //	lifecycle     takes the node through its stages:
 //	                join, by the rules of joinphase; joinmessage: Join and JoinAck; joinrequest: later joins;
 //	                duplicate: other processes with the node's ID
-//	                seed, seedlist; seedcontact: when each is asked; seedsearch: those that restart
+//	                seed, seedlist; seedcontact: when each is asked; seedsearch: those that restart;
+//	                seedbalancer: those that lead to several nodes
 //	                reconnect; leave
 //	deadrelay     tells joining nodes of the dead
 //	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead

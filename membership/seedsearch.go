@@ -22,10 +22,7 @@ const (
 func (l *lifecycle) searchSeeds() {
 	search, seeds := &l.search, l.seeds.list
 	search.dueAt = Never
-	if l.stage != stageUp || !l.hasAbsentSeed() {
-		return
-	}
-	if live := l.view.Len(); live > seedSeekers && l.random.peers.IntN(live) >= seedSeekers {
+	if l.stage != stageUp || !l.hasAbsentSeed() || !l.takesPartInSearch() {
 		return
 	}
 	asked := 0
@@ -39,6 +36,11 @@ func (l *lifecycle) searchSeeds() {
 		}
 	}
 	l.hurrySearch()
+}
+
+func (l *lifecycle) takesPartInSearch() bool {
+	live := l.view.Len()
+	return live <= seedSeekers || l.random.peers.IntN(live) < seedSeekers
 }
 
 // hurrySearch adds a round after a gossip interval if the only seed is on loopback. That one does not wait to be found.

@@ -233,6 +233,7 @@ var suites = []suite{
 		{"a leave waits for calls", "internal/methods/set.go", "func (s *Set) Unfinished(", "return 0, 0", "TestLeaveFinishesCallsAndRefusesNewOnes"},
 		{"a leave refuses calls", "internal/calls/drain.go", "func (r *Receiver) Drain(", "return", "TestLeaveFinishesCallsAndRefusesNewOnes"},
 		{"view: search for seeds", "membership/seedsearch.go", "func (l *lifecycle) searchSeeds(", "l.search.dueAt = Never; return", "TestRestartedFirstHostIsFoundInTime"},
+		{"seeds that are load balancers", "membership/seedbalancer.go", "func (l *lifecycle) mayBeBalancer(", "return false", "TestNodesBehindALoadBalancerFormOneCluster"},
 		{"view: search without backoff", "transport/internal/mesh/peer.go", "func (p *peer) noteSearch(", "return", "TestRestartedFirstHostIsFoundInTime"},
 		{"view: wait to be found", "membership/assessor.go", "func (a *assessor) findDoubt(", "a.foundBy = 0", "TestSimulatedRestartOfTheSeeds"},
 		{"view: expected members", "membership/assessor.go", "func (c *Coordinator) Expect(", "return", "TestSimulatedSeedWaitsForTheMembersInItsFile"},
