@@ -2,9 +2,35 @@ package gossiper
 
 import "time"
 
-// systemTicker is a Ticker on the system clock.
-type systemTicker struct{ *time.Ticker }
+// A ticker is busy after busyResets calls of Reset in a row, each within busyGap of the one before it.
+const (
+	busyResets = 16
+	busyGap    = time.Millisecond
+)
 
-func newSystemTicker(d time.Duration) Ticker { return systemTicker{time.NewTicker(d)} }
+// systemTicker is a Ticker on the system clock. While it is busy it postpones no tick: calls move the deadline back and
+// forth in each step, and a step too many costs less than the changes of a timer. An idle node gets no early ticks.
+type systemTicker struct {
+	*time.Ticker
+	createdAt time.Time
+	// resetAt and dueAt count from createdAt.
+	resetAt, dueAt time.Duration
+	quickResets    int
+}
 
-func (t systemTicker) C() <-chan time.Time { return t.Ticker.C }
+func newSystemTicker(d time.Duration) Ticker {
+	return &systemTicker{Ticker: time.NewTicker(d), createdAt: time.Now()}
+}
+
+func (t *systemTicker) C() <-chan time.Time { return t.Ticker.C }
+
+func (t *systemTicker) Reset(d time.Duration) {
+	now := time.Since(t.createdAt)
+	if t.quickResets = min(t.quickResets+1, busyResets); now-t.resetAt > busyGap {
+		t.quickResets = 0
+	}
+	if t.resetAt = now; t.quickResets < busyResets || t.dueAt <= now || t.dueAt > now+d {
+		t.dueAt = now + d
+		t.Ticker.Reset(d)
+	}
+}
