@@ -5,6 +5,7 @@ package compat
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
@@ -108,7 +109,7 @@ func newCluster(t *testing.T, r release, released version, network string) *clus
 	command, certs := released.program("hearsay"), filepath.Join(folder, "certs")
 	run(t, command, "keygen", "-file", filepath.Join(folder, "keys"))
 	run(t, command, "cert", "ca", "-cluster", clusterName, "-dir", certs)
-	for _, id := range nodeIDs {
+	for _, id := range append(slices.Clone(nodeIDs), "n5") { // n5 runs in the process of a test
 		run(t, command, "cert", "node", "-cluster", clusterName, "-dir", certs, "-id", id)
 	}
 	return c
