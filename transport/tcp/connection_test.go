@@ -231,3 +231,21 @@ func TestDialOutlastsLostPacketsAndLongLinks(t *testing.T) {
 		})
 	}
 }
+
+func TestLargeAnswersWaitForASecondOnASlowLink(t *testing.T) {
+	inMemory(t, func(t *testing.T, l *lab) {
+		a := l.open("a")
+		b, front := l.openBehindProxy("b")
+		a.reach(b)
+		front.perKiB.Store(int64(50 * time.Millisecond))
+		out := a.probe(b, 1)
+		out.Envelope.Token = make([]byte, 200_000)
+		for range 2 {
+			a.send(out)
+			time.Sleep(600 * time.Millisecond)
+		}
+		if err := a.Send(out); !errors.Is(err, transport.ErrQueueFull) {
+			t.Errorf("behind an answer that has waited for a second, Send returns %v", err)
+		}
+	})
+}

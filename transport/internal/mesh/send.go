@@ -75,7 +75,7 @@ func (m *Mesh) enqueue(target netip.AddrPort, e entry) error {
 	}
 	c := p.connection()
 	isStream := m.needsStream(e) && p.carries(&e)
-	if isStream && !c.hasRoomForStream(e, m.config.StreamQueueBytes) {
+	if isStream && !m.hasRoomForStream(c, e) {
 		return transport.ErrQueueFull
 	}
 	switch m.discardExpired(p, e.queued); {

@@ -8,13 +8,20 @@ import (
 // answerDuration is the time within which a node sends all envelopes of an answer.
 const answerDuration = 10 * time.Millisecond
 
-// hasRoomForStream reports whether an envelope can be sent on a stream now. At most maxBytes of its kind wait.
+// reliableAnswerDuration replaces it on a reliable transport. There the protocol waits instead of asking again, so a further
+// answer has other content, and its loss costs that wait.
+const reliableAnswerDuration = time.Second
+
+// hasRoomForStream reports whether an envelope can be sent on a stream now. At most StreamQueueBytes of its kind wait.
 // If envelopes of an earlier answer still wait, the link is slow, and a new answer would mostly
 // repeat what is on its way. The peer asks again when it has the first one. Calls have their own congestion
 // control. The caller must hold the lock.
-func (c *Connection) hasRoomForStream(e entry, maxBytes int) bool {
-	q := c.streamsFor(e)
-	return q.len() == 0 || (e.isCall || e.queued.Sub(q.first().queued) < answerDuration) && q.bytes+len(*e.payload) <= maxBytes
+func (m *Mesh) hasRoomForStream(c *Connection, e entry) bool {
+	q, age := c.streamsFor(e), answerDuration
+	if m.config.IsReliable {
+		age = reliableAnswerDuration
+	}
+	return q.len() == 0 || (e.isCall || e.queued.Sub(q.first().queued) < age) && q.bytes+len(*e.payload) <= m.config.StreamQueueBytes
 }
 
 // streamsFor returns the queue in which an envelope waits for a stream.
