@@ -28,4 +28,8 @@ const (
 	ProblemReload
 	// ProblemExpiry: the certificate has expired, or expires soon.
 	ProblemExpiry
+	// ProblemUnreachable: peers that have connected to this node accept no connections themselves.
+	ProblemUnreachable
+	// ProblemResources: the process lacks file descriptors or memory for sockets.
+	ProblemResources
 )

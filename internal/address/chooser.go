@@ -78,11 +78,11 @@ func (c *Chooser) choose(i int, address netip.AddrPort) {
 // Endpoints returns the chosen addresses, which the caller must not change. It is safe for concurrent use.
 func (c *Chooser) Endpoints() []membership.Endpoint { return *c.endpoints.Load() }
 
-// Observed returns the address at which peers see the node, with a port at which it may be reached.
+// Observed returns the address at which peers see the node, with the bound port if the one that they see says nothing.
 func (c *Chooser) Observed(r membership.Reach) netip.AddrPort {
-	for i, n := range c.networks {
+	for _, n := range c.networks {
 		if n.Name == r.Observed.Network && n.DialsFromOtherPorts {
-			return netip.AddrPortFrom(r.Observed.Address.Addr(), c.chosen[i].Port())
+			return netip.AddrPortFrom(r.Observed.Address.Addr(), n.Bound.Port())
 		}
 	}
 	return r.Observed.Address

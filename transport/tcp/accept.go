@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -40,9 +41,7 @@ func (n *network) accept() error {
 		default:
 			n.mismatches.Report(acceptFailed, n.bound, err)
 		}
-		select {
-		case <-time.After(acceptPause):
-		case <-n.running.Done():
+		if !n.sleep(acceptPause) {
 			return err
 		}
 	}
@@ -93,6 +92,11 @@ func (n *network) welcome(s *socket, place *handshakes.Handshake) error {
 	if err != nil {
 		return err
 	}
+	if peer.Flags&flagDialBack != 0 {
+		s.sendHello(n.newHello(0, 0))
+		s.end(errGoodbye)
+		return nil
+	}
 	if peer.Flags&flagBulk != 0 {
 		return n.welcomeBulk(s, h.Identity, peer.Session)
 	}
@@ -100,6 +104,7 @@ func (n *network) welcome(s *socket, place *handshakes.Handshake) error {
 	c, answer := n.newConnection(s, h, peer, time.Since(began)), n.newHello(0, newSession())
 	if n.Accept(c.inMesh) {
 		answer.Flags = flagGranted
+		n.dialBack(c)
 	}
 	n.addSession(answer.Session, c)
 	s.sendHello(answer)
@@ -107,10 +112,12 @@ func (n *network) welcome(s *socket, place *handshakes.Handshake) error {
 }
 
 func (n *network) acceptTLS(s *socket, place *handshakes.Handshake) error {
+	var offered []string
 	isSpoken := true
 	secure := tls.Server(&s.raw, &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		GetConfigForClient: func(client *tls.ClientHelloInfo) (*tls.Config, error) {
+			offered = client.SupportedProtos
 			config, err := n.certificates.Server(client, func(cause transport.DropCause) { isSpoken = cause != transport.DropVersion })
 			if err == nil && !n.mayBegin(place) {
 				n.inbox.CountDrop(transport.DropRateLimited)
@@ -121,6 +128,8 @@ func (n *network) acceptTLS(s *socket, place *handshakes.Handshake) error {
 		},
 	})
 	switch err := secure.Handshake(); {
+	case err != nil && (slices.Contains(offered, "h2") || slices.Contains(offered, "http/1.1")):
+		return &refusal{speaksHTTP, transport.DropMalformed, errors.New("it offers HTTPS")}
 	case !isSpoken:
 		return errVersion
 	case err != nil:

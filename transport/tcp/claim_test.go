@@ -188,3 +188,32 @@ func TestBulkSocketNeedsTheIdentityOfItsConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestPeerThatAcceptsNoConnectionsIsReportedUnlessItIsGone(t *testing.T) {
+	for name, mode := range map[string]proxyMode{"the proxy closes": closing, "the proxy holds": holding} {
+		t.Run(name, func(t *testing.T) {
+			inMemory(t, func(t *testing.T, l *lab) {
+				b, front := l.openBehindProxy("b")
+				l.open("first").reach(b)
+				front.set(mode)
+				a := l.open("a")
+				cutOff, link := l.openBehindProxy("c")
+				b.reach(a)
+				b.reach(cutOff)
+				link.all()[0].isForgotten.Store(true)
+				time.Sleep(20 * time.Second)
+				a.expectProblem(cannotBeDialled)
+				others := cutOff.Info().Problems
+				front.set(forwarding)
+				time.Sleep(10 * time.Second)
+				if others = append(others, a.Info().Problems...); len(others) > 0 {
+					t.Errorf("without an answer, or after the repair: %+v", others)
+				}
+				time.Sleep(time.Minute)
+				if got := len(front.all()); got != 3 {
+					t.Errorf("%d connections have reached b, want one of each peer", got)
+				}
+			})
+		})
+	}
+}

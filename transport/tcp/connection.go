@@ -24,6 +24,10 @@ type connection struct {
 	// peerSession is the peer's number for the connection.
 	peerSession uint64
 	roundTrip   time.Duration
+
+	// The lock of dialBacks guards these.
+	isDialledBack   bool
+	failedDialBacks int
 }
 
 // newSession returns a number that no other connection has, not even one of an earlier process. It is no secret.

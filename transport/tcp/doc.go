@@ -28,7 +28,8 @@
 //
 // The dialling node claims its advertised address, which becomes Inbound.Source. Through a proxy, a claim counts only
 // once some peer has reached the node at that address. Until then, Source is the address of the socket, and peers dial
-// the advertised one, so a wrong one is noticed.
+// the advertised one, so a wrong one is noticed. A node also dials each claimed address once, at most one in two seconds.
+// Info.Problems names the peers that answer on their own connection but accept none.
 //
 // With TLS, a false claim displaces no connection, gets no envelope that expects another node, and causes no
 // NoticeWrongIdentity. Plaintext has no identities, and gives no such protection.
@@ -63,7 +64,9 @@
 //	4  receipt        for a receiver that has nothing else to send
 //	5  end marker     no more envelopes, because the pair has a better connection
 //	6  close request  the receiver closes the socket
+//	7  ping           the receiver sends some frame within 30 ms
 //
 // A hello has flags, the lowest and the highest wire version (a byte each), the dialling port (2) and a session number (8).
 // Four texts follow, each behind its length in one byte: cluster, node ID, dialled address and claimed address.
+// The flags are 1 for the second socket, 2 for a claim that a peer has reached, 4 for a grant, and 8 for a test of the address.
 package tcp

@@ -21,6 +21,7 @@ const (
 	frameReceipt      frameKind = 4
 	frameEndMarker    frameKind = 5
 	frameCloseRequest frameKind = 6
+	framePing         frameKind = 7 // asks for a receipt
 )
 
 const (

@@ -42,9 +42,10 @@ type helloNumbers struct {
 type helloFlags uint8
 
 const (
-	flagBulk    helloFlags = 1 << iota // the socket is for large calls
-	flagReached                        // some peer has reached the sender at the address that it claims
-	flagGranted                        // the answer grants the claim, or accepts the bulk socket
+	flagBulk     helloFlags = 1 << iota // the socket is for large calls
+	flagReached                         // some peer has reached the sender at the address that it claims
+	flagGranted                         // the answer grants the claim, or accepts the bulk socket
+	flagDialBack                        // the socket only tries the address, and ends after the answer
 )
 
 var (

@@ -47,6 +47,7 @@ type network struct {
 	memory       *mesh.Memory
 	// bulkDials has a value for each bulk socket that is being dialled.
 	bulkDials chan struct{}
+	dialBacks dialBacks
 	// running ends with Shutdown, and closes all sockets.
 	running context.Context
 	stop    context.CancelFunc
@@ -124,6 +125,16 @@ func (n *network) Shutdown() error {
 	defer n.mismatches.Close()
 	n.stop()
 	return n.listener.Close()
+}
+
+// sleep waits for a time, and reports false if the transport closes meanwhile.
+func (n *network) sleep(duration time.Duration) bool {
+	select {
+	case <-time.After(duration):
+		return true
+	case <-n.running.Done():
+		return false
+	}
 }
 
 // addrPort converts the address of a socket, without the IPv6 mapping of IPv4. It is invalid for other kinds than TCP.

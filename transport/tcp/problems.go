@@ -26,6 +26,7 @@ const (
 	speaksTLS       = "handshake refused: the peer speaks TLS, and this node plaintext"
 	speaksProxy     = "handshake refused: a proxy sends a PROXY header"
 	speaksOther     = "handshake refused: the peer is not a hearsay node with the transport tcp"
+	cannotBeDialled = "a connected peer accepts no connections at its advertised address"
 	frameTooLarge   = "connection closed: the peer has sent a frame above the limit"
 	notReading      = "connection closed: the peer has stopped reading"
 	noFiles         = "connections fail: the process has no free file descriptor"
@@ -45,8 +46,8 @@ var knownProblems = append(certs.Refusals(Network), []transport.Problem{
 	{Text: speaksOther, Remedy: "give the port of tcp.listen in the seeds, and keep other programs off it"},
 	{Text: frameTooLarge, Remedy: "no hearsay node sends such frames: look for a proxy that changes the bytes"},
 	{Text: notReading, Remedy: "check whether the peer or its proxy is paused or overloaded"},
-	{Text: noFiles, Remedy: raiseFileLimit},
-	{Text: acceptFailed, Remedy: "check the memory and the limits of the host"},
+	{Kind: transport.ProblemResources, Text: noFiles, Remedy: raiseFileLimit},
+	{Kind: transport.ProblemResources, Text: acceptFailed, Remedy: "check the memory and the limits of the host"},
 }...)
 
 // Answers from which a client of another protocol can tell what is wrong.
@@ -165,4 +166,6 @@ func (n *network) reportEnd(peer netip.AddrPort, err error) {
 }
 
 // Problems implements mesh.Network.
-func (n *network) Problems() []transport.Problem { return n.mismatches.Problems(knownProblems) }
+func (n *network) Problems() []transport.Problem {
+	return append(n.mismatches.Problems(knownProblems), n.dialBacks.problems()...)
+}

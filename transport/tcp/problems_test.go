@@ -3,6 +3,7 @@ package tcp
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -92,6 +93,10 @@ func TestOtherProtocolsAreNamed(t *testing.T) {
 							t.Errorf("an HTTP client reads %q, %v", body, err)
 						}
 					}
+				}
+				if n := l.open("n"); !isInsecure {
+					tls.Client(l.connect(n.address), &tls.Config{ServerName: "web", NextProtos: []string{"h2"}}).Handshake()
+					n.expectProblem(speaksHTTP)
 				}
 				web, n := l.listen(netip.AddrPort{}), l.open("n")
 				go http.Serve(web, nil)

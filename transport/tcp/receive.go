@@ -44,7 +44,7 @@ func (r *receiver) receiveFrame() error {
 	buffer := n.memory.Buffer()
 	defer buffer.Release()
 	payload, err := s.frames.payload(length, &buffer)
-	if kind == frameEnvelope {
+	if kind == frameEnvelope || kind == framePing {
 		s.oweReceipt()
 	}
 	switch {

@@ -25,6 +25,7 @@ var suites = []suite{
 		{"tcp: no expiry after a crash", "transport/internal/mesh/send.go", "func (m *Mesh) notify(", "p.isBroken = false", "TestDeadBackendCausesNoNotice"},
 		{"tcp: connections of one member", "transport/internal/mesh/attach.go", "func (m *Mesh) leastUsed(", "defer func() { count = 0 }()", "TestOneMemberCannotTakeAllConnections"},
 		{"tcp: bulk socket", "transport/tcp/bulk.go", "func (c *connection) bulkSocketFor(", "return nil", "TestProbePassesLargeCallsOnASlowLink"},
+		{"tcp: dial back", "transport/tcp/dialback.go", "func (n *network) dialBack(", "return", "TestPeerThatAcceptsNoConnectionsIsReportedUnlessItIsGone"},
 		{"tcp: stalls", "transport/tcp/stall.go", "func (s *stalls) exceeds(", "return false", "TestForgottenBulkSocketIsReplaced"},
 		{"tcp: idle sockets give way first", "transport/tcp/accept.go", "func (n *network) mayBegin(", "return true", "TestIdleSocketsAndHealthChecksKeepNoMemberOut"},
 	}},
