@@ -140,6 +140,8 @@ type questionLog struct {
 	at        int
 	tokens    [maxTokens]heldToken
 	tokenAt   int
+	// listing is the latest request of a download. The requests of state that its first pages cause can fill the log.
+	listing question
 }
 
 // heldToken is a token from another node. Questions to that node repeat it.
@@ -153,6 +155,9 @@ type heldToken struct {
 func (c *core) expect(kind questionKind, key uint64, address netip.AddrPort) uint32 {
 	r, sequence := &c.questions, c.random.sequence()
 	r.questions[r.at] = question{sequence: sequence, kind: kind, key: key, address: address, askedAt: c.now}
+	if kind == questionListing {
+		r.listing = r.questions[r.at]
+	}
 	r.at = (r.at + 1) % maxQuestions
 	return sequence
 }
@@ -166,6 +171,9 @@ func (r *questionLog) find(ack uint32, address netip.AddrPort) *question {
 		if e := &r.questions[i]; e.sequence == ack && e.address == address {
 			return e
 		}
+	}
+	if r.listing.sequence == ack && r.listing.address == address {
+		return &r.listing
 	}
 	return nil
 }

@@ -66,7 +66,8 @@
 //	download      fetches a whole table, page by page
 //	staterelay    merges member state:
 //	                ownstate: writes; statechange: what users learn; falsestate: what the owner has not written
-//	                stategap, gapqueue: what is missing; staterequest, stateanswer: how it is fetched; statewire
+//	                stategap, gapqueue: what is missing; staterequest, stateanswer: how it is fetched; statewire;
+//	                statestream: when a request is repeated over a reliable network
 //	detector      suspects members and declares deaths; sweep: many at once; closedport: with proof; history: who was
 //	              slow; isolation: if nobody answers; watch: its timers for a member
 //	reconciler    compares two tables

@@ -3,6 +3,7 @@ package membership
 import (
 	"math"
 	"slices"
+	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
@@ -137,12 +138,21 @@ func (l *download) request() {
 		ranges[0].First = max(ranges[0].First, l.next)
 	}
 	l.sequence, l.askedAt = l.expect(questionListing, 0, l.source.address), l.now
-	l.dueAt = l.now.Add(max(l.pace.wait(forAnswer, l.cfg.GossipInterval), 2*l.waitFor(l.tableRoundTrip)) << l.unanswered)
+	l.dueAt = l.now.Add(max(l.pace.wait(forAnswer, l.cfg.GossipInterval), 2*l.waitFor(l.tableRoundTrip), l.streamWait()) << l.unanswered)
 	l.unanswered++
 	d := l.openProbe(l.source, l.sequence)
 	d.token = append(d.token, l.questions.tokenFor(l.now, l.source.address)...)
 	d.envelope.Listing, d.envelope.Token = &hearsayv1.Listing{Ranges: ranges}, d.token
 	l.post(d)
+}
+
+// streamWait returns the least time for the next page. On a reliable network a late page is not lost, and would come twice.
+// After one such wait in vain, the source has probably failed.
+func (l *download) streamWait() time.Duration {
+	if l.unanswered == 0 && slices.Contains(l.cfg.ReliableNetworks, l.source.network) {
+		return l.cfg.PauseTolerance
+	}
+	return 0
 }
 
 // repeat repeats the last request after a challenge.
@@ -174,9 +184,10 @@ func (l *download) handleAnswer(from *sender) {
 		l.awaitState(l.table.LookupID(env.Delta.Records[i].ID))
 	}
 	l.noteTableRoundTrip(q)
+	l.state.noteStream(q.askedAt)
 	l.unanswered = 0
 	if env.Ack == l.sequence && l.dueAt > l.now {
-		l.next, l.dueAt = page.Last+1, l.now.Add(l.retryDelay()/2)
+		l.next, l.dueAt = page.Last+1, l.now.Add(max(l.retryDelay()/2, l.streamWait()))
 		if env.Listing.IsLast {
 			l.dueAt = l.now
 		}

@@ -26,6 +26,10 @@ type multitude struct {
 	translated netip.AddrPort
 	// distance is added to each round trip.
 	distance time.Duration
+	// byteTime is what each byte of an answer takes on a link that is busy until freeAt. listed counts the records in pages.
+	byteTime time.Duration
+	freeAt   Instant
+	listed   int
 	// isReleased: the members skip the parts of envelopes that 7ee42df does not know.
 	isReleased bool
 }
@@ -94,7 +98,15 @@ func (m *multitude) receive(p packet) {
 	m.c.tap = nil
 	for _, out := range m.brain.Outbound() {
 		if out.Target == p.from {
-			m.c.transmit(p.to, p.to, out, m.rename(out.Envelope, i), p.due.Add(m.distance))
+			at := p.due
+			if m.byteTime > 0 {
+				at = max(at, m.freeAt).Add(time.Duration(out.Envelope.Size()) * m.byteTime)
+				m.freeAt = at
+			}
+			if out.Envelope.Listing != nil && out.Envelope.Delta != nil {
+				m.listed += len(out.Envelope.Delta.Records)
+			}
+			m.c.transmit(p.to, p.to, out, m.rename(out.Envelope, i), at.Add(m.distance))
 		}
 	}
 	m.c.tap = m.receive
@@ -155,6 +167,18 @@ func TestNodeJoinsWithAllMembersAndTheirState(t *testing.T) {
 				m.checkHeldBy(n)
 			}
 		}
+	}
+}
+
+func TestPagesCrossASlowReliableLinkOnce(t *testing.T) {
+	c := newCluster(t, 470)
+	c.useReliableNetwork()
+	m := newMultitude(c, 6000)
+	m.byteTime = 4 * time.Microsecond
+	n := c.start(c.config(0), m.address(0))
+	c.within(maxStatePeriods*period, "joined", n.Joined)
+	if m.listed < m.size || m.listed > m.size+1 {
+		t.Errorf("the pages had %d records for %d members", m.listed, m.size)
 	}
 }
 

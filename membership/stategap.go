@@ -2,7 +2,6 @@ package membership
 
 import (
 	"container/heap"
-	"slices"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -173,16 +172,4 @@ func (s *stateRelay) gapAnswered(e *records.Entry, source uint64, advanced bool,
 		}
 	}
 	return gap.cutAt != state.Position{} && e.State().Reached(gap.cutAt)
-}
-
-// awaitStream holds back the next request if the peer's network is reliable. That loses an answer only with its connection. On a
-// slow link, each repetition would put another copy behind it.
-func (s *stateRelay) awaitStream(gap *stateGap, peer destination) {
-	switch {
-	case !slices.Contains(s.cfg.ReliableNetworks, peer.network):
-	case gap.passesOn || gap.isAnswering: // the state is large, or comes from afar
-		gap.streamsUntil = s.now.Add(s.cfg.PauseTolerance)
-	case gap.attempts == 0:
-		gap.streamsUntil = s.now.Add(s.cfg.ProbeInterval / 2)
-	}
 }

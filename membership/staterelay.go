@@ -55,6 +55,7 @@ type stateRelay struct {
 	selected []*stateGap
 	delta    state.Delta
 	scratch  []state.Change
+	stream   stateStream
 }
 
 func newStateRelay(b base, updates *broadcaster, courier *courier) stateRelay {

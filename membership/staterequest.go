@@ -39,7 +39,7 @@ func (s *stateRelay) step() Instant {
 		case e == nil || !e.HasStateGap() || gap.attempts >= maxAttempts: // it is closed, or no member seems to have the state
 			heap.Pop(&s.gaps)
 			continue
-		case gap.streamsUntil > s.now:
+		case s.isStreaming(gap):
 			s.gaps.schedule(gap, s.now.Add(s.retryDelay()))
 			continue
 		case requests == maxStateRequests:
@@ -52,7 +52,7 @@ func (s *stateRelay) step() Instant {
 		source := s.nextSource(gap, random)
 		if to, ok := s.peers.routeTo(source); ok {
 			s.requestState(to, func(gap *stateGap) bool {
-				return max(gap.nextAt, gap.streamsUntil) <= s.now && s.nextSource(gap, random) == source
+				return gap.nextAt <= s.now && !s.isStreaming(gap) && s.nextSource(gap, random) == source
 			})
 		} else {
 			s.postpone(gap)
