@@ -62,7 +62,7 @@ func (l *lifecycle) mayBeBalancer(s *seed) bool {
 		!l.cfg.ownAddress(s.address) && l.table.LookupAddress("", s.address) == nil
 }
 
-// awaitsAnswer reports whether the last Join to a seed may still be on its way, as on a long link.
+// awaitsAnswer reports whether the Join of an earlier round may still be on its way, as on a long link.
 func (l *lifecycle) awaitsAnswer(s *seed) bool {
-	return s.attempts > 0 && s.identity != seedEchoes && s.lastAt > l.afterPeriods(-silentPeriods)
+	return l.balancers.rounds > 1 && s.attempts > 0 && s.identity != seedEchoes && s.lastAt > l.afterPeriods(-silentPeriods)
 }

@@ -48,3 +48,23 @@ func TestNodesBehindALoadBalancerFormOneCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestNodeThatABalancerLeadsToItselfSoonAsksAgain(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		open := openTCP(t)
+		first, config := startAll(t, open, "a")[0], open("b").(tcp.Config)
+		dial := config.Dial
+		var isLater atomic.Bool
+		config.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
+			if isLater.Swap(true) {
+				return dial(ctx, network, first.LocalAddr().String())
+			}
+			return dial(ctx, network, config.Listener.Addr().String())
+		}
+		cfg := quick(hearsay.Config{NodeID: "b", Transport: config, Seeds: []string{"127.0.0.100:7946"}})
+		n := start(t, cfg)
+		if time.Sleep(2 * cfg.ProbeInterval); !sees(n.View(), first, n) {
+			t.Errorf("after two probe intervals, it sees\n%s", dump(n.View()))
+		}
+	})
+}
