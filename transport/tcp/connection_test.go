@@ -249,3 +249,20 @@ func TestLargeAnswersWaitForASecondOnASlowLink(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeThatHasStartedWaitsForNoEarlierDial(t *testing.T) {
+	for name, mode := range map[string]proxyMode{"the proxy closes": closing, "the proxy holds": holding} {
+		t.Run(name, func(t *testing.T) {
+			inMemory(t, func(t *testing.T, l *lab) {
+				a := l.open("a")
+				b, front := l.openBehindProxy("b")
+				front.set(mode)
+				a.send(a.probe(b, 2))
+				a.collect(time.Second + time.Millisecond)
+				front.set(forwarding)
+				b.reach(a)
+				a.reach(b)
+			})
+		})
+	}
+}

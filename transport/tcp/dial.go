@@ -1,6 +1,7 @@
 package tcp
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -44,7 +45,7 @@ func (n *network) dialSocket(ctx context.Context, address netip.AddrPort, own he
 		if lacksFiles(err) {
 			n.mismatches.Report(noFiles, n.bound, err)
 		}
-		return dialled{}, err
+		return dialled{}, cmp.Or(context.Cause(ctx), err)
 	}
 	s := newSocket(n.running, conn)
 	keep := context.AfterFunc(ctx, func() { s.end(context.Cause(ctx)) })

@@ -26,6 +26,7 @@ var suites = []suite{
 		{"tcp: connections of one member", "transport/internal/mesh/attach.go", "func (m *Mesh) leastUsed(", "defer func() { count = 0 }()", "TestOneMemberCannotTakeAllConnections"},
 		{"tcp: bulk socket", "transport/tcp/bulk.go", "func (c *connection) bulkSocketFor(", "return nil", "TestProbePassesLargeCallsOnASlowLink"},
 		{"tcp: dial back", "transport/tcp/dialback.go", "func (n *network) dialBack(", "return", "TestPeerThatAcceptsNoConnectionsIsReportedUnlessItIsGone"},
+		{"tcp: redial after a start", "transport/internal/mesh/dial.go", "func (m *Mesh) redialIfStarted(", "return", "TestNodeThatHasStartedWaitsForNoEarlierDial"},
 		{"tcp: stalls", "transport/tcp/stall.go", "func (s *stalls) exceeds(", "return false", "TestForgottenBulkSocketIsReplaced"},
 		{"tcp: idle sockets give way first", "transport/tcp/accept.go", "func (n *network) mayBegin(", "return true", "TestIdleSocketsAndHealthChecksKeepNoMemberOut"},
 	}},

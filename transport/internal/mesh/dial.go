@@ -89,6 +89,22 @@ func (m *Mesh) dial(ctx context.Context, p *peer, a *dialAttempt) {
 	}
 }
 
+// redialIfStarted gives up the dial or the back-off of p if the expected node has connected anonymously since. It did not run
+// when the dial began, and a proxy may hold that for seconds. The caller must hold the lock.
+func (m *Mesh) redialIfStarted(p *peer, expect string) {
+	if p.cancelDial == nil && p.failureCount == 0 {
+		return
+	}
+	for c := range m.connections {
+		if c.identity == expect && !c.canRedial() && c.establishedAt.After(p.dialledAt) {
+			if p.resetBackoff(); p.cancelDial != nil {
+				p.cancelDial(errPathRestored)
+			}
+			return
+		}
+	}
+}
+
 // errUnreachable cancels a dial to a closed port.
 var errUnreachable = errors.New("no process uses the port")
 

@@ -64,6 +64,9 @@ func (m *Mesh) enqueue(target netip.AddrPort, e entry) error {
 	if e.isSearch {
 		p.noteSearch(e.queued)
 	}
+	if m.config.IsReliable && !p.carries(&e) {
+		m.redialIfStarted(p, e.expect)
+	}
 	// The back-off does not apply to a connected peer, or to one that is being
 	// dialled. Without a failure of the peer, retryAt is the time of the next dial only.
 	if p.failureCount > 0 && p.dialState == dialIdle && e.queued.Before(p.retryAt) && !p.carries(&e) {

@@ -102,12 +102,9 @@ func newProxiedCluster(t *testing.T, hosts int) *cluster {
 	return c
 }
 
-// startProxied starts an agent that only its proxy reaches. It advertises a port of its host. Its only seed is the first host:
-// one that is dialled before it runs can be suspected, as docs/reference/known-issues.md says.
+// startProxied starts an agent that only its proxy reaches. It advertises a port of its host.
 func (c *cluster) startProxied(h *host, port int, flags string) *agent {
-	a := c.start(h, fmt.Sprintf("-set tcp.listen=127.0.0.1:7000 -set advertise=%v:%d", h.addresses[0], port), flags, c.join(c.lab.hosts[0]))
-	a.await("its start", func() bool { return a.logCount("agent started") > 0 })
-	return a
+	return c.start(h, fmt.Sprintf("-set tcp.listen=127.0.0.1:7000 -set advertise=%v:%d", h.addresses[0], port), flags, c.join(c.lab.hosts[:3]...))
 }
 
 func TestClusterBehindHAProxy(t *testing.T) {
