@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20261228181513-e79a56f90a31
+	github.com/hearsay-gossip/hearsay v0.0.0-20261229005656-ed69eb9ad067
 )
 
 require (

@@ -11,7 +11,7 @@ replace github.com/hearsay-gossip/hearsay => ../..
 replace hearsay.invalid/memberlist => github.com/hashicorp/memberlist v0.5.4
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261228181513-e79a56f90a31
+	github.com/hearsay-gossip/hearsay v0.0.0-20261229005656-ed69eb9ad067
 	hearsay.invalid/memberlist v0.5.4
 )
 
