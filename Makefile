@@ -315,7 +315,7 @@ quorum-fleet: ## kill the Raft leader of AGENTS (200) agents; fails if another l
 compare-fairness: ## let calls share a thin link with TCP; fails if a bar is missed; needs Linux and root; takes 2 minutes
 	@GO=$(GO) TARGET=compare-fairness .ci/net-test -run='^TestFairness$$' -fairness=30s
 
-compare-networks: ## measure the transports on a slow or faulty link; fails if TCP misses a bar; needs Linux and root; takes 13 minutes
+compare-networks: ## measure the transports on a slow or faulty link; fails if TCP misses a bar; needs Linux and root; takes 15 minutes
 	@$(GO) run ./internal/tools/networks $(NETWORKFLAGS)
 
 quic-peers: ## measure memory, goroutines and CPU of PEERS (1,000) idle QUIC connections
