@@ -61,10 +61,14 @@ func (c *connection) Receive() error { return c.receive(c.main, c.network.config
 
 // SendDatagram implements mesh.Conn.
 func (c *connection) SendDatagram(d mesh.Datagram) error {
+	return c.main.send(kindOf(d), d.Payload)
+}
+
+func kindOf(d mesh.Datagram) frameKind {
 	if d.IsAnswer {
-		return c.main.send(frameAnswer, d.Payload)
+		return frameAnswer
 	}
-	return c.main.send(frameEnvelope, d.Payload)
+	return frameEnvelope
 }
 
 // SendStream implements mesh.Conn.

@@ -50,6 +50,10 @@ type rawConn struct {
 	writing chan struct{}
 	// batch collects writes between hold and flush.
 	batch *[]byte
+	// mustNotWait lets the batch grow instead of being written.
+	mustNotWait bool
+	// tryWrite writes what the kernel takes at once, and returns its length. It is nil if the socket cannot do that.
+	tryWrite func([]byte) int
 	// writeDeadline is the one that is set.
 	writeDeadline time.Time
 }
@@ -106,6 +110,10 @@ func (c *rawConn) flush() error {
 func (c *rawConn) Write(p []byte) (int, error) {
 	c.writing <- struct{}{}
 	defer func() { <-c.writing }()
+	if c.mustNotWait {
+		*c.batch = append(*c.batch, p...)
+		return len(p), nil
+	}
 	if c.batch != nil && len(*c.batch)+len(p) > cap(*c.batch) {
 		if err := c.writeBatch(); err != nil {
 			return 0, err

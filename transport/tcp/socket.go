@@ -44,7 +44,7 @@ type socket struct {
 // newSocket returns a socket that ends with parent at the latest.
 func newSocket(parent context.Context, conn net.Conn) *socket {
 	s := &socket{
-		raw:    rawConn{Conn: conn, source: conn, writing: make(chan struct{}, 1)},
+		raw:    rawConn{Conn: conn, source: conn, tryWrite: directWriter(conn), writing: make(chan struct{}, 1)},
 		remote: addrPort(conn.RemoteAddr()), turn: make(chan struct{}, 1),
 	}
 	s.turn <- struct{}{}

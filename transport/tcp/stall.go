@@ -32,7 +32,14 @@ type bulkSocket struct {
 
 // sendWatched sends an envelope, and watches until the peer reacts.
 func (s *bulkSocket) sendWatched(payload []byte) error {
+	s.beginSend()
+	defer s.endSend()
+	return s.send(frameEnvelope, payload)
+}
+
+func (s *bulkSocket) beginSend() {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.isSending, s.heardAtSend = true, s.raw.heard.Load()
 	if s.heardAtSend != s.heardAtTick {
 		s.heardAtTick, s.quiet = s.heardAtSend, 0
@@ -41,12 +48,12 @@ func (s *bulkSocket) sendWatched(payload []byte) error {
 		s.isWatched = true
 		time.AfterFunc(stallTick, s.tick)
 	}
-	s.mu.Unlock()
-	err := s.send(frameEnvelope, payload)
+}
+
+func (s *bulkSocket) endSend() {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.isSending = false
-	s.mu.Unlock()
-	return err
 }
 
 // tick counts ticks instead of time, so that a pause of this process is no stall.

@@ -46,6 +46,7 @@ type Mesh struct {
 	dialQueue   []*peer // peers to dial, in order
 	dialWindow  dialWindow
 	callDrainer callDrainer
+	directAt    time.Time // the end of the last direct write
 	random      *rand.Rand
 }
 

@@ -84,7 +84,11 @@ func (m *Mesh) enqueue(target netip.AddrPort, e entry) error {
 	switch m.discardExpired(p, e.queued); {
 	case isStream && e.isCall && p.queue.bulkCount == 0: // it would fill the queue of the peer, and overtakes no other
 		c.markUsed(e.queued)
-		(*streamSender)(m).add(c, e)
+		if !c.isStreaming && m.sendDirectly(c, e) {
+			defer FreePayload(e.payload)
+		} else {
+			(*streamSender)(m).add(c, e)
+		}
 	case e.isBulk && p.queue.bulkBytes+len(*e.payload) <= m.config.StreamQueueBytes,
 		!e.isBulk && p.queue.fits(len(*e.payload), m.config.QueueEnvelopes, m.config.QueueBytes):
 		p.queue.push(e)
@@ -97,6 +101,9 @@ func (m *Mesh) enqueue(target netip.AddrPort, e entry) error {
 			m.requestDial(p, e.queued)
 		}
 		m.watchSilence(c, e.queued)
+	}
+	if p.queue.len() == 1 && !p.isDraining && !isStream && p.carries(&e) && m.sendDirectly(c, e) { // after noteSend, which must precede the answer
+		FreePayload(p.queue.pop().payload)
 	}
 	m.processQueue(p, e.queued)
 	m.setTimer(p, e.queued)
