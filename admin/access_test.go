@@ -20,16 +20,15 @@ func TestReadOnlyHandlerHasNoChangingEndpoint(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		handler := ReadOnlyHandler(node, Config{})
-		for path, methods := range endpoints {
-			for method, e := range methods {
-				isReading, sent := method == http.MethodGet || slices.Contains(harmless, method+" "+path), method
-				if method == http.MethodGet {
-					sent = http.MethodHead // a stream then ends
-				}
-				code := codeOf(t, request(t, handler, sent, path, "application/json", "{}"))
-				if (code == CodeReadOnly) == isReading || e.isReading != isReading {
-					t.Errorf("%s %s: %q", method, path, code)
-				}
+		for _, route := range routes {
+			method, path := route.method, route.path
+			isReading, sent := method == http.MethodGet || slices.Contains(harmless, method+" "+path), method
+			if method == http.MethodGet {
+				sent = http.MethodHead // a stream then ends
+			}
+			code := codeOf(t, request(t, handler, sent, path, "application/json", "{}"))
+			if (code == CodeReadOnly) == isReading || (route.effect == reading) != isReading {
+				t.Errorf("%s %s: %q", method, path, code)
 			}
 		}
 		if err := node.Err(); err != nil {

@@ -8,16 +8,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-// CodeNotSaved: the agent made the change, but could not write it to its changes file.
-const CodeNotSaved Code = "not_saved"
-
-func init() {
-	httpStatuses[CodeNotSaved] = http.StatusInsufficientStorage
-	reading(http.MethodGet, "/v1/checks", get((*handler).checks))
-	changing(http.MethodPost, "/v1/renew", post("", (*handler).renew))
-	changing(http.MethodPost, "/v1/reload", post("", (*handler).reload)) // the agent logs it, as it logs SIGHUP
-}
-
 // agent is what "hearsay agent" adds to its node. Changes go through it, because it combines them with its checks and
 // its configuration, and can save them.
 type agent interface {

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -92,8 +91,6 @@ func (h *handler) setHealth(ctx context.Context, body *healthRequest) (any, erro
 	}
 	return h.runOnLoop(ctx, func() error { return h.node.SetHealth(*body.Health) })
 }
-
-func init() { changing(http.MethodPost, "/v1/services", post("services", (*handler).updateServices)) }
 
 // servicesRequest is the body of /v1/services. nil removes a service.
 type servicesRequest struct {

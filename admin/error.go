@@ -72,6 +72,16 @@ const (
 	// CodeUnconfirmed: the wait for other members has failed for another reason. It matches clusterstate.ErrUnconfirmed.
 	// The writes were applied and are not rolled back.
 	CodeUnconfirmed Code = "unconfirmed"
+	// CodeNotSaved: the agent made the change, but could not write it to its changes file.
+	CodeNotSaved Code = "not_saved"
+	// CodePending means that the node does not know its cluster yet, and so cannot tell which members match or own a key.
+	CodePending Code = "pending"
+	// CodeLockLost means that a lock cannot be renewed. Stop the work before the last lease ends, and then release the lock.
+	CodeLockLost Code = "lock_lost"
+	// CodeNoQuorum means that the node is not set up to take part in a quorum.
+	CodeNoQuorum Code = "no_quorum"
+	// CodeNoMatch means that no live member matches the filter of a call, so none was called.
+	CodeNoMatch Code = "no_match"
 )
 
 // httpStatuses are the HTTP statuses of the codes.
@@ -101,6 +111,11 @@ var httpStatuses = map[Code]int{
 	CodeFull:              http.StatusInsufficientStorage,
 	CodeTooFew:            http.StatusConflict,
 	CodeUnconfirmed:       http.StatusGatewayTimeout,
+	CodeNotSaved:          http.StatusInsufficientStorage,
+	CodePending:           http.StatusServiceUnavailable,
+	CodeLockLost:          http.StatusConflict,
+	CodeNoQuorum:          http.StatusNotImplemented,
+	CodeNoMatch:           http.StatusNotFound,
 }
 
 // sentinels are the Go errors of the codes.

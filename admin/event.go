@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
+	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
 )
 
 // Event is an event of a node with its time. Its JSON form is one object with

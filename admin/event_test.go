@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
 var update = flag.Bool("update", false, "write the golden files")

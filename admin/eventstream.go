@@ -8,12 +8,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
+	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
 )
-
-func init() {
-	reading(http.MethodGet, "/v1/events", endpoint{parameters: []string{"members"}, serve: (*handler).serveEvents})
-}
 
 // serveEvents writes the events of the node, one JSON object per line, until
 // the client disconnects or the node ends. Each reader has its own buffer,

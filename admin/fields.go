@@ -14,14 +14,6 @@ import (
 )
 
 // On a read-only address, the endpoints that read use only the node's own descriptions, and so call no other member.
-func init() {
-	reading(http.MethodGet, "/v1/fields", fieldQuery((*handler).serveCatalog, "local"))
-	reading(http.MethodGet, "/v1/fields/value", fieldQuery((*handler).serveFieldValue, "field", "member", "key"))
-	reading(http.MethodGet, "/v1/fields/entries", fieldQuery((*handler).serveFieldEntries, "field", "member", "prefix", "after", "limit"))
-	reading(http.MethodGet, "/v1/fields/changes", fieldQuery((*handler).serveFieldChanges, "field", "member", "prefix"))
-	changing(http.MethodPost, "/v1/fields/value", postUpTo(MaxKVBodyBytes, "", (*handler).writeField))
-	changing(http.MethodPost, "/v1/fields/clear", post("clear", (*handler).clearField))
-}
 
 // fieldQuery returns the endpoint for a function that reads typed state.
 func fieldQuery(serve func(*handler, http.ResponseWriter, *http.Request, typedstate.Query) error, parameters ...string) endpoint {

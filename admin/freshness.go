@@ -8,11 +8,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 )
 
-// CodePending means that the node does not know its cluster yet, and so cannot tell which members match or own a key.
-const CodePending Code = "pending"
-
-func init() { httpStatuses[CodePending] = http.StatusServiceUnavailable }
-
 // freshnessHeader is in each answer of a node whose view is not current.
 const freshnessHeader = "Hearsay-Freshness"
 

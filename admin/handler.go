@@ -3,18 +3,16 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
-	"github.com/hearsay-gossip/hearsay/internal/agent/lending"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/lending"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 	"github.com/hearsay-gossip/hearsay/internal/typedstate"
 	"github.com/hearsay-gossip/hearsay/status"
 )
@@ -23,7 +21,6 @@ import (
 type handler struct {
 	node *hearsay.Node
 	Config
-	routes          routes
 	status, metrics http.Handler
 	isReadOnly      bool
 	// kv and fields are nil without Config.ClusterState.
@@ -48,21 +45,21 @@ type handler struct {
 // host, and a program that serves it in another way must restrict access
 // itself. All paths begin with /v1/. Use http.StripPrefix to serve them under
 // another path.
-func Handler(node *hearsay.Node, cfg Config) http.Handler { return newHandler(node, cfg, endpoints) }
+func Handler(node *hearsay.Node, cfg Config) http.Handler { return newHandler(node, cfg) }
 
 // ReadOnlyHandler is like Handler, but responds with CodeReadOnly to requests that change something or call other
 // members. Its clients can read everything the node knows: members, metadata, member state, cluster state, findings and
 // metrics. Config.MaxStreams applies to each handler separately.
 func ReadOnlyHandler(node *hearsay.Node, cfg Config) http.Handler {
-	h := newHandler(node, cfg, readingEndpoints)
+	h := newHandler(node, cfg)
 	h.isReadOnly = true
 	return h
 }
 
-func newHandler(node *hearsay.Node, cfg Config, served routes) *handler {
+func newHandler(node *hearsay.Node, cfg Config) *handler {
 	cfg = cfg.withDefaults()
 	h := &handler{
-		node: node, Config: cfg, routes: served,
+		node: node, Config: cfg,
 		status: status.JSON(node), metrics: status.Metrics(node),
 		loopWaiter: make(chan struct{}, 1), streams: make(places, cfg.MaxStreams), commands: make(places, cfg.MaxStreams),
 		imports:     make(places, 1),
@@ -92,22 +89,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
-	methods, known := endpoints[r.URL.Path]
-	if !known {
-		return newError(CodeNotFound, "unknown endpoint %q: use one of %s", r.URL.Path, strings.Join(slices.Sorted(maps.Keys(h.routes)), ", "))
-	}
-	method := r.Method
-	if method == http.MethodHead {
-		method = http.MethodGet
-	}
-	if _, known := methods[method]; !known {
-		allowed := slices.Sorted(maps.Keys(methods))
-		w.Header().Set("Allow", strings.Join(allowed, ", "))
-		return newError(CodeMethod, "%s does not support %s: use %s", r.URL.Path, r.Method, strings.Join(allowed, " or "))
-	}
-	e, isServed := h.routes[r.URL.Path][method]
-	if !isServed {
-		return newError(CodeReadOnly, "this address is read-only: send %s %s to the main address of the admin API", method, r.URL.Path)
+	e, err := h.findEndpoint(w, r)
+	if err != nil {
+		return err
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery) // URL.Query drops what it cannot parse, and a missing filter selects all
 	if err != nil {

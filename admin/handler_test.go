@@ -3,7 +3,6 @@ package admin
 import (
 	"encoding/json"
 	"io"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -52,24 +51,30 @@ func TestEndpointsRefuseInvalidRequests(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		handler := Handler(node, Config{})
-		for _, path := range slices.Sorted(maps.Keys(endpoints)) {
-			methods := endpoints[path]
+		byPath := map[string][]string{}
+		for _, route := range routes {
+			if slices.Contains(byPath[route.path], route.method) {
+				t.Errorf("%s %s has two rows", route.method, route.path)
+			}
+			byPath[route.path] = append(byPath[route.path], route.method)
+		}
+		for path, methods := range byPath {
 			for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodOptions, "GOSSIP"} {
-				if _, has := methods[method]; has {
+				if slices.Contains(methods, method) {
 					continue
 				}
 				answer := request(t, handler, method, path, "application/json", "{}")
-				want := strings.Join(slices.Sorted(maps.Keys(methods)), ", ")
+				want := strings.Join(slices.Sorted(slices.Values(methods)), ", ")
 				if code := codeOf(t, answer); code != CodeMethod || answer.Header.Get("Allow") != want {
 					t.Errorf("%s %s: %s, allowed %q", method, path, code, answer.Header.Get("Allow"))
 				}
 			}
-			for method := range methods {
+			for _, method := range methods {
 				if code := codeOf(t, request(t, handler, method, path+"?colour=red", "application/json", "{}")); code != CodeBadRequest {
 					t.Errorf("%s %s with an unknown parameter: %q", method, path, code)
 				}
 			}
-			if _, has := methods[http.MethodPost]; has && path != "/v1/kv/import" { // its body is a file
+			if slices.Contains(methods, http.MethodPost) && path != "/v1/kv/import" { // its body is a file
 				checkInvalidBodies(t, handler, path)
 			}
 		}

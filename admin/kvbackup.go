@@ -8,8 +8,6 @@ import (
 	"net/http"
 )
 
-func init() { reading(http.MethodGet, "/v1/kv/backup", kvLines((*handler).writeBackup)) }
-
 func (h *handler) writeBackup(_ *http.Request, out stream) {
 	_ = h.ClusterState.WriteBackup(streamWriter{out}) // only the client can fail
 }

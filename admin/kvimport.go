@@ -21,13 +21,6 @@ const typeBytes = "application/octet-stream"
 // defaultImportTimeout is several times what the largest state takes.
 const defaultImportTimeout = 5 * time.Minute
 
-func init() {
-	changing(http.MethodPost, "/v1/kv/import", endpoint{
-		parameters: []string{"prefix", "type", "replace", "dry_run", "partial", "wait", "timeout", "changes", "progress"},
-		serve:      (*handler).serveImport,
-	})
-}
-
 // importLine is a line of the answer. The last one has the result, and the error if there is one.
 type importLine struct {
 	Change   *clusterstate.ImportChange `json:"change,omitempty"`

@@ -52,12 +52,14 @@ func TestImportWritesNothingOfAnUploadThatBreaks(t *testing.T) {
 // After its last value, the export of a large state takes a while to find that there are no other types.
 func TestExportMayEndLongAfterItsLastLine(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
-		k, slow := keepers(t, Config{}, "a")[0], routes{}
-		slow.add(http.MethodGet, "/v1/kv/export", kvLines(func(_ *handler, _ *http.Request, out stream) {
+		k := keepers(t, Config{}, "a")[0]
+		slow := kvLines(func(_ *handler, _ *http.Request, out stream) {
 			out.writeLine(counterEntry("n", 1))
 			<-time.After(2 * DefaultRequestTimeout)
-		}))
-		for _, err := range piped(t, newHandler(k.node, Config{ClusterState: k.store}, slow)).ExportKV(t.Context()) {
+		})
+		h := newHandler(k.node, Config{ClusterState: k.store})
+		server := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _ = slow.serve(h, w, r) })
+		for _, err := range piped(t, server).ExportKV(t.Context()) {
 			must(t, err)
 		}
 	})

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
+	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
 )
 
 // The JSON forms of the events, one type for each name. Their fields are

@@ -4,28 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/agent/lending"
 	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/operate/lending"
 )
-
-// CodeLockLost means that a lock cannot be renewed. Stop the work before the last lease ends, and then release the lock.
-const CodeLockLost Code = "lock_lost"
 
 // Requests for locks have their own places, so that waiting clients keep out neither holders nor operators.
 const (
 	maxLockWaiters  = 256
 	maxLockRenewals = 1024
 )
-
-func init() {
-	httpStatuses[CodeLockLost] = http.StatusConflict
-	changing(http.MethodPost, "/v1/lock/acquire", post("", (*handler).acquireLock))
-	changing(http.MethodPost, "/v1/lock/renew", post("", (*handler).renewLock))
-	changing(http.MethodPost, "/v1/lock/release", post("", (*handler).releaseLock))
-}
 
 // acquireRequest is the body of /v1/lock/acquire.
 type acquireRequest struct {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
 // Member is a member with the metadata that it publishes. It embeds a [hearsay.Member].
@@ -34,8 +34,6 @@ type Member = members.Member
 //		Available bool     // hearsay.Member.Available is true
 //	}
 type Filter = members.Filter
-
-func init() { reading(http.MethodGet, "/v1/members", get((*handler).members, members.Keys...)) }
 
 // memberList is the answer of /v1/members. It has all fields of the JSON of a hearsay.View.
 type memberList struct {

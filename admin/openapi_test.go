@@ -39,18 +39,16 @@ func requireSame(t *testing.T, what string, documented, actual []string) {
 func TestOpenAPIHasExactlyTheRoutes(t *testing.T) {
 	d := readOpenAPI(t)
 	operations := maps.Collect(d.Operations())
-	var routes []string
-	for path, methods := range endpoints {
-		for method, e := range methods {
-			name := method + " " + path
-			routes = append(routes, name)
-			requireSame(t, "for "+name+" the parameter", slices.Collect(maps.Keys(d.Parameters(operations[name]))), e.parameters)
-			if mark := operations[name].Get("x-read-only").Value; mark != e.isReading {
-				t.Errorf("%s has x-read-only %v", name, mark)
-			}
+	var served []string
+	for _, e := range routes {
+		name := e.method + " " + e.path
+		served = append(served, name)
+		requireSame(t, "for "+name+" the parameter", slices.Collect(maps.Keys(d.Parameters(operations[name]))), e.parameters)
+		if mark := operations[name].Get("x-read-only").Value; mark != (e.effect == reading) {
+			t.Errorf("%s has x-read-only %v", name, mark)
 		}
 	}
-	requireSame(t, "the route", slices.Collect(maps.Keys(operations)), routes)
+	requireSame(t, "the route", slices.Collect(maps.Keys(operations)), served)
 }
 
 func TestOpenAPIHasExactlyTheCodes(t *testing.T) {

@@ -8,8 +8,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-func init() { reading(http.MethodGet, "/v1/owners", get((*handler).owners, "placement", "key")) }
-
 // Ownership tells which members are responsible for a key.
 type Ownership struct {
 	// Name and Epoch are those of the Placement.

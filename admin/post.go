@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
-	"github.com/hearsay-gossip/hearsay/internal/agent/stopping"
+	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 )
 
 // post returns the endpoint for a function with a JSON body. Each call is

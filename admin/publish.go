@@ -4,19 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
-	"net/http"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/agent/topics"
+	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
 
 // maxPublishBodyBytes has room for the largest message, even if JSON needs six bytes for each of its bytes.
 const maxPublishBodyBytes = 8 * topic.MaxBytes
-
-func init() {
-	changing(http.MethodPost, "/v1/publish", postUpTo(maxPublishBodyBytes, "", (*handler).publish))
-}
 
 // topicConverter is a Converter that also knows the types of topics.
 type topicConverter interface {

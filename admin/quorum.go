@@ -3,23 +3,13 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 
 	"github.com/hearsay-gossip/hearsay/internal/locks"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
-// CodeNoQuorum means that the node is not set up to take part in a quorum.
-const CodeNoQuorum Code = "no_quorum"
-
 // These routes ignore the freshness of the view, because they are needed when most members are gone.
-func init() {
-	httpStatuses[CodeNoQuorum] = http.StatusNotImplemented
-	changing(http.MethodPost, "/v1/quorum/status", post("", (*handler).quorumStatus)) // it calls the leader
-	changing(http.MethodPost, "/v1/quorum/remove", post("quorum remove", (*handler).removeVoter))
-	changing(http.MethodPost, "/v1/quorum/recover", post("quorum recover", (*handler).recoverQuorum))
-}
 
 // group returns the node's group, which the program may start after the handler.
 func (h *handler) group() (locks.Group, error) {

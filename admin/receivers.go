@@ -2,17 +2,11 @@ package admin
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
-
-// CodeNoMatch means that no live member matches the filter of a call, so none was called.
-const CodeNoMatch Code = "no_match"
-
-func init() { httpStatuses[CodeNoMatch] = http.StatusNotFound }
 
 // Receivers selects the members of a call, and limits its time.
 type Receivers struct {

@@ -19,12 +19,10 @@ import (
 // TestReleasedEndpoints fails if a client of a release can no longer read a node.
 func TestReleasedEndpoints(t *testing.T) {
 	names := make(compat.Names)
-	for path, methods := range endpoints {
-		for method, e := range methods {
-			names[method+" "+path] = "served"
-			for _, parameter := range e.parameters {
-				names[method+" "+path+" parameter "+parameter] = "accepted"
-			}
+	for _, e := range routes {
+		names[e.method+" "+e.path] = "served"
+		for _, parameter := range e.parameters {
+			names[e.method+" "+e.path+" parameter "+parameter] = "accepted"
 		}
 	}
 	for code, status := range httpStatuses {

@@ -1,66 +1,142 @@
 package admin
 
-import "net/http"
+import (
+	"net/http"
+	"slices"
+	"strings"
 
-// endpoint is one method of one path.
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
+)
+
+// route is one method of one path. HEAD is served as GET.
+type route struct {
+	method, path string
+	effect       effect
+	endpoint
+}
+
+// effect decides whether ReadOnlyHandler serves a route.
+type effect int
+
+const (
+	// changing: only Handler serves the route.
+	changing effect = iota
+	// reading: the route changes nothing, and makes the node call no other member.
+	reading
+)
+
+// endpoint answers the requests of a route.
 type endpoint struct {
 	// parameters are the names of the accepted query parameters. Only those of a Filter may be repeated.
 	parameters []string
 	serve      func(h *handler, w http.ResponseWriter, r *http.Request) error
-	// isReading is set by reading.
-	isReading bool
 }
 
-// routes contains endpoints by path and method. HEAD is served as GET.
-type routes map[string]map[string]endpoint
+// routes is the whole API. openapi.yaml describes each row.
+var routes = []route{
+	// The node.
+	{http.MethodGet, "/v1/status", reading, endpoint{parameters: []string{"member"}, serve: (*handler).serveStatus}},
+	{http.MethodGet, "/v1/metrics", reading, endpoint{serve: (*handler).serveMetrics}},
+	{http.MethodGet, "/v1/open-calls", reading, get((*handler).openCalls)},
+	{http.MethodGet, "/v1/round-trips", reading, get((*handler).roundTrips)},
+	{http.MethodPost, "/v1/diagnose", changing, post("", (*handler).diagnose)},
+	{http.MethodPost, "/v1/log-level", changing, post("log-level", (*handler).setLogLevel)},
 
-// endpoints are the routes of Handler, and readingEndpoints those of ReadOnlyHandler. Each file adds its routes in an
-// init function, with reading or changing.
-var endpoints, readingEndpoints = routes{}, routes{}
+	// Members.
+	{http.MethodGet, "/v1/members", reading, get((*handler).members, members.Keys...)},
+	{http.MethodGet, "/v1/events", reading, endpoint{parameters: []string{"members"}, serve: (*handler).serveEvents}},
+	{http.MethodGet, "/v1/state", reading, get((*handler).state, "member")},
+	{http.MethodPost, "/v1/converge", reading, post("", (*handler).converge)},
+	{http.MethodPost, "/v1/join", changing, post("join", (*handler).join)},
+	{http.MethodPost, "/v1/leave", changing, post("leave", (*handler).leave)},
+	{http.MethodPost, "/v1/forget", changing, post("forget", (*handler).forget)},
+	{http.MethodPost, "/v1/quarantine", changing, post("quarantine", (*handler).quarantine)},
+	{http.MethodPost, "/v1/release", changing, post("release", (*handler).release)},
 
-// reading adds an endpoint that changes nothing, and makes the node call no other member.
-func reading(method, path string, e endpoint) {
-	e.isReading = true
-	endpoints.add(method, path, e)
-	readingEndpoints.add(method, path, e)
+	// What the node publishes.
+	{http.MethodGet, "/v1/metadata", reading, get((*handler).metadata, "member")},
+	{http.MethodPost, "/v1/metadata", changing, post("metadata", (*handler).setMetadata)},
+	{http.MethodPost, "/v1/services", changing, post("services", (*handler).updateServices)},
+	{http.MethodPost, "/v1/health", changing, post("health", (*handler).setHealth)},
+
+	// The agent.
+	{http.MethodGet, "/v1/checks", reading, get((*handler).checks)},
+	{http.MethodPost, "/v1/renew", changing, post("", (*handler).renew)},
+	{http.MethodPost, "/v1/reload", changing, post("", (*handler).reload)}, // the agent logs it, as it logs SIGHUP
+
+	// Placements.
+	{http.MethodGet, "/v1/placements", reading, get((*handler).placements)},
+	{http.MethodGet, "/v1/owners", reading, get((*handler).owners, "placement", "key")},
+
+	// Cluster state.
+	{http.MethodGet, "/v1/kv", reading, endpoint{parameters: []string{"key", "prefix"}, serve: (*handler).serveKV}},
+	{http.MethodPost, "/v1/kv", changing, postUpTo(MaxKVBodyBytes, "", (*handler).writeKV)},
+	{http.MethodGet, "/v1/kv/backup", reading, kvLines((*handler).writeBackup)},
+	{http.MethodGet, "/v1/kv/changes", reading, kvLines((*handler).writeChanges, "prefix", "freshness")},
+	{http.MethodGet, "/v1/kv/export", reading, kvLines((*handler).writeExport)},
+	{http.MethodPost, "/v1/kv/import", changing, endpoint{
+		parameters: []string{"prefix", "type", "replace", "dry_run", "partial", "wait", "timeout", "changes", "progress"},
+		serve:      (*handler).serveImport,
+	}},
+	{http.MethodGet, "/v1/fields", reading, fieldQuery((*handler).serveCatalog, "local")},
+	{http.MethodGet, "/v1/fields/changes", reading, fieldQuery((*handler).serveFieldChanges, "field", "member", "prefix")},
+	{http.MethodPost, "/v1/fields/clear", changing, post("clear", (*handler).clearField)},
+	{http.MethodGet, "/v1/fields/entries", reading, fieldQuery((*handler).serveFieldEntries, "field", "member", "prefix", "after", "limit")},
+	{http.MethodGet, "/v1/fields/value", reading, fieldQuery((*handler).serveFieldValue, "field", "member", "key")},
+	{http.MethodPost, "/v1/fields/value", changing, postUpTo(MaxKVBodyBytes, "", (*handler).writeField)},
+
+	// Calls and topics. A subscription is a change: the node gossips it, and other members then send it more.
+	{http.MethodPost, "/v1/call", changing, postUpTo(MaxCallBodyBytes, "", (*handler).call)},
+	{http.MethodPost, "/v1/methods", changing, postUpTo(MaxCallBodyBytes, "", (*handler).methods)},
+	{http.MethodPost, "/v1/publish", changing, postUpTo(maxPublishBodyBytes, "", (*handler).publish)},
+	{http.MethodPost, "/v1/subscribe", changing, endpoint{serve: (*handler).serveSubscription}},
+
+	// The quorum.
+	{http.MethodPost, "/v1/lock/acquire", changing, post("", (*handler).acquireLock)},
+	{http.MethodPost, "/v1/lock/release", changing, post("", (*handler).releaseLock)},
+	{http.MethodPost, "/v1/lock/renew", changing, post("", (*handler).renewLock)},
+	{http.MethodPost, "/v1/quorum/recover", changing, post("quorum recover", (*handler).recoverQuorum)},
+	{http.MethodPost, "/v1/quorum/remove", changing, post("quorum remove", (*handler).removeVoter)},
+	{http.MethodPost, "/v1/quorum/status", changing, post("", (*handler).quorumStatus)}, // it calls the leader
 }
 
-// changing adds an endpoint that ReadOnlyHandler does not have.
-func changing(method, path string, e endpoint) { endpoints.add(method, path, e) }
-
-func (r routes) add(method, path string, e endpoint) {
-	if _, exists := r[path][method]; exists {
-		panic("BUG: there are two endpoints for " + method + " " + path)
+// findEndpoint returns the endpoint for a request, or the reason why the handler has none.
+func (h *handler) findEndpoint(w http.ResponseWriter, r *http.Request) (endpoint, error) {
+	method := r.Method
+	if method == http.MethodHead {
+		method = http.MethodGet
 	}
-	if r[path] == nil {
-		r[path] = make(map[string]endpoint)
+	var allowed []string
+	for _, route := range routes {
+		switch {
+		case route.path != r.URL.Path:
+		case route.method != method:
+			allowed = append(allowed, route.method)
+		case !h.serves(route):
+			return endpoint{}, newError(CodeReadOnly, "this address is read-only: send %s %s to the main address of the admin API", method, route.path)
+		default:
+			return route.endpoint, nil
+		}
 	}
-	r[path][method] = e
+	if len(allowed) == 0 {
+		return endpoint{}, newError(CodeNotFound, "unknown endpoint %q: use one of %s", r.URL.Path, strings.Join(h.paths(), ", "))
+	}
+	w.Header().Set("Allow", strings.Join(allowed, ", "))
+	return endpoint{}, newError(CodeMethod, "%s does not support %s: use %s", r.URL.Path, r.Method, strings.Join(allowed, " or "))
 }
 
-func init() {
-	reading(http.MethodGet, "/v1/status", endpoint{parameters: []string{"member"}, serve: (*handler).serveStatus})
-	reading(http.MethodGet, "/v1/metrics", endpoint{serve: (*handler).serveMetrics})
-	reading(http.MethodGet, "/v1/metadata", get((*handler).metadata, "member"))
-	reading(http.MethodGet, "/v1/state", get((*handler).state, "member"))
-	reading(http.MethodGet, "/v1/placements", get((*handler).placements))
-	reading(http.MethodGet, "/v1/open-calls", get((*handler).openCalls))
-	reading(http.MethodGet, "/v1/round-trips", get((*handler).roundTrips))
-	reading(http.MethodGet, "/v1/kv", endpoint{parameters: []string{"key", "prefix"}, serve: (*handler).serveKV})
-	reading(http.MethodGet, "/v1/kv/changes", kvLines((*handler).writeChanges, "prefix", "freshness"))
-	reading(http.MethodGet, "/v1/kv/export", kvLines((*handler).writeExport))
-	reading(http.MethodPost, "/v1/converge", post("", (*handler).converge))
+func (h *handler) serves(r route) bool {
+	return r.effect == reading || !h.isReadOnly
+}
 
-	changing(http.MethodPost, "/v1/metadata", post("metadata", (*handler).setMetadata))
-	changing(http.MethodPost, "/v1/kv", postUpTo(MaxKVBodyBytes, "", (*handler).writeKV))
-	changing(http.MethodPost, "/v1/call", postUpTo(MaxCallBodyBytes, "", (*handler).call))
-	changing(http.MethodPost, "/v1/methods", postUpTo(MaxCallBodyBytes, "", (*handler).methods))
-	changing(http.MethodPost, "/v1/diagnose", post("", (*handler).diagnose))
-	changing(http.MethodPost, "/v1/health", post("health", (*handler).setHealth))
-	changing(http.MethodPost, "/v1/forget", post("forget", (*handler).forget))
-	changing(http.MethodPost, "/v1/quarantine", post("quarantine", (*handler).quarantine))
-	changing(http.MethodPost, "/v1/release", post("release", (*handler).release))
-	changing(http.MethodPost, "/v1/log-level", post("log-level", (*handler).setLogLevel))
-	changing(http.MethodPost, "/v1/join", post("join", (*handler).join))
-	changing(http.MethodPost, "/v1/leave", post("leave", (*handler).leave))
+// paths returns the paths that the handler serves, in order.
+func (h *handler) paths() []string {
+	var paths []string
+	for _, route := range routes {
+		if h.serves(route) {
+			paths = append(paths, route.path)
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }

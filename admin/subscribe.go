@@ -7,13 +7,8 @@ import (
 	"net/http"
 	"unicode/utf8"
 
-	"github.com/hearsay-gossip/hearsay/internal/agent/topics"
+	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
 )
-
-func init() {
-	// A subscription is a change: the node gossips it, and other members then send what it would not know otherwise.
-	changing(http.MethodPost, "/v1/subscribe", endpoint{serve: (*handler).serveSubscription})
-}
 
 // TopicMessage is an element of the stream of Client.Subscribe. Its JSON is that of the API.
 type TopicMessage struct {

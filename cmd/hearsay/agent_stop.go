@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/stopping"
+	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 )
 
 // errLeaveRequested is the reason for a stop by "hearsay leave".

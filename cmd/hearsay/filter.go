@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/pflag"
 
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
 // filterHelp describes the flag for each of members.Keys.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
 // answersHelp is part of the help of commands that check the members.

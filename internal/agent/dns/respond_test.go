@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 

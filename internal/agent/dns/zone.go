@@ -14,7 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
 // maxRoles is the number of roles of a member that get names. A member has records for each pair of a role and a service.

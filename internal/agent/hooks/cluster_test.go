@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 

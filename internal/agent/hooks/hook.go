@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
 // Hook is an event handler. Create it with [New].

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
+	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
 // input is what one run of a program gets. The names of its fields in JSON are stable.

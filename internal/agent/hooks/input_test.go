@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
 func inputWith(m members.Member) input {

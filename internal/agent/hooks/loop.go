@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
+	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
 )
 
 // After a failure, the program runs again after a pause, which doubles with each further failure.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/agent/changes"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
 	"github.com/hearsay-gossip/hearsay/internal/test/synthetic"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/agent/topics"
+	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/internal/agent/topics"
+	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
 )
 
 // Subscriber is a message handler. Create it with [New].

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
 // The kinds of a Change.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
 // MaxHold is the longest time for which a Feed holds back an incomplete member. The record of a new member and its

@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
 // List is an event with the live members, sorted by ID. Each later Change leads on from it.
