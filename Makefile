@@ -349,8 +349,8 @@ sim-page: ## build the simulator for browsers in dist/simulator
 replacement: ## the part of generate that writes hearsaymemberlist/replacement
 	$(GO) run ./internal/tools/replacement
 
-config-docs: ## write docs/reference/configuration.md from the table in config/
-	$(GO) test ./config -run '^TestDocumentationEqualsTable$$' -update
+config-docs: ## write docs/reference/configuration.md from the tables of settings
+	$(GO) test ./internal/config -run '^TestDocumentationEqualsTable$$' -update
 
 reference-docs: config-docs ## write the references of settings, commands and metrics in docs/reference
 	$(GO) test ./cmd/hearsay -run '^TestCommandReference' -update

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"testing"
 
-	_ "github.com/hearsay-gossip/hearsay/config" // sets settings.Load
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 )
 

@@ -20,9 +20,9 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/internal/logqueue"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -194,9 +194,7 @@ func (a *agent) load(further ...string) (*config.Settings, *settings.Agent, erro
 
 // loadAgentSettings is config.Load with the section agent.
 func loadAgentSettings(file string, environ, flags []string) (*config.Settings, *settings.Agent, error) {
-	node, own, err := settings.Load(file, environ, flags)
-	s, _ := node.(*config.Settings)
-	return s, own, err
+	return settings.Load(file, environ, flags)
 }
 
 // prepare reads the configuration, and prepares the parts.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/config"
+	"github.com/hearsay-gossip/hearsay/internal/config"
 )
 
 func quarantineCommand(h host) *cobra.Command {

@@ -283,7 +283,7 @@ func printedCommands(t *testing.T) (found []printedCommand) {
 			return err
 		}
 		if _, err := os.Stat(filepath.Join(path, "go.mod")); entry.IsDir() &&
-			(err == nil || slices.Contains([]string{".git", "examples", "internal/test", "internal/tools", "internal/sim", "config"}, name)) {
+			(err == nil || slices.Contains([]string{".git", "examples", "internal/test", "internal/tools", "internal/sim", "internal/config", "internal/agent/settings"}, name)) {
 			return fs.SkipDir
 		}
 		if !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {

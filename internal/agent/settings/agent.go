@@ -1,5 +1,11 @@
 package settings
 
+import (
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/config"
+)
+
 // Agent is the section agent.
 type Agent struct {
 	// Directory is that of the configuration file, or "." without one. Relative names of programs start there.
@@ -15,6 +21,15 @@ type Agent struct {
 	Subscribers []Subscriber
 }
 
-// Load is config.Load for the agent: it also reads the section agent. node is a *config.Settings. Package config sets
-// the variable when it is initialized.
-var Load func(path string, environ, flags []string) (node any, agent *Agent, err error)
+// Table returns the settings that store their values in a, in the order of the documentation.
+func (a *Agent) Table() []config.Setting {
+	return slices.Concat(
+		serviceSettings(a),
+		handlerSettings(a),
+		hookSettings(a),
+		subscriberSettings(a),
+		accessSettings(a),
+		placementSettings(a),
+		quorumSettings(a),
+	)
+}

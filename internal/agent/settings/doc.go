@@ -1,3 +1,3 @@
-// Package settings has the values of the section agent of a configuration. Package config reads and checks them, and
-// the parts of the agent use them. Every program that imports config links this package, so it has no logic.
+// Package settings is the section agent of a configuration. Each part of the agent has a file with its values, and
+// beside it the table from which package internal/config reads, checks and documents them.
 package settings

@@ -17,7 +17,7 @@ type Hook struct {
 	Timeout time.Duration
 }
 
-// ChangeKinds returns the kinds of package changes, which package config does not link.
+// ChangeKinds returns the kinds of package changes.
 func ChangeKinds() []string {
 	return []string{"joined", "left", "died", "restarted", "labels", "roles", "services", "health", "version", "addresses", "status"}
 }

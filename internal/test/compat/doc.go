@@ -29,7 +29,7 @@
 //  1. Let the recorders cover what is new, and commit that. New exported names, flags, routes,
 //     metrics and parts of an envelope need nothing. A new message outside the envelope belongs in
 //     encodedMessages, a new feature of the generator in testdata/user, a new setting in
-//     released.yaml of package config, a new body in released_test.go of package admin, and a new
+//     released.yaml of internal/config, a new body in released_test.go of package admin, and a new
 //     file or route of the agent in agentfiles_test.go.
 //  2. Run "make compat-record". It records HEAD in all modules.
 //  3. Commit the new files. They never change afterwards.

@@ -505,7 +505,7 @@ var suites = []suite{
 		{"lock of a silent client", "internal/operate/lending/loan.go", "func (l *loan) expire(", "return", "TestAgentKeepsTheLockOfASilentClientForItsLease"},
 		{"release of a client's lock", "internal/operate/lending/lender.go", "func (l *Lender) Release(", "return", "TestLockIsHandedOverWithoutAWait"},
 		{"drain of an agent", "internal/operate/stopping/stopping.go", "func Stop(", "return node.Leave(context.Background())", "TestEachStopDrainsAndNoRestartKeepsThat"},
-		{"inheritance of TCP's settings", "config/tcp.go", "func (r *reader) inherit(", "return", "TestCheckOfAnAgentOverTCP"},
+		{"inheritance of TCP's settings", "internal/config/tcp.go", "func (r *reader) inherit(", "return", "TestCheckOfAnAgentOverTCP"},
 		{"servers on the port of TCP", "cmd/hearsay/agent_transports.go", "func overlaps(", "return false", "TestCheckOfAnAgentOverTCP"},
 		{"exit code after a loss", "cmd/hearsay/agent_stop.go", "func (r *runningAgent) outcome(", "return nil", "TestEachStopReportsLostWrites"},
 	}},

@@ -1,0 +1,22 @@
+package settings
+
+import (
+	"path/filepath"
+
+	"github.com/hearsay-gossip/hearsay/internal/config"
+)
+
+// Load reads the configuration of an agent: the settings of its node, and its own. The error is a *config.Error.
+func Load(path string, environ, flags []string) (*config.Settings, *Agent, error) {
+	var a *Agent
+	node, err := config.LoadAgent(func() []config.Setting {
+		a = &Agent{Directory: filepath.Dir(path)}
+		return a.Table()
+	}, path, environ, flags)
+	if err != nil {
+		return nil, nil, err
+	}
+	a.Service.ChangesFile = node.Expand(a.Service.ChangesFile)
+	a.Quorum.Dir = node.Expand(a.Quorum.Dir)
+	return node, a, nil
+}

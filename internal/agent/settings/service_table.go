@@ -1,0 +1,122 @@
+package settings
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/config"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
+)
+
+// With these defaults, a check fails at most 2 s after its service has died, and 3 s after it has begun to hang.
+const (
+	defaultCheckInterval = time.Second
+	defaultCheckFailures = 2
+)
+
+// serviceSettings are the agent's settings for the service beside it.
+func serviceSettings(a *Agent) []config.Setting {
+	return []config.Setting{
+		config.Records("agent.checks", &a.Service.Checks,
+			config.RecordForm[Check]{Fields: checkFields, Short: shortCheck, Check: completeCheck},
+			"Health checks, each with exactly one of `http`, `tcp`, `program` and `ttl`. The member is unhealthy until all have "+
+				"passed, and whenever one fails. Short forms: `web=http://127.0.0.1:8080/health`, `db=tcp://127.0.0.1:5432`, "+
+				"`job=ttl:30s`, `disk=./check-disk`. Flag: `-health-check`."),
+		config.File("agent.changes_file", &a.Service.ChangesFile,
+			"File that persists run-time changes to services, labels, roles, version and health across restarts. May contain "+
+				"`{node_id}`. Flag: `-changes-file`.").WithDefault("`changes.json` in `data_dir`, if that is set"),
+	}
+}
+
+func checkFields(c *Check) []config.Setting {
+	return []config.Setting{
+		config.Parsed("name", "text", parseCheckName, &c.Name, "The name of the check: up to 64 letters, digits, dots, hyphens and underscores.").Required(),
+		config.Parsed("http", "URL", parseCheckURL, &c.HTTP, "Passes if a GET request returns a 2xx status. Redirects are not followed, and no proxy is used.").WithDefault("none"),
+		config.Parsed("tcp", "host:port", parseCheckAddress, &c.TCP, "Passes if a TCP connection succeeds. A bare port refers to 127.0.0.1.").WithDefault("none"),
+		config.Text("program", 1, 4096, &c.Program, "Passes if this program, executed without a shell, exits with code 0.").WithDefault("none"),
+		config.Duration("ttl", 100*time.Millisecond, 7*24*time.Hour, 0, &c.TTL, "Passes for this long after each `hearsay renew`.").WithDefault("none"),
+		config.Duration("interval", 100*time.Millisecond, 24*time.Hour, 0, &c.Interval, "Time between the starts of consecutive attempts. Attempts never overlap.").WithDefault(config.FormatDuration(defaultCheckInterval)),
+		config.Duration("timeout", 10*time.Millisecond, time.Hour, 0, &c.Timeout, "Time limit for one attempt.").WithDefault("`interval`, within 1s to 10s"),
+		config.Number("failures", "attempts", 1, 100, 0, &c.Failures, "Number of consecutive failed attempts after which a passing check fails.").WithDefault(strconv.Itoa(defaultCheckFailures)),
+	}
+}
+
+// shortCheck returns the fields of NAME=TARGET.
+func shortCheck(text string) (map[string]string, error) {
+	name, target, ok := strings.Cut(text, "=")
+	if !ok {
+		return nil, fmt.Errorf("%q has no name: write it like web=http://127.0.0.1:8080/health", notation.Abridge(text))
+	}
+	switch scheme, rest, _ := strings.Cut(strings.TrimSpace(target), ":"); strings.ToLower(scheme) {
+	case "http", "https":
+		return map[string]string{"name": name, "http": target}, nil
+	case "tcp", "ttl":
+		return map[string]string{"name": name, strings.ToLower(scheme): strings.TrimPrefix(rest, "//")}, nil
+	}
+	if _, err := netip.ParseAddrPort(target); err == nil {
+		return nil, fmt.Errorf("%s is an address, not a program: write %s=tcp://%[1]s, or give a URL", target, notation.Abridge(name))
+	}
+	return map[string]string{"name": name, "program": target}, nil
+}
+
+// completeCheck checks the fields of a check against each other, and adds the defaults.
+func completeCheck(c *Check, earlier []Check) error {
+	kinds := slices.DeleteFunc([]bool{c.HTTP != "", c.TCP != "", c.Program != "", c.TTL != 0}, func(isSet bool) bool { return !isSet })
+	switch {
+	case len(kinds) != 1:
+		return fmt.Errorf("has %d of http, tcp, program and ttl: give exactly one", len(kinds))
+	case slices.ContainsFunc(earlier, func(other Check) bool { return other.Name == c.Name }):
+		return fmt.Errorf("another check has the name %q: give each its own", c.Name)
+	case c.TTL != 0 && (c.Interval != 0 || c.Timeout != 0 || c.Failures != 0):
+		return errors.New("a check with ttl makes no attempts: remove interval, timeout and failures")
+	case c.TTL == 0:
+		c.Interval, c.Failures = cmp.Or(c.Interval, defaultCheckInterval), cmp.Or(c.Failures, defaultCheckFailures)
+		c.Timeout = cmp.Or(c.Timeout, min(max(c.Interval, time.Second), 10*time.Second))
+	}
+	return nil
+}
+
+var checkName = regexp.MustCompile(`^\w[\w.-]{0,63}$`)
+
+func parseCheckName(name string) (string, error) {
+	if !checkName.MatchString(name) {
+		return "", fmt.Errorf("%q is not a valid check name: give up to 64 letters, digits, dots, hyphens and underscores, such as web", notation.Abridge(name))
+	}
+	return name, nil
+}
+
+func parseCheckURL(text string) (string, error) {
+	u, err := url.Parse(text)
+	switch {
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.Port() != "" && !isCheckPort(u.Port()):
+		return "", fmt.Errorf("%q is not a URL: write it like http://127.0.0.1:8080/health", notation.Abridge(text))
+	case u.User != nil:
+		return "", errors.New("the URL has a user or a password, and settings are not secret: remove them, or use a program")
+	}
+	return text, nil
+}
+
+func parseCheckAddress(text string) (string, error) {
+	host, port, err := net.SplitHostPort(text)
+	if err != nil {
+		port = text
+	}
+	if host = cmp.Or(host, "127.0.0.1"); !isCheckPort(port) || !notation.IsHost(host) {
+		return "", fmt.Errorf("%q is neither a port nor host:port: write it like 5432 or 10.0.0.7:5432", notation.Abridge(text))
+	}
+	return net.JoinHostPort(host, port), nil
+}
+
+func isCheckPort(text string) bool {
+	port, err := strconv.ParseUint(text, 10, 16)
+	return err == nil && port != 0
+}

@@ -1,0 +1,80 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Value is the effective value of a setting, formatted for display.
+type Value struct {
+	// Key is the name of the setting, such as "udp.listen".
+	Key string
+	// Text is the parsed value, with strings and file names in quotes. If the node computes the default at
+	// run time, Text describes that default instead.
+	Text string
+	// Source is "file:line", the name of an environment variable, "flag" or "default". For a setting that
+	// TCP inherits, it is the key of the other setting, such as "quic.cert_file".
+	Source string
+}
+
+const sourceDefault = "default"
+
+// Values returns the settings of the node and its active transports, in the order of the configuration
+// reference. They contain no secrets, because settings refer to keys only by file name.
+func (s *Settings) Values() []Value {
+	var all []Value
+	for _, row := range table(s) {
+		if row.isOfTransport() && !slices.Contains(s.transports(), row.section()) {
+			continue
+		}
+		value := Value{row.key, row.get(s), sourceDefault}
+		switch at, isSet := s.places[row.key]; {
+		case s.inherited[row.key] != "":
+			value.Source = s.inherited[row.key]
+		case at.Line > 0:
+			value.Source = fmt.Sprintf("%s:%d", at.Source, at.Line)
+		case at.Source == sourceEnvironment:
+			value.Source = at.Field
+		case isSet:
+			value.Source = at.Source
+		case row.isDefaultComputed && slices.Contains([]string{"", `""`, "0", "0s"}, value.Text):
+			value.Text, _, _ = strings.Cut(strings.ReplaceAll(row.defaultValue, "`", ""), ". ")
+		}
+		all = append(all, value)
+	}
+	return all
+}
+
+// getOne returns a get function that formats a field.
+func getOne[T any](field *T, format func(T) string) func(*Settings) string {
+	return func(s *Settings) string { return format(*field) }
+}
+
+func formatAny[T any](value T) string { return fmt.Sprint(value) }
+
+func formatAddress(a netip.AddrPort) string {
+	if !a.IsValid() {
+		return ""
+	}
+	return a.String()
+}
+
+func formatList[T any](values []T) string {
+	texts := make([]string, len(values))
+	for i, value := range values {
+		texts[i] = strconv.Quote(fmt.Sprint(value))
+	}
+	return "[" + strings.Join(texts, ", ") + "]"
+}
+
+func formatNames(values map[string]string) string {
+	var texts []string
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		texts = append(texts, fmt.Sprintf("%q: %q", name, values[name]))
+	}
+	return "{" + strings.Join(texts, ", ") + "}"
+}

@@ -1,0 +1,119 @@
+package config
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/gossiper"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// table returns all settings in the order of the documentation. The reader, the
+// documentation and the tests use it.
+func table(s *Settings) []Setting {
+	return slices.Concat(nodeSettings(s), stateSettings(s), protocolSettings(s), udpSettings(s), quicSettings(s), tcpSettings(s), memorySettings(s), s.agent)
+}
+
+// nodeSettings are the identity of the node, and how it finds and joins the
+// cluster.
+func nodeSettings(s *Settings) []Setting {
+	return []Setting{
+		Text("cluster", 1, 64, &s.Node.Cluster,
+			"Cluster name. Messages from other clusters are dropped.").WithValue("hearsay"),
+		Text("node_id", 1, 64, &s.Node.NodeID,
+			"Node ID. It must be unique in the cluster and stable across restarts. Agent flag: `-id`.").WithDefault("the host name"),
+		Text("zone", 0, 64, &s.Node.Zone,
+			"Location of the node, such as a data centre or availability zone. Visible to all members.").WithDefault("none"),
+		namedAddresses("services", &s.Node.Services,
+			"Services that this node offers to other members, each with a port or address, such as `http: 8080`. A bare port "+
+				"uses the node's advertised IP address. Keep names short: they count towards the [size limit](limits.md) of the "+
+				"member record."),
+		Boolean("observer", &s.Node.Observer,
+			"Runs the node as an observer, which receives all updates but is invisible to members. Requires `seeds`."),
+		Boolean("takeover", &s.Node.Takeover,
+			"Replaces a running process that has the same [node ID](../operate/node-ids.md). By default, the node does not join "+
+				"if such a process responds at another address."),
+		Choice("transport", transportNames, &s.Transport,
+			"Transport to use, configured by the section of the same name. Sections for unused transports are validated but have no effect, "+
+				"except for the settings that [TCP](#tcp) inherits.").WithValue("udp"),
+		Choices("additional_transports", additionalTransportNames, &s.AdditionalTransports,
+			"Extra transports to listen on as a fallback or while [switching transports](../operate/switch-transport.md), each configured by its "+
+				"own section. They are used to reach members that do not listen or respond on `transport`."),
+		List("seeds", "list of host:port", parseSeed, &s.Node.Seeds,
+			"IP addresses or DNS names to contact when joining; the default port is 7946. One running seed is enough, and the "+
+				"list may include the node itself. A node with no other seed starts a new cluster. Agent flag: `-join`."),
+		File("seeds_file", &s.SeedsFile,
+			"File of additional seeds, one per line. Update it atomically, by renaming a new file over it.").WithDefault("none"),
+		Duration("seed_interval", hearsay.MinSeedInterval, hearsay.MaxSeedInterval, hearsay.DefaultSeedInterval,
+			&s.Node.SeedInterval,
+			"How often to resolve the names in `seeds` and reread `seeds_file`, with up to 50% jitter."),
+		Duration("start_alone_after", time.Second, hearsay.MaxStartAloneAfter, 0,
+			&s.Node.StartAloneAfter,
+			"How long to wait for a seed before [starting a cluster alone](../operate/bootstrap.md), which lets the last "+
+				"surviving node restart. Nodes that start during a partition then form separate clusters, which merge when it heals.").WithDefault("none. The node waits for a seed"),
+		address("advertise", true, &s.Node.Advertise,
+			"Address that other nodes use to reach this node, if it differs from the bound address. Port 0 means the bound port.").
+			WithDefault("the bound address. With a wildcard address, the node detects a reachable one and tracks changes to it"),
+		Directory("data_dir", &s.Node.DataDir,
+			"[Data directory](../operate/data-directory.md) for all files that the node and its libraries write, created if "+
+				"necessary. Each node needs its own. Settings for individual files take precedence. May contain `{node_id}`. Agent "+
+				"flag: `-data-dir`.").WithDefault("none"),
+		File("state_file", &s.Node.StateFile,
+			"File that stores peer addresses and the node's generation, a number that distinguishes a restarted process from its"+
+				" predecessor. With it, nodes find each other without seeds after a full restart, and the generation increases even "+
+				"if no peer remembers it. It holds no member state. May contain `{node_id}`.").
+			WithDefault("`node.state` in `data_dir`, if that is set. Otherwise only the other members remember the generation"),
+	}
+}
+
+// stateSettings are the replicated state that the node publishes, and its
+// limits.
+func stateSettings(s *Settings) []Setting {
+	return []Setting{
+		List("roles", "list of text", AcceptAny, &s.Node.Roles,
+			"Initial roles of the node. Visible to all members.").AsText(),
+		NamedTexts("labels", &s.Node.Labels,
+			"Initial key-value labels of the node. Visible to all members."),
+		Text("app_version", 0, 256, &s.Node.AppVersion,
+			"Application version. Visible to all members.").WithDefault("none"),
+		Size("state_budget", membership.MinStateBudget, membership.MaxStateBudget, membership.DefaultStateBudget, &s.Node.StateBudget,
+			"Maximum size of the member state that this node publishes, including roles and labels."),
+		Size("state_memory", membership.MinStateMemory, membership.MaxStateMemory, membership.DefaultStateMemory, &s.Node.StateMemory,
+			"Memory limit for the state of all other members. Above it, the node keeps only part of that state and logs a warning."),
+		Duration("tombstone_retention", membership.MinTombstoneRetention, membership.MaxTombstoneRetention, membership.DefaultTombstoneRetention,
+			&s.Node.TombstoneRetention,
+			"How long to keep tombstones for deleted fields and map entries of member state. A peer that was away for longer "+
+				"receives the full state again."),
+	}
+}
+
+// protocolSettings are the intervals of the protocol. The defaults suit
+// clusters of any size.
+func protocolSettings(s *Settings) []Setting {
+	return []Setting{
+		Duration("tick_interval", gossiper.MinTickInterval, gossiper.MaxTickInterval, gossiper.DefaultTickInterval,
+			&s.Node.TickInterval,
+			"Maximum sleep of the idle event loop. Messages and timers wake it earlier, so this does not delay probes or gossip."),
+		Duration("probe_interval", membership.MinProbeInterval, membership.MaxProbeInterval, membership.DefaultProbeInterval,
+			&s.Node.ProbeInterval,
+			"Interval between failure-detection probes. The node probes one member per interval."),
+		Duration("gossip_interval", membership.MinGossipInterval, membership.MaxProbeInterval, 0,
+			&s.Node.GossipInterval,
+			"Interval between gossip rounds, and between deliveries of events. Must not exceed `probe_interval`.").WithDefault("a fifth of `probe_interval`"),
+		Duration("topology_interval", membership.MinGossipInterval, membership.MaxTopologyInterval, 0,
+			&s.Node.TopologyInterval,
+			"Minimum interval between `TopologyUpdated` events. Membership changes within it are combined into one event.").WithDefault("`gossip_interval`"),
+		Duration("pause_tolerance", membership.MinProbeInterval, membership.MaxPauseIntervals*membership.MaxProbeInterval, 0,
+			&s.Node.PauseTolerance,
+			"Suspicion timeout: how long a member may stay silent after it is first suspected before it is declared dead. A "+
+				"member that was slow recently gets three times as long. Must be 1 to 100 times `probe_interval`.").WithDefault("3 times `probe_interval`"),
+		Duration("reap_after", membership.MinReapAfter, membership.MaxReapAfter, 0,
+			&s.Node.ReapAfter,
+			"How long this node lists a dead member before it [reaps](../operate/maintenance.md#reap-dead-members-automatically) "+
+				"it. Safe during partitions.").WithDefault("none. Dead members are listed until they expire"),
+		Boolean("quick_return", &s.Node.QuickReturn,
+			"Rejoins immediately after being declared dead. By default a node with a flapping or very lossy link [stays "+
+				"out](../operate/troubleshoot-network.md), so that work does not move back and forth."),
+	}
+}

@@ -1,0 +1,229 @@
+package config
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/memory"
+	"github.com/hearsay-gossip/hearsay/transport/quic"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
+)
+
+// transportNames are the values of the setting transport. Each is also the name
+// of a section.
+var transportNames = []string{"udp", "quic", "tcp", "memory"}
+
+// additionalTransportNames are the values of the setting additional_transports.
+var additionalTransportNames = []string{"udp", "quic", "tcp"}
+
+// advertise is the address at which other nodes reach the node by one
+// transport.
+func advertise(section string) Setting {
+	var parsed netip.AddrPort
+	row := address(section+".advertise", true, &parsed,
+		"Overrides `advertise` for this transport. Port 0 means the bound port.").
+		WithDefault("the address in `advertise`. Its port applies to `transport` only; additional transports advertise their bound port")
+	row.get = func(s *Settings) string { return formatAddress(s.Node.AdvertiseBy[section]) }
+	parse := row.set
+	row.set = func(s *Settings, values []string) error {
+		if err := parse(s, values); err != nil {
+			return err
+		}
+		if ip := parsed.Addr(); ip.IsUnspecified() || ip.IsMulticast() {
+			return fmt.Errorf("%q is not the address of one node: give the address at which other nodes reach it", values[0])
+		}
+		if s.Node.AdvertiseBy == nil {
+			s.Node.AdvertiseBy = make(map[string]netip.AddrPort)
+		}
+		s.Node.AdvertiseBy[section] = parsed
+		return nil
+	}
+	return row
+}
+
+// inboxSlots is a setting of every transport.
+func inboxSlots(section string, field *int) Setting {
+	return Number(section+".inbox_slots", "envelopes", 1, transport.MaxInboxSlots, transport.DefaultInboxSlots, field,
+		"Capacity of the receive queue. When it is full, envelopes are dropped and counted.")
+}
+
+// filter returns the settings allow and deny, which every transport has.
+func filter(section string, field *transport.Filter) []Setting {
+	return []Setting{
+		List(section+".allow", "list of prefixes", parsePrefix, &field.Allow,
+			"Addresses that the node may communicate with. An empty list allows everything not in `deny`."),
+		List(section+".deny", "list of prefixes", parsePrefix, &field.Deny,
+			"Addresses that the node never communicates with. Takes precedence over `allow`."),
+	}
+}
+
+func udpSettings(s *Settings) []Setting {
+	rows := []Setting{
+		listen("udp", &s.UDP.Listen,
+			"Address to bind (agent flag: `-listen`). Use `[::]:7946` for all IPv4 and IPv6 addresses, or `0.0.0.0:7946` for "+
+				"IPv4 only. The node can reach only peers in the address families it listens on. Port 0 picks a free port.").
+			WithDefault("`[::]:7946` with `key_file` or `insecure`, else 127.0.0.1:7946. An additional transport has no default"),
+		advertise("udp"),
+		File("udp.key_file", &s.UDP.KeyFile,
+			"File of shared keys, one per line in base64, as created by `hearsay keygen`. The first key encrypts, and any key "+
+				"can decrypt. Reloaded when it changes. Agent flag: `-key`.").
+			WithDefault("none. Required unless `insecure` is true or `listen` is a loopback address"),
+		Duration("udp.reload_interval", udp.MinReloadInterval, udp.MaxReloadInterval, udp.DefaultReloadInterval,
+			&s.UDP.ReloadInterval,
+			"How often to check `key_file` for changes."),
+		Boolean("udp.insecure", &s.UDP.Insecure,
+			"Runs without encryption or authentication, so any host that can reach the port can join. Agent flag: `-insecure`.").
+			WithDefault("true if there is no `key_file` and `listen` is a loopback address, else false"),
+		Choice("udp.plaintext", []string{string(udp.PlaintextSend), string(udp.PlaintextAccept), string(udp.PlaintextRefuse)},
+			&s.UDP.Plaintext,
+			"How a node with keys treats plaintext while you [encrypt a running cluster](../operate/switch-transport.md). `send`"+
+				" sends plaintext and `accept` sends encrypted datagrams; both accept either kind, so any host that can reach the "+
+				"port can join. `refuse` sends and accepts only encrypted datagrams.").
+			WithDefault("refuse"),
+		Number("udp.senders", "senders", udp.MinSenders, udp.MaxSenders, udp.DefaultSenders,
+			&s.UDP.Senders,
+			"Number of senders tracked for replay protection; the least recently heard is evicted first. A restarted sender "+
+				"counts as a new one, so allow at least twice the maximum cluster size."),
+		Number("udp.unknown_source_rate", "datagrams per second", 1, udp.MaxUnknownSourceRate, udp.DefaultUnknownSourceRate,
+			&s.UDP.UnknownSourceRate,
+			"Rate limit for datagrams from unknown addresses, per /24 or /64 network. The overall limit is 16 times this value."),
+		Size("udp.max_datagram_bytes", udp.MinMaxDatagramBytes, udp.MaxMaxDatagramBytes, udp.DefaultMaxDatagramBytes,
+			&s.UDP.MaxDatagramBytes,
+			"Maximum size of an outgoing envelope, excluding framing. Each envelope is sent as one unfragmented datagram."),
+		Size("udp.receive_max_bytes", udp.MinMaxDatagramBytes, udp.MaxReceiveMaxBytes, udp.DefaultReceiveMaxBytes,
+			&s.UDP.ReceiveMaxBytes,
+			"Maximum size of an incoming envelope; larger ones are dropped and counted. Must be at least `max_datagram_bytes`."),
+		Number("udp.send_queue", "datagrams", 1, udp.MaxSendQueue, udp.DefaultSendQueue,
+			&s.UDP.SendQueue,
+			"Capacity of the send queue. When it is full, sends fail and the protocol retries later."),
+		Size("udp.read_buffer_bytes", udp.MinBufferBytes, udp.MaxBufferBytes, udp.DefaultBufferBytes,
+			&s.UDP.ReadBufferBytes,
+			"Socket receive buffer size. The node logs a warning if the system grants less."),
+		Size("udp.write_buffer_bytes", udp.MinBufferBytes, udp.MaxBufferBytes, udp.DefaultBufferBytes,
+			&s.UDP.WriteBufferBytes,
+			"Socket send buffer size. The node logs a warning if the system grants less."),
+		inboxSlots("udp", &s.UDP.InboxSlots),
+	}
+	return append(rows, filter("udp", &s.UDP.Filter)...)
+}
+
+func quicSettings(s *Settings) []Setting {
+	rows := []Setting{
+		listen("quic", &s.QUIC.Listen,
+			"The UDP address to bind for incoming and outgoing connections. Use `[::]:7946` for all IPv4 and IPv6 addresses, or "+
+				"`0.0.0.0:7946` for IPv4 only. Port 0 picks a free port.").Required(),
+		advertise("quic"),
+		certFile("quic", &s.QUIC.CertFile).Required(),
+		keyFile("quic", &s.QUIC.KeyFile).Required(),
+		caFile("quic", &s.QUIC.CAFile).Required(),
+		reloadInterval("quic", &s.QUIC.ReloadInterval),
+		postQuantum("quic", &s.QUIC.PostQuantum),
+		Number("quic.handshake_rate", "handshakes per second", 1, quic.MaxHandshakeRate, quic.DefaultHandshakeRate,
+			&s.QUIC.HandshakeRate,
+			"Rate of incoming handshakes above which clients must first validate their address."),
+		Size("quic.max_datagram_bytes", quic.MinMaxDatagramBytes, quic.MaxMaxDatagramBytes, quic.DefaultMaxDatagramBytes,
+			&s.QUIC.MaxDatagramBytes,
+			"Maximum size of an envelope sent as an unreliable datagram. Larger envelopes use a stream."),
+		Size("quic.max_envelope_bytes", quic.MinMaxDatagramBytes, quic.MaxMaxEnvelopeBytes, quic.DefaultMaxEnvelopeBytes,
+			&s.QUIC.MaxEnvelopeBytes,
+			"Maximum size of an envelope, sent or received. Must be at least `max_datagram_bytes`."),
+		inboxSlots("quic", &s.QUIC.InboxSlots),
+
+		Number("quic.queue_envelopes", "envelopes", 1, quic.MaxQueueEnvelopes, quic.DefaultQueueEnvelopes,
+			&s.QUIC.QueueEnvelopes,
+			"Capacity of each peer's send queue, which fills while connecting or when the peer is slow."),
+		Size("quic.queue_bytes", quic.MinQueueBytes, quic.MaxQueueBytes, quic.DefaultQueueBytes,
+			&s.QUIC.QueueBytes,
+			"Size limit of each peer's send queue. An empty queue accepts an envelope of any size."),
+		Duration("quic.queue_expiry", quic.MinQueueExpiry, quic.MaxQueueExpiry, quic.DefaultQueueExpiry,
+			&s.QUIC.QueueExpiry,
+			"Time after which a queued envelope is discarded as out of date."),
+		Size("quic.stream_bytes", quic.MinMaxDatagramBytes, quic.MaxStreamBytes, quic.DefaultStreamBytes,
+			&s.QUIC.StreamBytes,
+			"Memory limit for partially received streams, across all peers. Must be at least `max_envelope_bytes`."),
+		Duration("quic.stream_timeout", quic.MinStreamTimeout, quic.MaxStreamTimeout, quic.DefaultStreamTimeout,
+			&s.QUIC.StreamTimeout,
+			"Time limit for sending or receiving one envelope on a stream."),
+
+		maxConnections("quic", &s.QUIC.MaxConnections),
+		Number("quic.max_dials_in_flight", "handshakes", 1, quic.MaxMaxDialsInFlight, quic.DefaultMaxDialsInFlight,
+			&s.QUIC.MaxDialsInFlight,
+			"Maximum number of concurrent outgoing handshakes; others wait. The node lowers the limit while handshakes are slow."),
+		dialTimeout("quic", &s.QUIC.DialTimeout),
+		Duration("quic.backoff_min", quic.MinBackoff, quic.MaxBackoff, quic.DefaultBackoffMin,
+			&s.QUIC.BackoffMin,
+			"Delay before retrying a failed handshake. It doubles with each further failure."),
+		Duration("quic.backoff_max", quic.MinBackoff, quic.MaxBackoff, quic.DefaultBackoffMax,
+			&s.QUIC.BackoffMax,
+			"Maximum delay between handshake retries. Must be at least `backoff_min`.").
+			WithDefault("5s, or `backoff_min` if that is longer"),
+		idleTimeout("quic", &s.QUIC.IdleTimeout).
+			WithDefault("4s for each open connection, within 3m to 2h"),
+		Duration("quic.keep_alive", quic.MinKeepAlive, quic.MaxIdleTimeout/2, 0,
+			&s.QUIC.KeepAlive,
+			"Interval between keep-alive packets, for firewalls that drop idle connections. Must not exceed half of "+
+				"`idle_timeout`, or 90s if that is unset.").WithDefault("disabled"),
+	}
+	return append(rows, filter("quic", &s.QUIC.Filter)...)
+}
+
+func tcpSettings(s *Settings) []Setting {
+	const needed = "none. Required unless `insecure` is true"
+	rows := []Setting{
+		listen("tcp", &s.TCP.Listen,
+			"The TCP address to bind. It may have the port number of UDP or QUIC. Port 0 picks a free port.").WithDefault("`[::]:7946`"),
+		advertise("tcp"),
+		certFile("tcp", &s.TCP.CertFile).WithDefault(needed),
+		keyFile("tcp", &s.TCP.KeyFile).WithDefault(needed),
+		caFile("tcp", &s.TCP.CAFile).WithDefault(needed),
+		Boolean("tcp.insecure", &s.TCP.Insecure,
+			"Runs without encryption or authentication, so any host that can reach the port can join. Meant for a "+
+				"[service mesh](../operate/proxies.md) that provides both."),
+		reloadInterval("tcp", &s.TCP.ReloadInterval),
+		postQuantum("tcp", &s.TCP.PostQuantum),
+		inboxSlots("tcp", &s.TCP.InboxSlots),
+		maxConnections("tcp", &s.TCP.MaxConnections).
+			WithDefault(fmt.Sprint(quic.DefaultMaxConnections, ", or an eighth of the limit of open files if that is less")),
+		dialTimeout("tcp", &s.TCP.DialTimeout),
+		idleTimeout("tcp", &s.TCP.IdleTimeout),
+	}
+	return append(rows, filter("tcp", &s.TCP.Filter)...)
+}
+
+func memorySettings(s *Settings) []Setting {
+	rows := []Setting{
+		address("memory.address", false, &s.Memory.Node.Address,
+			"The node's address in the simulated network.").WithDefault("the next free address of 10.0.0.0/8"),
+		Duration("memory.interval", 100*time.Microsecond, time.Second, time.Millisecond,
+			&s.Memory.Interval,
+			"How often the simulated network delivers envelopes."),
+		Number("memory.seed", "", 0, 1<<62, 1,
+			&s.Memory.Network.Seed,
+			"Random seed for loss, duplication and delay."),
+		Duration("memory.latency", 0, time.Minute, 0,
+			&s.Memory.Network.Link.Latency,
+			"Minimum one-way latency."),
+		Duration("memory.spread", 0, time.Minute, 0,
+			&s.Memory.Network.Link.Spread,
+			"Maximum random delay added to `latency`. This jitter reorders envelopes."),
+		Fraction("memory.loss", &s.Memory.Network.Link.Loss,
+			"The fraction of envelopes that are lost."),
+		Fraction("memory.duplicate", &s.Memory.Network.Link.Duplicate,
+			"The fraction of envelopes that arrive twice."),
+		Boolean("memory.report_unreachable", &s.Memory.Network.ReportUnreachable,
+			"Simulates ICMP port-unreachable errors for datagrams sent to a closed port."),
+		Size("memory.datagram_budget", 512, 65_000, memory.DefaultDatagramBudget,
+			&s.Memory.Network.DatagramBudget,
+			"Maximum size of an envelope sent as one datagram."),
+		Size("memory.max_envelope_bytes", 512, memory.LimitEnvelopeBytes, memory.DefaultMaxEnvelopeBytes,
+			&s.Memory.Network.MaxEnvelopeBytes,
+			"Maximum size of an envelope, sent or received. Must be at least `datagram_budget`."),
+		Number("memory.queue_envelopes", "envelopes", 1, memory.MaxQueueEnvelopes, memory.DefaultQueueEnvelopes,
+			&s.Memory.Network.QueueEnvelopes,
+			"Maximum number of envelopes in transit per node."),
+		inboxSlots("memory", &s.Memory.Node.InboxSlots),
+	}
+	return append(rows, filter("memory", &s.Memory.Node.Filter)...)
+}
