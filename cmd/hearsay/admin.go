@@ -7,17 +7,17 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 )
 
 // adminVariable is the environment variable with the default of -admin.
-const adminVariable = "HEARSAY_ADMIN"
+const adminVariable = adminaddr.Variable
 
 // defaultTimeout is the default of -timeout. A crash is detected in less time, so that
 // the commands can name the crashed member.
@@ -26,30 +26,6 @@ const defaultTimeout = 10 * time.Second
 // adminHelp describes -admin.
 const adminHelp = "`address` of the node's admin API: unix:///path/to/socket or tcp://127.0.0.1:port (default $" +
 	adminVariable + ", or else the local agent's socket)"
-
-// adminAddress returns the address in -admin or its default. With create, the folder of the
-// default exists afterwards.
-func adminAddress(flag string, create bool) (string, error) {
-	if address := cmp.Or(flag, os.Getenv(adminVariable)); address != "" {
-		return address, nil
-	}
-	address, err := defaultAddress(systemFolder, create)
-	if err != nil {
-		return "", fmt.Errorf("-admin has no default here: %w; give an address such as tcp://127.0.0.1:9748", err)
-	}
-	if !create {
-		address = sharedAddress(systemFolder, address)
-	}
-	return address, nil
-}
-
-// adminSource names the origin of an admin address, for error messages.
-func adminSource(address string) string {
-	if address == os.Getenv(adminVariable) {
-		return adminVariable
-	}
-	return "-admin"
-}
 
 // nodeFlags are the flags of a command that uses the admin API of a running node.
 type nodeFlags struct {
@@ -69,7 +45,7 @@ func (f *nodeFlags) connect() (*admin.Client, error) {
 		return nil, usagef("-timeout %v: give a positive duration", f.timeout)
 	}
 	var err error
-	if f.address, err = adminAddress(f.address, false); err != nil {
+	if f.address, err = adminaddr.Find(f.address); err != nil {
 		return nil, err
 	}
 	return f.host.newClient(f.address)
@@ -79,7 +55,7 @@ func (f *nodeFlags) connect() (*admin.Client, error) {
 func (h host) newClient(address string) (*admin.Client, error) {
 	client, err := admin.NewClient(address)
 	if err != nil {
-		return nil, usagef("%s: %v", adminSource(address), err)
+		return nil, usagef("%s: %v", adminaddr.Source(address), err)
 	}
 	client.Dial = h.dial
 	return client, nil
@@ -114,7 +90,7 @@ func withRemedy(address string, err error) error {
 		return fmt.Errorf("%w\nonly the user of the node's process may connect: run this command as that user, or as a user in the agent's -admin-group", err)
 	case errors.Is(err, admin.ErrUnreachable):
 		start := "hearsay agent"
-		if usual, _ := adminAddress("", false); address != usual {
+		if usual, _ := adminaddr.Find(""); address != usual {
 			start += " -admin " + address
 		}
 		return fmt.Errorf("no agent is running here: start it with \"%s\"; if another user runs it, use sudo; or give its address with -admin\n%w", start, err)

@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 	"errors"
-	"log/slog"
+	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -13,13 +13,12 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
 
 func TestAgentFailsUnlessStoppedOnRequest(t *testing.T) {
-	log := slog.New(slog.DiscardHandler)
 	for _, test := range []struct {
 		name  string
 		seeds []string
@@ -40,21 +39,22 @@ func TestAgentFailsUnlessStoppedOnRequest(t *testing.T) {
 			net.ErrClosed, "the admin API has failed"},
 	} {
 		runInBubble(t, test.name, func(t *testing.T, h host) {
-			a := agent{host: h, leaveTimeout: 10 * time.Second}
-			node, err := h.start(t.Context(), gossip.Config{NodeID: "a", Cluster: "test", Transport: plain("a"), Seeds: test.seeds})
-			if err != nil {
-				t.Fatal(err)
+			var node *gossip.Node
+			listener, machine := testnode.Listener(t), h.forAgent()
+			machine.ListenLocal = func(context.Context, string) (net.Listener, error) { return listener, nil }
+			machine.Start = func(ctx context.Context, cfg gossip.Config) (_ *gossip.Node, err error) {
+				node, err = h.start(ctx, cfg)
+				return node, err
 			}
-			defer node.Close()
-			listener := testnode.Listener(t)
 			ctx, interrupt := context.WithCancel(t.Context())
 			defer interrupt()
 			ended := make(chan error, 1)
 			go func() {
-				ended <- a.run(ctx, &runningAgent{node: node, log: log, admin: new(admin.Config)}, servers{admin: listener})
+				ended <- agent.Run(ctx, agent.Options{Host: machine, Seeds: test.seeds, Log: io.Discard, Admin: "tcp://127.0.0.1:0", LeaveTimeout: 10 * time.Second})
 			}()
+			synctest.Wait()
 			test.end(node, listener, interrupt)
-			err = <-ended
+			err := <-ended
 			if !errors.Is(err, test.want) || test.want != nil && !strings.Contains(err.Error(), test.text) || node.Err() == nil {
 				t.Errorf("run returns %v, the node has ended with %v", err, node.Err())
 			}

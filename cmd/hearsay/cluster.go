@@ -18,6 +18,10 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/discovery"
+	"github.com/hearsay-gossip/hearsay/internal/agent"
+	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
@@ -30,7 +34,7 @@ import (
 // as an observer, with the configuration file of a node, or uses the admin API
 // of a running node.
 type clusterFlags struct {
-	names             settingNames
+	names             wording.Names
 	host              host
 	file, id          string
 	certFile, keyFile string
@@ -80,17 +84,17 @@ func (c *clusterFlags) check() error {
 		return nil
 	}
 	var err error
-	c.admin, err = adminAddress(c.admin, false)
+	c.admin, err = adminaddr.Find(c.admin)
 	return err
 }
 
 // configuration returns the configuration of the observer.
 func (c *clusterFlags) configuration(environ []string) (hearsay.Config, error) {
-	s, _, err := loadAgentSettings(c.file, environ, nil) // the file may be an agent's
+	s, _, err := settings.Load(c.file, environ, nil) // the file may be an agent's
 	if err != nil {
 		return hearsay.Config{}, err
 	}
-	networks := networksOf(s)
+	networks := agent.Networks(s)
 	usesTLS := slices.Contains(networks, quic.Network) || slices.Contains(networks, tcp.Network) && !s.TCP.Insecure
 	switch {
 	case s.Transport == "memory":
@@ -107,24 +111,24 @@ func (c *clusterFlags) configuration(environ []string) (hearsay.Config, error) {
 		return hearsay.Config{}, usagef("%s has no seeds, and its node has no fixed port: give -seed host:port", c.file)
 	}
 	c.recordFlags()
-	c.names.values = s.Values()
+	c.names.Values = s.Values()
 	cfg, err := s.Config()
-	return cfg, c.names.reword(err)
+	return cfg, c.names.Reword(err)
 }
 
 // recordFlags notes which settings the observer's flags override.
 func (c *clusterFlags) recordFlags() {
-	c.names.record("node_id", "-id")
+	c.names.Record("node_id", "-id")
 	if len(c.seeds) > 0 {
-		c.names.record("seeds", "-seed")
+		c.names.Record("seeds", "-seed")
 	}
 	if c.certFile != "" {
-		c.names.record("quic.cert_file", "-cert")
-		c.names.record("tcp.cert_file", "-cert")
+		c.names.Record("quic.cert_file", "-cert")
+		c.names.Record("tcp.cert_file", "-cert")
 	}
 	if c.keyFile != "" {
-		c.names.record("quic.key_file", "-key")
-		c.names.record("tcp.key_file", "-key")
+		c.names.Record("quic.key_file", "-key")
+		c.names.Record("tcp.key_file", "-key")
 	}
 }
 
@@ -218,7 +222,7 @@ func (c *clusterFlags) join(ctx context.Context) (*hearsay.Node, error) {
 		return nil, err
 	}
 	node, err := c.host.start(ctx, cfg)
-	err = c.names.reword(err)
+	err = c.names.Reword(err)
 	if _, ok := errors.AsType[*quic.CertificateError](err); ok {
 		return nil, fmt.Errorf("%w\nan observer needs its own certificate: run hearsay cert node -cluster %q -id %q "+
 			"on the host with the CA key, and then give -id %s; give -cert and -key too if cert_file does not contain {node_id}",

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -123,15 +122,4 @@ func TestEveryTypedFlagExplainsInvalidValue(t *testing.T) {
 			}
 		})
 	})
-}
-
-func TestRewordingKeepsTheUsersText(t *testing.T) {
-	names := settingNames{values: []config.Value{{Key: "cluster", Source: "HEARSAY_CLUSTER"}}}
-	for _, text := range []string{
-		"node.yaml:3: udp: is a list", `unknown member "a: udp: Cluster"`, "open /srv/Cluster/keys: denied", "cluster state is full",
-	} {
-		if got := names.rewordLine(text); got != text {
-			t.Errorf("%q became %q", text, got)
-		}
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent"
 )
 
 // host is what the commands use of the machine: its network, and the input and the signals of
@@ -65,5 +66,13 @@ func thisHost() host {
 			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 			return hangUps, func() { signal.Stop(hangUps) }
 		},
+	}
+}
+
+// forAgent returns the part of the host that an agent uses.
+func (h host) forAgent() agent.Host {
+	return agent.Host{
+		Start: h.start, Dial: h.dial, CatchHangUps: h.catchHangUps,
+		ListenLocal: h.listenLocal, ListenForGroup: h.listenForGroup, ListenPacket: h.listenPacket, ListenPublic: h.listenPublic,
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/supervisor"
 )
 
@@ -69,7 +70,7 @@ Otherwise the exit code is that of the program, or 128 plus the number of the si
 		Example: "  hearsay lock billing -- ./billing-worker\n  hearsay lock migration -timeout 1m -- ./migrate up",
 		Args:    l.checkOperands,
 		RunE: func(c *cobra.Command, operands []string) (err error) {
-			if l.address, err = adminAddress(l.address, false); err != nil {
+			if l.address, err = adminaddr.Find(l.address); err != nil {
 				return err
 			}
 			if l.node, err = h.newClient(l.address); err != nil {

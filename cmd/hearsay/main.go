@@ -16,7 +16,9 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent"
 	"github.com/hearsay-gossip/hearsay/internal/agent/supervisor"
+	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
 	"github.com/hearsay-gossip/hearsay/internal/logqueue"
 )
 
@@ -54,15 +56,6 @@ func (e *codeError) Error() string { return e.text }
 // usagef returns the error of an invalid command line.
 func usagef(format string, args ...any) error {
 	return &codeError{exitUsage, fmt.Sprintf(format, args...)}
-}
-
-// invalidConfig gives an error of the agent's configuration its exit code. An invalid command line
-// keeps its own.
-func invalidConfig(err error) error {
-	if _, isUsage := errors.AsType[*codeError](err); isUsage {
-		return err
-	}
-	return &codeError{exitConfig, err.Error()}
 }
 
 // impatient is the standard error of an agent that has ended. The process must end even if nobody reads its log.
@@ -109,13 +102,23 @@ func run(ctx context.Context, h host, args []string, stdout, stderr io.Writer) i
 	if command.Name() == "agent" {
 		stderr = impatient{stderr}
 	}
-	if !errors.Is(err, errLogged) {
-		fmt.Fprintf(escaped{stderr}, "%s: %s\n", command.CommandPath(), withoutPrefixes(err.Error()))
+	if !errors.Is(err, errLogged) && !errors.Is(err, agent.ErrLogged) {
+		fmt.Fprintf(escaped{stderr}, "%s: %s\n", command.CommandPath(), wording.WithoutPrefixes(err.Error()))
 	}
+	return exitCodeOf(err)
+}
+
+// exitCodeOf returns the exit code of a command that has failed.
+func exitCodeOf(err error) int {
 	if failure, ok := errors.AsType[*codeError](err); ok {
 		return failure.code
 	}
-	if errors.Is(err, hearsay.ErrSuperseded) || errors.Is(err, hearsay.ErrNodeIDInUse) {
+	switch {
+	case errors.Is(err, agent.ErrUsage):
+		return exitUsage
+	case errors.Is(err, agent.ErrConfig):
+		return exitConfig
+	case errors.Is(err, hearsay.ErrSuperseded), errors.Is(err, hearsay.ErrNodeIDInUse):
 		return exitSuperseded
 	}
 	return exitFailure

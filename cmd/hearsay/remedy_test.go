@@ -76,7 +76,7 @@ var remedies = map[string][]func(*ward){
 		}
 	}},
 	"placement/sharded/report.go call":              {pastedBy("placement/sharded/term_test.go", "TestWaitForDataEndsWithTheDataOrTheCommand")},
-	"cmd/hearsay/agent_reload.go reload":            {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
+	"internal/agent/reload.go reload":               {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"internal/agent/publishing/foreign.go reload":   {pastedBy("cmd/hearsay/agent_files_test.go", "TestAgentStartsFromAClonedDataDir")},
 	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"internal/agent/publishing/publisher.go health": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},

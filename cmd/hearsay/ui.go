@@ -13,7 +13,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/livepage"
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
 	"github.com/hearsay-gossip/hearsay/internal/typedstate"
@@ -73,17 +72,6 @@ values of the typed cluster state. That link contains a secret and works until t
 	c.Flags().StringVar(&address, "web", pageAddress, "loopback `address` of the web UI")
 	c.Flags().BoolVar(&isEditable, "edit", false, "allow changes to the typed cluster state through the secret link")
 	return c
-}
-
-// agentStatePage returns the typed state for the web UI of an agent. Nobody has a token, so it shows no keys or values.
-func agentStatePage(store *clusterstate.Store) livepage.StatePage {
-	fields := typedstate.NewService(typedstate.StoreOf(store))
-	return livepage.StatePage{Catalog: func(ctx context.Context, isLocal bool) (typedstate.Catalog, error) {
-		if !store.IsLoaded() {
-			return typedstate.Catalog{}, clusterstate.ErrNotLoaded
-		}
-		return fields.Catalog(ctx, isLocal)
-	}}
 }
 
 // listenPage opens the listener of the web UI. Its address must be a loopback one.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
 )
@@ -157,7 +158,7 @@ func (p *changePrinter) text(event hearsay.Event) string {
 	case hearsay.Lagged:
 		return fmt.Sprintf("%d events were missed because the output was too slow", e.Missed)
 	case admin.Ended:
-		return "the node has stopped: " + withoutPrefixes(e.Reason)
+		return "the node has stopped: " + wording.WithoutPrefixes(e.Reason)
 	case admin.Unknown:
 		return "unknown event: " + word(string(e.Text))
 	}

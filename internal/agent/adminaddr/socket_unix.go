@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package adminaddr
 
 import (
 	"errors"
@@ -62,8 +62,8 @@ func sharedAddress(system, own string) string {
 	return "unix://" + shared
 }
 
-// lookupGroup returns the number of a group to which this process can give a file.
-func lookupGroup(name string) (int, error) {
+// LookupGroup returns the number of a group to which this process can give a file.
+func LookupGroup(name string) (int, error) {
 	number := name
 	if found, err := osuser.LookupGroup(name); err == nil {
 		number = found.Gid
@@ -79,16 +79,16 @@ func lookupGroup(name string) (int, error) {
 	return int(parsed), nil
 }
 
-// isInDefaultFolder reports whether an address is a socket beside the default one, in the folder that the agent makes.
-func isInDefaultFolder(address string) bool {
+// IsInDefaultFolder reports whether an address is a socket beside the default one, in the folder that the agent makes.
+func IsInDefaultFolder(address string) bool {
 	usual, err := defaultAddress(systemFolder, false)
 	return err == nil && filepath.Dir(usual) == filepath.Dir(address)
 }
 
-// openDefaultFolder lets all users pass the agent's own folder, if a socket is in it. They can neither list nor change
+// OpenDefaultFolder lets all users pass the agent's own folder, if a socket is in it. They can neither list nor change
 // it, and each socket has its own rights.
-func openDefaultFolder(address string) error {
-	if !isInDefaultFolder(address) {
+func OpenDefaultFolder(address string) error {
+	if !IsInDefaultFolder(address) {
 		return nil
 	}
 	folder := filepath.Dir(strings.TrimPrefix(address, "unix://"))
@@ -99,10 +99,10 @@ func openDefaultFolder(address string) error {
 	return os.Chmod(folder, found.Mode()|0o011)
 }
 
-// closedFolder returns a folder above a socket that its mode does not let a group pass, or "".
-func closedFolder(address string, group int) string {
+// ClosedFolder returns a folder above a socket that its mode does not let a group pass, or "".
+func ClosedFolder(address string, group int) string {
 	path, isSocket := strings.CutPrefix(address, "unix://")
-	if !isSocket || isInDefaultFolder(address) {
+	if !isSocket || IsInDefaultFolder(address) {
 		return ""
 	}
 	path, _ = filepath.Abs(path) // after an error, there is no folder to check

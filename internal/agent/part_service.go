@@ -1,4 +1,4 @@
-package main
+package agent
 
 import (
 	"context"
@@ -20,11 +20,6 @@ type servicePart struct {
 	checks    []checks.Check
 	publisher *publishing.Publisher
 	monitor   *checks.Monitor
-}
-
-func (*servicePart) register(flags agentFlags) {
-	flags.entries("health-check", checksKey, "add a health check, as `name=target`; the target is a URL, tcp://host:port, a program, or a TTL such as ttl:30s (repeatable)")
-	flags.file("changes-file", "agent.changes_file", "persist run-time changes to services, labels, roles and health in this `file` (default changes.json in -data-dir)")
 }
 
 func (p *servicePart) prepare(c *agentConfig) (err error) {

@@ -1,30 +1,44 @@
-package main
+package agent
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"net"
 	"net/netip"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/discovery"
+	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// checkOnly checks what a start would read, and prints the result. It binds no address and changes no file, so
-// it works beside a running agent.
-func (a *agent) checkOnly(ctx context.Context, log *slog.Logger, stdout io.Writer) error {
-	warnings := &warningCounter{Handler: log.Handler()}
+// Checked is a configuration with which an agent can start.
+type Checked struct {
+	NodeID, Cluster string
+	Values          []config.Value
+}
+
+// Check checks what a start would read. It changes no file and takes no port, so it works beside a running agent. If isStrict
+// makes it fail for a warning, it returns the configuration too.
+func Check(ctx context.Context, o Options, isStrict bool) (*Checked, error) {
+	a := newAgent(o)
+	checked, err := a.check(ctx, isStrict)
+	if err != nil {
+		err = invalidConfig(err)
+	}
+	return checked, a.closeLog(err)
+}
+
+func (a *agent) check(ctx context.Context, isStrict bool) (*Checked, error) {
+	warnings := &warningCounter{Handler: a.log.Handler()}
 	c, err := a.prepare(slog.New(warnings))
 	if err != nil {
-		return invalidConfig(err)
+		return nil, err
 	}
 	cfg := c.node
 	problems := []error{checkNodeFiles(*cfg), checkWritable("data_dir", c.files.dataDir)}
@@ -37,23 +51,17 @@ func (a *agent) checkOnly(ctx context.Context, log *slog.Logger, stdout io.Write
 			problems = append(problems, fmt.Errorf("seeds_file: %w", err))
 		}
 	}
-	if err := admin.CheckAddress(a.address); err != nil && a.address != "" {
-		problems = append(problems, fmt.Errorf("%s: %w", adminSource(a.address), err))
-	}
-	if _, port, _ := net.SplitHostPort(a.web); port != "" && port != "0" && (a.metrics == a.web || a.metrics == ":"+port || a.address == "tcp://"+a.web) {
-		problems = append(problems, fmt.Errorf("-web has the port %s of -metrics or -admin: give another one", port))
+	if err := admin.CheckAddress(a.Admin); err != nil && a.Admin != "" {
+		problems = append(problems, fmt.Errorf("%s: %w", adminaddr.Source(a.Admin), err))
 	}
 	if err := errors.Join(problems...); err != nil {
-		return invalidConfig(err)
+		return nil, err
 	}
-	if err := printValues(stdout, c.settings.Values()); err != nil {
-		return err
+	checked := &Checked{cfg.NodeID, cfg.Cluster, c.settings.Values()}
+	if isStrict && warnings.count > 0 {
+		return checked, fmt.Errorf("-strict allows no warning, and the log above has %d", warnings.count)
 	}
-	if a.isStrict && warnings.count > 0 {
-		return invalidConfig(fmt.Errorf("-strict allows no warning, and the log above has %d", warnings.count))
-	}
-	_, err = fmt.Fprintf(stdout, "the configuration of node %q in cluster %q is valid\n", cfg.NodeID, cfg.Cluster)
-	return err
+	return checked, nil
 }
 
 // checkNodeFiles is cfg.CheckFiles, with errors that name the setting of the UDP keys.
@@ -75,19 +83,6 @@ func (c namedKeyFile) CheckFiles(node transport.LocalNode) error {
 		return fmt.Errorf("udp.key_file: %w", err)
 	}
 	return nil
-}
-
-// printValues prints one line for each setting, the defaults last.
-func printValues(w io.Writer, values []config.Value) error {
-	table := newTable(w, "SETTING\tSOURCE\tVALUE")
-	for _, isDefault := range []bool{false, true} {
-		for _, v := range values {
-			if isDefault == (v.Source == "default") {
-				fmt.Fprintf(table, "%s\t%s\t%s\n", v.Key, printable(v.Source), v.Text)
-			}
-		}
-	}
-	return table.Flush()
 }
 
 // warningCounter counts and logs the warnings of a check, whatever the level of the log is.

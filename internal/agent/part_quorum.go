@@ -1,4 +1,4 @@
-package main
+package agent
 
 import (
 	"cmp"
@@ -15,10 +15,6 @@ import (
 
 // quorumPart makes the agent take part in the quorum.
 type quorumPart struct{ settings.Quorum }
-
-func (*quorumPart) register(flags agentFlags) {
-	flags.setting("expect", "agent.quorum.expect", "take part in the quorum for locks and shards, which forms when this `number` of such members have met; requires -data-dir")
-}
 
 func (p *quorumPart) prepare(c *agentConfig) error {
 	p.Quorum = c.agent.Quorum

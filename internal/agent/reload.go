@@ -1,4 +1,4 @@
-package main
+package agent
 
 import (
 	"bytes"
@@ -78,9 +78,9 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 	if err != nil {
 		return result, nil, err
 	}
-	names := l.agent.names
-	names.values = c.settings.Values()
-	defer func() { err = names.reword(err) }()
+	names := l.agent.Names
+	names.Values = c.settings.Values()
+	defer func() { err = names.Reword(err) }()
 	var parts []reloadingPart
 	var steps []func()
 	for _, part := range l.agent.parts() {
@@ -111,8 +111,8 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 // read reads the configuration. A pipe that has been read, and a file that an editor has only begun to write, are
 // empty. That would be valid, and remove all services and checks.
 func (l *reloader) read() (*agentConfig, error) {
-	if info, err := os.Stat(l.agent.file); err == nil && (!info.Mode().IsRegular() || isBlank(l.agent.file)) {
-		return nil, fmt.Errorf("%s is empty, or not a regular file: give the agent a file with settings or a comment", l.agent.file)
+	if info, err := os.Stat(l.agent.File); err == nil && (!info.Mode().IsRegular() || isBlank(l.agent.File)) {
+		return nil, fmt.Errorf("%s is empty, or not a regular file: give the agent a file with settings or a comment", l.agent.File)
 	}
 	c, err := l.agent.configuration(l.running.log)
 	if err == nil {

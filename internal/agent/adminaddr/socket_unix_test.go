@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package adminaddr
 
 import (
 	"os"
@@ -74,11 +74,11 @@ func TestGroupMustPassTheFoldersOfItsSocket(t *testing.T) {
 		if err := os.Chmod(folder, test.mode); err != nil {
 			t.Fatal(err)
 		}
-		if got := closedFolder(address, test.group); (got == folder) != test.isClosed {
+		if got := ClosedFolder(address, test.group); (got == folder) != test.isClosed {
 			t.Errorf("%+v: %q", test, got)
 		}
 	}
-	if _, err := lookupGroup("no such group"); err == nil {
+	if _, err := LookupGroup("no such group"); err == nil {
 		t.Error("an unknown group is accepted")
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package agent
 
 import (
 	"cmp"
@@ -17,10 +17,6 @@ import (
 type placementsPart struct {
 	configs []placement.Config
 	lease   settings.ShardLease
-}
-
-func (*placementsPart) register(flags agentFlags) {
-	flags.entries("placement", "agent.placements", "take part in the placement described by these `fields`, such as name=jobs,shards=4096,copies=2,weight=100,role=worker (repeatable)")
 }
 
 func (p *placementsPart) prepare(c *agentConfig) error {

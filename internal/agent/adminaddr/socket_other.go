@@ -1,6 +1,6 @@
 //go:build !unix
 
-package main
+package adminaddr
 
 import "errors"
 
@@ -11,13 +11,18 @@ const systemFolder = ""
 // which the commands find it. File modes do not protect a socket on this system.
 func defaultAddress(string, bool) (string, error) { return "tcp://127.0.0.1:7946", nil }
 
-func lookupGroup(string) (int, error) {
+// LookupGroup always fails.
+func LookupGroup(string) (int, error) {
 	return 0, errors.New("sockets have no groups on this system: remove the setting")
 }
 
-// This system has no default folder, and its folders have no modes.
-
 func sharedAddress(_, own string) string { return own }
-func isInDefaultFolder(string) bool      { return false }
-func openDefaultFolder(string) error     { return nil }
-func closedFolder(string, int) string    { return "" }
+
+// IsInDefaultFolder is false, because this system has no such folder.
+func IsInDefaultFolder(string) bool { return false }
+
+// OpenDefaultFolder does nothing.
+func OpenDefaultFolder(string) error { return nil }
+
+// ClosedFolder returns "", because folders have no modes on this system.
+func ClosedFolder(string, int) string { return "" }

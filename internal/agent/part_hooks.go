@@ -1,4 +1,4 @@
-package main
+package agent
 
 import (
 	"context"
@@ -15,10 +15,6 @@ type hooksPart struct {
 	configured []hooks.Hook
 	runner     *program.Runner
 	set        *hooks.Set
-}
-
-func (*hooksPart) register(flags agentFlags) {
-	flags.entries("on-event", hooksKey, "run a `program` when members change; add a filter to select changes and members, as in 'joined,left,role=web: ./reload' (repeatable)")
 }
 
 func (p *hooksPart) prepare(c *agentConfig) (err error) {

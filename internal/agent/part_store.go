@@ -1,13 +1,11 @@
-package main
+package agent
 
 import (
 	"context"
 	"errors"
-	"math"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
-	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // storePart is the part of the agent for cluster state.
@@ -17,30 +15,6 @@ type storePart struct {
 	// node and store are nil without -kv.
 	node  *hearsay.Node
 	store *clusterstate.Store
-}
-
-func (s *storePart) register(flags agentFlags) {
-	flags.BoolVar(&s.isOn, "kv", false, "replicate cluster state: values and counters that any member can write")
-	flags.Func("kv-file", "with -kv, persist the cluster state in this `file` (default kv.db in -data-dir)", func(name string) error {
-		if s.config.File = name; name == "" { // a variable that is not set must not turn the file off
-			return errors.New("the name is empty")
-		}
-		return nil
-	})
-	flags.Func("kv-memory", "with -kv, reject writes once the cluster state reaches this `size` in memory (default 256MiB)", func(text string) error {
-		size, err := notation.Bytes(text)
-		if s.config.Memory = int(min(size, math.MaxInt)); err == nil && (size <= 0 || s.config.Validate() != nil) {
-			err = errors.New("give at least 64KiB")
-		}
-		return err
-	})
-}
-
-func (s *storePart) checkFlags() error {
-	if !s.isOn && (s.config.File != "" || s.config.Memory != 0) {
-		return usagef("-kv-file and -kv-memory require -kv")
-	}
-	return nil
 }
 
 func (s *storePart) prepare(c *agentConfig) error {

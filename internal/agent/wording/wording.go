@@ -1,4 +1,4 @@
-package main
+package wording
 
 import (
 	"cmp"
@@ -11,9 +11,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
-// The libraries word their errors for Go programmers, with package prefixes and field names. This file rewords them for
-// the command line. It works on text, because many errors arrive through the admin API, possibly from another release.
-
 // libraryPrefixes only say which layer an error passed through.
 var libraryPrefixes = []string{
 	"hearsay", "admin", "clusterstate", "discovery", "membership", "placement", "quic", "quorum", "tcp", "udp",
@@ -23,8 +20,8 @@ var libraryPrefixes = []string{
 // userText matches a quote or a position in a file. What follows it may be the user's own text, such as a YAML key.
 var userText = regexp.MustCompile(`"|:\d+$`)
 
-// withoutPrefixes removes the libraries' prefixes from each line of an error.
-func withoutPrefixes(text string) string {
+// WithoutPrefixes removes the libraries' prefixes from each line of an error.
+func WithoutPrefixes(text string) string {
 	var result strings.Builder
 	for line := range strings.Lines(text) {
 		for {
@@ -50,26 +47,48 @@ type rewordedError struct {
 func (e rewordedError) Error() string { return e.text }
 func (e rewordedError) Unwrap() error { return e.error }
 
-// settingNames knows how the user spelled each setting: as a YAML key, an environment variable or a flag.
-type settingNames struct {
-	// values is empty until the configuration has been loaded.
-	values []config.Value
+// Names knows how the user spelled each setting: as a YAML key, an environment variable or a flag.
+type Names struct {
+	// Values is empty until the configuration has been loaded.
+	Values []config.Value
 	// used has the flags that set each key, in order, such as "-listen" or "-set udp.listen".
 	used map[string][]string
 	// shorthands has the flag that stands for a key, whether or not it was used.
 	shorthands map[string]string
 }
 
-// record notes that a flag has set a key.
-func (n *settingNames) record(key, flag string) {
+// Record notes that a flag has set a key.
+func (n *Names) Record(key, flag string) {
 	if n.used == nil {
 		n.used = make(map[string][]string)
 	}
 	n.used[key] = append(slices.DeleteFunc(n.used[key], func(f string) bool { return f == flag }), flag)
 }
 
-// nameFlags makes the problems of flags name those flags instead of their keys.
-func (n settingNames) nameFlags(problems []config.Problem) {
+// Define notes that a flag stands for a key.
+func (n *Names) Define(key, flag string) {
+	if n.shorthands == nil {
+		n.shorthands = make(map[string]string)
+	}
+	n.shorthands[key] = flag
+}
+
+// Shorthand returns the flag that stands for a key, and whether the command line has it.
+func (n Names) Shorthand(key string) (flag string, isUsed bool) {
+	flag = n.shorthands[key]
+	return flag, slices.Contains(n.used[key], flag)
+}
+
+// Of returns the name under which a setting got its value.
+func (n Names) Of(key string) string {
+	if i := slices.IndexFunc(n.Values, func(v config.Value) bool { return v.Key == key }); i >= 0 {
+		return n.typed(n.Values[i])
+	}
+	return key
+}
+
+// NameFlags makes the problems of flags name those flags instead of their keys.
+func (n Names) NameFlags(problems []config.Problem) {
 	for i, p := range problems {
 		if flags := n.used[p.Field]; p.Source == "flag" && p.Line == 0 && flags != nil {
 			problems[i].Source, problems[i].Field = strings.Join(flags, " or "), ""
@@ -78,7 +97,7 @@ func (n settingNames) nameFlags(problems []config.Problem) {
 }
 
 // typed returns the name under which a setting got its value.
-func (n settingNames) typed(v config.Value) string {
+func (n Names) typed(v config.Value) string {
 	switch flags := n.used[v.Key]; {
 	case flags != nil:
 		return flags[len(flags)-1]
@@ -103,9 +122,9 @@ var (
 	subject = regexp.MustCompile(`^[^\s:,]*`)
 )
 
-// reword makes an error name settings as the user typed them.
-func (n settingNames) reword(err error) error {
-	if err == nil || n.values == nil {
+// Reword makes an error name settings as the user typed them.
+func (n Names) Reword(err error) error {
+	if err == nil || n.Values == nil {
 		return err
 	}
 	var text strings.Builder
@@ -116,7 +135,7 @@ func (n settingNames) reword(err error) error {
 }
 
 // transportOf returns the transport that a line of an error is about. The fields of transports have the same names.
-func (n settingNames) transportOf(line string) string {
+func (n Names) transportOf(line string) string {
 	if prefix := transportPrefix.FindStringSubmatch(line); prefix != nil {
 		return prefix[1]
 	}
@@ -124,7 +143,7 @@ func (n settingNames) transportOf(line string) string {
 	if file == nil {
 		return "udp"
 	}
-	for _, v := range n.values {
+	for _, v := range n.Values {
 		name, _ := strconv.Unquote(v.Text)
 		if strings.HasPrefix(v.Key, "tcp.") && notation.GoField(v.Key) == file[1] && strings.HasPrefix(file[2], name+":") {
 			return "tcp"
@@ -133,12 +152,12 @@ func (n settingNames) transportOf(line string) string {
 	return "quic"
 }
 
-func (n settingNames) rewordLine(line string) string {
+func (n Names) rewordLine(line string) string {
 	transport := n.transportOf(line)
-	line = withoutPrefixes(line)
+	line = WithoutPrefixes(line)
 	first := subject.FindString(line)
 	fields := make(map[string]string)
-	for _, v := range n.values {
+	for _, v := range n.Values {
 		section, _, hasSection := strings.Cut(v.Key, ".")
 		if field := notation.GoField(v.Key); !hasSection || section == transport && fields[field] == "" {
 			fields[field] = n.typed(v)

@@ -1,4 +1,4 @@
-package main
+package agent
 
 import (
 	"context"
@@ -22,10 +22,6 @@ type subscribersPart struct {
 	configured []subscribers.Subscriber
 	runner     *program.Runner
 	set        *subscribers.Set
-}
-
-func (*subscribersPart) register(flags agentFlags) {
-	flags.entries("on-message", subscribersKey, "run a program for each message of a topic, and when it may have missed some (`topic=program`) (repeatable)")
 }
 
 func (p *subscribersPart) prepare(c *agentConfig) (err error) {

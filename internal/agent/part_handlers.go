@@ -1,4 +1,4 @@
-package main
+package agent
 
 import (
 	"context"
@@ -13,11 +13,6 @@ import (
 type handlersPart struct {
 	schema messages.Schema
 	set    *handlers.Set
-}
-
-func (*handlersPart) register(flags agentFlags) {
-	flags.entries("handle", "agent.handlers", "handle calls to a method with a program (`name=program`) or a local HTTP service (name=http://127.0.0.1:port/path) (repeatable)")
-	flags.file("schema", "agent.schema", "`directory` of .proto files; the agent uses JSON for their RPCs and topics")
 }
 
 func (p *handlersPart) prepare(c *agentConfig) (err error) {

@@ -1,0 +1,39 @@
+package adminaddr
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+)
+
+// Variable is the environment variable with the default of -admin.
+const Variable = "HEARSAY_ADMIN"
+
+// Default returns the address at which an agent of this user listens. With create, its folder exists afterwards.
+func Default(create bool) (string, error) {
+	address, err := defaultAddress(systemFolder, create)
+	if err != nil {
+		return "", fmt.Errorf("-admin has no default here: %w; give an address such as tcp://127.0.0.1:9748", err)
+	}
+	return address, nil
+}
+
+// Find returns the address at which a command looks for the agent. flag is the value of -admin.
+func Find(flag string) (string, error) {
+	if address := cmp.Or(flag, os.Getenv(Variable)); address != "" {
+		return address, nil
+	}
+	own, err := Default(false)
+	if err != nil {
+		return "", err
+	}
+	return sharedAddress(systemFolder, own), nil
+}
+
+// Source names the origin of an address, for error messages.
+func Source(address string) string {
+	if address == os.Getenv(Variable) {
+		return Variable
+	}
+	return "-admin"
+}

@@ -1,0 +1,128 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+)
+
+// accessPart serves the admin API, to this host only.
+type accessPart struct {
+	settings.Access
+	// address is empty for the default.
+	address                    string
+	listener, readOnlyListener net.Listener
+	// group and readOnlyGroup are the numbers of the groups. nil stands for a socket that only its owner may use.
+	group, readOnlyGroup *int
+}
+
+func (p *accessPart) prepare(c *agentConfig) error {
+	p.Access = c.agent.Access
+	p.address = c.options.Admin
+	mainAddress := p.address
+	var mainErr, readOnlyErr error
+	p.group, mainErr = socketGroup(c, "-admin-group", p.Group, "-admin", mainAddress)
+	p.readOnlyGroup, readOnlyErr = socketGroup(c, "-read-only-group", p.ReadOnlyGroup, "-read-only", p.ReadOnly)
+	usual, _ := adminaddr.Default(false) // open reports the error
+	at := cmp.Or(p.address, usual)
+	c.servers = append(c.servers, server{"the admin API", adminaddr.Source(at), at, p.open, p.serve})
+	if p.ReadOnly != "" {
+		c.servers = append(c.servers, server{"the server at -read-only", "-read-only", p.ReadOnly, p.openReadOnly, p.serveReadOnly})
+	}
+	return errors.Join(mainErr, readOnlyErr, p.checkReadOnly(at))
+}
+
+func (p *accessPart) checkReadOnly(mainAddress string) error {
+	switch {
+	case p.ReadOnly == "" && p.ReadOnlyGroup != "":
+		return errors.New("-read-only-group requires -read-only")
+	case p.ReadOnly == "":
+		return nil
+	case p.ReadOnly == mainAddress && !strings.HasSuffix(p.ReadOnly, ":0"):
+		return fmt.Errorf("-read-only and -admin are both %s: give another address", p.ReadOnly)
+	}
+	// The folder of the default address is made later.
+	if err := admin.CheckAddress(p.ReadOnly); err != nil && !(p.address == "" && adminaddr.IsInDefaultFolder(p.ReadOnly)) {
+		return fmt.Errorf("-read-only: %w", err)
+	}
+	return nil
+}
+
+// socketGroup returns the number of the group in a flag, which is for the socket at an address. An empty address is the default.
+func socketGroup(c *agentConfig, flag, name, addressFlag, address string) (*int, error) {
+	if name == "" {
+		return nil, nil
+	}
+	if strings.HasPrefix(address, "tcp://") {
+		return nil, fmt.Errorf("%s is for a socket, but every user of the host can use the port %s: give %s unix:///path/of/a/socket", flag, address, addressFlag)
+	}
+	group, err := adminaddr.LookupGroup(name)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", flag, err)
+	}
+	if folder := adminaddr.ClosedFolder(address, group); folder != "" {
+		c.log.Warn("the group cannot reach its socket: let it traverse the directory (chmod o+x), or put the socket elsewhere", "group", name, "folder", folder)
+	}
+	return &group, nil
+}
+
+func (p *accessPart) start(_ context.Context, r *runningAgent) error {
+	r.admin.MaxStreams = p.MaxStreams
+	return nil
+}
+
+func (p *accessPart) open(ctx context.Context, h Host) (_ io.Closer, err error) {
+	address := p.address
+	if address == "" {
+		if address, err = adminaddr.Default(true); err != nil {
+			return nil, err
+		}
+	}
+	if p.listener, err = h.listenAdmin(ctx, address, p.group); errors.Is(err, admin.ErrInUse) {
+		return nil, fmt.Errorf("an agent is running on this host: to start a second one, give other values for -id, -listen and -admin\n%w", err)
+	} else if err != nil {
+		return nil, fmt.Errorf("%s: %w", adminaddr.Source(address), err)
+	}
+	return p.listener, nil
+}
+
+func (p *accessPart) serve(ctx context.Context, r *runningAgent) error {
+	return admin.Serve(ctx, p.listener, admin.Handler(r.node, *r.admin))
+}
+
+func (p *accessPart) openReadOnly(ctx context.Context, h Host) (_ io.Closer, err error) {
+	if p.readOnlyListener, err = h.listenAdmin(ctx, p.ReadOnly, p.readOnlyGroup); err != nil {
+		return nil, fmt.Errorf("-read-only: %w", err)
+	}
+	return p.readOnlyListener, nil
+}
+
+func (p *accessPart) serveReadOnly(ctx context.Context, r *runningAgent) error {
+	return admin.Serve(ctx, p.readOnlyListener, admin.ReadOnlyHandler(r.node, *r.admin))
+}
+
+// listenAdmin opens a listener for the admin API. group may be nil.
+func (h Host) listenAdmin(ctx context.Context, address string, group *int) (net.Listener, error) {
+	if group == nil {
+		return h.ListenLocal(ctx, address)
+	}
+	if err := adminaddr.OpenDefaultFolder(address); err != nil {
+		return nil, err
+	}
+	return h.ListenForGroup(ctx, address, *group)
+}
+
+func (p *accessPart) announce(log *slog.Logger) {
+	if p.readOnlyListener != nil {
+		log.Info("read-only admin API", "address", admin.Address(p.readOnlyListener))
+	}
+}

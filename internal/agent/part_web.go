@@ -1,0 +1,61 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/livepage"
+	"github.com/hearsay-gossip/hearsay/internal/typedstate"
+)
+
+// webPart serves the web UI to browsers on this host.
+type webPart struct {
+	address  string
+	listener net.Listener
+}
+
+func (p *webPart) prepare(c *agentConfig) error {
+	if p.address = c.options.Web; p.address != "" {
+		c.servers = append(c.servers, server{"the server at -web", "-web", p.address, p.open, p.serve})
+	}
+	return nil
+}
+
+func (p *webPart) open(ctx context.Context, h Host) (_ io.Closer, err error) {
+	if p.listener, err = h.ListenLocal(ctx, "tcp://"+p.address); err != nil {
+		return nil, fmt.Errorf("-web: %w", err)
+	}
+	return p.listener, nil
+}
+
+func (*webPart) start(context.Context, *runningAgent) error { return nil }
+
+func (p *webPart) serve(ctx context.Context, r *runningAgent) error {
+	page := livepage.Handler(livepage.NodeSource(r.node), nil)
+	if r.admin.ClusterState != nil {
+		page = statePage(r.admin.ClusterState).Beside(page)
+	}
+	return admin.Serve(ctx, p.listener, page)
+}
+
+// statePage returns the typed state for the web UI of an agent. Nobody has a token, so it shows no keys or values.
+func statePage(store *clusterstate.Store) livepage.StatePage {
+	fields := typedstate.NewService(typedstate.StoreOf(store))
+	return livepage.StatePage{Catalog: func(ctx context.Context, isLocal bool) (typedstate.Catalog, error) {
+		if !store.IsLoaded() {
+			return typedstate.Catalog{}, clusterstate.ErrNotLoaded
+		}
+		return fields.Catalog(ctx, isLocal)
+	}}
+}
+
+func (p *webPart) announce(log *slog.Logger) {
+	if p.listener != nil {
+		log.Info("web UI", "url", "http://"+p.listener.Addr().String()+"/")
+	}
+}
