@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"iter"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -128,7 +129,7 @@ func TestEventsEqualGoldenFile(t *testing.T) {
 func TestDecodedStreamEqualsEvents(t *testing.T) {
 	want := everyEvent(t)
 	var got []hearsay.Event
-	err := readEvents(bytes.NewReader(encodeStream(t, want)), func(e Event) bool {
+	err := readEvents(eventsIn(t, encodeStream(t, want)), func(e Event) bool {
 		if !e.At.Equal(at) {
 			t.Errorf("%T at %v", e.Event, e.At)
 		}
@@ -162,12 +163,12 @@ func TestInvalidStreamsAreErrors(t *testing.T) {
 		"no JSON":              []byte("hello\n"),
 		"no name":              []byte("{}\n"),
 		"no full update first": lines[1],
-		"unsorted members":     []byte(`{"event":"topology_updated","full":true,"hash":"0000000000000000","changed":[{"id":"b","generation":"0.00000001","status":"up"},{"id":"a","generation":"0.00000001","status":"up"}]}`),
-		"repeated member":      []byte(`{"event":"topology_updated","full":true,"hash":"0000000000000000","changed":[{"id":"a","generation":"0.00000001","status":"up"},{"id":"a","generation":"0.00000001","status":"up"}]}`),
-		"invalid status":       []byte(`{"event":"member_status_changed","from":"fine"}`),
-		"invalid hash":         []byte(`{"event":"converged","hash":"x"}`),
+		"unsorted members":     []byte(`{"event":"topology_updated","full":true,"hash":"0000000000000000","changed":[{"id":"b","generation":"0.00000001","status":"up"},{"id":"a","generation":"0.00000001","status":"up"}]}` + "\n"),
+		"repeated member":      []byte(`{"event":"topology_updated","full":true,"hash":"0000000000000000","changed":[{"id":"a","generation":"0.00000001","status":"up"},{"id":"a","generation":"0.00000001","status":"up"}]}` + "\n"),
+		"invalid status":       []byte(`{"event":"member_status_changed","from":"fine"}` + "\n"),
+		"invalid hash":         []byte(`{"event":"converged","hash":"x"}` + "\n"),
 	} {
-		if err := readEvents(bytes.NewReader(stream), func(Event) bool { return true }); err == nil {
+		if err := readEvents(eventsIn(t, stream), func(Event) bool { return true }); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
@@ -182,7 +183,7 @@ func FuzzEvents(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		var read []hearsay.Event
-		_ = readEvents(bytes.NewReader(stream), func(e Event) bool {
+		_ = readEvents(eventsIn(t, stream), func(e Event) bool {
 			read = append(read, e.Event)
 			return true
 		})
@@ -235,4 +236,8 @@ func FuzzBody(f *testing.F) {
 			}
 		}
 	})
+}
+
+func eventsIn(t *testing.T, stream []byte) iter.Seq2[Event, error] {
+	return decodeLines[Event](t.Context(), new(Client), "/v1/events", bytes.NewReader(stream))
 }

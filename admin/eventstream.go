@@ -24,13 +24,15 @@ func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer release()
-	if h.beginStream(w, typeLines); r.Method != http.MethodHead {
-		h.writeEvents(r.Context(), w, isListed)
+	out := h.beginStream(w, typeLines)
+	defer out.end()
+	if r.Method != http.MethodHead {
+		h.writeEvents(r.Context(), out, isListed)
 	}
 	return nil
 }
 
-func (h *handler) writeEvents(ctx context.Context, w http.ResponseWriter, isListed bool) {
+func (h *handler) writeEvents(ctx context.Context, out stream, isListed bool) {
 	// If the node has stopped, ctx does not stop the stream: a server that stops
 	// with its node still sends the last events.
 	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -40,14 +42,10 @@ func (h *handler) writeEvents(ctx context.Context, w http.ResponseWriter, isList
 			cancel()
 		}
 	})()
-	control, encoder := http.NewResponseController(w), json.NewEncoder(w)
-	writeEvent := func(event Event) bool {
-		h.setWriteDeadline(w)
-		return encoder.Encode(event) == nil && control.Flush() == nil
-	}
+	encoder := json.NewEncoder(out)
+	writeEvent := func(event Event) bool { return encoder.Encode(event) == nil && out.flush() }
 	if isListed && h.node.View().Freshness == hearsay.FreshnessPending {
-		h.setWriteDeadline(w)
-		_ = control.Flush() // the header tells the client why no line comes
+		out.flush() // the header tells the client why no line comes
 	}
 	for event := range changes.Events(reading, h.node, h.EventBuffer, isListed) {
 		if !writeEvent(Event{At: timeOf(event, time.Now()), Event: event}) {

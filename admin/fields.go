@@ -75,6 +75,7 @@ func (h *handler) serveFieldEntries(w http.ResponseWriter, r *http.Request, q ty
 		return err
 	}
 	out := h.beginStream(w, typeLines)
+	defer out.end()
 	for e := range entries {
 		if !out.write(e.Line()) {
 			break
@@ -96,6 +97,7 @@ func (h *handler) serveFieldChanges(w http.ResponseWriter, r *http.Request, q ty
 		return err
 	}
 	out := h.beginStream(w, typeLines)
+	defer out.end()
 	if r.Method == http.MethodHead {
 		return nil
 	}

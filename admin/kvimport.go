@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -149,11 +148,10 @@ func (c *Client) ImportKV(ctx context.Context, input io.Reader, timeout time.Dur
 		return result, err
 	}
 	defer answer.Body.Close()
-	for lines := json.NewDecoder(answer.Body); ; {
-		var line importLine
-		switch err := lines.Decode(&line); {
+	for line, err := range decodeLines[importLine](ctx, c, "/v1/kv/import", answer.Body) {
+		switch {
 		case err != nil:
-			return result, c.connectionError(ctx, err)
+			return result, err
 		case line.Result != nil && line.Failure != nil:
 			return *line.Result, line.Failure
 		case line.Result != nil:
@@ -166,6 +164,7 @@ func (c *Client) ImportKV(ctx context.Context, input io.Reader, timeout time.Dur
 			}
 		}
 	}
+	return result, ErrDisconnected
 }
 
 func importQuery(o clusterstate.ImportOptions, timeout time.Duration) url.Values {

@@ -131,14 +131,6 @@ type kvList struct {
 	Entries []KVEntry `json:"entries"`
 }
 
-func mustEncode(document any) []byte {
-	text, err := json.Marshal(document)
-	if err != nil {
-		panic("BUG: the answer cannot be encoded: " + err.Error())
-	}
-	return text
-}
-
 // kvLines returns the endpoint for a function that writes lines about the loaded state. It counts for MaxStreams.
 func kvLines(write func(h *handler, r *http.Request, out stream), parameters ...string) endpoint {
 	return endpoint{parameters: parameters, serve: func(h *handler, w http.ResponseWriter, r *http.Request) error {
@@ -155,7 +147,7 @@ func kvLines(write func(h *handler, r *http.Request, out stream), parameters ...
 		defer release()
 		if out := h.beginStream(w, typeLines); r.Method != http.MethodHead {
 			write(h, r, out)
-			h.setWriteDeadline(w) // for the end of the answer, which may come long after the last line
+			out.end()
 		}
 		return nil
 	}}

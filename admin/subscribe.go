@@ -83,6 +83,7 @@ func (h *handler) serveSubscription(w http.ResponseWriter, r *http.Request) erro
 		return err
 	}
 	out := h.beginStream(w, typeLines)
+	defer out.end()
 	for m := range messages {
 		if !out.writeLine(TopicMessage{m.Missed, m.Sender, m.Payload, t.IsTyped()}) || !out.flush() {
 			break
