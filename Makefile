@@ -62,7 +62,7 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-topics compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet compare-fairness compare-networks large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test openapi-client protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-topics compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet compare-fairness compare-networks large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -120,6 +120,9 @@ doctor-test: ## test hearsay doctor in network namespaces, also with a wrong clo
 
 page-test: sim-page ## test the web UI in Chromium; SCREENSHOTS=docs/images updates the pictures
 	TEST_LONG=1 TEST_NO_SKIP=1 $(GO) test ./internal/livepage/pagetest -count=1 -v -args -simulator="$(CURDIR)/dist/simulator" $(if $(SCREENSHOTS),-screenshots="$(CURDIR)/$(SCREENSHOTS)")
+
+openapi-client: ## compile a TypeScript client from admin/openapi.yaml against real answers; needs npm
+	@GO=$(GO) .ci/openapi-client
 
 protoactor-upstream: ## run the tests of protoactor-go that take a provider with that of hearsay; takes 2 minutes
 	@GO=$(GO) .ci/protoactor-upstream

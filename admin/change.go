@@ -2,7 +2,10 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -94,34 +97,52 @@ func (h *handler) setHealth(ctx context.Context, body *healthRequest) (any, erro
 
 // servicesRequest is the body of /v1/services. nil removes a service.
 type servicesRequest struct {
-	Services map[string]*string `json:"services"`
+	Services map[string]*serviceAddress `json:"services"`
+}
+
+// serviceAddress is a port, or an IP address with a port.
+type serviceAddress string
+
+// UnmarshalJSON also accepts a port as a number, as a configuration file does.
+func (a *serviceAddress) UnmarshalJSON(data []byte) error {
+	var port uint16
+	if json.Unmarshal(data, &port) == nil {
+		*a = serviceAddress(strconv.Itoa(int(port)))
+		return nil
+	}
+	if json.Unmarshal(data, (*string)(a)) != nil {
+		return errors.New(`in "services": give a port from 1 to 65535, an address such as "10.0.0.7:8080", or null`)
+	}
+	return nil
 }
 
 func (h *handler) updateServices(ctx context.Context, body *servicesRequest) (any, error) {
 	if len(body.Services) == 0 {
 		return nil, newError(CodeBadRequest, `services is missing: write it like {"services": {"http": "8080", "old": null}}`)
 	}
-	changes := make(map[string]string)
+	forAgent, forNode := make(map[string]*string), make(map[string]string)
 	for name, address := range body.Services {
-		if changes[name] = ""; address == nil {
-			continue
-		}
-		if changes[name] = *address; *address == "" { // as a variable that is not set leaves it
+		switch {
+		case address == nil:
+			forAgent[name], forNode[name] = nil, ""
+		case *address == "": // as a variable that is not set leaves it
 			return nil, newError(CodeBadRequest, "the address of %q is empty: give a port, or null to remove the service", name)
+		default:
+			forAgent[name], forNode[name] = (*string)(address), string(*address)
 		}
 	}
 	if h.Agent != nil {
-		return h.runOnLoop(ctx, func() error { return h.Agent.UpdateServices(body.Services) })
+		return h.runOnLoop(ctx, func() error { return h.Agent.UpdateServices(forAgent) })
 	}
-	return h.runOnLoop(ctx, func() error { return h.node.UpdateServices(changes) })
+	return h.runOnLoop(ctx, func() error { return h.node.UpdateServices(forNode) })
 }
 
 // UpdateServices sets services of the node, and removes those with an empty address; see Node.UpdateServices.
 func (c *Client) UpdateServices(ctx context.Context, changes map[string]string) error {
-	body := servicesRequest{make(map[string]*string)}
+	body := servicesRequest{make(map[string]*serviceAddress)}
 	for name, address := range changes {
 		if body.Services[name] = nil; address != "" {
-			body.Services[name] = &address
+			body.Services[name] = new(serviceAddress(address))
 		}
 	}
 	return c.post(ctx, "/v1/services", body, nil)

@@ -119,8 +119,11 @@ func (all *kvWrites) UnmarshalJSON(data []byte) error {
 			return newError(CodeTooLarge, "the request has more than %d writes: split it", maxKVWrites)
 		}
 		var w kvWrite
-		if err := decoder.Decode(&w); err != nil || w.check() != nil {
-			return fmt.Errorf("write %d: %w", len(*all)+1, cmp.Or(err, w.check()))
+		if err := decoder.Decode(&w); err != nil {
+			return fmt.Errorf("write %d: %w", len(*all)+1, inJSONTerms(err))
+		}
+		if err := w.check(); err != nil {
+			return fmt.Errorf("write %d: %w", len(*all)+1, err)
 		}
 		*all = append(*all, w)
 	}

@@ -43,7 +43,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/ViewHeader"
+                allOf: [{$ref: "#/components/schemas/ViewHeader"}]
                 required: [members]
                 properties:
                   members: {description: The live members., type: array, items: {$ref: "#/components/schemas/DescribedMember"}}
@@ -157,8 +157,8 @@ paths:
                 services:
                   description: Sets these services, each to a port or to an IP address with a port. null removes one. Other services are unchanged.
                   type: object
-                  additionalProperties: {type: [string, "null"]}
-            example: {services: {http: "8080", grpc: "10.0.0.7:9090", old: null}}
+                  additionalProperties: {type: [string, integer, "null"]}
+            example: {services: {http: 8080, grpc: "10.0.0.7:9090", old: null}}
       responses:
         "200": {$ref: "#/components/responses/Done"}
         default: {$ref: "#/components/responses/Error"}
@@ -320,7 +320,7 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/Lock"
+              allOf: [{$ref: "#/components/schemas/Lock"}]
               properties:
                 wait: {description: "Respond when the next renewal is due, or as soon as the lock is lost.", type: boolean}
             example: {name: billing, token: 1798421642184, wait: true}
@@ -391,7 +391,7 @@ paths:
                   locks:
                     description: "Up to 1,000 held locks, sorted by name."
                     type: array
-                    items: {$ref: "#/components/schemas/Lock", required: [member], properties: {member: {type: string}}}
+                    items: {allOf: [{$ref: "#/components/schemas/Lock"}], required: [member], properties: {member: {type: string}}}
                   findings: {$ref: "#/components/schemas/Findings"}
                   stages:
                     description: The lease that each member uses for each placement.
@@ -729,7 +729,7 @@ paths:
           content:
             application/x-ndjson:
               schema:
-                $ref: "#/components/schemas/FieldEntry"
+                allOf: [{$ref: "#/components/schemas/FieldEntry"}]
                 properties: {removed: {const: true}, complete: {const: true}, freshness: {$ref: "#/components/schemas/Freshness"}}
               example: {key: checkout, value: true}
         default: {$ref: "#/components/responses/Error"}
@@ -777,7 +777,7 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/Receivers"
+              allOf: [{$ref: "#/components/schemas/Receivers"}]
               description: At most one of json, text and request. The answers have the same form.
               required: [method]
               properties:
@@ -865,7 +865,7 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/Receivers"
+              allOf: [{$ref: "#/components/schemas/Receivers"}]
               properties:
                 method: {description: "Only this method, with its schemas.", type: string}
             example: {timeout: 5s}
@@ -939,7 +939,7 @@ paths:
               schema:
                 oneOf:
                   - $ref: "#/components/schemas/NodeStatus"
-                  - $ref: "#/components/schemas/Member"
+                  - allOf: [{$ref: "#/components/schemas/Member"}]
                     properties:
                       metadata:
                         type: object
@@ -1099,7 +1099,7 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/QuarantineTarget"
+              allOf: [{$ref: "#/components/schemas/QuarantineTarget"}]
               required: [for]
               properties: {for: {$ref: "#/components/schemas/Duration"}}
             example: {id: n3, for: 10m}
@@ -1267,7 +1267,7 @@ components:
         unreachable: {description: "It is a suspect whose port is closed, or at whose address another node answers. It is not available.", type: boolean}
 
     DescribedMember:
-      $ref: "#/components/schemas/Member"
+      allOf: [{$ref: "#/components/schemas/Member"}]
       required: [roles, labels, app_version]
       properties:
         roles: {$ref: "#/components/schemas/Texts"}
@@ -1296,7 +1296,7 @@ components:
         quarantines:
           type: array
           items:
-            $ref: "#/components/schemas/QuarantineTarget"
+            allOf: [{$ref: "#/components/schemas/QuarantineTarget"}]
             required: [until]
             properties: {until: {$ref: "#/components/schemas/Time"}}
 
@@ -1347,7 +1347,7 @@ components:
               items: {type: string, enum: [joined, left, died, restarted, labels, roles, services, health, version, addresses, status]}
             member: {$ref: "#/components/schemas/DescribedMember"}
             before: {$ref: "#/components/schemas/DescribedMember", description: Omitted for joined.}
-        - $ref: "#/components/schemas/ViewHeader"
+        - allOf: [{$ref: "#/components/schemas/ViewHeader"}]
           description: The members have changed, not counting their metadata.
           required: [live, gone, full, changed, joined, left, dead]
           properties:
@@ -1367,7 +1367,7 @@ components:
         - description: A member reports another health.
           required: [member, from]
           properties: {event: {const: member_health_changed}, member: {$ref: "#/components/schemas/Member"}, from: {$ref: "#/components/schemas/Health"}}
-        - $ref: "#/components/schemas/Convergence"
+        - allOf: [{$ref: "#/components/schemas/Convergence"}]
           description: All live members have received every change that this node has seen.
           properties: {event: {const: converged}}
         - description: No member answers this node.
@@ -1382,7 +1382,7 @@ components:
         - description: This node is a member again.
           required: [out_seconds, reason]
           properties: {event: {const: returned}, out_seconds: {type: number}, reason: {type: string, enum: [pause, silence, unreachable, unnoticed, packet_loss]}}
-        - $ref: "#/components/schemas/Unreachable"
+        - allOf: [{$ref: "#/components/schemas/Unreachable"}]
           required: [recovered]
           properties: {event: {const: address_unreachable}, recovered: {type: boolean}}
         - description: A member with two transports answers only on the second one.
@@ -1570,7 +1570,7 @@ components:
             unreachable: {$ref: "#/components/schemas/Unreachable"}
             ended: {description: Why the node has stopped., type: string}
         view:
-          $ref: "#/components/schemas/ViewHeader"
+          allOf: [{$ref: "#/components/schemas/ViewHeader"}]
           required: [members]
           properties:
             members: {type: [array, "null"], items: {$ref: "#/components/schemas/Member"}}

@@ -133,3 +133,18 @@ func TestOpenAPICheckFindsMistakes(t *testing.T) {
 		}
 	}
 }
+
+func TestOpenAPILintFindsWhatGeneratorsLose(t *testing.T) {
+	d := readOpenAPI(t)
+	for _, text := range []string{
+		`{"$ref": "#/components/schemas/Member", "properties": {"roles": {}}}`,
+		`{"allOf": [{"items": {"$ref": "#/components/schemas/Member", "required": ["zone"]}}]}`,
+		`{"type": "object"}`,
+	} {
+		var schema openapi.Node
+		must(t, json.Unmarshal([]byte(text), &schema.Value))
+		if d.Lint(schema) == nil {
+			t.Errorf("%s is accepted", text)
+		}
+	}
+}

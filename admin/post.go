@@ -1,12 +1,9 @@
 package admin
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
-	"mime"
 	"net/http"
 	"time"
 
@@ -48,45 +45,6 @@ func (h *handler) logChange(change string, body any, err error) {
 		return
 	}
 	log.Info("admin request completed")
-}
-
-// receive decodes the JSON object in the body of a request. The required
-// content type protects against web pages: a browser asks the server for
-// permission before it sends application/json.
-func (h *handler) receive(w http.ResponseWriter, r *http.Request, maxBytes int64, body any) error {
-	if contentType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || contentType != "application/json" {
-		return newError(CodeContentType, "the Content-Type is %q: use application/json", r.Header.Get("Content-Type"))
-	}
-	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(h.RequestTimeout))
-	defer func() { _ = control.SetReadDeadline(time.Time{}) }()
-	return decode(http.MaxBytesReader(w, r.Body, maxBytes), body)
-}
-
-// decode decodes one JSON object. It refuses unknown fields and data after the
-// object.
-func decode(r io.Reader, body any) error {
-	text, err := io.ReadAll(r)
-	if tooLarge, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
-		return newError(CodeTooLarge, "the body has more than %d bytes", tooLarge.Limit)
-	}
-	if err == nil && !bytes.HasPrefix(bytes.TrimLeft(text, " \t\r\n"), []byte("{")) {
-		err = errors.New("it is not a JSON object: send at least {}")
-	}
-	if err == nil {
-		decoder := json.NewDecoder(bytes.NewReader(text))
-		decoder.DisallowUnknownFields()
-		if err = decoder.Decode(body); err == nil {
-			if _, err = decoder.Token(); errors.Is(err, io.EOF) {
-				return nil
-			}
-			err = errors.New("there is data after the object")
-		}
-	}
-	if refusal, hasCode := errors.AsType[*Error](err); hasCode {
-		return refusal
-	}
-	return newError(CodeBadRequest, "invalid body: %v", err)
 }
 
 // empty is a request or an answer without fields.

@@ -34,7 +34,7 @@ jobs:
       fail-fast: false
       matrix:
         # The tests of make test also run here without root.
-        target: [test, compat, page-test, protoactor-upstream, deploy-check, go-get]
+        target: [test, compat, page-test, openapi-client, protoactor-upstream, deploy-check, go-get]
     steps:
       - uses: actions/checkout@v6
         with:

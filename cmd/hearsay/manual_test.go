@@ -3,9 +3,11 @@ package main
 import (
 	"cmp"
 	"encoding/json"
+	"flag"
 	"io"
 	"maps"
 	"net/http"
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -29,9 +31,12 @@ var (
 	shownToken    = regexp.MustCompile(`"token": ?\d+`)
 )
 
+var exchangesFile = flag.String("exchanges", "", "write the requests and answers of TestManualOfTheAPI to this `file`, for make openapi-client")
+
 // exchange is a request with its answer. The body of a stream grows.
 type exchange struct {
 	request  *http.Request
+	sent     string
 	response *http.Response
 	body     output
 	// isShown: the page shows the answer, so it may be an error.
@@ -93,6 +98,9 @@ func TestManualOfTheAPI(t *testing.T) {
 			m.curl([]string{"http://127.0.0.1:8001/v1/" + variant})
 		}
 		m.checkAll()
+		if *exchangesFile != "" {
+			m.save(*exchangesFile)
+		}
 	})
 }
 
@@ -152,7 +160,7 @@ func (m *manualRun) curl(args []string) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	e := &exchange{request: request, response: response}
+	e := &exchange{request: request, sent: body, response: response}
 	m.exchanges = append(m.exchanges, e)
 	go func() {
 		defer response.Body.Close()
@@ -227,5 +235,21 @@ func (m *manualRun) checkAll() {
 	}
 	for name := range missing {
 		m.t.Errorf("the manual has no request for %s that succeeds", name)
+	}
+}
+
+// save writes all exchanges as JSON.
+func (m *manualRun) save(file string) {
+	var all []map[string]any
+	for _, e := range m.exchanges {
+		all = append(all, map[string]any{
+			"method": e.request.Method, "path": e.request.URL.Path, "status": e.response.StatusCode,
+			"request": map[string]string{"type": e.request.Header.Get("Content-Type"), "body": e.sent},
+			"answer":  map[string]string{"type": e.response.Header.Get("Content-Type"), "body": e.body.String()},
+		})
+	}
+	text, _ := json.Marshal(all)
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		m.t.Fatal(err)
 	}
 }

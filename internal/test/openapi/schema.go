@@ -12,7 +12,7 @@ import (
 )
 
 // keywords are those that check applies, and annotations.
-var keywords = strings.Fields("$ref type const enum pattern format required properties additionalProperties items oneOf description default contentEncoding x-status")
+var keywords = strings.Fields("$ref type const enum pattern format required properties additionalProperties items allOf oneOf description default contentEncoding x-status")
 
 // Validate checks a value that package json has decoded.
 func (d *Document) Validate(schema Node, value any) error {
@@ -44,18 +44,26 @@ func (d *Document) check(schema Node, value any) (named map[string]bool, err err
 			return nil, err
 		}
 	}
-	var referred, chosen map[string]bool
+	parts := schema.Get("allOf").List()
 	if schema.Has("$ref") {
-		if referred, err = d.check(d.Resolve(schema), value); err != nil {
+		parts = append(parts, d.Resolve(schema))
+	}
+	var ofParts []map[string]bool
+	for _, part := range parts {
+		fields, err := d.check(part, value)
+		if err != nil {
 			return nil, err
 		}
+		ofParts = append(ofParts, fields)
 	}
 	if schema.Has("oneOf") {
-		if chosen, err = d.checkOneOf(schema.Get("oneOf").List(), value); err != nil {
+		fields, err := d.checkOneOf(schema.Get("oneOf").List(), value)
+		if err != nil {
 			return nil, err
 		}
+		ofParts = append(ofParts, fields)
 	}
-	for _, more := range []map[string]bool{referred, chosen} {
+	for _, more := range ofParts {
 		if named == nil {
 			named = more
 		}
@@ -138,18 +146,25 @@ func hasType(value any, name string) bool {
 	return name == "null"
 }
 
-// Lint returns an error if a schema or one within it has an unknown keyword, or refers to nothing.
+// Lint returns an error if a schema or one within it has an unknown keyword, refers to nothing, or has a form
+// from which openapi-typescript loses fields.
 func (d *Document) Lint(schema Node) error {
 	var problems []error
 	for _, key := range schema.Keys() {
 		if !slices.Contains(keywords, key) {
 			problems = append(problems, fmt.Errorf("unknown keyword %q: a text with a comma needs quotes", key))
 		}
+		if schema.Has("$ref") && !slices.Contains([]string{"$ref", "description", "default"}, key) {
+			problems = append(problems, fmt.Errorf("generators ignore %q beside $ref: write allOf: [{$ref: %q}]", key, schema.Get("$ref").Text()))
+		}
+	}
+	if slices.Contains(schema.Get("type").Texts(), "object") && !slices.ContainsFunc([]string{"properties", "additionalProperties", "oneOf", "allOf"}, schema.Has) {
+		problems = append(problems, fmt.Errorf("generators allow no field in %v: add properties, or additionalProperties: true", schema.Value))
 	}
 	if schema.Has("$ref") && d.Resolve(schema).Value == nil {
 		problems = append(problems, fmt.Errorf("there is no %s", schema.Get("$ref").Text()))
 	}
-	for _, inner := range slices.Concat(schema.Get("oneOf").List(), schema.Get("properties").List(), []Node{schema.Get("items"), schema.Get("additionalProperties")}) {
+	for _, inner := range slices.Concat(schema.Get("allOf").List(), schema.Get("oneOf").List(), schema.Get("properties").List(), []Node{schema.Get("items"), schema.Get("additionalProperties")}) {
 		if inner.Value != nil {
 			problems = append(problems, d.Lint(inner))
 		}

@@ -1,0 +1,106 @@
+package admin
+
+import (
+	"bytes"
+	"encoding"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"reflect"
+	"strings"
+	"time"
+)
+
+// receive decodes the JSON object in the body of a request. The required
+// content type protects against web pages: a browser asks the server for
+// permission before it sends application/json.
+func (h *handler) receive(w http.ResponseWriter, r *http.Request, maxBytes int64, body any) error {
+	if contentType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || contentType != "application/json" {
+		return newError(CodeContentType, "the Content-Type is %q: use application/json", r.Header.Get("Content-Type"))
+	}
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Now().Add(h.RequestTimeout))
+	defer func() { _ = control.SetReadDeadline(time.Time{}) }()
+	return decode(http.MaxBytesReader(w, r.Body, maxBytes), body)
+}
+
+// decode decodes one JSON object. It refuses unknown fields and data after the
+// object.
+func decode(r io.Reader, body any) error {
+	text, err := io.ReadAll(r)
+	if tooLarge, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
+		return newError(CodeTooLarge, "the body has more than %d bytes", tooLarge.Limit)
+	}
+	if err == nil && !bytes.HasPrefix(bytes.TrimLeft(text, " \t\r\n"), []byte("{")) {
+		err = errors.New("it is not a JSON object: send at least {}")
+	}
+	if err == nil {
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.DisallowUnknownFields()
+		if err = decoder.Decode(body); err == nil {
+			if _, err = decoder.Token(); errors.Is(err, io.EOF) {
+				return nil
+			}
+			err = errors.New("there is data after the object")
+		}
+	}
+	if refusal, hasCode := errors.AsType[*Error](err); hasCode {
+		return refusal
+	}
+	return newError(CodeBadRequest, "invalid body: %v", inJSONTerms(err))
+}
+
+// inJSONTerms rewords an error of package json, which names Go's types and functions.
+func inJSONTerms(err error) error {
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		problem := fmt.Sprintf("found a JSON %s: give %s", mismatch.Value, jsonTypeOf(mismatch.Type))
+		if mismatch.Field == "" {
+			return errors.New(problem)
+		}
+		path := strings.Split(mismatch.Field, ".") // it also has the names of embedded structs
+		return fmt.Errorf("in %q: %s", path[len(path)-1], problem)
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return errors.New("it ends within the object: check its quotes and brackets")
+	}
+	if field, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
+		return fmt.Errorf("unknown field %s: openapi.yaml lists the fields of each request", field)
+	}
+	if strings.HasPrefix(err.Error(), "netip.ParsePrefix") {
+		return errors.New(`the prefix is not a network: write it like "10.0.0.0/24"`)
+	}
+	return errors.New(messageOf(err))
+}
+
+// jsonTypeOf describes the JSON that decodes to a type.
+func jsonTypeOf(t reflect.Type) string {
+	switch t {
+	case reflect.TypeFor[duration]():
+		return `a duration, such as "10s"`
+	case reflect.TypeFor[[]byte](), reflect.TypeFor[byte]():
+		return "a string in base64"
+	}
+	if reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) {
+		return "a string"
+	}
+	switch t.Kind() {
+	case reflect.Pointer:
+		return jsonTypeOf(t.Elem())
+	case reflect.String:
+		return "a string"
+	case reflect.Bool:
+		return "true or false"
+	case reflect.Slice:
+		return "an array"
+	case reflect.Map, reflect.Struct:
+		return "an object"
+	case reflect.Int, reflect.Int32, reflect.Int64:
+		return fmt.Sprintf("an integer of up to %d bits", t.Bits())
+	case reflect.Uint, reflect.Uint32, reflect.Uint64:
+		return fmt.Sprintf("an unsigned integer of up to %d bits", t.Bits())
+	}
+	return "a number"
+}
