@@ -33,7 +33,7 @@ type (
 	// member is really absent. Rosters, cluster state and readiness all depend on it.
 	Freshness = membership.Freshness
 
-	// Member is a member in a [View]. Its slices are shared; do not change them.
+	// Member is a member in a [View]. Its slices and its map are shared; do not change them.
 	//
 	//	type Member struct {
 	//		ID          string     // node ID, unique in the cluster
@@ -42,7 +42,10 @@ type (
 	//		Incarnation uint32     // number of refutations in this generation
 	//		Version     uint32     // number of changes of the member's record in this generation
 	//		Endpoints   []Endpoint // addresses of the member, the preferred one first
-	//		Services    []Service  // services of the application, from Config.Services and Node.UpdateServices
+	//		Services    []Service  // services of the application, from Config.Services and Node.UpdateServices; not the unhealthy ones
+	//
+	//		ServiceHealth map[string]Health // health of the services that have one; see Node.SetServiceHealth
+	//
 	//		Zone        string     // location, from Config.Zone
 	//		Health      Health     // health of the application; HealthUnreported if the member is not live
 	//		WireMin     uint8      // oldest wire version that the member supports
@@ -55,7 +58,7 @@ type (
 	//	}
 	//
 	//	func (m Member) Available() bool                                       // reports whether it may be given work
-	//	func (m Member) Service(name string) (address netip.AddrPort, ok bool) // address of a service
+	//	func (m Member) Service(name string) (address netip.AddrPort, ok bool) // address of a service, unless it is unhealthy
 	//
 	// Available excludes members that are joining, leaving, dead, removed or unhealthy. A
 	// suspect is available, because most suspicions are refuted, unless it is Unreachable.

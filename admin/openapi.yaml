@@ -1254,9 +1254,13 @@ components:
         version: {description: Counts the changes of its entry within a generation., type: integer}
         endpoints: {$ref: "#/components/schemas/Endpoints"}
         services:
-          description: Where other hosts reach its services.
+          description: Where other hosts reach its services. An unhealthy service is absent until it recovers.
           type: array
           items: {type: object, required: [name, address], properties: {name: {type: string}, address: {$ref: "#/components/schemas/Address"}}}
+        service_health:
+          description: The health of each service that has one, including the unhealthy ones.
+          type: object
+          additionalProperties: {$ref: "#/components/schemas/Health"}
         zone: {type: string}
         health: {$ref: "#/components/schemas/Health", description: Omitted if the application has reported none.}
         wire_min: {description: The oldest version of the wire format that it understands., type: integer}

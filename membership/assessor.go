@@ -21,6 +21,7 @@ import (
 type assessor struct {
 	base
 	agreement *agreement
+	state     *stateRelay
 
 	doubt          doubt
 	hasBeenCurrent bool
@@ -197,6 +198,8 @@ func (a *assessor) findDoubt() doubt {
 	case isFounder && a.now < a.foundBy:
 		return doubtFounding
 	case a.behindSince != Never && !a.hasCaughtUp():
+		return doubtCatchingUp
+	case !a.hasBeenCurrent && a.foundBy > a.afterPeriods(-maxStatePeriods) && a.state.awaitsServiceList():
 		return doubtCatchingUp
 	}
 	return doubtNone

@@ -58,7 +58,8 @@
 //	                seedbalancer: those that lead to several nodes
 //	                reconnect; leave
 //	deadrelay     tells joining nodes of the dead
-//	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead
+//	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead;
+//	              ownservices: which services are in it; servicelist: all of them, as views read them
 //	linkcheck     whether the node's own link loses most packets
 //	addresscheck  whether members reach the node's endpoints
 //	agreement     asks members until enough of them have this node's table; tally: which of them do

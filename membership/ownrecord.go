@@ -46,21 +46,25 @@ type ownRecord struct {
 
 // ownerPartOf returns the owner part of the node's record under a status.
 func ownerPartOf(cfg *Config, status hearsayv1.NodeStatus) *hearsayv1.OwnerPart {
-	part := &hearsayv1.OwnerPart{
-		Status: status, WireMin: uint32(cfg.WireMin), WireMax: uint32(cfg.WireMax), Zone: cfg.Zone,
-		Services: records.EncodeServices(cfg.Services),
+	part := bareOwnerPart(cfg, status)
+	features := cfg.features | records.AddServices(part, cfg.Services, cfg.RecordedServices)
+	if cfg.StartsUnhealthy {
+		features |= records.FeatureStartsUnhealthy
 	}
+	records.AddFeatures(cfg.ID, part, features)
+	part.Services = slices.DeleteFunc(part.Services, cfg.isWithdrawn) // last, so that the features do not depend on health
+	return part
+}
+
+// bareOwnerPart returns the owner part without services and features.
+func bareOwnerPart(cfg *Config, status hearsayv1.NodeStatus) *hearsayv1.OwnerPart {
+	part := &hearsayv1.OwnerPart{Status: status, WireMin: uint32(cfg.WireMin), WireMax: uint32(cfg.WireMax), Zone: cfg.Zone}
 	for _, endpoint := range cfg.Endpoints {
 		part.Endpoints = append(part.Endpoints, hearsayv1.Endpoint{
 			Transport: endpoint.Network, IP: endpoint.Address.Addr().AsSlice(),
 			Port: uint32(endpoint.Address.Port()), Scope: endpoint.Scope,
 		})
 	}
-	features := cfg.features
-	if cfg.StartsUnhealthy {
-		features |= records.FeatureStartsUnhealthy
-	}
-	records.AddFeatures(cfg.ID, part, features)
 	return part
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -18,16 +19,27 @@ func (c *Coordinator) WriteState(now Instant, changes []state.Change) error {
 	if c.cfg.Observer && len(changes) > 0 {
 		return ErrObserver
 	}
+	err := c.writeOwn(changes)
+	if err == nil && c.cfg.StartsUnhealthy && hasHealth(changes) && healthIn(c.state.own) != HealthUnhealthy {
+		cfg := c.cfg
+		cfg.StartsUnhealthy, cfg.keepsFeatures = false, true
+		return c.reconfigure(now, cfg)
+	}
+	return err
+}
+
+// writeOwn writes the node's own state, in a new generation if its versions are exhausted.
+func (c *Coordinator) writeOwn(changes []state.Change) error {
 	err := c.state.write(changes)
 	if errors.Is(err, state.ErrExhausted) && c.own.renew(0) {
 		err = c.state.write(changes)
 	}
-	if err == nil && c.cfg.StartsUnhealthy && hasHealth(changes) && healthIn(c.state.own) != HealthUnhealthy {
-		cfg := c.cfg
-		cfg.StartsUnhealthy = false
-		return c.reconfigure(now, cfg)
-	}
 	return err
+}
+
+// concernsView reports whether a change is one of the health or the service list.
+func concernsView(ch state.Change) bool {
+	return ch.Slot == healthSlot || ch.Slot == records.ServiceListSlot
 }
 
 // hasHealth reports whether changes set or remove the health.

@@ -1,6 +1,10 @@
 package membership
 
-import "github.com/hearsay-gossip/hearsay/state"
+import (
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay/state"
+)
 
 // StateChange is a change of a member's published state.
 type StateChange struct {
@@ -31,9 +35,9 @@ func (s *stateRelay) takeChanges() []StateChange {
 	return s.changes.take()
 }
 
-// noteChanges records changes of a member's state, and updates its health in the view.
+// noteChanges records changes of a member's state, and updates its health and services in the view.
 func (s *stateRelay) noteChanges(id string, g Generation, changes []state.Change) {
-	if hasHealth(changes) {
+	if slices.ContainsFunc(changes, concernsView) {
 		if e := s.table.LookupID(id); e != nil {
 			s.recompute(e)
 			s.backlog.addHealth(e.Live())

@@ -15,7 +15,7 @@ import (
 // These lists have every field of hearsay.Config exactly once.
 var (
 	// perNodeFields may differ between nodes.
-	perNodeFields = []string{"Zone", "Observer", "Takeover", "QuickReturn", "ReapAfter", "Services", "Roles", "Labels", "AppVersion", "Health", "DataDir", "StateFile", "Advertise"}
+	perNodeFields = []string{"Zone", "Observer", "Takeover", "QuickReturn", "ReapAfter", "Services", "Roles", "Labels", "AppVersion", "Health", "ServiceHealth", "DataDir", "StateFile", "Advertise"}
 	// sharedFields must be equal on all nodes, because the rules of the protocol
 	// assume one probe interval.
 	sharedFields = []string{"ProbeInterval", "GossipInterval", "TopologyInterval", "PauseTolerance", "StateBudget", "StateMemory", "TombstoneRetention"}
@@ -54,6 +54,7 @@ func validateConfig(node int, cfg, first hearsay.Config) error {
 // cloneConfig returns a configuration that shares no slice or map with cfg.
 func cloneConfig(cfg hearsay.Config) hearsay.Config {
 	cfg.Roles, cfg.Services = slices.Clone(cfg.Roles), maps.Clone(cfg.Services)
+	cfg.ServiceHealth = maps.Clone(cfg.ServiceHealth)
 	labels := make(map[string]string, len(cfg.Labels))
 	maps.Copy(labels, cfg.Labels)
 	cfg.Labels = labels

@@ -41,7 +41,7 @@ func newNode(c *Cluster, node *sim.Node, cfg hearsay.Config) *Node {
 		_ = node.SetHost(host) // fails only for a running node
 	}
 	node.Configure(sim.Settings{
-		Zone: cfg.Zone, Observer: cfg.Observer, Takeover: cfg.Takeover, Services: cfg.Services,
+		Zone: cfg.Zone, Observer: cfg.Observer, Takeover: cfg.Takeover, Services: cfg.Services, ServiceHealth: cfg.ServiceHealth,
 		StartsUnhealthy: cfg.Health == hearsay.HealthUnhealthy, QuickReturn: cfg.QuickReturn, ReapAfter: cfg.ReapAfter,
 		LacksFile: !n.hasStateFile(),
 	})

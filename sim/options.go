@@ -58,7 +58,7 @@ type Options struct {
 	// Config is nil, all nodes have the defaults.
 	//
 	//  - Zone, Observer, Takeover, QuickReturn, ReapAfter, Services, Roles, Labels, AppVersion, Health,
-	//    DataDir, StateFile and Advertise may differ between nodes.
+	//    ServiceHealth, DataDir, StateFile and Advertise may differ between nodes.
 	//  - ProbeInterval, GossipInterval, TopologyInterval, PauseTolerance, StateBudget,
 	//    StateMemory and TombstoneRetention must be equal on all nodes.
 	//  - The simulator sets all other fields. They must be empty.

@@ -63,8 +63,8 @@ func TestServicesChangeWhileANodeRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, changes := range map[string]map[string]string{
-		"cannot reach a":   {"http": "", "a": "no port"},
-		"exceed 256 bytes": {strings.Repeat("a", 64): "1", strings.Repeat("b", 64): "1", strings.Repeat("c", 64): "1"},
+		"cannot reach a":         {"http": "", "a": "no port"},
+		"can have 1000 services": manyServices(1000),
 	} {
 		if err := n.UpdateServices(changes); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %q", changes, err, want)

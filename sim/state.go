@@ -25,7 +25,7 @@ func (n *Node) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 		return r, nil
 	}
 	if !n.Running() {
-		return nil, fmt.Errorf("sim: %v does not run: %w", n, errortext.Cause(n.Err()))
+		return nil, n.notRunning()
 	}
 	return n.machine.Attach(r)
 }
@@ -55,13 +55,30 @@ func (n *Node) newMetadata() *hearsay.MetadataReplica {
 // SetHealth publishes the health of the application. The other nodes see it as
 // Member.Health and get a MemberHealthChanged event. The error matches hearsay.ErrClosed
 // if the node does not run, and hearsay.ErrObserver on an observer.
-func (n *Node) SetHealth(health hearsay.Health) error { return nodecore.SetHealth(n.metadata, health) }
+func (n *Node) SetHealth(health hearsay.Health) error {
+	if !n.Running() {
+		return n.notRunning()
+	}
+	return n.machine.SetHealth(health)
+}
+
+// SetServiceHealth publishes the health of one service, as the method of hearsay.Node does. It has the errors of SetHealth.
+func (n *Node) SetServiceHealth(service string, health hearsay.Health) error {
+	if !n.Running() {
+		return n.notRunning()
+	}
+	return n.machine.SetServiceHealth(service, health)
+}
+
+func (n *Node) notRunning() error {
+	return fmt.Errorf("sim: %v does not run: %w", n, errortext.Cause(n.Err()))
+}
 
 // UpdateServices sets and removes services of the running process, as the method of hearsay.Node does. The next process
 // begins with those of Options.Config. The error matches hearsay.ErrClosed if the node does not run.
 func (n *Node) UpdateServices(changes map[string]string) error {
 	if !n.Running() {
-		return fmt.Errorf("sim: %v does not run: %w", n, errortext.Cause(n.Err()))
+		return n.notRunning()
 	}
 	return n.machine.UpdateServices(changes)
 }

@@ -80,6 +80,7 @@ var nodeFamilies = []family{
 var viewFamilies = []family{
 	{"members", gauge, "Number of members in the node's view by status. It includes the node itself.", addByStatus},
 	{"live_members", gauge, "Number of live members in the node's view by reported health.", addByHealth},
+	{"service_unavailable", gauge, "1 for each service that no available member offers, for up to 100 services.", addUnavailableServices},
 	{"view_freshness", gauge, "1 for the state of the node's view: current, pending (cluster not known yet) or stale (serving the last good data).", addFreshness},
 	// A float64 represents integers of up to 53 bits exactly.
 	newGauge("view_hash", "The upper 52 bits of the view's hash. Nodes with the same live members have the same value.",
@@ -139,6 +140,16 @@ func addByHealth(s *snapshot, add func(float64, ...Label)) {
 	}
 	for health := hearsay.HealthUnreported; health <= hearsay.HealthUnhealthy; health++ {
 		add(float64(counts[health]), Label{"health", health.String()})
+	}
+}
+
+// maxServiceSeries limits the series whose labels other members choose.
+const maxServiceSeries = 100
+
+func addUnavailableServices(s *snapshot, add func(float64, ...Label)) {
+	names := slices.Sorted(maps.Keys(diagnosis.UnavailableServices(s.view)))
+	for _, name := range names[:min(len(names), maxServiceSeries)] {
+		add(1, Label{"service", name})
 	}
 }
 

@@ -48,7 +48,8 @@ func sampleSnapshot(t *testing.T) *snapshot {
 			 "endpoints": [{"network": "udp", "address": "10.0.0.1:7946"}], "wire_min": 1, "wire_max": 1},
 			{"id": "b", "generation": "1.00000001", "status": "suspect", "incarnation": 2, "version": 1, "accusers": ["a", "c"]},
 			{"id": "c", "generation": "1.00000002", "status": "up", "incarnation": 0, "version": 3, "health": "degraded"}],
-		"gone": [{"id": "d", "generation": "1.00000003", "status": "dead", "incarnation": 0, "version": 1}],
+		"gone": [{"id": "d", "generation": "1.00000003", "status": "dead", "incarnation": 0, "version": 1,
+			"services": [{"name": "web", "address": "10.0.0.4:80"}]}],
 		"quarantines": [
 			{"prefix": "10.9.0.0/16", "until": "2026-11-22T12:00:00Z"},
 			{"id": "e", "until": "2026-11-22T11:30:00Z"}]}`), &view); err != nil {
@@ -69,7 +70,7 @@ func sampleSnapshot(t *testing.T) *snapshot {
 		seedError: errors.New("discovery: seed \"seed-1:7946\": no such host"),
 		ended:     errors.New("hearsay: the node is closed"),
 	}
-	for _, kind := range []string{"quorum_conflict", "quorum_degraded", "quorum_disk", "skipped_stage"} {
+	for _, kind := range []string{"quorum_conflict", "quorum_degraded", "quorum_disk", "skipped_stage", "check_failing", "check_warning", "check_pending", "still_drained"} {
 		s.findings = append(s.findings, hearsay.Finding{Kind: kind, Nodes: []string{"a"}, Problem: "a problem", Remedy: "a remedy"})
 	}
 	for _, kind := range []string{"not-loaded", "differs", "full", "file"} { // the alerts in deploy are checked against this sample

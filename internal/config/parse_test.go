@@ -106,8 +106,7 @@ func TestStateProblemsAreReportedAtTheirLine(t *testing.T) {
 		"labels: [" + strings.Repeat("k", 100) + "=v]\n":                   "hearsay.yaml:8: labels: field too large",
 		"services:\n  http: 80800\n":                                       `hearsay.yaml:8: services: other members cannot reach http at "80800": give a port such as 8080`,
 		"services:\n  '': 80\n":                                            `hearsay.yaml:8: services: "=80" has no name`,
-		"services:\n  " + strings.Repeat("n", 60) + ": 80\n  " + strings.Repeat("m", 60) + ": 80\n  " + strings.Repeat("k", 60) + ": 80\n": "hearsay.yaml:8: services: the node's record would exceed 256 bytes by",
-		"tombstone_retention: 1s\n": "hearsay.yaml:8: tombstone_retention: 1s is out of range: give 1m to 720h",
+		"tombstone_retention: 1s\n":                                        "hearsay.yaml:8: tombstone_retention: 1s is out of range: give 1m to 720h",
 	} {
 		_, err := Parse("hearsay.yaml", []byte(minimal["udp"]+source), nil, nil)
 		if err == nil || !strings.Contains(err.Error(), want) {

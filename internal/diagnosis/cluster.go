@@ -67,6 +67,7 @@ func Report(f Facts, settings map[string]string, maxBytes int) []byte {
 // third members, but does not see what happens on the links to them.
 func reported(found Finding, self string) []string {
 	switch {
+	case found.Kind == ServiceUnavailable: // it follows from any view
 	case found.Kind == NoAnswer, found.cause() == refused:
 		return found.Nodes
 	case found.Kind == Unreachable, found.Nodes[0] == self && found.Kind != Suspect:

@@ -53,6 +53,9 @@ const (
 	Clock          = "clock"
 	SettingsDiffer = "settings_differ"
 	Incomplete     = "incomplete"
+
+	ServiceUnavailable = "service_unavailable"
+	ServicesHidden     = "services_hidden"
 )
 
 // LocalKinds are the kinds that Find returns, and Kinds all of them.
@@ -60,7 +63,7 @@ var (
 	LocalKinds = []string{
 		NotJoined, Alone, CutOff, Split, ViewNotCurrent, NoMajority, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
 		Paused, Overloaded, Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
-		NoAnswer, Excluded, PacketLoss, TooFar, SchemaDiffers, FallbackRoute,
+		NoAnswer, Excluded, PacketLoss, TooFar, SchemaDiffers, FallbackRoute, ServiceUnavailable, ServicesHidden,
 	}
 	Kinds = slices.Concat(LocalKinds, []string{Clock, SettingsDiffer, Incomplete})
 )

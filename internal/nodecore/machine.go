@@ -3,6 +3,7 @@ package nodecore
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -72,6 +73,9 @@ type Machine struct {
 	examination  examination
 	shortfallLog shortfallLog
 	superseded   *membership.Superseded
+	// services is Config.Services with all updates. health is by the name of a service, or WholeMember.
+	services map[string]string
+	health   map[string]healthSources
 	// convergence is completed by the next Converged event. It is nil if nobody waits for one. Callers that came
 	// later wait for nextConvergence.
 	convergence, nextConvergence *convergence
@@ -94,9 +98,11 @@ type Machine struct {
 // New returns a node that has not begun to join. SetSeeds begins that.
 func New(cfg Config, driver Driver) (*Machine, error) {
 	m := &Machine{cfg: cfg, driver: driver, joined: make(chan struct{}), announced: make(chan struct{})}
+	m.services, m.health = maps.Collect(maps.All(cfg.Services)), firstHealthSources(cfg.ServiceHealth)
 	if cfg.File != nil {
 		m.keeper = keeper{file: *cfg.File, lastPeers: cfg.File.Peers(), wasLast: cfg.File.wasLast(cfg.ID), reviewAt: membership.Instant(peersInterval)}
 		cfg.MinCounter = max(cfg.MinCounter, cfg.File.Counter)
+		cfg.RecordedServices = cfg.File.RecordedServices
 	}
 	var err error
 	if m.Coordinator, err = membership.New(cfg.Config); err != nil {

@@ -67,11 +67,13 @@ func (h host) Self() string { return h.cfg.ID }
 
 // Write changes the node's own state, and returns when the replica shows that.
 func (h host) Write(changes []state.Change) error {
-	return h.driver.Do(context.Background(), func(now membership.Instant) error {
-		err := h.Replicas.Write(now, changes)
-		h.feed(h.view.Load().view, nil)
-		return err
-	})
+	return h.driver.Do(context.Background(), func(now membership.Instant) error { return h.writeForApplication(now, changes) })
+}
+
+func (m *Machine) write(now membership.Instant, changes []state.Change) error {
+	err := m.Replicas.Write(now, changes)
+	m.feed(m.view.Load().view, nil)
+	return err
 }
 
 // EarlierMember returns a live member that decodes no dense values, or "". A replica that is attaching runs in the loop.
@@ -109,30 +111,7 @@ func NewMetadata(roles []string, labels map[string]string, version string, healt
 	check("Labels", r.Update(func(m *hearsayv1.Metadata) { m.Labels = labels }))
 	check("AppVersion", r.SetVersion(version))
 	if health != membership.HealthUnreported {
-		check("Health", SetHealth(r, health))
+		check("Health", r.SetHealth(hearsayv1.NodeHealth(validHealth(health))))
 	}
 	return r, errors.Join(problems...)
-}
-
-// UpdateServices is that of hearsay.AnyNode.
-func (m *Machine) UpdateServices(changes map[string]string) error {
-	return m.driver.Do(context.Background(), func(now membership.Instant) error {
-		if err := m.Coordinator.UpdateServices(now, changes); err != nil {
-			return fmt.Errorf("hearsay: the services have not changed: %w", errortext.Cause(err))
-		}
-		return nil
-	})
-}
-
-// SetHealth writes the health to the built-in state. An invalid value counts as unreported.
-func SetHealth(metadata *hearsayv1.MetadataReplica, health membership.Health) error {
-	if health > membership.HealthUnhealthy {
-		health = membership.HealthUnreported
-	}
-	return metadata.SetHealth(hearsayv1.NodeHealth(health))
-}
-
-// IsUnhealthy reports what SetHealth has published last. The view shows that only a moment later.
-func IsUnhealthy(metadata *hearsayv1.MetadataReplica) bool {
-	return membership.Health(metadata.Own().Health) == membership.HealthUnhealthy
 }

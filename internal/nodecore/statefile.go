@@ -33,6 +33,8 @@ type StateFile struct {
 	Run membership.Run
 	// Expected has the node and up to maxPeers other members of its last good view. It is empty in files of earlier versions.
 	Expected []string
+	// RecordedServices is that of membership.Config. It is empty in files of earlier versions.
+	RecordedServices []string
 	// Dead has the members that were dead at SavedAt.
 	Dead    []hearsayv1.NodeRecord
 	SavedAt time.Time
@@ -111,7 +113,7 @@ type keeper struct {
 }
 
 // stepStateFile saves the file at once after a new generation, the join, a death, each of the first members, and a
-// change of the Run or the expected members. All other changes wait for the end of peersInterval.
+// change of the Run, the expected members or the recorded services. All other changes wait for the end of peersInterval.
 func (m *Machine) stepStateFile() {
 	k, c := &m.keeper, m.Coordinator
 	if view := c.View(); view != k.counted && k.mostPeers < maxPeers {
@@ -129,9 +131,13 @@ func (m *Machine) stepStateFile() {
 		k.reviewAt = m.tickedAt.Add(peersInterval)
 		// With only the present members, the next process would take them for the whole cluster.
 		m.save(!c.MissesLastRun())
-	case k.isDue || c.Run() != k.run || c.Generation().Counter() > k.file.Counter:
+	case k.isDue || c.Run() != k.run || c.Generation().Counter() > k.file.Counter || m.hasNewRecordedServices():
 		m.save(false)
 	}
+}
+
+func (m *Machine) hasNewRecordedServices() bool {
+	return !slices.Equal(m.Coordinator.RecordedServices(), m.keeper.file.RecordedServices)
 }
 
 // noteExpected notes the members that the next process should expect. A pending view knows less than the file, and a node
@@ -189,7 +195,9 @@ func (m *Machine) save(mayShrink bool) {
 	}
 	hasNewExpected := !slices.Equal(k.expected, last.Expected)
 	k.file.Expected = k.expected
-	if hasNewDead || hasNewRun || hasNewExpected || k.file.Counter != last.Counter || k.file.view != last.view {
+	hasNewServices := m.hasNewRecordedServices()
+	k.file.RecordedServices = m.Coordinator.RecordedServices()
+	if hasNewDead || hasNewRun || hasNewServices || hasNewExpected || k.file.Counter != last.Counter || k.file.view != last.view {
 		m.driver.Save(k.file)
 	}
 }

@@ -24,6 +24,9 @@ const (
 	FeatureContender = 32
 )
 
+// FeatureMoreServices is a bit of OwnerPart.Features: some services of the node are only in its service list.
+const FeatureMoreServices = 64
+
 // FeatureBytes is the size of the features in an owner part.
 const FeatureBytes = 2
 

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -10,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/state"
 )
 
 // Service is a service of a member.
@@ -21,6 +23,62 @@ type Service struct {
 
 // MaxServiceNameBytes is the largest size of the name of a service.
 const MaxServiceNameBytes = 64
+
+// MaxServices is the largest number of services of a member, as in the schema of ServiceList.
+const MaxServices = 1000
+
+// ServiceListSlot has all services of a member with their health, if its record cannot say as much. It is one value, so
+// that no reader sees a part of a change.
+var ServiceListSlot = state.Slot{Type: state.TypeID("hearsay.v1.ServiceList"), Field: 1}
+
+// CheckServiceName returns an error if a service cannot have a name.
+func CheckServiceName(name string) error {
+	if name == "" || len(name) > MaxServiceNameBytes || !utf8.ValidString(name) {
+		return fmt.Errorf("the name %q is invalid: give 1 to %d bytes of UTF-8", name, MaxServiceNameBytes)
+	}
+	return nil
+}
+
+// FitServices returns the sorted names of the services that have room in an owner part, which has neither services nor
+// features yet. The earlier ones come first, and then the shortest. Unless the node needs its features, these give way
+// to the earlier services, and to all if all then fit: that is what members of release 0.3 have seen before.
+func FitServices(id string, bare *hearsayv1.OwnerPart, addresses map[string]string, earlier []string, needsFeatures bool) (names []string) {
+	services := EncodeServices(addresses)
+	slices.SortStableFunc(services, func(a, b hearsayv1.Service) int { return cmp.Compare(a.Size(), b.Size()) })
+	room := MaxOwnerBytes(id) - bare.Size()
+	allFit := sizeInOwnerPart(services...) <= room
+	for _, isEarlier := range []bool{true, false} {
+		reserved := FeatureBytes
+		if !needsFeatures && (isEarlier || allFit) {
+			reserved = 0
+		}
+		for _, s := range services {
+			if size := sizeInOwnerPart(s); slices.Contains(earlier, s.Name) == isEarlier && size+reserved <= room {
+				names, room = append(names, s.Name), room-size
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func sizeInOwnerPart(services ...hearsayv1.Service) int {
+	return (&hearsayv1.OwnerPart{Services: services}).Size()
+}
+
+// AddServices adds the services that FitServices has named to an owner part. It returns FeatureMoreServices if there are
+// others.
+func AddServices(part *hearsayv1.OwnerPart, addresses map[string]string, names []string) (features uint64) {
+	for _, name := range names {
+		if service, err := EncodeService(name, addresses[name]); err == nil {
+			part.Services = append(part.Services, service)
+		}
+	}
+	if len(part.Services) < len(addresses) {
+		return FeatureMoreServices
+	}
+	return 0
+}
 
 // EncodeServices returns the valid services for an owner part, sorted by name.
 func EncodeServices(addresses map[string]string) []hearsayv1.Service {
@@ -37,8 +95,8 @@ func EncodeServices(addresses map[string]string) []hearsayv1.Service {
 // ":8080", or an IP address with a port. An unspecified IP address, such as 0.0.0.0, stands for
 // the address of the node.
 func EncodeService(name, address string) (hearsayv1.Service, error) {
-	if name == "" || len(name) > MaxServiceNameBytes || !utf8.ValidString(name) {
-		return hearsayv1.Service{}, fmt.Errorf("the name %q is invalid: give 1 to %d bytes of UTF-8", name, MaxServiceNameBytes)
+	if err := CheckServiceName(name); err != nil {
+		return hearsayv1.Service{}, err
 	}
 	parsed, ok := parseService(address)
 	if !ok {
@@ -67,13 +125,18 @@ func parseService(text string) (address netip.AddrPort, ok bool) {
 func (d *ownerDecoder) decodeServices(host netip.Addr) []Service {
 	services := make([]Service, 0, len(d.scratch.Services))
 	for i := range d.scratch.Services {
-		s, ip := &d.scratch.Services[i], host
-		if len(s.IP) > 0 {
-			ip, _ = netip.AddrFromSlice(s.IP)
-		}
-		if s.Name != "" && isUnicast(ip.Unmap()) && s.Port > 0 && s.Port <= math.MaxUint16 {
-			services = append(services, Service{*d.intern(s.Name), netip.AddrPortFrom(ip.Unmap(), uint16(s.Port))})
+		if s, ok := DecodeService(&d.scratch.Services[i], host); ok {
+			services = append(services, Service{*d.intern(s.Name), s.Address})
 		}
 	}
 	return services
+}
+
+// DecodeService returns a service, and whether it is valid. Without an IP address, it is at host.
+func DecodeService(s *hearsayv1.Service, host netip.Addr) (Service, bool) {
+	if len(s.IP) > 0 {
+		host, _ = netip.AddrFromSlice(s.IP)
+	}
+	isValid := s.Name != "" && isUnicast(host.Unmap()) && s.Port > 0 && s.Port <= math.MaxUint16
+	return Service{s.Name, netip.AddrPortFrom(host.Unmap(), uint16(s.Port))}, isValid
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -92,7 +93,6 @@ func (n *Node) initialRecord() hearsayv1.NodeRecord {
 	ip := at.Addr().As4()
 	part := hearsayv1.OwnerPart{
 		Endpoints: []hearsayv1.Endpoint{{Transport: memory.NetworkName, IP: ip[:], Port: uint32(at.Port())}},
-		Services:  records.EncodeServices(n.settings.Services),
 		Zone:      n.settings.Zone, Status: hearsayv1.NodeStatusUp, WireMin: wireVersion, WireMax: uint32(n.wireMax()),
 	}
 	optional := uint64(records.FeatureRun)
@@ -102,7 +102,12 @@ func (n *Node) initialRecord() hearsayv1.NodeRecord {
 	if n.settings.StartsUnhealthy {
 		optional |= records.FeatureStartsUnhealthy
 	}
+	recorded := records.FitServices(n.id, &part, n.settings.Services, nil, n.settings.StartsUnhealthy)
+	optional |= records.AddServices(&part, n.settings.Services, recorded)
 	records.AddFeatures(n.id, &part, optional)
+	part.Services = slices.DeleteFunc(part.Services, func(s hearsayv1.Service) bool {
+		return n.settings.ServiceHealth[s.Name] == membership.HealthUnhealthy
+	})
 	nonce := streamSeed(options.Seed, "nonce", n.index)[0] >> 32
 	record := hearsayv1.NodeRecord{ID: n.id, Generation: 1<<32 | nonce, Version: 2, Owner: part.AppendTo(nil)}
 	if n.newer() {

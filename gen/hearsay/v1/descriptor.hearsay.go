@@ -45,213 +45,216 @@ const fileDescriptorSet = "" +
 	"e\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hea" +
 	"rsay.v1.ServiceOptionsR\aserviceB<Z:github.com/he" +
 	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
-	"roto3\n\xcb\v\n\x1bhearsay/v1/membership.proto\x12\nhearsay.v" +
-	"1\x1a\x1chearsay/v1/annotations.proto\"b\n\bEndpoint\x12\x1c\n\tt" +
-	"ransport\x18\x01 \x01(\tR\ttransport\x12\x0e\n\x02ip\x18\x02 \x01(\fR\x02ip\x12\x12\n\x04por" +
-	"t\x18\x03 \x01(\rR\x04port\x12\x14\n\x05scope\x18\x04 \x01(\tR\x05scope\"A\n\aService\x12\x12" +
-	"\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04port\x18\x02 \x01(\rR\x04port\x12\x0e\n\x02ip\x18\x03 \x01" +
-	"(\fR\x02ip\"\x94\x02\n\tOwnerPart\x12:\n\tendpoints\x18\x01 \x03(\v2\x14.hearsa" +
-	"y.v1.EndpointB\x06\x8a\xdb-\x02\b\bR\tendpoints\x12.\n\x06status\x18\x02 \x01(\x0e" +
-	"2\x16.hearsay.v1.NodeStatusR\x06status\x12\x19\n\bwire_min\x18\x03 \x01" +
-	"(\rR\awireMin\x12\x19\n\bwire_max\x18\x04 \x01(\rR\awireMax\x12\x1a\n\bfeatur" +
-	"es\x18\x05 \x01(\x04R\bfeatures\x12\x12\n\x04zone\x18\x06 \x01(\tR\x04zone\x12/\n\bservic" +
-	"es\x18\b \x03(\v2\x13.hearsay.v1.ServiceR\bservicesJ\x04\b\a\x10\b\"\x85\x02" +
-	"\n\nNodeRecord\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n\ngeneration\x18\x02 \x01(\x06" +
-	"R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12-" +
-	"\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.VerdictR\averdict\x12\x18\n" +
-	"\aversion\x18\x05 \x01(\rR\aversion\x12\x14\n\x05owner\x18\x06 \x01(\fR\x05owner\x12#\n" +
-	"\rstate_version\x18\a \x01(\x04R\fstateVersion\x12!\n\fgone_secon" +
-	"ds\x18\b \x01(\rR\vgoneSeconds\"\xb4\x01\n\nAccusation\x12\x18\n\asubject\x18" +
-	"\x01 \x01(\x06R\asubject\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 " +
-	"\n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x18\n\aaccuser\x18\x04 \x01(" +
-	"\x06R\aaccuser\x120\n\bevidence\x18\x05 \x01(\x0e2\x14.hearsay.v1.Eviden" +
-	"ceR\bevidence\"g\n\x0fMembershipDelta\x12\x12\n\x04from\x18\x01 \x01(\x04R\x04f" +
-	"rom\x12\x0e\n\x02to\x18\x02 \x01(\x04R\x02to\x120\n\arecords\x18\x03 \x03(\v2\x16.hearsay.v" +
-	"1.NodeRecordR\arecords*\x8a\x01\n\nNodeStatus\x12\x1b\n\x17NODE_STA" +
-	"TUS_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_STATUS_JOINING\x10\x01\x12\x12\n\x0eNO" +
-	"DE_STATUS_UP\x10\x02\x12\x17\n\x13NODE_STATUS_LEAVING\x10\x03\x12\x19\n\x15NODE_" +
-	"STATUS_RETURNING\x10\x04*B\n\aVerdict\x12\x10\n\fVERDICT_NONE\x10\x00\x12" +
-	"\x10\n\fVERDICT_DEAD\x10\x01\x12\x13\n\x0fVERDICT_REMOVED\x10\x02*\x84\x01\n\bEvide" +
-	"nce\x12\x18\n\x14EVIDENCE_UNSPECIFIED\x10\x00\x12\x14\n\x10EVIDENCE_SILENC" +
-	"E\x10\x01\x12\x11\n\rEVIDENCE_NACK\x10\x02\x12\x1b\n\x17EVIDENCE_WRONG_IDENTIT" +
-	"Y\x10\x03\x12\x18\n\x14EVIDENCE_UNREACHABLE\x10\x04B<Z:github.com/hear" +
-	"say-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06pro" +
-	"to3\n\xec\a\n\x16hearsay/v1/state.proto\x12\nhearsay.v1\"\x87\x02\n\nS" +
-	"tateDelta\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 " +
-	"\x01(\x06R\ngeneration\x12\x12\n\x04type\x18\x03 \x01(\aR\x04type\x12\x12\n\x04from\x18\x04 \x01(" +
-	"\x04R\x04from\x12\x0e\n\x02to\x18\x05 \x01(\x04R\x02to\x12,\n\achanges\x18\x06 \x03(\v2\x12.hears" +
-	"ay.v1.ChangeR\achanges\x12\x1d\n\ngc_version\x18\a \x01(\x04R\tgcVer" +
-	"sion\x12\x16\n\x06latest\x18\b \x01(\x04R\x06latest\x12&\n\x03end\x18\t \x01(\x0e2\x14.hear" +
-	"say.v1.StateEndR\x03end\"\x8f\x02\n\x06Change\x12\x14\n\x05field\x18\x01 \x01(\rR\x05" +
-	"field\x12\x10\n\x03key\x18\x02 \x01(\fR\x03key\x12\x18\n\aversion\x18\x03 \x01(\x04R\aversio" +
-	"n\x12\x16\n\x05value\x18\x04 \x01(\fH\x00R\x05value\x12\x1a\n\adeleted\x18\x05 \x01(\bH\x00R\ade" +
-	"leted\x12\x12\n\x04type\x18\x06 \x01(\aR\x04type\x12\x1a\n\bpriority\x18\a \x01(\rR\bpri" +
-	"ority\x12\x1d\n\ndrop_after\x18\b \x01(\rR\tdropAfter\x12\x16\n\x06offset\x18\t" +
-	" \x01(\rR\x06offset\x12\x1d\n\ntotal_size\x18\n \x01(\rR\ttotalSizeB\t\n\ac" +
-	"ontent\"\x9d\x02\n\fStateRequest\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n" +
-	"\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n\x04from\x18\x03 \x01(\x04R\x04fro" +
-	"m\x12\x1d\n\ngc_version\x18\x04 \x01(\x04R\tgcVersion\x12\x14\n\x05until\x18\x05 \x01(\x04R" +
-	"\x05until\x12!\n\fpart_version\x18\x06 \x01(\x04R\vpartVersion\x12\x1f\n\vpar" +
-	"t_offset\x18\a \x01(\rR\npartOffset\x12\x1e\n\ncontinuing\x18\b \x01(\bR\n" +
-	"continuing\x12\x16\n\x06latest\x18\t \x01(\x04R\x06latest\x12\x12\n\x04hash\x18\n \x01(\x06" +
-	"R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_END_NONE\x10\x00\x12\x11\n\rSTATE_" +
-	"END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B<Z:github.com/hears" +
-	"ay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06prot" +
-	"o3\n\xd3!\n\x19hearsay/v1/envelope.proto\x12\nhearsay.v1\x1a\x1che" +
-	"arsay/v1/annotations.proto\x1a\x1bhearsay/v1/membershi" +
-	"p.proto\x1a\x16hearsay/v1/state.proto\"\xd8\b\n\bEnvelope\x12\x16\n\x06" +
-	"sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngeneration\x18\x02 \x01(\aR\ngenera" +
-	"tion\x12 \n\vincarnation\x18\x03 \x01(\aR\vincarnation\x12\x1a\n\bsequen" +
-	"ce\x18\x04 \x01(\aR\bsequence\x12\x16\n\x06digest\x18\x05 \x01(\x06R\x06digest\x12\x14\n\x05fl" +
-	"ags\x18\x06 \x01(\rR\x05flags\x12\x14\n\x05probe\x18\a \x01(\x06R\x05probe\x12\x10\n\x03ack\x18\b " +
-	"\x01(\aR\x03ack\x121\n\x05delta\x18\t \x01(\v2\x1b.hearsay.v1.MembershipD" +
-	"eltaR\x05delta\x128\n\vaccusations\x18\n \x03(\v2\x16.hearsay.v1.Ac" +
-	"cusationR\vaccusations\x12=\n\rprobe_request\x18\v \x01(\v2\x18.h" +
-	"earsay.v1.ProbeRequestR\fprobeRequest\x127\n\vprobe_re" +
-	"ply\x18\f \x01(\v2\x16.hearsay.v1.ProbeReplyR\nprobeReply\x12O\n" +
-	"\x13bucket_fingerprints\x18\r \x01(\v2\x1e.hearsay.v1.BucketFi" +
-	"ngerprintsR\x12bucketFingerprints\x12O\n\x13record_fingerp" +
-	"rints\x18\x0e \x01(\v2\x1e.hearsay.v1.RecordFingerprintsR\x12rec" +
-	"ordFingerprints\x12:\n\fsync_request\x18\x0f \x01(\v2\x17.hearsay." +
-	"v1.SyncRequestR\vsyncRequest\x12$\n\x04join\x18\x10 \x01(\v2\x10.hear" +
-	"say.v1.JoinR\x04join\x12.\n\bjoin_ack\x18\x11 \x01(\v2\x13.hearsay.v1" +
-	".JoinAckR\ajoinAck\x12\x1c\n\tchallenge\x18\x12 \x01(\fR\tchallenge\x12" +
-	"\x14\n\x05token\x18\x13 \x01(\fR\x05token\x12,\n\x05state\x18\x14 \x03(\v2\x16.hearsay.v" +
-	"1.StateDeltaR\x05state\x12(\n\x03app\x18\x15 \x03(\v2\x16.hearsay.v1.Ap" +
-	"pMessageR\x03app\x12\x18\n\acheckup\x18\x16 \x01(\fR\acheckup\x12-\n\alisti" +
-	"ng\x18\x17 \x01(\v2\x13.hearsay.v1.ListingR\alisting\x123\n\tcheckl" +
-	"ist\x18\x18 \x01(\v2\x15.hearsay.v1.ChecklistR\tchecklist\x12C\n\x0fc" +
-	"hecklist_reply\x18\x19 \x01(\v2\x1a.hearsay.v1.ChecklistReply" +
-	"R\x0echecklistReply\x12\x18\n\apadding\x18\x1a \x01(\fR\apadding\"\xab\x01\n\fP" +
-	"robeRequest\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngeneratio" +
-	"n\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarn" +
-	"ation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_mic" +
-	"ros\x18\x05 \x01(\rR\rtimeoutMicros\"\xb3\x01\n\nProbeReply\x12\x16\n\x06targe" +
-	"t\x18\x01 \x01(\x06R\x06target\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bsequence\x12/\n\x06r" +
-	"esult\x18\x03 \x01(\x0e2\x17.hearsay.v1.ProbeResultR\x06result\x12\x1e\n\n" +
-	"generation\x18\x04 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x05 \x01(" +
-	"\aR\vincarnation\"U\n\x12BucketFingerprints\x12\x12\n\x04salt\x18\x01 \x01" +
-	"(\x06R\x04salt\x12+\n\ffingerprints\x18\x02 \x03(\aB\a\x8a\xdb-\x03\b\x80\x02R\ffingerp" +
-	"rints\"\x8a\x01\n\x12RecordFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt" +
-	"\x12\x18\n\abuckets\x18\x02 \x01(\rR\abuckets\x12\x18\n\acovered\x18\x03 \x01(\fR\acov" +
-	"ered\x12,\n\ffingerprints\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprin" +
-	"ts\"\xa7\x01\n\vSyncRequest\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04keys\x12" +
-	"\x12\n\x04salt\x18\x02 \x01(\x06R\x04salt\x12,\n\ffingerprints\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b" +
-	"\x80\x80\x01R\ffingerprints\x129\n\x06states\x18\x04 \x03(\v2\x18.hearsay.v1.S" +
-	"tateRequestB\a\x8a\xdb-\x03\b\x80\x02R\x06states\"X\n\aListing\x124\n\x06range" +
-	"s\x18\x01 \x03(\v2\x14.hearsay.v1.KeyRangeB\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12\x17\n" +
-	"\ais_last\x18\x02 \x01(\bR\x06isLast\"4\n\bKeyRange\x12\x14\n\x05first\x18\x01 \x01(" +
-	"\x06R\x05first\x12\x12\n\x04last\x18\x02 \x01(\x06R\x04last\"\x9d\x01\n\tChecklist\x128\n\abu" +
-	"ckets\x18\x01 \x01(\v2\x1e.hearsay.v1.BucketFingerprintsR\abuc" +
-	"kets\x12<\n\amembers\x18\x02 \x03(\v2\x19.hearsay.v1.MemberVersion" +
-	"B\a\x8a\xdb-\x03\b\x80\x02R\amembers\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\xbb\x01\n" +
-	"\x0eChecklistReply\x12#\n\requal_buckets\x18\x01 \x01(\fR\fequalBuc" +
-	"kets\x12\x18\n\areached\x18\x02 \x01(\x06R\areached\x12+\n\x03own\x18\x03 \x01(\v2\x19.he" +
-	"arsay.v1.MemberVersionR\x03own\x12\x18\n\achanges\x18\x04 \x01(\x04R\ach" +
-	"anges\x12#\n\rshown_changes\x18\x05 \x01(\x04R\fshownChanges\"\xdb\x01\n\rM" +
-	"emberVersion\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngeneration\x18\x02 \x01" +
-	"(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation" +
-	"\x12-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.VerdictR\averdict\x12" +
-	"\x18\n\aversion\x18\x05 \x01(\rR\aversion\x12-\n\x12contiguous_version\x18" +
-	"\x06 \x01(\x04R\x11contiguousVersion\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id" +
-	"\x12\x14\n\x05nonce\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding" +
-	"\"\x86\x02\n\aJoinAck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generation" +
-	"\x18\x02 \x01(\x06R\x0fknownGeneration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\nob" +
-	"servedIp\x12#\n\robserved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n" +
-	"\tmember_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR" +
-	"\nmemberPort\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdepu" +
-	"ty_port\x18\b \x01(\rR\ndeputyPort\"\xc4\x03\n\nAppMessage\x12\x18\n\achan" +
-	"nel\x18\x01 \x01(\rR\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n\x06" +
-	"number\x18\x03 \x01(\x04R\x06number\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiver" +
-	"\x12%\n\x0etimeout_millis\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aoutco" +
-	"me\x18\x06 \x01(\x0e2\x17.hearsay.v1.CallOutcomeR\aoutcome\x12\x12\n\x04sl" +
-	"ot\x18\a \x01(\rR\x04slot\x12\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\nlast_pie" +
-	"ce\x18\t \x01(\rR\tlastPiece\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ai" +
-	"s_over\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run\x12\x16\n\x06header" +
-	"\x18\r \x01(\fR\x06header\x12\x12\n\x04code\x18\x0e \x01(\rR\x04code\x12\x14\n\x05slots\x18\x0f \x01(" +
-	"\rR\x05slots\x12\x12\n\x04mark\x18\x10 \x01(\x04R\x04mark\x12\x12\n\x04echo\x18\x11 \x01(\x04R\x04echo" +
-	"*\x9f\x03\n\fEnvelopeFlag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENV" +
-	"ELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIF" +
-	"FERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_F" +
-	"LAG_MINORITY\x10\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELO" +
-	"PE_FLAG_CALLS\x10 \x12 \n\x1cENVELOPE_FLAG_MISSES_MEMBERS\x10" +
-	"@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FLAG_PEND" +
-	"ING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_LACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVE" +
-	"LOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PROOF\x10\x80\x10\x12\"" +
-	"\n\x1dENVELOPE_FLAG_SMALL_DATAGRAMS\x10\x80 *X\n\vProbeResul" +
-	"t\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_" +
-	"ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18" +
-	"CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10" +
-	"\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAIL" +
-	"ED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUT" +
-	"COME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11C" +
-	"ALL_OUTCOME_BUSY\x10\aB<Z:github.com/hearsay-gossip/" +
-	"hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf8\x03\n\x19hea" +
-	"rsay/v1/metadata.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/a" +
-	"nnotations.proto\"\xf1\x01\n\bMetadata\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05ro" +
-	"les\x128\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1.Metadata.Labels" +
-	"EntryR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hearsay.v1.NodeH" +
-	"ealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\aversion\x18\x04 \x01(\tR\aversio" +
-	"n\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(" +
-	"\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12\x1b\n\x17NODE_HEALT" +
-	"H_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NODE" +
-	"_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B<Z" +
-	":github.com/hearsay-gossip/hearsay/gen/hearsay/v" +
-	"1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/method.proto\x12" +
-	"\nhearsay.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hea" +
-	"rsay.v1.MethodDescriptionR\amethods\"\xbf\x01\n\x11MethodDes" +
-	"cription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01" +
-	"(\tR\vrequestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\fresponse" +
-	"Type\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fr" +
-	"esponse_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github.c" +
+	"roto3\n\xf8\x03\n\x19hearsay/v1/metadata.proto\x12\nhearsay.v1\x1a" +
+	"\x1chearsay/v1/annotations.proto\"\xf1\x01\n\bMetadata\x12\x14\n\x05ro" +
+	"les\x18\x01 \x03(\tR\x05roles\x128\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1.Me" +
+	"tadata.LabelsEntryR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hea" +
+	"rsay.v1.NodeHealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\aversion\x18" +
+	"\x04 \x01(\tR\aversion\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12" +
+	"\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12" +
+	"\x1b\n\x17NODE_HEALTH_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEAL" +
+	"THY\x10\x01\x12\x18\n\x14NODE_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_U" +
+	"NHEALTHY\x10\x03B<Z:github.com/hearsay-gossip/hearsay/" +
+	"gen/hearsay/v1;hearsayv1b\x06proto3\n\xdf\f\n\x1bhearsay/v1/" +
+	"membership.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotat" +
+	"ions.proto\x1a\x19hearsay/v1/metadata.proto\"b\n\bEndpoin" +
+	"t\x12\x1c\n\ttransport\x18\x01 \x01(\tR\ttransport\x12\x0e\n\x02ip\x18\x02 \x01(\fR\x02ip\x12" +
+	"\x12\n\x04port\x18\x03 \x01(\rR\x04port\x12\x14\n\x05scope\x18\x04 \x01(\tR\x05scope\"q\n\aSer" +
+	"vice\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04port\x18\x02 \x01(\rR\x04port\x12\x0e\n\x02" +
+	"ip\x18\x03 \x01(\fR\x02ip\x12.\n\x06health\x18\x04 \x01(\x0e2\x16.hearsay.v1.NodeHe" +
+	"althR\x06health\"G\n\vServiceList\x128\n\bservices\x18\x01 \x03(\v2\x13." +
+	"hearsay.v1.ServiceB\a\x8a\xdb-\x03\b\xe8\aR\bservices\"\x94\x02\n\tOwnerP" +
+	"art\x12:\n\tendpoints\x18\x01 \x03(\v2\x14.hearsay.v1.EndpointB\x06\x8a\xdb" +
+	"-\x02\b\bR\tendpoints\x12.\n\x06status\x18\x02 \x01(\x0e2\x16.hearsay.v1.Nod" +
+	"eStatusR\x06status\x12\x19\n\bwire_min\x18\x03 \x01(\rR\awireMin\x12\x19\n\bwi" +
+	"re_max\x18\x04 \x01(\rR\awireMax\x12\x1a\n\bfeatures\x18\x05 \x01(\x04R\bfeature" +
+	"s\x12\x12\n\x04zone\x18\x06 \x01(\tR\x04zone\x12/\n\bservices\x18\b \x03(\v2\x13.hearsa" +
+	"y.v1.ServiceR\bservicesJ\x04\b\a\x10\b\"\x85\x02\n\nNodeRecord\x12\x0e\n\x02i" +
+	"d\x18\x01 \x01(\tR\x02id\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vi" +
+	"ncarnation\x18\x03 \x01(\rR\vincarnation\x12-\n\averdict\x18\x04 \x01(\x0e2\x13" +
+	".hearsay.v1.VerdictR\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR\av" +
+	"ersion\x12\x14\n\x05owner\x18\x06 \x01(\fR\x05owner\x12#\n\rstate_version\x18\a " +
+	"\x01(\x04R\fstateVersion\x12!\n\fgone_seconds\x18\b \x01(\rR\vgoneSec" +
+	"onds\"\xb4\x01\n\nAccusation\x12\x18\n\asubject\x18\x01 \x01(\x06R\asubject\x12\x1e\n" +
+	"\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01" +
+	"(\rR\vincarnation\x12\x18\n\aaccuser\x18\x04 \x01(\x06R\aaccuser\x120\n\bevi" +
+	"dence\x18\x05 \x01(\x0e2\x14.hearsay.v1.EvidenceR\bevidence\"g\n\x0fM" +
+	"embershipDelta\x12\x12\n\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x02 \x01(\x04R\x02" +
+	"to\x120\n\arecords\x18\x03 \x03(\v2\x16.hearsay.v1.NodeRecordR\arec" +
+	"ords*\x8a\x01\n\nNodeStatus\x12\x1b\n\x17NODE_STATUS_UNSPECIFIED\x10\x00" +
+	"\x12\x17\n\x13NODE_STATUS_JOINING\x10\x01\x12\x12\n\x0eNODE_STATUS_UP\x10\x02\x12\x17\n" +
+	"\x13NODE_STATUS_LEAVING\x10\x03\x12\x19\n\x15NODE_STATUS_RETURNING\x10" +
+	"\x04*B\n\aVerdict\x12\x10\n\fVERDICT_NONE\x10\x00\x12\x10\n\fVERDICT_DEAD\x10\x01" +
+	"\x12\x13\n\x0fVERDICT_REMOVED\x10\x02*\x84\x01\n\bEvidence\x12\x18\n\x14EVIDENCE_U" +
+	"NSPECIFIED\x10\x00\x12\x14\n\x10EVIDENCE_SILENCE\x10\x01\x12\x11\n\rEVIDENCE_N" +
+	"ACK\x10\x02\x12\x1b\n\x17EVIDENCE_WRONG_IDENTITY\x10\x03\x12\x18\n\x14EVIDENCE_U" +
+	"NREACHABLE\x10\x04B<Z:github.com/hearsay-gossip/hearsa" +
+	"y/gen/hearsay/v1;hearsayv1b\x06proto3\n\xec\a\n\x16hearsay/v" +
+	"1/state.proto\x12\nhearsay.v1\"\x87\x02\n\nStateDelta\x12\x14\n\x05owne" +
+	"r\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12" +
+	"\n\x04type\x18\x03 \x01(\aR\x04type\x12\x12\n\x04from\x18\x04 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x05 \x01" +
+	"(\x04R\x02to\x12,\n\achanges\x18\x06 \x03(\v2\x12.hearsay.v1.ChangeR\acha" +
+	"nges\x12\x1d\n\ngc_version\x18\a \x01(\x04R\tgcVersion\x12\x16\n\x06latest\x18\b " +
+	"\x01(\x04R\x06latest\x12&\n\x03end\x18\t \x01(\x0e2\x14.hearsay.v1.StateEndR\x03" +
+	"end\"\x8f\x02\n\x06Change\x12\x14\n\x05field\x18\x01 \x01(\rR\x05field\x12\x10\n\x03key\x18\x02 \x01(" +
+	"\fR\x03key\x12\x18\n\aversion\x18\x03 \x01(\x04R\aversion\x12\x16\n\x05value\x18\x04 \x01(\fH" +
+	"\x00R\x05value\x12\x1a\n\adeleted\x18\x05 \x01(\bH\x00R\adeleted\x12\x12\n\x04type\x18\x06 \x01" +
+	"(\aR\x04type\x12\x1a\n\bpriority\x18\a \x01(\rR\bpriority\x12\x1d\n\ndrop_aft" +
+	"er\x18\b \x01(\rR\tdropAfter\x12\x16\n\x06offset\x18\t \x01(\rR\x06offset\x12\x1d\n\nt" +
+	"otal_size\x18\n \x01(\rR\ttotalSizeB\t\n\acontent\"\x9d\x02\n\fStateR" +
+	"equest\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06" +
+	"R\ngeneration\x12\x12\n\x04from\x18\x03 \x01(\x04R\x04from\x12\x1d\n\ngc_version\x18\x04" +
+	" \x01(\x04R\tgcVersion\x12\x14\n\x05until\x18\x05 \x01(\x04R\x05until\x12!\n\fpart_ve" +
+	"rsion\x18\x06 \x01(\x04R\vpartVersion\x12\x1f\n\vpart_offset\x18\a \x01(\rR\np" +
+	"artOffset\x12\x1e\n\ncontinuing\x18\b \x01(\bR\ncontinuing\x12\x16\n\x06lat" +
+	"est\x18\t \x01(\x04R\x06latest\x12\x12\n\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEn" +
+	"d\x12\x12\n\x0eSTATE_END_NONE\x10\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTAT" +
+	"E_END_ALL\x10\x02B<Z:github.com/hearsay-gossip/hearsay" +
+	"/gen/hearsay/v1;hearsayv1b\x06proto3\n\xd3!\n\x19hearsay/v1" +
+	"/envelope.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotati" +
+	"ons.proto\x1a\x1bhearsay/v1/membership.proto\x1a\x16hearsay/" +
+	"v1/state.proto\"\xd8\b\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sen" +
+	"der\x12\x1e\n\ngeneration\x18\x02 \x01(\aR\ngeneration\x12 \n\vincarnati" +
+	"on\x18\x03 \x01(\aR\vincarnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequenc" +
+	"e\x12\x16\n\x06digest\x18\x05 \x01(\x06R\x06digest\x12\x14\n\x05flags\x18\x06 \x01(\rR\x05flags\x12" +
+	"\x14\n\x05probe\x18\a \x01(\x06R\x05probe\x12\x10\n\x03ack\x18\b \x01(\aR\x03ack\x121\n\x05delta" +
+	"\x18\t \x01(\v2\x1b.hearsay.v1.MembershipDeltaR\x05delta\x128\n\vac" +
+	"cusations\x18\n \x03(\v2\x16.hearsay.v1.AccusationR\vaccusat" +
+	"ions\x12=\n\rprobe_request\x18\v \x01(\v2\x18.hearsay.v1.ProbeRe" +
+	"questR\fprobeRequest\x127\n\vprobe_reply\x18\f \x01(\v2\x16.hears" +
+	"ay.v1.ProbeReplyR\nprobeReply\x12O\n\x13bucket_fingerpri" +
+	"nts\x18\r \x01(\v2\x1e.hearsay.v1.BucketFingerprintsR\x12bucke" +
+	"tFingerprints\x12O\n\x13record_fingerprints\x18\x0e \x01(\v2\x1e.hea" +
+	"rsay.v1.RecordFingerprintsR\x12recordFingerprints\x12:" +
+	"\n\fsync_request\x18\x0f \x01(\v2\x17.hearsay.v1.SyncRequestR\vs" +
+	"yncRequest\x12$\n\x04join\x18\x10 \x01(\v2\x10.hearsay.v1.JoinR\x04join" +
+	"\x12.\n\bjoin_ack\x18\x11 \x01(\v2\x13.hearsay.v1.JoinAckR\ajoinAck" +
+	"\x12\x1c\n\tchallenge\x18\x12 \x01(\fR\tchallenge\x12\x14\n\x05token\x18\x13 \x01(\fR\x05t" +
+	"oken\x12,\n\x05state\x18\x14 \x03(\v2\x16.hearsay.v1.StateDeltaR\x05sta" +
+	"te\x12(\n\x03app\x18\x15 \x03(\v2\x16.hearsay.v1.AppMessageR\x03app\x12\x18\n\a" +
+	"checkup\x18\x16 \x01(\fR\acheckup\x12-\n\alisting\x18\x17 \x01(\v2\x13.hearsa" +
+	"y.v1.ListingR\alisting\x123\n\tchecklist\x18\x18 \x01(\v2\x15.hears" +
+	"ay.v1.ChecklistR\tchecklist\x12C\n\x0fchecklist_reply\x18\x19 " +
+	"\x01(\v2\x1a.hearsay.v1.ChecklistReplyR\x0echecklistReply\x12" +
+	"\x18\n\apadding\x18\x1a \x01(\fR\apadding\"\xab\x01\n\fProbeRequest\x12\x16\n\x06ta" +
+	"rget\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngenerati" +
+	"on\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x1a\n\bsequence" +
+	"\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_micros\x18\x05 \x01(\rR\rtimeou" +
+	"tMicros\"\xb3\x01\n\nProbeReply\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1a" +
+	"\n\bsequence\x18\x02 \x01(\aR\bsequence\x12/\n\x06result\x18\x03 \x01(\x0e2\x17.hea" +
+	"rsay.v1.ProbeResultR\x06result\x12\x1e\n\ngeneration\x18\x04 \x01(\aR" +
+	"\ngeneration\x12 \n\vincarnation\x18\x05 \x01(\aR\vincarnation\"U\n" +
+	"\x12BucketFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+\n\ffinge" +
+	"rprints\x18\x02 \x03(\aB\a\x8a\xdb-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12RecordF" +
+	"ingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02 \x01(\r" +
+	"R\abuckets\x12\x18\n\acovered\x18\x03 \x01(\fR\acovered\x12,\n\ffingerpri" +
+	"nts\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\"\xa7\x01\n\vSyncReques" +
+	"t\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04sa" +
+	"lt\x12,\n\ffingerprints\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints" +
+	"\x129\n\x06states\x18\x04 \x03(\v2\x18.hearsay.v1.StateRequestB\a\x8a\xdb-\x03" +
+	"\b\x80\x02R\x06states\"X\n\aListing\x124\n\x06ranges\x18\x01 \x03(\v2\x14.hearsay" +
+	".v1.KeyRangeB\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12\x17\n\ais_last\x18\x02 \x01(\bR\x06i" +
+	"sLast\"4\n\bKeyRange\x12\x14\n\x05first\x18\x01 \x01(\x06R\x05first\x12\x12\n\x04last\x18" +
+	"\x02 \x01(\x06R\x04last\"\x9d\x01\n\tChecklist\x128\n\abuckets\x18\x01 \x01(\v2\x1e.hea" +
+	"rsay.v1.BucketFingerprintsR\abuckets\x12<\n\amembers\x18\x02" +
+	" \x03(\v2\x19.hearsay.v1.MemberVersionB\a\x8a\xdb-\x03\b\x80\x02R\amember" +
+	"s\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\xbb\x01\n\x0eChecklistReply\x12#" +
+	"\n\requal_buckets\x18\x01 \x01(\fR\fequalBuckets\x12\x18\n\areached\x18\x02" +
+	" \x01(\x06R\areached\x12+\n\x03own\x18\x03 \x01(\v2\x19.hearsay.v1.MemberVe" +
+	"rsionR\x03own\x12\x18\n\achanges\x18\x04 \x01(\x04R\achanges\x12#\n\rshown_ch" +
+	"anges\x18\x05 \x01(\x04R\fshownChanges\"\xdb\x01\n\rMemberVersion\x12\x10\n\x03k" +
+	"ey\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n" +
+	"\vincarnation\x18\x03 \x01(\rR\vincarnation\x12-\n\averdict\x18\x04 \x01(\x0e" +
+	"2\x13.hearsay.v1.VerdictR\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR" +
+	"\aversion\x12-\n\x12contiguous_version\x18\x06 \x01(\x04R\x11contiguous" +
+	"Version\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce\x18\x02 \x01(\aR\x05" +
+	"nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\x86\x02\n\aJoinAck\x12\x0e\n\x02i" +
+	"d\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generation\x18\x02 \x01(\x06R\x0fknownGene" +
+	"ration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\nobservedIp\x12#\n\robser" +
+	"ved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n\tmember_ip\x18\x05 \x01(\fR" +
+	"\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\tde" +
+	"puty_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\nde" +
+	"putyPort\"\xc4\x03\n\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\rR\achanne" +
+	"l\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06num" +
+	"ber\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiver\x12%\n\x0etimeout_milli" +
+	"s\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17.hearsa" +
+	"y.v1.CallOutcomeR\aoutcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12\x14\n" +
+	"\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\nlast_piece\x18\t \x01(\rR\tlastPie" +
+	"ce\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06isO" +
+	"ver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run\x12\x16\n\x06header\x18\r \x01(\fR\x06header\x12\x12\n" +
+	"\x04code\x18\x0e \x01(\rR\x04code\x12\x14\n\x05slots\x18\x0f \x01(\rR\x05slots\x12\x12\n\x04mark\x18" +
+	"\x10 \x01(\x04R\x04mark\x12\x12\n\x04echo\x18\x11 \x01(\x04R\x04echo*\x9f\x03\n\fEnvelopeFlag" +
+	"\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_REC" +
+	"ORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOP" +
+	"E_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16\n" +
+	"\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 " +
+	"\n\x1cENVELOPE_FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FLA" +
+	"G_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FLAG_PENDING\x10\x80\x02\x12 \n\x1bENVELOP" +
+	"E_FLAG_LACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_FLAG_ONE_WAY" +
+	"\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PROOF\x10\x80\x10\x12\"\n\x1dENVELOPE_FLAG_S" +
+	"MALL_DATAGRAMS\x10\x80 *X\n\vProbeResult\x12\x1c\n\x18PROBE_RESULT" +
+	"_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RE" +
+	"SULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_UNSP" +
+	"ECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME" +
+	"_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTC" +
+	"OME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTEN\x10\x05\x12" +
+	"\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10" +
+	"\aB<Z:github.com/hearsay-gossip/hearsay/gen/hears" +
+	"ay/v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/method.pr" +
+	"oto\x12\nhearsay.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d" +
+	".hearsay.v1.MethodDescriptionR\amethods\"\xbf\x01\n\x11Metho" +
+	"dDescription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type" +
+	"\x18\x02 \x01(\tR\vrequestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\fresp" +
+	"onseType\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12" +
+	"'\n\x0fresponse_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:gith" +
+	"ub.com/hearsay-gossip/hearsay/gen/hearsay/v1;hea" +
+	"rsayv1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placement.proto\x12\nh" +
+	"earsay.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePlac" +
+	"ementState\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Plac" +
+	"ementState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\" +
+	"\n\x0fPlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01" +
+	"(\v2\x1d.hearsay.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb" +
+	"-\x02\b\x01\"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16" +
+	"\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16" +
+	"\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14" +
+	"\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05" +
+	"fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annex\x120\n\x05stag" +
+	"e\x18\n \x01(\x0e2\x1a.hearsay.v1.PlacementStageR\x05stage\x126\n\ase" +
+	"ssion\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSessionR\asessi" +
+	"on\x12\x1c\n\texclusive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_gossi" +
+	"p\x18\r \x01(\bR\fmissesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\bR\fmi" +
+	"ssesQuorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE_" +
+	"UNSPECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACE" +
+	"MENT_STAGE_QUORUM\x10\x02*o\n\x10PlacementSession\x12!\n\x1dPLACE" +
+	"MENT_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION_" +
+	"LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:github.c" +
 	"om/hearsay-gossip/hearsay/gen/hearsay/v1;hearsay" +
-	"v1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placement.proto\x12\nhears" +
-	"ay.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePlacemen" +
-	"tState\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Placemen" +
-	"tState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPl" +
-	"acementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d" +
-	".hearsay.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01" +
-	"\"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06sh" +
-	"ards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06fi" +
-	"lter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05re" +
-	"ady\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fenc" +
-	"e\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annex\x120\n\x05stage\x18\n " +
-	"\x01(\x0e2\x1a.hearsay.v1.PlacementStageR\x05stage\x126\n\asessio" +
-	"n\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSessionR\asession\x12\x1c" +
-	"\n\texclusive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_gossip\x18\r " +
-	"\x01(\bR\fmissesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\bR\fmisses" +
-	"Quorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE_UNSP" +
-	"ECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMENT" +
-	"_STAGE_QUORUM\x10\x02*o\n\x10PlacementSession\x12!\n\x1dPLACEMENT" +
-	"_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION_LAPS" +
-	"ED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:github.com/h" +
-	"earsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06" +
-	"proto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay.v1\x1a\x1c" +
-	"hearsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock" +
-	"\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Rep" +
-	"ort.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18" +
-	"\x03 \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfindin" +
-	"gs\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R" +
-	"\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18\n \x03(" +
-	"\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n" +
-	"\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR" +
-	"\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12" +
-	"\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n" +
-	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01" +
-	" \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12" +
-	"\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresAt" +
-	"\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github.com/hea" +
-	"rsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06pr" +
-	"oto3\n\xca\x04\n\x18hearsay/v1/sharded.proto\x12\nhearsay.v1\"\x86\x02" +
-	"\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01" +
-	"(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04" +
-	" \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1" +
-	".ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n" +
-	"\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHold" +
-	"er\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(" +
-	"\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\t" +
-	"isDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04t" +
-	"ime\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equa" +
-	"l\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:g" +
-	"ithub.com/hearsay-gossip/hearsay/gen/hearsay/v1;" +
-	"hearsayv1b\x06proto3"
+	"v1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay." +
+	"v1\x1a\x1chearsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05c" +
+	"lock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1" +
+	".Report.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindi" +
+	"ngs\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfi" +
+	"ndings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-" +
+	"\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18" +
+	"\n \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthoritie" +
+	"s\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 " +
+	"\x01(\tR\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04k" +
+	"ind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproble" +
+	"m\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwo" +
+	"rk\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerpr" +
+	"int\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpir" +
+	"esAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github.com" +
+	"/hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv1" +
+	"b\x06proto3\n\xca\x04\n\x18hearsay/v1/sharded.proto\x12\nhearsay.v" +
+	"1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard" +
+	"\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_co" +
+	"py\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsa" +
+	"y.v1.ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLas" +
+	"t\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bis" +
+	"Holder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18" +
+	"\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01" +
+	"(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(" +
+	"\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_" +
+	"equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB" +
+	"<Z:github.com/hearsay-gossip/hearsay/gen/hearsay" +
+	"/v1;hearsayv1b\x06proto3"

@@ -24,13 +24,14 @@ type OwnerPart struct {
 	// 1: the node decodes dense values of member state. 2: after a leave and a
 	// restart, it waits for the members that outlived it. 4: it delivers its
 	// writes to each other zone. 8: it has been unhealthy since its start. 16: it has
-	// neither opened a placement nor turned its lease on. 32: it has. A node
+	// neither opened a placement nor turned its lease on. 32: it has. 64: some
+	// of its services are only in its ServiceList. A node
 	// omits the field if its record has no room for it.
 	Features uint64
 	// The failure domain in which the node runs. Peer selection may prefer the
 	// sender's zone.
 	Zone string
-	// The services of the node. Receivers ignore invalid ones.
+	// The services of the node that fit and are not unhealthy. Receivers ignore invalid ones.
 	Services []Service
 
 	unknown []byte
@@ -274,12 +275,12 @@ func (m *OwnerPart) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(72) {
+		if !budget.EnterItem(80) {
 			return wire.ErrLimit
 		}
 		k := len(m.Services)
 		if k == cap(m.Services) {
-			m.Services = wire.Grow(m.Services, b[start:], 0x42, 72, budget)
+			m.Services = wire.Grow(m.Services, b[start:], 0x42, 80, budget)
 		}
 		m.Services = m.Services[:k+1]
 		if err := m.Services[k].UnmarshalWithin(s, budget); err != nil {
@@ -373,12 +374,12 @@ func (m *OwnerPart) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(72) {
+			if !budget.EnterItem(80) {
 				return wire.ErrLimit
 			}
 			k := len(m.Services)
 			if k == cap(m.Services) {
-				m.Services = wire.Grow(m.Services, b[start:], 0x42, 72, budget)
+				m.Services = wire.Grow(m.Services, b[start:], 0x42, 80, budget)
 			}
 			m.Services = m.Services[:k+1]
 			if err := m.Services[k].UnmarshalWithin(s, budget); err != nil {

@@ -17,6 +17,8 @@ type Service struct {
 	// 4 or 16 bytes in network order. Empty stands for the IP address of the node's
 	// first endpoint.
 	IP []byte
+	// Only in a ServiceList. A record omits unhealthy services instead.
+	Health NodeHealth
 
 	unknown []byte
 }
@@ -35,6 +37,9 @@ func (m *Service) Size() int {
 	}
 	if len(m.IP) > 0 {
 		n += 1 + wire.SizeBytes(len(m.IP))
+	}
+	if m.Health != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Health))
 	}
 	return n
 }
@@ -67,6 +72,13 @@ func (m *Service) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x1a), uint64(n))
 		}
 		b = append(b, m.IP...)
+	}
+	if v := uint64(m.Health); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x20, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x20), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -154,6 +166,19 @@ func (m *Service) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IP = m.IP[:0]
 	}
+	// health
+	if i+1 < len(b) && b[i] == 0x20 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Health = NodeHealth(v)
+	} else {
+		m.Health = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -199,6 +224,13 @@ func (m *Service) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IP = append(m.IP[:0], s...)
+		case 0x20:
+			// health
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Health = NodeHealth(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -214,6 +246,7 @@ func (m *Service) Reset() {
 	m.Name = ""
 	m.Port = 0
 	m.IP = m.IP[:0]
+	m.Health = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -229,6 +262,9 @@ func (m *Service) Equal(o *Service) bool {
 		return false
 	}
 	if !bytes.Equal(m.IP, o.IP) {
+		return false
+	}
+	if m.Health != o.Health {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -257,6 +293,7 @@ func (m *Service) CopyFrom(o *Service) {
 	m.Name = o.Name
 	m.Port = o.Port
 	m.IP = append(m.IP[:0], o.IP...)
+	m.Health = o.Health
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/maphash"
 
+	"github.com/hearsay-gossip/hearsay/internal/records"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/state"
 )
@@ -88,7 +89,11 @@ func (w *writes) checkOwn(n *sim.Node, own *state.Store) error {
 			return fmt.Errorf("wrote %d bytes into field %d, key %q, and has %d bytes there", len(want), slot.Field, slot.Key, len(ch.Value))
 		}
 	}
-	if contents, _ := own.Len(); contents != len(written) {
+	contents, _ := own.Len()
+	if _, ok := own.Get(records.ServiceListSlot); ok {
+		contents-- // the coordinator writes it itself
+	}
+	if contents != len(written) {
 		return fmt.Errorf("wrote %d slots, and has %d", len(written), contents)
 	}
 	for ch := range own.All() {

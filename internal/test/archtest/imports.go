@@ -148,7 +148,7 @@ var importRules = []importRule{
 		because: "real and simulated nodes share it"},
 	{from: "internal/methods", own: []string{"internal/decoding", "internal/errortext", gen, "wire", "state", "membership", "internal/calls"},
 		because: "real and simulated nodes share it"},
-	{from: "internal/nodecore", own: []string{"internal/locks", "internal/logfile", "internal/errortext", gen, "state", "state/replica", "transport", "membership", "gossiper", "internal/address", "internal/diagnosis", "internal/methods", "internal/replicas"},
+	{from: "internal/nodecore", own: []string{"internal/records", "internal/locks", "internal/logfile", "internal/errortext", gen, "state", "state/replica", "transport", "membership", "gossiper", "internal/address", "internal/diagnosis", "internal/methods", "internal/replicas"},
 		because: "real and simulated nodes share it, so it has no socket and no file"},
 	{from: "internal/legacy", own: []string{".", "internal/nodecore", "transport"}, because: "it only adapts interfaces"},
 	{from: "internal/diagnosis", own: []string{gen, "membership", "transport"}, because: "it only turns facts into texts"},

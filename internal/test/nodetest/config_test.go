@@ -63,9 +63,13 @@ var (
 		{"a role that is not UTF-8", func(c *hearsay.Config) { c.Roles = []string{"\xff"} }, "Roles"},
 		{"a long name of a label", func(c *hearsay.Config) { c.Labels = map[string]string{strings.Repeat("k", 97): ""} }, "Labels"},
 		{"a version that is not UTF-8", func(c *hearsay.Config) { c.AppVersion = "\xff" }, "AppVersion"},
-		{"services with long names", func(c *hearsay.Config) {
-			c.Services = map[string]string{longName[:60]: "1", longName[:61]: "1", longName[:62]: "1", longName[:63]: "1"}
-		}, "Services"},
+		{"services beyond the budget", func(c *hearsay.Config) {
+			c.StateBudget, c.Services = 1<<10, map[string]string{}
+			for length := 1; length < 64; length++ {
+				c.Services[longName[:length]] = "1"
+			}
+		}, "StateBudget"},
+		{"a health of no service", func(c *hearsay.Config) { c.ServiceHealth = map[string]hearsay.Health{"": 1} }, "ServiceHealth"},
 		{"a service without port", func(c *hearsay.Config) { c.Services = map[string]string{"http": "10.0.0.7"} }, "Services"},
 		{"a service without name", func(c *hearsay.Config) { c.Services = map[string]string{"": "80"} }, "Services"},
 		{"a large counter", func(c *hearsay.Config) { c.MinCounter = 1<<32 - 1 }, "MinCounter"},

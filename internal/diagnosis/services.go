@@ -1,0 +1,90 @@
+package diagnosis
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// UnavailableServices returns the services that no available member offers, each with the IDs of the members that
+// should. Members that join, leave or have left are not expected to. A view that is not current proves nothing.
+func UnavailableServices(view *membership.View) map[string][]string {
+	if view.Freshness != membership.FreshnessCurrent {
+		return nil
+	}
+	lacking := make(map[string][]string)
+	for m := range view.Members() {
+		if m.Status == membership.StatusUp || m.Status == membership.StatusSuspect {
+			noteUnavailable(lacking, m)
+		}
+	}
+	for m := range view.Gone() {
+		if m.Status == membership.StatusDead {
+			noteUnavailable(lacking, m)
+		}
+	}
+	for m := range view.Members() {
+		if len(lacking) == 0 {
+			break
+		}
+		if m.Available() {
+			for _, s := range m.Services {
+				delete(lacking, s.Name)
+			}
+		}
+	}
+	return lacking
+}
+
+// noteUnavailable adds a member to each of its services that clients do not use.
+func noteUnavailable(lacking map[string][]string, m membership.Member) {
+	for name, health := range m.ServiceHealth {
+		if health == membership.HealthUnhealthy {
+			lacking[name] = append(lacking[name], m.ID)
+		}
+	}
+	if !m.Available() {
+		for _, s := range m.Services {
+			lacking[s.Name] = append(lacking[s.Name], m.ID)
+		}
+	}
+}
+
+// findUnavailableServices adds one finding for all services that have the same members.
+func (f *Facts) findUnavailableServices(l *findings) {
+	lacking := UnavailableServices(f.View)
+	byMembers := make(map[string][]string)
+	for _, name := range slices.Sorted(maps.Keys(lacking)) {
+		members := strings.Join(lacking[name], "\x00")
+		byMembers[members] = append(byMembers[members], name)
+	}
+	for _, names := range byMembers { // tidy sorts them
+		l.add(ServiceUnavailable, "no available member offers "+serviceNames(names),
+			`start one of these members, or repair what "hearsay checks" shows there; to end a drain, run there: hearsay health unreported`+
+				f.serviceFlag(lacking[names[0]][0], names[0]), lacking[names[0]]...)
+	}
+}
+
+// serviceFlag returns the flag that ends the drain of a service, unless the whole member is unavailable.
+func (f *Facts) serviceFlag(id, service string) string {
+	if m, _ := f.View.Get(id); m.Available() {
+		return " -service " + argument(service)
+	}
+	return ""
+}
+
+// OfHiddenServices returns the finding for a node with services that a member of an earlier release cannot see.
+func OfHiddenServices(id, earlier string, services []string) Finding {
+	return Finding{ServicesHidden, []string{id},
+		"has no room in its record for " + serviceNames(services) + ", which members of release 0.3 or earlier cannot see, such as " + earlier,
+		"upgrade these members"}
+}
+
+func serviceNames(names []string) string {
+	if len(names) == 1 {
+		return "the service " + names[0]
+	}
+	return "the services " + List(names)
+}
