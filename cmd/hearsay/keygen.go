@@ -42,8 +42,8 @@ keys, so running it again swaps them back.`,
 		func(r *rotation) error { return r.use(name) })
 	use.Flags().StringVar(&name, "key", "", "`name` of the key to use, which makes the command safe to retry; optional if there are two keys")
 	retire := rotationCommand("retire", " -keep 1a2b3c4d", "3. Remove all keys except the primary key",
-		`Removes the old keys from the file. With -keep, the command fails unless the named key is the
-primary key, and is safe to retry.`,
+		`Removes the old keys from the file. It fails unless the newest key is the primary key. With -keep,
+the named key must be the primary key instead: that is safe to retry, and can roll a rotation back.`,
 		func(r *rotation) error { return r.retire(name) })
 	retire.Flags().StringVar(&name, "keep", "", "`name` of the key to keep")
 	c.AddCommand(add, use, retire,

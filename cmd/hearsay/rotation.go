@@ -26,7 +26,8 @@ type rotation struct {
 // newestComment precedes the name of the newest key in a file.
 const newestComment = "# the newest key is "
 
-var newestLine = regexp.MustCompile(newestComment + `([[:xdigit:]]+)`)
+// newestLine does not match if a key was appended after the comment.
+var newestLine = regexp.MustCompile(newestComment + `([[:xdigit:]]+)(?:\s|#.*)*$`)
 
 // run reads the file, takes a step, and prints the keys and the next step.
 func (r *rotation) run(step func(*rotation) error) (err error) {
@@ -133,12 +134,16 @@ func (r *rotation) use(name string) error {
 		at = 1
 		fmt.Fprintf(r.stdout, "swapped the keys: %s encrypts instead of %s; the same command swaps them back\n", r.name(1), r.name(0))
 	}
+	if r.newest == "" && at > 0 { // the key was added by other means
+		r.newest = r.name(at)
+	}
 	first := r.keys[at]
 	r.keys = append([]udp.Key{first}, slices.Delete(r.keys, at, at+1)...)
 	return nil
 }
 
-// retire removes all keys but the first. If keep is not empty, it must be the name of that one.
+// retire removes all keys but the first. If keep is not empty, it must be the name of that one. Otherwise the
+// first must be the newest.
 func (r *rotation) retire(keep string) error {
 	switch at := r.index(keep); {
 	case keep != "" && at < 0:
@@ -147,8 +152,15 @@ func (r *rotation) retire(keep string) error {
 		return fmt.Errorf("nodes still encrypt with %s, so no key was removed: copy the file to every node after you run: %s", r.name(0), r.command("use", "-key", keep))
 	case keep == "" && len(r.keys) == 1:
 		return errors.New("has only one key: there is nothing to retire")
-	case keep == "" && r.index(r.newest) > 0:
-		fmt.Fprintf(r.stderr, "warning: this has removed the new key %s, and the old key %s stays: to replace it, begin again with \"hearsay keygen add\"\n", r.newest, r.name(0))
+	case keep == "" && r.newest == "":
+		return fmt.Errorf("does not mark any key as new, so no key was removed: if all nodes encrypt with %s and that is the key to keep, run: %s",
+			r.name(0), r.command("retire", "-keep", r.name(0)))
+	case keep == "" && r.name(0) != r.newest:
+		return fmt.Errorf("this would retire the new key %s, because the older key %s encrypts, so no key was removed\n"+
+			"to continue the rotation, run: %s\nto roll it back, once all nodes have this file, run: %s",
+			r.newest, r.name(0), r.command("use", "-key", r.newest), r.command("retire", "-keep", r.name(0)))
+	case r.index(r.newest) > 0:
+		fmt.Fprintf(r.stdout, "rolled back: the new key %s is removed, and the older key %s stays\n", r.newest, r.name(0))
 	}
 	r.keys = r.keys[:1]
 	return nil

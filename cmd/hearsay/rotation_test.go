@@ -1,7 +1,9 @@
 package main
 
 import (
+	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -42,13 +44,61 @@ func TestSecondUseSwapsBackAndSaysSo(t *testing.T) {
 	if got := readKeys(t, "keys"); !slices.Equal(got, keys) {
 		t.Errorf("keys %v, want %v", got, keys)
 	}
-	h.requireFailure(t, exitDone, "removed the new key "+fresh, "keygen", "retire", "-file", "keys")
+	h.requireFailure(t, exitFailure, "would retire the new key "+fresh, "keygen", "retire", "-file", "keys")
 
 	// Other programs write no comment about the newest key.
 	if err := udp.WriteKeyFile("keys", keys...); err != nil {
 		t.Fatal(err)
 	}
 	h.requireFailure(t, exitFailure, "none is marked as new", "keygen", "add", "-file", "keys", "-once")
+}
+
+func TestNoOrderOfStepsRetiresTheNewKey(t *testing.T) {
+	steps := map[string]func(*rotation) error{
+		"add":    func(r *rotation) error { return r.add(false) },
+		"use":    func(r *rotation) error { return r.use("") },
+		"retire": func(r *rotation) error { return r.retire("") },
+	}
+	var explore func(r rotation, newest udp.Key, done []string)
+	explore = func(r rotation, newest udp.Key, done []string) {
+		if !slices.Contains(r.keys, newest) {
+			t.Fatalf("%v has removed the new key", done)
+		}
+		for name, step := range steps {
+			next, newest := r, newest
+			if next.keys = slices.Clone(r.keys); len(done) == 7 || step(&next) != nil {
+				continue
+			}
+			if name == "add" {
+				newest = next.keys[len(next.keys)-1]
+			}
+			explore(next, newest, append(done, name))
+		}
+	}
+	keys := []udp.Key{udp.NewKey(), udp.NewKey()} // the second was added by other means
+	for i, newest := range keys {
+		explore(rotation{keys: keys[:i+1], stdout: io.Discard, stderr: io.Discard}, newest, nil)
+	}
+}
+
+func TestRefusedRetirementNamesBothWays(t *testing.T) {
+	for way, primary := range []int{1, 0} {
+		t.Chdir(t.TempDir())
+		h := thisHost()
+		h.mustRun(t, "keygen", "-file", "keys")
+		h.mustRun(t, "keygen", "add", "-file", "keys")
+		keys := readKeys(t, "keys")
+		_, _, refusal := h.invoke(t, "keygen", "retire", "-file", "keys")
+		h.mustRun(t, strings.Fields(regexp.MustCompile(`run: hearsay (.*)`).FindAllStringSubmatch(refusal, -1)[way][1])...)
+		if got := readKeys(t, "keys"); got[0] != keys[primary] || len(got) != 1+primary {
+			t.Errorf("remedy %d: keys %v, before %v", way, got, keys)
+		}
+		content, _ := os.ReadFile("keys")
+		if err := os.WriteFile("keys", append(content, h.mustRun(t, "keygen")...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		h.requireFailure(t, exitFailure, "does not mark any key as new", "keygen", "retire", "-file", "keys")
+	}
 }
 
 func TestCommandsKeepModeOfFiles(t *testing.T) {

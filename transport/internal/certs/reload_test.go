@@ -119,3 +119,38 @@ func TestReloadNoticesReplacedFilesOfEqualSizeAndTime(t *testing.T) {
 		t.Fatal("the replaced files were not loaded")
 	}
 }
+
+func TestNoOrderOfStepsRemovesTheAuthorityInUse(t *testing.T) {
+	dir := t.TempDir()
+	var authorities, pairs [2]devca.Pair // old and new
+	for i := range pairs {
+		ca, err := devca.New("prod", devca.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		authorities[i] = ca.Pair
+		if pairs[i], err = ca.Issue("a", devca.Options{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	install := func(ca, pair int) {
+		if err := errors.Join(authorities[ca].Write(dir, true), pairs[pair].Write(dir, true)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	install(0, 0)
+	config := Config{CertFile: pairs[0].CertFile(dir), KeyFile: pairs[0].KeyFile(dir), CAFile: authorities[0].CertFile(dir)}
+	store, err := Open(config, transport.LocalNode{NodeID: "a", Cluster: "prod"}.WithDefaults(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	store.onReload = func(*x509.CertPool) {}
+	for _, step := range []struct{ ca, pair int }{{1, 0}, {0, 1}, {1, 1}, {0, 1}, {0, 0}} {
+		before := store.current.Load()
+		install(step.ca, step.pair)
+		store.reload(time.Now())
+		if isLoaded := store.current.Load() != before; isLoaded != (step.ca == step.pair) {
+			t.Errorf("%+v: loaded is %v", step, isLoaded)
+		}
+	}
+}
