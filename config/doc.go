@@ -50,6 +50,10 @@
 // is HEARSAY_ and its name in capitals, with _ for a dot: HEARSAY_UDP_LISTEN.
 // An empty variable counts as not set. Lists are separated by commas.
 //
+// A variable or a flag replaces a whole list, with a warning if that discards entries.
+// HEARSAY_ADD_LABELS=canary=yes and the flag labels+=canary=yes add to it. The file can
+// also be a directory, whose files [Load] merges.
+//
 // # Errors
 //
 // Every number and duration has a unit, a minimum and a maximum.

@@ -10,15 +10,18 @@ import (
 // ones:
 //
 //  1. the defaults
-//  2. the YAML file at path, or none if path is empty
+//  2. the YAML file or the directory at path, or none if path is empty
 //  3. environ, in the form of os.Environ
-//  4. flags, as "key=value" pairs
+//  4. flags, as "key=value" pairs, or "key+=value" to add to a list
+//
+// The .yaml, .yml and .json files of a directory are merged in the order of their
+// names. A later file overrides single values, and adds to lists and maps.
 //
 // Relative file names in all sources are resolved against the directory of the
 // YAML file. Without a file, that is the working directory.
 //
 // Load returns either valid settings or an *Error with all problems. It opens
-// no file but the one at path.
+// no file outside path.
 func Load(path string, environ, flags []string) (*Settings, error) {
 	return public(config.Load(path, environ, flags))
 }

@@ -79,7 +79,8 @@ type Value struct {
 	// run time, Text describes that default instead.
 	Text string
 	// Source is "file:line", the name of an environment variable, "flag" or "default". For a setting that
-	// TCP inherits, it is the key of the other setting, such as "quic.cert_file".
+	// TCP inherits, it is the key of the other setting, such as "quic.cert_file". A merged value has all
+	// its sources: "a.yaml:3 + flag" for a list, or "b.yaml:1 (overrides a.yaml:1)".
 	Source string
 }
 

@@ -38,10 +38,10 @@ func (a *agentFlags) register(set *pflag.FlagSet) {
 		}))
 	flags.setting("id", "node_id", "unique `ID` of the node (default: the host name)")
 	flags.setting("listen", "udp.listen", "`address` to bind for UDP, and by default for TCP, such as 10.0.0.1:7946, or :7946 for all interfaces")
-	flags.StringVar(&a.File, "config", "", "YAML configuration `file`; environment variables and other flags override it")
-	flags.Func("set", "override any setting, as `key=value`, such as zone=eu-1 (repeatable)", func(pair string) error {
+	flags.StringArrayVar(&a.Files, "config", nil, "YAML configuration `file`, or a directory whose files are merged; environment variables and other flags override it")
+	flags.Func("set", "override any setting, as `key=value`, such as zone=eu-1, or add to a list, as in labels+=canary=yes (repeatable)", func(pair string) error {
 		key, _, _ := strings.Cut(pair, "=")
-		a.Names.Record(key, "-set "+key)
+		a.Names.Record(strings.TrimSuffix(key, "+"), "-set "+key)
 		a.Settings = append(a.Settings, pair)
 		return nil
 	})
@@ -79,7 +79,7 @@ func (a *agentFlags) register(set *pflag.FlagSet) {
 func registerParts(flags settingFlags) {
 	flags.entries("handle", "agent.handlers", "handle calls to a method with a program (`name=program`) or a local HTTP service (name=http://127.0.0.1:port/path) (repeatable)")
 	flags.file("schema", "agent.schema", "`directory` of .proto files; the agent uses JSON for their RPCs and topics")
-	flags.entries("health-check", "agent.checks", "add a health check, as `name=target`; the target is a URL, tcp://host:port, a program, or a TTL such as ttl:30s (repeatable)")
+	flags.entries("health-check", "agent.checks", "run a health check, as `name=target`; the target is a URL, tcp://host:port, a program, or a TTL such as ttl:30s (repeatable)")
 	flags.file("changes-file", "agent.changes_file", "persist run-time changes to services, labels, roles and health in this `file` (default changes.json in -data-dir)")
 	flags.setting("expect", "agent.quorum.expect", "take part in the quorum for locks and shards, which forms when this `number` of such members have met; requires -data-dir")
 	flags.entries("placement", "agent.placements", "take part in the placement described by these `fields`, such as name=jobs,shards=4096,copies=2,weight=100,role=worker (repeatable)")

@@ -64,7 +64,7 @@ Observers that run at the same time need different certificates.`
 
 // register adds the flags. The field timeout has the default of -timeout.
 func (c *clusterFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&c.file, "config", "", "join as an observer, using a node's configuration `file`")
+	flags.StringVar(&c.file, "config", "", "join as an observer, using a node's configuration `file` or directory")
 	flags.StringVar(&c.admin, "admin", "", adminHelp)
 	flags.StringVar(&c.id, "id", "", "unique node `ID` of the observer; with TLS it must match the certificate (default: observer- and a random suffix)")
 	flags.StringVar(&c.certFile, "cert", "", "PEM `file` with the observer's certificate (default: cert_file of quic or tcp, with -id as {node_id})")

@@ -37,6 +37,9 @@ var flagSynonyms = map[string][]string{
 	"node-id": {"id"},
 	"encrypt": {"key"},
 	"format":  {"json"},
+
+	"config-file": {"config"},
+	"config-dir":  {"config"},
 }
 
 // suggestCommands returns the subcommands that an unknown name may mean: synonyms, or else similar spellings.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -38,13 +39,42 @@ func (c *agentConfig) directoryOf(key string) string {
 	return c.agent.Directory
 }
 
+// file returns the file or directory with the configuration, or "".
+func (a *agent) file() string {
+	if len(a.Files) == 0 {
+		return ""
+	}
+	return a.Files[len(a.Files)-1]
+}
+
+// unreadFiles returns a warning for each -config that the last one replaces.
+func (a *agent) unreadFiles() (warnings []config.Problem) {
+	for _, name := range a.Files {
+		if name != "" && !isSameFile(name, a.file()) {
+			warnings = append(warnings, config.Problem{Source: "-config " + name, Message: fmt.Sprintf(
+				"is ignored, because -config %q replaces it: to merge files, put them in one directory and give -config DIRECTORY", a.file())})
+		}
+	}
+	return warnings
+}
+
+// checkOutsideConfiguration refuses a file that the agent would write, and read as configuration at its next start.
+func (a *agent) checkOutsideConfiguration(files agentFiles) error {
+	for _, name := range []string{files.state, files.changes, files.kv} {
+		if config.IsFileName(filepath.Base(name)) && isSameFile(filepath.Dir(name), a.file()) {
+			return fmt.Errorf("the agent writes %s, and would then read it as configuration: keep its data in another directory, or in a subdirectory", name)
+		}
+	}
+	return nil
+}
+
 // load reads the file, the environment and the flags, and then further settings.
 func (a *agent) load(further ...string) (*config.Settings, *settings.Agent, error) {
 	flags := slices.Clone(a.Settings)
 	if len(a.Seeds) > 0 {
 		flags = append(flags, "seeds="+strings.Join(a.Seeds, ","))
 	}
-	return settings.Load(a.File, a.Environ, append(flags, further...))
+	return settings.Load(a.file(), a.Environ, append(flags, further...))
 }
 
 // prepare reads the configuration, and prepares the parts.
@@ -69,6 +99,7 @@ func (a *agent) prepare(log *slog.Logger) (*agentConfig, error) {
 func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	s, own, err := a.load()
 	if invalid, ok := errors.AsType[*config.Error](err); ok {
+		invalid.Problems = append(a.unreadFiles(), invalid.Problems...) // a missing setting may be there
 		remedy := a.remedyByFlags(invalid.Problems)
 		a.Names.NameFlags(invalid.Problems)
 		if remedy != "" {
@@ -79,6 +110,7 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 		return nil, err
 	}
 	a.Names.NameFlags(s.Warnings)
+	s.Warnings = append(a.unreadFiles(), s.Warnings...)
 	if s.Transport == "memory" {
 		return nil, errors.New("transport is memory: it connects nodes within one process only; give udp, quic or tcp")
 	}
@@ -94,5 +126,5 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	node, err := s.Config()
 	c := &agentConfig{options: &a.Options, settings: s, agent: own, node: &node, log: log}
 	c.files = a.files(c)
-	return c, errors.Join(err, c.files.checkDistinct())
+	return c, errors.Join(err, c.files.checkDistinct(), a.checkOutsideConfiguration(c.files))
 }

@@ -15,8 +15,8 @@ import (
 
 // Options are the command line and the surroundings of an agent.
 type Options struct {
-	// File has the configuration, or is empty.
-	File    string
+	// Files are the files or directories of all -config flags. The last has the configuration.
+	Files   []string
 	Environ []string
 	// Settings override the file and the environment, as key=value in the order of the command line.
 	Settings []string

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -12,7 +11,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/config"
-	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
 // reloader applies the configuration again while the agent runs.
@@ -111,21 +109,19 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 // read reads the configuration. A pipe that has been read, and a file that an editor has only begun to write, are
 // empty. That would be valid, and remove all services and checks.
 func (l *reloader) read() (*agentConfig, error) {
-	if info, err := os.Stat(l.agent.File); err == nil && (!info.Mode().IsRegular() || isBlank(l.agent.File)) {
-		return nil, fmt.Errorf("%s is empty, or not a regular file: give the agent a file with settings or a comment", l.agent.File)
+	const problem = "%s is empty, or not a regular file: give the agent a file with settings or a comment"
+	if info, err := os.Stat(l.agent.file()); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
+		return nil, fmt.Errorf(problem, l.agent.file())
 	}
 	c, err := l.agent.configuration(l.running.log)
-	if err == nil {
-		c.node.Observer = l.running.node.Observer() // the parts check their settings against the node that runs
+	if err != nil {
+		return nil, err
 	}
-	return c, err
-}
-
-// isBlank reports whether a file has only white space. One that cannot be read gets its error later.
-func isBlank(file string) bool {
-	const limit = 4 << 10
-	text, err := smallfile.ReadText(file, limit)
-	return err == nil && len(bytes.TrimSpace(text)) == 0
+	if empty := c.settings.EmptyFiles(); len(empty) > 0 {
+		return nil, fmt.Errorf(problem, empty[0])
+	}
+	c.node.Observer = l.running.node.Observer() // the parts check their settings against the node that runs
+	return c, nil
 }
 
 // differentSettings returns the keys of the settings whose values have changed.

@@ -10,7 +10,7 @@ import (
 
 // parseAgent is Parse for the agent.
 func parseAgent(name string, source []byte, environ, flags []string) (*Settings, error) {
-	return parse(RealAgent, name, source, environ, flags)
+	return parse(RealAgent, oneFile(name, source), environ, flags)
 }
 
 func TestProgramsRefuseSectionAgent(t *testing.T) {
@@ -24,7 +24,7 @@ func TestProgramsRefuseSectionAgent(t *testing.T) {
 	}
 }
 
-// Kubernetes sets such variables for a service with the name hearsay-agent, and the programs of an agent inherit its own.
+// Kubernetes sets such variables for a service with the name hearsay-agent. All but those two get a warning.
 func TestVariablesOfAgentStopNobodyElse(t *testing.T) {
 	foreign := []string{"HEARSAY_AGENT_PORT=tcp://10.0.0.1:7946", "HEARSAY_AGENT_SERVICE_HOST=10.0.0.1", "HEARSAY_AGENT_HOST=a"}
 	own := slices.Clone(foreign)
@@ -32,7 +32,7 @@ func TestVariablesOfAgentStopNobodyElse(t *testing.T) {
 		own = append(own, row.variable()+"={")
 		foreign = append(foreign, row.variable()+"X=1", strings.Replace(row.variable(), "AGENT_", "", 1)+"=1")
 	}
-	if s, err := Parse("", nil, own, []string{"node_id=a"}); err != nil || len(s.Warnings) > 0 {
+	if s, err := Parse("", nil, own, []string{"node_id=a"}); err != nil || len(s.Warnings) != len(own)-2 {
 		t.Error(s, err)
 	}
 	if _, err := parseAgent("", nil, foreign, []string{"node_id=a"}); err != nil {
@@ -78,7 +78,7 @@ func TestRecords(t *testing.T) {
 		{file: "  jobs: [a=b, a=c]", want: "entry 2: repeats a name"},
 		{file: "  jobs: [[a]]", want: "entry 1: is a list: write its fields"},
 		{file: "  jobs:", want: "has no value"},
-		{flag: "[{name: a", want: "flag: agent.jobs: \"[{name: a\" is not YAML"},
+		{flag: "[{name: a", want: "flag: agent.jobs: \"[{name: …\" is not YAML"},
 	} {
 		r := &reader{table: []Setting{row}, settings: &Settings{agent: []Setting{row}}, places: make(map[string]place)}
 		r.readFile("x.yaml", []byte("agent:\n"+test.file))

@@ -75,7 +75,11 @@ func (r *reader) reportPackage(name, section string, err error) {
 		if !isSet {
 			at.Problem = Problem{Source: name, Field: row.key}
 		}
-		r.reportSetting(row.key, at.Problem, notation.RenameFields(message, r.keysByField(section)))
+		message = notation.RenameFields(message, r.keysByField(section))
+		if sources := sourcesOf(at.entries); len(sources) > 0 && sources[0] != at.where() {
+			message += " (the entries are from " + at.source() + ")"
+		}
+		r.reportSetting(row.key, at.Problem, message)
 	}
 }
 

@@ -41,10 +41,11 @@ type Settings struct {
 	// inherited maps the keys of settings to those from which they have their value.
 	inherited map[string]string
 
-	warned    *sync.Once
-	places    map[string]place
-	directory string
-	shared    *sharedNetwork
+	warned     *sync.Once
+	places     map[string]place
+	directory  string
+	emptyFiles []string
+	shared     *sharedNetwork
 }
 
 // sharedNetwork is the simulated network of a Settings and its copies.
@@ -175,6 +176,12 @@ func (s *Settings) Network() (*memory.Network, error) {
 	}
 	return s.network()
 }
+
+// Directory returns where relative names start: the directory of the configuration files, or "." without one.
+func (s *Settings) Directory() string { return s.directory }
+
+// EmptyFiles returns the files that have only white space.
+func (s *Settings) EmptyFiles() []string { return s.emptyFiles }
 
 // resolvePath resolves a relative file name against the directory of the
 // configuration file.

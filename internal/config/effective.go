@@ -10,16 +10,7 @@ import (
 )
 
 // Value is the effective value of a setting, formatted for display.
-type Value struct {
-	// Key is the name of the setting, such as "udp.listen".
-	Key string
-	// Text is the parsed value, with strings and file names in quotes. If the node computes the default at
-	// run time, Text describes that default instead.
-	Text string
-	// Source is "file:line", the name of an environment variable, "flag" or "default". For a setting that
-	// TCP inherits, it is the key of the other setting, such as "quic.cert_file".
-	Source string
-}
+type Value struct{ Key, Text, Source string }
 
 const sourceDefault = "default"
 
@@ -35,12 +26,8 @@ func (s *Settings) Values() []Value {
 		switch at, isSet := s.places[row.key]; {
 		case s.inherited[row.key] != "":
 			value.Source = s.inherited[row.key]
-		case at.Line > 0:
-			value.Source = fmt.Sprintf("%s:%d", at.Source, at.Line)
-		case at.Source == sourceEnvironment:
-			value.Source = at.Field
 		case isSet:
-			value.Source = at.Source
+			value.Source = at.source()
 		case row.isDefaultComputed && slices.Contains([]string{"", `""`, "0", "0s"}, value.Text):
 			value.Text, _, _ = strings.Cut(strings.ReplaceAll(row.defaultValue, "`", ""), ". ")
 		}

@@ -58,7 +58,7 @@ func TestLikelyMistakesInValuesGetWarnings(t *testing.T) {
 		{variable: "hearsay_cluster=prod", want: "write HEARSAY_CLUSTER"},
 		{variable: "\ufeffHEARSAY_CLUSTER=prod", want: "write HEARSAY_CLUSTER"},
 		{variable: "HEARSAY_KEY_FILE=keys", want: "write HEARSAY_UDP_KEY_FILE or HEARSAY_QUIC_KEY_FILE"},
-		{variable: "HEARSAY_LABELS_SHARD=7", want: "write HEARSAY_LABELS=shard=7"},
+		{variable: "HEARSAY_LABELS_SHARD=7", want: "write HEARSAY_ADD_LABELS=shard=7"},
 		{flags: "labels=a=1 labels=b=2", want: "replaces the list"},
 		{file: `labels: {build: "no. #12", url: "http://x/#top", colour: "#fff", text: "it's 'a b'"}`},
 		{variable: "HEARSAY_LABELS=url=http://x/#top,colour=#fff"},
@@ -75,7 +75,7 @@ func TestLikelyMistakesInValuesGetWarnings(t *testing.T) {
 }
 
 func TestErrorForEntryShowsFormThatWorks(t *testing.T) {
-	for flag, want := range map[string]string{"services.http=8080": "services=http=8080", "labels.a.b=c": "labels=a.b=c", "label.a=b": "labels=a=b"} {
+	for flag, want := range map[string]string{"services.http=8080": "services+=http=8080", "labels.a.b=c": "labels+=a.b=c", "label.a=b": "labels+=a=b"} {
 		if _, err := Parse("", nil, nil, []string{"node_id=a", flag}); err == nil || !strings.Contains(err.Error(), "write "+want+",") {
 			t.Errorf("%s: %v, want %s", flag, err, want)
 		}

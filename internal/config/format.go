@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // FormatDuration formats a duration without zero units: 1m, not 1m0s.
@@ -27,4 +29,12 @@ func formatBytes(n int) string {
 		return strconv.Itoa(n>>10) + "KiB"
 	}
 	return strconv.Itoa(n>>20) + "MiB"
+}
+
+// firstWord abridges a text for a message. The rest may be the arguments of a program, which can be secret.
+func firstWord(text string) string {
+	if word, _, hasMore := strings.Cut(strings.TrimSpace(text), " "); hasMore {
+		text = word + " …"
+	}
+	return notation.Abridge(text)
 }

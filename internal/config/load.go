@@ -1,12 +1,8 @@
 package config
 
 import (
-	"bytes"
-	"errors"
-	"io/fs"
-	"path/filepath"
-
-	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"cmp"
+	"slices"
 )
 
 // Load reads the configuration of a program that is not the agent.
@@ -16,67 +12,57 @@ func Load(path string, environ, flags []string) (*Settings, error) {
 
 // LoadAgent is like Load, but also reads the section agent.
 func LoadAgent(agent AgentTable, path string, environ, flags []string) (*Settings, error) {
-	if path == "" {
-		return parse(agent, "", nil, environ, flags)
-	}
-	source, err := smallfile.Read(path, maxFileBytes)
+	in, err := readInput(path)
 	if err != nil {
-		return nil, &Error{Problems: []Problem{{Source: path, Message: readProblem(err)}}}
+		return nil, err
 	}
-	return parse(agent, path, source, environ, flags)
-}
-
-// readProblem describes why a file cannot be read, and the remedy.
-func readProblem(err error) string {
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return "does not exist: check the name"
-	case errors.Is(err, fs.ErrPermission):
-		return "may not be read by this user: change its mode"
-	}
-	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-		err = pathErr.Err
-	}
-	return "cannot be read: " + err.Error()
+	return parse(agent, in, environ, flags)
 }
 
 // Parse is like Load, but takes the contents of the YAML file. Problems refer to the file by name.
 func Parse(name string, source []byte, environ, flags []string) (*Settings, error) {
-	return parse(nil, name, source, environ, flags)
+	return parse(nil, oneFile(name, source), environ, flags)
 }
 
-func parse(agent AgentTable, name string, source []byte, environ, flags []string) (*Settings, error) {
-	if len(source) > maxFileBytes {
-		return readAll(agent, name, source, environ, flags)
-	}
-	source = smallfile.Text(source)
-	settings, err := readAll(agent, name, source, environ, flags)
-	if err != nil { // valid files are never changed
-		if other := repaired(source); !bytes.Equal(other, source) {
-			return readAll(agent, name, other, environ, flags)
+func parse(agent AgentTable, in input, environ, flags []string) (*Settings, error) {
+	for {
+		s := newSettings(agent, in.directory)
+		r := &reader{table: table(s), settings: s, places: make(map[string]place)}
+		r.readAll(in, environ, flags)
+		if len(r.problems) == 0 {
+			r.warnAboutSections()
+			r.warnAboutTCP()
+			r.warnAboutOthers(in)
+			s.places = r.places
+			return s, nil
+		}
+		if !in.repair(r.problems) {
+			return nil, r.err()
 		}
 	}
-	return settings, err
 }
 
-func readAll(agent AgentTable, name string, source []byte, environ, flags []string) (*Settings, error) {
-	s := newSettings(agent, filepath.Dir(name))
-	r := &reader{table: table(s), settings: s, places: make(map[string]place)}
-	isReadable := name == "" || r.readFile(name, source)
+// repair repairs each file with a problem once, and reports whether there was one. Valid files are never changed.
+func (in input) repair(problems []Problem) (isChanged bool) {
+	for i, f := range in.files {
+		hasProblem := len(in.files) == 1 || slices.ContainsFunc(problems, func(p Problem) bool { return p.Source == f.name })
+		if hasProblem && !f.isRepaired && len(f.content) <= maxFileBytes {
+			in.files[i] = file{name: f.name, content: repaired(f.content), isRepaired: true}
+			isChanged = isChanged || !f.equal(in.files[i])
+		}
+	}
+	return isChanged
+}
+
+func (r *reader) readAll(in input, environ, flags []string) {
+	isReadable := true
+	for _, f := range in.files {
+		isReadable = r.readFile(f.name, f.content) && isReadable
+	}
 	r.readEnvironment(environ)
 	r.readFlags(flags)
 	r.setComputedDefaults()
-	if name == "" {
-		name = "configuration"
-	}
 	if isReadable {
-		r.check(name)
+		r.check(cmp.Or(in.name, "configuration"))
 	}
-	if err := r.err(); err != nil {
-		return nil, err
-	}
-	r.warnAboutSections()
-	r.warnAboutTCP()
-	r.settings.places = r.places
-	return r.settings, nil
 }

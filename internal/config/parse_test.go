@@ -230,7 +230,7 @@ func TestUnreadableFiles(t *testing.T) {
 	dir := t.TempDir()
 	for name, want := range map[string]string{
 		filepath.Join(dir, "none.yaml"): "none.yaml: does not exist: check the name",
-		dir:                             "cannot be read",
+		dir:                             "is a directory without a .yaml",
 	} {
 		_, err := Load(name, nil, nil)
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -33,6 +33,17 @@ func (p Problem) Error() string {
 	return text + ": " + p.Message
 }
 
+// where returns "file:line", the name of a variable, or "flag".
+func (p Problem) where() string {
+	switch {
+	case p.Line > 0:
+		return fmt.Sprintf("%s:%d", p.Source, p.Line)
+	case p.Source == sourceEnvironment:
+		return p.Field
+	}
+	return p.Source
+}
+
 // Error contains all problems of a configuration: first the problems of the
 // file, by line, then of the environment, then of the flags.
 type Error struct {
@@ -82,7 +93,7 @@ func (r *reader) err() error {
 		return slices.Index([]string{sourceEnvironment, sourceFlag}, p.Source)
 	}
 	slices.SortStableFunc(r.problems, func(a, b Problem) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Line, b.Line))
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Source, b.Source), cmp.Compare(a.Line, b.Line))
 	})
 	return &Error{Problems: r.problems}
 }

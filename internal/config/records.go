@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // maxRecords is the largest number of entries in a list of records.
@@ -25,7 +23,7 @@ type RecordForm[T any] struct {
 	Check func(record *T, earlier []T) error
 }
 
-// Records is a list whose entries have several fields.
+// Records is a list whose entries have several fields. When lists merge, the field "name" identifies an entry.
 func Records[T any](key string, field *[]T, form RecordForm[T], description string) Setting {
 	return Setting{
 		key: key, typeName: "list of entries", isList: true, description: description, fields: form.Fields(new(T)),
@@ -36,12 +34,22 @@ func Records[T any](key string, field *[]T, form RecordForm[T], description stri
 			}
 			return "[" + strings.Join(texts, ", ") + "]"
 		},
-		setRecords: func(s *Settings, entries []*yaml.Node, report func(*yaml.Node, string)) {
+		identify: func(s *Settings, i int, _ string) (name, text string) {
+			fields := form.Fields(&(*field)[i])
+			if at := slices.Index(keysOf(fields), "name"); at >= 0 {
+				name = fields[at].get(s)
+			}
+			return name, formatRecord(s, fields)
+		},
+		setRecords: func(s *Settings, entries []entry, report func(Problem, string)) {
 			var all []T
 			for i, entry := range entries {
-				record, where, err := form.read(s, entry, all)
+				record, where, err := form.read(s, entry.node, all)
 				if err != nil {
-					report(where, fmt.Sprintf("entry %d: %v", i+1, err))
+					if entry.at.Line > 0 {
+						entry.at.Line = where.Line
+					}
+					report(entry.at, fmt.Sprintf("entry %d: %v", i+1, err))
 					continue
 				}
 				all = append(all, record)
@@ -97,7 +105,7 @@ func (form RecordForm[T]) pairs(entry *yaml.Node) (pairs []*yaml.Node, err error
 func setField(s *Settings, fields []Setting, isSet map[string]bool, name string, value *yaml.Node) error {
 	i := slices.IndexFunc(fields, func(f Setting) bool { return folded(f.key) == folded(name) })
 	if i < 0 {
-		return fmt.Errorf("%q is not one of the fields %s%s", notation.Abridge(name), strings.Join(keysOf(fields), ", "), suggest(name, keysOf(fields)))
+		return fmt.Errorf("%q is not one of the fields %s%s", firstWord(name), strings.Join(keysOf(fields), ", "), suggest(name, keysOf(fields)))
 	}
 	f := fields[i]
 	if isSet[f.key] {
@@ -130,25 +138,14 @@ func textNode(text string, line int) *yaml.Node {
 }
 
 // applyRecords sets a list of records, or reports the problems of its entries. node is a list, or its only entry.
-func (r *reader) applyRecords(s Setting, node *yaml.Node, at Problem) {
-	r.warnAboutRepetition(s, at)
-	r.places[s.key] = place{Problem: at, isReported: r.places[s.key].isReported}
-	entries := []*yaml.Node{node}
-	if node.Kind == yaml.SequenceNode {
-		entries = node.Content
-	}
+func (r *reader) applyRecords(s Setting, node *yaml.Node, at origin) {
 	switch {
 	case isNull(node):
-		r.reportSetting(s.key, at, "has no value: give its entries, or remove the line")
-	case len(entries) > maxRecords:
-		r.reportSetting(s.key, at, fmt.Sprintf("has %d entries: give at most %d", len(entries), maxRecords))
+		r.reportSetting(s.key, at.Problem, "has no value: give its entries, or remove the line")
+	case node.Kind == yaml.SequenceNode:
+		r.applyEntries(s, node.Content, at)
 	default:
-		s.setRecords(r.settings, entries, func(where *yaml.Node, message string) {
-			if at.Line > 0 {
-				at.Line = where.Line
-			}
-			r.reportSetting(s.key, at, message)
-		})
+		r.applyEntries(s, []*yaml.Node{node}, at)
 	}
 }
 
@@ -160,7 +157,7 @@ func recordsIn(text string) (*yaml.Node, error) {
 	}
 	node, ok := flowNode(text)
 	if !ok {
-		return nil, fmt.Errorf("%q is not YAML or JSON: write it like [{name: value, other: \"a, b\"}], and check the quotes", notation.Abridge(text))
+		return nil, fmt.Errorf("%q is not YAML or JSON: write it like [{name: value, other: \"a, b\"}], and check the quotes", firstWord(text))
 	}
 	for i, entry := range node.Content {
 		if node.Kind == yaml.SequenceNode && entry.Kind == yaml.ScalarNode && strings.HasPrefix(strings.TrimSpace(entry.Value), "{") {

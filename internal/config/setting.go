@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
@@ -43,7 +41,9 @@ type Setting struct {
 	get func(s *Settings) string
 	// A list of records has the settings of one entry in fields, and setRecords in place of set.
 	fields     []Setting
-	setRecords func(s *Settings, entries []*yaml.Node, report func(where *yaml.Node, message string))
+	setRecords func(s *Settings, entries []entry, report func(at Problem, message string))
+	// identify returns the name and the text of entry i of a list, which was just set from value.
+	identify func(s *Settings, i int, value string) (name, text string)
 }
 
 // WithDefault describes a default that is computed from other settings.
@@ -88,6 +88,11 @@ func (s Setting) variable() string {
 	return variablePrefix + strings.ToUpper(strings.ReplaceAll(s.key, ".", "_"))
 }
 
+// addVariable returns the name of the environment variable that adds to a list.
+func (s Setting) addVariable() string {
+	return addPrefix + strings.TrimPrefix(s.variable(), variablePrefix)
+}
+
 // setOne returns a set function that parses one value.
 func setOne[T any](field *T, parse func(string) (T, error)) func(*Settings, []string) error {
 	return func(s *Settings, values []string) error {
@@ -108,6 +113,9 @@ func Parsed[T any](key, typeName string, parse func(string) (T, error), field *T
 func List[T any](key, typeName string, parse func(string) (T, error), field *[]T, description string) Setting {
 	return Setting{
 		key: key, typeName: typeName, isList: true, description: description, get: getOne(field, formatList),
+		identify: func(_ *Settings, i int, _ string) (name, text string) {
+			return strconv.Quote(fmt.Sprint((*field)[i])), ""
+		},
 		set: func(s *Settings, values []string) error {
 			all := make([]T, 0, len(values))
 			for i, text := range values {
@@ -130,7 +138,7 @@ func Text(key string, minBytes, maxBytes int, field *string, description string)
 		min: fmt.Sprint(minBytes), max: fmt.Sprintf("%d bytes", maxBytes),
 		set: setOne(field, func(value string) (string, error) {
 			if len(value) < minBytes || len(value) > maxBytes {
-				return "", fmt.Errorf("%q has %d bytes: give %d to %d", notation.Abridge(value), len(value), minBytes, maxBytes)
+				return "", fmt.Errorf("%q has %d bytes: give %d to %d", firstWord(value), len(value), minBytes, maxBytes)
 			}
 			return value, nil
 		}),
@@ -320,6 +328,10 @@ func AcceptAny(text string) (string, error) { return text, nil }
 func NamedTexts(key string, field *map[string]string, description string) Setting {
 	return Setting{
 		key: key, typeName: "names with text", isList: true, hasNames: true, isText: true, description: description, get: getOne(field, formatNames),
+		identify: func(_ *Settings, _ int, pair string) (name, text string) {
+			name, _, _ = strings.Cut(pair, "=")
+			return strconv.Quote(name), pair
+		},
 		set: func(s *Settings, values []string) error {
 			all := make(map[string]string, len(values))
 			for _, pair := range values {

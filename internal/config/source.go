@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"io"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -18,7 +17,7 @@ type reader struct {
 	table    []Setting
 	byKey    map[string]Setting
 	problems []Problem
-	// places contains the settings that a source has set. The last source counts.
+	// places contains the settings that a source has set. Each has the last source.
 	places map[string]place
 }
 
@@ -29,6 +28,12 @@ type place struct {
 	isReported bool
 	// values are the texts that the source has given.
 	values []string
+	// entries are those of a list, from all sources that count.
+	entries []entry
+	// isOnlyAdded is true for a list that sources have added to, and none has set.
+	isOnlyAdded bool
+	// overridden are the places at which earlier files have another value.
+	overridden []string
 }
 
 // isSet reports whether a setting has a value from a source, valid or not.
@@ -56,26 +61,53 @@ func (r *reader) find(key string) (Setting, bool) {
 }
 
 // apply sets one setting, or reports the problem of its values.
-func (r *reader) apply(s Setting, values []string, at Problem) {
+func (r *reader) apply(s Setting, values []string, at origin) {
 	values = s.cleaned(values)
-	r.warnAboutRepetition(s, at)
-	if err := s.set(r.settings, values); err != nil {
-		r.reportSetting(s.key, at, err.Error())
+	var isValid bool
+	if s.isList {
+		isValid = r.applyEntries(s, textNodes(values), at)
+	} else {
+		isValid = r.applyValue(s, values, at)
+	}
+	if !isValid {
 		return
 	}
 	for _, value := range values[:min(len(values), maxSuggestions)] {
-		r.warnAboutText(s, value, at)
+		r.warnAboutText(s, value, at.Problem)
 	}
-	r.places[s.key] = place{Problem: at, isReported: r.places[s.key].isReported, values: values}
+}
+
+func textNodes(values []string) (nodes []*yaml.Node) {
+	for _, value := range values {
+		nodes = append(nodes, textNode(value, 0))
+	}
+	return nodes
+}
+
+// addition is a variable or a flag that adds to a list.
+type addition struct {
+	list  Setting
+	at    Problem
+	value string
+}
+
+// add applies the additions of a source. They follow its other settings, so that their position does not matter.
+func (r *reader) add(additions []addition) {
+	for _, a := range additions {
+		r.applyText(a.list, origin{a.at, adding, a.value})
+	}
 }
 
 // applyText sets one setting to the value of a variable or a flag.
-func (r *reader) applyText(s Setting, value string, at Problem) {
+func (r *reader) applyText(s Setting, at origin) {
+	if at.mode == replacing && (at.typed == "[]" || at.typed == "{}") {
+		at.mode = clearing
+	}
 	if s.fields == nil {
-		r.warnAboutSeeds(s, value, at)
-		r.apply(s, s.split(value), at)
-	} else if node, err := recordsIn(value); err != nil {
-		r.reportSetting(s.key, at, err.Error())
+		r.warnAboutSeeds(s, at.typed, at.Problem)
+		r.apply(s, s.split(at.typed), at)
+	} else if node, err := recordsIn(at.typed); err != nil {
+		r.reportSetting(s.key, at.Problem, err.Error())
 	} else {
 		r.applyRecords(s, node, at)
 	}
@@ -88,47 +120,12 @@ func (r *reader) reportSetting(key string, at Problem, message string) {
 	r.report(at, message)
 }
 
-// variablePrefix is the prefix of all environment variables of hearsay.
-const variablePrefix = "HEARSAY_"
-
-// readEnvironment reads variables in the form of os.Environ. An empty variable
-// counts as not set. An unknown variable is a problem only if its name
-// resembles the name of a setting. Schedulers also set variables such as
-// HEARSAY_PORT, for a service with the name hearsay.
-func (r *reader) readEnvironment(environ []string) {
-	variables := make([]string, len(r.table))
-	for i, s := range r.table {
-		variables[i] = s.variable()
-	}
-
-	for _, entry := range environ {
-		name, value, ok := strings.Cut(entry, "=")
-		if !ok || value == "" {
-			continue
-		}
-		at := Problem{Source: sourceEnvironment, Field: name}
-		if !strings.HasPrefix(name, variablePrefix) {
-			r.warnAboutVariable(at, value)
-			continue
-		}
-		isSimilar := func(variable string) bool { return editDistance(strings.ToLower(name), strings.ToLower(variable)) <= 2 }
-		if i := slices.Index(variables, name); i >= 0 {
-			r.applyText(r.table[i], value, at)
-		} else if i := slices.IndexFunc(variables, isSimilar); i >= 0 && r.table[i].section() == agentSection {
-			// It may be a variable of a deployment that is older than the section, such as HEARSAY_AGENT_HOST.
-			r.warn(at, "is not a setting, and has no effect: did you mean %s?", variables[i])
-		} else if i >= 0 {
-			r.report(at, "is not a setting, did you mean "+variables[i]+"?")
-		} else {
-			r.warnAboutVariable(at, value)
-		}
-	}
-}
-
-// readFlags reads "key=value" pairs.
+// readFlags reads "key=value" and "key+=value" pairs.
 func (r *reader) readFlags(pairs []string) {
+	var additions []addition
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, "=")
+		key, isAdding := strings.CutSuffix(key, "+")
 		at := Problem{Source: sourceFlag, Field: key}
 		s, known := r.find(key)
 		switch {
@@ -140,10 +137,15 @@ func (r *reader) readFlags(pairs []string) {
 			r.report(at, "is not a setting: write "+r.entryForm(key, value)+", and further entries after commas")
 		case !known:
 			r.report(at, "is not a setting"+suggest(key, keysOf(r.table)))
+		case isAdding && !s.isList:
+			r.report(at, "has one value, so nothing can be added: write "+r.flag(s.key+"="+value))
+		case isAdding:
+			additions = append(additions, addition{s, at, value})
 		default:
-			r.applyText(s, value, at)
+			r.applyText(s, origin{at, replacing, value})
 		}
 	}
+	r.add(additions)
 }
 
 // cleaned returns values without spaces and quotes around them, and the entries of a list one by one. Texts stay

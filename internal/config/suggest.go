@@ -47,16 +47,21 @@ func (r *reader) suggestion(section, field string) string {
 // suggest returns `, did you mean "x"?` for the candidate closest to word, or
 // "" if none is close.
 func suggest(word string, candidates []string) string {
-	best, distance := "", max(2, len(word)/3)+1
+	if best := closest(word, candidates, max(2, len(word)/3)); best != "" {
+		return fmt.Sprintf(", did you mean %q?", best)
+	}
+	return ""
+}
+
+// closest returns the candidate that is closest to word in any case, or "" if all need more than maxEdits.
+func closest(word string, candidates []string, maxEdits int) string {
+	best, distance := "", maxEdits+1
 	for _, candidate := range candidates {
-		if d := editDistance(strings.ToLower(word), candidate); d < distance {
+		if d := editDistance(strings.ToLower(word), strings.ToLower(candidate)); d < distance {
 			best, distance = candidate, d
 		}
 	}
-	if best == "" {
-		return ""
-	}
-	return fmt.Sprintf(", did you mean %q?", best)
+	return best
 }
 
 // editDistance returns the optimal string alignment distance of a and b: the
@@ -98,11 +103,11 @@ func (r *reader) entryOf(key string) (list Setting, entry string, ok bool) {
 	return list, entry, ok && list.hasNames && entry != ""
 }
 
-// entryForm returns the flag labels=shard=7 for labels.shard=7, or "" for a key of another form.
+// entryForm returns the flag labels+=shard=7 for labels.shard=7, or "" for a key of another form.
 func (r *reader) entryForm(key, value string) string {
 	list, entry, ok := r.entryOf(key)
 	if !ok {
 		return ""
 	}
-	return list.key + "=" + entry + "=" + value
+	return list.key + "+=" + entry + "=" + value
 }

@@ -23,7 +23,7 @@ func (r *reader) setTCPDefaults() {
 	}
 	s.inherited = make(map[string]string)
 	for _, row := range r.table {
-		if row.section() == "tcp" && !r.isSet(row.key) {
+		if row.section() == "tcp" && (!r.isSet(row.key) || r.places[row.key].isOnlyAdded) {
 			r.inherit(row)
 		}
 	}
@@ -32,7 +32,8 @@ func (r *reader) setTCPDefaults() {
 	}
 }
 
-// inherit gives a setting of TCP the value and the place of the first of its origins that is set.
+// inherit gives a setting of TCP the value and the place of the first of its origins that is set. Entries that
+// were added to it stay.
 func (r *reader) inherit(row Setting) {
 	origins := r.originsOf(row.key)
 	i := slices.IndexFunc(origins, r.isSet)
@@ -40,6 +41,7 @@ func (r *reader) inherit(row Setting) {
 		return
 	}
 	at := r.places[origins[i]]
+	at.values = slices.Concat(at.values, r.places[row.key].values)
 	r.places[row.key], r.settings.inherited[row.key] = at, origins[i]
 	if at.isReported {
 		return

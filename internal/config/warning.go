@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
@@ -19,12 +21,30 @@ func (r *reader) warn(at Problem, format string, args ...any) {
 	r.settings.Warnings = append(r.settings.Warnings, at)
 }
 
-// warnAboutRepetition warns if the file or the flags set a setting for the second time.
+// warnAboutRepetition warns if a file sets a setting for the second time.
 func (r *reader) warnAboutRepetition(s Setting, at Problem) {
-	if last := r.places[s.key]; last.Line > 0 && at.Line > 0 {
-		r.warn(at, "replaces the value on line %d: keep one", last.Line)
-	} else if s.isList && last.Source == sourceFlag {
-		r.warn(at, "replaces the list of an earlier flag: give all entries in one, with commas between them")
+	last := r.places[s.key]
+	if last.Source != at.Source {
+		return
+	}
+	r.warn(at, "replaces the value on line %d: keep one", last.Line)
+}
+
+// warnAboutOutside warns about settings beside own, the section hearsay of a file. They count as an application's.
+func (r *reader) warnAboutOutside(name string, file, own *yaml.Node) {
+	if own == file || isNull(own) {
+		return
+	}
+	for i := 0; i+1 < len(file.Content); i += 2 {
+		key := file.Content[i]
+		isSameKey := func(other *yaml.Node) bool { return folded(other.Value) == folded(key.Value) }
+		switch at := (Problem{Source: name, Line: key.Line, Field: key.Value}); {
+		case file.Content[i+1] == own:
+		case folded(key.Value) == "hearsay":
+			r.warn(at, "has no effect, because the file has this section twice: join the two")
+		case r.settings.isForAgent() && r.isTopLevel(key.Value) && !slices.ContainsFunc(resolveAlias(own).Content, isSameKey):
+			r.warn(at, "has no effect outside the section hearsay: move it there, or if it is another program's, set it there too")
+		}
 	}
 }
 
@@ -110,25 +130,3 @@ func (r *reader) warnAboutSeeds(s Setting, text string, at Problem) {
 
 // isInvisible reports whether people cannot see a character, or take it for a space. Some scripts need the joiners.
 func isInvisible(r rune) bool { return !unicode.IsPrint(r) && !unicode.Is(unicode.Join_Control, r) }
-
-// warnAboutVariable warns about a variable that is no setting, if it was probably meant as one: it has another case or
-// stray characters, lacks its section, or names one label.
-func (r *reader) warnAboutVariable(at Problem, value string) {
-	name := strings.TrimFunc(strings.TrimPrefix(strings.TrimFunc(at.Field, notation.IsSpace), "export "), notation.IsSpace)
-	rest, ok := strings.CutPrefix(strings.ToUpper(name), variablePrefix)
-	if !ok {
-		return
-	}
-	var meant []string
-	for _, s := range r.table {
-		switch entry, isEntry := strings.CutPrefix(variablePrefix+rest, s.variable()+"_"); {
-		case folded(rest) == folded(strings.ReplaceAll(s.key, ".", "")), folded(rest) == folded(strings.TrimPrefix(s.key, s.section()+".")) && s.section() != "memory" && s.section() != agentSection:
-			meant = append(meant, s.variable())
-		case s.hasNames && isEntry:
-			meant = append(meant, s.variable()+"="+strings.ToLower(entry)+"="+notation.Abridge(value))
-		}
-	}
-	if len(meant) > 0 {
-		r.warn(at, "is not a setting, and has no effect: write %s", strings.Join(meant, " or "))
-	}
-}

@@ -31,6 +31,7 @@ func (r *reader) readFile(name string, source []byte) bool {
 	if err := decodeContent(decoder, &document); errors.Is(err, io.EOF) {
 		if source != nil && len(bytes.TrimSpace(source)) == 0 { // as a failed template leaves it
 			r.warn(Problem{Source: name}, "is empty, and sets nothing: if that is intended, add a comment to it")
+			r.settings.emptyFiles = append(r.settings.emptyFiles, name)
 		}
 		return true
 	} else if err != nil {
@@ -52,6 +53,7 @@ func (r *reader) readFile(name string, source []byte) bool {
 		r.problems = append(r.problems, problem)
 		return false
 	}
+	r.warnAboutOutside(name, document.Content[0], own)
 	return r.readMapping(name, "", own)
 }
 
@@ -176,6 +178,12 @@ func (r *reader) sections() []string {
 	return transportNames
 }
 
+// isTopLevel reports whether a file can begin with a key.
+func (r *reader) isTopLevel(key string) bool {
+	_, isSetting := r.find(key)
+	return isSetting || folded(key) == "hearsay" || slices.Contains(r.sections(), folded(key))
+}
+
 // readValue reads the value of one setting.
 func (r *reader) readValue(at Problem, section string, node *yaml.Node) {
 	s, known := r.find(at.Field)
@@ -190,8 +198,9 @@ func (r *reader) readValue(at Problem, section string, node *yaml.Node) {
 		r.report(at, message)
 		return
 	}
+	r.warnAboutRepetition(s, at)
 	if s.fields != nil {
-		r.applyRecords(s, resolveAlias(node), at)
+		r.applyRecords(s, resolveAlias(node), r.inFile(s, at))
 		return
 	}
 	values, message := scalars(s, resolveAlias(node))
@@ -202,7 +211,7 @@ func (r *reader) readValue(at Problem, section string, node *yaml.Node) {
 	for _, text := range append([]*yaml.Node{node}, node.Content[:min(len(node.Content), maxSuggestions)]...) {
 		r.warnAboutSeeds(s, text.Value, at)
 	}
-	r.apply(s, values, at)
+	r.apply(s, values, r.inFile(s, at))
 }
 
 // scalars returns the values of a setting as texts, or the problem of its type.

@@ -23,7 +23,7 @@ import (
 )
 
 // role is the environment variable that makes the test binary the example ("main") or a member with a cut ("member").
-const role = "HEARSAY_EXAMPLE_ROLE"
+const role = "EXAMPLE_ROLE"
 
 func TestMain(m *testing.M) {
 	switch os.Getenv(role) {

@@ -26,7 +26,7 @@ import (
 )
 
 // variable is an environment variable of the members.
-const variable = "HEARSAY_EXAMPLE_MEMBER"
+const variable = "EXAMPLE_MEMBER"
 
 // Values for the pause tolerance of a cluster.
 const (

@@ -1,8 +1,6 @@
 package settings
 
 import (
-	"path/filepath"
-
 	"github.com/hearsay-gossip/hearsay/internal/config"
 )
 
@@ -10,12 +8,13 @@ import (
 func Load(path string, environ, flags []string) (*config.Settings, *Agent, error) {
 	var a *Agent
 	node, err := config.LoadAgent(func() []config.Setting {
-		a = &Agent{Directory: filepath.Dir(path)}
+		a = new(Agent)
 		return a.Table()
 	}, path, environ, flags)
 	if err != nil {
 		return nil, nil, err
 	}
+	a.Directory = node.Directory()
 	a.Service.ChangesFile = node.Expand(a.Service.ChangesFile)
 	a.Quorum.Dir = node.Expand(a.Quorum.Dir)
 	return node, a, nil

@@ -505,6 +505,7 @@ var suites = []suite{
 		{"lock of a silent client", "internal/operate/lending/loan.go", "func (l *loan) expire(", "return", "TestAgentKeepsTheLockOfASilentClientForItsLease"},
 		{"release of a client's lock", "internal/operate/lending/lender.go", "func (l *Lender) Release(", "return", "TestLockIsHandedOverWithoutAWait"},
 		{"drain of an agent", "internal/operate/stopping/stopping.go", "func Stop(", "return node.Leave(context.Background())", "TestEachStopDrainsAndNoRestartKeepsThat"},
+		{"mark of the new key", "cmd/hearsay/rotation.go", "func (r *rotation) retire(", "r.newest = r.name(0)", "TestNoOrderOfStepsRetiresTheNewKey"},
 		{"inheritance of TCP's settings", "internal/config/tcp.go", "func (r *reader) inherit(", "return", "TestCheckOfAnAgentOverTCP"},
 		{"servers on the port of TCP", "internal/agent/ports.go", "func overlaps(", "return false", "TestCheckOfAnAgentOverTCP"},
 		{"exit code after a loss", "internal/agent/stop.go", "func (r *runningAgent) outcome(", "return nil", "TestEachStopReportsLostWrites"},
@@ -567,6 +568,11 @@ var suites = []suite{
 		{"dns: limit of a lookup", "internal/agent/dns/zone.go", "func (z *zone) lookup(", "limit = 1 << 30", "TestLargeAnswers"},
 		{"dns: labels with a hash", "internal/agent/dns/label.go", "func Label(", "return strings.ToLower(name)", "TestLabels"},
 		{"dns: limit of connections", "internal/agent/dns/sockets.go", "func (s *Sockets) admit(", "return", "TestSilentConnectionsKeepNoClientOut"},
+	}},
+	{"internal/config", []mechanism{
+		{"merging of configuration files", "internal/config/merge.go", "func (r *reader) inFile(", "return origin{Problem: at}", "TestDirectoryMerges"},
+		{"warning about discarded entries", "internal/config/merge.go", "func (r *reader) warnAboutLoss(", "return", "TestOverrideThatDiscardsNamesFormThatAdds"},
+		{"warning about variables without effect", "internal/config/environment.go", "func (r *reader) reportVariable(", "return", "TestOverridesWithoutEffectAreReported"},
 	}},
 	{"internal/httpserver", []mechanism{
 		{"access: time for a first request", "internal/httpserver/listener.go", "func newLimitedListener(", "grace = 0", "TestNewConnectionHasTimeForItsRequest"},

@@ -16,7 +16,7 @@ import (
 
 // prefixVariable is the environment variable with the prefix of the names of all namespaces. With it,
 // .ci/net-test removes the namespaces of a test that was killed.
-const prefixVariable = "HEARSAY_NET_TEST_PREFIX"
+const prefixVariable = "NET_TEST_PREFIX"
 
 // needLab ends the test unless this machine can create a lab.
 func needLab(t *testing.T) {
