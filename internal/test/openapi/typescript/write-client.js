@@ -4,7 +4,7 @@
 import { readFileSync } from "node:fs";
 
 // Fields with these names hold the user's own JSON, or counters that are not described one by one.
-const untyped = ["json", "value", "set"];
+const untyped = ["json", "value", "set", "stats"];
 
 // fieldsOf yields the type of each field within a value.
 function* fieldsOf(value, type) {
