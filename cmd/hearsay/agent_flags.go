@@ -86,6 +86,7 @@ func registerParts(flags settingFlags) {
 	flags.entries("on-event", "agent.on_event", "run a `program` when members change; add a filter to select changes and members, as in 'joined,left,role=web: ./reload' (repeatable)")
 	flags.entries("on-message", "agent.on_message", "run a program for each message of a topic, and when it may have missed some (`topic=program`) (repeatable)")
 	flags.setting("dns", "agent.dns", "serve DNS records for available members at this `address`; a bare port, such as 8600, binds to loopback")
+	flags.list("dns-allow", "agent.dns_allow", "serve DNS records over UDP to these `networks`, such as private,192.0.2.0/24 (repeatable; default private)")
 	flags.setting("dns-domain", "agent.dns_domain", "DNS `domain` to serve with -dns (default hearsay.internal)")
 	flags.setting("admin-group", "agent.admin_group", "give this Unix `group` access to the admin socket")
 	flags.setting("read-only", "agent.read_only", "serve a read-only admin API at this additional `address`")

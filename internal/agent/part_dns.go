@@ -2,20 +2,31 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"slices"
+	"strings"
+	"syscall"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/dns"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 )
 
+// dnsWarningInterval is the least time between two warnings about clients outside of the allowed networks.
+const dnsWarningInterval = 10 * time.Minute
+
 // dnsPart serves DNS records for the members.
 type dnsPart struct {
 	settings.Access
 	sockets *dns.Sockets
+	// warnedAt is used only by isAllowed.
+	warnedAt time.Time
 }
 
 func (p *dnsPart) prepare(c *agentConfig) error {
@@ -29,24 +40,57 @@ func (p *dnsPart) prepare(c *agentConfig) error {
 // logNames tells the operator the labels that DNS has for those names of this node that it cannot spell.
 func (*dnsPart) logNames(c *agentConfig) {
 	for _, name := range slices.Concat([]string{c.node.NodeID}, c.node.Roles, slices.Sorted(maps.Keys(c.node.Services))) {
-		if label := dns.Label(name); label != name {
-			c.log.Info("a name is spelled differently in DNS", "name", name, "label", label)
+		if !dns.IsSpellable(name) {
+			c.log.Info("a name is spelled differently in DNS", "name", name, "label", dns.Label(name))
 		}
 	}
 }
 
 func (p *dnsPart) open(ctx context.Context, h Host) (_ io.Closer, err error) {
 	if p.sockets, err = dns.Listen(ctx, dns.Network{ListenPacket: h.ListenPacket, Listen: h.ListenPublic}, p.DNS); err != nil {
-		return nil, fmt.Errorf("-dns: %w: give an address of this host with a port that is free for UDP and TCP, such as 8600", err)
+		return nil, fmt.Errorf("-dns: %w: %s", err, dnsRemedy(p.DNS, err))
 	}
 	return p.sockets, nil
+}
+
+// dnsRemedy says what to do if the sockets cannot be opened.
+func dnsRemedy(address netip.AddrPort, err error) string {
+	const firstUnprivilegedPort = 1024
+	switch {
+	case errors.Is(err, fs.ErrPermission) && address.Port() < firstUnprivilegedPort:
+		return "a port below 1024 needs a privilege: use port 8600 and let your resolver forward to it, or with systemd add " +
+			"AmbientCapabilities=CAP_NET_BIND_SERVICE and CapabilityBoundingSet=CAP_NET_BIND_SERVICE to the unit"
+	case errors.Is(err, syscall.EADDRINUSE) && address.Port() == 53:
+		return "another DNS server, such as systemd-resolved or dnsmasq, has this port: give one address of this host that it " +
+			"does not use, or use port 8600 and let it forward to that"
+	}
+	return "give an address of this host with a port that is free for UDP and TCP, such as 8600"
 }
 
 func (*dnsPart) start(context.Context, *runningAgent) error { return nil }
 
 func (p *dnsPart) serve(ctx context.Context, r *runningAgent) error {
+	p.sockets.IsAllowed = func(client netip.Addr) bool { return p.isAllowed(r.log, client) }
 	p.sockets.Serve(ctx, r.node, p.DNSDomain)
 	return nil
+}
+
+// isAllowed reports whether a client gets records over UDP. If not, it tells the operator, because a client that does not
+// retry over TCP sees only an empty answer.
+func (p *dnsPart) isAllowed(log *slog.Logger, client netip.Addr) bool {
+	if slices.ContainsFunc(p.DNSAllow, func(n settings.Network) bool { return n.Contains(client) }) {
+		return true
+	}
+	if time.Since(p.warnedAt) >= dnsWarningInterval {
+		p.warnedAt = time.Now()
+		var networks []string
+		for _, n := range p.DNSAllow {
+			networks = append(networks, n.String())
+		}
+		log.Warn("a DNS client outside of agent.dns_allow gets records only over TCP", "client", client.String(),
+			"remedy", "if you trust it, restart with -dns-allow "+strings.Join(append(networks, client.String()), ","))
+	}
+	return false
 }
 
 func (p *dnsPart) announce(log *slog.Logger) {

@@ -357,8 +357,8 @@ func namedAddresses(key string, field *map[string]string, description string) Se
 	return s
 }
 
-// parsePrefix is a parse function for a list of address prefixes.
-func parsePrefix(value string) (netip.Prefix, error) {
+// ParsePrefix is a parse function for a list of address prefixes.
+func ParsePrefix(value string) (netip.Prefix, error) {
 	if a, err := netip.ParseAddr(strings.Trim(value, "[]")); err == nil {
 		return a.Prefix(a.BitLen())
 	}

@@ -52,9 +52,9 @@ func inboxSlots(section string, field *int) Setting {
 // filter returns the settings allow and deny, which every transport has.
 func filter(section string, field *transport.Filter) []Setting {
 	return []Setting{
-		List(section+".allow", "list of prefixes", parsePrefix, &field.Allow,
+		List(section+".allow", "list of prefixes", ParsePrefix, &field.Allow,
 			"Addresses that the node may communicate with. An empty list allows everything not in `deny`."),
-		List(section+".deny", "list of prefixes", parsePrefix, &field.Deny,
+		List(section+".deny", "list of prefixes", ParsePrefix, &field.Deny,
 			"Addresses that the node never communicates with. Takes precedence over `allow`."),
 	}
 }

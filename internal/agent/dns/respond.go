@@ -19,6 +19,8 @@ const (
 	headerBytes      = 12
 	// minRecordBytes is the size of an A record, the smallest one.
 	minRecordBytes = 16
+	// maxPointer is the last offset in a message to which a compressed name can refer.
+	maxPointer = 1<<14 - 1
 )
 
 // route is the way on which a query has come.
@@ -26,15 +28,15 @@ type route int
 
 const (
 	overTCP route = iota
-	// overLocalUDP is for queries from a loopback address, and overUDP for all others.
-	overLocalUDP
+	// overAllowedUDP is for queries from loopback and the allowed networks, and overUDP for all others.
+	overAllowedUDP
 	overUDP
 )
 
 // respond returns the answer to a query, or nil if it gets none.
 //
-// The sender of a datagram from another host may be forged. So its answer is never larger than the query: where records
-// would be, it has the bit TC, which sends the client to TCP.
+// The sender of a datagram may be forged. So the answer to another network is never larger than the query: where
+// records would be, it has the bit TC, which sends the client to TCP.
 func (z *zone) respond(packet []byte, by route) []byte {
 	var query dns.Msg
 	err := query.Unpack(packet)
@@ -145,19 +147,19 @@ func (z *zone) fill(answer *dns.Msg, by route, size int) {
 	}
 }
 
-// fit removes the records that exceed size, and rotates the others for clients that use only the first one.
+// fit removes the records that exceed size, and shuffles the others.
 //
 // The addresses of targets are optional, so their loss is no truncation (RFC 2181, section 9). Nor is any loss over TCP:
 // the client has no better way to ask.
 func (z *zone) fit(answer *dns.Msg, by route, size int) {
 	required, isTruncated := len(answer.Answer)+len(answer.Ns), answer.Truncated
 	answer.Truncate(size)
+	z.order.shuffle(answer.Answer)
+	if size > maxPointer {
+		answer.Truncate(size) // the order decides which names of targets can be compressed
+	}
 	answer.Truncated = isTruncated || by != overTCP && len(answer.Answer)+len(answer.Ns) < required
 	answer.Compress = true
-	if n := len(answer.Answer); n > 1 && answer.Answer[0].Header().Rrtype != dns.TypeSRV { // clients of SRV choose for themselves
-		first := int(z.turn.Add(1) % uint32(n))
-		answer.Answer = slices.Concat(answer.Answer[first:], answer.Answer[:first])
-	}
 }
 
 func header(name string, kind uint16) dns.RR_Header {

@@ -2,6 +2,7 @@ package dns
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"reflect"
@@ -114,12 +115,13 @@ func TestNames(t *testing.T) {
 		"ANY http.service": "NOERROR; 10.0.0.1", "ANY b.node": "NOERROR; fd00::2", "ANY role": empty,
 		"A db.role": empty, "SRV web.role": empty, "TXT a.node": empty, "A _http._tcp": empty, "SOA a.node": empty,
 		"A service": empty, "A node": empty, "A _tcp": empty, "A _tcp.web.role": empty, "A service.b.node": empty, "A ": empty,
-		"A sick.node": missing, "A leaving.node": missing, "A old.role": missing, "A x.a.node": missing, "A service.a.node": missing,
+		"A sick.node": "NOERROR; 10.0.0.8", "A leaving.node": "NOERROR; 10.0.0.9",
+		"A old.role": missing, "A x.a.node": missing, "A service.a.node": missing,
 		`A a\.node`: missing, `A \200.node`: missing, "A *.node": missing, "NS ": "NOERROR; c.test.",
 	} {
 		kind, name, _ := strings.Cut(text, " ")
 		name = strings.TrimPrefix(name+".C.test.", ".")
-		answer, _ := ask(t, z, question(name, dns.StringToType[kind]), overLocalUDP)
+		answer, _ := ask(t, z, question(name, dns.StringToType[kind]), overAllowedUDP)
 		if got := summary(answer); got != want || !answer.Authoritative || answer.Truncated || answer.Question[0].Name != name {
 			t.Errorf("%s: %s, want %s\n%v", text, got, want, answer)
 		}
@@ -159,7 +161,7 @@ func TestQueriesThatGetNoRecords(t *testing.T) {
 			t.Errorf("%s: %v", name, answer)
 		}
 	}
-	if answer := pack(t, new(dns.Msg).SetReply(question("a.node.c.test.", dns.TypeA))); z.respond(answer, overLocalUDP) != nil {
+	if answer := pack(t, new(dns.Msg).SetReply(question("a.node.c.test.", dns.TypeA))); z.respond(answer, overAllowedUDP) != nil {
 		t.Error("an answer is answered")
 	}
 }
@@ -174,11 +176,11 @@ func TestLargeAnswers(t *testing.T) {
 		size, least int
 		isTruncated bool
 	}{
-		{few, dns.TypeSRV, overLocalUDP, 0, 512, 10, false}, // without some addresses of targets
-		{few, dns.TypeSRV, overLocalUDP, 100, 512, 10, false},
-		{many, dns.TypeA, overLocalUDP, 0, 512, 29, true},
-		{many, dns.TypeSRV, overLocalUDP, 1232, 1232, 30, true},
-		{many, dns.TypeA, overLocalUDP, 65535, maxDatagramBytes, 500, true},
+		{few, dns.TypeSRV, overAllowedUDP, 0, 512, 10, false}, // without some addresses of targets
+		{few, dns.TypeSRV, overAllowedUDP, 100, 512, 10, false},
+		{many, dns.TypeA, overAllowedUDP, 0, 512, 29, true},
+		{many, dns.TypeSRV, overAllowedUDP, 1232, 1232, 30, true},
+		{many, dns.TypeA, overAllowedUDP, 65535, maxDatagramBytes, 500, true},
 		{many, dns.TypeA, overTCP, 512, dns.MaxMsgSize, 4090, false},
 		{many, dns.TypeSRV, overTCP, 0, dns.MaxMsgSize, 1700, false},
 	} {
@@ -191,18 +193,18 @@ func TestLargeAnswers(t *testing.T) {
 		if size > test.size || len(answer.Answer) < test.least || answer.Truncated != test.isTruncated || (answer.IsEdns0() != nil) != (test.offer > 0) {
 			t.Errorf("%+v: %d bytes, %d records, %v", test, size, len(answer.Answer), &answer.MsgHdr)
 		}
-		if summary(answer) != summary(again) || test.kind == dns.TypeA && answer.Answer[0].String() == again.Answer[0].String() {
-			t.Errorf("%+v: two answers must have the same records, and addresses in another order", test)
+		if summary(answer) != summary(again) || reflect.DeepEqual(answer.Answer, again.Answer) {
+			t.Errorf("%+v: two answers must have the same records, in another order", test)
 		}
 	}
 	query := question("http.service.c.test.", dns.TypeA)
-	ofA, _ := ask(t, zoneOf("a", crowd(100)...), query, overLocalUDP)
-	if ofB, _ := ask(t, zoneOf("b", crowd(100)...), query, overLocalUDP); summary(ofA) == summary(ofB) {
+	ofA, _ := ask(t, zoneOf("a", crowd(100)...), query, overAllowedUDP)
+	if ofB, _ := ask(t, zoneOf("b", crowd(100)...), query, overAllowedUDP); summary(ofA) == summary(ofB) {
 		t.Error("two agents leave out the same members")
 	}
 
 	packet := pack(t, query)
-	work := func(z *zone) float64 { return testing.AllocsPerRun(10, func() { z.respond(packet, overLocalUDP) }) }
+	work := func(z *zone) float64 { return testing.AllocsPerRun(10, func() { z.respond(packet, overAllowedUDP) }) }
 	if small, large := work(zoneOf("a", crowd(100)...)), work(many); large > 2*small {
 		t.Errorf("a query makes %v allocations with 100 members, and %v with 4,200", small, large)
 	}
@@ -246,6 +248,8 @@ func TestZoneDependsOnlyOnThePresentMembers(t *testing.T) {
 		z.set(present[i].ID, present[i])
 		if want := zoneOf("a", present...); !reflect.DeepEqual(z.sets, want.sets) || !reflect.DeepEqual(z.names, want.names) || len(z.byMember) != len(want.byMember) {
 			t.Fatalf("the names are %v, want %v", z.names, want.names)
+		} else if !reflect.DeepEqual(z.spellings, want.spellings) {
+			t.Fatalf("the spellings are %v, want %v", z.spellings, want.spellings)
 		}
 	}
 }
@@ -280,7 +284,7 @@ func BenchmarkAmong10000Members(b *testing.B) {
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				z.respond(packet, overLocalUDP)
+				z.respond(packet, overAllowedUDP)
 			}
 		})
 	}
@@ -312,15 +316,68 @@ func TestOnlyACurrentZoneDeniesAName(t *testing.T) {
 	} {
 		z.setFreshness(c.freshness)
 		query := question(c.name+".c.test.", c.kind)
-		if answer, _ := ask(t, z, query, overLocalUDP); summary(answer) != c.want {
+		if answer, _ := ask(t, z, query, overAllowedUDP); summary(answer) != c.want {
 			t.Errorf("%+v: %s", c, summary(answer))
 		}
 		query.SetEdns0(1232, false)
-		if answer, _ := ask(t, z, query, overLocalUDP); !strings.Contains(answer.IsEdns0().String(), c.extended) {
+		if answer, _ := ask(t, z, query, overAllowedUDP); !strings.Contains(answer.IsEdns0().String(), c.extended) {
 			t.Errorf("%+v: %v", c, answer)
 		}
 		if _, size := ask(t, z, query, overUDP); size > query.Len() {
 			t.Errorf("%+v: another host gets %d bytes", c, size)
+		}
+	}
+}
+
+func TestEachOrderIsAsLikelyForAnyPatternOfQueries(t *testing.T) {
+	const rounds, orders = 600, 6
+	z := zoneOf(fmt.Sprint(testenv.Seed(1)), append(crowd(3), member("x", "fd00::1", "v6"), member("y", "fd00::2", "v6"), member("z", "fd00::3", "v6"))...)
+	a, srv, aaaa := question("http.service.c.test.", dns.TypeA), question("_http._tcp.c.test.", dns.TypeSRV), question("v6.role.c.test.", dns.TypeAAAA)
+	for _, pattern := range [][]*dns.Msg{{a}, {a, a, a}, {a, aaaa, srv}} {
+		seen := make(map[string]int)
+		for range rounds {
+			for client, query := range pattern {
+				answer, _ := ask(t, z, query, overAllowedUDP)
+				seen[fmt.Sprint(client, answer.Answer)]++
+			}
+		}
+		// Half of the mean is 5.5 standard deviations below it.
+		if counts := slices.Collect(maps.Values(seen)); len(seen) != orders*len(pattern) || slices.Min(counts) < rounds/orders/2 {
+			t.Errorf("%d clients in turn get their orders %v times", len(pattern), counts)
+		}
+	}
+}
+
+func TestShuffledAnswerStillFits(t *testing.T) {
+	answer, size := ask(t, zoneOf("a", crowd(1400)...), question("_http._tcp.c.test.", dns.TypeSRV), overTCP)
+	if size > dns.MaxMsgSize || len(answer.Answer) != 1400 || answer.Truncated {
+		t.Errorf("%d records in %d bytes", len(answer.Answer), size)
+	}
+}
+
+func TestNamesResolveAsTheyAreWritten(t *testing.T) {
+	const empty, missing, first = "NOERROR; SOA", "NXDOMAIN; SOA", "NOERROR; 10.0.0.1"
+	const id = "Web-3.example.com"
+	drained := member("DB1", "10.0.0.2", "cache")
+	drained.Health = hearsay.HealthUnhealthy
+	z := zoneOf("a", drained, member(id, "10.0.0.1", "Web", "eu.west", "Cache", "API.v2=10.0.0.1:80", "SQL=10.0.1.1:81"),
+		member("example.com", "10.0.0.3"), member("Twin", "10.0.0.4"), member("TWIN", "10.0.0.5"), member("a.node", "10.0.0.6"),
+		member(strings.ToUpper(Label("Gone")), "10.0.0.7"))
+	srv := "NOERROR; 1 1 80 " + Label(id) + ".node.c.test.; 10.0.0.1"
+	for text, want := range map[string]string{
+		"A Web-3.example.com.node": first, "A web-3.EXAMPLE.com.node": first, "A " + Label(id) + ".node": first,
+		"A example.com.node": "NOERROR; 10.0.0.3", "A db1.node": "NOERROR; 10.0.0.2", "A a.node.node": "NOERROR; 10.0.0.6",
+		"A Web.role": first, "A eu.west.role": first, "A api.v2.service": first, "A sql.service." + id + ".node": "NOERROR; 10.0.1.1",
+		"SRV _API.v2._tcp": srv, "SRV _api.v2._udp.eu.west.role": srv, "SRV api.v2.service." + Label("Web") + ".role": srv,
+		"A com.node": empty, "A west.role": empty, "A v2._tcp": empty, "A v2.service.web.role": empty, "A _tcp.eu.west.role": empty,
+		"AAAA " + id + ".node": empty, "A x.example.com.node": missing, "A web-3.node": missing, "A web.node": missing,
+		"SRV api.v2._tcp": missing, `A example\.com.node`: missing,
+		// No member gets the clients of another one.
+		"A cache.role": missing, "A twin.node": missing, "A " + Label("Twin") + ".node": "NOERROR; 10.0.0.4", "A " + Label("Gone") + ".node": missing,
+	} {
+		kind, name, _ := strings.Cut(text, " ")
+		if answer, _ := ask(t, z, question(name+".c.test.", dns.StringToType[kind]), overTCP); summary(answer) != want {
+			t.Errorf("%s: %s, want %s", text, summary(answer), want)
 		}
 	}
 }

@@ -37,6 +37,10 @@ type Network struct {
 
 // Sockets are a UDP socket and a TCP listener with the same address.
 type Sockets struct {
+	// IsAllowed reports whether a client that is not on loopback gets records over UDP. By default, none does. It is called
+	// for each datagram, from one goroutine. Set it before Serve.
+	IsAllowed func(client netip.Addr) bool
+
 	udp net.PacketConn
 	tcp net.Listener
 
@@ -59,7 +63,7 @@ func Listen(ctx context.Context, n Network, address netip.AddrPort) (*Sockets, e
 		tcp, err := n.Listen(ctx, "tcp"+family, udp.LocalAddr().String())
 		if err == nil {
 			askForDestinations(udp)
-			return &Sockets{udp: udp, tcp: tcp}, nil
+			return &Sockets{IsAllowed: func(netip.Addr) bool { return false }, udp: udp, tcp: tcp}, nil
 		}
 		if _ = udp.Close(); address.Port() != 0 || attempt == portAttempts {
 			return nil, err
@@ -128,7 +132,7 @@ func (s *Sockets) serveDatagram(z *zone, packet []byte) error {
 		if err != nil {
 			return err
 		}
-		if answer := z.respond(packet[:n], routeFrom(session.RemoteAddr())); answer != nil {
+		if answer := z.respond(packet[:n], s.routeFrom(session.RemoteAddr())); answer != nil {
 			_, _ = dns.WriteToSessionUDP(conn, answer, session) // the client asks again
 		}
 		return nil
@@ -137,15 +141,17 @@ func (s *Sockets) serveDatagram(z *zone, packet []byte) error {
 	if err != nil {
 		return err
 	}
-	if answer := z.respond(packet[:n], routeFrom(client)); answer != nil {
+	if answer := z.respond(packet[:n], s.routeFrom(client)); answer != nil {
 		_, _ = s.udp.WriteTo(answer, client)
 	}
 	return nil
 }
 
-func routeFrom(client net.Addr) route {
-	if udp, ok := client.(*net.UDPAddr); ok && udp.IP.IsLoopback() {
-		return overLocalUDP
+func (s *Sockets) routeFrom(client net.Addr) route {
+	udp, _ := client.(*net.UDPAddr)
+	ip := udp.AddrPort().Addr().Unmap().WithZone("") // a prefix contains neither a mapped address nor one with a zone
+	if ip.IsLoopback() || s.IsAllowed(ip) {
+		return overAllowedUDP
 	}
 	return overUDP
 }

@@ -107,6 +107,9 @@ func TestAnswersFollowTheCluster(t *testing.T) {
 		require("db.role.c.test.", "NOERROR; 127.0.0.1")
 		after(b.SetHealth(hearsay.HealthUnhealthy))
 		require("db.role.c.test.", "NXDOMAIN; SOA")
+		require("b.node.c.test.", "NOERROR; 127.0.0.1")
+		after(b.Drain(t.Context()))
+		require("b.node.c.test.", "NOERROR; 127.0.0.1")
 	})
 }
 
@@ -150,10 +153,13 @@ func TestKilledMemberLosesItsNamesInTime(t *testing.T) {
 	})
 }
 
-func TestOnlyLoopbackGetsRecordsOverUDP(t *testing.T) {
+func TestOnlyAllowedClientsGetRecordsOverUDP(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
-		s := served(t, inMemory(t), "10.0.0.1:53", func(s *Sockets) { s.serve(t.Context(), sampleZone()) })
-		for from, want := range map[string]int{"127.0.0.1:0": 1, "10.0.0.2:0": 0} {
+		s := served(t, inMemory(t), "10.0.0.1:53", func(s *Sockets) {
+			s.IsAllowed = netip.MustParsePrefix("10.1.0.0/16").Contains
+			s.serve(t.Context(), sampleZone())
+		})
+		for from, want := range map[string]int{"127.0.0.1:0": 1, "10.1.0.2:0": 1, "10.0.0.2:0": 0} {
 			client, err := testnode.Network(t).ListenPacket(netip.MustParseAddrPort(from))
 			if err != nil {
 				t.Fatal(err)

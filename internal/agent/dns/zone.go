@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/miekg/dns"
 
@@ -54,19 +53,25 @@ type placed struct {
 	*record
 }
 
-// zone has the records of the available members. It is safe for concurrent use.
+// share is what a member adds to the zone.
+type share struct {
+	records  []placed
+	meanings []meaning
+}
+
+// zone has the records of the members. It is safe for concurrent use.
 type zone struct {
 	// domain is in lower case, and ends with a dot. self is the ID of the agent's node.
 	domain, self string
-	// turn rotates the records of successive answers.
-	turn atomic.Uint32
+	order        *shuffler
 
 	mu   sync.RWMutex
 	sets map[setKey][]entry
 	// names counts for each name below the domain the sets at and below it.
-	names    map[string]int
-	byMember map[string][]placed
-	serial   uint32
+	names     map[string]int
+	spellings spellings
+	byMember  map[string]share
+	serial    uint32
 	// freshness is that of the roster from which the records are.
 	freshness hearsay.Freshness
 }
@@ -74,7 +79,8 @@ type zone struct {
 func newZone(domain, self string) *zone {
 	return &zone{
 		domain: dns.CanonicalName(domain), self: self, freshness: hearsay.FreshnessPending,
-		sets: make(map[setKey][]entry), names: make(map[string]int), byMember: make(map[string][]placed),
+		sets: make(map[setKey][]entry), names: make(map[string]int), byMember: make(map[string]share),
+		spellings: newSpellings(), order: newShuffler(self),
 	}
 }
 
@@ -113,32 +119,40 @@ func (z *zone) lastFreshness() hearsay.Freshness {
 
 // set replaces the records of a member.
 func (z *zone) set(id string, m members.Member) {
-	records := z.recordsOf(m)
+	records, meanings := z.recordsOf(m), meaningsOf(m)
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	for _, p := range records {
 		z.count(p, 1)
 	}
-	for _, p := range z.byMember[id] {
+	for _, p := range z.byMember[id].records {
 		z.count(p, -1)
 	}
-	if z.byMember[id] = records; len(records) == 0 {
+	z.spellings.count(meanings, 1)
+	z.spellings.count(z.byMember[id].meanings, -1)
+	if m.Status.Live() {
+		z.byMember[id] = share{records, meanings}
+	} else {
 		delete(z.byMember, id)
 	}
 	z.serial++
 }
 
-// recordsOf returns the records of a member. It has none unless it is available.
+// recordsOf returns the records of a member. Unless it is available, it has only its own name: operators need that
+// most for a host that is drained or unhealthy.
 func (z *zone) recordsOf(m members.Member) (all []placed) {
-	if !(members.Filter{Available: true}).Match(m) || len(m.Endpoints) == 0 {
+	if !m.Status.Live() || m.Unreachable || len(m.Endpoints) == 0 {
 		return nil
 	}
 	add := func(name string, r *record) { all = append(all, placed{setKey{name, r.kind()}, r}) }
 	ip := m.Endpoints[0].Address.Addr().Unmap()
 	own, ownAddress := Label(m.ID)+".node."+z.domain, z.newRecord(ip, 0, "")
 	add(own, ownAddress)
+	if !(members.Filter{Available: true}).Match(m) {
+		return all
+	}
 	scopes := []string{z.domain}
-	for _, role := range m.Roles[:min(len(m.Roles), maxRoles)] {
+	for _, role := range namedRoles(m) {
 		scope := Label(role) + ".role." + z.domain
 		scopes = append(scopes, scope)
 		add(scope, ownAddress)
@@ -160,6 +174,8 @@ func (z *zone) recordsOf(m members.Member) (all []placed) {
 	}
 	return all
 }
+
+func namedRoles(m members.Member) []string { return m.Roles[:min(len(m.Roles), maxRoles)] }
 
 func (z *zone) newRecord(ip netip.Addr, port uint16, target string) *record {
 	sum := sha256.Sum256(ip.AppendTo([]byte(z.self + " " + target + " ")))
@@ -199,9 +215,7 @@ func (z *zone) count(p placed, change int) {
 // countNames counts a set for its name and the names above it. The lock is held.
 func (z *zone) countNames(name string, change int) {
 	for ; name != z.domain; _, name, _ = strings.Cut(name, ".") {
-		if z.names[name] += change; z.names[name] == 0 {
-			delete(z.names, name)
-		}
+		addCount(z.names, name, change)
 	}
 }
 
@@ -217,15 +231,26 @@ type found struct {
 func (z *zone) lookup(name string, kind uint16, limit int) found {
 	z.mu.RLock()
 	defer z.mu.RUnlock()
+	name, exists := z.find(name)
 	set := z.sets[setKey{name, kind}]
 	for _, other := range [...]uint16{dns.TypeA, dns.TypeAAAA, dns.TypeSRV} {
 		if kind == dns.TypeANY && len(set) == 0 {
 			set = z.sets[setKey{name, other}]
 		}
 	}
-	f := found{records: make([]*record, min(len(set), limit)), exists: name == z.domain || z.names[name] > 0, serial: z.serial}
+	f := found{records: make([]*record, min(len(set), limit)), exists: exists, serial: z.serial}
 	for i := range f.records {
 		f.records[i] = set[i].record
 	}
 	return f
+}
+
+// find returns the name of the sets for the name of a query. The lock is held.
+func (z *zone) find(name string) (_ string, exists bool) {
+	if name == z.domain || z.names[name] > 0 {
+		return name, true
+	}
+	name, isParent := z.spellings.translate(strings.TrimSuffix(name, "."+z.domain))
+	name += "." + z.domain
+	return name, isParent || z.names[name] > 0
 }

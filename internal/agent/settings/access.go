@@ -8,6 +8,8 @@ type Access struct {
 	DNS netip.AddrPort
 	// DNSDomain is in lower case, without a dot at its end.
 	DNSDomain string
+	// DNSAllow are the networks that get records over UDP, besides loopback.
+	DNSAllow []Network
 	// Group may use the socket of the admin API. It is a name or a number, or empty.
 	Group string
 	// ReadOnly is a second address of the admin API, or empty. ReadOnlyGroup may use its socket.

@@ -18,6 +18,9 @@ func accessSettings(a *Agent) []config.Setting {
 				"`:8600`, binds to 127.0.0.1. To serve other hosts, use an address such as `0.0.0.0:8600`. Flag: `-dns`.").WithDefault("none"),
 		config.Parsed("agent.dns_domain", "domain", parseDomain, &a.Access.DNSDomain,
 			"DNS domain that the agent serves. Flag: `-dns-domain`.").WithValue("hearsay.internal"),
+		config.List("agent.dns_allow", "list of prefixes", parseNetwork, &a.Access.DNSAllow,
+			"Networks whose clients get DNS records over UDP, besides loopback. Others must use TCP. The entry `private` stands "+
+				"for all private, shared and link-local addresses. Flag: `-dns-allow`.").WithValue(privateNetworks),
 		config.Text("agent.admin_group", 0, 256, &a.Access.Group,
 			"Name or ID of a Unix group with access to the admin socket. Its users can stop the node. Flag: `-admin-group`.").WithDefault("none"),
 		config.Text("agent.read_only", 0, 256, &a.Access.ReadOnly,
