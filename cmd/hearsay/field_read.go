@@ -21,7 +21,6 @@ func fieldListCommand(h host) *cobra.Command {
 		Use:   "list [FIELD] [PREFIX]",
 		Short: "List the fields, or the keys and values of one",
 		Long: `With FIELD, prints its keys that begin with PREFIX and their values, in the order of the keys.
-A large map may need a longer -timeout.
 
 Without FIELD, prints each field with its type, its rules, its number of keys and a status:
 
@@ -31,7 +30,7 @@ Without FIELD, prints each field with its type, its rules, its number of keys an
   unknown   The field has keys, but no running member describes it.`,
 		Example: "  hearsay field list\n  hearsay field list Control.bans 10.0. -json",
 	}
-	queryCommand(h, c, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
+	listingCommand(h, c, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		fields := typedstate.ClientOf(node)
 		if len(operands) > 0 {
 			q.Field, q.Prefix = operands[0], strings.Join(operands[1:], "")

@@ -15,7 +15,7 @@ import (
 
 func kvExportCommand(h host) *cobra.Command {
 	var isBackup bool
-	c := queryCommand(h, &cobra.Command{
+	c := listingCommand(h, &cobra.Command{
 		Use:   "export",
 		Short: "Export all cluster state as JSON, including custom types",
 		Long: `Prints one JSON object per line: first the values and counters, in the format of "list -json",
@@ -24,7 +24,7 @@ then the entries of all other types, with type and field as numbers, and key and
 With -backup, all entries have the second form and are from one instant, and a first and a last
 line let "hearsay kv import" notice if any are missing. It can import both forms.
 
-If the command fails, the output is incomplete; a large state may need a longer -timeout.`,
+If the command fails, the output is incomplete.`,
 		Example: "  hearsay kv export > state.ndjson\n  hearsay kv export -backup > backup.ndjson",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		if !isBackup {
