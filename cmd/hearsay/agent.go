@@ -68,6 +68,7 @@ func (a *agentFlags) run(c *cobra.Command, h host) error {
 	if err := a.check(); err != nil {
 		return err
 	}
+	a.addCheckedSettings(c.Flags())
 	a.Host, a.Environ, a.Command = h.forAgent(), os.Environ(), c.CommandPath()
 	a.Log = escaped{c.ErrOrStderr()} // the log has texts of other members
 	a.Version, a.Commit = buildVersion()

@@ -2,11 +2,16 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"net"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -67,4 +72,72 @@ func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
 	if _, err := os.Stat("damaged"); err != nil {
 		t.Errorf("the check has changed a file: %v", err)
 	}
+}
+
+func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
+	testenv.Kernel(t)
+	t.Chdir(t.TempDir())
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	log, err := logfile.Open("other.db", logfile.Header{Kind: logfile.ClusterState, Cluster: "other"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(log.Append(slices.Values([][]byte{{1}})), log.Close(), os.WriteFile("text", []byte(strings.Repeat("some text\n", 50)), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	sockets, err := os.MkdirTemp("", "check") // short enough for a socket
+	if err == nil {
+		err = os.WriteFile(filepath.Join(sockets, "file"), nil, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(sockets)
+	fill := strings.NewReplacer("TAKEN", taken.Addr().String(), "SOCKETS", "unix://"+sockets, "FOREIGN", "192.0.2.1:7000", "LONG", strings.Repeat("x", 70_000))
+	for _, test := range []struct{ flags, want string }{
+		{"-kv -kv-file other.db", `"other"`},
+		{"-kv -kv-file text", "text"},
+		{"-kv -kv-file missing/kv.db", "missing"},
+		{"-kv -kv-file .", "file"},
+		{"-insecure -listen FOREIGN", "192.0.2.1"},
+		{"-dns FOREIGN", "-dns"},
+		{"-metrics FOREIGN", "-metrics"},
+		{"-metrics TAKEN", "-metrics"},
+		{"-set agent.web=TAKEN", "-set agent.web"},
+		{"-dns TAKEN", "-dns"},
+		{"-read-only tcp://TAKEN", "-read-only"},
+		{"-dns 7001 -metrics :7001", "give another one"},
+		{"-dns 7001 -listen 127.0.0.1:7001", "give another one"},
+		{"-read-only SOCKETS/file", "-read-only"},
+		{"-admin SOCKETS/file", "-admin"},
+		{"-placement name=a -placement name=a", `"a"`},
+		{"-set labels=a=LONG", "labels"},
+	} {
+		for _, mode := range []string{"-check", ""} {
+			ctx, cancel := context.WithTimeout(t.Context(), testenv.Hung)
+			var out bytes.Buffer
+			args := strings.Fields(fill.Replace("agent -id n1 -admin SOCKETS/admin -listen 127.0.0.1:0 " + test.flags + " " + mode))
+			code := run(ctx, thisHost(), args, &out, &out)
+			if cancel(); code == exitDone || mode != "" && code != exitConfig || !strings.Contains(out.String(), test.want) {
+				t.Fatalf("%s %s: exit code %d, want a failure with %q in:\n%.2000s", test.flags, mode, code, test.want, &out)
+			}
+		}
+	}
+}
+
+func TestCheckPassesBesideItsAgent(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		line := strings.Fields("agent -id a -log json -admin tcp://127.0.0.1:7000 -dns 8600 -metrics 127.0.0.1:9746 -kv -expect 1 -data-dir " + t.TempDir())
+		a := awaitAgent(t, h.begin(t, line...))
+		h.mustRun(t, "kv", "set", "a", "b", "-wait", "all", "-admin", a.address)
+		for flags, want := range map[string]int{"-strict": exitDone, "-admin tcp://127.0.0.1:7001": exitDone, "-admin tcp://127.0.0.1:7001 -strict": exitConfig} {
+			if code, _, log := h.invoke(t, slices.Concat(line, strings.Fields("-check "+flags))...); code != want {
+				t.Errorf("%s: exit code %d, want %d:\n%s", flags, code, want, log)
+			}
+		}
+	})
 }

@@ -3,17 +3,18 @@ package main
 import (
 	"cmp"
 	"errors"
-	"math"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent"
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
@@ -21,6 +22,10 @@ import (
 type agentFlags struct {
 	agent.Options
 	isCheck, isStrict bool
+	// These flags become settings only after the command has checked them, because an invalid one has the exit code 2.
+	admin, metrics, web string
+	isKV                bool
+	leaveTimeout        time.Duration
 }
 
 func (a *agentFlags) register(set *pflag.FlagSet) {
@@ -45,34 +50,30 @@ func (a *agentFlags) register(set *pflag.FlagSet) {
 		a.Settings = append(a.Settings, pair)
 		return nil
 	})
-	flags.StringVar(&a.Admin, "admin", "", adminHelp)
-	flags.StringVar(&a.Metrics, "metrics", "", "serve /metrics, /healthz and /readyz to other hosts at this `address`, such as :9746")
-	flags.StringVar(&a.Web, "web", "", "serve the web UI at this loopback `address`, such as "+pageAddress)
+	flags.StringVar(&a.admin, "admin", "", adminHelp)
+	flags.StringVar(&a.metrics, "metrics", "", "serve /metrics, /healthz and /readyz to other hosts at this `address`, such as :9746")
+	flags.StringVar(&a.web, "web", "", "serve the web UI at this loopback `address`, such as "+pageAddress)
 	flags.file("data-dir", "data_dir", "store the agent's files in this `directory`, creating it if necessary")
-	flags.BoolVar(&a.KV, "kv", false, "replicate cluster state: values and counters that any member can write")
-	flags.Func("kv-file", "with -kv, persist the cluster state in this `file` (default kv.db in -data-dir)", func(name string) error {
-		if a.Store.File = name; name == "" { // a variable that is not set must not turn the file off
-			return errors.New("the name is empty")
-		}
-		return nil
-	})
-	flags.Func("kv-memory", "with -kv, reject writes once the cluster state reaches this `size` in memory (default 256MiB)", func(text string) error {
+	flags.BoolVar(&a.isKV, "kv", false, "replicate cluster state: values and counters that any member can write")
+	flags.file("kv-file", "agent.kv_file", "with -kv, persist the cluster state in this `file` (default kv.db in -data-dir)")
+	flags.define("kv-memory", "agent.kv_memory", "with -kv, reject writes once the cluster state reaches this `size` in memory (default 256MiB)", func(text string) error {
 		size, err := notation.Bytes(text)
-		if a.Store.Memory = int(min(size, math.MaxInt)); err == nil && (size <= 0 || a.Store.Validate() != nil) {
+		if err == nil && size < 64<<10 {
 			err = errors.New("give at least 64KiB")
 		}
+		a.Settings = append(a.Settings, fmt.Sprint("agent.kv_memory=", min(size, settings.MaxStoreMemory)))
 		return err
 	})
 	registerParts(flags)
 	flags.BoolVar(&a.isCheck, "check", false, "validate the configuration and the files it refers to, print each setting with its source, and exit without starting a node")
 	flags.BoolVar(&a.isStrict, "strict", false, "with -check, treat warnings as errors (exit code 78)")
 	flags.StringVar(&a.LogFormat, "log", "text", "log `format`: text or json")
-	flags.Func("log-level", "minimum `level` to log: debug, info, warn or error (default info)", func(text string) error {
-		level, err := parseLevel(text)
-		a.LogLevel = level
+	flags.define("log-level", "agent.log_level", "minimum `level` to log: debug, info, warn or error (default info)", func(text string) error {
+		level, err := settings.ParseLevel(text)
+		a.Settings = append(a.Settings, "agent.log_level="+level.String())
 		return err
 	})
-	durationVar(set, &a.LeaveTimeout, "leave-timeout", admin.DefaultLeaveTimeout, "maximum `time` to drain and leave the cluster")
+	durationVar(set, &a.leaveTimeout, "leave-timeout", admin.DefaultLeaveTimeout, "maximum `time` to drain and leave the cluster")
 }
 
 // registerParts defines the flags that turn on capabilities.
@@ -99,30 +100,37 @@ func (a *agentFlags) check() error {
 	if a.LogFormat = strings.ToLower(a.LogFormat); a.LogFormat != "text" && a.LogFormat != "json" {
 		return usagef("-log %q: give text or json", a.LogFormat)
 	}
-	if a.LeaveTimeout <= 0 || a.LeaveTimeout > admin.MaxLeaveTimeout {
-		return usagef("-leave-timeout %v: give a duration above 0 and up to %v", a.LeaveTimeout, admin.MaxLeaveTimeout)
+	if a.leaveTimeout <= 0 || a.leaveTimeout > admin.MaxLeaveTimeout {
+		return usagef("-leave-timeout %v: give a duration above 0 and up to %v", a.leaveTimeout, admin.MaxLeaveTimeout)
 	}
 	if a.isStrict && !a.isCheck {
 		return usagef("-strict requires -check")
 	}
-	if !a.KV && (a.Store.File != "" || a.Store.Memory != 0) {
-		return usagef("-kv-file and -kv-memory require -kv")
-	}
-	if a.Web != "" {
-		if err := checkPageAddress(a.Web); err != nil {
+	if a.web != "" {
+		if err := checkPageAddress(a.web); err != nil {
 			return err
 		}
 	}
-	if a.Admin = cmp.Or(a.Admin, os.Getenv(adminVariable)); a.Metrics == "" {
-		return nil
+	if _, err := settings.ParseMetricsAddress(a.metrics); err != nil {
+		return usagef("-metrics %q: %v", a.metrics, err)
 	}
-	a.Metrics = strings.TrimPrefix(a.Metrics, "*")
-	_, port, err := net.SplitHostPort(a.Metrics)
-	if _, notNumber := strconv.ParseUint(port, 10, 16); err != nil || notNumber != nil {
-		return usagef("-metrics %q: give an address with its port, such as :9746", a.Metrics)
-	}
-	if port != "0" && strings.HasPrefix(a.Admin, "tcp://") && strings.HasSuffix(a.Admin, ":"+port) {
+	_, port, _ := net.SplitHostPort(a.metrics)
+	at := cmp.Or(a.admin, os.Getenv(adminVariable))
+	if port != "0" && strings.HasPrefix(at, "tcp://") && strings.HasSuffix(at, ":"+port) {
 		return usagef("-metrics and -admin have the same port %s: give another one, because other hosts must not reach the admin API", port)
 	}
 	return nil
+}
+
+// addCheckedSettings adds the settings for the flags that check has accepted.
+func (a *agentFlags) addCheckedSettings(set *pflag.FlagSet) {
+	a.leaveTimeout = max(a.leaveTimeout, time.Millisecond)
+	for _, name := range []string{"admin", "metrics", "web", "kv", "log", "leave-timeout"} {
+		key := "agent." + strings.ReplaceAll(name, "-", "_")
+		a.Names.Define(key, "-"+name)
+		if flag := set.Lookup(name); flag.Changed {
+			a.Names.Record(key, "-"+name)
+			a.Settings = append(a.Settings, key+"="+flag.Value.String())
+		}
+	}
 }

@@ -50,7 +50,7 @@ func TestAgentFailsUnlessStoppedOnRequest(t *testing.T) {
 			defer interrupt()
 			ended := make(chan error, 1)
 			go func() {
-				ended <- agent.Run(ctx, agent.Options{Host: machine, Seeds: test.seeds, Log: io.Discard, Admin: "tcp://127.0.0.1:0", LeaveTimeout: 10 * time.Second})
+				ended <- agent.Run(ctx, agent.Options{Host: machine, Seeds: test.seeds, Log: io.Discard, Settings: []string{"agent.admin=tcp://127.0.0.1:0"}})
 			}()
 			synctest.Wait()
 			test.end(node, listener, interrupt)

@@ -3,11 +3,15 @@ package main
 import (
 	"context"
 	"io"
+	"math"
 	"net"
 	"net/netip"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"syscall"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
@@ -30,6 +34,9 @@ type host struct {
 	listenPublic func(ctx context.Context, network, address string) (net.Listener, error)
 	// dial connects to an admin API, or to the service of a health check.
 	dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// memoryLimit and setHeapLimit are those of an agent.Host.
+	memoryLimit  func() int64
+	setHeapLimit func(int64) int64
 	// canBind reports whether a node can listen on an IP address.
 	canBind func(netip.Addr) bool
 	// catchInterrupts returns a context that ends with an interrupt or SIGTERM. After release,
@@ -49,6 +56,11 @@ func thisHost() host {
 		listenPacket:   new(net.ListenConfig).ListenPacket,
 		listenPublic:   new(net.ListenConfig).Listen,
 		dial:           new(net.Dialer).DialContext,
+		setHeapLimit:   debug.SetMemoryLimit,
+		memoryLimit: func() int64 {
+			limit, _ := memlimit.FromCgroup() // 0 without a control group, or without a limit
+			return int64(min(limit, math.MaxInt64))
+		},
 		canBind: func(ip netip.Addr) bool {
 			socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
 			if err == nil {
@@ -72,7 +84,7 @@ func thisHost() host {
 // forAgent returns the part of the host that an agent uses.
 func (h host) forAgent() agent.Host {
 	return agent.Host{
-		Start: h.start, Dial: h.dial, CatchHangUps: h.catchHangUps,
+		Start: h.start, Dial: h.dial, CatchHangUps: h.catchHangUps, MemoryLimit: h.memoryLimit, SetHeapLimit: h.setHeapLimit,
 		ListenLocal: h.listenLocal, ListenForGroup: h.listenForGroup, ListenPacket: h.listenPacket, ListenPublic: h.listenPublic,
 	}
 }

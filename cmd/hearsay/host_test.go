@@ -22,6 +22,9 @@ import (
 func memoryHost(t *testing.T) host {
 	network := testnode.Network(t)
 	listen := func(_ context.Context, _, address string) (net.Listener, error) {
+		if strings.HasPrefix(address, ":") {
+			address = "0.0.0.0" + address
+		}
 		at, err := netip.ParseAddrPort(address)
 		if err != nil {
 			return nil, err
@@ -45,6 +48,7 @@ func memoryHost(t *testing.T) host {
 		},
 		listenPublic:    listen,
 		dial:            network.DialContext,
+		memoryLimit:     func() int64 { return 0 },
 		canBind:         netip.Addr.IsLoopback,
 		catchInterrupts: context.WithCancel,
 		catchHangUps:    func() (<-chan os.Signal, func()) { return nil, func() {} },

@@ -2,15 +2,14 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 )
 
 func logLevelCommand(h host) *cobra.Command {
@@ -22,7 +21,7 @@ func logLevelCommand(h host) *cobra.Command {
 		Example:   "  hearsay log-level debug",
 		ValidArgs: []string{"debug", "info", "warn", "error"},
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
-		level, err := parseLevel(operands[0])
+		level, err := settings.ParseLevel(operands[0])
 		if err != nil {
 			return usagef("%q is not a log level: %v", operands[0], err)
 		}
@@ -32,14 +31,4 @@ func logLevelCommand(h host) *cobra.Command {
 		_, err = fmt.Fprintf(stdout, "the log level is %s\n", strings.ToLower(level.String()))
 		return err
 	})
-}
-
-func parseLevel(text string) (level slog.Level, err error) {
-	if strings.EqualFold(text, "warning") {
-		return slog.LevelWarn, nil
-	}
-	if level.UnmarshalText([]byte(text)) != nil {
-		return 0, errors.New("give debug, info, warn or error")
-	}
-	return level, nil
 }

@@ -1,18 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net"
-	"net/netip"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/livepage"
 	"github.com/hearsay-gossip/hearsay/internal/livepage/frame"
 	"github.com/hearsay-gossip/hearsay/internal/typedstate"
@@ -87,9 +88,8 @@ func (h host) listenPage(ctx context.Context, address string) (net.Listener, err
 }
 
 func checkPageAddress(address string) error {
-	parsed, err := netip.ParseAddrPort(address)
-	if err != nil || !parsed.Addr().Unmap().IsLoopback() {
-		return usagef("-web %q: give a loopback address with its port, such as %s; for remote access, use ssh -L", address, pageAddress)
+	if _, err := settings.ParseWebAddress(cmp.Or(address, "none")); err != nil {
+		return usagef("-web %q: %v", address, err)
 	}
 	return nil
 }

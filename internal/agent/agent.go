@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
+	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
@@ -15,7 +17,11 @@ type agent struct {
 	Options
 	log   *slog.Logger
 	level slog.LevelVar
+	// isJSON is the format of the log.
+	isJSON        atomic.Bool
+	logConfigured sync.Once
 
+	memory      memoryPart
 	kv          storePart
 	service     servicePart
 	handlers    handlersPart
@@ -31,9 +37,7 @@ type agent struct {
 
 func newAgent(o Options) *agent {
 	a := &agent{Options: o}
-	a.kv.isOn, a.kv.config = o.KV, o.Store
-	a.level.Set(o.LogLevel)
-	a.openLog(o.LogFormat)
+	a.openLog()
 	return a
 }
 
@@ -63,13 +67,13 @@ func (a *agent) run(ctx context.Context) error {
 	}
 	defer node.Close()
 	r := &runningAgent{node: node, log: a.log, adminAddress: admin.Address(a.access.listener), dial: a.Host.Dial}
-	r.admin = &admin.Config{Logger: a.log, LogLevel: &a.level, LeaveTimeout: a.LeaveTimeout}
-	defer r.closeParts(a.LeaveTimeout / 2)
+	r.admin = &admin.Config{Logger: a.log, LogLevel: &a.level, LeaveTimeout: cfg.agent.Process.LeaveTimeout}
+	defer r.closeParts(r.admin.LeaveTimeout / 2)
 	running, endParts := context.WithCancel(context.WithoutCancel(ctx))
 	go func() { <-node.Done(); endParts() }()
 	defer endParts()
 	if err := r.startParts(running, a.parts()); err != nil {
-		_ = r.stop(err, a.LeaveTimeout) // otherwise the members would take the end for a crash
+		_ = r.stop(err, r.admin.LeaveTimeout) // otherwise the members would take the end for a crash
 		return err
 	}
 	values := cfg.settings.Values()

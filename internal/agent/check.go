@@ -8,9 +8,7 @@ import (
 	"net/netip"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/discovery"
-	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -23,7 +21,7 @@ type Checked struct {
 	Values          []config.Value
 }
 
-// Check checks what a start would read. It changes no file and takes no port, so it works beside a running agent. If isStrict
+// Check checks what a start would read. It changes no file and keeps no port, so it works beside a running agent. If isStrict
 // makes it fail for a warning, it returns the configuration too.
 func Check(ctx context.Context, o Options, isStrict bool) (*Checked, error) {
 	a := newAgent(o)
@@ -42,8 +40,10 @@ func (a *agent) check(ctx context.Context, isStrict bool) (*Checked, error) {
 	}
 	cfg := c.node
 	problems := []error{checkNodeFiles(*cfg), checkWritable("data_dir", c.files.dataDir)}
-	if err := c.files.checkPlace(c.files.kv); err != nil {
-		problems = append(problems, fmt.Errorf("-kv-file: %w", err))
+	for _, part := range a.parts() {
+		if part, ok := part.(checkingPart); ok {
+			problems = append(problems, part.check(c))
+		}
 	}
 	if file, ok := cfg.Resolver.(discovery.File); ok {
 		file.Lookup = anyHost{}
@@ -51,10 +51,10 @@ func (a *agent) check(ctx context.Context, isStrict bool) (*Checked, error) {
 			problems = append(problems, fmt.Errorf("seeds_file: %w", err))
 		}
 	}
-	if err := admin.CheckAddress(a.Admin); err != nil && a.Admin != "" {
-		problems = append(problems, fmt.Errorf("%s: %w", adminaddr.Source(a.Admin), err))
-	}
 	if err := errors.Join(problems...); err != nil {
+		return nil, err
+	}
+	if err := a.tryPorts(ctx, c); err != nil {
 		return nil, err
 	}
 	checked := &Checked{cfg.NodeID, cfg.Cluster, c.settings.Values()}

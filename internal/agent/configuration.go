@@ -23,6 +23,8 @@ type agentConfig struct {
 	node  *hearsay.Config
 	files agentFiles
 	log   *slog.Logger
+	// storeMemory replaces the default of agent.kv_memory if memoryPart has set it.
+	storeMemory int
 	// servers has what the parts have added in prepare.
 	servers []server
 	// schema is set when handlersPart is prepared.
@@ -109,6 +111,7 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.configureLog(own.Process)
 	a.Names.NameFlags(s.Warnings)
 	s.Warnings = append(a.unreadFiles(), s.Warnings...)
 	if s.Transport == "memory" {
@@ -125,6 +128,12 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	s.Node.Logger = log
 	node, err := s.Config()
 	c := &agentConfig{options: &a.Options, settings: s, agent: own, node: &node, log: log}
-	c.files = a.files(c)
+	c.files = filesOf(c)
 	return c, errors.Join(err, c.files.checkDistinct(), a.checkOutsideConfiguration(c.files))
+}
+
+// sourceOf returns where a setting has got its value, such as "default" or "flag".
+func (c *agentConfig) sourceOf(key string) string {
+	values := c.settings.Values()
+	return values[slices.IndexFunc(values, func(v config.Value) bool { return v.Key == key })].Source
 }

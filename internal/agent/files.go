@@ -14,9 +14,9 @@ type agentFiles struct {
 	state, changes, kv string
 }
 
-// files gives each file its place. The node and the store find theirs by themselves; the agent only checks these two.
-func (a *agent) files(c *agentConfig) agentFiles {
-	f := agentFiles{dataDir: c.node.DataDir, state: c.node.StateFile, changes: c.agent.Service.ChangesFile, kv: a.kv.config.File}
+// filesOf gives each file its place. The node and the store find theirs by themselves; the agent only checks these two.
+func filesOf(c *agentConfig) agentFiles {
+	f := agentFiles{dataDir: c.node.DataDir, state: c.node.StateFile, changes: c.agent.Service.ChangesFile, kv: c.agent.Store.File}
 	if f.dataDir == "" {
 		return f
 	}
@@ -26,7 +26,7 @@ func (a *agent) files(c *agentConfig) agentFiles {
 	if f.changes == "" && !c.node.Observer {
 		f.changes = filepath.Join(f.dataDir, "changes.json")
 	}
-	if f.kv == "" && a.kv.isOn {
+	if f.kv == "" && c.agent.Store.IsOn {
 		f.kv = filepath.Join(f.dataDir, "kv.db")
 	}
 	return f
@@ -93,6 +93,19 @@ func checkDirectory(key, dir string) error {
 func checkWritable(key, dir string) error {
 	if _, err := os.Stat(dir); err == nil && isForbidden(dir) {
 		return fmt.Errorf("%s: this user cannot write to %s: %s", key, dir, directoryRemedy)
+	}
+	return nil
+}
+
+// checkReplaceable returns an error if this user cannot write to a file, or put another one in its place.
+func checkReplaceable(name string) error {
+	if target, err := filepath.EvalSymlinks(name); err == nil {
+		name = target
+	}
+	for _, path := range []string{name, filepath.Dir(name)} {
+		if _, err := os.Stat(path); err == nil && isForbidden(path) {
+			return fmt.Errorf("this user cannot write to %s: change its owner or mode", path)
+		}
 	}
 	return nil
 }

@@ -4,5 +4,5 @@ package agent
 
 import "golang.org/x/sys/unix"
 
-// isForbidden reports whether this user cannot create files in a folder.
-func isForbidden(folder string) bool { return unix.Access(folder, unix.W_OK) != nil }
+// isForbidden reports whether this user cannot write to a file or a folder.
+func isForbidden(path string) bool { return unix.Access(path, unix.W_OK) != nil }

@@ -3,13 +3,11 @@ package agent
 import (
 	"context"
 	"io"
-	"log/slog"
 	"net"
 	"os"
-	"time"
+	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
 )
 
@@ -25,19 +23,23 @@ type Options struct {
 	// Names lets errors name the flags behind Settings.
 	Names wording.Names
 
-	Admin, Metrics, Web string
-	KV                  bool
-	Store               clusterstate.Config
-	LeaveTimeout        time.Duration
-	LogLevel            slog.Level
-
 	// Log receives the log.
 	Log io.Writer
-	// LogFormat is "text" or "json".
+	// LogFormat is "text" or "json". It applies until the configuration has been read.
 	LogFormat string
 	// Command, Version and Commit identify the program in the log.
 	Command, Version, Commit string
 	Host                     Host
+}
+
+// variable returns the value of an environment variable, or "".
+func (o *Options) variable(name string) string {
+	for _, pair := range o.Environ {
+		if value, ok := strings.CutPrefix(pair, name+"="); ok {
+			return value
+		}
+	}
+	return ""
 }
 
 // Host is what an agent uses of the machine, apart from files and programs.
@@ -52,6 +54,10 @@ type Host struct {
 	ListenPublic func(ctx context.Context, network, address string) (net.Listener, error)
 	// Dial connects to a service.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// MemoryLimit returns the bytes that the process and its programs may use, or 0 if there is no limit.
+	MemoryLimit func() int64
+	// SetHeapLimit is debug.SetMemoryLimit.
+	SetHeapLimit func(bytes int64) (previous int64)
 	// CatchHangUps returns a channel that receives SIGHUP until release.
 	CatchHangUps func() (hangUps <-chan os.Signal, release func())
 }

@@ -5,14 +5,20 @@ import (
 	"log/slog"
 )
 
-// agentPart connects one capability to the agent. Without its settings, a part does nothing. A part can also be an
-// earlyPart, an announcingPart, a reloadingPart, a quiescingPart or a closingPart.
+// agentPart connects one capability to the agent. Without its settings, a part does nothing. A part can also have
+// the methods of the other interfaces in this file.
 type agentPart interface {
 	// prepare checks the part's settings and files, before the node starts or for -check. It binds and starts nothing.
 	prepare(c *agentConfig) error
 	// start starts the part, after the node and before the admin API. ctx ends when the node has ended. A part with work
 	// to finish before the leave registers that with the node.
 	start(ctx context.Context, r *runningAgent) error
+}
+
+// checkingPart can fail in start for a reason that prepare leaves open.
+type checkingPart interface {
+	// check looks for such a reason, for -check. It changes nothing.
+	check(c *agentConfig) error
 }
 
 // earlyPart has work between the binding of the admin API and the start of the node.
@@ -48,5 +54,5 @@ type closingPart interface {
 // parts returns the parts in the order in which they start. Handlers come first, because callers wait for a missing one
 // only in the node's first second. The store follows, because other members wait for its file only when they know of it.
 func (a *agent) parts() []agentPart {
-	return []agentPart{&a.handlers, &a.kv, &a.service, &a.quorum, &a.placements, &a.hooks, &a.subscribers, &a.access, &a.dns, &a.metrics, &a.web}
+	return []agentPart{&a.handlers, &a.memory, &a.kv, &a.service, &a.quorum, &a.placements, &a.hooks, &a.subscribers, &a.access, &a.dns, &a.metrics, &a.web}
 }

@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/admin"
@@ -27,10 +30,12 @@ type accessPart struct {
 
 func (p *accessPart) prepare(c *agentConfig) error {
 	p.Access = c.agent.Access
-	p.address = c.options.Admin
-	mainAddress := p.address
+	p.address = c.agent.Process.Admin
+	if p.address == "" || c.sourceOf("agent.admin") != "flag" {
+		p.address = cmp.Or(c.options.variable(adminaddr.Variable), p.address)
+	}
 	var mainErr, readOnlyErr error
-	p.group, mainErr = socketGroup(c, "-admin-group", p.Group, "-admin", mainAddress)
+	p.group, mainErr = socketGroup(c, "-admin-group", p.Group, "-admin", p.address)
 	p.readOnlyGroup, readOnlyErr = socketGroup(c, "-read-only-group", p.ReadOnlyGroup, "-read-only", p.ReadOnly)
 	usual, _ := adminaddr.Default(false) // open reports the error
 	at := cmp.Or(p.address, usual)
@@ -73,6 +78,29 @@ func socketGroup(c *agentConfig, flag, name, addressFlag, address string) (*int,
 		c.log.Warn("the group cannot reach its socket: let it traverse the directory (chmod o+x), or put the socket elsewhere", "group", name, "folder", folder)
 	}
 	return &group, nil
+}
+
+// check finds what would keep the sockets from being made.
+func (p *accessPart) check(*agentConfig) error {
+	if p.address != "" {
+		if err := admin.CheckAddress(p.address); err != nil {
+			return fmt.Errorf("%s: %w", adminaddr.Source(p.address), err)
+		}
+		return errors.Join(checkSocketPlace(adminaddr.Source(p.address), p.address), checkSocketPlace("-read-only", p.ReadOnly))
+	}
+	usual, err := adminaddr.Default(false)
+	return errors.Join(err, checkSocketPlace("-admin", usual), checkSocketPlace("-read-only", p.ReadOnly))
+}
+
+func checkSocketPlace(setting, address string) error {
+	path, isSocket := strings.CutPrefix(address, "unix://")
+	if !isSocket {
+		return nil
+	}
+	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
+		return fmt.Errorf("%s: %s is not a socket: give another name, or remove it", setting, path)
+	}
+	return errors.Join(checkDirectory(setting, filepath.Dir(path)), checkWritable(setting, filepath.Dir(path)))
 }
 
 func (p *accessPart) start(_ context.Context, r *runningAgent) error {

@@ -16,8 +16,8 @@ type metricsPart struct {
 }
 
 func (p *metricsPart) prepare(c *agentConfig) error {
-	if p.address = c.options.Metrics; p.address != "" {
-		c.servers = append(c.servers, server{"the server at -metrics", "-metrics", p.address, p.open, p.serve})
+	if p.address = c.agent.Process.Metrics; p.address != "" {
+		c.servers = append(c.servers, server{"the server at -metrics", c.options.Names.Of("agent.metrics"), p.address, p.open, p.serve})
 	}
 	return nil
 }

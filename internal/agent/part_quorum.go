@@ -39,6 +39,15 @@ func checkQuorumFile(c *agentConfig) error {
 	return err
 }
 
+func (p *quorumPart) check(c *agentConfig) error {
+	if dir := cmp.Or(p.Dir, c.node.DataDir); dir != "" && p.Expect > 0 {
+		if err := checkReplaceable(filepath.Join(dir, logfile.QuorumName)); err != nil {
+			return fmt.Errorf("agent.quorum.expect: %w", err)
+		}
+	}
+	return nil
+}
+
 func checkQuorum(c *agentConfig) error {
 	switch q := c.agent.Quorum; {
 	case !q.IsOn():

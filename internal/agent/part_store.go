@@ -1,11 +1,15 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"path/filepath"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 )
 
 // storePart is the part of the agent for cluster state.
@@ -18,8 +22,49 @@ type storePart struct {
 }
 
 func (s *storePart) prepare(c *agentConfig) error {
-	if s.isOn && c.node.Observer {
+	s.isOn, s.config = c.agent.Store.IsOn, clusterstate.Config{File: c.agent.Store.File, Memory: cmp.Or(c.storeMemory, c.agent.Store.Memory)}
+	return checkStore(c)
+}
+
+func checkStore(c *agentConfig) error {
+	switch {
+	case c.agent.Store.IsOn && c.node.Observer:
 		return errors.New("-kv: an observer cannot replicate cluster state: omit -kv, or the observer setting")
+	case c.agent.Store.IsOn:
+		return nil
+	}
+	for _, key := range []string{"agent.kv_file", "agent.kv_memory"} {
+		if _, isUsed := c.options.Names.Shorthand(key); isUsed {
+			return usagef("-kv-file and -kv-memory require -kv")
+		}
+		if c.sourceOf(key) != "default" && c.sourceOf("agent.kv") == "default" {
+			return fmt.Errorf("%s has no effect without cluster state: add -kv, or set agent.kv to true", key)
+		}
+	}
+	return nil
+}
+
+func (*storePart) reloads(string) bool { return false }
+
+// reload applies nothing, but refuses settings with which the next start would fail.
+func (*storePart) reload(c *agentConfig) (apply func(), err error) { return func() {}, checkStore(c) }
+
+// check finds what opening the file would.
+func (s *storePart) check(c *agentConfig) error {
+	name := c.files.kv
+	if !s.isOn || name == "" {
+		return nil
+	}
+	err := cmp.Or(c.files.checkPlace(name), checkReplaceable(name))
+	if err == nil {
+		err = logfile.Inspect(name, logfile.Header{Kind: logfile.ClusterState, Cluster: c.node.Cluster})
+	}
+	isMisnamed := errors.Is(err, logfile.ErrOtherKind) && name != filepath.Join(c.files.dataDir, logfile.DefaultName)
+	switch {
+	case errors.Is(err, logfile.ErrDamaged) && !isMisnamed:
+		c.log.Warn("the cluster state file is damaged, so a start waits for the state of another member; keep one running", "file", name)
+	case err != nil:
+		return fmt.Errorf("-kv-file: %w", err)
 	}
 	return nil
 }

@@ -20,8 +20,8 @@ type webPart struct {
 }
 
 func (p *webPart) prepare(c *agentConfig) error {
-	if p.address = c.options.Web; p.address != "" {
-		c.servers = append(c.servers, server{"the server at -web", "-web", p.address, p.open, p.serve})
+	if p.address = c.agent.Process.Web; p.address != "" {
+		c.servers = append(c.servers, server{"the server at -web", c.options.Names.Of("agent.web"), p.address, p.open, p.serve})
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/tcp"
 )
 
-// checkPorts refuses servers that share a port with each other or with the TCP transport. The one that listens later would blame
+// checkPorts refuses servers that share a port with each other or with a transport. The one that listens later would blame
 // another process.
 func (c *agentConfig) checkPorts() (err error) {
 	for i, s := range c.servers {
@@ -21,6 +21,11 @@ func (c *agentConfig) checkPorts() (err error) {
 		if slices.Contains(Networks(c.settings), tcp.Network) && overlaps(at, c.settings.TCP.Listen) {
 			err = errors.Join(err, fmt.Errorf("%s %s has the port of the TCP transport, which listens on %v: give it another port, or change tcp.listen",
 				s.setting, s.address, c.settings.TCP.Listen))
+		}
+		for _, t := range transportPorts(c.settings) {
+			if at == c.agent.Access.DNS && t.setting != "tcp.listen" && overlaps(at, t.port()) { // only DNS uses UDP
+				err = errors.Join(err, fmt.Errorf("%s has the port %d of %s: give another one", s.setting, at.Port(), t.setting))
+			}
 		}
 		for _, other := range c.servers[:i] {
 			if overlaps(at, other.port()) {

@@ -1,7 +1,6 @@
 package logfile
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -58,9 +57,20 @@ func inspect(name string, header Header) error {
 	if err := checkKind(name); err != nil {
 		return err
 	}
-	content, err := os.ReadFile(name) // at once, because its owner may be writing
-	if err == nil {
-		_, err = scan(bytes.NewReader(content), int64(len(content)), header, func([]byte, bool) error { return nil })
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	before, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	_, err = scan(f, before.Size(), header, func([]byte, bool) error { return nil })
+	if errors.Is(err, ErrDamaged) && !errors.Is(err, ErrOtherKind) {
+		if after, failure := f.Stat(); failure == nil && !after.ModTime().Equal(before.ModTime()) {
+			return nil // its owner is writing
+		}
 	}
 	return err
 }

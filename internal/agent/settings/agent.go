@@ -11,6 +11,8 @@ type Agent struct {
 	// Directory is that of the configuration file, or "." without one. Relative names of programs start there.
 	Directory string
 
+	Process    Process
+	Store      Store
 	Service    Service
 	Handlers   Handlers
 	Hooks      Hooks
@@ -24,6 +26,8 @@ type Agent struct {
 // Table returns the settings that store their values in a, in the order of the documentation.
 func (a *Agent) Table() []config.Setting {
 	return slices.Concat(
+		processSettings(a),
+		storeSettings(a),
 		serviceSettings(a),
 		handlerSettings(a),
 		hookSettings(a),

@@ -16,6 +16,7 @@ func Load(path string, environ, flags []string) (*config.Settings, *Agent, error
 	}
 	a.Directory = node.Directory()
 	a.Service.ChangesFile = node.Expand(a.Service.ChangesFile)
+	a.Store.File = node.Expand(a.Store.File)
 	a.Quorum.Dir = node.Expand(a.Quorum.Dir)
 	return node, a, nil
 }

@@ -240,7 +240,7 @@ var importRules = []importRule{
 	{from: "internal/test/manual", because: "it only reads files"},
 	{from: "internal/test/nettest/...", because: "it contains only tests"},
 	{from: "cmd/hearsay", own: []string{"topic", "internal/typedstate", "quorum", "internal/logfile", "internal/agent/...", "internal/operate/...", "internal/diagnosis", "internal/notation", "internal/smallfile", ".", "admin", "clusterstate", "internal/config", "discovery", "membership", "placement", "state", "status", "transport/...", "internal/livepage", "internal/livepage/frame", "internal/sim", "internal/sim/...", "wire", "wire/wirejson", "internal/logqueue"},
-		third:   []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix", protobuf},
+		third:   []string{"github.com/KimMachineGun/automemlimit/memlimit", "github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/sys/unix", protobuf},
 		because: "it has a command for every feature"},
 	{from: "cmd/hearsay-gen", own: []string{"internal/errortext", "internal/smallfile", "internal/codegen", "internal/codegen/...", "schema"},
 		because: "the generator reads a schema and never runs a node"},

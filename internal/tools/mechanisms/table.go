@@ -510,6 +510,10 @@ var suites = []suite{
 		{"mark of the new key", "cmd/hearsay/rotation.go", "func (r *rotation) retire(", "r.newest = r.name(0)", "TestNoOrderOfStepsRetiresTheNewKey"},
 		{"inheritance of TCP's settings", "internal/config/tcp.go", "func (r *reader) inherit(", "return", "TestCheckOfAnAgentOverTCP"},
 		{"servers on the port of TCP", "internal/agent/ports.go", "func overlaps(", "return false", "TestCheckOfAnAgentOverTCP"},
+		{"heap within the memory limit", "internal/agent/part_memory.go", "func (p *memoryPart) follow(", "return 0", "TestHeapFollowsTheMemoryLimit"},
+		{"store within the memory limit", "internal/agent/part_memory.go", "func (p *memoryPart) prepare(", "defer func() { c.storeMemory = 0 }()", "TestStoreFitsTheMemoryLimit"},
+		{"-check of ports", "internal/agent/check_ports.go", "func (a *agent) tryPorts(", "return nil", "TestCheckFailsForWhatStopsTheStart"},
+		{"-check of the store", "internal/agent/part_store.go", "func (s *storePart) check(", "return nil", "TestCheckFailsForWhatStopsTheStart"},
 		{"exit code after a loss", "internal/agent/stop.go", "func (r *runningAgent) outcome(", "return nil", "TestEachStopReportsLostWrites"},
 	}},
 	{"internal/agent/supervisor", []mechanism{

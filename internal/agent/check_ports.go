@@ -1,0 +1,89 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/netip"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
+	"github.com/hearsay-gossip/hearsay/internal/config"
+)
+
+// tryPorts opens and closes the ports of the transports and the servers. If the agent seems to run already, those in use are
+// taken to be its own.
+func (a *agent) tryPorts(ctx context.Context, c *agentConfig) (problems error) {
+	adminAt, _ := adminaddr.Find(a.access.address) // accessPart.check has reported an error
+	isRunning := strings.HasSuffix(adminAt, ":0") || a.Host.answers(ctx, adminAt)
+	for _, s := range transportPorts(c.settings) {
+		switch err := s.try(ctx, a.Host); {
+		case isInUse(err) && !isRunning: // it may have another address for its admin API
+			isRunning = true
+			c.log.Warn("the gossip port is in use, but no agent answers: unless this agent is running, stop the other process or give another port",
+				"address", s.address, "admin", adminAt)
+		case err != nil && !isInUse(err):
+			problems = errors.Join(problems, fmt.Errorf("%s: %w: give an address of this host with a port that this user may use", s.setting, err))
+		}
+	}
+	for _, s := range c.servers {
+		if strings.HasPrefix(s.address, "unix://") {
+			continue
+		}
+		err := s.try(ctx, a.Host)
+		// A service can have the right to use a low port, which its user lacks in a shell.
+		isTaken := isInUse(err) || errors.Is(err, fs.ErrPermission) && a.Host.answers(ctx, s.address)
+		if !isRunning || !isTaken {
+			problems = errors.Join(problems, err)
+		}
+	}
+	return problems
+}
+
+func (s server) try(ctx context.Context, h Host) error {
+	listener, err := s.open(ctx, h)
+	if err != nil {
+		return err
+	}
+	return listener.Close()
+}
+
+// transportPorts returns the ports of a node, as servers that can only be opened.
+func transportPorts(s *config.Settings) (ports []server) {
+	addresses := map[string]netip.AddrPort{"udp": s.UDP.Listen, "quic": s.QUIC.Listen, "tcp": s.TCP.Listen}
+	for _, network := range Networks(s) {
+		address := addresses[network].String()
+		ports = append(ports, server{setting: network + ".listen", address: address, open: func(ctx context.Context, h Host) (io.Closer, error) {
+			if network == "tcp" {
+				return h.ListenPublic(ctx, "tcp", address)
+			}
+			return h.ListenPacket(ctx, "udp", address)
+		}})
+	}
+	return ports
+}
+
+// answers reports whether something listens at an address of this host, also if this user may not connect to it.
+func (h Host) answers(ctx context.Context, address string) bool {
+	network, at, hasScheme := strings.Cut(address, "://")
+	if !hasScheme {
+		network, at = "tcp", address
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	conn, err := h.Dial(ctx, network, at)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil || errors.Is(err, fs.ErrPermission)
+}
+
+func isInUse(err error) bool {
+	const onWindows = syscall.Errno(10048) // WSAEADDRINUSE
+	return errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, onWindows) || errors.Is(err, admin.ErrInUse)
+}

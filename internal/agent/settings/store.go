@@ -1,0 +1,29 @@
+package settings
+
+import (
+	"math"
+
+	"github.com/hearsay-gossip/hearsay/internal/config"
+)
+
+// Store has the settings for cluster state. File and Memory are those of a clusterstate.Config.
+type Store struct {
+	IsOn   bool
+	File   string
+	Memory int
+}
+
+// MaxStoreMemory is the largest Memory.
+const MaxStoreMemory = min(1<<40, math.MaxInt)
+
+func storeSettings(a *Agent) []config.Setting {
+	return []config.Setting{
+		config.Boolean("agent.kv", &a.Store.IsOn,
+			"Replicates cluster state: values and counters that any member can write. Flag: `-kv`."),
+		config.File("agent.kv_file", &a.Store.File,
+			"File in which to persist the cluster state. May contain `{node_id}`. Flag: `-kv-file`.").WithDefault("`kv.db` in `data_dir`"),
+		config.Size("agent.kv_memory", 64<<10, MaxStoreMemory, 256<<20, &a.Store.Memory,
+			"Size of the cluster state at which the agent rejects writes. Use the same value on all agents. The default is lower in a "+
+				"container with less than 512 MiB. Flag: `-kv-memory`."),
+	}
+}
