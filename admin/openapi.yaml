@@ -1515,7 +1515,7 @@ components:
         status: {type: array, items: {$ref: "#/components/schemas/MemberStatus"}}
         health: {type: array, items: {$ref: "#/components/schemas/Health"}}
         available: {type: boolean}
-        timeout: {$ref: "#/components/schemas/Duration", description: "After this time, the members that have not answered get the failure no_answer."}
+        timeout: {$ref: "#/components/schemas/Duration", description: "After this time, the members that have not answered get the failure no_answer. By default, a call waits while its handlers run."}
 
     Answer:
       description: The response of a member, in the form of the request, or a failure.

@@ -35,8 +35,8 @@ shutdown of the whole cluster.
 With -expect and -data-dir, the agent takes part in the quorum, which decides who holds a shard or
 a lock of "hearsay lock". Give the same number on all agents that may vote.
 
-SIGHUP or "hearsay reload" reloads the services, labels, roles, health checks and event handlers
-from the configuration. Key and certificate files are reloaded automatically when they change.
+SIGHUP or "hearsay reload" reloads the services, labels, roles, health checks and the handlers of
+events, keys and messages. Key and certificate files are reloaded automatically when they change.
 
 The agent logs to standard error. On SIGINT, SIGTERM or "hearsay leave", it drains, hands over
 its shards and cluster state, leaves the cluster and exits. A second signal terminates it

@@ -85,6 +85,7 @@ func registerParts(flags settingFlags) {
 	flags.setting("expect", "agent.quorum.expect", "take part in the quorum for locks and shards, which forms when this `number` of such members have met; requires -data-dir")
 	flags.entries("placement", "agent.placements", "take part in the placement described by these `fields`, such as name=jobs,shards=4096,copies=2,weight=100,role=worker (repeatable)")
 	flags.entries("on-event", "agent.on_event", "run a `program` when members change; add a filter to select changes and members, as in 'joined,left,role=web: ./reload' (repeatable)")
+	flags.entries("on-key", "agent.on_key", "with -kv, run a program when a key changes (`key=program`); a key that ends with / or * is a prefix (repeatable)")
 	flags.entries("on-message", "agent.on_message", "run a program for each message of a topic, and when it may have missed some (`topic=program`) (repeatable)")
 	flags.setting("dns", "agent.dns", "serve DNS records for available members at this `address`; a bare port, such as 8600, binds to loopback")
 	flags.list("dns-allow", "agent.dns_allow", "serve DNS records over UDP to these `networks`, such as private,192.0.2.0/24 (repeatable; default private)")

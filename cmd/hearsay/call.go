@@ -60,6 +60,10 @@ if you name them with -member. Without METHOD, the command lists the available m
 Use -role, -label and -zone to select members. If no live member matches, no call is made and
 the exit code is 1.
 
+Without -timeout, the command waits for as long as the handlers run, but not for a member that is
+dead or unreachable. If you interrupt it, the programs of agents run on. With -timeout, they are
+stopped when that time is over. A handler's stop_on setting changes both.
+
 REQUEST is a message in protobuf's JSON mapping, or "-" to read it from standard input. It
 defaults to an empty message. The request is validated against each member's schema first; if
 any rejects it, no member is called. A method without a schema receives the request verbatim,
@@ -75,6 +79,8 @@ and -raw prints its response verbatim.`,
 	}
 	flags := c.command.Flags()
 	c.register(flags)
+	timeout := flags.Lookup("timeout") // its default still limits all but the call itself
+	timeout.Usage, timeout.DefValue = "maximum `time` for the command, and so for the handlers (default: as long as they run)", "0"
 	flags.StringArrayVar(&c.members, "member", nil, "call only the member with this `ID` (repeatable)")
 	filterFlags(flags, &c.filter, callFilterKeys...)
 	flags.BoolVar(&c.isRaw, "raw", false, "print only the responses, without member IDs or quotes; errors go to standard error")
@@ -398,11 +404,10 @@ func (c *call) encode(methods []admin.Method) (map[string][]string, error) {
 // maxShownRequest is the length up to which an error repeats a request.
 const maxShownRequest = 2000
 
-// send makes one call for each request, all at the same time. They end shortly before ctx, so that the node can name
-// the members that have not answered.
+// send makes one call for each request, all at the same time.
 func (c *call) send(ctx context.Context, receivers map[string][]string) (all []admin.Answer) {
-	deadline, _ := ctx.Deadline()
-	timeout := max(time.Until(deadline)-min(c.timeout/10, maxAnswerMargin), 1)
+	ctx, timeout, end := c.beginWait(ctx)
+	defer end()
 	var mu sync.Mutex
 	var calls sync.WaitGroup
 	for request, members := range receivers {

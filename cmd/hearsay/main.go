@@ -17,6 +17,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent"
+	"github.com/hearsay-gossip/hearsay/internal/agent/proc"
 	"github.com/hearsay-gossip/hearsay/internal/agent/supervisor"
 	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
 	"github.com/hearsay-gossip/hearsay/internal/logqueue"
@@ -71,6 +72,7 @@ func main() {
 	if len(os.Args) > 1 && os.Args[1] == supervisor.Argument {
 		os.Exit(supervise(os.Args[2:]))
 	}
+	proc.ReapOrphans()
 	os.Exit(run(context.Background(), thisHost(), os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -45,14 +45,19 @@ func spawn(t *testing.T, id, address string, args ...string) process {
 // spawnCommand runs a command line in its own process.
 func spawnCommand(t *testing.T, args ...string) (_ *running, pid int) {
 	t.Helper()
-	command := exec.Command("hearsay", args...)
+	return spawnPrepared(t, exec.Command("hearsay", args...))
+}
+
+// spawnPrepared is spawnCommand for a command with a wrapper or attributes.
+func spawnPrepared(t *testing.T, command *exec.Cmd) (_ *running, pid int) {
+	t.Helper()
 	r := &running{signal: func(s os.Signal) { _ = command.Process.Signal(s) }} // fails only after the end
 	out, errs := &wholeLines{to: &r.printed}, &wholeLines{to: stderr{r}}
 	command.Stdout, command.Stderr = out, errs
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	r.follow(t, args, func() int {
+	r.follow(t, command.Args[1:], func() int {
 		_ = command.Wait() // the exit code contains the result
 		out.flush()
 		errs.flush()

@@ -28,6 +28,7 @@ type agent struct {
 	quorum      quorumPart
 	placements  placementsPart
 	hooks       hooksPart
+	keyHooks    keyHooksPart
 	subscribers subscribersPart
 	access      accessPart
 	dns         dnsPart
@@ -66,7 +67,7 @@ func (a *agent) run(ctx context.Context) error {
 		return err
 	}
 	defer node.Close()
-	r := &runningAgent{node: node, log: a.log, adminAddress: admin.Address(a.access.listener), dial: a.Host.Dial}
+	r := &runningAgent{node: node, log: a.log, adminAddress: admin.Address(a.access.listener), dial: a.Host.Dial, programGrace: cfg.agent.Programs.Grace}
 	r.admin = &admin.Config{Logger: a.log, LogLevel: &a.level, LeaveTimeout: cfg.agent.Process.LeaveTimeout}
 	defer r.closeParts(r.admin.LeaveTimeout / 2)
 	running, endParts := context.WithCancel(context.WithoutCancel(ctx))

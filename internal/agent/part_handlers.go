@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"fmt"
-	"net"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/handlers"
 	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
@@ -36,7 +35,7 @@ func (p *handlersPart) prepare(c *agentConfig) (err error) {
 
 func (p *handlersPart) start(_ context.Context, r *runningAgent) error {
 	r.admin.Converter = p.schema
-	return p.set.Start(handlers.Agent{Node: r.node, ID: r.node.ID(), Admin: r.adminAddress, Log: r.log, Dial: new(net.Dialer).DialContext})
+	return p.set.Start(handlers.Agent{Node: r.node, Programs: r.programs, Dial: r.dial})
 }
 
-func (p *handlersPart) close(context.Context) { p.set.Close() }
+func (p *handlersPart) close(ctx context.Context) { p.set.Close(ctx) }

@@ -10,53 +10,62 @@ import (
 
 const hooksKey = "agent.on_event"
 
-// hooksPart is the part of the agent for the programs that react to changes.
-type hooksPart struct {
-	configured []hooks.Hook
-	runner     *program.Runner
-	set        *hooks.Set
-}
+// hooksPart is the part of the agent for the programs that react to changes of members.
+type hooksPart struct{ runningHooks }
 
 func (p *hooksPart) prepare(c *agentConfig) (err error) {
-	p.configured, err = configuredHooks(c)
+	p.configured, err = readHooks(c, hooksKey, c.agent.Hooks.OnEvent, hooks.New)
 	return err
 }
 
-func configuredHooks(c *agentConfig) (all []hooks.Hook, _ error) {
-	for i, entry := range c.agent.Hooks.OnEvent {
-		hook, err := hooks.New(entry, c.directoryOf(hooksKey))
-		if err == nil {
-			err = hook.Check()
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%s: entry %d: %w", hooksKey, i+1, err)
-		}
-		all = append(all, hook)
-	}
-	return all, nil
-}
-
 func (p *hooksPart) start(ctx context.Context, r *runningAgent) error {
-	p.runner = program.NewRunner(program.Config{Limit: hooks.MaxRunning, Node: r.node.ID(), Admin: r.adminAddress})
-	p.set = hooks.NewSet(context.WithoutCancel(ctx), r.node, p.runner.Run) // Stop ends the programs
-	p.set.Replace(p.configured)
-	r.node.OnDrain(func(ctx context.Context) error {
-		p.set.Stop(ctx) // before the leave, so that a program can still call members and write cluster state
-		return nil
-	})
+	p.begin(r, func(run hooks.Run) *hooks.Set { return hooks.NewSet(context.WithoutCancel(ctx), r.node, run) })
 	return nil
 }
 
 func (*hooksPart) reloads(key string) bool { return key == hooksKey }
 
 func (p *hooksPart) reload(c *agentConfig) (apply func(), err error) {
-	all, err := configuredHooks(c)
+	all, err := readHooks(c, hooksKey, c.agent.Hooks.OnEvent, hooks.New)
 	return func() { p.set.Replace(all) }, err
 }
 
-func (p *hooksPart) quiesce() { p.set.Replace(nil) }
+// readHooks returns the hooks of a setting, and checks their programs.
+func readHooks[E any](c *agentConfig, key string, entries []E, newHook func(E, string) (hooks.Hook, error)) (all []hooks.Hook, _ error) {
+	for i, entry := range entries {
+		hook, err := newHook(entry, c.directoryOf(key))
+		if err == nil {
+			err = hook.Check()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: entry %d: %w", key, i+1, err)
+		}
+		all = append(all, hook)
+	}
+	return all, nil
+}
 
-func (p *hooksPart) close(ctx context.Context) {
-	p.set.Stop(ctx)
-	p.runner.Close()
+// runningHooks is what the parts for event handlers and key handlers share.
+type runningHooks struct {
+	configured []hooks.Hook
+	runner     *program.Runner
+	set        *hooks.Set
+}
+
+func (h *runningHooks) begin(r *runningAgent, newSet func(hooks.Run) *hooks.Set) {
+	h.runner = program.NewRunner(r.programs(hooks.MaxRunning))
+	h.set = newSet(h.runner.Run)
+	h.set.Replace(h.configured)
+	r.node.OnDrain(func(ctx context.Context) error {
+		h.set.Stop(ctx) // before the leave, so that a program can still call members and write cluster state
+		return nil
+	})
+}
+
+func (h *runningHooks) quiesce() { h.set.Replace(nil) }
+
+func (h *runningHooks) close(ctx context.Context) {
+	h.set.Stop(ctx)
+	h.runner.Close()
+	h.set.Stop(context.Background()) // the loops log the last runs
 }

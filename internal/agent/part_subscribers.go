@@ -48,7 +48,7 @@ func (p *subscribersPart) read(c *agentConfig) (all []subscribers.Subscriber, _ 
 }
 
 func (p *subscribersPart) start(_ context.Context, r *runningAgent) error {
-	p.runner = program.NewRunner(program.Config{Limit: subscribers.MaxRunning, Node: r.node.ID(), Admin: r.adminAddress})
+	p.runner = program.NewRunner(r.programs(subscribers.MaxRunning))
 	p.set = subscribers.NewSet(r.node, p.runner.Run)
 	p.set.Replace(p.configured)
 	r.node.OnDrain(func(ctx context.Context) error {
@@ -68,4 +68,5 @@ func (p *subscribersPart) reload(c *agentConfig) (apply func(), err error) {
 func (p *subscribersPart) close(ctx context.Context) {
 	p.set.Stop(ctx)
 	p.runner.Close()
+	p.set.Stop(context.Background()) // the loops log the last runs
 }

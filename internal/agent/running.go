@@ -11,6 +11,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
@@ -25,6 +26,8 @@ type runningAgent struct {
 	// group is nil unless the agent takes part in the quorum.
 	group *quorum.Group
 
+	// programGrace is the time between SIGTERM and SIGKILL.
+	programGrace time.Duration
 	// dial connects to a service.
 	dial func(ctx context.Context, network, address string) (net.Conn, error)
 
@@ -36,6 +39,11 @@ type runningAgent struct {
 	isStopping bool
 	// stopFailure is the first error of a stop.
 	stopFailure error
+}
+
+// programs configures a runner for a number of programs at a time.
+func (r *runningAgent) programs(limit int) program.Config {
+	return program.Config{Limit: limit, Node: r.node.ID(), Admin: r.adminAddress, Grace: r.programGrace}
 }
 
 // startParts starts parts until one fails.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -53,13 +52,15 @@ func withService(t *testing.T, name string, schema messages.Schema, service http
 	t.Cleanup(func() { _ = server.Close() })
 	set, err := New([]settings.Handler{
 		{Name: name, URL: "http://" + listener.Addr().String() + "/path", Timeout: handlerTimeout},
+		{Name: "patient", URL: "http://" + listener.Addr().String(), Timeout: time.Hour, StopOn: settings.StopOnDeadline},
+		{Name: "detached", URL: "http://" + listener.Addr().String(), Timeout: time.Hour, StopOn: settings.StopOnTimeout},
 		{Name: "down", URL: "http://localhost:1", Timeout: handlerTimeout},
 	}, "", schema)
 	if err != nil {
 		t.Fatal(err)
 	}
 	agent = startNode(t, "agent")
-	if err := set.Start(Agent{Node: agent, Log: slog.New(slog.DiscardHandler), Dial: testnode.Network(t).DialContext}); err != nil {
+	if err := set.Start(Agent{Node: agent, Dial: testnode.Network(t).DialContext}); err != nil {
 		t.Fatal(err)
 	}
 	caller = startNode(t, "caller é", agent.LocalAddr().String())

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -14,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 )
 
 // maxFailureBytes is how much of the body of a failed request the caller gets.
@@ -67,18 +70,18 @@ func (s *service) open(agent Agent) {
 	}
 }
 
-func (s *service) answer(ctx context.Context, c call) ([]byte, error) {
+func (s *service) answer(ctx context.Context, c *call) (program.Result, error) {
 	response, err := s.post(ctx, c)
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the service at %s: %w", s.url.Host, err) // the path may be secret
+		return program.Result{}, fmt.Errorf("the service at %s: %w", s.url.Host, err) // the path may be secret
 	}
-	return response, nil
+	return program.Result{Output: response, OutputSize: int64(len(response))}, nil
 }
 
-func (s *service) post(ctx context.Context, c call) ([]byte, error) {
+func (s *service) post(ctx context.Context, c *call) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url.String(), bytes.NewReader(c.request))
 	if err != nil {
 		return nil, err
@@ -119,4 +122,4 @@ func failureOf(answer *http.Response) error {
 	return errors.New(strings.TrimSuffix(fmt.Sprintf("status %d: %s", answer.StatusCode, bytes.TrimSpace(bytes.ToValidUTF8(text, nil))), ": "))
 }
 
-func (*service) close() {}
+func (s *service) attribute() slog.Attr { return slog.String("service", s.url.Host) }

@@ -1,17 +1,21 @@
 package handlers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
+	"maps"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
+	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/state"
 )
@@ -19,57 +23,38 @@ import (
 const (
 	// reservedPrefix begins the names of hearsay's own methods, the private ones included.
 	reservedPrefix = "hearsay."
-	// maxJSONBytes limits a response in JSON, which is longer than its encoded message.
-	maxJSONBytes = 16 * hearsay.MaxCallBytes
-	// maxAnswerMargin is the most time that is kept to tell the caller that a handler is too slow.
-	maxAnswerMargin = 500 * time.Millisecond
+	// library is the name under which a Set reports, and findingKind the kind of its findings.
+	library, findingKind = "handlers", "call_handler"
 )
-
-// call is what a target gets.
-type call struct {
-	method, caller string
-	request        []byte
-	isJSON         bool
-	// maxResponse is the largest number of bytes in the response.
-	maxResponse int
-}
-
-// target is a program or a service.
-type target interface {
-	// open prepares the target for the calls of a node.
-	open(agent Agent)
-	// answer returns the response to a call. It returns when ctx is done.
-	answer(ctx context.Context, c call) ([]byte, error)
-	close()
-}
-
-// handler is one method with its target.
-type handler struct {
-	messages.Method
-	target  target
-	timeout time.Duration
-}
 
 // Set has the handlers of an agent.
 type Set struct {
-	handlers []handler
+	handlers []*handler
 	targets  []target
+	agent    Agent
+
+	// answering ends when callers shall wait no longer, because the node leaves. working ends when the handlers shall stop.
+	answering, working  context.Context
+	endAnswers, endWork context.CancelCauseFunc
+
+	mu sync.Mutex
+	// open has the calls whose work has not settled, and stuck the errors of runs that cannot be killed.
+	open  map[*call]struct{}
+	stuck map[*program.Run]error
 }
 
 // Agent is what handlers need of the running agent.
 type Agent struct {
-	Node hearsay.Caller
-	// ID is that of the node, and Admin the address of its admin API.
-	ID, Admin string
-	// Log receives the failures.
-	Log *slog.Logger
+	Node hearsay.AnyNode
+	// Programs configures the runner of a handler.
+	Programs func(limit int) program.Config
 	// Dial connects to a service.
 	Dial Dial
 }
 
 // New checks the settings of handlers and the files of their programs, which are relative to dir. It starts nothing.
 func New(all []settings.Handler, dir string, schema messages.Schema) (*Set, error) {
-	s := new(Set)
+	s := &Set{open: map[*call]struct{}{}, stuck: map[*program.Run]error{}}
 	var problems []error
 	for _, h := range all {
 		if err := s.add(h, dir, schema); err != nil {
@@ -90,8 +75,10 @@ func (s *Set) add(h settings.Handler, dir string, schema messages.Schema) error 
 	var t target
 	if h.URL != "" {
 		t, err = newService(h.URL)
+		h.StopOn = cmp.Or(h.StopOn, settings.StopOnCancel)
 	} else {
-		t, err = newCommand(h.Program, dir, h.Limit)
+		t, err = newCommand(h.Program, dir, h.Limit, s.noteStuck)
+		h.StopOn = cmp.Or(h.StopOn, settings.StopOnDeadline)
 	}
 	if err != nil {
 		return err
@@ -101,7 +88,7 @@ func (s *Set) add(h settings.Handler, dir string, schema messages.Schema) error 
 		if err := s.checkName(m.Name); err != nil {
 			return err
 		}
-		s.handlers = append(s.handlers, handler{m, t, h.Timeout})
+		s.handlers = append(s.handlers, &handler{Method: m, set: s, target: t, timeout: h.Timeout, stopOn: h.StopOn})
 	}
 	return nil
 }
@@ -125,71 +112,92 @@ func (s *Set) checkName(name string) error {
 // Start makes a node handle the calls. Call it right after the start of the node: only in its first second do callers
 // wait for a missing handler. Call Close after the end of the node.
 func (s *Set) Start(agent Agent) error {
+	s.agent = agent
+	s.answering, s.endAnswers = context.WithCancelCause(context.Background())
+	s.working, s.endWork = context.WithCancelCause(context.Background())
 	for _, t := range s.targets {
 		t.open(agent)
 	}
+	log := agent.Node.Logger()
 	for _, h := range s.handlers {
+		h.journal = program.NewJournal(log.With("method", h.Name, h.target.attribute()), "handler", time.Now)
 		signature := hearsay.Signature{Name: h.Name, Cancelable: true}
 		if h.Request != nil {
 			signature.Request, signature.Response = h.Request, h.Response
 		}
-		if err := agent.Node.HandleCalls(signature, func(ctx context.Context, request []byte) ([]byte, error) {
-			response, err := h.handle(ctx, request)
-			if err != nil {
-				agent.Log.Warn("handler failed", "node", agent.ID, "method", h.Name, "caller", hearsay.CallerID(ctx), "error", err)
-			}
-			return response, err
-		}); err != nil {
-			s.Close()
+		if err := agent.Node.HandleCalls(signature, h.handle); err != nil {
+			s.endWork(program.ErrStopping)
+			s.Close(s.working)
 			return err
 		}
 	}
 	for _, h := range s.handlers { // after all are added, because a log can be slow
-		agent.Log.Info("handler started", "node", agent.ID, "method", h.Name, "json", h.Request != nil)
+		log.Info("handler started", "method", h.Name, "json", h.Request != nil)
+	}
+	agent.Node.OnDrain(s.planLastAnswers)
+	return nil
+}
+
+// planLastAnswers keeps long handlers from using up the time of the leave, which waits for their answers. One of them
+// may even be waiting for the leave. The drain has the first half of that time, so this keeps the last quarter free.
+func (s *Set) planLastAnswers(drain context.Context) error {
+	if half, ok := drain.Deadline(); ok && len(s.handlers) > 0 {
+		time.AfterFunc(time.Until(half)*3/2, func() { s.endAnswers(program.ErrStopping) })
 	}
 	return nil
 }
 
-// Close kills the programs that still run, and waits for them.
-func (s *Set) Close() {
-	for _, t := range s.targets {
-		t.close()
+// Close waits for the handlers that still run. When ctx ends, it stops them, except for those that only their timeout stops.
+func (s *Set) Close(ctx context.Context) {
+	s.endAnswers(program.ErrStopping)
+	defer context.AfterFunc(ctx, func() { s.endWork(program.ErrStopping) })()
+	s.mu.Lock()
+	open := slices.Collect(maps.Keys(s.open))
+	s.mu.Unlock()
+	for _, c := range open {
+		s.agent.Node.Logger().Info("agent waiting for a handler", "method", c.method, "caller", c.caller)
+		<-c.settled
 	}
 }
 
-// handle answers one call.
-func (h handler) handle(ctx context.Context, request []byte) ([]byte, error) {
-	ctx, cancel := h.withTimeout(ctx)
-	defer cancel()
-	c := call{method: h.Name, caller: hearsay.CallerID(ctx), request: request, maxResponse: hearsay.MaxCallBytes}
-	if h.Request == nil {
-		return h.target.answer(ctx, c)
+// begin runs the work of a call in the background, unless the agent is stopping.
+func (s *Set) begin(c *call, work func()) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := context.Cause(s.answering); err != nil {
+		return fmt.Errorf("the handler has not begun: %w", err)
 	}
-	text, err := h.Request.Decode(request)
-	if err != nil {
-		return nil, fmt.Errorf("the member cannot decode the request: %w", err)
-	}
-	c.request, c.isJSON, c.maxResponse = append(text, '\n'), true, maxJSONBytes // "read" in a shell needs a whole line
-	if text, err = h.target.answer(ctx, c); err != nil {
-		return nil, err
-	}
-	response, err := h.Response.Encode(text)
-	if err != nil {
-		_, name := h.Response.ProtoDescriptor()
-		return nil, fmt.Errorf("the handler has run, but its response is not the JSON of a %s: %w", name, err)
-	}
-	return response, nil
+	s.open[c] = struct{}{}
+	go func() {
+		defer close(c.settled)
+		work()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.open, c)
+	}()
+	return nil
 }
 
-// withTimeout ends a call after the handler's timeout, or shortly before the caller's deadline, so that the caller
-// learns the cause.
-func (h handler) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	timeout, whose := h.timeout, "the timeout of the handler"
-	if deadline, ok := ctx.Deadline(); ok {
-		left := time.Until(deadline)
-		if left -= min(left/10, maxAnswerMargin); left < timeout {
-			timeout, whose = left, "the time that the caller has given"
-		}
+// noteStuck reports a finding until a run is over.
+func (s *Set) noteStuck(run *program.Run, problem error) {
+	s.report(func() { s.stuck[run] = problem })
+	go func() {
+		<-run.Over()
+		s.report(func() { delete(s.stuck, run) })
+	}()
+}
+
+// report changes the stuck runs, and tells the node.
+func (s *Set) report(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+	var findings []hearsay.Finding
+	for _, problem := range s.stuck {
+		findings = append(findings, hearsay.Finding{
+			Kind: findingKind, Problem: problem.Error(), Remedy: "end the process; until then, it counts for the limit of its handler",
+		})
 	}
-	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v, %s", timeout.Round(time.Millisecond), whose))
+	slices.SortFunc(findings, func(a, b hearsay.Finding) int { return cmp.Compare(a.Problem, b.Problem) })
+	s.agent.Node.Report(library, hearsay.Report{Findings: findings})
 }

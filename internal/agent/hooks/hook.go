@@ -1,50 +1,48 @@
 package hooks
 
 import (
-	"fmt"
-	"slices"
-	"strings"
+	"context"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
-	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
-	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
-// Hook is an event handler. Create it with [New].
+// Hook is a handler. Create it with [New] or [NewForKeys].
 type Hook struct {
-	settings settings.Hook
-	program  program.Program
-	filter   members.Filter
-}
-
-// New returns the hook for an entry of the configuration. dir is that of program.Parse. New reads no file.
-func New(entry settings.Hook, dir string) (h Hook, err error) {
-	h.settings = entry
-	for _, condition := range entry.Members {
-		key, value, hasValue := strings.Cut(condition, "=")
-		if !hasValue && key == "available" {
-			value = "true"
-		}
-		if err := h.filter.Add(key, value); err != nil {
-			return Hook{}, err
-		}
-	}
-	if i := slices.IndexFunc(h.filter.Status, hearsay.Status.IsGone); i >= 0 {
-		return Hook{}, fmt.Errorf("status=%v selects no member, because a handler sees the live ones: select the changes died and left instead", h.filter.Status[i])
-	}
-	h.program, err = program.Parse(entry.Program, dir)
-	return h, err
+	program program.Program
+	subject subject
+	// series is program.Job.Series. A reload that changes only the timeout or the input keeps it.
+	series string
 }
 
 // Check returns an error if the program cannot run.
 func (h Hook) Check() error { return h.program.Check() }
 
-// wants reports whether a change starts the program. A program that waits for new members also needs those that have
-// restarted, because a slow one gets a leave and a join as that. And it needs metadata that has come late.
-func (h Hook) wants(c changes.Change) bool {
-	kinds := h.settings.Changes
-	return len(kinds) == 0 || slices.ContainsFunc(kinds, c.Has) ||
-		slices.Contains(kinds, changes.Joined) && (c.Has(changes.Restarted) || c.HasFirstMetadata())
+// subject is what a hook follows. It is a plain value, which a reload compares.
+type subject interface {
+	// follow waits until the node knows the subject. The source ends with ctx or the node.
+	follow(ctx context.Context, set *Set) (source, error)
 }
+
+// source has the changes since the last run that has succeeded. Only its loop uses it.
+type source interface {
+	// ready returns a channel that has a value when something may have changed.
+	ready() <-chan struct{}
+	// collect follows a value in ready, and reports whether there may be a reason for a run.
+	collect(standing) bool
+	// next returns the job for the latest state, or nil if the program shall not run now. A job with an error fails unstarted.
+	next(standing) (*program.Job, error)
+	// finish follows each job.
+	finish(hasSucceeded bool)
+}
+
+// standing is what the earlier runs of a hook have achieved.
+type standing int
+
+const (
+	// starting: no run has succeeded.
+	starting standing = iota
+	// upToDate: the last run has succeeded.
+	upToDate
+	// retrying: a run has succeeded, but the last one has failed.
+	retrying
+)

@@ -28,7 +28,7 @@ type input struct {
 }
 
 // job returns the run of a hook for an input. No variable has a text of a member.
-func (h Hook) job(in input) program.Job {
+func (h memberSubject) job(in input) program.Job {
 	job := program.Job{Timeout: h.settings.Timeout, Variables: map[program.Variable]string{"EVENT": in.kinds(), "FRESHNESS": in.Freshness.String()}}
 	if h.settings.Input == "lines" {
 		job.Input = in.lines(h.filter.Service)

@@ -24,7 +24,7 @@ func TestLinesHaveTheirFields(t *testing.T) {
 	}, &hearsay.Metadata{Labels: map[string]string{"b": "x y", "a": ""}})
 	for address, conditions := range map[string][]string{"fd00::1": nil, "[fd00::1]:80": {"service=http"}, "-": {"service=lost"}} {
 		rest := "\tweb-1\t" + address + "\tup\tunreported\t-\thttp=[fd00::1]:80\ta=,b=x%20y\n"
-		job := newHook(t, settings.Hook{Input: "lines", Members: conditions}).job(inputWith(m))
+		job := newHook(t, settings.Hook{Input: "lines", Members: conditions}).subject.(memberSubject).job(inputWith(m))
 		if want := "labels,health" + rest + "member" + rest; string(job.Input) != want {
 			t.Errorf("the input is\n%s, want\n%s", job.Input, want)
 		}
@@ -43,7 +43,7 @@ func FuzzTextsStayData(f *testing.F) {
 		in := inputWith(members.Describe(hearsay.Member{ID: text, Services: []hearsay.Service{{Name: text, Address: address}}},
 			&hearsay.Metadata{Roles: []string{text}, Labels: map[string]string{text: text}}))
 
-		job := newHook(t, settings.Hook{Input: "lines"}).job(in)
+		job := newHook(t, settings.Hook{Input: "lines"}).subject.(memberSubject).job(in)
 		w := word(text)
 		if decoded, err := url.PathUnescape(w); err != nil || decoded != text || !plain.MatchString(w) {
 			t.Errorf("%q becomes %q", text, w)
@@ -53,7 +53,7 @@ func FuzzTextsStayData(f *testing.F) {
 			t.Errorf("the input is\n%s, want\n%s", job.Input, want)
 		}
 
-		job = newHook(t, settings.Hook{}).job(in)
+		job = newHook(t, settings.Hook{}).subject.(memberSubject).job(in)
 		if got := decode(t, job).Members; len(got) != 1 || len(got[0].Labels) != 1 || got[0].ID != string([]rune(text)) || strings.Count(string(job.Input), "\n") != 1 {
 			t.Errorf("the input is %s", job.Input)
 		}

@@ -2,11 +2,9 @@ package hooks
 
 import (
 	"context"
-	"slices"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
+	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 )
 
 // After a failure, the program runs again after a pause, which doubles with each further failure.
@@ -25,12 +23,9 @@ type loop struct {
 	// problem is the error of the last run. The mutex of the set guards it.
 	problem error
 
-	feed *changes.Feed
-	// unsent has the changes since the last run that has succeeded.
-	unsent       changes.Net
-	hasSucceeded bool
-	// freshness is that of the last run that has succeeded.
-	freshness hearsay.Freshness
+	source   source
+	journal  *program.Journal
+	standing standing
 	// pause is the time until the next attempt, or 0 if the last run has succeeded.
 	pause time.Duration
 }
@@ -44,14 +39,15 @@ func (l *loop) hasEnded() bool {
 	}
 }
 
-// follow runs the program with the first roster, and after each change, until ctx or the node ends.
+// follow runs the program with the first state, and after each change, until ctx or the node ends.
 func (l *loop) follow(ctx context.Context) {
 	var err error
-	if l.feed, err = changes.Follow(ctx, l.set.node, l.filter); err != nil {
+	if l.source, err = l.subject.follow(ctx, l.set); err != nil {
 		return
 	}
-	l.unsent.Filter = l.filter
-	for ctx.Err() == nil && l.set.node.Err() == nil {
+	node := l.set.node
+	l.journal = program.NewJournal(node.Logger().With("program", l.program.String()), l.set.kind.name, node.Now)
+	for ctx.Err() == nil && node.Err() == nil {
 		l.run()
 		l.awaitReason(ctx)
 	}
@@ -59,54 +55,34 @@ func (l *loop) follow(ctx context.Context) {
 
 // run runs the program with the latest state.
 func (l *loop) run() {
-	latest, present := l.feed.TakeAll()
-	l.keep(latest)
-	all := l.unsent.Take()
-	in := input{
-		IsStart: !l.hasSucceeded, Changes: []changes.Change{}, Members: present.Members,
-		Freshness: present.Freshness, hasNewFreshness: l.wantsFreshness(present.Freshness),
+	job, err := l.source.next(l.standing)
+	if job == nil {
+		return
 	}
-	for _, c := range all {
-		if l.wants(c) {
-			in.Changes = append(in.Changes, c)
-		}
+	logEnd := l.journal.Begin("event", job.Variables["EVENT"])
+	var result program.Result
+	if job.Series = l.series; err == nil {
+		result, err = l.set.run(l.set.running, l.program, *job)
 	}
-	if len(in.Changes) == 0 && !in.hasNewFreshness && l.hasSucceeded && l.pause == 0 {
-		return // the change was undone at once
+	switch {
+	case l.set.running.Err() != nil: // the agent has ended the program
+		logEnd(result, err)
+		return
+	case err == nil:
+		l.standing, l.pause = upToDate, 0
+		logEnd(result, nil)
+	default:
+		l.planRetry()
+		logEnd(result, err, "retry_in", l.pause)
 	}
-	job := l.job(in)
-	result, err := l.set.run(l.set.running, l.program, job)
-	if l.set.running.Err() != nil {
-		return // the agent has ended the program
-	}
-	log := l.set.node.Logger().With("program", l.program.String(), "event", job.Variables["EVENT"])
-	if err == nil {
-		l.hasSucceeded, l.freshness, l.pause = true, in.Freshness, 0
-		log.Debug("event handler has run", "output", string(result.Output[:min(len(result.Output), maxLoggedBytes)]))
-	} else {
-		l.retry(all)
-		log.Warn("event handler failed", "error", err, "retry_in", l.pause)
-	}
+	l.source.finish(err == nil)
 	l.set.noteRun(l, err)
 }
 
-// wantsFreshness reports whether a freshness starts the program. It never starts one that selects its changes.
-func (l *loop) wantsFreshness(freshness hearsay.Freshness) bool {
-	return len(l.settings.Changes) == 0 && l.hasSucceeded && freshness != l.freshness
-}
-
-// maxLoggedBytes is how much of a program's output is in the log.
-const maxLoggedBytes = 1024
-
-// retry plans the next attempt, which gets the changes of the failed one again.
-func (l *loop) retry(failed []changes.Change) {
-	l.keep(failed)
+func (l *loop) planRetry() {
 	l.pause = min(max(2*l.pause, firstPause), maxPause)
-}
-
-func (l *loop) keep(all []changes.Change) {
-	for _, c := range all {
-		l.unsent.Add(c)
+	if l.standing == upToDate {
+		l.standing = retrying
 	}
 }
 
@@ -117,13 +93,8 @@ func (l *loop) awaitReason(ctx context.Context) {
 		ctx, cancel = l.set.node.WithTimeout(ctx, l.pause)
 		defer cancel()
 	}
-	for ctx.Err() == nil && l.set.node.WaitSignal(ctx, l.feed.Ready()) == nil {
-		latest := l.feed.Take()
-		isWanted := slices.ContainsFunc(latest, l.wants) || l.wantsFreshness(l.feed.Freshness())
-		if isWanted || l.pause > 0 {
-			l.keep(latest)
-		}
-		if isWanted {
+	for ctx.Err() == nil && l.set.node.WaitSignal(ctx, l.source.ready()) == nil {
+		if l.source.collect(l.standing) {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 )
 
@@ -14,10 +15,12 @@ import (
 // program waits for another.
 const MaxRunning = 256
 
-// library is the name under which a Set reports, and findingKind the kind of its findings.
-const (
-	library     = "on_event"
-	findingKind = "event_handler"
+// kind has the names for the hooks of a Set: in the log, as a library that reports, and in findings.
+type kind struct{ name, library, finding, problem string }
+
+var (
+	eventKind = kind{"event handler", "on_event", "event_handler", "an event handler fails: "}
+	keyKind   = kind{"key handler", "on_key", "key_handler", "a key handler fails: "}
 )
 
 // Run is program.Runner.Run.
@@ -27,9 +30,12 @@ type Run func(context.Context, program.Program, program.Job) (program.Result, er
 type Set struct {
 	node hearsay.AnyNode
 	run  Run
+	kind kind
+	// store is nil in a set of event handlers.
+	store *clusterstate.Store
 	// running is the context of the programs.
 	running context.Context
-	kill    context.CancelFunc
+	stop    context.CancelCauseFunc
 
 	mu    sync.Mutex
 	loops []*loop
@@ -38,10 +44,17 @@ type Set struct {
 	runs, failures float64
 }
 
-// NewSet returns a set without hooks. ctx ends all its programs.
+// NewSet returns an empty set of event handlers. ctx ends all its programs.
 func NewSet(ctx context.Context, node hearsay.AnyNode, run Run) *Set {
-	s := &Set{node: node, run: run}
-	s.running, s.kill = context.WithCancel(ctx)
+	s := &Set{node: node, run: run, kind: eventKind}
+	s.running, s.stop = context.WithCancelCause(ctx)
+	return s
+}
+
+// NewKeySet is NewSet for key handlers.
+func NewKeySet(ctx context.Context, node hearsay.AnyNode, store *clusterstate.Store, run Run) *Set {
+	s := NewSet(ctx, node, run)
+	s.kind, s.store = keyKind, store
 	return s
 }
 
@@ -83,16 +96,19 @@ func (s *Set) start(h Hook, after []*loop) *loop {
 	return l
 }
 
-// Stop starts no further program, and waits for those that run. When ctx ends, it kills them.
+// Stop starts no further program, and waits for those that run. When ctx ends, it tells them to stop and returns, so
+// that their grace time does not delay the leave.
 func (s *Set) Stop(ctx context.Context) {
 	s.Replace(nil)
-	defer s.kill()
-	defer context.AfterFunc(ctx, s.kill)()
+	defer s.stop(program.ErrStopping)
 	s.mu.Lock()
 	ending := slices.Clone(s.ending)
 	s.mu.Unlock()
 	for _, l := range ending {
-		<-l.ended
+		select {
+		case <-l.ended:
+		case <-ctx.Done():
+		}
 	}
 }
 
@@ -116,11 +132,11 @@ func (s *Set) report() {
 	for _, l := range s.loops {
 		if l.problem != nil {
 			report.Findings = append(report.Findings, hearsay.Finding{
-				Kind:    findingKind,
-				Problem: "an event handler fails: " + l.problem.Error(),
+				Kind:    s.kind.finding,
+				Problem: s.kind.problem + l.problem.Error(),
 				Remedy:  "correct the program, or raise its timeout; the agent runs it again within a minute, with all changes since its last success",
 			})
 		}
 	}
-	s.node.Report(library, report)
+	s.node.Report(s.kind.library, report)
 }

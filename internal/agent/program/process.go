@@ -1,7 +1,6 @@
 package program
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,19 +13,18 @@ import (
 	"time"
 )
 
-const (
-	// maxErrorBytes is the length of the end of standard error that is kept.
-	maxErrorBytes = 500
-	// outputDelay is how long the children of a program may keep its output open after its end. A filter such
-	// as tee needs a moment.
-	outputDelay = time.Second
-)
+// outputDelay is how long the children of a program may keep its output open after its end. A filter such as tee needs
+// a moment.
+const outputDelay = time.Second
 
 // process is a program that has started, with the agent's ends of its pipes.
 type process struct {
 	command               *exec.Cmd
 	group                 group
 	input, output, errors *os.File
+	stdout, stderr        output
+	// These are closed at the end of the first process, of the input and of both outputs.
+	exited, written, drained <-chan struct{}
 }
 
 // start starts a program in a group of its own.
@@ -45,7 +43,7 @@ func start(program Program, environment []string) (*process, error) {
 		err = fmt.Errorf("%w: check the interpreter in its first line, and that its lines do not end with CR", err)
 	}
 	p.closePipes()
-	return nil, fmt.Errorf("the program %s cannot start: %w", program.name(), err)
+	return nil, fmt.Errorf("the program %s cannot start: %w", program, err)
 }
 
 // start makes its own pipes. With those of package exec, the end of a program and that of its output are one event.
@@ -59,7 +57,7 @@ func (p *process) start() error {
 	err := errors.Join(problems[:]...)
 	if err == nil {
 		p.command.Stdin, p.command.Stdout, p.command.Stderr = stdin, stdout, stderr
-		p.group, err = startGroup(p.command)
+		p.group, p.exited, err = startGroup(p.command)
 	}
 	return err
 }
@@ -73,66 +71,60 @@ func closeAll(files ...*os.File) {
 	}
 }
 
-// follow exchanges data with the process until it or ctx ends. It then kills the group. An error continues a sentence
-// that begins with the program.
-func (p *process) follow(ctx context.Context, input []byte, maxOutput int) (Result, error) {
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	var output bytes.Buffer
-	var lastErrors tail
+// exchange writes the input and reads all output, in the background.
+func (p *process) exchange(input []byte, maxOutput int) {
+	p.stdout.maxHead = maxOutput
 	var readers sync.WaitGroup
-	read := func(to io.Writer, from *os.File, limit int, name string) {
-		n, _ := io.Copy(to, io.LimitReader(from, int64(limit))) // an error means that the pipe is closed
-		if more, _ := io.CopyN(io.Discard, from, 1); more > 0 {
-			stop(fmt.Errorf("it has printed more than %d bytes to %s", n, name))
-		}
-	}
-	readers.Go(func() { read(&output, p.output, maxOutput, "standard output") })
-	readers.Go(func() { read(&lastErrors, p.errors, DefaultMaxOutput, "standard error") })
-	written := inBackground(func() { _, _ = p.input.Write(input); _ = p.input.Close() }) // a program need not read
-	drained := inBackground(readers.Wait)
-	exited := inBackground(func() { _ = p.command.Wait() }) // ProcessState has the result
-
-	err := p.wait(ctx, exited, drained, written)
-	p.group.kill()
-	// A process that has left the group can hold the pipes indefinitely, and one in a system call can survive the kill.
-	limit, cancel := context.WithTimeout(context.Background(), outputDelay)
-	defer cancel()
-	for _, event := range []<-chan struct{}{exited, drained} {
-		select {
-		case <-event:
-		case <-limit.Done():
-		}
-	}
-	p.closePipes()
-	<-drained
-	return Result{output.Bytes(), lastErrors}, err
+	readers.Go(func() { _, _ = io.Copy(&p.stdout, p.output) }) // an error means that the pipe is closed
+	readers.Go(func() { _, _ = io.Copy(&p.stderr, p.errors) })
+	p.drained = inBackground(readers.Wait)
+	p.written = inBackground(func() {
+		_, _ = p.input.Write(input) // a program need not read
+		_ = p.input.Close()
+	})
 }
 
-// wait waits for the end of the process and of its output.
-func (p *process) wait(ctx context.Context, exited, drained, written <-chan struct{}) error {
+// wait waits for the end of the first process and of the output, or for that of ctx. exit continues a sentence that
+// begins with the program, and reason has the cause of ctx.
+func (p *process) wait(ctx context.Context) (exit, reason error) {
 	select {
-	case <-exited:
+	case <-p.exited:
 	case <-ctx.Done():
-		select {
-		case <-written:
-			return fmt.Errorf("was stopped: %w", context.Cause(ctx))
-		default:
-			return fmt.Errorf("has not read its input, and was stopped: %w", context.Cause(ctx))
+		if !isClosed(p.written) {
+			return nil, fmt.Errorf("%w, and it has not read its input", context.Cause(ctx))
 		}
+		return nil, context.Cause(ctx)
 	}
-	isHeld := isStillOpen(ctx, drained)
+	isHeld := isStillOpen(ctx, p.drained)
 	switch state := p.command.ProcessState; {
-	case ctx.Err() != nil:
-		return fmt.Errorf("was stopped: %w", context.Cause(ctx))
+	case ctx.Err() != nil && !isClosed(p.drained):
+		return nil, context.Cause(ctx)
 	case state == nil:
-		return errors.New("exited with an unknown result")
+		return errors.New("exited with an unknown result"), nil
 	case !state.Success():
-		return &ExitError{state.ExitCode(), state.String()}
+		return &ExitError{state.ExitCode(), state.String()}, nil
 	case isHeld:
-		return errors.New("exited, but a process that it started holds its output open: wait for that process, or let a service manager start it")
+		return errors.New("exited, but a process that it started holds its output open: wait for that process, or let a service manager start it"), nil
 	}
-	return nil
+	return nil, nil
+}
+
+// remaining returns the processes that have not been waited for.
+func (p *process) remaining() []survivor {
+	all := p.group.remaining()
+	if len(all) == 0 && !isClosed(p.exited) {
+		return []survivor{{target: p.command.Process.Pid}}
+	}
+	return all
+}
+
+// close reads the rest of the output, after the end of the group. A process that has left the group can hold the pipes
+// indefinitely.
+func (p *process) close() {
+	p.group.release()
+	isStillOpen(context.Background(), p.drained)
+	p.closePipes()
+	<-p.drained
 }
 
 // isStillOpen reports whether outputDelay passes before the output or ctx ends. It waits in steps, because the agent
@@ -158,11 +150,11 @@ func inBackground(f func()) <-chan struct{} {
 	return done
 }
 
-// tail keeps the last maxErrorBytes of what is written.
-type tail []byte
-
-func (t *tail) Write(b []byte) (int, error) {
-	*t = append(*t, b[max(len(b)-maxErrorBytes, 0):]...)
-	*t = (*t)[max(len(*t)-maxErrorBytes, 0):]
-	return len(b), nil
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }

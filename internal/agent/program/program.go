@@ -15,7 +15,6 @@ import (
 
 // Program is a path with its arguments. Create it with [Parse].
 type Program struct {
-	text  string
 	words []string
 	// dir is the working directory, or empty for that of the agent.
 	dir string
@@ -40,9 +39,9 @@ func Parse(text, dir string) (Program, error) {
 	case len(words) == 0 || words[0] == "":
 		return Program{}, errors.New("the program is empty: give a path and its arguments, such as /usr/local/bin/reload --quiet")
 	case assignment.MatchString(text):
-		return Program{}, fmt.Errorf("%q sets an environment variable only in a shell: write env before it", words[0])
+		return Program{}, fmt.Errorf("%q sets an environment variable only in a shell: write env before it", strings.TrimSpace(assignment.FindString(text)))
 	}
-	return Program{strings.TrimSpace(text), words, dir}, nil
+	return Program{words, dir}, nil
 }
 
 func split(text string) (words []string, _ error) {
@@ -81,11 +80,8 @@ func split(text string) (words []string, _ error) {
 	return words, nil
 }
 
-// String returns the text of the program.
-func (p Program) String() string { return p.text }
-
-// name returns the path as it was given. Errors have no arguments, which may be secret.
-func (p Program) name() string { return p.words[0] }
+// String returns the path as it was given, without the arguments, which may be secret.
+func (p Program) String() string { return p.words[0] }
 
 // Check returns an error if the program is missing or not executable, or is a script whose interpreter is.
 func (p Program) Check() error {
@@ -122,11 +118,11 @@ func checkInterpreter(path string) error {
 
 // find returns the absolute path of the program.
 func (p Program) find() (path string, err error) {
-	path = p.name()
+	path = p.words[0]
 	isBare := filepath.Base(path) == path
 	if !isBare && !filepath.IsAbs(path) {
 		if path, err = filepath.Abs(filepath.Join(p.dir, path)); err != nil {
-			return "", fmt.Errorf("the program %s cannot be found: %w", p.name(), err)
+			return "", fmt.Errorf("the program %s cannot be found: %w", p, err)
 		}
 	}
 	found, err := exec.LookPath(path)

@@ -82,26 +82,24 @@ func TestEachEndHasCauseAndLeavesNoChild(t *testing.T) {
 		"seq 1000 >&2; echo broken >&2; exit 3": "1000\nbroken",
 		"exit 3":                                "the program sh failed with exit code 3",
 		"kill -9 $$":                            "was terminated by signal: killed",
-		"yes":                                   "more than 10 bytes to standard output",
-		"printf 12345678901":                    "more than 10 bytes to standard output",
-		"yes >&2":                               "more than 1048576 bytes to standard error",
+		"seq 300000; seq 300000 >&2":            "",
 		"sleep 200 &":                           "holds its output",
 	} {
 		p := script(t, withChild+lines)
 		_, ended := watch(t, p)
 		result, err := NewRunner(Config{}).Run(testenv.Context(t), p, Job{Input: make([]byte, 1<<20), MaxOutput: 10})
 		requireCause(t, err, want)
-		if len(result.Output) > 10 || len(result.Errors) > maxErrorBytes {
+		if len(result.Output) > 10 || len(result.Errors) > tailBytes {
 			t.Errorf("%s: kept %d and %d bytes", lines, len(result.Output), len(result.Errors))
 		}
 		testenv.Receive(t, "the end of the child of "+lines, ended)
 	}
 }
 
-func TestProgramThatHangsIsKilled(t *testing.T) {
+func TestProgramThatHangsIsStopped(t *testing.T) {
 	testenv.Long(t)
-	_, err := NewRunner(Config{}).Run(testenv.Context(t), script(t, "sleep 200"), Job{Input: make([]byte, 4<<20), Timeout: time.Millisecond})
-	requireCause(t, err, "has not read its input, and was stopped: it did not exit within 1ms")
+	_, err := NewRunner(Config{Grace: testenv.Hung}).Run(testenv.Context(t), script(t, "exec sleep 200"), Job{Input: make([]byte, 4<<20), Timeout: time.Millisecond})
+	requireCause(t, err, "was stopped: it did not exit within 1ms, and it has not read its input")
 }
 
 func TestScriptWithoutInterpreterHasRemedy(t *testing.T) {

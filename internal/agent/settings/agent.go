@@ -21,6 +21,7 @@ type Agent struct {
 	Quorum     Quorum
 
 	Subscribers []Subscriber
+	Programs    Programs
 }
 
 // Table returns the settings that store their values in a, in the order of the documentation.
@@ -32,6 +33,8 @@ func (a *Agent) Table() []config.Setting {
 		handlerSettings(a),
 		hookSettings(a),
 		subscriberSettings(a),
+		keyHookSettings(a),
+		programSettings(a),
 		accessSettings(a),
 		placementSettings(a),
 		quorumSettings(a),

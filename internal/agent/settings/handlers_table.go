@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/config"
-	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // handlerSettings are the agent's settings for the handlers of calls.
@@ -27,8 +25,10 @@ func handlerFields(h *Handler) []config.Setting {
 		config.Text("name", 1, 256, &h.Name, "The method name, such as `config/reload`, or an RPC or service from `agent.schema`.").Required(),
 		config.Text("program", 1, 4096, &h.Program, "Program to run for each call, with its arguments.").WithDefault("none"),
 		config.Text("url", 1, 4096, &h.URL, "Local URL to forward each call to, such as `http://127.0.0.1:8080/reload`. An alternative to `program`.").WithDefault("none"),
-		config.Duration("timeout", 10*time.Millisecond, 24*time.Hour, 30*time.Second, &h.Timeout, "Time limit for one call. The caller's deadline applies if it is earlier."),
+		config.Duration("timeout", 10*time.Millisecond, 24*time.Hour, 30*time.Second, &h.Timeout, "Time limit for one call. The caller's deadline applies if it is earlier, unless `stop_on` is `timeout`."),
 		config.Number("limit", "processes", 1, 256, 8, &h.Limit, "Maximum number of concurrent runs of the program. Additional calls wait."),
+		config.Choice("stop_on", []string{StopOnCancel, StopOnDeadline, StopOnTimeout}, &h.StopOn,
+			"What stops a call that has begun. `timeout`: only that. `deadline`: also the caller's deadline and the agent's stop. `cancel`: also a caller that cancels or is gone.").WithDefault("deadline; cancel with url"),
 	}
 }
 
@@ -36,10 +36,10 @@ func handlerFields(h *Handler) []config.Setting {
 var urlStart = regexp.MustCompile(`^[A-Za-z]\w+://`)
 
 func splitHandler(entry string) (map[string]string, error) {
-	name, target, _ := strings.Cut(entry, "=")
-	switch name, target = strings.TrimSpace(name), strings.TrimSpace(target); {
-	case name == "" || target == "":
-		return nil, fmt.Errorf("%q lacks a name or a program: write it like uptime=/usr/bin/uptime or reload=http://127.0.0.1:8080/reload", notation.Abridge(entry))
+	name, target, ok := splitNamed(entry)
+	switch {
+	case !ok:
+		return nil, fmt.Errorf("%q lacks a name or a program: write it like uptime=/usr/bin/uptime or reload=http://127.0.0.1:8080/reload", withoutArguments(entry))
 	case urlStart.MatchString(target):
 		return map[string]string{"name": name, "url": target}, nil
 	}

@@ -3,7 +3,19 @@ package settings
 import "time"
 
 // Hooks has the settings for the programs that react to changes.
-type Hooks struct{ OnEvent []Hook }
+type Hooks struct {
+	OnEvent []Hook
+	OnKey   []KeyHook
+}
+
+// KeyHook is one key handler. It has a Key or a Prefix. With neither, it follows all keys.
+type KeyHook struct {
+	Key, Prefix string
+	Program     string
+	// Input is "json" or "value".
+	Input   string
+	Timeout time.Duration
+}
 
 // Hook is one event handler.
 type Hook struct {

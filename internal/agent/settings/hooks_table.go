@@ -26,7 +26,7 @@ func hookFields(h *Hook) []config.Setting {
 		config.List("members", "list of conditions", config.AcceptAny, &h.Members,
 			"Filters that select the members the program sees, such as `role=web`, `label=shard=7` or `available`.").AsText().WithDefault("all"),
 		config.Choice("input", []string{"json", "lines"}, &h.Input, "Format of the program's standard input.").WithValue("json"),
-		config.Duration("timeout", 100*time.Millisecond, time.Hour, time.Minute, &h.Timeout, "Time after which the program is killed and the run counts as failed."),
+		config.Duration("timeout", 100*time.Millisecond, time.Hour, time.Minute, &h.Timeout, "Time after which the program is stopped and the run counts as failed."),
 	}
 }
 
@@ -39,7 +39,7 @@ func shortHook(entry string) (map[string]string, error) {
 	words, hasFilter := strings.CutSuffix(first, ":")
 	if !hasFilter {
 		if filterStart.MatchString(first) {
-			return nil, fmt.Errorf("%q begins with a filter: write that without spaces, and end it with a colon and a space, as in \"joined,left,role=web: ./reload\"", notation.Abridge(entry))
+			return nil, fmt.Errorf("%q begins with a filter: write that without spaces, and end it with a colon and a space, as in \"joined,left,role=web: ./reload\"", filterStart.FindString(first)+"…")
 		}
 		return map[string]string{"program": entry}, nil
 	}

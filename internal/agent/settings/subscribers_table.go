@@ -8,7 +8,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay/internal/config"
-	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // subscriberSettings are the agent's settings for the programs that get the messages of topics.
@@ -25,15 +24,14 @@ func subscriberFields(s *Subscriber) []config.Setting {
 		config.Text("topic", 1, 90, &s.Topic, "The name of the topic.").Required(),
 		config.Text("program", 1, 4096, &s.Program, "Program to run for each message, with its arguments.").Required(),
 		config.Text("on_missed", 1, 4096, &s.OnMissed, "Program to run at the start, and whenever messages may have been missed.").WithDefault("the same program"),
-		config.Duration("timeout", 100*time.Millisecond, time.Hour, time.Minute, &s.Timeout, "Time after which a program is killed and the run counts as failed."),
+		config.Duration("timeout", 100*time.Millisecond, time.Hour, time.Minute, &s.Timeout, "Time after which a program is stopped and the run counts as failed."),
 	}
 }
 
 func splitSubscriber(entry string) (map[string]string, error) {
-	topic, program, _ := strings.Cut(entry, "=")
-	topic, program = strings.TrimSpace(topic), strings.TrimSpace(program)
-	if topic == "" || program == "" {
-		return nil, fmt.Errorf("%q lacks a topic or a program: write it like deploy=./on-deploy", notation.Abridge(entry))
+	topic, program, ok := splitNamed(entry)
+	if !ok {
+		return nil, fmt.Errorf("%q lacks a topic or a program: write it like deploy=./on-deploy", withoutArguments(entry))
 	}
 	return map[string]string{"topic": topic, "program": program}, nil
 }

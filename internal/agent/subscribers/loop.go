@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
 )
 
@@ -36,7 +37,8 @@ var advice = [stepCount]struct{ problem, remedy string }{
 // loop runs the programs of one subscriber.
 type loop struct {
 	Subscriber
-	set *Set
+	set     *Set
+	journal *program.Journal
 	// end lets no further run begin. ended is closed after the last one.
 	end   context.CancelFunc
 	ended chan struct{}
@@ -93,7 +95,9 @@ func (l *loop) insist(ctx context.Context, s step, attempt func() error) bool {
 
 func (l *loop) run(m topics.Message) error {
 	p, job := l.job(m)
-	_, err := l.set.run(l.set.running, p, job)
+	logEnd := l.journal.Begin("program", p.String(), "event", job.Variables["EVENT"], "sender", m.Sender)
+	result, err := l.set.run(l.set.running, p, job)
+	logEnd(result, err)
 	return err
 }
 
@@ -102,7 +106,7 @@ func (l *loop) note(s step, err error) bool {
 	if l.set.running.Err() != nil {
 		return false // the agent has ended the program
 	}
-	if err != nil {
+	if err != nil && s == stepSubscribe { // the journal has the runs
 		l.set.node.Logger().Warn("message handler "+advice[s].problem, "topic", l.settings.Topic, "error", err, "remedy", advice[s].remedy)
 	}
 	l.set.noteStep(l, s, err)

@@ -28,7 +28,7 @@ type Set struct {
 	run  Run
 	// running is the context of the programs.
 	running context.Context
-	kill    context.CancelFunc
+	stop    context.CancelCauseFunc
 
 	mu    sync.Mutex
 	loops []*loop
@@ -40,7 +40,7 @@ type Set struct {
 // NewSet returns a set without subscribers. The caller stops it.
 func NewSet(node hearsay.AnyNode, run Run) *Set {
 	s := &Set{node: node, run: run}
-	s.running, s.kill = context.WithCancel(context.Background())
+	s.running, s.stop = context.WithCancelCause(context.Background())
 	return s
 }
 
@@ -68,6 +68,7 @@ func (s *Set) Replace(all []Subscriber) {
 func (s *Set) start(subscriber Subscriber, predecessors []*loop) *loop {
 	ctx, end := context.WithCancel(s.running)
 	l := &loop{Subscriber: subscriber, set: s, end: end, ended: make(chan struct{})}
+	l.journal = program.NewJournal(s.node.Logger().With("topic", l.settings.Topic), "message handler", s.node.Now)
 	s.node.Go(func() {
 		defer close(l.ended)
 		l.follow(ctx, predecessors)
@@ -75,16 +76,19 @@ func (s *Set) start(subscriber Subscriber, predecessors []*loop) *loop {
 	return l
 }
 
-// Stop starts no further program, and waits for those that run. When ctx ends, it kills them.
+// Stop starts no further program, and waits for those that run. When ctx ends, it tells them to stop and returns, so
+// that their grace time does not delay the leave.
 func (s *Set) Stop(ctx context.Context) {
 	s.Replace(nil)
-	defer s.kill()
-	defer context.AfterFunc(ctx, s.kill)()
+	defer s.stop(program.ErrStopping)
 	s.mu.Lock()
 	ending := slices.Clone(s.ending)
 	s.mu.Unlock()
 	for _, l := range ending {
-		<-l.ended
+		select {
+		case <-l.ended:
+		case <-ctx.Done():
+		}
 	}
 }
 

@@ -40,7 +40,7 @@ func (s Subscriber) job(m topics.Message) (program.Program, program.Job) {
 		p, event = s.onMissed, "missed"
 	}
 	return p, program.Job{
-		Input: m.Payload, Timeout: s.settings.Timeout,
+		Input: m.Payload, Timeout: s.settings.Timeout, Series: s.settings.Topic + "=" + s.settings.Program,
 		Variables: map[program.Variable]string{"EVENT": event, "TOPIC": s.settings.Topic, "SENDER": m.Sender},
 	}
 }

@@ -12,11 +12,14 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/proc"
 )
 
 // Job is the command's side of a supervisor. A process has at most one, and no other children.
 type Job struct {
 	supervisor      *exec.Cmd
+	exited          <-chan struct{}
 	orders, reports *os.File
 	program         tree
 }
@@ -24,7 +27,7 @@ type Job struct {
 // Prepare starts the supervisor of a program, so that a handover need not wait for that.
 func Prepare(program []string, stdin io.Reader, stdout, stderr io.Writer) (*Job, error) {
 	self, err := os.Executable()
-	if err = errors.Join(err, adoptOrphans()); err != nil {
+	if err = errors.Join(err, proc.AdoptOrphans()); err != nil {
 		return nil, err
 	}
 	j := &Job{supervisor: exec.Command(self, append([]string{Argument}, program...)...)}
@@ -48,13 +51,16 @@ func (j *Job) start() (err error) {
 	}
 	defer reports.Close()
 	j.supervisor.ExtraFiles = []*os.File{orders, reports}
-	return j.supervisor.Start()
+	j.exited, err = proc.Start(j.supervisor)
+	return err
 }
 
 // Close ends the supervisor.
 func (j *Job) Close() {
 	_ = j.orders.Close()
-	_ = j.supervisor.Wait() // Run has reported a failure
+	if j.exited != nil {
+		<-j.exited // Run has reported a failure
+	}
 	_ = j.reports.Close()
 }
 

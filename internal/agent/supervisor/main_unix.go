@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/proc"
 )
 
 // The supervisor's ends of the pipes.
@@ -25,7 +27,7 @@ func Main(program []string) error {
 	syscall.CloseOnExec(ordersDescriptor)
 	syscall.CloseOnExec(reportsDescriptor)
 	catchSignals() // and drop them: a service manager sends its signal to the command too
-	if err := adoptOrphans(); err != nil {
+	if err := proc.AdoptOrphans(); err != nil {
 		return err
 	}
 	w := watch{processes: &tree{program: program}, orders: receive[order](orders), report: func(r report) { send(reports, r) }, now: readClocks}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/agent/program"
+	"github.com/hearsay-gossip/hearsay/internal/agent/proc"
 )
 
 // tree implements processes. The program leads a process group.
@@ -30,7 +30,7 @@ func (t *tree) start(variables []string) (int, <-chan int, error) {
 		return 0, nil, err
 	}
 	t.pid = command.Process.Pid
-	program.KillAtExit(t.pid)
+	proc.KillAtExit(t.pid)
 	exited := make(chan int, 1)
 	go t.reap(exited)
 	return t.pid, exited, nil
@@ -85,7 +85,7 @@ func (t *tree) signal(s syscall.Signal) (hasStrays bool) {
 	if t.pid != 0 {
 		_ = syscall.Kill(-t.pid, s) // the group may be empty
 	}
-	for _, pid := range descendantsOutside(t.pid) {
+	for _, pid := range proc.DescendantsOutside(t.pid) {
 		hasStrays = syscall.Kill(pid, s) == nil || hasStrays
 	}
 	return hasStrays

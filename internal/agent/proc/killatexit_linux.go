@@ -1,33 +1,6 @@
-package program
+package proc
 
-import (
-	"os"
-	"strconv"
-
-	"golang.org/x/sys/unix"
-)
-
-// killSession kills the processes of a session that have made groups of their own, as timeout(1) and shells with
-// job control do. No system call does that.
-func killSession(session int) {
-	folder, err := os.Open("/proc")
-	if err != nil {
-		return
-	}
-	defer folder.Close()
-	names, _ := folder.Readdirnames(-1) // a part of them still helps
-	for _, name := range names {
-		pid, err := strconv.Atoi(name)
-		if err != nil {
-			continue
-		}
-		if own, err := unix.Getsid(pid); err == nil && own == session {
-			if group, err := unix.Getpgid(pid); err == nil {
-				_ = unix.Kill(-group, unix.SIGKILL) // with the children that it has started meanwhile
-			}
-		}
-	}
-}
+import "golang.org/x/sys/unix"
 
 // KillAtExit makes the kernel kill a process group when this process ends, even by SIGKILL. If the kernel refuses,
 // the program runs without this protection.

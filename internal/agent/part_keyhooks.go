@@ -1,0 +1,48 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/handlers"
+	"github.com/hearsay-gossip/hearsay/internal/agent/hooks"
+)
+
+const keyHooksKey = "agent.on_key"
+
+// keyHooksPart is the part of the agent for the programs that follow keys.
+type keyHooksPart struct {
+	runningHooks
+	// refusal is the reason why the node may have no key handlers. A reload does not change it.
+	refusal error
+}
+
+func (p *keyHooksPart) prepare(c *agentConfig) (err error) {
+	if p.refusal = handlers.CheckNode(c.node); !c.agent.Store.IsOn {
+		p.refusal = errors.New("the agent has no keys to follow: start it with -kv")
+	}
+	p.configured, err = p.read(c)
+	return err
+}
+
+func (p *keyHooksPart) read(c *agentConfig) ([]hooks.Hook, error) {
+	if len(c.agent.Hooks.OnKey) > 0 && p.refusal != nil {
+		return nil, fmt.Errorf("%s: %w", keyHooksKey, p.refusal)
+	}
+	return readHooks(c, keyHooksKey, c.agent.Hooks.OnKey, hooks.NewForKeys)
+}
+
+func (p *keyHooksPart) start(ctx context.Context, r *runningAgent) error {
+	p.begin(r, func(run hooks.Run) *hooks.Set {
+		return hooks.NewKeySet(context.WithoutCancel(ctx), r.node, r.admin.ClusterState, run)
+	})
+	return nil
+}
+
+func (*keyHooksPart) reloads(key string) bool { return key == keyHooksKey }
+
+func (p *keyHooksPart) reload(c *agentConfig) (apply func(), err error) {
+	all, err := p.read(c)
+	return func() { p.set.Replace(all) }, err
+}

@@ -1,0 +1,35 @@
+package proc
+
+import (
+	"os/exec"
+	"sync"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+func TestReaperTakesOnlyOrphans(t *testing.T) {
+	testenv.Long(t)
+	ReapOrphans() // no other test of this package has children
+	var starters sync.WaitGroup
+	for range 8 {
+		starters.Go(func() {
+			for range 25 {
+				command := exec.Command("sh", "-c", "sleep 0.001 & exit 3")
+				exited, err := Start(command)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				if <-exited; command.ProcessState.ExitCode() != 3 {
+					t.Errorf("the exit status is %v", command.ProcessState)
+				}
+			}
+		})
+	}
+	starters.Wait()
+	testenv.Eventually(t, "the end of all children", func() bool {
+		_, hasChildren := firstZombie()
+		return !hasChildren
+	})
+}

@@ -1,0 +1,81 @@
+package proc
+
+import (
+	"bytes"
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Session returns the processes of a session, as far as /proc shows them. It reaps the zombies among them that this
+// process has adopted.
+func Session(session int) (members []Process) {
+	for _, pid := range allIDs() {
+		if own, err := unix.Getsid(pid); err != nil || own != session {
+			continue
+		}
+		p, ok := read(pid)
+		if isReaped := p.HasEnded && p.Parent == os.Getpid() && reap(pid); ok && !isReaped {
+			members = append(members, p)
+		}
+	}
+	return members
+}
+
+// DescendantsOutside returns the running descendants of this process that are not in a process group.
+func DescendantsOutside(group int) (pids []int) {
+	if _, hasChildren := firstZombie(); !hasChildren {
+		return nil // the usual handover of a lock does not wait for a search
+	}
+	byParent := map[int][]Process{}
+	for _, pid := range allIDs() {
+		if p, ok := read(pid); ok {
+			byParent[p.Parent] = append(byParent[p.Parent], p)
+		}
+	}
+	for parents := []int{os.Getpid()}; len(parents) > 0; parents = parents[1:] {
+		for _, p := range byParent[parents[0]] {
+			if parents = append(parents, p.ID); p.Group != group && !p.HasEnded {
+				pids = append(pids, p.ID)
+			}
+		}
+		delete(byParent, parents[0])
+	}
+	return pids
+}
+
+// hasTable reports whether /proc belongs to the PID namespace of this process.
+func hasTable() bool {
+	self, _ := os.Readlink("/proc/self")
+	return self == strconv.Itoa(os.Getpid())
+}
+
+func allIDs() (pids []int) {
+	if !hasTable() {
+		return nil
+	}
+	entries, _ := os.ReadDir("/proc") // a part of them still helps
+	for _, entry := range entries {
+		if pid, err := strconv.Atoi(entry.Name()); err == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+func read(pid int) (p Process, ok bool) {
+	const state, parent, group, threads = 0, 1, 2, 17 // the fields after the name, which can have any character
+
+	stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat") // it may have ended
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	if len(fields) <= threads {
+		return p, false
+	}
+	p.ID = pid
+	p.Parent, _ = strconv.Atoi(fields[parent])
+	p.Group, _ = strconv.Atoi(fields[group])
+	p.HasEnded = fields[state] == "Z" && fields[threads] == "1" // the state is only that of the first thread
+	return p, p.Group >= 0                                      // it is -1 while the process is being reaped
+}

@@ -1,0 +1,32 @@
+package settings
+
+import (
+	"strings"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/config"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
+)
+
+// programSettings are the agent's settings for all its programs.
+func programSettings(a *Agent) []config.Setting {
+	return []config.Setting{
+		config.Duration("agent.program_grace", 10*time.Millisecond, time.Hour, DefaultProgramGrace, &a.Programs.Grace,
+			"Time between SIGTERM and SIGKILL when the agent stops the program of a handler or a check."),
+	}
+}
+
+// splitNamed reads NAME=PROGRAM. The sign in an option such as --token=x does not end a name.
+func splitNamed(entry string) (name, program string, ok bool) {
+	name, program, _ = strings.Cut(entry, "=")
+	name, program = strings.TrimSpace(name), strings.TrimSpace(program)
+	return name, program, name != "" && program != "" && !strings.Contains(name, " -")
+}
+
+// withoutArguments returns the start of an entry with a program, for an error. The arguments may be secret.
+func withoutArguments(entry string) string {
+	if words := strings.Fields(entry); len(words) > 1 {
+		entry = words[0] + " …"
+	}
+	return notation.Abridge(entry)
+}
