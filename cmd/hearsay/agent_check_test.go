@@ -114,7 +114,7 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 		{"-dns 7001 -listen 127.0.0.1:7001", "give another one"},
 		{"-read-only SOCKETS/file", "-read-only"},
 		{"-admin SOCKETS/file", "-admin"},
-		{"-placement name=a -placement name=a", `"a"`},
+		{"-placement name=a,shards=1 -placement name=a,shards=2", `"a"`},
 		{"-set labels=a=LONG", "labels"},
 	} {
 		for _, mode := range []string{"-check", ""} {
