@@ -19,6 +19,12 @@ type agent interface {
 	Reload() (Reloaded, error)
 }
 
+// serviceAgent has the methods that came after the release of agent.
+type serviceAgent interface {
+	SetServiceHealth(service string, health hearsay.Health) error
+	RenewWithWarning(check, output string) error
+}
+
 // leavingAgent is an agent that runs the stop of its node itself, because the result decides its exit code.
 type leavingAgent interface {
 	Leave(timeout time.Duration) error
@@ -29,11 +35,13 @@ type Check struct {
 	Name string `json:"name"`
 	// Kind is "http", "tcp", "program" or "ttl".
 	Kind string `json:"kind"`
-	// State is "pending" until the first result, then "passing" or "failing". Since is when that state began.
+	// State is "pending" until the first result, then "passing", "warning" or "failing". Since is when that state began.
 	State string    `json:"state"`
 	Since time.Time `json:"since"`
 	// Output is the beginning of the last output or error: one line of printable text, at most 512 bytes.
 	Output string `json:"output"`
+	// Services are those that the check covers, or nil if it covers the member. The pointer keeps Check comparable.
+	Services *[]string `json:"services,omitempty"`
 }
 
 // checkList is the answer of /v1/checks.
@@ -59,14 +67,20 @@ func (c *Client) Checks(ctx context.Context) ([]Check, error) {
 type renewRequest struct {
 	Check   string `json:"check"`
 	Failing bool   `json:"failing,omitempty"`
+	Warning bool   `json:"warning,omitempty"`
 	Output  string `json:"output,omitempty"`
 }
 
 func (h *handler) renew(ctx context.Context, body *renewRequest) (any, error) {
+	agent, canWarn := h.Agent.(serviceAgent)
 	switch {
 	case body.Check == "":
 		return nil, newError(CodeBadRequest, "check is missing: give the name of a check with a time to live")
-	case h.Agent == nil:
+	case body.Failing && body.Warning:
+		return nil, newError(CodeBadRequest, "both failing and warning are set: give one of them")
+	case body.Warning && canWarn:
+		return h.runOnLoop(ctx, func() error { return agent.RenewWithWarning(body.Check, body.Output) })
+	case h.Agent == nil, body.Warning:
 		return nil, newError(CodeRefused, "the node is not an agent and has no checks: use /v1/health")
 	}
 	return h.runOnLoop(ctx, func() error { return h.Agent.Renew(body.Check, body.Failing, body.Output) })
@@ -74,7 +88,12 @@ func (h *handler) renew(ctx context.Context, body *renewRequest) (any, error) {
 
 // Renew marks a TTL check as passing for another TTL, or fails it immediately.
 func (c *Client) Renew(ctx context.Context, check string, isFailing bool, output string) error {
-	return c.post(ctx, "/v1/renew", renewRequest{check, isFailing, output}, nil)
+	return c.post(ctx, "/v1/renew", renewRequest{Check: check, Failing: isFailing, Output: output}, nil)
+}
+
+// RenewWithWarning marks a TTL check as warning for another TTL. What it covers is then degraded, but available.
+func (c *Client) RenewWithWarning(ctx context.Context, check, output string) error {
+	return c.post(ctx, "/v1/renew", renewRequest{Check: check, Warning: true, Output: output}, nil)
 }
 
 // Reloaded is the result of a reload. It lists settings by name, such as "labels".

@@ -80,21 +80,6 @@ func (h *handler) setMetadata(ctx context.Context, body *MetadataChange) (any, e
 	})
 }
 
-// healthRequest is the body of /v1/health.
-type healthRequest struct {
-	Health *hearsay.Health `json:"health"`
-}
-
-func (h *handler) setHealth(ctx context.Context, body *healthRequest) (any, error) {
-	if body.Health == nil {
-		return nil, newError(CodeBadRequest, "health is missing: give unreported, healthy, degraded or unhealthy")
-	}
-	if h.Agent != nil {
-		return h.runOnLoop(ctx, func() error { return h.Agent.SetHealth(*body.Health) })
-	}
-	return h.runOnLoop(ctx, func() error { return h.node.SetHealth(*body.Health) })
-}
-
 // servicesRequest is the body of /v1/services. nil removes a service.
 type servicesRequest struct {
 	Services map[string]*serviceAddress `json:"services"`

@@ -217,12 +217,6 @@ func (c *Client) SetMetadata(ctx context.Context, change MetadataChange) error {
 	return c.post(ctx, "/v1/metadata", change, nil)
 }
 
-// SetHealth reports the health of the node's application. HealthUnhealthy
-// drains the node: it stays a member, and other services should not use it.
-func (c *Client) SetHealth(ctx context.Context, reported hearsay.Health) error {
-	return c.post(ctx, "/v1/health", healthRequest{&reported}, nil)
-}
-
 // Forget removes a dead member from all nodes; see Node.Forget.
 func (c *Client) Forget(ctx context.Context, id string) error {
 	return c.post(ctx, "/v1/forget", memberRequest{id}, nil)

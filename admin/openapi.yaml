@@ -32,10 +32,10 @@ paths:
       parameters:
         - {name: role, in: query, description: It has all these roles., schema: {$ref: "#/components/schemas/Texts"}}
         - {name: label, in: query, description: "It has all these labels: NAME=VALUE, or NAME for any value.", schema: {$ref: "#/components/schemas/Texts"}}
-        - {name: service, in: query, description: It has all these services., schema: {$ref: "#/components/schemas/Texts"}}
+        - {name: service, in: query, description: It has all these services. An unhealthy one counts only if health asks for that., schema: {$ref: "#/components/schemas/Texts"}}
         - {name: zone, in: query, description: It is in one of these zones., schema: {$ref: "#/components/schemas/Texts"}}
         - {name: status, in: query, description: It has one of these statuses., schema: {type: array, items: {$ref: "#/components/schemas/MemberStatus"}}}
-        - {name: health, in: query, description: Its health is one of these., schema: {type: array, items: {$ref: "#/components/schemas/Health"}}}
+        - {name: health, in: query, description: Its health is one of these. That of the selected services counts if it is worse., schema: {type: array, items: {$ref: "#/components/schemas/Health"}}}
         - {name: available, in: query, description: "It can take work: it is up or suspect, not unhealthy, and without a closed port.", schema: {type: boolean}}
       responses:
         "200":
@@ -126,15 +126,20 @@ paths:
   /v1/health:
     post:
       operationId: setHealth
-      summary: Report the health of the service
-      description: The member shows the worse of this value and its health checks.
+      summary: Report the health of the member, or of one service
+      description: The member shows the worse of this value and that of its health checks or Go application.
       x-read-only: false
       x-errors: [observer, ended, refused, timeout, not_saved]
       requestBody:
         required: true
         content:
           application/json:
-            schema: {type: object, required: [health], properties: {health: {$ref: "#/components/schemas/Health"}}}
+            schema:
+              type: object
+              required: [health]
+              properties:
+                health: {$ref: "#/components/schemas/Health"}
+                service: {description: "One of its services. By default, the whole member.", type: string}
             example: {health: healthy}
       responses:
         "200": {$ref: "#/components/responses/Done"}
@@ -186,7 +191,8 @@ paths:
                       properties:
                         name: {type: string}
                         kind: {type: string, enum: [http, tcp, program, ttl]}
-                        state: {type: string, enum: [pending, passing, failing]}
+                        state: {type: string, enum: [pending, passing, warning, failing]}
+                        services: {$ref: "#/components/schemas/Texts", description: Omitted if the check covers the member.}
                         since: {$ref: "#/components/schemas/Time", description: When the state began.}
                         output: {description: Up to 512 bytes of the last output., type: string}
               example: {checks: [{name: alive, kind: ttl, state: passing, since: "2026-12-26T10:13:04.221082977Z", output: 12 jobs done}]}
@@ -210,6 +216,7 @@ paths:
                 check: {description: Its name., type: string}
                 output: {description: Human-readable output., type: string}
                 failing: {description: Fails the check immediately., type: boolean}
+                warning: {description: Renews it with a warning., type: boolean}
             example: {check: alive, output: 12 jobs done}
       responses:
         "200": {$ref: "#/components/responses/Done"}

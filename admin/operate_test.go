@@ -178,6 +178,22 @@ func TestJoinMergesClusters(t *testing.T) {
 	})
 }
 
+func TestApplicationDoesNotUndoADrain(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		node := start(t, hearsay.Config{NodeID: "a", Services: map[string]string{"web": "80"}})
+		client, ctx := clientOf(t, node), testenv.Context(t)
+		for _, health := range []hearsay.Health{hearsay.HealthUnhealthy, hearsay.HealthUnreported} {
+			err := errors.Join(client.SetHealth(ctx, health), client.SetServiceHealth(ctx, "web", health),
+				node.SetHealth(hearsay.HealthHealthy), node.SetServiceHealth("web", hearsay.HealthHealthy))
+			time.Sleep(time.Second)
+			m, _ := node.View().Get("a")
+			if want := max(health, hearsay.HealthHealthy); err != nil || m.Health != want || m.ServiceHealth["web"] != want {
+				t.Errorf("after %v: %+v, %v", health, m, err)
+			}
+		}
+	})
+}
+
 func TestObserverCannotReportHealth(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 
 	"github.com/hearsay-gossip/hearsay/internal/locks"
-	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -13,9 +12,7 @@ import (
 
 // group returns the node's group, which the program may start after the handler.
 func (h *handler) group() (locks.Group, error) {
-	var query nodecore.RuntimeQuery
-	_, _ = h.node.AttachReplica(&query) // a real node always answers
-	if group := query.Answer.Machine.Quorum(); group != nil {
+	if group := h.machine().Quorum(); group != nil {
 		return group, h.node.Err()
 	}
 	if h.Agent == nil {

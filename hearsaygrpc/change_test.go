@@ -2,6 +2,7 @@ package hearsaygrpc_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"strings"
@@ -173,5 +174,22 @@ func TestServerIsUsedWhenThePartitionEnds(t *testing.T) {
 		firewall.Open()
 		time.Sleep(4 * followLimit)
 		requireUsed(t, m, map[string]*client{"owner": clients["owner"], "zone": clients["zone"]})
+	})
+}
+
+func TestUnhealthyServiceGetsNoRequests(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		members, observer := startPlaced(t, placement.Config{Shards: 8})
+		clients := dialAll(t, observer)
+		delete(clients, "owner") // the member keeps its shards
+		for i, health := range []hearsay.Health{hearsay.HealthUnhealthy, hearsay.HealthDegraded} {
+			if err := errors.Join(members[0].SetServiceHealth("health", health), members[1].SetServiceHealth("other", health)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(followLimit)
+			for _, c := range clients {
+				c.expect(t, members[1-i:]...)
+			}
+		}
 	})
 }

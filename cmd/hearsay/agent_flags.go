@@ -80,7 +80,7 @@ func (a *agentFlags) register(set *pflag.FlagSet) {
 func registerParts(flags settingFlags) {
 	flags.entries("handle", "agent.handlers", "handle calls to a method with a program (`name=program`) or a local HTTP service (name=http://127.0.0.1:port/path) (repeatable)")
 	flags.file("schema", "agent.schema", "`directory` of .proto files; the agent uses JSON for their RPCs and topics")
-	flags.entries("health-check", "agent.checks", "run a health check, as `name=target`; the target is a URL, tcp://host:port, a program, or a TTL such as ttl:30s (repeatable)")
+	flags.entries("health-check", "agent.checks", "run a health check, as `name=target`, or name@service+service=target for only these services; the target is a URL, tcp://host:port, a program, or a TTL such as ttl:30s (repeatable)")
 	flags.file("changes-file", "agent.changes_file", "persist run-time changes to services, labels, roles and health in this `file` (default changes.json in -data-dir)")
 	flags.setting("expect", "agent.quorum.expect", "take part in the quorum for locks and shards, which forms when this `number` of such members have met; requires -data-dir")
 	flags.entries("placement", "agent.placements", "take part in the placement described by these `fields`, such as name=jobs,shards=4096,copies=2,weight=100,role=worker (repeatable)")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,7 +18,7 @@ func checksCommand(h host) *cobra.Command {
 		Use:   "checks",
 		Short: "List an agent's health checks",
 		Long: `Prints the state and latest output of each health check. A check is pending until its first
-result, and either passing or failing after that.`,
+result, and passing, warning or failing after that. If checks name services, a column lists them.`,
 		Example: "  hearsay checks",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		all, err := node.Checks(ctx)
@@ -27,30 +28,51 @@ result, and either passing or failing after that.`,
 		case asJSON:
 			return printJSON(stdout, all)
 		}
-		table := newTable(stdout, "NAME\tKIND\tSTATE\tSINCE\tOUTPUT")
-		for _, c := range all {
-			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", word(c.Name), word(c.Kind), word(c.State), c.Since.Format(time.RFC3339), printable(c.Output))
-		}
-		return table.Flush()
+		return printChecks(stdout, all)
 	})
-	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array of objects: name, kind, state, since, output")
+	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array of objects: name, kind, state, since, output, services")
 	return c
 }
 
+func printChecks(w io.Writer, all []admin.Check) error {
+	hasServices := slices.ContainsFunc(all, func(c admin.Check) bool { return c.Services != nil })
+	table := newTable(w, "NAME\tKIND\tSTATE\tSINCE\t"+choose(hasServices, "SERVICES\t", "")+"OUTPUT")
+	for _, c := range all {
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s%s\n", word(c.Name), word(c.Kind), word(c.State), c.Since.Format(time.RFC3339),
+			choose(hasServices, words(servicesOf(c))+"\t", ""), printable(c.Output))
+	}
+	return table.Flush()
+}
+
+func servicesOf(c admin.Check) []string {
+	if c.Services == nil {
+		return nil
+	}
+	return *c.Services
+}
+
 func renewCommand(h host) *cobra.Command {
-	var isFailing bool
+	var isFailing, isWarning bool
 	var output string
 	c := nodeCommand(h, &cobra.Command{
 		Use:   "renew CHECK",
 		Short: "Renew a TTL health check",
 		Long: `Tells the agent that its service is working. CHECK names a time-to-live (TTL) check, such as the
 one defined by "hearsay agent -health-check job=ttl:30s". If the check is not renewed within its
-TTL, it fails and the member becomes unhealthy. The command prints nothing on success.`,
+TTL, it fails, and its services or the member become unhealthy. The command prints
+nothing on success.`,
 		Example: "  hearsay renew job\n  hearsay renew job -fail -output overloaded",
 	}, func(ctx context.Context, node *admin.Client, _ io.Writer, operands []string) error {
+		switch {
+		case isFailing && isWarning:
+			return usagef("-fail and -warn exclude each other: give one of them")
+		case isWarning:
+			return node.RenewWithWarning(ctx, operands[0], output)
+		}
 		return node.Renew(ctx, operands[0], isFailing, output)
 	})
 	c.Flags().BoolVar(&isFailing, "fail", false, "mark the check as failing immediately")
+	c.Flags().BoolVar(&isWarning, "warn", false, "renew the check with a warning: degraded, but still available")
 	c.Flags().StringVar(&output, "output", "", "`text` to show as the check's output")
 	return c
 }

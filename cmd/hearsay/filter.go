@@ -13,7 +13,7 @@ var filterHelp = map[string]string{
 	"service":   "select members that offer the service with this `name` (repeatable; all must match)",
 	"zone":      "select members in this `zone` (repeatable; any may match)",
 	"status":    "select members with this `status`, such as dead or suspect,dead",
-	"health":    "select members with this `health`, such as unhealthy or healthy,unreported",
+	"health":    "select members with this `health`, such as unhealthy or healthy,unreported; with -service, the worse of the member's and the service's",
 	"available": "select members that can take work: up or suspect, not unhealthy, and without a closed port",
 }
 

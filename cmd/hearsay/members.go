@@ -353,7 +353,7 @@ func printMember(w io.Writer, view *hearsay.View, m hearsay.Member) {
 	} else if m.Status == hearsay.StatusSuspect {
 		status += " (answers again)"
 	}
-	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%v\t%d", word(m.ID), status, healthColumn(m.Health), word(m.Zone),
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%v\t%d", word(m.ID), status, memberHealthColumn(m), word(m.Zone),
 		addresses(m.Endpoints), m.Generation, m.Incarnation)
 }
 
@@ -362,14 +362,11 @@ func (o observation) wideColumns(m members.Member) string {
 	if !o.isWide {
 		return ""
 	}
-	var services, labels []string
-	for _, s := range m.Services {
-		services = append(services, s.Name+"="+s.Address.String())
-	}
+	var labels []string
 	for _, name := range slices.Sorted(maps.Keys(m.Labels)) {
 		labels = append(labels, name+"="+m.Labels[name])
 	}
-	return "\t" + strings.Join([]string{word(m.AppVersion), words(m.Roles), words(services), words(labels)}, "\t")
+	return "\t" + strings.Join([]string{word(m.AppVersion), words(m.Roles), words(serviceTexts(m.Member)), words(labels)}, "\t")
 }
 
 // roundTripColumn returns the column of a member with its tab, or nothing without -rtt.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -34,6 +35,42 @@ func newTable(w io.Writer, titles string) *tabwriter.Writer {
 // knownMembers returns all members of a view, the live ones first.
 func knownMembers(view *hearsay.View) []hearsay.Member {
 	return slices.AppendSeq(slices.Collect(view.Members()), view.Gone())
+}
+
+// memberHealthColumn is healthColumn with the services that are not well.
+func memberHealthColumn(m hearsay.Member) string { return healthColumn(m.Health) + ailingServices(m) }
+
+// ailingServices returns a text such as " (web unhealthy, 3 services degraded)", or "".
+func ailingServices(m hearsay.Member) string {
+	byHealth := make(map[hearsay.Health][]string)
+	for name, health := range m.ServiceHealth {
+		byHealth[health] = append(byHealth[health], name)
+	}
+	var parts []string
+	for _, health := range []hearsay.Health{hearsay.HealthUnhealthy, hearsay.HealthDegraded} {
+		if names := byHealth[health]; len(names) == 1 {
+			parts = append(parts, fmt.Sprintf("%s %v", word(names[0]), health))
+		} else if len(names) > 1 {
+			parts = append(parts, fmt.Sprintf("%d services %v", len(names), health))
+		}
+	}
+	if len(parts) == 0 || !m.Status.Live() {
+		return ""
+	}
+	return " (" + strings.Join(parts, ", ") + ")"
+}
+
+// serviceTexts returns texts such as db=10.0.0.7:5432, api=10.0.0.7:81(degraded) and web(unhealthy).
+func serviceTexts(m hearsay.Member) (texts []string) {
+	for _, s := range m.Services {
+		texts = append(texts, s.Name+"="+s.Address.String()+choose(m.ServiceHealth[s.Name] == hearsay.HealthDegraded, "(degraded)", ""))
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.ServiceHealth)) {
+		if m.ServiceHealth[name] == hearsay.HealthUnhealthy {
+			texts = append(texts, name+"(unhealthy)")
+		}
+	}
+	return texts
 }
 
 // healthColumn returns the health in a table, where "-" stands for none.

@@ -79,6 +79,9 @@ var remedies = map[string][]func(*ward){
 	"internal/agent/reload.go reload":               {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"internal/agent/publishing/foreign.go reload":   {pastedBy("cmd/hearsay/agent_files_test.go", "TestAgentStartsFromAClonedDataDir")},
 	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
+	"internal/agent/publishing/health.go health":    {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
+	"internal/agent/checks/report.go renew":         {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
+	"internal/diagnosis/services.go health":         {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
 	"internal/agent/publishing/publisher.go health": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"quorum/findings.go quorum":                     {pastedBy("cmd/hearsay/quorum_test.go", "TestQuorumIsRecoveredAsItsFindingSays")},
 	"placement/guard.go forget": {func(w *ward) {

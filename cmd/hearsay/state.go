@@ -145,8 +145,10 @@ func addUnset(change *admin.MetadataChange, operand string) error {
 	return addValue(change, operand, "")
 }
 
-// metadataType is the only type whose name every node knows.
 const metadataType = "hearsay.v1.Metadata"
+
+// builtInTypes are the types whose names every node knows.
+var builtInTypes = []string{metadataType, "hearsay.v1.ServiceList"}
 
 func stateDumpCommand(h host) *cobra.Command {
 	var name string
@@ -186,8 +188,10 @@ func printTypes(w io.Writer, types []hearsay.EncodedState) error {
 	table := newTable(w, "TYPE\tSLOTS\tBYTES\tNAME")
 	for _, t := range types {
 		name := "-"
-		if t.TypeID == state.TypeID(metadataType) {
-			name = metadataType
+		for _, known := range builtInTypes {
+			if t.TypeID == state.TypeID(known) {
+				name = known
+			}
 		}
 		fmt.Fprintf(table, "%08x\t%d\t%d\t%s\n", t.TypeID, t.Slots, len(t.Message), name)
 	}

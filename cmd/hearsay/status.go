@@ -93,7 +93,7 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time, checks ...admin.Ch
 	}
 	row("bound to", "%s", strings.Join(bound, " "))
 	if self.ID != "" {
-		row("health", "%v", self.Health)
+		row("health", "%v%s", self.Health, ailingServices(self))
 	}
 	for _, c := range checks {
 		row("check", "%s is %s", word(c.Name), strings.TrimSuffix(word(c.State)+": "+printable(c.Output), ": "))

@@ -233,7 +233,7 @@ func (s *topScreen) table(now time.Time, height int) []string {
 		} else if len(m.Accusers) > 0 {
 			status += " (by " + words(m.Accusers) + ")"
 		}
-		fmt.Fprintf(table, "\n%s\t%s\t%s\t%s\t%s\t%s", word(m.ID), status, age, healthColumn(m.Health), word(m.Zone), address)
+		fmt.Fprintf(table, "\n%s\t%s\t%s\t%s\t%s\t%s", word(m.ID), status, age, memberHealthColumn(m), word(m.Zone), address)
 	}
 	_ = table.Flush() // a strings.Builder returns no error
 	if len(shown) < len(all) {
@@ -251,7 +251,7 @@ func urgency(m hearsay.Member) int {
 		return 3
 	case m.Status == hearsay.StatusRemoved:
 		return 0
-	case m.Status != hearsay.StatusUp || m.Health == hearsay.HealthDegraded || m.Health == hearsay.HealthUnhealthy:
+	case m.Status != hearsay.StatusUp || m.Health == hearsay.HealthDegraded || m.Health == hearsay.HealthUnhealthy || ailingServices(m) != "":
 		return 2
 	}
 	return 1

@@ -253,7 +253,7 @@ func memberText(c admin.MemberChanged) string {
 		switch now := published(c.Member, kind); {
 		case isNew && len(now) > 0 && (kind != changes.Addresses || c.Has(kind)):
 			parts = append(parts, kind+" "+someWords(now))
-		case isNew || !c.Has(kind):
+		case isNew || !c.Has(kind) && slices.Equal(now, published(*c.Before, kind)): // the texts of services have their health
 		case kind == changes.Labels || kind == changes.Services:
 			before := published(*c.Before, kind)
 			parts = append(parts, fmt.Sprintf("%s %s, was %s", kind, someWords(without(now, before)), someWords(without(before, now))))
@@ -277,9 +277,7 @@ func published(m admin.Member, kind string) (texts []string) {
 			texts = append(texts, name+"="+m.Labels[name])
 		}
 	case changes.Services:
-		for _, s := range m.Services {
-			texts = append(texts, fmt.Sprintf("%s=%v", s.Name, s.Address))
-		}
+		return serviceTexts(m.Member)
 	case changes.Version:
 		if m.AppVersion != "" {
 			return []string{m.AppVersion}

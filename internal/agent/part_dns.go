@@ -25,6 +25,7 @@ const dnsWarningInterval = 10 * time.Minute
 type dnsPart struct {
 	settings.Access
 	sockets *dns.Sockets
+	service *servicePart
 	// warnedAt is used only by isAllowed.
 	warnedAt time.Time
 }
@@ -71,6 +72,7 @@ func (*dnsPart) start(context.Context, *runningAgent) error { return nil }
 
 func (p *dnsPart) serve(ctx context.Context, r *runningAgent) error {
 	p.sockets.IsAllowed = func(client netip.Addr) bool { return p.isAllowed(r.log, client) }
+	p.service.awaitFirstResults(ctx, r.node) // queries wait in the sockets
 	p.sockets.Serve(ctx, r.node, p.DNSDomain)
 	return nil
 }

@@ -15,9 +15,14 @@ import (
 
 const checksKey = "agent.checks"
 
+// firstResultsTimeout is shorter than the time for which resolvers wait.
+const firstResultsTimeout = 1500 * time.Millisecond
+
 // servicePart is the part of the agent that checks the service beside it, and publishes its values.
 type servicePart struct {
-	checks    []checks.Check
+	checks []checks.Check
+	// first is the health with which the node starts.
+	first     publishing.Health
 	publisher *publishing.Publisher
 	monitor   *checks.Monitor
 }
@@ -36,8 +41,34 @@ func (p *servicePart) prepare(c *agentConfig) (err error) {
 	if p.publisher, err = publishing.Open(path, c.node, c.log); err != nil {
 		return fmt.Errorf("agent.changes_file: %w", err)
 	}
-	c.node.Health = checks.FirstHealth(p.checks, p.publisher.Health())
+	p.first = p.withReported(checks.FirstHealth(p.checks, p.publisher.Renewals()))
+	c.node.Health, c.node.ServiceHealth = p.first.Split()
+	p.warnOfUnknownServices(c)
 	return nil
+}
+
+// withReported adds what an operator has reported to the health according to the checks.
+func (p *servicePart) withReported(health publishing.Health) publishing.Health {
+	for subject, reported := range p.publisher.Health() {
+		health.Worsen(subject, reported)
+	}
+	return health
+}
+
+// unknownServices returns the services that checks name, and that the node does not have.
+func (p *servicePart) unknownServices(c *agentConfig) (names []string) {
+	for _, check := range c.agent.Service.Checks {
+		names = append(names, check.Services...)
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), p.publisher.HasService)
+}
+
+// warnOfUnknownServices returns no error, because a service may register itself later.
+func (p *servicePart) warnOfUnknownServices(c *agentConfig) {
+	if names := p.unknownServices(c); len(names) > 0 {
+		c.log.Warn(checksKey+" names services that the agent does not have: correct the names, or add the services", "services", names)
+	}
 }
 
 func checksOf(c *agentConfig) ([]checks.Check, error) {
@@ -55,8 +86,29 @@ func (p *servicePart) start(_ context.Context, r *runningAgent) error {
 	if err := p.publisher.Start(r.node); err != nil {
 		return invalidConfig(fmt.Errorf("agent.changes_file: %w", err))
 	}
-	p.monitor = checks.Start(checks.Config{Node: r.node, Checks: p.checks, Reported: p.publisher.Health(), Admin: r.adminAddress, Dial: r.dial})
+	p.monitor = checks.Start(checks.Config{
+		Node: r.node, Checks: p.checks, First: p.first, Saved: p.publisher.Renewals(), Save: p.publisher.SaveRenewals,
+		Admin: r.adminAddress, Dial: r.dial,
+	})
 	return nil
+}
+
+// awaitFirstResults waits until the next current view has the first results of the checks. Until then, the view denies
+// services of this host that have worked all the time.
+func (p *servicePart) awaitFirstResults(ctx context.Context, node *hearsay.Node) {
+	ctx, cancel := context.WithTimeout(ctx, firstResultsTimeout)
+	defer cancel()
+	for view := range node.Views(ctx) {
+		member, services := p.withReported(p.monitor.AwaitAttempts(ctx)).Split()
+		self, _ := view.Get(node.ID())
+		isShown := self.Health <= max(member, hearsay.HealthDegraded)
+		for name, shown := range self.ServiceHealth {
+			isShown = isShown && shown <= max(services[name], hearsay.HealthDegraded)
+		}
+		if isShown && self.Status.Live() || node.Observer() || node.View().Freshness == hearsay.FreshnessPending {
+			return
+		}
+	}
 }
 
 func (p *servicePart) close(context.Context) {
@@ -74,17 +126,24 @@ func (p *servicePart) reload(c *agentConfig) (apply func(), err error) {
 	return func() { p.monitor.Replace(next) }, err
 }
 
+// publish gives the publisher the values of a new configuration. A new service waits for the first result of its checks.
+func (p *servicePart) publish(c *agentConfig) (notSaved, err error) {
+	p.monitor.Withhold(p.unknownServices(c))
+	err = p.publisher.Reload(c.node)
+	if failure, ok := errors.AsType[*admin.Error](err); err != nil && (!ok || failure.Code != admin.CodeNotSaved) {
+		p.monitor.Withhold(nil)
+		return nil, err
+	}
+	p.warnOfUnknownServices(c)
+	return err, nil
+}
+
 // servedAgent is the agent for its admin API.
 type servedAgent struct {
 	*publishing.Publisher
 	*checks.Monitor
 	reloader *reloader
 	running  *runningAgent
-}
-
-// SetHealth sets the health that the monitor combines with the checks, and saves it.
-func (a servedAgent) SetHealth(health hearsay.Health) error {
-	return a.Publisher.SetHealth(health, a.Monitor.SetHealth)
 }
 
 // Leave stops the agent as a signal does.

@@ -90,9 +90,8 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 	if err != nil {
 		return result, nil, err
 	}
-	notSaved = l.agent.service.publisher.Reload(c.node)
-	if failure, ok := errors.AsType[*admin.Error](notSaved); notSaved != nil && (!ok || failure.Code != admin.CodeNotSaved) {
-		return result, nil, notSaved
+	if notSaved, err = l.agent.service.publish(c); err != nil {
+		return result, nil, err
 	}
 	l.running.unlessStopped(steps)
 

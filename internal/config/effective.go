@@ -15,7 +15,8 @@ type Value struct{ Key, Text, Source string }
 const sourceDefault = "default"
 
 // Values returns the settings of the node and its active transports, in the order of the configuration
-// reference. They contain no secrets, because settings refer to keys only by file name.
+// reference. They contain no secrets, because settings refer to keys only by file name, and
+// SecretTexts hides its values.
 func (s *Settings) Values() []Value {
 	var all []Value
 	for _, row := range table(s) {

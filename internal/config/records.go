@@ -114,10 +114,10 @@ func setField(s *Settings, fields []Setting, isSet map[string]bool, name string,
 	isSet[f.key] = true
 	values, problem := scalars(f, value)
 	if problem != "" {
-		return fmt.Errorf("%s: %s", f.key, problem)
+		return fmt.Errorf("%s: %w", f.key, f.concealed(errors.New(problem)))
 	}
 	if err := f.set(s, f.cleaned(values)); err != nil {
-		return fmt.Errorf("%s: %w", f.key, err)
+		return fmt.Errorf("%s: %w", f.key, f.concealed(err))
 	}
 	return nil
 }
@@ -157,6 +157,7 @@ func recordsIn(text string) (*yaml.Node, error) {
 	}
 	node, ok := flowNode(text)
 	if !ok {
+		text = strings.Replace(text, ":", ": ", 1) // JSON needs no space before a secret
 		return nil, fmt.Errorf("%q is not YAML or JSON: write it like [{name: value, other: \"a, b\"}], and check the quotes", firstWord(text))
 	}
 	for i, entry := range node.Content {

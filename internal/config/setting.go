@@ -32,6 +32,8 @@ type Setting struct {
 	hasNames bool
 	// isText: spaces and quotes are a part of the value.
 	isText bool
+	// isSecret: no problem may quote the value.
+	isSecret bool
 	// description is one or more sentences for the documentation.
 	description string
 	// set parses values and stores the result; there is one value unless isList is

@@ -101,8 +101,8 @@ func printable(text string) string {
 	return b.String()
 }
 
-// argument quotes a text for a shell, if that is necessary.
-func argument(text string) string {
+// Argument quotes a text for a shell, if that is necessary.
+func Argument(text string) string {
 	isSpecial := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.:/", r)
 	}

@@ -9,7 +9,7 @@ import (
 
 // JoinCommand returns the command that joins the node at an address. With a node's own advertised address, it starts
 // a cluster.
-func JoinCommand(address netip.AddrPort) string { return "hearsay join " + argument(address.String()) }
+func JoinCommand(address netip.AddrPort) string { return "hearsay join " + Argument(address.String()) }
 
 // StalledJoin explains a join that does not end although a seed has answered.
 func StalledJoin(seed netip.AddrPort) (problem, remedy string) {

@@ -70,7 +70,7 @@ func (f *Facts) findUnavailableServices(l *findings) {
 // serviceFlag returns the flag that ends the drain of a service, unless the whole member is unavailable.
 func (f *Facts) serviceFlag(id, service string) string {
 	if m, _ := f.View.Get(id); m.Available() {
-		return " -service " + argument(service)
+		return " -service " + Argument(service)
 	}
 	return ""
 }

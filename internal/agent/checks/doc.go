@@ -1,8 +1,9 @@
-// Package checks runs an agent's health checks and publishes the member's health.
+// Package checks runs an agent's health checks, and publishes the health of the member and of its services.
 //
-// The published health is the worst of three sources, so none can override another: the result of the checks, the
-// health that an operator or the service reported, and unhealthy once the node is draining.
+// A check has subjects: the services that it names, or else the member. The health of a subject is the worst result of
+// its checks. The node combines that with what an operator has reported.
 //
-// A check is pending until its first result. Until then it inherits the overall result from the time it was added,
-// which is unhealthy at startup. A reload therefore neither removes a working member nor restores a broken one.
+// A check is pending until its first result. Until then it keeps the health that each subject had when it was added,
+// which is unhealthy at startup and for a new service. A reload therefore neither removes a working subject nor restores
+// a broken one.
 package checks

@@ -1,92 +1,107 @@
 package checks
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
+	"github.com/hearsay-gossip/hearsay/internal/agent/publishing"
 )
 
-// The states of a check.
+// maxPrograms is the number of checks whose programs run at the same time. Those whose last attempt has failed get only
+// maxRetries of these places, so that services which hang do not delay the checks of the others.
 const (
-	Pending = "pending"
-	Passing = "passing"
-	Failing = "failing"
+	maxPrograms = 32
+	maxRetries  = 16
 )
 
-// Library is the name under which a monitor reports to its node.
-const Library = "checks"
-
-// maxPrograms is the number of checks whose programs run at the same time.
-const maxPrograms = 16
+// Node is a real or simulated node.
+type Node interface {
+	hearsay.AnyNode
+	// SetServiceHealth publishes the health of one service.
+	SetServiceHealth(service string, health hearsay.Health) error
+}
 
 // Config configures a [Monitor].
 type Config struct {
-	// Node has started with the health of [FirstHealth].
-	Node   hearsay.AnyNode
+	Node   Node
 	Checks []Check
-	// Reported is the first health that an operator or the service has reported.
-	Reported hearsay.Health
+	// First is the health with which the node has started: [FirstHealth], or worse.
+	First publishing.Health
+	// Saved is what the last process has passed to Save, which may be nil.
+	Saved publishing.Renewals
+	Save  func(publishing.Renewals)
 	// Admin is the address of the admin API, for programs.
 	Admin string
 	Dial  func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// FirstHealth returns the health with which the node of a monitor starts.
-func FirstHealth(checks []Check, reported hearsay.Health) hearsay.Health {
-	if len(checks) > 0 {
-		return hearsay.HealthUnhealthy
-	}
-	return reported
-}
-
-// Monitor runs checks, and publishes the health of a node. It is safe for concurrent use.
+// Monitor runs checks, and publishes their results as the health of a node's application. It is safe for concurrent use.
 type Monitor struct {
 	cfg     Config
 	runner  *program.Runner
+	retries chan struct{}
 	open    context.Context
 	close   context.CancelFunc
 	running sync.WaitGroup
+	// saving is held while renewals are saved. unsaved wakes keepSaving.
+	saving  sync.Mutex
+	unsaved chan struct{}
 
 	// mu is held while the health is published, so that the latest one is the last.
-	mu                  sync.Mutex
-	checks              []*watched
-	reported, published hearsay.Health
-	isDraining          bool
+	mu        sync.Mutex
+	checks    []*watched
+	published publishing.Health
+	// withheld has the services of the last call of Withhold.
+	withheld   []string
+	isDraining bool
 }
 
 // watched is a check with its results.
 type watched struct {
 	Check
-	state, output string
-	since         time.Time
-	// verdict is the health according to this check.
-	verdict hearsay.Health
+	// result is HealthUnreported while the check is pending. Its subjects then have the inherited health.
+	result    hearsay.Health
+	inherited publishing.Health
+	output    string
+	since     time.Time
+	// attempted is closed after the first attempt. isOverdue: by now, the check should have a result.
+	attempted chan struct{}
+	isOverdue bool
 	// failures counts failed attempts in a row, and allFailures all of them.
 	failures, allFailures int
 	// expiresAt is the end of the time to live. renewed wakes the goroutine that waits for it.
 	expiresAt time.Time
+	renewal   publishing.Renewal
 	renewed   chan struct{}
 	stop      context.CancelFunc
 }
 
 // Start starts the checks. The caller closes the monitor.
 func Start(cfg Config) *Monitor {
-	m := &Monitor{cfg: cfg, reported: cfg.Reported, published: FirstHealth(cfg.Checks, cfg.Reported)}
+	m := &Monitor{cfg: cfg, published: maps.Collect(maps.All(cfg.First)), retries: make(chan struct{}, maxRetries), unsaved: make(chan struct{}, 1)}
 	m.runner = program.NewRunner(program.Config{Limit: maxPrograms, Node: cfg.Node.ID(), Admin: cfg.Admin})
 	m.open, m.close = context.WithCancel(context.Background())
 	cfg.Node.OnDrain(m.noteDrain)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.replace(cfg.Checks, hearsay.HealthUnhealthy)
+	unproven := FirstHealth(cfg.Checks, nil)
+	for _, c := range cfg.Checks {
+		w := m.watch(c, unproven)
+		if r, ok := c.resumed(cfg.Saved); ok {
+			w.resume(r)
+		}
+		m.checks = append(m.checks, w)
+	}
+	m.update()
+	m.running.Go(m.keepSaving)
 	return m
 }
 
@@ -99,39 +114,64 @@ func (m *Monitor) Close() {
 	m.running.Wait()
 }
 
+// Withhold makes services unhealthy that the node is about to publish, until the next call of Withhold or Replace. The
+// checks that Replace adds inherit that.
+func (m *Monitor) Withhold(services []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.withheld = services
+	m.update()
+}
+
 // Replace runs other checks. Those that have not changed continue.
 func (m *Monitor) Replace(checks []Check) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.open.Err() == nil {
-		m.replace(checks, m.verdict())
+	if m.open.Err() != nil {
+		return
 	}
-}
-
-// replace gives new checks a verdict until their first result.
-func (m *Monitor) replace(checks []Check, verdict hearsay.Health) {
 	var next []*watched
 	for _, c := range checks {
-		if i := slices.IndexFunc(m.checks, func(w *watched) bool { return w.Check == c }); i >= 0 {
-			next = append(next, m.checks[i])
-		} else {
-			next = append(next, m.watch(c, verdict))
-		}
+		next = append(next, m.continued(c))
 	}
 	for _, w := range m.checks {
 		if !slices.Contains(next, w) {
 			w.stop()
 		}
 	}
-	m.checks = next
+	m.checks, m.withheld = next, nil
 	m.update()
+	wake(m.unsaved)
 }
 
-// watch starts the goroutine of a check.
-func (m *Monitor) watch(c Check, verdict hearsay.Health) *watched {
+// continued returns the running check for one of a new configuration. An edited one keeps a renewal that is still
+// valid, and takes a failure along to new subjects.
+func (m *Monitor) continued(c Check) *watched {
+	i := slices.IndexFunc(m.checks, func(w *watched) bool { return w.Name == c.Name })
+	if i < 0 {
+		return m.watch(c, m.health())
+	}
+	before, inherited := m.checks[i], m.health()
+	if before.equal(c) {
+		return before
+	}
+	for _, subject := range c.subjects() {
+		inherited.Worsen(subject, before.verdict(before.subjects()[0]))
+	}
+	w := m.watch(c, inherited)
+	if r, ok := c.resumed(m.renewals()); ok && time.Now().Before(r.ExpiresAt) {
+		w.resume(r)
+	}
+	return w
+}
+
+// watch starts the goroutines of a check.
+func (m *Monitor) watch(c Check, inherited publishing.Health) *watched {
 	ctx, stop := context.WithCancel(m.open)
-	w := &watched{Check: c, state: Pending, since: time.Now(), verdict: verdict, stop: stop}
+	w := &watched{Check: c, since: time.Now(), inherited: inherited, stop: stop}
+	m.running.Go(func() { m.noteOverdue(ctx, w) })
 	if c.TTL == 0 {
+		w.attempted = make(chan struct{})
 		m.running.Go(func() { m.repeat(ctx, w) })
 		return w
 	}
@@ -140,19 +180,37 @@ func (m *Monitor) watch(c Check, verdict hearsay.Health) *watched {
 	return w
 }
 
+// noteOverdue reports a check that stays pending.
+func (m *Monitor) noteOverdue(ctx context.Context, w *watched) {
+	select {
+	case <-time.After(w.Timeout + pendingTolerance):
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		w.isOverdue = true
+		m.update()
+	case <-ctx.Done():
+	}
+}
+
 // repeat makes the attempts of a check.
 func (m *Monitor) repeat(ctx context.Context, w *watched) {
-	for ctx.Err() == nil {
+	var result hearsay.Health
+	var output string
+	for isFirst := true; ctx.Err() == nil; isFirst = false {
 		next := time.After(w.Interval)
-		output, err := m.attempt(ctx, w.Check)
-		if err != nil {
-			output = strings.TrimSuffix(err.Error()+": "+output, ": ")
+		if result == hearsay.HealthUnhealthy {
+			result, output = m.retry(ctx, w.Check)
+		} else {
+			result, output = m.attempt(ctx, w.Check)
 		}
 		m.mu.Lock()
 		if ctx.Err() == nil {
-			m.note(w, err == nil, output)
+			m.note(w, result, output)
 		}
 		m.mu.Unlock()
+		if isFirst {
+			close(w.attempted)
+		}
 		select {
 		case <-next:
 		case <-ctx.Done():
@@ -160,76 +218,44 @@ func (m *Monitor) repeat(ctx context.Context, w *watched) {
 	}
 }
 
-// expire fails a check whenever its time to live ends.
-func (m *Monitor) expire(ctx context.Context, w *watched) {
-	for ctx.Err() == nil {
-		var expiry <-chan time.Time
-		m.mu.Lock()
-		switch left := time.Until(w.expiresAt); {
-		case w.state == Failing || ctx.Err() != nil:
-		case left > 0:
-			expiry = time.After(left)
-		default:
-			m.note(w, false, fmt.Sprintf("not renewed within %v", w.TTL))
-		}
-		m.mu.Unlock()
-		select {
-		case <-expiry:
-		case <-w.renewed:
-		case <-ctx.Done():
+// AwaitAttempts waits until each check that makes attempts has made one, or ctx ends. It returns the health according to
+// the checks.
+func (m *Monitor) AwaitAttempts(ctx context.Context) publishing.Health {
+	m.mu.Lock()
+	checks := m.checks
+	m.mu.Unlock()
+	for _, w := range checks {
+		if w.TTL == 0 {
+			_ = m.cfg.Node.WaitSignal(ctx, w.attempted) // the result has a pending check as unhealthy
 		}
 	}
-}
-
-// Renew gives a check with a time to live its result.
-func (m *Monitor) Renew(name string, isFailing bool, output string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var names []string
-	for _, w := range m.checks {
-		if w.TTL == 0 {
-			continue
-		}
-		if names = append(names, w.Name); w.Name == name {
-			w.expiresAt = time.Now().Add(w.TTL)
-			m.note(w, !isFailing, output)
-			select {
-			case w.renewed <- struct{}{}:
-			default:
-			}
-			return nil
-		}
-	}
-	return fmt.Errorf("the agent has no check %q with a time to live, only %q: add it to agent.checks, and reload the agent", asText(name), names)
+	return m.health()
 }
 
 // note notes a result of a check.
-func (m *Monitor) note(w *watched, hasPassed bool, output string) {
-	state, verdict, level := Passing, hearsay.HealthHealthy, slog.LevelInfo
-	if w.output = asText(output); hasPassed {
+func (m *Monitor) note(w *watched, result hearsay.Health, output string) {
+	if w.output = asText(output); result != hearsay.HealthUnhealthy {
 		w.failures = 0
 	} else {
 		w.failures++
 		w.allFailures++
-		if w.state != Passing || w.failures >= w.Failures {
-			state, verdict, level = Failing, hearsay.HealthUnhealthy, slog.LevelWarn
+		if w.result != hearsay.HealthUnreported && w.failures < w.Failures {
+			result = w.result
 		}
 	}
-	hasChanged := state != w.state
+	hasChanged := result != w.result
 	if hasChanged {
-		w.state, w.verdict, w.since = state, verdict, time.Now()
+		w.result, w.since = result, time.Now()
 	}
 	if m.update(); hasChanged {
-		m.cfg.Node.Logger().Log(m.open, level, "check "+state, "check", w.Name, "output", w.output)
+		level := slog.LevelWarn
+		if result == hearsay.HealthHealthy {
+			level = slog.LevelInfo
+		}
+		m.cfg.Node.Logger().Log(m.open, level, "check "+states[result], "check", w.Name, "output", w.output)
 	}
-}
-
-// SetHealth sets the health that an operator or the service reports.
-func (m *Monitor) SetHealth(reported hearsay.Health) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.reported = reported
-	return m.publish()
 }
 
 // noteDrain keeps the node unhealthy. A check may have passed since Drain has set the health.
@@ -237,65 +263,57 @@ func (m *Monitor) noteDrain(context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.isDraining = true
-	return m.publish()
+	return m.publishOne(publishing.Member, hearsay.HealthUnhealthy)
 }
 
-// verdict returns the health according to all checks.
-func (m *Monitor) verdict() (worst hearsay.Health) {
+// verdict returns the health of one of its subjects according to a check.
+func (w *watched) verdict(subject string) hearsay.Health {
+	return cmp.Or(w.result, w.inherited[subject])
+}
+
+// health returns what the node should publish.
+func (m *Monitor) health() publishing.Health {
+	health := publishing.Health{}
 	for _, w := range m.checks {
-		worst = max(worst, w.verdict)
+		for _, subject := range w.subjects() {
+			health.Worsen(subject, w.verdict(subject))
+		}
 	}
-	return worst
-}
-
-func (m *Monitor) health() hearsay.Health {
+	for _, service := range m.withheld {
+		health.Worsen(service, hearsay.HealthUnhealthy)
+	}
 	if m.isDraining {
-		return hearsay.HealthUnhealthy
+		health.Worsen(publishing.Member, hearsay.HealthUnhealthy)
 	}
-	return max(m.reported, m.verdict())
+	return health
 }
 
-func (m *Monitor) publish() error {
-	health := m.health()
-	err := m.cfg.Node.SetHealth(health)
+// update publishes what has changed, and the findings and metrics. After an error, the next result tries again. What gets
+// worse comes first, so a failure that moves from the member to a service leaves no gap.
+func (m *Monitor) update() {
+	var err error
+	wanted := m.health()
+	for subject, health := range wanted {
+		if health > m.published[subject] {
+			err = cmp.Or(err, m.publishOne(subject, health))
+		}
+	}
+	for subject, health := range m.published {
+		if wanted[subject] < health {
+			err = cmp.Or(err, m.publishOne(subject, wanted[subject]))
+		}
+	}
+	m.report(err)
+}
+
+func (m *Monitor) publishOne(subject string, health hearsay.Health) (err error) {
+	if subject == publishing.Member {
+		err = m.cfg.Node.SetHealth(health)
+	} else {
+		err = m.cfg.Node.SetServiceHealth(subject, health)
+	}
 	if err == nil {
-		m.published = health
+		m.published.Set(subject, health)
 	}
 	return err
-}
-
-// update publishes the health if it has changed, and the findings and metrics.
-func (m *Monitor) update() {
-	report := hearsay.Report{Gauges: map[string]float64{}, Counters: map[string]float64{}}
-	if m.health() != m.published {
-		if err := m.publish(); err != nil { // the next result tries again
-			report.Findings = append(report.Findings, hearsay.Finding{
-				Kind: "check_failing", Problem: "the result of the checks is not published: " + err.Error(), Remedy: "remove labels, or raise state_budget",
-			})
-		}
-	}
-	for _, w := range m.checks {
-		report.Gauges["passing."+w.Name], report.Counters["failures."+w.Name] = 0, float64(w.allFailures)
-		switch w.state {
-		case Passing:
-			report.Gauges["passing."+w.Name] = 1
-		case Failing:
-			report.Findings = append(report.Findings, hearsay.Finding{
-				Kind: "check_failing", Problem: fmt.Sprintf("the check %s fails, so the member is unhealthy: %.160s", w.Name, w.output),
-				Remedy: "start or repair the service; \"hearsay checks\" on its host has the whole output",
-			})
-		}
-	}
-	m.cfg.Node.Report(Library, report)
-}
-
-// Checks returns the checks in the order of the configuration.
-func (m *Monitor) Checks() []admin.Check {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	all := make([]admin.Check, len(m.checks))
-	for i, w := range m.checks {
-		all[i] = admin.Check{Name: w.Name, Kind: w.kind(), State: w.state, Since: w.since.UTC(), Output: w.output}
-	}
-	return all
 }

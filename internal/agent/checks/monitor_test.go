@@ -13,6 +13,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
@@ -30,14 +31,20 @@ type rig struct {
 	node *hearsay.Node
 }
 
-func start(t *testing.T, all ...Check) rig {
+func start(t *testing.T, all ...Check) rig { return startWith(t, Config{Checks: all}) }
+
+func startWith(t *testing.T, cfg Config) rig {
+	cfg.First = FirstHealth(cfg.Checks, cfg.Saved)
+	member, services := cfg.First.Split()
 	node, err := hearsay.Start(t.Context(), hearsay.Config{
-		NodeID: "a", Cluster: "test", Seed: testnode.Seed(t), Health: FirstHealth(all, 0), Transport: udp.Config{Conn: testnode.Socket(t), Insecure: true},
+		NodeID: "a", Cluster: "test", Seed: testnode.Seed(t), Health: member, ServiceHealth: services, Services: map[string]string{"web": "80"},
+		Transport: udp.Config{Conn: testnode.Socket(t), Insecure: true},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := Start(Config{Node: node, Checks: all, Dial: testnode.Network(t).DialContext})
+	cfg.Node, cfg.Dial = node, testnode.Network(t).DialContext
+	m := Start(cfg)
 	t.Cleanup(func() { m.Close(); _ = node.Close() })
 	return rig{m, t, node}
 }
@@ -50,6 +57,13 @@ func (r rig) after(d time.Duration, want hearsay.Health) {
 	if m, _ := r.node.Metadata().Of("a"); hearsay.Health(m.Health) != want {
 		r.t.Fatalf("the health is %v, want %v: %+v", m.Health, want, r.Checks())
 	}
+}
+
+// operate sets the health as the admin API does.
+func (r rig) operate(health hearsay.Health) error {
+	var query nodecore.RuntimeQuery
+	_, _ = r.node.AttachReplica(&query)
+	return query.Answer.Machine.SetOperatorHealth(nodecore.WholeMember, health)
 }
 
 func (r rig) must(err error) {
@@ -165,11 +179,11 @@ func TestAllChecksMustPassAndBeRenewed(t *testing.T) {
 func TestChecksOperatorsAndDrainsDoNotUndoEachOther(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		r := start(t, ttl("a"))
-		r.must(r.SetHealth(healthy))
+		r.must(r.operate(healthy))
 		r.after(0, unhealthy)
 		for _, reported := range []hearsay.Health{unhealthy, hearsay.HealthDegraded, hearsay.HealthUnreported} {
 			r.must(r.Renew("a", true, ""))
-			r.must(r.SetHealth(reported))
+			r.must(r.operate(reported))
 			r.after(0, unhealthy)
 			r.must(r.Renew("a", false, ""))
 			r.after(0, max(reported, healthy))
@@ -196,6 +210,24 @@ func TestNewCheckKeepsTheVerdictUntilItsFirstResult(t *testing.T) {
 	})
 }
 
+func TestEditedCheckKeepsItsResult(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		ofMember, ofService := ttl("a"), ttl("a")
+		ofService.Services = []string{"web"}
+		r := start(t, ofMember)
+		r.Replace([]Check{ofService})
+		r.after(time.Second, hearsay.HealthUnreported)
+		if self, _ := r.node.View().Get("a"); len(self.Services) > 0 {
+			t.Error("the service is offered although its check has never passed")
+		}
+		r.must(r.Renew("a", false, ""))
+		r.after(time.Second, hearsay.HealthUnreported)
+		r.Replace([]Check{ofMember})
+		r.after(time.Minute-time.Second-1, healthy)
+		r.after(1, unhealthy)
+	})
+}
+
 func TestProgramDecidesByItsExitCode(t *testing.T) {
 	testenv.Long(t)
 	if _, err := Prepare([]settings.Check{{Name: "a", Program: "./missing"}}, t.TempDir()); err == nil || !strings.Contains(err.Error(), "the check a: ") {
@@ -203,16 +235,25 @@ func TestProgramDecidesByItsExitCode(t *testing.T) {
 	}
 	m := Start(Config{Node: idleNode{}})
 	defer m.Close()
-	for text, want := range map[string]string{"go env GOFLAGS": "", "go nonsense": "exit code 2"} {
-		_, err := m.attempt(t.Context(), Check{Check: settings.Check{Program: text, Timeout: testenv.Hung}})
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, want %q", text, err, want)
+	for _, test := range []struct {
+		program, output     string
+		plain, withWarnings hearsay.Health
+	}{
+		{"go env GOFLAGS", "", healthy, healthy},
+		{"go version ./missing", "exit code 1", unhealthy, hearsay.HealthDegraded},
+		{"go nonsense", "exit code 2", unhealthy, unhealthy},
+	} {
+		for warnings, want := range map[bool]hearsay.Health{false: test.plain, true: test.withWarnings} {
+			got, output := m.attempt(t.Context(), Check{Check: settings.Check{Program: test.program, Warnings: warnings, Timeout: testenv.Hung}})
+			if got != want || !strings.Contains(output, test.output) {
+				t.Errorf("%s, warnings %v: %v, %s", test.program, warnings, got, output)
+			}
 		}
 	}
 }
 
 // idleNode is enough for a monitor without checks.
-type idleNode struct{ hearsay.AnyNode }
+type idleNode struct{ Node }
 
 func (idleNode) ID() string                                 { return "a" }
 func (idleNode) OnDrain(func(context.Context) error) func() { return nil }

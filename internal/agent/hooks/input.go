@@ -63,20 +63,28 @@ func (in input) kinds() string {
 // The order of the fields is stable, and new ones go to the end.
 func (in input) lines(services []string) []byte {
 	var text bytes.Buffer
-	line := func(what string, m members.Member) {
-		fields := []string{what, word(m.ID), address(m, services), m.Status.String(), m.Health.String(), roleList(m), serviceList(m), labelList(m)}
+	line := func(what string, m members.Member, at string) {
+		fields := []string{what, word(m.ID), at, m.Status.String(), members.HealthOf(m, services).String(), roleList(m), serviceList(m), labelList(m)}
 		for i, field := range fields {
 			fields[i] = cmp.Or(field, "-")
 		}
 		text.WriteString(strings.Join(fields, "\t") + "\n")
 	}
 	for _, c := range in.Changes {
-		line(strings.Join(c.Kinds, ","), c.Member)
+		line(strings.Join(c.Kinds, ","), c.Member, addressOfChange(c, services))
 	}
 	for _, m := range in.Members {
-		line("member", m)
+		line("member", m, address(m, services))
 	}
 	return text.Bytes()
+}
+
+// addressOfChange also has the address of a service that has just failed, so that a program can remove it.
+func addressOfChange(c changes.Change, services []string) string {
+	if len(services) > 0 && c.Before != nil && c.Member.ServiceHealth[services[0]] == hearsay.HealthUnhealthy {
+		return address(*c.Before, services)
+	}
+	return address(c.Member, services)
 }
 
 // address returns the address of the first of some services, or without any the IP address of the member.

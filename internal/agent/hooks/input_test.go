@@ -31,6 +31,17 @@ func TestLinesHaveTheirFields(t *testing.T) {
 	}
 }
 
+func TestLineOfAFailedServiceHasItsAddressAndHealth(t *testing.T) {
+	before := members.Describe(hearsay.Member{ID: "a", Status: hearsay.StatusUp}, nil)
+	after := before
+	before.Services = []hearsay.Service{{Name: "http", Address: netip.MustParseAddrPort("10.0.0.1:80")}}
+	after.ServiceHealth = map[string]hearsay.Health{"http": hearsay.HealthUnhealthy}
+	in := input{Changes: []changes.Change{{Kinds: []string{"left"}, Member: after, Before: &before}}}
+	if got := string(in.lines([]string{"http"})); got != "left\ta\t10.0.0.1:80\tup\tunhealthy\t-\t-\t-\n" {
+		t.Errorf("the input is %q", got)
+	}
+}
+
 // FuzzTextsStayData gives a member one text as its ID, role, service and label.
 func FuzzTextsStayData(f *testing.F) {
 	for _, text := range []string{"a\nmember\tb\t192.0.2.1", `","id":"b`, "a,b=c", "-", "-rf", "$(x) `y` *;\\", "%0A", "PATH", "\x00\xff\r\u2028"} {

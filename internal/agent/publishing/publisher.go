@@ -28,6 +28,8 @@ type Publisher struct {
 	mu      sync.Mutex
 	state   content
 	foreign foreignFile
+	// restored has the health from before the restart that nobody has set again since.
+	restored Health
 }
 
 // Open reads the file at path, unless that is empty, and adds its changes to cfg. It writes nothing.
@@ -64,19 +66,22 @@ func Open(path string, cfg *hearsay.Config, log *slog.Logger) (*Publisher, error
 	return p, nil
 }
 
-// Health returns the reported health that a restart keeps.
-func (p *Publisher) Health() hearsay.Health {
+// HasService reports whether the node has a service, whatever its health.
+func (p *Publisher) HasService(name string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state.Health
+	return has(p.state.Published.Services, name)
 }
 
-// Start connects the node that has started with the configuration of Open, and writes the file. It fails only if another agent has
+// Start connects the node that has started with the configuration of Open, and writes the file. It fails if another agent has
 // begun to use the file since.
 func (p *Publisher) Start(node hearsay.AnyNode) error {
 	p.node = node
 	if p.path == "" {
 		return nil
+	}
+	if err := p.restoreHealth(); err != nil {
+		return err
 	}
 	var rival string
 	if p.release, rival = smallfile.Claim(p.path+lockSuffix, p.state.owner()); rival != "" {
@@ -147,19 +152,6 @@ func (p *Publisher) change(edit func(*values)) error {
 	return p.save()
 }
 
-// SetHealth calls publish with a reported health, and saves it. That a service was healthy says nothing after a restart.
-func (p *Publisher) SetHealth(health hearsay.Health, publish func(hearsay.Health) error) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err := publish(health); err != nil {
-		return err
-	}
-	if p.state.Health = health; health == hearsay.HealthHealthy {
-		p.state.Health = hearsay.HealthUnreported
-	}
-	return p.save()
-}
-
 // publish gives the node new values, all or none.
 func (p *Publisher) publish(next values) error {
 	last := p.state.Published
@@ -189,7 +181,7 @@ func (p *Publisher) save() error {
 		return nil
 	}
 	err := p.writeFile()
-	report := hearsay.Report{Findings: p.foreign.findings()}
+	report := hearsay.Report{Findings: append(p.foreign.findings(), p.drainFindings()...)}
 	if err != nil {
 		problem := fmt.Sprintf("each change is published, but a restart would lose it: %v", err)
 		const remedy = "free disk space, or let the agent write to the directory; then run \"hearsay reload\""

@@ -67,7 +67,7 @@ func change(t *testing.T, p *Publisher) {
 	t.Helper()
 	must(t, p.UpdateServices(map[string]*string{"grpc": new("90")}))
 	must(t, p.SetMetadata(admin.MetadataChange{Roles: []string{}, Version: new("1.1"), Labels: map[string]*string{"shard": new("7"), "empty": new(""), "old": nil}}))
-	must(t, p.SetHealth(hearsay.HealthUnhealthy, p.node.SetHealth))
+	must(t, p.SetHealth(hearsay.HealthUnhealthy))
 }
 
 const afterChange = "[{grpc:90} {http:80}] map[empty: shard:7] [] 1.1"
@@ -83,11 +83,12 @@ func TestChangesSurviveInFileOfVersion1(t *testing.T) {
 		}
 		p, log := start(t, path, configured(t))
 		requireShown(t, p, afterChange)
-		if p.Health() != hearsay.HealthUnhealthy || !strings.Contains(log.String(), "[services.grpc labels.empty labels.old labels.shard roles app_version]") {
+		requireFindings(t, p, "still_drained")
+		if p.Health()[Member] != hearsay.HealthUnhealthy || !strings.Contains(log.String(), "[services.grpc labels.empty labels.old labels.shard roles app_version]") {
 			t.Errorf("the health is %v, and the log %s", p.Health(), log)
 		}
-		must(t, p.SetHealth(hearsay.HealthHealthy, p.node.SetHealth))
-		if p, _ = start(t, path, configured(t)); p.Health() != hearsay.HealthUnreported {
+		must(t, p.SetHealth(hearsay.HealthHealthy))
+		if p, _ = start(t, path, configured(t)); p.Health()[Member] != hearsay.HealthUnreported {
 			t.Errorf("the health %v has survived", p.Health())
 		}
 	})
@@ -151,7 +152,7 @@ func TestFileOfAnotherNodeIsSetAside(t *testing.T) {
 			p, _ := start(t, path, configured(t))
 			requireShown(t, p, "[{http:80}] map[old:1 shard:1] [web] 1.0")
 			requireFindings(t, p, "changes_set_aside")
-			if p.Health() != hearsay.HealthUnreported || readText(t, path+".foreign") != foreign {
+			if p.Health()[Member] != hearsay.HealthUnreported || readText(t, path+".foreign") != foreign {
 				t.Errorf("the health is %v, or the file has changed", p.Health())
 			}
 			must(t, errors.Join(os.Remove(path+".foreign"), p.Reload(configured(t))))

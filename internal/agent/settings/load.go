@@ -16,6 +16,9 @@ func Load(path string, environ, flags []string) (*config.Settings, *Agent, error
 	}
 	a.Directory = node.Directory()
 	a.Service.ChangesFile = node.Expand(a.Service.ChangesFile)
+	for i, c := range a.Service.Checks {
+		a.Service.Checks[i].CAFile = node.Expand(c.CAFile)
+	}
 	a.Store.File = node.Expand(a.Store.File)
 	a.Quorum.Dir = node.Expand(a.Quorum.Dir)
 	return node, a, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"net/url"
@@ -12,9 +13,11 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
+	"github.com/hearsay-gossip/hearsay/internal/records"
 )
 
 // With these defaults, a check fails at most 2 s after its service has died, and 3 s after it has begun to hang.
@@ -28,11 +31,11 @@ func serviceSettings(a *Agent) []config.Setting {
 	return []config.Setting{
 		config.Records("agent.checks", &a.Service.Checks,
 			config.RecordForm[Check]{Fields: checkFields, Short: shortCheck, Check: completeCheck},
-			"Health checks, each with exactly one of `http`, `tcp`, `program` and `ttl`. The member is unhealthy until all have "+
-				"passed, and whenever one fails. Short forms: `web=http://127.0.0.1:8080/health`, `db=tcp://127.0.0.1:5432`, "+
-				"`job=ttl:30s`, `disk=./check-disk`. Flag: `-health-check`."),
+			"Health checks, each with exactly one of `http`, `tcp`, `program` and `ttl`. A check's `services`, or else the member, are "+
+				"unhealthy until it has passed, and whenever it fails. Short forms: `web=http://127.0.0.1:8080/health`, `db=tcp://127.0.0.1:5432`, "+
+				"`job=ttl:30s`, `disk=./check-disk`, and with services `nginx@web+api=tcp://80`. Flag: `-health-check`."),
 		config.File("agent.changes_file", &a.Service.ChangesFile,
-			"File that persists run-time changes to services, labels, roles, version and health across restarts. May contain "+
+			"File that persists run-time changes to services, labels, roles, version and health, and TTL renewals, across restarts. May contain "+
 				"`{node_id}`. Flag: `-changes-file`.").WithDefault("`changes.json` in `data_dir`, if that is set"),
 	}
 }
@@ -47,25 +50,37 @@ func checkFields(c *Check) []config.Setting {
 		config.Duration("interval", 100*time.Millisecond, 24*time.Hour, 0, &c.Interval, "Time between the starts of consecutive attempts. Attempts never overlap.").WithDefault(config.FormatDuration(defaultCheckInterval)),
 		config.Duration("timeout", 10*time.Millisecond, time.Hour, 0, &c.Timeout, "Time limit for one attempt.").WithDefault("`interval`, within 1s to 10s"),
 		config.Number("failures", "attempts", 1, 100, 0, &c.Failures, "Number of consecutive failed attempts after which a passing check fails.").WithDefault(strconv.Itoa(defaultCheckFailures)),
+		config.List("services", "list of names", parseCheckService, &c.Services, "The services that the check covers. A failure then leaves the member and its other services available.").AsText().WithDefault("the whole member"),
+		config.Boolean("warnings", &c.Warnings, "Treats exit code 1, as in Nagios plugins, and HTTP status 429 as a warning: `degraded`, but still available."),
+		config.Parsed("tls_server_name", "host name", parseServerName, &c.TLSServerName, "The name to send in the TLS handshake, and to expect in the certificate.").WithDefault("the host of the URL"),
+		config.File("ca_file", &c.CAFile, "PEM file with the only CAs to trust for HTTPS. It is read for each attempt.").WithDefault("the host's CAs"),
+		config.SecretTexts("headers", &c.Headers, "HTTP request headers, such as `Host` or `Authorization`. Their values are not printed or logged, and neither is the response body."),
 	}
 }
 
-// shortCheck returns the fields of NAME=TARGET.
+// shortCheck returns the fields of NAME=TARGET or NAME@SERVICE+SERVICE=TARGET.
 func shortCheck(text string) (map[string]string, error) {
-	name, target, ok := strings.Cut(text, "=")
-	if !ok {
-		return nil, fmt.Errorf("%q has no name: write it like web=http://127.0.0.1:8080/health", notation.Abridge(text))
+	head, target, ok := strings.Cut(text, "=")
+	if first, _, hasArguments := strings.Cut(strings.TrimSpace(head), " "); !ok || hasArguments { // these may be secret
+		return nil, fmt.Errorf("%q has no name: write it like web=http://127.0.0.1:8080/health", notation.Abridge(first))
+	}
+	if _, err := netip.ParseAddrPort(target); err == nil {
+		return nil, fmt.Errorf("%s is an address, not a program: write %s=tcp://%[1]s, or give a URL", target, notation.Abridge(head))
+	}
+	name, services, hasServices := strings.Cut(strings.TrimSpace(head), "@")
+	fields := map[string]string{"name": name}
+	if hasServices {
+		fields["services"] = strings.ReplaceAll(services, "+", ",")
 	}
 	switch scheme, rest, _ := strings.Cut(strings.TrimSpace(target), ":"); strings.ToLower(scheme) {
 	case "http", "https":
-		return map[string]string{"name": name, "http": target}, nil
+		fields["http"] = target
 	case "tcp", "ttl":
-		return map[string]string{"name": name, strings.ToLower(scheme): strings.TrimPrefix(rest, "//")}, nil
+		fields[strings.ToLower(scheme)] = strings.TrimPrefix(rest, "//")
+	default:
+		fields["program"] = target
 	}
-	if _, err := netip.ParseAddrPort(target); err == nil {
-		return nil, fmt.Errorf("%s is an address, not a program: write %s=tcp://%[1]s, or give a URL", target, notation.Abridge(name))
-	}
-	return map[string]string{"name": name, "program": target}, nil
+	return fields, nil
 }
 
 // completeCheck checks the fields of a check against each other, and adds the defaults.
@@ -78,11 +93,49 @@ func completeCheck(c *Check, earlier []Check) error {
 		return fmt.Errorf("another check has the name %q: give each its own", c.Name)
 	case c.TTL != 0 && (c.Interval != 0 || c.Timeout != 0 || c.Failures != 0):
 		return errors.New("a check with ttl makes no attempts: remove interval, timeout and failures")
+	case c.Services != nil && len(c.Services) == 0:
+		return errors.New("services is empty: name some, or omit it to cover the whole member")
+	case c.Warnings && c.HTTP == "" && c.Program == "":
+		return errors.New("warnings applies only to http and program: remove it")
+	case len(c.Headers) > 0 && c.HTTP == "":
+		return errors.New("headers applies only to http: remove it")
+	case (c.TLSServerName != "" || c.CAFile != "") && !strings.HasPrefix(strings.ToLower(c.HTTP), "https:"):
+		return errors.New("tls_server_name and ca_file apply only to HTTPS: give a URL with https://, or remove them")
 	case c.TTL == 0:
 		c.Interval, c.Failures = cmp.Or(c.Interval, defaultCheckInterval), cmp.Or(c.Failures, defaultCheckFailures)
 		c.Timeout = cmp.Or(c.Timeout, min(max(c.Interval, time.Second), 10*time.Second))
 	}
+	return checkHeaders(c.Headers)
+}
+
+var headerName = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+$")
+
+// checkHeaders quotes no value, and no invalid name, which may contain one.
+func checkHeaders(headers map[string]string) error {
+	isSet := make(map[string]bool)
+	for _, name := range slices.Sorted(maps.Keys(headers)) {
+		switch value := headers[name]; {
+		case !headerName.MatchString(name):
+			return errors.New("headers: a name is not valid in HTTP: write a line like `Authorization: Bearer TOKEN` for each")
+		case isSet[strings.ToLower(name)]:
+			return fmt.Errorf("headers: %s is set twice: keep one", name)
+		case strings.ContainsFunc(value, unicode.IsControl):
+			return fmt.Errorf("headers: the value of %s has a line break or another control character: remove it", name)
+		}
+		isSet[strings.ToLower(name)] = true
+	}
 	return nil
+}
+
+func parseCheckService(name string) (string, error) {
+	return name, records.CheckServiceName(name)
+}
+
+func parseServerName(name string) (string, error) {
+	if !notation.IsHost(name) {
+		return "", fmt.Errorf("%q is not a host name: write it like web.example.com", notation.Abridge(name))
+	}
+	return name, nil
 }
 
 var checkName = regexp.MustCompile(`^\w[\w.-]{0,63}$`)
@@ -100,7 +153,7 @@ func parseCheckURL(text string) (string, error) {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.Port() != "" && !isCheckPort(u.Port()):
 		return "", fmt.Errorf("%q is not a URL: write it like http://127.0.0.1:8080/health", notation.Abridge(text))
 	case u.User != nil:
-		return "", errors.New("the URL has a user or a password, and settings are not secret: remove them, or use a program")
+		return "", errors.New("the URL has a user or a password, and URLs are not secret: give an Authorization line in headers instead")
 	}
 	return text, nil
 }

@@ -79,7 +79,7 @@ func (n *Net) kindsBetween(before *members.Member, after members.Member) (kinds 
 	add(Labels, !maps.Equal(before.Labels, after.Labels))
 	add(Roles, !slices.Equal(before.Roles, after.Roles))
 	add(Services, !slices.Equal(before.Services, after.Services))
-	add(Health, before.Health != after.Health)
+	add(Health, before.Health != after.Health || !maps.Equal(before.ServiceHealth, after.ServiceHealth))
 	add(Version, before.AppVersion != after.AppVersion)
 	add(Addresses, !slices.Equal(before.Endpoints, after.Endpoints))
 	add(Status, withoutSuspicion(before.Status) != withoutSuspicion(after.Status) || n.reportsUnreachable && before.Unreachable != after.Unreachable)

@@ -13,10 +13,11 @@ import (
 // members. Texts are compared exactly.
 type Filter struct {
 	// Role, Label and Service are what a member must have, all of it. A label is NAME=VALUE, or NAME for any value.
+	// An unhealthy service counts only if Health asks for that, and Available does not exclude it.
 	Role    []string `json:"role,omitempty"`
 	Label   []string `json:"label,omitempty"`
 	Service []string `json:"service,omitempty"`
-	// Zone, Status and Health are alternatives: a member must have one of each list.
+	// Zone, Status and Health are alternatives: a member must have one of each list. Health is that of HealthOf.
 	Zone   []string         `json:"zone,omitempty"`
 	Status []hearsay.Status `json:"status,omitempty"`
 	Health []hearsay.Health `json:"health,omitempty"`
@@ -147,14 +148,15 @@ func (f Filter) Match(m Member) bool {
 	lacksRole := func(role string) bool { return !slices.Contains(m.Roles, role) }
 	lacksService := func(name string) bool {
 		_, has := m.Service(name)
-		return !has
+		isSought := m.ServiceHealth[name] == hearsay.HealthUnhealthy && slices.Contains(f.Health, hearsay.HealthUnhealthy) && !f.Available
+		return !has && !isSought
 	}
 	lacksLabel := func(label string) bool {
 		name, want, hasValue := strings.Cut(label, "=")
 		value, has := m.Labels[name]
 		return !has || hasValue && value != want
 	}
-	return allows(f.Zone, m.Zone) && allows(f.Status, m.Status) && allows(f.Health, m.Health) && (!f.Available || m.Available()) &&
+	return allows(f.Zone, m.Zone) && allows(f.Status, m.Status) && allows(f.Health, HealthOf(m, f.Service)) && (!f.Available || m.Available()) &&
 		!slices.ContainsFunc(f.Role, lacksRole) && !slices.ContainsFunc(f.Service, lacksService) && !slices.ContainsFunc(f.Label, lacksLabel)
 }
 

@@ -65,3 +65,18 @@ func TestFilterRefusesWhatIsProbablyAMistake(t *testing.T) {
 		t.Error("an unknown key or an empty role is accepted")
 	}
 }
+
+func TestFilterUsesTheHealthOfItsServices(t *testing.T) {
+	m := Describe(hearsay.Member{
+		Status: hearsay.StatusUp, Services: []hearsay.Service{{Name: "db"}},
+		ServiceHealth: map[string]hearsay.Health{"db": hearsay.HealthDegraded, "web": hearsay.HealthUnhealthy},
+	}, nil)
+	for text, want := range map[string]bool{
+		"service=db&available=true": true, "service=db&health=degraded": true, "service=web&health=unhealthy": true,
+		"service=web": false, "service=web&health=unhealthy&available=true": false, "service=db&health=unhealthy": false, "health=unhealthy": false,
+	} {
+		if f, err := parse(t, text); err != nil || f.Match(m) != want {
+			t.Errorf("%s: want %v; %v", text, want, err)
+		}
+	}
+}

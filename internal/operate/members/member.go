@@ -37,6 +37,15 @@ func Of(node *hearsay.Node, m hearsay.Member) Member {
 	return Describe(m, metadata)
 }
 
+// HealthOf returns the worst health of a member and some of its services.
+func HealthOf(m Member, services []string) hearsay.Health {
+	worst := m.Health
+	for _, name := range services {
+		worst = max(worst, m.ServiceHealth[name])
+	}
+	return worst
+}
+
 // Select returns the members that match a filter, in their order. The result is not nil.
 func Select(node *hearsay.Node, all iter.Seq[hearsay.Member], f Filter) []Member {
 	selected := []Member{}

@@ -63,12 +63,6 @@ var (
 		{"a role that is not UTF-8", func(c *hearsay.Config) { c.Roles = []string{"\xff"} }, "Roles"},
 		{"a long name of a label", func(c *hearsay.Config) { c.Labels = map[string]string{strings.Repeat("k", 97): ""} }, "Labels"},
 		{"a version that is not UTF-8", func(c *hearsay.Config) { c.AppVersion = "\xff" }, "AppVersion"},
-		{"services beyond the budget", func(c *hearsay.Config) {
-			c.StateBudget, c.Services = 1<<10, map[string]string{}
-			for length := 1; length < 64; length++ {
-				c.Services[longName[:length]] = "1"
-			}
-		}, "StateBudget"},
 		{"a health of no service", func(c *hearsay.Config) { c.ServiceHealth = map[string]hearsay.Health{"": 1} }, "ServiceHealth"},
 		{"a service without port", func(c *hearsay.Config) { c.Services = map[string]string{"http": "10.0.0.7"} }, "Services"},
 		{"a service without name", func(c *hearsay.Config) { c.Services = map[string]string{"": "80"} }, "Services"},
@@ -148,3 +142,13 @@ func TestStartReturnsTheErrorOfTheTransport(t *testing.T) {
 type failingOpener struct{ err error }
 
 func (f failingOpener) Open(transport.LocalNode) (transport.Transport, error) { return nil, f.err }
+
+func TestServicesMustFitTheStateBudget(t *testing.T) {
+	cfg := hearsay.Config{NodeID: "a", Cluster: "test", Transport: unopened{t}, StateBudget: 1 << 10, Services: map[string]string{}}
+	for length := 1; length < 64; length++ {
+		cfg.Services[longName[:length]] = "1"
+	}
+	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), "StateBudget: the services alone take") {
+		t.Error(err)
+	}
+}

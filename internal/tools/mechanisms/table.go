@@ -270,7 +270,12 @@ var suites = []suite{
 		{"a drain ends in isolation", "internal/nodecore/drain.go", "func (m *Machine) stepDraining(", "return", "TestDrainEndsIfNoMemberCanAnswer"},
 		{"the first health in the record", "membership/view.go", "func startsUnhealthy(", "return false", "TestNodeThatStartsUnhealthyIsNeverShownAsAvailable"},
 		{"end of the first health", "membership/ownstate.go", "func hasHealth(", "return false", "TestNodeThatStartsUnhealthyIsNeverShownAsAvailable"},
-		{"changes of services", "membership/coordinator.go", "func (c *Coordinator) UpdateServices(", "return nil", "TestServicesChangeWhileANodeRuns"},
+		{"service lists in views", "membership/servicelist.go", "func serviceListOf(", "return nil", "TestUnhealthyServiceLeavesTheOthersAvailable"},
+		{"wait for service lists", "membership/servicelist.go", "func (s *stateRelay) awaitsServiceList(", "return false", "TestNodeThatJoinsHasAllServicesInItsFirstRoster"},
+		{"unhealthy services leave the record", "membership/ownservices.go", "func (c *Config) isWithdrawn(", "return false", "TestServicesKeepTheirRoomInTheRecord"},
+		{"services keep their room", "internal/records/service.go", "func FitServices(", "earlier = nil", "TestServicesKeepTheirRoomInTheRecord"},
+		{"drains beside the application", "internal/nodecore/health.go", "func (m *Machine) healthSourcesOf(", "return healthSources{}", "TestApplicationAndOperatorDoNotUndoEachOther"},
+		{"changes of services", "membership/ownservices.go", "func (c *Coordinator) UpdateServices(", "return nil", "TestServicesChangeWhileANodeRuns"},
 	}},
 	{"internal/sim/scenario", []mechanism{
 		{"rounds wait for distant helpers", "membership/prober.go", "func (p *prober) awaitsDistantAnswers(", "return false", "TestDistantClustersAreQuietAndNoticeFailures"},
@@ -500,6 +505,8 @@ var suites = []suite{
 	{"cmd/hearsay", []mechanism{
 		{"reaping as process 1", "internal/agent/proc/orphans_linux.go", "func ReapOrphans(", "return", "TestLockReapsAsProcessOne"},
 		{"call without a timeout", "cmd/hearsay/call_wait.go", "func (c *call) beginWait(", "return limited, 0, func() {}", "TestCallWithoutTimeoutWaitsForHandlersButNotForTheDead"},
+		{"DNS waits for the first checks", "internal/agent/part_service.go", "func (p *servicePart) awaitFirstResults(", "return", "TestOneOfAHundredServicesFails"},
+		{"new services wait for their checks", "internal/agent/checks/monitor.go", "func (m *Monitor) Withhold(", "return", "TestReloadWithholdsOnlyNewServices"},
 		{"typed state: doubts before clearing", "internal/typedstate/clear.go", "func (s *survey) checkCertain(", "return nil", "TestFieldClearSparesWhatMayBeInUse"},
 		{"typed state: limits of all versions", "internal/typedstate/write.go", "func (c choice) parseValue(", "c.versions = nil", "TestFieldsOfMembersThatDiffer"},
 		{"typed state: known schemas", "internal/typedstate/survey.go", "func newSurvey(", "known = nil", "TestFieldSchemasAreFetchedOnDemandAndOnce"},
@@ -567,10 +574,12 @@ var suites = []suite{
 	}},
 	{"internal/agent/checks", []mechanism{
 		{"checks after a drain", "internal/agent/checks/monitor.go", "func (m *Monitor) noteDrain(", "return nil", "TestChecksOperatorsAndDrainsDoNotUndoEachOther"},
-		{"reported health beside checks", "internal/agent/checks/monitor.go", "func (m *Monitor) update(", "m.reported = 0", "TestChecksOperatorsAndDrainsDoNotUndoEachOther"},
+		{"saved renewals", "internal/agent/checks/ttl.go", "func (w *watched) resume(", "return", "TestSavedRenewalLastsForTheRestOfItsTime"},
+		{"warnings of checks", "internal/agent/checks/attempt.go", "func isWarning(", "return false", "TestTooManyRequestsAreAWarningOnlyIfAskedFor"},
+		{"no echo of headers", "internal/agent/checks/http.go", "func (c Check) judge(", "c.Headers = nil", "TestHTTPSCheckHasServerNameCAAndHeaders"},
 		{"tolerance of failed attempts", "internal/agent/checks/monitor.go", "func (m *Monitor) note(", "w.failures = 100", "TestCheckFailsAfterSeveralAttemptsInARow"},
-		{"end of a time to live", "internal/agent/checks/monitor.go", "func (m *Monitor) expire(", "return", "TestAllChecksMustPassAndBeRenewed"},
-		{"verdict of a new check", "internal/agent/checks/monitor.go", "func (m *Monitor) watch(", "verdict = 0", "TestNewCheckKeepsTheVerdictUntilItsFirstResult"},
+		{"end of a time to live", "internal/agent/checks/ttl.go", "func (m *Monitor) expire(", "return", "TestAllChecksMustPassAndBeRenewed"},
+		{"verdict of a new check", "internal/agent/checks/monitor.go", "func (m *Monitor) watch(", "inherited = nil", "TestNewCheckKeepsTheVerdictUntilItsFirstResult"},
 		{"output of a check as text", "internal/agent/checks/attempt.go", "func asText(", "return output", "TestOutputOfAServiceStaysShortText"},
 	}},
 	{"internal/agent/publishing", []mechanism{

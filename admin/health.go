@@ -1,0 +1,62 @@
+package admin
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+)
+
+// healthRequest is the body of /v1/health. Without a service, it is about the member.
+type healthRequest struct {
+	Health  *hearsay.Health `json:"health"`
+	Service *string         `json:"service,omitempty"`
+}
+
+func (h *handler) setHealth(ctx context.Context, body *healthRequest) (any, error) {
+	switch {
+	case body.Health == nil:
+		return nil, newError(CodeBadRequest, "health is missing: give unreported, healthy, degraded or unhealthy")
+	case body.Service != nil && *body.Service == "": // as a variable that is not set leaves it
+		return nil, newError(CodeBadRequest, "service is empty: give its name, or omit it for the whole member")
+	case body.Service != nil:
+		return h.runOnLoop(ctx, func() error { return h.setServiceHealth(*body.Service, *body.Health) })
+	case h.Agent != nil:
+		return h.runOnLoop(ctx, func() error { return h.Agent.SetHealth(*body.Health) })
+	}
+	return h.runOnLoop(ctx, func() error { return h.machine().SetOperatorHealth(nodecore.WholeMember, *body.Health) })
+}
+
+// setServiceHealth refuses an unknown service, because a mistyped drain or its end would seem to have worked.
+func (h *handler) setServiceHealth(service string, health hearsay.Health) error {
+	names, err := h.machine().ServiceNames()
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(names, service) {
+		return newError(CodeRefused, "the node has no service %.64q: give one of [%s]", service, diagnosis.List(names))
+	}
+	if agent, ok := h.Agent.(serviceAgent); ok {
+		return agent.SetServiceHealth(service, health)
+	}
+	return h.machine().SetOperatorHealth(service, health)
+}
+
+func (h *handler) machine() *nodecore.Machine {
+	var query nodecore.RuntimeQuery
+	_, _ = h.node.AttachReplica(&query) // a real node always answers
+	return query.Answer.Machine
+}
+
+// SetHealth reports the health of the node's application. HealthUnhealthy drains the node: it stays a member, and other
+// services should not use it. The node publishes the worse of this value and that of Node.SetHealth or an agent's checks.
+func (c *Client) SetHealth(ctx context.Context, reported hearsay.Health) error {
+	return c.post(ctx, "/v1/health", healthRequest{Health: &reported}, nil)
+}
+
+// SetServiceHealth is SetHealth for one service of the node.
+func (c *Client) SetServiceHealth(ctx context.Context, service string, reported hearsay.Health) error {
+	return c.post(ctx, "/v1/health", healthRequest{&reported, &service}, nil)
+}

@@ -1,0 +1,125 @@
+package checks
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+)
+
+// Library is the name under which a monitor reports to its node.
+const Library = "checks"
+
+const (
+	// pendingTolerance is how long after its timeout a check without a result becomes a finding.
+	pendingTolerance = 5 * time.Second
+	// maxFindingsOfState is the number of checks in one state that get a finding of their own. All findings of a member
+	// reach "hearsay doctor" in one datagram.
+	maxFindingsOfState = 3
+)
+
+// report reports the findings and metrics. notPublished is the error of the last change of a health.
+func (m *Monitor) report(notPublished error) {
+	report := hearsay.Report{Gauges: map[string]float64{}, Counters: map[string]float64{}}
+	if notPublished != nil {
+		report.Findings = append(report.Findings, hearsay.Finding{
+			Kind: "check_failing", Problem: "the result of the checks is not published: " + notPublished.Error(), Remedy: "remove labels, or raise state_budget",
+		})
+	}
+	byState := make(map[string][]*watched)
+	for _, w := range m.checks {
+		report.Gauges["passing."+w.Name], report.Counters["failures."+w.Name] = 0, float64(w.allFailures)
+		if state := states[w.result]; state == Passing {
+			report.Gauges["passing."+w.Name] = 1
+		} else if state != Pending || w.isOverdue {
+			byState[state] = append(byState[state], w)
+		}
+	}
+	for _, state := range []string{Failing, Warning, Pending} {
+		report.Findings = append(report.Findings, findingsOf(byState[state])...)
+	}
+	m.cfg.Node.Report(Library, report)
+}
+
+// findingsOf returns the findings for checks that are in the same state.
+func findingsOf(checks []*watched) (findings []hearsay.Finding) {
+	var others []string
+	for _, w := range checks {
+		if len(findings) < maxFindingsOfState {
+			findings = append(findings, w.finding())
+		} else {
+			others = append(others, w.Name)
+		}
+	}
+	if len(others) > 0 {
+		findings = append(findings, hearsay.Finding{
+			Kind: findings[0].Kind, Problem: fmt.Sprintf("these checks are %s too: %s", states[checks[0].result], diagnosis.List(others)),
+			Remedy: `"hearsay checks" on its host has their output`,
+		})
+	}
+	return findings
+}
+
+func (w *watched) finding() hearsay.Finding {
+	const wholeOutput = `; "hearsay checks" on its host has the whole output`
+	switch w.result {
+	case hearsay.HealthUnhealthy:
+		remedy := "start or repair the service"
+		if strings.HasPrefix(w.output, errCertificate.Error()) {
+			remedy = "set tls_server_name or ca_file in the check, or replace the certificate"
+		}
+		return hearsay.Finding{
+			Kind: "check_failing", Problem: fmt.Sprintf("the check %s fails, so %s unhealthy: %.160s", w.Name, w.subjectsAre(), w.output),
+			Remedy: remedy + wholeOutput,
+		}
+	case hearsay.HealthDegraded:
+		return hearsay.Finding{
+			Kind: "check_warning", Problem: fmt.Sprintf("the check %s warns, so %s degraded: %.160s", w.Name, w.subjectsAre(), w.output),
+			Remedy: "remove the cause before the check fails" + wholeOutput,
+		}
+	}
+	return w.pendingFinding()
+}
+
+func (w *watched) pendingFinding() hearsay.Finding {
+	f := hearsay.Finding{
+		Kind: "check_pending", Problem: fmt.Sprintf("the check %s is still pending", w.Name),
+		Remedy: "it waits for the programs of other checks: shorten their timeouts",
+	}
+	if !slices.ContainsFunc(w.subjects(), func(subject string) bool { return w.inherited[subject] != hearsay.HealthUnhealthy }) {
+		f.Problem += ", so " + w.subjectsAre() + " unhealthy"
+	}
+	if w.TTL != 0 {
+		f.Remedy = "let the service renew it; if you know that it works, run on its host: hearsay renew " + w.Name
+	}
+	return f
+}
+
+// subjectsAre begins a sentence about the subjects.
+func (c Check) subjectsAre() string {
+	switch len(c.Services) {
+	case 0:
+		return "the member is"
+	case 1:
+		return "the service " + c.Services[0] + " is"
+	}
+	return "the services " + diagnosis.List(c.Services) + " are"
+}
+
+// Checks returns the checks in the order of the configuration.
+func (m *Monitor) Checks() []admin.Check {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := make([]admin.Check, len(m.checks))
+	for i, w := range m.checks {
+		all[i] = admin.Check{Name: w.Name, Kind: w.kind(), State: states[w.result], Since: w.since.UTC(), Output: w.output}
+		if len(w.Services) > 0 {
+			all[i].Services = new(slices.Clone(w.Services))
+		}
+	}
+	return all
+}

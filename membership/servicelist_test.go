@@ -1,0 +1,56 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/state"
+)
+
+func TestInvalidPartsOfAServiceListAreIgnored(t *testing.T) {
+	c := formed(t, 5701, 2, nil)
+	owner, valid := c.nodes[1], hearsayv1.Service{Name: "b", Port: 1, Health: 99}
+	encode := func(services ...hearsayv1.Service) []byte {
+		return (&hearsayv1.ServiceList{Services: services}).AppendTo(nil)
+	}
+	mixed := []hearsayv1.Service{
+		{Port: 1}, valid, valid, {Name: "a", Port: 1}, {Name: "c"}, {Name: "d", Port: 1, IP: []byte{1}}, {Name: strings.Repeat("e", 65), Port: 1},
+	}
+	for _, test := range []struct {
+		value []byte
+		want  int
+	}{{encode(mixed...), 1}, {[]byte{0xff}, 0}, {encode(slices.Repeat([]hearsayv1.Service{valid}, records.MaxServices+1)...), 0}} {
+		if err := owner.WriteState(c.now, []state.Change{{Slot: records.ServiceListSlot, Value: test.value}}); err != nil {
+			t.Fatal(err)
+		}
+		c.step(owner)
+		c.run(2*time.Second, nil)
+		if m, _ := c.nodes[0].View().Get(owner.cfg.ID); len(m.Services) != test.want || m.ServiceHealth != nil {
+			t.Errorf("%d bytes give %+v", len(test.value), m)
+		}
+	}
+}
+
+// Release 0.3 has accepted all services that fit into a record without its features.
+func TestServicesThatHaveFittedStayInTheRecord(t *testing.T) {
+	for length := 1; length <= records.MaxServiceNameBytes; length++ {
+		cfg := newCluster(t, 5702).config(0).withDefaults()
+		cfg.Services = map[string]string{strings.Repeat("a", length): "80"}
+		for i := range 7 {
+			cfg.Services[fmt.Sprint("backend-web-", i)] = "8080"
+		}
+		released := bareOwnerPart(&cfg, hearsayv1.NodeStatusUp)
+		released.Services = records.EncodeServices(cfg.Services)
+		cfg.chooseRecordedServices()
+		part, limit := ownerPartOf(&cfg, hearsayv1.NodeStatusUp), records.MaxOwnerBytes(cfg.ID)
+		hasAll := len(part.Services) == len(cfg.Services)
+		if part.Size() > limit || hasAll != (released.Size() <= limit) || hasAll == (part.Features&records.FeatureMoreServices != 0) {
+			t.Errorf("with a name of %d bytes: %+v", length, part)
+		}
+	}
+}
