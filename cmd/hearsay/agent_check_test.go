@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"net"
 	"os"
@@ -118,11 +117,10 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 		{"-set labels=a=LONG", "labels"},
 	} {
 		for _, mode := range []string{"-check", ""} {
-			ctx, cancel := context.WithTimeout(t.Context(), testenv.Hung)
 			var out bytes.Buffer
 			args := strings.Fields(fill.Replace("agent -id n1 -admin SOCKETS/admin -listen 127.0.0.1:0 " + test.flags + " " + mode))
-			code := run(ctx, thisHost(), args, &out, &out)
-			if cancel(); code == exitDone || mode != "" && code != exitConfig || !strings.Contains(out.String(), test.want) {
+			code := run(testenv.Context(t), thisHost(), args, &out, &out)
+			if code == exitDone || mode != "" && code != exitConfig || !strings.Contains(out.String(), test.want) {
 				t.Fatalf("%s %s: exit code %d, want a failure with %q in:\n%.2000s", test.flags, mode, code, test.want, &out)
 			}
 		}
