@@ -17,7 +17,7 @@ import (
 // maxAnswerMargin is the most time that is kept to tell the caller that a handler is too slow.
 const maxAnswerMargin = 500 * time.Millisecond
 
-var errDeadline = errors.New("the time that the caller has given is over")
+var errDeadline = errors.New("the call has reached its deadline")
 
 // call is what a target gets.
 type call struct {
