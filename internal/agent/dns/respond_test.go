@@ -359,9 +359,10 @@ func TestNamesResolveAsTheyAreWritten(t *testing.T) {
 	const empty, missing, first = "NOERROR; SOA", "NXDOMAIN; SOA", "NOERROR; 10.0.0.1"
 	const id = "Web-3.example.com"
 	drained := member("DB1", "10.0.0.2", "cache")
+	drained.ServiceHealth = map[string]hearsay.Health{"mail": hearsay.HealthUnhealthy}
 	drained.Health = hearsay.HealthUnhealthy
 	z := zoneOf("a", drained, member(id, "10.0.0.1", "Web", "eu.west", "Cache", "API.v2=10.0.0.1:80", "SQL=10.0.1.1:81"),
-		member("example.com", "10.0.0.3"), member("Twin", "10.0.0.4"), member("TWIN", "10.0.0.5"), member("a.node", "10.0.0.6"),
+		member("example.com", "10.0.0.3"), member("Twin", "10.0.0.4", "Mail=10.0.0.4:25"), member("TWIN", "10.0.0.5"), member("a.node", "10.0.0.6"),
 		member(strings.ToUpper(Label("Gone")), "10.0.0.7"))
 	srv := "NOERROR; 1 1 80 " + Label(id) + ".node.c.test.; 10.0.0.1"
 	for text, want := range map[string]string{
@@ -373,7 +374,8 @@ func TestNamesResolveAsTheyAreWritten(t *testing.T) {
 		"AAAA " + id + ".node": empty, "A x.example.com.node": missing, "A web-3.node": missing, "A web.node": missing,
 		"SRV api.v2._tcp": missing, `A example\.com.node`: missing,
 		// No member gets the clients of another one.
-		"A cache.role": missing, "A twin.node": missing, "A " + Label("Twin") + ".node": "NOERROR; 10.0.0.4", "A " + Label("Gone") + ".node": missing,
+		"A cache.role": missing, "A mail.service": missing,
+		"A twin.node": missing, "A " + Label("Twin") + ".node": "NOERROR; 10.0.0.4", "A " + Label("Gone") + ".node": missing,
 	} {
 		kind, name, _ := strings.Cut(text, " ")
 		if answer, _ := ask(t, z, question(name+".c.test.", dns.StringToType[kind]), overTCP); summary(answer) != want {

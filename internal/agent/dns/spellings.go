@@ -43,6 +43,9 @@ func meaningsOf(m members.Member) (all []meaning) {
 	for _, s := range m.Services {
 		add("service", s.Name)
 	}
+	for name := range m.ServiceHealth { // a failed service is only here
+		add("service", name)
+	}
 	return all
 }
 

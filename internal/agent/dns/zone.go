@@ -53,12 +53,6 @@ type placed struct {
 	*record
 }
 
-// share is what a member adds to the zone.
-type share struct {
-	records  []placed
-	meanings []meaning
-}
-
 // zone has the records of the members. It is safe for concurrent use.
 type zone struct {
 	// domain is in lower case, and ends with a dot. self is the ID of the agent's node.
@@ -70,8 +64,9 @@ type zone struct {
 	// names counts for each name below the domain the sets at and below it.
 	names     map[string]int
 	spellings spellings
-	byMember  map[string]share
-	serial    uint32
+	// byMember has the live members. Keeping their records instead would take several times the memory of the sets.
+	byMember map[string]members.Member
+	serial   uint32
 	// freshness is that of the roster from which the records are.
 	freshness hearsay.Freshness
 }
@@ -79,7 +74,7 @@ type zone struct {
 func newZone(domain, self string) *zone {
 	return &zone{
 		domain: dns.CanonicalName(domain), self: self, freshness: hearsay.FreshnessPending,
-		sets: make(map[setKey][]entry), names: make(map[string]int), byMember: make(map[string]share),
+		sets: make(map[setKey][]entry), names: make(map[string]int), byMember: make(map[string]members.Member),
 		spellings: newSpellings(), order: newShuffler(self),
 	}
 }
@@ -117,21 +112,22 @@ func (z *zone) lastFreshness() hearsay.Freshness {
 	return z.freshness
 }
 
-// set replaces the records of a member.
+// set replaces the records of a member. Its calls must not overlap.
 func (z *zone) set(id string, m members.Member) {
 	records, meanings := z.recordsOf(m), meaningsOf(m)
+	oldRecords, oldMeanings := z.recordsOf(z.byMember[id]), meaningsOf(z.byMember[id])
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	for _, p := range records {
 		z.count(p, 1)
 	}
-	for _, p := range z.byMember[id].records {
+	for _, p := range oldRecords {
 		z.count(p, -1)
 	}
 	z.spellings.count(meanings, 1)
-	z.spellings.count(z.byMember[id].meanings, -1)
+	z.spellings.count(oldMeanings, -1)
 	if m.Status.Live() {
-		z.byMember[id] = share{records, meanings}
+		z.byMember[id] = m
 	} else {
 		delete(z.byMember, id)
 	}
