@@ -173,6 +173,10 @@ func sampleOf(ctx context.Context, client *admin.Client) (frame.Sample, error) {
 	stats.Transport.CallsStarted, stats.Transport.CallsFailed, stats.Transport.CallsHandled = calls.Started, calls.Failed, calls.Handled
 	sample := frame.Sample{At: time.Now(), Cluster: status.Node.Cluster, Views: []*hearsay.View{status.View}, Traffic: stats.Transport, Findings: findingsOf(status)}
 	sample.ClusterState = clusterStateOf(status)
+	sample.Metadata = func(ctx context.Context, id string) (*hearsay.Metadata, error) {
+		m, err := client.MetadataOf(ctx, id)
+		return &hearsay.Metadata{Roles: m.Roles, Labels: m.Labels, Version: m.Version}, err
+	}
 	if status.Agreement != nil {
 		sample.Agreement = *status.Agreement
 	}

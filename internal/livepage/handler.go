@@ -54,6 +54,7 @@ func Handler(source Source, act func(action string) error) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
 	mux.HandleFunc("GET /frames", func(w http.ResponseWriter, r *http.Request) { sendFrames(w, r, source) })
+	mux.HandleFunc("GET /member", func(w http.ResponseWriter, r *http.Request) { sendDetails(w, r, source) })
 	if act != nil {
 		mux.HandleFunc("POST /act", func(w http.ResponseWriter, r *http.Request) {
 			action, err := io.ReadAll(io.LimitReader(r.Body, maxActionBytes))

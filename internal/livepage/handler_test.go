@@ -37,7 +37,7 @@ func request(t *testing.T, h http.Handler, method, path, body string, header ...
 
 func TestPageUsesNoOtherHost(t *testing.T) {
 	h := Handler(nil, nil)
-	for _, path := range []string{"/", "/main.js", "/page.js", "/ring.js", "/shards.js", "/marks.js", "/style.css", "/icon.svg"} {
+	for _, path := range []string{"/", "/main.js", "/page.js", "/details.js", "/legend.js", "/ring.js", "/shards.js", "/marks.js", "/style.css", "/icon.svg"} {
 		w := request(t, h, http.MethodGet, path, "")
 		if w.Code != http.StatusOK {
 			t.Errorf("%s: %d", path, w.Code)

@@ -52,6 +52,12 @@ func SampleOf(nodes ...*hearsay.Node) frame.Sample {
 			s.Calls = append(s.Calls, callsOf(node, nodes)...)
 		}
 	}
+	if len(nodes) > 0 {
+		s.Metadata = func(_ context.Context, id string) (*hearsay.Metadata, error) {
+			metadata, _ := nodes[0].Metadata().Of(id)
+			return metadata, nil
+		}
+	}
 	return s
 }
 

@@ -4,6 +4,7 @@ import { Page } from "./page.js";
 
 const page = new Page({
   time: at => new Date(at).toLocaleTimeString("en-GB"),
+  details: id => fetch(`member?${new URLSearchParams({ id })}`).then(answer => answer.json()),
   async act(action) {
     const answer = await fetch("act", { method: "POST", body: action });
     if (!answer.ok) page.connection(await answer.text(), "failed");

@@ -49,3 +49,11 @@ export function icon(status, extra = "") {
   return svg("svg", { viewBox: "-14 -14 28 28", class: `${tone} ${extra}`, "aria-hidden": "true" },
     svg("path", { class: "mark", d: shape(status, 10) }));
 }
+
+// healthIcon returns a small picture of a badge.
+export function healthIcon(health) {
+  return svg("svg", { viewBox: "-14 -14 28 28", "aria-hidden": "true" }, svg("path", { class: `health-${health}`, d: badge(health, 16) }));
+}
+
+// bars returns the path of the sign for a paused process, within a mark of a size.
+export const bars = s => `M${-s * 0.45} ${-s * 0.5}h${s * 0.3}v${s}h${-s * 0.3}zM${s * 0.15} ${-s * 0.5}h${s * 0.3}v${s}h${-s * 0.3}z`;

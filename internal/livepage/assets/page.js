@@ -1,5 +1,7 @@
 // Page shows frames: the rings, the figures, the quorum, the cluster state, the selected member, the calls and the changes.
 
+import { Details } from "./details.js";
+import { legend } from "./legend.js";
 import { html, icon } from "./marks.js";
 import { list, Ring } from "./ring.js";
 
@@ -9,8 +11,9 @@ const find = id => document.getElementById(id);
 export class Page {
   // name replaces the name of the cluster. titles has the name of each ring. time formats a
   // time in milliseconds. choose is called with the ID of each member that the user selects.
-  // act performs an action on a process, if the page can do so.
-  constructor({ name, titles = [""], time, choose = () => {}, act }) {
+  // act performs an action on a process, if the page can do so. details reads what a member publishes.
+  constructor({ name, titles = [""], time, choose = () => {}, act, details }) {
+    this.details = details && new Details(details);
     this.name = name;
     this.titles = titles;
     this.lastChanges = new Map(); // by title
@@ -24,8 +27,7 @@ export class Page {
     this.rings = titles.map(() => new Ring(select));
     find("rings").replaceChildren(...this.rings.map((ring, i) =>
       html("figure", {}, ...titles[i] ? [html("figcaption", {}, html("b", { textContent: titles[i] }), html("span"))] : [], ring.element)));
-    find("legend").replaceChildren(...[["up", "up"], ["suspect", "suspect"], ["dead", "dead"], ["removed", "left"], ["health", "degraded or unhealthy"]]
-      .map(([status, text]) => html("li", {}, icon(status, "group-0"), text)));
+    this.showLegend(false);
     find("changes").replaceChildren();
     this.showMember();
   }
@@ -42,12 +44,18 @@ export class Page {
       .sort((a, b) => a.at - b.at).forEach(change => this.addChange(change));
     const [frame] = frames;
     find("cluster").textContent = [this.name ?? `cluster ${frame.cluster}`, frame.self && `as ${frame.self} sees it`].filter(Boolean).join(", ");
+    this.showLegend(frame.members.some(m => m.process));
     this.showFigures(frame);
     this.showFindings(frame.findings ?? []);
     this.showQuorum(frame.quorum);
     this.showClusterState(frame.cluster_state);
     this.showMember();
     this.showCalls(frame);
+  }
+
+  showLegend(hasProcesses) {
+    if (hasProcesses !== this.hasProcesses) find("legend").replaceChildren(...legend(hasProcesses));
+    this.hasProcesses = hasProcesses;
   }
 
   // showPlacements shows the shards of the first placement, and a choice if there are several.
@@ -134,6 +142,7 @@ export class Page {
   }
 
   select(id) {
+    if (id !== this.selected) this.details?.follow(id);
     this.selected = id;
     for (const ring of this.rings) ring.select(id);
     this.showMember();
@@ -150,7 +159,7 @@ export class Page {
     const button = this.act && m?.process && html("button", { type: "button", textContent: verb === "kill" ? "Kill the process" : "Start it again",
       onclick: () => this.act(`${verb} ${m.id}`) });
     find("member").replaceChildren(...m ? [html("h3", {}, m.id, html("span", { textContent: m.status }))] : [],
-      ...lines.map(text => html("p", { textContent: text })), ...button ? [button] : []);
+      ...lines.map(text => html("p", { textContent: text })), ...m && this.details ? [this.details.element] : [], ...button ? [button] : []);
   }
 
   // shardsOf returns the number of shards of a member as text, or "".

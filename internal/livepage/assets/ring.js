@@ -1,6 +1,6 @@
 // Ring draws the members of a cluster on a circle, one arc for each zone.
 
-import { badge, shape, svg } from "./marks.js";
+import { badge, bars, shape, svg } from "./marks.js";
 import { Shards } from "./shards.js";
 
 const radius = 310; // of the circle, in a picture of 1000 by 1000
@@ -132,7 +132,7 @@ export class Ring {
     element.setAttribute("aria-label", describe(m));
     parts.mark.setAttribute("d", shape(m.status, s));
     parts.letter.textContent = hasLetter && s > 10 && !gone && !m.process?.match(/paused|stopped/) ? letters[group % 4] : "";
-    parts.bars.setAttribute("d", m.process === "paused" && !gone ? `M${-s * 0.45} ${-s * 0.5}h${s * 0.3}v${s}h${-s * 0.3}zM${s * 0.15} ${-s * 0.5}h${s * 0.3}v${s}h${-s * 0.3}z` : "");
+    parts.bars.setAttribute("d", m.process === "paused" && !gone ? bars(s) : "");
     parts.badge.setAttribute("class", `badge ${m.health ?? ""}`);
     parts.badge.setAttribute("d", gone ? "" : badge(m.health, s));
     parts.badge.setAttribute("transform", `translate(${s * 0.85} ${-s * 0.85})`);

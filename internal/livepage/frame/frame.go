@@ -2,6 +2,7 @@ package frame
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"reflect"
 	"slices"
@@ -32,6 +33,9 @@ type Sample struct {
 	Placements []Placement
 	// Calls are the open calls of the observed nodes, each once.
 	Calls []hearsay.OpenCall
+	// Metadata asks the node of the first view for the roles and labels of a member. Its result is nil if it has
+	// none. A simulation has no such function.
+	Metadata func(ctx context.Context, id string) (*hearsay.Metadata, error)
 }
 
 // Process is the true state of a process, independent of all views.

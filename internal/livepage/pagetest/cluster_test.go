@@ -71,6 +71,38 @@ func TestPageShowsCrash(t *testing.T) {
 	}
 }
 
+// TestPageShowsWhatAMemberPublishes changes the selected member while the page is open.
+func TestPageShowsWhatAMemberPublishes(t *testing.T) {
+	testenv.Long(t)
+	nodes := startNodes(t, 6)
+	node := nodes[1]
+	check(t, node.Metadata().SetRoles([]string{"cache", "web"}))
+	check(t, node.Metadata().SetLabelsEntry("rack", "r12"))
+	check(t, node.UpdateServices(map[string]string{"http": "8080", "grpc": "9090", "redis": "6379"}))
+	check(t, node.SetServiceHealth("grpc", hearsay.HealthDegraded))
+	check(t, node.SetServiceHealth("redis", hearsay.HealthUnhealthy))
+	check(t, nodes[3].SetHealth(hearsay.HealthUnhealthy))
+	server := httptest.NewServer(livepage.Handler(livepage.NodeSource(nodes[0]), nil))
+	t.Cleanup(server.Close) // after the browser
+
+	page := open(t, server.URL, 1280, 800, false)
+	awaitText := func(pattern string) {
+		page.await(`/` + pattern + `/.test(document.querySelector("#details")?.textContent)`)
+	}
+	page.await(`document.querySelectorAll(".node.up").length === 6 && document.querySelector(".badge.unhealthy")`)
+	page.await(`["joining", "leaving", "health-degraded", "health-unhealthy", "arrow", "call-arrow"].every(mark => document.querySelector("#legend ." + mark))`)
+	page.settle()
+	page.click("[data-id=n2] .hit")
+	awaitText("Roles ?cache ?web.*rack=r12.*redis unhealthy.*grpc 127.0.0.1:9090 ?degraded.*http 127.0.0.1:8080")
+	page.screenshot("live-page-member")
+
+	check(t, node.Metadata().SetRoles([]string{"<i>role"}))
+	check(t, node.Metadata().SetLabelsEntry("<i>name", "<i>value\u202e"))
+	awaitText(`<i>role.*<i>name=<i>value\\u202e`)
+	page.click("[data-id=n3] .hit")
+	awaitText("^$")
+}
+
 // TestPageShowsMovesOfShards kills an owner of shards.
 func TestPageShowsMovesOfShards(t *testing.T) {
 	testenv.Long(t)
