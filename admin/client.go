@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/private"
+	"github.com/hearsay-gossip/hearsay/internal/typedstate"
 )
 
 // maxAnswerBytes is the largest answer, or line of events, that a client reads.
@@ -40,6 +42,7 @@ type Client struct {
 
 	address string
 	http    http.Client
+	privatePart
 }
 
 // NewClient returns a client for an address in the form that Listen accepts. It
@@ -50,6 +53,7 @@ func NewClient(address string) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{address: address}
+	c.privatePart = private.New[typedstate.Client](fieldClient{c})
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		if c.Dial != nil {
 			return c.Dial(ctx, network, target)

@@ -7,12 +7,12 @@ import (
 	"strconv"
 
 	"github.com/hearsay-gossip/hearsay/internal/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/private"
 	"github.com/hearsay-gossip/hearsay/internal/typedstate"
 )
 
-func init() {
-	typedstate.ClientOf = func(client any) typedstate.Client { return fieldClient{client.(*Client)} }
-}
+// privatePart is the part of a Client that typedstate.ClientOf returns.
+type privatePart = private.Part[typedstate.Client]
 
 // fieldClient is the client of /v1/fields. It is not a part of Client, because Go programs have generated handles.
 type fieldClient struct{ client *Client }

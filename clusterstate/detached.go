@@ -4,17 +4,13 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 )
-
-func init() {
-	inside.Detached = func(l *ledger.Ledger, now func() time.Time) any { return detached(l, now) }
-}
 
 // detached returns a store for tests of handles. It has ended, so it passes nothing on, but it refuses no write.
 func detached(l *ledger.Ledger, now func() time.Time) *Store {
 	s := &Store{node: clockNode{now: now}, ledger: l, ended: errClosed}
+	s.privatePart = privatePartOf(s)
 	l.IsLoaded = true
 	s.isLoaded.Store(true)
 	return s

@@ -76,8 +76,7 @@ func (r *rig) reopen(n *sim.Node) {
 }
 
 func openInMemory(node hearsay.AnyNode, config Config, disk *logfile.Memory) (*Store, error) {
-	store, err := inside.Open(node, config, disk)
-	return store.(*Store), err
+	return Open(inside.WithFile{AnyNode: node, File: disk}, config)
 }
 
 func (r *rig) must(err error) {

@@ -1,21 +1,23 @@
 package clusterstate
 
 import (
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
-	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/private"
 )
 
-func init() {
-	inside.Open = func(node hearsay.AnyNode, config any, file *logfile.Memory) (any, error) {
-		return open(node, config.(Config), func(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
-			return file.Open(header, read)
-		})
-	}
-	inside.Fingerprint = func(store any) (fingerprint uint64, isOpen bool) {
-		s := store.(*Store)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return s.ledger.Fingerprint(), s.ended == nil
-	}
+// privatePart is the part of a Store that other packages of this module use.
+type privatePart = private.Part[inside.Store]
+
+// insideStore implements inside.Store.
+type insideStore struct{ typedStore }
+
+func privatePartOf(s *Store) privatePart {
+	return private.New[inside.Store](insideStore{typedStore{s}})
+}
+
+// Fingerprint implements inside.Store.
+func (s insideStore) Fingerprint() (fingerprint uint64, isOpen bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ledger.Fingerprint(), s.ended == nil
 }

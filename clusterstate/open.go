@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
@@ -25,6 +26,12 @@ import (
 // Apart from configuration and file system errors, the error matches [ErrDamaged], [ErrOtherCluster], [ErrInUse],
 // hearsay.ErrObserver, hearsay.ErrClosed, or hearsay.ErrOpen if the node already has a store.
 func Open(node hearsay.AnyNode, config Config) (*Store, error) {
+	switch n := node.(type) { // only the packages for tests can make these
+	case inside.WithFile:
+		return open(n.AnyNode, config, n.OpenFile)
+	case inside.Detached:
+		return detached(n.Ledger, n.Clock), nil
+	}
 	if dataDir := hearsay.RuntimeOf(node).DataDir(); config.File == "" && dataDir != "" {
 		config.File = filepath.Join(dataDir, logfile.DefaultName)
 		return open(node, config, logfile.Patiently(logfile.OpenWithFolder))
@@ -50,6 +57,7 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 	}
 	config.Memory = cmp.Or(config.Memory, defaultMemory)
 	s := &Store{node: node, attachment: attachment, config: config, storage: clusterstatev1.StorageMemory}
+	s.privatePart = privatePartOf(s)
 	s.ledger = ledger.New(hearsay.RuntimeOf(node).Rand().Uint64, config.Memory)
 	s.running, s.stopRunning = context.WithCancel(context.Background())
 	s.readHome = s.homeSource()

@@ -18,6 +18,7 @@ import (
 // Once the store is closed or its node has stopped, reads return the last state and writes fail with
 // hearsay.ErrClosed.
 type Store struct {
+	privatePart
 	node       hearsay.AnyNode
 	attachment *attachment
 	config     Config

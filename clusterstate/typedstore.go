@@ -8,10 +8,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/typedstate"
 )
 
-func init() {
-	typedstate.StoreOf = func(store any) typedstate.Store { return typedStore{store.(*Store)} }
-}
-
 // typedStore is a store as the admin API sees it, with fields that other members may have described.
 type typedStore struct{ *Store }
 

@@ -2,46 +2,27 @@ package placement
 
 import (
 	"bytes"
-	"fmt"
 
 	"github.com/hearsay-gossip/hearsay"
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/private"
 	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
-func init() {
-	inside.Start = func(node hearsay.AnyNode, config any, advert []byte) (any, error) {
-		return start(node, config.(Config), advert)
-	}
-	inside.Announce = announce
-	inside.Attach = func(shards any, wake func()) inside.Shards {
-		s := shards.(*Shards)
-		s.lease.begin()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.wake, s.isSharded = wake, true; s.reviewer != nil {
-			s.reviewer.keepsUntilRelease = true
-		}
-		return opened{s, new(replicas.Cursor)}
-	}
-}
+// privatePart is the part of Shards that inside.Attach uses.
+type privatePart = private.Part[inside.Attacher]
 
-// loadingName returns the name of the entry that announces a placement. The entry has no rule, so Inspect leaves it out.
-func loadingName(name string) string { return name + "\x00loading" }
-
-// announce is inside.Announce.
-func announce(node hearsay.AnyNode, name string) (withdraw func(), err error) {
-	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
-	if replica != nil {
-		err = replica.SetPlacementsEntry(loadingName(name), &hearsayv1.PlacementSettings{})
+// attach is an inside.Attacher.
+func (s *Shards) attach(wake func()) inside.Shards {
+	s.lease.begin()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wake, s.isSharded = wake, true
+	if s.reviewer != nil {
+		s.reviewer.keepsUntilRelease = true
 	}
-	if err != nil {
-		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
-	}
-	return func() { _ = replica.RemovePlacementsEntry(loadingName(name)) }, nil // it fails only after the end of the node
+	return opened{s, new(replicas.Cursor)}
 }
 
 // opened implements inside.Shards.
@@ -127,7 +108,7 @@ func (o opened) Stage(view *hearsay.View, id string) inside.Stage {
 	case state == nil:
 	case state.Placements[name] != nil:
 		return inside.Open
-	case state.Placements[loadingName(name)] != nil:
+	case state.Placements[inside.LoadingName(name)] != nil:
 		return inside.Loading
 	}
 	return inside.Silent

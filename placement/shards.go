@@ -10,6 +10,8 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/private"
+	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
 // ErrOpen means that the node already has a placement with this name.
@@ -19,6 +21,7 @@ var ErrOpen = errors.New("placement: a placement with this name is open on the n
 //
 // It reports no owners before the node has joined, after Close, or after the node has stopped.
 type Shards struct {
+	privatePart
 	node    hearsay.AnyNode
 	runtime hearsay.Runtime
 	self    string
@@ -80,7 +83,12 @@ type snapshot struct {
 //
 // The error lists any invalid fields. It matches ErrOpen if the name is in use on this node, and hearsay.ErrClosed
 // if the node has stopped.
-func Start(node hearsay.AnyNode, config Config) (*Shards, error) { return start(node, config, nil) }
+func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
+	if n, ok := node.(inside.WithAdvert); ok { // from package sharded
+		return start(n.AnyNode, config, n.Advert)
+	}
+	return start(node, config, nil)
+}
 
 func start(node hearsay.AnyNode, config Config, advert []byte) (*Shards, error) {
 	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
@@ -111,6 +119,7 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, advert: advert, wake: func() {}, own: settings{
 		rule: ruleVersion, shards: uint32(config.Shards), copies: uint32(config.Copies), weight: uint32(config.Weight), filter: config.Filter.Name,
 	}}
+	s.privatePart = private.New[inside.Attacher](s.attach)
 	s.runtime = hearsay.RuntimeOf(node)
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
 	s.awaitsSession.Store(config.Quorum != nil)

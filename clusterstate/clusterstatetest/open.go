@@ -11,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/private"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -28,11 +29,10 @@ func Open(n *sim.Node, config clusterstate.Config) (*clusterstate.Store, error) 
 	if h.files[config.File] == nil {
 		h.files[config.File] = new(logfile.Memory)
 	}
-	opened, err := inside.Open(n, config, h.files[config.File])
+	store, err := clusterstate.Open(inside.WithFile{AnyNode: n, File: h.files[config.File]}, config)
 	if err != nil {
 		return nil, err
 	}
-	store := opened.(*clusterstate.Store)
 	h.store, h.process = weak.Make(store), weak.Make(n.Metadata())
 	return store, nil
 }
@@ -80,7 +80,7 @@ func Equal(cluster *sim.Cluster) func() bool {
 			if store == nil || !n.Running() || h.process.Value() != n.Metadata() {
 				continue
 			}
-			fingerprint, isOpen := inside.Fingerprint(store)
+			fingerprint, isOpen := private.Of(store).Fingerprint()
 			if !isOpen {
 				continue
 			}

@@ -52,7 +52,8 @@ func newHistory(f *field, random *rand.Rand) *history {
 
 func (h *history) newMember(clockError time.Duration) *member {
 	m := &member{ledger: ledger.New(h.random.Uint64, math.MaxInt), model: model{}, now: func() time.Time { return h.now.Add(clockError) }}
-	m.handle = h.handle(inside.Detached(m.ledger, m.now).(*clusterstate.Store))
+	store, _ := clusterstate.Open(inside.Detached{Ledger: m.ledger, Clock: m.now}, clusterstate.Config{}) // it cannot fail
+	m.handle = h.handle(store)
 	return m
 }
 

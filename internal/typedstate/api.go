@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"iter"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/private"
 )
 
-// ClientOf returns the Client of an *admin.Client. Package admin sets it.
-var ClientOf func(client any) Client
+// ClientOf returns the Client of an *admin.Client.
+func ClientOf(client private.Owner[Client]) Client { return private.Of(client) }
 
 // Client reaches the Service of a node through its admin API. Its errors are those of admin.Client.
 type Client interface {

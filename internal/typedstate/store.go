@@ -3,10 +3,12 @@ package typedstate
 import (
 	"context"
 	"iter"
+
+	"github.com/hearsay-gossip/hearsay/internal/private"
 )
 
-// StoreOf returns the Store of a *clusterstate.Store. Package clusterstate sets it.
-var StoreOf func(store any) Store
+// StoreOf returns the Store of a *clusterstate.Store.
+func StoreOf[S Store](store private.Owner[S]) Store { return private.Of(store) }
 
 // Store is a member's replica, and its way to the other members.
 type Store interface {

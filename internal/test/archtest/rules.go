@@ -45,6 +45,7 @@ var Rules = []Rule{
 	{"only packages that serve HTTP import net/http", HTTP},
 	{"deterministic packages have no side effects", Determinism},
 	{"packages that receive the time read no clock", Clocks},
+	{"init sets no variable of another package", NoBackDoors},
 	{"randomness comes from a seed", Randomness},
 	{"packages have a package comment", PackageDocs},
 	{"exported names have comments", Exported},

@@ -1,3 +1,2 @@
-// Package inside gives package sharded the parts of a placement that are not public. Package placement cannot export
-// them to one package only, so it sets the functions here when it is initialized.
+// Package inside gives package sharded the parts of a placement that are not public.
 package inside

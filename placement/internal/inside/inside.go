@@ -6,22 +6,25 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/private"
 )
 
 // NoLimit as placement.Config.Handover lets a handover take any time.
 const NoLimit = time.Duration(math.MaxInt64)
 
-var (
-	// Start is placement.Start, with a placement.Config and a *placement.Shards. Other members never see the placement
-	// of this one without its advert.
-	Start func(node hearsay.AnyNode, config any, advert []byte) (shards any, err error)
-	// Announce tells the other members that this one is Loading the placement with a name. That makes it no owner.
-	Announce func(node hearsay.AnyNode, name string) (withdraw func(), err error)
-	// Attach returns the inside of a *placement.Shards. From then on, the member keeps each shard that it has taken until
-	// it calls Release, also if it is no longer the first owner. wake is called, under a lock, whenever a result of a
-	// method may have changed. Of the members that have not opened the placement, only this one and the dead ones count.
-	Attach func(shards any, wake func()) Shards
-)
+// WithAdvert is a node for placement.Start. Other members never see its placement without the advert.
+type WithAdvert struct {
+	hearsay.AnyNode
+	Advert []byte
+}
+
+// Attacher is Attach for one placement.
+type Attacher func(wake func()) Shards
+
+// Attach returns the inside of a *placement.Shards. From then on, the member keeps each shard that it has taken until
+// it calls Release, also if it is no longer the first owner. wake is called, under a lock, whenever a result of a
+// method may have changed. Of the members that have not opened the placement, only this one and the dead ones count.
+func Attach(shards private.Owner[Attacher], wake func()) Shards { return private.Of(shards)(wake) }
 
 // Shards is the inside of a placement.
 type Shards interface {
