@@ -38,7 +38,7 @@ type agent struct {
 
 func newAgent(o Options) *agent {
 	a := &agent{Options: o}
-	a.dns.service = &a.service
+	a.dns.service, a.hooks.service = &a.service, &a.service
 	a.openLog()
 	return a
 }

@@ -11,7 +11,10 @@ import (
 const hooksKey = "agent.on_event"
 
 // hooksPart is the part of the agent for the programs that react to changes of members.
-type hooksPart struct{ runningHooks }
+type hooksPart struct {
+	runningHooks
+	service *servicePart
+}
 
 func (p *hooksPart) prepare(c *agentConfig) (err error) {
 	p.configured, err = readHooks(c, hooksKey, c.agent.Hooks.OnEvent, hooks.New)
@@ -19,7 +22,11 @@ func (p *hooksPart) prepare(c *agentConfig) (err error) {
 }
 
 func (p *hooksPart) start(ctx context.Context, r *runningAgent) error {
-	p.begin(r, func(run hooks.Run) *hooks.Set { return hooks.NewSet(context.WithoutCancel(ctx), r.node, run) })
+	p.begin(r, func(run hooks.Run) *hooks.Set {
+		set := hooks.NewSet(context.WithoutCancel(ctx), r.node, run)
+		set.DelayStart(func(ctx context.Context) { p.service.awaitFirstResults(ctx, r.node) })
+		return set
+	})
 	return nil
 }
 

@@ -117,3 +117,30 @@ func TestChangesLeadToTheMembersUnderFaults(t *testing.T) {
 		}
 	})
 }
+
+func TestDelayedHandlerFollowsTheHealthOfAService(t *testing.T) {
+	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
+		var runs []string
+		c, err := sim.New(sim.Options{Nodes: 1, Seed: seed, Main: func(n *sim.Node) error {
+			set := NewSet(t.Context(), n, func(_ context.Context, _ program.Program, job program.Job) (program.Result, error) {
+				runs = append(runs, fmt.Sprint(job.Variables["EVENT"], ":", len(decode(t, job).Members)))
+				return program.Result{}, nil
+			})
+			set.DelayStart(func(context.Context) { _ = n.WaitSignal(n.Context(15*time.Second), nil) })
+			set.Replace([]Hook{newHook(t, settings.Hook{Members: []string{"service=web"}})})
+			return n.UpdateServices(map[string]string{"web": "80"})
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		for _, health := range []hearsay.Health{hearsay.HealthUnhealthy, hearsay.HealthHealthy, hearsay.HealthDegraded, hearsay.HealthUnhealthy} {
+			if err := errors.Join(c.Nodes()[0].SetServiceHealth("web", health), c.Run(10*time.Second)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got, want := fmt.Sprint(runs), "[start:1 health:1 left services health:0]"; got != want {
+			t.Errorf("the runs are %s, want %s", got, want)
+		}
+	})
+}

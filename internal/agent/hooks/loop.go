@@ -41,6 +41,9 @@ func (l *loop) hasEnded() bool {
 
 // follow runs the program with the first state, and after each change, until ctx or the node ends.
 func (l *loop) follow(ctx context.Context) {
+	if l.set.delay != nil {
+		l.set.delay(ctx)
+	}
 	var err error
 	if l.source, err = l.subject.follow(ctx, l.set); err != nil {
 		return

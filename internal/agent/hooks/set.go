@@ -33,6 +33,8 @@ type Set struct {
 	kind kind
 	// store is nil in a set of event handlers.
 	store *clusterstate.Store
+	// delay is nil, or the function of DelayStart.
+	delay func(context.Context)
 	// running is the context of the programs.
 	running context.Context
 	stop    context.CancelCauseFunc
@@ -56,6 +58,11 @@ func NewKeySet(ctx context.Context, node hearsay.AnyNode, store *clusterstate.St
 	s := NewSet(ctx, node, run)
 	s.kind, s.store = keyKind, store
 	return s
+}
+
+// DelayStart makes each hook call wait before it reads its first state. Call it before Replace.
+func (s *Set) DelayStart(wait func(context.Context)) {
+	s.delay = wait
 }
 
 // Replace replaces the hooks, and does not wait. Those that the set has already go on. Those that it loses finish their

@@ -565,6 +565,7 @@ var suites = []suite{
 		{"net changes", "internal/operate/changes/change.go", "func (n *Net) Add(", "delete(n.byID, c.Member.ID)", "TestSlowReaderGetsNetChanges"},
 	}},
 	{"internal/agent/hooks", []mechanism{
+		{"handlers wait for the first checks", "internal/agent/hooks/set.go", "func (s *Set) DelayStart(", "return", "TestDelayedHandlerFollowsTheHealthOfAService"},
 		{"changes of a failed handler", "internal/agent/hooks/members.go", "func (s *memberSource) finish(", "s.sent = nil", "TestChangesLeadToTheMembersUnderFaults"},
 		{"repetition of a failed handler", "internal/agent/hooks/loop.go", "func (l *loop) planRetry(", "return", "TestFailedProgramLosesNoChange"},
 		{"no key handler on stale state", "internal/agent/hooks/keys.go", "func (s *keySource) isCurrent(", "return true", "TestKeyHandlerWaitsForCurrentState"},
