@@ -62,3 +62,17 @@ func TestAgentReloadsDirectory(t *testing.T) {
 		requireAll(t, h.mustRun(t, "reload"), "changed: labels agent.checks")
 	})
 }
+
+func TestEachProgramOfMergedListKeepsItsDirectory(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(t.TempDir())
+	for _, name := range []string{filepath.Join(dir, "a.bat"), "b.bat"} {
+		if err := os.WriteFile(name, []byte("#!/bin/sh\n"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for key, form := range map[string]string{"checks": "N=./N.bat", "handlers": "N=./N.bat", "on_message": "N=./N.bat", "on_event": "./N.bat"} {
+		writeConfiguration(t, filepath.Join(dir, "a.yaml"), "agent."+key+": "+strings.ReplaceAll(form, "N", "a"))
+		thisHost().mustRun(t, "agent", "-check", "-log-level", "warn", "-id", "a", "-admin", anyPort, "-config", dir, "-set", "agent."+key+"+="+strings.ReplaceAll(form, "N", "b"))
+	}
+}

@@ -31,14 +31,15 @@ type agentConfig struct {
 	schema messages.Schema
 }
 
-// directoryOf returns the folder in which the programs of a setting are found: that of the configuration file, or ""
-// for the working directory if a flag has set it.
-func (c *agentConfig) directoryOf(key string) string {
-	isFlag := func(v config.Value) bool { return v.Key == key && v.Source == "flag" }
-	if c.agent.Directory == "." || slices.ContainsFunc(c.settings.Values(), isFlag) {
-		return ""
+// directoryOf returns the folder in which the program of each entry of a setting is found: that of the configuration
+// files, or "" for the working directory if a flag has given the entry.
+func (c *agentConfig) directoryOf(key string) func(entry int) string {
+	return func(entry int) string {
+		if c.settings.Directory() == "." || c.settings.IsFromFlag(key, entry) {
+			return ""
+		}
+		return c.settings.Directory()
 	}
-	return c.agent.Directory
 }
 
 // file returns the file or directory with the configuration, or "".

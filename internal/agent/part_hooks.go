@@ -40,7 +40,7 @@ func (p *hooksPart) reload(c *agentConfig) (apply func(), err error) {
 // readHooks returns the hooks of a setting, and checks their programs.
 func readHooks[E any](c *agentConfig, key string, entries []E, newHook func(E, string) (hooks.Hook, error)) (all []hooks.Hook, _ error) {
 	for i, entry := range entries {
-		hook, err := newHook(entry, c.directoryOf(key))
+		hook, err := newHook(entry, c.directoryOf(key)(i))
 		if err == nil {
 			err = hook.Check()
 		}

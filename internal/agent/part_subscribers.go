@@ -35,7 +35,7 @@ func (p *subscribersPart) read(c *agentConfig) (all []subscribers.Subscriber, _ 
 		return nil, fmt.Errorf("%s: %w", subscribersKey, p.refusal)
 	}
 	for i, entry := range c.agent.Subscribers {
-		subscriber, err := subscribers.New(entry, p.schema.Topic(entry.Topic), c.directoryOf(subscribersKey))
+		subscriber, err := subscribers.New(entry, p.schema.Topic(entry.Topic), c.directoryOf(subscribersKey)(i))
 		if err == nil {
 			err = subscriber.Check()
 		}

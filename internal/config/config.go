@@ -180,6 +180,11 @@ func (s *Settings) Network() (*memory.Network, error) {
 // Directory returns where relative names start: the directory of the configuration files, or "." without one.
 func (s *Settings) Directory() string { return s.directory }
 
+// IsFromFlag reports whether a flag has given an entry of a list.
+func (s *Settings) IsFromFlag(key string, entry int) bool {
+	return s.places[key].entries[entry].at.where() == sourceFlag
+}
+
 // EmptyFiles returns the files that have only white space.
 func (s *Settings) EmptyFiles() []string { return s.emptyFiles }
 

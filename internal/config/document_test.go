@@ -80,7 +80,7 @@ func documentRow(key string, row Setting) string {
 	switch {
 	case row.isRequired:
 		defaultValue = "required"
-	case row.isList && !row.isDefaultComputed:
+	case row.isList && defaultValue == "":
 		defaultValue = "none"
 	}
 	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", key, values, defaultValue, strings.Join(strings.Fields(row.description), " "))

@@ -87,6 +87,14 @@ func TestDirectoryDropsNothingSilently(t *testing.T) {
 	}
 }
 
+func TestEntriesThatDifferOnlyInSecretsConflict(t *testing.T) {
+	const check = "node_id: a\nagent.checks:\n- name: a\n  http: http://a\n  headers: A=secret"
+	enterDirectory(t, map[string]string{"a.yaml": check + "1", "b.yaml": check + "2"})
+	if s, err := LoadAgent(RealAgent, ".", nil, nil); err != nil || len(s.Warnings) != 1 || strings.Contains(s.Warnings[0].Message, "secret") {
+		t.Error(s, err)
+	}
+}
+
 func TestDirectoryThatChangesIsReadAgain(t *testing.T) {
 	for passes, want := range map[string]string{"mixed new new": "new", "gone new new": "new", "old gone gone": "gone", "1 2 3 4 5": "keeps changing"} {
 		rest := strings.Fields(passes)

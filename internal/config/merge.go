@@ -37,7 +37,7 @@ type entry struct {
 	// node is the entry as its source has given it.
 	node *yaml.Node
 	at   Problem
-	// name is empty for a record without one. text is the whole entry in a normal form.
+	// name is empty for a record without one. text is the whole entry in a normal form, with its secrets.
 	name, text string
 }
 
@@ -99,6 +99,11 @@ func (r *reader) applyEntries(s Setting, nodes []*yaml.Node, at origin) (ok bool
 	}
 	for i := range entries {
 		entries[i].name, entries[i].text = s.identify(r.settings, i, nodes[i].Value)
+		for _, f := range s.givenFields(nodes[i]) {
+			if f.isSecret {
+				entries[i].text += fmt.Sprint(f.values)
+			}
+		}
 	}
 	last, wasSet := r.places[s.key]
 	now := place{Problem: at.Problem, isReported: last.isReported}

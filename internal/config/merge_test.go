@@ -61,6 +61,14 @@ func TestOverrideThatDiscardsNamesFormThatAdds(t *testing.T) {
 	}
 }
 
+func TestAdditionKeepsTheDefault(t *testing.T) {
+	const key = "agent.dns_allow"
+	got, want := valueOf(withOverrides(t, "", key+"+=192.0.2.1"), key), valueOf(withOverrides(t, "", key+"=private,192.0.2.1"), key)
+	if got.Text != want.Text || got.Source != "default + flag" {
+		t.Errorf("%v, want %v", got, want.Text)
+	}
+}
+
 func TestAdditionKeepsWhatTCPInherits(t *testing.T) {
 	s := withOverrides(t, "transport: tcp\ntcp.insecure: true\nudp.deny: 10.0.0.1", "HEARSAY_ADD_TCP_DENY=10.0.0.2", "tcp.deny+=10.0.0.3")
 	if len(s.TCP.Filter.Deny) != 3 {
@@ -76,6 +84,8 @@ func TestOverridesWithoutEffectAreReported(t *testing.T) {
 		"zone=a zone=b":               `"b" replaces "a" of an earlier flag`,
 		"roles=a roles=":              `discards "a" (from flag)`,
 		"HEARSAY_ADD_ROLES=a roles=b": `discards "a" (from HEARSAY_ADD_ROLES)`,
+		"HEARSAY_KV=true":             "write HEARSAY_AGENT_KV",
+		"HEARSAY_LOG_LEVEL=debug":     "write HEARSAY_AGENT_LOG_LEVEL",
 		"HEARSAY_EXPECT=3":            "write HEARSAY_AGENT_QUORUM_EXPECT",
 		"HEARSAY_JOIN=a":              "write HEARSAY_SEEDS",
 		"HEARSAY_HEALTH_CHECK=a=b":    "write HEARSAY_AGENT_CHECKS",

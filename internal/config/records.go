@@ -26,7 +26,7 @@ type RecordForm[T any] struct {
 // Records is a list whose entries have several fields. When lists merge, the field "name" identifies an entry.
 func Records[T any](key string, field *[]T, form RecordForm[T], description string) Setting {
 	return Setting{
-		key: key, typeName: "list of entries", isList: true, description: description, fields: form.Fields(new(T)),
+		key: key, typeName: "list of entries", isList: true, description: description, fields: form.Fields(new(T)), pairs: form.pairs,
 		get: func(s *Settings) string {
 			var texts []string
 			for _, record := range *field {
@@ -103,7 +103,7 @@ func (form RecordForm[T]) pairs(entry *yaml.Node) (pairs []*yaml.Node, err error
 
 // setField sets the field with a name, and adds it to isSet.
 func setField(s *Settings, fields []Setting, isSet map[string]bool, name string, value *yaml.Node) error {
-	i := slices.IndexFunc(fields, func(f Setting) bool { return folded(f.key) == folded(name) })
+	i := indexOfField(fields, name)
 	if i < 0 {
 		return fmt.Errorf("%q is not one of the fields %s%s", firstWord(name), strings.Join(keysOf(fields), ", "), suggest(name, keysOf(fields)))
 	}
@@ -139,14 +139,42 @@ func textNode(text string, line int) *yaml.Node {
 
 // applyRecords sets a list of records, or reports the problems of its entries. node is a list, or its only entry.
 func (r *reader) applyRecords(s Setting, node *yaml.Node, at origin) {
-	switch {
-	case isNull(node):
-		r.reportSetting(s.key, at.Problem, "has no value: give its entries, or remove the line")
-	case node.Kind == yaml.SequenceNode:
-		r.applyEntries(s, node.Content, at)
-	default:
-		r.applyEntries(s, []*yaml.Node{node}, at)
+	entries := []*yaml.Node{node}
+	if node.Kind == yaml.SequenceNode {
+		entries = node.Content
 	}
+	if isNull(node) {
+		r.reportSetting(s.key, at.Problem, "has no value: give its entries, or remove the line")
+	} else if r.applyEntries(s, entries, at) {
+		for _, entry := range entries {
+			r.warnAboutFields(s, entry, at.Problem)
+		}
+	}
+}
+
+// givenField is a field of a record with its values as they were written.
+type givenField struct {
+	Setting
+	values []string
+	line   int
+}
+
+// givenFields returns the fields of a valid entry. Those of other lists than records have none.
+func (s Setting) givenFields(entry *yaml.Node) (all []givenField) {
+	if s.fields == nil {
+		return nil
+	}
+	pairs, _ := s.pairs(resolveAlias(entry))
+	for pair := range slices.Chunk(pairs, 2) {
+		f := s.fields[indexOfField(s.fields, resolveAlias(pair[0]).Value)]
+		values, _ := scalars(f, resolveAlias(pair[1]))
+		all = append(all, givenField{f, f.cleaned(values), pair[0].Line})
+	}
+	return all
+}
+
+func indexOfField(fields []Setting, name string) int {
+	return slices.IndexFunc(fields, func(f Setting) bool { return folded(f.key) == folded(name) })
 }
 
 // recordsIn returns the value of a variable or a flag as YAML. A text without brackets or braces is one entry, because

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"encoding/json"
 	"net/netip"
 	"regexp"
 	"strconv"
@@ -27,6 +28,9 @@ var (
 // spaces, and IPv6 addresses without quotes. It also replaces the directive of YAML 1.2. All lines keep their numbers.
 // Indents of both tabs and spaces stay, because the width of a tab is unknown.
 func repaired(source []byte) []byte {
+	if json.Valid(source) {
+		return bytes.ReplaceAll(jsonString.ReplaceAllFunc(source, yamlString), []byte("\t"), []byte(" "))
+	}
 	source = version12.ReplaceAll(source, []byte("%YAML 1.1"))
 	source = blankLine.ReplaceAll(source, nil)
 	if tabIndent.Match(source) && spaceIndent.Match(source) {
@@ -44,6 +48,15 @@ func repaired(source []byte) []byte {
 		}
 		return part
 	})
+}
+
+var jsonString = regexp.MustCompile(`"(\\.|[^"\\])*"`)
+
+// yamlString returns a string of JSON without the escapes that the parser lacks, such as surrogate pairs.
+func yamlString(quoted []byte) []byte {
+	var text string
+	_ = json.Unmarshal(quoted, &text) // the file is valid
+	return strconv.AppendQuote(nil, text)
 }
 
 // needsQuotes reports whether a text is an address that YAML takes for a list or a key.

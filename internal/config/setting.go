@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
@@ -31,7 +33,8 @@ type Setting struct {
 	// also be a mapping.
 	hasNames bool
 	// isText: spaces and quotes are a part of the value.
-	isText bool
+	isText    bool
+	isProgram bool
 	// isSecret: no problem may quote the value.
 	isSecret bool
 	// description is one or more sentences for the documentation.
@@ -44,6 +47,8 @@ type Setting struct {
 	// A list of records has the settings of one entry in fields, and setRecords in place of set.
 	fields     []Setting
 	setRecords func(s *Settings, entries []entry, report func(at Problem, message string))
+	// pairs returns the names and values of the fields of a record, in turns.
+	pairs func(entry *yaml.Node) ([]*yaml.Node, error)
 	// identify returns the name and the text of entry i of a list, which was just set from value.
 	identify func(s *Settings, i int, value string) (name, text string)
 }
@@ -145,6 +150,13 @@ func Text(key string, minBytes, maxBytes int, field *string, description string)
 			return value, nil
 		}),
 	}
+}
+
+// Program is a command line. It may have any character that is suspicious in another text.
+func Program(key string, field *string, description string) Setting {
+	s := Text(key, 1, 4096, field, description)
+	s.isProgram = true
+	return s
 }
 
 // parseChoice returns a parse function that accepts the given words.

@@ -92,8 +92,12 @@ type addition struct {
 }
 
 // add applies the additions of a source. They follow its other settings, so that their position does not matter.
+// A list that no source has set keeps its default.
 func (r *reader) add(additions []addition) {
 	for _, a := range additions {
+		if s := a.list; !r.isSet(s.key) && s.defaultValue != "" && !s.isDefaultComputed {
+			r.applyText(s, origin{Problem{Source: sourceDefault, Field: s.key}, replacing, s.defaultValue})
+		}
 		r.applyText(a.list, origin{a.at, adding, a.value})
 	}
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -33,6 +34,27 @@ func TestInvisibleMistakesAreNamed(t *testing.T) {
 	} {
 		if _, err := Parse("x.yaml", []byte(text), nil, nil); err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestEscapesOfJSON(t *testing.T) {
+	s, err := Parse("x.json", []byte("\t"+`{"node_id": "a", "zone": "\ud83d\ude42 a\/b \\ud83d"}`), nil, nil)
+	if err != nil || s.Node.Zone != `🙂 a/b \ud83d` {
+		t.Error(s, err)
+	}
+}
+
+func TestLikelyMistakesInFieldsGetWarnings(t *testing.T) {
+	for file, want := range map[string]string{
+		"on_message:\n- program: x\n  topic: news ; old": `x.yaml:4: agent.on_message: "news ; old" is used with what looks like a comment`,
+		"on_key: ${KEY}=x":                                               "is used literally",
+		"handlers: “deploy”=x":                                           "quote",
+		"handlers: a=sh -c 'echo $HOME ; secret'":                        "[]",
+		"checks: {name: a, http: 'http://a', headers: {A: 'secret $B'}}": "a value of headers is used literally",
+	} {
+		if got := fmt.Sprint(withOverrides(t, "agent."+file).Warnings); !strings.Contains(got, want) || strings.Contains(got, "secret") {
+			t.Errorf("%s: %s, want %s", file, got, want)
 		}
 	}
 }

@@ -118,6 +118,24 @@ func (r *reader) warnAboutText(s Setting, value string, at Problem) {
 	}
 }
 
+// warnAboutFields is warnAboutText for the fields of a record.
+func (r *reader) warnAboutFields(list Setting, entry *yaml.Node, at Problem) {
+	for _, f := range list.givenFields(entry) {
+		if at.Line > 0 {
+			at.Line = f.line
+		}
+		switch {
+		case f.isSecret && slices.ContainsFunc(f.values, placeholder.MatchString):
+			r.warn(at, "a value of %s is used literally, because placeholders are not expanded: write the value", f.key)
+		case !f.isSecret && !f.isProgram:
+			f.key = list.key // a field has no variable
+			for _, value := range f.values[:min(len(f.values), maxSuggestions)] {
+				r.warnAboutText(f.Setting, value, at)
+			}
+		}
+	}
+}
+
 // wordsAfterSemicolon is a comment of an INI file, or the last seeds of a list with semicolons.
 var wordsAfterSemicolon = regexp.MustCompile(`\s;[\pL\s]*\pL\s*$`)
 

@@ -35,10 +35,11 @@ type Check struct {
 	directory string
 }
 
-// Prepare returns the checks of a configuration. Their programs and CA files must exist. directory is that of program.Parse.
-func Prepare(all []settings.Check, directory string) (checks []Check, err error) {
-	for _, s := range all {
-		c := Check{s, directory}
+// Prepare returns the checks of a configuration. Their programs and CA files must exist. directoryOf returns
+// the directory of program.Parse for an index of all.
+func Prepare(all []settings.Check, directoryOf func(int) string) (checks []Check, err error) {
+	for i, s := range all {
+		c := Check{s, directoryOf(i)}
 		checks = append(checks, c)
 		if problem := c.checkFiles(); problem != nil {
 			err = errors.Join(err, fmt.Errorf("the check %s: %w", s.Name, problem))

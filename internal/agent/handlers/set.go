@@ -52,12 +52,13 @@ type Agent struct {
 	Dial Dial
 }
 
-// New checks the settings of handlers and the files of their programs, which are relative to dir. It starts nothing.
-func New(all []settings.Handler, dir string, schema messages.Schema) (*Set, error) {
+// New checks the settings of handlers and the files of their programs, which are relative to the directory of
+// their index. It starts nothing.
+func New(all []settings.Handler, directoryOf func(int) string, schema messages.Schema) (*Set, error) {
 	s := &Set{open: map[*call]struct{}{}, stuck: map[*program.Run]error{}}
 	var problems []error
-	for _, h := range all {
-		if err := s.add(h, dir, schema); err != nil {
+	for i, h := range all {
+		if err := s.add(h, directoryOf(i), schema); err != nil {
 			problems = append(problems, fmt.Errorf("the handler of %q: %w", h.Name, err))
 		}
 	}

@@ -8,9 +8,6 @@ import (
 
 // Agent is the section agent.
 type Agent struct {
-	// Directory is that of the configuration file, or "." without one. Relative names of programs start there.
-	Directory string
-
 	Process    Process
 	Store      Store
 	Service    Service

@@ -21,7 +21,7 @@ func hookSettings(a *Agent) []config.Setting {
 
 func hookFields(h *Hook) []config.Setting {
 	return []config.Setting{
-		config.Text("program", 1, 4096, &h.Program, "The program and its arguments, executed without a shell.").Required(),
+		config.Program("program", &h.Program, "The program and its arguments, executed without a shell.").Required(),
 		config.Choices("changes", ChangeKinds(), &h.Changes, "Kinds of change that trigger the program.").WithDefault("all"),
 		config.List("members", "list of conditions", config.AcceptAny, &h.Members,
 			"Filters that select the members the program sees, such as `role=web`, `label=shard=7` or `available`.").AsText().WithDefault("all"),

@@ -22,7 +22,7 @@ func keyHookFields(h *KeyHook) []config.Setting {
 	return []config.Setting{
 		config.Text("key", 1, 256, &h.Key, "The key to follow.").WithDefault("none"),
 		config.Text("prefix", 1, 256, &h.Prefix, "Follow all keys that begin with this text. An alternative to `key`.").WithDefault("all keys"),
-		config.Text("program", 1, 4096, &h.Program, "The program and its arguments, executed without a shell.").Required(),
+		config.Program("program", &h.Program, "The program and its arguments, executed without a shell.").Required(),
 		config.Choice("input", []string{"json", "value"}, &h.Input, "Format of the program's standard input. `value` requires `key`.").WithValue("json"),
 		config.Duration("timeout", 100*time.Millisecond, time.Hour, time.Minute, &h.Timeout, "Time after which the program is stopped and the run counts as failed."),
 	}

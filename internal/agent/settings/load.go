@@ -14,7 +14,6 @@ func Load(path string, environ, flags []string) (*config.Settings, *Agent, error
 	if err != nil {
 		return nil, nil, err
 	}
-	a.Directory = node.Directory()
 	a.Service.ChangesFile = node.Expand(a.Service.ChangesFile)
 	for i, c := range a.Service.Checks {
 		a.Service.Checks[i].CAFile = node.Expand(c.CAFile)

@@ -45,7 +45,7 @@ func checkFields(c *Check) []config.Setting {
 		config.Parsed("name", "text", parseCheckName, &c.Name, "The name of the check: up to 64 letters, digits, dots, hyphens and underscores.").Required(),
 		config.Parsed("http", "URL", parseCheckURL, &c.HTTP, "Passes if a GET request returns a 2xx status. Redirects are not followed, and no proxy is used.").WithDefault("none"),
 		config.Parsed("tcp", "host:port", parseCheckAddress, &c.TCP, "Passes if a TCP connection succeeds. A bare port refers to 127.0.0.1.").WithDefault("none"),
-		config.Text("program", 1, 4096, &c.Program, "Passes if this program, executed without a shell, exits with code 0.").WithDefault("none"),
+		config.Program("program", &c.Program, "Passes if this program, executed without a shell, exits with code 0.").WithDefault("none"),
 		config.Duration("ttl", 100*time.Millisecond, 7*24*time.Hour, 0, &c.TTL, "Passes for this long after each `hearsay renew`.").WithDefault("none"),
 		config.Duration("interval", 100*time.Millisecond, 24*time.Hour, 0, &c.Interval, "Time between the starts of consecutive attempts. Attempts never overlap.").WithDefault(config.FormatDuration(defaultCheckInterval)),
 		config.Duration("timeout", 10*time.Millisecond, time.Hour, 0, &c.Timeout, "Time limit for one attempt.").WithDefault("`interval`, within 1s to 10s"),

@@ -22,8 +22,8 @@ func subscriberSettings(a *Agent) []config.Setting {
 func subscriberFields(s *Subscriber) []config.Setting {
 	return []config.Setting{
 		config.Text("topic", 1, 90, &s.Topic, "The name of the topic.").Required(),
-		config.Text("program", 1, 4096, &s.Program, "Program to run for each message, with its arguments.").Required(),
-		config.Text("on_missed", 1, 4096, &s.OnMissed, "Program to run at the start, and whenever messages may have been missed.").WithDefault("the same program"),
+		config.Program("program", &s.Program, "Program to run for each message, with its arguments.").Required(),
+		config.Program("on_missed", &s.OnMissed, "Program to run at the start, and whenever messages may have been missed.").WithDefault("the same program"),
 		config.Duration("timeout", 100*time.Millisecond, time.Hour, time.Minute, &s.Timeout, "Time after which a program is stopped and the run counts as failed."),
 	}
 }
