@@ -25,11 +25,12 @@ func TestDiscardedConfigurationFailsStrictCheck(t *testing.T) {
 		{"-config a.yaml -config b.yaml", `cluster "hearsay" is valid`, 0},
 		{"-strict -config a.yaml -config b.yaml", "-config a.yaml: is ignored", 78},
 		{"-strict -config a.yaml -config=", "-config a.yaml: is ignored", 78},
-		{"-strict -config a.yaml -config ./a.yaml", `cluster "prod" is valid`, 0},
+		{"-strict -config a.yaml -config a.yaml", `cluster "prod" is valid`, 0},
 		{"-strict -config .", "b.yaml:1", 0},
 		{"-strict -config . -health-check db=ttl:1s", "-health-check: replaces the list, and discards web", 78},
 		{"-strict -config . -set agent.checks+=db=ttl:1s", "a.yaml:3 + flag", 0},
 		{"-strict -config . -join localhost:2", "seeds+=localhost:2", 78},
+		{"-strict -leave-timeout 1s -leave-timeout 2s", "-leave-timeout 1s: is ignored", 78},
 		{"-strict -id n2", "of an earlier flag", 78},
 		{"-config . -data-dir .", "would then read it as configuration", 78},
 	} {
@@ -39,7 +40,12 @@ func TestDiscardedConfigurationFailsStrictCheck(t *testing.T) {
 		}
 	}
 	_, _, errs := thisHost().invoke(t, "members", "-config", "a.yaml", "-config", "missing.yaml")
-	requireAll(t, errs, `warning: -config "a.yaml" is ignored`)
+	requireAll(t, errs, "warning: -config a.yaml: is ignored")
+
+	t.Setenv(adminVariable, "tcp://127.0.0.1:1")
+	t.Setenv("HEARSAY_AGENT_ADMIN", anyPort)
+	_, _, errs = thisHost().invoke(t, "agent", "-check", "-id", "a")
+	requireAll(t, errs, "HEARSAY_AGENT_ADMIN: agent.admin: has no effect")
 }
 
 func TestAgentReloadsDirectory(t *testing.T) {

@@ -48,6 +48,7 @@ Run "hearsay help COMMAND" for details of a command.`,
 		}
 	}
 	checkOperands(root)
+	watchRepeatedFlags(root)
 	return root
 }
 

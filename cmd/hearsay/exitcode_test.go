@@ -30,7 +30,7 @@ func TestInvalidConfigurationEndsAgentWithItsOwnCode(t *testing.T) {
 		{"unknown setting", []string{"-config", write("typo.yaml", "nod_id: x\n")}, exitConfig, `did you mean "node_id"?`},
 		{"no YAML", []string{"-config", write("syntax.yaml", "a: [b")}, exitConfig, "not YAML"},
 		{"missing file", []string{"-config", filepath.Join(dir, "missing.yaml")}, exitConfig, "does not exist"},
-		{"folder", []string{"-config", dir}, exitConfig, "is a directory"},
+		{"folder", []string{"-config", t.TempDir()}, exitConfig, "is a directory"},
 		{"invalid -set", []string{"-set", "probe_interval=5"}, exitConfig, "has no unit"},
 		{"transport within one process", []string{"-set", "transport=memory"}, exitConfig, "give udp, quic or tcp"},
 		{"folder as the state file", []string{"-config", write("state.yaml", id+"state_file: .\n")}, exitConfig, "is not a regular file"},

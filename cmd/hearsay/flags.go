@@ -153,9 +153,7 @@ func withTwoDashes(root *cobra.Command, args []string) []string {
 // command, whose operands are the words of this line.
 func setArgs(root *cobra.Command, args []string) {
 	if len(args) == 0 || !strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
-		args = withTwoDashes(root, args)
-		root.SetArgs(args)
-		root.PersistentPreRun = func(c *cobra.Command, _ []string) { warnAboutRepeatedFlags(c, args) }
+		root.SetArgs(withTwoDashes(root, args))
 		return
 	}
 	if !strings.HasPrefix(args[len(args)-1], "--") {

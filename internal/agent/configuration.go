@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/config"
@@ -42,29 +43,20 @@ func (c *agentConfig) directoryOf(key string) func(entry int) string {
 	}
 }
 
-// file returns the file or directory with the configuration, or "".
-func (a *agent) file() string {
-	if len(a.Files) == 0 {
-		return ""
+// overriddenAdmin returns a warning if HEARSAY_ADMIN overrides another address. The table of -check does not show that.
+func (a *agent) overriddenAdmin(c *agentConfig) []config.Problem {
+	address, own, source := a.variable(adminaddr.Variable), c.agent.Process.Admin, c.sourceOf("agent.admin")
+	if address == "" || own == "" || address == own || source == "flag" {
+		return nil
 	}
-	return a.Files[len(a.Files)-1]
-}
-
-// unreadFiles returns a warning for each -config that the last one replaces.
-func (a *agent) unreadFiles() (warnings []config.Problem) {
-	for _, name := range a.Files {
-		if name != "" && !isSameFile(name, a.file()) {
-			warnings = append(warnings, config.Problem{Source: "-config " + name, Message: fmt.Sprintf(
-				"is ignored, because -config %q replaces it: to merge files, put them in one directory and give -config DIRECTORY", a.file())})
-		}
-	}
-	return warnings
+	return []config.Problem{{Source: source, Field: "agent.admin",
+		Message: fmt.Sprintf("has no effect, because %s=%s overrides it: keep one", adminaddr.Variable, address)}}
 }
 
 // checkOutsideConfiguration refuses a file that the agent would write, and read as configuration at its next start.
 func (a *agent) checkOutsideConfiguration(files agentFiles) error {
 	for _, name := range []string{files.state, files.changes, files.kv} {
-		if config.IsFileName(filepath.Base(name)) && isSameFile(filepath.Dir(name), a.file()) {
+		if config.IsFileName(filepath.Base(name)) && isSameFile(filepath.Dir(name), a.File) {
 			return fmt.Errorf("the agent writes %s, and would then read it as configuration: keep its data in another directory, or in a subdirectory", name)
 		}
 	}
@@ -77,7 +69,7 @@ func (a *agent) load(further ...string) (*config.Settings, *settings.Agent, erro
 	if len(a.Seeds) > 0 {
 		flags = append(flags, "seeds="+strings.Join(a.Seeds, ","))
 	}
-	return settings.Load(a.file(), a.Environ, append(flags, further...))
+	return settings.Load(a.File, a.Environ, append(flags, further...))
 }
 
 // prepare reads the configuration, and prepares the parts.
@@ -102,7 +94,7 @@ func (a *agent) prepare(log *slog.Logger) (*agentConfig, error) {
 func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	s, own, err := a.load()
 	if invalid, ok := errors.AsType[*config.Error](err); ok {
-		invalid.Problems = append(a.unreadFiles(), invalid.Problems...) // a missing setting may be there
+		invalid.Problems = slices.Concat(a.Warnings, invalid.Problems) // a missing setting may be in an ignored file
 		remedy := a.remedyByFlags(invalid.Problems)
 		a.Names.NameFlags(invalid.Problems)
 		if remedy != "" {
@@ -114,7 +106,7 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	}
 	a.configureLog(own.Process)
 	a.Names.NameFlags(s.Warnings)
-	s.Warnings = append(a.unreadFiles(), s.Warnings...)
+	s.Warnings = slices.Concat(a.Warnings, s.Warnings, a.overriddenAdmin(&agentConfig{settings: s, agent: own}))
 	if s.Transport == "memory" {
 		return nil, errors.New("transport is memory: it connects nodes within one process only; give udp, quic or tcp")
 	}

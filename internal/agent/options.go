@@ -9,12 +9,13 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
+	"github.com/hearsay-gossip/hearsay/internal/config"
 )
 
 // Options are the command line and the surroundings of an agent.
 type Options struct {
-	// Files are the files or directories of all -config flags. The last has the configuration.
-	Files   []string
+	// File is the file or directory with the configuration, or empty.
+	File    string
 	Environ []string
 	// Settings override the file and the environment, as key=value in the order of the command line.
 	Settings []string
@@ -22,6 +23,8 @@ type Options struct {
 	Seeds []string
 	// Names lets errors name the flags behind Settings.
 	Names wording.Names
+	// Warnings are about flags without effect.
+	Warnings []config.Problem
 
 	// Log receives the log.
 	Log io.Writer

@@ -109,8 +109,8 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 // empty. That would be valid, and remove all services and checks.
 func (l *reloader) read() (*agentConfig, error) {
 	const problem = "%s is empty, or not a regular file: give the agent a file with settings or a comment"
-	if info, err := os.Stat(l.agent.file()); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
-		return nil, fmt.Errorf(problem, l.agent.file())
+	if info, err := os.Stat(l.agent.File); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
+		return nil, fmt.Errorf(problem, l.agent.File)
 	}
 	c, err := l.agent.configuration(l.running.log)
 	if err != nil {
