@@ -62,7 +62,7 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test openapi-client protoactor-upstream deploy-check go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-topics compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet compare-fairness compare-networks large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
+.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test openapi-client protoactor-upstream deploy-check rollout-test package-test go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-topics compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet compare-fairness compare-networks large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
@@ -129,6 +129,12 @@ protoactor-upstream: ## run the tests of protoactor-go that take a provider with
 
 deploy-check: ## test the files in deploy/ with the types of Kubernetes, Prometheus and systemd
 	@$(MODULE) internal/test/deploytest
+
+rollout-test: ## restart the agents of deploy/ one by one under load, with a full store and their memory limits; needs Linux and root
+	@GO=$(GO) TARGET=$@ .ci/net-test -run='^TestRollout' -timeout=30m -parallel=1 -args -full
+
+package-test: ## build the .deb and the .rpm, and install the former on containers with systemd; needs Linux and root
+	@GO=$(GO) .ci/package-test
 
 go-get: ## fetch each module from a bare clone of the last commit, with and without tags; needs the history of git
 	@GO=$(GO) MODULES="$(MODULES)" .ci/go-get
@@ -338,7 +344,7 @@ tag: ## commit and tag the release VERSION of all modules
 compat-record: ## record the names, files and datagrams of the last commit as a release
 	@GO=$(GO) .ci/compat record
 
-release-archives: ## build the archives of a release in dist/, for Linux, macOS and Windows
+release-archives: ## build the archives and packages of a release in dist/, for Linux, macOS and Windows
 	@GO=$(GO) .ci/release
 
 ### Others

@@ -11,6 +11,6 @@ RUN mkdir /empty
 FROM gcr.io/distroless/static:nonroot
 COPY --from=build /hearsay /usr/local/bin/hearsay
 COPY --from=build --chown=65532:65532 /empty /var/lib/hearsay
-EXPOSE 7946/udp 7946/tcp 9746/tcp
+EXPOSE 7946/udp 7946/tcp 8600/udp 8600/tcp 9746/tcp
 ENTRYPOINT ["/usr/local/bin/hearsay"]
 CMD ["agent", "-data-dir", "/var/lib/hearsay"]

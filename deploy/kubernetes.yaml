@@ -19,6 +19,17 @@ spec:
     - {name: gossip, port: 7946, protocol: UDP}
     - {name: metrics, port: 9746, protocol: TCP}
 ---
+apiVersion: v1
+kind: Service
+metadata:
+  name: hearsay-dns
+spec:
+  # A fixed address for the names in hearsay.internal. It leads only to pods that are ready.
+  selector: {app: hearsay}
+  ports:
+    - {name: dns, port: 53, targetPort: dns, protocol: UDP}
+    - {name: dns-tcp, port: 53, targetPort: dns-tcp, protocol: TCP}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -37,6 +48,8 @@ spec:
       labels: {app: hearsay}
     spec:
       automountServiceAccountToken: false
+      enableServiceLinks: false # their variables would look like settings
+      terminationGracePeriodSeconds: 30 # raise it with -leave-timeout
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -62,7 +75,7 @@ spec:
         - name: hearsay
           image: ghcr.io/hearsay-gossip/hearsay:VERSION
           # On SIGTERM the agent drains and leaves, so the pod needs no preStop hook.
-          args: [agent, -key, /etc/hearsay/keys, -data-dir, /var/lib/hearsay, -expect, "3", -join, hearsay, -metrics, ":9746", -log, json]
+          args: [agent, -key, /etc/hearsay/keys, -data-dir, /var/lib/hearsay, -expect, "3", -join, hearsay, -kv, -dns, "[::]:8600", -metrics, ":9746", -log, json]
           env:
             # Kubernetes copies this label from the node to the pod since version 1.35.
             # Without the label, the member has no zone.
@@ -72,14 +85,20 @@ spec:
           ports:
             - {name: gossip, containerPort: 7946, protocol: UDP}
             - {name: metrics, containerPort: 9746, protocol: TCP}
+            - {name: dns, containerPort: 8600, protocol: UDP}
+            - {name: dns-tcp, containerPort: 8600, protocol: TCP}
+          startupProbe: # reading a full store takes a while
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 2
+            failureThreshold: 150
           livenessProbe:
             httpGet: {path: /healthz, port: metrics}
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 2
           resources:
-            requests: {cpu: 50m, memory: 64Mi}
-            limits: {memory: 512Mi} # above the setting state_memory
+            requests: {cpu: 50m, memory: 512Mi}
+            limits: {memory: 512Mi} # twice the default of -kv-memory
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -98,7 +117,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 1Gi}
+          requests: {storage: 2Gi}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -124,6 +143,14 @@ spec:
     - from:
         - podSelector:
             matchLabels: {app: hearsay}
+        - podSelector: # pods with an agent beside their service
+            matchLabels: {hearsay: member}
+    # DNS, for all pods.
+    - from:
+        - namespaceSelector: {}
+      ports:
+        - {port: 8600, protocol: UDP}
+        - {port: 8600, protocol: TCP}
     # The clients of your own service: all pods, at the container port named "service". An agent has no such port.
     - from:
         - namespaceSelector: {}

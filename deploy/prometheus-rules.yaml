@@ -239,3 +239,39 @@ groups:
           summary: "{{ $labels.instance }} cannot write its cluster state file"
           description: Run "hearsay status" on that node. Free space on the disk, or repair it.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
+      - alert: HearsayServiceUnavailable
+        expr: max by (job, service) (hearsay_service_unavailable) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member of {{ $labels.job }} is available for the service {{ $labels.service }}"
+          description: Run "hearsay doctor". It names the members, and why they are out.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
+      - alert: HearsayCheckFailing
+        expr: hearsay_findings{kind=~"check_failing|check_warning|check_pending"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A health check of {{ $labels.instance }} does not pass"
+          description: Run "hearsay checks" on that node.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
+      - alert: HearsayMemberUnhealthy
+        expr: max by (job) (hearsay_live_members{health="unhealthy"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A member of {{ $labels.job }} stays unhealthy"
+          description: Run "hearsay members". Repair the member, or end its drain.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
+      - alert: HearsayHandlerFailing
+        expr: hearsay_findings{kind=~"event_handler|message_handler|key_handler|call_handler"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A handler of {{ $labels.instance }} fails or cannot be stopped"
+          description: Read that agent's log.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md

@@ -16,7 +16,7 @@ import (
 )
 
 // The series have the notation of promtool, with a sample in each minute: "1x3 0" is 1 1 1 1 0.
-func TestAlertsOfTheQuorumFire(t *testing.T) {
+func TestAlertsFire(t *testing.T) {
 	const (
 		lease      = `hearsay_library_value{library="quorum",name="has_lease"} `
 		lost       = `hearsay_library_events_total{library="quorum",name="leases_lost"} `
@@ -39,6 +39,11 @@ func TestAlertsOfTheQuorumFire(t *testing.T) {
 		{"a full disk", "HearsayQuorumCandidateFaulty", []string{`hearsay_findings{kind="quorum_disk"} 1x20`}},
 		{"a skipped stage", "HearsaySkippedStage", []string{`hearsay_findings{kind="skipped_stage"} 1x20`}},
 		{"too few replicas", "HearsayShardsShortOfReplicas", []string{`hearsay_library_value{name="shards_short_of_replicas"} 0x9 3x10`}},
+		{"a rollout", "", []string{`hearsay_live_members{health="unhealthy"} 0x3 1x9 0x6`, `hearsay_findings{kind="check_pending"} 0x9 1 0x9`}},
+		{"a forgotten drain", "HearsayMemberUnhealthy", []string{`hearsay_live_members{health="unhealthy"} 1x20`}},
+		{"a service that is down", "HearsayServiceUnavailable", []string{`hearsay_service_unavailable{service="web"} 0x9 1x3`}},
+		{"a failed check", "HearsayCheckFailing", []string{`hearsay_findings{kind="check_failing"} 1x20`}},
+		{"a broken script", "HearsayHandlerFailing", []string{`hearsay_findings{kind="event_handler"} 1x20`}},
 		{"repeated pauses", "HearsayQuorumLeaseUnstable", []string{lost + "0x9 1x2 2x2 3x4"}},
 	} {
 		if got := strings.Join(firedAlerts(t, parseSeries(t, c.series)), ", "); got != c.want {

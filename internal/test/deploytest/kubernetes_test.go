@@ -17,20 +17,24 @@ import (
 
 // The manifests have only fields that Kubernetes knows, and their names refer to each other.
 func TestKubernetesManifestsAreValid(t *testing.T) {
-	var service core.Service
+	var service, dns core.Service
+	var sidecar apps.Deployment
 	var set apps.StatefulSet
 	var policy networking.NetworkPolicy
 	var budget disruption.PodDisruptionBudget
 	kinds := map[string]any{
-		"v1 Service": &service, "apps/v1 StatefulSet": &set, "networking.k8s.io/v1 NetworkPolicy": &policy,
-		"policy/v1 PodDisruptionBudget": &budget,
+		"v1 Service hearsay": &service, "v1 Service hearsay-dns": &dns, "apps/v1 StatefulSet hearsay": &set, "apps/v1 Deployment web": &sidecar,
+		"networking.k8s.io/v1 NetworkPolicy hearsay": &policy, "policy/v1 PodDisruptionBudget hearsay": &budget,
 	}
-	for manifest := range strings.SplitSeq(read(t, "kubernetes.yaml"), "\n---\n") {
-		var header struct{ APIVersion, Kind string }
+	for manifest := range strings.SplitSeq(read(t, "kubernetes.yaml")+"---\n"+read(t, "kubernetes-sidecar.yaml"), "\n---\n") {
+		var header struct {
+			APIVersion, Kind string
+			Metadata         struct{ Name string }
+		}
 		if err := yaml.Unmarshal([]byte(manifest), &header); err != nil {
 			t.Fatal(err)
 		}
-		kind := header.APIVersion + " " + header.Kind
+		kind := header.APIVersion + " " + header.Kind + " " + header.Metadata.Name
 		if kinds[kind] == nil {
 			t.Fatalf("kind %q is unknown or appears twice", kind)
 		}
@@ -46,6 +50,7 @@ func TestKubernetesManifestsAreValid(t *testing.T) {
 	pod := labels.Set(set.Spec.Template.Labels)
 	for name, selector := range map[string]map[string]string{
 		"Service":             service.Spec.Selector,
+		"Service for DNS":     dns.Spec.Selector,
 		"StatefulSet":         set.Spec.Selector.MatchLabels,
 		"PodDisruptionBudget": budget.Spec.Selector.MatchLabels,
 		"NetworkPolicy":       policy.Spec.PodSelector.MatchLabels,
@@ -80,7 +85,15 @@ func TestKubernetesManifestsAreValid(t *testing.T) {
 			t.Errorf("the container does not have the port %s of the service", port.Name)
 		}
 	}
-	for _, probe := range []*core.Probe{container.LivenessProbe, container.ReadinessProbe} {
+	for _, port := range dns.Spec.Ports {
+		if ports[port.TargetPort.StrVal] == 0 {
+			t.Errorf("the container does not have the port %s of the service for DNS", port.Name)
+		}
+	}
+	if !labels.SelectorFromSet(policy.Spec.Ingress[0].From[1].PodSelector.MatchLabels).Matches(labels.Set(sidecar.Spec.Template.Labels)) {
+		t.Error("the policy does not admit the agents beside a service")
+	}
+	for _, probe := range []*core.Probe{container.StartupProbe, container.LivenessProbe, container.ReadinessProbe} {
 		if ports[probe.HTTPGet.Port.StrVal] == 0 {
 			t.Errorf("the container does not have the port of the probe %s", probe.HTTPGet.Path)
 		}

@@ -58,6 +58,12 @@ func (h *host) agent(flags string) *agent {
 
 // start starts a command that runs an agent.
 func (h *host) start(command ...string) *agent {
+	h.lab.t.Helper()
+	return h.launch(h.command(command...))
+}
+
+// launch is start for a prepared command.
+func (h *host) launch(command *exec.Cmd) *agent {
 	t := h.lab.t
 	t.Helper()
 	for _, other := range append(h.lab.hosts, h) {
@@ -68,7 +74,7 @@ func (h *host) start(command ...string) *agent {
 		t.Fatal(err)
 	}
 	a := &agent{
-		t: t, id: h.name, host: h, cmd: h.command(command...), admin: client,
+		t: t, id: h.name, host: h, cmd: command, admin: client,
 		ended: make(chan struct{}), changed: make(chan struct{}), view: new(hearsay.View),
 	}
 	log, err := a.cmd.StderrPipe()

@@ -153,25 +153,34 @@ func (c client) awaitAnswers(accept func(answers) bool) {
 
 // dial connects to an IP address from the network of the host.
 func (h *host) dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
+	err = h.inNetwork(func() (err error) {
+		conn, err = new(net.Dialer).DialContext(ctx, network, address)
+		return err
+	})
+	return conn, err
+}
+
+// inNetwork calls open, whose sockets then belong to the network of the host.
+func (h *host) inNetwork(open func() error) error {
 	namespace, err := os.Open("/var/run/netns/" + h.namespace)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer namespace.Close()
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	own, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer own.Close()
 	if err := unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err != nil {
-		return nil, err
+		return err
 	}
 	defer func() {
 		if err := unix.Setns(int(own.Fd()), unix.CLONE_NEWNET); err != nil {
 			panic(fmt.Sprintf("a thread cannot leave the network of %s: %v", h.name, err))
 		}
 	}()
-	return new(net.Dialer).DialContext(ctx, network, address)
+	return open()
 }

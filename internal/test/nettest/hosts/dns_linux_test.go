@@ -98,7 +98,7 @@ func TestRemediesForPort53(t *testing.T) {
 	t.Parallel()
 	h := newLab(t, 1, lan4).hosts[0]
 	needCommand(t, "dig", "bind9-dnsutils")
-	capability := documented(t, "docs/agent/dns.md", `CapabilityBoundingSet=CAP_(\w+)`)
+	capability := documented(t, "docs/operate/systemd.md", `CapabilityBoundingSet=CAP_(\w+)`)
 	const restricted, agent = "setpriv --no-new-privs --inh-caps=-all --bounding-set=-all", " hearsay agent -dns 53"
 	h.awaitOutput(restricted+agent, "AmbientCapabilities=CAP_"+capability)
 	h.start(strings.Fields(restricted + ",+" + strings.ToLower(capability) + agent)...)

@@ -39,29 +39,6 @@ func TestCommandsOfREADME(t *testing.T) {
 	}
 }
 
-// The service of systemd with the configuration in docs/operate/systemd.md forms a cluster. The first
-// host has Debian's /etc/hosts and is its own seed.
-func TestServiceOfSystemd(t *testing.T) {
-	testenv.Long(t)
-	t.Parallel()
-	l := newLab(t, 3, lan4)
-	l.hosts[0].name = "seed-1.example.com"
-	s := serviceOfSystemd(t)
-	l.hosts[0].run("hearsay keygen -file keys")
-	l.copyKeys("etc/hearsay/keys")
-	var all []*agent
-	for _, h := range l.hosts {
-		h.write("etc/hearsay/node.yaml", s.config, 0o644)
-		h.addUser(s.user, "etc/hearsay/keys", s.folders...)
-		all = append(all, h.start(append([]string{"setpriv", "--reuid=1000", "--regid=1000", "--clear-groups", "--no-new-privs"}, strings.Fields(s.command)...)...))
-	}
-	agentsStayUp(t, all...)
-	for _, a := range all {
-		wantAddress(t, a, all...)
-		wantNoStatusSince(t, a, 0, hearsay.StatusDead, hearsay.StatusSuspect)
-	}
-}
-
 // The arguments in deploy/kubernetes.yaml form a cluster of pods. The only seed is the name of
 // the service, which has the addresses of all pods. They also return with their volumes after a loss of all.
 func TestPodsOfKubernetes(t *testing.T) {
@@ -96,25 +73,11 @@ func TestDocumentedCommandsAreFound(t *testing.T) {
 	for _, transport := range transports {
 		recipeOfREADME(t, transport)
 	}
-	serviceOfSystemd(t)
+	workloadOfUnit(t)
+	workloadOfManifest(t, "kubernetes.yaml")
+	workloadOfManifest(t, "kubernetes-sidecar.yaml")
 	flagsOfKubernetes(t)
 	filesOfMoveToTCP(t)
-}
-
-// service is what systemd needs to run an agent.
-type service struct {
-	command, config, user string
-	folders               []string // the user owns them
-}
-
-func serviceOfSystemd(t *testing.T) service {
-	t.Helper()
-	setting := func(name string) string { return documented(t, "deploy/hearsay.service", name+`=(.*)`) }
-	return service{
-		command: setting("ExecStart"), user: setting("User"),
-		config:  documented(t, "docs/operate/systemd.md", "(?s:```yaml\n(seeds.*?)```)"),
-		folders: []string{"run/" + setting("RuntimeDirectory"), "var/lib/" + setting("StateDirectory")},
-	}
 }
 
 // flagsOfKubernetes returns the flags of the agent in a pod.

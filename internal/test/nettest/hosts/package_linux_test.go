@@ -1,0 +1,166 @@
+package hosts
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+var (
+	debianRoot = flag.String("debian", "", "a folder with Debian, for TestPackage")
+	debFile    = flag.String("deb", "", "the package for TestPackage")
+)
+
+// The commands of docs/operate/systemd.md work on hosts that have Debian and its systemd.
+func TestPackage(t *testing.T) {
+	testenv.Long(t)
+	if *debianRoot == "" || *debFile == "" {
+		testenv.Unavailable(t, "run make package-test")
+	}
+	block := func(page, first string) string { return documented(t, "docs/"+page, "(?s)```sh\n("+first+".*?)```") }
+	const manual = "operate/systemd.md"
+	l := newLab(t, 3, lan4)
+	l.hosts[0].name, l.hosts[1].name = "seed-1.example.com", "seed-2.example.com"
+	l.hosts[0].run("hearsay keygen -file keys")
+	l.copyKeys("keys")
+	var all []debianHost
+	for n, h := range l.hosts {
+		m, install := bootDebian(h), block(manual, `apt-get install -y \./`)
+		if all = append(all, m); n == 1 { // without the package
+			_, rest, _ := strings.Cut(install, "\n")
+			m.do("dpkg --extract *.deb files; cp files/usr/bin/hearsay /usr/local/bin; cp -r deploy/config /usr/share/hearsay")
+			install = block(manual, "useradd") + rest
+		}
+		m.do(install)
+	}
+	const isWhole = "hearsay members | grep '3 live'"
+	for _, m := range all {
+		m.await(isWhole)
+		m.do(block(manual, "cp /usr/share"))
+		m.await(isWhole)
+	}
+	first, last := all[0], all[2]
+	first.do("hearsay kv set flag on -wait all -timeout 1m; timeout 60 hearsay lock job -- true")
+	last.do("echo '{roles: [web], services: {http: 8080}}' >/etc/hearsay/http.yaml; systemctl reload hearsay")
+
+	const hasBackend = "dig +short @127.0.0.1 http.service.hearsay.internal | grep 10.77.0.3"
+	first.do(block(manual, "mkdir"))
+	first.await(hasBackend)
+	first.do("sudo -u hearsay hearsay agent -config /etc/hearsay -check -strict")
+
+	first.host.write("update-haproxy", block("agent/load-balancers.md", "#!/bin/sh"), 0o755)
+	first.host.write("haproxy.yaml", "agent: {on_event: ["+documented(t, "docs/agent/load-balancers.md", `-on-event ('.*')`)+"]}", 0o644)
+	first.do(`cp update-haproxy /usr/local/bin; cp haproxy.yaml /etc/hearsay; cd /etc/haproxy; { cat haproxy.cfg; printf 'listen web\n bind :80\n'; } >base.cfg`)
+	first.do(block(manual, "apt-get install -y polkitd"))
+	const isInHAProxy = "grep 10.77.0.3:8080 /etc/haproxy/haproxy.cfg"
+	first.await(isInHAProxy + "; journalctl -u haproxy | grep Reloaded")
+
+	l.batch(l.switchName(), "link set "+last.host.port+" master other") // a partition
+	first.await("! " + isInHAProxy)
+	l.batch(l.switchName(), "link set "+last.host.port+" master main")
+	first.await(isInHAProxy)
+
+	first.do("systemctl show -P MainPID hearsay >before; dpkg -i *.deb") // an upgrade
+	first.await(`[ $(systemctl show -P MainPID hearsay) != $(cat before) ]; hearsay kv get flag; hearsay doctor; ` + hasBackend)
+	last.do("dpkg --purge hearsay; test -s /var/lib/hearsay/kv.db; ! systemctl is-active hearsay")
+	first.await("hearsay members | grep '2 live'")
+}
+
+// debianHost is a host that has booted Debian. Its folder /host has the package, deploy/ and the files of the host.
+type debianHost struct {
+	host *host
+	// init is the process ID of its systemd.
+	init string
+}
+
+func bootDebian(h *host) debianHost {
+	t := h.lab.t
+	t.Helper()
+	root := filepath.Join(t.TempDir(), "root")
+	h.writeNames()
+	h.must("cp", "-a", *debianRoot, root)
+	h.must("cp", "-r", *debFile, "../../../../deploy", h.dir)
+	h.must("cp", filepath.Join(h.dir, "etc/hosts"), filepath.Join(root, "etc"))
+	h.must("rm", "-f", root+"/etc/hostname", root+"/etc/resolv.conf")
+	h.must("chmod", "755", h.dir)
+
+	// This machine need not run systemd, so the container gets its control groups from the test.
+	script, groups := "", trackingGroups(t, h.namespace)
+	for _, group := range groups {
+		script += fmt.Sprintf("mkdir '%s'; echo 0 >'%[1]s/cgroup.procs'\n", group)
+	}
+	container := exec.Command("sh", "-ec", script+`exec "$@"`, "sh",
+		"systemd-nspawn", "--boot", "--quiet", "--console=passive", "--register=no", "--keep-unit", "--resolv-conf=off", "--link-journal=no",
+		"--directory", root, "--machine", h.namespace, "--hostname", h.name, "--bind", h.dir+":/host",
+		"--network-namespace-path", "/run/netns/"+h.namespace)
+	container.Stderr = os.Stderr
+	if err := container.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = container.Process.Signal(syscall.SIGTERM)
+		_ = container.Wait()
+		for _, group := range groups {
+			_ = exec.Command("find", group, "-type", "d", "-delete").Run()
+		}
+	})
+	m := debianHost{host: h}
+	for deadline := time.Now().Add(testenv.Hung); m.init == "" && time.Now().Before(deadline); <-time.After(100 * time.Millisecond) {
+		child, _ := exec.Command("pgrep", "--exact", "--parent", strconv.Itoa(container.Process.Pid), "systemd").Output()
+		m.init = strings.TrimSpace(string(child))
+	}
+	if m.init == "" {
+		t.Fatalf("%s does not boot", h.name)
+	}
+	m.await("systemctl is-active multi-user.target")
+	return m
+}
+
+// trackingGroups returns folders for control groups below those of the test, in the hierarchies in which systemd tracks processes.
+func trackingGroups(t *testing.T, name string) (folders []string) {
+	own, err := os.ReadFile("/proc/self/cgroup")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for mount, controller := range map[string]string{"": "", "unified": "", "systemd": "name=systemd"} {
+		if path := regexp.MustCompile(`(?m)^\d+:` + controller + `:(.*)$`).FindSubmatch(own); path != nil {
+			parent := filepath.Join("/sys/fs/cgroup", mount, string(path[1]))
+			if _, err := os.Stat(parent + "/cgroup.procs"); err == nil {
+				folders = append(folders, filepath.Join(parent, name))
+			}
+		}
+	}
+	return folders
+}
+
+func (m debianHost) try(script string) ([]byte, error) {
+	return exec.Command("nsenter", "--all", "--target", m.init,
+		"env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", "sh", "-ec", "cd /host\n"+script).CombinedOutput()
+}
+
+// do runs a script as root, and await repeats one until it succeeds.
+func (m debianHost) do(script string)    { m.tryFor(0, script) }
+func (m debianHost) await(script string) { m.tryFor(testenv.Hung, script) }
+
+func (m debianHost) tryFor(patience time.Duration, script string) {
+	for deadline := time.Now().Add(patience); ; <-time.After(500 * time.Millisecond) {
+		output, err := m.try(script)
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			log, _ := m.try("journalctl --lines 30")
+			m.host.lab.t.Fatalf("%s: %s: %v\n%s\n%s", m.host.name, script, err, output, log)
+		}
+	}
+}
