@@ -109,6 +109,15 @@ func TestAllProgramsCleanUpWhenTheAgentStops(t *testing.T) {
 	}
 }
 
+func TestCheckFailsDuringItsGraceTimeAndStartsNoCopy(t *testing.T) {
+	testenv.Long(t)
+	s := stage(t.TempDir())
+	check := s.script(t, "check", "trap '' TERM; await go")
+	a := spawnAlone(t, "-log-level", "debug", "-set", "agent.program_grace=1h", "-health-check", "{name: c, interval: 100ms, timeout: 100ms, program: "+check+"}")
+	a.await(t, "has not started, because an earlier run was told to stop, and has 1h")
+	s.write(t, "go", "")
+}
+
 func TestHandlerFinishesAfterStoppingItsAgent(t *testing.T) {
 	testenv.Long(t)
 	s := stage(t.TempDir())
@@ -145,7 +154,7 @@ func TestFailedRunsShowOutputButNoArguments(t *testing.T) {
 
 func TestConfigurationErrorsHaveNoArguments(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
-		for _, flag := range []string{"-handle", "-on-event", "-on-key", "-on-message"} {
+		for _, flag := range []string{"-handle", "-on-event", "-on-key", "-on-message", "-health-check"} {
 			for _, form := range []string{
 				"./x %s", "./x --token=%s", "./x -p %s --a=b", "name=./x %s", "name=TOKEN=%s ./x", "name=./x '%s", "name=./x %s | y", "{program: ./x %s",
 			} {

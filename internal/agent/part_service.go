@@ -88,7 +88,7 @@ func (p *servicePart) start(_ context.Context, r *runningAgent) error {
 	}
 	p.monitor = checks.Start(checks.Config{
 		Node: r.node, Checks: p.checks, First: p.first, Saved: p.publisher.Renewals(), Save: p.publisher.SaveRenewals,
-		Admin: r.adminAddress, Dial: r.dial,
+		Admin: r.adminAddress, Grace: r.programGrace, Dial: r.dial,
 	})
 	return nil
 }

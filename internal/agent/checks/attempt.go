@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -19,6 +20,9 @@ const maxOutputBytes = 512
 
 // warningExitCode is WARNING of a Nagios plugin.
 const warningExitCode = 1
+
+// stopPatience is how long a program that is slow to stop can delay the failure of its check. It still gets its grace time.
+const stopPatience = 500 * time.Millisecond
 
 // attempt tries a check once.
 func (m *Monitor) attempt(ctx context.Context, c Check) (result hearsay.Health, output string) {
@@ -84,7 +88,10 @@ func (m *Monitor) runProgram(ctx context.Context, c Check) (output string, err e
 	if err != nil {
 		return "", err
 	}
-	result, err := m.runner.Run(ctx, p, program.Job{Timeout: c.Timeout, Variables: map[program.Variable]string{"CHECK": c.Name}})
+	result, err := m.runner.Run(ctx, p, program.Job{
+		Timeout: c.Timeout, Patience: stopPatience, Series: c.Name, Variables: map[program.Variable]string{"CHECK": c.Name},
+	})
+	m.cfg.Node.Logger().Debug("check program has run", "check", c.Name, "program", p.String(), "output", asText(string(result.Output)), "error", err)
 	return string(result.Output), err
 }
 

@@ -38,8 +38,9 @@ type Config struct {
 	// Saved is what the last process has passed to Save, which may be nil.
 	Saved publishing.Renewals
 	Save  func(publishing.Renewals)
-	// Admin is the address of the admin API, for programs.
+	// Admin is the address of the admin API, and Grace the time before SIGKILL, for programs.
 	Admin string
+	Grace time.Duration
 	Dial  func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -87,7 +88,7 @@ type watched struct {
 // Start starts the checks. The caller closes the monitor.
 func Start(cfg Config) *Monitor {
 	m := &Monitor{cfg: cfg, published: maps.Collect(maps.All(cfg.First)), retries: make(chan struct{}, maxRetries), unsaved: make(chan struct{}, 1)}
-	m.runner = program.NewRunner(program.Config{Limit: maxPrograms, Node: cfg.Node.ID(), Admin: cfg.Admin})
+	m.runner = program.NewRunner(program.Config{Limit: maxPrograms, Node: cfg.Node.ID(), Admin: cfg.Admin, Grace: cfg.Grace})
 	m.open, m.close = context.WithCancel(context.Background())
 	cfg.Node.OnDrain(m.noteDrain)
 	m.mu.Lock()

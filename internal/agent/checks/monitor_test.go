@@ -3,6 +3,7 @@ package checks
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -256,5 +257,6 @@ func TestProgramDecidesByItsExitCode(t *testing.T) {
 type idleNode struct{ Node }
 
 func (idleNode) ID() string                                 { return "a" }
+func (idleNode) Logger() *slog.Logger                       { return slog.New(slog.DiscardHandler) }
 func (idleNode) OnDrain(func(context.Context) error) func() { return nil }
 func (idleNode) Report(string, hearsay.Report)              {}

@@ -72,7 +72,7 @@ func (k keySubject) read(kv *kvv1.KVState) ([]admin.KVEntry, error) {
 	err := kv.Update(func(instant *kvv1.KVState) error {
 		for e := range k.entries(instant) {
 			if size += len(e.Key) + len(e.Value) + entryOverhead; size > maxKeyBytes {
-				return fmt.Errorf("the keys with the prefix %q take more than %d MiB: give a longer prefix, or use hearsay kv watch", k.Prefix, maxKeyBytes>>20)
+				return fmt.Errorf("the keys with the prefix %q take more than %d MiB: give a longer prefix", k.Prefix, maxKeyBytes>>20)
 			}
 			entries = append(entries, e)
 		}
