@@ -12,6 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -39,7 +40,7 @@ func (a *agent) check(ctx context.Context, isStrict bool) (*Checked, error) {
 		return nil, err
 	}
 	cfg := c.node
-	problems := []error{checkNodeFiles(*cfg), checkWritable("data_dir", c.files.dataDir)}
+	problems := []error{checkNodeFiles(*cfg), tryNode(ctx, *cfg), checkWritable("data_dir", c.files.dataDir)}
 	for _, part := range a.parts() {
 		if part, ok := part.(checkingPart); ok {
 			problems = append(problems, part.check(c))
@@ -62,6 +63,23 @@ func (a *agent) check(ctx context.Context, isStrict bool) (*Checked, error) {
 		return checked, fmt.Errorf("-strict allows no warning, and the log above has %d", warnings.count)
 	}
 	return checked, nil
+}
+
+// tryNode starts and closes the node without its network and its files. Only that shows whether all that it publishes fits,
+// with the changes of its last run.
+func tryNode(ctx context.Context, cfg hearsay.Config) error {
+	network, err := memory.NewNetwork(memory.NetworkConfig{})
+	if err != nil || cfg.Observer {
+		return err
+	}
+	cfg.Transport, cfg.AdditionalTransports = memory.Config{Network: network}, nil
+	cfg.Seeds, cfg.Resolver, cfg.AdvertiseBy = nil, nil, nil
+	cfg.DataDir, cfg.StateFile, cfg.Logger = "", "", nil
+	node, err := hearsay.Start(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	return node.Close()
 }
 
 // checkNodeFiles is cfg.CheckFiles, with errors that name the setting of the UDP keys.
