@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +52,34 @@ func TestServicesThatHaveFittedStayInTheRecord(t *testing.T) {
 		hasAll := len(part.Services) == len(cfg.Services)
 		if part.Size() > limit || hasAll != (released.Size() <= limit) || hasAll == (part.Features&records.FeatureMoreServices != 0) {
 			t.Errorf("with a name of %d bytes: %+v", length, part)
+		}
+	}
+}
+
+// A seed that restarts does not join: the cluster finds it, and it does not wait for other state.
+func TestViewIsPendingUntilServiceListsHaveArrived(t *testing.T) {
+	for name, seeds := range map[string][]netip.AddrPort{"joins": {addressOf(1)}, "is found": nil} {
+		c, services := formed(t, 5703, 3, nil), map[string]string{}
+		for i := range 100 {
+			services[fmt.Sprint("backend-", i)] = "80"
+		}
+		owner := c.nodes[1]
+		if err := owner.UpdateServices(c.now, services); err != nil {
+			t.Fatal(err)
+		}
+		c.step(owner)
+		c.run(2*time.Second, nil)
+		c.crash(c.nodes[0])
+		arrivesAt := c.now.Add(20 * time.Second)
+		c.alter = func(to netip.AddrPort, env *hearsayv1.Envelope) {
+			if to == addressOf(0) && c.now < arrivesAt {
+				env.State = nil
+			}
+		}
+		n := c.start(c.config(0), seeds...)
+		c.within(maxStatePeriods*time.Second, "the view is current", func() bool { return n.View().Freshness == FreshnessCurrent })
+		if m, _ := n.View().Get(owner.cfg.ID); len(m.Services) != len(services) {
+			t.Errorf("a node that %s is current with %d services", name, len(m.Services))
 		}
 	}
 }
