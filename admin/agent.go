@@ -102,6 +102,8 @@ type Reloaded struct {
 	Changed []string `json:"changed"`
 	// NeedRestart are the changed settings that only take effect after a restart.
 	NeedRestart []string `json:"need_restart"`
+	// Warnings are about settings that are discarded or have no effect.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func (h *handler) reload(ctx context.Context, _ *empty) (any, error) {

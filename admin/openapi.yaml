@@ -1043,6 +1043,7 @@ paths:
                 properties:
                   changed: {$ref: "#/components/schemas/Texts", description: Those that the agent has applied.}
                   need_restart: {$ref: "#/components/schemas/Texts", description: Those that keep their old value until a restart.}
+                  warnings: {$ref: "#/components/schemas/Texts", description: About settings that are discarded or have no effect.}
               example: {changed: [labels, agent.checks], need_restart: [zone]}
         default: {$ref: "#/components/responses/Error"}
 

@@ -85,7 +85,8 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(log.Append(slices.Values([][]byte{{1}})), log.Close(), os.WriteFile("text", []byte(strings.Repeat("some text\n", 50)), 0o600)); err != nil {
+	if err := errors.Join(log.Append(slices.Values([][]byte{{1}})), log.Close(), os.Symlink("missing", "link"),
+		os.WriteFile("text", []byte(strings.Repeat("some text\n", 50)), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	sockets, err := os.MkdirTemp("", "check") // short enough for a socket
@@ -101,6 +102,8 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 		{"-kv -kv-file other.db", `"other"`},
 		{"-kv -kv-file text", "text"},
 		{"-kv -kv-file missing/kv.db", "missing"},
+		{"-kv -kv-file new -data-dir new", "also given as a file"},
+		{"-data-dir link/data", "is a link to missing"},
 		{"-kv -kv-file .", "file"},
 		{"-insecure -listen FOREIGN", "192.0.2.1"},
 		{"-dns FOREIGN", "-dns"},

@@ -29,7 +29,10 @@ A value set at run time is kept, unless that value has since been changed in the
 		if len(result.NeedRestart) > 0 {
 			text += "\nno effect until the agent restarts: " + words(result.NeedRestart)
 		}
-		_, err = fmt.Fprintln(stdout, text)
+		for _, warning := range result.Warnings {
+			text += "\nwarning: " + warning
+		}
+		_, err = fmt.Fprintln(escaped{stdout}, text)
 		return err
 	})
 }

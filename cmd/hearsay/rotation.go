@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 
@@ -76,7 +77,11 @@ func (r *rotation) write() error {
 	if r.newest != "" && len(r.keys) > 1 {
 		fmt.Fprintln(&content, newestComment+r.newest)
 	}
-	return smallfile.Replace(r.file, content.Bytes())
+	target, err := filepath.EvalSymlinks(r.file) // others may read the file behind a link
+	if err != nil {
+		return err
+	}
+	return smallfile.Replace(target, content.Bytes())
 }
 
 func (r *rotation) list() {

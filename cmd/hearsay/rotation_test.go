@@ -3,6 +3,7 @@ package main
 import (
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -117,4 +118,16 @@ func TestCommandsKeepModeOfFiles(t *testing.T) {
 			t.Errorf("%s: %v, %v, before %v", test.replace, after, err, before.Mode())
 		}
 	}
+}
+
+func TestRotationKeepsALink(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		file := filepath.Join(t.TempDir(), "keys")
+		h.mustRun(t, "keygen", "-file", file)
+		if err := os.Symlink(file, file+".link"); err != nil {
+			t.Fatal(err)
+		}
+		h.mustRun(t, "keygen", "add", "-file", file+".link")
+		h.mustRun(t, "keygen", "use", "-file", file) // needs the second key
+	})
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -88,8 +87,8 @@ func (h host) listenPage(ctx context.Context, address string) (net.Listener, err
 }
 
 func checkPageAddress(address string) error {
-	if _, err := settings.ParseWebAddress(cmp.Or(address, "none")); err != nil {
-		return usagef("-web %q: %v", address, err)
+	if parsed, _ := settings.ParseWebAddress(address); parsed == "" {
+		return usagef("-web %q: give a loopback address with its port, such as %s; for remote access, use ssh -L", address, pageAddress)
 	}
 	return nil
 }

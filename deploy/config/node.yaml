@@ -1,5 +1,5 @@
-# For every host. The agent merges all .yaml files in /etc/hearsay, so your own settings, such as
-# the seeds, can have a file of their own.
+# For every host. The agent merges all .yaml files in /etc/hearsay in the order of their names.
+# Change these settings here. Others, such as the seeds, can have a file of their own.
 data_dir: /var/lib/hearsay
 udp:
   key_file: keys

@@ -13,9 +13,9 @@ license: Apache-2.0
 umask: 0o022
 rpm:
   buildhost: localhost
-overrides: # for useradd and /bin/kill
-  deb: {depends: [passwd, procps]}
-  rpm: {depends: [/usr/sbin/useradd, /usr/bin/kill]}
+overrides: # for useradd and runuser
+  deb: {depends: [passwd]}
+  rpm: {depends: [/usr/sbin/useradd, util-linux]}
 contents:
   - {src: hearsay, dst: /usr/bin/hearsay}
   - {src: hearsay.service, dst: /usr/lib/systemd/system/hearsay.service}

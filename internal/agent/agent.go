@@ -20,6 +20,8 @@ type agent struct {
 	// isJSON is the format of the log.
 	isJSON        atomic.Bool
 	logConfigured sync.Once
+	// ownPorts are those of the running agent, if a reload makes the check. Otherwise they are unknown.
+	ownPorts []uint16
 
 	memory      memoryPart
 	kv          storePart
@@ -79,7 +81,7 @@ func (a *agent) run(ctx context.Context) error {
 		return err
 	}
 	values := cfg.settings.Values()
-	reloads := &reloader{agent: a, running: r, first: values, last: values}
+	reloads := &reloader{agent: a, running: r, first: values, last: values, ports: cfg.ports()}
 	r.admin.Agent = servedAgent{a.service.publisher, a.service.monitor, reloads, r}
 	go reloads.follow(hangUps)
 	a.log.Info("agent started", "node", node.ID(), "address", node.LocalAddr(), "admin", r.adminAddress,
@@ -89,6 +91,7 @@ func (a *agent) run(ctx context.Context) error {
 			part.announce(a.log)
 		}
 	}
+	a.notifyStarted(ctx)
 	return r.serveUntilEnd(ctx, cfg.servers)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"path/filepath"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/discovery"
@@ -44,6 +45,11 @@ func (a *agent) check(ctx context.Context, isStrict bool) (*Checked, error) {
 	for _, part := range a.parts() {
 		if part, ok := part.(checkingPart); ok {
 			problems = append(problems, part.check(c))
+		}
+	}
+	for _, name := range []string{c.files.state, c.files.changes} {
+		if err := checkWritable(name, filepath.Dir(name)); name != "" && err != nil {
+			c.log.Warn("the agent will run without saving a file", "error", err)
 		}
 	}
 	if file, ok := cfg.Resolver.(discovery.File); ok {

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"net/netip"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -20,15 +22,16 @@ import (
 // taken to be its own.
 func (a *agent) tryPorts(ctx context.Context, c *agentConfig) (problems error) {
 	adminAt, _ := adminaddr.Find(a.access.address) // accessPart.check has reported an error
-	isRunning := strings.HasSuffix(adminAt, ":0") || a.Host.answers(ctx, adminAt)
+	isRunning := a.ownPorts != nil || strings.HasSuffix(adminAt, ":0") || a.Host.answers(ctx, adminAt)
 	for _, s := range transportPorts(c.settings) {
 		switch err := s.try(ctx, a.Host); {
 		case isInUse(err) && !isRunning: // it may have another address for its admin API
 			isRunning = true
 			c.log.Warn("the gossip port is in use, but no agent answers: unless this agent is running, stop the other process or give another port",
 				"address", s.address, "admin", adminAt)
-		case err != nil && !isInUse(err):
-			problems = errors.Join(problems, fmt.Errorf("%s: %w: give an address of this host with a port that this user may use", s.setting, err))
+		case isInUse(err) && a.mayOwn(s, c.log):
+		case err != nil:
+			problems = errors.Join(problems, fmt.Errorf("%s: %w: give an address of this host with a free port that this user may use", s.setting, err))
 		}
 	}
 	for _, s := range c.servers {
@@ -38,11 +41,20 @@ func (a *agent) tryPorts(ctx context.Context, c *agentConfig) (problems error) {
 		err := s.try(ctx, a.Host)
 		// A service can have the right to use a low port, which its user lacks in a shell.
 		isTaken := isInUse(err) || errors.Is(err, fs.ErrPermission) && a.Host.answers(ctx, s.address)
-		if !isRunning || !isTaken {
+		if !isRunning || !isTaken || !a.mayOwn(s, c.log) {
 			problems = errors.Join(problems, err)
 		}
 	}
 	return problems
+}
+
+// mayOwn reports whether a port that is in use can be one of the running agent.
+func (a *agent) mayOwn(s server, log *slog.Logger) bool {
+	if a.ownPorts == nil {
+		log.Info("a port is in use, presumably by the running agent", "address", s.address)
+		return true
+	}
+	return slices.Contains(a.ownPorts, s.port().Port())
 }
 
 func (s server) try(ctx context.Context, h Host) error {

@@ -35,6 +35,8 @@ func filesOf(c *agentConfig) agentFiles {
 // checkDistinct returns an error if two files have the same path.
 func (f agentFiles) checkDistinct() error {
 	switch {
+	case isSameFile(f.dataDir, f.kv), isSameFile(f.dataDir, f.state), isSameFile(f.dataDir, f.changes):
+		return fmt.Errorf("data_dir %s is also given as a file: name a file in it, or omit that setting", f.dataDir)
 	case isSameFile(f.kv, f.state):
 		return fmt.Errorf("-kv-file is the state_file of the node, %s: give another file", f.kv)
 	case isSameFile(f.kv, f.changes):
@@ -75,6 +77,9 @@ func checkDirectory(key, dir string) error {
 	nearest := dir
 	info, err := os.Stat(nearest)
 	for errors.Is(err, fs.ErrNotExist) && nearest != filepath.Dir(nearest) {
+		if target, err := os.Readlink(nearest); err == nil {
+			return fmt.Errorf("%s: %s is a link to %s, which is missing: create or mount that directory", key, nearest, target)
+		}
 		nearest = filepath.Dir(nearest)
 		info, err = os.Stat(nearest)
 	}

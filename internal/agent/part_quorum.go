@@ -84,8 +84,3 @@ func (p *quorumPart) start(_ context.Context, r *runningAgent) (err error) {
 	}
 	return err
 }
-
-func (*quorumPart) reloads(string) bool { return false }
-
-// reload applies nothing, but refuses settings with which the next start would fail.
-func (*quorumPart) reload(c *agentConfig) (apply func(), err error) { return func() {}, checkQuorum(c) }

@@ -23,10 +23,6 @@ type storePart struct {
 
 func (s *storePart) prepare(c *agentConfig) error {
 	s.isOn, s.config = c.agent.Store.IsOn, clusterstate.Config{File: c.agent.Store.File, Memory: cmp.Or(c.storeMemory, c.agent.Store.Memory)}
-	return checkStore(c)
-}
-
-func checkStore(c *agentConfig) error {
 	switch {
 	case c.agent.Store.IsOn && c.node.Observer:
 		return errors.New("-kv: an observer cannot replicate cluster state: omit -kv, or the observer setting")
@@ -43,11 +39,6 @@ func checkStore(c *agentConfig) error {
 	}
 	return nil
 }
-
-func (*storePart) reloads(string) bool { return false }
-
-// reload applies nothing, but refuses settings with which the next start would fail.
-func (*storePart) reload(c *agentConfig) (apply func(), err error) { return func() {}, checkStore(c) }
 
 // check finds what opening the file would.
 func (s *storePart) check(c *agentConfig) error {

@@ -36,6 +36,14 @@ func (c *agentConfig) checkPorts() (err error) {
 	return err
 }
 
+// ports returns the numbers of all ports on which the agent listens.
+func (c *agentConfig) ports() (all []uint16) {
+	for _, s := range slices.Concat(c.servers, transportPorts(c.settings)) {
+		all = append(all, s.port().Port())
+	}
+	return all
+}
+
 // port returns the address of a server. It is not valid for a Unix socket, and has only the port for a host name.
 func (s server) port() netip.AddrPort {
 	host, port, _ := net.SplitHostPort(strings.TrimPrefix(s.address, "tcp://"))

@@ -1,8 +1,10 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -17,6 +19,7 @@ import (
 type reloader struct {
 	agent   *agent
 	running *runningAgent
+	ports   []uint16
 
 	mu sync.Mutex
 	// first has the settings of the start, and last those of the last reload that has succeeded.
@@ -90,19 +93,39 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 	if err != nil {
 		return result, nil, err
 	}
-	if notSaved, err = l.agent.service.publish(c); err != nil {
-		return result, nil, err
-	}
-	l.running.unlessStopped(steps)
-
 	isReloaded := func(key string) bool {
 		return slices.ContainsFunc(parts, func(part reloadingPart) bool { return part.reloads(key) })
 	}
 	values := c.settings.Values()
 	result.Changed = slices.DeleteFunc(differentSettings(l.last, values), func(key string) bool { return !isReloaded(key) })
 	result.NeedRestart = slices.DeleteFunc(differentSettings(l.first, values), isReloaded)
+	if err := l.checkRestart(result.NeedRestart); err != nil {
+		return result, nil, err
+	}
+	for _, warning := range c.settings.Warnings {
+		result.Warnings = append(result.Warnings, warning.Error())
+	}
+	if notSaved, err = l.agent.service.publish(c); err != nil {
+		return result, nil, err
+	}
+	l.running.unlessStopped(steps)
+
 	l.last = values
 	return result, notSaved, nil
+}
+
+// checkRestart runs -check if settings have changed that only a restart applies. That may come long after the edit.
+func (l *reloader) checkRestart(changed []string) error {
+	isOtherNode := slices.Contains(changed, "node_id") || slices.Contains(changed, "cluster") // it would find its files in use
+	if len(changed) == 0 || isOtherNode {
+		return nil
+	}
+	options := l.agent.Options
+	options.Log = io.Discard
+	next := newAgent(options)
+	next.ownPorts = l.ports
+	_, err := next.check(context.Background(), false)
+	return err
 }
 
 // read reads the configuration. A pipe that has been read, and a file that an editor has only begun to write, are

@@ -42,7 +42,12 @@ func getOne[T any](field *T, format func(T) string) func(*Settings) string {
 	return func(s *Settings) string { return format(*field) }
 }
 
-func formatAny[T any](value T) string { return fmt.Sprint(value) }
+func formatAny[T any](value T) string {
+	if address, ok := any(value).(netip.AddrPort); ok {
+		return formatAddress(address)
+	}
+	return fmt.Sprint(value)
+}
 
 func formatAddress(a netip.AddrPort) string {
 	if !a.IsValid() {

@@ -63,7 +63,7 @@ func TestDirectoryMerges(t *testing.T) {
 func TestDirectoryDropsNothingSilently(t *testing.T) {
 	for _, test := range []struct{ name, content, want string }{
 		{"b.yaml", "services: {web: 81}", `b.yaml:1: services: replaces the entry "web" of a.yaml:2`},
-		{"b.yaml", "agent: {checks: [web=ttl:2s]}", "replaces the entry web of a.yaml:3"},
+		{"b.yaml", "agent: {checks: [web=ttl:2s]}", "the name web is also in a.yaml:3"},
 		{"b.yaml", "services: {web: 80}\nagent: {checks: [{name: web, ttl: 1000ms}]}", "warnings: []"},
 		{"b.yaml", "agent:\n checks:\n - db=ttl:2", "b.yaml:3: agent.checks: entry 1:"},
 		{"0.yaml", "services: {db: 99999}", "from 0.yaml:1 + a.yaml:2"},
@@ -90,7 +90,7 @@ func TestDirectoryDropsNothingSilently(t *testing.T) {
 func TestEntriesThatDifferOnlyInSecretsConflict(t *testing.T) {
 	const check = "node_id: a\nagent.checks:\n- name: a\n  http: http://a\n  headers: A=secret"
 	enterDirectory(t, map[string]string{"a.yaml": check + "1", "b.yaml": check + "2"})
-	if s, err := LoadAgent(RealAgent, ".", nil, nil); err != nil || len(s.Warnings) != 1 || strings.Contains(s.Warnings[0].Message, "secret") {
+	if s, err := LoadAgent(RealAgent, ".", nil, nil); !strings.Contains(fmt.Sprint(err), "is also in") || strings.Contains(err.Error(), "secret") {
 		t.Error(s, err)
 	}
 }

@@ -111,7 +111,7 @@ func (r *reader) applyEntries(s Setting, nodes []*yaml.Node, at origin) (ok bool
 	case replacing:
 		r.warnAboutLoss(s, without(last.entries, entries), at)
 	case adding:
-		r.warnAboutConflicts(last.entries, entries)
+		r.reportConflicts(s, last.entries, entries)
 		entries = append(without(last.entries, entries), entries...)
 		if !r.store(s, entries, at.Problem) {
 			return false
@@ -147,12 +147,18 @@ func valuesIn(entries []entry) []string {
 	return values
 }
 
-// warnAboutConflicts warns if two files give one name to different entries.
-func (r *reader) warnAboutConflicts(earlier, added []entry) {
+// reportConflicts reports that two files give one name to different entries. For records that is an error, because a service
+// would lose its check or its handler.
+func (r *reader) reportConflicts(s Setting, earlier, added []entry) {
+	const remedy = "rename one to keep both, or remove one"
 	known := byIdentity(earlier)
 	for _, e := range added {
-		if old, ok := known[e.identity()]; ok && e.at.Line > 0 && old.text != e.text {
-			r.warn(e.at, "replaces the entry %s of %s: rename one to keep both, or remove one", e.name, old.at.where())
+		switch old, ok := known[e.identity()]; {
+		case !ok || e.at.Line == 0 || old.text == e.text:
+		case s.fields != nil:
+			r.reportSetting(s.key, e.at, fmt.Sprintf("the name %s is also in %s: %s", e.name, old.at.where(), remedy))
+		default:
+			r.warn(e.at, "replaces the entry %s of %s: %s", e.name, old.at.where(), remedy)
 		}
 	}
 }

@@ -19,7 +19,9 @@ type Variable string
 // environment returns the variables of a program. It does not inherit the agent's own settings, which can contain
 // keys, and would give a second node the agent's ID.
 func environment(inherited []string, cfg Config, data map[Variable]string) []string {
-	all := slices.DeleteFunc(slices.Clone(inherited), func(entry string) bool { return strings.HasPrefix(strings.ToUpper(entry), "HEARSAY_") })
+	all := slices.DeleteFunc(slices.Clone(inherited), func(entry string) bool {
+		return strings.HasPrefix(strings.ToUpper(entry), "HEARSAY_") || strings.HasPrefix(entry, "NOTIFY_SOCKET=")
+	})
 	all = append(all, "HEARSAY_ADMIN="+cfg.Admin, Prefix+"NODE="+valueOf(cfg.Node))
 	for _, name := range slices.Sorted(maps.Keys(data)) {
 		all = append(all, Prefix+string(name)+"="+valueOf(data[name]))

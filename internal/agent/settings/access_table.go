@@ -35,7 +35,7 @@ func accessSettings(a *Agent) []config.Setting {
 
 // parseDNSAddress parses an address. Without an IP address, it is on loopback. An empty text is not an address.
 func parseDNSAddress(value string) (netip.AddrPort, error) {
-	if value == "" {
+	if isNone(value) {
 		return netip.AddrPort{}, nil
 	}
 	full := config.WithoutLocalhost(value)

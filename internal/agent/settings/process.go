@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,19 +54,30 @@ func quoting[T any](parse func(string) (T, error)) func(string) (T, error) {
 	}
 }
 
-// ParseMetricsAddress parses host:port. The host may be missing or a star, and an empty text is no address.
+// isNone reports whether a text stands for no address, as when a later file turns a server off.
+func isNone(text string) bool {
+	return slices.Contains([]string{"", "none", "off", "false"}, strings.ToLower(text))
+}
+
+// ParseMetricsAddress parses host:port. The host may be missing or a star.
 func ParseMetricsAddress(text string) (string, error) {
+	if isNone(text) {
+		return "", nil
+	}
 	address := strings.TrimPrefix(text, "*")
 	_, port, _ := net.SplitHostPort(address) // after an error, the port is empty
-	if _, err := strconv.ParseUint(port, 10, 16); err != nil && text != "" {
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
 		return "", errors.New("give an address with its port, such as :9746")
 	}
 	return address, nil
 }
 
-// ParseWebAddress parses a loopback address with its port. An empty text is no address.
+// ParseWebAddress parses a loopback address with its port.
 func ParseWebAddress(text string) (string, error) {
-	if parsed, _ := netip.ParseAddrPort(text); text != "" && !parsed.Addr().Unmap().IsLoopback() {
+	if isNone(text) {
+		return "", nil
+	}
+	if parsed, _ := netip.ParseAddrPort(text); !parsed.Addr().Unmap().IsLoopback() {
 		return "", errors.New("give a loopback address with its port, such as 127.0.0.1:9747; for remote access, use ssh -L")
 	}
 	return text, nil

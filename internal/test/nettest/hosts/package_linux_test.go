@@ -72,6 +72,9 @@ func TestPackage(t *testing.T) {
 
 	first.do("systemctl show -P MainPID hearsay >before; dpkg -i *.deb") // an upgrade
 	first.await(`[ $(systemctl show -P MainPID hearsay) != $(cat before) ]; hearsay kv get flag; hearsay doctor; ` + hasBackend)
+	last.do("echo 'agent: {handlers: [x=./missing]}' >/etc/hearsay/broken.yaml; ! systemctl reload hearsay")
+	last.do("dpkg -i *.deb 2>&1 | grep 'keeps running'; hearsay kv get flag; ! systemctl restart hearsay")
+	last.do("rm /etc/hearsay/broken.yaml; systemctl restart hearsay; hearsay kv get flag -timeout 1m")
 	last.do("dpkg --purge hearsay; test -s /var/lib/hearsay/kv.db; ! systemctl is-active hearsay")
 	first.await("hearsay members | grep '2 live'")
 }

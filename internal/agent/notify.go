@@ -1,0 +1,20 @@
+package agent
+
+import "context"
+
+// notifyStarted tells systemd that the agent serves its admin API, so that "systemctl start" fails if the agent does. It does
+// not wait for the join, because the other hosts may boot much later.
+func (a *agent) notifyStarted(ctx context.Context) {
+	socket := a.variable("NOTIFY_SOCKET")
+	if socket == "" {
+		return
+	}
+	conn, err := a.Host.Dial(ctx, "unixgram", socket)
+	if err == nil {
+		defer conn.Close()
+		_, err = conn.Write([]byte("READY=1"))
+	}
+	if err != nil {
+		a.log.Warn("systemd was not told of the start: let the agent reach NOTIFY_SOCKET, or give its unit Type=simple", "error", err)
+	}
+}
