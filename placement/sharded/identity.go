@@ -45,7 +45,7 @@ const (
 	maxIncoming = 4096
 )
 
-func newIdentity(node hearsay.AnyNode) *identity {
+func newIdentity(node hearsay.AnyNode) (*identity, error) {
 	seed := make([]byte, 32+secretBytes+16)
 	random := hearsay.RuntimeOf(node).Rand()
 	for at := 0; at < len(seed); at += 8 {
@@ -53,13 +53,13 @@ func newIdentity(node hearsay.AnyNode) *identity {
 	}
 	private, err := ecdh.X25519().NewPrivateKey(seed[:32])
 	if err != nil {
-		panic(fmt.Sprintf("sharded: X25519 is not available: %v", err))
+		return nil, fmt.Errorf("sharded: members prove their identity with X25519: %w: run the program with GODEBUG=fips140=on", err)
 	}
 	numbers := seed[32+secretBytes:]
 	return &identity{
 		private: private, publicKey: private.PublicKey().Bytes(), salt: seed[32:][:secretBytes], incoming: map[string]*pairKeys{},
 		store: binary.LittleEndian.Uint64(numbers), firstNumber: binary.LittleEndian.Uint64(numbers[8:]) >> 1,
-	}
+	}, nil
 }
 
 // instanceOf returns a name for the process with a public key.

@@ -2,18 +2,24 @@ package sharded
 
 import (
 	"bytes"
+	"crypto/fips140"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"os/exec"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 // proofOf returns the header with which the holder of an identity proves a request to a member. salt is what it believes
@@ -34,7 +40,7 @@ func TestClientCannotActAsAMember(t *testing.T) {
 	servers{Copies: 2, Routes: func(m *server, mux *http.ServeMux) {
 		mux.Handle("/all", m.service.All(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { m.handled.Add(1) })))
 	}}.run(t, 2, func(t *testing.T, c *servers) {
-		roles, client := c.roles("a"), newIdentity(c.all[0])
+		roles, client := c.roles("a"), otherIdentity(t, c.all[0])
 		c.expect(http.StatusOK, c.send(http.MethodPut, roles[0], "/keys/a", "x"))
 		shard := roles[0].service.shardOf("a").number
 		fence, entries := roles[0].service.shards.Fence(shard), []shardedv1.ShardEntry{{Key: []byte("a"), Data: []byte("other"), Fence: 1 << 45, Time: 1}}
@@ -80,7 +86,7 @@ func TestClientCannotActAsAMember(t *testing.T) {
 // An observer knows the salt.
 func TestOnlyMembersOfThePlacementSendData(t *testing.T) {
 	servers{Copies: 2}.run(t, 2, func(t *testing.T, c *servers) {
-		roles, observer := c.roles("a"), newIdentity(c.all[0])
+		roles, observer := c.roles("a"), otherIdentity(t, c.all[0])
 		holder, to := roles[0].service, roles[1].service
 		sh := to.shardOf("a")
 		body := string((&shardedv1.Sync{Shard: uint32(sh.number), Shards: 8}).AppendTo(nil))
@@ -271,5 +277,37 @@ func TestUsedProofsAreKeptWhileTheyAreValid(t *testing.T) {
 	}
 	if !used.add(macAt(0), time.Unix(int64(5*valid), 0)) {
 		t.Error("proofs are kept for ever")
+	}
+}
+
+func otherIdentity(t *testing.T, node hearsay.AnyNode) *identity {
+	t.Helper()
+	id, err := newIdentity(node)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return id
+}
+
+// Only the start of a process can select a mode for FIPS 140.
+func TestIdentityWithoutX25519IsAnError(t *testing.T) {
+	testenv.Long(t)
+	if fips140.Enabled() {
+		cluster, err := sim.New(sim.Options{Nodes: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer cluster.Close()
+		if _, err := newIdentity(cluster.Nodes()[0]); (err != nil) != fips140.Enforced() {
+			t.Errorf("the error is %v", err)
+		}
+		return
+	}
+	for _, mode := range []string{"only", "on"} {
+		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), "GODEBUG=fips140="+mode)
+		if output, err := child.CombinedOutput(); err != nil {
+			t.Errorf("%s: %v\n%s", mode, err, output)
+		}
 	}
 }
