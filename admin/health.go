@@ -26,7 +26,7 @@ func (h *handler) setHealth(ctx context.Context, body *healthRequest) (any, erro
 	case h.Agent != nil:
 		return h.runOnLoop(ctx, func() error { return h.Agent.SetHealth(*body.Health) })
 	}
-	return h.runOnLoop(ctx, func() error { return h.machine().SetOperatorHealth(nodecore.WholeMember, *body.Health) })
+	return h.runOnLoop(ctx, func() error { return h.machine().OverrideHealth(*body.Health) })
 }
 
 // setServiceHealth refuses an unknown service, because a mistyped drain or its end would seem to have worked.
@@ -51,7 +51,8 @@ func (h *handler) machine() *nodecore.Machine {
 }
 
 // SetHealth reports the health of the node's application. HealthUnhealthy drains the node: it stays a member, and other
-// services should not use it. The node publishes the worse of this value and that of Node.SetHealth or an agent's checks.
+// services should not use it. Neither Node.SetHealth nor an agent's checks end the drain, and afterwards their health
+// applies again. Without a drain, HealthHealthy and HealthUnreported replace the last value of Node.SetHealth.
 func (c *Client) SetHealth(ctx context.Context, reported hearsay.Health) error {
 	return c.post(ctx, "/v1/health", healthRequest{Health: &reported}, nil)
 }

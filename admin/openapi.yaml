@@ -127,7 +127,7 @@ paths:
     post:
       operationId: setHealth
       summary: Report the health of the member, or of one service
-      description: The member shows the worse of this value and that of its health checks or Go application.
+      description: The member shows the worse of this value and its health checks. A Go application does not undo a drain either.
       x-read-only: false
       x-errors: [observer, ended, refused, timeout, not_saved]
       requestBody:

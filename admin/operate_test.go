@@ -191,6 +191,14 @@ func TestApplicationDoesNotUndoADrain(t *testing.T) {
 				t.Errorf("after %v: %+v, %v", health, m, err)
 			}
 		}
+		if err := errors.Join(client.SetHealth(ctx, hearsay.HealthUnhealthy), node.SetHealth(hearsay.HealthDegraded)); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []hearsay.Health{hearsay.HealthDegraded, hearsay.HealthHealthy} { // ends the drain, then overrides
+			if err := client.SetHealth(ctx, hearsay.HealthHealthy); err != nil || hearsay.Health(node.Metadata().Own().Health) != want {
+				t.Errorf("the health is %v, want %v: %v", node.Metadata().Own().Health, want, err)
+			}
+		}
 	})
 }
 

@@ -238,9 +238,27 @@ const maxUnwitnessedPorts = 2
 // lastGoodMembers returns the members that View.LastGood shows differently from a stale view, sorted by ID.
 func (a *assessor) lastGoodMembers() []viewMember {
 	members := a.outage.members()
-	if a.doubt != doubtCutOff {
-		return members
+	if a.doubt == doubtCutOff {
+		members = a.withUnwitnessedPorts(members)
 	}
+	if self, ok := a.selfAsLive(); ok {
+		members = append(members, self)
+	}
+	slices.SortFunc(members, func(x, y viewMember) int { return strings.Compare(x.ID(), y.ID()) })
+	return members
+}
+
+// selfAsLive returns this node as a live member, if its view shows it as dead because others do not hear it. It knows
+// better than of any other member that its services run.
+func (a *assessor) selfAsLive() (self viewMember, ok bool) {
+	if a.stage != stageUp || a.view.status(a.cfg.ID) != StatusDead {
+		return viewMember{}, false
+	}
+	return newViewMember(a.table, a.table.Self(), StatusUp), true
+}
+
+// withUnwitnessedPorts adds the members with a closed port, and disregards those ports if they are too many.
+func (a *assessor) withUnwitnessedPorts(members []viewMember) []viewMember {
 	for m := range a.view.live.All() {
 		if m.isUnreachable {
 			members = append(members, m)
@@ -251,7 +269,6 @@ func (a *assessor) lastGoodMembers() []viewMember {
 			members[i] = m.unreachableIf(false)
 		}
 	}
-	slices.SortFunc(members, func(x, y viewMember) int { return strings.Compare(x.ID(), y.ID()) })
 	return members
 }
 

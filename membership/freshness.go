@@ -41,8 +41,8 @@ func (f *Freshness) UnmarshalText(text []byte) error {
 
 // LastGood returns the view by which to route requests. That is v itself, unless v is stale. The members that have fallen
 // silent are then as they were when last live, because they may have lost only their gossip with this node. For the same
-// reason, a node that nobody answers disregards Member.Unreachable if it applies to more than two members. All other
-// members, and the exported fields, are as in v.
+// reason, a node that nobody answers disregards Member.Unreachable if it applies to more than two members. The node
+// itself is live, even if the others have declared it dead. All other members, and the exported fields, are as in v.
 //
 // The JSON of a view does not have these members, so a view that was read from it returns itself.
 func (v *View) LastGood() *View {

@@ -33,7 +33,14 @@ func tableIn(view *hearsay.View, node hearsay.AnyNode, config Config, stateOf st
 			return accept(c)
 		}
 	}
-	s := &Shards{node: nodeWithView{node, view}, config: config, stateOf: stateOf}
+	self, _ := node.View().Get(view.Self)
+	stateOfOwner := func(m hearsay.Member) *hearsayv1.PlacementState {
+		if m.ID == self.ID && self.Status == hearsay.StatusDead {
+			return nil // the node knows that others have taken its shards
+		}
+		return stateOf(m)
+	}
+	s := &Shards{node: nodeWithView{node, view}, config: config, stateOf: stateOfOwner}
 	return newTable(config.Shards, config.Copies, s.readAll(), nil)
 }
 

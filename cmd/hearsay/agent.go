@@ -54,7 +54,7 @@ The exit code is the same whether the agent is stopped by "hearsay leave" or by 
   hearsay agent -join seed-1.example.com -key /etc/hearsay/keys
   hearsay agent -config node.yaml -kv -data-dir /var/lib/hearsay
   hearsay agent -config node.yaml -expect 3 -data-dir /var/lib/hearsay
-  hearsay agent -set services=http=8080 -health-check web=http://127.0.0.1:8080/health
+  hearsay agent -set services=web=8080 -health-check nginx@web=http://127.0.0.1:8080/health
   hearsay agent -config node.yaml -check -strict
   hearsay agent -config node.yaml -metrics :9746 -web 127.0.0.1:9747`,
 		PreRun: func(c *cobra.Command, _ []string) { a.Warnings = repeatedFlags(c.Flags()) },

@@ -80,6 +80,9 @@ func TestOneOfAHundredServicesFails(t *testing.T) {
 		requireAll(t, h.mustRun(t, "status", "-metrics"), `service="db"} 1`, `kind="service_unavailable"} 1`)
 		_, out, _ := h.invoke(t, "doctor")
 		requireAll(t, out, "no available member offers the services db, replica", "the check postgres fails, so the services db, replica are unhealthy")
+		if strings.Contains(out, "drain") {
+			t.Errorf("nothing is drained:\n%s", out)
+		}
 	})
 }
 
@@ -105,14 +108,22 @@ func TestRestartKeepsRenewalsAndReportsDrains(t *testing.T) {
 		h.pasteRemedy(t, "the check job is still pending, so the service web is unhealthy", "renew")
 		h.mustRun(t, "doctor")
 		for _, drain := range [][]string{{"health", "unhealthy"}, {"health", "unhealthy", "-service", "web"}, {"health", "unhealthy", "-service", "db"}} {
-			for _, problem := range []string{"still drained from before its restart", "no available member offers"} {
-				h.mustRun(t, drain...)
-				a.kill(t)
-				start()
-				h.pasteRemedy(t, problem, "health")
-				h.mustRun(t, "doctor")
-			}
+			h.mustRun(t, drain...)
+			h.pasteRemedy(t, "no other member offers", "health")
+			h.mustRun(t, "doctor")
+			h.mustRun(t, drain...)
+			a.kill(t)
+			start()
+			h.pasteRemedy(t, "still drained from before its restart", "health")
+			h.mustRun(t, "doctor")
 		}
+		h.mustRun(t, "health", "unhealthy", "-service", "web", "-service", "db")
+		h.pasteRemedy(t, "no other member offers", "health")
+		h.mustRun(t, "doctor")
+		h.mustRun(t, "health", "unhealthy", "-service", "db")
+		h.mustRun(t, "service", "unset", "db")
+		h.mustRun(t, "service", "set", "db=82")
+		h.mustRun(t, "doctor")
 		h.mustRun(t, "renew", "job", "-warn", "-output", "slow")
 		a.kill(t)
 		start()
@@ -157,5 +168,23 @@ func TestHeadersOfChecksAreNotPrinted(t *testing.T) {
 				t.Errorf("%s: exit code %d: %s%s", headers, code, out, errs)
 			}
 		}
+	})
+}
+
+func TestLikelyMistakesInChecksAreWarnings(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		for checks, want := range map[string]string{
+			"web=tcp://80": "write web@web= instead of web=", "web@web=tcp://80": "",
+			"a=http://127.0.0.1/h,b=tcp://80": "looks like several", `["a=http://127.0.0.1/h?x=1,y=2", "b=tcp://80"]`: "",
+		} {
+			flags := []string{"-check", "-strict", "-set", "services=web=80,db=81", "-set", "agent.checks=" + checks}
+			if code, _, errs := h.invoke(t, agentArgs(t, "a", anyPort, flags)...); (code == exitDone) != (want == "") || !strings.Contains(errs, want) {
+				t.Errorf("%s: exit code %d: %s", checks, code, errs)
+			}
+		}
+		a := h.startAgent(t, "a", "-set", "services=web=80,db=81", "-health-check", "web=ttl:1s")
+		time.Sleep(2 * time.Second)
+		_, out, _ := h.invoke(t, "doctor", "-admin", a.address)
+		requireAll(t, out, "write web@web= instead of web=")
 	})
 }

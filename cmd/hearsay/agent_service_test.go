@@ -43,7 +43,7 @@ func TestAgentIsAvailableWhileItsChecksPass(t *testing.T) {
 				t.Errorf("a shows %+v", m)
 			}
 		}
-		requireAll(t, h.mustRun(t, "health", "healthy"), "health is healthy once the check job passes, which is pending")
+		requireAll(t, h.mustRun(t, "health", "healthy"), "health is set to healthy, but the check job is still pending")
 		requireAvailable(false)
 		h.mustRun(t, "renew", "job", "-output", "3 jobs")
 		time.Sleep(time.Second)

@@ -20,8 +20,8 @@ func healthCommand(h host) *cobra.Command {
 		Short: "Set a node's health, for example to drain it",
 		Long: `Publishes the health of a node's application to all members. Setting it to unhealthy drains the
 node: it remains a member, but is not listed as available for work. With -service, only that service
-is affected. The node publishes this value, or that of its health checks or Go application if that
-is worse.
+is affected. An agent publishes this value or the result of its checks, whichever is worse. A Go
+application does not undo a drain either.
 ` + afterRestart,
 		Example:   "  hearsay health unhealthy\n  hearsay health unhealthy -service web",
 		ValidArgs: []string{"unreported", "healthy", "degraded", "unhealthy"},
@@ -33,8 +33,12 @@ is worse.
 		if err := setHealth(ctx, node, services, health); err != nil {
 			return err
 		}
-		text := "health" + choose(len(services) > 0, " of "+words(services), "") + " is " + health.String()
-		return awaitAllMembers(ctx, node, stdout, text+healthObstacle(ctx, node, services, health))
+		subject := "health" + choose(len(services) > 0, " of "+words(services), "")
+		text := subject + " is " + health.String()
+		if obstacle := healthObstacle(ctx, node, services, health); obstacle != "" {
+			text = fmt.Sprintf("%s is set to %v, but %s", subject, health, obstacle)
+		}
+		return awaitAllMembers(ctx, node, stdout, text)
 	})
 	c.Flags().StringArrayVar(&services, "service", nil, "set the health of the service with this `name` only (repeatable)")
 	return c
@@ -61,7 +65,7 @@ func healthObstacle(ctx context.Context, node *admin.Client, services []string, 
 	for _, c := range all {
 		applies := c.Services == nil || slices.ContainsFunc(*c.Services, func(name string) bool { return slices.Contains(services, name) })
 		if applies && c.State != checks.Passing && (c.State != checks.Warning || health != hearsay.HealthDegraded) {
-			return fmt.Sprintf(" once the check %s passes, which is %s", word(c.Name), word(c.State))
+			return fmt.Sprintf("the check %s is still %s", word(c.Name), word(c.State))
 		}
 	}
 	status, err := node.Status(ctx)
@@ -73,7 +77,7 @@ func healthObstacle(ctx context.Context, node *admin.Client, services []string, 
 	case err != nil || own.Health <= max(health, hearsay.HealthHealthy):
 		return ""
 	case len(services) > 0:
-		return fmt.Sprintf(", but the member is %v", own.Health)
+		return fmt.Sprintf("the member is %v", own.Health)
 	}
-	return fmt.Sprintf(" once the application no longer reports %v", own.Health)
+	return fmt.Sprintf("the application reports %v", own.Health)
 }

@@ -43,7 +43,7 @@ func (p *servicePart) prepare(c *agentConfig) (err error) {
 	}
 	p.first = p.withReported(checks.FirstHealth(p.checks, p.publisher.Renewals()))
 	c.node.Health, c.node.ServiceHealth = p.first.Split()
-	p.warnOfUnknownServices(c)
+	checks.LogLikelyMistakes(c.log, c.agent.Service.Checks, p.publisher.Services())
 	return nil
 }
 
@@ -53,22 +53,6 @@ func (p *servicePart) withReported(health publishing.Health) publishing.Health {
 		health.Worsen(subject, reported)
 	}
 	return health
-}
-
-// unknownServices returns the services that checks name, and that the node does not have.
-func (p *servicePart) unknownServices(c *agentConfig) (names []string) {
-	for _, check := range c.agent.Service.Checks {
-		names = append(names, check.Services...)
-	}
-	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), p.publisher.HasService)
-}
-
-// warnOfUnknownServices returns no error, because a service may register itself later.
-func (p *servicePart) warnOfUnknownServices(c *agentConfig) {
-	if names := p.unknownServices(c); len(names) > 0 {
-		c.log.Warn(checksKey+" names services that the agent does not have: correct the names, or add the services", "services", names)
-	}
 }
 
 func checksOf(c *agentConfig) ([]checks.Check, error) {
@@ -128,13 +112,13 @@ func (p *servicePart) reload(c *agentConfig) (apply func(), err error) {
 
 // publish gives the publisher the values of a new configuration. A new service waits for the first result of its checks.
 func (p *servicePart) publish(c *agentConfig) (notSaved, err error) {
-	p.monitor.Withhold(p.unknownServices(c))
+	p.monitor.Withhold(checks.UnknownServices(c.agent.Service.Checks, p.publisher.Services()))
 	err = p.publisher.Reload(c.node)
 	if failure, ok := errors.AsType[*admin.Error](err); err != nil && (!ok || failure.Code != admin.CodeNotSaved) {
 		p.monitor.Withhold(nil)
 		return nil, err
 	}
-	p.warnOfUnknownServices(c)
+	checks.LogLikelyMistakes(c.log, c.agent.Service.Checks, p.publisher.Services())
 	return err, nil
 }
 

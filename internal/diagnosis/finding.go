@@ -56,6 +56,8 @@ const (
 
 	ServiceUnavailable = "service_unavailable"
 	ServicesHidden     = "services_hidden"
+	Drained            = "drained"
+	StillDrained       = "still_drained" // the agent reports it
 )
 
 // LocalKinds are the kinds that Find returns, and Kinds all of them.
@@ -63,7 +65,7 @@ var (
 	LocalKinds = []string{
 		NotJoined, Alone, CutOff, Split, ViewNotCurrent, NoMajority, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
 		Paused, Overloaded, Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
-		NoAnswer, Excluded, PacketLoss, TooFar, SchemaDiffers, FallbackRoute, ServiceUnavailable, ServicesHidden,
+		NoAnswer, Excluded, PacketLoss, TooFar, SchemaDiffers, FallbackRoute, ServiceUnavailable, Drained, ServicesHidden,
 	}
 	Kinds = slices.Concat(LocalKinds, []string{Clock, SettingsDiffer, Incomplete})
 )
@@ -136,6 +138,7 @@ func (f Finding) cause() string {
 // causes has for each symptom the kinds that explain it on the same node.
 var causes = map[string][]string{
 	Dead:        {Unreachable, SharedAddress, Returning, refused},
+	Drained:     {StillDrained},
 	Unreachable: {SharedAddress, refused},
 	Returning:   {SharedAddress, refused},
 	Suspect:     {Paused, Overloaded, SharedAddress, Unreachable, PacketLoss, refused},

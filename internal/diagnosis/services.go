@@ -62,17 +62,30 @@ func (f *Facts) findUnavailableServices(l *findings) {
 	}
 	for _, names := range byMembers { // tidy sorts them
 		l.add(ServiceUnavailable, "no available member offers "+serviceNames(names),
-			`start one of these members, or repair what "hearsay checks" shows there; to end a drain, run there: hearsay health unreported`+
-				f.serviceFlag(lacking[names[0]][0], names[0]), lacking[names[0]]...)
+			`start or repair one of these members; "hearsay status" there shows the cause`, lacking[names[0]]...)
 	}
+	f.findDrains(l, lacking)
 }
 
-// serviceFlag returns the flag that ends the drain of a service, unless the whole member is unavailable.
-func (f *Facts) serviceFlag(id, service string) string {
-	if m, _ := f.View.Get(id); m.Available() {
-		return " -service " + Argument(service)
+// findDrains names the drains of this node that keep a service unavailable. Other members cannot tell them from failures.
+func (f *Facts) findDrains(l *findings, lacking map[string][]string) {
+	const remedy = "to end the drain, run on its host: hearsay health unreported"
+	var drained []string
+	isNeeded, flags := false, ""
+	for _, name := range slices.Sorted(maps.Keys(lacking)) {
+		if !slices.Contains(lacking[name], f.View.Self) {
+			continue
+		}
+		if isNeeded = true; f.DrainedServices[name] {
+			drained, flags = append(drained, name), flags+" -service "+Argument(name)
+		}
 	}
-	return ""
+	if isNeeded && f.IsDrained {
+		l.add(Drained, "is drained, and has a service that no other member offers", remedy, f.View.Self)
+	}
+	if len(drained) > 0 {
+		l.add(Drained, "is drained for "+serviceNames(drained)+", which no other member offers", remedy+flags, f.View.Self)
+	}
 }
 
 // OfHiddenServices returns the finding for a node with services that a member of an earlier release cannot see.

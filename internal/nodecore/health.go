@@ -49,6 +49,29 @@ func (m *Machine) SetOperatorHealth(service string, health membership.Health) er
 	return m.changeHealth(service, func(s *healthSources) { s.operator = validHealth(health) })
 }
 
+// OverrideHealth is SetOperatorHealth for a member without an agent. A good health that ends no drain replaces that of the
+// application, as in all releases: a program can start unhealthy, and wait for an operator.
+func (m *Machine) OverrideHealth(health membership.Health) error {
+	return m.changeHealth(WholeMember, func(s *healthSources) {
+		if max(health, s.operator) <= membership.HealthHealthy {
+			*s = healthSources{application: health}
+		} else {
+			s.operator = validHealth(health)
+		}
+	})
+}
+
+// drains returns what an operator has made unhealthy.
+func (m *Machine) drains() (member bool, services map[string]bool) {
+	services = make(map[string]bool)
+	for name, sources := range m.health {
+		if name != WholeMember && sources.operator == membership.HealthUnhealthy {
+			services[name] = true
+		}
+	}
+	return m.health[WholeMember].operator == membership.HealthUnhealthy, services
+}
+
 func (m *Machine) changeHealth(service string, edit func(*healthSources)) error {
 	return m.driver.Do(context.Background(), func(now membership.Instant) error {
 		sources := m.healthSourcesOf(service)

@@ -40,17 +40,17 @@ func (m *Monitor) report(notPublished error) {
 		}
 	}
 	for _, state := range []string{Failing, Warning, Pending} {
-		report.Findings = append(report.Findings, findingsOf(byState[state])...)
+		report.Findings = append(report.Findings, m.findingsOf(byState[state])...)
 	}
 	m.cfg.Node.Report(Library, report)
 }
 
 // findingsOf returns the findings for checks that are in the same state.
-func findingsOf(checks []*watched) (findings []hearsay.Finding) {
+func (m *Monitor) findingsOf(checks []*watched) (findings []hearsay.Finding) {
 	var others []string
 	for _, w := range checks {
 		if len(findings) < maxFindingsOfState {
-			findings = append(findings, w.finding())
+			findings = append(findings, w.finding(m.offeredServices()))
 		} else {
 			others = append(others, w.Name)
 		}
@@ -64,13 +64,16 @@ func findingsOf(checks []*watched) (findings []hearsay.Finding) {
 	return findings
 }
 
-func (w *watched) finding() hearsay.Finding {
+func (w *watched) finding(services []string) hearsay.Finding {
 	const wholeOutput = `; "hearsay checks" on its host has the whole output`
 	switch w.result {
 	case hearsay.HealthUnhealthy:
 		remedy := "start or repair the service"
 		if strings.HasPrefix(w.output, errCertificate.Error()) {
 			remedy = "set tls_server_name or ca_file in the check, or replace the certificate"
+		}
+		if seemsMeantForOneOf(w.Check.Check, services) {
+			remedy += "; " + narrowing(w.Check.Check)
 		}
 		return hearsay.Finding{
 			Kind: "check_failing", Problem: fmt.Sprintf("the check %s fails, so %s unhealthy: %.160s", w.Name, w.subjectsAre(), w.output),

@@ -113,11 +113,26 @@ func (p *Publisher) restoreHealth() error {
 	return nil
 }
 
+// forgetHealthOfRemoved ends the drain of each service that is gone. Nothing would show it, until it hit a new one of that name.
+func (p *Publisher) forgetHealthOfRemoved(next values) error {
+	for name := range p.state.Published.Services {
+		if has(next.Services, name) {
+			continue
+		}
+		if err := p.publishHealth(name, hearsay.HealthUnreported); err != nil {
+			return err
+		}
+		delete(p.state.ServiceHealth, name)
+		delete(p.restored, name)
+	}
+	return nil
+}
+
 // drainFindings names the drains from before the restart. A stop hook may have made them, which nothing undoes.
 func (p *Publisher) drainFindings() (findings []hearsay.Finding) {
 	for _, subject := range slices.Sorted(maps.Keys(p.restored)) {
 		f := hearsay.Finding{
-			Kind: "still_drained", Problem: "is still drained from before its restart",
+			Kind: diagnosis.StillDrained, Problem: "is still drained from before its restart",
 			Remedy: "if a stop hook such as preStop drains it, remove that, because the agent drains by itself; " +
 				"to end the drain, run on its host: hearsay health unreported",
 		}
@@ -125,7 +140,7 @@ func (p *Publisher) drainFindings() (findings []hearsay.Finding) {
 			f.Problem = "its service " + subject + " " + f.Problem
 			f.Remedy += " -service " + diagnosis.Argument(subject)
 		}
-		if p.restored[subject] == hearsay.HealthUnhealthy && (subject == Member || has(p.state.Published.Services, subject)) {
+		if p.restored[subject] == hearsay.HealthUnhealthy {
 			findings = append(findings, f)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -60,17 +61,18 @@ func Open(path string, cfg *hearsay.Config, log *slog.Logger) (*Publisher, error
 		return nil, fmt.Errorf("the changes in %s do not fit the configuration: edit one of them, or move the file away: %w", path, err)
 	}
 	p.adopt(configured, v)
+	maps.DeleteFunc(p.state.ServiceHealth, func(name string, _ hearsay.Health) bool { return !has(v.Services, name) })
 	if p.state.Health != hearsay.HealthUnreported {
 		log.Info("the health from before the restart stays; to clear it, run \"hearsay health unreported\"", "health", p.state.Health, "file", path)
 	}
 	return p, nil
 }
 
-// HasService reports whether the node has a service, whatever its health.
-func (p *Publisher) HasService(name string) bool {
+// Services returns the sorted names of the node's services, whatever their health.
+func (p *Publisher) Services() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return has(p.state.Published.Services, name)
+	return slices.Sorted(maps.Keys(p.state.Published.Services))
 }
 
 // Start connects the node that has started with the configuration of Open, and writes the file. It fails if another agent has
@@ -164,7 +166,7 @@ func (p *Publisher) publish(next values) error {
 	if err != nil {
 		return errors.Join(err, p.node.UpdateServices(serviceChanges(next, last)))
 	}
-	return nil
+	return p.forgetHealthOfRemoved(next)
 }
 
 func serviceChanges(from, to values) map[string]string {

@@ -32,8 +32,8 @@ func serviceSettings(a *Agent) []config.Setting {
 		config.Records("agent.checks", &a.Service.Checks,
 			config.RecordForm[Check]{Fields: checkFields, Short: shortCheck, Check: completeCheck},
 			"Health checks, each with exactly one of `http`, `tcp`, `program` and `ttl`. A check's `services`, or else the member, are "+
-				"unhealthy until it has passed, and whenever it fails. Short forms: `web=http://127.0.0.1:8080/health`, `db=tcp://127.0.0.1:5432`, "+
-				"`job=ttl:30s`, `disk=./check-disk`, and with services `nginx@web+api=tcp://80`. Flag: `-health-check`."),
+				"unhealthy until it has passed, and whenever it fails. Short forms: `nginx@web+api=http://127.0.0.1:8080/health`, `postgres@db=tcp://127.0.0.1:5432`, "+
+				"and for the whole member `job=ttl:30s`, `disk=./check-disk`. Flag: `-health-check`."),
 		config.File("agent.changes_file", &a.Service.ChangesFile,
 			"File that persists run-time changes to services, labels, roles, version and health, and TTL renewals, across restarts. May contain "+
 				"`{node_id}`. Flag: `-changes-file`.").WithDefault("`changes.json` in `data_dir`, if that is set"),

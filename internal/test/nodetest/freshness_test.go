@@ -111,9 +111,16 @@ func TestSimulatedLossOfOneDirectionKeepsTheRoster(t *testing.T) {
 		for range 300 {
 			succeed(t, c.Run(time.Second))
 			for _, other := range c.Nodes() {
-				if roster := c.rosters[n]; other != n && !(roster.Stale() && routesTo(roster, other.ID())) {
+				if roster := c.rosters[n]; !(roster.Stale() && routesTo(roster, other.ID())) {
 					t.Fatalf("at %v, the roster has %d members, with the %v %v", c.Now(), roster.Len(), n.View().Freshness, n.View())
 				}
+			}
+		}
+		for _, health := range []hearsay.Health{hearsay.HealthUnhealthy, hearsay.HealthHealthy} {
+			succeed(t, n.SetHealth(health))
+			succeed(t, c.Run(time.Second))
+			if self, _ := c.rosters[n].Get(n.ID()); self.Health != health {
+				t.Fatalf("its own roster has %+v, want %v", self, health)
 			}
 		}
 	})

@@ -225,6 +225,7 @@ var suites = []suite{
 		{"late whole responses yield", "internal/calls/wholeresponse.go", "func (o *outlet) isHopeless(", "return false", "TestResponseThatWouldBeLateYieldsItsPlace"},
 	}},
 	{"internal/test/nodetest", []mechanism{
+		{"the node in its last good view", "membership/assessor.go", "func (a *assessor) selfAsLive(", "return viewMember{}, false", "TestSimulatedLossOfOneDirectionKeepsTheRoster"},
 		{"dial after a stateless reset", "transport/internal/mesh/silence.go", "func (m *Mesh) resumeAfterReset(", "return", "TestMemberIsBackSoonAfterAShortOutage"},
 		{"shards of unreachable members", "placement/internal/inside/eligible.go", "func IsEligible(", "return m.Available()", "TestKilledMemberKeepsItsShardsUntilItIsDead"},
 		{"closed ports in the event stream", "internal/operate/changes/change.go", "func (n *Net) kindsBetween(", "n.reportsUnreachable = false", "TestEventStreamReportsAClosedPortBeforeTheDeath"},
