@@ -14,7 +14,8 @@ func TestReloadRefusesWhatWouldStopTheNextStart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		taken, err := h.listenPublic(t.Context(), "tcp", "127.0.0.1:7001")
+		const takenAddress = "127.0.0.1:7001" // in the memory of the host
+		taken, err := h.listenPublic(t.Context(), "tcp", takenAddress)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,10 +34,7 @@ func root(t *testing.T) string {
 }
 
 func TestModuleFollowsEveryRule(t *testing.T) {
-	m, err := Load(os.DirFS(root(t)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	m := thisModule(t)
 	if len(m.Packages) < 8 {
 		t.Fatalf("found only %d packages", len(m.Packages))
 	}
@@ -69,7 +66,7 @@ func follow(t *testing.T, m *Module, rules []Rule) {
 }
 
 // linked lists the modules that programs may contain if they import a package, besides
-// the standard library and this module. Unlike importRules it covers indirect imports.
+// the standard library and this module. Unlike Links it covers what other modules import.
 var linked = []struct {
 	packages []string
 	modules  []string

@@ -2,28 +2,12 @@ package archtest
 
 import (
 	"go/ast"
-	"path"
 	"slices"
 	"strings"
 )
 
 // deterministic lists the packages with output that depends only on their input.
 var deterministic = []string{"membership", "internal/calls", "internal/records", "internal/suspicion", "state", "sim"}
-
-// clockless lists the packages that may not read a clock, and their files that may.
-var clockless = map[string][]string{
-	"membership":        nil,
-	"internal/calls":    nil,
-	"state":             nil,
-	"sim":               nil,
-	"internal/nodecore": nil,
-	"placement":         nil,
-	"placement/sharded": nil,
-	// drive.go runs a simulated network in real time.
-	"transport/memory": {"drive.go"},
-	"eventstream":      nil,
-	"wire":             nil,
-}
 
 // ambient lists packages that perform I/O, synchronize goroutines or differ from run to
 // run. Deterministic packages may not import them.
@@ -35,9 +19,6 @@ var ambient = []string{
 // hosts lists the deterministic packages that run services. They may name what the methods of hearsay.AnyNode take and
 // return: contexts, loggers and the type of a channel.
 var hosts = []string{"sim"}
-
-// clock lists the functions of package time that read the clock or wait.
-var clock = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTicker", "NewTimer"}
 
 // randomness lists the names of math/rand/v2 that use a source of the caller. All other
 // functions of the package use a global source.
@@ -63,16 +44,6 @@ func Determinism(m *Pass) {
 					m.report(f, node, "%s is deterministic and may not use goroutines and channels", f.Dir)
 				}
 			}
-		}
-	}
-}
-
-// Clocks checks that packages that receive the time as an argument do not read a clock.
-func Clocks(m *Pass) {
-	for _, f := range m.files(isProgram) {
-		if excepted, listed := clockless[f.Dir]; listed && !slices.Contains(excepted, path.Base(f.Name)) {
-			uses(m, f, "time", func(name string) bool { return !slices.Contains(clock, name) },
-				"use the time that the caller passes")
 		}
 	}
 }

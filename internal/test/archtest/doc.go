@@ -6,6 +6,6 @@
 // runs every rule on this module. Another runs each rule on a small module with a
 // violation, which proves that the rule can fail.
 //
-// To add a package to the module, add a row to the table in imports.go. The row lists
-// the imports and the reason for the limit.
+// layers.go says which packages may import each other, dependencies.go which may use other
+// modules, and clocks.go which may use the real clock.
 package archtest

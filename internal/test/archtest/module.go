@@ -194,6 +194,19 @@ func (f *File) local(importPath string) (string, bool) {
 	return "", false
 }
 
+// importOf returns the import of a folder of this module, and false if the file has none.
+func (f *File) importOf(dir string) (imported, bool) {
+	for _, i := range f.imports {
+		if folder, isOwn := own(i.path); isOwn && folder == dir {
+			return i, true
+		}
+	}
+	return imported{}, false
+}
+
+// isIn reports whether a pattern names the file or its package.
+func (f *File) isIn(pattern string) bool { return pattern == f.Name || matches(pattern, f.Dir) }
+
 // own returns the folder of a package of this module, and the import path and false
 // for another module's package.
 func own(importPath string) (string, bool) {

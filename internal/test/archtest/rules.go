@@ -40,11 +40,14 @@ func (m *Pass) reportWhole(name, message string) {
 
 // Rules contains the rules for the structure of this module.
 var Rules = []Rule{
-	{"programs import only the packages in the table", Imports},
-	{"tests import only the libraries in the table", TestImports},
+	{"packages import only the layers below them", Layers},
+	{"only some packages import other modules", Dependencies},
+	{"only some packages link other modules", Links},
+	{"examples import only what users can", Examples},
+	{"only some tests import mocks and the generator", TestImports},
 	{"only packages that serve HTTP import net/http", HTTP},
 	{"deterministic packages have no side effects", Determinism},
-	{"packages that receive the time read no clock", Clocks},
+	{"the real clock needs a reason", Clocks},
 	{"init sets no variable of another package", NoBackDoors},
 	{"randomness comes from a seed", Randomness},
 	{"packages have a package comment", PackageDocs},

@@ -1,7 +1,6 @@
 package archtest
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -22,10 +21,13 @@ func module(t *testing.T, sources map[string]string) *Module {
 	return m
 }
 
+// raftUser is a file without a problem, through which a case can link another module.
+const raftUser = "// Package quorum votes.\npackage quorum\nimport _ \"go.etcd.io/raft/v3\""
+
 func TestEveryRuleCanFail(t *testing.T) {
 	covered := make(map[string]bool)
 	for _, test := range cases {
-		bad := module(t, map[string]string{test.file: test.bad})
+		bad := module(t, map[string]string{test.file: test.bad, "quorum/raft.go": raftUser})
 		t.Run(test.name, func(t *testing.T) {
 			problems := bad.Problems(test.check)
 			if len(problems) != 1 || !strings.Contains(problems[0].String(), test.want) {
@@ -64,39 +66,5 @@ func TestLoadSkipsFilesThatTheGoCommandIgnores(t *testing.T) {
 	})
 	if len(m.Packages) != 1 || len(m.Packages[0].Files) != 1 || m.Packages[0].Dir != "a" {
 		t.Errorf("found %v", m.Packages)
-	}
-}
-
-func TestMostSpecificRowApplies(t *testing.T) {
-	table := []importRule{{from: "a/...", because: "tree"}, {from: "a/b", because: "leaf"}, {from: "a/b/c/...", because: "subtree"}}
-	for dir, want := range map[string]string{"a": "tree", "a/x": "tree", "a/b": "leaf", "a/b/c": "subtree", "a/b/c/d": "subtree", "a/b/x": "tree", "ab": ""} {
-		if row, _ := rowFor(table, dir); row.because != want {
-			t.Errorf("%s: row %q, want %q", dir, row.because, want)
-		}
-	}
-}
-
-// A module that is no longer imported leaves the table, so that a new import of it
-// needs a reason again.
-func TestTableHasNoUnusedModules(t *testing.T) {
-	m, err := Load(os.DirFS(root(t)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	imports := make(map[string][]imported) // by row
-	for _, p := range m.Packages {
-		row, _ := rowFor(importRules, p.Dir)
-		for _, f := range p.Files {
-			if !f.Test {
-				imports[row.from] = append(imports[row.from], f.imports...)
-			}
-		}
-	}
-	for _, row := range importRules {
-		for _, pattern := range row.third {
-			if !slices.ContainsFunc(imports[row.from], func(i imported) bool { return matches(pattern, i.path) }) {
-				t.Errorf("%s does not import %s: remove it from the row", row.from, pattern)
-			}
-		}
 	}
 }

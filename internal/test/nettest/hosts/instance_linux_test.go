@@ -20,6 +20,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
+// serviceAddress is that of the manifests. It is free, because each host has its own network.
+const serviceAddress = ":8080"
+
 // instance is a workload on a host: a pod, or a service of systemd.
 type instance struct {
 	workload
@@ -63,7 +66,7 @@ func (i *instance) start() {
 	if !slices.Contains(i.temporary, "/run/hearsay") { // where the test looks for the socket
 		i.must(os.Symlink(fmt.Sprint("../tmp/hearsay-", i.user), inHost("run/hearsay")))
 	}
-	command := i.confined(i.command...)
+	command := i.confined(i.argv...)
 	if i.isProcess1 {
 		command.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
 	}
@@ -104,7 +107,7 @@ func (i *instance) startService() {
 	routes.HandleFunc("POST /flush", func(http.ResponseWriter, *http.Request) { i.flushes.Add(1) })
 	server := &http.Server{Handler: routes}
 	i.must(i.host.inNetwork(func() error {
-		listener, err := net.Listen("tcp4", ":8080")
+		listener, err := net.Listen("tcp4", serviceAddress)
 		if err == nil {
 			go func() { _ = server.Serve(listener) }()
 		}

@@ -54,12 +54,13 @@ func (r *rollout) fill() {
 func (r *rollout) load() (stop func()) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var clients sync.WaitGroup
-	for _, i := range r.instances {
-		for _, request := range []func(*instance) error{r.write, r.read, r.resolve} {
+	for host, i := range r.instances {
+		for kind, request := range []func(*instance, *rand.Rand) error{r.write, r.read, r.resolve} {
+			random := rand.New(rand.NewPCG(testenv.Seed(uint64(host)), uint64(kind)))
 			clients.Go(func() {
 				for ; ctx.Err() == nil && !r.t.Failed(); <-time.After(50 * time.Millisecond) {
 					before := i.restarts.Load()
-					if err := request(i); err != nil && i.isSteadySince(before) {
+					if err := request(i, random); err != nil && i.isSteadySince(before) {
 						r.t.Errorf("%s is not restarting, but a request fails: %v\n%s", i.host.name, err, i.agent.Load().lastLines())
 					}
 				}
@@ -84,9 +85,9 @@ func (r *rollout) awaitLoad() {
 }
 
 // write waits for no other member, because a stop hands over what the agent has accepted.
-func (r *rollout) write(i *instance) error {
+func (r *rollout) write(i *instance, random *rand.Rand) error {
 	// Each agent has keys of its own. Concurrent writes of one key would both take room until the next one.
-	key := rand.N(r.keys/len(r.instances))*len(r.instances) + slices.Index(r.instances, i)
+	key := random.IntN(r.keys/len(r.instances))*len(r.instances) + slices.Index(r.instances, i)
 	err := i.agent.Load().admin.WriteKV(r.t.Context(), 0, 0, append(writesOf(key, 1), admin.KVAdd("writes", 1))...)
 	if _, isRefused := errors.AsType[*admin.Error](err); !isRefused && !errors.Is(err, fs.ErrNotExist) {
 		r.attempted.Add(1)
@@ -97,8 +98,8 @@ func (r *rollout) write(i *instance) error {
 	return err
 }
 
-func (r *rollout) read(i *instance) error {
-	key := rand.N(r.keys)
+func (r *rollout) read(i *instance, random *rand.Rand) error {
+	key := random.IntN(r.keys)
 	entry, err := i.agent.Load().admin.GetKV(r.t.Context(), strconv.Itoa(key))
 	if hasCode(err, admin.CodeUnknownKey) || err == nil && !bytes.Equal(entry.Value, valueOf(key)) {
 		r.t.Errorf("%s has %.20q, %v for the key %d", i.host.name, entry.Value, err, key)
@@ -110,7 +111,7 @@ func (r *rollout) read(i *instance) error {
 }
 
 // resolve wants each service in the answer that is not restarting, and none that has stopped.
-func (r *rollout) resolve(server *instance) error {
+func (r *rollout) resolve(server *instance, _ *rand.Rand) error {
 	if !server.hasDNS {
 		return nil
 	}

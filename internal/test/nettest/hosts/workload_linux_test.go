@@ -15,8 +15,8 @@ import (
 
 // workload is how Kubernetes or systemd runs an agent, according to a file in deploy/.
 type workload struct {
-	replicas         int
-	command, environ []string
+	replicas      int
+	argv, environ []string
 	// files are put into /etc/hearsay, beside the key.
 	files map[string]string
 	// lasting and temporary are the folders that the agent can write to. A restart empties the latter.
@@ -108,7 +108,7 @@ func workloadOfManifest(t *testing.T, file string) workload {
 			w.hasService, w.serviceLinger = true, max(time.Duration(c.Lifecycle.PreStop.Sleep.Seconds)*time.Second, 1)
 			continue
 		}
-		w.command = append([]string{documented(t, "deploy/Dockerfile", `ENTRYPOINT \["(.*)"\]`)}, c.Args...)
+		w.argv = append([]string{documented(t, "deploy/Dockerfile", `ENTRYPOINT \["(.*)"\]`)}, c.Args...)
 		w.preStop, w.hasDNS = c.Lifecycle.PreStop.Exec.Command, slices.Contains(c.Args, "-dns")
 		w.memory, w.isReadOnly = parseSize(t, c.Resources.Limits.Memory+"B"), c.SecurityContext.ReadOnlyRootFilesystem
 		w.restrict(!c.SecurityContext.AllowPrivilegeEscalation, slices.Contains(c.SecurityContext.Capabilities.Drop, "ALL"))
@@ -132,7 +132,7 @@ func workloadOfUnit(t *testing.T) workload {
 	setting := func(name string) string { return documented(t, "deploy/hearsay.service", `\n`+name+`=(.*)`) }
 	w := workload{
 		replicas: 3, user: 1000, hasService: true, hasDNS: true, grace: 90 * time.Second,
-		command: strings.Fields(setting("ExecStart")), preStop: strings.Fields(documented(t, "deploy/hearsay.service", `\nExecStop=(.*)|$`)),
+		argv: strings.Fields(setting("ExecStart")), preStop: strings.Fields(documented(t, "deploy/hearsay.service", `\nExecStop=(.*)|$`)),
 		lasting: []string{"/var/lib/" + setting("StateDirectory")}, temporary: []string{"/run/" + setting("RuntimeDirectory"), "/tmp"},
 		isReadOnly: setting("ProtectSystem") == "strict", memory: parseSize(t, setting("MemoryMax")+"iB"),
 		files: map[string]string{"seeds.yaml": documented(t, "docs/operate/systemd.md", `echo '(seeds: .*)'`)},

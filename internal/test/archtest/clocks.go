@@ -1,0 +1,55 @@
+package archtest
+
+import "slices"
+
+// clockUsers has the packages and files that may use the real clock, with the reasons. All others get the time from their
+// caller or their node, so that they also run in a simulation.
+var clockUsers = []struct {
+	because  string
+	patterns []string
+}{
+	{"they drive a real node", []string{".", "gossiper", "internal/legacy/node.go", "transport/memory/drive.go"}},
+	{"sockets and certificates have real deadlines", []string{
+		"transport/internal/...", "transport/quic/...", "transport/tcp", "transport/udp/...",
+	}},
+	{"they wait for real files", []string{"internal/logfile/file.go", "internal/logqueue", "internal/smallfile"}},
+	{"they serve the operators of a real node", []string{
+		"admin", "status", "internal/httpserver", "internal/livepage", "internal/operate/lending", "internal/operate/stopping",
+		"internal/typedstate",
+	}},
+	{"they are programs", []string{"cmd/hearsay", "examples/...", "internal/agent/...", "internal/tools/..."}},
+	{"they test real nodes and processes", []string{
+		"internal/test/...", "placement/sharded/shardedtest/history.go", "transport/transporttest",
+	}},
+}
+
+// clockFunctions has the functions that read the real clock or wait for it, by package.
+var clockFunctions = map[string][]string{
+	"time":    {"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTicker", "NewTimer"},
+	"context": {"WithTimeout", "WithTimeoutCause", "WithDeadline", "WithDeadlineCause"},
+}
+
+// Clocks checks that only clockUsers use the real clock.
+func Clocks(m *Pass) {
+	for _, f := range m.files(isProgram) {
+		if !mayUseClock(f) {
+			reportClocks(m, f)
+		}
+	}
+}
+
+func mayUseClock(f *File) bool {
+	for _, users := range clockUsers {
+		if slices.ContainsFunc(users.patterns, f.isIn) {
+			return true
+		}
+	}
+	return false
+}
+
+func reportClocks(m *Pass, f *File) {
+	for importPath, functions := range clockFunctions {
+		uses(m, f, importPath, func(name string) bool { return !slices.Contains(functions, name) },
+			"use the time of the caller or the node, or give a reason in internal/test/archtest/clocks.go")
+	}
+}

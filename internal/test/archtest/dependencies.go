@@ -1,0 +1,116 @@
+package archtest
+
+import (
+	"slices"
+	"strings"
+)
+
+// dependency is another module, with the folders that may use it. docs/dependencies.md has the reasons.
+type dependency struct {
+	module string
+	// importers may import it, and so may their tests.
+	importers []string
+	// linkers may import a package that contains it. The layers of programs always may.
+	linkers []string
+	// tests has further folders whose tests may import it.
+	tests        []string
+	isInAllTests bool
+}
+
+var dependencies = []dependency{
+	{module: "github.com/quic-go/quic-go", importers: []string{"transport/quic"},
+		linkers: []string{"config", "internal/config"}, tests: []string{"transport/quic/...", "internal/test/nettest/..."}},
+	{module: "golang.org/x/net", importers: []string{"transport/quic", "internal/agent/dns"}, linkers: []string{"config", "internal/config"}},
+	{module: "golang.org/x/sys", isInAllTests: true, linkers: []string{"transport/udp", "config", "internal/config"}, importers: []string{
+		"transport/internal/icmp", "transport/internal/sockaddr", "transport/quic", "transport/udp/internal/socket",
+		"internal/agent/...", "cmd/hearsay", "internal/tools/...",
+	}},
+	{module: "go.yaml.in/yaml/v3", importers: []string{"internal/config", "internal/test/openapi"}, linkers: []string{"config"},
+tests: []string{"admin", "internal/test/nettest/hosts"}},
+	{module: "go.etcd.io/raft/v3", importers: []string{"quorum", "quorum/internal/raftlog"}},
+	{module: "go.etcd.io/bbolt", importers: []string{"placement/sharded/diskstore"}},
+	{module: "google.golang.org/protobuf", isInAllTests: true, linkers: []string{"state/replica/replicatest"}, importers: []string{
+		"wire/internal/descriptor", "wire/wirejson", "wire/wiretest", "clusterstate/lawtest", "quorum", "quorum/internal/raftlog",
+		"internal/protoset", "internal/codegen", "internal/agent/messages", "cmd/...", "internal/test/testproto",
+	}},
+	{module: "github.com/bufbuild/protocompile", importers: []string{
+		"internal/protoset", "internal/codegen/...", "internal/agent/messages", "internal/test/testproto",
+	}},
+	{module: "github.com/dave/jennifer", importers: []string{"internal/codegen/..."}},
+	{module: "golang.org/x/mod", importers: []string{"internal/codegen", "internal/tools/..."}, isInAllTests: true},
+	{module: "golang.org/x/tools", importers: []string{"internal/tools/..."}, tests: []string{"internal/codegen/..."}},
+	{module: "github.com/miekg/dns", importers: []string{"internal/agent/dns"}, tests: []string{"cmd/hearsay"}},
+	{module: "github.com/spf13/cobra", importers: []string{"cmd/hearsay"}},
+	{module: "github.com/spf13/pflag", importers: []string{"cmd/hearsay"}},
+	{module: "github.com/KimMachineGun/automemlimit", importers: []string{"cmd/hearsay"}},
+	{module: "github.com/anishathalye/porcupine", importers: []string{"placement/sharded/shardedtest"}},
+	{module: "github.com/golang/mock", importers: []string{"gen/mocks/..."}, isInAllTests: true},
+	{module: "pgregory.net/rapid", importers: []string{"internal/test/testenv/property"}, isInAllTests: true},
+	{module: "github.com/rogpeppe/go-internal", tests: []string{"cmd/hearsay"}},
+}
+
+func (d dependency) has(i imported) bool { return matches(d.module+"/...", i.path) }
+
+func (d dependency) mayBeImportedBy(f *File) bool {
+	if f.Test && (d.isInAllTests || matchesAny(d.tests, f.Dir)) {
+		return true
+	}
+	return matchesAny(d.importers, f.Dir)
+}
+
+func (d dependency) mayBeLinkedBy(dir string) bool {
+	l, _ := layerOf(dir)
+	return l.isProgram || matchesAny(d.importers, dir) || matchesAny(d.linkers, dir)
+}
+
+// Dependencies checks the imports of other modules, in programs and tests.
+func Dependencies(m *Pass) {
+	for _, f := range m.files(func(*File) bool { return true }) {
+		for _, i := range f.imports {
+			if _, isOwn := own(i.path); isOwn || standard(i.path) {
+				continue
+			}
+			if !slices.ContainsFunc(dependencies, func(d dependency) bool { return d.has(i) && d.mayBeImportedBy(f) }) {
+				m.report(f, i, "%s may not import %s: only the folders in internal/test/archtest/dependencies.go may", f.Dir, i.path)
+			}
+		}
+	}
+}
+
+// Links checks that no package gets another module through a package of this one. It reports the first such import of a chain.
+func Links(m *Pass) {
+	files := m.files(isProgram)
+	for _, d := range dependencies {
+		var carriers []string // the folders that contain the module
+		for _, f := range files {
+			if slices.ContainsFunc(f.imports, d.has) && !slices.Contains(carriers, f.Dir) {
+				carriers = append(carriers, f.Dir)
+			}
+		}
+		for next := 0; next < len(carriers); next++ {
+			for _, f := range files {
+				i, ok := f.importOf(carriers[next])
+				if ok && !d.mayBeLinkedBy(f.Dir) {
+					m.report(f, i, "%s may not import %s: its users would link %s", f.Dir, i.path, d.module)
+				} else if ok && !slices.Contains(carriers, f.Dir) {
+					carriers = append(carriers, f.Dir)
+				}
+			}
+		}
+	}
+}
+
+// TestImports checks the two limits for the packages of this module that a test imports.
+func TestImports(m *Pass) {
+	for _, f := range m.files(func(f *File) bool { return f.Test }) {
+		mayGenerate := matches("internal/codegen/...", f.Dir) || strings.HasPrefix(f.Dir, "cmd/")
+		for _, i := range f.imports {
+			if matches(ModulePath+"/gen/mocks/...", i.path) && !f.External {
+				m.report(f, i, "mocks import the package that they replace: only external test packages may import them")
+			}
+			if matches(ModulePath+"/internal/codegen/...", i.path) && !mayGenerate {
+				m.report(f, i, "only tests of the generator may import %s", i.path)
+			}
+		}
+	}
+}
