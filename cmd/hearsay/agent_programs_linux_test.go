@@ -86,7 +86,7 @@ func TestProgramThatCannotBeKilledKeepsItsPlace(t *testing.T) {
 	testenv.Eventually(t, "the finding", hasFinding)
 
 	second, _ := spawnCommand(t, "call", "m", "-timeout", hung)
-	a.await(t, "handler running")
+	a.await(t, "handler queued")
 	second.kill(t)
 	requireAll(t, a.await(t, "handler f"), "has not started", "an earlier run could not be stopped")
 
@@ -108,4 +108,50 @@ func TestProgramInASessionOfItsOwnOutlivesTheAgent(t *testing.T) {
 	testenv.Receive(t, "the end of the agent", a.ended)
 	s.write(t, "go", "")
 	s.await(t, "upgrade.log", "installed\n")
+}
+
+func TestLimitOfAHandlerOutlastsARestart(t *testing.T) {
+	testenv.Long(t)
+	s := stage(t.TempDir())
+	job := s.script(t, "job", "reach begun; await go")
+	args := []string{"-data-dir", t.TempDir(), "-handle", "{name: m, limit: 1, stop_on: timeout, timeout: 10m, program: " + job + "}"}
+	old := spawnAlone(t, append(args, "-leave-timeout", "100ms")...)
+	spawnCommand(t, "call", "m", "-timeout", hung)
+	s.await(t, "begun", "")
+	old.signal(syscall.SIGTERM)
+	old.await(t, "agent waiting for a handler")
+
+	successor := spawnAlone(t, args...)
+	second, _ := spawnCommand(t, "call", "m", "-timeout", hung)
+	requireAll(t, successor.await(t, "handler (queued|running)"), "handler queued")
+	s.write(t, "go", "")
+	second.requireEnd(t, exitDone)
+}
+
+func TestLeakedProcessesAreReported(t *testing.T) {
+	testenv.Long(t)
+	h, s := thisHost(), stage(t.TempDir())
+	leak := s.script(t, "leak", `for i in 1 2 3 4 5; do setsid sh -c 'sleep 200 >/dev/null 2>&1 &'; done`)
+	a, _ := spawnWrapped(t, asProcessOne, loneArgs(t, "-handle", "m="+leak)...) // the namespace ends them
+	a.await(t, "agent joined")
+	h.mustRun(t, "call", "m", "-timeout", hung)
+	testenv.Eventually(t, "the finding", func() bool {
+		return strings.Contains(h.mustRun(t, "status", "-json", "-timeout", hung), "leaked_processes")
+	})
+}
+
+func TestErrorsOfProgramsHaveFileAndLine(t *testing.T) {
+	s := stage(t.TempDir())
+	s.write(t, "n.yaml", `agent:
+  kv: true
+  checks:
+    - a=ttl:1s
+    - b=./gone
+  handlers: [m=./gone]
+  on_event: [./gone]
+  on_key: [k=./gone]
+  on_message: [t=./gone]`)
+	var output strings.Builder
+	run(t.Context(), thisHost(), []string{"agent", "-check", "-config", string(s) + "/n.yaml"}, &output, &output)
+	requireAll(t, output.String(), "n.yaml:5: agent.checks", "n.yaml:6: agent.handlers", "n.yaml:7: agent.on_event", "n.yaml:8: agent.on_key", "n.yaml:9: agent.on_message")
 }

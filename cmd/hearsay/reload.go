@@ -14,7 +14,7 @@ func reloadCommand(h host) *cobra.Command {
 	return nodeCommand(h, &cobra.Command{
 		Use:   "reload",
 		Short: "Reload an agent's configuration",
-		Long: `Reloads an agent's services, labels, roles, version, health checks, event handlers and message
+		Long: `Reloads an agent's services, labels, roles, version, health checks, and event, key and message
 handlers from its configuration, as SIGHUP does, and lists any changed settings that require a
 restart. If the configuration is invalid, nothing changes and the exit code is 1.
 

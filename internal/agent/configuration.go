@@ -32,14 +32,15 @@ type agentConfig struct {
 	schema messages.Schema
 }
 
-// directoryOf returns the folder in which the program of each entry of a setting is found: that of the configuration
-// files, or "" for the working directory if a flag has given the entry.
-func (c *agentConfig) directoryOf(key string) func(entry int) string {
-	return func(entry int) string {
-		if c.settings.Directory() == "." || c.settings.IsFromFlag(key, entry) {
-			return ""
+// originOf returns the origin of each entry of a setting. Its directory is that of the configuration files, unless a flag
+// has given the entry.
+func (c *agentConfig) originOf(key string) func(entry int) settings.Origin {
+	return func(entry int) settings.Origin {
+		origin := settings.Origin{Label: c.settings.LabelOf(key, entry)}
+		if c.settings.Directory() != "." && !c.settings.IsFromFlag(key, entry) {
+			origin.Directory = c.settings.Directory()
 		}
-		return c.settings.Directory()
+		return origin
 	}
 }
 

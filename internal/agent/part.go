@@ -54,5 +54,5 @@ type closingPart interface {
 // parts returns the parts in the order in which they start. Handlers come first, because callers wait for a missing one
 // only in the node's first second. The store follows, because other members wait for its file only when they know of it.
 func (a *agent) parts() []agentPart {
-	return []agentPart{&a.handlers, &a.memory, &a.kv, &a.service, &a.quorum, &a.placements, &a.hooks, &a.keyHooks, &a.subscribers, &a.access, &a.dns, &a.metrics, &a.web}
+	return []agentPart{&a.handlers, &a.memory, &a.kv, &a.service, &a.quorum, &a.placements, &a.hooks, &a.keyHooks, &a.subscribers, straysPart{}, &a.access, &a.dns, &a.metrics, &a.web}
 }

@@ -10,8 +10,9 @@ import (
 
 // handlersPart is the part of the agent for the handlers of calls.
 type handlersPart struct {
-	schema messages.Schema
-	set    *handlers.Set
+	schema  messages.Schema
+	set     *handlers.Set
+	dataDir string
 }
 
 func (p *handlersPart) prepare(c *agentConfig) (err error) {
@@ -27,15 +28,14 @@ func (p *handlersPart) prepare(c *agentConfig) (err error) {
 		}
 	}
 	c.schema = p.schema
-	if p.set, err = handlers.New(s.List, c.directoryOf("agent.handlers"), p.schema); err != nil {
-		return fmt.Errorf("agent.handlers: %w", err)
-	}
-	return nil
+	p.dataDir = c.files.dataDir
+	p.set, err = handlers.New(s.List, c.originOf("agent.handlers"), p.schema)
+	return err
 }
 
 func (p *handlersPart) start(_ context.Context, r *runningAgent) error {
 	r.admin.Converter = p.schema
-	return p.set.Start(handlers.Agent{Node: r.node, Programs: r.programs, Dial: r.dial})
+	return p.set.Start(handlers.Agent{Node: r.node, Programs: r.programs, DataDir: p.dataDir, Dial: r.dial})
 }
 
 func (p *handlersPart) close(ctx context.Context) { p.set.Close(ctx) }

@@ -40,12 +40,13 @@ func (p *hooksPart) reload(c *agentConfig) (apply func(), err error) {
 // readHooks returns the hooks of a setting, and checks their programs.
 func readHooks[E any](c *agentConfig, key string, entries []E, newHook func(E, string) (hooks.Hook, error)) (all []hooks.Hook, _ error) {
 	for i, entry := range entries {
-		hook, err := newHook(entry, c.directoryOf(key)(i))
+		origin := c.originOf(key)(i)
+		hook, err := newHook(entry, origin.Directory)
 		if err == nil {
 			err = hook.Check()
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: entry %d: %w", key, i+1, err)
+			return nil, fmt.Errorf("%s: entry %d: %w", origin.Label, i+1, err)
 		}
 		all = append(all, hook)
 	}

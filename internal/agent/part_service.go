@@ -59,11 +59,7 @@ func checksOf(c *agentConfig) ([]checks.Check, error) {
 	if len(c.agent.Service.Checks) > 0 && c.node.Observer {
 		return nil, errors.New(checksKey + ": an observer has no health: omit the checks, or the observer setting")
 	}
-	prepared, err := checks.Prepare(c.agent.Service.Checks, c.directoryOf(checksKey))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", checksKey, err)
-	}
-	return prepared, nil
+	return checks.Prepare(c.agent.Service.Checks, c.originOf(checksKey))
 }
 
 func (p *servicePart) start(_ context.Context, r *runningAgent) error {

@@ -35,12 +35,13 @@ func (p *subscribersPart) read(c *agentConfig) (all []subscribers.Subscriber, _ 
 		return nil, fmt.Errorf("%s: %w", subscribersKey, p.refusal)
 	}
 	for i, entry := range c.agent.Subscribers {
-		subscriber, err := subscribers.New(entry, p.schema.Topic(entry.Topic), c.directoryOf(subscribersKey)(i))
+		origin := c.originOf(subscribersKey)(i)
+		subscriber, err := subscribers.New(entry, p.schema.Topic(entry.Topic), origin.Directory)
 		if err == nil {
 			err = subscriber.Check()
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: entry %d: %w", subscribersKey, i+1, err)
+			return nil, fmt.Errorf("%s: entry %d: %w", origin.Label, i+1, err)
 		}
 		all = append(all, subscriber)
 	}

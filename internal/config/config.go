@@ -185,6 +185,16 @@ func (s *Settings) IsFromFlag(key string, entry int) bool {
 	return s.places[key].entries[entry].at.where() == sourceFlag
 }
 
+// LabelOf returns the start of an error about an entry of a list: its file and line, if it has them, and the key.
+func (s *Settings) LabelOf(key string, entry int) string {
+	at := s.places[key].entries[entry].at
+	if at.Line == 0 {
+		return key
+	}
+	at.Line = max(at.Line, s.places[key].entries[entry].node.Line)
+	return at.where() + ": " + key
+}
+
 // EmptyFiles returns the files that have only white space.
 func (s *Settings) EmptyFiles() []string { return s.emptyFiles }
 

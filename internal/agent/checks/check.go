@@ -35,14 +35,14 @@ type Check struct {
 	directory string
 }
 
-// Prepare returns the checks of a configuration. Their programs and CA files must exist. directoryOf returns
-// the directory of program.Parse for an index of all.
-func Prepare(all []settings.Check, directoryOf func(int) string) (checks []Check, err error) {
+// Prepare returns the checks of a configuration. Their programs and CA files must exist. originOf takes an
+// index of all.
+func Prepare(all []settings.Check, originOf func(int) settings.Origin) (checks []Check, err error) {
 	for i, s := range all {
-		c := Check{s, directoryOf(i)}
+		c := Check{s, originOf(i).Directory}
 		checks = append(checks, c)
 		if problem := c.checkFiles(); problem != nil {
-			err = errors.Join(err, fmt.Errorf("the check %s: %w", s.Name, problem))
+			err = errors.Join(err, fmt.Errorf("%s: the check %s: %w", originOf(i).Label, s.Name, problem))
 		}
 	}
 	return checks, err

@@ -32,7 +32,7 @@ func TestHTTPSCheckHasServerNameCAAndHeaders(t *testing.T) {
 		defer server.Close()
 		r, ca := start(t), filepath.Join(t.TempDir(), "ca.pem")
 		r.must(os.WriteFile(ca, []byte("no certificate"), 0o600))
-		if _, err := Prepare([]settings.Check{{HTTP: server.URL, CAFile: ca}}, func(int) string { return "" }); err == nil {
+		if _, err := Prepare([]settings.Check{{HTTP: server.URL, CAFile: ca}}, func(int) settings.Origin { return settings.Origin{} }); err == nil {
 			t.Error("a CA file without a certificate is accepted")
 		}
 		r.must(os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))

@@ -231,7 +231,7 @@ func TestEditedCheckKeepsItsResult(t *testing.T) {
 
 func TestProgramDecidesByItsExitCode(t *testing.T) {
 	testenv.Long(t)
-	if _, err := Prepare([]settings.Check{{Name: "a", Program: "./missing"}}, func(int) string { return t.TempDir() }); err == nil || !strings.Contains(err.Error(), "the check a: ") {
+	if _, err := Prepare([]settings.Check{{Name: "a", Program: "./missing"}}, func(int) settings.Origin { return settings.Origin{Directory: t.TempDir()} }); err == nil || !strings.Contains(err.Error(), "the check a: ") {
 		t.Error(err)
 	}
 	m := Start(Config{Node: idleNode{}})

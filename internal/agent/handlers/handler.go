@@ -41,7 +41,9 @@ type call struct {
 type target interface {
 	// open prepares the target for the calls of a node.
 	open(agent Agent)
-	// answer does the work of a call, and stops it when ctx is done. The result is valid also with an error.
+	// start waits for the turn of a call until queued ends. It calls onQueued if it must wait.
+	start(queued context.Context, c *call, onQueued func()) error
+	// answer does the work of a call that has started, and stops it when ctx is done. The result is valid also with an error.
 	answer(ctx context.Context, c *call) (program.Result, error)
 	// attribute names the target in the log, without anything that may be secret.
 	attribute() slog.Attr
@@ -60,23 +62,56 @@ type handler struct {
 // handle answers one call. Its work can go on after that.
 func (h *handler) handle(ctx context.Context, request []byte) (_ []byte, err error) {
 	c := &call{method: h.Name, caller: hearsay.CallerID(ctx), settled: make(chan struct{})}
-	logEnd := h.journal.Begin("caller", c.caller)
 	awaited, endWait := withEndOf(ctx, h.set.answering)
 	defer endWait()
 	c.awaited = awaited
 	if err = h.setRequest(c, request); err == nil {
-		err = h.set.begin(c, func() { logEnd(h.work(ctx, c)) })
+		err = h.set.begin(c, func() { h.work(ctx, c) })
 	}
 	if err != nil {
-		logEnd(program.Result{}, err)
+		h.journal.NotBegun(err, "caller", c.caller)
 		return nil, err
 	}
 	return h.await(ctx, c)
 }
 
-// work sets the answer of a call, and returns what the log says about it.
-func (h *handler) work(ctx context.Context, c *call) (program.Result, error) {
+// work sets the answer of a call, and logs it.
+func (h *handler) work(ctx context.Context, c *call) {
 	ctx, cancel := h.workContext(ctx)
+	defer cancel()
+	if c.err = h.start(c); c.err != nil {
+		h.journal.NotBegun(c.err, "caller", c.caller)
+		return
+	}
+	logEnd := h.journal.Begin("caller", c.caller)
+	logEnd(h.finish(ctx, c))
+}
+
+// start takes a call through the queue.
+func (h *handler) start(c *call) error {
+	limit := h.queueTime(c.awaited)
+	queued, cancel := context.WithTimeoutCause(c.awaited, limit, fmt.Errorf("the call has waited for %v", limit.Round(time.Millisecond)))
+	defer cancel()
+	return h.target.start(queued, c, func() { h.journal.Queued("caller", c.caller) })
+}
+
+// queueTime returns how long a call may wait for its turn. It is better refused than stopped midway, so work that the
+// caller's deadline stops keeps its whole timeout, or half of the caller's time.
+func (h *handler) queueTime(call context.Context) time.Duration {
+	left, margin, ok := timeLeft(call)
+	if !ok {
+		return h.timeout
+	}
+	usable := left - margin
+	if h.stopOn != settings.StopOnTimeout {
+		usable -= min(h.timeout, left/2)
+	}
+	return min(h.timeout, usable)
+}
+
+// finish sets the answer of a call that has started, and returns what the log says about it.
+func (h *handler) finish(ctx context.Context, c *call) (program.Result, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, h.timeout, fmt.Errorf("no answer within %v, the timeout of the handler", h.timeout))
 	defer cancel()
 	result, err := h.target.answer(ctx, c)
 	if err != nil {
@@ -87,19 +122,21 @@ func (h *handler) work(ctx context.Context, c *call) (program.Result, error) {
 	return result, c.err
 }
 
-// workContext returns the context whose end stops the work of a call.
+// workContext returns the context whose end stops the work of a call before its timeout.
 func (h *handler) workContext(call context.Context) (context.Context, context.CancelFunc) {
-	parent, timeout, whose := context.Background(), h.timeout, "the timeout of the handler"
+	parent := context.Background()
 	switch h.stopOn {
 	case settings.StopOnCancel:
 		parent = call // it also ends with the node
 	case settings.StopOnDeadline:
 		parent = h.set.working
 	}
-	if left, margin, ok := timeLeft(call); ok && h.stopOn != settings.StopOnTimeout && left-margin < timeout {
-		timeout, whose = left-margin, "the time that the caller has given"
+	left, margin, ok := timeLeft(call)
+	if !ok || h.stopOn == settings.StopOnTimeout {
+		return context.WithCancel(parent)
 	}
-	return context.WithTimeoutCause(parent, timeout, fmt.Errorf("no answer within %v, %s", timeout.Round(time.Millisecond), whose))
+	given := left - margin
+	return context.WithTimeoutCause(parent, given, fmt.Errorf("no answer within %v, the time that the caller has given", given.Round(time.Millisecond)))
 }
 
 // await returns the answer of a call, or its state just before the caller or the node would give up.

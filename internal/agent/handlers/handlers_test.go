@@ -55,7 +55,7 @@ func withService(t *testing.T, name string, schema messages.Schema, service http
 		{Name: "patient", URL: "http://" + listener.Addr().String(), Timeout: time.Hour, StopOn: settings.StopOnDeadline},
 		{Name: "detached", URL: "http://" + listener.Addr().String(), Timeout: time.Hour, StopOn: settings.StopOnTimeout},
 		{Name: "down", URL: "http://localhost:1", Timeout: handlerTimeout},
-	}, func(int) string { return "" }, schema)
+	}, func(int) settings.Origin { return settings.Origin{} }, schema)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func TestNewRefusesInvalidHandlers(t *testing.T) {
 		{Name: "m", Program: "./missing"}:                  "does not exist",
 		{Name: "m", Program: "a | b"}:                      "no shell",
 	} {
-		_, err := New([]settings.Handler{{Name: "chat.v1.Chat/Reload", URL: local}, h}, func(int) string { return "" }, schema)
+		_, err := New([]settings.Handler{{Name: "chat.v1.Chat/Reload", URL: local}, h}, func(int) settings.Origin { return settings.Origin{} }, schema)
 		requirePart(t, err, want)
 	}
 }

@@ -70,6 +70,9 @@ func (s *service) open(agent Agent) {
 	}
 }
 
+// start does nothing, because a service has no queue in the agent.
+func (*service) start(context.Context, *call, func()) error { return nil }
+
 func (s *service) answer(ctx context.Context, c *call) (program.Result, error) {
 	response, err := s.post(ctx, c)
 	if err != nil && ctx.Err() != nil {

@@ -48,18 +48,20 @@ type Agent struct {
 	Node hearsay.AnyNode
 	// Programs configures the runner of a handler.
 	Programs func(limit int) program.Config
+	// DataDir is the data directory of the node, or empty.
+	DataDir string
 	// Dial connects to a service.
 	Dial Dial
 }
 
 // New checks the settings of handlers and the files of their programs, which are relative to the directory of
-// their index. It starts nothing.
-func New(all []settings.Handler, directoryOf func(int) string, schema messages.Schema) (*Set, error) {
+// their origin. It starts nothing.
+func New(all []settings.Handler, originOf func(int) settings.Origin, schema messages.Schema) (*Set, error) {
 	s := &Set{open: map[*call]struct{}{}, stuck: map[*program.Run]error{}}
 	var problems []error
 	for i, h := range all {
-		if err := s.add(h, directoryOf(i), schema); err != nil {
-			problems = append(problems, fmt.Errorf("the handler of %q: %w", h.Name, err))
+		if err := s.add(h, originOf(i).Directory, schema); err != nil {
+			problems = append(problems, fmt.Errorf("%s: the handler of %q: %w", originOf(i).Label, h.Name, err))
 		}
 	}
 	return s, errors.Join(problems...)
@@ -78,7 +80,7 @@ func (s *Set) add(h settings.Handler, dir string, schema messages.Schema) error 
 		t, err = newService(h.URL)
 		h.StopOn = cmp.Or(h.StopOn, settings.StopOnCancel)
 	} else {
-		t, err = newCommand(h.Program, dir, h.Limit, s.noteStuck)
+		t, err = newCommand(h, dir, s.noteStuck)
 		h.StopOn = cmp.Or(h.StopOn, settings.StopOnDeadline)
 	}
 	if err != nil {

@@ -1,6 +1,17 @@
 package proc
 
-import "golang.org/x/sys/unix"
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// No event says that a session has a new group, so it is searched, with pauses that double up to a limit.
+	firstSearch, maxSearchPause = 50 * time.Millisecond, time.Second
+	// maxGuardedGroups limits the pipes for one session.
+	maxGuardedGroups = 64
+)
 
 // KillAtExit makes the kernel kill a process group when this process ends, even by SIGKILL. If the kernel refuses,
 // the program runs without this protection.
@@ -18,4 +29,46 @@ func KillAtExit(group int) (release func()) {
 		_, _ = unix.FcntlInt(uintptr(end), unix.F_SETFL, unix.O_ASYNC)
 	}
 	return func() { _, _ = unix.Close(ends[0]), unix.Close(ends[1]) }
+}
+
+// KillSessionAtExit is KillAtExit for the group of a session's leader, and for each other group of the session from the
+// moment when it is found. The kernel cannot signal a session.
+func KillSessionAtExit(session int) (release func()) {
+	groups := guardedGroups{session: KillAtExit(session)}
+	released := make(chan struct{})
+	go func() {
+		defer groups.release()
+		for pause := firstSearch; ; pause = min(2*pause, maxSearchPause) {
+			select {
+			case <-released:
+				return
+			case <-time.After(pause):
+				groups.update(session)
+			}
+		}
+	}()
+	return func() { close(released) }
+}
+
+// guardedGroups has the results of KillAtExit, by group.
+type guardedGroups map[int]func()
+
+func (g guardedGroups) update(session int) {
+	for group, release := range g {
+		if unix.Kill(-group, 0) == unix.ESRCH { // a release kills, and a search can miss a process
+			release()
+			delete(g, group)
+		}
+	}
+	for _, p := range Session(session) {
+		if p.Group > 1 && g[p.Group] == nil && len(g) < maxGuardedGroups {
+			g[p.Group] = KillAtExit(p.Group)
+		}
+	}
+}
+
+func (g guardedGroups) release() {
+	for _, release := range g {
+		release()
+	}
 }

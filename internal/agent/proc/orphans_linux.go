@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"sync/atomic"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -21,10 +22,14 @@ func AdoptOrphans() error {
 	return nil
 }
 
+// isReaping is true after ReapOrphans.
+var isReaping atomic.Bool
+
 // ReapOrphans adopts orphans, and from now on reaps each child that [Start] has not started. Process 1 also gets the
 // orphans of strangers, such as "docker exec". Only a main function may call it.
 func ReapOrphans() {
 	_ = AdoptOrphans() // without adoption they go to process 1, and reaping needs no /proc
+	isReaping.Store(true)
 	childEnded := make(chan os.Signal, 1)
 	signal.Notify(childEnded, unix.SIGCHLD)
 	go func() {

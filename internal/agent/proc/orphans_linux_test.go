@@ -10,7 +10,7 @@ import (
 
 func TestReaperTakesOnlyOrphans(t *testing.T) {
 	testenv.Long(t)
-	ReapOrphans() // no other test of this package has children
+	ReapOrphans() // all tests of this package use Start
 	var starters sync.WaitGroup
 	for range 8 {
 		starters.Go(func() {

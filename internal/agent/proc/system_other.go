@@ -16,3 +16,9 @@ func DescendantsOutside(int) []int { return nil }
 
 // KillAtExit does nothing: this system cannot end a process group with another process.
 func KillAtExit(int) (release func()) { return func() {} }
+
+// KillSessionAtExit does nothing, like KillAtExit.
+func KillSessionAtExit(int) (release func()) { return func() {} }
+
+// Strays returns nil: on this system, orphans go to process 1.
+func Strays() []Process { return nil }

@@ -17,7 +17,7 @@ func Session(session int) (members []Process) {
 			continue
 		}
 		p, ok := read(pid)
-		if isReaped := p.HasEnded && p.Parent == os.Getpid() && reap(pid); ok && !isReaped {
+		if isReaped := p.HasEnded && p.Parent == os.Getpid() && reap(pid); ok && !isReaped && p.Session == session {
 			members = append(members, p)
 		}
 	}
@@ -46,6 +46,28 @@ func DescendantsOutside(group int) (pids []int) {
 	return pids
 }
 
+// Strays returns the running orphans that [ReapOrphans] has adopted, except for those in the session of this process or
+// of a running command.
+func Strays() (strays []Process) {
+	if !isReaping.Load() {
+		return nil
+	}
+	if _, hasChildren := firstZombie(); !hasChildren {
+		return nil
+	}
+	own, _ := unix.Getsid(0) // it cannot fail for this process
+	for _, pid := range allIDs() {
+		p, ok := read(pid)
+		if !ok || p.HasEnded || p.Parent != os.Getpid() || p.Session == own {
+			continue
+		}
+		if _, hasCommand := children.commands.Load(p.Session); !hasCommand {
+			strays = append(strays, p)
+		}
+	}
+	return strays
+}
+
 // hasTable reports whether /proc belongs to the PID namespace of this process.
 func hasTable() bool {
 	self, _ := os.Readlink("/proc/self")
@@ -66,14 +88,16 @@ func allIDs() (pids []int) {
 }
 
 func read(pid int) (p Process, ok bool) {
-	const state, parent, group, threads = 0, 1, 2, 17 // the fields after the name, which can have any character
+	const state, parent, group, session, threads = 0, 1, 2, 3, 17 // the fields after the name, which can have any character
 
 	stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat") // it may have ended
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	nameEnd := bytes.LastIndexByte(stat, ')')
+	fields := strings.Fields(string(stat[nameEnd+1:]))
 	if len(fields) <= threads {
 		return p, false
 	}
-	p.ID = pid
+	p.ID, p.Name = pid, string(stat[bytes.IndexByte(stat, '(')+1:nameEnd])
+	p.Session, _ = strconv.Atoi(fields[session])
 	p.Parent, _ = strconv.Atoi(fields[parent])
 	p.Group, _ = strconv.Atoi(fields[group])
 	p.HasEnded = fields[state] == "Z" && fields[threads] == "1" // the state is only that of the first thread

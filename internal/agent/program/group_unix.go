@@ -24,7 +24,7 @@ func startGroup(command *exec.Cmd) (_ group, exited <-chan struct{}, err error) 
 	if exited, err = proc.Start(command); err != nil {
 		return group{}, nil, err
 	}
-	return group{command.Process.Pid, proc.KillAtExit(command.Process.Pid)}, exited, nil
+	return group{command.Process.Pid, proc.KillSessionAtExit(command.Process.Pid)}, exited, nil
 }
 
 // terminate asks the processes to end. A stopped one must continue to see that.

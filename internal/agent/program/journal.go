@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A journal logs up to maxLogged runs, and as many failures, in each logPeriod. Further ones have the debug level.
+// A journal logs up to maxLogged runs, and as many waits and failures, in each logPeriod. Further ones have the debug level.
 const (
 	maxLogged = 10
 	logPeriod = time.Minute
@@ -19,7 +19,7 @@ type Journal struct {
 	kind string
 	now  func() time.Time
 
-	runs, failures allowance
+	runs, waits, failures allowance
 }
 
 // NewJournal returns a journal whose messages begin with a kind, such as "event handler".
@@ -41,9 +41,22 @@ func (j *Journal) Begin(attributes ...any) (end func(_ Result, _ error, attribut
 			log.Log(ctx, level, j.kind+" finished", "output_bytes", result.OutputSize)
 			return
 		}
-		level, omitted := j.failures.take(j.now(), slog.LevelWarn)
-		log.Log(ctx, level, j.kind+" failed", "error", err, omitted)
+		j.fail(log, err)
 	}
+}
+
+// Queued logs that a run waits for a place.
+func (j *Journal) Queued(attributes ...any) {
+	level, omitted := j.waits.take(j.now(), slog.LevelInfo)
+	j.log.With(attributes...).Log(context.Background(), level, j.kind+" queued", omitted)
+}
+
+// NotBegun logs a failure before the start of a run.
+func (j *Journal) NotBegun(err error, attributes ...any) { j.fail(j.log.With(attributes...), err) }
+
+func (j *Journal) fail(log *slog.Logger, err error) {
+	level, omitted := j.failures.take(j.now(), slog.LevelWarn)
+	log.Log(context.Background(), level, j.kind+" failed", "error", err, omitted)
 }
 
 // textAttribute returns an attribute that a log omits if there is no output.

@@ -1,7 +1,6 @@
 package program
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -26,6 +25,9 @@ const shellRemedy = "no shell runs the program: put the text in quotes to pass i
 // assignment matches a text with which a shell would set a variable.
 var assignment = regexp.MustCompile(`^\s*[A-Za-z_]\w*=`)
 
+// address matches a text whose first word is a URL, or begins with user:password@.
+var address = regexp.MustCompile(`^\s*[^\s/\\=]*:(//|[^\s/\\]+@)`)
+
 // Parse splits a text into a path and arguments at its spaces. Text in single or double quotes stays as it is. Parse
 // refuses other characters that a shell would interpret, because they would not have their usual effect.
 //
@@ -34,6 +36,8 @@ var assignment = regexp.MustCompile(`^\s*[A-Za-z_]\w*=`)
 func Parse(text, dir string) (Program, error) {
 	words, err := split(text)
 	switch {
+	case address.MatchString(text): // the error omits it, because it can have a password
+		return Program{}, errors.New("the program is a URL that the agent cannot use here: give the path of a client, with the URL in quotes as its argument; a check can also be http://, https:// or tcp://")
 	case err != nil:
 		return Program{}, err
 	case len(words) == 0 || words[0] == "":
@@ -90,30 +94,6 @@ func (p Program) Check() error {
 		return err
 	}
 	return checkInterpreter(path)
-}
-
-// checkInterpreter checks the first line of a script. It accepts all that it cannot judge.
-func checkInterpreter(path string) error {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil // a program need not be readable
-	}
-	defer file.Close()
-	start := make([]byte, 256)
-	n, _ := file.Read(start)
-	line, _, _ := strings.Cut(string(start[:n]), "\n")
-	command, isScript := strings.CutPrefix(line, "#!")
-	switch words := strings.Fields(command); {
-	case !isScript && n > 0 && !bytes.Contains(start[:n], []byte{0}):
-		return fmt.Errorf("the program %s is a script without an interpreter: begin it with a line such as #!/bin/sh", path)
-	case isScript && strings.HasSuffix(line, "\r"):
-		return fmt.Errorf("the lines of the program %s end with CR: save it with Unix line endings", path)
-	case isScript && len(words) > 0 && filepath.IsAbs(words[0]):
-		if _, err := exec.LookPath(words[0]); err != nil {
-			return fmt.Errorf("the program %s needs the interpreter %q: install it, or correct the first line", path, words[0])
-		}
-	}
-	return nil
 }
 
 // find returns the absolute path of the program.

@@ -69,3 +69,16 @@ func TestDataSetsNoOtherVariable(t *testing.T) {
 		t.Errorf("%.60q", got)
 	}
 }
+
+func TestURLIsNoProgram(t *testing.T) {
+	for _, text := range []string{"postgres://u:SECRET@h/x", "'redis://:SECRET@h'", "jdbc:my+sql://h?password=SECRET", "u:SECRET@h/x"} {
+		if _, err := Parse(text, ""); err == nil || !strings.Contains(err.Error(), "is a URL") || strings.Contains(err.Error(), "SECRET") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	for _, text := range []string{"psql postgres://u:p@h", "./a:b@c", "C:/a@b"} {
+		if _, err := Parse(text, ""); err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}

@@ -21,6 +21,9 @@ const DefaultMaxOutput = 1 << 20
 type Config struct {
 	// Limit is the number of programs that run at the same time, at least 1.
 	Limit int
+	// Locks is a directory for a lock file for each place, or empty. With it, the runs of an agent that has left count
+	// for the limit of its successor.
+	Locks string
 	// Node is the ID of the agent's node, and Admin the address of its admin API. Each program gets both.
 	Node, Admin string
 	// Grace is the time between SIGTERM and SIGKILL. 0 selects the default.
@@ -91,6 +94,8 @@ type Job struct {
 	Series string
 	// Patience is how long [Runner.Run] waits for a program that it has told to stop. 0 is no limit.
 	Patience time.Duration
+	// OnQueued, unless nil, is called once if the run must wait for a place.
+	OnQueued func()
 }
 
 // Result is what a program has printed.
@@ -152,15 +157,17 @@ func (r *Runner) checkSeries(series string) error {
 
 // Start waits for a free place until ctx ends, and starts a program. From then on, ctx has no effect.
 func (r *Runner) Start(ctx context.Context, p Program, job Job) (*Run, error) {
-	if err := r.takePlace(ctx); err != nil {
+	release, err := r.takePlace(ctx, job.OnQueued)
+	if err != nil {
 		return nil, fmt.Errorf("the program %v has not started: %w", p, err)
 	}
 	run, err := r.add(p, job)
 	if err != nil {
-		<-r.places
+		release()
 		return nil, err
 	}
 	go func() {
+		defer release()
 		defer r.remove(run)
 		if job.Timeout > 0 {
 			defer time.AfterFunc(job.Timeout, func() { run.Stop(fmt.Errorf("it did not exit within %v", job.Timeout)) }).Stop()
@@ -193,25 +200,4 @@ func (r *Runner) remove(run *Run) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.runs, run)
-	<-r.places
-}
-
-func (r *Runner) takePlace(ctx context.Context) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	select {
-	case r.places <- struct{}{}:
-		return nil
-	case <-r.open.Done():
-		return ErrStopping
-	case <-ctx.Done():
-	}
-	err := fmt.Errorf("%w, while others ran up to the limit of %d", context.Cause(ctx), cap(r.places))
-	for _, run := range r.present() {
-		if obstacle := run.asObstacle(); obstacle != nil && run.isStuck() {
-			return fmt.Errorf("%w; %v", err, obstacle)
-		}
-	}
-	return err
 }

@@ -191,3 +191,18 @@ func TestChildrenEndWithKilledAgent(t *testing.T) {
 	_, _ = agent.Process.Kill(), agent.Wait()
 	testenv.Receive(t, "the end of the child", ended)
 }
+
+func TestCheckLooksBehindEnv(t *testing.T) {
+	cases := map[string]string{"sh": "", "-S sh -e": "", "-S PATH=/opt nope": "", "": "", "nope": `"nope"`, "-S nope -e": `"nope"`}
+	if runtime.GOOS == "linux" {
+		cases["sh -e"] = "env -S"
+	}
+	for words, want := range cases {
+		requireCause(t, checkInterpreter(filepath.Join(script(t, "#!/usr/bin/env "+words).dir, "script")), want)
+	}
+}
+
+func TestOnlyScriptMustBeReadable(t *testing.T) {
+	requireCause(t, checkUnreadable(filepath.Join(script(t, "true").dir, "script"), os.ErrPermission), "chmod +r")
+	requireCause(t, checkUnreadable("/bin/sh", os.ErrPermission), "")
+}

@@ -25,7 +25,7 @@ func handlerFields(h *Handler) []config.Setting {
 		config.Text("name", 1, 256, &h.Name, "The method name, such as `config/reload`, or an RPC or service from `agent.schema`.").Required(),
 		config.Program("program", &h.Program, "Program to run for each call, with its arguments.").WithDefault("none"),
 		config.Text("url", 1, 4096, &h.URL, "Local URL to forward each call to, such as `http://127.0.0.1:8080/reload`. An alternative to `program`.").WithDefault("none"),
-		config.Duration("timeout", 10*time.Millisecond, 24*time.Hour, 30*time.Second, &h.Timeout, "Time limit for one call. The caller's deadline applies if it is earlier, unless `stop_on` is `timeout`."),
+		config.Duration("timeout", 10*time.Millisecond, 24*time.Hour, 30*time.Second, &h.Timeout, "Time limit for one run, and separately for the wait before it. The caller's deadline applies if it is earlier, unless `stop_on` is `timeout`."),
 		config.Number("limit", "processes", 1, 256, 8, &h.Limit, "Maximum number of concurrent runs of the program. Additional calls wait."),
 		config.Choice("stop_on", []string{StopOnCancel, StopOnDeadline, StopOnTimeout}, &h.StopOn,
 			"What stops a call that has begun. `timeout`: only that. `deadline`: also the caller's deadline and the agent's stop. `cancel`: also a caller that cancels or is gone.").WithDefault("deadline; cancel with url"),

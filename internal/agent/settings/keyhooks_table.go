@@ -49,6 +49,8 @@ func checkKeyHook(h *KeyHook, _ []KeyHook) error {
 		return errors.New("give either key or prefix")
 	case strings.HasSuffix(h.Key+h.Prefix, "*"):
 		return fmt.Errorf("only the short form takes a *: write prefix: %q", strings.TrimRight(h.Key+h.Prefix, "*"))
+	case strings.HasSuffix(h.Key, "/"):
+		return fmt.Errorf("key does not follow the keys below it: write prefix: %q", h.Key)
 	case h.Key == "" && h.Input == "value":
 		return errors.New("the input value is that of one key: give key, or the input json")
 	}

@@ -9,7 +9,7 @@ import (
 func TestKeyHandlersHaveTwoForms(t *testing.T) {
 	for entry, want := range map[string]KeyHook{
 		"a/b=./x": {Key: "a/b"}, "a/=./x": {Prefix: "a/"}, "a/*=./x": {Prefix: "a/"}, "a* = ./x": {Prefix: "a"}, "*=./x": {},
-		"{key: a/, program: ./x}": {Key: "a/"},
+		"{key: a, program: ./x}": {Key: "a"},
 	} {
 		want.Program, want.Input, want.Timeout = "./x", "json", time.Minute
 		if s, err := parseAgent(t, nil, nil, []string{"agent.on_key=" + entry}); err != nil {
@@ -21,6 +21,7 @@ func TestKeyHandlersHaveTwoForms(t *testing.T) {
 	for entry, want := range map[string]string{
 		"./x":                                   "lacks a key",
 		"=./x":                                  "lacks a key",
+		"{key: a/, program: x}":                 `write prefix: "a/"`,
 		"a/*/b=./x":                             "before its end",
 		"{key: '', program: x}":                 "key",
 		"{key: a, prefix: a, program: x}":       "either key or prefix",

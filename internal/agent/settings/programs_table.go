@@ -20,11 +20,15 @@ func programSettings(a *Agent) []config.Setting {
 func splitNamed(entry string) (name, program string, ok bool) {
 	name, program, _ = strings.Cut(entry, "=")
 	name, program = strings.TrimSpace(name), strings.TrimSpace(program)
-	return name, program, name != "" && program != "" && !strings.Contains(name, " -")
+	isURL := strings.Contains(name, "://") && strings.Contains(name, "?") // the = is that of its query
+	return name, program, name != "" && program != "" && !strings.Contains(name, " -") && !isURL
 }
 
 // withoutArguments returns the start of an entry with a program, for an error. The arguments may be secret.
 func withoutArguments(entry string) string {
+	if scheme, rest, _ := strings.Cut(entry, "://"); strings.ContainsAny(rest, "@?") { // a URL with a password or a token
+		entry = scheme + "://…"
+	}
 	if words := strings.Fields(entry); len(words) > 1 {
 		entry = words[0] + " …"
 	}

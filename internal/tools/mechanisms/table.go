@@ -504,6 +504,7 @@ var suites = []suite{
 		{"wait before a restart", "internal/agent/keys/keys.go", "func StartDelay(", "return 0", "TestAnswersOutlastWhatTheAgentDoes"},
 	}},
 	{"cmd/hearsay", []mechanism{
+		{"limit of a handler across a restart", "internal/agent/program/place.go", "func (r *Runner) takeLock(", "return func() {}, nil", "TestLimitOfAHandlerOutlastsARestart"},
 		{"reaping as process 1", "internal/agent/proc/orphans_linux.go", "func ReapOrphans(", "return", "TestLockReapsAsProcessOne"},
 		{"call without a timeout", "cmd/hearsay/call_wait.go", "func (c *call) beginWait(", "return limited, 0, func() {}", "TestCallWithoutTimeoutWaitsForHandlersButNotForTheDead"},
 		{"DNS waits for the first checks", "internal/agent/part_service.go", "func (p *servicePart) awaitFirstResults(", "return", "TestOneOfAHundredServicesFails"},
@@ -545,10 +546,12 @@ var suites = []suite{
 		{"limit of a program's output", "internal/agent/program/runner.go", "func (r *Runner) Run(", "job.MaxOutput = 1 << 24", "TestEachEndHasCauseAndLeavesNoChild"},
 	}},
 	{"internal/agent/proc", []mechanism{
+		{"end of a session with a killed agent", "internal/agent/proc/killatexit_linux.go", "func (g guardedGroups) update(", "return", "TestOtherGroupsOfASessionEndWithThePipes"},
 		{"exit statuses beside the reaper", "internal/agent/proc/orphans_linux.go", "func reap(", "children.commands.Clear()", "TestReaperTakesOnlyOrphans"},
 	}},
 	{"internal/agent/handlers", []mechanism{
 		{"no handlers with plaintext", "internal/agent/handlers/node.go", "func CheckNode(", "return nil", "TestPlaintextBeyondLoopbackIsRefused"},
+		{"time for a queued call", "internal/agent/handlers/handler.go", "func (h *handler) queueTime(", "return h.timeout", "TestQueueLeavesTimeForTheRun"},
 		{"reserved names of methods", "internal/agent/handlers/set.go", "func (s *Set) checkName(", "return nil", "TestNewRefusesInvalidHandlers"},
 		{"cause before the caller's deadline", "internal/agent/handlers/handler.go", "func timeLeft(", "return 0, 0, false", "TestCallerGetsResponseOrCauseOfService"},
 		{"end of a handler with its call", "internal/agent/handlers/handler.go", "func (h *handler) handle(", "ctx = context.WithoutCancel(ctx)", "TestHandlerEndsWhenCallerCancels"},
