@@ -26,11 +26,19 @@ func splitNamed(entry string) (name, program string, ok bool) {
 
 // withoutArguments returns the start of an entry with a program, for an error. The arguments may be secret.
 func withoutArguments(entry string) string {
-	if scheme, rest, _ := strings.Cut(entry, "://"); strings.ContainsAny(rest, "@?") { // a URL with a password or a token
-		entry = scheme + "://…"
-	}
 	if words := strings.Fields(entry); len(words) > 1 {
 		entry = words[0] + " …"
 	}
-	return notation.Abridge(entry)
+	return withoutCredentials(entry)
+}
+
+// withoutCredentials returns the start of an address for an error, without a user, a password and a query.
+func withoutCredentials(address string) string {
+	if at := strings.LastIndexByte(address, '@'); at >= 0 && strings.Contains(address[:at], ":") {
+		address = urlStart.FindString(address) + "…" + address[at:]
+	}
+	if start, _, hasQuery := strings.Cut(address, "?"); hasQuery {
+		address = start + "?…"
+	}
+	return notation.Abridge(address)
 }

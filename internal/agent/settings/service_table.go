@@ -61,8 +61,8 @@ func checkFields(c *Check) []config.Setting {
 // shortCheck returns the fields of NAME=TARGET or NAME@SERVICE+SERVICE=TARGET.
 func shortCheck(text string) (map[string]string, error) {
 	head, target, ok := strings.Cut(text, "=")
-	if first, _, hasArguments := strings.Cut(strings.TrimSpace(head), " "); !ok || hasArguments { // these may be secret
-		return nil, fmt.Errorf("%q has no name: write it like web=http://127.0.0.1:8080/health", notation.Abridge(first))
+	if first, _, hasArguments := strings.Cut(strings.TrimSpace(head), " "); !ok || hasArguments || strings.Contains(head, "://") { // these may be secret
+		return nil, fmt.Errorf("%q has no name: write it like web=http://127.0.0.1:8080/health", withoutCredentials(first))
 	}
 	if _, err := netip.ParseAddrPort(target); err == nil {
 		return nil, fmt.Errorf("%s is an address, not a program: write %s=tcp://%[1]s, or give a URL", target, notation.Abridge(head))
@@ -151,7 +151,7 @@ func parseCheckURL(text string) (string, error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.Port() != "" && !isCheckPort(u.Port()):
-		return "", fmt.Errorf("%q is not a URL: write it like http://127.0.0.1:8080/health", notation.Abridge(text))
+		return "", fmt.Errorf("%q is not a URL: write it like http://127.0.0.1:8080/health", withoutCredentials(text))
 	case u.User != nil:
 		return "", errors.New("the URL has a user or a password, and URLs are not secret: give an Authorization line in headers instead")
 	}
@@ -164,7 +164,7 @@ func parseCheckAddress(text string) (string, error) {
 		port = text
 	}
 	if host = cmp.Or(host, "127.0.0.1"); !isCheckPort(port) || !notation.IsHost(host) {
-		return "", fmt.Errorf("%q is neither a port nor host:port: write it like 5432 or 10.0.0.7:5432", notation.Abridge(text))
+		return "", fmt.Errorf("%q is neither a port nor host:port: write it like 5432 or 10.0.0.7:5432", withoutCredentials(text))
 	}
 	return net.JoinHostPort(host, port), nil
 }

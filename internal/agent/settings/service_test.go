@@ -27,7 +27,7 @@ func TestChecks(t *testing.T) {
 		"[a=ttl:1s, a=ttl:2s]":                                `another check has the name "a"`,
 		"a=127.0.0.1:80":                                      "write a=tcp://127.0.0.1:80",
 		"http://localhost/":                                   "has no name",
-		"http://localhost/?a=b":                               "is not a valid check name",
+		"http://localhost/?a=b":                               "has no name",
 		"a=tcp://localhost":                                   "is neither a port",
 		"a=http://localhost:99999":                            "is not a URL",
 		"{name: a, http: localhost:80}":                       "is not a URL",
