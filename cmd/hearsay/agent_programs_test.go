@@ -74,7 +74,7 @@ func TestDeploymentOutlivesItsCallersTerminal(t *testing.T) {
 		s.await(t, "begun", "")
 		a.await(t, `handler running.*"method":"deploy","program":"sh","caller":"a"`)
 		queued, _ := spawnCommand(t, call...)
-		a.await(t, "handler running")
+		a.await(t, "handler queued")
 		running.signal(signal)
 		testenv.Receive(t, "the end of the caller", running.ended)
 		queued.signal(signal)
