@@ -11,7 +11,8 @@ type Config struct {
 	File string
 	// Memory limits the size of the state in bytes, counting each entry's key and value plus about 160 bytes of overhead.
 	// Above the limit, local writes fail with ErrFull; writes from other members are accepted up to twice the limit. Use
-	// the same value on all members. The default is 256 MiB, and the minimum is 64 KiB.
+	// the same value on all members. The default is 256 MiB, and the minimum is 64 KiB. A 32-bit program uses at most
+	// 512 MiB.
 	Memory int
 }
 

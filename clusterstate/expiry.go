@@ -85,5 +85,5 @@ func (s *Store) hasOutlasted(e *ledger.Entry) bool {
 func (s *Store) endExpired(entries []*ledger.Entry) {
 	before := s.snapshot().Len()
 	s.ledger.End(entries)
-	s.counts.expired += before - s.snapshot().Len()
+	s.counts.expired += int64(before - s.snapshot().Len())
 }

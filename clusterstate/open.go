@@ -55,7 +55,7 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 	if attachment.store.Load() != nil {
 		return nil, fmt.Errorf("clusterstate: %w: use the store that is open, which serves all types", hearsay.ErrOpen)
 	}
-	config.Memory = cmp.Or(config.Memory, defaultMemory)
+	config.Memory = min(cmp.Or(config.Memory, defaultMemory), ledger.MaxMemory)
 	s := &Store{node: node, attachment: attachment, config: config, storage: clusterstatev1.StorageMemory}
 	s.privatePart = privatePartOf(s)
 	s.ledger = ledger.New(hearsay.RuntimeOf(node).Rand().Uint64, config.Memory)

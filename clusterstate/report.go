@@ -20,7 +20,7 @@ const (
 
 // health is what the store tells the operators.
 type health struct {
-	counts struct{ writes, sentDeltas, failedCalls, refusedFull, expired int }
+	counts struct{ writes, sentDeltas, failedCalls, refusedFull, expired int64 }
 	// fullUntil is the second in which the finding about the last refusal ends.
 	fullUntil int
 	// reported has the kinds of the findings in the last report.

@@ -119,7 +119,7 @@ func (w *crowd) noteStarts(count int) {
 	if w.cfg.Partners {
 		limit = growthWorkWithPartners
 	}
-	if w.starts += count; w.starts > 1 && w.starts*w.table.LiveCount() >= limit {
+	if w.starts += count; w.starts > 1 && int64(w.starts)*int64(w.table.LiveCount()) >= int64(limit) {
 		w.growsUntil = w.afterPeriods(calmPeriods)
 	}
 	begins := !p.isInCrowd && w.starts >= crowdSize*w.scale() && w.now.Sub(p.crowdUntil) >= min(p.crowdUntil.Sub(p.crowdSince), maxCrowdPeriods*period)

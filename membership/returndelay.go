@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"math"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/suspicion"
@@ -35,7 +36,8 @@ func (d *returnDelay) begin(now Instant, s silence) {
 	if !d.isOwnFault {
 		d.length = d.catchUpTime()
 		if d.returnedAt != 0 && s.endedAt > d.returnedAt {
-			d.extend(d.flaps.Die(int(s.beganAt().Sub(d.returnedAt) / d.period)))
+			periods := min(s.beganAt().Sub(d.returnedAt)/d.period, math.MaxInt)
+			d.extend(d.flaps.Die(int(periods)))
 		}
 	}
 	d.isOwnFault, d.diedAt = true, now

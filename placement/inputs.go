@@ -88,7 +88,7 @@ func (in *inputs) set(m Member, mayOwn bool, found *news) {
 
 // memberOf returns a member that has opened the placement as a table has it, and whether it may own shards.
 func (s *Shards) memberOf(m hearsay.Member, published settings, ready ReadySet) (member Member, mayOwn bool) {
-	member = Member{m.ID, m.Zone, min(max(int(published.weight), 1), MaxWeight), ready}
+	member = Member{m.ID, m.Zone, int(min(max(published.weight, 1), MaxWeight)), ready}
 	if !inside.IsEligible(m) || !s.isAccepted(m) || published.lacksSession {
 		member.Weight = 0
 	}

@@ -24,7 +24,7 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	tables, work := map[string]*Table{}, 0
+	tables, work := map[string]*Table{}, int64(0)
 	for m := range view.Members() {
 		if states[m.ID] == nil {
 			continue
@@ -34,7 +34,7 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 			if tables[name] != nil || !ok {
 				continue
 			}
-			cost := (config.Shards + 1024) * max(view.Len(), 16*config.Copies)
+			cost := int64(config.Shards+1024) * int64(max(view.Len(), 16*config.Copies))
 			if work+cost > maxInspectWork {
 				continue
 			}

@@ -114,6 +114,6 @@ func (p *point) distance(rank int) uint64 {
 // Otherwise a single leave could change the room of all members at once, and move many
 // shards.
 func (p *point) room(copies, weight, groupWeight int) int {
-	limit := (copies + copies/20) * weight << 16 / groupWeight
-	return max(1, (limit+int(p.key&0xffff))>>16)
+	limit := int64(copies+copies/20) * int64(weight) << 16 / int64(groupWeight)
+	return max(1, int((limit+int64(p.key&0xffff))>>16))
 }

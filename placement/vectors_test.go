@@ -2,6 +2,7 @@ package placement
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -115,5 +116,27 @@ func TestRuleGivesPublishedResults(t *testing.T) {
 	}
 	if !bytes.Equal(got, want) {
 		t.Errorf("the results differ from %s", file)
+	}
+}
+
+// The sums are those of amd64. With these sizes, the rule has products of more than 32 bits.
+func TestLargeTablesHaveRecordedOwners(t *testing.T) {
+	for _, test := range []struct {
+		shards, copies, members, maxWeight, zones int
+		sum                                       string
+	}{
+		{512, 3, 5, 100, 1, "0ecf5ad7414e1620"},
+		{4096, 3, 50, MaxWeight, 3, "01172db6666e3de2"},
+		{2000, MaxCopies, 300, MaxWeight, 5, "25c8faa33009e496"},
+		{1 << 16, 1, 3, 1, 1, "e28a666f1d54267d"},
+	} {
+		members := randomMembers(rand.New(rand.NewPCG(vectorSeed, 3)), test.members, test.maxWeight, test.zones)
+		table, err := NewTable(test.shards, test.copies, members)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if sum := fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, table.Epoch(), table.owners))); sum != test.sum {
+			t.Errorf("the owners of %d shards have the sum %s, want %s", test.shards, sum, test.sum)
+		}
 	}
 }

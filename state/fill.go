@@ -20,7 +20,7 @@ func (s *Store) Request() Request {
 // Reached reports whether the store holds every change up to a position.
 func (s *Store) Reached(p Position) bool {
 	return p.Version <= s.contiguous ||
-		p.Offset > 0 && s.assembling().change.Version == p.Version && len(s.assembling().change.Value) >= int(p.Offset)
+		p.Offset > 0 && s.assembling().change.Version == p.Version && int64(len(s.assembling().change.Value)) >= int64(p.Offset)
 }
 
 // Begin starts the answer to a request. If the store has nothing to send, the
@@ -214,7 +214,7 @@ func (f *filler) addChunk(cur *Cursor, r *register) {
 	if f.delta.To > f.delta.From {
 		return // a chunk would delay the range that the delta already covers
 	}
-	if cur.partVersion != r.Version || int(cur.offset) >= len(r.Value) {
+	if cur.partVersion != r.Version || int64(cur.offset) >= int64(len(r.Value)) {
 		cur.partVersion, cur.offset = r.Version, 0
 	}
 	room := f.room - chunkOverhead - len(r.Key)

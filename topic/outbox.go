@@ -20,7 +20,7 @@ type outbox struct {
 	entries []entry
 	floor   uint64
 	bytes   int
-	ticks   int
+	ticks   int64
 	cursors []*cursor
 
 	// released is the last message that may be sent. Later ones, of heldBytes, wait for the end of a pause.
@@ -42,7 +42,7 @@ type outbox struct {
 type entry struct {
 	record record
 	// expiry is a value of outbox.ticks.
-	expiry int
+	expiry int64
 }
 
 // loss is a message that was given up.

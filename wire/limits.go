@@ -35,7 +35,17 @@ type Limits struct {
 }
 
 // Unlimited disables all limits. Use it only for trusted input.
-var Unlimited = Limits{Memory: math.MaxInt / 2, Depth: 10_000, Items: math.MaxInt / 2}
+var Unlimited = Limits{Memory: noLimit, Depth: 10_000, Items: noLimit}
+
+const noLimit = math.MaxInt / 2
+
+// widen converts a limit. With 32 bits, a message could otherwise reach noLimit.
+func widen(limit int) int64 {
+	if math.MaxInt == math.MaxInt32 && limit == noLimit {
+		return math.MaxInt64 / 2
+	}
+	return int64(limit)
+}
 
 // Budget is the remaining part of Limits during decoding. All messages inside one message
 // share a budget.
@@ -53,7 +63,7 @@ type Budget struct {
 // so that decoders need not charge strings, bytes and unknown fields, which are never
 // larger than the input.
 func (l Limits) Budget(size int) Budget {
-	b := Budget{memory: int64(l.Memory), depth: int64(l.Depth), items: int64(l.Items), strings: l.Strings}
+	b := Budget{memory: widen(l.Memory), depth: int64(l.Depth), items: widen(l.Items), strings: l.Strings}
 	if b.memory <= 0 {
 		b.memory = DefaultMemoryFactor*int64(size) + DefaultMemoryBase
 	}
@@ -68,7 +78,7 @@ func (l Limits) Budget(size int) Budget {
 }
 
 // Memory returns the memory that is left, in bytes. It is negative if the limit is exceeded.
-func (b *Budget) Memory() int { return int(b.memory) }
+func (b *Budget) Memory() int { return int(max(math.MinInt, min(b.memory, math.MaxInt))) }
 
 // Exceeded reports whether the charges exceed the limits.
 func (b *Budget) Exceeded() bool {

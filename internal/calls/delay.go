@@ -68,7 +68,8 @@ func (l *delayLimit) grow(bytes int) {
 	case l.reductionOrder == 0:
 		l.size, l.credit = l.size+bytes/2, 0
 	case l.credit >= l.size:
-		l.size, l.credit, l.rounds = l.size+l.segment+min(l.rounds*l.segment, l.size/8), 0, l.rounds+1
+		l.size, l.credit = l.size+l.segment+min(l.rounds*l.segment, l.size/8), 0
+		l.rounds = min(l.rounds+1, maxWindow) // more have no effect, and their product would overflow 32 bits
 	}
 	l.size = min(l.size, maxWindow*l.segment)
 }

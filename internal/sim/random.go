@@ -16,7 +16,7 @@ func mix64(x uint64) uint64 {
 // streamSeed derives the seed of the random stream of a node and purpose. With
 // separate streams, one more draw for one purpose leaves all others unchanged. Node
 // −1 is the cluster itself.
-func streamSeed(seed uint64, purpose string, node int) [2]uint64 {
+func streamSeed[N int | int64](seed uint64, purpose string, node N) [2]uint64 {
 	hash := mix64(seed)
 	for i := range len(purpose) {
 		hash = mix64(hash ^ uint64(purpose[i]))
@@ -26,7 +26,7 @@ func streamSeed(seed uint64, purpose string, node int) [2]uint64 {
 }
 
 // stream returns the random stream of a node and purpose.
-func stream(seed uint64, purpose string, node int) *rand.Rand {
+func stream[N int | int64](seed uint64, purpose string, node N) *rand.Rand {
 	s := streamSeed(seed, purpose, node)
 	return rand.New(rand.NewPCG(s[0], s[1]))
 }

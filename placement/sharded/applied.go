@@ -12,7 +12,7 @@ type applied struct {
 	times map[uint64]uint64
 	// recent has the requests in order, after dropped ones that have expired.
 	recent  []appliedRequest
-	dropped int
+	dropped int64
 }
 
 type appliedRequest struct {
@@ -44,11 +44,11 @@ func (a *applied) add(id, versionTime uint64, now time.Time) {
 func (a *applied) isIncomplete() bool { return a.times[anyRequest] != 0 }
 
 // count returns the number of all requests so far.
-func (a *applied) count() int { return a.dropped + len(a.recent) }
+func (a *applied) count() int64 { return a.dropped + int64(len(a.recent)) }
 
 // encode returns the requests after an earlier result of count.
-func (a *applied) encode(after int) []byte {
-	recent := a.recent[max(after-a.dropped, len(a.recent)-maxAppliedSent, 0):]
+func (a *applied) encode(after int64) []byte {
+	recent := a.recent[max(after-a.dropped, int64(len(a.recent))-maxAppliedSent, 0):]
 	encoded := make([]byte, 0, appliedBytes*len(recent))
 	for _, r := range recent {
 		encoded = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(encoded, r.id), r.versionTime)

@@ -123,7 +123,7 @@ type batch struct {
 	*collector
 	// sent, filled and applied are the positions of the follower after the batch.
 	sent, filled uint64
-	applied      int
+	applied      int64
 	// isRetry: it has keys that have failed before.
 	isRetry bool
 	// isLarge: it takes several round trips, and goes to a copy that is not complete.

@@ -49,7 +49,7 @@ type follower struct {
 	// It has the changes up to sent, except the backlog: those after filled, up to backlogEnd.
 	sent, filled, backlogEnd uint64
 	// appliedSent is the applied.count that it has, and horizon the last one that it has got.
-	appliedSent int
+	appliedSent int64
 	horizon     uint64
 	// isComplete: it has been told that its copy is complete. mayBeComplete: it may believe that it is or was.
 	isComplete, mayBeComplete bool

@@ -47,9 +47,12 @@ const maxQuestions = 2048
 // A page with the largest entry at its end still fits a call.
 var defaultSizes = sizes{pageBytes: 188 << 10, smallBytes: 900, fanout: 16, leafCells: 64, questions: maxQuestions, ends: 4096}
 
+// MaxMemory is the largest limit. Sums of several times the limit must fit an int.
+const MaxMemory = math.MaxInt / 4
+
 // New returns an empty ledger. newID returns random numbers, and limit is the memory in bytes.
 func New(newID func() uint64, limit int) *Ledger {
-	l := &Ledger{newID: newID, limit: min(limit, math.MaxInt/4), sizes: defaultSizes}
+	l := &Ledger{newID: newID, limit: min(limit, MaxMemory), sizes: defaultSizes}
 	l.snapshot.Store(&Snapshot{outdated: make(chan struct{})})
 	l.Renew()
 	return l

@@ -13,8 +13,8 @@ type Store struct {
 	Memory int
 }
 
-// MaxStoreMemory is the largest Memory.
-const MaxStoreMemory = min(1<<40, math.MaxInt)
+// MaxStoreMemory is the largest Memory. With 32 bits, the store holds no more than 512 MiB.
+const MaxStoreMemory = min(1<<40, math.MaxInt/4+1)
 
 func storeSettings(a *Agent) []config.Setting {
 	return []config.Setting{

@@ -109,7 +109,7 @@ func (r *Report) discardStale(s Section) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	fastest := slices.MinFunc(rows, func(a, b Row) int { return int(a.Result.LogLines) - int(b.Result.LogLines) })
+	fastest := slices.MinFunc(rows, func(a, b Row) int { return cmp.Compare(a.Result.LogLines, b.Result.LogLines) })
 	again, err := scenario.Run(fastest.request())
 	if err == nil && again.LogHash != fastest.Result.LogHash {
 		for _, row := range rows {
