@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"time"
 
@@ -87,9 +88,23 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 }
 
 // start listens on the socket and accepts connections.
-func (n *network) start(resetKey quicgo.StatelessResetKey) (err error) {
+func (n *network) start(resetKey quicgo.StatelessResetKey) error {
+	err := n.listen(n.socket, resetKey)
+	if system, ok := n.socket.(*systemSocket); ok && err != nil {
+		n.local.Logger.Warn("quic socket options not set: packets are sent and received one by one", "error", err)
+		err = n.listen(plainSocket{system}, resetKey)
+	}
+	if err != nil {
+		return err
+	}
+	n.Start(n.accept)
+	return nil
+}
+
+// listen gives a socket to quic-go. The socket stays open if that fails.
+func (n *network) listen(socket net.PacketConn, resetKey quicgo.StatelessResetKey) (err error) {
 	n.quicTransport = &quicgo.Transport{
-		Conn:                n.socket,
+		Conn:                socket,
 		ConnectionIDLength:  connectionIDLength,
 		StatelessResetKey:   &resetKey,
 		VerifySourceAddress: n.needsProof,
@@ -105,6 +120,5 @@ func (n *network) start(resetKey quicgo.StatelessResetKey) (err error) {
 	if err != nil {
 		return errors.Join(err, n.quicTransport.Close())
 	}
-	n.Start(n.accept)
 	return nil
 }

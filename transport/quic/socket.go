@@ -96,6 +96,17 @@ func (s *systemSocket) WriteTo(packet []byte, to net.Addr) (int, error) {
 	}))
 }
 
+// plainSocket hides the descriptor of a systemSocket from quic-go. That refuses a socket on which it cannot set
+// the options for ECN, fragmentation and local addresses, although it works without them.
+type plainSocket struct{ bufferedConn }
+
+// bufferedConn is a socket whose buffers quic-go can enlarge.
+type bufferedConn interface {
+	net.PacketConn
+	SetReadBuffer(bytes int) error
+	SetWriteBuffer(bytes int) error
+}
+
 // customSocket is a Config.Conn that is not a *net.UDPConn.
 type customSocket struct {
 	net.PacketConn

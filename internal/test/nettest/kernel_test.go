@@ -8,12 +8,18 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // Three nodes on the kernel's sockets find each other. All other tests use sockets in memory.
 func TestClusterFormsOnKernelSockets(t *testing.T) {
 	testenv.Kernel(t)
+	formKernelClusters(t, func(*testing.T) {})
+}
+
+// formKernelClusters forms a cluster with each transport. prepare runs first on the goroutine that opens its sockets.
+func formKernelClusters(t *testing.T, prepare func(*testing.T)) {
 	keys, err := udp.NewKeyring(udp.NewKey())
 	if err != nil {
 		t.Fatal(err)
@@ -27,9 +33,10 @@ func TestClusterFormsOnKernelSockets(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, networks := range map[string][]string{
-		"udp": {udp.NetworkName}, "quic": {quic.Network}, "both": {quic.Network, udp.NetworkName},
+		"udp": {udp.NetworkName}, "quic": {quic.Network}, "tcp": {tcp.Network}, "both": {quic.Network, udp.NetworkName},
 	} {
 		t.Run(name, func(t *testing.T) {
+			prepare(t)
 			var nodes []*testNode
 			var seeds []string
 			for i, id := range []string{"n1", "n2", "n3"} {
@@ -42,6 +49,7 @@ func TestClusterFormsOnKernelSockets(t *testing.T) {
 				}
 				openers := map[string]transport.Opener{
 					udp.NetworkName: udp.Config{Listen: loopback, Keys: keys},
+					tcp.Network:     tcp.Config{Listen: loopback, CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: ca.Pair.CertFile(dir)},
 					quic.Network:    quic.Config{Listen: loopback, CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: ca.Pair.CertFile(dir)},
 				}
 				config := hearsay.Config{

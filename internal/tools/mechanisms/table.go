@@ -610,6 +610,9 @@ var suites = []suite{
 		{"warning about discarded entries", "internal/config/merge.go", "func (r *reader) warnAboutLoss(", "return", "TestOverrideThatDiscardsNamesFormThatAdds"},
 		{"warning about variables without effect", "internal/config/environment.go", "func (r *reader) reportVariable(", "return", "TestOverridesWithoutEffectAreReported"},
 	}},
+	{"internal/test/nettest", []mechanism{
+		{"quic: without socket options", "transport/quic/open.go", "func (n *network) listen(", "socket = n.socket", "TestClusterFormsWithoutSocketOptions"},
+	}},
 	{"internal/httpserver", []mechanism{
 		{"access: time for a first request", "internal/httpserver/listener.go", "func newLimitedListener(", "grace = 0", "TestNewConnectionHasTimeForItsRequest"},
 	}},

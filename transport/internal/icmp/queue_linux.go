@@ -33,16 +33,16 @@ const (
 // Enable makes the kernel queue the ICMP errors of a socket, for IPv4, IPv6 or
 // both.
 func Enable(conn syscall.RawConn, v4, v6 bool) error {
-	var optionErr error
+	var err4, err6 error
 	err := conn.Control(func(fd uintptr) {
 		if v4 {
-			optionErr = unix.SetsockoptInt(int(fd), unix.SOL_IP, unix.IP_RECVERR, 1)
+			err4 = unix.SetsockoptInt(int(fd), unix.SOL_IP, unix.IP_RECVERR, 1)
 		}
-		if v6 && optionErr == nil {
-			optionErr = unix.SetsockoptInt(int(fd), unix.SOL_IPV6, unix.IPV6_RECVERR, 1)
+		if v6 {
+			err6 = unix.SetsockoptInt(int(fd), unix.SOL_IPV6, unix.IPV6_RECVERR, 1)
 		}
 	})
-	return cmp.Or(err, optionErr)
+	return cmp.Or(err, err4, err6)
 }
 
 // Queue reads the ICMP errors that the kernel has queued for one socket. The

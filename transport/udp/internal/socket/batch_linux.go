@@ -169,14 +169,13 @@ func New(conn net.PacketConn, options Options) (Socket, error) {
 
 // setOptions makes the kernel report ICMP errors and the number of discarded
 // datagrams, and makes it never fragment a datagram.
+//
+// Emulators and sandboxes lack some of these options, and the socket works without each. So
+// the only error is that of a closed socket.
 func (s *batchSocket) setOptions() error {
-	var optionErr error
-	err := s.raw.Control(func(fd uintptr) {
-		set := func(level, option, value int) {
-			if optionErr == nil {
-				optionErr = unix.SetsockoptInt(int(fd), level, option, value)
-			}
-		}
+	_ = icmp.Enable(s.raw, s.v4, s.v6)
+	return s.raw.Control(func(fd uintptr) {
+		set := func(level, option, value int) { _ = unix.SetsockoptInt(int(fd), level, option, value) }
 		set(unix.SOL_SOCKET, unix.SO_RXQ_OVFL, 1)
 		if s.v4 {
 			set(unix.SOL_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_DO)
@@ -185,7 +184,6 @@ func (s *batchSocket) setOptions() error {
 			set(unix.SOL_IPV6, unix.IPV6_MTU_DISCOVER, unix.IPV6_PMTUDISC_DO)
 		}
 	})
-	return errors.Join(err, optionErr, icmp.Enable(s.raw, s.v4, s.v6))
 }
 
 // Read implements Socket. It calls deliver from within RawConn.Read.
