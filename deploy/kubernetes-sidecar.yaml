@@ -64,7 +64,7 @@ spec:
             periodSeconds: 2
           resources:
             requests: {cpu: 50m, memory: 64Mi} # add twice the size of your cluster state
-            limits: {memory: 512Mi} # twice the default of -kv-memory
+            limits: {memory: 1Gi} # four times the default of -kv-memory
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

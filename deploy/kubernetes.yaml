@@ -98,7 +98,7 @@ spec:
             periodSeconds: 2
           resources:
             requests: {cpu: 50m, memory: 512Mi}
-            limits: {memory: 512Mi} # twice the default of -kv-memory
+            limits: {memory: 1Gi} # four times the default of -kv-memory
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

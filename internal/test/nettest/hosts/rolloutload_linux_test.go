@@ -30,7 +30,8 @@ func writesOf(first, count int) (writes []admin.KVWrite) {
 	return writes
 }
 
-// fill writes values, with -full until the store rejects them, and then each of them twice more.
+// fill writes values, with -full until the store rejects them, and then each of them twice more. One agent misses that, and so
+// needs memory for its old state and the new one.
 func (r *rollout) fill() {
 	first, batch := r.instances[0], max(200_000/(*valueBytes+200), len(r.instances))
 	write := func(wait int, writes ...admin.KVWrite) error {
@@ -44,9 +45,14 @@ func (r *rollout) fill() {
 		}
 		first.must(err)
 	}
+	first.must(write(clusterstate.All))
+	absent := r.instances[1]
+	absent.stop()
 	for key := 0; key < 2*r.keys; key += batch {
 		first.must(write(0, writesOf(key%r.keys, batch)...))
 	}
+	absent.start()
+	r.awaitReady(absent)
 	first.must(write(clusterstate.All, admin.KVRemove("room")))
 }
 
