@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 	"slices"
 	"testing"
 	"time"
@@ -96,7 +97,8 @@ func TestUpdatesOfOneKeyTakeConstantMemory(t *testing.T) {
 	for i := range 1_000_000 {
 		write(t, c, Change{Slot: slot(1, "k"), Value: []byte{byte(i), byte(i >> 8)}})
 	}
-	if c.registers.len() != 1 || cap(c.registers.few) != 1 {
+	const leastRoom = 64 / bits.UintSize // the smallest allocation has 8 bytes
+	if c.registers.len() != 1 || cap(c.registers.few) != leastRoom {
 		t.Errorf("%d slots, and room for %d", c.registers.len(), cap(c.registers.few))
 	}
 	if n := pull(t, c, NewStore(Config{}), 500); n != 1 {

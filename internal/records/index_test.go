@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -150,6 +151,9 @@ func TestSeedOfTheIndexesDoesNotChangeATable(t *testing.T) {
 }
 
 func TestBatchOfEntriesFillsAPage(t *testing.T) {
+	if strconv.IntSize != 64 {
+		testenv.NotApplicable(t, "the sizes are tuned for pointers of 64 bits")
+	}
 	const page = 4096 // a size class of the allocator
 	if size := int(unsafe.Sizeof(Entry{})); entryBatch != page/size {
 		t.Errorf("%d entries of %d bytes in a batch, want %d", entryBatch, size, page/size)

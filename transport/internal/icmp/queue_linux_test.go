@@ -1,13 +1,12 @@
 package icmp
 
 import (
-	"encoding/binary"
 	"net/netip"
 	"testing"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/internal/sockaddr"
 )
 
@@ -27,18 +26,14 @@ func controlMessage(level, kind int32, origin, icmpType, icmpCode byte, reporter
 	}
 	copy(body[errorBytes:], sa[:])
 	message := make([]byte, unix.CmsgSpace(len(body)))
-	header := message[:unix.SizeofCmsghdr]
-	binary.NativeEndian.PutUint64(header, uint64(unix.CmsgLen(len(body))))
-	binary.NativeEndian.PutUint32(header[unix.SizeofCmsghdr-8:], uint32(level))
-	binary.NativeEndian.PutUint32(header[unix.SizeofCmsghdr-4:], uint32(kind))
+	header := (*unix.Cmsghdr)(unsafe.Pointer(&message[0]))
+	header.Level, header.Type = level, kind
+	header.SetLen(unix.CmsgLen(len(body)))
 	copy(message[unix.CmsgLen(0):], body)
 	return message
 }
 
 func TestParseRecognisesClosedPorts(t *testing.T) {
-	if unix.SizeofCmsghdr != 16 {
-		testenv.NotApplicable(t, "the test knows the layout of 64-bit systems only")
-	}
 	host4, host6 := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
 	tests := []struct {
 		name                 string
