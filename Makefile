@@ -17,19 +17,23 @@ SHORT      ?= false
 BENCH      ?= .
 BENCHCOUNT ?= 6
 SIZES      ?= 16,128
-LARGEFLAGS ?=
-STATEFLAGS ?=
 SUITEFLAGS ?=
 TRIALFLAGS ?=
-SERFFLAGS  ?=
 TESTFLAGS  ?=
-DETECTORFLAGS ?=
-ELECTIONFLAGS ?=
+# Only the command line sets these, because the environment may use such names for other things.
+NAME        = codecs
+FLAGS       =
+# A checker runs its number of seeds divided by this.
+DIVISOR     = 1
 TOOL        = $(GO) tool -modfile="$(CURDIR)/internal/tools/tools.mod"
 STATICCHECK = $(TOOL) staticcheck
 TEST        = $(GO) test -vet=off -shuffle=on $(TESTFLAGS)
 LONG        = GO=$(GO) .ci/long $(TESTFLAGS)
 MODULE      = GO=$(GO) .ci/module
+ROOT        = GO=$(GO) MODULES="$(MODULES)" RELEASED="$(RELEASED)" .ci/required-root
+SOAK        = GO=$(GO) SHIFTS="$(SHIFTS)" RUNS="$(RUNS)" FUZZTIME=$(FUZZTIME) RACE=$(RACE) SIMULATIONS='$(SIMULATIONS)' \
+    SEQUENTIAL="$(SEQUENTIAL)" CONCURRENT="$(CONCURRENT)" .ci/soak
+share       = $$(($(1) / $(DIVISOR)))
 
 # Every test adds this number to its seeds.
 export TEST_SEED_SHIFT ?= 0
@@ -47,11 +51,14 @@ SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./inte
 # These have tests of both kinds. The simulations are those with this pattern.
 MIXED       := ./examples/cache ./examples/scheduler ./examples/silences ./internal/test/nodetest ./placement ./topic
 SIMULATIONS := ^TestSimulated
-# These need root or a browser, and have targets of their own.
-SEPARATE    := ./internal/test/nettest/hosts ./internal/livepage/pagetest
+# These need root, a browser or an emulator, and have targets of their own.
+SEPARATE    := ./internal/test/nettest/hosts ./internal/livepage/pagetest ./internal/test/machines
 CONCURRENT   = $(filter-out $(shell $(GO) list $(SEQUENTIAL) $(SEPARATE)),$(shell $(GO) list ./...))
 # The tests with hostile members and outsiders.
 HOSTILE     := membership/hostile_test.go membership/standing_test.go transport/quic/identity_test.go ./internal/test/nettest
+# These compute what other machines must compute too, read lengths from peers and files, or use structs of the kernel.
+PORTABLE    := . ./wire/... ./state ./placement ./placement/sharded/diskstore ./clusterstate/internal/... ./internal/calls \
+    ./internal/logfile ./internal/records ./transport/internal/icmp ./transport/udp/...
 
 # Users fetch these modules, which require hearsay.
 MODULES := otel hearsaygrpc hearsayprom protoactor hearsaymemberlist
@@ -62,10 +69,13 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test openapi-client protoactor-upstream deploy-check rollout-test package-test go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-topics compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet compare-fairness compare-networks large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
+.PHONY: test-386 machines-test cross-modules required-root raise-root soak-report test-long-mixed holders-small holders-large compare-codecs run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test openapi-client protoactor-upstream deploy-check rollout-test package-test go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-topics compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet compare-fairness compare-networks large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
-LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z-]+:.*\#\# / { printf "  make %-20s %s\n", $$1, $$2 }'
+LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z0-9-]+:.*\#\# / { \
+    if ($$1 != "compare-check") sub(/^compare-/, "compare NAME=", $$1); printf "  make %-22s %s\n", $$1, $$2 }'
+COMPARISONS = $(filter-out check,$(shell sed -n 's/^compare-\([a-z]*\):.*/\1/p' $(MAKEFILE_LIST)))
+UNKNOWN     = $(filter-out list $(COMPARISONS),$(NAME))
 
 ### Every day
 
@@ -80,13 +90,11 @@ test-race: ## run the quick tests of concurrent code with the race detector
 	@$(TEST) -race -skip='$(SIMULATIONS)' $(CONCURRENT)
 	@$(TEST) -race -run='^TestNoteOfTheExampleOutlivesItsMember$$|^TestConcurrent' ./placement/sharded ./clusterstate
 
-test-long: ## run the long tests: processes, compilers, released versions, large simulations
+test-long: test-long-mixed ## run the long tests: processes, compilers, released versions, large simulations
 	@$(LONG) $(SEQUENTIAL)
 	@$(LONG) $(RACE) -skip='$(SIMULATIONS)' $(CONCURRENT)
-	@TEST_LONG=1 $(TEST) -run='$(SIMULATIONS)' $(MIXED)
-	@TEST_LONG=1 $(TEST) -run='^TestSuiteDetectsFaults$$/allocates' ./transport/transporttest
 
-check: fresh fmt vet lint tidy cross ## check the code without running it: generated files, format, vet, linter
+check: required-root fresh fmt vet lint tidy cross ## check the code without running it: generated files, format, vet, linter
 
 generate: ## generate gen/ from the schema and the interfaces, and the variant of hearsaymemberlist
 	$(GO) generate ./...
@@ -94,7 +102,7 @@ generate: ## generate gen/ from the schema and the interfaces, and the variant o
 build: ## build the commands into bin/
 	$(GO) build -trimpath -o bin/ ./cmd/...
 
-ci: ## run test, test-race, test-long, net-test, check, modules and go-get-memberlist; needs Linux and root
+ci: ## run test, test-386, test-race, test-long, net-test, check, modules and go-get-memberlist; needs Linux and root
 	@.ci/run
 
 help: ## list the everyday targets
@@ -104,6 +112,16 @@ help-all: ## list all targets
 	@$(LIST) $(MAKEFILE_LIST)
 
 ### Further checks of each change
+
+test-386: ## run the quick tests of wire, placement and files with 32 bits; PORTABLE selects other packages; needs Linux on amd64
+	GOARCH=386 CGO_ENABLED=0 $(TEST) -skip='$(SIMULATIONS)' $(PORTABLE)
+
+machines-test: ## test clusters of an amd64, a 386 and an arm64 agent; needs Linux on amd64, and qemu-user
+	TEST_LONG=1 TEST_NO_SKIP=1 $(GO) test -vet=off -count=1 -timeout=30m -v ./internal/test/machines $(FLAGS)
+
+cross-modules: ## type-check all modules that users fetch for 386 and arm
+	@for folder in . $(MODULES) hearsaymemberlist/replacement; do \
+	    echo "module $$folder" && $(GO) run ./internal/tools/crosscheck -C $$folder linux/386 linux/arm || exit; done
 
 net-test: ## test clusters of processes in network namespaces; needs Linux and root
 	@GO=$(GO) .ci/net-test
@@ -136,13 +154,20 @@ rollout-test: ## restart the agents of deploy/ one by one under load, with a ful
 package-test: ## build the .deb and the .rpm, and install the former on containers with systemd; needs Linux and root
 	@GO=$(GO) .ci/package-test
 
-go-get: ## fetch each module from a bare clone of the last commit, with and without tags; needs the history of git
+go-get: required-root ## fetch each module from a bare clone of the last commit, with and without tags; needs the history of git
 	@GO=$(GO) MODULES="$(MODULES)" .ci/go-get
 
 go-get-memberlist: ## the part of go-get that fetches hearsaymemberlist, and builds a program with serf on its variant
 	@GO=$(GO) .ci/go-get memberlist
 
-### Parts of check and modules
+### Parts of test-long, check and modules
+
+test-long-mixed: ## run the long tests of concurrent packages that do without the race detector
+	@TEST_LONG=1 $(TEST) -run='$(SIMULATIONS)' $(MIXED)
+	@TEST_LONG=1 $(TEST) -run='^TestSuiteDetectsFaults$$/allocates' ./transport/transporttest
+
+required-root: ## fail if the other modules require a version of hearsay that lacks a repair, or with STRICT=1 any change
+	@$(ROOT) $(if $(filter 1,$(STRICT)),strict,check)
 
 fresh: ## fail if generated code is out of date
 	@GO=$(GO) .ci/fresh
@@ -163,7 +188,7 @@ tidy: ## fail if go.mod is not tidy
 	$(GO) mod verify
 
 cross: ## type-check the module for other systems, without cgo
-	$(GO) run ./internal/tools/crosscheck darwin/arm64 windows/amd64 linux/arm64 freebsd/amd64
+	$(GO) run ./internal/tools/crosscheck darwin/arm64 windows/amd64 linux/arm64 linux/arm freebsd/amd64
 
 otel: ## check the module that exports metrics to OpenTelemetry
 	@$(MODULE) otel
@@ -187,28 +212,34 @@ memberlist: ## check the module hearsaymemberlist, its variant, and the modules 
 
 ### Every night
 
-soak: ## draw fresh seeds, and run test-long and the next eight targets; takes hours
-	TEST_SEED_SHIFT=$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')000 && echo "TEST_SEED_SHIFT=$$TEST_SEED_SHIFT" && \
-	    $(MAKE) -k TEST_SEED_SHIFT=$$TEST_SEED_SHIFT test-seeds test-hostile test-long shard-checker topic-checker holders state-checker models mechanisms fuzz
+soak: ## run test-long and the targets from test-seeds to fuzz with fresh seeds; takes hours, and resumes; MINUTES=30, PARTS=regexp, FRESH=1
+	@$(SOAK) run
+
+soak-report: ## print the parts of the soak, with their results
+	@$(SOAK) report
 
 test-seeds: ## run the quick tests under SHIFTS (30) shifts of their seeds
 	@GO=$(GO) .ci/seeds $(SHIFTS) ./...
 
 test-hostile: ## run the quick tests with hostile members under 200 shifts
-	@GO=$(GO) .ci/seeds 200 $(HOSTILE)
+	@GO=$(GO) .ci/seeds $(call share,200) $(HOSTILE)
 
 shard-checker: ## play 2,000 simulated lives of durable shards with a quorum, without excuses
-	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run=ManyLives -first-life=0 -lives=2000 -v
+	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run=ManyLives -first-life=0 -lives=$(call share,2000) -v
 
-holders: ## look for two holders of a shard and for lost writes in long simulations
-	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run='ManySeeds|Lossy' -seeds=2000 -lossy-seeds=100 -v
-	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run=Holder -holder-seeds=100
+holders: holders-small holders-large ## look for two holders of a shard and for lost writes in long simulations
+
+holders-small: ## the part of holders with many seeds
+	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run='ManySeeds|Lossy' -seeds=$(call share,2000) -lossy-seeds=$(call share,100) -v
+	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run=Holder -holder-seeds=$(call share,100)
+	TEST_LONG=1 $(GO) test -timeout=0 ./internal/agent/keys -key-seeds=$(call share,100)
+	TEST_LONG=1 $(GO) test -timeout=0 ./internal/test/nodetest -run=RestartOfTheSeedsInManyRuns -restart-seeds=$(call share,200)
+
+holders-large: ## the part of holders with 64 and 300 members
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run='Holder/n(64|300)' -holder-nodes=300
-	TEST_LONG=1 $(GO) test -timeout=0 ./internal/agent/keys -key-seeds=100
-	TEST_LONG=1 $(GO) test -timeout=0 ./internal/test/nodetest -run=RestartOfTheSeedsInManyRuns -restart-seeds=200
 
 topic-checker: ## look for duplicates, gaps without a notice and needless notices in topics, with 2,000 seeds
-	GOGC=400 $(GO) test -timeout=0 ./topic -run=Checker -seeds=2000
+	GOGC=400 $(GO) test -timeout=0 ./topic -run=Checker -seeds=$(call share,2000)
 
 state-checker: ## run both checkers of cluster state RUNS (10,000) times; takes 15 minutes
 	$(GO) test -timeout=0 ./clusterstate/internal/ledger ./clusterstate -run='^TestLedgersEqualTheModel$$|^TestResetsFollowInheritedParts$$|^TestGuaranteesHoldUnderFaults$$' -runs=$(RUNS)
@@ -217,7 +248,7 @@ models: ## check the models of cluster state and of in-sync sets; needs spin and
 	@.ci/models
 
 mechanisms: ## switch off each mechanism of protocol, lease, placement, calls and cluster state, and name a test that fails
-	TEST_SEED_SHIFT=0 $(GO) run ./internal/tools/mechanisms
+	TEST_SEED_SHIFT=0 $(GO) run ./internal/tools/mechanisms $(FLAGS)
 
 fuzz: ## fuzz every target for FUZZTIME (5s), except those in generated files
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) .ci/fuzz
@@ -262,51 +293,13 @@ bench: ## run benchmarks: BENCH=regexp, BENCHCOUNT=6; compare two outputs with b
 	$(GO) test -run='^$$' -bench='$(BENCH)' -benchmem -count=$(BENCHCOUNT) ./... | tee bench.out
 	$(TOOL) benchstat bench.out
 
-compare: ## compare the codecs with other implementations; fails if they are too slow
-	cd internal/tools/compare && $(GO) test ./... && $(GO) test ./codec -run='^TestHearsayReachesMinimumSpeeds$$' -bars -v
-
-compare-cluster: ## compare clusters of SIZES (16,128) nodes with memberlist; takes 9 minutes
-	cd internal/tools/compare && $(GO) run ./cluster -n $(SIZES)
-
-compare-detector: ## compare failure detection with memberlist in virtual time; fails if a bar is missed; DETECTORFLAGS=-h lists options; takes 3 minutes
-	cd internal/tools/compare && $(GO) run ./faults $(DETECTORFLAGS)
-
-compare-large: ## compare one node among 10,000 members with memberlist; LARGEFLAGS=-h lists options; needs Linux; takes 3 minutes
-	cd internal/tools/compare && $(GO) run ./large $(LARGEFLAGS)
-
-compare-calls: ## compare calls with the events and queries of serf, with memberlist and with gRPC; takes 5 minutes
-	cd internal/tools/compare && $(GO) run ./cluster -calls
-
-compare-topics: ## compare topics with NATS; TOPICFLAGS=-h lists options; needs Linux and nats-server; takes 3 minutes
-	cd internal/tools/compare && $(GO) run ./topics $(TOPICFLAGS)
-
-compare-events: ## compare the time from a changed label to the handlers of 16 agents with serf; takes a minute
-	cd internal/tools/compare && $(GO) run ./events
-
-compare-serf: ## compare serf on memberlist and on the bridge, with SIZES (16,128) processes; SERFFLAGS=-h lists options; needs Linux; takes 25 minutes
-	cd internal/test/serftrial && $(GO) run ./compare -n $(SIZES) $(SERFFLAGS)
-
-compare-sharded: ## compare the CPU of a change in package sharded with plain HTTP and Redis; needs redis-server; takes 2 minutes
-	cd internal/tools/compare && $(GO) run ./sharded
-
-compare-durable: ## compare synced writes to a map on disk with Redis; needs redis-server 7.2; takes 2 minutes
-	cd internal/tools/compare && $(GO) run ./sharded -durable -each 3s
+compare: $(if $(UNKNOWN),,$(addprefix compare-,$(filter-out list,$(or $(NAME),codecs)))) ## compare hearsay with others: NAME (codecs) selects, NAME=list lists, FLAGS gives options
+	@$(if $(UNKNOWN)$(filter list,$(NAME)),$(LIST) $(MAKEFILE_LIST) | grep '^  make compare NAME=',:)
+	@$(if $(UNKNOWN),echo "make compare: there is no comparison $(UNKNOWN): use one of those above" >&2; exit 2,:)
 
 disk-size: ## measure the start and the memory of a map on disk, with many keys and with large values; needs Linux; takes 5 minutes
 	cd internal/tools/compare && $(GO) run ./disksize -keys 100000,1000000
 	cd internal/tools/compare && $(GO) run -exec 'prlimit --data=536870912' ./disksize -keys 32768 -bytes 65536 -read
-
-compare-ring: ## compare the traffic of package placement with the hash ring of Mimir and Loki; takes 5 minutes
-	cd internal/tools/compare/ring && $(GO) run .
-
-compare-state: ## measure cluster state beside the store of Mimir and Loki; STATEFLAGS=-h lists options; takes 4 minutes
-	cd internal/tools/compare/ring && $(GO) run ./state $(STATEFLAGS)
-
-compare-providers: ## compare the provider for protoactor-go with automanaged and etcd; takes 2 minutes
-	cd internal/tools/compare/providers && $(GO) run .
-
-compare-election: ## compare Group.Lead with the election of etcd; fails if a bar is missed; ELECTIONFLAGS=-h lists options; needs Linux and etcd; takes 4 minutes
-	cd internal/tools/compare/providers && $(GO) run ./election $(ELECTIONFLAGS)
 
 large-clusters: ## start 256 nodes over QUIC and 1,000 over UDP in one process; takes 2 minutes
 	cd internal/tools/compare && $(GO) run ./cluster -n 256 -only 'hearsay, QUIC' -one-by-one=false
@@ -321,12 +314,6 @@ fleet: ## measure AGENTS (200) agents with SEEDS (3) that start GAP (0s) apart; 
 quorum-fleet: ## kill the Raft leader of AGENTS (200) agents; fails if another lease has a gap above 1 s; needs Linux and root
 	@GO=$(GO) TARGET=quorum-fleet .ci/net-test -run='^TestFleetLeases$$' -timeout=30m -fleet=$(AGENTS)
 
-compare-fairness: ## let calls share a thin link with TCP; fails if a bar is missed; needs Linux and root; takes 2 minutes
-	@GO=$(GO) TARGET=compare-fairness .ci/net-test -run='^TestFairness$$' -fairness=30s
-
-compare-networks: ## measure the transports on a slow or faulty link; fails if TCP misses a bar; needs Linux and root; takes 15 minutes
-	@$(GO) run ./internal/tools/networks $(NETWORKFLAGS)
-
 quic-peers: ## measure memory, goroutines and CPU of PEERS (1,000) idle QUIC connections
 	$(GO) test ./transport/quic -run='^$$' -bench='^BenchmarkIdleConnection$$' -benchtime=1x -args -peers=$(PEERS)
 
@@ -336,7 +323,61 @@ largest: ## measure the time and the memory for the largest files and messages t
 sim-report: ## write docs/benchmarks/simulations.md; runs the simulations without a result in .sim-rows, 35 minutes for all
 	$(GO) run ./cmd/hearsay sim -rows .sim-rows -report docs/benchmarks/simulations.md -parallel 1
 
+### Comparisons
+
+# A comparison is a target compare-NAME. Its own variable, such as SERFFLAGS, is an older name of FLAGS.
+compare-codecs: ## the codecs with other implementations; fails if they are too slow
+	cd internal/tools/compare && $(GO) test ./... && $(GO) test ./codec -run='^TestHearsayReachesMinimumSpeeds$$' -bars -v $(FLAGS)
+
+compare-cluster: ## clusters of SIZES (16,128) nodes with memberlist; takes 9 minutes
+	cd internal/tools/compare && $(GO) run ./cluster -n $(SIZES) $(FLAGS)
+
+compare-detector: ## failure detection with memberlist in virtual time; fails if a bar is missed; FLAGS=-h lists options; takes 3 minutes
+	cd internal/tools/compare && $(GO) run ./faults $(DETECTORFLAGS) $(FLAGS)
+
+compare-large: ## one node among 10,000 members with memberlist; FLAGS=-h lists options; needs Linux; takes 3 minutes
+	cd internal/tools/compare && $(GO) run ./large $(LARGEFLAGS) $(FLAGS)
+
+compare-calls: ## calls with the events and queries of serf, with memberlist and with gRPC; takes 5 minutes
+	cd internal/tools/compare && $(GO) run ./cluster -calls $(FLAGS)
+
+compare-topics: ## topics with NATS; FLAGS=-h lists options; needs Linux and nats-server; takes 3 minutes
+	cd internal/tools/compare && $(GO) run ./topics $(TOPICFLAGS) $(FLAGS)
+
+compare-events: ## the time from a changed label to the handlers of 16 agents with serf; takes a minute
+	cd internal/tools/compare && $(GO) run ./events $(FLAGS)
+
+compare-serf: ## serf on memberlist and on the bridge, with SIZES (16,128) processes; FLAGS=-h lists options; needs Linux; takes 25 minutes
+	cd internal/test/serftrial && $(GO) run ./compare -n $(SIZES) $(SERFFLAGS) $(FLAGS)
+
+compare-sharded: ## the CPU of a change in package sharded with plain HTTP and Redis; needs redis-server; takes 2 minutes
+	cd internal/tools/compare && $(GO) run ./sharded $(FLAGS)
+
+compare-durable: ## synced writes to a map on disk with Redis; needs redis-server 7.2; takes 2 minutes
+	cd internal/tools/compare && $(GO) run ./sharded -durable -each 3s $(FLAGS)
+
+compare-ring: ## the traffic of package placement with the hash ring of Mimir and Loki; takes 5 minutes
+	cd internal/tools/compare/ring && $(GO) run . $(FLAGS)
+
+compare-state: ## cluster state beside the store of Mimir and Loki; FLAGS=-h lists options; takes 4 minutes
+	cd internal/tools/compare/ring && $(GO) run ./state $(STATEFLAGS) $(FLAGS)
+
+compare-providers: ## the provider for protoactor-go with automanaged and etcd; takes 2 minutes
+	cd internal/tools/compare/providers && $(GO) run . $(FLAGS)
+
+compare-election: ## Group.Lead with the election of etcd; fails if a bar is missed; FLAGS=-h lists options; needs Linux and etcd; takes 4 minutes
+	cd internal/tools/compare/providers && $(GO) run ./election $(ELECTIONFLAGS) $(FLAGS)
+
+compare-fairness: ## calls that share a thin link with TCP; fails if a bar is missed; needs Linux and root; takes 2 minutes
+	@GO=$(GO) TARGET=compare-fairness .ci/net-test -run='^TestFairness$$' -fairness=30s $(FLAGS)
+
+compare-networks: ## the transports on a slow or faulty link; fails if TCP misses a bar; needs Linux and root; takes 15 minutes
+	@$(GO) run ./internal/tools/networks $(NETWORKFLAGS) $(FLAGS)
+
 ### Releases
+
+raise-root: ## let the other modules require the last commit of hearsay, and commit that
+	@$(ROOT) raise
 
 tag: ## commit and tag the release VERSION of all modules
 	@GO=$(GO) MODULES="$(MODULES)" .ci/tag "$(VERSION)"
@@ -368,7 +409,7 @@ reference-docs: config-docs ## write the references of settings, commands and me
 plots: ## write the plots and tables of membership.json and detector.json in docs/benchmarks
 	$(GO) run ./internal/tools/plots
 
-clean: ## remove the files that other targets create
+clean: ## remove the files that other targets create, except the results in .soak
 	rm -rf bin dist bench.out .sim-rows
 
 test-sequential: test test-long ## deprecated: use test and test-long

@@ -8,7 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 )
 
-var target = regexp.MustCompile(`(?m)^([a-z-]+):.*`)
+var target = regexp.MustCompile(`(?m)^([a-z0-9-]+):.*`)
 
 // A target without a help text is not listed, and one that is not phony does nothing if a directory has its name.
 func TestMakefileTargetsAreDocumentedAndPhony(t *testing.T) {
@@ -30,7 +30,7 @@ func TestMakefileTargetsAreDocumentedAndPhony(t *testing.T) {
 	}
 }
 
-var makeCommand = regexp.MustCompile("(?:`|\\$ )make ([a-z][a-z-]*)")
+var makeCommand = regexp.MustCompile("(?:`|\\$ )make ([a-z][a-z0-9-]*)")
 
 func TestMakeTargetsInPagesExist(t *testing.T) {
 	makefile := read(t, "../Makefile")
@@ -39,6 +39,7 @@ func TestMakeTargetsInPagesExist(t *testing.T) {
 		for _, block := range page.Blocks {
 			text += strings.ReplaceAll("\n"+block.Code, "\n", "\n$ ")
 		}
+		text = strings.NewReplacer("compare NAME=list", "compare", "compare NAME=", "compare-").Replace(text)
 		for _, match := range makeCommand.FindAllStringSubmatch(text, -1) {
 			if !strings.Contains(makefile, "\n"+match[1]+":") {
 				t.Errorf("%s: the Makefile has no target %q", page.Path, match[1])

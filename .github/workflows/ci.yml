@@ -34,7 +34,7 @@ jobs:
       fail-fast: false
       matrix:
         # The tests of make test also run here without root.
-        target: [test, compat, page-test, openapi-client, protoactor-upstream, deploy-check, go-get]
+        target: [test, compat, page-test, openapi-client, protoactor-upstream, deploy-check, go-get, machines-test, cross-modules]
     steps:
       - uses: actions/checkout@v6
         with:
@@ -43,4 +43,6 @@ jobs:
       - name: Let Chromium use its sandbox
         if: matrix.target == 'page-test'
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - if: matrix.target == 'machines-test'
+        run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends qemu-user
       - run: make ${{ matrix.target }}

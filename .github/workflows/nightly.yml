@@ -26,9 +26,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [fuzz-long, vuln, compare-check]
+        target: [fuzz-long, vuln, compare-check, required-root STRICT=1]
     steps:
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
       - uses: ./.github/actions/setup
       - run: make ${{ matrix.target }}
   quorum:
@@ -38,7 +40,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/setup
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends iproute2 iptables conntrack haproxy etcd-server
-      - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false make -k quorum-checker disk-checker quorum-fleet compare-election compare-fairness AGENTS=20 TEST_SEED_SHIFT=${{ github.run_number }}0000
+      - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false make -k quorum-checker disk-checker quorum-fleet compare NAME='election fairness' AGENTS=20 TEST_SEED_SHIFT=${{ github.run_number }}0000
   memberlist:
     runs-on: ubuntu-latest
     timeout-minutes: 120

@@ -3,7 +3,7 @@
 // program in the folder compare measures both.
 //
 //	make memberlist-trial
-//	make compare-serf
+//	make compare NAME=serf
 //
 // All processes are the program in the folder member. It is built twice: with go.mod on
 // memberlist, and with bridge.mod, whose replace lines put the bridge in its place. After a change

@@ -2,15 +2,15 @@
 // is a module of its own, so that programs that use hearsay do not depend on the
 // alternatives.
 //
-//	make compare           # codecs
-//	make compare-cluster   # clusters on real sockets
-//	make compare-detector  # failure detection under faults, in virtual time
-//	make compare-large     # one node among 10,000 synthetic members
-//	make compare-calls     # calls, beside gRPC and the messages of serf and memberlist
-//	make compare-topics    # topics, beside NATS
-//	make compare-events    # the time until event handlers start, beside serf
-//	make compare-sharded   # changes in a sharded service, beside plain HTTP and Redis
-//	make compare-durable   # synced changes in a map on disk, beside Redis
-//	make disk-size         # the start and the memory of a large map on disk
-//	make compare-ring      # distribution of keys over members
+//	make compare                # codecs
+//	make compare NAME=cluster   # clusters on real sockets
+//	make compare NAME=detector  # failure detection under faults, in virtual time
+//	make compare NAME=large     # one node among 10,000 synthetic members
+//	make compare NAME=calls     # calls, beside gRPC and the messages of serf and memberlist
+//	make compare NAME=topics    # topics, beside NATS
+//	make compare NAME=events    # the time until event handlers start, beside serf
+//	make compare NAME=sharded   # changes in a sharded service, beside plain HTTP and Redis
+//	make compare NAME=durable   # synced changes in a map on disk, beside Redis
+//	make disk-size              # the start and the memory of a large map on disk
+//	make compare NAME=ring      # distribution of keys over members
 package compare

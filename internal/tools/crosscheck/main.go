@@ -5,6 +5,7 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -17,9 +18,11 @@ import (
 )
 
 func main() {
+	folder := flag.String("C", ".", "the `folder` of the module")
+	flag.Parse()
 	count := 0
-	for _, platform := range os.Args[1:] {
-		errors, err := check(platform)
+	for _, platform := range flag.Args() {
+		errors, err := check(*folder, platform)
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "crosscheck: %s: %v\n", platform, err)
 			os.Exit(1)
@@ -34,18 +37,19 @@ func main() {
 	}
 }
 
-// check returns the errors of the module in the current folder.
-func check(platform string) (errors []packages.Error, err error) {
+// check returns the errors of the module in a folder.
+func check(folder, platform string) (errors []packages.Error, err error) {
 	system, architecture, isPair := strings.Cut(platform, "/")
 	if !isPair {
 		return nil, fmt.Errorf("want a system and an architecture, such as linux/arm64")
 	}
-	root, err := filepath.Abs(".")
+	root, err := filepath.Abs(folder)
 	if err != nil {
 		return nil, err
 	}
 	found, err := packages.Load(&packages.Config{
 		Mode:  packages.LoadAllSyntax,
+		Dir:   root,
 		Tests: true,
 		Env:   append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+architecture),
 		ParseFile: func(files *token.FileSet, name string, source []byte) (*ast.File, error) {

@@ -4,14 +4,23 @@
 package main
 
 import (
+	"flag"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"regexp"
 	"strings"
 )
 
 func main() {
-	selected, err := regexp.Compile(strings.Join(os.Args[1:], "|"))
+	parts := flag.Uint64("parts", 1, "divide the mechanisms into this `number` of parts, by a hash of their names")
+	part := flag.Uint64("part", 1, "check only the part with this `number`")
+	flag.Parse()
+	if *part < 1 || *part > *parts {
+		fmt.Fprintln(os.Stderr, "mechanisms: -part must be from 1 to the value of -parts, as in: -part 2 -parts 10")
+		os.Exit(2)
+	}
+	selected, err := regexp.Compile(strings.Join(flag.Args(), "|"))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "mechanisms:", err)
 		os.Exit(2)
@@ -23,6 +32,9 @@ func main() {
 				continue
 			}
 			count++
+			if uint64(crc32.ChecksumIEEE([]byte(m.name)))%*parts != *part-1 {
+				continue
+			}
 			found, err := m.findTest(s.folder)
 			if err != nil {
 				problems++

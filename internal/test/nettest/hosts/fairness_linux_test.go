@@ -63,7 +63,7 @@ func fillLink(t *testing.T, queue time.Duration, flags ...string) (use linkUse) 
 func TestFairness(t *testing.T) {
 	testenv.Long(t)
 	if *fairnessTime == 0 {
-		testenv.NotApplicable(t, "a measurement: run it with make compare-fairness")
+		testenv.NotApplicable(t, "a measurement: run it with make compare NAME=fairness")
 	}
 	for _, queue := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond} {
 		for _, lag := range []string{"-lag=-4s", "-lag=4s"} {

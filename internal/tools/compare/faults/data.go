@@ -19,7 +19,7 @@ type dataFile struct {
 
 func newDataFile(arguments []string) dataFile {
 	return dataFile{
-		Command:     "make compare-detector DETECTORFLAGS='" + strings.Join(arguments, " ") + "'",
+		Command:     "make compare NAME=detector FLAGS='" + strings.Join(arguments, " ") + "'",
 		Date:        time.Now().Format(time.DateOnly),
 		Environment: runtime.Version() + " and memberlist " + memberlistVersion(),
 	}

@@ -1,8 +1,8 @@
 // Command faults compares the failure detectors of hearsay and memberlist. Both run unmodified, on a network in
 // memory and in virtual time. docs/benchmarks/failure-detection.md has the method and its limits.
 //
-//	make compare-detector                                            # all tables; fails if hearsay misses a bar
-//	make compare-detector DETECTORFLAGS='pause -length 4s -n 5,64'   # one scenario
+//	make compare NAME=detector                                   # all tables; fails if hearsay misses a bar
+//	make compare NAME=detector FLAGS='pause -length 4s -n 5,64'  # one scenario
 //
 // A [scenario] applies faults to a [cluster], whose members run on the hosts of a [network]. Each change of a view
 // enters a [history], and a [tally] compares that with what really happened. An [experiment] repeats a scenario, and

@@ -74,7 +74,7 @@ func missedBars(rows []row) error {
 	var list strings.Builder
 	for _, r := range rows {
 		if r.Missed {
-			fmt.Fprintf(&list, "\n  %s: %s\n    make compare-detector DETECTORFLAGS='%s'", r.Title, r.Measure, r.Arguments)
+			fmt.Fprintf(&list, "\n  %s: %s\n    make compare NAME=detector FLAGS='%s'", r.Title, r.Measure, r.Arguments)
 		}
 	}
 	if list.Len() == 0 {

@@ -1,0 +1,2 @@
+// Package scripts tests the Makefile and the scripts in .ci, with stand-ins for their slow parts.
+package scripts
