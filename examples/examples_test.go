@@ -1,17 +1,16 @@
 package examples_test
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -25,9 +24,8 @@ func build(t *testing.T, name string) string {
 	if runtime.GOOS == "windows" {
 		program += ".exe"
 	}
-	arguments := slices.Concat([]string{"build", "-C", name, "-ldflags=-s -w", "-o", program}, buildFlags)
-	if output, err := exec.Command("go", arguments...).CombinedOutput(); err != nil {
-		t.Fatalf("go %v: %v\n%s", arguments, err, output)
+	if err := process.Build(name, program, append([]string{"-ldflags=-s -w"}, buildFlags...)...); err != nil {
+		t.Fatal(err)
 	}
 	return program
 }
@@ -60,8 +58,8 @@ func TestNodesAgreeOverEveryTransport(t *testing.T) {
 				t.Errorf("%v, output:\n%s", err, output)
 			}
 			stopped := start(t, program)
-			stopped.await(t, regexp.MustCompile(`n3 joined`))
-			terminate(t, stopped.Cmd)
+			stopped.Await(t, `n3 joined`)
+			terminate(t, stopped)
 		})
 	}
 }
@@ -133,65 +131,17 @@ func TestHelloShowsJoinAndLeaveOfAnotherProcess(t *testing.T) {
 	}
 	program := build(t, "hello")
 	first := start(t, program, "-id", "n1")
-	address := first.await(t, regexp.MustCompile(`127\.0\.0\.1:\d+`))
+	address := first.Await(t, `127\.0\.0\.1:\d+`)
 	second := start(t, program, "-id", "n2", address)
-	first.await(t, regexp.MustCompile(`n2\s+up`))
-	second.await(t, regexp.MustCompile(`n1\s+up`))
-	second.interrupt(t)
-	first.await(t, regexp.MustCompile(`n2\s+removed`))
-	first.interrupt(t)
+	first.Await(t, `n2\s+up`)
+	second.Await(t, `n1\s+up`)
+	second.Stop(t, os.Interrupt)
+	first.Await(t, `n2\s+removed`)
+	first.Stop(t, os.Interrupt)
 	checkWithSilentSeed(t, program)
 }
 
-// process is a running program whose output the test reads line by line.
-type process struct {
-	*exec.Cmd
-	lines *bufio.Scanner
-	seen  strings.Builder
-}
-
-func start(t *testing.T, program string, arguments ...string) *process {
+func start(t *testing.T, program string, arguments ...string) *process.Process {
 	t.Helper()
-	command := exec.CommandContext(testenv.Context(t), program, arguments...)
-	output, err := command.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &process{Cmd: command, lines: bufio.NewScanner(output)}
-	command.Stderr = command.Stdout
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
-// await reads until a line matches, and returns the match.
-func (p *process) await(t *testing.T, want *regexp.Regexp) string {
-	t.Helper()
-	for p.lines.Scan() {
-		p.seen.WriteString(p.lines.Text() + "\n")
-		if match := want.FindString(p.lines.Text()); match != "" {
-			return match
-		}
-	}
-	t.Fatalf("%v ended without %v (%v):\n%s", p.Args, want, p.lines.Err(), p.seen.String())
-	return ""
-}
-
-// interrupt interrupts the program and requires that it exits with status 0.
-func (p *process) interrupt(t *testing.T) {
-	t.Helper()
-	if err := p.Process.Signal(os.Interrupt); err != nil {
-		t.Fatal(err)
-	}
-	p.discardOutput() // Wait requires that all output is read
-	if err := p.Wait(); err != nil {
-		t.Errorf("%v after an interrupt: %v", p.Args, err)
-	}
-}
-
-// discardOutput reads until the program ends.
-func (p *process) discardOutput() {
-	for p.lines.Scan() {
-	}
+	return process.StartIn(t, filepath.Base(program), exec.Command(program, arguments...))
 }

@@ -4,13 +4,12 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"syscall"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -25,7 +24,7 @@ func TestServicesThatCannotJoin(t *testing.T) {
 			seed, web, dir := silentSeed(t).LocalAddr().String(), "127.0.0.1:"+freePort(t), filepath.Join(t.TempDir(), "data")
 			p := start(t, program, "-config", filepath.Join(name, name+".yaml"), "-data-dir", dir,
 				"seeds="+seed, "udp.listen=127.0.0.1:0", "services=http="+web)
-			p.await(t, regexp.MustCompile(`seed not responding.*`+seed))
+			p.Await(t, `seed not responding.*`+seed)
 			answer, err := (&http.Client{Timeout: testenv.Hung}).Get("http://" + web + list)
 			if err != nil {
 				t.Fatal(err)
@@ -34,7 +33,7 @@ func TestServicesThatCannotJoin(t *testing.T) {
 			if answer.StatusCode != http.StatusServiceUnavailable {
 				t.Errorf("GET %s: %s", list, answer.Status)
 			}
-			terminate(t, p.Cmd)
+			terminate(t, p)
 			if files, err := os.ReadDir(dir); len(files) == 0 {
 				t.Errorf("the data directory has no file: %v", err)
 			}
@@ -47,8 +46,8 @@ func checkWithSilentSeed(t *testing.T, program string) {
 	t.Helper()
 	seed := silentSeed(t).LocalAddr().String()
 	p := start(t, program, seed)
-	p.await(t, regexp.MustCompile(`seed not responding.*`+seed))
-	terminate(t, p.Cmd)
+	p.Await(t, `seed not responding.*`+seed)
+	terminate(t, p)
 }
 
 // silentSeed returns a socket that nothing reads.
@@ -62,15 +61,10 @@ func silentSeed(t *testing.T) *net.UDPConn {
 }
 
 // terminate stops a program as a service manager does, and requires that it exits with status 0.
-func terminate(t *testing.T, program *exec.Cmd) {
+func terminate(t *testing.T, program *process.Process) {
 	t.Helper()
 	if runtime.GOOS == "windows" {
 		testenv.NotApplicable(t, "Windows has no SIGTERM")
 	}
-	if err := program.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	if err := program.Wait(); err != nil {
-		t.Errorf("%v after SIGTERM: %v", program.Args, err)
-	}
+	program.Stop(t, syscall.SIGTERM)
 }

@@ -22,6 +22,7 @@ import (
 	chatv1 "github.com/hearsay-gossip/hearsay/examples/calls/gen/chat/v1"
 	"github.com/hearsay-gossip/hearsay/examples/internal/processes"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -98,8 +99,7 @@ func testPythonWithoutContact(t *testing.T, agent string) {
 	changes := strings.NewReplacer("8081", port, "8001", freePort(t), "ttl:5s", "ttl:10m", "data/py1", t.TempDir(), "examples/python", "python")
 	runBeside(t, agent, append(readmeArguments(t, "hearsay", changes), "-listen", "127.0.0.1:0", "-join", seed.LocalAddr().String(), "-set", "cluster=chat"))
 	service := start(t, "python3", readmeArguments(t, "python3", changes)...)
-	service.await(t, regexp.MustCompile(`agent: .*`+seed.LocalAddr().String()))
-	go service.discardOutput()
+	service.Await(t, `agent: .*`+seed.LocalAddr().String())
 	awaitAnswer(t, http.MethodGet, port, "/", `{"error": "the agent has not found its cluster yet: try again"}`)
 	node, _ := startGoMember(t, udp.Config{Conn: seed, Insecure: true})
 	const known = `{"motto": "hello", "members": {"go": {}, "py1": {"language": "python"}}`
@@ -172,19 +172,10 @@ func readmeArguments(t *testing.T, program string, changes *strings.Replacer) []
 }
 
 // runBeside runs a program at the root of the repository, until the test ends.
-func runBeside(t *testing.T, program string, arguments []string) *exec.Cmd {
-	var output strings.Builder
-	process := exec.CommandContext(t.Context(), program, arguments...)
-	process.Dir, process.Stdout, process.Stderr = "..", &output, &output
-	if err := process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if _ = process.Wait(); t.Failed() {
-			t.Logf("%s:\n%s", filepath.Base(program), &output)
-		}
-	})
-	return process
+func runBeside(t *testing.T, program string, arguments []string) *process.Process {
+	command := exec.Command(program, arguments...)
+	command.Dir = ".."
+	return process.StartIn(t, filepath.Base(program), command)
 }
 
 func freePort(t *testing.T) string {

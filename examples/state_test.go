@@ -1,7 +1,7 @@
 package examples_test
 
 import (
-	"regexp"
+	"os"
 	"runtime"
 	"testing"
 
@@ -16,11 +16,11 @@ func TestStateOfOneNodeIsPrintedByAnother(t *testing.T) {
 	}
 	program := build(t, "state")
 	first := start(t, program, "-version", "1.0")
-	address := first.await(t, regexp.MustCompile(`127\.0\.0\.1:\d+`))
+	address := first.Await(t, `127\.0\.0\.1:\d+`)
 	second := start(t, program, "-id", "n2", "-version", "2.0", address)
-	first.await(t, regexp.MustCompile(`n2 version 2\.0`))
-	second.await(t, regexp.MustCompile(`n1 version 1\.0`))
-	second.interrupt(t)
-	first.interrupt(t)
+	first.Await(t, `n2 version 2\.0`)
+	second.Await(t, `n1 version 1\.0`)
+	second.Stop(t, os.Interrupt)
+	first.Stop(t, os.Interrupt)
 	checkWithSilentSeed(t, program)
 }

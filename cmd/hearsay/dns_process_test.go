@@ -16,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -79,17 +80,7 @@ func startHAProxy(t *testing.T, program, dnsServer string) *http.Client {
 	if err := os.WriteFile(socket+".cfg", text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var printed output
-	proxy := exec.CommandContext(t.Context(), program, "-db", "-n", "100", "-f", socket+".cfg")
-	proxy.Stdout, proxy.Stderr = &printed, &printed
-	if err := proxy.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if _ = proxy.Wait(); t.Failed() {
-			t.Logf("HAProxy has printed:\n%s", &printed)
-		}
-	})
+	process.StartIn(t, "HAProxy", exec.Command(program, "-db", "-n", "100", "-f", socket+".cfg"))
 	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
 	}}}
@@ -118,7 +109,7 @@ func TestHAProxyFollowsBackends(t *testing.T) {
 	program := installed(t, "haproxy", "haproxy")
 	balancer := spawn(t, "lb", anyPort, "-set", "probe_interval=1s", "-dns", "0")
 	proxy := startHAProxy(t, program, balancer.addressOfServer(t, "DNS server"))
-	agents, services := make(map[string]process), make(map[string]*httptest.Server)
+	agents, services := make(map[string]agentProcess), make(map[string]*httptest.Server)
 	for _, id := range []string{"a", "b", "c"} {
 		services[id] = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, id) }))
 		defer services[id].Close()

@@ -16,7 +16,7 @@ type kvCluster struct {
 	*testing.T
 	h               host
 	network, folder string
-	agents          map[string]process
+	agents          map[string]agentProcess
 }
 
 var kvIDs = []string{"a", "b", "c"}
@@ -65,7 +65,7 @@ func TestKVOfProcessesSurvivesRestarts(t *testing.T) {
 	for _, network := range []string{"udp", "quic", "tcp"} {
 		t.Run(network, func(t *testing.T) {
 			t.Parallel()
-			c := &kvCluster{t, thisHost(), network, t.TempDir(), make(map[string]process)}
+			c := &kvCluster{t, thisHost(), network, t.TempDir(), make(map[string]agentProcess)}
 			c.h.mustRun(t, "cert", "ca", "-cluster", "test", "-dir", c.folder)
 			for _, id := range kvIDs {
 				c.h.mustRun(t, "cert", "node", "-cluster", "test", "-dir", c.folder, "-id", id)

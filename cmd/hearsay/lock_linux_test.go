@@ -80,14 +80,7 @@ func lockScript(t *testing.T, stdin io.Reader, script string) *lockedScript {
 	_, isTerminal := stdin.(*os.File)
 	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: isTerminal}
 	command.Stdin, command.Stdout, command.Stderr = stdin, &l.printed, &l.errs
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	l.command, l.signal = command.Process.Pid, func(s os.Signal) { _ = command.Process.Signal(s) }
-	l.follow(t, command.Args[1:], func() int {
-		_ = command.Wait() // the exit code contains the result
-		return command.ProcessState.ExitCode()
-	})
+	l.command = l.startProcess(t, command)
 	if _, err := fmt.Sscanf(l.await(t, "^supervisor"), "supervisor %d", &l.supervisor); err != nil {
 		t.Fatal(err)
 	}

@@ -3,9 +3,7 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -29,17 +28,17 @@ func socketIn(t *testing.T, name string) string {
 	return "unix://" + filepath.Join(dir, name)
 }
 
-// process is an agent in its own process.
-type process struct {
+// agentProcess is an agent in its own process.
+type agentProcess struct {
 	agentUnderTest
 	id int
 }
 
 // spawn starts an agent and waits until it serves its admin API.
-func spawn(t *testing.T, id, address string, args ...string) process {
+func spawn(t *testing.T, id, address string, args ...string) agentProcess {
 	t.Helper()
 	r, pid := spawnCommand(t, agentArgs(t, id, address, append(args, "-leave-timeout", admin.MaxLeaveTimeout.String()))...)
-	return process{awaitAgent(t, r), pid}
+	return agentProcess{awaitAgent(t, r), pid}
 }
 
 // spawnCommand runs a command line in its own process.
@@ -51,49 +50,20 @@ func spawnCommand(t *testing.T, args ...string) (_ *running, pid int) {
 // spawnPrepared is spawnCommand for a command with a wrapper or attributes.
 func spawnPrepared(t *testing.T, command *exec.Cmd) (_ *running, pid int) {
 	t.Helper()
-	r := &running{signal: func(s os.Signal) { _ = command.Process.Signal(s) }} // fails only after the end
-	out, errs := &wholeLines{to: &r.printed}, &wholeLines{to: stderr{r}}
-	command.Stdout, command.Stderr = out, errs
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	r.follow(t, command.Args[1:], func() int {
-		_ = command.Wait() // the exit code contains the result
-		out.flush()
-		errs.flush()
-		return command.ProcessState.ExitCode()
-	})
-	return r, command.Process.Pid
+	r := new(running)
+	// The two outputs are read side by side, so a line of one could otherwise land within a line of the other.
+	command.Stdout = process.Lines(func(line string) { fmt.Fprint(&r.printed, line) })
+	command.Stderr = process.Lines(func(line string) { fmt.Fprint(stderr{r}, line) })
+	return r, r.startProcess(t, command)
 }
 
-// wholeLines holds back the start of a line until its end arrives. The two outputs of a process are read side by
-// side, so a line of one would otherwise land within a line of the other.
-type wholeLines struct {
-	to   io.Writer
-	rest []byte
-}
-
-func (w *wholeLines) Write(text []byte) (int, error) {
-	w.rest = append(w.rest, text...)
-	end := bytes.LastIndexByte(w.rest, '\n') + 1
-	_, err := w.to.Write(w.rest[:end])
-	w.rest = w.rest[end:]
-	return len(text), err
-}
-
-// flush passes on a last line without an end.
-func (w *wholeLines) flush() { _, _ = w.to.Write(w.rest) }
-
-func TestOutputsOfProcessMixOnlyBetweenLines(t *testing.T) {
-	var printed strings.Builder
-	out, errs := &wholeLines{to: &printed}, &wholeLines{to: &printed}
-	fmt.Fprint(out, "first\nb")
-	fmt.Fprint(errs, "a warning\n")
-	fmt.Fprint(out, "  finished\nlast")
-	out.flush()
-	if want := "first\na warning\nb  finished\nlast"; printed.String() != want {
-		t.Errorf("printed %q, want %q", &printed, want)
-	}
+// startProcess starts a command whose outputs go to r.
+func (r *running) startProcess(t *testing.T, command *exec.Cmd) (pid int) {
+	t.Helper()
+	p := process.StartIn(t, "hearsay", command)
+	r.signal = func(s os.Signal) { _ = p.Signal(s) } // fails only after the end
+	r.follow(t, command.Args[1:], p.ExitCode)
+	return p.PID()
 }
 
 // TestAgentsUseSocketsAndSignalsOfHost uses each kind of socket and signal once.

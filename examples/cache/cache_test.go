@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -97,12 +98,7 @@ func TestRollingRestartLosesNothing(t *testing.T) {
 	stop := p.load("")
 	for i, member := range p.Members {
 		p.awaitRequests()
-		if err := member.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Fatal(err)
-		}
-		if err := member.Wait(); err != nil {
-			t.Errorf("cache-%d: %v", i, err)
-		}
+		member.Stop(t, syscall.SIGTERM)
 		p.StartMember(i)
 	}
 	p.awaitRequests()
@@ -117,9 +113,7 @@ func TestCrashAffectsOnlyShardsOfMemberUntilDetection(t *testing.T) {
 	p := startMembers(t, processes.DetectCrashes)
 	stop, before := p.load("cache-2"), p.Shards.Table()
 	p.awaitRequests()
-	if err := p.Members[2].Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	p.Members[2].Send(t, os.Kill)
 	p.AwaitOwners(0, 1) // the observer detects the crash after the members
 	detectedAt := time.Now()
 	p.awaitRequests()
@@ -137,12 +131,10 @@ func TestAllMembersStopAtOnce(t *testing.T) {
 	p := startMembers(t, processes.NoDeaths)
 	p.Change(http.MethodPut, "cache-1", "/keys/greeting", "hello")
 	for _, member := range p.Members {
-		if err := member.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Fatal(err)
-		}
+		member.Send(t, syscall.SIGTERM)
 	}
 	for i, member := range p.Members {
-		if err := member.Wait(); err != nil { // after stopTimeout, a member ends with an error
+		if err := member.AwaitEnd(t); err != nil { // after stopTimeout, a member ends with an error
 			t.Errorf("cache-%d: %v", i, err)
 		}
 	}

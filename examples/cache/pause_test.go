@@ -29,14 +29,10 @@ func TestPauseLosesNoNewValue(t *testing.T) {
 		requests.Wait()
 	}
 	put("old")
-	if err := p.Members[2].Process.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	p.Members[2].Send(t, syscall.SIGSTOP)
 	p.AwaitOwners(0, 1)
 	put("new")
-	if err := p.Members[2].Process.Signal(syscall.SIGCONT); err != nil {
-		t.Fatal(err)
-	}
+	p.Members[2].Send(t, syscall.SIGCONT)
 	testenv.Eventually(t, "the return of cache-2", func() bool {
 		hasReturned := p.HasOwners(0, 1, 2) // so the last reads follow the return
 		for key := range keys {

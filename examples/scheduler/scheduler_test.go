@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -77,18 +78,11 @@ func TestJobsRunOnceAndAgainAfterCrash(t *testing.T) {
 		members.Change(http.MethodPut, fmt.Sprint("scheduler-", i%3), path, "")
 	}
 	calls.wait(t, jobs)
-	if err := members.Members[0].Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	if err := members.Members[0].Wait(); err != nil {
-		t.Error(err)
-	}
+	members.Members[0].Stop(t, syscall.SIGTERM)
 	members.StartMember(0)
 	members.AwaitOwners(0, 1, 2)
 	calls.wait(t, jobs)
-	if err := members.Members[1].Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	members.Members[1].Send(t, os.Kill)
 	members.AwaitOwners(0, 2)
 	calls.wait(t, jobs)
 	for _, c := range []struct{ method, path, want string }{

@@ -76,10 +76,8 @@ func TestSilencesOutliveAllProcesses(t *testing.T) {
 			}
 			for _, signal := range []os.Signal{os.Kill, syscall.SIGTERM} {
 				for _, member := range c.Members {
-					if err := member.Process.Signal(signal); err != nil {
-						t.Fatal(err)
-					}
-					if err := member.Wait(); err != nil && signal == syscall.SIGTERM {
+					member.Send(t, signal)
+					if err := member.AwaitEnd(t); err != nil && signal == syscall.SIGTERM {
 						t.Errorf("after SIGTERM: %v", err)
 					}
 				}

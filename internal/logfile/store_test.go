@@ -19,6 +19,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
@@ -208,21 +209,18 @@ func writeUntilKilled(t *testing.T, name string) {
 // confirmed one.
 func killWriter(t *testing.T, name string, updates int, aim func()) (confirmed int64) {
 	t.Helper()
-	command := child(t, name)
-	command.Stderr = os.Stderr
-	output, err := command.StdoutPipe()
-	must(t, err)
-	must(t, command.Start())
-	defer func() { _, _ = command.Process.Kill(), command.Wait() }()
-	lines, count := bufio.NewScanner(output), 0
+	writer := process.StartPipedIn(t, "the writer", child(t, name))
+	defer writer.Kill()
+	lines, count := bufio.NewScanner(writer.Output), 0
 	for ; lines.Scan(); count++ {
+		var err error
 		if confirmed, err = strconv.ParseInt(lines.Text(), 10, 64); err != nil {
-			rest, _ := io.ReadAll(output)
+			rest, _ := io.ReadAll(writer.Output)
 			t.Fatalf("the writer fails: %s\n%s", lines.Text(), rest)
 		}
 		if count == updates {
 			aim()
-			must(t, command.Process.Kill())
+			writer.Send(t, os.Kill)
 		}
 	}
 	if count <= updates {

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -20,6 +19,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
@@ -169,20 +169,11 @@ func startMeasured(t *testing.T, shards int, prepare func(*heapMember)) *measure
 		reportHeap()
 		return nil
 	}
-	program, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	process := exec.CommandContext(t.Context(), program, "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
+	cmd := process.Self(measuredVariable+"=1", "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 	// Otherwise all that is allocated during a collection counts as live.
-	process.Env, process.Stderr = append(os.Environ(), measuredVariable+"=1", "GODEBUG=gcstoptheworld=1"), os.Stderr
-	commands, _ := process.StdinPipe() // Start fails after an error
-	answers, _ := process.StdoutPipe()
-	if err := process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = process.Wait() }) // the end of the context has killed it
-	m := &measuredMember{t: t, commands: commands, answers: bufio.NewReader(answers)}
+	cmd.Env = append(cmd.Env, "GODEBUG=gcstoptheworld=1")
+	p := process.StartPipedIn(t, "the measured member", cmd)
+	m := &measuredMember{t: t, commands: p.Input, answers: bufio.NewReader(p.Output)}
 	m.scan(&m.gossip, &m.address)
 	return m
 }

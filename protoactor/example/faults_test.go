@@ -65,11 +65,11 @@ func leave(w *world) {
 
 func pause(w *world) {
 	p, others := w.busiest()
-	w.must(p.Process.Signal(syscall.SIGSTOP))
+	p.Send(w, syscall.SIGSTOP)
 	over := time.After(12 * time.Second)
 	w.awaitActors(others, 0)
 	<-over
-	w.comeback("pause of 12 s", p.id, func() { w.must(p.Process.Signal(syscall.SIGCONT)) })
+	w.comeback("pause of 12 s", p.id, func() { p.Send(w, syscall.SIGCONT) })
 }
 
 func split(w *world) {
@@ -79,7 +79,7 @@ func split(w *world) {
 		w.cutOff(other, p)
 	}
 	w.awaitActors(others, 0)
-	w.awaitActors([]*process{p}, 0) // each side runs all actors
+	w.awaitActors([]*instance{p}, 0) // each side runs all actors
 	w.comeback("split and heal", p.id, func() {
 		for _, p := range w.members {
 			w.cutOff(p)

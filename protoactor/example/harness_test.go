@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"flag"
@@ -11,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -34,7 +33,7 @@ var showLogs = flag.Bool("logs", false, "show the logs of the members, also of a
 type world struct {
 	*testing.T
 	// members are the processes that have not been ended.
-	members []*process
+	members []*instance
 	faults  []fault
 	timing  timing
 
@@ -46,14 +45,11 @@ type world struct {
 // timing has ProbeInterval and PauseTolerance of the members. Zero is the default.
 type timing struct{ probe, tolerance time.Duration }
 
-// process is a member. The mutex of its world guards the last three fields.
-type process struct {
-	*exec.Cmd
+// instance is a member. The mutex of its world guards the last three fields.
+type instance struct {
+	*process.Process
 	id, url, gossip string
-	cuts            io.Writer
 	stopLoad        func()
-	// wait returns when the process has ended, and the world has all its events.
-	wait func() error
 
 	// address is that of the actor system.
 	address string
@@ -65,17 +61,6 @@ type process struct {
 type answer struct {
 	counter
 	asked, answered time.Time
-}
-
-// command returns the test binary in a role.
-func command(t *testing.T, name string, args ...string) *exec.Cmd {
-	program, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(program, args...)
-	cmd.Env = append(os.Environ(), role+"="+name)
-	return cmd
 }
 
 // newWorld starts three members, and waits until all actors answer.
@@ -95,32 +80,19 @@ func newWorld(t *testing.T, timing timing) *world {
 }
 
 // start starts a member at new ports, and its load.
-func (w *world) start(id string) *process {
+func (w *world) start(id string) *instance {
 	var seeds []string
 	for _, p := range w.members {
 		seeds = append(seeds, p.gossip)
 	}
-	p := &process{id: id}
-	p.Cmd = command(w.T, "member", w.timing.probe.String(), w.timing.tolerance.String(), "-id", id, "-seeds", strings.Join(seeds, ","))
-	var err error
-	p.cuts, err = p.StdinPipe()
-	w.must(err)
-	ready, err := p.StdoutPipe()
-	w.must(err)
-	log, err := p.StderrPipe()
-	w.must(err)
-	w.must(p.Start())
-	var reading sync.WaitGroup
-	reading.Go(func() { w.read(p, log) })
-	p.wait = sync.OnceValue(func() error { reading.Wait(); return p.Wait() })
-	w.Cleanup(func() { _ = p.Process.Kill(); _ = p.wait() })
-	defer context.AfterFunc(testenv.Context(w), func() { _ = p.Process.Kill() })()
-	if _, err := fmt.Fscanln(ready, &p.url, &p.gossip); err != nil {
+	p := w.launch(id, seeds)
+	defer context.AfterFunc(testenv.Context(w), p.Kill)()
+	if _, err := fmt.Fscanln(p.Output, &p.url, &p.gossip); err != nil {
 		w.Fatalf("%s has not started: %v", id, err)
 	}
 	w.await(id+" is in its own topology", func() bool {
 		for _, address := range p.view.Members {
-			if !slices.ContainsFunc(w.members, func(other *process) bool { return other.address == address }) {
+			if !slices.ContainsFunc(w.members, func(other *instance) bool { return other.address == address }) {
 				p.address = address
 			}
 		}
@@ -137,27 +109,37 @@ func (w *world) must(err error) {
 	}
 }
 
-// read collects the log of a process.
-func (w *world) read(p *process, log io.Reader) {
-	for lines := bufio.NewScanner(log); lines.Scan(); {
-		e := event{process: p.Process.Pid}
-		_ = json.Unmarshal(lines.Bytes(), &e) // the lines of protoactor-go are text
-		w.mu.Lock()
-		if e.Msg == topologyChanged {
-			p.view = e
-		}
-		if e.Msg == topologyChanged || e.Msg == stalled || e.Name != "" {
-			w.events = append(w.events, e)
-		}
-		if e.Name == "" {
-			w.log = append(w.log, p.id+": "+lines.Text())
-		}
-		w.mu.Unlock()
+// launch holds the mutex, so that the first line of the log finds the process.
+func (w *world) launch(id string, seeds []string) *instance {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p := &instance{id: id}
+	cmd := process.Self(role+"=member", w.timing.probe.String(), w.timing.tolerance.String(), "-id", id, "-seeds", strings.Join(seeds, ","))
+	cmd.Stderr = process.Lines(func(line string) { w.read(p, line) })
+	p.Process = process.StartPipedIn(w, id, cmd)
+	return p
+}
+
+// read collects a line of the log of a process.
+func (w *world) read(p *instance, line string) {
+	var e event
+	_ = json.Unmarshal([]byte(line), &e) // the lines of protoactor-go are text
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	e.process = p.PID()
+	if e.Msg == topologyChanged {
+		p.view = e
+	}
+	if e.Msg == topologyChanged || e.Msg == stalled || e.Name != "" {
+		w.events = append(w.events, e)
+	}
+	if e.Name == "" {
+		w.log = append(w.log, p.id+": "+strings.TrimSuffix(line, "\n"))
 	}
 }
 
 // load asks a member for each actor again and again. A request that hangs delays no other actor.
-func (w *world) load(p *process) {
+func (w *world) load(p *instance) {
 	ctx, cancel := context.WithCancel(w.Context())
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: actors}}
 	var clients sync.WaitGroup
@@ -212,7 +194,7 @@ func (w *world) await(what string, isSo func() bool) {
 
 // awaitActors waits until some members have exactly each other in their topologies, and all actors have answered at
 // each of them, a time after that agreement. It returns the time of the agreement.
-func (w *world) awaitActors(side []*process, after time.Duration) (agreed time.Time) {
+func (w *world) awaitActors(side []*instance, after time.Duration) (agreed time.Time) {
 	w.Helper()
 	var addresses []string
 	for _, p := range side {
@@ -226,13 +208,13 @@ func (w *world) awaitActors(side []*process, after time.Duration) (agreed time.T
 			}
 			agreed = later(agreed, p.view.Time)
 		}
-		return !slices.ContainsFunc(side, func(p *process) bool { return !p.hasAnswers(agreed.Add(after)) })
+		return !slices.ContainsFunc(side, func(p *instance) bool { return !p.hasAnswers(agreed.Add(after)) })
 	})
 	return agreed
 }
 
 // hasAnswers reports whether all actors have answered at a member, to requests after a time.
-func (p *process) hasAnswers(after time.Time) bool {
+func (p *instance) hasAnswers(after time.Time) bool {
 	for i := range actors {
 		if p.last(i).asked.Before(after) {
 			return false
@@ -249,7 +231,7 @@ func later(a, b time.Time) time.Time {
 }
 
 // last returns the last answer of an actor at this member.
-func (p *process) last(actor int) answer {
+func (p *instance) last(actor int) answer {
 	if answers := p.answers[actor]; len(answers) > 0 {
 		return answers[len(answers)-1]
 	}
@@ -257,44 +239,43 @@ func (p *process) last(actor int) answer {
 }
 
 // busiest returns the member with the most actors, and the others.
-func (w *world) busiest() (*process, []*process) {
+func (w *world) busiest() (*instance, []*instance) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	owned := map[string]int{}
 	for i := range actors {
 		owned[w.members[0].last(i).Member]++
 	}
-	sorted := slices.SortedFunc(slices.Values(w.members), func(a, b *process) int { return owned[b.id] - owned[a.id] })
+	sorted := slices.SortedFunc(slices.Values(w.members), func(a, b *instance) int { return owned[b.id] - owned[a.id] })
 	return sorted[0], sorted[1:]
 }
 
-func (w *world) record(p *process, message string) {
+func (w *world) record(p *instance, message string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.events = append(w.events, event{Time: time.Now(), Msg: message, process: p.Process.Pid})
+	w.events = append(w.events, event{Time: time.Now(), Msg: message, process: p.PID()})
 }
 
-func (w *world) remove(p *process) {
+func (w *world) remove(p *instance) {
 	p.stopLoad()
-	w.members = slices.DeleteFunc(w.members, func(other *process) bool { return other == p })
+	w.members = slices.DeleteFunc(w.members, func(other *instance) bool { return other == p })
 }
 
-func (w *world) kill(p *process) {
-	w.must(p.Process.Kill())
-	_ = p.wait() // the error is the signal
+func (w *world) kill(p *instance) {
+	p.Send(w, os.Kill)
+	_ = p.AwaitEnd(w) // the error is the signal
 	w.record(p, ended)
 	w.remove(p)
 }
 
 // leave ends members with SIGTERM. Each must stop all its actors, and exit with 0.
-func (w *world) leave(members ...*process) {
+func (w *world) leave(members ...*instance) {
 	for _, p := range members {
 		w.record(p, leaving)
-		w.must(p.Process.Signal(syscall.SIGTERM))
-		defer context.AfterFunc(testenv.Context(w), func() { _ = p.Process.Kill() })()
+		p.Send(w, syscall.SIGTERM)
 	}
 	for _, p := range members {
-		if err := p.wait(); err != nil {
+		if err := p.AwaitEnd(w); err != nil {
 			w.Errorf("%s after SIGTERM: %v", p.id, err)
 		}
 		w.record(p, ended)
@@ -302,7 +283,7 @@ func (w *world) leave(members ...*process) {
 		logged := map[string]int{}
 		w.mu.Lock()
 		for _, e := range w.events {
-			if e.process == p.Process.Pid {
+			if e.process == p.PID() {
 				logged[e.Msg]++
 			}
 		}
@@ -314,7 +295,7 @@ func (w *world) leave(members ...*process) {
 }
 
 // cutOff replaces the members that a process cannot reach.
-func (w *world) cutOff(p *process, others ...*process) {
+func (w *world) cutOff(p *instance, others ...*instance) {
 	var line string
 	for _, other := range others {
 		line += " udp/" + other.gossip + " tcp/" + other.address
@@ -322,7 +303,7 @@ func (w *world) cutOff(p *process, others ...*process) {
 	w.setCut(p, line)
 }
 
-func (w *world) setCut(p *process, addresses string) {
-	_, err := fmt.Fprintln(p.cuts, addresses)
+func (w *world) setCut(p *instance, addresses string) {
+	_, err := fmt.Fprintln(p.Input, addresses)
 	w.must(err)
 }

@@ -3,14 +3,12 @@
 package main
 
 import (
-	"bufio"
-	"context"
-	"io"
 	"net"
-	"strings"
+	"regexp"
 	"syscall"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -23,22 +21,10 @@ func TestMemberNamesItsSilentSeedAndHandlesSIGTERM(t *testing.T) {
 	}
 	defer silent.Close()
 	seed := silent.LocalAddr().String()
-	process := command(t, "main", "member", "-id", "a", "-seeds", seed)
-	log, err := process.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer context.AfterFunc(testenv.Context(t), func() { _ = process.Process.Kill() })()
-	isNamed := false
-	for lines := bufio.NewScanner(log); !isNamed && lines.Scan(); {
-		isNamed = strings.Contains(lines.Text(), "WARN") && strings.Contains(lines.Text(), seed)
-	}
-	_ = process.Process.Signal(syscall.SIGTERM)
-	rest, _ := io.ReadAll(log)
-	if err := process.Wait(); !isNamed || !process.ProcessState.Exited() {
-		t.Errorf("the seed is named: %v; the member has ended with %v after %s", isNamed, err, rest)
+	p := process.StartIn(t, "a", process.Self(role+"=main", "member", "-id", "a", "-seeds", seed))
+	p.Await(t, "WARN.*"+regexp.QuoteMeta(seed))
+	p.Send(t, syscall.SIGTERM)
+	if err := p.AwaitEnd(t); p.ExitCode() < 0 {
+		t.Errorf("the member has ended with %v", err)
 	}
 }

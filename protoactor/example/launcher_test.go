@@ -13,36 +13,27 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestLauncherStartsAndEndsThreeMembers(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	launcher := command(t, "main")
-	launcher.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	var log strings.Builder
-	launcher.Stderr = &log
-	output, err := launcher.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := launcher.Start(); err != nil {
-		t.Fatal(err)
-	}
-	killAll := func() { _ = syscall.Kill(-launcher.Process.Pid, syscall.SIGKILL) }
+	cmd := process.Self(role + "=main")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	launcher := process.StartPipedIn(t, "the launcher", cmd)
+	killAll := func() { _ = syscall.Kill(-launcher.PID(), syscall.SIGKILL) }
 	defer context.AfterFunc(testenv.Context(t), killAll)()
 	defer func() {
 		if t.Failed() {
 			killAll()
-			_ = launcher.Wait()
-			t.Log(log.String())
 		}
 	}()
 
 	var children []child
 	var urls []string
-	lines := bufio.NewScanner(output)
+	lines := bufio.NewScanner(launcher.Output)
 	for lines.Scan() && !strings.HasPrefix(lines.Text(), "Ctrl-C") {
 		var c child
 		if _, err := fmt.Sscanf(lines.Text(), "%s is process %d at %s", &c.id, &c.pid, &c.url); err == nil {
@@ -68,9 +59,7 @@ func TestLauncherStartsAndEndsThreeMembers(t *testing.T) {
 		t.Errorf("a name that is not UTF-8: %v", err)
 	}
 
-	if err := launcher.Process.Signal(syscall.SIGINT); err != nil { // only the launcher, which must pass it on
-		t.Fatal(err)
-	}
+	launcher.Send(t, syscall.SIGINT) // only the launcher, which must pass it on
 	var rest string
 	for lines.Scan() {
 		rest += lines.Text() + "\n"

@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -17,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
@@ -59,7 +58,7 @@ type Cluster struct {
 	// Node is the seed. It finds the members, like a load balancer.
 	Node *hearsay.Node
 	// Members has the running processes. Their node IDs are the name of the cluster and their index.
-	Members []*exec.Cmd
+	Members []*process.Process
 	// Shards is the placement of the members, as an observer sees it.
 	Shards *placement.Shards
 }
@@ -86,7 +85,7 @@ func New(t *testing.T, name, path, transport string, pauseTolerance time.Duratio
 		testenv.NotApplicable(t, "Windows cannot interrupt a process")
 	}
 	t.Parallel()
-	c := &Cluster{t: t, name: name, path: path, transport: transport, pauseTolerance: pauseTolerance, Members: make([]*exec.Cmd, 3)}
+	c := &Cluster{t: t, name: name, path: path, transport: transport, pauseTolerance: pauseTolerance, Members: make([]*process.Process, 3)}
 	if transport != "udp" {
 		var err error
 		if c.ca, err = devca.New(name, devca.Options{}); err != nil {
@@ -169,10 +168,6 @@ func (c *Cluster) StartAll() {
 
 func (c *Cluster) launch(i int) {
 	c.t.Helper()
-	program, err := os.Executable()
-	if err != nil {
-		c.t.Fatal(err)
-	}
 	id := c.id(i)
 	args := []string{"-config", c.name + ".yaml"}
 	if c.Flags != nil {
@@ -184,24 +179,7 @@ func (c *Cluster) launch(i int) {
 		q := c.quicConfig(id) // TCP inherits these settings
 		args = append(args, "transport="+c.transport, "quic.listen="+q.Listen.String(), "quic.cert_file="+q.CertFile, "quic.key_file="+q.KeyFile, "quic.ca_file="+q.CAFile)
 	}
-	member := exec.Command(program, args...)
-	member.Env = append(os.Environ(), variable+"=1")
-	log, err := os.Create(filepath.Join(c.t.TempDir(), "log"))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	member.Stdout, member.Stderr = log, log
-	if err := member.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	c.Members[i] = member
-	c.t.Cleanup(func() {
-		_ = member.Process.Kill()
-		_ = member.Wait()
-		if output, err := os.ReadFile(log.Name()); err == nil && c.t.Failed() {
-			c.t.Logf("%s:\n%s", id, output)
-		}
-	})
+	c.Members[i] = process.StartIn(c.t, id, process.Self(variable+"=1", args...))
 }
 
 func (c *Cluster) awaitReady(i int) {

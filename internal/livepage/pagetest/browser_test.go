@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -56,15 +57,15 @@ func open(t *testing.T, url string, width, height int, isDark bool) *browser {
 	check(t, err)
 	command := exec.Command(program, args...)
 	command.ExtraFiles = []*os.File{inputReader, outputWriter} // the files 3 and 4 of the process
-	check(t, command.Start())
+	chromium := process.StartIn(t, "Chromium", command)
 	check(t, errors.Join(inputReader.Close(), outputWriter.Close()))
 	t.Cleanup(func() {
 		_, _ = input.Write([]byte(`{"id":0,"method":"Browser.close"}` + "\x00")) // ends all its processes
 		_ = output.SetReadDeadline(testenv.Deadline())
 		if _, err := io.Copy(io.Discard, output); err != nil {
-			_ = command.Process.Kill()
+			chromium.Kill()
 		}
-		_ = command.Wait()
+		_ = chromium.AwaitEnd(t)
 		_ = errors.Join(input.Close(), output.Close())
 	})
 

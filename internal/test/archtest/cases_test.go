@@ -129,6 +129,8 @@ var cases = []struct {
 		testFile + "func TestX(t *testing.T) { var l net.Listener }\nfunc TestY(t *testing.T) { testenv.Kernel(t); net.ListenUDP() }"},
 	{"a process in a quick test", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { testenv.Kernel(t); exec.Command() }", "with testenv.Long(t)",
 		testFile + "func TestX(t *testing.T) { testenv.Long(t); exec.Command() }"},
+	{"the harness for processes in a quick test", RealTime, "x_test.go",
+		"package x\nimport \"" + ModulePath + "/internal/test/process\"\nfunc TestX(t *testing.T) { process.StartIn() }", "with testenv.Long(t)", ""},
 	{"a mark that make test-long does not find", RealTime, "x_test.go", testFile + "func TestX(t *testing.T) { t.Parallel(); testenv.Long(t) }", "the first statement",
 		testFile + "func TestX(t *testing.T) { testenv.Long(t); t.Parallel() }"},
 	{"a silent skip", NoSilentSkips, "x_test.go", testFile + "func f() { c.t.Skipf(\"no IPv6\") }", "Skipf: skip with", testFile + "var p = func(t *rapid.T) { t.Skip() }\nfunc f() { decoder.Skip() }"},

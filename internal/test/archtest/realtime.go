@@ -50,7 +50,7 @@ var resources = []resource{
 		remedy: "use package memnet in testenv.Virtual, or begin a test of the kernel's sockets with testenv.Kernel(t)",
 	},
 	{
-		names:  []string{"os/exec.Command*", "examples/internal/processes.*"},
+		names:  []string{"os/exec.Command*", "internal/test/process.Start*", "internal/test/process.Build", "examples/internal/processes.*"},
 		kinds:  []testKind{longTest},
 		remedy: "begin a test that starts processes with testenv.Long(t)",
 	},

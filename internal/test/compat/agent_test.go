@@ -18,7 +18,7 @@ import (
 
 // agent is a process of "hearsay agent".
 type agent struct {
-	*process
+	*child
 	// own is the version of the agent. Commands of the version other operate it.
 	own, other version
 	address    string
@@ -39,7 +39,7 @@ func (c *cluster) startAgent(id string, own, other version, settings ...string) 
 	for _, setting := range settingsOf(id, settings...) {
 		args = append(args, "-set", setting)
 	}
-	a.process = own.start(c.t, id, "hearsay", append(args, c.flags...)...)
+	a.child = own.start(c.t, id, "hearsay", append(args, c.flags...)...)
 	return a
 }
 

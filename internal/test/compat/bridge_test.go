@@ -3,12 +3,13 @@
 package compat
 
 import (
-	"bytes"
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -17,7 +18,7 @@ func (v version) buildBridge(t *testing.T, source string) {
 	t.Helper()
 	program, err := filepath.Abs("testdata/bridge/main.go")
 	must(t, err)
-	run(t, "go", "-C", filepath.Join(source, "hearsaymemberlist"), "build", "-trimpath", "-buildvcs=false", "-o", v.program("bridge"), program)
+	must(t, process.Build(filepath.Join(source, "hearsaymemberlist"), v.program("bridge"), "-trimpath", program))
 }
 
 // bridgeUpgrade returns a test that upgrades three members on hearsaymemberlist one after the other, and then goes back.
@@ -50,7 +51,7 @@ func bridgeUpgrade(mode string) clusterTest {
 
 // bridgeMember is a process of testdata/bridge.
 type bridgeMember struct {
-	*process
+	*child
 	text, address string
 }
 
@@ -62,13 +63,13 @@ func startBridge(t *testing.T, v version, id, text, mode string, seeds map[strin
 		args = append(args, seed.address)
 	}
 	p := v.start(t, id, "bridge", args...)
-	testenv.Eventually(t, "the join of "+p.name, func() bool { return joinedAt.Match(readFile(t, p.log)) })
-	return &bridgeMember{process: p, text: text, address: string(joinedAt.FindSubmatch(readFile(t, p.log))[1])}
+	testenv.Eventually(t, "the join of "+p.name, func() bool { return joinedAt.MatchString(p.Log()) })
+	return &bridgeMember{child: p, text: text, address: joinedAt.FindStringSubmatch(p.Log())[1]}
 }
 
 // await waits until the text of another member has arrived in some way.
 func (m *bridgeMember) await(way string, from *bridgeMember) {
 	m.t.Helper()
 	line := way + " " + from.text
-	testenv.Eventually(m.t, fmt.Sprintf("%q at %v", line, m), func() bool { return bytes.Contains(readFile(m.t, m.log), []byte(line)) })
+	testenv.Eventually(m.t, fmt.Sprintf("%q at %v", line, m), func() bool { return strings.Contains(m.Log(), line) })
 }

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -120,15 +121,15 @@ func (c *cacheCluster) launch(id string, v version, address string) *cacheMember
 		seeds = append(seeds, m.address)
 	}
 	settings := settingsOf(id, "seeds="+strings.Join(seeds, ","), "udp.listen="+address, "services=http="+address)
-	return &cacheMember{process: v.start(c.t, id, c.program, slices.Concat([]string{"-config", c.file()}, settings, c.settings)...), address: address}
+	return &cacheMember{child: v.start(c.t, id, c.program, slices.Concat([]string{"-config", c.file()}, settings, c.settings)...), address: address}
 }
 
 // start starts a member, and waits under load until it is ready.
 func (c *cacheCluster) start(id string, v version, address string) {
 	m := c.launch(id, v, address)
-	c.underLoad(m.name+" to be ready", func() bool { return m.hasEnded() || m.confirms("/ready") })
+	c.underLoad(m.name+" to be ready", func() bool { return m.HasEnded() || m.confirms("/ready") })
 	switch {
-	case !m.hasEnded():
+	case !m.HasEnded():
 		c.ready = append(c.ready, m)
 	case m.hasLostPort():
 		c.start(id, v, c.freeAddress())
@@ -142,7 +143,7 @@ func (c *cacheCluster) stopOldest() string {
 	m := c.ready[0]
 	c.ready = c.ready[1:]
 	m.terminate()
-	c.underLoad("the end of "+m.name, m.hasEnded)
+	c.underLoad("the end of "+m.name, m.HasEnded)
 	m.checkExit()
 	return m.address
 }
@@ -157,7 +158,7 @@ func (c *cacheCluster) killNewest() string {
 	}
 	c.eachKey(func(w *writer, key int) {
 		if w.number == 0 && key == keysPerWriter/2 {
-			_ = m.command.Process.Kill() // the wait below notices a failure
+			_ = m.Signal(os.Kill) // the wait below notices a failure
 		}
 		c.verify(w, key)
 		c.write(w, key)
@@ -252,7 +253,7 @@ func (c *cacheCluster) write(w *writer, key int) {
 
 // cacheMember is a process of examples/cache.
 type cacheMember struct {
-	*process
+	*child
 	address string
 	// connections has one for each client.
 	connections [2 * cacheWriters]net.Conn

@@ -125,7 +125,7 @@ func testRollingRestarts(c *cluster, _, today version) {
 			}
 		})
 	}
-	var running [2]*process
+	var running [2]*child
 	for i := range 8 {
 		if p := running[i%2]; p != nil {
 			p.terminate()

@@ -20,7 +20,7 @@ func testDenseState(c *cluster, released, today version) {
 	writer := c.startNode("n2", seed)
 	sheets, err := hearsay.Attach(writer, densev1.NewSheetReplica())
 	must(t, err)
-	start := func(v version, id string) *process {
+	start := func(v version, id string) *child {
 		return v.start(t, id, "dense", append([]string{c.file()}, settingsOf(id, "seeds="+seed)...)...)
 	}
 	write := func(title string, cells int) error {

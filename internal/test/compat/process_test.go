@@ -8,9 +8,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -33,10 +35,10 @@ func buildToday(t *testing.T) version {
 	t.Helper()
 	readFolders(t)
 	v := version{"today", t.TempDir()}
-	run(t, "go", "-C", "../../..", "build", "-buildvcs=false", "-o", v.folder, commandPackage, cachePackage, echoPackage, notesPackage, densePackage)
+	must(t, process.Build("../../..", v.folder, commandPackage, cachePackage, echoPackage, notesPackage, densePackage))
 	if isFull() {
 		v.buildBridge(t, "../../..")
-		run(t, "go", "-C", "../../..", "build", "-buildvcs=false", "-tags=quorum", "-o", v.folder, disksPackage)
+		must(t, process.Build("../../..", v.folder, "-tags=quorum", disksPackage))
 	}
 	return v
 }
@@ -61,70 +63,54 @@ func (r release) build(t *testing.T) version {
 	if r != firstRelease {
 		packages = append(packages, cachePackage, echoPackage, notesPackage)
 	}
-	run(t, "go", append([]string{"-C", source, "build", "-trimpath", "-buildvcs=false", "-o", v.folder}, packages...)...)
+	must(t, process.Build(source, v.folder, append([]string{"-trimpath"}, packages...)...))
 	if isFull() && !r.isEarly() {
 		v.buildBridge(t, source)
-		run(t, "go", "-C", source, "build", "-trimpath", "-buildvcs=false", "-o", v.folder, disksPackage)
+		must(t, process.Build(source, v.folder, "-trimpath", disksPackage))
 	}
 	return v
 }
 
-// process is a running program. A test that fails shows its output.
-type process struct {
-	t       *testing.T
-	name    string
-	command *exec.Cmd
-	log     string
+// child is a running program. A test that fails shows its output.
+type child struct {
+	*process.Process
+	t    *testing.T
+	name string
 	// running ends when the process has ended.
 	running context.Context
 }
 
 // String names the process in the messages of the test.
-func (p *process) String() string { return p.name }
+func (p *child) String() string { return p.name }
 
 // start starts a program as the node id.
-func (v version) start(t *testing.T, id, program string, args ...string) *process {
+func (v version) start(t *testing.T, id, program string, args ...string) *child {
 	t.Helper()
-	p := &process{t: t, name: id + " (" + v.name + ")", command: exec.Command(v.program(program), args...), log: filepath.Join(t.TempDir(), "log")}
-	log, err := os.Create(p.log)
-	must(t, err)
-	defer log.Close()
-	p.command.Stdout, p.command.Stderr = log, log
-	must(t, p.command.Start())
+	name := id + " (" + v.name + ")"
+	p := process.StartIn(t, name, exec.Command(v.program(program), args...))
 	running, end := context.WithCancel(context.Background())
-	p.running = running
 	go func() {
 		defer end()
-		_ = p.command.Wait() // checkExit reads the exit code
+		_ = p.Wait() // checkExit reads the result
 	}()
-	t.Cleanup(func() {
-		_ = p.command.Process.Kill() // it may have ended
-		<-running.Done()
-		if t.Failed() {
-			t.Logf("output of %v:\n%s", p, readFile(t, p.log))
-		}
-	})
-	return p
+	return &child{Process: p, t: t, name: name, running: running}
 }
 
-func (p *process) hasEnded() bool { return p.running.Err() != nil }
-
 // hasLostPort reports whether the process has ended because another one has taken its port.
-func (p *process) hasLostPort() bool {
-	return bytes.Contains(readFile(p.t, p.log), []byte("address already in use"))
+func (p *child) hasLostPort() bool {
+	return strings.Contains(p.Log(), "address already in use")
 }
 
 // terminate asks the process to end, like a service manager.
-func (p *process) terminate() {
+func (p *child) terminate() {
 	p.t.Helper()
-	must(p.t, p.command.Process.Signal(syscall.SIGTERM))
+	p.Send(p.t, syscall.SIGTERM)
 }
 
 // checkExit waits for the end of the process, which must be a success.
-func (p *process) checkExit() {
+func (p *child) checkExit() {
 	p.t.Helper()
-	testenv.Receive(p.t, "the end of "+p.name, p.running.Done())
-	if code := p.command.ProcessState.ExitCode(); code != 0 {
-		p.t.Fatalf("%v has ended with the exit code %d", p, code)
+	if err := p.AwaitEnd(p.t); err != nil {
+		p.t.Fatalf("%v has ended with %v", p, err)
 	}
 }

@@ -5,6 +5,7 @@ package compat
 import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"os"
 )
 
 // switchOfDisks returns a test that opens the stores of a release at a first stage, and goes through further stages in rolling
@@ -37,13 +38,13 @@ func (c *cacheCluster) setStage(stage placement.Stage) {
 // restartAll kills all members, so that a version has only their files, and reads all keys from it.
 func (c *cacheCluster) restartAll(v version) {
 	for _, m := range c.ready {
-		must(c.t, m.command.Process.Kill())
+		must(c.t, m.Signal(os.Kill))
 		testenv.Receive(c.t, "the end of "+m.name, m.running.Done())
 	}
 	for c.ready = nil; len(c.ready) < len(cacheIDs); {
 		m := c.launch(cacheIDs[len(c.ready)], v, c.freeAddress())
-		testenv.Eventually(c.t, "the start of "+m.name, func() bool { return m.hasEnded() || m.confirms("/started") })
-		if !m.hasEnded() {
+		testenv.Eventually(c.t, "the start of "+m.name, func() bool { return m.HasEnded() || m.confirms("/started") })
+		if !m.HasEnded() {
 			c.ready = append(c.ready, m)
 		} else if !m.hasLostPort() {
 			c.t.Fatalf("%v has ended", m)

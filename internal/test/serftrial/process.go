@@ -3,16 +3,15 @@
 package serftrial
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/serftrial/control"
 )
 
@@ -30,9 +29,7 @@ type Process struct {
 	// HasLeft tells a graceful leave from a kill.
 	HasLeft bool
 
-	cmd     *exec.Cmd
-	in      io.Writer
-	stderr  bytes.Buffer
+	child   *process.Process
 	answers chan control.Report // closed when the process has ended
 
 	mu      sync.Mutex
@@ -41,23 +38,16 @@ type Process struct {
 
 // start returns when serf runs in a new process. The kernel kills that process if this one ends.
 func (p *Process) start(program, key string) error {
-	p.cmd = exec.Command(program, p.Name, p.Address, key)
+	cmd := exec.Command(program, p.Name, p.Address, key)
 	// With one thread for Go code, hundreds of processes do not spin in search of work.
-	p.cmd.Env = append(os.Environ(), "HEARSAY_MEMBERLIST="+string(p.Mode), "GOMAXPROCS=1")
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	p.cmd.Stderr = &p.stderr
-	out, err := p.cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if p.in, err = p.cmd.StdinPipe(); err != nil {
-		return err
-	}
-	if err := p.cmd.Start(); err != nil {
+	cmd.Env = append(os.Environ(), "HEARSAY_MEMBERLIST="+string(p.Mode), "GOMAXPROCS=1")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	var err error
+	if p.child, err = process.StartPiped(cmd); err != nil {
 		return err
 	}
 	p.answers = make(chan control.Report, 1)
-	go p.read(out)
+	go p.read()
 	answer, err := p.await("start")
 	if p.Started = answer.Began; err != nil {
 		p.end()
@@ -65,13 +55,12 @@ func (p *Process) start(program, key string) error {
 	return err
 }
 
-func (p *Process) read(out io.Reader) {
+func (p *Process) read() {
 	defer close(p.answers)
-	for lines := json.NewDecoder(out); ; {
+	for lines := json.NewDecoder(p.child.Output); ; {
 		var report control.Report
 		if lines.Decode(&report) != nil {
-			p.cmd.Process.Kill()
-			p.cmd.Wait()
+			p.child.Kill()
 			return
 		}
 		if report.Kind == control.Done {
@@ -87,7 +76,7 @@ func (p *Process) read(out io.Reader) {
 // Do runs a command, and returns its answer. All earlier reports have arrived by then.
 func (p *Process) Do(verb control.Verb, argument string) (control.Report, error) {
 	// If the write fails, the process has ended, and await says why.
-	json.NewEncoder(p.in).Encode(control.Command{Verb: verb, Argument: argument})
+	json.NewEncoder(p.child.Input).Encode(control.Command{Verb: verb, Argument: argument})
 	return p.await(verb)
 }
 
@@ -95,7 +84,7 @@ func (p *Process) await(verb control.Verb) (control.Report, error) {
 	select {
 	case answer, ok := <-p.answers:
 		if !ok {
-			return answer, fmt.Errorf("%v: %s: the process has ended with %v\n%s", p, verb, p.cmd.ProcessState, &p.stderr)
+			return answer, fmt.Errorf("%v: %s: the process has ended with %v\n%s", p, verb, p.child.Wait(), p.child.Log())
 		}
 		if answer.Error != "" {
 			return answer, fmt.Errorf("%v: %s: %s", p, verb, answer.Error)
@@ -105,7 +94,7 @@ func (p *Process) await(verb control.Verb) (control.Report, error) {
 		p.Signal(syscall.SIGQUIT)
 		for range p.answers {
 		}
-		return control.Report{}, fmt.Errorf("%v: %s: no answer in %v\n%s", p, verb, Hung, &p.stderr)
+		return control.Report{}, fmt.Errorf("%v: %s: no answer in %v\n%s", p, verb, Hung, p.child.Log())
 	}
 }
 
@@ -147,10 +136,10 @@ func (p *Process) end() {
 }
 
 // Signal sends a signal, unless the process has ended.
-func (p *Process) Signal(signal syscall.Signal) { p.cmd.Process.Signal(signal) }
+func (p *Process) Signal(signal syscall.Signal) { p.child.Signal(signal) }
 
 // PID returns the ID of the process.
-func (p *Process) PID() int { return p.cmd.Process.Pid }
+func (p *Process) PID() int { return p.child.PID() }
 
 // String returns the name and the mode.
 func (p *Process) String() string { return fmt.Sprintf("%s (%s)", p.Name, p.Mode) }

@@ -4,8 +4,9 @@ package serftrial
 
 import (
 	"fmt"
-	"os/exec"
 	"path/filepath"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
 // Mode says what is below serf in a process.
@@ -26,9 +27,8 @@ type Programs map[Mode]string
 func Build(folder string) (Programs, error) {
 	plain, bridge := filepath.Join(folder, "serf-plain"), filepath.Join(folder, "serf-bridge")
 	for program, modfile := range map[string]string{plain: "go.mod", bridge: "bridge.mod"} {
-		build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-modfile="+modfile, "-o", program, "./member")
-		if output, err := build.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("%v, which must run in internal/test/serftrial: %w\n%s", build, err, output)
+		if err := process.Build(".", program, "-ldflags=-s -w", "-modfile="+modfile, "./member"); err != nil {
+			return nil, fmt.Errorf("the build, which must run in internal/test/serftrial: %w", err)
 		}
 	}
 	return Programs{Plain: plain, Both: bridge, Alone: bridge}, nil

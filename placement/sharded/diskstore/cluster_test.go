@@ -10,13 +10,13 @@ import (
 	"math/rand/v2"
 	"net/rpc"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
@@ -37,17 +37,17 @@ type cluster struct {
 	changedAt, slowest time.Duration
 
 	mu      sync.Mutex
-	running map[string]*process
+	running map[string]*child
 }
 
-type process struct {
-	*exec.Cmd
+type child struct {
+	*process.Process
 	*rpc.Client
 }
 
 // startCluster returns a settled cluster, whose clients rest for up to a time between their operations.
 func startCluster(t *testing.T, members, shards int, rest time.Duration) *cluster {
-	c := &cluster{t: t, dir: t.TempDir(), running: map[string]*process{}, random: rand.New(rand.NewPCG(testenv.Seed(1), uint64(members)))}
+	c := &cluster{t: t, dir: t.TempDir(), running: map[string]*child{}, random: rand.New(rand.NewPCG(testenv.Seed(1), uint64(members)))}
 	for i := range members {
 		c.ids = append(c.ids, fmt.Sprint("n", i))
 	}
@@ -57,21 +57,13 @@ func startCluster(t *testing.T, members, shards int, rest time.Duration) *cluste
 		}
 	}
 	must(t, udp.WriteKeyFile(filepath.Join(c.dir, "keys"), udp.NewKey()))
-	t.Cleanup(func() {
-		c.kill(c.ids...)
-		for _, id := range c.ids {
-			if output, err := os.ReadFile(filepath.Join(c.dir, id+".log")); err == nil && t.Failed() {
-				t.Logf("%s:\n%s", id, output)
-			}
-		}
-	})
 	c.start(c.ids...)
 	c.startLoad(rest)
 	c.settle()
 	return c
 }
 
-func (c *cluster) process(id string) *process {
+func (c *cluster) process(id string) *child {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.running[id]
@@ -104,36 +96,32 @@ func (c *cluster) start(ids ...string) {
 	}
 }
 
-func startProcess(t *testing.T, s settings) *process {
+func startProcess(t *testing.T, s settings) *child {
 	text, err := json.Marshal(s)
 	must(t, err)
-	log, err := os.OpenFile(s.Dir+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, fileMode)
-	must(t, err)
-	defer log.Close()
-	cmd := exec.Command(os.Args[0])
-	cmd.Env, cmd.Stderr = append(os.Environ(), memberVariable+"="+string(text), "GORACE=halt_on_error=1"), log
-	input, inputErr := cmd.StdinPipe()
-	output, outputErr := cmd.StdoutPipe()
-	must(t, errors.Join(inputErr, outputErr, cmd.Start()))
-	return &process{cmd, rpc.NewClient(pipes{output, input})}
+	cmd := process.Self(memberVariable + "=" + string(text))
+	cmd.Env = append(cmd.Env, "GORACE=halt_on_error=1")
+	p := process.StartPipedIn(t, s.ID, cmd)
+	return &child{p, rpc.NewClient(pipes{p.Output, p.Input})}
 }
 
 // kill kills members at the same moment.
 func (c *cluster) kill(ids ...string) {
 	c.note("kill", ids)
-	victims := map[string]*process{}
+	victims := map[string]*child{}
 	c.mu.Lock()
 	for _, id := range ids {
 		if p := c.running[id]; p != nil {
-			_ = p.Process.Kill() // Wait tells if it has ended before
+			_ = p.Signal(os.Kill) // the exit code tells if it has ended before
 			victims[id] = p
 			delete(c.running, id)
 		}
 	}
 	c.mu.Unlock()
 	for id, p := range victims {
-		if err := p.Wait(); p.ProcessState.Exited() {
-			c.t.Errorf("%s has ended by itself: %v", id, err)
+		p.Kill()
+		if p.ExitCode() >= 0 {
+			c.t.Errorf("%s has ended by itself: %v", id, p.Wait())
 		}
 	}
 }
@@ -227,6 +215,7 @@ func (c *cluster) settle() {
 func (c *cluster) finish() {
 	c.settle()
 	c.stopLoad()
+	c.kill(c.ids...)
 	summary, err := c.history.Check()
 	c.t.Logf("%+v", summary)
 	must(c.t, err)

@@ -17,7 +17,6 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -29,6 +28,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
@@ -103,6 +103,9 @@ func TestRealProcessesAreLinearizable(t *testing.T) {
 			}
 			c.awaitOwners("n0", "n1", "n2")
 			c.finish()
+			for _, id := range processIDs {
+				c.end(id, syscall.SIGKILL) // fails if it has ended by itself
+			}
 		})
 	}
 }
@@ -276,7 +279,7 @@ type processes struct {
 	stopLoad  func()
 
 	mu      sync.Mutex
-	members map[string]*process
+	members map[string]*child
 	// victim is the member of the last fault. strayDeathAt is the time of the fault before the first death of another
 	// member, which a busy machine can cause, or 0.
 	victim                string
@@ -284,25 +287,17 @@ type processes struct {
 	missing               []int
 }
 
-// process is a member, with its latest addresses and table.
-type process struct {
-	*exec.Cmd
+// child is a member, with its latest addresses and table.
+type child struct {
+	*process.Process
 	news
 	ended chan struct{}
 }
 
 func startProcesses(t *testing.T, s settings) *processes {
 	s.Folder = t.TempDir()
-	c := &processes{t: t, settings: s, members: map[string]*process{}}
+	c := &processes{t: t, settings: s, members: map[string]*child{}}
 	c.writeSecrets()
-	t.Cleanup(func() {
-		for _, id := range processIDs {
-			c.end(id, syscall.SIGKILL)
-			if output, err := os.ReadFile(filepath.Join(s.Folder, id+".log")); err == nil && t.Failed() {
-				t.Logf("%s:\n%s", id, output)
-			}
-		}
-	})
 	for _, id := range processIDs {
 		c.start(id)
 	}
@@ -350,29 +345,18 @@ func (c *processes) start(id string) {
 	}
 	text, err := json.Marshal(s)
 	c.must(err)
-	program, err := os.Executable()
-	c.must(err)
-	logFile, err := os.OpenFile(filepath.Join(s.Folder, id+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	c.must(err)
-	defer logFile.Close()
-	p := &process{Cmd: exec.Command(program), ended: make(chan struct{})}
-	p.Env, p.Stderr = append(os.Environ(), memberVariable+"="+string(text)), logFile
-	_, err = p.StdinPipe()
-	c.must(err)
-	output, err := p.StdoutPipe()
-	c.must(err)
-	c.must(p.Start())
+	p := &child{Process: process.StartPipedIn(c.t, id, process.Self(memberVariable+"="+string(text))), ended: make(chan struct{})}
 	c.mu.Lock()
 	c.members[id] = p
 	c.mu.Unlock()
-	go c.follow(p, output)
+	go c.follow(p)
 	testenv.Eventually(c.t, "the start of "+id, func() bool { return c.newsOf(id).Gossip != "" })
 }
 
 // follow reads the news of a process until its end.
-func (c *processes) follow(p *process, output io.Reader) {
+func (c *processes) follow(p *child) {
 	defer close(p.ended)
-	for lines := bufio.NewScanner(output); lines.Scan(); {
+	for lines := bufio.NewScanner(p.Output); lines.Scan(); {
 		var n news
 		_ = json.Unmarshal(lines.Bytes(), &n) // a kill can tear a line
 		c.mu.Lock()
@@ -391,14 +375,14 @@ func (c *processes) follow(p *process, output io.Reader) {
 }
 
 // signal sends a signal to a member, and returns its process, or nil if it does not run.
-func (c *processes) signal(id string, signal syscall.Signal) *process {
+func (c *processes) signal(id string, signal syscall.Signal) *child {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.members[id]
 	if p != nil {
 		c.victim, c.faultAt = id, c.history.Now()
 		c.t.Logf("%.3fs %s: %v", c.faultAt.Seconds(), id, signal)
-		if err := p.Process.Signal(signal); err != nil {
+		if err := p.Signal(signal); err != nil {
 			c.t.Errorf("%s: %v", id, err)
 		}
 	}

@@ -1,12 +1,10 @@
 package hosts
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,18 +17,19 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 // agent is a "hearsay agent" that runs on a host.
 type agent struct {
-	t     *testing.T
-	id    string
-	host  *host
-	cmd   *exec.Cmd
-	admin *admin.Client
-	ended chan struct{}
+	t       *testing.T
+	id      string
+	host    *host
+	process *process.Process
+	admin   *admin.Client
+	ended   chan struct{}
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced at each line of the log and each event
@@ -74,17 +73,23 @@ func (h *host) launch(command *exec.Cmd) *agent {
 		t.Fatal(err)
 	}
 	a := &agent{
-		t: t, id: h.name, host: h, cmd: command, admin: client,
+		t: t, id: h.name, host: h, admin: client,
 		ended: make(chan struct{}), changed: make(chan struct{}), view: new(hearsay.View),
 	}
-	log, err := a.cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := a.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go a.readLog(log)
+	var events sync.WaitGroup
+	command.Stderr = process.Lines(func(line string) {
+		a.update(func() { a.log = append(a.log, strings.TrimSuffix(line, "\n")) })
+		if strings.Contains(line, "agent started") { // it now accepts requests
+			events.Go(a.readEvents)
+		}
+	})
+	a.process = process.StartIn(t, a.id, command)
+	go func() {
+		defer close(a.ended)
+		_ = a.process.Wait() // an error if the process was killed
+		events.Wait()
+		a.admin.Close()
+	}()
 	t.Cleanup(a.kill)
 	return a
 }
@@ -96,22 +101,6 @@ func (a *agent) update(change func()) {
 	change()
 	close(a.changed)
 	a.changed = make(chan struct{})
-}
-
-// readLog stores the log of the agent until it ends. The agent accepts requests when it has
-// logged its start.
-func (a *agent) readLog(log io.Reader) {
-	var events sync.WaitGroup
-	for lines := bufio.NewScanner(log); lines.Scan(); {
-		a.update(func() { a.log = append(a.log, lines.Text()) })
-		if strings.Contains(lines.Text(), "agent started") {
-			events.Go(a.readEvents)
-		}
-	}
-	_ = a.cmd.Wait() // an error if the process was killed
-	events.Wait()
-	a.admin.Close()
-	close(a.ended)
 }
 
 // readEvents stores the events of the agent until it ends.
@@ -137,16 +126,14 @@ func (a *agent) readEvents() {
 
 // kill ends the process like a crash, and waits until it has ended.
 func (a *agent) kill() {
-	_ = a.cmd.Process.Kill() // it may have ended
+	a.process.Kill()
 	<-a.ended
 }
 
 // signal sends a signal to the process.
 func (a *agent) signal(s syscall.Signal) {
 	a.t.Helper()
-	if err := a.cmd.Process.Signal(s); err != nil {
-		a.t.Fatalf("%s: signal %v: %v", a.id, s, err)
-	}
+	a.process.Send(a.t, s)
 }
 
 // leave makes the agent leave the cluster, and waits until the process has ended.
@@ -283,7 +270,7 @@ func (a *agent) changeCount() int {
 func (a *agent) socketCount() (count int) {
 	a.t.Helper()
 	for _, protocol := range []string{"udp", "udp6", "tcp", "tcp6"} {
-		table, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", a.cmd.Process.Pid, protocol))
+		table, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", a.process.PID(), protocol))
 		if err != nil {
 			a.t.Fatal(err)
 		}

@@ -52,7 +52,7 @@ func (c *contest) start(hosts ...*host) {
 // signal sends a signal to the members of those hosts that run.
 func (c *contest) signal(s syscall.Signal, hosts ...*host) {
 	for _, h := range hosts {
-		if a := c.running[h]; a != nil && a.cmd.Process.Signal(s) != nil {
+		if a := c.running[h]; a != nil && a.process.Signal(s) != nil {
 			c.fail("%s has ended by itself", h.name)
 		}
 	}
@@ -63,7 +63,7 @@ func (c *contest) end(s syscall.Signal, hosts ...*host) {
 	c.signal(s, hosts...)
 	for _, h := range hosts {
 		if a := c.running[h]; a != nil {
-			_ = a.cmd.Process.Signal(syscall.SIGCONT) // it may be paused, or have ended
+			_ = a.process.Signal(syscall.SIGCONT) // it may be paused, or have ended
 			a.awaitEnd()
 			if a.logged("goroutine ", "[running]") > 0 {
 				c.fail("%s has panicked", h.name)

@@ -24,7 +24,7 @@ exec hearsay agent -kv -data-dir /var/lib/hearsay`, inodes))
 			findings := h.run("hearsay doctor")
 			return strings.Contains(findings, "[changes_not_saved]") && strings.Contains(findings, "[state_file]")
 		})
-		if err := os.RemoveAll(fmt.Sprintf("/proc/%d/root/var/lib/logs", a.cmd.Process.Pid)); err != nil {
+		if err := os.RemoveAll(fmt.Sprintf("/proc/%d/root/var/lib/logs", a.process.PID())); err != nil {
 			t.Fatal(err)
 		}
 		if output := h.run("hearsay reload") + h.run("hearsay doctor"); strings.Contains(output, "[changes_not_saved]") {

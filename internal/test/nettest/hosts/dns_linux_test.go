@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -77,12 +78,7 @@ func TestResolversForwardAsTheManualSays(t *testing.T) {
 			h.write(r.file, r.content, 0o644)
 			h.write("etc/resolv.conf", "nameserver 127.0.0.1\n", 0o644)
 			h.write("etc/passwd", "nobody:x:65534:65534::/:/usr/sbin/nologin\n", 0o644)
-			resolver := h.command(r.program, "-d")
-			resolver.Stderr = t.Output()
-			if err := resolver.Start(); err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _, _ = resolver.Process.Kill(), resolver.Wait() })
+			process.StartIn(t, r.program, h.command(r.program, "-d"))
 
 			h.awaitOutput("getent hosts http.service.hearsay.internal", "10.77.0.1")
 			h.awaitOutput("dig +short _http._tcp.hearsay.internal SRV", "1 1 8080 web-3-")

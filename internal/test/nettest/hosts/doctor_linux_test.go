@@ -259,7 +259,7 @@ var situations = map[string]func(*ward){
 	},
 	"read-only state file": func(w *ward) {
 		a := w.admit("-set state_file=/var/lib/state")
-		w.n4.must("nsenter", "--mount", "--target", fmt.Sprint(a.cmd.Process.Pid), "mount", "--bind", "-o", "ro", "/var/lib", "/var/lib")
+		w.n4.must("nsenter", "--mount", "--target", fmt.Sprint(a.process.PID()), "mount", "--bind", "-o", "ro", "/var/lib", "/var/lib")
 		w.healthy[2].kill() // a death is written at once
 		w.want("dead[n3] state_file[n4]", "read-only", w.healthy[0], w.healthy[1], a)
 	},

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -43,10 +44,7 @@ func fillLink(t *testing.T, queue time.Duration, flags ...string) (use linkUse) 
 
 	program, receiver := filepath.Join(programs, "traffic"), fmt.Sprintf("-receiver=%s:7946", to.addresses[0])
 	sender := from.command(append([]string{program, receiver, fmt.Sprintf("-listen=%s:0", from.addresses[0])}, flags...)...)
-	if err := sender.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _, _ = sender.Process.Kill(), sender.Wait() }()
+	defer process.StartIn(t, "the sender", sender).Kill()
 	if _, err := fmt.Sscan(string(output(to.command(program, receiver, "-measure="+fairnessTime.String()))), &use.calls, &use.tcp); err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -20,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -58,7 +58,7 @@ type fleet struct {
 }
 
 type fleetAgent struct {
-	cmd        *exec.Cmd
+	process    *process.Process
 	generation string
 	lastLine   string
 	// statuses has the status of each member, and counts the number of members with each status.
@@ -198,26 +198,21 @@ func (f *fleet) boot(hosts []*host) (gates []io.Closer) {
 		h.writeNames()
 		h.write("node.yaml", fmt.Sprintf(fleetFile, f.transport, f.dir), 0o600)
 		a := &fleetAgent{statuses: map[string]string{}, counts: map[string]int{}}
-		command := []string{"sh", "-c", "echo >&2; read line; exec hearsay agent -config node.yaml -log-level debug" + f.flags + f.join(f.lab.hosts[:*fleetSeeds]...)}
+		command := []string{"sh", "-c", "exec 2>&1; echo; read line; exec hearsay agent -config node.yaml -log-level debug" + f.flags + f.join(f.lab.hosts[:*fleetSeeds]...)}
 		if *fleetCores > 0 {
 			command = append([]string{"taskset", "-c", f.firstCores(*fleetCores)}, command...)
 		}
-		a.cmd = h.command(command...)
-		gate, err := a.cmd.StdinPipe()
-		f.must(err)
-		gates = append(gates, gate)
-		log, err := a.cmd.StderrPipe()
-		f.must(err)
-		f.must(a.cmd.Start())
-		_, err = log.Read(make([]byte, 1)) // the host has booted
+		a.process = process.StartPipedIn(f.t, h.name, h.command(command...))
+		gates = append(gates, a.process.Input)
+		_, err := a.process.Output.Read(make([]byte, 1)) // the host has booted
 		f.must(err)
 		f.mu.Lock()
 		f.agents[h.name] = a
 		f.mu.Unlock()
 		if q := f.quotas[h]; q != nil {
-			f.must(q.add(a.cmd.Process))
+			f.must(q.add(a.process.PID()))
 		}
-		go f.readLog(h.name, a, f.keepLog(h, log))
+		go f.readLog(h.name, a, f.keepLog(h, a.process.Output))
 	}
 	return gates
 }
@@ -331,8 +326,8 @@ func (f *fleet) kill(hosts []*host) {
 	for _, h := range hosts {
 		if a := f.agents[h.name]; a != nil {
 			delete(f.agents, h.name)
-			_ = a.cmd.Process.Kill() // it may have ended
-			defer a.cmd.Wait()
+			_ = a.process.Signal(os.Kill) // it may have ended
+			defer a.process.Kill()
 		}
 	}
 	f.mu.Unlock()
@@ -342,7 +337,7 @@ func (f *fleet) kill(hosts []*host) {
 func (f *fleet) cpuTime() (seconds float64) {
 	for _, a := range f.agents {
 		var used unix.Timespec
-		clock := int32(^a.cmd.Process.Pid<<3 | 2) // as clock_getcpuclockid(3) computes it
+		clock := int32(^a.process.PID()<<3 | 2) // as clock_getcpuclockid(3) computes it
 		f.must(unix.ClockGettime(clock, &used))
 		seconds += time.Duration(used.Nano()).Seconds()
 	}
@@ -352,7 +347,7 @@ func (f *fleet) cpuTime() (seconds float64) {
 // memory returns the resident memory of all agents, in bytes.
 func (f *fleet) memory() (bytes float64) {
 	for _, a := range f.agents {
-		statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", a.cmd.Process.Pid))
+		statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", a.process.PID()))
 		f.must(err)
 		pages, err := strconv.ParseFloat(strings.Fields(string(statm))[1], 64)
 		f.must(err)

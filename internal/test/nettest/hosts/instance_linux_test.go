@@ -133,15 +133,15 @@ func (i *instance) stop() {
 	if len(i.preStop) > 0 {
 		i.must(i.run(i.preStop...))
 	}
-	if a.leave(); !a.cmd.ProcessState.Success() {
-		i.t.Errorf("%s has ended with %v\n%s", a.id, a.cmd.ProcessState, a.lastLines())
+	if a.leave(); a.process.ExitCode() != 0 {
+		i.t.Errorf("%s has ended with %v\n%s", a.id, a.process.Wait(), a.lastLines())
 	}
 }
 
 // checkUsage compares the agent's memory at its peak, and its file, with their limits.
 func (i *instance) checkUsage() {
 	i.t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", i.agent.Load().cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", i.agent.Load().process.PID()))
 	i.must(err)
 	peak := parseSize(i.t, string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1])+"KiB")
 	file, err := os.Stat(filepath.Join(i.host.dir, "var/lib/hearsay/kv.db"))

@@ -1,12 +1,12 @@
 package hosts
 
 import (
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
 // programs is the folder of the command hearsay. It is empty until a test needs the command.
@@ -32,9 +32,5 @@ var buildAgent = sync.OnceValue(func() (err error) {
 var buildContender = sync.OnceValue(func() error { return build("./testdata/contender") })
 
 func build(source string) error {
-	name := filepath.Base(source)
-	if output, err := exec.Command("go", "build", "-o", filepath.Join(programs, name), source).CombinedOutput(); err != nil {
-		return fmt.Errorf("build the command %s: %w\n%s", name, err, output)
-	}
-	return nil
+	return process.Build(".", filepath.Join(programs, filepath.Base(source)), source)
 }

@@ -57,7 +57,7 @@ func newQuotas(t *testing.T, l *lab, millicores int) map[*host]*quota {
 }
 
 // add moves a process into the group.
-func (q *quota) add(p *os.Process) error { return q.write("cgroup.procs", fmt.Sprint(p.Pid)) }
+func (q *quota) add(pid int) error { return q.write("cgroup.procs", fmt.Sprint(pid)) }
 
 func (q *quota) write(file, content string) error {
 	return os.WriteFile(filepath.Join(q.dir, file), []byte(content), 0o644)

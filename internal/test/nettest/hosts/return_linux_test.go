@@ -124,7 +124,7 @@ func (a *agent) awaitErrors(count int) {
 // errorCount returns the number of ICMP errors that the agent's host has received, and of its failed TCP dials.
 func (a *agent) errorCount() (sum int) {
 	a.t.Helper()
-	counters, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/snmp", a.cmd.Process.Pid))
+	counters, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/snmp", a.process.PID()))
 	if err != nil {
 		a.t.Fatal(err)
 	}

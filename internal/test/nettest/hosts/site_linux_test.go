@@ -116,9 +116,9 @@ func endAll(signal syscall.Signal, all ...*agent) {
 	for _, a := range all {
 		a.awaitEnd()
 	}
-	if signal == syscall.SIGTERM && slices.ContainsFunc(all, func(a *agent) bool { return !a.cmd.ProcessState.Success() }) {
+	if signal == syscall.SIGTERM && slices.ContainsFunc(all, func(a *agent) bool { return a.process.ExitCode() != 0 }) {
 		for _, a := range all {
-			a.t.Errorf("%s has ended with %v\n%s", a.id, a.cmd.ProcessState, a.lastLines())
+			a.t.Errorf("%s has ended with %v\n%s", a.id, a.process.Wait(), a.lastLines())
 		}
 	}
 }

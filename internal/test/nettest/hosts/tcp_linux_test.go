@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -94,9 +95,7 @@ func newProxiedCluster(t *testing.T, hosts int) *cluster {
 	needCommand(t, "haproxy", "haproxy")
 	for _, h := range c.lab.hosts {
 		h.write("haproxy.cfg", proxyFile, 0o644)
-		proxy := h.command("haproxy", "-db", "-f", "haproxy.cfg")
-		c.must(proxy.Start())
-		t.Cleanup(func() { _, _ = proxy.Process.Kill(), proxy.Wait() })
+		process.StartIn(t, "HAProxy on "+h.name, h.command("haproxy", "-db", "-f", "haproxy.cfg"))
 		testenv.Eventually(t, "HAProxy on "+h.name, func() bool { return strings.Contains(h.run("ss -ltn"), ":7946") })
 	}
 	return c

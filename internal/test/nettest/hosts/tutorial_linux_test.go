@@ -108,8 +108,8 @@ func stopCleanly(all ...*agent) {
 	for _, a := range all {
 		a.t.Helper()
 		a.leave()
-		if !a.cmd.ProcessState.Success() {
-			a.t.Errorf("%v after SIGTERM\n%s", a.cmd.ProcessState, a.lastLines())
+		if a.process.ExitCode() != 0 {
+			a.t.Errorf("%v after SIGTERM\n%s", a.process.Wait(), a.lastLines())
 		}
 	}
 }

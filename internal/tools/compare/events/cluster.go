@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
 // patience is the time after which a step counts as hung.
@@ -25,7 +27,7 @@ type cluster struct {
 	product
 	binary    string
 	agents    []agent
-	processes []*exec.Cmd
+	processes []*process.Process
 	// first and last have, for each change, the time until the first and the last handler has started.
 	first, last []time.Duration
 }
@@ -33,7 +35,7 @@ type cluster struct {
 // start builds the product in a folder, starts the agents, and waits until each one shows all.
 func (c *cluster) start(ctx context.Context, dir string, agents int) error {
 	c.binary = filepath.Join(dir, c.name)
-	if _, err := output(ctx, "go", []string{"build", "-C", c.module, "-o", c.binary, c.command}); err != nil {
+	if err := process.Build(c.module, c.binary, c.command); err != nil {
 		return err
 	}
 	handler := c.binary + ".sh"
@@ -46,11 +48,11 @@ func (c *cluster) start(ctx context.Context, dir string, agents int) error {
 			return err
 		}
 		c.agents = append(c.agents, a)
-		process := exec.Command(c.binary, c.product.start(a, c.agents[0].gossip, fmt.Sprintf("'%s' '%s'", handler, a.mark))...)
-		if err := process.Start(); err != nil {
+		p, err := process.Start(exec.Command(c.binary, c.product.start(a, c.agents[0].gossip, fmt.Sprintf("'%s' '%s'", handler, a.mark))...))
+		if err != nil {
 			return err
 		}
-		c.processes = append(c.processes, process)
+		c.processes = append(c.processes, p)
 		if err := c.awaitMembers(ctx, a); err != nil {
 			return err
 		}
@@ -104,9 +106,8 @@ func (c *cluster) measure(ctx context.Context, round int) error {
 }
 
 func (c *cluster) close() {
-	for _, process := range c.processes {
-		_ = process.Process.Kill() // fails only after its end
-		_ = process.Wait()
+	for _, p := range c.processes {
+		p.Kill()
 	}
 }
 

@@ -5,17 +5,16 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
 // child is the process of the real node. It reads orders and answers each with a report, both as JSON.
 type child struct {
-	process *exec.Cmd
-	orders  io.WriteCloser
+	*process.Process
 	reports *json.Decoder
 }
 
@@ -28,18 +27,17 @@ func startChild(ctx context.Context, p nodePlan) (*child, error) {
 	if err != nil {
 		return nil, err
 	}
-	process := exec.CommandContext(ctx, program, "-node", string(planned))
-	process.Stderr = os.Stderr
-	orders, inErr := process.StdinPipe()
-	reports, outErr := process.StdoutPipe()
-	if err := errors.Join(inErr, outErr); err != nil {
+	cmd := exec.CommandContext(ctx, program, "-node", string(planned))
+	cmd.Stderr = os.Stderr
+	node, err := process.StartPiped(cmd)
+	if err != nil {
 		return nil, err
 	}
-	return &child{process, orders, json.NewDecoder(reports)}, process.Start()
+	return &child{node, json.NewDecoder(node.Output)}, nil
 }
 
 func (c *child) ask(o order) (r report, err error) {
-	if err = json.NewEncoder(c.orders).Encode(o); err == nil {
+	if err = json.NewEncoder(c.Input).Encode(o); err == nil {
 		err = c.reports.Decode(&r)
 	}
 	if err != nil {
@@ -49,6 +47,7 @@ func (c *child) ask(o order) (r report, err error) {
 }
 
 func (c *child) stop() {
-	_ = c.orders.Close()
-	_ = c.process.Wait() // it has printed its error
+	_ = c.Input.Close()
+	_ = c.Wait() // it has printed its error
+	_ = c.Output.Close()
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,8 @@ import (
 	"os"
 	"os/exec"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
 // etcdServer is a process of etcd on loopback, with its data in a temporary folder.
@@ -34,19 +35,17 @@ func startEtcd(ctx context.Context) (etcdServer, error) {
 	clients, peers := "http://"+addresses[0], "http://"+addresses[1]
 	cmd := exec.CommandContext(ctx, "etcd", "--data-dir", data, "--listen-client-urls", clients, "--advertise-client-urls", clients,
 		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers, "--initial-cluster", "default="+peers)
-	var output bytes.Buffer
-	cmd.Stderr = &output
 	cmd.Env = []string{} // etcd reads settings from its environment
-	if err := cmd.Start(); err != nil {
+	etcd, err := process.Start(cmd)
+	if err != nil {
 		cancel()
 		return etcdServer{}, errors.Join(err, os.RemoveAll(data))
 	}
-	ended := make(chan struct{})
-	go func() { _ = cmd.Wait(); cancel(); close(ended) }()
-	server := etcdServer{address: addresses[0], stop: func() { cancel(); <-ended; _ = os.RemoveAll(data) }}
+	go func() { _ = etcd.Wait(); cancel() }()
+	server := etcdServer{address: addresses[0], stop: func() { etcd.Kill(); _ = os.RemoveAll(data) }}
 	if server.version, err = awaitVersion(ctx, clients); err != nil {
 		server.stop()
-		return etcdServer{}, fmt.Errorf("etcd does not answer: %w\n%s", err, &output)
+		return etcdServer{}, fmt.Errorf("etcd does not answer: %w\n%s", err, etcd.Log())
 	}
 	return server, nil
 }

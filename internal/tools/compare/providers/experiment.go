@@ -48,11 +48,11 @@ func (e experiment) run(ctx context.Context) (*result, error) {
 	var r result
 	for round := range rounds {
 		delay := cycle * time.Duration(round) / rounds
-		kill, err := e.remove(ctx, delay, (*process).Kill)
+		kill, err := e.remove(ctx, delay, func(p *child) error { return p.Signal(syscall.SIGKILL) })
 		if err != nil {
 			return nil, fmt.Errorf("kill: %w", err)
 		}
-		left, err := e.remove(ctx, delay, func(p *process) error { return p.orders.Encode(leave) })
+		left, err := e.remove(ctx, delay, func(p *child) error { return p.orders.Encode(leave) })
 		if err != nil {
 			return nil, fmt.Errorf("leave: %w", err)
 		}
@@ -65,7 +65,7 @@ func (e experiment) run(ctx context.Context) (*result, error) {
 }
 
 // remove ends a member after a delay, and returns the time until the others have seen it.
-func (e experiment) remove(ctx context.Context, delay time.Duration, end func(*process) error) (seen time.Duration, err error) {
+func (e experiment) remove(ctx context.Context, delay time.Duration, end func(*child) error) (seen time.Duration, err error) {
 	g, err := startGroup(ctx, e.provider, e.etcd)
 	if err != nil {
 		return 0, err
@@ -89,7 +89,7 @@ func (e experiment) pause(ctx context.Context, r *result) error {
 		return err
 	}
 	defer g.stop()
-	begin, err := strike(g, cycle/2, func(p *process) error { return p.Signal(syscall.SIGSTOP) })
+	begin, err := strike(g, cycle/2, func(p *child) error { return p.Signal(syscall.SIGSTOP) })
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (e experiment) pause(ctx context.Context, r *result) error {
 }
 
 // strike applies a fault after a delay, and returns its time.
-func strike(g *group, delay time.Duration, fault func(*process) error) (begin time.Time, err error) {
+func strike(g *group, delay time.Duration, fault func(*child) error) (begin time.Time, err error) {
 	if err := g.sleep(delay); err != nil {
 		return begin, err
 	}

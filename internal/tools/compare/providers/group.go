@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -11,6 +10,8 @@ import (
 	"os/exec"
 	"sync"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
 const (
@@ -27,15 +28,15 @@ type group struct {
 	// ctx ends with the group, and if a process fails.
 	ctx       context.Context
 	cancel    context.CancelCauseFunc
-	processes []*process
+	processes []*child
 	running   sync.WaitGroup
 
 	mu     sync.Mutex
 	states states
 }
 
-type process struct {
-	*os.Process
+type child struct {
+	*process.Process
 	orders *json.Encoder
 }
 
@@ -65,8 +66,8 @@ func (g *group) start(provider, etcd string) error {
 			p.Addresses = append(p.Addresses, m.address)
 		}
 	})
-	for _, process := range g.processes {
-		if err := errors.Join(process.orders.Encode(p), g.sleep(startGap)); err != nil {
+	for _, c := range g.processes {
+		if err := errors.Join(c.orders.Encode(p), g.sleep(startGap)); err != nil {
 			return err
 		}
 	}
@@ -75,8 +76,8 @@ func (g *group) start(provider, etcd string) error {
 	}); err != nil {
 		return err
 	}
-	for _, process := range g.processes {
-		if err := process.orders.Encode(request); err != nil {
+	for _, c := range g.processes {
+		if err := c.orders.Encode(request); err != nil {
 			return err
 		}
 	}
@@ -94,17 +95,17 @@ func (g *group) spawn(provider string, s *state) error {
 		return err
 	}
 	defer childEnd.Close()
-	var output bytes.Buffer
 	cmd := exec.CommandContext(g.ctx, self, "-member", provider)
-	cmd.Stderr, cmd.ExtraFiles = &output, []*os.File{childEnd}
+	cmd.ExtraFiles = []*os.File{childEnd}
 	orders, err := cmd.StdinPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
 	if err != nil {
 		return errors.Join(err, events.Close())
 	}
-	g.processes = append(g.processes, &process{cmd.Process, json.NewEncoder(orders)})
+	p, err := process.Start(cmd)
+	if err != nil {
+		return errors.Join(err, events.Close())
+	}
+	g.processes = append(g.processes, &child{p, json.NewEncoder(orders)})
 	g.running.Go(func() {
 		defer events.Close()
 		for decoder := json.NewDecoder(events); ; {
@@ -116,8 +117,8 @@ func (g *group) spawn(provider string, s *state) error {
 			s.apply(e)
 			g.mu.Unlock()
 		}
-		if err := cmd.Wait(); cmd.ProcessState.ExitCode() > 0 { // -1 after a signal
-			g.cancel(fmt.Errorf("a member has failed: %w\n%.2000s", err, &output))
+		if err := p.Wait(); p.ExitCode() > 0 { // -1 after a signal
+			g.cancel(fmt.Errorf("a member has failed: %w\n%.2000s", err, p.Log()))
 		}
 	})
 	return nil

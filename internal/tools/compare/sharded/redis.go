@@ -13,13 +13,15 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
 // redisPair is a primary and its replica, without encryption.
 type redisPair struct {
 	// options are for both servers. Without any, they have no files.
 	options   []string
-	processes []*exec.Cmd
+	processes []*process.Process
 	// servers has a connection to each process, and clients one to the primary for each client.
 	servers, clients []*redisConn
 	version          string
@@ -59,11 +61,11 @@ func (p *redisPair) startServer(ctx context.Context, folder string, more ...stri
 	if err := errors.Join(err, listener.Close()); err != nil {
 		return "", err
 	}
-	process := exec.Command("redis-server", slices.Concat([]string{"--bind", "127.0.0.1", "--port", port, "--dir", own, "--save", "", "--repl-diskless-sync-delay", "0"}, p.options, more)...)
-	if err := process.Start(); err != nil {
+	server, err := process.Start(exec.Command("redis-server", slices.Concat([]string{"--bind", "127.0.0.1", "--port", port, "--dir", own, "--save", "", "--repl-diskless-sync-delay", "0"}, p.options, more)...))
+	if err != nil {
 		return "", fmt.Errorf("%w: install it, on Debian with apt-get install redis-server", err)
 	}
-	p.processes = append(p.processes, process)
+	p.processes = append(p.processes, server)
 	var c *redisConn
 	if await(ctx, func() bool { c, err = dialRedis(port); return err == nil }) != nil {
 		return "", fmt.Errorf("redis-server has not started: %w", err)
@@ -76,8 +78,8 @@ func (p *redisPair) close() {
 	for _, c := range slices.Concat(p.servers, p.clients) {
 		_ = c.Close()
 	}
-	for _, process := range p.processes {
-		_, _ = process.Process.Kill(), process.Wait()
+	for _, server := range p.processes {
+		server.Kill()
 	}
 }
 

@@ -11,13 +11,15 @@ import (
 	"path/filepath"
 	"strconv"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
 // cluster has the processes of one round.
 type cluster struct {
 	shape
 	// processes includes the server.
-	processes []*exec.Cmd
+	processes []*process.Process
 	orders    []*json.Encoder
 	reports   []*json.Decoder
 	trials    uint32
@@ -47,8 +49,8 @@ func (c *cluster) startServer(ctx context.Context) (address string, _ error) {
 	}
 	_ = listener.Close()
 	address = listener.Addr().String()
-	server := exec.CommandContext(ctx, "nats-server", "-a", "127.0.0.1", "-p", strconv.Itoa(listener.Addr().(*net.TCPAddr).Port))
-	if err := server.Start(); err != nil {
+	server, err := process.Start(exec.CommandContext(ctx, "nats-server", "-a", "127.0.0.1", "-p", strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)))
+	if err != nil {
 		return "", err
 	}
 	c.processes = append(c.processes, server)
@@ -62,18 +64,14 @@ func (c *cluster) startServer(ctx context.Context) (address string, _ error) {
 
 // startMember does not wait. When the member has subscribed, it prints the address to which others can connect.
 func (c *cluster) startMember(ctx context.Context, p product, s setup) error {
-	process := exec.CommandContext(ctx, "/proc/self/exe", "-member", string(p))
-	process.Stderr = os.Stderr
-	in, inErr := process.StdinPipe()
-	out, outErr := process.StdoutPipe()
-	if err := errors.Join(inErr, outErr); err != nil {
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", "-member", string(p))
+	cmd.Stderr = os.Stderr
+	member, err := process.StartPiped(cmd)
+	if err != nil {
 		return err
 	}
-	if err := process.Start(); err != nil {
-		return err
-	}
-	c.processes = append(c.processes, process)
-	c.orders, c.reports = append(c.orders, json.NewEncoder(in)), append(c.reports, json.NewDecoder(out))
+	c.processes = append(c.processes, member)
+	c.orders, c.reports = append(c.orders, json.NewEncoder(member.Input)), append(c.reports, json.NewDecoder(member.Output))
 	return c.orders[s.Index].Encode(s)
 }
 
@@ -94,8 +92,8 @@ func (c *cluster) askAll(o order) ([]report, error) {
 
 // cpu returns the CPU time of all processes, in user mode and in the kernel. Go ends no threads.
 func (c *cluster) cpu() (total time.Duration, _ error) {
-	for _, process := range c.processes {
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", process.Process.Pid))
+	for _, p := range c.processes {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.PID()))
 		if len(threads) == 0 {
 			return 0, errors.New("/proc has no schedstat: use a Linux kernel with CONFIG_SCHED_INFO")
 		}
@@ -115,10 +113,10 @@ func (c *cluster) cpu() (total time.Duration, _ error) {
 }
 
 func (c *cluster) close() {
-	for _, process := range c.processes {
-		_ = process.Process.Kill()
+	for _, p := range c.processes {
+		_ = p.Signal(os.Kill) // all at once, so that none reports the end of another
 	}
-	for _, process := range c.processes {
-		_ = process.Wait()
+	for _, p := range c.processes {
+		p.Kill()
 	}
 }

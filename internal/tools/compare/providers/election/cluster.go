@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -28,17 +29,16 @@ type cluster struct {
 	system system
 	dir    string
 	// anchor is a process that only keeps the namespace.
-	anchor    *exec.Cmd
+	anchor    *process.Process
 	hosts     []*host
-	processes []*exec.Cmd
+	processes []*process.Process
 	// holdings has the times at which contenders have got the lock.
 	holdings chan time.Time
 }
 
 type host struct {
 	// server is nil with hearsay.
-	server, contender *exec.Cmd
-	commands          io.Writer
+	server, contender *process.Process
 	roles             chan role
 }
 
@@ -79,16 +79,12 @@ func (c *cluster) start() (err error) {
 	return nil
 }
 
-func (c *cluster) createNamespace() error {
-	c.anchor = exec.Command("unshare", "--net", "--map-root-user", "sh", "-ec", "ip link set lo up; echo; exec sleep infinity")
-	ready, err := c.anchor.StdoutPipe()
+func (c *cluster) createNamespace() (err error) {
+	c.anchor, err = c.launch(exec.Command("unshare", "--net", "--map-root-user", "sh", "-ec", "ip link set lo up; echo; exec sleep infinity"))
 	if err != nil {
 		return err
 	}
-	if err := c.launch(c.anchor); err != nil {
-		return err
-	}
-	_, err = ready.Read(make([]byte, 1))
+	_, err = c.anchor.Output.Read(make([]byte, 1))
 	return err
 }
 
@@ -97,31 +93,27 @@ func (c *cluster) startHost(number int) error {
 	if err != nil {
 		return err
 	}
-	h := &host{contender: c.command(number, self, "-contender", string(c.system), "-host", fmt.Sprint(number)), roles: make(chan role, 1)}
+	h := &host{roles: make(chan role, 1)}
 	c.hosts = append(c.hosts, h)
-	if err := os.Mkdir(h.contender.Dir, 0o700); err != nil {
+	contender := c.command(number, self, "-contender", string(c.system), "-host", fmt.Sprint(number))
+	if err := os.Mkdir(contender.Dir, 0o700); err != nil {
 		return err
 	}
 	if c.system == systemEtcd {
-		h.server = c.command(number, etcdCommand(number)...)
-		if err := c.launch(h.server); err != nil {
+		if h.server, err = c.launch(c.command(number, etcdCommand(number)...)); err != nil {
 			return err
 		}
 	}
-	if h.commands, err = h.contender.StdinPipe(); err != nil {
+	if h.contender, err = c.launch(contender); err != nil {
 		return err
 	}
-	answers, err := h.contender.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	go c.read(h, answers)
-	return c.launch(h.contender)
+	go c.read(h, h.contender.Output)
+	return nil
 }
 
 // command returns a command that runs in the namespace, and in the folder of a host.
 func (c *cluster) command(host int, args ...string) *exec.Cmd {
-	enter := []string{"--target", fmt.Sprint(c.anchor.Process.Pid), "--net", "--user", "--preserve-credentials"}
+	enter := []string{"--target", fmt.Sprint(c.anchor.PID()), "--net", "--user", "--preserve-credentials"}
 	cmd := exec.Command("nsenter", append(enter, args...)...)
 	cmd.Dir = filepath.Join(c.dir, hostName(host))
 	return cmd
@@ -130,26 +122,26 @@ func (c *cluster) command(host int, args ...string) *exec.Cmd {
 func (c *cluster) logFile() string { return filepath.Join(c.dir, "log") }
 
 // launch starts a process that ends with the cluster.
-func (c *cluster) launch(cmd *exec.Cmd) error {
+func (c *cluster) launch(cmd *exec.Cmd) (*process.Process, error) {
 	log, err := os.OpenFile(c.logFile(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer log.Close()
 	cmd.Stderr = log
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH") + ":/usr/sbin:/sbin"} // etcd reads settings from its environment
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		return err
+	p, err := process.StartPiped(cmd)
+	if err != nil {
+		return nil, err
 	}
-	c.processes = append(c.processes, cmd)
-	return nil
+	c.processes = append(c.processes, p)
+	return p, nil
 }
 
 func (c *cluster) remove() {
-	for _, cmd := range c.processes {
-		_ = cmd.Process.Kill() // it may have ended
-		_ = cmd.Wait()
+	for _, p := range c.processes {
+		p.Kill()
 	}
 	_ = os.RemoveAll(c.dir)
 }
@@ -209,19 +201,19 @@ func (c *cluster) elect(ctx context.Context, holder *host) (time.Time, error) {
 }
 
 func (h *host) tell(command string) error {
-	_, err := fmt.Fprintln(h.commands, command)
+	_, err := fmt.Fprintln(h.contender.Input, command)
 	return err
 }
 
 func (h *host) crash() error {
 	if h.server == nil {
-		return h.contender.Process.Kill()
+		return h.contender.Signal(os.Kill)
 	}
-	return errors.Join(h.contender.Process.Kill(), h.server.Process.Kill())
+	return errors.Join(h.contender.Signal(os.Kill), h.server.Signal(os.Kill))
 }
 
 // stop stops the application. etcd's member keeps running, which can only help its successor.
-func (h *host) stop() error { return h.contender.Process.Signal(syscall.SIGTERM) }
+func (h *host) stop() error { return h.contender.Signal(syscall.SIGTERM) }
 
 func receive[T any](ctx context.Context, from <-chan T, what string) (value T, err error) {
 	select {

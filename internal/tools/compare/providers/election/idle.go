@@ -7,11 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
 // calmTime lets the work of a start end.
@@ -55,9 +56,9 @@ func usageAfter(ctx context.Context, wait time.Duration, all []*cluster) (map[sy
 	for _, c := range all {
 		var u usage
 		err := addFromProc(c.anchor, "net/dev", "lo:", &u.bytes, &u.packets)
-		for _, cmd := range c.processes {
-			if cmd != c.anchor {
-				err = errors.Join(err, u.add(cmd))
+		for _, p := range c.processes {
+			if p != c.anchor {
+				err = errors.Join(err, u.add(p))
 			}
 		}
 		if err != nil {
@@ -68,15 +69,15 @@ func usageAfter(ctx context.Context, wait time.Duration, all []*cluster) (map[sy
 	return usages, nil
 }
 
-func (u *usage) add(cmd *exec.Cmd) error {
+func (u *usage) add(p *process.Process) error {
 	var used unix.Timespec
-	clock := int32(^cmd.Process.Pid<<3 | 2) // as clock_getcpuclockid(3) computes it
+	clock := int32(^p.PID()<<3 | 2) // as clock_getcpuclockid(3) computes it
 	err := unix.ClockGettime(clock, &used)
 	u.cpuSeconds += time.Duration(used.Nano()).Seconds()
 	return errors.Join(err,
-		addFromProc(cmd, "status", "VmRSS:", &u.residentKiB),
-		addFromProc(cmd, "status", "RssAnon:", &u.anonymousKiB),
-		addFromProc(cmd, "io", "write_bytes:", &u.diskBytes))
+		addFromProc(p, "status", "VmRSS:", &u.residentKiB),
+		addFromProc(p, "status", "RssAnon:", &u.anonymousKiB),
+		addFromProc(p, "io", "write_bytes:", &u.diskBytes))
 }
 
 func (u usage) rateSince(before usage, seconds float64) usage {
@@ -88,8 +89,8 @@ func (u usage) rateSince(before usage, seconds float64) usage {
 }
 
 // addFromProc adds the numbers that follow a label in a file of a process to sums.
-func addFromProc(cmd *exec.Cmd, file, label string, sums ...*float64) error {
-	name := fmt.Sprintf("/proc/%d/%s", cmd.Process.Pid, file)
+func addFromProc(p *process.Process, file, label string, sums ...*float64) error {
+	name := fmt.Sprintf("/proc/%d/%s", p.PID(), file)
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return err
