@@ -13,6 +13,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -103,9 +104,9 @@ func (k *checker) run(seed uint64) {
 		k.Disturb(length, faults...)
 	}
 	for keys := 2 << k.Rand().IntN(4); k.Now() < length; {
-		k.must(k.Run(time.Duration(k.Rand().ExpFloat64() * float64(time.Second))))
+		k.must(k.Run(draw.Around(k.Rand(), time.Second)))
 		for range 1 + k.Rand().IntN(2) {
-			if n := k.Nodes()[k.Rand().IntN(len(k.Nodes()))]; n.Running() && !n.Paused() {
+			if n := draw.One(k.Rand(), k.Nodes()...); n.Running() && !n.Paused() {
 				k.act(k.hosts[n], keys)
 			}
 		}
@@ -158,7 +159,7 @@ func (k *checker) crash(n *sim.Node, d time.Duration) {
 		bytes = bytes[:len(bytes)-k.Rand().IntN(min(len(bytes), 300)+1)]
 		k.reach("a torn file")
 	case dice == 2 && len(h.backups) > 0:
-		bytes = h.backups[k.Rand().IntN(len(h.backups))]
+		bytes = draw.One(k.Rand(), h.backups...)
 		k.reach("an old file")
 	default:
 		return

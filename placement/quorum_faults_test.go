@@ -8,6 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -71,9 +72,7 @@ func TestSimulatedQuorumResumesWithFourOfFiveAfterACleanStop(t *testing.T) {
 
 func TestSimulatedQuorumHasOneHolderUnderRandomFaults(t *testing.T) {
 	testenv.Long(t)
-	faults := []func(*sim.Node, time.Duration){
-		(*sim.Node).Pause, (*sim.Node).CrashFor, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff,
-	}
+	faults := draw.Faults((*sim.Node).CrashFor)
 	o := worldOptions{config: placement.Config{Shards: 8, Handover: time.Minute}, serve: handOver}
 	o.Link.Loss = 0.01
 	forEachSeed(t, 5, o, func(_ *testing.T, w *world) {
@@ -83,7 +82,7 @@ func TestSimulatedQuorumHasOneHolderUnderRandomFaults(t *testing.T) {
 			n.SetClockRate(0.9 + 0.2*w.Rand().Float64())
 		}
 		for _, d := range []time.Duration{10 * time.Second, time.Minute, 20 * time.Minute, time.Minute} {
-			faults[w.Rand().IntN(len(faults))](w.Nodes()[w.Rand().IntN(5)], d)
+			draw.One(w.Rand(), faults...)(w.Nodes()[w.Rand().IntN(5)], d)
 			w.Disturb(d, faults...)
 			w.run(d)
 			w.until("holders", w.isAllHeld, repairLimit)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/quorum"
@@ -202,7 +203,7 @@ func forBothStages(t *testing.T, nodes int, o worldOptions, test func(*testing.T
 	}
 }
 
-func (w *world) upTo(d time.Duration) time.Duration { return time.Duration(w.Rand().Int64N(int64(d))) }
+func (w *world) upTo(d time.Duration) time.Duration { return draw.Below(w.Rand(), d) }
 
 func (w *world) describe() string {
 	var b strings.Builder

@@ -3,12 +3,12 @@ package quorum
 import (
 	"flag"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -98,11 +98,11 @@ func (tr *trial) disturb(isLong bool) {
 	}
 	at := tr.Now()
 	for i := range 1 + tr.Rand().IntN(maxOverlap) {
-		d := time.Duration(float64(shortestFault) * math.Pow(float64(usualFault/shortestFault), math.Sqrt(tr.Rand().Float64())))
+		d := draw.MostlyLong(tr.Rand(), shortestFault, usualFault)
 		if isLong && i == 0 {
 			d = longestFault - tr.upTo(9*time.Minute)
 		}
-		f := faults[tr.Rand().IntN(len(faults))]
+		f := draw.One(tr.Rand(), faults...)
 		tr.At(at, func() {
 			n := tr.victim()
 			tr.t.Logf("%v: %s of %v for %v", tr.Now().Round(time.Millisecond), f.name, n, d.Round(time.Millisecond))
@@ -122,7 +122,7 @@ func (tr *trial) victim() *sim.Node {
 	return tr.anyHost()
 }
 
-func (tr *trial) anyHost() *sim.Node { return tr.hosts[tr.Rand().IntN(len(tr.hosts))] }
+func (tr *trial) anyHost() *sim.Node { return draw.One(tr.Rand(), tr.hosts...) }
 
 // repair ends all faults, and waits for the holders.
 func (tr *trial) repair() {

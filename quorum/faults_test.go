@@ -5,19 +5,26 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// faults are those of a trial. Each ends after its time, or with the episode.
-var faults = []struct {
+// trialFault ends after its time, or with the episode.
+type trialFault struct {
 	name  string
 	begin func(tr *trial, n *sim.Node, d time.Duration)
-}{
-	{"pause", func(_ *trial, n *sim.Node, d time.Duration) { n.Pause(d) }},
-	{"suspension", func(_ *trial, n *sim.Node, d time.Duration) { n.Sleep(d) }},
-	{"outage", func(_ *trial, n *sim.Node, d time.Duration) { n.CutOff(d) }},
-	{"one-way outage", func(_ *trial, n *sim.Node, d time.Duration) { n.CutOffOneWay(d) }},
-	{"partition", func(_ *trial, n *sim.Node, d time.Duration) { n.SplitOff(d) }},
+}
+
+var faults = append(commonFaults(), ownFaults...)
+
+func commonFaults() (common []trialFault) {
+	for _, kind := range draw.Kinds[*sim.Node]() {
+		common = append(common, trialFault{kind.Name, func(_ *trial, n *sim.Node, d time.Duration) { kind.Begin(n, d) }})
+	}
+	return common
+}
+
+var ownFaults = []trialFault{
 	{"partition with a change of sides", (*trial).changeSides},
 	{"blocked link", func(tr *trial, n *sim.Node, _ time.Duration) { tr.Cut(n, tr.others(n)[tr.Rand().IntN(tr.candidates)]) }},
 	{"bad link", func(tr *trial, n *sim.Node, _ time.Duration) {

@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/locks"
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -264,7 +265,7 @@ func (w *world) longestGap() (longest time.Duration) {
 	return longest
 }
 
-func (w *world) upTo(d time.Duration) time.Duration { return time.Duration(w.Rand().Int64N(int64(d))) }
+func (w *world) upTo(d time.Duration) time.Duration { return draw.Below(w.Rand(), d) }
 
 func (w *world) run(d time.Duration) {
 	w.t.Helper()

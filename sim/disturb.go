@@ -2,9 +2,10 @@ package sim
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 )
 
 // The range of the faults that Disturb causes.
@@ -31,22 +32,17 @@ func (c *Cluster) Disturb(d time.Duration, faults ...func(n *Node, d time.Durati
 	end := c.Now() + d
 	var next func()
 	next = func() {
-		c.At(c.Now()+time.Duration(c.Rand().Int64N(int64(maxCalm))), func() {
+		c.At(c.Now()+draw.Below(c.Rand(), maxCalm), func() {
 			left := end - c.Now()
 			if left < minDisturbance {
 				return
 			}
-			n, fault := c.nodes[c.Rand().IntN(len(c.nodes))], faults[c.Rand().IntN(len(faults))]
-			fault(n, min(c.randomDisturbance(), left))
+			n, fault := draw.One(c.Rand(), c.nodes...), draw.One(c.Rand(), faults...)
+			fault(n, min(draw.Between(c.Rand(), minDisturbance, maxDisturbance), left))
 			next()
 		})
 	}
 	next()
-}
-
-// randomDisturbance returns a duration. A short one is as likely as one ten times as long.
-func (c *Cluster) randomDisturbance() time.Duration {
-	return time.Duration(float64(minDisturbance) * math.Pow(float64(maxDisturbance/minDisturbance), c.Rand().Float64()))
 }
 
 // CrashFor kills the process of the node without a message, and starts the next one after a
@@ -65,7 +61,7 @@ func (n *Node) CutOff(d time.Duration) {
 
 // CutOffOneWay drops for a time all that the node sends, or all that it receives.
 func (n *Node) CutOffOneWay(d time.Duration) {
-	if n.cluster.Rand().IntN(2) == 0 {
+	if draw.OneIn(n.cluster.Rand(), 2) {
 		n.cluster.cutFor(d, "mute "+n.ID(), func(from, _ *Node) bool { return from == n })
 	} else {
 		n.cluster.cutFor(d, "deafen "+n.ID(), func(_, to *Node) bool { return to == n })
@@ -75,15 +71,12 @@ func (n *Node) CutOffOneWay(d time.Duration) {
 // SplitOff cuts for a time the links between a random part of the cluster, which contains the node, and
 // the rest.
 func (n *Node) SplitOff(d time.Duration) {
-	side := map[*Node]bool{n: true}
-	names := n.ID()
-	for _, other := range n.cluster.nodes {
-		if other != n && n.cluster.Rand().IntN(2) == 0 {
-			side[other] = true
-			names += " " + other.ID()
-		}
+	side, name := map[*Node]bool{}, "split off"
+	for _, member := range draw.Side(n.cluster.Rand(), n.cluster.nodes, n, 2) {
+		side[member] = true
+		name += " " + member.ID()
 	}
-	n.cluster.cutFor(d, "split off "+names, func(from, to *Node) bool { return side[from] != side[to] })
+	n.cluster.cutFor(d, name, func(from, to *Node) bool { return side[from] != side[to] })
 }
 
 // cutFor cuts some links for a time. If another fault has cut a link, too, the first end restores it.

@@ -2,12 +2,12 @@ package topic_test
 
 import (
 	"flag"
-	"math"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -22,17 +22,17 @@ func randomWorld(t *testing.T, seed uint64, link sim.Link) *world {
 	return newWorld(t, sim.Options{Nodes: 3 + int(seed%3), Seed: seed, Link: link, Config: func(int) hearsay.Config { return config }})
 }
 
-func (w *world) anyNode() *sim.Node { return w.Nodes()[w.Rand().IntN(len(w.Nodes()))] }
+func (w *world) anyNode() *sim.Node { return draw.One(w.Rand(), w.Nodes()...) }
 
 // anyTime returns a millisecond to limit, with each order of magnitude equally likely.
 func (w *world) anyTime(limit time.Duration) time.Duration {
-	return time.Duration(float64(time.Millisecond) * math.Pow(float64(limit/time.Millisecond), w.Rand().Float64()))
+	return draw.Between(w.Rand(), time.Millisecond, limit.Truncate(time.Millisecond))
 }
 
 // chatter makes random nodes publish bursts within a time.
 func (w *world) chatter(bursts int, within time.Duration) {
 	for range bursts {
-		w.At(w.Now()+time.Duration(w.Rand().Int64N(int64(within))), func() {
+		w.At(w.Now()+draw.Below(w.Rand(), within), func() {
 			n, index := w.anyNode(), w.Rand().IntN(len(topics))
 			for range 1 + w.Rand().IntN(3) {
 				w.publishTo(n, index, 4<<w.Rand().IntN(10))
@@ -43,9 +43,7 @@ func (w *world) chatter(bursts int, within time.Duration) {
 
 // faults returns faults that end after a time, or when the network heals and all nodes start.
 func (w *world) faults() []func(*sim.Node, time.Duration) {
-	return []func(*sim.Node, time.Duration){
-		(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CrashFor,
-		(*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff,
+	faults := draw.Faults(
 		func(n *sim.Node, _ time.Duration) { n.Restart() },
 		func(n *sim.Node, _ time.Duration) { n.Leave() },
 		func(n *sim.Node, _ time.Duration) { w.Cut(n, w.anyNode()) },
@@ -65,7 +63,9 @@ func (w *world) faults() []func(*sim.Node, time.Duration) {
 				w.At(w.Now(), n.Restart)
 			})
 		},
-	}
+	)
+	// The order decides what a seed does, and make mechanisms relies on the default seeds.
+	return slices.Insert(faults, 2, (*sim.Node).CrashFor)
 }
 
 // episode causes a few faults and repairs them. With many, the notices of one would hide those missing for another.
@@ -76,7 +76,7 @@ func (w *world) episode(length time.Duration) {
 		w.run(w.anyTime(length / 4))
 		n := w.anyNode()
 		w.publish(n)
-		faults[w.Rand().IntN(len(faults))](n, (end-w.Now())>>w.Rand().IntN(3))
+		draw.One(w.Rand(), faults...)(n, (end-w.Now())>>w.Rand().IntN(3))
 		w.publish(n)
 	}
 	w.run(end - w.Now())

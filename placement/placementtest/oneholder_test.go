@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -193,11 +194,7 @@ func TestRandomFaultsNeverCauseTwoHoldersWithReaping(t *testing.T) {
 
 // disturb causes random faults, and waits until all shards are held again.
 func (h *holders) disturb(more ...func(*sim.Node, time.Duration)) {
-	faults := []func(*sim.Node, time.Duration){
-		(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff,
-		h.slow, h.lose, h.drift,
-	}
-	faults = append(faults, more...)
+	faults := append(draw.Faults(h.slow, h.lose, h.drift), more...)
 	for i, fault := range faults { // in a large cluster, most members hold nothing
 		faults[i] = func(n *sim.Node, d time.Duration) {
 			if holder := h.holder(h.Rand().IntN(heldShards)); holder != nil {

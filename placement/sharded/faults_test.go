@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -111,7 +112,7 @@ func overlappingFaults(t *testing.T, seed uint64, copies int) {
 	if copies == 1 {
 		all = append(all, f.crash)
 	} else {
-		f.At(f.Now()+time.Duration(f.Rand().Int64N(int64(*disturbed))), func() { f.ofMember(f.crash)(f.Nodes()[f.Rand().IntN(5)], 10*time.Second) })
+		f.At(f.Now()+draw.Below(f.Rand(), *disturbed), func() { f.ofMember(f.crash)(f.Nodes()[f.Rand().IntN(5)], 10*time.Second) })
 	}
 	for i := range all {
 		all[i] = f.ofMember(all[i])
@@ -133,9 +134,9 @@ func singleFaults(t *testing.T, seed uint64) {
 	f := startFaults(t, seed, 2, time.Second)
 	all := []fault{(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, f.restart, f.crash}
 	for end := f.Now() + *disturbed; f.Now() < end; {
-		f.run(time.Duration(f.Rand().Int64N(int64(time.Second))))
+		f.run(draw.Below(f.Rand(), time.Second))
 		if f.isOver() {
-			f.ofMember(all[f.Rand().IntN(len(all))])(f.Nodes()[f.Rand().IntN(5)], time.Duration(f.Rand().Int64N(int64(15*time.Second))))
+			f.ofMember(draw.One(f.Rand(), all...))(f.Nodes()[f.Rand().IntN(5)], draw.Below(f.Rand(), 15*time.Second))
 		}
 	}
 	f.settle()

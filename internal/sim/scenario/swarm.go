@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/internal/sim/fault"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -46,15 +47,15 @@ func swarm(p *Plan, a Args) {
 	}
 	b.options()
 	b.end = p.Options.StartSpread + a.Duration("chaos")
-	for range b.poisson(float64(a.Int("faults"))) {
-		at := time.Duration(b.Int64N(int64(b.end)))
+	for range draw.Count(b.Rand, float64(a.Int("faults"))) {
+		at := draw.Below(b.Rand, b.end)
 		p.at(at, b.fault(at))
 	}
 	b.Rand = a.Rand(7)
 	b.features()
 	b.Rand = a.Rand(13)
-	for range b.poisson(float64(a.Int("hosts"))) {
-		b.hostFault(time.Duration(b.Int64N(int64(b.end))))
+	for range draw.Count(b.Rand, float64(a.Int("hosts"))) {
+		b.hostFault(draw.Below(b.Rand, b.end))
 		b.settling = 5 * time.Minute
 	}
 	b.Rand = a.Rand(17)
@@ -64,26 +65,14 @@ func swarm(p *Plan, a Args) {
 	b.repair()
 }
 
-// poisson draws from a Poisson distribution.
-func (b *swarmBuilder) poisson(mean float64) int {
-	count := 0
-	for sum := b.ExpFloat64(); sum < mean; sum += b.ExpFloat64() {
-		count++
-	}
-	return count
-}
-
-// one returns one of the choices.
-func one[T any](b *swarmBuilder, choices ...T) T { return choices[b.IntN(len(choices))] }
-
 func (b *swarmBuilder) options() {
 	o := &b.plan.Options
 	o.SeedNodes = min(b.nodes, 1+b.IntN(3))
-	o.StartSpread = one(b, 0, time.Second, 10*time.Second)
-	o.DatagramBudget = one(b, 0, 0, 320, 512, 1160, 8192)
-	o.InboxSlots = one(b, 0, 0, 64)
+	o.StartSpread = draw.One(b.Rand, 0, time.Second, 10*time.Second)
+	o.DatagramBudget = draw.One(b.Rand, 0, 0, 320, 512, 1160, 8192)
+	o.InboxSlots = draw.One(b.Rand, 0, 0, 64)
 	if o.Streams = b.IntN(4) == 0; o.Streams {
-		o.Handshake.Duration = one(b, 0, time.Millisecond, 50*time.Millisecond)
+		o.Handshake.Duration = draw.One(b.Rand, 0, time.Millisecond, 50*time.Millisecond)
 	}
 	o.Unreachable = b.IntN(2) == 0
 	o.Link = b.link()
@@ -92,18 +81,18 @@ func (b *swarmBuilder) options() {
 // link draws a link that loses at most a tenth of the datagrams.
 func (b *swarmBuilder) link() memory.Link {
 	link := memory.Link{
-		Latency: one(b, 50*time.Microsecond, time.Millisecond, 20*time.Millisecond),
-		Jitter:  one(b, memory.JitterUniform, memory.JitterExponential),
-		Loss:    one(b, 0, 0, 0.01, 0.1),
+		Latency: draw.One(b.Rand, 50*time.Microsecond, time.Millisecond, 20*time.Millisecond),
+		Jitter:  draw.One(b.Rand, memory.JitterUniform, memory.JitterExponential),
+		Loss:    draw.One(b.Rand, 0, 0, 0.01, 0.1),
 	}
 	link.Spread = time.Duration(b.Float64() * 2 * float64(link.Latency))
-	link.Duplicate = one(b, 0, 0, 0.05)
+	link.Duplicate = draw.One(b.Rand, 0, 0, 0.05)
 	return link
 }
 
 // some selects one or more nodes, mostly few.
 func (b *swarmBuilder) some() string {
-	count := min(b.nodes, 1+b.poisson(float64(b.nodes)/16))
+	count := min(b.nodes, 1+draw.Count(b.Rand, float64(b.nodes)/16))
 	ids := make([]string, count)
 	for i, index := range b.Perm(b.nodes)[:count] {
 		ids[i] = nodeID(index, b.nodes)
@@ -113,7 +102,7 @@ func (b *swarmBuilder) some() string {
 
 // duration draws the duration of a fault: 5 s on average, at most the whole chaos.
 func (b *swarmBuilder) duration() time.Duration {
-	return min(time.Duration(b.ExpFloat64()*5*float64(time.Second)), b.end)
+	return min(draw.Around(b.Rand, 5*time.Second), b.end)
 }
 
 // startOptions draws how processes start. They move with a probability of 1/moved.
@@ -139,7 +128,7 @@ func (b *swarmBuilder) fault(at time.Duration) sim.Fault {
 		return fault.Block(nodes, d)
 	case 7:
 		b.plan.at(at+d, fault.Slow(nodes, 0))
-		return fault.Slow(nodes, time.Duration(b.Int64N(int64(300*time.Millisecond))))
+		return fault.Slow(nodes, draw.Below(b.Rand, 300*time.Millisecond))
 	case 8:
 		return fault.Clock(nodes, fault.ClockChange{Jump: b.duration(), WallOffset: b.duration(), Rate: 0.5 + b.Float64()})
 	case 9:
@@ -204,13 +193,13 @@ func (b *swarmBuilder) features() {
 		p.at(0, fault.Every(500*time.Millisecond, b.end, fault.WriteState(sim.GroupAll, b.Rand)))
 		p.Expect = append(p.Expect, equalState())
 	}
-	for range b.poisson(0.5) {
-		at, d := time.Duration(b.Int64N(int64(b.end))), b.duration()+time.Millisecond
+	for range draw.Count(b.Rand, 0.5) {
+		at, d := draw.Below(b.Rand, b.end), b.duration()+time.Millisecond
 		p.at(at, fault.Quarantine(b.some(), b.some(), d))
 		p.at(at+d, fault.Wake(sim.GroupAll)) // ends the quarantine in time
 	}
-	for range b.poisson(0.5) {
-		p.at(time.Duration(b.Int64N(int64(b.end))), fault.AwaitConverged(b.some()))
+	for range draw.Count(b.Rand, 0.5) {
+		p.at(draw.Below(b.Rand, b.end), fault.AwaitConverged(b.some()))
 	}
 }
 
@@ -225,7 +214,7 @@ func (b *swarmBuilder) calls() {
 
 // zones draws zones for the nodes. The links between them are like all others.
 func (b *swarmBuilder) zones() {
-	names := one(b, nil, nil, []string{"a", "b", "c"}, []string{"a", "a", "a", "b", ""})
+	names := draw.One(b.Rand, nil, nil, []string{"a", "b", "c"}, []string{"a", "a", "a", "b", ""})
 	if names != nil {
 		b.plan.Options.Prepare = func(n *sim.Node) { n.Configure(sim.Settings{Zone: names[n.Index()%len(names)]}) }
 	}

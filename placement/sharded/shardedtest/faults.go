@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -85,7 +86,7 @@ func (f *faults) later(d time.Duration, do func()) {
 
 // soon plans the beginning of a fault: at about the time of the others, or while the cluster reacts to them.
 func (f *faults) soon(do func()) {
-	f.later(pick(f.run, 0, 0, 5*time.Second)+f.between(10*time.Millisecond, 4*time.Second), do)
+	f.later(draw.One(f.rand, 0, 0, 5*time.Second)+f.between(10*time.Millisecond, 4*time.Second), do)
 }
 
 // when plans a step for the time at which a condition holds, or after a limit.
@@ -108,11 +109,11 @@ func (f *faults) strike(accidents ...func(*Member, time.Duration)) {
 			return
 		}
 		hasHappened = true
-		key, d := f.target, pick(f.run, f.between(100*time.Millisecond, 6*time.Second), f.between(5*time.Second, 18*time.Second))
+		key, d := f.target, draw.One(f.rand, f.between(100*time.Millisecond, 6*time.Second), f.between(5*time.Second, 18*time.Second))
 		f.load.burst(key, 2*maxBurst)
 		f.later(f.between(f.link.Latency/2, 5*f.link.Latency), func() {
 			if m := f.drawVictim(key); m != nil {
-				pick(f.run, accidents...)(m, d.Round(time.Millisecond))
+				draw.One(f.rand, accidents...)(m, d.Round(time.Millisecond))
 			}
 		})
 	}
@@ -125,7 +126,7 @@ func (f *faults) strike(accidents ...func(*Member, time.Duration)) {
 // strikeOwners lets all owners of the target fail at once.
 func (f *faults) strikeOwners() {
 	for _, m := range f.members(func(m *Member) bool { return m.isAwake() && m.owns(f.target) }) {
-		pick(f.run, f.crash, f.crash, f.pause, f.cutOff)(m, f.between(2*time.Second, 18*time.Second).Round(time.Millisecond))
+		draw.One(f.rand, f.crash, f.crash, f.pause, f.cutOff)(m, f.between(2*time.Second, 18*time.Second).Round(time.Millisecond))
 	}
 }
 
@@ -146,7 +147,7 @@ func (f *faults) drawVictim(key string) *Member {
 	if len(members) == 0 {
 		return nil
 	}
-	return pick(f.run, members...)
+	return draw.One(f.rand, members...)
 }
 
 func (f *faults) crash(m *Member, d time.Duration) {
@@ -219,7 +220,7 @@ func (f *faults) cutOneWay(m *Member, d time.Duration) {
 
 func (f *faults) cutLink(m *Member, d time.Duration) {
 	if others := f.members(func(other *Member) bool { return other != m }); len(others) > 0 {
-		a, b := m.Node, pick(f.run, others...).Node
+		a, b := m.Node, draw.One(f.rand, others...).Node
 		f.note("the link between %v and %v is missing for %v", a, b, d)
 		f.cut(d, func(l link) bool { return l == link{a, b} || l == link{b, a} })
 	}
@@ -235,12 +236,7 @@ func (f *faults) loseDatagrams(m *Member, d time.Duration) {
 
 // split divides the cluster. Sometimes a member restarts into the split.
 func (f *faults) split(m *Member, d time.Duration) {
-	var side []*sim.Node
-	for _, n := range f.cluster.Nodes() {
-		if n == m.Node || f.oneIn(3) {
-			side = append(side, n)
-		}
-	}
+	side := draw.Side(f.rand, f.cluster.Nodes(), m.Node, 3)
 	f.note("%v are partitioned for %v", side, d)
 	f.cut(d, func(l link) bool { return slices.Contains(side, l.from) != slices.Contains(side, l.to) })
 	if f.oneIn(3) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
 )
@@ -57,7 +58,7 @@ func (c *clients) someKeys() []string {
 	return shuffled(c.l, c.keys)[:1+c.l.random.IntN(len(c.keys))]
 }
 
-func (c *clients) chooseKeys() { c.active = append(c.someKeys(), pick(c.l, c.lists...)) }
+func (c *clients) chooseKeys() { c.active = append(c.someKeys(), draw.One(c.l.random, c.lists...)) }
 
 func (c *clients) hurry() { c.busyUntil = c.l.Now() + busyTime }
 
@@ -69,12 +70,12 @@ func (c *clients) step() {
 
 func (c *clients) sendAny() {
 	kinds := []shardedtest.Kind{shardedtest.Read, shardedtest.Read, shardedtest.Append, shardedtest.Append}
-	key := pick(c.l, c.active...)
+	key := draw.One(c.l.random, c.active...)
 	if !slices.Contains(c.lists, key) {
 		kinds = append(kinds, shardedtest.Read, shardedtest.Put, shardedtest.Delete)
 	}
 	if p := c.anyMember(); p != nil && p.requests < maxOpen {
-		c.send(p, pick(c.l, kinds...), key)
+		c.send(p, draw.One(c.l.random, kinds...), key)
 	}
 }
 
@@ -84,7 +85,7 @@ func (c *clients) anyMember() *program {
 	if len(members) == 0 {
 		return nil
 	}
-	return pick(c.l, members...).program
+	return draw.One(c.l.random, members...).program
 }
 
 // request is an operation on its way.

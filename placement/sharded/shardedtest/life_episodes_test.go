@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -46,7 +47,9 @@ func (l *life) firstStart() {
 }
 
 // anyOwners returns the owners of a key that is in use, in a random order.
-func (l *life) anyOwners() []*host { return shuffled(l, l.ownersOf(pick(l, l.clients.active...))) }
+func (l *life) anyOwners() []*host {
+	return shuffled(l, l.ownersOf(draw.One(l.random, l.clients.active...)))
+}
 
 // someServers returns all servers of a small deployment.
 func (l *life) someServers() []*host {
@@ -58,7 +61,7 @@ func (l *life) restartInTurn() {
 	for _, h := range l.someServers() {
 		h.stopAndWait()
 		l.run(l.upTo(3 * time.Second))
-		h.startTime = pick(l, 0, l.upTo(10*time.Second))
+		h.startTime = draw.One(l.random, 0, l.upTo(10*time.Second))
 		h.startAndWait()
 	}
 }
@@ -82,7 +85,7 @@ func (l *life) surge() {
 }
 
 func (l *life) scale() {
-	for range pick(l, 1, 1, 1, 2, 2, 3, 9) {
+	for range draw.One(l.random, 1, 1, 1, 2, 2, 3, 9) {
 		l.addHost(server, l.emptiestZone())
 	}
 	l.expectWhole()
@@ -121,7 +124,7 @@ func (l *life) killWorkers() {
 func (l *life) lastingFault() {
 	h := l.anyOwners()[0]
 	l.note("%v fails", h)
-	pick(l,
+	draw.One(l.random,
 		func() { h.crash(untilRepair) },
 		func() { l.Split([]*sim.Node{h.Node}) },
 		func() { h.fault.failures = 1 },
@@ -188,7 +191,7 @@ func (l *life) stopAll() {
 
 // anyStraggler returns one of some hosts, but not the only seed.
 func (l *life) anyStraggler(hosts []*host) *host {
-	return pick(l, filter(hosts, func(h *host) bool { return !h.isSeed() || l.seedNodes > 1 })...)
+	return draw.One(l.random, filter(hosts, func(h *host) bool { return !h.isSeed() || l.seedNodes > 1 })...)
 }
 
 // flap makes a member delay its return, and then needs it.
@@ -208,8 +211,8 @@ func (l *life) restoreRecentBackup() {
 	h := l.anyOwners()[0]
 	recent := h.backUp()
 	l.run(l.upTo(busyTime))
-	h.crash(pick(l, 0, l.upTo(10*time.Second)))
-	pick(l, h.restoreStore, h.restoreAll)(recent)
+	h.crash(draw.One(l.random, 0, l.upTo(10*time.Second)))
+	draw.One(l.random, h.restoreStore, h.restoreAll)(recent)
 	l.run(h.downUntil - l.Now())
 }
 
@@ -276,7 +279,7 @@ func (l *life) loseTwoStores() {
 	owners := l.anyOwners()
 	crashAll(l.servers(), 0)
 	owners[0].restoreStore(owners[0].staleBackup())
-	pick(l, owners[1].restoreStore, owners[1].restoreStore, owners[1].restoreAll)(owners[1].staleBackup())
+	draw.One(l.random, owners[1].restoreStore, owners[1].restoreStore, owners[1].restoreAll)(owners[1].staleBackup())
 	delay := 10*time.Second + l.upTo(20*time.Second)
 	if l.oneIn(2) {
 		owners[2].startTime = delay
@@ -363,11 +366,11 @@ func (l *life) absenceOfHours() {
 	c, s := l.clients, l.newStorm()
 	h, deleted := s.suspects[0], l.reserveKeys()
 	l.backUpAll()
-	pick(l, h.crash, h.stop, func(time.Duration) { l.split([]*host{h}) })(untilRepair)
+	draw.One(l.random, h.crash, h.stop, func(time.Duration) { l.split([]*host{h}) })(untilRepair)
 	c.avoided = h
 	l.expectEach(shardedtest.Delete, deleted)
 	c.avoided = nil
-	l.run(pick(l, 70*time.Minute, 70*time.Minute, 2*time.Hour, 3*time.Hour))
+	l.run(draw.One(l.random, 70*time.Minute, 70*time.Minute, 2*time.Hour, 3*time.Hour))
 	l.repair(nil)
 	s.rage()
 }

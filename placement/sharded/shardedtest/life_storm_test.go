@@ -1,11 +1,12 @@
 package shardedtest_test
 
 import (
-	"math"
+	"slices"
 	"syscall"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -33,7 +34,14 @@ type stormFault struct {
 	begin func(s *storm, h *host, d time.Duration)
 }
 
-var processFaults = []stormFault{
+func stormFaultsOf(kinds []draw.Kind[*host]) (faults []stormFault) {
+	for _, kind := range kinds {
+		faults = append(faults, stormFault{kind.Name, func(_ *storm, h *host, d time.Duration) { kind.Begin(h, d) }})
+	}
+	return faults
+}
+
+var processFaults = slices.Concat([]stormFault{
 	{"crash", func(_ *storm, h *host, d time.Duration) { h.crash(d) }},
 	{"crash during a write", func(s *storm, h *host, d time.Duration) { s.duringWrite(h, func() { h.crash(d) }) }},
 	{"power cut", func(s *storm, _ *host, d time.Duration) { s.cutPower(d) }},
@@ -56,25 +64,20 @@ var processFaults = []stormFault{
 		h := s.addHost(worker, near.zone)
 		s.after(d, func() { h.crash(0); h.duty = retired })
 	}},
-	{"pause", func(_ *storm, h *host, d time.Duration) { h.Pause(d) }},
-	{"suspension", func(_ *storm, h *host, d time.Duration) { h.Sleep(d) }},
-}
+}, stormFaultsOf(draw.Stalls[*host]()))
 
-var networkFaults = []stormFault{
-	{"outage", func(_ *storm, h *host, d time.Duration) { h.CutOff(d) }},
-	{"one-way outage", func(_ *storm, h *host, d time.Duration) { h.CutOffOneWay(d) }},
-	{"partition", func(_ *storm, h *host, d time.Duration) { h.SplitOff(d) }},
+var networkFaults = slices.Concat(stormFaultsOf(draw.Cuts[*host]()), []stormFault{
 	{"blocked link", func(s *storm, h *host, _ time.Duration) {
-		s.Cut(h.Node, pick(s.life, filter(s.suspects, func(other *host) bool { return other != h })...).Node)
+		s.Cut(h.Node, draw.One(s.random, filter(s.suspects, func(other *host) bool { return other != h })...).Node)
 	}},
 	{"bad link", func(s *storm, h *host, _ time.Duration) {
 		s.SetLink(h.Node, nil, sim.Link{Latency: s.upTo(300 * time.Millisecond), Spread: s.upTo(time.Second), Loss: s.random.Float64() / 2, Duplicate: 0.1})
 	}},
-}
+})
 
 var diskFaults = []stormFault{
 	{"slow disk", func(s *storm, h *host, d time.Duration) {
-		setFor(s, &h.fault.delay, pick(s.life, 200*time.Millisecond, 2*time.Second, 10*time.Second), d)
+		setFor(s, &h.fault.delay, draw.One(s.random, 200*time.Millisecond, 2*time.Second, 10*time.Second), d)
 	}},
 	{"full store", func(s *storm, h *host, d time.Duration) { setFor(s, &h.fault.failures, 1, d) }},
 	{"full disk", func(s *storm, h *host, d time.Duration) {
@@ -96,10 +99,10 @@ func (l *life) newStorm() *storm {
 
 func (s *storm) rage() {
 	var calmAt time.Duration
-	kinds := [][]stormFault{processFaults, diskFaults, pick(s.life, networkFaults, diskFaults)}
+	kinds := [][]stormFault{processFaults, diskFaults, draw.One(s.random, networkFaults, diskFaults)}
 	for range 1 + s.random.IntN(maxFaults) {
-		d := time.Duration(float64(shortestFault) * math.Pow(float64(longestFault/shortestFault), math.Sqrt(s.random.Float64())))
-		fault, h := pick(s.life, pick(s.life, kinds...)...), pick(s.life, pick(s.life, s.suspects, s.suspects, s.servers())...)
+		d := draw.MostlyLong(s.random, shortestFault, longestFault)
+		fault, h := draw.One(s.random, draw.One(s.random, kinds...)...), draw.One(s.random, draw.One(s.random, s.suspects, s.suspects, s.servers())...)
 		s.note("%s of %v for %v", fault.name, h, d.Round(time.Millisecond))
 		fault.begin(s, h, d)
 		calmAt = max(calmAt, s.Now()+d)
@@ -132,7 +135,7 @@ func (s *storm) duringWrite(h *host, cause func()) {
 func (s *storm) cutPower(d time.Duration) {
 	for _, h := range s.servers() {
 		h.crash(s.upTo(d))
-		h.startTime = pick(s.life, 0, s.upTo(10*time.Second))
+		h.startTime = draw.One(s.random, 0, s.upTo(10*time.Second))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -112,13 +113,13 @@ const (
 
 func (l *life) anyShape() shape {
 	s := shape{
-		size: pick(l, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 9), seedNodes: pick(l, 1, 3, 3), zones: pick(l, 1, 3), shards: pick(l, 2, 4),
+		size: draw.One(l.random, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 9), seedNodes: draw.One(l.random, 1, 3, 3), zones: draw.One(l.random, 1, 3), shards: draw.One(l.random, 2, 4),
 		isBatched: l.isEvery(2),
 	}
 	if l.isEvery(hoursEvery) {
 		s.size = min(s.size, 4)
 	} else if l.isEvery(largeEvery) {
-		s.size, s.shards = pick(l, 16, 30, 30), 16
+		s.size, s.shards = draw.One(l.random, 16, 30, 30), 16
 	}
 	return s
 }
@@ -161,10 +162,10 @@ func (l *life) play() {
 			l.playEpisode(episode{"long partition", (*life).longPartition})
 		case l.oneIn(7):
 			l.clients.mustSucceed = true
-			l.playEpisode(pick(l, plannedEvents...))
+			l.playEpisode(draw.One(l.random, plannedEvents...))
 			l.clients.finishPlanned()
 		case l.oneIn(4):
-			l.playEpisode(pick(l, incidents...))
+			l.playEpisode(draw.One(l.random, incidents...))
 		default:
 			l.playEpisode(episode{"storm", (*life).storm})
 		}
@@ -247,13 +248,11 @@ func (l *life) run(d time.Duration) {
 
 func (l *life) after(d time.Duration, do func()) { l.At(l.Now()+d, do) }
 
-func (l *life) oneIn(n int) bool { return l.random.IntN(n) == 0 }
+func (l *life) oneIn(n int) bool { return draw.OneIn(l.random, n) }
 
 func (l *life) upTo(d time.Duration) time.Duration {
-	return time.Duration(l.random.Int64N(int64(d) + 1))
+	return draw.Below(l.random, d+1)
 }
-
-func pick[T any](l *life, choices ...T) T { return choices[l.random.IntN(len(choices))] }
 
 func shuffled[T any](l *life, all []T) []T {
 	all = slices.Clone(all)

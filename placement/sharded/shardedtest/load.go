@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 )
 
 const (
@@ -51,7 +53,7 @@ func (l *load) burst(key string, count int) {
 		if l.oneIn(4) {
 			key = l.drawKey()
 		}
-		key, kind := key, pick(l.run, Read, Read, Read, Read, Read, Append, Append, Append, Append, Append, Put, Delete)
+		key, kind := key, draw.One(l.run.rand, Read, Read, Read, Read, Read, Append, Append, Append, Append, Append, Put, Delete)
 		l.after(l.between(l.link.Latency/10, 4*l.link.Latency), func() {
 			if l.countWaiting(key) < maxWaiting {
 				l.send(l.drawMember(), kind, key)
@@ -69,7 +71,7 @@ func (l *load) drawMember() *Member {
 	if len(members) == 0 {
 		return nil
 	}
-	return pick(l.run, members...)
+	return draw.One(l.run.rand, members...)
 }
 
 // countWaiting returns the number of clients that wait for a key at members that can answer.

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"math/rand/v2"
 	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -106,9 +106,9 @@ func newRun(options Options) *run {
 	if len(r.Keys) == 0 {
 		r.Keys = oddKeys
 	}
-	r.size, r.shards = pick(r, 2, 3, 3, 3, 4, 4, 5, 5, 6), pick(r, 1, 2, 4, 4, 8, 8, 16)
+	r.size, r.shards = draw.One(r.rand, 2, 3, 3, 3, 4, 4, 5, 5, 6), draw.One(r.rand, 1, 2, 4, 4, 8, 8, 16)
 	latency := r.between(time.Millisecond, 100*time.Millisecond)
-	r.link = sim.Link{Latency: latency, Spread: latency / pick[time.Duration](r, 1, 4, 10)}
+	r.link = sim.Link{Latency: latency, Spread: latency / draw.One[time.Duration](r.rand, 1, 4, 10)}
 	r.waitForData, r.hasStateFile, r.hasAccidents = r.oneIn(3), r.oneIn(2), !r.oneIn(10)
 	r.drawZones()
 	r.prepare()
@@ -271,11 +271,9 @@ func (r *run) describe(err error) error {
 	return fmt.Errorf("shardedtest: seed %d: %w\n%s", r.Seed, err, &text)
 }
 
-func (r *run) oneIn(n int) bool { return r.rand.IntN(n) == 0 }
+func (r *run) oneIn(n int) bool { return draw.OneIn(r.rand, n) }
 
 // between draws a duration. A short one is as likely as one ten times as long.
 func (r *run) between(least, most time.Duration) time.Duration {
-	return time.Duration(float64(least) * math.Pow(float64(most)/float64(least), r.rand.Float64())).Round(time.Microsecond)
+	return draw.Between(r.rand, least, most).Round(time.Microsecond)
 }
-
-func pick[T any](r *run, from ...T) T { return from[r.rand.IntN(len(from))] }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 )
@@ -394,7 +395,7 @@ func (w *witness) areCalm(members []*Member) bool {
 func (w *witness) probe(m *Member) {
 	for _, a := range w.accounts {
 		if len(a.keys) > 0 && a.servedAt < w.calmSince && !m.hasEnded && !m.isClosed {
-			w.load.send(m, Read, pick(w.run, a.keys...))
+			w.load.send(m, Read, draw.One(w.run.rand, a.keys...))
 		}
 	}
 }
