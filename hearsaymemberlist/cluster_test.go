@@ -45,6 +45,8 @@ type cluster struct {
 	running []*program
 	// configure changes the configuration of each program that starts.
 	configure func(*program)
+	// isUncompressed turns off compression, which takes most of the time of a test.
+	isUncompressed bool
 }
 
 // simulate runs a test in virtual time. It fails if a goroutine remains at the end.
@@ -84,6 +86,7 @@ func (c *cluster) create(name string, host int, mode Mode) *program {
 	c.Helper()
 	p := newProgram(name, mode)
 	p.host, p.conf.Transport, p.conf.BindAddr = host, c.listen(addressAt(host)), fmt.Sprint("192.0.2.", host)
+	p.conf.EnableCompression = !c.isUncompressed
 	if c.configure != nil {
 		c.configure(p)
 	}

@@ -51,7 +51,7 @@ func TestFormatsStayAsRecorded(t *testing.T) {
 
 func FuzzFrame(f *testing.F) {
 	p := &port{tag: sha256.Sum256([]byte(clusterOf("")))}
-	for _, seed := range []string{"", recordedFrame, recordedFrame[6:], "\xf4", "\xe7h\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "\xe7h\x02\x00\x00", "\x81" + string(p.tag[:4])} {
+	for _, seed := range []string{"", recordedFrame, recordedFrame[6:], "\xf4", hailMark, introductionMark + "?12345678", "\xe7h\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "\xe7h\x02\x00\x00", "\x81" + string(p.tag[:4])} {
 		f.Add([]byte(seed), true)
 	}
 	f.Fuzz(func(t *testing.T, b []byte, isUDP bool) {

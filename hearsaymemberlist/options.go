@@ -2,8 +2,11 @@ package hearsaymemberlist
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 	"time"
 
@@ -31,38 +34,80 @@ type Options struct {
 	Config hearsay.Config
 }
 
-// The limits of hearsay's timers, and the bytes of its packets besides the label and the envelope.
-const minProbe, maxProbe, maxPauseProbes, framing = 10 * time.Millisecond, time.Minute, 100, 64
+// resolve fills in the mode, and returns the reason why a node cannot start with the options and conf.
+func (o *Options) resolve(conf *memberlist.Config) error {
+	o.Mode = cmp.Or(Mode(os.Getenv("HEARSAY_MEMBERLIST")), o.Mode, Both)
+	switch c := o.Config; {
+	case o.Mode != Both && o.Mode != Alone:
+		return fmt.Errorf("the mode is %q: set HEARSAY_MEMBERLIST or Options.Mode to both or alone", o.Mode)
+	case c.NodeID != "", c.Cluster != "", c.Transport != nil, c.Advertise.IsValid(), c.Observer:
+		return errors.New("Options.Config has NodeID, Cluster, Transport, Advertise or Observer: remove it, because memberlist.Config decides these")
+	case conf.DelegateProtocolMax&hearsayBit != 0:
+		return fmt.Errorf("DelegateProtocolMax is %d: use versions below 128, because the top bit says that a node has hearsay", conf.DelegateProtocolMax)
+	}
+	return nil
+}
+
+// The limits of hearsay's timers.
+const (
+	minProbe       = 10 * time.Millisecond
+	maxProbe       = time.Minute
+	maxPauseProbes = 100
+)
+
+// framing is the room in a packet for what surrounds hearsay's envelope, besides the label.
+const framing = 64
 
 // hearsayConfig translates conf for hearsay. keys are nil if conf has none.
 func (o Options) hearsayConfig(conf *memberlist.Config, on *conn, keys *udp.Keyring) hearsay.Config {
+	c, self := o.Config, on.port.self
+	c.NodeID = idOf(conf.Name, self)
+	c.Cluster = clusterOf(conf.Label)
+	c.Advertise = self
+	c.Transport = udpConfig(conf, on, keys)
+	c.Services = maps.Collect(maps.All(c.Services)) // a copy that is never nil
+	c.Services[serviceName] = self.String()
+	c.QuickReturn = true // in the original, a member is back as soon as it answers
+
+	if c.ProbeInterval == 0 {
+		c.ProbeInterval = clamp(cmp.Or(conf.ProbeInterval, time.Second), minProbe, maxProbe)
+	}
+	if c.PauseTolerance == 0 {
+		c.PauseTolerance = c.ProbeInterval * time.Duration(clamp(conf.SuspicionMult-1, 1, maxPauseProbes))
+	}
+	if c.GossipInterval == 0 {
+		c.GossipInterval = clamp(cmp.Or(conf.GossipInterval, c.ProbeInterval), time.Millisecond, c.ProbeInterval/5)
+	}
+	return c
+}
+
+// udpConfig translates the settings of conf that concern packets.
+func udpConfig(conf *memberlist.Config, on *conn, keys *udp.Keyring) udp.Config {
 	if bind, _ := netip.ParseAddr(conf.BindAddr); bind.IsUnspecified() {
 		on.local = netip.AddrPortFrom(netip.IPv6Unspecified(), on.local.Port())
 	}
 	t := udp.Config{Conn: on, Keys: keys, Insecure: keys == nil}
-	t.MaxDatagramBytes = min(max(conf.UDPBufferSize-framing-len(conf.Label), udp.MinMaxDatagramBytes), udp.DefaultMaxDatagramBytes)
+	t.MaxDatagramBytes = clamp(conf.UDPBufferSize-framing-len(conf.Label), udp.MinMaxDatagramBytes, udp.DefaultMaxDatagramBytes)
 	if keys != nil && !conf.GossipVerifyIncoming {
-		t.Plaintext = map[bool]udp.Plaintext{false: udp.PlaintextSend, true: udp.PlaintextAccept}[conf.GossipVerifyOutgoing]
+		t.Plaintext = udp.PlaintextSend
+		if conf.GossipVerifyOutgoing {
+			t.Plaintext = udp.PlaintextAccept
+		}
 	}
 	for _, allowed := range conf.CIDRsAllowed {
 		prefix, _ := netip.ParsePrefix(allowed.String()) // Start refuses an invalid one
 		t.Filter.Allow = append(t.Filter.Allow, prefix.Masked())
 	}
-	c, self := o.Config, on.port.self
-	c.NodeID, c.Cluster, c.Advertise, c.Transport = idOf(conf.Name, self), clusterOf(conf.Label), self, t
-	c.Services = maps.Collect(maps.All(c.Services))
-	c.Services[serviceName] = self.String()
-	probe := cmp.Or(c.ProbeInterval, min(max(cmp.Or(conf.ProbeInterval, time.Second), minProbe), maxProbe))
-	c.PauseTolerance = cmp.Or(c.PauseTolerance, probe*time.Duration(min(max(conf.SuspicionMult-1, 1), maxPauseProbes)))
-	c.ProbeInterval, c.QuickReturn = probe, true // in the original, a member is back as soon as it answers
-	c.GossipInterval = cmp.Or(c.GossipInterval, max(min(cmp.Or(conf.GossipInterval, probe), probe/5), time.Millisecond))
-	return c
+	return t
 }
+
+func clamp[T cmp.Ordered](value, lowest, highest T) T { return max(min(value, highest), lowest) }
 
 // notHonoured returns the settings of conf that differ from the original's presets, and what hearsay does instead.
 func (o Options) notHonoured(c *memberlist.Config) []string {
 	lan, wan, local := memberlist.DefaultLANConfig(), memberlist.DefaultWANConfig(), memberlist.DefaultLocalConfig()
-	toDead, isEncrypted := []time.Duration{lan.GossipToTheDeadTime, wan.GossipToTheDeadTime, local.GossipToTheDeadTime}, c.EncryptionEnabled()
+	toDead := []time.Duration{lan.GossipToTheDeadTime, wan.GossipToTheDeadTime, local.GossipToTheDeadTime}
+	isEncrypted := c.EncryptionEnabled()
 	settings := map[string]bool{
 		"AwarenessMaxMultiplier (it measures its timeouts)":          c.AwarenessMaxMultiplier != lan.AwarenessMaxMultiplier,
 		"DeadNodeReclaimTime (an unresponsive node loses its name)":  c.DeadNodeReclaimTime != 0,

@@ -15,22 +15,12 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-const frameMark = "\xe7h" // no packet of the original begins so
-const queueLength = 1024  // of the packets for the original, and of the frames for one address
-const bindTries = 10      // the system chooses a free TCP port, whose UDP port may be in use
+const (
+	frameMark   = "\xe7h" // no packet of the original begins so
+	queueLength = 1024    // of the packets for the original, and of the frames for one address
+	bindTries   = 10      // the system chooses a free TCP port, whose UDP port may be in use
 
-// NewPacketConn adapts the transport in conf to a udp.Config.Conn that can exchange datagrams with nodes started by
-// [Create]. Use it in a program that has dropped memberlist but keeps a custom Transport. Deadlines are not supported.
-// Close shuts the transport down.
-func NewPacketConn(conf *memberlist.Config) (net.PacketConn, error) {
-	p, err := openPort(conf)
-	if err != nil {
-		return nil, err
-	}
-	go drain(p.stopped, p.packets, func(*memberlist.Packet) {})                 // no original reads them
-	go drain(p.stopped, p.StreamCh(), func(stream net.Conn) { stream.Close() }) // so that a Join of the original fails at once
-	return &conn{p, p.self, func(netip.AddrPort, bool) (string, bool) { return "", true }, p.stop}, nil
-}
+)
 
 // port shares one transport between the original, for which it is a transport, and hearsay, which uses a conn. On the default
 // transport, hearsay's datagrams travel unchanged, and their cluster tag tells them apart. Another transport may not know a
@@ -50,32 +40,58 @@ type port struct {
 	waiting map[memberlist.Address][][]byte // frames; each entry has a goroutine
 }
 
-// openPort opens the transport of conf, and starts to read it. Like the original, it writes a chosen port into conf.
+// openPort opens the transport of conf, and starts to read it.
 func openPort(conf *memberlist.Config) (*port, error) {
-	p := &port{
-		Transport: conf.Transport, label: conf.Label, tag: sha256.Sum256([]byte(clusterOf(conf.Label))), waiting: map[memberlist.Address][][]byte{},
-		packets: make(chan *memberlist.Packet, queueLength), datagrams: make(chan *memberlist.Packet), stopped: make(chan struct{}),
+	t, err := transportOf(conf)
+	if err != nil {
+		return nil, fmt.Errorf("could not set up network transport: %w", err)
 	}
-	for try := 1; p.Transport == nil; try++ {
+	p := &port{
+		Transport: t,
+		label:     conf.Label,
+		tag:       sha256.Sum256([]byte(clusterOf(conf.Label))),
+		packets:   make(chan *memberlist.Packet, queueLength),
+		datagrams: make(chan *memberlist.Packet),
+		stopped:   make(chan struct{}),
+		waiting:   map[memberlist.Address][][]byte{},
+	}
+	p.open, p.close = context.WithCancel(context.Background())
+	p.stop = sync.OnceValue(func() error {
+		p.close()
+		defer close(p.stopped) // last, because the transport may wait for its reader
+		return t.Shutdown()
+	})
+	go drain(p.stopped, t.PacketCh(), p.split)
+	ip, number, err := p.FinalAdvertiseAddr(conf.AdvertiseAddr, conf.AdvertisePort)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("failed to get final advertise address: %w", err), p.stop())
+	}
+	p.self = addressOf(&memberlist.Node{Addr: ip, Port: uint16(number)})
+	return p, nil
+}
+
+// transportOf returns the program's transport, or opens the default one. Like the original, it writes a chosen port into conf.
+func transportOf(conf *memberlist.Config) (memberlist.Transport, error) {
+	if conf.Transport != nil {
+		return conf.Transport, nil
+	}
+	isAnyPort := conf.BindPort == 0
+	for try := 1; ; try++ {
 		t, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
 			BindAddrs: []string{conf.BindAddr}, BindPort: conf.BindPort, Logger: loggerOf(conf), MetricLabels: conf.MetricLabels,
 		})
-		if err == nil {
-			if p.Transport = t; conf.BindPort == 0 {
-				conf.BindPort, conf.AdvertisePort = t.GetAutoBindPort(), t.GetAutoBindPort()
-			}
-		} else if conf.BindPort != 0 || try == bindTries {
-			return nil, fmt.Errorf("could not set up network transport: %w", err)
+		if err != nil && isAnyPort && try < bindTries {
+			continue
 		}
+		if err != nil {
+			return nil, err
+		}
+		if isAnyPort {
+			conf.BindPort = t.GetAutoBindPort()
+			conf.AdvertisePort = conf.BindPort
+		}
+		return t, nil
 	}
-	p.open, p.close = context.WithCancel(context.Background())
-	p.stop = sync.OnceValue(func() error { p.close(); defer close(p.stopped); return p.Transport.Shutdown() })
-	go drain(p.stopped, p.Transport.PacketCh(), p.split)
-	ip, number, err := p.FinalAdvertiseAddr(conf.AdvertiseAddr, conf.AdvertisePort)
-	if p.self = addressOf(&memberlist.Node{Addr: ip, Port: uint16(number)}); err != nil {
-		return nil, errors.Join(fmt.Errorf("failed to get final advertise address: %w", err), p.stop())
-	}
-	return p, nil
 }
 
 // split passes a packet to its protocol. If the original is slow, it loses packets, and hearsay does not.
@@ -90,18 +106,34 @@ func (p *port) split(packet *memberlist.Packet) {
 	}
 }
 
-// datagramIn returns the datagram of hearsay in a packet, from a *net.UDPAddr, or nil if the packet is something else.
+// datagramIn returns the datagram or hail in a packet, from a *net.UDPAddr, or nil if the packet is something else.
 func (p *port) datagramIn(packet *memberlist.Packet) *memberlist.Packet {
-	if _, ok := packet.From.(*net.UDPAddr); ok && len(packet.Buf) > 0 && bytes.HasPrefix(packet.Buf[1:], p.tag[:4]) {
+	if _, isUDP := packet.From.(*net.UDPAddr); isUDP && p.isForHearsay(packet.Buf) {
 		return packet
 	}
 	frame, _, err := memberlist.RemoveLabelHeaderFromPacket(packet.Buf)
-	frame, isMarked := bytes.CutPrefix(frame, []byte(frameMark))
-	var from netip.AddrPort
-	if sender, datagram, ok := cutField(frame); err == nil && isMarked && ok && from.UnmarshalBinary(sender) == nil && from.IsValid() {
-		return &memberlist.Packet{Buf: datagram, From: net.UDPAddrFromAddrPort(from)}
+	if err != nil || !bytes.HasPrefix(frame, []byte(frameMark)) {
+		return nil
 	}
-	return nil
+	sender, datagram, ok := cutField(frame[len(frameMark):])
+	if !ok {
+		return nil
+	}
+	var from netip.AddrPort
+	err = from.UnmarshalBinary(sender)
+	if err != nil || !from.IsValid() {
+		return nil
+	}
+	return &memberlist.Packet{Buf: datagram, From: net.UDPAddrFromAddrPort(from)}
+}
+
+// isForHearsay reports whether a packet is an introduction, or a datagram or hail with the tag of the cluster.
+func (p *port) isForHearsay(packet []byte) bool {
+	if _, _, ok := cutIntroduction(packet); ok {
+		return true
+	}
+	_, datagram, _ := cutHail(packet)
+	return len(datagram) > 0 && bytes.HasPrefix(datagram[1:], p.tag[:4])
 }
 
 func (p *port) PacketCh() <-chan *memberlist.Packet { return p.packets }
@@ -145,73 +177,61 @@ func (p *port) knock(at member, timeout time.Duration) portState {
 	return portOpen
 }
 
+// isDefault reports whether the transport is the original's, whose packets are those of UDP.
+func (p *port) isDefault() bool {
+	_, ok := p.Transport.(*memberlist.NetTransport)
+	return ok
+}
+
 // send sends a datagram of hearsay. A program's transport may dial within WriteTo, so each address has its own queue: a
 // dead host must not delay the datagrams for others.
 func (p *port) send(datagram []byte, to memberlist.Address) error {
-	if _, isDefault := p.Transport.(*memberlist.NetTransport); isDefault {
+	if p.isDefault() {
 		_, err := p.WriteToAddress(datagram, to)
 		return err
 	}
 	sender, _ := p.self.MarshalBinary()
 	frame, err := memberlist.AddLabelHeaderToPacket(append(appendField([]byte(frameMark), sender), datagram...), p.label)
+	if err != nil {
+		return err
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if frames, hasWriter := p.waiting[to]; err == nil && len(frames) < queueLength {
-		if p.waiting[to] = append(frames, frame); !hasWriter {
-			go p.write(to)
-		}
+	frames, hasWriter := p.waiting[to]
+	if len(frames) < queueLength {
+		p.waiting[to] = append(frames, frame)
 	}
-	return err
+	if !hasWriter {
+		go p.write(to)
+	}
+	return nil
 }
 
-// write writes the frames for an address until none waits. After a failure, it drops those that have grown old meanwhile.
+// write writes the frames for an address until none waits.
 func (p *port) write(to memberlist.Address) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for err := error(nil); err == nil && len(p.waiting[to]) > 0 && p.open.Err() == nil; p.mu.Lock() {
-		frame := p.waiting[to][0]
-		p.waiting[to] = p.waiting[to][1:]
-		p.mu.Unlock()
+	var err error
+	for {
+		frame := p.nextFrame(to, err)
+		if frame == nil {
+			return
+		}
 		_, err = p.WriteToAddress(frame, to)
 	}
-	delete(p.waiting, to)
 }
 
-// conn is hearsay's side of a port.
-type conn struct {
-	port  *port
-	local netip.AddrPort                                                  // with the unspecified address of IPv6, hearsay sends to both families
-	admit func(peer netip.AddrPort, isSender bool) (name string, ok bool) // decides about each datagram
-	close func() error
-}
-
-func (c *conn) ReadFrom(b []byte) (int, net.Addr, error) {
-	for {
-		select {
-		case datagram := <-c.port.datagrams:
-			from := datagram.From.(*net.UDPAddr).AddrPort()
-			if _, ok := c.admit(netip.AddrPortFrom(from.Addr().Unmap(), from.Port()), true); ok {
-				return copy(b, datagram.Buf), datagram.From, nil
-			}
-		case <-c.port.open.Done():
-			return 0, nil, net.ErrClosed
-		}
+// nextFrame takes a frame from the queue of an address, or ends the queue and returns nil. If the last write has failed,
+// it drops the frames that have grown old meanwhile.
+func (p *port) nextFrame(to memberlist.Address, lastWrite error) []byte {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	frames := p.waiting[to]
+	if lastWrite != nil || len(frames) == 0 || p.open.Err() != nil {
+		delete(p.waiting, to)
+		return nil
 	}
+	p.waiting[to] = frames[1:]
+	return frames[0]
 }
-
-func (c *conn) WriteTo(b []byte, to net.Addr) (int, error) {
-	peer, err := netip.ParseAddrPort(to.String())
-	if name, ok := c.admit(peer, false); ok && err == nil {
-		err = c.port.send(b, memberlist.Address{Addr: to.String(), Name: name})
-	}
-	return len(b), err
-}
-
-func (c *conn) Close() error                   { return c.close() }
-func (c *conn) LocalAddr() net.Addr            { return net.UDPAddrFromAddrPort(c.local) }
-func (*conn) SetDeadline(time.Time) error      { return errors.ErrUnsupported }
-func (*conn) SetReadDeadline(time.Time) error  { return errors.ErrUnsupported }
-func (*conn) SetWriteDeadline(time.Time) error { return errors.ErrUnsupported }
 
 // drain passes the values of a channel to f, until either channel is closed.
 func drain[T any](end <-chan struct{}, values <-chan T, f func(T)) {

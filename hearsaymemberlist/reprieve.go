@@ -93,7 +93,11 @@ func (m *Memberlist) noteForReprieves(id string, known hearsay.Member) {
 	}
 	isVerdictNear := isPresent(known) && len(known.Accusers) >= min(accusersOfVerdict, m.node.View().Len()-2)
 	isWitness := slices.Contains(known.Accusers[:min(len(known.Accusers), accusersOfVerdict)], m.node.ID())
-	if isVerdictNear && isWitness && r.own[id] == nil && len(r.own) < maxTestimonies && len(r.vouched) < maxWitnesses {
+	if !isVerdictNear || !isWitness {
+		return
+	}
+	hasRoom := len(r.own) < maxTestimonies && len(r.vouched) < maxWitnesses
+	if hasRoom && r.own[id] == nil {
 		t := &testimony{}
 		t.address, _ = known.Service(serviceName)
 		r.own[id] = t
@@ -107,7 +111,8 @@ func (m *Memberlist) testify() {
 	var marks []string
 	for id, t := range r.own {
 		known, _ := m.node.View().Get(id)
-		if t.update(known, now); t.isOver(now, m.suspicionTimeout(), m.conf.SuspicionMaxTimeoutMult) {
+		t.update(known, now)
+		if t.isOver(now, m.suspicionTimeout(), m.conf.SuspicionMaxTimeoutMult) {
 			delete(r.own, id)
 			r.byAddress.CompareAndDelete(t.address, t)
 			continue
@@ -129,6 +134,7 @@ func (m *Memberlist) testify() {
 	}
 }
 
+// knockFor tests the port of a shown member in the background.
 func (m *Memberlist) knockFor(id string, t *testimony) {
 	for name, shown := range m.roster.shown {
 		if shown.id == id {
@@ -140,6 +146,7 @@ func (m *Memberlist) knockFor(id string, t *testimony) {
 	}
 }
 
+// update notes the present status of the member.
 func (t *testimony) update(known hearsay.Member, now time.Time) {
 	isDead := known.Status == hearsay.StatusDead
 	if isDead || known.Status.Live() && len(known.Accusers) > 0 {

@@ -1,105 +1,48 @@
 package hearsaymemberlist
 
 import (
-	"cmp"
-	"crypto/sha256"
-	"encoding/base64"
-	"fmt"
+	"bytes"
 	"maps"
 	"math/rand/v2"
-	"net"
-	"net/netip"
 	"slices"
-	"strings"
 	"sync"
-	"sync/atomic"
-	"time"
 
-	"github.com/hashicorp/memberlist"
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/transport"
 )
 
-// What a node publishes in hearsay. The service is in its record, so others know at once that it runs the original.
-const (
-	serviceName = "memberlist"
-	modeLabel   = "memberlist.mode"
-	nodeLabel   = "memberlist.node" // in base64: the name as a field, the six versions, and Meta
-)
-
-// member is a process that claims a name.
-type member struct {
-	*memberlist.Node    // for the program; it never changes
-	id                  string
-	isListed, isDropped bool // the original has it; it had it until a moment ago
-	mode                Mode // empty if hearsay does not show it
-}
-
-func fromOriginal(n *memberlist.Node) member {
-	copied := *n
-	copied.DMax &^= hearsayBit
-	return member{Node: &copied, id: idOf(n.Name, addressOf(n)), isListed: true}
-}
-
-// fromHearsay decodes the state of the member with an ID. It reports false if that is missing or invalid.
-func fromHearsay(id string, address netip.AddrPort, state *hearsay.Metadata) (member, bool) {
-	labels := cmp.Or(state, &hearsay.Metadata{}).Labels
-	b, err := base64.StdEncoding.DecodeString(labels[nodeLabel])
-	name, b, ok := cutField(b)
-	if err != nil || !ok || len(b) < 6 || len(b) > 6+memberlist.MetaMaxSize || idOf(string(name), address) != id {
-		return member{}, false
-	}
-	return member{id: id, mode: Mode(labels[modeLabel]), Node: &memberlist.Node{
-		Name: string(name), Addr: address.Addr().AsSlice(), Port: address.Port(),
-		PMin: b[0], PMax: b[1], PCur: b[2], DMin: b[3], DMax: b[4], DCur: b[5], Meta: b[6:],
-	}}, true
-}
-
-// isPresent reports whether a member of hearsay's view would be one in the original.
-func isPresent(m hearsay.Member) bool { return m.Status.Live() && m.Status != hearsay.StatusLeaving }
-
-// addressOf returns the address of a node. Packets for an unspecified one reach the own host.
-func addressOf(n *memberlist.Node) netip.AddrPort {
-	ip, _ := netip.AddrFromSlice(n.Addr)
-	if ip.Unmap().IsUnspecified() {
-		ip = netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	}
-	return netip.AddrPortFrom(ip.Unmap(), n.Port)
-}
-
-// idOf returns the node ID of a process. With the address in it, two processes with one name can both run, as in the original.
-func idOf(name string, address netip.AddrPort) string { return fit(name + "@" + address.String()) }
-func clusterOf(label string) string                   { return fit("memberlist/" + label) }
-
-// fit returns a text as it is if hearsay accepts it as a name, and otherwise its start and its hash.
-func fit(text string) string {
-	if len(text) <= transport.MaxNameBytes && text == strings.ToValidUTF8(text, "") {
-		return text
-	}
-	hash := fmt.Sprintf("#%.8x", sha256.Sum256([]byte(text)))
-	return strings.ToValidUTF8(text[:min(len(text), transport.MaxNameBytes-len(hash))], "") + hash
-}
-
-// roster has the members that the program sees. They follow hearsay's view, and the original for all others.
+// roster has the members that the program sees. One goroutine, runRoster, changes them and calls the EventDelegate. It
+// gathers the facts about a name, and applies the decision of standing.go. Other goroutines post to its inbox.
 type roster struct {
-	pending   sync.Map      // the names that have news, or that the last reconciliation has left open
-	changed   chan struct{} // wakes the goroutine that settles them
-	accepting sync.Mutex    // the original never calls the AliveDelegate concurrently
+	inbox inbox
+
 	// mu is held while the program is told of a change. So a reader that the change has woken waits for it, and then sees it.
 	mu    sync.RWMutex
 	shown map[string]member // by name
 
-	reconciling        sync.Mutex           // protects the rest, and orders the changes of shown
-	heard              map[string][]member  // the processes that hearsay shows, by name
-	names              map[string]string    // their names, by ID
-	asked, askedBefore map[string]*question // in this reconciliation and the last one
-	reprieves          reprieves
+	// The rest belongs to the goroutine.
+	entries   map[string]*entry // by name
+	names     map[string]string // of the processes that hearsay shows, by ID
+	due       map[string]bool   // the names that the next pass decides about, even without news
+	reprieves reprieves
 }
 
-// question is whether a process answers the original's Ping. A yes is final. After a no, by silence or a closed port, the node keeps asking.
-type question struct {
-	yes, no, isOpen atomic.Bool
-	isReported      bool // as a conflict
+// entry is what the roster remembers about a name.
+type entry struct {
+	heard     []member              // the processes that hearsay shows
+	standings map[string]standing   // of the last decision, by ID
+	inquiries map[question]*inquiry // for its questions
+	conflicts []question            // those that the program has been told of
+}
+
+func newRoster() roster {
+	return roster{
+		inbox:     inbox{filled: make(chan struct{}, 1), news: noNews()},
+		shown:     map[string]member{},
+		entries:   map[string]*entry{},
+		names:     map[string]string{},
+		due:       map[string]bool{},
+		reprieves: reprieves{vouched: map[string][]string{}, own: map[string]*testimony{}},
+	}
 }
 
 // members returns the shown members in a random order.
@@ -111,11 +54,30 @@ func (r *roster) members() []member {
 	return all
 }
 
+// member returns the shown member with a name.
+func (r *roster) member(name string) (member, bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	shown, ok := r.shown[name]
+	return shown, ok
+}
+
+// wake makes the roster decide about a name soon.
 func (r *roster) wake(name string) {
-	r.pending.Store(name, true)
+	r.inbox.post(func(n *news) { n.names[name] = true })
+}
+
+// reconcile waits until the program has been told of all news so far, or until Shutdown. With isFull, the roster reads all
+// members from hearsay: Join cannot wait for followHearsay, and that skips a change which is undone at once.
+func (m *Memberlist) reconcile(isFull bool) {
+	done := make(chan struct{})
+	m.roster.inbox.post(func(n *news) {
+		n.isFull = n.isFull || isFull
+		n.waiters = append(n.waiters, done)
+	})
 	select {
-	case r.changed <- struct{}{}:
-	default:
+	case <-done:
+	case <-m.running.Done():
 	}
 }
 
@@ -123,7 +85,11 @@ func (r *roster) wake(name string) {
 func (m *Memberlist) followHearsay() {
 	if rosters, err := hearsay.Rosters(m.running, undoubting{m.node}, m.node.Metadata()); err == nil {
 		for view := range rosters {
-			m.reconcile(false, view.Changed()...)
+			m.roster.inbox.post(func(n *news) {
+				for _, id := range view.Changed() {
+					n.ids[id] = true
+				}
+			})
 		}
 	}
 	if m.running.Err() == nil && !m.hasLeft.Load() {
@@ -132,192 +98,224 @@ func (m *Memberlist) followHearsay() {
 	}
 }
 
-// reconcile reads some members from hearsay, and then settles all names that are pending. With isFull it reads all: Join
-// cannot wait for followHearsay, and that skips a change which is undone at once.
-func (m *Memberlist) reconcile(isFull bool, ids ...string) {
+// runRoster is the roster's goroutine. All functions below run in it.
+func (m *Memberlist) runRoster() {
+	drain(m.running.Done(), m.roster.inbox.filled, func(struct{}) { m.pass(m.roster.inbox.take()) })
+}
+
+// pass reads the news, and decides about each name that has some or is not settled.
+func (m *Memberlist) pass(n news) {
 	r := &m.roster
-	r.reconciling.Lock()
-	defer r.reconciling.Unlock()
-	if isFull {
-		ids = slices.Collect(maps.Keys(r.names))
-		m.node.Members()(func(known hearsay.Member) bool { ids = append(ids, known.ID); return true })
+	if n.isFull {
+		for id := range r.names {
+			n.ids[id] = true
+		}
+		for known := range m.node.Members() {
+			n.ids[known.ID] = true
+		}
 	}
-	for _, id := range ids {
-		known, _ := m.node.View().Get(id)
-		m.noteForReprieves(id, known)
-		address, runsOriginal := known.Service(serviceName)
-		isOld := func(claim member) bool { return claim.id == id }
-		if name, ok := r.names[id]; ok && !(runsOriginal && isPresent(known)) {
-			if r.heard[name] = slices.DeleteFunc(r.heard[name], isOld); len(r.heard[name]) == 0 {
-				delete(r.heard, name)
-			}
-			r.pending.Store(name, true)
-			delete(r.names, id)
-		} else if claim, ok := fromHearsay(id, address, m.node.Metadata().Shared(id, uint64(known.Generation))); ok && isPresent(known) {
-			r.names[id], r.heard[claim.Name] = claim.Name, append(slices.DeleteFunc(r.heard[claim.Name], isOld), claim)
-			r.pending.Store(claim.Name, true)
-			m.table.contacts.LoadOrStore(address, contact{name: claim.Name})
-		} // after a restart, the member stays as it is until its new state is there
+	for id := range n.ids {
+		m.readHearsay(id)
 	}
 	m.testify()
-	r.asked, r.askedBefore = map[string]*question{}, r.asked
-	for name := range maps.Collect(r.pending.Range) { // a copy, because settle can leave a name open
-		r.pending.Delete(name)
-		m.settle(name.(string))
+
+	maps.Copy(n.names, r.due)
+	clear(r.due)
+	for name := range n.names {
+		m.apply(name)
+	}
+	for _, done := range n.waiters {
+		close(done)
 	}
 }
 
-// settle decides who holds a name, and tells the program of a change.
-func (m *Memberlist) settle(name string) {
-	r, last, next := &m.roster, m.roster.shown[name], member{}
-	for _, claim := range m.claims(name) {
-		if isSame(last, claim) || m.accepts(claim) == nil {
-			next = m.contest(next, claim)
-		} else if r.pending.Store(name, true); claim.id == last.id { // only its new Meta is refused
-			next = m.contest(next, last)
-		}
+// entry returns the entry of a name, and adds it if it is missing.
+func (r *roster) entry(name string) *entry {
+	if r.entries[name] == nil {
+		r.entries[name] = &entry{}
 	}
-	known, _ := m.node.View().Get(last.id)
-	if _, runsOriginal := known.Service(serviceName); next.Node == nil && runsOriginal && isPresent(known) && name != m.conf.Name {
-		r.pending.Store(name, true) // hearsay has the member, but not yet its state
-	} else if next.Node == nil && r.reprieves.covers(known) {
-		r.pending.Store(name, true)
+	return r.entries[name]
+}
+
+// readHearsay copies what hearsay shows of a process into the entry of its name.
+func (m *Memberlist) readHearsay(id string) {
+	r := &m.roster
+	known, _ := m.node.View().Get(id)
+	m.noteForReprieves(id, known)
+	address, runsOriginal := known.Service(serviceName)
+	if !runsOriginal || !isPresent(known) {
+		r.dropHeard(id)
 		return
-	} else if last != next {
-		m.show(name, last, next)
 	}
-	if next.Node == nil && known.Status == hearsay.StatusDead && !last.isListed {
-		go m.ping(last, func() { m.joinOriginal(last) }) // it may be back as plain memberlist, without seeds
+	heard, ok := fromHearsay(id, address, m.node.Metadata().Shared(id, uint64(known.Generation)))
+	if !ok {
+		return // after a restart, the member stays as it is until its new state is there
 	}
+	r.dropHeard(id)
+	e := r.entry(heard.Name)
+	e.heard = append(e.heard, heard)
+	r.names[id] = heard.Name
+	r.due[heard.Name] = true
+	m.table.addContact(address, heard.Name)
 }
 
-// claims returns the running processes with a name. For that of this node, it also publishes the node.
-func (m *Memberlist) claims(name string) []member {
-	claims := slices.DeleteFunc(slices.Clone(m.roster.heard[name]), func(claim member) bool { return claim.id == m.node.ID() })
-	value, isListed := m.table.listed.Load(name)
-	listed, _ := value.(member)
-	i := slices.IndexFunc(claims, func(claim member) bool { return claim.id == listed.id })
-	switch known, _ := m.node.View().Get(listed.id); {
-	case !isListed || listed.isDropped && (known.Status != hearsay.StatusDead || m.roster.shown[name].id != listed.id): // see NotifyLeave
-	case listed.id == m.node.ID():
-		listed.mode = map[bool]Mode{false: Alone, true: Both}[m.isBoth.Load()]
-		b := append(appendField(nil, []byte(name)), listed.PMin, listed.PMax, listed.PCur, listed.DMin, listed.DMax, listed.DCur)
-		_ = m.node.Metadata().SetLabelsEntry(modeLabel, string(listed.mode)) // both fail only after the end of the node
-		_ = m.node.Metadata().SetLabelsEntry(nodeLabel, base64.StdEncoding.EncodeToString(append(b, listed.Meta...)))
-		return append(claims, listed)
-	case i >= 0 && m.table.contact(addressOf(listed.Node)).isPlain:
-		claims[i] = listed
-	case i >= 0:
-		claims[i].isListed = true
-	case m.stillRuns(listed):
-		return append(claims, listed)
+// dropHeard removes what hearsay has shown of a process.
+func (r *roster) dropHeard(id string) {
+	name, ok := r.names[id]
+	if !ok {
+		return
 	}
-	return claims
+	e := r.entry(name)
+	e.heard = slices.DeleteFunc(e.heard, func(p member) bool { return p.id == id })
+	delete(r.names, id)
+	r.due[name] = true
 }
 
-// stillRuns decides about a member that the original lists and hearsay does not show. If it has gone for hearsay, it may
-// have returned as plain memberlist, of which this node has not heard yet. So it goes only when it also fails a Ping.
-func (m *Memberlist) stillRuns(claim member) bool {
-	known, isKnown := m.node.View().Get(claim.id)
-	if !isKnown || isPresent(known) || m.table.contact(addressOf(claim.Node)).isPlain {
-		return true
+// apply decides about a name, and does what follows. No other function changes a standing.
+func (m *Memberlist) apply(name string) {
+	r := &m.roster
+	e, last := r.entry(name), r.shown[name]
+	listed := m.table.listing(name)
+	if listed.id == m.node.ID() && listed.word == originalListed {
+		listed.mode = m.mode()
+		m.publish(listed.member)
 	}
-	if m.roster.shown[claim.Name].id == claim.id && m.roster.reprieves.covers(known) {
-		m.roster.pending.Store(claim.Name, true)
-		return true // Pings would only pile up in its socket
-	}
-	q := m.ask(claim, "")
-	return q.yes.Load() || !q.no.Load() && m.roster.shown[claim.Name].id == claim.id
-}
+	processes, described := m.gather(e, listed, last)
 
-// contest returns the holder of a name that two processes claim. The one that is shown keeps it, unless it is silent: that
-// is a restart at a new address. If both answer, it is a conflict. A new process that is up need not answer: Pings would swamp it.
-func (m *Memberlist) contest(holder, other member) member {
-	if self := m.node.ID(); holder.Node == nil {
-		return other
-	} else if other.id == self || holder.id != self && other.id == m.roster.shown[other.Name].id {
-		holder, other = other, holder
-	}
-	known, _ := m.node.View().Get(other.id)
-	wasAsked := slices.ContainsFunc(slices.Collect(maps.Keys(m.roster.askedBefore)), func(key string) bool { return strings.HasPrefix(key, other.id) })
-	if (wasAsked || known.Status != hearsay.StatusUp) && !m.ask(other, holder.id).yes.Load() {
-		return holder
-	} else if first := m.ask(holder, other.id); first.no.Load() && !first.yes.Load() {
-		return other
-	} else if first.yes.Load() && m.ask(other, holder.id).yes.Load() && !first.isReported && m.running.Err() == nil {
-		m.logf("ERR", "two processes use the name %q, at %v and %v: stop one, or give it another name", holder.Name, holder.Address(), other.Address())
-		if first.isReported = true; m.conf.Conflict != nil {
-			m.conf.Conflict.NotifyConflict(holder.Node, other.Node)
+	d := decide(processes, m.answers(e.inquiries))
+
+	e.standings = d.standings
+	e.inquiries = m.inquire(d.questions, e.inquiries, described)
+	for _, conflict := range d.conflicts {
+		if !slices.Contains(e.conflicts, conflict) {
+			m.reportConflict(described[conflict.id], described[conflict.rival])
 		}
 	}
-	return holder
-}
-
-// ask returns the question about a process, and pings it if no Ping is on its way. Each rival and each restart gets a new answer.
-func (m *Memberlist) ask(claim member, rival string) *question {
-	known, _ := m.node.View().Get(claim.id)
-	r, key := &m.roster, fmt.Sprint(claim.id, rival, known.Generation)
-	q := cmp.Or(r.asked[key], r.askedBefore[key], new(question))
-	r.asked[key] = q
-	if r.pending.Store(claim.Name, true); claim.id == m.node.ID() {
-		q.yes.Store(true)
-	} else if !q.yes.Load() && m.running.Err() == nil && !q.isOpen.Swap(true) {
-		go func() {
-			defer q.isOpen.Store(false)
-			ping := func() { m.ping(claim, func() { q.yes.Store(true); r.wake(claim.Name) }) }
-			knock := func() {
-				if m.port.knock(claim, m.conf.ProbeTimeout) == portClosed {
-					q.no.Store(true)
-					r.wake(claim.Name)
-				}
-			}
-			meanwhile := []func(){knock, ping, ping, ping, ping} // a Ping can be lost, or come before the process starts
-			for i := 0; i < len(meanwhile) && !q.no.Load(); i++ {
-				defer time.AfterFunc(m.conf.ProbeTimeout*time.Duration(2*i+1)/10, meanwhile[i]).Stop()
-			}
-			if ping(); !q.yes.Load() && !q.no.Swap(true) {
-				r.wake(claim.Name)
-			}
-		}()
+	e.conflicts = d.conflicts
+	if next := described[d.holder]; next != last {
+		m.show(name, last, next, d.event)
 	}
-	return q
-}
+	if d.event == eventLeave {
+		m.lookForPlain(last)
+	}
 
-func (m *Memberlist) ping(claim member, onAnswer func()) {
-	if _, err := m.Ping(claim.Name, net.UDPAddrFromAddrPort(addressOf(claim.Node))); err == nil {
-		onAnswer()
+	for _, s := range d.standings {
+		if !s.isSettled() {
+			r.due[name] = true
+		}
+	}
+	if d.holder == "" && len(e.heard) == 0 && !r.due[name] {
+		delete(r.entries, name)
 	}
 }
 
-// accepts applies the program's rules to a member.
-func (m *Memberlist) accepts(claim member) error {
-	m.roster.accepting.Lock()
-	defer m.roster.accepting.Unlock()
-	if err := m.conf.IPAllowed(claim.Addr); err != nil || m.conf.Alive == nil {
-		return err
+// gather returns the processes that claim a name, and by ID what the program would see of each. listed is the one that
+// the original has, and last the one that the program sees.
+func (m *Memberlist) gather(e *entry, listed listing, last member) (processes []process, described map[string]member) {
+	described = map[string]member{}
+	for i, claim := range slices.Concat(e.heard, []member{listed.member, last}) {
+		if _, isDone := described[claim.id]; isDone || claim.Node == nil {
+			continue
+		}
+		isHeard := i < len(e.heard)
+		f := m.factsOf(claim, isHeard, listed)
+		if f.original == originalListed {
+			claim.isListed = true
+			if f.isSelf || f.isPlain {
+				claim = listed.member // hearsay's description is older
+			}
+		}
+
+		isShown := claim.id == last.id
+		hasSameMeta := isShown && bytes.Equal(claim.Meta, last.Meta)
+		switch {
+		case !isHeard && f.original != originalListed:
+			// Neither protocol describes it any more, so there is nothing to admit.
+			if isShown {
+				claim.Node = last.Node
+			}
+		case hasSameMeta && claim.versions() == last.versions():
+		// It has been admitted as it is.
+		case m.admitMember(claim) == nil:
+			f.hasNewMeta = !hasSameMeta
+		default:
+			f.isRefused = true
+			if isShown {
+				claim.Node = last.Node
+			}
+		}
+		described[claim.id] = claim
+		processes = append(processes, process{id: claim.id, was: e.standings[claim.id], facts: f})
 	}
-	return m.conf.Alive.NotifyAlive(claim.Node)
+	return processes, described
 }
 
-func isSame(a, b member) bool { return a.id == b.id && slices.Equal(a.Meta, b.Meta) } // no event is due
+// factsOf returns what the two protocols say about a process. isHeard: hearsay has given its name and Meta.
+func (m *Memberlist) factsOf(claim member, isHeard bool, listed listing) facts {
+	known, isKnown := m.node.View().Get(claim.id)
+	_, runsOriginal := known.Service(serviceName)
+	f := facts{
+		isSelf:      claim.id == m.node.ID(),
+		isPlain:     m.table.isPlain(claim.Node),
+		isUp:        known.Status == hearsay.StatusUp,
+		hasReprieve: m.roster.reprieves.covers(known),
+	}
+	if listed.id == claim.id {
+		f.original = listed.word
+	}
+	switch {
+	case isHeard:
+		f.hearsay = hearsayLive
+	case !isKnown, isPresent(known) && !runsOriginal:
+		f.hearsay = hearsayUnknown
+	case isPresent(known):
+		f.hearsay = hearsayPartial
+	case known.Status == hearsay.StatusDead:
+		f.hearsay = hearsayDead
+	default:
+		f.hearsay = hearsayLeft
+	}
+	return f
+}
 
-// show makes one change, and tells the program. A member without a Node stands for none.
-func (m *Memberlist) show(name string, last, next member) {
+// publish describes this node in hearsay. That fails only after the end of the node.
+func (m *Memberlist) publish(self member) {
+	_ = m.node.Metadata().SetLabelsEntry(modeLabel, string(self.mode))
+	_ = m.node.Metadata().SetLabelsEntry(nodeLabel, self.label())
+}
+
+// show replaces the member with a name, and tells the program.
+func (m *Memberlist) show(name string, last, next member, what event) {
 	m.roster.mu.Lock()
 	defer m.roster.mu.Unlock()
-	if m.roster.shown[name] = next; next.Node == nil {
+	if what == eventLeave {
 		delete(m.roster.shown, name)
+	} else {
+		m.roster.shown[name] = next
 	}
-	if last.Node != nil && last.id != next.id && m.table.contact(addressOf(last.Node)).name == name {
-		m.table.contacts.Delete(addressOf(last.Node))
+	if last.Node != nil && last.id != next.id {
+		m.table.removeContact(addressOf(last.Node), name)
 	}
-	switch events := m.conf.Events; {
-	case events == nil || m.running.Err() != nil:
-	case next.Node == nil:
-		events.NotifyLeave(last.Node)
-	case last.Node == nil:
-		events.NotifyJoin(next.Node)
-	case !isSame(last, next):
-		events.NotifyUpdate(next.Node)
+	if m.conf.Events == nil || m.running.Err() != nil {
+		return
+	}
+	switch what {
+	case eventJoin:
+		m.conf.Events.NotifyJoin(next.Node)
+	case eventUpdate:
+		m.conf.Events.NotifyUpdate(next.Node)
+	case eventLeave:
+		m.conf.Events.NotifyLeave(last.Node)
+	}
+}
+
+// reportConflict tells the operator and the program that two processes run with one name.
+func (m *Memberlist) reportConflict(holder, rival member) {
+	if m.running.Err() != nil {
+		return
+	}
+	m.logf("ERR", "two processes use the name %q, at %v and %v: stop one, or give it another name", holder.Name, holder.Address(), rival.Address())
+	if m.conf.Conflict != nil {
+		m.conf.Conflict.NotifyConflict(holder.Node, rival.Node)
 	}
 }

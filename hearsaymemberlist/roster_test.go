@@ -465,9 +465,8 @@ func TestMemberStaysWhileItsStateIsOnTheWay(t *testing.T) {
 		all := c.form(Both, Both)
 		m, other := all[0].bridge(), all[1].LocalNode()
 		c.setLoss(func(string, string, []byte) bool { return true })
-		m.roster.reconciling.Lock()
-		clear(m.roster.heard)
-		m.roster.reconciling.Unlock()
+		synctest.Wait() // the roster is idle
+		m.roster.entries["n2"].heard = nil
 		hooks{all[0], m}.NotifyLeave(other)
 		synctest.Wait()
 		c.expectNone("event: leave")

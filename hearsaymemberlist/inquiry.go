@@ -1,0 +1,165 @@
+package hearsaymemberlist
+
+import (
+	"cmp"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// inquiry finds the answer to a question of the roster, with Pings of the original.
+type inquiry struct {
+	generation hearsay.Generation // of the process; a restart needs a new answer
+	pause      time.Duration      // between two rounds
+
+	mu        sync.Mutex
+	answer    answer
+	isRunning bool      // a Ping is on its way
+	nextAt    time.Time // of the next round
+}
+
+// silentIntervals is the pause between the Pings of a process with standingSilent, in probe intervals. Its host has usually vanished.
+const silentIntervals = 3
+
+func (q *inquiry) result() answer {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.answer
+}
+
+// record notes an answer, and reports whether it is news. A yes is final.
+func (q *inquiry) record(a answer) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.answer == answerYes || q.answer == a {
+		return false
+	}
+	q.answer = a
+	return true
+}
+
+// begin starts a round of Pings if one is due, and reports whether it has. The caller must then call end.
+func (q *inquiry) begin() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.isRunning || q.answer == answerYes || time.Now().Before(q.nextAt) {
+		return false
+	}
+	q.isRunning = true
+	return true
+}
+
+func (q *inquiry) end() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.isRunning = false
+	q.nextAt = time.Now().Add(q.pause)
+}
+
+func (m *Memberlist) generationOf(id string) hearsay.Generation {
+	known, _ := m.node.View().Get(id)
+	return known.Generation
+}
+
+// answers returns the results so far. A question about a process that has restarted is open again.
+func (m *Memberlist) answers(inquiries map[question]*inquiry) map[question]answer {
+	answers := map[question]answer{}
+	for asked, q := range inquiries {
+		answers[asked] = answerOpen
+		if q.generation == m.generationOf(asked.id) {
+			answers[asked] = q.result()
+		}
+	}
+	return answers
+}
+
+// inquire returns an inquiry for each question, and sends the Pings that are due. It continues the earlier inquiries.
+func (m *Memberlist) inquire(questions []question, earlier map[question]*inquiry, described map[string]member) map[question]*inquiry {
+	inquiries := map[question]*inquiry{}
+	for _, asked := range questions {
+		q := cmp.Or(inquiries[asked], earlier[asked])
+		if generation := m.generationOf(asked.id); q == nil || q.generation != generation {
+			q = &inquiry{generation: generation}
+			if asked.rival == "" {
+				q.pause = silentIntervals * m.conf.ProbeInterval
+			}
+		}
+		inquiries[asked] = q
+		hasBegun := q.begin()
+		if hasBegun {
+			go m.runRound(q, described[asked.id])
+		}
+	}
+	return inquiries
+}
+
+// runRound pings a process, and waits for up to ProbeTimeout. While the question is open, it tries more in that time.
+func (m *Memberlist) runRound(q *inquiry, target member) {
+	defer q.end()
+	record := func(a answer) {
+		isNews := q.record(a)
+		if isNews {
+			m.roster.wake(target.Name)
+		}
+	}
+	if q.result() == answerOpen {
+		m.tryMeanwhile(q, target, record)
+	}
+	if m.ping(target) {
+		record(answerYes)
+	} else {
+		record(answerNo)
+	}
+}
+
+// tryMeanwhile uses the time of the first Ping. A closed port is a no at once. An open one is worth more Pings, since some may
+// be lost. The last Ping is sent in any case, for a process that has only just started.
+func (m *Memberlist) tryMeanwhile(q *inquiry, target member, record func(answer)) {
+	began, tenth := time.Now(), m.conf.ProbeTimeout/10
+	pingAt := func(tenths time.Duration) {
+		time.AfterFunc(tenths*tenth-time.Since(began), func() {
+			if q.result() != answerYes && m.ping(target) {
+				record(answerYes)
+			}
+		})
+	}
+	time.AfterFunc(tenth, func() {
+		if q.result() != answerOpen || m.running.Err() != nil {
+			return
+		}
+		switch m.port.knock(target, m.conf.ProbeTimeout) {
+		case portClosed:
+			record(answerNo)
+		case portOpen:
+			pingAt(3)
+			pingAt(5)
+			pingAt(7)
+		}
+	})
+	pingAt(9)
+}
+
+// ping reports whether a process answers a Ping of the original.
+func (m *Memberlist) ping(target member) bool {
+	if m.running.Err() != nil {
+		return false
+	}
+	_, err := m.Ping(target.Name, net.UDPAddrFromAddrPort(addressOf(target.Node)))
+	return err == nil
+}
+
+// lookForPlain joins a member that has just died, if it answers a Ping. It has then restarted as plain memberlist, and
+// may have no seeds. One that the original lists has had its Ping already.
+func (m *Memberlist) lookForPlain(gone member) {
+	known, _ := m.node.View().Get(gone.id)
+	if known.Status != hearsay.StatusDead || gone.isListed {
+		return
+	}
+	go func() {
+		if m.ping(gone) {
+			m.joinOriginal(gone)
+		}
+	}()
+}

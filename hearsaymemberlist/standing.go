@@ -1,0 +1,246 @@
+package hearsaymemberlist
+
+// standing is the state of one process, which is a name at an address. This file has all rules by which a process becomes
+// a member and stops being one. It has no side effect: roster.go gathers the facts, and does what decide returns.
+//
+// Two protocols report on a process: hearsay, and memberlist, which is called the original. In the mode Alone, the original
+// lists only this node. The program knows members by name, and at most one process holds a name. It is told of:
+//
+//   - A JOIN when a name gets a holder. The process must be admitted: its address is allowed, its versions fit, and the
+//     AliveDelegate agrees. And either hearsay has it live with its name and Meta, or the original lists it. If the
+//     original lists one that has gone for hearsay, it must first answer a Ping, or be known as plain memberlist.
+//   - A LEAVE when the holder goes, and no other process takes the name. This node and plain memberlist go when the
+//     original drops them. Any other process goes when hearsay says that it has left or is dead. Two things delay that.
+//     A dead process stays while it has a reprieve. And one that the original still lists stays until it fails a Ping.
+//   - An UPDATE when the holder has new Meta, or another process takes the name because the holder is silent or has gone.
+//   - A CONFLICT when two processes with one name both answer a Ping. The holder keeps the name.
+//
+// A suspicion causes no event in either protocol.
+type standing uint8
+
+// With these standings, the process is no member.
+const (
+	// standingAbsent: neither protocol has the process. Each one begins and ends so.
+	standingAbsent standing = iota
+	// standingRefused: it is not admitted. The node asks again from time to time.
+	standingRefused
+	// standingSilent: it has gone for hearsay, and has not answered a Ping. The original still lists it, so the Pings go on.
+	standingSilent
+	// standingRival: it would be a member, but another process holds its name.
+	standingRival
+)
+
+// With these, it is a member.
+const (
+	// standingLive: the protocol that is responsible for the process has it.
+	standingLive standing = standingRival + 1 + iota
+	// standingAwaited: the original has lost it. hearsay has it live, but its name and Meta are still on the way.
+	standingAwaited
+	// standingReprieved: it is dead for hearsay, but may only lack CPU.
+	standingReprieved
+	// standingDoubted: it has gone for hearsay, but may have restarted as plain memberlist. A Ping is on its way.
+	standingDoubted
+	// standingAnswering: it has gone for hearsay, but has answered that Ping. So the original decides when it goes.
+	standingAnswering
+)
+
+func (s standing) isMember() bool { return s >= standingLive }
+
+// dependsOnPing reports whether the standing follows from the answer to a Ping.
+func (s standing) dependsOnPing() bool {
+	return s == standingSilent || s == standingDoubted || s == standingAnswering
+}
+
+// isSettled reports whether only news can change the standing. All others are decided again in each probe interval.
+func (s standing) isSettled() bool { return s == standingAbsent || s == standingLive }
+
+// hearsayWord is what hearsay says about a process.
+type hearsayWord uint8
+
+const (
+	hearsayUnknown hearsayWord = iota
+	hearsayPartial             // live or suspect, but its name and Meta have not arrived
+	hearsayLive                // live or suspect, with its name and Meta
+	hearsayDead
+	hearsayLeft // leaving, left or forgotten
+)
+
+// originalWord is what the original says about a process.
+type originalWord uint8
+
+const (
+	originalUnknown originalWord = iota
+	originalListed               // live or suspect
+	originalDropped              // it was listed less than three probe intervals ago
+)
+
+// facts are what this node knows about a process.
+type facts struct {
+	hearsay  hearsayWord
+	original originalWord
+	// isSelf: it is this node.
+	isSelf bool
+	// isPlain: the latest news from its address is that of plain memberlist, without hearsay.
+	isPlain bool
+	// isUp: hearsay has it as up, and so neither as joining nor as suspect.
+	isUp bool
+	// isRefused: it is not admitted with its present Meta and versions. A member then stays, with its earlier ones.
+	isRefused bool
+	// hasNewMeta: it has admitted Meta that the program has not seen.
+	hasNewMeta bool
+	// hasReprieve: it is dead for hearsay, but a member has found its TCP port open, or this node has just been stalled and
+	// may have missed such a report. A reprieve lasts about as long as a suspicion of the original.
+	hasReprieve bool
+}
+
+// question is whether the process with an ID answers a Ping of the original. Each rival for its name needs a new answer.
+type question struct{ id, rival string }
+
+// answer is the result of a question.
+type answer uint8
+
+const (
+	answerOpen answer = iota // not asked, or the time still runs
+	answerNo                 // silence for ProbeTimeout, or a closed port; a yes can still follow
+	answerYes
+)
+
+// next returns the new standing of a process, apart from the contest for its name. ping is the answer to its Ping.
+func (s standing) next(f facts, ping answer) standing {
+	wasMember := s.isMember()
+	isGoneForHearsay := f.hearsay == hearsayDead || f.hearsay == hearsayLeft
+	// If a killed member is back as plain memberlist, the original's verdict can overtake the news of its return.
+	mayBeBack := wasMember && f.original == originalDropped && f.hearsay == hearsayDead
+	isListed := f.original == originalListed || mayBeBack
+
+	switch {
+	case f.isSelf && f.original != originalListed:
+		return standingAbsent
+	case f.isRefused && !wasMember:
+		return standingRefused
+	case f.isSelf, f.hearsay == hearsayLive:
+		return standingLive
+	case isListed && (f.isPlain || !isGoneForHearsay):
+		return standingLive
+	case wasMember && f.hearsay == hearsayPartial:
+		return standingAwaited
+	case wasMember && f.hasReprieve:
+		return standingReprieved
+	case !isListed:
+		return standingAbsent
+
+	// The protocols disagree: the process has gone for hearsay, and the original lists it.
+	case ping == answerYes:
+		return standingAnswering
+	case ping == answerOpen && wasMember:
+		return standingDoubted
+	default:
+		return standingSilent
+	}
+}
+
+// process is one of those that claim a name.
+type process struct {
+	id  string
+	was standing // before the decision
+	facts
+}
+
+// event is the call that the program's EventDelegate gets.
+type event uint8
+
+const (
+	eventNone event = iota
+	eventJoin
+	eventUpdate
+	eventLeave
+)
+
+// decision is the new state of a name, and what the node must do about it.
+type decision struct {
+	standings map[string]standing // by ID
+	holder    string              // the ID of the member, or ""
+	event     event
+	// questions are those that need an answer, or keep theirs. The node forgets all others.
+	questions []question
+	// conflicts each name a holder and a rival that both run.
+	conflicts []question
+}
+
+// decide decides about one name. answers has an entry for each question of the last decision.
+func decide(processes []process, answers map[question]answer) decision {
+	d := decision{standings: map[string]standing{}}
+	var before, holder process
+	for _, p := range processes {
+		if p.was.isMember() {
+			before = p
+		}
+		ping := question{id: p.id}
+		now := p.was.next(p.facts, answers[ping])
+		d.standings[p.id] = now
+		if now.dependsOnPing() {
+			d.questions = append(d.questions, ping)
+		}
+		switch {
+		case !now.isMember():
+		case holder.id == "":
+			holder = p
+		default:
+			winner, loser := d.contest(holder, p, answers)
+			holder = winner
+			d.standings[loser.id] = standingRival
+		}
+	}
+
+	d.holder = holder.id
+	switch {
+	case before.id == "" && holder.id != "":
+		d.event = eventJoin
+	case before.id != "" && holder.id == "":
+		d.event = eventLeave
+	case before.id != holder.id, holder.hasNewMeta:
+		d.event = eventUpdate
+	}
+	return d
+}
+
+// contest decides between two processes that could both hold a name. This node always keeps its own. Another member
+// keeps it unless it is silent, as after a restart at a new address.
+func (d *decision) contest(holder, rival process, answers map[question]answer) (winner, loser process) {
+	if rival.isSelf || rival.was.isMember() && !holder.isSelf {
+		holder, rival = rival, holder
+	}
+	ask := func(p, other process) answer {
+		if p.isSelf {
+			return answerYes
+		}
+		q := question{id: p.id, rival: other.id}
+		d.questions = append(d.questions, q)
+		return answers[q]
+	}
+
+	// A new process that is up need not answer: Pings from all members would swamp it during its Join.
+	mustAnswer := !rival.isUp || wasAsked(rival.id, answers)
+	if mustAnswer && ask(rival, holder) != answerYes {
+		return holder, rival
+	}
+	switch ask(holder, rival) {
+	case answerNo:
+		return rival, holder
+	case answerYes:
+		if ask(rival, holder) == answerYes {
+			d.conflicts = append(d.conflicts, question{id: holder.id, rival: rival.id})
+		}
+	}
+	return holder, rival
+}
+
+// wasAsked reports whether the last decision had a question about a process.
+func wasAsked(id string, answers map[question]answer) bool {
+	for q := range answers {
+		if q.id == id {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,134 @@
+package hearsaymemberlist
+
+import (
+	"net/netip"
+	"sync"
+
+	"github.com/hashicorp/memberlist"
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// strangers are the admitted nodes with hearsay that the original has heard of lately. This node's hearsay may still have
+// to meet them. The type is safe for concurrent use.
+type strangers struct {
+	mu        sync.Mutex
+	addresses map[string]netip.AddrPort // by ID
+	joins     int                       // the calls of Join that run
+	namedBy   map[string]*exchange      // by ID, while a Join runs
+	failed    int                       // the exchanges whose meeting has failed, since the start
+}
+
+// exchange is the part of a Join with one address. Each can lead to another cluster, and so needs its own meeting.
+type exchange struct{ hasFailed bool }
+
+// meeting is a Join of hearsay with some strangers of one cluster.
+type meeting struct {
+	addresses map[string]netip.AddrPort // by ID
+	exchange  *exchange                 // nil if no Join of this node has named them
+	isMerge   bool                      // hearsay does not know one of them, or is alone
+}
+
+// maxMet is the number of strangers in a meeting. Any one of them leads to its whole cluster.
+const maxMet = 3
+
+func newStrangers() strangers {
+	return strangers{addresses: map[string]netip.AddrPort{}, namedBy: map[string]*exchange{}}
+}
+
+func (s *strangers) add(peer member) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.addresses[peer.id] = addressOf(peer.Node)
+}
+
+// beginJoin notes a call of Join, and returns the failures so far.
+func (s *strangers) beginJoin() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.joins++
+	return s.failed
+}
+
+func (s *strangers) endJoin() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.joins--
+	if s.joins == 0 {
+		clear(s.namedBy)
+	}
+}
+
+// isJoining reports whether a call of Join runs.
+func (s *strangers) isJoining() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.joins > 0
+}
+
+// noteExchange notes the nodes that the other side of a Join has named.
+func (s *strangers) noteExchange(peers []*memberlist.Node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.joins == 0 {
+		return
+	}
+	named := &exchange{}
+	for _, peer := range peers {
+		s.namedBy[idOf(peer.Name, addressOf(peer))] = named
+	}
+}
+
+// plan forgets the strangers that need no meeting. If meetings are due, it returns one for each exchange.
+func (s *strangers) plan(view *hearsay.View, isDue bool) map[*exchange]*meeting {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	meetings := map[*exchange]*meeting{}
+	isJoining := s.joins > 0
+	for id, address := range s.addresses {
+		known, isKnown := view.Get(id)
+		named := s.namedBy[id]
+		planned := meetings[named]
+		// The other node of a Join can be in the view before its state and its members are.
+		mayBeIncomplete := isJoining && planned == nil
+		switch {
+		case isPresent(known) && !mayBeIncomplete:
+			delete(s.addresses, id)
+		case isKnown && !isDue && !isJoining: // hearsay looks for its dead by itself
+			delete(s.addresses, id)
+		case !isDue:
+		case planned == nil || len(planned.addresses) < maxMet:
+			if planned == nil {
+				planned = &meeting{addresses: map[string]netip.AddrPort{}, exchange: named}
+				meetings[named] = planned
+			}
+			planned.addresses[id] = address
+			planned.isMerge = planned.isMerge || !isKnown || view.Len() <= 1
+		}
+	}
+	return meetings
+}
+
+// remove forgets the strangers of a meeting that is over.
+func (s *strangers) remove(held *meeting) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id := range held.addresses {
+		delete(s.addresses, id)
+	}
+}
+
+// noteFailure counts the exchange of a meeting as failed, once.
+func (s *strangers) noteFailure(held *meeting) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if held.exchange != nil && !held.exchange.hasFailed {
+		held.exchange.hasFailed = true
+		s.failed++
+	}
+}
+
+func (s *strangers) failures() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failed
+}

@@ -1,0 +1,89 @@
+package hearsaymemberlist
+
+import (
+	"net/netip"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// table is what the original has told its hooks. Its own Members is of no use, because those nodes change while they are
+// read. A table is safe for concurrent use.
+type table struct {
+	local atomic.Pointer[memberlist.Node] // the original's own node, which only a hook may read
+
+	mu       sync.Mutex
+	listings map[string]listing // by name
+	contacts map[netip.AddrPort]contact
+}
+
+// listing is the process that the original has for a name.
+type listing struct {
+	member
+	word originalWord
+}
+
+// contact is the latest news about an address.
+type contact struct {
+	name    string
+	isPlain bool // it runs memberlist without hearsay
+}
+
+func newTable() table {
+	return table{listings: map[string]listing{}, contacts: map[netip.AddrPort]contact{}}
+}
+
+func (t *table) listing(name string) listing {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.listings[name]
+}
+
+func (t *table) setListing(l listing) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.listings[l.Name] = l
+}
+
+// removeListing removes a listing, unless a newer one has replaced it.
+func (t *table) removeListing(l listing) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.listings[l.Name] == l {
+		delete(t.listings, l.Name)
+	}
+}
+
+func (t *table) contact(address netip.AddrPort) contact {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.contacts[address]
+}
+
+// isPlain reports whether plain memberlist runs at the address of a node.
+func (t *table) isPlain(n *memberlist.Node) bool { return t.contact(addressOf(n)).isPlain }
+
+func (t *table) setContact(address netip.AddrPort, c contact) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.contacts[address] = c
+}
+
+// addContact gives an address a name, unless it has one.
+func (t *table) addContact(address netip.AddrPort, name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if _, ok := t.contacts[address]; !ok {
+		t.contacts[address] = contact{name: name}
+	}
+}
+
+// removeContact forgets an address, unless it has another name by now.
+func (t *table) removeContact(address netip.AddrPort, name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.contacts[address].name == name {
+		delete(t.contacts, address)
+	}
+}
