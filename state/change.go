@@ -122,6 +122,6 @@ func numberSize(v uint64) int {
 // they are 0.
 func TypeID(fullName string) uint32 { return max(1, uint32(wire.Key(fullName))) }
 
-// OutlineType is TypeID("hearsay.v1.Outline"). In slots of this type, a node publishes the field types of its
+// outlineType is TypeID("hearsay.v1.Outline"). In slots of this type, a node publishes the field types of its
 // messages. Field is the TypeID of the message. They do not count against the budget of their owner.
-const OutlineType uint32 = 0xaa1703e8
+const outlineType uint32 = 0xaa1703e8

@@ -66,7 +66,7 @@ func (s *Store) checkLimit(changes []Change) error {
 		if len(ch.Key) > MaxKeyBytes {
 			return ErrFieldTooLarge
 		}
-		if ch.Type == OutlineType {
+		if ch.Type == outlineType {
 			continue
 		}
 		cost, before := ch.cost(), 0
@@ -97,10 +97,10 @@ func (s *Store) checkLimit(changes []Change) error {
 	return nil
 }
 
-// outlineBytes returns the size of the slots of OutlineType, which have a high priority.
+// outlineBytes returns the size of the slots of outlineType, which have a high priority.
 func (s *Store) outlineBytes() (bytes int) {
 	for r := range s.registers.ascending(indexOfRank(PriorityHigh.rank()), 0, math.MaxUint64) {
-		if r.Type == OutlineType {
+		if r.Type == outlineType {
 			bytes += r.cost()
 		}
 	}

@@ -177,7 +177,7 @@ func (s *Set) feedChanges() {
 			s.updates = append(s.updates, replica.Update{Member: ch.ID, Generation: uint64(ch.Generation), Change: ch.Change})
 			changes = changes[1:]
 		}
-		if kind == state.OutlineType {
+		if kind == OutlineType {
 			s.noteOutlines(s.updates)
 		} else if r := s.open[kind]; r != nil {
 			r.Feed(s.checked(kind, s.updates))

@@ -11,6 +11,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
+// OutlineType is that of the slots in which a node publishes the field types of its messages.
+var OutlineType = state.TypeID("hearsay.v1.Outline")
+
 // typeCheck keeps from one replica the values that it would misread. A member with state of its type is waiting or known.
 type typeCheck struct {
 	name   string
@@ -33,7 +36,7 @@ type typeCheck struct {
 
 func newTypeCheck(set, name string, fields []replica.Field) *typeCheck {
 	own := layout.Parse(set, name)
-	slot := state.Slot{Type: state.OutlineType, Field: state.TypeID(name)}
+	slot := state.Slot{Type: OutlineType, Field: state.TypeID(name)}
 	return &typeCheck{
 		name: name, fields: fields, own: own,
 		published: state.Change{Slot: slot, Value: own.Outline(), Priority: state.PriorityHigh},
