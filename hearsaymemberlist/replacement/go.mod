@@ -11,7 +11,7 @@ replace github.com/hearsay-gossip/hearsay => ../..
 replace hearsay.invalid/memberlist => github.com/hashicorp/memberlist v0.5.4
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261229005656-ed69eb9ad067
+	github.com/hearsay-gossip/hearsay v0.0.0-20261229043048-44ecd71658ff
 	hearsay.invalid/memberlist v0.5.4
 )
 
