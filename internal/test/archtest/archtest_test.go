@@ -100,8 +100,9 @@ var linked = []struct {
 		packages: []string{"/cmd/hearsay"},
 		modules: []string{"github.com/quic-go/quic-go", "golang.org/x/sys", "golang.org/x/net", "golang.org/x/crypto", "go.yaml.in/yaml/v3",
 			"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/inconshreveable/mousetrap", "google.golang.org/protobuf",
-			"github.com/bufbuild/protocompile", "golang.org/x/sync", "github.com/miekg/dns", "go.etcd.io/raft/v3"},
-		because: "the command adds only its command line, the JSON of calls, the reader of schemas, DNS and Raft to a program that runs a node",
+			"github.com/bufbuild/protocompile", "golang.org/x/sync", "github.com/miekg/dns", "go.etcd.io/raft/v3",
+			"github.com/KimMachineGun/automemlimit", "github.com/pbnjay/memory"},
+		because: "the command adds only its command line, the JSON of calls, the reader of schemas, DNS, Raft and its memory limit to a program that runs a node",
 	},
 }
 
