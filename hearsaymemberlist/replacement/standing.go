@@ -11,9 +11,10 @@ package memberlist
 //   - A JOIN when a name gets a holder. The process must be admitted: its address is allowed, its versions fit, and the
 //     AliveDelegate agrees. And either hearsay has it live with its name and Meta, or the original lists it. If the
 //     original lists one that has gone for hearsay, it must first answer a Ping, or be known as plain memberlist.
-//   - A LEAVE when the holder goes, and no other process takes the name. This node and plain memberlist go when the
-//     original drops them. Any other process goes when hearsay says that it has left or is dead. Two things delay that.
-//     A dead process stays while it has a reprieve. And one that the original still lists stays until it fails a Ping.
+//   - A LEAVE when the holder goes, and no other process takes the name. This node, plain memberlist and a process that
+//     hearsay does not know go when the original drops them. Any other process goes when hearsay says that it has left or
+//     is dead. Two things delay that. A dead process stays while it has a reprieve. And one that the original still
+//     lists, or a dead one that it has only just dropped, gets a Ping: if it answers, the original decides when it goes.
 //   - An UPDATE when the holder has new Meta, or another process takes the name because the holder is silent or has gone.
 //   - A CONFLICT when two processes with one name both answer a Ping. The holder keeps the name.
 //

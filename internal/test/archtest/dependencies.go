@@ -26,7 +26,7 @@ var dependencies = []dependency{
 		"internal/agent/...", "cmd/hearsay", "internal/tools/...",
 	}},
 	{module: "go.yaml.in/yaml/v3", importers: []string{"internal/config", "internal/test/openapi"}, linkers: []string{"config"},
-tests: []string{"admin", "internal/test/nettest/hosts"}},
+		tests: []string{"admin", "internal/test/nettest/hosts"}},
 	{module: "go.etcd.io/raft/v3", importers: []string{"quorum", "quorum/internal/raftlog"}},
 	{module: "go.etcd.io/bbolt", importers: []string{"placement/sharded/diskstore"}},
 	{module: "google.golang.org/protobuf", isInAllTests: true, linkers: []string{"state/replica/replicatest"}, importers: []string{
