@@ -70,7 +70,10 @@ func sampleSnapshot(t *testing.T) *snapshot {
 		seedError: errors.New("discovery: seed \"seed-1:7946\": no such host"),
 		ended:     errors.New("hearsay: the node is closed"),
 	}
-	for _, kind := range []string{"quorum_conflict", "quorum_degraded", "quorum_disk", "skipped_stage", "check_failing", "check_warning", "check_pending", "still_drained"} {
+	for _, kind := range []string{
+		"quorum_conflict", "quorum_degraded", "quorum_disk", "skipped_stage", "check_failing", "check_warning", "check_pending", "still_drained",
+		"event_handler", "key_handler", "message_handler", "call_handler",
+	} {
 		s.findings = append(s.findings, hearsay.Finding{Kind: kind, Nodes: []string{"a"}, Problem: "a problem", Remedy: "a remedy"})
 	}
 	for _, kind := range []string{"not-loaded", "differs", "full", "file"} { // the alerts in deploy are checked against this sample
