@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261229043048-44ecd71658ff
+	github.com/hearsay-gossip/hearsay v0.0.0-20261229052627-67bd1d21abba
 	google.golang.org/grpc v1.86.0
 )
 

@@ -11,7 +11,7 @@ replace github.com/hearsay-gossip/hearsay => ../..
 replace hearsay.invalid/memberlist => github.com/hashicorp/memberlist v0.5.4
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261229043048-44ecd71658ff
+	github.com/hearsay-gossip/hearsay v0.0.0-20261229052627-67bd1d21abba
 	hearsay.invalid/memberlist v0.5.4
 )
 
