@@ -97,7 +97,7 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(sockets)
-	fill := strings.NewReplacer("TAKEN", taken.Addr().String(), "SOCKETS", "unix://"+sockets, "FOREIGN", "192.0.2.1:7000", "LONG", strings.Repeat("x", 900))
+	fill := strings.NewReplacer("TAKEN", taken.Addr().String(), "SOCKETS", "unix://"+sockets, "FOREIGN", "192.0.2.1:7000", "LONG", strings.Repeat("x", 700))
 	for _, test := range []struct{ flags, want string }{
 		{"-kv -kv-file other.db", `"other"`},
 		{"-kv -kv-file text", "text"},
@@ -117,7 +117,7 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 		{"-read-only SOCKETS/file", "-read-only"},
 		{"-admin SOCKETS/file", "-admin"},
 		{"-placement name=a,shards=1 -placement name=a,shards=2", `"a"`},
-		{"-set state_budget=1KiB -set labels=a=LONG -set services=a-service-with-a-long-name=1,web=2 -health-check job@web=ttl:1m", "budget"},
+		{"-set state_budget=1KiB -set labels=a=LONG -set services=a-service-with-a-long-name=1,web=2 -health-check job@web=ttl:1m", "over budget"},
 	} {
 		for _, mode := range []string{"-check", ""} {
 			var out bytes.Buffer
