@@ -14,8 +14,7 @@ func TestReloadRefusesWhatWouldStopTheNextStart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		const takenAddress = "127.0.0.1:7001" // in the memory of the host
-		taken, err := h.listenPublic(t.Context(), "tcp", takenAddress)
+		taken, err := h.listenPublic(t.Context(), "tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -24,12 +23,12 @@ func TestReloadRefusesWhatWouldStopTheNextStart(t *testing.T) {
 		t.Setenv(adminVariable, "tcp://127.0.0.1:7000")
 		awaitAgent(t, h.begin(t, "agent", "-config", dir, "-log", "json"))
 		for text, want := range map[string]string{
-			`agent: {handlers: [x=./missing]}`:   "missing",
-			`agent: {dns: 7946}`:                 "give another one",
-			`agent: {metrics: "127.0.0.1:7001"}`: "in use",
-			`agent: {kv_file: missing/kv.db}`:    "create the directory",
-			`udp: {key_file: missing}`:           "missing",
-			`agent: {checks: ["health=ttl:2m"]}`: "a.yaml:1",
+			`agent: {handlers: [x=./missing]}`:        "missing",
+			`agent: {dns: 7946}`:                      "give another one",
+			"agent.metrics: " + taken.Addr().String(): "in use",
+			`agent: {kv_file: missing/kv.db}`:         "create the directory",
+			`udp: {key_file: missing}`:                "missing",
+			`agent: {checks: ["health=ttl:2m"]}`:      "a.yaml:1",
 		} {
 			write("b.yaml", text)
 			h.requirePlainError(t, "reload", want)
