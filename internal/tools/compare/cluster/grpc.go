@@ -7,7 +7,10 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"net"
+	"os"
+	"path/filepath"
 	"time"
 
 	"google.golang.org/grpc"
@@ -15,33 +18,40 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// grpcPair is a client and a server of gRPC with their default options, and one TLS connection between them.
-type grpcPair struct {
-	server *grpc.Server
-	client *grpc.ClientConn
-}
+// grpcProtocol is a client and a server of gRPC with their default options, and one TLS connection between them.
+type grpcProtocol struct{}
 
-func openGRPCPair(response []byte) (pair, error) {
+const grpcCertificateFile = "grpc.pem"
+
+func (grpcProtocol) serve(dir string, response []byte) (endpoint, error) {
 	certificate, err := loopbackCertificate()
 	if err != nil {
-		return nil, err
+		return endpoint{}, err
+	}
+	encoded := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Leaf.Raw})
+	if err := os.WriteFile(filepath.Join(dir, grpcCertificateFile), encoded, 0o600); err != nil {
+		return endpoint{}, err
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, err
-	}
-	roots := x509.NewCertPool()
-	roots.AddCert(certificate.Leaf)
-	client, err := grpc.NewClient("passthrough:///"+listener.Addr().String(),
-		grpc.WithTransportCredentials(credentials.NewClientTLSFromCert(roots, "")), grpc.WithNoProxy())
-	if err != nil {
-		_ = listener.Close()
-		return nil, err
+		return endpoint{}, err
 	}
 	server := grpc.NewServer(grpc.Creds(credentials.NewServerTLSFromCert(&certificate)))
 	server.RegisterService(grpcService(response), nil)
 	go func() { _ = server.Serve(listener) }() // if it fails, so do the calls
-	return grpcPair{server, client}, nil
+	return endpoint{address: listener.Addr().String(), close: server.Stop}, nil
+}
+
+func (grpcProtocol) dial(dir, address string) (caller, error) {
+	trusted, err := credentials.NewClientTLSFromFile(filepath.Join(dir, grpcCertificateFile), "")
+	if err != nil {
+		return nil, err
+	}
+	client, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(trusted), grpc.WithNoProxy())
+	if err != nil {
+		return nil, err
+	}
+	return grpcCaller{client}, nil
 }
 
 // grpcService returns what protoc-gen-go-grpc generates for a service with one unary method.
@@ -56,16 +66,15 @@ func grpcService(response []byte) *grpc.ServiceDesc {
 	return &grpc.ServiceDesc{ServiceName: "compare", Methods: []grpc.MethodDesc{{MethodName: "ask", Handler: handle}}}
 }
 
-func (p grpcPair) call(ctx context.Context, request []byte) ([]byte, error) {
+type grpcCaller struct{ client *grpc.ClientConn }
+
+func (c grpcCaller) call(ctx context.Context, request []byte) ([]byte, error) {
 	response := new(wrapperspb.BytesValue)
-	err := p.client.Invoke(ctx, "/compare/ask", wrapperspb.Bytes(request), response)
+	err := c.client.Invoke(ctx, "/compare/ask", wrapperspb.Bytes(request), response)
 	return response.Value, err
 }
 
-func (p grpcPair) close() {
-	_ = p.client.Close()
-	p.server.Stop()
-}
+func (c grpcCaller) close() { _ = c.client.Close() }
 
 // loopbackCertificate returns a self-signed certificate for 127.0.0.1.
 func loopbackCertificate() (tls.Certificate, error) {

@@ -19,6 +19,7 @@
 // the flags for clusters, only -rounds applies.
 //
 //	go run ./cluster -speed                # only the second table
+//	go run ./cluster -speed -apart         # the same, with caller and receiver in two processes
 //	go run ./cluster -profile udp/large    # a CPU profile of one of its cells, in cpu.out
 //
 // The columns are grpc, udp, quic and tcp, and the rows small, medium, large, requests and responses.
@@ -46,6 +47,7 @@ import (
 )
 
 func main() {
+	receiveIfChild()
 	var c comparison
 	sizes := flag.String("n", "16,128", "numbers of nodes, comma-separated")
 	flag.IntVar(&c.rounds, "rounds", 3, "number of rounds")
@@ -65,11 +67,16 @@ func main() {
 	calls := flag.Bool("calls", false, "compare calls with the messages of serf and memberlist, and with gRPC")
 	speed := flag.Bool("speed", false, "only compare calls with gRPC")
 	profile := flag.String("profile", "", "write a CPU profile of one cell of -speed: grpc, udp, quic or tcp, a slash, and small, medium, large, requests or responses")
+	isApart := flag.Bool("apart", false, "beside gRPC, run the receiver in a process of its own; a profile then covers the caller")
 	profileFile := flag.String("o", "cpu.out", "the file for -profile")
 	planned := flag.String("plan", "", "run one cluster that is described by this JSON, and print its measurements (used for child processes)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	columns := speedColumns
+	if *isApart {
+		columns = inTwoProcesses(columns)
+	}
 	var err error
 	switch c.sizes, err = parseSizes(*sizes); {
 	case err != nil:
@@ -79,13 +86,13 @@ func main() {
 	case *planned != "":
 		err = runPlan(*planned)
 	case *profile != "":
-		err = profileSpeed(ctx, *profile, *profileFile)
+		err = profileSpeed(ctx, columns, *profile, *profileFile)
 	case *speed:
-		err = compareSpeed(ctx, c.rounds)
+		err = compareSpeed(ctx, columns, c.rounds)
 	case *calls:
 		if err = compareCalls(ctx, c.rounds); ctx.Err() == nil {
 			fmt.Println()
-			err = errors.Join(err, compareSpeed(ctx, c.rounds))
+			err = errors.Join(err, compareSpeed(ctx, columns, c.rounds))
 		}
 	default:
 		err = c.run(ctx)

@@ -2,90 +2,130 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"os"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/rusage"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// pair is a caller and a receiver in this process, on loopback. The receiver answers each request with the same
-// response.
-type pair interface {
+// protocol starts the two ends of calls on loopback. They share a folder with certificates.
+type protocol interface {
+	// serve starts a receiver that answers each request with the same response.
+	serve(dir string, response []byte) (endpoint, error)
+	dial(dir, address string) (caller, error)
+}
+
+type caller interface {
 	// call returns the response to a request. It is safe for concurrent use.
 	call(ctx context.Context, request []byte) (response []byte, err error)
 	close()
 }
 
-// hearsayPair is a cluster of two members.
-type hearsayPair struct {
-	caller, receiver *hearsay.Node
-	dir              string // has the certificates; empty over UDP
+// endpoint is the receiver of a pair.
+type endpoint struct {
+	address string
+	close   func()
+	// cpu returns the CPU time of the receiver's process. It is nil if that is this process.
+	cpu func() (time.Duration, error)
 }
 
-func openUDPPair(response []byte) (pair, error) {
-	p := new(hearsayPair)
-	return p, p.start(openLibrary(nameHearsay, true), response)
+// pair is a caller with its receiver.
+type pair struct {
+	caller   caller
+	receiver endpoint
+	dir      string
 }
 
-func openQUICPair(response []byte) (pair, error) { return openTLSPair(nameQUIC, response) }
-func openTCPPair(response []byte) (pair, error)  { return openTLSPair(nameTCP, response) }
-
-func openTLSPair(name string, response []byte) (pair, error) {
-	dir, err := os.MkdirTemp("", "certificates")
-	if err != nil {
-		return nil, err
+func openPair(using protocol, response []byte) (p pair, err error) {
+	if p.dir, err = os.MkdirTemp("", "certificates"); err != nil {
+		return p, err
 	}
-	p, library := &hearsayPair{dir: dir}, tlsLibrary{name: name, dir: dir}
-	if err := library.issue(2); err != nil {
-		p.close()
-		return nil, err
-	}
-	return p, p.start(library, response)
-}
-
-// start starts both members, and waits until they see each other. If that fails, it closes p.
-func (p *hearsayPair) start(l library, response []byte) (err error) {
 	defer func() {
 		if err != nil {
 			p.close()
 		}
 	}()
-	receiver, err := l.start(nodeID(0), "")
-	if err != nil {
-		return err
+	if err = (tlsLibrary{dir: p.dir}).issue(2); err != nil {
+		return p, err
 	}
-	p.receiver = receiver.(*hearsayMember).node
-	caller, err := l.start(nodeID(1), receiver.address())
-	if err != nil {
-		return err
+	if p.receiver, err = using.serve(p.dir, response); err != nil {
+		return p, err
 	}
-	p.caller = caller.(*hearsayMember).node
-	joined := func() bool { return caller.seesAll(2) && receiver.seesAll(2) }
-	if await(time.Now(), callLimit, []func() bool{joined})[0] == never {
-		return errors.New("the members do not see each other")
-	}
-	return askMethod.Handle(p.receiver, func(context.Context, *wire.BytesValue) (*wire.BytesValue, error) {
-		return &wire.BytesValue{Value: response}, nil
-	})
+	p.caller, err = using.dial(p.dir, p.receiver.address)
+	return p, err
 }
 
-func (p *hearsayPair) call(ctx context.Context, request []byte) ([]byte, error) {
-	response, err := askMethod.Call(ctx, p.caller, p.receiver.ID(), &wire.BytesValue{Value: request})
+// cpu returns the CPU time of both ends.
+func (p pair) cpu() (used time.Duration, err error) {
+	if p.receiver.cpu != nil {
+		used, err = p.receiver.cpu()
+	}
+	return used + rusage.CPU(), err
+}
+
+func (p pair) close() {
+	if p.caller != nil {
+		p.caller.close()
+	}
+	if p.receiver.close != nil {
+		p.receiver.close()
+	}
+	_ = os.RemoveAll(p.dir)
+}
+
+// hearsayProtocol is a cluster of two members. Its value is nameHearsay, nameQUIC or nameTCP.
+type hearsayProtocol string
+
+func (p hearsayProtocol) library(dir string) library {
+	if p == nameHearsay {
+		key := sha256.Sum256([]byte(dir)) // any key that both ends know
+		return hearsayLibrary{key: key[:]}
+	}
+	return tlsLibrary{name: string(p), dir: dir}
+}
+
+func (p hearsayProtocol) serve(dir string, response []byte) (endpoint, error) {
+	m, err := p.library(dir).start(nodeID(0), "")
+	if err != nil {
+		return endpoint{}, err
+	}
+	node := m.(*hearsayMember).node
+	if err := askMethod.Handle(node, func(context.Context, *wire.BytesValue) (*wire.BytesValue, error) {
+		return &wire.BytesValue{Value: response}, nil
+	}); err != nil {
+		return endpoint{}, errors.Join(err, node.Close())
+	}
+	return endpoint{address: m.address(), close: func() { _ = node.Close() }}, nil
+}
+
+func (p hearsayProtocol) dial(dir, address string) (caller, error) {
+	m, err := p.library(dir).start(nodeID(1), address)
+	if err != nil {
+		return nil, err
+	}
+	c := hearsayCaller{m.(*hearsayMember).node, nodeID(0)}
+	if await(time.Now(), callLimit, []func() bool{func() bool { return m.seesAll(2) }})[0] == never {
+		c.close()
+		return nil, errors.New("the caller does not see the receiver")
+	}
+	return c, nil
+}
+
+type hearsayCaller struct {
+	node     *hearsay.Node
+	receiver string
+}
+
+func (c hearsayCaller) call(ctx context.Context, request []byte) ([]byte, error) {
+	response, err := askMethod.Call(ctx, c.node, c.receiver, &wire.BytesValue{Value: request})
 	if err != nil {
 		return nil, err
 	}
 	return response.Value, nil
 }
 
-func (p *hearsayPair) close() {
-	for _, n := range []*hearsay.Node{p.caller, p.receiver} {
-		if n != nil {
-			_ = n.Close()
-		}
-	}
-	if p.dir != "" {
-		_ = os.RemoveAll(p.dir)
-	}
-}
+func (c hearsayCaller) close() { _ = c.node.Close() }

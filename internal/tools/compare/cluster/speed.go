@@ -20,15 +20,15 @@ import (
 // speedColumn is a way to make encrypted calls.
 type speedColumn struct {
 	name, label string // for -profile, and for the table
-	open        func(response []byte) (pair, error)
+	protocol
 }
 
 // speedColumns begins with the reference of all ratios.
 var speedColumns = []speedColumn{
-	{"grpc", "gRPC, TLS", openGRPCPair},
-	{"udp", "hearsay, encrypted", openUDPPair},
-	{"quic", nameQUIC, openQUICPair},
-	{"tcp", nameTCP, openTCPPair},
+	{"grpc", "gRPC, TLS", grpcProtocol{}},
+	{"udp", "hearsay, encrypted", hearsayProtocol(nameHearsay)},
+	{"quic", nameQUIC, hearsayProtocol(nameQUIC)},
+	{"tcp", nameTCP, hearsayProtocol(nameTCP)},
 }
 
 // speedRow is a load of equal calls.
@@ -36,7 +36,7 @@ type speedRow struct {
 	name, label       string // for -profile, and for the table
 	request, response int    // bytes
 	calls, atOnce     int
-	// isRate: the result is MB per second. Otherwise it is the CPU time of the process for each call, in µs.
+	// isRate: the result is MB per second. Otherwise it is the CPU time of both ends for each call, in µs.
 	isRate bool
 }
 
@@ -62,21 +62,21 @@ const (
 type speedResults map[string]samples
 
 // compareSpeed prints the table of calls beside gRPC. If it fails or is interrupted, it prints the results so far.
-func compareSpeed(ctx context.Context, rounds int) error {
+func compareSpeed(ctx context.Context, columns []speedColumn, rounds int) error {
 	results := speedResults{}
 	var err error
 	for round := 0; round < rounds && err == nil; round++ {
 		fmt.Fprintf(os.Stderr, "beside gRPC: round %d of %d\n", round+1, rounds)
-		err = results.addRound(ctx, speedRows)
+		err = results.addRound(ctx, columns, speedRows)
 	}
 	fmt.Printf("%s\ngRPC %s, %s, GOMAXPROCS=%d\n", results.table(), grpc.Version, environment(), runtime.GOMAXPROCS(0))
 	return err
 }
 
 // addRound measures each cell once. The columns take turns, and each pair is alone in the process.
-func (s speedResults) addRound(ctx context.Context, rows []speedRow) error {
+func (s speedResults) addRound(ctx context.Context, columns []speedColumn, rows []speedRow) error {
 	for _, r := range rows {
-		for _, c := range speedColumns {
+		for _, c := range columns {
 			p, err := r.prepare(ctx, c)
 			if err != nil {
 				return err
@@ -118,8 +118,8 @@ func (s speedResults) table() string {
 }
 
 // profileSpeed repeats the measurement of one cell, such as "udp/large", and writes a CPU profile of it to a file.
-func profileSpeed(ctx context.Context, cell, file string) (err error) {
-	c, r, err := findCell(cell)
+func profileSpeed(ctx context.Context, columns []speedColumn, cell, file string) (err error) {
+	c, r, err := findCell(columns, cell)
 	if err != nil {
 		return err
 	}
@@ -149,9 +149,9 @@ func profileSpeed(ctx context.Context, cell, file string) (err error) {
 	return nil
 }
 
-func findCell(cell string) (speedColumn, speedRow, error) {
+func findCell(columns []speedColumn, cell string) (speedColumn, speedRow, error) {
 	var names []string
-	for _, c := range speedColumns {
+	for _, c := range columns {
 		for _, r := range speedRows {
 			name := c.name + "/" + r.name
 			if name == cell {
@@ -165,26 +165,33 @@ func findCell(cell string) (speedColumn, speedRow, error) {
 
 // prepare opens a pair that answers as r says, and warms it up.
 func (r speedRow) prepare(ctx context.Context, c speedColumn) (pair, error) {
-	p, err := c.open(randomBytes(r.response))
+	p, err := openPair(c, randomBytes(r.response))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", c.name, err)
+		return pair{}, fmt.Errorf("%s: %w", c.name, err)
 	}
 	runtime.GC() // of the pair before
 	if err := r.run(ctx, p, max(r.calls/warmUpShare, 1)); err != nil {
 		p.close()
-		return nil, fmt.Errorf("%s/%s: %w", c.name, r.name, err)
+		return pair{}, fmt.Errorf("%s/%s: %w", c.name, r.name, err)
 	}
 	return p, nil
 }
 
 // measure makes the calls of r, and returns its result.
 func (r speedRow) measure(ctx context.Context, p pair) (float64, error) {
-	before, begin := rusage.CPU(), time.Now()
-	err := r.run(ctx, p, r.calls)
-	if r.isRate {
-		return float64(r.calls*(r.request+r.response)) / 1e6 / time.Since(begin).Seconds(), err
+	before, err := p.cpu()
+	if err != nil {
+		return 0, err
 	}
-	return (rusage.CPU() - before).Seconds() / micro / float64(r.calls), err
+	begin := time.Now()
+	if err := r.run(ctx, p, r.calls); err != nil {
+		return 0, err
+	}
+	if r.isRate {
+		return float64(r.calls*(r.request+r.response)) / 1e6 / time.Since(begin).Seconds(), nil
+	}
+	after, err := p.cpu()
+	return (after - before).Seconds() / micro / float64(r.calls), err
 }
 
 // run makes a number of calls. The first one that fails ends the others.
@@ -211,7 +218,7 @@ func (r speedRow) run(ctx context.Context, p pair, calls int) error {
 func (r speedRow) call(ctx context.Context, p pair, request []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	response, err := p.call(ctx, request)
+	response, err := p.caller.call(ctx, request)
 	if err == nil && len(response) != r.response {
 		return fmt.Errorf("the response has %d bytes, want %d", len(response), r.response)
 	}

@@ -6,7 +6,24 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
+
+func TestMain(m *testing.M) {
+	receiveIfChild()
+	m.Run()
+}
+
+func TestCPUOfAPairIncludesTheOtherProcess(t *testing.T) {
+	var used time.Duration
+	p := pair{caller: answeringCaller{}, receiver: endpoint{cpu: func() (time.Duration, error) {
+		used += time.Hour
+		return used, nil
+	}}}
+	if got, err := (speedRow{calls: 1, atOnce: 1}).measure(t.Context(), p); err != nil || got < time.Hour.Seconds()/micro {
+		t.Errorf("measured %v µs, %v; want at least the hour of the receiver", got, err)
+	}
+}
 
 func TestRoundBesideGRPCFillsEveryCell(t *testing.T) {
 	rows := slices.Clone(speedRows)
@@ -14,13 +31,13 @@ func TestRoundBesideGRPCFillsEveryCell(t *testing.T) {
 		rows[i].calls = 2
 	}
 	results := speedResults{}
-	if err := results.addRound(t.Context(), rows); err != nil {
+	if err := results.addRound(t.Context(), slices.Concat(speedColumns, inTwoProcesses(speedColumns)), rows); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range speedColumns {
 		for _, r := range speedRows {
-			if got := results[c.name][metric(r.name)].Values; len(got) != 1 {
-				t.Errorf("%s/%s has the results %v, want one", c.name, r.name, got)
+			if got := results[c.name][metric(r.name)].Values; len(got) != 2 {
+				t.Errorf("%s/%s has the results %v, want those of one and of two processes", c.name, r.name, got)
 			}
 		}
 	}
@@ -36,29 +53,29 @@ func TestSpeedTableDividesMediansByThatOfGRPC(t *testing.T) {
 	}
 }
 
-// answeringPair answers every call in the same way.
-type answeringPair struct {
+// answeringCaller answers every call in the same way.
+type answeringCaller struct {
 	response []byte
 	err      error
 }
 
-func (p answeringPair) call(context.Context, []byte) ([]byte, error) { return p.response, p.err }
-func (answeringPair) close()                                         {}
+func (p answeringCaller) call(context.Context, []byte) ([]byte, error) { return p.response, p.err }
+func (answeringCaller) close()                                         {}
 
 func TestFailedCallIsNoResult(t *testing.T) {
 	r := speedRow{response: 2, calls: 9, atOnce: 2}
-	for _, p := range []answeringPair{{response: []byte{1}}, {response: []byte{1, 2}, err: errors.New("failed")}} {
-		if _, err := r.measure(t.Context(), p); err == nil {
+	for _, p := range []answeringCaller{{response: []byte{1}}, {response: []byte{1, 2}, err: errors.New("failed")}} {
+		if _, err := r.measure(t.Context(), pair{caller: p}); err == nil {
 			t.Errorf("the answer %+v counts", p)
 		}
 	}
 }
 
 func TestProfileFindsItsCell(t *testing.T) {
-	if c, r, err := findCell("quic/large"); err != nil || c.name != "quic" || r.name != "large" {
+	if c, r, err := findCell(speedColumns, "quic/large"); err != nil || c.name != "quic" || r.name != "large" {
 		t.Errorf("found %s/%s, %v", c.name, r.name, err)
 	}
-	if _, _, err := findCell("quic"); err == nil || !strings.Contains(err.Error(), "udp/responses") {
+	if _, _, err := findCell(speedColumns, "quic"); err == nil || !strings.Contains(err.Error(), "udp/responses") {
 		t.Errorf("the error is %v, want the names of all cells", err)
 	}
 }
