@@ -528,6 +528,9 @@ func TestManyUnreachableMembersDie(t *testing.T) {
 	const unreachableTime = 80 * time.Second // twice the worst of 200 seeds
 	c := formed(t, 704, 12, nil)
 	c.addUnreachable(50)
+	for _, n := range c.nodes {
+		c.step(n) // as after a datagram; or one node accuses before another has shown them
+	}
 	c.within(period+showTime, "all are shown", func() bool { return c.allSee(62, StatusUp) })
 	took := c.within(unreachableTime, "all are dead", func() bool { return c.allSee(12, StatusUp) })
 	t.Logf("dead after %v", took)

@@ -1,6 +1,8 @@
 package membership
 
 import (
+	"slices"
+
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
 )
@@ -61,14 +63,14 @@ func (m viewMember) withServices(list *serviceList) viewMember {
 	return m
 }
 
-// awaitsServiceList reports whether a live member has services that this node is still fetching.
+// awaitsServiceList reports whether a live member has services that this node lacks and has room for. That includes a list
+// for which it has stopped asking: the next comparison of tables asks again.
 func (s *stateRelay) awaitsServiceList() bool {
-	for key := range s.gaps.byOwner { // in any order
-		if e := s.member(key); e != nil && s.expects(e) {
-			if _, has := encodedServiceList(e); !has && s.table.HasFeature(e, records.FeatureMoreServices) {
-				return true
-			}
+	return slices.ContainsFunc(s.table.Peers(), func(e *records.Entry) bool {
+		if !e.HasStateGap() || s.hasRefused(e) {
+			return false
 		}
-	}
-	return false
+		_, has := encodedServiceList(e)
+		return !has && s.table.HasFeature(e, records.FeatureMoreServices)
+	})
 }

@@ -58,8 +58,14 @@ func TestServicesThatHaveFittedStayInTheRecord(t *testing.T) {
 
 // A seed that restarts does not join: the cluster finds it, and it does not wait for other state.
 func TestViewIsPendingUntilServiceListsHaveArrived(t *testing.T) {
+	for seed := range uint64(10) { // in some, the node stops asking for the list for a while
+		testLateServiceList(t, 5703+seed)
+	}
+}
+
+func testLateServiceList(t *testing.T, seed uint64) {
 	for name, seeds := range map[string][]netip.AddrPort{"joins": {addressOf(1)}, "is found": nil} {
-		c, services := formed(t, 5703, 3, nil), map[string]string{}
+		c, services := formed(t, seed, 3, nil), map[string]string{}
 		for i := range 100 {
 			services[fmt.Sprint("backend-", i)] = "80"
 		}

@@ -113,8 +113,13 @@ func (s *stateRelay) stateRefused(e *records.Entry, source uint64) {
 
 // expects reports whether the node is trying to get the missing state of a member.
 func (s *stateRelay) expects(e *records.Entry) bool {
+	return s.gaps.byOwner[e.Key()] != nil && !s.hasRefused(e)
+}
+
+// hasRefused reports whether the node pauses after stateRefused.
+func (s *stateRelay) hasRefused(e *records.Entry) bool {
 	gap := s.gaps.byOwner[e.Key()]
-	return gap != nil && gap.requestedAt <= s.now // a later time follows a refusal
+	return gap != nil && gap.requestedAt > s.now
 }
 
 // isCatchingUp reports whether the node has lately missed the state of many members.

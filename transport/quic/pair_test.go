@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -202,6 +203,7 @@ func TestSilentConnectedPeerDoesNotDelayOthers(t *testing.T) {
 				t.Fatal(err)
 			}
 			full = full || err != nil
+			synctest.Wait() // only the peer may fill the queue, and not a sender that has not had its turn
 			if i%100 == 0 {
 				exchange(t, a, c, i+2)
 			}
