@@ -37,7 +37,7 @@ func (c *core) noteSlow(e *records.Entry) {
 // hasMissedSuspicion reports whether a member has refuted a suspicion whose length this node cannot know, because it is
 // new, or was away too.
 func (c *core) hasMissedSuspicion(e *records.Entry) bool {
-	if e.Incarnation() == 0 {
+	if e.Incarnation() == 0 && e.OwnStatus() != StatusDead { // a member can step out before it refutes
 		return false
 	}
 	shown, isKnown := c.view.find(e.ID())

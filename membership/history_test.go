@@ -109,15 +109,20 @@ func TestPromptRefutationEarnsNoPatience(t *testing.T) {
 }
 
 func TestFewDatagramsPileUpInAPause(t *testing.T) {
-	const runs, limit = 30, 40
-	c, piled := formed(t, 5103, 16, nil), 0
-	c.run(time.Minute, nil)
-	for i := range runs {
-		n := c.nodes[i%len(c.nodes)]
-		c.pause(n, c.now.Add(3*time.Second+1))
-		c.run(3*time.Second, nil)
-		piled += len(n.inbox)
-		c.run(5*time.Second, nil)
+	// The mean of one cluster varies by 2 datagrams around 35.
+	const clusters, pauses, limit = 8, 30, 40
+	const runs = clusters * pauses
+	piled := 0
+	for seed := range uint64(clusters) {
+		c := formed(t, 5103+seed, 16, nil)
+		c.run(time.Minute, nil)
+		for i := range pauses {
+			n := c.nodes[i%len(c.nodes)]
+			c.pause(n, c.now.Add(3*time.Second+1))
+			c.run(3*time.Second, nil)
+			piled += len(n.inbox)
+			c.run(5*time.Second, nil)
+		}
 	}
 	if piled > runs*limit {
 		t.Errorf("%d datagrams in the mean, want at most %d", piled/runs, limit)
@@ -175,13 +180,15 @@ func TestPatienceOutlastsOtherFaults(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := formed(t, 5104, 5, nil)
-			witness, slow := c.nodes[0], c.nodes[1]
-			before(c, slow, c.nodes[2])
-			c.run(time.Minute, nil)
-			losses := witness.lossesOf(slow)
-			if c.stall(slow, pause); witness.lossesOf(slow) != losses {
-				t.Error("the slow member has become unavailable again")
+			for seed := range uint64(20) { // the nodes learn of the first fault in various orders
+				c := formed(t, 5104+seed, 5, nil)
+				witness, slow := c.nodes[0], c.nodes[1]
+				before(c, slow, c.nodes[2])
+				c.run(time.Minute, nil)
+				losses := witness.lossesOf(slow)
+				if c.stall(slow, pause); witness.lossesOf(slow) != losses {
+					t.Error("the slow member has become unavailable again")
+				}
 			}
 		})
 	}

@@ -140,6 +140,7 @@ func TestMemberWaitsForTheOutliversOfItsOutlivers(t *testing.T) {
 			h.leave(0, n[i-1])
 		}
 		h.Split(n[:3])
+		h.run(time.Second) // a datagram that is on its way would tell n0 of n3
 		startAll(n[:3]...)
 		h.wantNoMajority(n[:3]...)
 		if problem := n[0].Contact().Problem; !strings.Contains(problem, "have not reconnected to n2") {

@@ -40,6 +40,8 @@ func memberChanges(at int64, before, after []Member) []Change {
 	for _, m := range after {
 		old := known[m.ID]
 		switch {
+		case m.Status == hearsay.StatusUp && !old.Status.Live() && m.Generation != old.Generation:
+			add(m, m.Status.String(), "joined") // also if no frame has shown the new process as joining
 		case m.Status != old.Status:
 			add(m, m.Status.String(), statusText(old.Status, m.Status))
 		case m.Generation != old.Generation && m.Status == hearsay.StatusUp:
