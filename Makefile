@@ -38,6 +38,9 @@ share       = $$(($(1) / $(DIVISOR)))
 # Every test adds this number to its seeds.
 export TEST_SEED_SHIFT ?= 0
 
+# With fewer collections, compilers and simulations take a quarter less time. Measurements keep the default.
+test test-386 test-race test-long check modules go-get go-get-memberlist soak test-seeds mechanisms: export GOGC ?= 400
+
 # The race detector needs cgo and a C compiler.
 CC_FOUND := $(shell command -v "$$($(GO) env CC | cut -d' ' -f1)" 2>/dev/null)
 RACE     := $(if $(and $(CC_FOUND),$(filter 1,$(shell $(GO) env CGO_ENABLED))),-race)
@@ -163,7 +166,7 @@ go-get-memberlist: ## the part of go-get that fetches hearsaymemberlist, and bui
 ### Parts of test-long, check and modules
 
 test-long-mixed: ## run the long tests of concurrent packages that do without the race detector
-	@TEST_LONG=1 $(TEST) -run='$(SIMULATIONS)' $(MIXED)
+	@$(LONG) -run='$(SIMULATIONS)' $(MIXED)
 	@TEST_LONG=1 $(TEST) -run='^TestSuiteDetectsFaults$$/allocates' ./transport/transporttest
 
 required-root: ## fail if the other modules require a version of hearsay that lacks a repair, or with STRICT=1 any change

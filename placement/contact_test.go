@@ -22,7 +22,7 @@ func findingOf(n *sim.Node, kind string) string {
 	return ""
 }
 
-func TestMissingMajorityIsExplained(t *testing.T) {
+func TestSimulatedMissingMajorityIsExplained(t *testing.T) {
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		var log strings.Builder
 		h := startHolders(t, sim.Options{Nodes: 2, Seed: seed, Log: &log}, placement.Config{Shards: 4}, nil)
@@ -102,7 +102,7 @@ func TestPlacementWithoutOwnerIsExplained(t *testing.T) {
 	}
 }
 
-func TestMajorityTimeoutEndsTheWait(t *testing.T) {
+func TestSimulatedMajorityTimeoutEndsTheWait(t *testing.T) {
 	const timeout = time.Minute
 	for _, c := range []struct {
 		name                  string
@@ -148,7 +148,7 @@ func TestMajorityTimeoutEndsTheWait(t *testing.T) {
 func withStateFile(int) hearsay.Config { return hearsay.Config{StateFile: "state"} }
 
 // The rule of startHolders finds the second holder, which is the price of the setting.
-func TestMajorityTimeoutCostsTwoHoldersOnlyInALongerSplit(t *testing.T) {
+func TestSimulatedMajorityTimeoutCostsTwoHoldersOnlyInALongerSplit(t *testing.T) {
 	const timeout = 30 * time.Second
 	sim.Seeds(t, 5, func(t *testing.T, seed uint64) {
 		h := startHolders(t, sim.Options{Nodes: 5, Seed: seed}, placement.Config{Shards: 16, MajorityTimeout: timeout}, nil)
@@ -168,7 +168,7 @@ func TestMajorityTimeoutCostsTwoHoldersOnlyInALongerSplit(t *testing.T) {
 }
 
 // Three of seven members have been dead for longer than the timeout. Then the other four split, and lose the majority.
-func TestMajorityTimeoutCountsFromTheLatestDeath(t *testing.T) {
+func TestSimulatedMajorityTimeoutCountsFromTheLatestDeath(t *testing.T) {
 	sim.Seeds(t, 20, func(t *testing.T, seed uint64) {
 		h := startHolders(t, sim.Options{Nodes: 7, Seed: seed}, placement.Config{Shards: 16, MajorityTimeout: time.Minute}, nil)
 		h.run(20 * time.Second)

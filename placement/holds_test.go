@@ -121,7 +121,7 @@ const (
 )
 
 // The times of planned changes are those in docs/benchmarks/placement.md.
-func TestTimeWithoutHolder(t *testing.T) {
+func TestSimulatedTimeWithoutHolder(t *testing.T) {
 	for _, c := range []struct {
 		name           string
 		fault          func(h *holders)
@@ -375,7 +375,7 @@ func TestNewMembersWaitUntilTheyKnowAll(t *testing.T) {
 
 // In a large cluster, some members happen to probe only their own side of a split. They must learn of it from the
 // suspicions of the others.
-func TestLuckyProbesDoNotHideASplit(t *testing.T) {
+func TestSimulatedLuckyProbesDoNotHideASplit(t *testing.T) {
 	h := startHolders(t, sim.Options{Nodes: 41, Seed: testenv.Seed(1), Converged: true}, placement.Config{Shards: 4}, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
 	h.run(5 * time.Second)

@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-func TestTwoHoldersThatMeetAreAFinding(t *testing.T) {
+func TestSimulatedTwoHoldersThatMeetAreAFinding(t *testing.T) {
 	split := func(h *holders, leader *sim.Node) {
 		h.Split([]*sim.Node{leader, h.Nodes()[(leader.Index()+1)%5]})
 	}
