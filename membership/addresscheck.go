@@ -136,7 +136,7 @@ func (a *addressCheck) step() (next Instant, hasFailed bool) {
 		// There is no answer either, which proves nothing. But members must learn a new address, and
 		// if all members have the same wrong one, they answer nothing but these requests.
 		a.attempts, a.nextAt, a.beganAt = 0, a.afterPeriods(1), a.now
-		if a.reachedAt == 0 {
+		if a.reachedAt == 0 || a.hearsWithoutProbes() {
 			a.requestProbes()
 		}
 	case a.attempts < checkAttempts:
@@ -150,6 +150,12 @@ func (a *addressCheck) step() (next Instant, hasFailed bool) {
 		return a.nextAt, true
 	}
 	return a.nextAt, false
+}
+
+// hearsWithoutProbes reports whether a member's envelope has arrived long after the last probe. It may have been meant for
+// the address of a seed, while the endpoints of both nodes have ceased to work.
+func (a *addressCheck) hearsWithoutProbes() bool {
+	return a.heardAt.Sub(a.reachedAt) >= unprobedPeriods*a.cfg.ProbeInterval
 }
 
 // requestProbes asks members to probe this node. The request is that for an indirect probe of

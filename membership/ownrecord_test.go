@@ -485,6 +485,30 @@ func TestJoiningNodeLearnsThatItIsUnreached(t *testing.T) {
 	}
 }
 
+// Both hosts lose their port mappings. Only the address of the seed still works.
+func TestTwoNodesThatLoseTheirAddressesTogetherFindNewOnes(t *testing.T) {
+	c := formed(t, 4710, 2, nil)
+	for i, n := range c.nodes {
+		n.at = addressOf(900 + i)
+		c.adopt(n, n.at)
+		c.run(20*time.Second, nil)
+	}
+	for i, n := range c.nodes {
+		n.at = addressOf(i)
+	}
+	c.within(2*reconnectTime, "both are reached at their own address", func() bool {
+		found := 0
+		for _, n := range c.nodes {
+			if r := n.Reach(); r.Unreached && r.Observed.Address == n.at {
+				c.adopt(n, n.at)
+			} else if r.Reached && n.table.Self().ListensAt("", n.at) && n.View().Len() == 2 {
+				found++
+			}
+		}
+		return found == 2
+	})
+}
+
 // All nodes run in containers with one private address, and the network sees them at others. Nothing
 // arrives but what a node asks for, so it may take this for a silence before it has a doubt.
 func TestNodesWithOnePrivateAddressFindTheirOwn(t *testing.T) {
