@@ -44,6 +44,9 @@ func (s *Service) route(ctx context.Context, r *routed) *refusal {
 	// An attempt that begins shortly before the end would only leave a doubt.
 	margin := end.Sub(s.node.Now()) / 20
 	if r.isChange {
+		if s.isAbandoned(ctx) {
+			return refusalOf(refusef("the request has ended before %s could begin it", s.node.ID()))
+		}
 		r.id = s.newNumber()
 	}
 	var doubt *refusal // of the last attempt that may have made the change
@@ -67,6 +70,19 @@ func (s *Service) route(ctx context.Context, r *routed) *refusal {
 	}
 }
 
+// wakeTime is how long changes wait after a pause of this process.
+const wakeTime = 100 * time.Millisecond
+
+// isAbandoned reports whether the client of a new change has gone. One that has waited in a socket during a pause may have been
+// repeated elsewhere and overwritten since, and a server needs a moment to notice that its connection is closed.
+func (s *Service) isAbandoned(ctx context.Context) bool {
+	top, now := s.topology.Load(), s.node.Now()
+	if (top.isBeforePause(now) || now.Sub(top.awakeSince).Abs() < wakeTime) && !s.inside.IsClosed() {
+		_ = s.pause(ctx, wakeTime, nil)
+	}
+	return ctx.Err() != nil
+}
+
 // attempt gives a request to the first owner of its key, which has some time for it. With mayRelay, a read for a member to
 // which there is no link goes through a third one.
 func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration, mayRelay bool) error {
@@ -77,7 +93,7 @@ func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration,
 	if owner == s.node.ID() {
 		return s.serve(ctx, r)
 	}
-	if owner == "" || !s.onlyForwards() && !s.inside.InContact() { // after a pause of this member, the client has perhaps gone
+	if owner == "" || !s.onlyForwards() && !s.inside.InContact() {
 		return s.noContact()
 	}
 	top := s.topology.Load()

@@ -48,3 +48,26 @@ func TestMemberThatDelaysItsReturnForwards(t *testing.T) {
 		t.Error("the requests have waited for the return, or the member owns the key")
 	}
 }
+
+// A server gets a request that has waited in its socket before it notices that the client has closed the connection.
+func TestChangeThatWasAbandonedInAPauseOverwritesNothing(t *testing.T) {
+	for _, pause := range []time.Duration{2 * time.Second, 12 * time.Second, time.Minute} {
+		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 4})
+		c.run(5 * time.Second)
+		holder, paused := c.member("a", true), c.member("a", false)
+		var hasArrived bool
+		paused.Handle(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			ctx, cancel := paused.WithTimeout(context.WithoutCancel(r.Context()), wakeTime/2)
+			defer cancel()
+			hasArrived = true
+			c.services[paused.ID()].Handler(func(*http.Request) string { return "a" }, http.NotFoundHandler()).ServeHTTP(w, r.WithContext(ctx))
+		}))
+		paused.Pause(pause)
+		c.in(c.client, func() { _, _, _ = c.send(http.MethodPut, paused.ID(), "a", "old") })
+		c.must(http.MethodPut, holder, "a", "new")
+		if c.run(pause + 10*time.Second); !hasArrived {
+			t.Fatal("the request has not arrived")
+		}
+		c.expectValue(holder, "a", "new")
+	}
+}

@@ -57,6 +57,8 @@ type topology struct {
 	isStoreUsable, hasOwnPast bool
 	// isReturning: this member delays its return.
 	isReturning bool
+	// awakeSince is when the last pause of this process has ended.
+	awakeSince time.Time
 	// loading and silent have the members that starters awaits.
 	loading, silent []string
 }
@@ -101,6 +103,9 @@ func (s *Service) newTopology(last *topology) *topology {
 		*top = *last
 	}
 	top.now, top.changed = s.node.Now(), nil
+	if last != nil && last.isBeforePause(top.now) {
+		top.awakeSince = top.now
+	}
 	if s.config.keepsSets() {
 		top.followLease(s, last)
 	} else if !s.node.Observer() { // first, so that the view has what the node has learned by then
@@ -139,6 +144,11 @@ func (s *Service) newTopology(last *topology) *topology {
 		top.findGreatestFence()
 	}
 	return top
+}
+
+// isBeforePause reports whether the next topology is so late that the process cannot have run.
+func (top *topology) isBeforePause(now time.Time) bool {
+	return now.Sub(top.now) > tickInterval+time.Second
 }
 
 // followLease counts the lapses of a member without the gossip lease. They only keep it from claiming shards with stale replicas.

@@ -75,6 +75,7 @@ var suites = []suite{
 		{"quorum: charter on each side", "quorum/pace.go", "func (g *Group) mustPublishCharter(", "return !g.holdsBack()", "TestFewMembersPublishTheCharterUntilTheyAreOutOfSight"},
 	}},
 	{"membership", []mechanism{
+		{"addresses that fail together", "membership/addresscheck.go", "func (a *addressCheck) hearsWithoutProbes(", "return false", "TestTwoNodesThatLoseTheirAddressesTogetherFindNewOnes"},
 		{"strain: later helpers", "membership/strain.go", "func (p *prober) noteStrain(", "return", "TestGrowingDelayAsksNoHelpers"},
 		{"strain: late rounds", "membership/strain.go", "func (c *broadcaster) isRoundStrained(", "return false", "TestLateGossipRoundGivesWay"},
 		{"strain: surplus proof", "membership/closedport.go", "func (c *core) isSurplus(", "return false", "TestProofOfManyAccusersSpreadsOnlyInPart"},
@@ -192,6 +193,7 @@ var suites = []suite{
 		{"calls: budget of decoded requests", "internal/methods/budget.go", "func (b *budget) hasRoom(", "return true", "TestDecodedRequestsShareOneBudget"},
 	}},
 	{"placement/sharded", []mechanism{
+		{"sharded: wait after a pause", "placement/sharded/topology.go", "func (top *topology) isBeforePause(", "return false", "TestChangeThatWasAbandonedInAPauseOverwritesNothing"},
 		{"calls: one context for all keys", "internal/methods/context.go", "func (c withoutValues) Value(", "return c.Context.Value(key)", "TestSimulatedKeyedCallIsAlikeWhereverTheKeyIs"},
 	}},
 	{"internal/calls", []mechanism{
