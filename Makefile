@@ -41,6 +41,9 @@ export TEST_SEED_SHIFT ?= 0
 # With fewer collections, compilers and simulations take a quarter less time. Measurements keep the default.
 test test-386 test-race test-long check modules go-get go-get-memberlist soak test-seeds mechanisms: export GOGC ?= 400
 
+# By default, each process with the race detector sleeps for a second at its end.
+export GORACE ?= atexit_sleep_ms=0
+
 # The race detector needs cgo and a C compiler.
 CC_FOUND := $(shell command -v "$$($(GO) env CC | cut -d' ' -f1)" 2>/dev/null)
 RACE     := $(if $(and $(CC_FOUND),$(filter 1,$(shell $(GO) env CGO_ENABLED))),-race)
