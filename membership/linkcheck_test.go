@@ -66,6 +66,26 @@ func TestNobodyStepsOutForFaultsElsewhere(t *testing.T) {
 	}
 }
 
+// The node cannot tell the end of all others from the next fault of its link, but an operator can.
+func TestLastMemberReturnsWhenItsViewIsAccepted(t *testing.T) {
+	c := formed(t, 5503, 3, nil)
+	c.run(time.Minute, nil)
+	last := c.nodes[1]
+	c.splitOff([]*testNode{last})
+	c.run(20*time.Second, nil)
+	c.cut = nil
+	c.within(reconnectTime, "it is out", last.isOut)
+	c.crash(c.nodes[0])
+	c.crash(c.nodes[2])
+	c.run(time.Minute, nil)
+	if self, _ := last.View().LastGood().Get(last.cfg.ID); !last.isOut() || !self.Available() {
+		t.Errorf("want it out, and routing to itself:\n%v", last.View())
+	}
+	last.AcceptView(c.now)
+	c.step(last)
+	c.within(returnTime+pendingTime, "it is back", func() bool { return c.allSee(1, StatusUp) && last.View().Freshness == FreshnessCurrent })
+}
+
 func TestLossyMemberReturnsIfItIsNeeded(t *testing.T) {
 	c := formed(t, 5502, 5, nil)
 	for _, n := range c.nodes {

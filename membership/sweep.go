@@ -98,6 +98,7 @@ func (d *detector) probeSuccessors() {
 		if e := d.member(key); e != nil && !e.Accused() {
 			s.nextAt = max(s.nextAt, d.now.Add(d.distanceWait(e)))
 			d.probe(e)
+			d.prober.owe(e) // if it has got none
 		}
 	}
 }

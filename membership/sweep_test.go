@@ -96,3 +96,26 @@ func TestClaimOfAMemberThatWasMissingKillsNobody(t *testing.T) {
 		}
 	}
 }
+
+// In a large or young cluster, a node has not heard the members behind its successor, and probes only one such member in a period.
+func TestUnheardSuccessorIsProbedAsSoonAsAllowed(t *testing.T) {
+	for name, passOver := range map[string]func(*detectorBench){
+		"after a greeting": func(s *detectorBench) { s.prober.greetSuccessor() },
+		"after a sweep":    func(s *detectorBench) { s.detector.sweep.isWanted = true; s.detector.stepSweep() },
+	} {
+		s := newDetectorBench(t, 1)
+		for i := range 200 {
+			merge(t, s.table, fmt.Sprint("unheard", i), nil)
+		}
+		s.table.BeginDoubt()
+		successor := s.member(s.detector.unsuspectedSuccessors()[0])
+		s.prober.nextUnheardAt = s.afterPeriods(1)
+		if passOver(s); s.prober.isPending(successor) {
+			t.Errorf("%s, it is probed too early", name)
+		}
+		s.begin(s.afterPeriods(1))
+		if s.prober.probeNext(); !s.prober.isPending(successor) || len(s.prober.probes) != 1 {
+			t.Errorf("%s, the probes are %+v", name, s.prober.probes)
+		}
+	}
+}

@@ -75,6 +75,7 @@ var suites = []suite{
 		{"quorum: charter on each side", "quorum/pace.go", "func (g *Group) mustPublishCharter(", "return !g.holdsBack()", "TestFewMembersPublishTheCharterUntilTheyAreOutOfSight"},
 	}},
 	{"membership", []mechanism{
+		{"probe of an unheard successor", "membership/prober.go", "func (p *prober) owe(", "return", "TestUnheardSuccessorIsProbedAsSoonAsAllowed"},
 		{"addresses that fail together", "membership/addresscheck.go", "func (a *addressCheck) hearsWithoutProbes(", "return false", "TestTwoNodesThatLoseTheirAddressesTogetherFindNewOnes"},
 		{"strain: later helpers", "membership/strain.go", "func (p *prober) noteStrain(", "return", "TestGrowingDelayAsksNoHelpers"},
 		{"strain: late rounds", "membership/strain.go", "func (c *broadcaster) isRoundStrained(", "return false", "TestLateGossipRoundGivesWay"},
