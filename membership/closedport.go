@@ -129,13 +129,16 @@ func (c *core) provenSuspects() (proven []*records.Entry) {
 
 // sendProofs sends these accusations to an observer that has proven its address. It gets no gossip, but routes requests too.
 func (c *core) sendProofs(to destination) {
-	proven := c.provenSuspects()
-	c.postBulk(to, 0, c.cfg.AnswerDatagrams, len(proven), func(d *draft, i int) bool {
-		for _, a := range proven[i].AppendAccusations(nil) {
-			if !d.addAccusation(&a) {
-				return false
-			}
+	var proofs []hearsayv1.Accusation
+	for _, e := range c.provenSuspects() {
+		proofs = e.AppendAccusations(proofs)
+	}
+	for sent := 0; len(proofs) > 0 && sent < c.cfg.AnswerDatagrams; sent++ {
+		d := c.openAnswer(to, 0)
+		d.measure(c.budget(to))
+		for len(proofs) > 0 && d.addAccusation(&proofs[0]) {
+			proofs = proofs[1:]
 		}
-		return true
-	})
+		c.post(d)
+	}
 }

@@ -122,6 +122,29 @@ func TestObserverLearnsOfAClosedPort(t *testing.T) {
 	c.within(unreachableTime+10*pollTime, "nobody uses the member", func() bool { return c.allUse(4) })
 }
 
+func TestProofsForAnObserverFitIntoDatagrams(t *testing.T) {
+	const budget = 320
+	c := formed(t, 5406, 16, func(cfg *Config) { cfg.PauseTolerance = time.Minute })
+	c.run(time.Minute, nil)
+	c.killProcesses(c.nodes[1:5]...)
+	c.run(20*time.Second, nil)
+	n, subjects := c.nodes[0], map[uint64]bool{}
+	n.Coordinator.cfg.DatagramBudget, n.Coordinator.cfg.MaxEnvelopeBytes = budget, 1<<16
+	n.begin(c.now)
+	n.sendProofs(destination{address: addressOf(99), network: "udp"})
+	for _, out := range n.Outbound() {
+		if size := out.Envelope.Size(); size > budget {
+			t.Errorf("an envelope has %d bytes", size)
+		}
+		for _, a := range out.Envelope.Accusations {
+			subjects[a.Subject] = true
+		}
+	}
+	if len(subjects) != 4 {
+		t.Errorf("there are proofs against %d members", len(subjects))
+	}
+}
+
 func TestFirewallThatRejectsForTwoSecondsKillsNobody(t *testing.T) {
 	for _, size := range []int{2, 3, 4, 5, 16} {
 		for seed := range uint64(5) {
