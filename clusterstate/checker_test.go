@@ -338,7 +338,7 @@ func (k *checker) checkValues(p *checkedProcess, live *big.Int) error {
 		p.gone.SetBit(&p.gone, i, 1)
 		k.reach("a swept entry")
 	}
-	if p.store.counts.writes == 0 && len(p.store.ledger.Parts(p.store.ledger.ID())) > 0 {
+	if p.store.hasInherited {
 		k.reach("an inherited part")
 	}
 	return nil
