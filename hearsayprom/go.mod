@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261229102922-bef5a94bb3c5
+	github.com/hearsay-gossip/hearsay v0.0.0-20261229110620-2401abafdc51
 	github.com/prometheus/client_golang v1.25.0
 )
 

@@ -11,7 +11,7 @@ replace github.com/hearsay-gossip/hearsay => ../..
 replace hearsay.invalid/memberlist => github.com/hashicorp/memberlist v0.5.4
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261229102922-bef5a94bb3c5
+	github.com/hearsay-gossip/hearsay v0.0.0-20261229110620-2401abafdc51
 	hearsay.invalid/memberlist v0.5.4
 )
 
