@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -123,5 +124,19 @@ func TestSharedAddressInAReportExplainsTheReturnOfTheOtherMember(t *testing.T) {
 	got := Combine(f, []membership.Answer{{ID: "a", Report: Report(f, nil, math.MaxInt)}, {ID: "b", Report: report.AppendTo(nil)}}, 0).Findings
 	if len(got) != 1 || got[0].Kind != SharedAddress || fmt.Sprint(got[0].Nodes) != "[b c]" {
 		t.Errorf("got %v", got)
+	}
+}
+
+// Some probes for c arrive at b, which this node shows as dead.
+func TestSharedAddressExplainsTheSymptomsOfTheMemberThatAnswersThere(t *testing.T) {
+	shared := Address{SharedWith: "c"}.Finding("b")
+	for symptom, want := range map[string]string{
+		Suspect: "[c2]", NoAnswer: "[c2]", Returning: "[c2]", Unreachable: "[c2]", PacketLoss: "[c2]", Dead: "[c c2]", Paused: "[c c2]",
+	} {
+		got := findings{shared, {Kind: symptom, Nodes: []string{"c", "c2"}}}.tidy()
+		i := slices.IndexFunc(got, func(f Finding) bool { return f.Kind == symptom })
+		if len(got) != 2 || fmt.Sprint(got[i].Nodes) != want {
+			t.Errorf("%s: got %v, want it for %s", symptom, got, want)
+		}
 	}
 }

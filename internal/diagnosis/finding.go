@@ -146,6 +146,17 @@ var causes = map[string][]string{
 	NoAnswer:    {Suspect, Dead, Split, Unreachable, SharedAddress, Returning, Quarantine, Excluded, PacketLoss, refused},
 }
 
+// isExplainedByTwin reports whether a symptom of a member follows from the finding that another member has its address.
+// That finding does not say that the member is dead, so a death is never explained.
+func (l findings) isExplainedByTwin(kind, id string) bool {
+	if kind == Dead || kind != PacketLoss && !slices.Contains(causes[kind], SharedAddress) {
+		return false
+	}
+	return slices.ContainsFunc(l, func(f Finding) bool {
+		return f.Kind == SharedAddress && strings.HasPrefix(f.Problem, sameAddressAs(id))
+	})
+}
+
 // tidy removes the symptoms that other findings explain, joins equal findings, and sorts them.
 func (l findings) tidy() []Finding {
 	// Two members with one address get each other's datagrams, so links seem to fail on all nodes.
@@ -168,7 +179,8 @@ func (l findings) tidy() []Finding {
 				}
 				isRefused[id] = true
 			}
-			if !slices.ContainsFunc(causes[f.Kind], func(cause string) bool { return has[[2]string{cause, id}] }) {
+			isExplained := slices.ContainsFunc(causes[f.Kind], func(cause string) bool { return has[[2]string{cause, id}] })
+			if !isExplained && !l.isExplainedByTwin(f.Kind, id) {
 				text := [3]string{f.Kind, f.Problem, f.Remedy}
 				nodes[text] = append(nodes[text], id)
 			}
