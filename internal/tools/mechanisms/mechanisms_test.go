@@ -1,12 +1,15 @@
 package main
 
 import (
-	"go/parser"
-	"go/token"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 const root = "../../.."
@@ -30,14 +33,15 @@ func testsOf(t *testing.T, folder string) string {
 }
 
 func TestEverySwitchMatchesItsSource(t *testing.T) {
+	isTaken := make(map[string]bool)
 	for _, s := range suites {
 		tests := testsOf(t, s.folder)
 		for _, m := range s.mechanisms {
-			source, err := m.switchedOff(root)
-			if err == nil {
-				_, err = parser.ParseFile(token.NewFileSet(), m.file, source, parser.SkipObjectResolution)
+			if isTaken[m.name] {
+				t.Errorf("two mechanisms are named %q, and so share a switch", m.name)
 			}
-			if err != nil {
+			isTaken[m.name] = true
+			if err := make(sources).add(root, m); err != nil {
 				t.Errorf("%s: %v", m.name, err)
 			}
 			if m.test != "" && !strings.Contains(tests, "\nfunc "+m.test+"(") {
@@ -57,5 +61,41 @@ func TestOnlyTestsThatFailOrHangAreFindings(t *testing.T) {
 		if got := findingIn([]byte(out)); got != want {
 			t.Errorf("%q: got %#v, want %#v", out, got, want)
 		}
+	}
+}
+
+func TestEachSwitchActsAlone(t *testing.T) {
+	testenv.Long(t)
+	module := t.TempDir()
+	for name, content := range map[string]string{
+		"go.mod": "module sum\n",
+		"sum.go": "package sum\n\nfunc sum(a, b, c int) int { return a + b + c }\n",
+		"sum_test.go": `package sum
+import "testing"
+func TestA(t *testing.T) { if sum(1, 0, 0) != 1 { t.Fail() } }
+func TestB(t *testing.T) { if sum(0, 1, 0) != 1 { t.Fail() } }
+`,
+		"broken/broken_test.go": `package broken
+import "testing"
+func TestBroken(t *testing.T) { t.Fail() }
+`,
+	} {
+		path := filepath.Join(module, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var out strings.Builder
+	err := check(&out, module, []suite{
+		{".", []mechanism{
+			{"a", "sum.go", "func sum(", "a = 0", "TestA"},
+			{"b", "sum.go", "func sum(", "b = 0", "TestA"},
+			{"c", "sum.go", "func sum(", "c = 0", ""},
+		}},
+		{"broken", []mechanism{{"d", "sum.go", "func sum(", "return 0", ""}}},
+	}, func(mechanism) bool { return true })
+	want := regexp.MustCompile(`^a +\.: TestA .*\nb +\.: TestB .*\nc +ERROR: NO TEST FAILS.*\nd +ERROR: TestBroken .* also fails.*\n$`)
+	if !want.MatchString(out.String()) || !strings.HasSuffix(fmt.Sprint(err), `["c" "d"]`) {
+		t.Errorf("got %v, and:\n%s", err, &out)
 	}
 }

@@ -3,9 +3,10 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"time"
 )
 
 // timeout only ends tests that hang. It is many times what the tests of any package need.
@@ -31,50 +32,68 @@ type selection struct {
 	withLong bool
 }
 
-// findTest returns a test of a package that passes only with the mechanism. It tries the cheap ones first.
-func (m *mechanism) findTest(folder string) (finding, error) {
-	temporary, err := os.MkdirTemp("", "mechanisms")
-	if err != nil {
-		return finding{}, err
+// program is the compiled tests of a package, with a switch for each mechanism.
+type program struct {
+	folder, file string
+	// hasPassed holds the tests that have passed with all mechanisms.
+	hasPassed map[string]bool
+}
+
+// compile compiles the tests of a package into a file beside the overlay, in place of the previous ones.
+func compile(folder, overlay string) (*program, error) {
+	file := filepath.Join(filepath.Dir(overlay), "package.test")
+	command := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay="+overlay, "-o="+file)
+	command.Dir = folder // it may be another module
+	if out, err := command.CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("the tests of %s do not compile with the switches: %w\n%s", folder, err, out)
 	}
-	defer os.RemoveAll(temporary)
-	overlay, err := m.writeOverlay(temporary)
-	if err != nil {
-		return finding{}, err
-	}
+	return &program{folder, file, make(map[string]bool)}, nil
+}
+
+// findTest returns a test that passes only with the mechanism. It tries the cheap ones first.
+func (p *program) findTest(m mechanism) (finding, error) {
 	selections := []selection{{m.test, true}, {"", false}, {"", true}}
 	if m.test == "" {
 		selections = selections[1:]
 	}
 	for _, s := range selections {
-		found, err := s.run(folder, "-overlay="+overlay)
+		found, err := p.run(s, m.name)
 		if err != nil {
 			return finding{}, err
 		}
-		if found.test == "" {
-			continue
+		if found.test != "" {
+			return found, p.control(found.test)
 		}
-		control, err := selection{found.test, true}.run(folder)
-		if control.test != "" {
-			err = fmt.Errorf("%s of %s also fails with the mechanism: repair that first", control.test, folder)
-		}
-		return found, err
 	}
-	return finding{}, errors.New("NO TEST FAILS in " + folder)
+	return finding{}, errors.New("NO TEST FAILS in " + p.folder)
 }
 
-// run runs the selected tests of a package, up to the first that fails.
-func (s selection) run(folder string, flags ...string) (finding, error) {
-	command := exec.Command("go", "test", ".", "-vet=off", "-failfast", "-timeout="+timeout)
-	command.Dir = folder // it may be another module
-	command.Args = append(command.Args, flags...)
-	if s.test != "" {
-		command.Args = append(command.Args, "-run=^"+s.test+"$")
+// control returns an error unless a test passes with all mechanisms.
+func (p *program) control(test string) error {
+	if p.hasPassed[test] {
+		return nil
 	}
-	command.Env = append(os.Environ(), "TEST_LONG=0", "RAPID_NOFAILFILE=1") // a failed property leaves no file
+	found, err := p.run(selection{test, true}, "")
+	if found.test != "" {
+		err = fmt.Errorf("%s of %s also fails with the mechanism: repair that first", test, p.folder)
+	}
+	p.hasPassed[test] = err == nil
+	return err
+}
+
+// run runs the selected tests without the mechanism named off, up to the first that fails.
+func (p *program) run(s selection, off string) (finding, error) {
+	command := exec.Command(p.file, "-test.failfast", "-test.timeout="+timeout)
+	command.Dir = p.folder
+	if s.test != "" {
+		command.Args = append(command.Args, "-test.run=^"+s.test+"$")
+	}
+	// With RAPID_NOFAILFILE, a failed property leaves no file.
+	command.Env = append(command.Environ(), switchVariable+"="+off, "TEST_LONG=0", "RAPID_NOFAILFILE=1")
 	if s.withLong {
 		command.Env = append(command.Env, "TEST_LONG=1")
 	}
+	command.WaitDelay = time.Second // a failed test may leave a process that holds its output open
 	out, err := command.CombinedOutput()
 	if err == nil {
 		return finding{}, nil
@@ -82,7 +101,7 @@ func (s selection) run(folder string, flags ...string) (finding, error) {
 	if found := findingIn(out); found.test != "" {
 		return found, nil
 	}
-	return finding{}, fmt.Errorf("go test: %w\n%s", err, out)
+	return finding{}, fmt.Errorf("the tests of %s: %w\n%s", p.folder, err, out)
 }
 
 var (
@@ -90,7 +109,7 @@ var (
 	hung   = regexp.MustCompile(`(?m)^panic: test timed out .*\s+running tests:\s+(\w+)`)
 )
 
-// findingIn returns the test that the output of go test blames. After an error of the build there is none.
+// findingIn returns the test that the output of go test blames. After a crash there may be none.
 func findingIn(out []byte) finding {
 	if match := failed.FindSubmatch(out); match != nil {
 		return finding{test: string(match[1])}
