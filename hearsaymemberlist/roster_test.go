@@ -56,6 +56,38 @@ func TestJoinReturnsAfterMembersAndThenState(t *testing.T) {
 	})
 }
 
+// serf answers the state with a broadcast about itself. If that reaches members before the node does, serf can show the node
+// as leaving for ever.
+func TestStateOfAJoinFollowsTheMembersThatOnlyHearsayHas(t *testing.T) {
+	for seed, mode := range []Mode{Alone, Both} {
+		t.Run("seed "+string(mode), func(t *testing.T) {
+			simulate(t, func(c *cluster) {
+				all := c.form(Alone, Both, Alone, Alone)
+				p := c.create("n5", 5, Both)
+				c.join(p, all[seed])
+				events := slices.DeleteFunc(p.lines("event: "), func(line string) bool { return strings.Contains(line, "ping") })
+				if slices.Index(events, "event: state of a join\n") != 5 {
+					c.Errorf("got %q, want five joins and then the state", events)
+				}
+			})
+		})
+	}
+}
+
+func TestJoinInTheModeBothDoesNotWaitForEachAddressIfNoPacketPasses(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		var addresses []string
+		for _, seed := range c.form(times(6, Both)...) {
+			addresses = append(addresses, addressAt(seed.host))
+		}
+		p, began := c.create("n7", 7, Both), time.Now()
+		c.setLoss(func(_, to string, packet []byte) bool { return packet != nil && to == addressAt(p.host) })
+		if n, err := p.Join(addresses); n != len(addresses) || err != nil || time.Since(began) > 2*time.Second {
+			c.Errorf("got %d, %v after %v", n, err, time.Since(began))
+		}
+	})
+}
+
 func TestJoinOfAnAddressWithoutANodeFailsAtOnce(t *testing.T) {
 	inModes(t, func(c *cluster, mode Mode) {
 		seed, p, began := c.create("n1", 1, mode), c.create("n2", 2, mode), time.Now()

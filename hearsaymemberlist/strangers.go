@@ -15,11 +15,12 @@ type strangers struct {
 	addresses map[string]netip.AddrPort // by ID
 	joins     int                       // the calls of Join that run
 	namedBy   map[string]*exchange      // by ID, while a Join runs
+	hasMet    bool                      // the meeting of an exchange is over, while a Join runs
 	failed    int                       // the exchanges whose meeting has failed, since the start
 }
 
 // exchange is the part of a Join with one address. Each can lead to another cluster, and so needs its own meeting.
-type exchange struct{ hasFailed bool }
+type exchange struct{ isMet, hasFailed bool }
 
 // meeting is a Join of hearsay with some strangers of one cluster.
 type meeting struct {
@@ -55,6 +56,7 @@ func (s *strangers) endJoin() {
 	s.joins--
 	if s.joins == 0 {
 		clear(s.namedBy)
+		s.hasMet = false
 	}
 }
 
@@ -63,6 +65,13 @@ func (s *strangers) isJoining() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.joins > 0
+}
+
+// awaitsFirstMeeting reports whether a call of Join runs that has had no meeting yet.
+func (s *strangers) awaitsFirstMeeting() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.joins > 0 && !s.hasMet
 }
 
 // noteExchange notes the nodes that the other side of a Join has named.
@@ -89,7 +98,7 @@ func (s *strangers) plan(view *hearsay.View, isDue bool) map[*exchange]*meeting 
 		named := s.namedBy[id]
 		planned := meetings[named]
 		// The other node of a Join can be in the view before its state and its members are.
-		mayBeIncomplete := isJoining && planned == nil
+		mayBeIncomplete := isJoining && planned == nil && (named == nil || !named.isMet)
 		switch {
 		case isPresent(known) && !mayBeIncomplete:
 			delete(s.addresses, id)
@@ -114,6 +123,10 @@ func (s *strangers) remove(held *meeting) {
 	defer s.mu.Unlock()
 	for id := range held.addresses {
 		delete(s.addresses, id)
+	}
+	if held.exchange != nil {
+		held.exchange.isMet = true
+		s.hasMet = s.joins > 0
 	}
 }
 

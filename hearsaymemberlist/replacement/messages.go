@@ -39,7 +39,8 @@ func (h hooks) MergeRemoteState(state []byte, isJoin bool) {
 	if h.m.running.Err() != nil {
 		return
 	}
-	if isJoin && h.m.mode() == Alone {
+	// Only hearsay has the members in the mode Alone. In the mode Both, one meeting must do: each can take until its timeout.
+	if isJoin && (h.m.mode() == Alone || h.m.strangers.awaitsFirstMeeting()) {
 		if h.m.strangers.isJoining() {
 			release := h.m.holdMessages(time.Second)
 			defer release()

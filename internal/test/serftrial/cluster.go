@@ -154,7 +154,7 @@ func (c *Cluster) checkMember(p *Process) error {
 		return err
 	}
 	if int(alive.Number) != len(c.Members) {
-		return fmt.Errorf("%v shows %d of %d members as alive", p, alive.Number, len(c.Members))
+		return fmt.Errorf("%v shows %d of %d members as alive%s", p, alive.Number, len(c.Members), alive.Member)
 	}
 	count := map[Mode]int{}
 	for _, other := range c.Members {

@@ -641,6 +641,8 @@ var suites = []suite{
 		{"bridge: messages after the state of a join", "hearsaymemberlist/messages.go", "func (m *Memberlist) holdMessages(", "limit = 0", "TestNoMessageOvertakesTheStateOfAJoin"},
 		{"bridge: a queue for each address", "hearsaymemberlist/port.go", "func (p *port) send(", "defer func() { for p.open.Err() == nil { p.mu.Lock(); n := len(p.waiting); p.mu.Unlock(); if n == 0 { return }; time.Sleep(time.Millisecond) } }()", "TestTransportThatBlocksForADeadHostDelaysNoOtherMember"},
 		{"bridge: versions", "hearsaymemberlist/admission.go", "func checkVersions(", "return nil", "TestContractDelegateVersions"},
+		{"bridge: members before the state in the mode Both", "hearsaymemberlist/strangers.go", "func (s *strangers) awaitsFirstMeeting(", "return false", "TestStateOfAJoinFollowsTheMembersThatOnlyHearsayHas"},
+		{"bridge: one early meeting", "hearsaymemberlist/strangers.go", "func (s *strangers) awaitsFirstMeeting(", "return s.isJoining()", "TestJoinInTheModeBothDoesNotWaitForEachAddressIfNoPacketPasses"},
 		{"bridge: hails", "hearsaymemberlist/admission.go", "func (m *Memberlist) acceptsHailOf(", "return true", "TestContractAloneUntilJoin"},
 		{"bridge: introductions", "hearsaymemberlist/admission.go", "func (m *Memberlist) needsIntroduction(", "return false", "TestContractReusedAddressMergesNoClusters"},
 		{"bridge: news only by a Join", "hearsaymemberlist/addressbook.go", "func (b *addressBook) isInvited(", "return true", "TestContractReusedAddressMergesNoClusters"},

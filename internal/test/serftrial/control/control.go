@@ -10,7 +10,7 @@ const (
 	SetTag     Verb = "tag"     // sets the tag "value" to the argument
 	Chatter    Verb = "chatter" // sends two user events a second from now on
 	Flush      Verb = "flush"   // only writes the reports that wait in the buffer
-	CountAlive Verb = "alive"   // answers with the number of members that serf shows as alive
+	CountAlive Verb = "alive"   // answers with the number of members that serf shows as alive, and describes the others in Member
 	CPU        Verb = "cpu"     // answers with the CPU time of the process, in nanoseconds
 	Heap       Verb = "heap"    // collects garbage, and answers with the bytes of the heap
 	InstallKey Verb = "install" // installs the key in the argument on all members

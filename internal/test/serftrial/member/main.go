@@ -98,6 +98,8 @@ func (m *member) obey(command control.Command, result *control.Report) (err erro
 		for _, other := range m.serf.Members() {
 			if other.Status == serf.StatusAlive {
 				result.Number++
+			} else {
+				result.Member += fmt.Sprintf("; %s is %v", other.Name, other.Status)
 			}
 		}
 	case control.CPU:
