@@ -232,6 +232,7 @@ func TestSimulatedSenderComesAndGoesDuringAPause(t *testing.T) {
 	w := newWorld(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Config: func(int) hearsay.Config {
 		return hearsay.Config{ProbeInterval: 5 * time.Second}
 	}})
+	w.run(time.Minute)                 // or the notice of its join would come after the pause
 	w.Node("n2").CutOff(2 * time.Hour) // or its socket would keep the gossip
 	w.Node("n2").Pause(2 * time.Hour)
 	w.run(5 * time.Minute)

@@ -18,6 +18,7 @@ import (
 
 // keyHolders is an agent b beside a Go member a, with a key that b holds.
 type keyHolders struct {
+	node   *gossip.Node
 	agent  agentUnderTest
 	args   []string
 	client *admin.Client
@@ -33,7 +34,7 @@ func startKeyHolders(t *testing.T, h host, args ...string) *keyHolders {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = node.Close() })
-	k := &keyHolders{}
+	k := &keyHolders{node: node}
 	if k.shards, err = placement.Start(node, placement.Config{Name: "jobs", Shards: 16, Copies: 2, Filter: placement.Role("worker")}); err != nil {
 		t.Fatal(err)
 	}
@@ -86,6 +87,24 @@ func TestAgentHoldsKeysBesideAGoMember(t *testing.T) {
 		}
 		if _, err := k.client.Owners(t.Context(), "job", nil); err == nil || !strings.Contains(err.Error(), `knows ["jobs"]`) {
 			t.Errorf("for another placement: %v", err)
+		}
+	})
+}
+
+// Members of release 0.3 take the shards of a process as soon as they see the next one.
+func TestRestartedAgentJoinsOnlyAfterItsAnswers(t *testing.T) {
+	runInBubble(t, "kill", func(t *testing.T, h host) {
+		k := startKeyHolders(t, h)
+		before, _ := k.node.View().Get("b")
+		asked, o := time.Now(), k.ask(t)
+		k.agent.kill(t)
+		h.begin(t, agentArgs(t, "b", k.agent.address, k.args)...)
+		testenv.Eventually(t, "the new process", func() bool {
+			m, _ := k.node.View().Get("b")
+			return m.Generation > before.Generation
+		})
+		if seen := time.Since(asked); !o.Holds || seen.Seconds() < o.ValidSeconds {
+			t.Errorf("a sees the new process %v after the answer %+v", seen, o)
 		}
 	})
 }

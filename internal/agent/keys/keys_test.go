@@ -124,6 +124,20 @@ func setHealth(n *sim.Node, health hearsay.Health) {
 	}
 }
 
+func TestAnswersOfACrashedAgentRunOutWithinTheStartDelay(t *testing.T) {
+	s := startServices(t, 3, testenv.Seed(1))
+	n := s.Node("n2")
+	isValid := func(b belief) bool { return b.node == n && b.until > s.Now() }
+	n.Crash()
+	if !slices.ContainsFunc(s.beliefs[:], isValid) {
+		t.Fatalf("%v holds no shard", n)
+	}
+	s.run(keys.StartDelay(time.Second))
+	if shard := slices.IndexFunc(s.beliefs[:], isValid); shard >= 0 {
+		t.Errorf("the answer for shard %d is valid for another %v", shard, s.beliefs[shard].until-s.Now())
+	}
+}
+
 // In each case, the shards of an agent move as fast as they can.
 func TestAnswersOutlastWhatTheAgentDoes(t *testing.T) {
 	for name, event := range map[string]func(*services, *sim.Node){

@@ -179,15 +179,22 @@ func TestSimulatedMemberEndsItsDelayWhenItIsNeeded(t *testing.T) {
 				r := newRestartTrial(t, sim.Options{Nodes: 3, SeedNodes: 2, Seed: seed}, false)
 				r.Always("one holder", r.holders.Check)
 				flapping := r.others[0]
-				for range 4 { // the last delay is four minutes
-					succeed(t, r.Run(40*time.Second))
+				isOut := func() bool {
+					self, _ := flapping.View().Get(flapping.ID())
+					return self.Returning
+				}
+				succeed(t, r.Run(40*time.Second))
+				for range 4 { // the last delay is two minutes, and so outlasts the test
+					succeed(t, r.Run(10*time.Second))
+					succeed(t, r.Until(func() bool { return !isOut() }, 3*time.Minute))
+					succeed(t, r.Run(10*time.Second))
 					r.Split(r.others)
 					succeed(t, r.Run(12*time.Second))
 					r.Heal()
 				}
-				succeed(t, r.Run(time.Minute))
-				if self, _ := flapping.View().Get(flapping.ID()); !self.Returning {
-					t.Fatalf("the member is not needed, but is %v", self.Status)
+				succeed(t, r.Run(40*time.Second))
+				if !isOut() {
+					t.Fatal("the member is not needed, but has returned")
 				}
 				change(r.seeds[0], r.seeds[1])
 				succeed(t, r.Until(func() bool { return flapping.Contact().Majority }, time.Minute))

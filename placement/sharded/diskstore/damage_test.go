@@ -96,8 +96,14 @@ func TestDamagedStructureIsAnError(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := copyOf(t, original)
-			edit(t, dir, treeName, func(b []byte) []byte { damage(b); return b })
+			var before []byte
+			edit(t, dir, treeName, func(b []byte) []byte { damage(b); before = b; return b })
 			requireText(t, openAndRead(t, dir, values), "is damaged")
+			after, err := os.ReadFile(filepath.Join(dir, treeName))
+			must(t, err)
+			if size := os.Getpagesize(); !bytes.Equal(page(before, root)[:size], page(after, root)[:size]) {
+				t.Error("the store has overwritten the root of its notes")
+			}
 		})
 	}
 }
