@@ -2,6 +2,7 @@ package membership
 
 import (
 	"maps"
+	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
@@ -23,6 +24,8 @@ type linkCheck struct {
 	nextAt Instant
 	// endedAt is the end of the last test.
 	endedAt Instant
+	// rest is the number of periods that the last false alarm has made the next test wait, or 0.
+	rest int
 	// total is a sample of some periods, and recent has the rounds of this period.
 	total, recent   suspicion.LinkSample
 	periods, rounds int
@@ -63,8 +66,10 @@ const (
 	// restoredReplies from the last replier show that a link is back.
 	restoredReplies = 3
 	// After a test that has found no fault, the next one waits for restPeriods, or longer if the whole network loses packets.
+	// Lasting loss raises one false alarm after the other, so each doubles the wait, up to maxRestPeriods.
 	restPeriods        = 5
 	networkRestPeriods = 60
+	maxRestPeriods     = 120
 	// lateReplies after lateReplyPeriods show that packets are delayed rather than lost. A single one does not: on a lossy link,
 	// QUIC holds datagrams back until an acknowledgement or a handshake gets through.
 	lateReplies      = 4
@@ -116,6 +121,9 @@ func (t *linkCheck) beginIfDue() {
 		t.state = linkDoubtful
 	default:
 		return
+	}
+	if t.nextAt < t.afterPeriods(-maxRestPeriods) {
+		t.rest = 0
 	}
 	t.nextAt, t.requests = t.now, make(map[uint32]linkRequest)
 }
@@ -208,8 +216,10 @@ func (t *linkCheck) decide() {
 	isComplete := t.periods >= suspicion.MinTestPeriods
 	switch {
 	case t.total.BlamesNetwork():
-		t.end(t.afterPeriods(networkRestPeriods))
-	case t.soundPeriods > 0, isComplete && t.total.IsPassable(), t.isolation.isOn, t.rounds == suspicion.MaxTestPeriods*roundsPerPeriod:
+		t.endFalseAlarm(networkRestPeriods)
+	case t.soundPeriods > 0, isComplete && t.total.IsPassable():
+		t.endFalseAlarm(restPeriods)
+	case t.isolation.isOn, t.rounds == suspicion.MaxTestPeriods*roundsPerPeriod:
 		t.end(t.afterPeriods(restPeriods))
 	case isComplete && t.total.IsLossy():
 		t.beginSample()
@@ -219,6 +229,12 @@ func (t *linkCheck) decide() {
 	default:
 		t.state = linkDoubtful
 	}
+}
+
+// endFalseAlarm ends a test that has found no fault of the own link. The next one waits for at least some periods.
+func (t *linkCheck) endFalseAlarm(periods int) {
+	t.rest = min(max(2*t.rest, periods), maxRestPeriods)
+	t.end(t.afterPeriods(time.Duration(t.rest)))
 }
 
 // review ends the test of a lossy link soon if it is sound again, and later if it is only better.
@@ -240,5 +256,5 @@ func (t *linkCheck) beginSample() {
 // end ends the test. The next one needs new losses, and begins at a time at the earliest.
 func (t *linkCheck) end(restUntil Instant) {
 	t.log.takeAlarm()
-	*t = linkCheck{base: t.base, log: t.log, nextAt: restUntil, endedAt: t.now}
+	*t = linkCheck{base: t.base, log: t.log, nextAt: restUntil, endedAt: t.now, rest: t.rest}
 }

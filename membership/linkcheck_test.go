@@ -67,6 +67,25 @@ func TestNobodyStepsOutForFaultsElsewhere(t *testing.T) {
 }
 
 // The node cannot tell the end of all others from the next fault of its link, but an operator can.
+func TestLastingLossEverywhereCausesFewTestsOfLinks(t *testing.T) {
+	const size, rests = 12, 5
+	c := formed(t, 5502, size, nil)
+	c.loss = 0.2
+	c.run(5*time.Minute, nil)
+	began, ends := c.now, map[Instant]bool{}
+	c.run(rests*maxRestPeriods*period, func() bool {
+		for _, n := range c.nodes {
+			if n.link.endedAt > began {
+				ends[n.link.endedAt] = true
+			}
+		}
+		return false
+	})
+	if len(ends) < size || len(ends) > size*(rests+1) {
+		t.Errorf("%d members have tested their links %d times in %v", size, len(ends), c.now.Sub(began))
+	}
+}
+
 func TestLastMemberReturnsWhenItsViewIsAccepted(t *testing.T) {
 	c := formed(t, 5503, 3, nil)
 	c.run(time.Minute, nil)
