@@ -101,6 +101,18 @@ func TestReapedMemberDoesNotReappearAfterRestarts(t *testing.T) {
 	run(t, c, time.Minute)
 }
 
+// The first deaths look like crashes, and are older than ReapAfter before the rest learns that it is the smaller side.
+func TestSmallerSideOfAGrowingPartitionReapsNobody(t *testing.T) {
+	c := startReaping(t, 12, time.Second)
+	rest, lost := c.Nodes()[:4], c.Nodes()[4:]
+	for _, n := range lost {
+		n.CutOff(time.Hour)
+		run(t, c, 3*time.Second)
+	}
+	run(t, c, 5*time.Minute)
+	expectGone(t, len(lost), rest...)
+}
+
 // The partitions outlast the time for which deaths count, and the retention of removed members.
 func TestOnlyTheLargerSideOfAPartitionReaps(t *testing.T) {
 	for _, sizes := range [][2]int{{1, 1}, {2, 1}, {3, 2}, {6, 6}} {
