@@ -39,7 +39,7 @@ share       = $$(($(1) / $(DIVISOR)))
 export TEST_SEED_SHIFT ?= 0
 
 # With fewer collections, compilers and simulations take a quarter less time. Measurements keep the default.
-test test-386 test-race test-long check modules go-get go-get-memberlist soak test-seeds mechanisms: export GOGC ?= 400
+test test-386 test-race test-long check modules memberlist-module other-modules go-get go-get-memberlist soak test-seeds mechanisms: export GOGC ?= 400
 
 # By default, each process with the race detector sleeps for a second at its end.
 export GORACE ?= atexit_sleep_ms=0
@@ -75,7 +75,7 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: test-386 machines-test cross-modules required-root raise-root soak-report test-long-mixed holders-small holders-large compare-codecs run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test openapi-client protoactor-upstream deploy-check rollout-test package-test go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-topics compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet compare-fairness compare-networks large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
+.PHONY: memberlist-module memberlist-users other-modules test-386 machines-test cross-modules required-root raise-root soak-report test-long-mixed holders-small holders-large compare-codecs run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test openapi-client protoactor-upstream deploy-check rollout-test package-test go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-topics compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet compare-fairness compare-networks large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z0-9-]+:.*\#\# / { \
@@ -132,9 +132,7 @@ cross-modules: ## type-check all modules that users fetch for 386 and arm
 net-test: ## test clusters of processes in network namespaces; needs Linux and root
 	@GO=$(GO) .ci/net-test
 
-modules: otel grpc prom protoactor memberlist ## vet, lint and test the other modules: those that users fetch, those that test hearsaymemberlist, and examples
-	@$(MODULE) examples/tutorial
-	@$(MODULE) examples/state
+modules: memberlist-module other-modules ## vet, lint and test the other modules: those that users fetch, those that test hearsaymemberlist, and examples
 
 compat: ## check names and files of the released versions, upgrade and downgrade clusters under load, and test their examples
 	@GO=$(GO) RELEASED="$(RELEASED)" .ci/compat
@@ -209,8 +207,16 @@ prom: ## check the module hearsayprom
 protoactor: ## check the module with the provider for protoactor-go
 	@$(MODULE) protoactor
 
-memberlist: ## check the module hearsaymemberlist, its variant, and the modules that test them
+other-modules: otel grpc prom protoactor memberlist-users ## the part of modules without hearsaymemberlist itself
+	@$(MODULE) examples/tutorial
+	@$(MODULE) examples/state
+
+memberlist: memberlist-module memberlist-users ## check the module hearsaymemberlist, its variant, and the modules that test them
+
+memberlist-module: ## the part of memberlist with hearsaymemberlist itself
 	@$(MODULE) hearsaymemberlist $(RACE)
+
+memberlist-users: ## the rest of memberlist
 	@$(MODULE) hearsaymemberlist/replacement
 	@for suite in serf alertmanager dskit; do $(MODULE) internal/test/memberlistsuites/$$suite || exit; done
 	@$(MODULE) internal/test/serftrial
@@ -326,7 +332,7 @@ quic-peers: ## measure memory, goroutines and CPU of PEERS (1,000) idle QUIC con
 largest: ## measure the time and the memory for the largest files and messages that a node accepts
 	TEST_LONG=1 $(GO) test -count=1 -v -run='^TestLargestInputs$$' ./internal/test/largest
 
-sim-report: ## write docs/benchmarks/simulations.md; runs the simulations without a result in .sim-rows, 35 minutes for all
+sim-report: ## write docs/benchmarks/simulations.md; runs the simulations without a result in .sim-rows, an hour for all
 	$(GO) run ./cmd/hearsay sim -rows .sim-rows -report docs/benchmarks/simulations.md -parallel 1
 
 ### Comparisons
