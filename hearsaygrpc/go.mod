@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261229110620-2401abafdc51
+	github.com/hearsay-gossip/hearsay v0.0.0-20261229183957-af8ef2761c61
 	google.golang.org/grpc v1.86.0
 )
 
