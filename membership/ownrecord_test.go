@@ -210,6 +210,33 @@ func TestReturningMemberKnowsThatItWasDead(t *testing.T) {
 	}
 }
 
+// The verdict can come from a member that has heard nothing during the outage, such as one with the same fault.
+func TestOneWayOutageCountsWhoeverBringsTheVerdict(t *testing.T) {
+	c := formed(t, 12, 8, nil)
+	member, teller := c.nodes[5], c.nodes[0]
+	c.cut = func(from, to netip.AddrPort) bool { return to == member.at || from == member.at && to == teller.at }
+	c.run(20*time.Second, nil)
+
+	c.cut = func(from, to netip.AddrPort) bool { return to == member.at && from != teller.at }
+	teller.begin(c.now)
+	teller.updates.greet(teller.table.Lookup(member.key))
+	c.step(teller)
+	c.within(period, "all have the refutation", func() bool {
+		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return !n.table.Lookup(member.key).Live() })
+	})
+	c.run(period/20, nil) // for datagrams on their way
+	c.cut = nil
+
+	c.run(firstPenalty-period, nil)
+	if !c.everywhere(member.cfg.ID, StatusDead) {
+		t.Fatal("the member has returned early")
+	}
+	c.within(period+nextProbeTime+returnTime, "the member is back", func() bool { return c.allSee(8, StatusUp) })
+	if delays := eventsOf[ReturnDelayed](member); len(delays) != 1 {
+		t.Errorf("%d events ReturnDelayed, want 1", len(delays))
+	}
+}
+
 // An attacker or a member with bad links can declare a healthy member dead. The member has
 // noticed no silence, and returns at once.
 func TestWrongVerdictDelaysNoReturn(t *testing.T) {

@@ -23,6 +23,8 @@ type silences struct {
 	last silence
 	// crossedAt is a time in the latest silence at which the link worked in one direction.
 	crossedAt Instant
+	// takenAt is the end of the last silence that takeOneWay has judged.
+	takenAt Instant
 }
 
 // silence is the zero value if there was none.
@@ -88,9 +90,9 @@ func (k *silences) takeOneWay(now Instant) bool {
 	s := k.last
 	hasJustEnded := now.Sub(s.endedAt) < (suspicion.SoundPeriods-1)*k.period && !s.isPause
 	wasCrossed := k.crossedAt > s.beganAt() && s.endedAt.Sub(k.crossedAt) >= pendingPeriods*k.period
-	if !hasJustEnded || !wasCrossed {
+	if !hasJustEnded || !wasCrossed || k.takenAt == s.endedAt {
 		return false
 	}
-	k.crossedAt = 0
+	k.crossedAt, k.takenAt = 0, s.endedAt
 	return s.length >= suspicion.MinOneWayOutage*k.period && s.length < suspicion.MaxOneWayOutage*k.period
 }

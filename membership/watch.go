@@ -18,6 +18,8 @@ type watchState struct {
 	routedUntil Instant
 	// heardDeadAt is when the first envelope of the member arrived after its death, or 0.
 	heardDeadAt Instant
+	// Until deafUntil, a member that has refuted is still told that it was heard. The sender of its verdict may not know that.
+	deafUntil Instant
 	// Until suspectUntil, users see a suspect although it has refuted. On a bad link, the next
 	// accusation follows soon.
 	suspectUntil Instant
@@ -63,6 +65,7 @@ const (
 	pendingPeriods  = 2
 	returnedPeriods = 10
 	backPeriods     = 1
+	deafPeriods     = 2
 )
 
 // watch returns the watch of a member, and adds one if there is none. The pointer is valid until a watch is

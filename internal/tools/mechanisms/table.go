@@ -129,6 +129,7 @@ var suites = []suite{
 		{"detector: check of the own link", "membership/linkcheck.go", "func (t *linkCheck) step(", "return Never", "TestLossyMemberIsUnavailableOnce"},
 		{"detector: longer rests after false alarms", "membership/linkcheck.go", "func (t *linkCheck) endFalseAlarm(", "t.rest = 0", "TestLastingLossEverywhereCausesFewTestsOfLinks"},
 		{"detector: lossy member that is needed", "membership/linkcheck.go", "func (t *linkCheck) tolerate(", "return", "TestLossyMemberReturnsIfItIsNeeded"},
+		{"detector: one-way outage told after the refutation", "membership/detector.go", "func (d *detector) rememberDeafness(", "return", "TestOneWayOutageCountsWhoeverBringsTheVerdict"},
 		{"detector: penalty for a one-way outage", "membership/silence.go", "func (k *silences) takeOneWay(", "return false", "TestReturningMemberKnowsThatItWasDead"},
 		{"pending deaths", "membership/detector.go", "func (d *detector) isUnexpected(", "return false", "TestObserverSeesCrashOfOneOfTwoMembers"},
 		{"flap suppression", "membership/detector.go", "func (d *detector) keepSuspect(", "return", "TestVisibleSuspectStaysSuspectAfterItsRefutation"},
