@@ -2,6 +2,8 @@ package report
 
 import (
 	"fmt"
+	"math"
+	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim/scenario"
 )
@@ -16,6 +18,16 @@ func ofZones(of func(z *scenario.ZonesResult) float64) values {
 	}
 }
 
+// withoutLoss leaves out a difference from the idle traffic if links lose packets. That traffic then varies by more.
+func withoutLoss(m measurement) measurement {
+	return func(rows []Row) float64 {
+		if len(rows) > 0 && strings.Contains(rows[0].Scenario, "loss=") {
+			return math.NaN()
+		}
+		return m(rows)
+	}
+}
+
 func zoneSection() Section {
 	packets := ofZones(func(z *scenario.ZonesResult) float64 { return z.QuietPackets })
 	across := ofZones(func(z *scenario.ZonesResult) float64 { return z.WriteBytesAcross })
@@ -25,9 +37,10 @@ func zoneSection() Section {
 		Title: "Three zones", Seeds: 5, IsForUsers: true,
 		Text: "The cluster has 129 members in three equal zones. The round-trip time is 1 ms within a zone; the first column gives it " +
 			"between zones. After an idle period, members take turns to write 1,000 bytes, and then two crash. Write latency is the " +
-			"time to reach every member. In the *leases* case, each member also maintains a lease, as it does for `Shards.Holds`.",
+			"time to reach every member. In the *leases* case, each member also maintains a lease, as it does for `Shards.Holds`. " +
+			"With loss, the idle traffic varies too much to tell the bytes of a write.",
 		Metrics: []Metric{
-			column("quiet: packets per node and second", packets.mean), column("cross-zone bytes per write", across.mean),
+			column("quiet: packets per node and second", packets.mean), column("cross-zone bytes per write", withoutLoss(across.mean)),
 			column("write latency, s: median", median.mean), column("write latency, s: max", slowest.max),
 			detection.distribution("detection, s"), falseDeathsColumn("false deaths"),
 		},
