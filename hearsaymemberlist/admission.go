@@ -15,6 +15,7 @@ import (
 //
 //   - admitJoin decides whether two clusters merge, on both sides of a Join.
 //   - admitMember decides whether a process may be a member, whichever protocol has found it.
+//   - admitUpdate asks it about this node, before new Meta is published.
 //   - admitNews decides whether the original may tell of a process.
 //   - admitOutgoing and admitIncoming decide about hearsay's datagrams, so that it does not merge clusters without a Join.
 //
@@ -99,6 +100,17 @@ func (m *Memberlist) admitMember(claim member) error {
 	return m.conf.Alive.NotifyAlive(claim.Node)
 }
 
+// admitUpdate decides about this node with the Meta that the program has now.
+func (m *Memberlist) admitUpdate() error {
+	self := m.table.listing(m.conf.Name)
+	if m.conf.Alive == nil || self.word != originalListed {
+		return nil
+	}
+	updated := fromOriginal(self.Node)
+	updated.Meta = m.delegate.NodeMeta(memberlist.MetaMaxSize)
+	return m.admitMember(updated)
+}
+
 // ownVersions returns what checkVersions needs of this node.
 func (m *Memberlist) ownVersions() *memberlist.Node {
 	c := m.conf
@@ -174,9 +186,10 @@ func (m *Memberlist) admitIncoming(packet []byte, from netip.AddrPort) (datagram
 
 func (m *Memberlist) acceptsHailOf(node digest) bool { return m.hasSeeds || m.addresses.knows(node) }
 
-// needsIntroduction reports whether the node still asks unknown senders, and neither protocol has a node at an address.
+// needsIntroduction reports whether the node still asks unknown senders, and neither a protocol nor an admitted Join
+// has named an address.
 func (m *Memberlist) needsIntroduction(from netip.AddrPort) bool {
-	return !m.introductions.areOver() && !m.addresses.has(from) && m.table.contact(from) == contact{}
+	return !m.introductions.areOver() && !m.addresses.has(from) && !m.addresses.isInvited(from) && m.table.contact(from) == contact{}
 }
 
 func (m *Memberlist) ownDigest() digest { return digestOf(idOf(m.conf.Name, m.port.self)) }

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,6 +47,17 @@ func TestHearsayDoesNotCompleteAJoinThatTheOtherSideHasRefused(t *testing.T) {
 		time.Sleep(time.Minute)
 		if result != "joined 0, failed true, 1 members" || seed.NumMembers() != 2 {
 			c.Error(result, c.outcome())
+		}
+	})
+}
+
+func TestCreateNeedsItsOwnAddressAllowed(t *testing.T) {
+	inModes(t, func(c *cluster, mode Mode) {
+		p := newProgram("n1", mode)
+		p.conf.Transport, p.conf.BindAddr = c.listen(addressAt(1)), "192.0.2.1"
+		p.conf.CIDRsAllowed = []net.IPNet{{IP: net.IPv4(198, 51, 100, 0), Mask: net.CIDRMask(24, 32)}}
+		if err := p.create(); err == nil || !strings.Contains(err.Error(), "add 192.0.2.1/32 to CIDRsAllowed") {
+			c.Errorf("got %v", err)
 		}
 	})
 }

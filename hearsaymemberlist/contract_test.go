@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -204,6 +205,75 @@ func TestContractReusedAddressMergesNoClusters(t *testing.T) {
 			})
 		})
 	}
+}
+
+// refusedMeta is an AliveDelegate that refuses one Meta.
+type refusedMeta string
+
+func (r refusedMeta) NotifyAlive(n *memberlist.Node) error {
+	if string(n.Meta) == string(r) {
+		return errors.New("refused by the test")
+	}
+	return nil
+}
+
+// tryUpdate publishes Meta, and describes the result.
+func (p *program) tryUpdate(meta string) string {
+	p.locked(func() { p.meta = meta })
+	err := p.UpdateNode(10 * time.Second)
+	time.Sleep(10 * time.Second)
+	return fmt.Sprintf("update failed %t", err != nil)
+}
+
+func TestContractOwnAliveDelegateStopsAnUpdate(t *testing.T) {
+	likeOriginal(t, func(c *cluster, mode Mode) string {
+		c.configure = func(p *program) {
+			if p.host == 1 {
+				p.conf.Alive = refusedMeta("bad")
+			}
+		}
+		all := c.form(mode, mode)
+		refused := fmt.Sprint(all[0].tryUpdate("bad"), all[0].shows(), all[1].shows())
+		return refused + all[0].tryUpdate("good") + c.outcome()
+	})
+}
+
+func TestContractRefusedJoinerGetsInWithOtherMeta(t *testing.T) {
+	likeOriginal(t, func(c *cluster, mode Mode) string {
+		c.configure = func(p *program) {
+			ownKindOnly(p)
+			if p.host == 1 {
+				p.conf.Alive = refusedMeta("bad")
+			} else {
+				p.meta = "bad"
+			}
+		}
+		seed, joiner := c.create("n1", 1, mode), c.create("n2", 2, mode)
+		refused := fmt.Sprint(joiner.tryJoin(1), seed.shows())
+		return fmt.Sprint(refused, joiner.tryUpdate("good"), seed.shows())
+	})
+}
+
+// The leaves begin at different times within a probe interval.
+func TestContractLeaveCausesNoJoin(t *testing.T) {
+	likeOriginal(t, func(c *cluster, mode Mode) string {
+		var joins atomic.Int32
+		c.create("n1", 1, mode)
+		c.configure = func(p *program) { p.conf.Merge = refusal(func(string) bool { joins.Add(1); return false }) }
+		var whileLeaving int32
+		for host := 2; host < 12; host++ {
+			p := c.start(fmt.Sprint("n", host), host, mode)
+			time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(5*time.Second + time.Duration(host)*100*time.Millisecond)))
+			joins.Store(0)
+			if err := p.Leave(0); err != nil {
+				c.Fatal(err)
+			}
+			time.Sleep(time.Second)
+			whileLeaving += joins.Load()
+			c.kill(p)
+		}
+		return fmt.Sprint(whileLeaving, " nodes named in joins")
+	})
 }
 
 // A transport over TCP dials for each such packet, and meanwhile has fewer writers for the live members.

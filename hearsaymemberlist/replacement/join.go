@@ -97,7 +97,8 @@ func (m *Memberlist) repairOriginal() {
 	}
 	isTurn := oneIn(listed)
 	for _, peer := range all {
-		isGap := isTurn && peer.mode == Both && !peer.isListed
+		mayBeLeaving := m.table.listing(peer.Name).word == originalDropped // the original learns that first
+		isGap := isTurn && peer.mode == Both && !peer.isListed && !mayBeLeaving
 		mustLearnOfPlain := hasPlain && peer.mode == Alone
 		if isGap || mustLearnOfPlain {
 			isTurn = false

@@ -181,8 +181,12 @@ func (m *Memberlist) GetHealthScore() int {
 	return max(m.original.GetHealthScore(), m.node.Stats().Membership.LocalHealth)
 }
 
-// UpdateNode publishes the result of Delegate.NodeMeta. In Both mode, it waits for memberlist's broadcast.
+// UpdateNode publishes the result of Delegate.NodeMeta, unless the AliveDelegate refuses it. In Both mode, it waits for
+// memberlist's broadcast.
 func (m *Memberlist) UpdateNode(timeout time.Duration) error {
+	if err := m.admitUpdate(); err != nil {
+		return fmt.Errorf("hearsaymemberlist: the AliveDelegate refuses the new Meta: %w", err)
+	}
 	defer m.reconcile(false)
 	return m.original.UpdateNode(timeout)
 }

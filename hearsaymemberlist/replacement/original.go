@@ -5,6 +5,7 @@ package memberlist
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/transport/udp"
@@ -40,6 +41,11 @@ func (m *Memberlist) startOriginal() (err error) {
 	m.original, err = memberlist.Create(&c)
 	if err != nil {
 		return err
+	}
+	if m.original.NumMembers() == 0 { // LocalNode would panic
+		ip := m.port.self.Addr()
+		return errors.Join(fmt.Errorf("hearsaymemberlist: memberlist rejects the address of this node: add %v/%d to CIDRsAllowed, "+
+			"or set an AdvertiseAddr that is allowed", ip, ip.BitLen()), m.original.Shutdown())
 	}
 	m.table.local.Store(m.LocalNode())
 	m.conf.Keyring = c.Keyring
