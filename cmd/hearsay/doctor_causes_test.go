@@ -98,7 +98,7 @@ func TestDoctorFindsTheHostThatLosesPackets(t *testing.T) {
 }
 
 func TestHealthyClusterHasNoFindings(t *testing.T) {
-	watch := func(w *ward) {
+	watchNodes := func(w *ward) {
 		for range 100 {
 			w.pass(2 * time.Second)
 			for i, node := range w.nodes {
@@ -107,6 +107,9 @@ func TestHealthyClusterHasNoFindings(t *testing.T) {
 				}
 			}
 		}
+	}
+	watch := func(w *ward) {
+		watchNodes(w)
 		w.want("", "", 1)
 	}
 	inWard(t, "1 % loss", func(w *ward) {
@@ -130,9 +133,10 @@ func TestHealthyClusterHasNoFindings(t *testing.T) {
 			})
 		}
 		w.pass(20 * time.Second)
-		if watch(w); strings.Contains(w.logs[1].String(), "WARN") {
+		if watchNodes(w); strings.Contains(w.logs[1].String(), "WARN") {
 			w.Error(w.logs[1])
 		}
+		w.want("settings_differ[n1 n2]", "lacks quic", 1) // only doctor tells that they have missed the first step
 	})
 }
 

@@ -118,10 +118,13 @@ func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis
 	}
 	for m := range f.View.Members() {
 		if !isAsked[m.ID] && m.Status == membership.StatusUp {
-			l.add(Incomplete, "was not asked: it has just joined, or shares no transport with "+f.View.Self, "run hearsay doctor there", m.ID)
+			l = append(l, f.notAsked(m))
 		}
 	}
 	f.completeSharedAddresses(&l, reports)
+	if isInContact {
+		f.compareTransports(&l)
+	}
 	l.compareSettings(reports)
 	l.compareClocks(reports, f.Now, took)
 	d.Findings = l.tidy()

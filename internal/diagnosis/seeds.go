@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -53,8 +54,10 @@ func (f *Facts) whyNoSeed() (problem, remedy string) {
 	if len(f.Seeds) > 0 {
 		problem += " at " + addressList(f.Seeds)
 	}
-	return problem, "run hearsay doctor on a seed, which names a wrong key, certificate, cluster name or transport; " +
-		"if it names none, check the address, the firewall, and allow and deny on the seed"
+	// A seed with only TCP sees nothing of a node with UDP or QUIC, and the reverse.
+	networks := cmp.Or(strings.Join(f.Transport.Networks, " or "), "of this node")
+	return problem, "run hearsay doctor on a seed, which names a wrong key, certificate or cluster name; " +
+		"if it names none, check that the seed has the transport " + networks + ", and then the address, the firewall, and allow and deny on the seed"
 }
 
 // isConfinedToHost reports whether the node listens only on loopback, and no seed does.
