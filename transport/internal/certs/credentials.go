@@ -65,6 +65,8 @@ type credentials struct {
 	trusted []transport.Key
 	// expiries are the ends in the chain of the certificate, the earliest first.
 	expiries []expiry
+	// trustsNoPeer: the certificate stands in the place of its authority.
+	trustsNoPeer bool
 }
 
 // loadCredentials reads and verifies the files. It rejects every certificate that a
@@ -84,8 +86,7 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 	}
 	roots := parseAuthorities(caPEM)
 	if len(roots) == 0 {
-		return nil, &CertificateError{"CAFile", c.CAFile, errors.New("contains no certificate"),
-			"give the PEM certificate of the CA that issued the nodes' certificates"}
+		return nil, &CertificateError{"CAFile", c.CAFile, errors.New("contains no certificate"), adviceAuthority}
 	}
 	leaf, err := parseLeaf(c.CertFile, certPEM)
 	if err != nil {
@@ -101,6 +102,10 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 		return nil, err
 	}
 	loaded := &credentials{certificate: pair, authorities: poolOf(roots), own: Describe(c.Network, leaf, nodeID), expiries: expiriesOf(chain, c)}
+	loaded.trustsNoPeer = isMistakenForAuthority(leaf, roots)
+	if loaded.trustsNoPeer && c.Network != "quic" { // a single QUIC node of a release runs like that, and must still start
+		return nil, &CertificateError{"CAFile", c.CAFile, errTrustsNoPeer, adviceAuthority}
+	}
 	loaded.own.ExpiresAt, loaded.own.Authority = loaded.expiries[0].at, loaded.expiries[0].authority
 	for _, root := range slices.Concat(chain[len(chain)-1:], roots) {
 		key := Describe(c.Network, root, "")
@@ -140,6 +145,7 @@ func (c Config) CheckFiles(node transport.LocalNode) error {
 	if file, err := os.Stat(c.KeyFile); err == nil {
 		secretfile.WarnIfOpen(node.Logger, c.KeyFile, file.Mode())
 	}
+	loaded.warnIfTrustsNoPeer(node.Logger, c.CAFile)
 	for _, e := range loaded.expiries {
 		e.warn(node.Logger, now)
 	}
