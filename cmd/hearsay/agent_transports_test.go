@@ -58,7 +58,7 @@ func TestCheckOfAnAgentOverTCP(t *testing.T) {
 			code        int
 		}{
 			{"-strict -listen 127.0.0.1:7001", `tcp.listen +udp.listen +127.0.0.1:7001`, exitDone},
-			{"-listen :7001 -set tcp.listen=7002", "-listen is for UDP", exitUsage},
+			{"-listen :7001 -set tcp.listen=7002", `-listen has no effect.*replace it with -set 'tcp.listen=\[::\]:7001'`, exitUsage},
 			{"-key keys -listen :7001", "-key is for UDP", exitUsage},
 			{"-key keys -set tcp.insecure=false", "(?s)hearsay cert ca.*-key is for UDP.*remove it", exitConfig},
 			{"-admin tcp://127.0.0.1:7946", "-admin tcp://127.0.0.1:7946" + clash, exitConfig},

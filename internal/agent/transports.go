@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/config"
+	"github.com/hearsay-gossip/hearsay/internal/notation"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -38,7 +39,14 @@ func (a *agent) checkUDPFlags(s *config.Settings) error {
 	for _, key := range []string{"udp.listen", "udp.key_file", "udp.insecure"} {
 		flag, isUsed := a.Names.Shorthand(key)
 		isInherited := slices.ContainsFunc(s.Values(), func(v config.Value) bool { return v.Source == key })
-		if isUsed && !isInherited {
+		switch {
+		case !isUsed || isInherited:
+		case key == "udp.listen" && s.Transport == "tcp":
+			return usagef("%s has no effect, because TCP takes its address from tcp.listen or quic.listen if one is set: replace it with -set %s",
+				flag, notation.ShellWord("tcp.listen="+s.UDP.Listen.String()))
+		case key == "udp.listen" && s.Transport == "quic":
+			return usagef("%s is for UDP, but the transport is quic: replace it with -set %s", flag, notation.ShellWord("quic.listen="+s.UDP.Listen.String()))
+		default:
 			return usagef("%s is for UDP, but the transport is %[2]s: remove it, and change the settings of %[2]s in the file or with -set", flag, s.Transport)
 		}
 	}
