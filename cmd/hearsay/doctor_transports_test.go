@@ -101,7 +101,7 @@ func TestRemedyForASeedThatCannotSeeTheNode(t *testing.T) {
 			w.pass(time.Minute)
 			w.want("", "", 1)
 			w.want("not_joined[n2]", "check that the seed has the transport "+networks[1], 2)
-			requireAll(w.T, w.logs[2].String(), "check its address, transport and firewall")
+			requireAll(w.T, w.logs[2].String(), "except between TCP and another transport")
 		})
 	}
 }
