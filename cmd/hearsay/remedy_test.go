@@ -68,6 +68,14 @@ var remedies = map[string][]func(*ward){
 		},
 		pastedBy("cmd/hearsay/forget_test.go", "TestCommandOfDoctorEndsTheWaitForAMajority"),
 	},
+	"internal/diagnosis/transports.go forget": {func(w *ward) {
+		w.restartOn(1, "tcp", "udp")
+		w.restartOn(2, "tcp", "udp")
+		w.restartOn(3, "udp")
+		w.restartOn(1, "tcp")
+		w.restartOn(2, "tcp")
+		w.cures(w.want("dead[n3]", "shares no transport", 1), "forget")
+	}},
 	"internal/diagnosis/node.go release": {func(w *ward) {
 		w.startUDP(3)
 		for _, target := range []gossip.QuarantineTarget{{ID: "it's"}, {Address: addressOf(9)}, {Prefix: netip.MustParsePrefix("fd00::/8")}} {
