@@ -11,7 +11,7 @@ replace github.com/hearsay-gossip/hearsay => ../..
 replace hearsay.invalid/memberlist => github.com/hashicorp/memberlist v0.5.4
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261229183957-af8ef2761c61
+	github.com/hearsay-gossip/hearsay v0.0.0-20261229191940-2053281ba877
 	hearsay.invalid/memberlist v0.5.4
 )
 
