@@ -210,6 +210,23 @@ func TestReturningMemberKnowsThatItWasDead(t *testing.T) {
 	}
 }
 
+// Over connections, a member can reach the node some seconds before the node's own dials succeed.
+func TestOutageThatEndsInOneDirectionFirstDelaysNoReturn(t *testing.T) {
+	c := formed(t, 12, 8, nil)
+	member, teller := c.nodes[5], c.nodes[0]
+	c.cut = func(from, to netip.AddrPort) bool { return from == member.at || to == member.at }
+	c.run(20*time.Second, nil)
+
+	c.cut = func(from, _ netip.AddrPort) bool { return from == member.at }
+	teller.begin(c.now)
+	teller.updates.greet(teller.table.Lookup(member.key))
+	c.step(teller)
+	c.run(5*time.Second, nil)
+
+	c.cut = nil
+	c.within(firstPenalty/2, "the member is back", func() bool { return c.allSee(8, StatusUp) })
+}
+
 // The verdict can come from a member that has heard nothing during the outage, such as one with the same fault.
 func TestOneWayOutageCountsWhoeverBringsTheVerdict(t *testing.T) {
 	c := formed(t, 12, 8, nil)

@@ -21,8 +21,9 @@ type silences struct {
 	pausedFor time.Duration
 	// last is the last silence that has ended.
 	last silence
-	// crossedAt is a time in the latest silence at which the link worked in one direction.
-	crossedAt Instant
+	// receivedAt is when the first envelope arrived in the latest silence. heardAt is a time in it at which a member
+	// received one of this node.
+	receivedAt, heardAt Instant
 	// takenAt is the end of the last silence that takeOneWay has judged.
 	takenAt Instant
 }
@@ -79,9 +80,9 @@ func (k *silences) recent(now Instant) silence {
 // noteEnvelope notes an envelope of a member. wasHeard: it has received this node's envelopes for some periods.
 func (k *silences) noteEnvelope(now Instant, wasHeard bool) {
 	if wasHeard {
-		k.crossedAt = now.Add(-2 * pendingPeriods * k.period)
-	} else if k.crossedAt <= k.answeredAt && k.isSilent(now) {
-		k.crossedAt = now
+		k.heardAt = now.Add(-2 * pendingPeriods * k.period)
+	} else if k.receivedAt <= k.answeredAt && k.isSilent(now) {
+		k.receivedAt = now
 	}
 }
 
@@ -89,10 +90,12 @@ func (k *silences) noteEnvelope(now Instant, wasHeard bool) {
 func (k *silences) takeOneWay(now Instant) bool {
 	s := k.last
 	hasJustEnded := now.Sub(s.endedAt) < (suspicion.SoundPeriods-1)*k.period && !s.isPause
-	wasCrossed := k.crossedAt > s.beganAt() && s.endedAt.Sub(k.crossedAt) >= pendingPeriods*k.period
-	if !hasJustEnded || !wasCrossed || k.takenAt == s.endedAt {
+	wasHeard := k.heardAt > s.beganAt() && s.endedAt.Sub(k.heardAt) >= pendingPeriods*k.period
+	// A late envelope proves nothing: after an outage, the node's own dials can take seconds longer than that of the sender.
+	hasReceived := k.receivedAt > s.beganAt() && s.endedAt.Sub(k.receivedAt) >= s.length/2
+	if !hasJustEnded || !wasHeard && !hasReceived || k.takenAt == s.endedAt {
 		return false
 	}
-	k.crossedAt, k.takenAt = 0, s.endedAt
+	k.takenAt = s.endedAt
 	return s.length >= suspicion.MinOneWayOutage*k.period && s.length < suspicion.MaxOneWayOutage*k.period
 }
