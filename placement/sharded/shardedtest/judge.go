@@ -15,17 +15,19 @@ const wordEnd = "."
 // judge returns an error if the operations of one key are not linearizable outside some periods, which do not overlap.
 //
 // A search through all orders takes exponential time in the number of concurrent operations, and one without an answer
-// is concurrent with all later ones. Three facts keep the search small, and change no verdict:
+// is concurrent with all later ones. Four facts keep the search small, and change no verdict:
 //
 //   - Words are unique, so a read tells the value to which each of its words was appended. All values that no read has
 //     shown are alike.
 //   - An unanswered Append or Put has happened before the first read that shows it. If none does, it need not have happened.
 //   - An unanswered Delete matters only where the key is found empty. So the register counts them, and uses one up there.
+//   - The operations that need one value take turns.
 func judge(records []*record, excuses []period) error {
 	sightings, err := sight(records)
 	if err != nil {
 		return err
 	}
+	order := turnsOf(records, sightings, excuses)
 	var history []porcupine.Operation
 	add := func(from, to time.Duration, s step) {
 		history = append(history, porcupine.Operation{Input: s, Call: int64(from), Return: int64(to)})
@@ -34,11 +36,11 @@ func judge(records []*record, excuses []period) error {
 		seen := sightings[r.Word]
 		switch {
 		case r.outcome == done:
-			add(r.from, r.to, stepOf(r, sightings))
+			add(r.from, r.to, order.keep(r, stepOf(r, sightings)))
 		case r.outcome == perhaps && r.Kind == Delete:
 			add(r.from, r.from, func(g register) (register, bool) { g.deletes++; return g, true })
 		case r.outcome == perhaps && seen != nil:
-			add(r.from, seen.at, stepOf(r, sightings))
+			add(r.from, seen.at, order.keep(r, stepOf(r, sightings)))
 		}
 	}
 	for _, p := range excuses {
@@ -109,9 +111,17 @@ func sight(records []*record) (map[string]*sighting, error) {
 	return sightings, nil
 }
 
+// valueOf returns the value that a read has shown.
+func valueOf(read *record, sightings map[string]*sighting) *sighting {
+	words := strings.TrimSuffix(read.value, wordEnd)
+	return sightings[read.value[strings.LastIndex(words, wordEnd)+1:]]
+}
+
 // register is the state of a key on a single machine.
 type register struct {
 	value *sighting
+	// turn is the number of operations that have had their turn with the value.
+	turn int
 	// lostAt is the end of the excuse, if value is anyEarlier.
 	lostAt time.Duration
 	// deletes is the number of unanswered deletes that can still take effect.
@@ -135,8 +145,7 @@ func stepOf(r *record, sightings map[string]*sighting) step {
 	seen := sightings[r.Word]
 	switch {
 	case r.Kind == Read:
-		words := strings.TrimSuffix(r.value, wordEnd)
-		value := sightings[r.value[strings.LastIndex(words, wordEnd)+1:]]
+		value := valueOf(r, sightings)
 		return func(g register) (register, bool) { return g.replace(value, value) }
 	case r.Kind == Delete:
 		return func(g register) (register, bool) { return g.set(nil), true }

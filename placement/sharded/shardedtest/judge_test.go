@@ -138,6 +138,21 @@ func TestManyUnansweredChangesAreJudged(t *testing.T) {
 	}
 }
 
+// Requests pile up during a fault, and are answered together. A search that tries the subsets of the reads would never end.
+func TestManyConcurrentReadsAreJudged(t *testing.T) {
+	var text, value strings.Builder
+	for i := range 100 {
+		fmt.Fprintf(&value, "%d.", i)
+		fmt.Fprintf(&text, "%d 300 append %[1]d., %d 300 read %s, 200 300 read 0., ", i, 200-i, &value)
+	}
+	if _, err := parse(t, text.String()+"400 401 read "+value.String()).Check(); err != nil {
+		t.Error(err)
+	}
+	if _, err := parse(t, text.String()+"400 401 read -").Check(); err == nil {
+		t.Error("a loss has passed")
+	}
+}
+
 // The shortcuts of the judge change no verdict.
 func TestJudgeAgreesWithSearchOfAllOrders(t *testing.T) {
 	random := rand.New(rand.NewPCG(testenv.Seed(0), 0))
