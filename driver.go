@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"runtime"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/gossiper"
@@ -12,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/logqueue"
 	"github.com/hearsay-gossip/hearsay/internal/methods"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/stacks"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -71,7 +71,7 @@ func (d *driver) StartHandler(job *methods.Job) {
 	n := (*Node)(d)
 	parent := job.Context(n.running)
 	go func() {
-		growStack()
+		stacks.Grow()
 		ctx, now := parent, time.Now()
 		if timeout, ok := job.Timeout(n.gossiper.At(now)); ok {
 			limited := &lazyDeadline{ctx: parent, deadline: now.Add(timeout)}
@@ -86,14 +86,6 @@ func (d *driver) StartHandler(job *methods.Job) {
 			}
 		})
 	}()
-}
-
-// growStack gives a new goroutine the stack that a handler needs. Growing costs time for each frame, and now there is only one.
-//
-//go:noinline
-func growStack() {
-	var frame [4 << 10]byte
-	runtime.KeepAlive(&frame)
 }
 
 // Save leaves the writing to keepState.

@@ -14,7 +14,7 @@ func Socket(t transport.Transport) *net.UDPConn { return t.(*network).socket.(*s
 // ReadTrains lets conn receive trains, and returns the function that reads its packets.
 func ReadTrains(conn *net.UDPConn) func([]ipv4.Message, int) (int, error) {
 	raw, _ := conn.SyscallConn() // fails only for a nil conn
-	r := &trainReader{conn: ipv4.NewPacketConn(conn), raw: raw}
+	r := &trainReader{conn: newMessageConn(conn, raw), raw: raw}
 	r.begin()
 	return r.readBatch
 }

@@ -10,6 +10,7 @@ import (
 
 	quicgo "github.com/quic-go/quic-go"
 
+	"github.com/hearsay-gossip/hearsay/internal/stacks"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
 )
@@ -35,21 +36,19 @@ func (n *network) deliver(c *connection, payload []byte) {
 	}
 }
 
-// receiveStreams accepts the streams of a connection until it ends. quic-go allows
-// the peer maxStreams at the same time.
+// receiveStreams accepts and reads one stream, and leaves the next to a new goroutine. quic-go allows the peer maxStreams at
+// the same time. If new goroutines did the reading, the latest would run first, and fragments would overtake each other.
 func (n *network) receiveStreams(c *connection) {
-	for {
-		stream, err := c.conn.AcceptUniStream(context.Background())
-		if err != nil {
-			return
-		}
-		c.streamCount.Add(1)
-		n.Go(func() {
-			n.receiveStream(c, stream)
-			if c.streamCount.Add(-1) == 0 && c.hasCloseRequest.Load() {
-				c.Close(mesh.ReasonLeave)
-			}
-		})
+	stream, err := c.conn.AcceptUniStream(context.Background())
+	if err != nil {
+		return
+	}
+	c.streamCount.Add(1)
+	n.Go(func() { n.receiveStreams(c) })
+	stacks.Grow()
+	n.receiveStream(c, stream)
+	if c.streamCount.Add(-1) == 0 && c.hasCloseRequest.Load() {
+		c.Close(mesh.ReasonLeave)
 	}
 }
 

@@ -17,7 +17,8 @@ type systemSocket struct {
 	*net.UDPConn
 	packetFilter
 	errorFilter
-	batches trainReader
+	messages *messageConn
+	batches  trainReader
 }
 
 // listenUDP binds a UDP socket. An IPv4 address gets an IPv4 socket, and :: a
@@ -41,8 +42,9 @@ func newPacketSocket(conn net.PacketConn, filter packetFilter, reports socketRep
 	// Without ICMP errors, a dial to a closed port ends by its timeout.
 	bound := filter.bound.Addr()
 	_ = icmp.Enable(raw, bound.Is4() || bound.IsUnspecified(), bound.Is6())
+	messages := newMessageConn(system, raw)
 	return &systemSocket{
-		UDPConn: system, packetFilter: filter, batches: trainReader{conn: ipv4.NewPacketConn(system), raw: raw},
+		UDPConn: system, packetFilter: filter, messages: messages, batches: trainReader{conn: messages, raw: raw},
 		errorFilter: errorFilter{socketReports: reports, raw: raw},
 	}, nil
 }
@@ -73,15 +75,12 @@ func (s *systemSocket) ReadFrom(buffer []byte) (int, net.Addr, error) {
 // The control message of an accepted connection names the local address at which the peer has
 // connected. If this host no longer has it, the packet leaves from another address.
 func (s *systemSocket) WriteMsgUDP(packet, control []byte, to *net.UDPAddr) (n, controlled int, err error) {
-	err = s.write(func() error {
-		_, _, err := s.UDPConn.WriteMsgUDP(packet, control, to)
-		return err
-	})
+	err = s.write(func() error { return s.messages.write(packet, control, to) })
 	switch {
 	case isSplitError(err, control):
 		return 0, 0, err // quic-go then sends the packets one by one
 	case hasNoRoute(err) && len(control) > 0 && len(packet) <= packetBytes:
-		if _, _, failed := s.UDPConn.WriteMsgUDP(packet, nil, to); failed == nil {
+		if s.messages.write(packet, nil, to) == nil {
 			err = errSourceGone
 		}
 	}

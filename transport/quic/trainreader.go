@@ -41,7 +41,7 @@ func isTransfer(e *hearsayv1.Envelope) bool {
 // The option is never switched off. The kernel would keep the trains that it has queued, and no
 // longer tell the size of their packets.
 type trainReader struct {
-	conn *ipv4.PacketConn // also reads IPv6
+	conn *messageConn
 	// isWanted is the only field for other goroutines than quic-go's reader. That one sets the option
 	// itself, so that no train meets a small buffer.
 	isWanted atomic.Bool
@@ -58,10 +58,10 @@ func (r *trainReader) readBatch(packets []ipv4.Message, flags int) (int, error) 
 		r.begin()
 	}
 	if r.trains == nil {
-		return r.conn.ReadBatch(packets, flags)
+		return r.conn.readBatch(packets, flags)
 	}
 	if len(r.waiting) == 0 {
-		n, err := r.conn.ReadBatch(r.trains, flags)
+		n, err := r.conn.readBatch(r.trains, flags)
 		if err != nil {
 			return 0, err
 		}

@@ -32,7 +32,7 @@ func (n *network) accept() error {
 		conn, err := n.listener.Accept()
 		switch {
 		case err == nil:
-			n.admit(newSocket(n.running, conn))
+			n.admit(newSocket(n.running, conn, &n.rawIO))
 			continue
 		case errors.Is(err, net.ErrClosed):
 			return err

@@ -128,7 +128,7 @@ func (c *connection) addBulk(place **bulkSocket, s *socket) {
 	b.mu.Unlock()
 	c.network.Go(func() {
 		defer context.AfterFunc(c.main.open, func() { s.end(errGoodbye) })()
-		s.raw.source = bufio.NewReaderSize(s.raw.Conn, readAheadBytes)
+		s.raw.source = bufio.NewReaderSize(s.raw.source, readAheadBytes)
 		_ = c.receive(s, bulkIdleTimeout) // calls repeat what is lost
 		b.remove(added)
 	})

@@ -47,7 +47,7 @@ func (n *network) dialSocket(ctx context.Context, address netip.AddrPort, own he
 		}
 		return dialled{}, cmp.Or(context.Cause(ctx), err)
 	}
-	s := newSocket(n.running, conn)
+	s := newSocket(n.running, conn, &n.rawIO)
 	keep := context.AfterFunc(ctx, func() { s.end(context.Cause(ctx)) })
 	own.target = address
 	d, err := n.greet(s, own)

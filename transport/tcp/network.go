@@ -18,6 +18,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/internal/known"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mismatch"
+	"github.com/hearsay-gossip/hearsay/transport/internal/sockio"
 )
 
 const (
@@ -45,6 +46,7 @@ type network struct {
 	listener     net.Listener
 	bound        netip.AddrPort
 	memory       *mesh.Memory
+	rawIO        sockio.Window
 	// bulkDials has a value for each bulk socket that is being dialled.
 	bulkDials chan struct{}
 	dialBacks dialBacks

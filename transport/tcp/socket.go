@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
+	"github.com/hearsay-gossip/hearsay/transport/internal/sockio"
 )
 
 // receiptDelay is the time for which a receipt waits for another frame that makes it unnecessary.
@@ -42,9 +43,10 @@ type socket struct {
 }
 
 // newSocket returns a socket that ends with parent at the latest.
-func newSocket(parent context.Context, conn net.Conn) *socket {
+func newSocket(parent context.Context, conn net.Conn, window *sockio.Window) *socket {
+	source, tryWrite := window.Wrap(conn)
 	s := &socket{
-		raw:    rawConn{Conn: conn, source: conn, tryWrite: directWriter(conn), writing: make(chan struct{}, 1)},
+		raw:    rawConn{Conn: conn, source: source, tryWrite: tryWrite, writing: make(chan struct{}, 1)},
 		remote: addrPort(conn.RemoteAddr()), turn: make(chan struct{}, 1),
 	}
 	s.turn <- struct{}{}

@@ -4,7 +4,6 @@ package tcp
 
 import (
 	"math"
-	"net"
 	"syscall"
 )
 
@@ -12,5 +11,3 @@ import (
 const errClosedPort, errNoFiles = syscall.Errno(10061), syscall.Errno(10024)
 
 func fileLimit() uint64 { return math.MaxUint64 }
-
-func directWriter(net.Conn) func([]byte) int { return nil }

@@ -22,7 +22,7 @@ var dependencies = []dependency{
 		linkers: []string{"config", "internal/config"}, tests: []string{"transport/quic/...", "internal/test/nettest/..."}},
 	{module: "golang.org/x/net", importers: []string{"transport/quic", "internal/agent/dns"}, linkers: []string{"config", "internal/config"}},
 	{module: "golang.org/x/sys", isInAllTests: true, linkers: []string{"transport/udp", "config", "internal/config"}, importers: []string{
-		"transport/internal/icmp", "transport/internal/sockaddr", "transport/quic", "transport/udp/internal/socket",
+		"transport/internal/icmp", "transport/internal/mmsg", "transport/internal/sockaddr", "transport/quic", "transport/udp/internal/socket",
 		"internal/agent/...", "cmd/hearsay", "internal/tools/...",
 	}},
 	{module: "go.yaml.in/yaml/v3", importers: []string{"internal/config", "internal/test/openapi"}, linkers: []string{"config"},

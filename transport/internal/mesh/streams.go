@@ -3,6 +3,8 @@ package mesh
 import (
 	"slices"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/stacks"
 )
 
 // answerDuration is the time within which a node sends all envelopes of an answer.
@@ -53,7 +55,10 @@ func (s *streamSender) add(c *Connection, e entry) {
 	}
 	c.isStreaming = true
 	if m := (*Mesh)(s); !e.isBulk || m.isClosed.Load() || !m.callDrainer.take(m, drainJob{streams: c}) {
-		m.spawn(func() { s.run(c) })
+		m.spawn(func() {
+			stacks.Grow()
+			s.run(c)
+		})
 	}
 }
 

@@ -12,7 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hearsay-gossip/hearsay/transport/internal/icmp"
+	"github.com/hearsay-gossip/hearsay/transport/internal/mmsg"
 	"github.com/hearsay-gossip/hearsay/transport/internal/sockaddr"
+	"github.com/hearsay-gossip/hearsay/transport/internal/sockio"
 )
 
 const (
@@ -29,77 +31,21 @@ const (
 	quietTime  = time.Second
 )
 
-// message is the kernel's struct mmsghdr. Go adds the same padding as C.
-type message struct {
-	header unix.Msghdr
-	bytes  uint32 // transferred
-}
-
-// messages are the arguments and results of recvmmsg or sendmmsg. The kernel
-// follows the pointers within headers. The other slices keep their targets alive.
-type messages struct {
-	headers   []message
-	vectors   []unix.Iovec
-	addresses []sockaddr.Raw
-	zones     sockaddr.Zones
-
-	count       int // to transfer
-	transferred int
-	errno       syscall.Errno
-	// call makes the system call within RawConn.Read or RawConn.Write. It is
-	// stored because a function literal in each call would be an allocation.
-	call func(fd uintptr) (done bool)
-}
-
-func newMessages(size int) *messages {
-	m := new(messages)
-	m.resize(size)
-	return m
-}
-
-// resize replaces the headers by a number of empty ones.
-func (m *messages) resize(size int) {
-	m.headers, m.vectors, m.addresses = make([]message, size), make([]unix.Iovec, size), make([]sockaddr.Raw, size)
-	for i := range m.headers {
-		header := &m.headers[i].header
-		header.Name = &m.addresses[i][0]
-		header.Namelen = unix.SizeofSockaddrInet6
-		header.Iov = &m.vectors[i]
-		header.SetIovlen(1)
-	}
-}
-
-// transfer makes the system call with the given number. It reports false if the
-// call would have to wait.
-func (m *messages) transfer(number, fd uintptr) (done bool) {
-	for {
-		n, _, errno := syscall.Syscall6(number, fd,
-			uintptr(unsafe.Pointer(&m.headers[0])), uintptr(m.count), unix.MSG_DONTWAIT, 0, 0)
-		switch errno {
-		case unix.EINTR:
-			continue
-		case unix.EAGAIN:
-			return false
-		}
-		m.transferred, m.errno = int(n), errno
-		return true
-	}
-}
-
 // singleMessage is the arguments and the result of sendto, for TryWrite.
 type singleMessage struct {
 	address       sockaddr.Raw
 	addressLength uint32
 	bytes         []byte
 	errno         syscall.Errno
-	// call is the method send, stored for the same reason as messages.call.
+	window        *sockio.Window
+	// call is the method send. A method value in each call would be an allocation.
 	call func(fd uintptr)
 }
 
 // send makes the system call within RawConn.Control, which does not wait for the
 // goroutine in RawConn.Write.
 func (m *singleMessage) send(fd uintptr) {
-	_, _, m.errno = syscall.Syscall6(unix.SYS_SENDTO, fd,
+	_, m.errno = m.window.Syscall6(unix.SYS_SENDTO, fd,
 		uintptr(unsafe.Pointer(&m.bytes[0])), uintptr(len(m.bytes)), unix.MSG_DONTWAIT,
 		uintptr(unsafe.Pointer(&m.address[0])), uintptr(m.addressLength))
 }
@@ -112,7 +58,10 @@ type batchSocket struct {
 	raw    syscall.RawConn
 	domain int // AF_INET or AF_INET6
 
-	in           *messages
+	// onReadable and onWritable are stored for the same reason as singleMessage.call.
+	onReadable, onWritable func(fd uintptr) (done bool)
+
+	in           *mmsg.Batch
 	maxBytes     int    // Options.MaxBytes
 	buffer       []byte // slotBytes for each message
 	control      []byte // controlBytes for each message
@@ -127,7 +76,7 @@ type batchSocket struct {
 	smallReads int
 	grownAt    time.Time
 
-	out       *messages
+	out       *mmsg.Batch
 	segmenter segmenter
 	single    singleMessage
 	icmp      icmp.Queue
@@ -145,7 +94,8 @@ func New(conn net.PacketConn, options Options) (Socket, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &batchSocket{raw: raw, domain: unix.AF_INET, maxBytes: options.MaxBytes, in: newMessages(readBatch), out: new(messages)}
+	window := new(sockio.Window)
+	s := &batchSocket{raw: raw, domain: unix.AF_INET, maxBytes: options.MaxBytes, in: mmsg.New(readBatch, window), out: mmsg.New(0, window)}
 	bound, _ := LocalAddress(conn)
 	if s.families = familiesOf(bound.Addr(), isDualStack(system)); s.v6 {
 		s.domain = unix.AF_INET6
@@ -160,10 +110,9 @@ func New(conn net.PacketConn, options Options) (Socket, error) {
 		s.coalescer.isWaiting = options.MayCoalesce
 	}
 	s.overflow.report = options.Lost
-	s.in.call = s.receive
-	s.out.call = func(fd uintptr) bool { return s.out.transfer(unix.SYS_SENDMMSG, fd) }
+	s.onReadable, s.onWritable = s.receive, s.out.Send
 	s.segmenter.isSupported = canSegment(raw)
-	s.single.call = s.single.send
+	s.single.window, s.single.call = window, s.single.send
 	return s, nil
 }
 
@@ -189,10 +138,10 @@ func (s *batchSocket) setOptions() error {
 // Read implements Socket. It calls deliver from within RawConn.Read.
 func (s *batchSocket) Read(deliver func(batch []Received)) error {
 	s.deliver = deliver
-	if err := s.raw.Read(s.in.call); err != nil {
+	if err := s.raw.Read(s.onReadable); err != nil {
 		return err
 	}
-	return s.in.errno
+	return s.in.Errno
 }
 
 // receive delivers all datagrams that the socket holds. It returns true to end
@@ -205,14 +154,14 @@ func (s *batchSocket) Read(deliver func(batch []Received)) error {
 func (s *batchSocket) receive(fd uintptr) (done bool) {
 	for {
 		s.resetLengths()
-		if !s.in.transfer(unix.SYS_RECVMMSG, fd) {
+		if !s.in.Receive(fd) {
 			return false
 		}
-		if s.in.errno != 0 {
+		if s.in.Errno != 0 {
 			return true
 		}
 		s.deliverMessages()
-		isEmpty := s.in.transferred < s.in.count
+		isEmpty := s.in.Transferred < s.in.Count
 		if s.coalescer.begin(fd) {
 			s.allocate(trainBatch, trainSlotBytes, trainControlBytes)
 		} else if s.controlBytes != trainControlBytes {
@@ -227,12 +176,12 @@ func (s *batchSocket) receive(fd uintptr) (done bool) {
 // fitBuffers changes between quietBatch and readBatch after a read, in a socket that does not coalesce.
 func (s *batchSocket) fitBuffers() {
 	switch {
-	case s.in.transferred >= quietBatch:
-		if s.smallReads = 0; s.in.count == quietBatch {
+	case s.in.Transferred >= quietBatch:
+		if s.smallReads = 0; s.in.Count == quietBatch {
 			s.allocate(readBatch, s.slotBytes, s.controlBytes)
 			s.grownAt = time.Now()
 		}
-	case s.in.count == readBatch:
+	case s.in.Count == readBatch:
 		if s.smallReads++; s.smallReads%quietReads == 0 && time.Since(s.grownAt) >= quietTime {
 			s.allocate(quietBatch, s.slotBytes, s.controlBytes)
 		}
@@ -242,12 +191,12 @@ func (s *batchSocket) fitBuffers() {
 // deliverMessages delivers the datagrams that the last system call has read.
 func (s *batchSocket) deliverMessages() {
 	batch := s.received[:0]
-	for i := range s.in.transferred {
-		message := &s.in.headers[i]
-		source := s.in.zones.Parse(&s.in.addresses[i])
-		bytes := s.buffer[i*s.slotBytes:][:message.bytes]
-		control := s.control[i*s.controlBytes:][:message.header.Controllen]
-		if i == s.in.transferred-1 {
+	for i := range s.in.Transferred {
+		message := &s.in.Messages[i]
+		source := s.in.Source(i)
+		bytes := s.buffer[i*s.slotBytes:][:message.Bytes]
+		control := s.control[i*s.controlBytes:][:message.Header.Controllen]
+		if i == s.in.Transferred-1 {
 			s.overflow.update(control)
 		}
 		s.coalescer.observe(source, len(bytes))
@@ -268,22 +217,20 @@ func (s *batchSocket) deliverMessages() {
 
 // allocate replaces the buffers for reading by room for a number of messages.
 func (s *batchSocket) allocate(count, slotBytes, controlBytes int) {
-	s.in.count, s.slotBytes, s.controlBytes = count, slotBytes, controlBytes
+	s.in.Count, s.slotBytes, s.controlBytes = count, slotBytes, controlBytes
 	s.buffer, s.control = make([]byte, count*slotBytes), make([]byte, count*controlBytes)
-	clear(s.in.vectors)
+	clear(s.in.Vectors)
 	clear(s.received[:]) // they point into the previous buffer
 	for i := range count {
-		s.in.vectors[i].Base = &s.buffer[i*slotBytes]
-		s.in.vectors[i].SetLen(slotBytes)
-		s.in.headers[i].header.Control = &s.control[i*controlBytes]
+		s.in.SetBuffers(i, s.buffer[i*slotBytes:][:slotBytes], s.control[i*controlBytes:][:controlBytes])
 	}
 }
 
 // resetLengths prepares the headers for addresses and control messages. The kernel has
 // overwritten their lengths in the last batch.
 func (s *batchSocket) resetLengths() {
-	for i := range s.in.count {
-		header := &s.in.headers[i].header
+	for i := range s.in.Count {
+		header := &s.in.Messages[i].Header
 		header.Namelen = unix.SizeofSockaddrInet6
 		header.SetControllen(s.controlBytes)
 	}
@@ -299,21 +246,21 @@ func (s *batchSocket) resetLengths() {
 func (s *batchSocket) Write(batch []*Datagram) (sent int, err error) {
 	batch = batch[:min(len(batch), WriteBatch)]
 	s.prepare(batch)
-	err = s.raw.Write(s.out.call)
-	clear(s.out.vectors[:len(batch)]) // release the datagrams
+	err = s.raw.Write(s.onWritable)
+	clear(s.out.Vectors[:len(batch)]) // release the datagrams
 	if err != nil {
 		return 0, err
 	}
-	if s.out.errno != 0 {
-		if length := int(s.out.headers[0].header.Iovlen); length > 1 {
+	if s.out.Errno != 0 {
+		if length := int(s.out.Messages[0].Header.Iovlen); length > 1 {
 			s.segmenter.refused = length
 			return 0, nil
 		}
 		s.segmenter.advance(1)
-		return 0, s.out.errno
+		return 0, s.out.Errno
 	}
-	for i := range s.out.transferred {
-		sent += int(s.out.headers[i].header.Iovlen)
+	for i := range s.out.Transferred {
+		sent += int(s.out.Messages[i].Header.Iovlen)
 	}
 	s.segmenter.advance(sent)
 	return sent, nil
@@ -321,18 +268,18 @@ func (s *batchSocket) Write(batch []*Datagram) (sent int, err error) {
 
 // prepare fills s.out with a message for each train, and for each other datagram.
 func (s *batchSocket) prepare(batch []*Datagram) {
-	if len(batch) > len(s.out.headers) {
-		s.out.resize(min(2*len(batch), WriteBatch))
+	if len(batch) > len(s.out.Messages) {
+		s.out.Resize(min(2*len(batch), WriteBatch))
 	}
 	for i, d := range batch {
-		s.out.vectors[i].Base = &d.Bytes[0]
-		s.out.vectors[i].SetLen(len(d.Bytes))
+		s.out.Vectors[i].Base = &d.Bytes[0]
+		s.out.Vectors[i].SetLen(len(d.Bytes))
 	}
-	s.out.count = 0
-	for first := 0; first < len(batch); s.out.count++ {
-		header, length := &s.out.headers[s.out.count].header, s.segmenter.length(batch, first)
-		header.Namelen = s.out.zones.Format(&s.out.addresses[s.out.count], batch[first].Target, s.domain)
-		header.Iov, header.Control, header.Controllen = &s.out.vectors[first], nil, 0
+	s.out.Count = 0
+	for first := 0; first < len(batch); s.out.Count++ {
+		header, length := &s.out.Messages[s.out.Count].Header, s.segmenter.length(batch, first)
+		s.out.SetTarget(s.out.Count, batch[first].Target, s.domain)
+		header.Iov, header.Control, header.Controllen = &s.out.Vectors[first], nil, 0
 		header.SetIovlen(length)
 		if length > 1 {
 			s.segmenter.mark(header, first, len(batch[first].Bytes))
@@ -350,7 +297,7 @@ func (s *batchSocket) TryWrite(d *Datagram) (sent bool) {
 	if d.Target.Addr().Zone() != "" {
 		return false
 	}
-	s.single.addressLength = s.out.zones.Format(&s.single.address, d.Target, s.domain)
+	s.single.addressLength = new(sockaddr.Zones).Format(&s.single.address, d.Target, s.domain)
 	s.single.bytes = d.Bytes
 	err := s.raw.Control(s.single.call)
 	s.single.bytes = nil // release the datagram

@@ -1,0 +1,2 @@
+// Package stacks makes short-lived goroutines cheaper.
+package stacks
