@@ -55,6 +55,26 @@ func (j *journal) await(t *testing.T, containing ...string) {
 	testenv.Eventually(t, fmt.Sprintf("a line with %q", containing), hasLine)
 }
 
+func TestLastSurvivorLogsWhyItSuspects(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		open := openMemory(t, 10*time.Millisecond)
+		var j journal
+		nodes := []*hearsay.Node{start(t, hearsay.Config{NodeID: "a", Cluster: cluster, Transport: open("a"), Logger: slog.New(slog.NewTextHandler(&j, nil))})}
+		for _, id := range []string{"b", "c", "d", "e"} {
+			nodes = append(nodes, start(t, hearsay.Config{NodeID: id, Cluster: cluster, Transport: open(id), Seeds: []string{nodes[0].LocalAddr().String()}}))
+		}
+		awaitAll(t, nodes...)
+		after(10 * time.Second)
+		for _, n := range nodes[1:] {
+			_ = n.Close()
+		}
+		after(time.Minute)
+		if lines := j.lines("to=suspect", "accusers=[a]", "evidence=closed_port"); len(lines) != len(nodes)-1 {
+			t.Errorf("the suspects are logged as %q", j.lines("to=suspect"))
+		}
+	})
+}
+
 func TestLogHasOneLineForEachChange(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		open := openMemory(t, 10*time.Millisecond)
