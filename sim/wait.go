@@ -68,7 +68,7 @@ func (n *Node) LeaveAndWait(ctx context.Context) error {
 }
 
 // WaitSignal waits until it receives from a channel, as the method of hearsay.Node does. The sender must not block: it
-// closes the channel, or sstops to its buffer. If the caller cannot wait, the run ends with the error.
+// closes the channel, or sends to its buffer. If the caller cannot wait, the run ends with the error.
 func (n *Node) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
 	return n.awaitInLoop(ctx, func() bool { return nodecore.Receives(signal) })
 }

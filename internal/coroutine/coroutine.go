@@ -5,6 +5,8 @@ package coroutine
 import (
 	"iter"
 	"runtime"
+
+	"github.com/hearsay-gossip/hearsay/internal/stacks"
 )
 
 // Routine is a function that can wait. Its methods must not be called concurrently.
@@ -20,6 +22,7 @@ type Routine struct {
 func New(f func()) *Routine {
 	r := &Routine{}
 	r.next, r.stop = iter.Pull(func(yield func(struct{}) bool) {
+		stacks.Grow()
 		r.yield = yield
 		defer func() {
 			if r.isKilled {
