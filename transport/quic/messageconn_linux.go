@@ -15,7 +15,7 @@ import (
 )
 
 // messageConn reads and writes packets with their control messages. Unlike packages net and ipv4, it uses a sockio.Window,
-// and allocates nothing for a packet.
+// and allocates only when the sender changes.
 type messageConn struct {
 	raw    syscall.RawConn
 	domain int // AF_INET or AF_INET6
@@ -79,5 +79,5 @@ func (c *messageConn) write(packet, control []byte, to *net.UDPAddr) error {
 	if err := c.raw.Write(c.send); err != nil || c.out.Errno == 0 {
 		return err
 	}
-	return os.NewSyscallError("sendmmsg", c.out.Errno)
+	return &net.OpError{Op: "write", Net: "udp", Addr: to, Err: os.NewSyscallError("sendmmsg", c.out.Errno)}
 }

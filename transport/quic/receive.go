@@ -37,7 +37,7 @@ func (n *network) deliver(c *connection, payload []byte) {
 }
 
 // receiveStreams accepts and reads one stream, and leaves the next to a new goroutine. quic-go allows the peer maxStreams at
-// the same time. If new goroutines did the reading, the latest would run first, and fragments would overtake each other.
+// the same time. If new goroutines did the reading, the latest would run first, and more fragments would need a copy.
 func (n *network) receiveStreams(c *connection) {
 	stream, err := c.conn.AcceptUniStream(context.Background())
 	if err != nil {

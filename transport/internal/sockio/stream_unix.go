@@ -3,6 +3,7 @@
 package sockio
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -58,6 +59,9 @@ func (r *reader) Read(p []byte) (int, error) {
 	r.buffer = nil
 	switch {
 	case err != nil:
+		if failed, ok := errors.AsType[*net.OpError](err); ok {
+			failed.Op = "read" // instead of "raw-read"
+		}
 		return 0, err
 	case r.err != nil:
 		return 0, &net.OpError{Op: "read", Net: "tcp", Source: r.conn.LocalAddr(), Addr: r.conn.RemoteAddr(), Err: os.NewSyscallError("read", r.err)}

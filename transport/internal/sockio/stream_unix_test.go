@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -72,13 +73,15 @@ func TestReadFailsAsThatOfPackageNet(t *testing.T) {
 			want  error
 		}{
 			{func() error { return near.SetReadDeadline(time.Unix(1, 0)) }, os.ErrDeadlineExceeded},
-			{func() error { return errors.Join(near.SetReadDeadline(testenv.Deadline()), far.SetLinger(0), far.Close()) }, syscall.ECONNRESET},
+			{func() error {
+				return errors.Join(near.SetReadDeadline(testenv.Deadline()), far.SetLinger(0), far.Close())
+			}, syscall.ECONNRESET},
 			{near.Close, net.ErrClosed},
 		} {
 			if err := step.cause(); err != nil {
 				t.Fatal(err)
 			}
-			if count, err := source.Read(make([]byte, 1)); count != 0 || !errors.Is(err, step.want) {
+			if count, err := source.Read(make([]byte, 1)); count != 0 || !errors.Is(err, step.want) || !strings.HasPrefix(err.Error(), "read tcp ") {
 				t.Errorf("read %d bytes with error %v, want %v", count, err, step.want)
 			}
 		}
