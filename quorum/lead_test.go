@@ -135,7 +135,9 @@ func TestManyShortLocksCostLittleAndStarveNobody(t *testing.T) {
 			}
 			p.node.Go(func() {
 				for p.Lead(context.Background(), name, work) == nil {
-					turns[p] += count
+					if turns[busy] > 0 || p == busy { // before that, its request may still be on its way
+						turns[p] += count
+					}
 				}
 			})
 		}
