@@ -20,6 +20,7 @@ SIZES      ?= 16,128
 SUITEFLAGS ?=
 TRIALFLAGS ?=
 TESTFLAGS  ?=
+HOLDERTESTS ?= Holder
 # Only the command line sets these, because the environment may use such names for other things.
 NAME        = codecs
 FLAGS       =
@@ -247,8 +248,8 @@ holders-small: ## the part of holders with many seeds
 	TEST_LONG=1 $(GO) test -timeout=0 ./internal/agent/keys -key-seeds=$(call share,100)
 	TEST_LONG=1 $(GO) test -timeout=0 ./internal/test/nodetest -run=RestartOfTheSeedsInManyRuns -restart-seeds=$(call share,200)
 
-holders-large: ## the part of holders with 64 and 300 members
-	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run='Holder/n(64|300)' -holder-nodes=300
+holders-large: ## the part of holders with 64 and 300 members; HOLDERTESTS=regexp selects tests
+	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run='$(HOLDERTESTS)/n(64|300)' -holder-nodes=300
 
 topic-checker: ## look for duplicates, gaps without a notice and needless notices in topics, with 2,000 seeds
 	GOGC=400 $(GO) test -timeout=0 ./topic -run=Checker -seeds=$(call share,2000)
