@@ -34,6 +34,8 @@ const (
 	// maxSweepProbes leaves half of the prober's room to other probes.
 	maxSweepProbes = maxPendingProbes/2 - 1
 	farSuccessors  = 7
+	// narrowLead is the lead of a side that two more failures would reverse.
+	narrowLead = 3
 )
 
 // noteFailure asks for a sweep if another member has just failed, and has not refuted.
@@ -65,6 +67,7 @@ func (d *detector) stepSweep() Instant {
 		s.isWanted, s.restUntil = false, d.afterPeriods(1)
 		if d.mayAccuse() && !d.isolation.isOn && d.pace.isEvidence(ofPoorLink) {
 			s.successors, s.nextAt = d.unsuspectedSuccessors(), d.now
+			d.recount()
 		}
 	}
 	if s.successors != nil && d.now >= s.nextAt {
@@ -77,6 +80,20 @@ func (d *detector) stepSweep() Instant {
 		return max(s.restUntil, d.now)
 	}
 	return Never
+}
+
+// recount probes all unsuspected members of a small cluster if they are only just the larger side. A split loses half of
+// the gossip, and a node that has missed one accusation would take the wrong side for the larger one.
+func (d *detector) recount() {
+	unsuspected := d.sweep.successors
+	suspects := countFunc(d.table.Peers(), (*records.Entry).Accused)
+	lead := 1 + len(unsuspected) - suspects
+	if suspects < 2 || lead < 0 || lead > narrowLead || len(unsuspected)+suspects < len(d.table.Peers()) {
+		return
+	}
+	for _, key := range unsuspected {
+		d.probe(d.member(key))
+	}
 }
 
 // probeSuccessors probes twice as many successors as the last time, or ends the sweep if none is left.

@@ -80,6 +80,21 @@ func TestShortSplitKillsNobodyOnTheLargerSide(t *testing.T) {
 	}
 }
 
+func TestSideWithANarrowLeadProbesAllItsMembers(t *testing.T) {
+	const size = 16
+	for suspects, want := range map[int]int{2: 1, 6: 1, 7: 8, 8: 7, 9: 1} {
+		s := newDetectorBench(t, size)
+		for _, e := range s.members[1:][:suspects] {
+			accuse(t, s.table, e, s.members[size-1].Key())
+		}
+		s.detector.sweep.isWanted = true
+		s.detector.stepSweep()
+		if got := countFunc(s.members[1+suspects:], s.prober.isPending); got != want {
+			t.Errorf("with %d suspects, the sweep begins with %d probes, want %d", suspects, got, want)
+		}
+	}
+}
+
 func TestClaimOfAMemberThatWasMissingKillsNobody(t *testing.T) {
 	for _, wasMissing := range []bool{false, true} {
 		c := formed(t, 5301, 6, nil)

@@ -116,6 +116,7 @@ var suites = []suite{
 		{"detector: light confirmations", "membership/prober.go", "func (p *prober) onlyConfirms(", "return false", "TestFewDatagramsPileUpInAPause"},
 		{"detector: single round on long links", "membership/prober.go", "func (p *prober) isLastRound(", "probe.isSingleRound = false", "TestCrashOnLongLinksCostsOneRound"},
 		{"detector: accusations for a suspect that sends", "membership/detector.go", "func (d *detector) noteEnvelope(", "if w := d.watches.Find(from.entry.Key()); w != nil && w.isSuspect { w.isAnswered = true }", "TestSuspectThatSendsLearnsOfItsAccusations"},
+		{"detector: recount", "membership/sweep.go", "func (d *detector) recount(", "return", "TestSideWithANarrowLeadProbesAllItsMembers"},
 		{"detector: sweep", "membership/sweep.go", "func (d *detector) stepSweep(", "return Never", "TestCrashesThatComeTogetherAreOneEvent"},
 		{"detector: joint verdicts", "internal/suspicion/rules.go", "func AwaitsNext(", "return false", "TestVerdictWaitsOnePeriodForTheNext"},
 		{"detector: side by suspects", "membership/visibility.go", "func (v *visibility) reviewSide(", "return", "TestShortSplitKillsNobodyOnTheLargerSide"},
