@@ -19,6 +19,7 @@ type systemSocket struct {
 	errorFilter
 	messages *messageConn
 	batches  trainReader
+	trains   trainWriter
 }
 
 // listenUDP binds a UDP socket. An IPv4 address gets an IPv4 socket, and :: a
@@ -43,10 +44,12 @@ func newPacketSocket(conn net.PacketConn, filter packetFilter, reports socketRep
 	bound := filter.bound.Addr()
 	_ = icmp.Enable(raw, bound.Is4() || bound.IsUnspecified(), bound.Is6())
 	messages := newMessageConn(system, raw)
-	return &systemSocket{
+	s := &systemSocket{
 		UDPConn: system, packetFilter: filter, messages: messages, batches: trainReader{conn: messages, raw: raw},
 		errorFilter: errorFilter{socketReports: reports, raw: raw},
-	}, nil
+	}
+	s.trains.send, s.trains.spawn = s.send, func(f func()) { go f() }
+	return s, nil
 }
 
 // ReadBatch is used by quic-go on systems with recvmmsg. A rejected packet stays in
@@ -71,20 +74,28 @@ func (s *systemSocket) ReadFrom(buffer []byte) (int, net.Addr, error) {
 }
 
 // WriteMsgUDP is used by quic-go on systems with control messages.
+func (s *systemSocket) WriteMsgUDP(packet, control []byte, to *net.UDPAddr) (n, controlled int, err error) {
+	if err := s.trains.write(packet, control, to); err != nil {
+		return 0, 0, err
+	}
+	return len(packet), len(control), nil
+}
+
+// send sends a packet, or a train of them. Only the trainWriter calls it.
 //
 // The control message of an accepted connection names the local address at which the peer has
 // connected. If this host no longer has it, the packet leaves from another address.
-func (s *systemSocket) WriteMsgUDP(packet, control []byte, to *net.UDPAddr) (n, controlled int, err error) {
-	err = s.write(func() error { return s.messages.write(packet, control, to) })
+func (s *systemSocket) send(packet, control []byte, to *net.UDPAddr) error {
+	err := s.write(func() error { return s.messages.write(packet, control, to) })
 	switch {
 	case isSplitError(err, control):
-		return 0, 0, err // quic-go then sends the packets one by one
+		return err // quic-go then sends the packets one by one
 	case hasNoRoute(err) && len(control) > 0 && len(packet) <= packetBytes:
 		if s.messages.write(packet, nil, to) == nil {
 			err = errSourceGone
 		}
 	}
-	return len(packet), len(control), s.report(to, err)
+	return s.report(to, err)
 }
 
 // WriteTo is used by quic-go on other systems.
