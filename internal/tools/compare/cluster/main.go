@@ -66,6 +66,15 @@ func main() {
 	flag.StringVar(&c.data, "data", "", "write all samples to this JSON `file`")
 	calls := flag.Bool("calls", false, "compare calls with the messages of serf and memberlist, and with gRPC")
 	speed := flag.Bool("speed", false, "only compare calls with gRPC")
+	rows := speedRows
+	flag.Func("row", "beside gRPC, measure only the row with this `name`: small, medium, large, requests or responses", func(name string) error {
+		i := slices.IndexFunc(speedRows, func(r speedRow) bool { return r.name == name })
+		if i < 0 {
+			return errors.New("there is no such row")
+		}
+		rows = speedRows[i : i+1]
+		return nil
+	})
 	profile := flag.String("profile", "", "write a CPU profile of one cell of -speed: grpc, udp, quic or tcp, a slash, and small, medium, large, requests or responses")
 	isApart := flag.Bool("apart", false, "beside gRPC, run the receiver in a process of its own; a profile then covers the caller")
 	profileFile := flag.String("o", "cpu.out", "the file for -profile")
@@ -88,11 +97,11 @@ func main() {
 	case *profile != "":
 		err = profileSpeed(ctx, columns, *profile, *profileFile)
 	case *speed:
-		err = compareSpeed(ctx, columns, c.rounds)
+		err = compareSpeed(ctx, columns, rows, c.rounds)
 	case *calls:
 		if err = compareCalls(ctx, c.rounds); ctx.Err() == nil {
 			fmt.Println()
-			err = errors.Join(err, compareSpeed(ctx, columns, c.rounds))
+			err = errors.Join(err, compareSpeed(ctx, columns, rows, c.rounds))
 		}
 	default:
 		err = c.run(ctx)

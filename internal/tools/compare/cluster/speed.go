@@ -62,12 +62,12 @@ const (
 type speedResults map[string]samples
 
 // compareSpeed prints the table of calls beside gRPC. If it fails or is interrupted, it prints the results so far.
-func compareSpeed(ctx context.Context, columns []speedColumn, rounds int) error {
+func compareSpeed(ctx context.Context, columns []speedColumn, rows []speedRow, rounds int) error {
 	results := speedResults{}
 	var err error
 	for round := 0; round < rounds && err == nil; round++ {
 		fmt.Fprintf(os.Stderr, "beside gRPC: round %d of %d\n", round+1, rounds)
-		err = results.addRound(ctx, columns, speedRows)
+		err = results.addRound(ctx, columns, rows)
 	}
 	fmt.Printf("%s\ngRPC %s, %s, GOMAXPROCS=%d\n", results.table(), grpc.Version, environment(), runtime.GOMAXPROCS(0))
 	return err
