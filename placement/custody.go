@@ -66,6 +66,8 @@ import (
 //   - C must not offer the shard to D, because B and D would both take it without waiting. C cannot see offers, but
 //     each offer follows a withdrawn claim. So after C has seen a claim disappear, it makes no offer for the lifetime
 //     of one (vacated), unless it has used that offer itself. Its successor then follows rule 3.
+//   - Nor must A make a second offer. Its claim never disappears if it is the first owner again by the next review, so
+//     the offer itself begins that time.
 //
 // Not covered are an offer that the application delivers late, and one from the last second before C's start.
 //
@@ -99,7 +101,7 @@ type custody struct {
 	// incoming has the shards that their holders have released to this member within the last Lag.
 	incoming map[int]incoming
 	// vacated has the shards for which another member may have an unused offer, each with the review that saw a claim
-	// disappear. lastOthers has the claims of the other members in the last review.
+	// disappear, or that followed an offer of this member. lastOthers has the claims of the other members in the last review.
 	vacated    map[int]int
 	lastOthers bitset
 	// greatestFence is the greatest fencing token that this member knows, and othersFence the greatest one that
@@ -357,6 +359,7 @@ func (c *custody) release(shard int, to string) (fence uint64, hasChanged bool) 
 	if !p.mayOffer {
 		return 0, true
 	}
+	c.vacated[shard], c.needsExpiry = c.reviews+1, true
 	return p.fence, true
 }
 

@@ -1,0 +1,134 @@
+package placement
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// custodians is the number of members in a handoverModel.
+const custodians = 3
+
+// handoverModel has the custodies of one shard, in a time so short that nothing expires.
+type handoverModel [custodians]custodian
+
+type custodian struct {
+	*custody
+	// inbox has the published claims that are on their way from each member, and seen the last ones that have arrived.
+	inbox [custodians][]publishedClaim
+	seen  [custodians]publishedClaim
+	// offers are on their way to this member.
+	offers []uint64
+}
+
+type publishedClaim struct {
+	isClaimed bool
+	fence     uint64
+}
+
+// review is Shards.reviewClaims for a member in contact.
+func (m *handoverModel) review(i int) {
+	c, others := &m[i], newBitset(1)
+	for _, p := range c.seen {
+		c.greatestFence, c.othersFence = max(c.greatestFence, p.fence), max(c.othersFence, p.fence)
+		if p.isClaimed {
+			others.add(0)
+		}
+	}
+	c.reviews++
+	c.giveUp(others)
+	c.claimFree(others, time.Time{})
+	c.take(others, true, time.Time{})
+	for j := range m {
+		if j != i {
+			m[j].inbox[i] = append(m[j].inbox[i], publishedClaim{c.claimed.has(0), c.greatestFence})
+		}
+	}
+}
+
+// deliver lets member i see the last of some claims of member j.
+func (m *handoverModel) deliver(i, j, count int) {
+	if c := &m[i]; count > 0 {
+		c.seen[j], c.inbox[j] = c.inbox[j][count-1], c.inbox[j][count:]
+		m.review(i)
+	}
+}
+
+// handoverSteps are the things that member i can do, with another member j.
+var handoverSteps = []struct {
+	name string
+	do   func(m *handoverModel, i, j int)
+}{
+	{"owns", func(m *handoverModel, i, _ int) { m[i].owned.add(0); m.review(i) }},
+	{"disowns", func(m *handoverModel, i, _ int) { m[i].owned.remove(0); m.review(i) }},
+	{"hears some", func(m *handoverModel, i, j int) { m.deliver(i, j, len(m[i].inbox[j])/2) }},
+	{"hears all", func(m *handoverModel, i, j int) { m.deliver(i, j, len(m[i].inbox[j])) }},
+	{"converges", func(m *handoverModel, i, _ int) {
+		review := m[i].reviews
+		for j := range m {
+			m.deliver(j, i, len(m[j].inbox[i]))
+			m.deliver(i, j, len(m[i].inbox[j]))
+		}
+		m[i].confirmUpTo(review)
+		m.review(i)
+	}},
+	{"releases", func(m *handoverModel, i, j int) {
+		if fence, _ := m[i].release(0, fmt.Sprint(j)); fence != 0 {
+			m[j].offers = append(m[j].offers, fence)
+		}
+	}},
+	{"takes", func(m *handoverModel, i, _ int) {
+		if c := &m[i]; len(c.offers) > 0 {
+			c.noteRelease(0, c.offers[0])
+			c.offers = c.offers[1:]
+			m.review(i)
+		}
+	}},
+}
+
+// hasTwoHolders plays steps, each with its index in handoverSteps, i and j.
+func hasTwoHolders(steps [][3]int, hasHandover, isSharded bool) bool {
+	var m handoverModel
+	for i := range m {
+		m[i].custody = newCustody(1, hasHandover)
+		m[i].keepsUntilRelease = isSharded
+	}
+	for _, s := range steps {
+		handoverSteps[s[0]].do(&m, s[1], s[2])
+		holders := 0
+		for i := range m {
+			holders += m[i].held.count()
+		}
+		if holders > 1 {
+			return true
+		}
+	}
+	return false
+}
+
+func TestHandoversInAnyOrderLeaveOneHolder(t *testing.T) {
+	rng, steps := rand.New(rand.NewPCG(testenv.Seed(1), 0)), make([][3]int, 150)
+	for run := range 6000 {
+		for at := range steps {
+			i := rng.IntN(custodians)
+			steps[at] = [3]int{rng.IntN(len(handoverSteps)), i, (i + 1 + rng.IntN(custodians-1)) % custodians}
+		}
+		hasHandover, isSharded := run%3 > 0, run%3 > 1
+		if !hasTwoHolders(steps, hasHandover, isSharded) {
+			continue
+		}
+		for at := len(steps) - 1; at >= 0; at-- {
+			if fewer := slices.Concat(steps[:at], steps[at+1:]); hasTwoHolders(fewer, hasHandover, isSharded) {
+				steps, at = fewer, len(fewer)
+			}
+		}
+		for _, s := range steps {
+			t.Logf("%d %s (%d)", s[1], handoverSteps[s[0]].name, s[2])
+		}
+		t.Fatalf("two holders in run %d; handover %t, sharded %t", run, hasHandover, isSharded)
+	}
+}
