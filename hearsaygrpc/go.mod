@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261229203612-e4265afeb3c8
+	github.com/hearsay-gossip/hearsay v0.0.0-20261230001145-198676a7690b
 	google.golang.org/grpc v1.86.0
 )
 
