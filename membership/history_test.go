@@ -157,6 +157,23 @@ func TestCrashOnLongLinksCostsOneRound(t *testing.T) {
 	}
 }
 
+func TestUnexpectedDeathThatTheMemberAdmitsEarnsPatience(t *testing.T) {
+	c := formed(t, 5130, 5, nil)
+	c.run(5*time.Second, nil)
+	witness, slow, other := c.nodes[0], c.nodes[1], c.nodes[2]
+	shown := falseVerdict(slow)
+	shown.GoneSeconds = 1
+	slow.own.handleRecord(&shown) // it steps out, and refutes
+	refutation, verdict := slow.table.Self().Record(), falseVerdict(slow)
+	verdict.Incarnation = 0
+	if c.hearsay(witness, other, verdict); witness.statusOf(slow.cfg.ID) != StatusDead {
+		t.Fatal("the death is not shown")
+	}
+	if c.hearsay(witness, other, refutation); !witness.wasSlow(witness.member(slow.key)) {
+		t.Error("the member does not count as slow")
+	}
+}
+
 func TestPatienceOutlastsOtherFaults(t *testing.T) {
 	const pause = 8 * time.Second
 	for name, before := range map[string]func(c *cluster, slow, other *testNode){
