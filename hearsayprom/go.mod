@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261230001145-198676a7690b
+	github.com/hearsay-gossip/hearsay v0.0.0-20261230002947-0434c10e4ea3
 	github.com/prometheus/client_golang v1.25.0
 )
 
