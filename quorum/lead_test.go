@@ -128,6 +128,7 @@ func TestLeadRefusesBadArguments(t *testing.T) {
 func TestManyShortLocksCostLittleAndStarveNobody(t *testing.T) {
 	scenario(t, setup{nodes: 3, link: sim.Link{Latency: 20 * time.Millisecond, Spread: time.Millisecond}}, func(w *world) {
 		busy, turns := w.processes[w.others(w.leader().node)[0]], map[*process]int{}
+		queuedAt, turnsAhead := w.Now()+100*time.Millisecond, map[*process]int{} // after two round trips
 		repeat := func(p *process, name string, count int) {
 			work := func(ctx context.Context, _ uint64) error {
 				p.sleep(ctx, w.upTo(300*time.Millisecond))
@@ -137,6 +138,10 @@ func TestManyShortLocksCostLittleAndStarveNobody(t *testing.T) {
 				for p.Lead(context.Background(), name, work) == nil {
 					if turns[busy] > 0 || p == busy { // before that, its request may still be on its way
 						turns[p] += count
+					} else if w.Now() > queuedAt {
+						if turnsAhead[p]++; turnsAhead[p] > 2 { // one that had begun, and one for which it had asked
+							w.t.Errorf("%s overtakes the first request of the member", p.node.ID())
+						}
 					}
 				}
 			})
