@@ -21,7 +21,7 @@ var (
 	debFile    = flag.String("deb", "", "the package for TestPackage")
 )
 
-// The commands of docs/operate/systemd.md work on hosts that have Debian and its systemd.
+// The commands of docs/operate/systemd.md, and the rolling restart of upgrade.md, work on hosts that have Debian and its systemd.
 func TestPackage(t *testing.T) {
 	testenv.Long(t)
 	if *debianRoot == "" || *debFile == "" {
@@ -67,10 +67,28 @@ func TestPackage(t *testing.T) {
 
 	l.batch(l.switchName(), "link set "+last.host.port+" master other") // a partition
 	first.await("! " + isInHAProxy)
+	restart := strings.Replace(block("operate/upgrade.md", "set -e"), "n3 n2 n1", l.hosts[2].name+" "+l.hosts[1].name+" "+l.hosts[0].name, 1)
+	const processID = "systemctl show -P MainPID hearsay"
+	for _, m := range all {
+		m.do(processID + " >before")
+	}
+	if output, err := first.operate(all, restart); err == nil {
+		t.Fatalf("the rolling restart succeeds without a member:\n%s", output)
+	}
+	for _, m := range all {
+		m.do(processID + " | cmp - before")
+	}
 	l.batch(l.switchName(), "link set "+last.host.port+" master main")
 	first.await(isInHAProxy)
 
-	first.do("systemctl show -P MainPID hearsay >before; dpkg -i *.deb") // an upgrade
+	if output, err := first.operate(all, restart); err != nil {
+		t.Fatalf("the rolling restart: %v\n%s", err, output)
+	}
+	for _, m := range all {
+		m.do("hearsay kv get flag; ! " + processID + " | cmp - before")
+	}
+
+	first.do(processID + " >before; dpkg -i *.deb") // an upgrade
 	first.await(`[ $(systemctl show -P MainPID hearsay) != $(cat before) ]; hearsay kv get flag; hearsay doctor; ` + hasBackend)
 	last.do("echo 'agent: {handlers: [x=./missing]}' >/etc/hearsay/broken.yaml; ! systemctl reload hearsay")
 	last.do("dpkg -i *.deb 2>&1 | grep 'keeps running'; hearsay kv get flag; ! systemctl restart hearsay")
@@ -146,9 +164,23 @@ func trackingGroups(t *testing.T, name string) (folders []string) {
 	return folders
 }
 
+// prefix returns the words that let a command run on the host.
+func (m debianHost) prefix() string {
+	return "nsenter --all --target " + m.init + " env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin"
+}
+
 func (m debianHost) try(script string) ([]byte, error) {
-	return exec.Command("nsenter", "--all", "--target", m.init,
-		"env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", "sh", "-ec", "cd /host\n"+script).CombinedOutput()
+	return exec.Command("sh", "-c", m.prefix()+` sh -ec "$0"`, "cd /host\n"+script).CombinedOutput()
+}
+
+// operate runs a script in which hearsay is the command on this host, and ssh leads to any of the hosts.
+func (m debianHost) operate(hosts []debianHost, script string) ([]byte, error) {
+	cases := ""
+	for _, other := range hosts {
+		cases += fmt.Sprintf(`%s) shift; %s "$@";; `, other.host.name, other.prefix())
+	}
+	commands := fmt.Sprintf(`hearsay() { %s hearsay "$@"; }; ssh() { case $1 in %s*) return 255;; esac; }; `, m.prefix(), cases)
+	return exec.Command("sh", "-xc", commands+script).CombinedOutput()
 }
 
 // do runs a script as root, and await repeats one until it succeeds.
