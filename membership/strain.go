@@ -1,12 +1,19 @@
 package membership
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // strain keeps a short overload from becoming a lasting one. In a large cluster over connections, a helper rarely has one to the
 // member that it must probe. If all answers are late for a moment, each probe would cause several handshakes, which make the next
 // answers later still. So a node waits longer before it asks helpers, the more the later its answers have just been.
-type strain struct {
-	// delay is the longest recent time that an answer has taken. It counts until a time.
+//
+// It lists the recent delays that no later one has reached, so the longest is first.
+type strain []recentDelay
+
+// recentDelay counts until a time.
+type recentDelay struct {
 	delay time.Duration
 	until Instant
 }
@@ -29,9 +36,12 @@ func (c *broadcaster) isRoundStrained() bool {
 
 // noteStrain notes by how much an answer, or this node itself, is late.
 func (p *prober) noteStrain(delay time.Duration) {
-	if s := &p.strain; delay >= s.delay || p.now >= s.until {
-		*s = strain{delay, p.afterPeriods(calmPeriods).Add(min(delay, growthPeriods*p.cfg.ProbeInterval))}
+	period := p.cfg.ProbeInterval
+	if delay = min(delay, growthPeriods*period); strainFactor*delay <= period/2 {
+		return
 	}
+	p.strain = slices.DeleteFunc(p.strain, func(r recentDelay) bool { return r.delay <= delay || p.now >= r.until })
+	p.strain = append(p.strain, recentDelay{delay, p.afterPeriods(calmPeriods).Add(delay)})
 }
 
 // strainWait returns the least time for the first answer of a member that nobody accuses.
@@ -40,10 +50,12 @@ func (p *prober) strainWait() time.Duration {
 		return 0
 	}
 	period := p.cfg.ProbeInterval
-	if p.now >= p.strain.until {
-		return period / 2
+	for _, r := range p.strain {
+		if p.now < r.until {
+			return min(strainFactor*r.delay, growthPeriods*period)
+		}
 	}
-	return min(max(strainFactor*p.strain.delay, period/2), growthPeriods*period)
+	return period / 2
 }
 
 // awaitsStrainedAnswer prolongs the first attempt of a probe, and reports whether it has.

@@ -37,6 +37,21 @@ func TestGrowingDelayAsksNoHelpers(t *testing.T) {
 	c.within(10*period, "the verdict", func() bool { return c.allUse(minForStrain - 1) })
 }
 
+func TestShorterDelayOutlastsAnEarlierOne(t *testing.T) {
+	p := &largeClusterWithPartners(t, 5600).nodes[0].prober
+	delays := []time.Duration{period / 3, period / 4, period / 5}
+	for _, delay := range delays {
+		p.noteStrain(delay)
+		p.now = p.now.Add(period)
+	}
+	for _, delay := range append(delays, 0) {
+		if got, want := p.strainWait(), max(strainFactor*delay, period/2); got != want {
+			t.Errorf("the wait is %v, want %v", got, want)
+		}
+		p.now = p.now.Add(period)
+	}
+}
+
 func TestProofOfManyAccusersSpreadsOnlyInPart(t *testing.T) {
 	c := largeClusterWithPartners(t, 5601)
 	ended, passedOn := c.nodes[0], map[uint64]bool{}
