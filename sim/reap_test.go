@@ -115,6 +115,7 @@ func TestSmallerSideOfAGrowingPartitionReapsNobody(t *testing.T) {
 
 // The partitions outlast the time for which deaths count, and the retention of removed members.
 func TestOnlyTheLargerSideOfAPartitionReaps(t *testing.T) {
+	testenv.Long(t)
 	for _, sizes := range [][2]int{{1, 1}, {2, 1}, {3, 2}, {6, 6}} {
 		t.Run(fmt.Sprint(sizes), func(t *testing.T) {
 			c := startReaping(t, sizes[0]+sizes[1], time.Second)

@@ -214,6 +214,7 @@ func TestSimulatedRunEndsBeforeTheNextBegins(t *testing.T) {
 }
 
 func TestSimulatedJobsOutlastAChangeOfExpect(t *testing.T) {
+	testenv.Long(t)
 	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
 		s := simulate(t, seed, fewJobs)
 		both, gossip := leaseConfig{members, placement.StageBoth}, leaseConfig{members, placement.StageGossip}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -173,6 +174,7 @@ func TestRandomFaultsNeverCauseTwoHolders(t *testing.T) {
 }
 
 func TestRandomFaultsNeverCauseTwoHoldersInDistantZones(t *testing.T) {
+	testenv.Long(t)
 	forSizesOf(t, startHoldersInZones, 2, func(h *holders) { h.disturb(h.cutZone) })
 }
 

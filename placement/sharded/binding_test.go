@@ -20,6 +20,7 @@ import (
 )
 
 func TestSwitchToTheQuorumAndBackLosesNoWrite(t *testing.T) {
+	testenv.Long(t)
 	for _, kind := range []storeKind{inMemory, plain, batched} {
 		t.Run(string(kind), func(t *testing.T) {
 			d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4}, kind, placement.StageGossip)
@@ -159,6 +160,7 @@ func TestSoleSurvivorAsksForMembersBeforeItBegins(t *testing.T) {
 }
 
 func TestRollingRestartChangesCopies(t *testing.T) {
+	testenv.Long(t)
 	onDisks(t, 5, func(d *deployment) {
 		value := "old"
 		for _, d.copies = range []int{5, 2, 3} {
