@@ -73,8 +73,8 @@ func (r release) scenarios() []scenario {
 	if !r.isEarly() && isFull() {
 		list = append(list, scenario{"bridge-both", udp, bridgeUpgrade("both")}, scenario{"bridge-alone", udp, bridgeUpgrade("alone")})
 		list = append(list,
-			scenario{"disks-in-steps", udp, switchOfDisks("gossip", "both", "quorum", "both", "gossip")},
-			scenario{"disks-at-once", udp, switchOfDisks("quorum", "both", "gossip")})
+			scenario{"disks-in-steps", udp, switchOfDisks((*cacheCluster).restartInTurn, "gossip", "both", "quorum", "both", "gossip")},
+			scenario{"disks-at-once", udp, switchOfDisks((*cacheCluster).restartAll, "quorum", "both", "gossip")})
 	}
 	return list
 }

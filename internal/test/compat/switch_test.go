@@ -3,14 +3,15 @@
 package compat
 
 import (
+	"os"
+
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
-	"os"
 )
 
 // switchOfDisks returns a test that opens the stores of a release at a first stage, and goes through further stages in rolling
-// restarts under load. At the end, the release opens the stores again. Each step must keep all keys.
-func switchOfDisks(first placement.Stage, further ...placement.Stage) clusterTest {
+// restarts under load. At the end, the release opens the stores again, in the way of downgrade. Each step must keep all keys.
+func switchOfDisks(downgrade func(*cacheCluster, version), first placement.Stage, further ...placement.Stage) clusterTest {
 	return func(c *cluster, released, today version) {
 		cache := &cacheCluster{cluster: c, program: "disks", hasAppends: true}
 		cache.addWriters()
@@ -20,12 +21,9 @@ func switchOfDisks(first placement.Stage, further ...placement.Stage) clusterTes
 		cache.restartAll(today)
 		for _, stage := range further {
 			cache.setStage(stage)
-			for _, id := range cacheIDs {
-				cache.start(id, today, cache.stopOldest())
-			}
-			cache.eachKey(cache.verify)
+			cache.restartInTurn(today)
 		}
-		cache.restartAll(released)
+		downgrade(cache, released)
 		cache.eachKey(cache.write)
 		c.t.Logf("%d writes of each client, and %d appends of all with the status 504", cache.writers[0].writes, cache.doubts.Load())
 	}
@@ -33,6 +31,14 @@ func switchOfDisks(first placement.Stage, further ...placement.Stage) clusterTes
 
 func (c *cacheCluster) setStage(stage placement.Stage) {
 	c.settings = []string{"labels=stage=" + string(stage)}
+}
+
+// restartInTurn replaces one member at a time with a version, under load, and reads all keys.
+func (c *cacheCluster) restartInTurn(v version) {
+	for _, id := range cacheIDs {
+		c.start(id, v, c.stopOldest())
+	}
+	c.eachKey(c.verify)
 }
 
 // restartAll kills all members, so that a version has only their files, and reads all keys from it.
