@@ -90,39 +90,47 @@ var handoverSteps = []struct {
 	}},
 }
 
-// hasTwoHolders plays steps, each with its index in handoverSteps, i and j.
-func hasTwoHolders(steps [][3]int, hasHandover, isSharded bool) bool {
+// playHandovers plays steps, each with its index in handoverSteps, i and j. It counts the offers that have made a holder.
+func playHandovers(steps [][3]int, hasHandover, isSharded bool) (taken int, hasTwoHolders bool) {
 	var m handoverModel
 	for i := range m {
 		m[i].custody = newCustody(1, hasHandover)
 		m[i].keepsUntilRelease = isSharded
 	}
 	for _, s := range steps {
+		c := &m[s[1]]
+		offers, wasHeld := len(c.offers), c.held.has(0)
 		handoverSteps[s[0]].do(&m, s[1], s[2])
+		if len(c.offers) < offers && !wasHeld && c.held.has(0) {
+			taken++
+		}
 		holders := 0
 		for i := range m {
 			holders += m[i].held.count()
 		}
 		if holders > 1 {
-			return true
+			return taken, true
 		}
 	}
-	return false
+	return taken, false
 }
 
 func TestHandoversInAnyOrderLeaveOneHolder(t *testing.T) {
 	rng, steps := rand.New(rand.NewPCG(testenv.Seed(1), 0)), make([][3]int, 150)
+	handovers := 0
 	for run := range 6000 {
 		for at := range steps {
 			i := rng.IntN(custodians)
 			steps[at] = [3]int{rng.IntN(len(handoverSteps)), i, (i + 1 + rng.IntN(custodians-1)) % custodians}
 		}
 		hasHandover, isSharded := run%3 > 0, run%3 > 1
-		if !hasTwoHolders(steps, hasHandover, isSharded) {
+		if taken, hasTwoHolders := playHandovers(steps, hasHandover, isSharded); !hasTwoHolders {
+			handovers += taken
 			continue
 		}
 		for at := len(steps) - 1; at >= 0; at-- {
-			if fewer := slices.Concat(steps[:at], steps[at+1:]); hasTwoHolders(fewer, hasHandover, isSharded) {
+			fewer := slices.Concat(steps[:at], steps[at+1:])
+			if _, hasTwoHolders := playHandovers(fewer, hasHandover, isSharded); hasTwoHolders {
 				steps, at = fewer, len(fewer)
 			}
 		}
@@ -130,5 +138,8 @@ func TestHandoversInAnyOrderLeaveOneHolder(t *testing.T) {
 			t.Logf("%d %s (%d)", s[1], handoverSteps[s[0]].name, s[2])
 		}
 		t.Fatalf("two holders in run %d; handover %t, sharded %t", run, hasHandover, isSharded)
+	}
+	if handovers < 100 {
+		t.Errorf("only %d offers have made a holder, so the runs show little", handovers)
 	}
 }

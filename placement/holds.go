@@ -48,8 +48,8 @@ func (s *Shards) fence(t *Table, shard int) uint64 {
 // member has become the first owner, so you can call it in response to a Change, and retry it for the same owner. If
 // this node is still the first owner after that period, it reacquires the lease.
 //
-// With the gossip lease, Release also returns 0 if this node acquired it without Take, and another member held it within
-// the last 5 seconds. The lease is given up anyway, and the other owner acquires it after the usual wait.
+// With the gossip lease, Release also returns 0 if this node acquired it without Take, within 5 seconds after another member
+// held it or this node released it. The lease is given up anyway, and the other owner acquires it after the usual wait.
 func (s *Shards) Release(shard int, to string) (fence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
