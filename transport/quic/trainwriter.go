@@ -23,7 +23,7 @@ type trainWriter struct {
 	spawn func(func())
 
 	mu sync.Mutex
-	// to and control are those of the last full train, if the system has taken it. So an error that quic-go must
+	// to and control are those of the last full train, if send has returned no error. So an error that quic-go must
 	// see, which would recur, reaches it with the next train at the latest.
 	to      *net.UDPAddr
 	control []byte
