@@ -68,7 +68,9 @@ func start(node hearsay.AnyNode, members, jobs *http.Client, shards placement.Co
 	if s.group, err = lease.start(node, &shards); err != nil {
 		return nil, err
 	}
-	if s.service, err = sharded.Start(node, sharded.Config{Placement: shards, Service: "http", Client: members}, s); err != nil {
+	// Jobs are no cache: a shard whose replicas are out of reach must not go on without them.
+	config := sharded.Config{Placement: shards, Service: "http", Client: members, WaitForData: shards.Quorum != nil}
+	if s.service, err = sharded.Start(node, config, s); err != nil {
 		return nil, err
 	}
 	s.routes.Handle("/jobs/{name}", s.service.Handler(nameOf, s))

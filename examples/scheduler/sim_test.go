@@ -228,6 +228,20 @@ func TestSimulatedJobsOutlastAChangeOfExpect(t *testing.T) {
 	})
 }
 
+// Of the three pairs, at least one has only one of the voters, so that the other members take over.
+func TestSimulatedPauseOfBothReplicasLosesNoJob(t *testing.T) {
+	const jobs = 3 * fewJobs
+	s := simulate(t, testenv.Seed(1), jobs)
+	for _, other := range s.Nodes()[1:members] {
+		s.Nodes()[0].Pause(20 * time.Second)
+		other.Pause(20 * time.Second)
+		s.run(20 * time.Second)
+		if err := s.Until(func() bool { return s.Agreed() && s.longestGap(s.Now()-2*time.Second) < 2*time.Second }, 9*time.Minute); err != nil {
+			t.Fatalf("the members hold %d of %d jobs: %v", len(s.held()), jobs, err)
+		}
+	}
+}
+
 // A client changes jobs while random pauses and cuts overlap, and during a rolling restart. recorder finds
 // double runs.
 func TestSimulatedFaultsLoseNoAcknowledgedJob(t *testing.T) { sim.Seeds(t, 1, randomFaults) }
