@@ -43,6 +43,9 @@ func (r *Receiver) QuietAt(now, announcedAt Instant, retry time.Duration) Instan
 	quietSince, stay := max(announcedAt, r.calledAt), 2*retry
 	if r.calledAt != 0 && announcedAt.Sub(r.calledAt) < idleTimeoutPeriods*r.cfg.Period {
 		stay = max(stay, r.cfg.Period)
+		if r.cfg.IsReliable != nil { // TCP repeats far later than a caller, so stay for as long as that waits
+			quietSince = max(quietSince, announcedAt.Add(2*r.cfg.Period-stay))
+		}
 	}
 	if r.stall.longestWait(now, r.cfg.Period) > stay/2 { // messages may wait in the socket
 		return max(quietSince.Add(stay), r.stall.until)

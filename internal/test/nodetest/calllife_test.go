@@ -76,6 +76,36 @@ func TestLeaveUnderLoadLeavesNoCallInDoubt(t *testing.T) {
 	})
 }
 
+// TCP repeats a segment after 200 and 600 ms, which is more than the probe interval of these nodes.
+func TestLeaveWaitsForARequestThatTCPRepeatsTwice(t *testing.T) {
+	onLinksOf(t, []string{"tcp"}, link{roundTrip: 20 * time.Millisecond}, func(t *testing.T, l *links, open func(string) transport.Opener) {
+		nodes, ctx := startCallees(t, open, 4), testenv.Context(t)
+		request := &wire.BytesValue{Value: make([]byte, 20_000)} // not on the connection that confirms the leave
+		for range 2 {
+			_, err := echo.Call(ctx, nodes[0], "n3", request)
+			must(t, err)
+			after(time.Second)
+		}
+		var others sync.WaitGroup
+		defer others.Wait()
+		others.Go(func() {
+			for range 2 {
+				l.impair(nodes[0].LocalAddr(), 0, 1)
+				after(2 * time.Millisecond)
+				l.impair(nodes[0].LocalAddr(), 0, 0)
+				after(segmentTimeout - 2*time.Millisecond)
+			}
+		})
+		after(time.Millisecond)
+		others.Go(func() {
+			if _, err := echo.Call(ctx, nodes[0], "n3", request); !errors.Is(err, hearsay.ErrNotCalled) {
+				t.Errorf("the call is not refused: %v", err)
+			}
+		})
+		must(t, nodes[3].Leave(ctx))
+	})
+}
+
 func TestLeaveEndsDespiteHandlersThatWaitForIt(t *testing.T) {
 	const limit = 10 * 500 * time.Millisecond
 	for _, timeout := range []time.Duration{0, time.Second, time.Hour} {
