@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261230041036-c9ce6cd6be31
+	github.com/hearsay-gossip/hearsay v0.0.0-20261230050511-a30202c16bf4
 	github.com/prometheus/client_golang v1.25.0
 )
 

@@ -11,7 +11,7 @@ replace github.com/hearsay-gossip/hearsay => ../..
 replace hearsay.invalid/memberlist => github.com/hashicorp/memberlist v0.5.4
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261230041036-c9ce6cd6be31
+	github.com/hearsay-gossip/hearsay v0.0.0-20261230050511-a30202c16bf4
 	hearsay.invalid/memberlist v0.5.4
 )
 
