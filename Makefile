@@ -255,7 +255,7 @@ topic-checker: ## look for duplicates, gaps without a notice and needless notice
 	GOGC=400 $(GO) test -timeout=0 ./topic -run=Checker -seeds=$(call share,2000)
 
 state-checker: ## run both checkers of cluster state RUNS (10,000) times; takes 15 minutes
-	$(GO) test -timeout=0 ./clusterstate/internal/ledger ./clusterstate -run='^TestLedgersEqualTheModel$$|^TestResetsFollowInheritedParts$$|^TestGuaranteesHoldUnderFaults$$' -runs=$(RUNS)
+	TEST_LONG=1 $(GO) test -timeout=0 ./clusterstate/internal/ledger ./clusterstate -run='^TestLedgersEqualTheModel$$|^TestResetsFollowInheritedParts$$|^TestGuaranteesHoldUnderFaults$$' -runs=$(RUNS)
 
 models: ## check the models of cluster state and of in-sync sets; needs spin and gcc
 	@.ci/models

@@ -14,6 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -24,6 +25,7 @@ const oneYear = 365 * 24 * time.Hour
 // The checker runs whole stores on simulated nodes, with writes, waits and faults of networks, processes, disks and clocks.
 // After each change of a store, it checks the guarantees of docs/reference/cluster-state-guarantees.md against a record of all operations.
 func TestGuaranteesHoldUnderFaults(t *testing.T) {
+	testenv.Long(t)
 	goals := map[string]*sim.Goal{}
 	var all []*sim.Goal
 	for _, name := range []string{"a torn file", "an old file", "a year of absence", "a swept entry", "a confirmed write",

@@ -103,6 +103,7 @@ func TestPlacementWithoutOwnerIsExplained(t *testing.T) {
 }
 
 func TestSimulatedMajorityTimeoutEndsTheWait(t *testing.T) {
+	testenv.Long(t)
 	const timeout = time.Minute
 	for _, c := range []struct {
 		name                  string

@@ -22,6 +22,7 @@ func largeWorld(t *testing.T, nodes int, link sim.Link) *world {
 }
 
 func TestHeirTakesOverALargeGroupWithoutAGap(t *testing.T) {
+	testenv.Long(t)
 	for _, roundTrip := range []time.Duration{2 * time.Millisecond, 80 * time.Millisecond} {
 		w := largeWorld(t, 40, sim.Link{Latency: roundTrip / 2, Spread: time.Millisecond})
 		w.Always("more of each lease is left than the margin of hearsay lock", func() error {

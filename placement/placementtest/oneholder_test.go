@@ -179,6 +179,7 @@ func TestRandomFaultsNeverCauseTwoHoldersInDistantZones(t *testing.T) {
 }
 
 func TestRandomFaultsNeverCauseTwoHoldersWithQuickReturns(t *testing.T) {
+	testenv.Long(t)
 	start := func(t *testing.T, nodes int, seed uint64) *holders {
 		config := func(int) hearsay.Config { return hearsay.Config{QuickReturn: true} }
 		return openHoldersWith(t, sim.Options{Nodes: nodes, Seed: seed, Config: config}, func(n *sim.Node) hearsay.AnyNode { return n })
@@ -187,6 +188,7 @@ func TestRandomFaultsNeverCauseTwoHoldersWithQuickReturns(t *testing.T) {
 }
 
 func TestRandomFaultsNeverCauseTwoHoldersWithReaping(t *testing.T) {
+	testenv.Long(t)
 	start := func(t *testing.T, nodes int, seed uint64) *holders {
 		config := func(int) hearsay.Config { return hearsay.Config{ReapAfter: time.Second} }
 		return openHoldersWith(t, sim.Options{Nodes: nodes, Seed: seed, Config: config}, func(n *sim.Node) hearsay.AnyNode { return n })

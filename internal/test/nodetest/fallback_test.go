@@ -196,6 +196,7 @@ func inEachOrder(t *testing.T, run func(t *testing.T, order [2]string)) {
 }
 
 func TestCallsFallBackAndReturn(t *testing.T) {
+	testenv.Long(t)
 	inEachOrder(t, func(t *testing.T, order [2]string) {
 		c := newDualCluster(t, 32, order, order)
 		for _, b := range []block{{order[0], true, true}, {order[0], true, false}, {order[0], false, true}} {

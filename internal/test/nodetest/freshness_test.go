@@ -68,6 +68,7 @@ func (c routedCluster) want(t *testing.T, freshness hearsay.Freshness, servers i
 }
 
 func TestSimulatedLossOfGossipKeepsTheRoster(t *testing.T) {
+	testenv.Long(t)
 	for _, size := range []struct{ small, all int }{{1, 2}, {1, 4}, {2, 5}, {2, 12}, {3, 7}, {4, 20}} {
 		t.Run(fmt.Sprint(size.small, " of ", size.all), func(t *testing.T) {
 			sim.Seeds(t, 3, func(t *testing.T, seed uint64) {

@@ -82,6 +82,7 @@ func wantReturn(t *testing.T, size int, outage, limit time.Duration) {
 }
 
 func TestLossyMemberReportsItAndIsUnavailableOnce(t *testing.T) {
+	testenv.Long(t)
 	for name, loss := range map[string]struct{ in, out float64 }{"in": {0.8, 0}, "out": {0, 0.8}, "both": {0.8, 0.8}} {
 		t.Run(name, func(t *testing.T) {
 			onDatagramLinks(t, localLink, func(t *testing.T, l *links, open func(string) transport.Opener) {
