@@ -10,7 +10,7 @@ import (
 
 var (
 	bars   = flag.Bool("bars", false, "measure all codecs, print a table and fail if hearsay is slower than the bars")
-	rounds = flag.Int("rounds", 150, "number of measurements of each codec with -bars, of which the best counts")
+	rounds = flag.Int("rounds", 150, "number of measurements of each codec with -bars, of which the median counts")
 )
 
 // bar is the minimum speed of hearsay's codec relative to another one.
@@ -33,12 +33,23 @@ var allBars = []bar{
 	{decoders, "hearsay, new message", "vtprotobuf", 1},
 }
 
-// result is the best of many short measurements. Other load on the machine can only make a
-// measurement slower.
+// result has the short measurements of one codec.
 type result struct {
-	nanoseconds   float64
+	nanoseconds   []float64 // for each round
 	bytes, allocs int64
 }
+
+// speedup compares the codecs round by round. A virtual machine has rare moments of double speed, so
+// their best times would only tell which one has met such a moment.
+func (r result) speedup(other result) float64 {
+	ratios := make([]float64, len(r.nanoseconds))
+	for round, took := range r.nanoseconds {
+		ratios[round] = other.nanoseconds[round] / took
+	}
+	return median(ratios)
+}
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 // TestHearsayReachesMinimumSpeeds measures the codecs alternately, so that other load on the
 // machine affects all of them.
@@ -58,7 +69,7 @@ func TestHearsayReachesMinimumSpeeds(t *testing.T) {
 		fmt.Fprintf(&table, "\n| %s | ns | × | bytes | allocations |\n|---|---|---|---|---|\n", direction(group))
 		for _, c := range group {
 			r := measured[key(group, c.name)]
-			fmt.Fprintf(&table, "| %s | %.0f | %.1f | %d | %d |\n", c.name, r.nanoseconds, r.nanoseconds/ours.nanoseconds, r.bytes, r.allocs)
+			fmt.Fprintf(&table, "| %s | %.0f | %.1f | %d | %d |\n", c.name, median(r.nanoseconds), ours.speedup(r), r.bytes, r.allocs)
 		}
 		if ours.allocs > 0 {
 			t.Errorf("%s, %s: %d allocations, want none", group[0].name, direction(group), ours.allocs)
@@ -67,7 +78,7 @@ func TestHearsayReachesMinimumSpeeds(t *testing.T) {
 	t.Log(table.String())
 	for _, b := range allBars {
 		ours, theirs := measured[key(b.contenders, b.ours)], measured[key(b.contenders, b.other)]
-		if got := theirs.nanoseconds / ours.nanoseconds; got < b.factor {
+		if got := ours.speedup(theirs); got < b.factor {
 			t.Errorf("%s: %q is %.2f times as fast as %q, want at least %.1f", direction(b.contenders), b.ours, got, b.other, b.factor)
 		}
 	}
@@ -86,19 +97,17 @@ func measure(t *testing.T, group []contender) map[string]result {
 	if err := flag.Set("test.benchtime", "2ms"); err != nil {
 		t.Fatal(err)
 	}
-	best := map[string]result{}
+	results := map[string]result{}
 	order := slices.Clone(group)
-	for range *rounds {
+	for range max(*rounds, 1) {
 		// While a codec allocates nothing, the runtime returns memory to the system. In a fixed order, the next codec
 		// would pay for the page faults in every round.
 		slices.Reverse(order)
 		for _, c := range order {
 			r := testing.Benchmark(c.run)
 			took := float64(r.T.Nanoseconds()) / float64(r.N)
-			if before, ok := best[c.name]; !ok || took < before.nanoseconds {
-				best[c.name] = result{nanoseconds: took, bytes: r.AllocedBytesPerOp(), allocs: r.AllocsPerOp()}
-			}
+			results[c.name] = result{append(results[c.name].nanoseconds, took), r.AllocedBytesPerOp(), r.AllocsPerOp()}
 		}
 	}
-	return best
+	return results
 }
