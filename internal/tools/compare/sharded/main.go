@@ -11,7 +11,7 @@
 // and the table shows medians.
 //
 // The performance target is that a typed change at the leaseholder takes at most twice the CPU time of the direct HTTP
-// request. A single client reaches it only over UDP on one core: see docs/benchmarks/sharding.md.
+// request. Many clients reach it, and a single one does not: see docs/benchmarks/sharding.md.
 package main
 
 import (
