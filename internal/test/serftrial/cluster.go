@@ -99,24 +99,32 @@ func (c *Cluster) add(modes []Mode) error {
 
 // Settle returns when the cluster passes [Cluster.Check]. A member that fails the check for three
 // seconds joins another one again: memberlist's gossip can miss a member, and its periodic exchange
-// of state would take minutes to repair that.
+// of state would take minutes to repair that. Further joins back off. serf broadcasts each of them, so a
+// stream of joins would keep an overloaded machine from recovering.
 func (c *Cluster) Settle() error {
 	began := time.Now()
+	rejoined := map[*Process]time.Duration{} // since began
 	return Eventually(func() error {
 		for _, p := range c.Members {
 			if err := c.checkMember(p); err != nil {
-				if time.Since(began) > 3*time.Second {
-					other := c.Members[0]
-					if p == other {
-						other = c.Members[len(c.Members)-1]
-					}
-					p.Do(control.Join, other.Address) // the next check shows the result
+				if time.Since(began) > max(3*time.Second, 3*rejoined[p]) {
+					c.rejoin(p)
+					rejoined[p] = time.Since(began)
 				}
 				return err
 			}
 		}
 		return nil
 	})
+}
+
+// rejoin lets a member join another one. The next check shows the result.
+func (c *Cluster) rejoin(p *Process) {
+	other := c.Members[0]
+	if p == other {
+		other = c.Members[len(c.Members)-1]
+	}
+	p.Do(control.Join, other.Address)
 }
 
 // Restart starts a new process for the member with an index, whose last process has stopped, and lets
