@@ -90,6 +90,7 @@ func TestPackage(t *testing.T) {
 
 	first.do(processID + " >before; dpkg -i *.deb") // an upgrade
 	first.await(`[ $(systemctl show -P MainPID hearsay) != $(cat before) ]; hearsay kv get flag; hearsay doctor; ` + hasBackend)
+	last.do(processID + " >before; dpkg -i *.deb; systemctl restart hearsay; hearsay wait; ! " + processID + " | cmp - before") // in the loop
 	last.do("echo 'agent: {handlers: [x=./missing]}' >/etc/hearsay/broken.yaml; ! systemctl reload hearsay")
 	last.do("dpkg -i *.deb 2>&1 | grep 'keeps running'; hearsay kv get flag; ! systemctl restart hearsay")
 	last.do("rm /etc/hearsay/broken.yaml; systemctl restart hearsay; hearsay kv get flag -timeout 1m")
