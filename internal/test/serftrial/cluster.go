@@ -99,8 +99,8 @@ func (c *Cluster) add(modes []Mode) error {
 
 // Settle returns when the cluster passes [Cluster.Check]. A member that fails the check for three
 // seconds joins another one again: memberlist's gossip can miss a member, and its periodic exchange
-// of state would take minutes to repair that. Further joins back off. serf broadcasts each of them, so a
-// stream of joins would keep an overloaded machine from recovering.
+// of state would take minutes to repair that. Further joins back off, because serf broadcasts each
+// of them to a cluster that may be overloaded.
 func (c *Cluster) Settle() error {
 	began := time.Now()
 	rejoined := map[*Process]time.Duration{} // since began
