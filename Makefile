@@ -4,6 +4,8 @@ GO         ?= go
 TRANSPORT  ?= udp
 SHIFTS     ?= 30
 FUZZTIME   ?= 5s
+FUZZLONG   ?= 2m
+FUZZGEN    ?= 1m
 FUZZINPUTS ?= 10000000
 CHECKTIME  ?= 5m
 RUNS       ?= 10000
@@ -277,10 +279,10 @@ quorum-processes: ## the part of quorum-checker with real processes, for twice C
 disk-checker: ## kill the processes of a map on disk for CHECKTIME (5m), and damage its files
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/diskstore -run='RandomKills|FlippedBit' -check-time=$(CHECKTIME) -flips=3000 -v
 
-fuzz-long: ## fuzz for an hour: also generated decoders, with FUZZINPUTS (10,000,000) corrupted inputs
-	@GO=$(GO) FUZZTIME=2m GENFUZZTIME=1m .ci/fuzz
-	@cd hearsaymemberlist && GO=$(GO) FUZZTIME=2m ../.ci/fuzz
-	@GO=$(GO) FUZZTIME=1m GENFUZZTIME=1m .ci/generated "$(CURDIR)/.ci/fuzz"
+fuzz-long: ## fuzz each target for FUZZLONG (2m) and each generated one for FUZZGEN (1m), then decode FUZZINPUTS (10,000,000) corrupted inputs; takes hours
+	@GO=$(GO) FUZZTIME=$(FUZZLONG) GENFUZZTIME=$(FUZZGEN) .ci/fuzz
+	@cd hearsaymemberlist && GO=$(GO) FUZZTIME=$(FUZZLONG) ../.ci/fuzz
+	@GO=$(GO) FUZZTIME=$(FUZZGEN) GENFUZZTIME=$(FUZZGEN) .ci/generated "$(CURDIR)/.ci/fuzz"
 	@GO=$(GO) .ci/generated $(GO) test ./conformance -run='^TestCorruptedInputs$$' -inputs=$(FUZZINPUTS) -timeout=0 -v
 
 vuln: ## look for known vulnerabilities in the modules that users fetch, and their dependencies; needs the internet
