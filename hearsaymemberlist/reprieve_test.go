@@ -1,6 +1,7 @@
 package hearsaymemberlist
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -15,15 +16,22 @@ func withStalledMember(t *testing.T, maySend bool, test func(c *cluster, stalled
 		c.configure = func(p *program) { p.conf.DisableTcpPings, p.conf.PushPullInterval = true, 0 }
 		all := c.form(times(8, mode)...)
 		time.Sleep(time.Minute)
-		stalled, address := all[5], addressAt(all[5].host)
-		c.setLoss(func(from, to string, packet []byte) bool {
-			return from == address && !maySend || to == address && packet != nil
-		})
-		c.await(crashLimit, "the verdict", func(p *program) bool {
-			known, _ := p.bridge().Node().View().Get(stalled.bridge().Node().ID())
-			return p == stalled || known.Status == hearsay.StatusDead
-		})
+		stalled := all[5]
+		c.stall(stalled, maySend)
 		test(c, stalled, func(p *program) bool { return p == stalled || p.has("event: leave "+stalled.conf.Name) })
+	})
+}
+
+// stall keeps packets from a member, and waits until hearsay has declared it dead.
+func (c *cluster) stall(stalled *program, maySend bool) {
+	c.Helper()
+	address := addressAt(stalled.host)
+	c.setLoss(func(from, to string, packet []byte) bool {
+		return from == address && !maySend || to == address && packet != nil
+	})
+	c.await(crashLimit, "the verdict", func(p *program) bool {
+		known, _ := p.bridge().Node().View().Get(stalled.bridge().Node().ID())
+		return p == stalled || known.Status == hearsay.StatusDead
 	})
 }
 
@@ -61,6 +69,28 @@ func TestStalledMemberThatRunsGetsTheLongestSuspicion(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		c.expectStillShown(stalled)
 		c.await(6*time.Second, "the leave", isGone)
+	})
+}
+
+// Labels outlast a recovery, so the first few members use up the room for witnesses.
+func TestMembersThatStallInTurnAllOutliveTheirVerdicts(t *testing.T) {
+	testenv.Long(t)
+	simulate(t, func(c *cluster) {
+		c.isUncompressed = true
+		c.configure = func(p *program) { p.conf.SuspicionMaxTimeoutMult = 60 }
+		all := c.form(times(2*maxWitnesses, Alone)...)
+		time.Sleep(time.Minute)
+		for _, stalled := range all[:maxWitnesses] {
+			c.stall(stalled, false)
+			time.Sleep(2 * time.Second)
+			c.setLoss(nil)
+			time.Sleep(10 * time.Second)
+			c.expectStillShown(stalled)
+		}
+		witnesses := slices.DeleteFunc(all, func(p *program) bool { return p.bridge().Node().Metadata().Own().Labels[stalledLabel] == "" })
+		if count := len(witnesses); count < maxWitnesses || count >= maxWitnesses+accusersOfVerdict {
+			c.Errorf("%d members have a label, want about %d", count, maxWitnesses)
+		}
 	})
 }
 
