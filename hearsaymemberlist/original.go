@@ -114,8 +114,10 @@ func (h hooks) NotifyAlive(n *memberlist.Node) error {
 		return err
 	}
 
-	m.table.setContact(address, contact{name: n.Name, isPlain: isPlain})
-	m.roster.wake(n.Name)
+	isNews := m.table.setContact(address, contact{name: n.Name, isPlain: isPlain})
+	if isNews { // gossip repeats each message many times
+		m.roster.wake(n.Name)
+	}
 	if isPlain {
 		m.fallBackToBoth(peer)
 	} else {

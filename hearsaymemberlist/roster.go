@@ -16,8 +16,9 @@ type roster struct {
 	inbox inbox
 
 	// mu is held while the program is told of a change. So a reader that the change has woken waits for it, and then sees it.
-	mu    sync.RWMutex
-	shown map[string]member // by name
+	mu     sync.RWMutex
+	shown  map[string]member // by name
+	listed int               // the shown members that the original lists
 
 	// The rest belongs to the goroutine.
 	entries   map[string]*entry // by name
@@ -52,6 +53,13 @@ func (r *roster) members() []member {
 	all := slices.AppendSeq(make([]member, 0, len(r.shown)), maps.Values(r.shown))
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	return all
+}
+
+// hasUnlisted reports whether the original lacks a shown member.
+func (r *roster) hasUnlisted() bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.listed < len(r.shown)
 }
 
 // member returns the shown member with a name.
@@ -292,6 +300,12 @@ func (m *Memberlist) show(name string, last, next member, what event) {
 		delete(m.roster.shown, name)
 	} else {
 		m.roster.shown[name] = next
+	}
+	if last.isListed {
+		m.roster.listed--
+	}
+	if next.isListed {
+		m.roster.listed++
 	}
 	if last.Node != nil && last.id != next.id {
 		m.table.removeContact(addressOf(last.Node), name)

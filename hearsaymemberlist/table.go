@@ -64,10 +64,13 @@ func (t *table) contact(address netip.AddrPort) contact {
 // isPlain reports whether plain memberlist runs at the address of a node.
 func (t *table) isPlain(n *memberlist.Node) bool { return t.contact(addressOf(n)).isPlain }
 
-func (t *table) setContact(address netip.AddrPort, c contact) {
+// setContact notes the news about an address, and reports whether it differs from the last.
+func (t *table) setContact(address netip.AddrPort, c contact) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	last := t.contacts[address]
 	t.contacts[address] = c
+	return c != last
 }
 
 // addContact gives an address a name, unless it has one.

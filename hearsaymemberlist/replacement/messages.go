@@ -154,11 +154,11 @@ func (m *Memberlist) send(method func(*memberlist.Node, []byte) error, to member
 
 // pingForDelegate measures the round trip to a random member, for the PingDelegate.
 func (m *Memberlist) pingForDelegate() {
-	all := m.roster.members()
-	if len(all) == 0 || all[0].isListed {
+	if m.hasEnded() || m.conf.Ping == nil || !m.roster.hasUnlisted() {
 		return
 	}
-	if m.hasEnded() || m.conf.Ping == nil {
+	all := m.roster.members()
+	if len(all) == 0 || all[0].isListed {
 		return
 	}
 	peer := all[0]
@@ -178,12 +178,10 @@ func (m *Memberlist) answerPing(context.Context, []byte) ([]byte, error) {
 
 // draw draws some of the other members at random, and returns those that the original does not list.
 func (m *Memberlist) draw(count int) []member {
-	pool := m.roster.members()
-	hasUnlisted := slices.ContainsFunc(pool, func(peer member) bool { return !peer.isListed })
-	if count <= 0 || !hasUnlisted {
+	if count <= 0 || !m.roster.hasUnlisted() {
 		return nil
 	}
-	pool = applyNodeSelection(m.conf, pool)
+	pool := applyNodeSelection(m.conf, m.roster.members())
 	pool = slices.DeleteFunc(pool, func(peer member) bool { return peer.Name == m.conf.Name })
 	drawn := pool[:min(count, len(pool))]
 	return slices.DeleteFunc(drawn, func(peer member) bool { return peer.isListed })

@@ -3,8 +3,10 @@
 package memberlist
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"math"
 	"net/netip"
 	"slices"
@@ -19,7 +21,7 @@ import (
 // reprieves keep a silent member in the roster after hearsay has declared it dead, if its process still exists.
 //
 // hearsay cannot tell a process without CPU from a host that has vanished. The bridge can, because members also listen
-// on TCP, and the kernel accepts a connection on behalf of a process that does not run. Only the accusers of a member try
+// on TCP, and the kernel accepts a connection on behalf of a process that does not run. Only a few witnesses try
 // that, since a connection from everyone would swamp it. One that finds the port open vouches for the member in a label,
 // and all nodes show the member for as long as a live one does. The answer is there before the verdict, so no crash is
 // reported later for it.
@@ -94,17 +96,35 @@ func (m *Memberlist) noteForReprieves(id string, known hearsay.Member) {
 		r.vouched[id] = strings.Fields(state.Labels[stalledLabel])
 	}
 	isVerdictNear := isPresent(known) && len(known.Accusers) >= min(accusersOfVerdict, m.node.View().Len()-2)
-	isWitness := slices.Contains(known.Accusers[:min(len(known.Accusers), accusersOfVerdict)], m.node.ID())
-	if !isVerdictNear || !isWitness {
-		return
-	}
-	hasRoom := len(r.own) < maxTestimonies && len(r.vouched) < maxWitnesses
-	if hasRoom && r.own[id] == nil {
+	if isVerdictNear && r.own[id] == nil && len(r.own) < maxTestimonies && r.isWitness(m.node.ID(), known) {
 		t := &testimony{}
 		t.address, _ = known.Service(serviceName)
 		r.own[id] = t
 		r.byAddress.Store(t.address, t)
 	}
+}
+
+// isWitness reports whether a node should test the port of an accused member. The first accusers do, while there is room for
+// their labels. When half of the room is used, some of the members that have a label do so too. The two rules overlap, because
+// nodes count the labels at different times.
+func (r *reprieves) isWitness(self string, accused hearsay.Member) bool {
+	if len(r.vouched) < maxWitnesses && isAmongFirst(accused.Accusers, self) {
+		return true
+	}
+	if len(r.vouched) < maxWitnesses/2 || r.vouched[self] == nil || self == accused.ID {
+		return false
+	}
+	// Each accused member has its own order, which spreads the marks over the labels.
+	labelled := slices.SortedFunc(maps.Keys(r.vouched), func(a, b string) int {
+		first, second := digestOf(a+accused.ID), digestOf(b+accused.ID)
+		return bytes.Compare(first[:], second[:])
+	})
+	return isAmongFirst(labelled, self)
+}
+
+// isAmongFirst reports whether a node is among as many candidates as a member needs witnesses.
+func isAmongFirst(candidates []string, id string) bool {
+	return slices.Contains(candidates[:min(len(candidates), accusersOfVerdict)], id)
 }
 
 // testify tests the ports of the members that this node has accused, and publishes those for which it vouches.
