@@ -18,8 +18,6 @@ import (
 const (
 	frameMark   = "\xe7h" // no packet of the original begins so
 	queueLength = 1024    // of the packets for the original, and of the frames for one address
-	bindTries   = 10      // the system chooses a free TCP port, whose UDP port may be in use
-
 )
 
 // port shares one transport between the original, for which it is a transport, and hearsay, which uses a conn. On the default
@@ -70,28 +68,12 @@ func openPort(conf *memberlist.Config) (*port, error) {
 	return p, nil
 }
 
-// transportOf returns the program's transport, or opens the default one. Like the original, it writes a chosen port into conf.
+// transportOf returns the program's transport, or opens the default one.
 func transportOf(conf *memberlist.Config) (memberlist.Transport, error) {
 	if conf.Transport != nil {
 		return conf.Transport, nil
 	}
-	isAnyPort := conf.BindPort == 0
-	for try := 1; ; try++ {
-		t, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
-			BindAddrs: []string{conf.BindAddr}, BindPort: conf.BindPort, Logger: loggerOf(conf), MetricLabels: conf.MetricLabels,
-		})
-		if err != nil && isAnyPort && try < bindTries {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		if isAnyPort {
-			conf.BindPort = t.GetAutoBindPort()
-			conf.AdvertisePort = conf.BindPort
-		}
-		return t, nil
-	}
+	return openSockets(conf)
 }
 
 // split passes a packet to its protocol. If the original is slow, it loses packets, and hearsay does not.
@@ -177,10 +159,13 @@ func (p *port) knock(at member, timeout time.Duration) portState {
 	return portOpen
 }
 
-// isDefault reports whether the transport is the original's, whose packets are those of UDP.
+// isDefault reports whether the transport is the default one of the bridge or the original, whose packets are those of UDP.
 func (p *port) isDefault() bool {
-	_, ok := p.Transport.(*memberlist.NetTransport)
-	return ok
+	switch p.Transport.(type) {
+	case *sockets, *memberlist.NetTransport:
+		return true
+	}
+	return false
 }
 
 // send sends a datagram of hearsay. A program's transport may dial within WriteTo, so each address has its own queue: a
