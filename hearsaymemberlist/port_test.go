@@ -183,7 +183,7 @@ func TestPacketConnKeepsNoPacketOfTheOriginal(t *testing.T) {
 	})
 }
 
-// onLoopback starts a program on the original's default transport. Its timers decide nothing.
+// onLoopback starts a program on the default transport. Its timers decide nothing.
 func onLoopback(t *testing.T, name string, mode Mode) *program {
 	t.Helper()
 	p := newProgram(name, mode)
@@ -251,7 +251,7 @@ func TestNoGoroutineOrPortRemainsAfterShutdown(t *testing.T) {
 
 	taken := newProgram("n9", Both)
 	taken.conf.BindAddr, taken.conf.BindPort = "127.0.0.1", all[0].conf.BindPort
-	if err := taken.create(); err == nil || !strings.Contains(err.Error(), "could not set up network transport") {
+	if err := taken.create(); err == nil || !strings.Contains(err.Error(), "could not set up network transport: failed to start TCP listener") {
 		t.Errorf("a port that is in use gives %v", err)
 	}
 	for _, p := range all {
@@ -306,4 +306,14 @@ func TestTCPTransportOnThePortOfMemberlistIsRefused(t *testing.T) {
 	if err := p.create(); err == nil || !strings.Contains(err.Error(), fmt.Sprint("memberlist has port ", p.conf.BindPort)) {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestAdvertisedPortZeroIsRefused(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		p, h := newProgram("n1", Both), c.listen("192.0.2.1:0")
+		p.conf.Transport = h
+		if err := p.create(); err == nil || !strings.Contains(err.Error(), "AdvertisePort is 0") || !isClosed(h.closed) {
+			c.Errorf("got %v; the transport is closed: %v", err, isClosed(h.closed))
+		}
+	})
 }

@@ -26,7 +26,7 @@ import (
 type reprieves struct {
 	// vouched has the marks in the label of each member that has one, by ID.
 	vouched map[string][]string
-	// own has the members that this node has accused lately, by ID.
+	// own has the members for which this node is a witness, by ID.
 	own map[string]*testimony
 	// byAddress has the same testimonies for the goroutine that receives.
 	byAddress sync.Map
@@ -50,7 +50,7 @@ func markOf(m hearsay.Member) string {
 	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Append(nil, m.ID, " ", m.Generation)))
 }
 
-// testimony is what this node has found out about a member that it has accused.
+// testimony is what a witness has found out about an accused member.
 type testimony struct {
 	isPortOpen atomic.Bool
 	// knockedFor is the member as it was at the last knock.
@@ -109,11 +109,14 @@ func (r *reprieves) isWitness(self string, accused hearsay.Member) bool {
 	if len(r.vouched) < maxWitnesses && isAmongFirst(accused.Accusers, self) {
 		return true
 	}
-	if len(r.vouched) < maxWitnesses/2 || r.vouched[self] == nil || self == accused.ID {
+	if len(r.vouched) < maxWitnesses/2 || r.vouched[self] == nil {
 		return false
 	}
+	labelled := slices.DeleteFunc(slices.Collect(maps.Keys(r.vouched)), func(id string) bool {
+		return id == accused.ID || len(r.vouched[id]) >= maxTestimonies
+	})
 	// Each accused member has its own order, which spreads the marks over the labels.
-	labelled := slices.SortedFunc(maps.Keys(r.vouched), func(a, b string) int {
+	slices.SortFunc(labelled, func(a, b string) int {
 		first, second := digestOf(a+accused.ID), digestOf(b+accused.ID)
 		return bytes.Compare(first[:], second[:])
 	})
@@ -125,7 +128,7 @@ func isAmongFirst(candidates []string, id string) bool {
 	return slices.Contains(candidates[:min(len(candidates), accusersOfVerdict)], id)
 }
 
-// testify tests the ports of the members that this node has accused, and publishes those for which it vouches.
+// testify tests the ports of the members for which this node is a witness, and publishes those for which it vouches.
 func (m *Memberlist) testify() {
 	r, now := &m.roster.reprieves, time.Now()
 	var marks []string

@@ -27,6 +27,8 @@ const (
 // sockets is the default transport: packets over UDP and streams over TCP, on one port. It behaves like
 // memberlist.NetTransport, but does not allocate 64 KiB for each received packet. hearsay sends many small datagrams when
 // members are in trouble, and a cluster that lacks CPU does not recover if each costs that much.
+//
+// Its errors begin like those of the original, since programs look for these words.
 type sockets struct {
 	udp      *net.UDPConn
 	tcp      *net.TCPListener
@@ -73,11 +75,11 @@ func (s *sockets) bind(port int) (err error) {
 	ip := net.ParseIP(s.bindAddr)
 	s.tcp, err = net.ListenTCP("tcp", &net.TCPAddr{IP: ip, Port: port})
 	if err != nil {
-		return err
+		return fmt.Errorf("failed to start TCP listener on %q port %d: %w", s.bindAddr, port, err)
 	}
 	s.udp, err = net.ListenUDP("udp", &net.UDPAddr{IP: ip, Port: s.bound().Port})
 	if err != nil {
-		return errors.Join(err, s.tcp.Close())
+		return errors.Join(fmt.Errorf("failed to start UDP listener on %q port %d: %w", s.bindAddr, s.bound().Port, err), s.tcp.Close())
 	}
 	return nil
 }
@@ -140,7 +142,7 @@ func (s *sockets) FinalAdvertiseAddr(address string, port int) (net.IP, int, err
 	case address != "":
 		ip := net.ParseIP(address)
 		if ip == nil {
-			return nil, 0, fmt.Errorf("AdvertiseAddr is %q: use an IP address without a port", address)
+			return nil, 0, fmt.Errorf("failed to parse advertise address %q: set AdvertiseAddr to an IP address without a port", address)
 		}
 		if short := ip.To4(); short != nil {
 			ip = short
@@ -154,7 +156,7 @@ func (s *sockets) FinalAdvertiseAddr(address string, port int) (net.IP, int, err
 		return nil, 0, fmt.Errorf("the addresses of this host are unknown, so set AdvertiseAddr: %w", err)
 	}
 	if private == "" {
-		return nil, 0, errors.New("no private IP address found: set AdvertiseAddr to the address at which members reach this host")
+		return nil, 0, errors.New("no private IP address found, and explicit IP not provided: set AdvertiseAddr to an address of this host")
 	}
 	return net.ParseIP(private), s.bound().Port, nil
 }

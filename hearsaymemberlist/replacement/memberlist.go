@@ -69,6 +69,10 @@ func (o Options) Create(conf *memberlist.Config) (*Memberlist, error) {
 	if err != nil {
 		return nil, err
 	}
+	if shared.self.Port() == 0 {
+		return nil, errors.Join(fmt.Errorf("hearsaymemberlist: AdvertisePort is 0: set it to the port at which members reach this node, "+
+			"which is usually BindPort (%d)", conf.BindPort), shared.stop())
+	}
 	m := &Memberlist{
 		conf:      conf,
 		delegate:  cmp.Or(conf.Delegate, memberlist.Delegate(noDelegate{})),
