@@ -165,7 +165,7 @@ func TestLargestEnvelopeArrivesAndOneByteMoreIsRefused(t *testing.T) {
 	for _, limit := range []int{2000, 100_000, quic.DefaultMaxEnvelopeBytes} {
 		t.Run(fmt.Sprint(limit), func(t *testing.T) {
 			inMemory(t, func(t *testing.T, l *lab) {
-				exact := func(c *quic.Config) { c.MaxEnvelopeBytes, c.StreamBytes = limit, 2*limit }
+				exact := func(c *quic.Config) { c.MaxEnvelopeBytes, c.StreamBytes = limit, limit }
 				a, b := l.open("a", exact), l.open("b", exact)
 				generous := l.open("generous", func(c *quic.Config) { c.MaxEnvelopeBytes = limit + 1 })
 				ofSize := func(n *node, size int) *hearsayv1.Envelope { return n.call(1, 2*size-n.call(1, size).Size()) }

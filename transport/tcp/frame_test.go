@@ -99,7 +99,7 @@ func FuzzFrames(f *testing.F) {
 			switch payload, err := r.payload(length, &buffer); {
 			case length > len(data) && err != nil && err != errFrameSkipped:
 				length = len(data)
-			case err == errFrameSkipped && 2*length > int(limit):
+			case err == errFrameSkipped && length > int(limit):
 			case err != nil || length > len(data) || !bytes.Equal(payload, data[:length]):
 				t.Fatalf("a payload of %d bytes is read as %d, %v", length, len(payload), err)
 			}

@@ -34,13 +34,16 @@ type Buffer struct {
 }
 
 // Grow moves the first used bytes to a buffer of a larger size, and returns that. It returns nil if memory is exhausted.
+// The old buffer does not count during the move, or no envelope could use all of the memory.
 func (b *Buffer) Grow(used []byte, size int) []byte {
-	if !b.memory.reserve(size) {
+	if !b.memory.reserve(size - b.size) {
 		return nil
 	}
 	data := NewPayload(size)
 	larger := append((*data)[:0:size], used...)
-	b.Release()
+	if b.data != nil {
+		FreePayload(b.data)
+	}
 	b.data, b.size = data, size
 	return larger
 }
