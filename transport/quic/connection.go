@@ -30,6 +30,7 @@ type connection struct {
 	// streamCount is the number of streams that are being received.
 	streamCount     atomic.Int32
 	hasCloseRequest atomic.Bool
+	lastStreamBytes atomic.Int64
 }
 
 // newConnection wraps a connection whose handshake is complete, or closes it.

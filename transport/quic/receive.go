@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
+	"math/bits"
 	"time"
 
 	quicgo "github.com/quic-go/quic-go"
@@ -56,7 +56,11 @@ func (n *network) receiveStreams(c *connection) {
 func (n *network) receiveStream(c *connection, stream *quicgo.ReceiveStream) {
 	buffer := n.streamMemory.Buffer()
 	defer buffer.Release()
-	payload, err := n.readStream(stream, &buffer)
+	// A timer is cheaper than a deadline, for which quic-go reads the clock at each packet.
+	timeout := time.AfterFunc(n.config.StreamTimeout, func() { stream.CancelRead(streamRefused) })
+	payload, err := n.readStream(stream, &buffer, int(c.lastStreamBytes.Load()))
+	isLate := !timeout.Stop()
+	c.lastStreamBytes.Store(int64(len(payload)))
 	switch {
 	case err == nil && len(payload) == 0:
 		n.deliver(c, nil)
@@ -73,7 +77,7 @@ func (n *network) receiveStream(c *connection, stream *quicgo.ReceiveStream) {
 		n.inbox.CountDrop(transport.DropInboxFull)
 	case errors.Is(err, errStreamTooLong):
 		n.inbox.CountDrop(transport.DropOversize)
-	case errors.Is(err, os.ErrDeadlineExceeded):
+	case isLate:
 		n.inbox.CountDrop(transport.DropMalformed)
 	default: // the peer has given up, or the connection has ended: a loss, as that of a datagram
 	}
@@ -89,11 +93,8 @@ var (
 // the received data, and never by a length that the peer announces.
 const initialStreamBuffer = 4096
 
-// readStream reads a stream to its end, into a buffer.
-func (n *network) readStream(stream *quicgo.ReceiveStream, buffer *mesh.Buffer) (payload []byte, err error) {
-	if err := stream.SetReadDeadline(time.Now().Add(n.config.StreamTimeout)); err != nil {
-		return nil, err
-	}
+// readStream reads a stream to its end, into a buffer. lastBytes is the size of the stream before it.
+func (n *network) readStream(stream *quicgo.ReceiveStream, buffer *mesh.Buffer, lastBytes int) (payload []byte, err error) {
 	limit := n.config.MaxEnvelopeBytes
 	for {
 		switch len(payload) {
@@ -106,7 +107,7 @@ func (n *network) readStream(stream *quicgo.ReceiveStream, buffer *mesh.Buffer) 
 			}
 			return payload, nil
 		case cap(payload):
-			if payload = buffer.Grow(payload, min(max(initialStreamBuffer, 2*cap(payload)), limit)); payload == nil {
+			if payload = buffer.Grow(payload, n.nextBufferSize(len(payload), lastBytes)); payload == nil {
 				return nil, errStreamMemory
 			}
 		}
@@ -117,4 +118,14 @@ func (n *network) readStream(stream *quicgo.ReceiveStream, buffer *mesh.Buffer) 
 			return nil, err
 		}
 	}
+}
+
+// nextBufferSize returns the size of the buffer that replaces a full one. The streams of a transfer have similar sizes. So one that
+// outgrows the first buffer skips the sizes that the last stream has outgrown, if that leaves half of the memory free.
+func (n *network) nextBufferSize(full, lastBytes int) int {
+	size, likely := max(initialStreamBuffer, 2*full), 1<<bits.Len(uint(lastBytes))
+	if full > 0 && int(n.streamMemory.Free())-likely >= n.config.StreamBytes/2 {
+		size = max(size, likely)
+	}
+	return min(size, n.config.MaxEnvelopeBytes)
 }

@@ -50,6 +50,7 @@ type trainReader struct {
 	trains  []ipv4.Message // nil while the option is off
 	waiting []ipv4.Message // the trains of which quic-go lacks packets
 	offset  int            // of the next packet in waiting[0]
+	size    int            // of its packets, or 0 if it is a single one
 }
 
 // readBatch reads at least one packet, unless it fails.
@@ -90,8 +91,11 @@ func (r *trainReader) begin() {
 func (r *trainReader) next(packet *ipv4.Message) {
 	train := &r.waiting[0]
 	control, end := train.OOB[:train.NN], train.N
-	if size := trainPacketBytes(control); size > 0 {
-		end = min(end, r.offset+size)
+	if r.offset == 0 {
+		r.size = trainPacketBytes(control)
+	}
+	if r.size > 0 {
+		end = min(end, r.offset+r.size)
 	}
 	packet.N = copy(packet.Buffers[0], train.Buffers[0][r.offset:end])
 	packet.NN = copy(packet.OOB, control)
