@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"flag"
 	"fmt"
 	"runtime/debug"
 	"slices"
@@ -42,7 +43,7 @@ func Seeds(t *testing.T, count int, test func(t *testing.T, seed uint64), goals 
 			hasRun[i] = true
 			t.Cleanup(func() {
 				if t.Failed() {
-					t.Logf("repeat with: %sgo test %s -run '^%s$' -count=1", shiftSetting(first), testedPackage(), t.Name())
+					t.Logf("repeat with: %sgo test %s -run '^%s$' -count=1%s", shiftSetting(first), testedPackage(), t.Name(), ownFlags())
 				}
 			})
 			test(t, seed)
@@ -57,6 +58,16 @@ func shiftSetting(shift uint64) string {
 		return ""
 	}
 	return fmt.Sprintf("%s=%d ", testenv.ShiftVariable, shift)
+}
+
+// ownFlags returns the given flags that the tests themselves define, as words of a shell. One of them may set the number of seeds.
+func ownFlags() (words string) {
+	flag.Visit(func(f *flag.Flag) {
+		if !strings.HasPrefix(f.Name, "test.") {
+			words += fmt.Sprintf(" -%s='%s'", f.Name, strings.ReplaceAll(f.Value.String(), "'", `'\''`))
+		}
+	})
+	return words
 }
 
 // testedPackage returns the import path of the package whose tests are running, so that a

@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"math"
 	"os"
@@ -58,13 +59,15 @@ func TestVariableShiftsTheSeeds(t *testing.T) {
 	}
 }
 
+var failingSeeds = flag.Int("failing-seeds", 1, "the number of seeds in the process of TestSeedsReportsFailures")
+
 // The test runs itself in a process with failing seeds.
 func TestSeedsReportsFailures(t *testing.T) {
 	testenv.Long(t)
 	if os.Getenv("SIM_SEEDS_FAIL") != "" {
 		never := sim.Sometimes("the moon is blue")
 		t.Run("one", func(t *testing.T) {
-			sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
+			sim.Seeds(t, *failingSeeds, func(t *testing.T, seed uint64) {
 				if seed%1000 == 1 {
 					t.Error("broken")
 				}
@@ -75,7 +78,7 @@ func TestSeedsReportsFailures(t *testing.T) {
 	}
 	wantFailure := func(shift, pattern string, texts ...string) {
 		t.Helper()
-		command := exec.CommandContext(t.Context(), os.Args[0], "-test.run="+pattern)
+		command := exec.CommandContext(t.Context(), os.Args[0], "-test.run="+pattern, "-failing-seeds=3")
 		command.Env = append(os.Environ(), "SIM_SEEDS_FAIL=1", testenv.ShiftVariable+"="+shift)
 		out, err := command.CombinedOutput()
 		if err == nil {
@@ -91,7 +94,7 @@ func TestSeedsReportsFailures(t *testing.T) {
 		{"", "", "^TestSeedsReportsFailures/one/seed1$"},
 		{"7000", "TEST_SEED_SHIFT=7000 ", "^TestSeedsReportsFailures/one/seed7001$"},
 	} {
-		repeat := "repeat with: " + c.setting + "go test github.com/hearsay-gossip/hearsay/sim -run '" + c.pattern + "' -count=1"
+		repeat := "repeat with: " + c.setting + "go test github.com/hearsay-gossip/hearsay/sim -run '" + c.pattern + "' -count=1 -failing-seeds='3'"
 		wantFailure(c.shift, "^TestSeedsReportsFailures$", repeat, `none of 3 seeds reached the goal "the moon is blue"`)
 		wantFailure(c.shift, c.pattern, repeat)
 	}
