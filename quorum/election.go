@@ -17,8 +17,12 @@ type election struct {
 	campaignAt time.Duration
 }
 
-// maxBackoff limits how often the time between campaigns doubles.
-const maxBackoff = 3
+const (
+	// maxBackoff limits how often the time between campaigns doubles.
+	maxBackoff = 3
+	// maxWaitPeriods limits that time, before its random part. A wait that a slow link has lengthened goes on after its repair.
+	maxWaitPeriods = 4
+)
 
 func (r *replica) noteLeader(id, term uint64, period time.Duration) {
 	now := r.g.now.monotonic
@@ -53,6 +57,7 @@ func (r *replica) stepElection() (next time.Duration) {
 	if g.isDue(e.campaignAt) {
 		// Terms without a winner show that votes take longer, as with slow disks.
 		wait := 2 * r.turn() << min(r.raft.BasicStatus().GetTerm()-e.term, maxBackoff)
+		wait = min(wait, maxWaitPeriods*e.period)
 		e.campaignAt = g.in(wait + time.Duration(g.rand.Int64N(int64(wait))))
 		_ = r.raft.Campaign() // it reports no errors
 	}

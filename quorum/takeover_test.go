@@ -93,3 +93,27 @@ func TestRollingRestartLeavesOnlyShortGaps(t *testing.T) {
 		return w.longestGap()
 	})
 }
+
+// Elections fail over a slow link, and each failure lengthens the pause before the next.
+func TestFailedElectionsDoNotProlongAnOutage(t *testing.T) {
+	sim.Seeds(t, *samples, func(t *testing.T, seed uint64) {
+		w := readyWorld(t, setup{nodes: 3, seed: seed, link: sim.Link{Latency: 150 * time.Millisecond}})
+		leader := w.leader().node
+		followers := w.others(leader)
+		leader.Crash()
+		w.Cut(followers[0], followers[1])
+		w.run(100 * time.Millisecond)
+		for _, n := range followers {
+			w.processes[n].replica.election.term -= maxBackoff // as after that many terms without a winner
+		}
+		w.run(5 * time.Second)
+		if w.leader() != nil {
+			t.Fatal("the first campaigns have not failed")
+		}
+		w.Heal()
+		raft := w.processes[followers[0]].replica.raft
+		term := raft.BasicStatus().GetTerm()
+		w.until("the next election", func() bool { return raft.BasicStatus().GetTerm() > term }, 9*time.Second)
+		w.until("the locks", w.isAllHeld, time.Minute) // any election can end in a split vote
+	})
+}
