@@ -465,7 +465,7 @@ func sharesEnvelope(first, next *calls.Outgoing) bool {
 	case first.IsOrdered:
 		return next == first || b.Mark != 0
 	}
-	return !first.IsBulk || a.Number == b.Number && a.Serial == b.Serial
+	return !first.IsBulk || a.Number == b.Number && a.Serial == b.Serial && a.Piece/calls.MaxRun == b.Piece/calls.MaxRun
 }
 
 // sweep runs once per period.

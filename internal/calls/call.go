@@ -3,6 +3,8 @@ package calls
 import (
 	"math"
 	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
 
 // Call is one RPC to any number of members. Only its Caller modifies it, and never after IsOver is true.
@@ -163,6 +165,8 @@ type delivery struct {
 	// serial is the sequence number of the next transmission, and startedAt the time at which the call got its slot.
 	serial    uint32
 	startedAt Instant
+	// credit is the most that the receiver has been given.
+	credit uint32
 	// sentAt is the time of the latest transmission, and turn the place among the transfers of the lane.
 	sentAt   Instant
 	turn     uint64
@@ -232,10 +236,14 @@ type exchange struct {
 	isInWindow, isRun bool
 	// isGreeting: a probe was sent instead. isLowLoad: fewer than minWindow fragments were in flight.
 	isGreeting, isLowLoad bool
+	// isCredited: the receiver has sent the fragments unasked, so the first serial is shared with other exchanges.
+	isCredited bool
 	// isSampled: a reply has given its round-trip time.
 	isSampled bool
 	// opensDatagram: it was the first message to its member in a step.
 	opensDatagram bool
+	// credit is the number of response fragments that it has allowed.
+	credit uint32
 	// charge is what it takes of the windows, and flight was path.inFlight with it.
 	charge  charge
 	flight  int
@@ -243,6 +251,14 @@ type exchange struct {
 	// dueAt is when the retransmission timeout or the pause expires. heapIndex is the position in the timerHeap.
 	dueAt     Instant
 	heapIndex int
+}
+
+// isAnsweredBy reports whether a message is the reply to the first or the last transmission.
+func (x *exchange) isAnsweredBy(m *hearsayv1.AppMessage) bool {
+	if x.isCredited && !x.fragments.has(m.Piece) {
+		return false
+	}
+	return x.attempts > 0 && (x.first.serial == m.Serial || x.last.serial == m.Serial)
 }
 
 // transmission is the sequence number and time of a sent message. Replies echo the number, which gives RTT samples.

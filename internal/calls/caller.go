@@ -60,6 +60,7 @@ type Caller struct {
 	// called have arrivals, and urgent may have urgent calls to send.
 	called, urgent []*peer
 	refusals       []refusal
+	releases       []release
 	window         window
 	timers         timerHeap
 	// piped have whole requests in their pipes, of which pipedBytes count against maxPipedBytes. held wait for that limit.
@@ -240,7 +241,7 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 	if p := d.peer; p != nil {
 		p.pending--
 		d.result.HasNoLink = isGivenUp && p.link.isWitnessed
-		if d.isSent && isGivenUp || d.phase == fetchingRest {
+		if isAnswered := outcome == Done || outcome == Failed; d.isSent && isGivenUp || d.phase == fetchingRest && !isAnswered {
 			c.sendOver(p, d.slot, d.call.Number)
 		}
 		if d.lane != nil {

@@ -284,7 +284,7 @@ func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 				}
 			}
 		}
-		if c := w.caller; c.Stats.Open+c.window.inFlight+c.window.queued+len(c.timers)+len(c.peers)+len(c.piped)+len(c.held) != 0 {
+		if c := w.caller; c.Stats.Open+c.window.inFlight+c.window.queued+c.window.credit+len(c.timers)+len(c.peers)+len(c.piped)+len(c.held) != 0 {
 			t.Fatalf("the caller keeps %d calls, %d messages in flight, %d timers and %d members", c.Stats.Open, c.window.inFlight, len(c.timers), len(c.peers))
 		}
 		for _, r := range w.receivers {
@@ -587,6 +587,7 @@ func TestAnyMessagesEndWell(t *testing.T) {
 		marks := rapid.SampledFrom([]uint64{0, 0, 0, 0, 1, 2500, 1<<64 - 1})
 		w.travel = func(*message) (time.Duration, bool) { return 0, false }
 		calls := []*Call{w.call(10, never), w.call(2500, never)}
+		w.caller.laneOf(w.now, w.caller.peers[0], method).wantedCredit = rapid.Uint32Range(0, 4).Draw(t, "wanted")
 		small := rapid.SampledFrom([]uint32{0, 0, 0, 1, 1, 2, 3, maxSlots, maxFragments, 1<<32 - 1})
 		for range rapid.IntRange(1, 30).Draw(t, "count") {
 			w.run(time.Duration(small.Draw(t, "wait")%50)*time.Millisecond, nil)
@@ -595,7 +596,7 @@ func TestAnyMessagesEndWell(t *testing.T) {
 				Outcome: hearsayv1.CallOutcome(rapid.IntRange(-1, 8).Draw(t, "outcome")), Slot: small.Draw(t, "slot"), Piece: small.Draw(t, "fragment"),
 				LastPiece: small.Draw(t, "last"), Serial: small.Draw(t, "serial"), TimeoutMillis: small.Draw(t, "timeout"), IsOver: rapid.IntRange(0, 9).Draw(t, "over") == 9,
 				Run:  rapid.SampledFrom([]uint64{0, 0, 1, 2, 6, 1 << 63, 1<<64 - 1}).Draw(t, "run"),
-				Mark: marks.Draw(t, "mark"), Echo: marks.Draw(t, "echo"),
+				Mark: marks.Draw(t, "mark"), Echo: marks.Draw(t, "echo"), Credit: small.Draw(t, "credit"),
 			}
 			w.deliver(message{Outgoing: Outgoing{Message: m}})
 			w.deliver(message{Outgoing: Outgoing{Message: m}, isAnswer: true})
@@ -615,6 +616,14 @@ func TestOverheadAndFragmentsCoverAllMessages(t *testing.T) {
 	}}}
 	if e.Size() > 65_000 {
 		t.Errorf("the overhead is %d bytes", e.Size()-65_000+Overhead)
+	}
+	m := &e.App[0]
+	if m.Credit, m.Payload = maxQueued, m.Payload[creditBytes:]; e.Size() > 65_000 {
+		t.Errorf("a request with credit has %d bytes", e.Size())
+	}
+	m.Channel, m.TimeoutMillis, m.Header = 0, 0, nil
+	if m.Payload, m.Code, m.Slots = make([]byte, 65_000-Overhead), most, maxSlots; e.Size() > 65_000 {
+		t.Errorf("a response on credit has %d bytes", e.Size())
 	}
 	if last := (content{body: payloadOf(MaxBytes + MaxHeaderBytes)}).lastFragment(320 - Overhead); last >= maxFragments {
 		t.Errorf("the smallest datagrams need %d fragments", last+1)

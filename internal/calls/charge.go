@@ -6,6 +6,8 @@ type charge struct {
 	path, small, queued int
 	// shared and sharedQueued are for the window of all members.
 	shared, sharedQueued int
+	// credit is for path.credit and window.credit.
+	credit int
 }
 
 // chargeOf returns the charge of a transmission with a payload. A small call costs as much as its larger direction.
@@ -15,6 +17,7 @@ func (c *Caller) chargeOf(x *exchange, payloadBytes int) (ch charge) {
 		ch.path = max(payloadBytes, d.lane.replyBytes) + datagramOverhead
 		ch.small = ch.path
 	}
+	ch.credit = int(x.credit) * c.segment
 	if !x.isRun {
 		ch.queued = p.path.localShare(ch.path)
 	}
@@ -42,6 +45,8 @@ func (c *Caller) setCharge(x *exchange, next charge) {
 	p.path.inFlight += next.path - old.path
 	p.smallInFlight += next.small - old.small
 	p.queued += next.queued - old.queued
+	p.path.credit += next.credit - old.credit
+	c.window.credit += next.credit - old.credit
 	c.window.inFlight += next.shared - old.shared
 	c.window.queued += next.sharedQueued - old.sharedQueued
 }

@@ -39,6 +39,8 @@ func (r run) len() int        { return bits.OnesCount64(r.bits) }
 func (r run) lowest() uint32  { return r.block*MaxRun + uint32(bits.TrailingZeros64(r.bits)) }
 func (r run) highest() uint32 { return r.block*MaxRun + uint32(bits.Len64(r.bits)) - 1 }
 
+func (r run) has(index uint32) bool { return index/MaxRun == r.block && r.bits>>(index%MaxRun)&1 == 1 }
+
 // all iterates over the indexes, in ascending order.
 func (r run) all(yield func(uint32) bool) {
 	for r.bits != 0 && yield(r.lowest()) {

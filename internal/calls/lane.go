@@ -18,6 +18,8 @@ type lane struct {
 	pending, started, deferred int
 	// unaccepted counts the started calls without isAccepted. fetchFragments is the usual number of fragments after the first of a response.
 	unaccepted, fetchFragments int
+	// wantedCredit covers the recent responses, with a margin.
+	wantedCredit uint32
 	// pushTime is the time that the whole responses under way take up the link, as the receiver says. usualPushTime is that of one.
 	pushTime, usualPushTime time.Duration
 	// served is the virtual time of the lane's next turn, in bytes. lead is by how many bytes small calls are ahead of transfers.

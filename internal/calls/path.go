@@ -16,8 +16,8 @@ const (
 type path struct {
 	controller controller
 	delay      delayLimit
-	// segment is the cost of a full fragment.
-	segment, inFlight int
+	// segment is the cost of a full fragment, and credit what the member may send unasked.
+	segment, inFlight, credit int
 	// lossOrder is window.sent at the last loss that has reduced the window. lostExchange is its cause, while that may be only late.
 	lossOrder    uint64
 	lostExchange *exchange

@@ -110,6 +110,9 @@ type slot struct {
 	response     content
 	code         uint32
 	isPooled     bool
+	// credit is the last fragment that a response before creditUntil may send unasked.
+	credit      uint32
+	creditUntil Instant
 	// isPushed: the response is to travel whole, and has not passed the pipe.
 	isPushed bool
 	// isAcked: a reply has said that the handler runs.
@@ -250,6 +253,9 @@ func (r *Receiver) addRequestFragment(now Instant, id string, s *slot, m *hearsa
 	if !isValid {
 		r.remove(s)
 	}
+	if m.Credit > 0 {
+		s.credit, s.creditUntil = m.Credit, now.Add(ackDelay)
+	}
 	if !isComplete {
 		if !isValid || m.Piece == fragments.highest() || isNew && s.request.has(fragments) {
 			r.reply(now, s, m.Piece)
@@ -289,7 +295,7 @@ func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFai
 	}
 	r.capacity.addBytes(&s.session.usage, len(response))
 	if !r.push(now, s) {
-		r.reply(now, s, 0)
+		r.replyOnCredit(now, s)
 	}
 }
 

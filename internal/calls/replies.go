@@ -109,9 +109,7 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 
 // sampleRTT measures the round-trip time of the transmission that a reply answers, and reduces the windows if it is late.
 func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
-	at := slices.IndexFunc(d.exchanges, func(x *exchange) bool {
-		return x.attempts > 0 && (x.first.serial == m.Serial || x.last.serial == m.Serial)
-	})
+	at := slices.IndexFunc(d.exchanges, func(x *exchange) bool { return x.isAnsweredBy(m) })
 	if at < 0 {
 		return
 	}
@@ -231,13 +229,15 @@ func (c *Caller) schedulePoll(now Instant, d *delivery) {
 
 // addResponseFragment adds a fragment to the response, and ends the delivery if the response is complete or invalid.
 func (c *Caller) addResponseFragment(now Instant, d *delivery, m *hearsayv1.AppMessage, outcome Outcome) {
-	if d.phase < fetchingRest && m.Piece != 0 {
+	credited := min(m.Credit, d.credit, m.LastPiece)
+	if d.phase < fetchingRest && m.Piece > credited {
 		return
 	}
 	if l := d.lane; d.phase < fetchingRest {
 		l.replyBytes += (min(len(m.Payload), c.cfg.PieceBytes) - l.replyBytes) / 8
 		l.usualPushTime = (l.usualPushTime + d.pushTime) / 2
 		l.fetchFragments = (l.fetchFragments + int(min(m.LastPiece, maxFragments))) / 2
+		l.wantedCredit = max(l.wantedCredit/2, min(m.LastPiece, maxFragments)*3/2)
 	} else {
 		c.arrived(now, d, runFrom(m.Piece, 1), m.Serial)
 	}
@@ -253,6 +253,11 @@ func (c *Caller) addResponseFragment(now Instant, d *delivery, m *hearsayv1.AppM
 		d.noteAge(now, true)
 		d.result.Code = m.Code
 		c.end(d, outcome, response.body)
+		if d.phase == fetchingRest {
+			c.releaseResponse(now, d)
+		}
+	case d.phase < fetchingRest && credited > 0:
+		c.awaitCredited(now, d, m, credited)
 	case d.phase < fetchingRest:
 		c.enterPhase(d, fetchingRest, 1, m.LastPiece+1)
 	}

@@ -43,7 +43,7 @@ func (c *Caller) Step(now Instant) Instant {
 		p.isScheduled = false
 		c.sendBatch(now, p)
 	}
-	next := c.endRefused(now)
+	next := min(c.endRefused(now), c.sendReleases(now))
 	if len(c.timers) > 0 {
 		next = min(next, c.timers[0].dueAt)
 	}
@@ -64,7 +64,7 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
 		c.giveUp(now, d)
 		return 0
 	}
-	x.isRun = x.fragments.len() > 1
+	x.isRun, x.isGreeting, x.credit = x.fragments.len() > 1, greets, 0
 	out := Outgoing{To: p.Process, Message: hearsayv1.AppMessage{
 		Number: d.call.Number, Receiver: p.Nonce, Slot: d.slot, Piece: x.fragments.lowest(), Serial: d.serial,
 	}}
@@ -80,13 +80,21 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
 	default:
 		c.Out = append(c.Out, out)
 	}
-	if x.last = (transmission{d.serial, now}); x.attempts == 0 {
+	c.await(now, x, transmission{d.serial, now}, size)
+	d.serial++
+	return size
+}
+
+// await counts an exchange as in flight, and starts its timer. size is that of the payload which was sent.
+func (c *Caller) await(now Instant, x *exchange, sent transmission, size int) {
+	d := x.delivery
+	p := d.peer
+	if x.last = sent; x.attempts == 0 {
 		x.first = x.last
 	}
-	d.serial++
 	c.window.sent++
 	// Messages to unresponsive peers do not count against the window, so that dead members cannot block other calls.
-	x.state, x.sendOrder, x.isInWindow, x.isGreeting = inFlight, c.window.sent, p.timeouts == 0, greets
+	x.state, x.sendOrder, x.isInWindow = inFlight, c.window.sent, p.timeouts == 0
 	x.isLowLoad, x.isSampled = c.window.inFlight < minWindow*c.segment, false
 	c.setCharge(x, c.chargeOf(x, size))
 	if x.flight, d.sentAt = p.path.inFlight, now; x.flight > c.segment {
@@ -105,7 +113,6 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
 	x.attempts++
 	x.dueAt = now.Add(x.timeout)
 	heap.Push(&c.timers, x)
-	return size
 }
 
 // sendRequest sends the request fragments of an exchange, each as a copy of out. It returns their size.
@@ -114,6 +121,10 @@ func (c *Caller) sendRequest(now Instant, x *exchange, out Outgoing) (size int) 
 	m.Channel, m.TimeoutMillis, out.IsBulk = d.call.Method, d.call.millisLeft(now), x.isRun
 	for index := range x.fragments.all {
 		d.call.request.putFragment(m, index, c.cfg.PieceBytes)
+		if m.Piece == m.LastPiece && len(m.Header)+len(m.Payload)+creditBytes <= c.cfg.PieceBytes {
+			x.credit = c.creditFor(now, x)
+			m.Credit, d.credit = x.credit, max(d.credit, x.credit)
+		}
 		c.Out, size = append(c.Out, out), size+len(m.Header)+len(m.Payload)
 	}
 	d.isSent, d.result.MayHaveRun = true, d.result.MayHaveRun || m.Piece == m.LastPiece

@@ -21,8 +21,8 @@ const (
 // window is the congestion window for all members together, which protects the caller's link and CPU. It grows by
 // one with each timely fragment, and is halved after a loss (RFC 5681) or when the queueing delay is high (RFC 6817).
 type window struct {
-	// All are in bytes. segment is the cost of a full fragment, and queued what can be in local queues.
-	segment, size, inFlight, queued int
+	// All are in bytes. segment is the cost of a full fragment, queued what can be in local queues, and credit what may arrive unasked.
+	segment, size, inFlight, queued, credit int
 	// sent counts all transmissions, and so gives each its sendOrder. reductionOrder is its value when the window
 	// was last halved.
 	sent, reductionOrder uint64

@@ -71,6 +71,10 @@ type AppMessage struct {
 	// CALL_OUTCOME_RECEIVED.
 	Mark uint64
 	Echo uint64
+	// Version 3, in the last piece of a request: for 10 ms, the receiver may send the
+	// pieces of the response up to this index unasked. In each of those pieces: the
+	// index of the last one that it sends so.
+	Credit uint32
 
 	unknown []byte
 }
@@ -131,6 +135,9 @@ func (m *AppMessage) Size() int {
 	}
 	if m.Echo != 0 {
 		n += 2 + wire.SizeVarint(m.Echo)
+	}
+	if m.Credit != 0 {
+		n += 2 + wire.SizeVarint(uint64(m.Credit))
 	}
 	return n
 }
@@ -248,6 +255,13 @@ func (m *AppMessage) AppendTo(b []byte) []byte {
 			b = append(b, 0x88, 0x01, byte(v))
 		} else {
 			b = wire.AppendVarint(append(b, 0x88, 0x01), v)
+		}
+	}
+	if v := uint64(m.Credit); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x90, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x90, 0x01), v)
 		}
 	}
 	if len(m.unknown) > 0 {
@@ -503,6 +517,19 @@ func (m *AppMessage) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Echo = 0
 	}
+	// credit
+	if i+2 < len(b) && b[i] == 0x90 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Credit = uint32(v)
+	} else {
+		m.Credit = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -641,6 +668,13 @@ func (m *AppMessage) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Echo = v
+		case 0x90:
+			// credit
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Credit = uint32(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -670,6 +704,7 @@ func (m *AppMessage) Reset() {
 	m.Slots = 0
 	m.Mark = 0
 	m.Echo = 0
+	m.Credit = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -729,6 +764,9 @@ func (m *AppMessage) Equal(o *AppMessage) bool {
 	if m.Echo != o.Echo {
 		return false
 	}
+	if m.Credit != o.Credit {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -769,6 +807,7 @@ func (m *AppMessage) CopyFrom(o *AppMessage) {
 	m.Slots = o.Slots
 	m.Mark = o.Mark
 	m.Echo = o.Echo
+	m.Credit = o.Credit
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

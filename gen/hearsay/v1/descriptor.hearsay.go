@@ -110,7 +110,7 @@ const fileDescriptorSet = "" +
 	"est\x18\t \x01(\x04R\x06latest\x12\x12\n\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEn" +
 	"d\x12\x12\n\x0eSTATE_END_NONE\x10\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTAT" +
 	"E_END_ALL\x10\x02B<Z:github.com/hearsay-gossip/hearsay" +
-	"/gen/hearsay/v1;hearsayv1b\x06proto3\n\xd3!\n\x19hearsay/v1" +
+	"/gen/hearsay/v1;hearsayv1b\x06proto3\n\xeb!\n\x19hearsay/v1" +
 	"/envelope.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotati" +
 	"ons.proto\x1a\x1bhearsay/v1/membership.proto\x1a\x16hearsay/" +
 	"v1/state.proto\"\xd8\b\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sen" +
@@ -174,7 +174,7 @@ const fileDescriptorSet = "" +
 	"ved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n\tmember_ip\x18\x05 \x01(\fR" +
 	"\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\tde" +
 	"puty_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\nde" +
-	"putyPort\"\xc4\x03\n\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\rR\achanne" +
+	"putyPort\"\xdc\x03\n\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\rR\achanne" +
 	"l\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06num" +
 	"ber\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiver\x12%\n\x0etimeout_milli" +
 	"s\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17.hearsa" +
@@ -183,78 +183,78 @@ const fileDescriptorSet = "" +
 	"ce\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06isO" +
 	"ver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run\x12\x16\n\x06header\x18\r \x01(\fR\x06header\x12\x12\n" +
 	"\x04code\x18\x0e \x01(\rR\x04code\x12\x14\n\x05slots\x18\x0f \x01(\rR\x05slots\x12\x12\n\x04mark\x18" +
-	"\x10 \x01(\x04R\x04mark\x12\x12\n\x04echo\x18\x11 \x01(\x04R\x04echo*\x9f\x03\n\fEnvelopeFlag" +
-	"\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_REC" +
-	"ORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOP" +
-	"E_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16\n" +
-	"\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 " +
-	"\n\x1cENVELOPE_FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FLA" +
-	"G_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FLAG_PENDING\x10\x80\x02\x12 \n\x1bENVELOP" +
-	"E_FLAG_LACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_FLAG_ONE_WAY" +
-	"\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PROOF\x10\x80\x10\x12\"\n\x1dENVELOPE_FLAG_S" +
-	"MALL_DATAGRAMS\x10\x80 *X\n\vProbeResult\x12\x1c\n\x18PROBE_RESULT" +
-	"_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RE" +
-	"SULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_UNSP" +
-	"ECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME" +
-	"_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTC" +
-	"OME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTEN\x10\x05\x12" +
-	"\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10" +
-	"\aB<Z:github.com/hearsay-gossip/hearsay/gen/hears" +
-	"ay/v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/method.pr" +
-	"oto\x12\nhearsay.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d" +
-	".hearsay.v1.MethodDescriptionR\amethods\"\xbf\x01\n\x11Metho" +
-	"dDescription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type" +
-	"\x18\x02 \x01(\tR\vrequestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\fresp" +
-	"onseType\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12" +
-	"'\n\x0fresponse_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:gith" +
-	"ub.com/hearsay-gossip/hearsay/gen/hearsay/v1;hea" +
-	"rsayv1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placement.proto\x12\nh" +
-	"earsay.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePlac" +
-	"ementState\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Plac" +
-	"ementState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\" +
-	"\n\x0fPlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01" +
-	"(\v2\x1d.hearsay.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb" +
-	"-\x02\b\x01\"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16" +
-	"\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16" +
-	"\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14" +
-	"\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05" +
-	"fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annex\x120\n\x05stag" +
-	"e\x18\n \x01(\x0e2\x1a.hearsay.v1.PlacementStageR\x05stage\x126\n\ase" +
-	"ssion\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSessionR\asessi" +
-	"on\x12\x1c\n\texclusive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_gossi" +
-	"p\x18\r \x01(\bR\fmissesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\bR\fmi" +
-	"ssesQuorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE_" +
-	"UNSPECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACE" +
-	"MENT_STAGE_QUORUM\x10\x02*o\n\x10PlacementSession\x12!\n\x1dPLACE" +
-	"MENT_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION_" +
-	"LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:github.c" +
-	"om/hearsay-gossip/hearsay/gen/hearsay/v1;hearsay" +
-	"v1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay." +
-	"v1\x1a\x1chearsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05c" +
-	"lock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1" +
-	".Report.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindi" +
-	"ngs\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfi" +
-	"ndings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-" +
-	"\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18" +
-	"\n \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthoritie" +
-	"s\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 " +
-	"\x01(\tR\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04k" +
-	"ind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproble" +
-	"m\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwo" +
-	"rk\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerpr" +
-	"int\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpir" +
-	"esAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github.com" +
-	"/hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv1" +
-	"b\x06proto3\n\xca\x04\n\x18hearsay/v1/sharded.proto\x12\nhearsay.v" +
-	"1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard" +
-	"\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_co" +
-	"py\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsa" +
-	"y.v1.ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLas" +
-	"t\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bis" +
-	"Holder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18" +
-	"\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01" +
-	"(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(" +
-	"\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_" +
-	"equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB" +
-	"<Z:github.com/hearsay-gossip/hearsay/gen/hearsay" +
-	"/v1;hearsayv1b\x06proto3"
+	"\x10 \x01(\x04R\x04mark\x12\x12\n\x04echo\x18\x11 \x01(\x04R\x04echo\x12\x16\n\x06credit\x18\x12 \x01(\rR" +
+	"\x06credit*\x9f\x03\n\fEnvelopeFlag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00" +
+	"\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_V" +
+	"IEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENV" +
+	"ELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n" +
+	"\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cENVELOPE_FLAG_MISSES_M" +
+	"EMBERS\x10@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FL" +
+	"AG_PENDING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_LACKS_MEMBERS\x10\x80\x04\x12" +
+	"\x1a\n\x15ENVELOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PRO" +
+	"OF\x10\x80\x10\x12\"\n\x1dENVELOPE_FLAG_SMALL_DATAGRAMS\x10\x80 *X\n\vPro" +
+	"beResult\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_" +
+	"RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOutc" +
+	"ome\x12\x1c\n\x18CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOM" +
+	"E_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCO" +
+	"ME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16C" +
+	"ALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVED" +
+	"\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB<Z:github.com/hearsay-" +
+	"gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n" +
+	"\xf4\x02\n\x17hearsay/v1/method.proto\x12\nhearsay.v1\"E\n\nMetho" +
+	"dList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hearsay.v1.MethodDescri" +
+	"ptionR\amethods\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04name\x18\x01 \x01" +
+	"(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01(\tR\vrequestType\x12#\n\rr" +
+	"esponse_type\x18\x03 \x01(\tR\fresponseType\x12%\n\x0erequest_sche" +
+	"ma\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fresponse_schema\x18\x05 \x01(\f" +
+	"R\x0eresponseSchemaB<Z:github.com/hearsay-gossip/he" +
+	"arsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xe9\a\n\x1ahears" +
+	"ay/v1/placement.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/an" +
+	"notations.proto\"\xca\x01\n\x0ePlacementState\x12R\n\nplacements" +
+	"\x18\x01 \x03(\v2*.hearsay.v1.PlacementState.PlacementsEnt" +
+	"ryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03key" +
+	"\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.Placemen" +
+	"tSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xb3\x03\n\x11PlacementSettin" +
+	"gs\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16" +
+	"\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16" +
+	"\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06" +
+	"claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05an" +
+	"nex\x18\t \x01(\fR\x05annex\x120\n\x05stage\x18\n \x01(\x0e2\x1a.hearsay.v1.Pla" +
+	"cementStageR\x05stage\x126\n\asession\x18\v \x01(\x0e2\x1c.hearsay.v1" +
+	".PlacementSessionR\asession\x12\x1c\n\texclusive\x18\f \x01(\bR\te" +
+	"xclusive\x12#\n\rmisses_gossip\x18\r \x01(\bR\fmissesGossip\x12#\n" +
+	"\rmisses_quorum\x18\x0e \x01(\bR\fmissesQuorum*g\n\x0ePlacementS" +
+	"tage\x12\x1f\n\x1bPLACEMENT_STAGE_UNSPECIFIED\x10\x00\x12\x18\n\x14PLACEME" +
+	"NT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMENT_STAGE_QUORUM\x10\x02*o\n\x10P" +
+	"lacementSession\x12!\n\x1dPLACEMENT_SESSION_UNSPECIFIED" +
+	"\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION_LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SE" +
+	"SSION_NONE\x10\x02B<Z:github.com/hearsay-gossip/hearsa" +
+	"y/gen/hearsay/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v" +
+	"1/report.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotatio" +
+	"ns.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bset" +
+	"tings\x18\x02 \x03(\v2 .hearsay.v1.Report.SettingsEntryB\x06\x8a" +
+	"\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.R" +
+	"eportFindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.h" +
+	"earsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(" +
+	"\bR\x05isCut\x12?\n\vauthorities\x18\n \x03(\v2\x15.hearsay.v1.Repor" +
+	"tKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\rSettingsEntry\x12\x10\n\x03ke" +
+	"y\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReport" +
+	"Finding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12" +
+	"\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remed" +
+	"y\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfin" +
+	"gerprint\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n" +
+	"\nexpires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR" +
+	"\tauthorityB<Z:github.com/hearsay-gossip/hearsay/" +
+	"gen/hearsay/v1;hearsayv1b\x06proto3\n\xca\x04\n\x18hearsay/v1/" +
+	"sharded.proto\x12\nhearsay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sende" +
+	"r\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 " +
+	"\x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\freceiverCopy\x120" +
+	"\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1.ShardEntryR\aentries" +
+	"\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06diges" +
+	"t\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04ta" +
+	"ke\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\f" +
+	"R\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04" +
+	" \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n" +
+	"\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\b" +
+	"may_drop\x18\x03 \x01(\bR\amayDropB<Z:github.com/hearsay-go" +
+	"ssip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3"

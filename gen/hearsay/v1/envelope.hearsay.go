@@ -740,12 +740,12 @@ func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(152) {
+		if !budget.EnterItem(160) {
 			return wire.ErrLimit
 		}
 		k := len(m.App)
 		if k == cap(m.App) {
-			m.App = wire.Grow(m.App, b[start:], 0xaa, 152, budget)
+			m.App = wire.Grow(m.App, b[start:], 0xaa, 160, budget)
 		}
 		m.App = m.App[:k+1]
 		if err := m.App[k].UnmarshalWithin(s, budget); err != nil {
@@ -1215,12 +1215,12 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(152) {
+			if !budget.EnterItem(160) {
 				return wire.ErrLimit
 			}
 			k := len(m.App)
 			if k == cap(m.App) {
-				m.App = wire.Grow(m.App, b[start:], 0xaa, 152, budget)
+				m.App = wire.Grow(m.App, b[start:], 0xaa, 160, budget)
 			}
 			m.App = m.App[:k+1]
 			if err := m.App[k].UnmarshalWithin(s, budget); err != nil {

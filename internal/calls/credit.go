@@ -1,0 +1,68 @@
+package calls
+
+import (
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+// This file saves the round trip in which a caller fetches a large response. If it expects one, and could now ask for some of its
+// fragments at once, it gives credit for those with the request. The receiver then sends them unasked.
+
+// creditBytes is the size of the field. Overhead has room for it in a response, but not in a request.
+const creditBytes = 4
+
+// creditFor returns the number of response fragments after the first that may answer an exchange. Credit takes only the room that
+// the windows have left. It holds up no other message, because the handler can be slow, or its response small.
+func (c *Caller) creditFor(now Instant, x *exchange) uint32 {
+	d, p, l := x.delivery, x.delivery.peer, x.delivery.lane
+	isWaiting := len(l.transfers) > 0 || p.path.sendAt > now.Add(pacingSlack)
+	if l.wantedCredit == 0 || l.isUrgent || isWaiting || x.attempts > 0 || p.timeouts > 0 {
+		return 0
+	}
+	var request charge // it has arrived when the response begins
+	for _, own := range d.exchanges {
+		request.path += own.charge.path
+		request.shared += own.charge.shared
+	}
+	onPath := min(p.path.window()-p.path.inFlight+request.path, p.path.burst(c.window.size)) - p.path.credit
+	shared := min(c.window.size-c.window.inFlight+request.shared, maxQueued*c.segment) - c.window.credit
+	return min(l.wantedCredit, uint32(max(min(onPath, shared)/c.segment-1, 0)))
+}
+
+// burst returns the bytes that pace lets pass at once. shared is the window of all members.
+func (p *path) burst(shared int) int {
+	unpaced := time.Duration(p.window()) * pacingSlack / max(p.delay.baseRTT, pacingSlack)
+	return max(int(unpaced), initialPeerWindow*p.segment, p.runLength(shared)*p.segment)
+}
+
+// awaitCredited begins to fetch a response of which the fragments up to last are already on their way. They get the exchanges that
+// would have asked for them, so their loss and delay have the usual effects.
+func (c *Caller) awaitCredited(now Instant, d *delivery, m *hearsayv1.AppMessage, last uint32) {
+	p := &d.peer.path
+	c.enterPhase(d, fetchingRest, last+1, m.LastPiece+1)
+	roundTrip := max(p.latestRTT-ackDelay, p.minRTT) // without the time of the handler
+	asked := transmission{serial: m.Serial, at: now.Add(-roundTrip)}
+	for next := uint32(0); next <= last; {
+		x := d.startExchange(runFrom(next, min(p.runLength(c.window.size), int(last+1-next))))
+		next += uint32(x.fragments.len())
+		x.isRun, x.isCredited = true, true
+		c.await(now, x, asked, 0)
+	}
+	c.arrived(now, d, runFrom(m.Piece, 1), m.Serial)
+}
+
+// replyOnCredit sends the first fragment of a new response, and those for which the caller has given credit. That soon
+// expires, because the caller gives the room to others once its request is acknowledged.
+func (r *Receiver) replyOnCredit(now Instant, s *slot) {
+	last := min(s.credit, s.response.lastFragment(r.cfg.PieceBytes))
+	if now >= s.creditUntil || len(r.Out) >= maxReplies {
+		last = 0
+	}
+	for index := range last + 1 {
+		r.reply(now, s, index)
+		out := &r.Out[len(r.Out)-1]
+		out.Message.Credit = last
+		out.IsBulk = index > 0 && last > 1 // the first must not wait for a run, because it shows that the request has arrived
+	}
+}

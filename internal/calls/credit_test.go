@@ -1,0 +1,150 @@
+package calls
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+	"time"
+)
+
+const farTrip = 50 * time.Millisecond
+
+// newFarWorld returns a world with a round trip of farTrip, whose handlers answer with a number of bytes.
+func newFarWorld(receivers, responseBytes int) *world {
+	w := newWorld(receivers)
+	w.travel = func(*message) (time.Duration, bool) { return farTrip / 2, true }
+	w.caller.cfg.RoundTrip = func() time.Duration { return farTrip }
+	w.handle = func(key uint64, r *Request) { w.receivers[key].Answer(w.now, r, payloadOf(responseBytes), false) }
+	return w
+}
+
+// fetch makes a small call to all, checks the responses, and returns its time. Afterwards, sent has only its messages.
+func (w *world) fetch(t *testing.T, responseBytes int) time.Duration {
+	t.Helper()
+	w.sent = nil
+	call := w.call(10, never)
+	took := w.run(time.Minute, call.IsOver)
+	for _, r := range call.Results {
+		if r.Outcome != Done || !bytes.Equal(r.Payload, payloadOf(responseBytes)) {
+			t.Fatalf("the outcome is %d, with %d bytes", r.Outcome, len(r.Payload))
+		}
+	}
+	return took
+}
+
+// count returns the number of sent messages that match.
+func (w *world) count(matches func(message) bool) (count int) {
+	for _, m := range w.sent {
+		if matches(m) {
+			count++
+		}
+	}
+	return count
+}
+
+func isUnasked(m message) bool { return m.isAnswer && m.Message.Credit > 0 && m.Message.Piece > 0 }
+
+func TestExpectedResponseTakesOneRoundTripInAnyOrder(t *testing.T) {
+	for _, size := range []int{fragmentBytes + 1, 10_000, initialPeerWindow * fragmentBytes} {
+		w := newFarWorld(1, size)
+		w.fetch(t, size)
+		w.travel = func(m *message) (time.Duration, bool) { return farTrip/2 - time.Duration(m.Message.Piece), true }
+		if took := w.fetch(t, size); took > farTrip {
+			t.Errorf("%d bytes take %v", size, took)
+		}
+	}
+}
+
+func TestReceiverThatIgnoresCreditIsAsked(t *testing.T) {
+	w := newFarWorld(1, 10_000)
+	w.travel = func(m *message) (time.Duration, bool) {
+		m.Message.Credit = 0
+		return farTrip / 2, true
+	}
+	w.fetch(t, 10_000) // the first call has no credit
+	for range 3 {
+		if took := w.fetch(t, 10_000); took != 2*farTrip || w.caller.Stats.Repeated > 0 {
+			t.Errorf("the call takes %v, with %d repetitions", took, w.caller.Stats.Repeated)
+		}
+	}
+}
+
+func TestLostFragmentOnCreditIsFetchedAndReducesTheWindow(t *testing.T) {
+	for lost := range uint32(10) {
+		w := newFarWorld(1, 10_000)
+		w.fetch(t, 10_000)
+		w.travel = func(m *message) (time.Duration, bool) {
+			return farTrip / 2, !m.isAnswer || m.Message.Credit == 0 || m.Message.Piece != lost
+		}
+		w.fetch(t, 10_000)
+		if answers, losses := w.count(func(m message) bool { return m.isAnswer }), w.caller.peers[0].path.losses; answers != 11 || losses != 1 {
+			t.Errorf("fragment %d is lost: %d answers, and %d reductions", lost, answers, losses)
+		}
+	}
+}
+
+func TestCreditOfManyReceiversIsBounded(t *testing.T) {
+	w := newFarWorld(60, 10_000)
+	w.fetch(t, 10_000)
+	w.fetch(t, 10_000)
+	if unasked := w.count(isUnasked); unasked == 0 || unasked > maxQueued {
+		t.Errorf("%d fragments have come unasked", unasked)
+	}
+}
+
+func TestCreditAtADistanceIsAShortBurst(t *testing.T) {
+	w := newFarWorld(1, MaxBytes)
+	for range 10 {
+		w.fetch(t, MaxBytes)
+	}
+	if unasked := w.count(isUnasked); unasked == 0 || unasked > MaxRun {
+		t.Errorf("%d fragments have come unasked", unasked)
+	}
+}
+
+func TestCreditExpiresWhileAHandlerRuns(t *testing.T) {
+	w := newFarWorld(1, 10_000)
+	w.fetch(t, 10_000)
+	var request *Request
+	w.handle = func(_ uint64, r *Request) { request = r }
+	call := w.call(10, never)
+	w.run(farTrip+2*ackDelay, nil)
+	held := w.caller.window.credit
+	w.receivers[0].Answer(w.now, request, payloadOf(10_000), false)
+	w.run(period, call.IsOver)
+	if wantOutcomes(t, call, Done); held != 0 || slices.ContainsFunc(w.sent, isUnasked) {
+		t.Errorf("the caller has held %d bytes, and %d fragments have come unasked", held, w.count(isUnasked))
+	}
+}
+
+// The link is near and takes 10 Mbit/s, so a whole response would wait for 230 ms.
+func TestResponsesOnCreditKeepTheQueueShort(t *testing.T) {
+	w, link := newWorld(1), bottleneck{byteTime: 800 * time.Nanosecond, queue: time.Second, oneWay: 50 * time.Microsecond}
+	w.handle = func(_ uint64, r *Request) { w.receivers[0].Answer(w.now, r, payloadOf(MaxBytes), false) }
+	var longest time.Duration
+	w.travel = func(m *message) (time.Duration, bool) {
+		if !m.isAnswer {
+			return link.oneWay, true
+		}
+		longest = max(longest, link.freeAt.Sub(w.now))
+		return link.pass(w.now, len(m.Message.Payload))
+	}
+	for range 100 {
+		w.fetch(t, MaxBytes)
+	}
+	if t.Log(longest); longest > 60*time.Millisecond || !slices.ContainsFunc(w.sent, isUnasked) {
+		t.Errorf("a fragment has waited for %v, and %d have come unasked", longest, w.count(isUnasked))
+	}
+}
+
+func TestNextCallReleasesAResponse(t *testing.T) {
+	w := newFarWorld(1, 10_000)
+	w.fetch(t, 10_000)
+	w.fetch(t, 10_000)
+	if sent := w.count(func(m message) bool { return !m.isAnswer }); sent != 1 {
+		t.Errorf("the caller has sent %d messages for a call", sent)
+	}
+	if w.run(releaseDelay+farTrip/2, nil); w.receivers[0].capacity.bytes != 0 {
+		t.Errorf("the receiver keeps %d bytes after the last call", w.receivers[0].capacity.bytes)
+	}
+}
