@@ -117,10 +117,11 @@ func TestCreditExpiresWhileAHandlerRuns(t *testing.T) {
 	}
 }
 
-// The link is near and takes 10 Mbit/s, so a whole response would wait for 230 ms.
+// A near link slows down to 10 Mbit/s after credit has grown to cover all of a response, which then takes 220 ms.
 func TestResponsesOnCreditKeepTheQueueShort(t *testing.T) {
-	w, link := newWorld(1), bottleneck{byteTime: 800 * time.Nanosecond, queue: time.Second, oneWay: 50 * time.Microsecond}
-	w.handle = func(_ uint64, r *Request) { w.receivers[0].Answer(w.now, r, payloadOf(MaxBytes), false) }
+	const size = 250_000 // four runs, of which lateReplies are late
+	w, link := newWorld(1), bottleneck{queue: time.Second, oneWay: 50 * time.Microsecond}
+	w.handle = func(_ uint64, r *Request) { w.receivers[0].Answer(w.now, r, payloadOf(size), false) }
 	var longest time.Duration
 	w.travel = func(m *message) (time.Duration, bool) {
 		if !m.isAnswer {
@@ -129,10 +130,13 @@ func TestResponsesOnCreditKeepTheQueueShort(t *testing.T) {
 		longest = max(longest, link.freeAt.Sub(w.now))
 		return link.pass(w.now, len(m.Message.Payload))
 	}
-	for range 100 {
-		w.fetch(t, MaxBytes)
+	for _, link.byteTime = range []time.Duration{0, 800, 800} {
+		longest = 0
+		for range 20 {
+			w.fetch(t, size)
+		}
 	}
-	if t.Log(longest); longest > 60*time.Millisecond || !slices.ContainsFunc(w.sent, isUnasked) {
+	if longest > 60*time.Millisecond || !slices.ContainsFunc(w.sent, isUnasked) {
 		t.Errorf("a fragment has waited for %v, and %d have come unasked", longest, w.count(isUnasked))
 	}
 }
