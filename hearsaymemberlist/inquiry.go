@@ -87,8 +87,10 @@ func (m *Memberlist) inquire(questions []question, earlier map[question]*inquiry
 			}
 		}
 		inquiries[asked] = q
-		hasBegun := q.begin()
-		if hasBegun {
+		switch hasBegun := q.begin(); {
+		case hasBegun && asked.isSearch:
+			go m.runSearch(q, described[asked.id])
+		case hasBegun:
 			go m.runRound(q, described[asked.id])
 		}
 	}
@@ -148,6 +150,30 @@ func (m *Memberlist) ping(target member) bool {
 	}
 	_, err := m.Ping(target.Name, net.UDPAddrFromAddrPort(addressOf(target.Node)))
 	return err == nil
+}
+
+// runSearch makes the original list a dead member again if that answers a Ping.
+func (m *Memberlist) runSearch(q *inquiry, target member) {
+	defer q.end()
+	var ping inquiry
+	m.runRound(&ping, target)
+	if ping.result() == answerYes {
+		m.relist(target)
+	}
+	q.record(answerNo)
+	m.roster.wake(target.Name)
+}
+
+// relist joins a process that is dead for the original. If that Join first tells it of its death, a second one fetches its refutation.
+func (m *Memberlist) relist(target member) {
+	m.joinOriginal(target)
+	select {
+	case <-time.After(m.conf.ProbeTimeout / 10):
+	case <-m.running.Done():
+	}
+	if m.table.listing(target.Name).word != originalListed {
+		m.joinOriginal(target)
+	}
 }
 
 // lookForPlain joins a member that has just died, if it answers a Ping. It has then restarted as plain memberlist, and

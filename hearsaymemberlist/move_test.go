@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -154,6 +155,49 @@ func TestOldVerdictOfMemberlistWaitsForTheNewsOfAReturn(t *testing.T) {
 				c.Errorf("phase %v: n1 has %q", phase, first.lines("event: leave"))
 			}
 			c.await(3*time.Second, "the leave", func(p *program) bool { return p != first || p.has("event: leave n5") })
+		})
+	}
+}
+
+// deafToGossip refuses the news of a process without Meta, as if all gossip about it were lost, until a Join brings it.
+type deafToGossip struct{ hasJoined atomic.Bool }
+
+func (d *deafToGossip) NotifyMerge([]*memberlist.Node) error {
+	d.hasJoined.Store(true)
+	return nil
+}
+
+func (d *deafToGossip) NotifyAlive(n *memberlist.Node) error {
+	if d.hasJoined.Load() {
+		return nil
+	}
+	return withoutMeta{}.NotifyAlive(n)
+}
+
+// A killed member is back as plain memberlist at any time around the two verdicts, and n1 misses the gossip about that.
+func TestMissedNewsOfAReturnCausesNoLeave(t *testing.T) {
+	for down := 2 * time.Second; down <= 7*time.Second; down += 500 * time.Millisecond {
+		simulate(t, func(c *cluster) {
+			deaf := new(deafToGossip)
+			c.refuses, c.isUncompressed = down%time.Second == 0, true
+			c.configure = func(p *program) {
+				if p.conf.PushPullInterval = 0; p.host == 1 {
+					p.conf.Alive, p.conf.Merge = deaf, deaf
+				}
+			}
+			all := c.form(times(5, Both)...)
+			c.kill(all[4])
+			time.Sleep(down)
+			deaf.hasJoined.Store(false)
+			c.configure = func(p *program) { p.meta, p.conf.PushPullInterval = "", 0 }
+			c.join(c.create("n5", 5, plain), all[1])
+
+			time.Sleep(100 * time.Millisecond) // a true report can cross the return
+			before := len(all[0].lines("event: leave"))
+			time.Sleep(40 * time.Second)
+			if late := all[0].lines("event: leave")[before:]; len(late) > 0 {
+				c.Errorf("n5 was down for %v, and n1 has %q after its return", down, late)
+			}
 		})
 	}
 }

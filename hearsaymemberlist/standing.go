@@ -11,8 +11,9 @@ package hearsaymemberlist
 //     original lists one that has gone for hearsay, it must first answer a Ping, or be known as plain memberlist.
 //   - A LEAVE when the holder goes, and no other process takes the name. This node, plain memberlist and a process that
 //     hearsay does not know go when the original drops them. Any other process goes when hearsay says that it has left or
-//     is dead. Two things delay that. A dead process stays while it has a reprieve. And one that the original still
-//     lists, or a dead one that it has only just dropped, gets a Ping: if it answers, the original decides when it goes.
+//     is dead. Three things delay that. A dead process stays while it has a reprieve. One that the original still
+//     lists, or a dead one that it has only just dropped, gets a Ping, and stays for that long if it answers. And in the
+//     mode Both, a dead one that the original does not have goes only after a search, which can make the original list it.
 //   - An UPDATE when the holder has new Meta, or another process takes the name because the holder is silent or has gone.
 //   - A CONFLICT when two processes with one name both answer a Ping. The holder keeps the name.
 //
@@ -41,15 +42,17 @@ const (
 	standingReprieved
 	// standingDoubted: it has gone for hearsay, but may have restarted as plain memberlist. A Ping is on its way.
 	standingDoubted
-	// standingAnswering: it has gone for hearsay, but has answered that Ping. So the original decides when it goes.
+	// standingAnswering: it has gone for hearsay, but has answered that Ping. It stays while the original has it.
 	standingAnswering
+	// standingSought: it is dead for both protocols, but the original may have missed the news of its return. A search runs.
+	standingSought
 )
 
 func (s standing) isMember() bool { return s >= standingLive }
 
 // dependsOnPing reports whether the standing follows from the answer to a Ping.
 func (s standing) dependsOnPing() bool {
-	return s == standingSilent || s == standingDoubted || s == standingAnswering
+	return s == standingSilent || s == standingDoubted || s == standingAnswering || s == standingSought
 }
 
 // isSettled reports whether only news can change the standing. All others are decided again in each probe interval.
@@ -62,8 +65,8 @@ const (
 	hearsayUnknown hearsayWord = iota
 	hearsayPartial             // live or suspect, but its name and Meta have not arrived
 	hearsayLive                // live or suspect, with its name and Meta
-	hearsayDead
-	hearsayLeft // leaving, left or forgotten
+	hearsayDead                // also if it was then forgotten, until the original lists it as plain memberlist
+	hearsayLeft                // leaving, left or forgotten
 )
 
 // originalWord is what the original says about a process.
@@ -81,6 +84,8 @@ type facts struct {
 	original originalWord
 	// isSelf: it is this node.
 	isSelf bool
+	// inModeBoth: this node is in the mode Both.
+	inModeBoth bool
 	// isPlain: the latest news from its address is that of plain memberlist, without hearsay.
 	isPlain bool
 	// isUp: hearsay has it as up, and so neither as joining nor as suspect.
@@ -95,7 +100,11 @@ type facts struct {
 }
 
 // question is whether the process with an ID answers a Ping of the original. Each rival for its name needs a new answer.
-type question struct{ id, rival string }
+type question struct {
+	id, rival string
+	// isSearch: if the process answers, the original joins it. The result is then in the facts, and the answer is always no.
+	isSearch bool
+}
 
 // answer is the result of a question.
 type answer uint8
@@ -106,13 +115,13 @@ const (
 	answerYes
 )
 
-// next returns the new standing of a process, apart from the contest for its name. ping is the answer to its Ping.
+// next returns the new standing of a process, apart from the contest for its name. ping is the answer to its Ping or search.
 func (s standing) next(f facts, ping answer) standing {
 	wasMember := s.isMember()
 	isGoneForHearsay := f.hearsay == hearsayDead || f.hearsay == hearsayLeft
 	// If a killed member is back as plain memberlist, the original's verdict can overtake the news of its return.
-	mayBeBack := wasMember && f.original == originalDropped && f.hearsay == hearsayDead
-	isListed := f.original == originalListed || mayBeBack
+	mayBeBack := wasMember && f.hearsay == hearsayDead
+	isListed := f.original == originalListed || f.original == originalDropped && mayBeBack
 
 	switch {
 	case f.isSelf && f.original != originalListed:
@@ -127,6 +136,8 @@ func (s standing) next(f facts, ping answer) standing {
 		return standingAwaited
 	case wasMember && f.hasReprieve:
 		return standingReprieved
+	case !isListed && mayBeBack && f.inModeBoth && ping == answerOpen:
+		return standingSought
 	case !isListed:
 		return standingAbsent
 
@@ -176,7 +187,7 @@ func decide(processes []process, answers map[question]answer) decision {
 		if p.was.isMember() {
 			before = p
 		}
-		ping := question{id: p.id}
+		ping := question{id: p.id, isSearch: p.original == originalUnknown}
 		now := p.was.next(p.facts, answers[ping])
 		d.standings[p.id] = now
 		if now.dependsOnPing() {

@@ -41,13 +41,17 @@ func TestDecideAboutOneProcess(t *testing.T) {
 		{"old news of the original", standingAbsent, facts{hearsay: hearsayDead, original: originalListed}, answerOpen, standingSilent, eventNone},
 		{"it is back as plain", standingSilent, facts{hearsay: hearsayDead, original: originalListed, isPlain: true}, answerNo, standingLive, eventJoin},
 		{"an old verdict", standingAnswering, facts{hearsay: hearsayDead, original: originalDropped}, answerYes, standingAnswering, eventNone},
-		{"no news after that verdict", standingAnswering, facts{hearsay: hearsayDead}, answerYes, standingAbsent, eventLeave},
+		{"no news after that verdict", standingAnswering, facts{hearsay: hearsayDead, inModeBoth: true}, answerYes, standingSought, eventNone},
+		{"no news in a reprieve", standingReprieved, facts{hearsay: hearsayDead, inModeBoth: true}, answerOpen, standingSought, eventNone},
+		{"the search fails", standingSought, facts{hearsay: hearsayDead, inModeBoth: true}, answerNo, standingAbsent, eventLeave},
+		{"the search finds it", standingSought, facts{hearsay: hearsayDead, original: originalListed, isPlain: true}, answerNo, standingLive, eventNone},
+		{"no search after a leave", standingLive, facts{hearsay: hearsayLeft, inModeBoth: true}, answerOpen, standingAbsent, eventLeave},
 		{"an answer after both verdicts", standingSilent, facts{hearsay: hearsayDead, original: originalDropped}, answerYes, standingAbsent, eventNone},
 		{"this node starts", standingAbsent, facts{isSelf: true, original: originalListed}, answerOpen, standingLive, eventJoin},
 		{"this node is declared dead", standingLive, facts{isSelf: true, hearsay: hearsayDead, original: originalListed}, answerOpen, standingLive, eventNone},
 		{"this node leaves", standingLive, facts{isSelf: true, hearsay: hearsayLive, original: originalDropped}, answerOpen, standingAbsent, eventLeave},
 	} {
-		d := decide([]process{{"a", test.was, test.facts}}, map[question]answer{{id: "a"}: test.ping})
+		d := decide([]process{{"a", test.was, test.facts}}, map[question]answer{{id: "a", isSearch: test.was == standingSought}: test.ping})
 		if d.standings["a"] != test.want || d.event != test.event {
 			t.Errorf("%s: got %+v, want the standing %d and the event %d", test.name, d, test.want, test.event)
 		}
@@ -60,7 +64,7 @@ func TestDecideAboutOneProcess(t *testing.T) {
 func TestDecideBetweenTwoProcesses(t *testing.T) {
 	type answers = map[question]answer
 	up, joining := facts{hearsay: hearsayLive, isUp: true}, facts{hearsay: hearsayLive}
-	first, second := question{"first", "second"}, question{"second", "first"}
+	first, second := question{id: "first", rival: "second"}, question{id: "second", rival: "first"}
 	for _, test := range []struct {
 		name          string
 		first, second facts // the first is the member

@@ -239,7 +239,7 @@ func (m *Memberlist) Shutdown() error {
 }
 
 // forgetReplaced keeps a dead member from counting for a majority if another process has its address, or this one its name.
-// It stays dead for one more interval: nodes that lack the news of its return keep a dropped member only with that status.
+// It stays dead for one more interval: a node that lacks the news of its return must see the death, or takes this for a leave.
 func (m *Memberlist) forgetReplaced() {
 	view := m.node.View()
 	for gone := range view.Dead() {

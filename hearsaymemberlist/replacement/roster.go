@@ -35,6 +35,22 @@ type entry struct {
 	standings map[string]standing   // of the last decision, by ID
 	inquiries map[question]*inquiry // for its questions
 	conflicts []question            // those that the program has been told of
+	deadID    string                // the last process that has died for hearsay, unless it is back
+}
+
+// recallDeath returns what hearsay says about a process, but keeps it dead when it is forgotten. Nodes that learn of its return
+// as plain memberlist do that, and to one that lacks their news it looks like a leave.
+func (e *entry) recallDeath(id string, f facts) hearsayWord {
+	switch {
+	case f.hearsay == hearsayDead:
+		e.deadID = id
+	case e.deadID != id:
+	case f.hearsay == hearsayLeft && (!f.isPlain || f.original != originalListed):
+		return hearsayDead
+	default:
+		e.deadID = ""
+	}
+	return f.hearsay
 }
 
 func newRoster() roster {
@@ -185,6 +201,7 @@ func (r *roster) dropHeard(id string) {
 func (m *Memberlist) apply(name string) {
 	r := &m.roster
 	e, last := r.entry(name), r.shown[name]
+	answers := m.answers(e.inquiries) // first, because a search changes the listing before it ends
 	listed := m.table.listing(name)
 	if listed.id == m.node.ID() && listed.word == originalListed {
 		listed.mode = m.mode()
@@ -192,8 +209,9 @@ func (m *Memberlist) apply(name string) {
 	}
 	processes, described := m.gather(e, listed, last)
 
-	d := decide(processes, m.answers(e.inquiries))
+	d := decide(processes, answers)
 
+	wasSought := e.standings[last.id] == standingSought
 	e.standings = d.standings
 	e.inquiries = m.inquire(d.questions, e.inquiries, described)
 	for _, conflict := range d.conflicts {
@@ -205,7 +223,7 @@ func (m *Memberlist) apply(name string) {
 	if next := described[d.holder]; next != last {
 		m.show(name, last, next, d.event)
 	}
-	if d.event == eventLeave {
+	if d.event == eventLeave && !wasSought {
 		m.lookForPlain(last)
 	}
 
@@ -229,6 +247,7 @@ func (m *Memberlist) gather(e *entry, listed listing, last member) (processes []
 		}
 		isHeard := i < len(e.heard)
 		f := m.factsOf(claim, isHeard, listed)
+		f.hearsay = e.recallDeath(claim.id, f)
 		if f.original == originalListed {
 			claim.isListed = true
 			if f.isSelf || f.isPlain {
@@ -266,6 +285,7 @@ func (m *Memberlist) factsOf(claim member, isHeard bool, listed listing) facts {
 	_, runsOriginal := known.Service(serviceName)
 	f := facts{
 		isSelf:      claim.id == m.node.ID(),
+		inModeBoth:  m.mode() == Both,
 		isPlain:     m.table.isPlain(claim.Node),
 		isUp:        known.Status == hearsay.StatusUp,
 		hasReprieve: m.roster.reprieves.covers(known),

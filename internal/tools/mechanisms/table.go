@@ -638,6 +638,8 @@ var suites = []suite{
 		{"bridge: first holder of a name", "hearsaymemberlist/standing.go", "func (d *decision) contest(", "if holder.was.isMember() { return rival, holder }; return holder, rival", "TestFirstOfTwoProcessesKeepsAName"},
 		{"bridge: no Ping of a new process", "hearsaymemberlist/standing.go", "func (d *decision) contest(", "holder.isUp, rival.isUp = false, false", "TestRestartAtANewAddressNeedsNoPingOfTheNewProcess"},
 		{"bridge: rediscovery of a plain member", "hearsaymemberlist/inquiry.go", "func (m *Memberlist) lookForPlain(", "return", "TestSkippedStepIsFoundWithoutAJoin"},
+		{"bridge: search before a leave", "hearsaymemberlist/inquiry.go", "func (m *Memberlist) relist(", "return", "TestMissedNewsOfAReturnCausesNoLeave"},
+		{"bridge: a forgotten member has not left", "hearsaymemberlist/roster.go", "func (e *entry) recallDeath(", "return f.hearsay", "TestMissedNewsOfAReturnCausesNoLeave"},
 		{"bridge: refusals", "hearsaymemberlist/admission.go", "func (m *Memberlist) admitMember(", "return nil", "TestProgramCanRefuseAMember"},
 		{"bridge: long names", "hearsaymemberlist/member.go", "func fit(", "return text[:min(len(text), 64)]", "TestAnyNameAndLabelWork"},
 		{"bridge: silence for plain nodes", "hearsaymemberlist/admission.go", "func (m *Memberlist) admitOutgoing(", "return datagram, m.table.contact(to).name", "TestPlainNodesGetNoDatagramsOfHearsay"},
