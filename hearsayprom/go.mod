@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261230120041-4dc29c85c95b
+	github.com/hearsay-gossip/hearsay v0.0.0-20261230143158-6de3f8204fce
 	github.com/prometheus/client_golang v1.25.0
 )
 
