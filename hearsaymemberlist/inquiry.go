@@ -155,24 +155,49 @@ func (m *Memberlist) ping(target member) bool {
 // runSearch makes the original list a dead member again if that answers a Ping.
 func (m *Memberlist) runSearch(q *inquiry, target member) {
 	defer q.end()
+	finish := func() {
+		q.record(answerNo)
+		m.roster.wake(target.Name)
+	}
+	defer finish()
 	var ping inquiry
 	m.runRound(&ping, target)
-	if ping.result() == answerYes {
-		m.relist(target)
+	if ping.result() != answerYes {
+		return
 	}
-	q.record(answerNo)
-	m.roster.wake(target.Name)
+	m.awaitTurnToJoin()
+	limit := time.AfterFunc(searchJoinIntervals*m.conf.ProbeInterval, finish)
+	defer limit.Stop()
+	m.relist(target)
+}
+
+// searchJoinIntervals is how many probe intervals a search waits for its Join, which can hang for TCPTimeout.
+const searchJoinIntervals = 2
+
+// awaitTurnToJoin keeps all members from joining one process at once, since the gossip after the first Join may tell the others.
+// About one goes at once, and four times as many after each ProbeTimeout.
+func (m *Memberlist) awaitTurnToJoin() {
+	for n := m.node.View().Len(); !oneIn(n); n /= 4 {
+		m.sleep(m.conf.ProbeTimeout)
+	}
 }
 
 // relist joins a process that is dead for the original. If that Join first tells it of its death, a second one fetches its refutation.
 func (m *Memberlist) relist(target member) {
-	m.joinOriginal(target)
-	select {
-	case <-time.After(m.conf.ProbeTimeout / 10):
-	case <-m.running.Done():
-	}
-	if m.table.listing(target.Name).word != originalListed {
+	for range 2 {
+		if m.table.listing(target.Name).word == originalListed {
+			return
+		}
 		m.joinOriginal(target)
+		m.sleep(m.conf.ProbeTimeout / 10)
+	}
+}
+
+// sleep waits for a time, or until Shutdown.
+func (m *Memberlist) sleep(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-m.running.Done():
 	}
 }
 

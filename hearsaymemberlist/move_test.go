@@ -1,6 +1,7 @@
 package hearsaymemberlist
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -121,8 +122,9 @@ func (withoutMeta) NotifyAlive(n *memberlist.Node) error {
 
 // formAndKillLast starts five programs whose original is slow to find a death, and kills n5. Later programs have no Meta,
 // so these five refuse all news of them.
-func (c *cluster) formAndKillLast() (all []*program, killed memberlist.Node) {
+func (c *cluster) formAndKillLast(merge memberlist.MergeDelegate) (all []*program, killed memberlist.Node) {
 	c.configure = func(p *program) {
+		p.conf.Merge = merge
 		p.conf.SuspicionMult, p.conf.Alive, p.options.Config.PauseTolerance = 40, withoutMeta{}, 2500*time.Millisecond
 	}
 	all = c.form(times(5, Both)...)
@@ -137,7 +139,7 @@ func (c *cluster) formAndKillLast() (all []*program, killed memberlist.Node) {
 func TestOldVerdictOfMemberlistWaitsForTheNewsOfAReturn(t *testing.T) {
 	for _, phase := range []time.Duration{100 * time.Millisecond, 600 * time.Millisecond} { // to the ticks of the nodes
 		simulate(t, func(c *cluster) {
-			all, killed := c.formAndKillLast()
+			all, killed := c.formAndKillLast(nil)
 			first := all[0]
 			c.await(crashLimit, "the verdict", func(p *program) bool { return p != first || p.bridge().Node().View().Len() == 4 })
 			c.create("n5", 5, plain)
@@ -202,10 +204,56 @@ func TestMissedNewsOfAReturnCausesNoLeave(t *testing.T) {
 	}
 }
 
+// hangingMerge lets a Join with a process without Meta wait for TCPTimeout.
+type hangingMerge struct{}
+
+func (hangingMerge) NotifyMerge(nodes []*memberlist.Node) error {
+	if !slices.ContainsFunc(nodes, func(n *memberlist.Node) bool { return len(n.Meta) == 0 }) {
+		return nil
+	}
+	time.Sleep(memberlist.DefaultLANConfig().TCPTimeout)
+	return errors.New("timeout")
+}
+
+// The member answers Pings, but no news of it arrives.
+func TestSearchDoesNotWaitForAJoinThatHangs(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		all, killed := c.formAndKillLast(hangingMerge{})
+		first := all[0]
+		c.await(crashLimit, "the verdict", func(p *program) bool { return p != first || p.bridge().Node().View().Len() == 4 })
+		c.create("n5", 5, plain)
+		time.Sleep(time.Second)
+		hooks{first, first.bridge()}.NotifyLeave(&killed)
+		time.Sleep((droppedIntervals + 1) * time.Second)
+		c.expectNone("event: leave")
+		c.await(searchJoinIntervals*time.Second, "the leave", func(p *program) bool { return p != first || p.has("event: leave n5") })
+	})
+}
+
+// Of 1,000 searches among 16 members, about 62 should join at once. More than 200 have a chance below 10⁻⁴⁰.
+func TestFewSearchesJoinAtOnce(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.isUncompressed = true
+		m := c.form(times(16, Alone)...)[0].bridge()
+		var turns atomic.Int32
+		for range 1000 {
+			go func() {
+				m.awaitTurnToJoin()
+				turns.Add(1)
+			}()
+		}
+		time.Sleep(time.Millisecond)
+		atOnce := turns.Load()
+		if time.Sleep(2 * m.conf.ProbeTimeout); atOnce == 0 || atOnce > 200 || turns.Load() != 1000 {
+			c.Errorf("%d join at once, and %d in the end", atOnce, turns.Load())
+		}
+	})
+}
+
 // Both protocols have declared the member dead. A process at its address that has not joined answers a Ping, but is no member.
 func TestPingBringsNoMemberBackAfterBothVerdicts(t *testing.T) {
 	simulate(t, func(c *cluster) {
-		all, killed := c.formAndKillLast()
+		all, killed := c.formAndKillLast(nil)
 		first := all[0]
 		c.await(crashLimit, "the crash", c.isComplete)
 		hooks{first, first.bridge()}.NotifyLeave(&killed)

@@ -9,13 +9,19 @@ package hearsaymemberlist
 //   - A JOIN when a name gets a holder. The process must be admitted: its address is allowed, its versions fit, and the
 //     AliveDelegate agrees. And either hearsay has it live with its name and Meta, or the original lists it. If the
 //     original lists one that has gone for hearsay, it must first answer a Ping, or be known as plain memberlist.
-//   - A LEAVE when the holder goes, and no other process takes the name. This node, plain memberlist and a process that
-//     hearsay does not know go when the original drops them. Any other process goes when hearsay says that it has left or
-//     is dead. Three things delay that. A dead process stays while it has a reprieve. One that the original still
-//     lists, or a dead one that it has only just dropped, gets a Ping, and stays for that long if it answers. And in the
-//     mode Both, a dead one that the original does not have goes only after a search, which can make the original list it.
+//   - A LEAVE when the holder goes, and no other process takes the name. This node, and a process that hearsay does not
+//     know, go when the original drops them. Any other process goes when hearsay says that it has left or is dead,
+//     unless one of the reasons below keeps it.
 //   - An UPDATE when the holder has new Meta, or another process takes the name because the holder is silent or has gone.
 //   - A CONFLICT when two processes with one name both answer a Ping. The holder keeps the name.
+//
+// A member that has gone for hearsay stays:
+//
+//   - While it has a reprieve.
+//   - While the original lists it, and if it is dead for three more probe intervals. Unless it is known as plain
+//     memberlist, it gets a Ping, and goes as soon as it fails that.
+//   - During a search, if it is dead, those intervals are over, and this node is in the mode Both. A search is one more
+//     Ping, and a Join if the member answers. It ends within a few probe intervals, and may make the original list it again.
 //
 // A suspicion causes no event in either protocol.
 type standing uint8
@@ -26,7 +32,7 @@ const (
 	standingAbsent standing = iota
 	// standingRefused: it is not admitted. The node asks again from time to time.
 	standingRefused
-	// standingSilent: it has gone for hearsay, and has not answered a Ping. The original still lists it, so the Pings go on.
+	// standingSilent: it has gone for hearsay, and has not answered a Ping. The Pings go on while the original lists it.
 	standingSilent
 	// standingRival: it would be a member, but another process holds its name.
 	standingRival
@@ -42,7 +48,7 @@ const (
 	standingReprieved
 	// standingDoubted: it has gone for hearsay, but may have restarted as plain memberlist. A Ping is on its way.
 	standingDoubted
-	// standingAnswering: it has gone for hearsay, but has answered that Ping. It stays while the original has it.
+	// standingAnswering: it has gone for hearsay, but has answered that Ping.
 	standingAnswering
 	// standingSought: it is dead for both protocols, but the original may have missed the news of its return. A search runs.
 	standingSought
