@@ -93,11 +93,11 @@ func TestCreditOfManyReceiversIsBounded(t *testing.T) {
 }
 
 func TestCreditAtADistanceIsAShortBurst(t *testing.T) {
-	w := newFarWorld(1, MaxBytes)
-	for range 10 {
-		w.fetch(t, MaxBytes)
+	w := newFarWorld(1, 100_000)
+	for range 20 {
+		w.fetch(t, 100_000)
 	}
-	if unasked := w.count(isUnasked); unasked == 0 || unasked > MaxRun {
+	if unasked := w.count(isUnasked); unasked > 0 {
 		t.Errorf("%d fragments have come unasked", unasked)
 	}
 }
@@ -135,9 +135,12 @@ func TestResponsesOnCreditKeepTheQueueShort(t *testing.T) {
 		for range 20 {
 			w.fetch(t, size)
 		}
+		if link.byteTime == 0 && !slices.ContainsFunc(w.sent, isUnasked) {
+			t.Fatal("the fast link has no credit")
+		}
 	}
-	if longest > 60*time.Millisecond || !slices.ContainsFunc(w.sent, isUnasked) {
-		t.Errorf("a fragment has waited for %v, and %d have come unasked", longest, w.count(isUnasked))
+	if longest > 60*time.Millisecond {
+		t.Errorf("a fragment has waited for %v", longest)
 	}
 }
 
@@ -150,5 +153,33 @@ func TestNextCallReleasesAResponse(t *testing.T) {
 	}
 	if w.run(releaseDelay+farTrip/2, nil); w.receivers[0].capacity.bytes != 0 {
 		t.Errorf("the receiver keeps %d bytes after the last call", w.receivers[0].capacity.bytes)
+	}
+}
+
+func TestCreditPausesAfterALoss(t *testing.T) {
+	w := newFarWorld(2, 3000)
+	w.fetch(t, 3000)
+	lossless := w.travel
+	w.travel = func(m *message) (time.Duration, bool) { return farTrip / 2, m.key == 0 || !isUnasked(*m) }
+	w.fetch(t, 3000)
+	w.travel = lossless
+	lostAt := w.now
+	for w.sent = nil; !slices.ContainsFunc(w.sent, isUnasked) && w.now.Sub(lostAt) < time.Minute; {
+		w.fetch(t, 3000)
+	}
+	if pause := w.now.Sub(lostAt).Round(period); pause != creditPausePeriods*period {
+		t.Errorf("credit has paused for %v", pause)
+	}
+}
+
+// Its leave can overtake its release.
+func TestLeaveDoesNotWaitForACallerThatHasLeft(t *testing.T) {
+	w := newFarWorld(1, 10_000)
+	w.fetch(t, 10_000)
+	r := w.receivers[0]
+	whileLive := r.FetchedAt(0)
+	r.cfg.IsLive = func(Process) bool { return false }
+	if afterwards := r.FetchedAt(0); whileLive <= w.now || afterwards > w.now {
+		t.Errorf("the receiver waits for %v, and for %v after the caller's leave", whileLive.Sub(w.now), afterwards.Sub(w.now))
 	}
 }

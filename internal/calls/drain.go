@@ -24,13 +24,13 @@ func (r *Receiver) Drain() {
 }
 
 // FetchedAt returns the time by which the callers will have the present responses, unless they ask again. A caller says
-// when it has a large one, and counts as gone if it does not ask for two probe intervals.
+// when it has a large one, and counts as gone if it has left, or does not ask for two probe intervals.
 func (r *Receiver) FetchedAt(retry time.Duration) (at Instant) {
 	if r.answeredAt == 0 {
 		return 0
 	}
 	for s := range r.slots {
-		if s.response.size() > r.cfg.PieceBytes {
+		if s.response.size() > r.cfg.PieceBytes && r.cfg.IsLive(s.session.Process) {
 			at = max(at, s.lastActiveAt.Add(2*r.cfg.Period))
 		}
 	}

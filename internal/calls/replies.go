@@ -229,8 +229,8 @@ func (c *Caller) schedulePoll(now Instant, d *delivery) {
 
 // addResponseFragment adds a fragment to the response, and ends the delivery if the response is complete or invalid.
 func (c *Caller) addResponseFragment(now Instant, d *delivery, m *hearsayv1.AppMessage, outcome Outcome) {
-	credited := min(m.Credit, d.credit, m.LastPiece)
-	if d.phase < fetchingRest && m.Piece > credited {
+	isCredited := m.Credit > 0 && m.LastPiece <= d.credit
+	if d.phase < fetchingRest && m.Piece != 0 && !isCredited {
 		return
 	}
 	if l := d.lane; d.phase < fetchingRest {
@@ -256,8 +256,8 @@ func (c *Caller) addResponseFragment(now Instant, d *delivery, m *hearsayv1.AppM
 		if d.phase == fetchingRest {
 			c.releaseResponse(now, d)
 		}
-	case d.phase < fetchingRest && credited > 0:
-		c.awaitCredited(now, d, m, credited)
+	case d.phase < fetchingRest && isCredited:
+		c.awaitCredited(now, d, m)
 	case d.phase < fetchingRest:
 		c.enterPhase(d, fetchingRest, 1, m.LastPiece+1)
 	}

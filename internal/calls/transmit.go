@@ -163,6 +163,7 @@ func (c *Caller) expire(now Instant, x *exchange) {
 		}
 		c.Stats.Repeated++
 		p.path.lost(x, c.window.sent)
+		c.pauseCredit(now, x)
 		if x.isInWindow {
 			c.window.congested(x)
 		}

@@ -28,6 +28,8 @@ type window struct {
 	sent, reductionOrder uint64
 	progress             ackProgress
 	rtt                  rtt.Estimator
+	// No credit is given before creditAt.
+	creditAt Instant
 }
 
 // newWindow returns the initial window. roundTrip is the mean round-trip time of probes, or 0 if it is unknown.

@@ -71,9 +71,9 @@ type AppMessage struct {
 	// CALL_OUTCOME_RECEIVED.
 	Mark uint64
 	Echo uint64
-	// Version 3, in the last piece of a request: for 10 ms, the receiver may send the
-	// pieces of the response up to this index unasked. In each of those pieces: the
-	// index of the last one that it sends so.
+	// Version 3, in the last piece of a request: for 10 ms, the receiver may send all
+	// of a response unasked if its last_piece is at most this. In each piece that
+	// is sent so: last_piece.
 	Credit uint32
 
 	unknown []byte
