@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20261230143158-6de3f8204fce
+	github.com/hearsay-gossip/hearsay v0.0.0-20261230154720-473cd02aa5a5
 	hearsay.invalid/memberlist v0.5.4
 )
 
