@@ -20,10 +20,12 @@ package memberlist
 // A member that has gone for hearsay stays:
 //
 //   - While it has a reprieve.
-//   - While the original lists it, and if it is dead for three more probe intervals. Unless it is known as plain
-//     memberlist, it gets a Ping, and goes as soon as it fails that.
+//   - While the original lists it. A dead one also stays for three probe intervals after the original has dropped it.
+//     In both cases it gets a Ping, unless it is known as plain memberlist, and goes as soon as it fails that.
 //   - During a search, if it is dead, those intervals are over, and this node is in the mode Both. A search is one more
 //     Ping, and a Join if the member answers. It ends within a few probe intervals, and may make the original list it again.
+//
+// This node itself is a member only while the original lists it. It needs no Ping, and always keeps its name.
 //
 // A suspicion causes no event in either protocol.
 type standing uint8
