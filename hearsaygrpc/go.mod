@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261230154720-473cd02aa5a5
+	github.com/hearsay-gossip/hearsay v0.0.0-20261230184901-478a25d40b5e
 	google.golang.org/grpc v1.86.0
 )
 

@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20261230154720-473cd02aa5a5
+	github.com/hearsay-gossip/hearsay v0.0.0-20261230184901-478a25d40b5e
 	hearsay.invalid/memberlist v0.5.4
 )
 
