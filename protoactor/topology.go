@@ -99,7 +99,9 @@ func (t *topology) set(systems []system.System) {
 	owners := cluster.NewRendezvous()
 	owners.UpdateMembers(members)
 	t.owners.Store(owners)
+	before := t.cluster.MemberList.Members()
 	t.cluster.MemberList.UpdateClusterTopology(members)
+	t.sweepPIDs(before.Except(t.cluster.MemberList.Members()).Members(), firstSweepPause, sweeps)
 }
 
 // end stops all actors of a system whose node has ended, because the other members activate them again.
