@@ -117,12 +117,20 @@ func TestCreditExpiresWhileAHandlerRuns(t *testing.T) {
 	}
 }
 
-// A near link slows down to 10 Mbit/s after credit has grown to cover all of a response, which then takes 220 ms.
+// A near link slows down to 10 Mbit/s after credit has grown to cover all of a response, which has one to four runs.
 func TestResponsesOnCreditKeepTheQueueShort(t *testing.T) {
-	const size = 250_000 // four runs, of which lateReplies are late
+	for _, size := range []int{50_000, 80_000, 100_000, 150_000, 200_000, 250_000} {
+		if longest := queueAfterSlowdown(t, size); longest > 60*time.Millisecond {
+			t.Errorf("with responses of %d bytes, a fragment has waited for %v", size, longest)
+		}
+	}
+}
+
+// queueAfterSlowdown returns the longest wait of a fragment, once 20 responses have passed the slow link.
+func queueAfterSlowdown(t *testing.T, size int) (longest time.Duration) {
+	t.Helper()
 	w, link := newWorld(1), bottleneck{queue: time.Second, oneWay: 50 * time.Microsecond}
 	w.handle = func(_ uint64, r *Request) { w.receivers[0].Answer(w.now, r, payloadOf(size), false) }
-	var longest time.Duration
 	w.travel = func(m *message) (time.Duration, bool) {
 		if !m.isAnswer {
 			return link.oneWay, true
@@ -139,9 +147,7 @@ func TestResponsesOnCreditKeepTheQueueShort(t *testing.T) {
 			t.Fatal("the fast link has no credit")
 		}
 	}
-	if longest > 60*time.Millisecond {
-		t.Errorf("a fragment has waited for %v", longest)
-	}
+	return longest
 }
 
 func TestNextCallReleasesAResponse(t *testing.T) {

@@ -29,15 +29,24 @@ type delayLimit struct {
 	reductionOrder uint64
 	// late counts the late replies in a row, and reductions those that they have caused. unreduced is the size before them.
 	late, reductions, unreduced int
+	// isLateBehindOthers: the last late reply was not that of a leading exchange.
+	isLateBehindOthers bool
 	// baseRTT estimates the round-trip time without the queues of this path.
 	baseRTT      time.Duration
 	ignoredUntil Instant
 }
 
 // observe adds a round-trip time, which may include the time of a handler up to handlerTime. It reports congestion.
-func (l *delayLimit) observe(now Instant, sample, handlerTime time.Duration) (isCongested bool) {
+//
+// A leading exchange has no other ahead of it, so it is timely however slow the link is. It does not end a row of late
+// replies to the others. Otherwise, transfers of few runs would never complete one.
+func (l *delayLimit) observe(now Instant, sample, handlerTime time.Duration, isLeading bool) (isCongested bool) {
 	l.baseRTT = min(l.baseRTT, sample)
-	if l.late++; now < l.ignoredUntil || sample <= l.baseRTT+max(l.baseRTT/4, minQueueDelay)+handlerTime {
+	switch {
+	case now >= l.ignoredUntil && sample > l.baseRTT+max(l.baseRTT/4, minQueueDelay)+handlerTime:
+		l.late, l.isLateBehindOthers = l.late+1, !isLeading
+	case isLeading && l.isLateBehindOthers && l.late < lateReplies:
+	default:
 		l.late, l.reductions = 0, 0
 	}
 	return l.late >= lateReplies
