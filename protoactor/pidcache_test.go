@@ -39,7 +39,7 @@ func TestLateLookupLeavesNoPIDOfARemovedMember(t *testing.T) {
 			}
 			time.Sleep(200*time.Millisecond + 3*lookupTime)
 			for _, s := range all {
-				if _, isCached := cache.Get(s.ID, kind); isCached != (s.ID == stays.ID || s.ID == returns.ID) {
+				if _, isCached := cache.Get(s.ID, kind); isCached != (s.ID == stays.ID) {
 					t.Errorf("after a lookup of %v, the PID on the member that %s is cached: %t", lookupTime, s.ID, isCached)
 				}
 			}
