@@ -236,8 +236,6 @@ type exchange struct {
 	isInWindow, isRun bool
 	// isGreeting: a probe was sent instead. isLowLoad: fewer than minWindow fragments were in flight.
 	isGreeting, isLowLoad bool
-	// isLeading: nothing else was in flight to the member.
-	isLeading bool
 	// isCredited: the receiver has sent the fragments unasked, so the first serial is shared with other exchanges.
 	isCredited bool
 	// isSampled: a reply has given its round-trip time.

@@ -29,27 +29,29 @@ type delayLimit struct {
 	reductionOrder uint64
 	// late counts the late replies in a row, and reductions those that they have caused. unreduced is the size before them.
 	late, reductions, unreduced int
-	// isLateBehindOthers: the last late reply was not that of a leading exchange.
-	isLateBehindOthers bool
+	// lateBehindRun is like late, but only for exchanges that were sent with more than a full run in flight. The first
+	// run of a transfer finds the queue empty, so transfers of two or three long runs never have enough late replies in a row.
+	lateBehindRun int
 	// baseRTT estimates the round-trip time without the queues of this path.
 	baseRTT      time.Duration
 	ignoredUntil Instant
 }
 
-// observe adds a round-trip time, which may include the time of a handler up to handlerTime. It reports congestion.
-//
-// A leading exchange has no other ahead of it, so it is timely however slow the link is. It does not end a row of late
-// replies to the others. Otherwise, transfers of few runs would never complete one.
-func (l *delayLimit) observe(now Instant, sample, handlerTime time.Duration, isLeading bool) (isCongested bool) {
+// observe adds a round-trip time, which may include the time of a handler up to handlerTime. flight is the bytes
+// that were in flight with the exchange. It reports congestion.
+func (l *delayLimit) observe(now Instant, sample, handlerTime time.Duration, flight int) (isCongested bool) {
 	l.baseRTT = min(l.baseRTT, sample)
-	switch {
-	case now >= l.ignoredUntil && sample > l.baseRTT+max(l.baseRTT/4, minQueueDelay)+handlerTime:
-		l.late, l.isLateBehindOthers = l.late+1, !isLeading
-	case isLeading && l.isLateBehindOthers && l.late < lateReplies:
-	default:
+	isTimely := now < l.ignoredUntil || sample <= l.baseRTT+max(l.baseRTT/4, minQueueDelay)+handlerTime
+	if l.late++; isTimely {
 		l.late, l.reductions = 0, 0
 	}
-	return l.late >= lateReplies
+	if flight <= MaxRun*l.segment {
+		return l.late >= lateReplies
+	}
+	if l.lateBehindRun++; isTimely {
+		l.lateBehindRun = 0
+	}
+	return max(l.late, l.lateBehindRun) >= lateReplies
 }
 
 // reduce lowers the limit below the present window. sent is window.sent.

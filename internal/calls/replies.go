@@ -143,7 +143,7 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 		}
 		c.cfg.Measured(p.Process, sample-handlerTime, most)
 	}
-	if p.path.delay.observe(now, sample, handlerTime, x.isLeading) {
+	if p.path.delay.observe(now, sample, handlerTime, x.flight) {
 		p.path.delayed(x, c.window.sent, now.Add(competingPeriods*c.cfg.Period))
 	}
 	if p.path.queueDelay() > c.cfg.Period/queueDelayDivisor {

@@ -96,7 +96,6 @@ func (c *Caller) await(now Instant, x *exchange, sent transmission, size int) {
 	// Messages to unresponsive peers do not count against the window, so that dead members cannot block other calls.
 	x.state, x.sendOrder, x.isInWindow = inFlight, c.window.sent, p.timeouts == 0
 	x.isLowLoad, x.isSampled = c.window.inFlight < minWindow*c.segment, false
-	x.isLeading = p.path.inFlight == x.charge.path
 	c.setCharge(x, c.chargeOf(x, size))
 	if x.flight, d.sentAt = p.path.inFlight, now; x.flight > c.segment {
 		p.path.loadedAt = now

@@ -206,7 +206,7 @@ var suites = []suite{
 		{"larger window of a member", "internal/calls/path.go", "func (p *path) grow(", "return", "TestRunsNeedFewRepliesAndSurviveReordering"},
 		{"smaller window of a member", "internal/calls/path.go", "func (p *path) lost(", "return", "TestOnlyLostFragmentsAreRepeated"},
 		{"late replies are congestion", "internal/calls/delay.go", "func (l *delayLimit) observe(", "handlerTime = time.Hour", "TestPacingKeepsABurstOutOfTheQueue"},
-		{"calls: late replies across transfers", "internal/calls/delay.go", "func (l *delayLimit) observe(", "isLeading = false", "TestResponsesOnCreditKeepTheQueueShort"},
+		{"calls: late replies across transfers", "internal/calls/delay.go", "func (l *delayLimit) observe(", "flight = 0", "TestResponsesOnCreditKeepTheQueueShort"},
 		{"calls: futile reductions", "internal/calls/delay.go", "func (l *delayLimit) isFutile(", "return false", "TestCallsShareALinkWithTCP"},
 		{"calls: late is not lost", "internal/calls/cubic.go", "func (c *cubic) undo(", "return", "TestPauseOfTheReceiverLeavesTheWindow"},
 		{"calls: early refusal", "internal/calls/load.go", "func (l *load) refuses(", "return false", "TestOverloadKeepsTheRateAndSparesOtherMethods"},
