@@ -19,13 +19,17 @@ type recentDelay struct {
 }
 
 const (
-	// minForStrain is the number of members from which handshakes and retries can feed an overload.
+	// minForStrain is the number of members from which accusations and retries can feed an overload.
 	minForStrain = 100
+	// minForHandshakes is that number for handshakes. A helper then has a connection to less than a third of the others.
+	minForHandshakes = 33
 	// After a late answer, the next ones may take strainFactor times as long, but growthPeriods at most.
 	strainFactor = 8
 )
 
-func (c *core) needsHandshakes() bool { return c.cfg.Partners && c.table.LiveCount() >= minForStrain }
+func (c *core) needsHandshakes() bool {
+	return c.cfg.Partners && c.table.LiveCount() >= minForHandshakes
+}
 
 // isRoundStrained reports whether a gossip round is due, and so late that the host is short of CPU. Rounds mostly repeat what the
 // eager push has spread, so they give way to probes and calls then.

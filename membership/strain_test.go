@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -10,31 +11,39 @@ import (
 )
 
 func largeClusterWithPartners(t *testing.T, seed uint64) *cluster {
+	return formedWithPartners(t, seed, minForStrain)
+}
+
+func formedWithPartners(t *testing.T, seed uint64, size int) *cluster {
 	c := newCluster(t, seed)
 	c.configure = func(cfg *Config) { cfg.Partners = true }
-	c.grow(minForStrain)
-	if c.run(time.Minute, nil); !c.allUse(minForStrain) {
+	c.grow(size)
+	if c.run(time.Minute, nil); !c.allUse(size) {
 		t.Fatal("the cluster has not formed")
 	}
 	return c
 }
 
 func TestGrowingDelayAsksNoHelpers(t *testing.T) {
-	c := largeClusterWithPartners(t, 5600)
-	requests, usual := 0, c.latency
-	c.spy = func(_ *testNode, out Outbound, _ int) {
-		if out.Envelope.ProbeRequest != nil {
-			requests++
-		}
+	for _, size := range []int{33, 100} {
+		t.Run(strconv.Itoa(size), func(t *testing.T) {
+			c := formedWithPartners(t, 5600, size)
+			requests, usual := 0, c.latency
+			c.spy = func(_ *testNode, out Outbound, _ int) {
+				if out.Envelope.ProbeRequest != nil {
+					requests++
+				}
+			}
+			for _, c.latency = range []time.Duration{period / 10, period / 5, period * 2 / 5, usual} {
+				c.run(2*period, nil)
+			}
+			if requests > 0 {
+				t.Errorf("%d indirect probes", requests)
+			}
+			c.crash(c.nodes[1])
+			c.within(10*period, "the verdict", func() bool { return c.allUse(size - 1) })
+		})
 	}
-	for _, c.latency = range []time.Duration{period / 10, period / 5, period * 2 / 5, usual} {
-		c.run(2*period, nil)
-	}
-	if requests > 0 {
-		t.Errorf("%d indirect probes", requests)
-	}
-	c.crash(c.nodes[1])
-	c.within(10*period, "the verdict", func() bool { return c.allUse(minForStrain - 1) })
 }
 
 func TestShorterDelayOutlastsAnEarlierOne(t *testing.T) {
