@@ -33,11 +33,34 @@ func lateSignBound(n, side int) float64 {
 	return float64(side) * stays * stays * few
 }
 
+// lateSignBoundWithPartners allows for a random probe that goes to the successor again, as one of few partners.
+func lateSignBoundWithPartners(n, side int) float64 {
+	const again = 1.0 / (2 * partnerRings)
+	stays := float64(side-1) / float64(n-1)
+	return lateSignBound(n, side) / stays * (again + (1-again)*stays)
+}
+
+// splitKind is a kind of cluster, with its bound.
+type splitKind struct {
+	name  string
+	form  func(t *testing.T, seed uint64, n int) *cluster
+	bound func(n, side int) float64
+}
+
+var (
+	amongAll      = splitKind{"among all", leased, lateSignBound}
+	amongPartners = splitKind{"among partners", leasedWithPartners, lateSignBoundWithPartners}
+)
+
+func leasedWithPartners(t *testing.T, seed uint64, n int) *cluster {
+	return formedWithPartners(t, seed, n).withLeases()
+}
+
 // countLateSigns splits clusters of n members. It returns how often the smaller side has the majority after Contact.Lag,
 // and after the earliest takeover.
-func countLateSigns(t *testing.T, n, runs int, side func(*cluster) []*testNode) (afterLag, afterTakeover int) {
+func countLateSigns(t *testing.T, kind splitKind, n, runs int, side func(*cluster) []*testNode) (afterLag, afterTakeover int) {
 	for run := range uint64(runs) {
-		c := leased(t, 100_000*uint64(n)+run, n)
+		c := kind.form(t, 100_000*uint64(n)+run, n)
 		c.run(time.Duration(c.rng.Int64N(int64(4*period))), nil)
 		smaller := side(c)
 		c.isolate(smaller...)
@@ -65,7 +88,7 @@ func mostEvents(runs int, probability float64) int {
 func TestLateSignOfASplitIsAsLikelyAsDerived(t *testing.T) {
 	testenv.Long(t)
 	const n, runs = 16, 400
-	late, _ := countLateSigns(t, n, runs, func(c *cluster) []*testNode {
+	late, _ := countLateSigns(t, amongAll, n, runs, func(c *cluster) []*testNode {
 		first := c.nodes[c.rng.IntN(n)]
 		next := slices.IndexFunc(c.nodes, func(other *testNode) bool { return other.key == first.peers.successorKeys()[0] })
 		return []*testNode{first, c.nodes[next]}
@@ -81,13 +104,22 @@ var allSplits = flag.Bool("all-splits", false, "simulate all splits of the table
 
 // The rows are those of the table in docs/internals/leases.md.
 var lateSignRows = []struct {
+	kind          splitKind
 	n, side, runs int
 	bound         string
-}{{5, 2, 4000, "3.1"}, {15, 7, 1000, "0.8"}, {16, 2, 2000, "0.89"}, {16, 8, 1000, "11"}, {33, 3, 500, "1.2"}}
+}{
+	{amongAll, 5, 2, 4000, "3.1"},
+	{amongAll, 15, 7, 1000, "0.8"},
+	{amongAll, 16, 2, 2000, "0.89"},
+	{amongAll, 16, 8, 1000, "11"},
+	{amongAll, 33, 3, 500, "1.2"},
+	{amongPartners, 34, 3, 500, "2.8"},
+	{amongPartners, 34, 8, 500, "0.57"},
+}
 
 func TestBoundsForALateSignOfASplit(t *testing.T) {
 	for _, row := range lateSignRows {
-		if got := fmt.Sprintf("%.2g", 100*lateSignBound(row.n, row.side)); got != row.bound {
+		if got := fmt.Sprintf("%.2g", 100*row.kind.bound(row.n, row.side)); got != row.bound {
 			t.Errorf("%d of %d members: %s %%, want %s %%", row.side, row.n, got, row.bound)
 		}
 	}
@@ -96,11 +128,11 @@ func TestBoundsForALateSignOfASplit(t *testing.T) {
 func TestRandomSplitsStayBelowTheBound(t *testing.T) {
 	testenv.Long(t)
 	for _, row := range lateSignRows {
-		t.Run(fmt.Sprint(row.side, " of ", row.n), func(t *testing.T) {
+		t.Run(fmt.Sprint(row.side, " of ", row.n, " ", row.kind.name), func(t *testing.T) {
 			if !*allSplits {
 				row.runs /= 20
 			}
-			late, later := countLateSigns(t, row.n, row.runs, func(c *cluster) []*testNode {
+			late, later := countLateSigns(t, row.kind, row.n, row.runs, func(c *cluster) []*testNode {
 				nodes := slices.Clone(c.nodes)
 				c.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 				if 2*row.side == row.n && slices.Contains(nodes[:row.side], c.nodes[0]) {
@@ -109,7 +141,7 @@ func TestRandomSplitsStayBelowTheBound(t *testing.T) {
 				return nodes[:row.side]
 			})
 			t.Logf("of %d splits, %d after 3 periods, %d after 4", row.runs, late, later)
-			if late > mostEvents(row.runs, lateSignBound(row.n, row.side)) {
+			if late > mostEvents(row.runs, row.kind.bound(row.n, row.side)) {
 				t.Error("that is above the bound")
 			}
 		})

@@ -64,13 +64,17 @@ func TestRestartedNodesNeedAMajorityOfTheirLastRun(t *testing.T) {
 
 // leased returns a cluster in which each of n members has the majority, and is no newcomer.
 func leased(t *testing.T, seed uint64, n int) *cluster {
-	c := formed(t, seed, n, nil)
+	return formed(t, seed, n, nil).withLeases()
+}
+
+// withLeases turns the lease of each node on, and runs until all have the majority.
+func (c *cluster) withLeases() *cluster {
 	for _, node := range c.nodes {
 		node.WatchContact()
 	}
 	c.run((catchUpPeriods+lagPeriods+1)*period, nil)
 	if !slices.Equal(c.withMajority(), c.nodes) {
-		t.Fatal("a member has no majority")
+		c.t.Fatal("a member has no majority")
 	}
 	return c
 }

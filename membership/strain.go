@@ -49,8 +49,11 @@ func (p *prober) noteStrain(delay time.Duration) {
 }
 
 // strainWait returns the least time for the first answer of a member that nobody accuses.
+//
+// A node with a lease does not wait, because its accusations tell others of a split. It would save no handshakes either: after a
+// missing answer, it polls all members.
 func (p *prober) strainWait() time.Duration {
-	if !p.needsHandshakes() {
+	if !p.needsHandshakes() || p.servesLease {
 		return 0
 	}
 	period := p.cfg.ProbeInterval
@@ -68,7 +71,7 @@ func (p *prober) awaitsStrainedAnswer(probe *pendingProbe) bool {
 	if !probe.mayBeStrained || probe.isIndirect || probe.attemptCount != 1 || p.now >= dueAt {
 		return false
 	}
-	p.noteMiss() // leases do not wait
+	p.noteMiss()
 	probe.deadline = dueAt
 	return true
 }
