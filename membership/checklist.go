@@ -140,10 +140,19 @@ func (k *checklist) beginStage() {
 	r := k.run
 	for i, m := range r.members {
 		r.members[i] = checkedMember{key: m.key, generation: m.generation}
+		k.followRestart(&r.members[i])
 	}
 	next := k.listedRollcall(len(r.members), 1)
 	next.turn = r.rollcall.turn
 	r.open, r.rollcall = len(r.members), next
+}
+
+// followRestart makes the wait ask the process that has replaced a member before the baseline. It may be older than
+// the wait, if this node has learned of it late.
+func (k *checklist) followRestart(m *checkedMember) {
+	if e := k.member(m.key); e != nil && !e.Generation().SameRun(m.generation) {
+		*m = checkedMember{key: m.key, generation: e.Generation()}
+	}
 }
 
 func (r *checklistRun) finish(m *checkedMember) {
@@ -156,6 +165,9 @@ func (k *checklist) ask(i int) bool {
 	r, m := k.run, &k.run.members[i]
 	if m.isDone {
 		return false
+	}
+	if r.baseline == nil {
+		k.followRestart(m)
 	}
 	e := k.member(m.key)
 	if e == nil || !e.Generation().SameRun(m.generation) {

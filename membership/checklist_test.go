@@ -164,6 +164,26 @@ func TestChecklistWaitsForTheViewOfAMember(t *testing.T) {
 	}
 }
 
+func TestChecklistWaitsForARestartThatTheNodeLearnsOfLate(t *testing.T) {
+	c := formed(t, 508, 6, nil)
+	n, b := c.nodes[2], bustle{c: c, members: c.nodes[3:6], gap: 20 * time.Millisecond}
+	successor := c.restart(c.nodes[1])
+	done := c.await(n)
+	n.checklist.begin() // with the generation that has ended
+	c.within(period, "joined", successor.Joined)
+	successor.views.refreshAt = c.now.Add(5 * period)
+	if err := n.SetZone(c.now, "late"); err != nil {
+		t.Fatal(err)
+	}
+	c.step(n)
+	if !b.run(5*period+checklistTime(6, hopTime), done) {
+		t.Fatal("no event")
+	}
+	if m, _ := successor.View().Get(n.cfg.ID); m.Zone != "late" {
+		t.Errorf("the new process shows the zone %q", m.Zone)
+	}
+}
+
 func TestChecklistWaitsWhileAQuarantineHidesAMember(t *testing.T) {
 	c := formed(t, 502, 6, nil)
 	b := bustle{c: c, members: c.nodes[3:], gap: 20 * time.Millisecond}
