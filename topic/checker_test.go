@@ -16,11 +16,13 @@ var seeds = flag.Int("seeds", 20, "the number of seeds for the checker")
 // randomWorld varies the size of the cluster, and the settings that change what members see of each other.
 func randomWorld(t *testing.T, seed uint64, link sim.Link) *world {
 	config := hearsay.Config{QuickReturn: seed%5 == 0}
-	if seed%2 == 0 {
+	if hasStateFiles(seed) {
 		config.StateFile = "state"
 	}
 	return newWorld(t, sim.Options{Nodes: 3 + int(seed%3), Seed: seed, Link: link, Config: func(int) hearsay.Config { return config }})
 }
+
+func hasStateFiles(seed uint64) bool { return seed%2 == 0 }
 
 func (w *world) anyNode() *sim.Node { return draw.One(w.Rand(), w.Nodes()...) }
 

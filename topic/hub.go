@@ -57,6 +57,7 @@ type hub struct {
 	isKnown   bool
 	isClosed  bool
 	isTicking bool
+	witness   witness
 	report    report
 }
 
@@ -92,6 +93,7 @@ func (h *hub) start() error {
 	runtime := hearsay.RuntimeOf(h.node)
 	h.period, h.rand = runtime.ProbeInterval(), runtime.Rand()
 	h.process = h.rand.Uint64()
+	h.witness.hub = h
 	h.report.findings = map[string]*finding{}
 	h.sending, h.stopSending = context.WithCancel(context.Background())
 	h.outboxes, h.inboxes, h.peers = map[string]*outbox{}, map[string]*inbox{}, map[string]*peer{}
@@ -138,6 +140,7 @@ func (h *hub) tick() {
 	for _, o := range outboxes {
 		o.announceFloor()
 	}
+	_ = h.witness.announce() // the next tick tries again
 }
 
 // inOrder returns the values of a map by their keys, so that a simulation can be repeated.

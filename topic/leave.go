@@ -53,8 +53,13 @@ func (h *hub) flushAll(ctx context.Context, outboxes []*outbox) error {
 // sayFarewell returns nil when all live members have the farewell. It should arrive before the news of the leave,
 // which otherwise causes a notice.
 func (h *hub) sayFarewell(ctx context.Context, outboxes []*outbox) error {
+	h.refresh()
+	if err := h.witness.announce(); err != nil {
+		return err
+	}
 	farewell := &topicv1.Farewell{Generation: uint64(h.node.Generation()), Floors: map[string]*topicv1.Floor{}}
 	h.mu.Lock()
+	farewell.Recent = h.witness.recent()
 	for _, o := range outboxes {
 		farewell.Floors[o.topic] = &topicv1.Floor{Process: h.process, Sequence: o.head()}
 	}

@@ -11,6 +11,9 @@ const (
 	maxTopics = 1024
 	// maxForgotten is the number of members that a node remembers after its view has dropped them.
 	maxForgotten = 4096
+	// A node gossips its last maxSightings sightings, and remembers maxAccounted generations that need no notice.
+	maxSightings = 32
+	maxAccounted = 1024
 
 	// recordOverhead is added to the size of each message for the following limits.
 	recordOverhead = 64
@@ -47,6 +50,10 @@ const (
 	farewellPeriods = 1
 	// reminderPeriods is the time from a death to the first reminder.
 	reminderPeriods = 60
+	// recentPeriods is how long the news of a generation may take to reach all members that stay alive.
+	recentPeriods = 60
+	// arrivalPeriods is how long it takes without a fault.
+	arrivalPeriods = 5
 	// findingPeriods is how long a finding outlasts its cause.
 	findingPeriods = 60
 )

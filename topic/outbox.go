@@ -256,7 +256,7 @@ func (o *outbox) announceFloor() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err != nil {
-		h.reportUnannounced(o.topic, err) // the next tick tries again
+		h.reportUnannounced(fmt.Sprintf("Subscribers of the topic %q", o.topic), err) // the next tick tries again
 		return
 	}
 	o.announced = floor

@@ -16,6 +16,8 @@ type peer struct {
 	status      hearsay.Status
 	generation  hearsay.Generation
 	incarnation uint32
+	// listedAt is when this generation appeared.
+	listedAt time.Time
 	// state is the last one known of this generation.
 	state topicv1.State
 	// usesTopics is set once this generation has shown any state. It then owes a farewell.
@@ -58,13 +60,19 @@ func (p *peer) isAt(generation hearsay.Generation) bool {
 // isMissing reports whether the member is gone, and may have taken messages with it.
 func (p *peer) isMissing() bool { return p.generation != 0 && !p.status.Live() && !p.hasFinished }
 
+// isDoubtful reports whether this generation may lose messages before all members have heard of it.
+func (p *peer) isDoubtful() bool {
+	return !p.hasFinished && p.hub.node.Now().Sub(p.listedAt) < recentPeriods*p.hub.period
+}
+
 func (p *peer) beginGeneration(next hearsay.Generation) {
 	hasCrashed := p.generation != 0 && !p.hasFinished
 	hasSkipped := next.Counter() > p.generation.Counter()+1
 	if hasCrashed || hasSkipped {
 		p.hub.noticeAll()
 	}
-	p.generation, p.state = next, topicv1.State{}
+	p.hub.witness.noteRestart(p, next)
+	p.generation, p.listedAt, p.state = next, p.hub.node.Now(), topicv1.State{}
 	p.usesTopics, p.hasFinished = false, false
 }
 
@@ -82,7 +90,11 @@ func (p *peer) readState() {
 		state, _ = p.hub.Of(p.id)
 	}
 	if state != nil {
+		p.hub.witness.read(p.state.Sightings, state.Sightings)
 		p.state, p.usesTopics = *state, true
+	}
+	if p.hasFarewell() {
+		p.hub.witness.readFarewell(p.state.Farewell)
 	}
 	hasLeft := p.status == hearsay.StatusLeaving || p.status == hearsay.StatusRemoved
 	p.hasFinished = p.hasFarewell() || hasLeft && !p.usesTopics

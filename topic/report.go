@@ -44,9 +44,9 @@ func (h *hub) reportUndelivered(c *cursor, count uint64) {
 		"Messages of the topic %q were given up for %s: %v.", c.outbox.topic, c.member, cause)
 }
 
-func (h *hub) reportUnannounced(topic string, cause error) {
+func (h *hub) reportUnannounced(subscribers string, cause error) {
 	h.find(kindUndelivered, "Raise state_budget, or publish less member state.",
-		"Subscribers of the topic %q cannot be told that they have missed messages: %v.", topic, cause)
+		"%s cannot be told that they have missed messages: %v.", subscribers, cause)
 }
 
 func (h *hub) reportOverflow(topic string) {

@@ -45,24 +45,27 @@ const fileDescriptorSet = "" +
 	"e\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hea" +
 	"rsay.v1.ServiceOptionsR\aserviceB<Z:github.com/he" +
 	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
-	"roto3\n\xc1\a\n\x1chearsay/topic/v1/topic.proto\x12\x10hearsay." +
-	"topic.v1\x1a\x1chearsay/v1/annotations.proto\"\x84\x03\n\x05State" +
+	"roto3\n\xd7\b\n\x1chearsay/topic/v1/topic.proto\x12\x10hearsay." +
+	"topic.v1\x1a\x1chearsay/v1/annotations.proto\"\xc7\x03\n\x05State" +
 	"\x12X\n\rsubscriptions\x18\x01 \x03(\v2*.hearsay.topic.v1.State" +
 	".SubscriptionsEntryB\x06\x8a\xdb-\x02\x10\x01R\rsubscriptions\x12C\n\x06fl" +
 	"oors\x18\x02 \x03(\v2#.hearsay.topic.v1.State.FloorsEntryB" +
 	"\x06\x8a\xdb-\x02\x10\x01R\x06floors\x12>\n\bfarewell\x18\x03 \x01(\v2\x1a.hearsay.topi" +
-	"c.v1.FarewellB\x06\x8a\xdb-\x02\x10\x01R\bfarewell\x1a@\n\x12Subscriptions" +
-	"Entry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\x06R\x05value:\x028" +
-	"\x01\x1aR\n\vFloorsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12-\n\x05value\x18\x02 \x01(" +
-	"\v2\x17.hearsay.topic.v1.FloorR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"=\n" +
-	"\x05Floor\x12\x18\n\aprocess\x18\x01 \x01(\x06R\aprocess\x12\x1a\n\bsequence\x18\x02 \x01" +
-	"(\x04R\bsequence\"\xbe\x01\n\bFarewell\x12\x1e\n\ngeneration\x18\x01 \x01(\x06R\ng" +
-	"eneration\x12>\n\x06floors\x18\x02 \x03(\v2&.hearsay.topic.v1.Far" +
-	"ewell.FloorsEntryR\x06floors\x1aR\n\vFloorsEntry\x12\x10\n\x03key\x18" +
-	"\x01 \x01(\tR\x03key\x12-\n\x05value\x18\x02 \x01(\v2\x17.hearsay.topic.v1.Flo" +
-	"orR\x05value:\x028\x01\"\x90\x01\n\x05Batch\x12\x14\n\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
-	"\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x18\n\aprocess\x18\x03 \x01(\x06R\a" +
-	"process\x12\x14\n\x05after\x18\x04 \x01(\x04R\x05after\x12!\n\arecords\x18\x05 \x03(\fB\a" +
-	"\x8a\xdb-\x03\b\x80 R\arecordsBOZMgithub.com/hearsay-gossip/he" +
-	"arsay/topic/internal/gen/hearsay/topic/v1;topicv" +
-	"1b\x06proto3"
+	"c.v1.FarewellB\x06\x8a\xdb-\x02\x10\x01R\bfarewell\x12A\n\tsightings\x18\x04 \x01" +
+	"(\v2\x1b.hearsay.topic.v1.SightingsB\x06\x8a\xdb-\x02\x10\x01R\tsightin" +
+	"gs\x1a@\n\x12SubscriptionsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05va" +
+	"lue\x18\x02 \x01(\x06R\x05value:\x028\x01\x1aR\n\vFloorsEntry\x12\x10\n\x03key\x18\x01 \x01(\t" +
+	"R\x03key\x12-\n\x05value\x18\x02 \x01(\v2\x17.hearsay.topic.v1.FloorR\x05v" +
+	"alue:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"9\n\tSightings\x12\x14\n\x05count\x18\x01 \x01(\x04R\x05co" +
+	"unt\x12\x16\n\x06latest\x18\x02 \x03(\x06R\x06latest\"=\n\x05Floor\x12\x18\n\aprocess\x18" +
+	"\x01 \x01(\x06R\aprocess\x12\x1a\n\bsequence\x18\x02 \x01(\x04R\bsequence\"\xd6\x01\n\bF" +
+	"arewell\x12\x1e\n\ngeneration\x18\x01 \x01(\x06R\ngeneration\x12>\n\x06floor" +
+	"s\x18\x02 \x03(\v2&.hearsay.topic.v1.Farewell.FloorsEntryR" +
+	"\x06floors\x12\x16\n\x06recent\x18\x03 \x03(\x06R\x06recent\x1aR\n\vFloorsEntry\x12\x10" +
+	"\n\x03key\x18\x01 \x01(\tR\x03key\x12-\n\x05value\x18\x02 \x01(\v2\x17.hearsay.topic." +
+	"v1.FloorR\x05value:\x028\x01\"\x90\x01\n\x05Batch\x12\x14\n\x05topic\x18\x01 \x01(\tR\x05to" +
+	"pic\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x18\n\aprocess\x18\x03" +
+	" \x01(\x06R\aprocess\x12\x14\n\x05after\x18\x04 \x01(\x04R\x05after\x12!\n\arecords\x18\x05" +
+	" \x03(\fB\a\x8a\xdb-\x03\b\x80 R\arecordsBOZMgithub.com/hearsay-gos" +
+	"sip/hearsay/topic/internal/gen/hearsay/topic/v1;" +
+	"topicv1b\x06proto3"

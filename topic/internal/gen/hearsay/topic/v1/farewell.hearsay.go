@@ -5,6 +5,7 @@ package topicv1
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -14,6 +15,9 @@ type Farewell struct {
 	Generation uint64
 	// The final floors.
 	Floors map[string]*Floor
+	// Up to 32 generations of other members that have appeared lately. A subscriber gives a notice for one that it
+	// does not list soon.
+	Recent []uint64
 
 	unknown []byte
 }
@@ -30,6 +34,9 @@ func (m *Farewell) Size() int {
 	for key, value := range m.Floors {
 		size := 1 + wire.SizeBytes(len(key)) + 1 + wire.SizeBytes(value.Size())
 		n += 1 + wire.SizeBytes(size)
+	}
+	if len(m.Recent) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Recent)*8)
 	}
 	return n
 }
@@ -65,6 +72,12 @@ func (m *Farewell) AppendTo(b []byte) []byte {
 				b = wire.EndLength(b, start)
 			}
 			b = wire.EndLength(b, start)
+		}
+	}
+	if n := len(m.Recent); n > 0 {
+		b = wire.AppendVarint(append(b, 0x1a), uint64(n*8))
+		for _, x := range m.Recent {
+			b = binary.LittleEndian.AppendUint64(b, x)
 		}
 	}
 	if len(m.unknown) > 0 {
@@ -131,6 +144,32 @@ func (m *Farewell) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// recent
+	m.Recent = m.Recent[:0]
+	for i+1 < len(b) && b[i] == 0x1a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if len(s)%8 != 0 {
+			return wire.ErrTruncated
+		}
+		k := len(s) / 8
+		if !budget.Charge(k, 8) {
+			return wire.ErrLimit
+		}
+		m.Recent = wire.GrowBy(m.Recent, k, k, 8, budget)
+		for ; len(s) > 0; s = s[8:] {
+			m.Recent = append(m.Recent, binary.LittleEndian.Uint64(s))
+		}
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -170,6 +209,36 @@ func (m *Farewell) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x19:
+			// recent
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.Charge(1, 8) {
+				return wire.ErrLimit
+			}
+			if len(m.Recent) == cap(m.Recent) {
+				m.Recent = wire.Grow(m.Recent, b[start:], 0x19, 8, budget)
+			}
+			m.Recent = append(m.Recent, v)
+		case 0x1a:
+			// recent, packed
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if len(s)%8 != 0 {
+				return wire.ErrTruncated
+			}
+			k := len(s) / 8
+			if !budget.Charge(k, 8) {
+				return wire.ErrLimit
+			}
+			m.Recent = wire.GrowBy(m.Recent, k, k, 8, budget)
+			for ; len(s) > 0; s = s[8:] {
+				m.Recent = append(m.Recent, binary.LittleEndian.Uint64(s))
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -230,6 +299,7 @@ func (m *Farewell) mergeFloors(b []byte, budget *wire.Budget) error {
 func (m *Farewell) Reset() {
 	m.Generation = 0
 	clear(m.Floors)
+	m.Recent = m.Recent[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -248,6 +318,9 @@ func (m *Farewell) Equal(o *Farewell) bool {
 		if theirs, has := o.Floors[key]; !has || !mine.Equal(theirs) {
 			return false
 		}
+	}
+	if !slices.Equal(m.Recent, o.Recent) {
+		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -280,6 +353,7 @@ func (m *Farewell) CopyFrom(o *Farewell) {
 	for key, value := range o.Floors {
 		m.Floors[key] = value.Clone()
 	}
+	m.Recent = append(m.Recent[:0], o.Recent...)
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -17,9 +17,12 @@ type State struct {
 	Floors map[string]*Floor
 	// Set when the member leaves.
 	Farewell *Farewell
+	// Set once the member has listed a generation of another that may never reach all subscribers.
+	Sightings *Sightings
 
-	spareFarewell *Farewell
-	unknown       []byte
+	spareFarewell  *Farewell
+	spareSightings *Sightings
+	unknown        []byte
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -38,6 +41,9 @@ func (m *State) Size() int {
 	}
 	if m.Farewell != nil {
 		n += 1 + wire.SizeBytes(m.Farewell.Size())
+	}
+	if m.Sightings != nil {
+		n += 1 + wire.SizeBytes(m.Sightings.Size())
 	}
 	return n
 }
@@ -98,6 +104,12 @@ func (m *State) AppendTo(b []byte) []byte {
 		b = append(b, 0x1a, 0)
 		start := len(b)
 		b = m.Farewell.AppendTo(b)
+		b = wire.EndLength(b, start)
+	}
+	if m.Sightings != nil {
+		b = append(b, 0x22, 0)
+		start := len(b)
+		b = m.Sightings.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
@@ -191,7 +203,7 @@ func (m *State) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(40) {
+		if !budget.Enter(64) {
 			return wire.ErrLimit
 		}
 		if m.spareFarewell == nil {
@@ -204,6 +216,33 @@ func (m *State) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		budget.Leave()
 	} else {
 		m.Farewell = nil
+	}
+	// sightings
+	if i+1 < len(b) && b[i] == 0x22 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(56) {
+			return wire.ErrLimit
+		}
+		if m.spareSightings == nil {
+			m.spareSightings = new(Sightings)
+		}
+		m.Sightings = m.spareSightings
+		if err := m.Sightings.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Sightings = nil
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -265,7 +304,7 @@ func (m *State) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(40) {
+				if !budget.Enter(64) {
 					return wire.ErrLimit
 				}
 				if m.spareFarewell == nil {
@@ -273,6 +312,33 @@ func (m *State) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				m.Farewell = m.spareFarewell
 				if err := m.Farewell.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
+		case 0x22:
+			// sightings
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Sightings != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Sightings.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(56) {
+					return wire.ErrLimit
+				}
+				if m.spareSightings == nil {
+					m.spareSightings = new(Sightings)
+				}
+				m.Sightings = m.spareSightings
+				if err := m.Sightings.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
 				budget.Leave()
@@ -378,6 +444,7 @@ func (m *State) Reset() {
 	clear(m.Subscriptions)
 	clear(m.Floors)
 	m.Farewell = nil
+	m.Sightings = nil
 	m.unknown = m.unknown[:0]
 }
 
@@ -403,6 +470,9 @@ func (m *State) Equal(o *State) bool {
 		}
 	}
 	if (m.Farewell == nil) != (o.Farewell == nil) || !m.Farewell.Equal(o.Farewell) {
+		return false
+	}
+	if (m.Sightings == nil) != (o.Sightings == nil) || !m.Sightings.Equal(o.Sightings) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -450,6 +520,15 @@ func (m *State) CopyFrom(o *State) {
 		}
 		m.Farewell = m.spareFarewell
 		m.Farewell.CopyFrom(o.Farewell)
+	}
+	if o.Sightings == nil {
+		m.Sightings = nil
+	} else {
+		if m.spareSightings == nil {
+			m.spareSightings = new(Sightings)
+		}
+		m.Sightings = m.spareSightings
+		m.Sightings.CopyFrom(o.Sightings)
 	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }

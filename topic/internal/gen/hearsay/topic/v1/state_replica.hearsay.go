@@ -25,6 +25,8 @@ const (
 	StateFieldFloors StateField = 2
 	// Set when the member leaves.
 	StateFieldFarewell StateField = 3
+	// Set once the member has listed a generation of another that may never reach all subscribers.
+	StateFieldSightings StateField = 4
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -36,6 +38,8 @@ func (v StateField) String() string {
 		return "floors"
 	case StateFieldFarewell:
 		return "farewell"
+	case StateFieldSightings:
+		return "sightings"
 	default:
 		return "StateField(" + strconv.Itoa(int(v)) + ")"
 	}
@@ -85,6 +89,12 @@ func (r *StateReplica) SetFarewell(value *Farewell) error {
 	return r.WriteField(StateFieldFarewell, &State{Farewell: value})
 }
 
+// SetSightings sets the field sightings of this node.
+// It replaces the whole message. nil clears the field.
+func (r *StateReplica) SetSightings(value *Sightings) error {
+	return r.WriteField(StateFieldSightings, &State{Sightings: value})
+}
+
 // stateType describes State to package replica.
 var stateType = replica.Type[State]{
 	Name: "hearsay.topic.v1.State",
@@ -92,6 +102,7 @@ var stateType = replica.Type[State]{
 		{Name: "subscriptions", Number: 1, Slot: 1, KeyTag: 0x0a, Priority: state.PriorityHigh},
 		{Name: "floors", Number: 2, Slot: 2, KeyTag: 0x0a, Priority: state.PriorityHigh},
 		{Name: "farewell", Number: 3, Slot: 3, Priority: state.PriorityHigh},
+		{Name: "sightings", Number: 4, Slot: 4, Priority: state.PriorityHigh},
 	},
 	Clone:   (*State).Clone,
 	Apply:   (*State).applyState,
@@ -124,6 +135,8 @@ func (m *State) applyState(c *state.Change) error {
 		}
 	case StateFieldFarewell:
 		m.Farewell = nil
+	case StateFieldSightings:
+		m.Sightings = nil
 	default:
 		return nil
 	}
@@ -142,6 +155,13 @@ func (m *State) appendState(b []byte, number uint32) []byte {
 			b = append(b, 0x1a, 0)
 			start := len(b)
 			b = m.Farewell.AppendTo(b)
+			b = wire.EndLength(b, start)
+		}
+	case StateFieldSightings:
+		if m.Sightings != nil {
+			b = append(b, 0x22, 0)
+			start := len(b)
+			b = m.Sightings.AppendTo(b)
 			b = wire.EndLength(b, start)
 		}
 	}

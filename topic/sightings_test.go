@@ -1,0 +1,64 @@
+package topic
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/sim"
+	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
+)
+
+// loneSubscription returns a subscription whose hub has no peers, and does not follow its node.
+func loneSubscription(t *testing.T) (*sim.Cluster, *subscription) {
+	c, err := sim.New(sim.Options{Nodes: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	if err := c.Run(time.Second); err != nil {
+		t.Fatal(err)
+	}
+	h := &hub{node: c.Nodes()[0], period: time.Second, isTicking: true, peers: map[string]*peer{}}
+	s := &subscription{hub: h}
+	h.witness.hub, h.inboxes = h, map[string]*inbox{"t": {subscriptions: []*subscription{s}}}
+	return c, s
+}
+
+func TestSimulatedFarewellOvertakesANewMember(t *testing.T) {
+	for delay, notices := range map[time.Duration]int{3 * time.Second: 0, 7 * time.Second: 1} {
+		c, s := loneSubscription(t)
+		s.hub.witness.readFarewell(&topicv1.Farewell{Recent: []uint64{1}})
+		c.At(c.Now()+delay, func() { s.hub.peers["new"] = &peer{generation: 1} })
+		if err := c.Run(time.Minute); err != nil || len(s.queue) != notices {
+			t.Errorf("listed after %v: %d notices, want %d; error %v", delay, len(s.queue), notices, err)
+		}
+	}
+}
+
+func TestSimulatedSightingsOfPeers(t *testing.T) {
+	const listed, replaced, unknown = 1, 2, 3
+	of := func(count uint64, latest ...uint64) *topicv1.Sightings {
+		return &topicv1.Sightings{Count: count, Latest: latest}
+	}
+	for name, row := range map[string]struct {
+		before, after *topicv1.Sightings
+		notices       int
+	}{
+		"none":                {nil, nil, 0},
+		"known generations":   {nil, of(2, listed, replaced), 0},
+		"an unknown one":      {of(1, listed), of(2, listed, unknown), 1},
+		"one that was read":   {of(1, unknown), of(2, unknown, listed), 0},
+		"more than are named": {of(1, listed), of(3, replaced), 1},
+		"a count that falls":  {of(2), of(1, unknown), 0},
+		"the largest count":   {nil, of(math.MaxUint64), 1},
+	} {
+		_, s := loneSubscription(t)
+		s.hub.peers["a"] = &peer{generation: listed}
+		w := &s.hub.witness
+		w.account(replaced)
+		if w.read(row.before, row.after); len(s.queue) != row.notices {
+			t.Errorf("%s: %d notices, want %d", name, len(s.queue), row.notices)
+		}
+	}
+}

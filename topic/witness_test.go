@@ -1,0 +1,110 @@
+package topic_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+// A sender is replaced so soon that only some members have listed it. The general checker seldom gets there.
+func TestSimulatedCheckerFindsNoGapAfterAShortLife(t *testing.T) {
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+		w := randomWorld(t, seed, sim.Link{})
+		sender := w.Add("job")
+		for range 4 {
+			witness := draw.One(w.Rand(), w.Nodes()[:3]...)
+			w.Split([]*sim.Node{witness, sender})
+			sender.Start()
+			w.publish(sender)
+			w.run(w.anyTime(time.Second))
+			sender.Crash()
+			w.Heal()
+			witness.CutOff(w.anyTime(8 * time.Second))
+			sender.Start()
+			if hasStateFiles(seed) { // the notice must then precede this message
+				w.publish(sender)
+			}
+			w.run(w.anyTime(time.Second))
+			switch w.Rand().IntN(4) {
+			case 0:
+				w.leave(sender)
+				sender.Start()
+			case 1:
+				w.leave(witness)
+			}
+			w.verify()
+			witness.Start()
+			w.agree()
+			w.leave(sender)
+			w.run(5 * time.Second)
+		}
+	})
+}
+
+// shortLife lets a sender publish and crash while only the witness lists it. The witness stays cut off.
+func (w *world) shortLife(witness *sim.Node, length time.Duration, sender *sim.Node) {
+	w.Split([]*sim.Node{witness, sender})
+	sender.Start()
+	w.publish(sender)
+	must(w.t, w.Until(func() bool { return w.processes[sender].isKnown }, time.Minute))
+	w.run(length)
+	sender.Crash()
+	w.Heal()
+	w.Split([]*sim.Node{witness})
+}
+
+// patientScenario plays a fault without state files, among nodes that tolerate a long silence. A death would give a notice.
+func patientScenario(t *testing.T, play func(w *world, witness, sender *sim.Node)) {
+	sim.Seeds(t, 4**scenarioSeeds, func(t *testing.T, seed uint64) {
+		w := newWorld(t, sim.Options{Nodes: 3, Seed: seed, Config: func(int) hearsay.Config {
+			return hearsay.Config{PauseTolerance: 100 * time.Second}
+		}})
+		play(w, w.Node("n0"), w.Add("job"))
+		w.Heal()
+		w.verify()
+	})
+}
+
+func TestSimulatedTwoProcessesGetTheSameCounter(t *testing.T) {
+	for _, life := range []time.Duration{3 * time.Second, 70 * time.Second} {
+		patientScenario(t, func(w *world, witness, sender *sim.Node) {
+			w.shortLife(witness, life, sender)
+			sender.Start()
+			w.run(time.Second)
+		})
+	}
+}
+
+func TestSimulatedWitnessMissesTheSecondProcess(t *testing.T) {
+	patientScenario(t, func(w *world, witness, sender *sim.Node) {
+		w.shortLife(witness, 3*time.Second, sender)
+		sender.Start()
+		w.run(time.Second)
+		w.leave(sender)
+		sender.Start()
+		w.run(time.Second)
+	})
+}
+
+func TestSimulatedWitnessLeavesBeforeItSeesTheRestart(t *testing.T) {
+	patientScenario(t, func(w *world, witness, sender *sim.Node) {
+		w.shortLife(witness, 3*time.Second, sender)
+		sender.Start()
+		w.run(time.Second)
+		witness.Leave()
+		w.run(10 * time.Millisecond)
+	})
+}
+
+func TestSimulatedCrashThatAllHaveSeenGivesOneNotice(t *testing.T) {
+	scenario(t, func(w *world, sender, subscriber *sim.Node) {
+		sender.Restart()
+		w.verify()
+		if got := w.reader(subscriber).notices; got != 1 {
+			w.t.Errorf("%d notices", got)
+		}
+	})
+}
