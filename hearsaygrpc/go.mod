@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261231022648-384d6374ee75
+	github.com/hearsay-gossip/hearsay v0.0.0-20261231052114-83bbf79703be
 	google.golang.org/grpc v1.86.0
 )
 
