@@ -59,7 +59,7 @@ func (h *hub) sayFarewell(ctx context.Context, outboxes []*outbox) error {
 	}
 	farewell := &topicv1.Farewell{Generation: uint64(h.node.Generation()), Floors: map[string]*topicv1.Floor{}}
 	h.mu.Lock()
-	farewell.Recent = h.witness.recent()
+	farewell.Recent, farewell.Unconfirmed = h.witness.recent(), len(outboxes) > 0 && !h.isKnown
 	for _, o := range outboxes {
 		farewell.Floors[o.topic] = &topicv1.Floor{Process: h.process, Sequence: o.head()}
 	}

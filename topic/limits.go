@@ -50,9 +50,10 @@ const (
 	farewellPeriods = 1
 	// reminderPeriods is the time from a death to the first reminder.
 	reminderPeriods = 60
-	// recentPeriods is how long the news of a generation may take to reach all members that stay alive.
-	recentPeriods = 60
-	// arrivalPeriods is how long it takes without a fault.
+	// recentPeriods is how long the news of a generation may take to reach all members that stay alive. It is twice
+	// the longest time that any configuration tolerates silence.
+	recentPeriods = 600
+	// arrivalPeriods is how long that news takes without a fault.
 	arrivalPeriods = 5
 	// findingPeriods is how long a finding outlasts its cause.
 	findingPeriods = 60

@@ -16,8 +16,8 @@ type peer struct {
 	status      hearsay.Status
 	generation  hearsay.Generation
 	incarnation uint32
-	// listedAt is when this generation appeared.
-	listedAt time.Time
+	// arrival numbers the generations in the order of their appearance. It becomes 0 after recentPeriods.
+	arrival uint64
 	// state is the last one known of this generation.
 	state topicv1.State
 	// usesTopics is set once this generation has shown any state. It then owes a farewell.
@@ -60,9 +60,9 @@ func (p *peer) isAt(generation hearsay.Generation) bool {
 // isMissing reports whether the member is gone, and may have taken messages with it.
 func (p *peer) isMissing() bool { return p.generation != 0 && !p.status.Live() && !p.hasFinished }
 
-// isDoubtful reports whether this generation may lose messages before all members have heard of it.
+// isDoubtful reports whether this generation may owe a notice to members that have not heard of it.
 func (p *peer) isDoubtful() bool {
-	return !p.hasFinished && p.hub.node.Now().Sub(p.listedAt) < recentPeriods*p.hub.period
+	return p.arrival != 0 && (!p.hasFinished || p.hasFarewell() && p.state.Farewell.Unconfirmed)
 }
 
 func (p *peer) beginGeneration(next hearsay.Generation) {
@@ -71,8 +71,9 @@ func (p *peer) beginGeneration(next hearsay.Generation) {
 	if hasCrashed || hasSkipped {
 		p.hub.noticeAll()
 	}
-	p.hub.witness.noteRestart(p, next)
-	p.generation, p.listedAt, p.state = next, p.hub.node.Now(), topicv1.State{}
+	p.hub.witness.noteRestart(p)
+	p.hub.witness.noteArrival(p)
+	p.generation, p.state = next, topicv1.State{}
 	p.usesTopics, p.hasFinished = false, false
 }
 

@@ -37,7 +37,7 @@ func TestSimulatedFarewellOvertakesANewMember(t *testing.T) {
 }
 
 func TestSimulatedSightingsOfPeers(t *testing.T) {
-	const listed, replaced, unknown = 1, 2, 3
+	const listed, replaced, unknown = 0x1_1000_0000, 0x1_2000_0000, 0x1_3000_0000
 	of := func(count uint64, latest ...uint64) *topicv1.Sightings {
 		return &topicv1.Sightings{Count: count, Latest: latest}
 	}

@@ -20,16 +20,32 @@ type witness struct {
 	announced uint64
 	// accounted has generations that need no further notice, the oldest first.
 	accounted []hearsay.Generation
+	// arrivals counts the generations that have appeared.
+	arrivals uint64
+}
+
+// noteArrival makes a peer recent for a while.
+func (w *witness) noteArrival(p *peer) {
+	w.arrivals++
+	h, arrival := w.hub, w.arrivals
+	p.arrival = arrival
+	h.node.After(recentPeriods*h.period, func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if p.arrival == arrival {
+			p.arrival = 0
+		}
+	})
 }
 
 // noteRestart handles the end of a peer's generation. It reports only those that others can have missed, because
 // every member would write its state for each restart otherwise.
-func (w *witness) noteRestart(p *peer, next hearsay.Generation) {
+func (w *witness) noteRestart(p *peer) {
 	if p.status == hearsay.StatusUnknown {
 		return
 	}
 	w.account(p.generation)
-	if next.Counter() == p.generation.Counter() || p.isDoubtful() {
+	if p.isDoubtful() {
 		w.sightings.Count++
 		w.sightings.Latest = lastOf(append(w.sightings.Latest, uint64(p.generation)), maxSightings)
 		w.hub.wake()
@@ -39,7 +55,7 @@ func (w *witness) noteRestart(p *peer, next hearsay.Generation) {
 // recent returns the generations for a farewell, after which this node reports no restart.
 func (w *witness) recent() (generations []uint64) {
 	peers := slices.DeleteFunc(inOrder(w.hub.peers), func(p *peer) bool { return !p.isDoubtful() })
-	slices.SortStableFunc(peers, func(a, b *peer) int { return a.listedAt.Compare(b.listedAt) })
+	slices.SortFunc(peers, func(a, b *peer) int { return cmp.Compare(a.arrival, b.arrival) })
 	for _, p := range lastOf(peers, maxSightings) {
 		generations = append(generations, uint64(p.generation))
 	}
@@ -116,14 +132,14 @@ func (w *witness) account(g hearsay.Generation) (isNew bool) {
 	return true
 }
 
-// isListed reports whether a generation is the latest of a member. The view then shows how it ends.
+// isListed reports whether a generation belongs to the latest process of a member. The view then shows how that ends.
 func (w *witness) isListed(g hearsay.Generation) bool {
 	for _, p := range w.hub.peers {
-		if p.isAt(g) {
+		if p.generation.SameRun(g) {
 			return true
 		}
 	}
-	return g == w.hub.node.Generation()
+	return w.hub.node.Generation().SameRun(g)
 }
 
 // lastOf returns at most count items from the end of a list.

@@ -1,6 +1,7 @@
 package topic_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -44,14 +45,15 @@ func TestSimulatedCheckerFindsNoGapAfterAShortLife(t *testing.T) {
 	})
 }
 
-// shortLife lets a sender publish and crash while only the witness lists it. The witness stays cut off.
-func (w *world) shortLife(witness *sim.Node, length time.Duration, sender *sim.Node) {
+// shortLife lets a sender publish and end while only the witness lists it. The witness stays cut off.
+func (w *world) shortLife(witness, sender *sim.Node, end func(*sim.Node)) {
 	w.Split([]*sim.Node{witness, sender})
 	sender.Start()
 	w.publish(sender)
 	must(w.t, w.Until(func() bool { return w.processes[sender].isKnown }, time.Minute))
-	w.run(length)
-	sender.Crash()
+	w.run(3 * time.Second)
+	end(sender)
+	must(w.t, w.Until(func() bool { return !sender.Running() }, time.Hour))
 	w.Heal()
 	w.Split([]*sim.Node{witness})
 }
@@ -69,29 +71,32 @@ func patientScenario(t *testing.T, play func(w *world, witness, sender *sim.Node
 }
 
 func TestSimulatedTwoProcessesGetTheSameCounter(t *testing.T) {
-	for _, life := range []time.Duration{3 * time.Second, 70 * time.Second} {
-		patientScenario(t, func(w *world, witness, sender *sim.Node) {
-			w.shortLife(witness, life, sender)
-			sender.Start()
-			w.run(time.Second)
-		})
-	}
-}
-
-func TestSimulatedWitnessMissesTheSecondProcess(t *testing.T) {
 	patientScenario(t, func(w *world, witness, sender *sim.Node) {
-		w.shortLife(witness, 3*time.Second, sender)
-		sender.Start()
-		w.run(time.Second)
-		w.leave(sender)
+		w.shortLife(witness, sender, (*sim.Node).Crash)
 		sender.Start()
 		w.run(time.Second)
 	})
 }
 
+func TestSimulatedWitnessMissesTheSecondProcess(t *testing.T) {
+	for name, end := range map[string]func(*sim.Node){"crash": (*sim.Node).Crash, "leave": (*sim.Node).Leave} {
+		t.Run(name, func(t *testing.T) {
+			patientScenario(t, func(w *world, witness, sender *sim.Node) {
+				w.shortLife(witness, sender, end)
+				witness.ShiftClock(time.Hour)
+				sender.Start()
+				w.run(time.Second)
+				w.leave(sender)
+				sender.Start()
+				w.run(65 * time.Second)
+			})
+		})
+	}
+}
+
 func TestSimulatedWitnessLeavesBeforeItSeesTheRestart(t *testing.T) {
 	patientScenario(t, func(w *world, witness, sender *sim.Node) {
-		w.shortLife(witness, 3*time.Second, sender)
+		w.shortLife(witness, sender, (*sim.Node).Crash)
 		sender.Start()
 		w.run(time.Second)
 		witness.Leave()
@@ -106,5 +111,25 @@ func TestSimulatedCrashThatAllHaveSeenGivesOneNotice(t *testing.T) {
 		if got := w.reader(subscriber).notices; got != 1 {
 			w.t.Errorf("%d notices", got)
 		}
+	})
+}
+
+// A seed that joins another new seed takes a counter that is too low, and raises it later.
+func TestSimulatedSeedsThatRestartTogetherGiveNoNotice(t *testing.T) {
+	sim.Seeds(t, 4**scenarioSeeds, func(t *testing.T, seed uint64) {
+		w := newWorld(t, sim.Options{Nodes: 6, Seed: seed})
+		for pair := range slices.Chunk(w.Nodes()[:4], 2) {
+			for _, n := range pair {
+				w.publish(n)
+				n.Leave()
+			}
+			for _, n := range pair {
+				must(t, w.Until(func() bool { return !n.Running() }, time.Hour))
+				n.Start()
+			}
+			w.run(3 * time.Second)
+		}
+		w.verify()
+		w.expectNoNotices(w.Nodes()[4:]...)
 	})
 }

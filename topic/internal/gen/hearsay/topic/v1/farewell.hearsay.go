@@ -18,6 +18,8 @@ type Farewell struct {
 	// Up to 32 generations of other members that have appeared lately. A subscriber gives a notice for one that it
 	// does not list soon.
 	Recent []uint64
+	// The member has been a publisher, and not all others have confirmed that they know it.
+	Unconfirmed bool
 
 	unknown []byte
 }
@@ -37,6 +39,9 @@ func (m *Farewell) Size() int {
 	}
 	if len(m.Recent) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Recent)*8)
+	}
+	if m.Unconfirmed {
+		n += 2
 	}
 	return n
 }
@@ -79,6 +84,9 @@ func (m *Farewell) AppendTo(b []byte) []byte {
 		for _, x := range m.Recent {
 			b = binary.LittleEndian.AppendUint64(b, x)
 		}
+	}
+	if m.Unconfirmed {
+		b = append(b, 0x20, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -170,6 +178,19 @@ func (m *Farewell) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 			m.Recent = append(m.Recent, binary.LittleEndian.Uint64(s))
 		}
 	}
+	// unconfirmed
+	if i+1 < len(b) && b[i] == 0x20 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Unconfirmed = v != 0
+	} else {
+		m.Unconfirmed = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -239,6 +260,13 @@ func (m *Farewell) MergeWithin(b []byte, budget *wire.Budget) error {
 			for ; len(s) > 0; s = s[8:] {
 				m.Recent = append(m.Recent, binary.LittleEndian.Uint64(s))
 			}
+		case 0x20:
+			// unconfirmed
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Unconfirmed = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -300,6 +328,7 @@ func (m *Farewell) Reset() {
 	m.Generation = 0
 	clear(m.Floors)
 	m.Recent = m.Recent[:0]
+	m.Unconfirmed = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -320,6 +349,9 @@ func (m *Farewell) Equal(o *Farewell) bool {
 		}
 	}
 	if !slices.Equal(m.Recent, o.Recent) {
+		return false
+	}
+	if m.Unconfirmed != o.Unconfirmed {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -354,6 +386,7 @@ func (m *Farewell) CopyFrom(o *Farewell) {
 		m.Floors[key] = value.Clone()
 	}
 	m.Recent = append(m.Recent[:0], o.Recent...)
+	m.Unconfirmed = o.Unconfirmed
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
