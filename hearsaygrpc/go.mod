@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261231052114-83bbf79703be
+	github.com/hearsay-gossip/hearsay v0.0.0-20261231064152-241639787c98
 	google.golang.org/grpc v1.86.0
 )
 
