@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/sim"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
@@ -28,8 +29,9 @@ func loneSubscription(t *testing.T) (*sim.Cluster, *subscription) {
 func TestSimulatedFarewellOvertakesANewMember(t *testing.T) {
 	for delay, notices := range map[time.Duration]int{3 * time.Second: 0, 7 * time.Second: 1} {
 		c, s := loneSubscription(t)
-		s.hub.witness.readFarewell(&topicv1.Farewell{Recent: []uint64{1}})
-		c.At(c.Now()+delay, func() { s.hub.peers["new"] = &peer{generation: 1} })
+		newcomer := &peer{id: "new", generation: 1}
+		s.hub.witness.readFarewell(&topicv1.Farewell{Recent: []topicv1.Sighting{sightingOf(newcomer).encode()}})
+		c.At(c.Now()+delay, func() { s.hub.peers[newcomer.id] = newcomer })
 		if err := c.Run(time.Minute); err != nil || len(s.queue) != notices {
 			t.Errorf("listed after %v: %d notices, want %d; error %v", delay, len(s.queue), notices, err)
 		}
@@ -37,28 +39,56 @@ func TestSimulatedFarewellOvertakesANewMember(t *testing.T) {
 }
 
 func TestSimulatedSightingsOfPeers(t *testing.T) {
-	const listed, replaced, unknown = 0x1_1000_0000, 0x1_2000_0000, 0x1_3000_0000
-	of := func(count uint64, latest ...uint64) *topicv1.Sightings {
-		return &topicv1.Sightings{Count: count, Latest: latest}
+	listed := &peer{id: "a", generation: 0x1_1000_0000}
+	replaced := &peer{id: "a", generation: 0x1_2000_0000}
+	unknown := &peer{id: "a", generation: 0x1_3000_0000}
+	twin := func(p *peer) *peer { return &peer{id: "b", generation: p.generation} }
+	of := func(count uint64, latest ...*peer) *topicv1.Sightings {
+		sightings := &topicv1.Sightings{Count: count}
+		for _, p := range latest {
+			sightings.Latest = append(sightings.Latest, sightingOf(p).encode())
+		}
+		return sightings
 	}
 	for name, row := range map[string]struct {
 		before, after *topicv1.Sightings
 		notices       int
 	}{
-		"none":                {nil, nil, 0},
-		"known generations":   {nil, of(2, listed, replaced), 0},
-		"an unknown one":      {of(1, listed), of(2, listed, unknown), 1},
-		"one that was read":   {of(1, unknown), of(2, unknown, listed), 0},
-		"more than are named": {of(1, listed), of(3, replaced), 1},
-		"a count that falls":  {of(2), of(1, unknown), 0},
-		"the largest count":   {nil, of(math.MaxUint64), 1},
+		"none":                       {nil, nil, 0},
+		"known generations":          {nil, of(2, listed, replaced), 0},
+		"an unknown one":             {of(1, listed), of(2, listed, unknown), 1},
+		"a twin of the listed one":   {nil, of(1, twin(listed)), 1},
+		"a twin of the replaced one": {nil, of(1, twin(replaced)), 1},
+		"one that was read":          {of(1, unknown), of(2, unknown, listed), 0},
+		"more than are named":        {of(1, listed), of(3, replaced), 1},
+		"a count that falls":         {of(2), of(1, unknown), 0},
+		"the largest count":          {nil, of(math.MaxUint64), 1},
 	} {
 		_, s := loneSubscription(t)
-		s.hub.peers["a"] = &peer{generation: listed}
+		s.hub.peers[listed.id] = listed
 		w := &s.hub.witness
-		w.account(replaced)
+		w.account(sightingOf(replaced))
 		if w.read(row.before, row.after); len(s.queue) != row.notices {
 			t.Errorf("%s: %d notices, want %d", name, len(s.queue), row.notices)
+		}
+	}
+}
+
+func TestSimulatedOnlyRecentGenerationsAreSighted(t *testing.T) {
+	c, s := loneSubscription(t)
+	p := &peer{hub: s.hub, id: "a", status: hearsay.StatusUp, generation: 1}
+	s.hub.witness.noteArrival(p)
+	// The timer of the first generation fires during the second.
+	for i, row := range []struct {
+		life      time.Duration
+		sightings uint64
+	}{{599 * time.Second, 1}, {599 * time.Second, 2}, {601 * time.Second, 2}, {time.Second, 3}} {
+		if err := c.Run(row.life); err != nil {
+			t.Fatal(err)
+		}
+		p.beginGeneration(p.generation + 1)
+		if got := s.hub.witness.sightings.Count; got != row.sightings {
+			t.Fatalf("restart %d, after %v: %d sightings, want %d", i+1, row.life, got, row.sightings)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // witness tells subscribers of generations that they may never list. A process without a state file takes its counter
@@ -19,10 +20,27 @@ type witness struct {
 	sightings topicv1.Sightings
 	announced uint64
 	// accounted has generations that need no further notice, the oldest first.
-	accounted []hearsay.Generation
+	accounted []sighting
 	// arrivals counts the generations that have appeared.
 	arrivals uint64
 }
+
+// sighting is one generation of the member with a key. Among many members, two can have the same generation.
+type sighting struct {
+	member     uint64
+	generation hearsay.Generation
+}
+
+func (s sighting) encode() topicv1.Sighting {
+	return topicv1.Sighting{Member: s.member, Generation: uint64(s.generation)}
+}
+
+// isRunOf reports whether the sighting is one of the process that a member runs in a generation.
+func (s sighting) isRunOf(id string, g hearsay.Generation) bool {
+	return g.SameRun(s.generation) && wire.Key(id) == s.member
+}
+
+func sightingOf(p *peer) sighting { return sighting{wire.Key(p.id), p.generation} }
 
 // noteArrival makes a peer recent for a while.
 func (w *witness) noteArrival(p *peer) {
@@ -44,20 +62,21 @@ func (w *witness) noteRestart(p *peer) {
 	if p.status == hearsay.StatusUnknown {
 		return
 	}
-	w.account(p.generation)
+	ended := sightingOf(p)
+	w.account(ended)
 	if p.isDoubtful() {
 		w.sightings.Count++
-		w.sightings.Latest = lastOf(append(w.sightings.Latest, uint64(p.generation)), maxSightings)
+		w.sightings.Latest = lastOf(append(w.sightings.Latest, ended.encode()), maxSightings)
 		w.hub.wake()
 	}
 }
 
 // recent returns the generations for a farewell, after which this node reports no restart.
-func (w *witness) recent() (generations []uint64) {
+func (w *witness) recent() (generations []topicv1.Sighting) {
 	peers := slices.DeleteFunc(inOrder(w.hub.peers), func(p *peer) bool { return !p.isDoubtful() })
 	slices.SortFunc(peers, func(a, b *peer) int { return cmp.Compare(a.arrival, b.arrival) })
 	for _, p := range lastOf(peers, maxSightings) {
-		generations = append(generations, uint64(p.generation))
+		generations = append(generations, sightingOf(p).encode())
 	}
 	return generations
 }
@@ -114,9 +133,10 @@ func (w *witness) readFarewell(farewell *topicv1.Farewell) {
 
 // hasMissed reports whether this node has never listed one of some generations. Each counts once, because many peers
 // may report it.
-func (w *witness) hasMissed(generations []uint64) (hasMissed bool) {
-	for _, number := range generations {
-		if g := hearsay.Generation(number); w.account(g) && !w.isListed(g) {
+func (w *witness) hasMissed(generations []topicv1.Sighting) (hasMissed bool) {
+	for _, reported := range generations {
+		s := sighting{reported.Member, hearsay.Generation(reported.Generation)}
+		if w.account(s) && !w.isListed(s) {
 			hasMissed = true
 		}
 	}
@@ -124,22 +144,22 @@ func (w *witness) hasMissed(generations []uint64) (hasMissed bool) {
 }
 
 // account remembers a generation, and reports whether it is new.
-func (w *witness) account(g hearsay.Generation) (isNew bool) {
-	if slices.Contains(w.accounted, g) {
+func (w *witness) account(s sighting) (isNew bool) {
+	if slices.Contains(w.accounted, s) {
 		return false
 	}
-	w.accounted = lastOf(append(w.accounted, g), maxAccounted)
+	w.accounted = lastOf(append(w.accounted, s), maxAccounted)
 	return true
 }
 
-// isListed reports whether a generation belongs to the latest process of a member. The view then shows how that ends.
-func (w *witness) isListed(g hearsay.Generation) bool {
+// isListed reports whether a generation belongs to the latest process of its member. The view then shows how that ends.
+func (w *witness) isListed(s sighting) bool {
 	for _, p := range w.hub.peers {
-		if p.generation.SameRun(g) {
+		if s.isRunOf(p.id, p.generation) {
 			return true
 		}
 	}
-	return w.hub.node.Generation().SameRun(g)
+	return s.isRunOf(w.hub.node.ID(), w.hub.node.Generation())
 }
 
 // lastOf returns at most count items from the end of a list.

@@ -1,13 +1,16 @@
 package topic_test
 
 import (
+	"context"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/topic"
 )
 
 // A sender is replaced so soon that only some members have listed it. The general checker seldom gets there.
@@ -62,7 +65,7 @@ func (w *world) shortLife(witness, sender *sim.Node, end func(*sim.Node)) {
 func patientScenario(t *testing.T, play func(w *world, witness, sender *sim.Node)) {
 	sim.Seeds(t, 4**scenarioSeeds, func(t *testing.T, seed uint64) {
 		w := newWorld(t, sim.Options{Nodes: 3, Seed: seed, Config: func(int) hearsay.Config {
-			return hearsay.Config{PauseTolerance: 100 * time.Second}
+			return hearsay.Config{PauseTolerance: 100 * time.Second, StateBudget: 8 << 10}
 		}})
 		play(w, w.Node("n0"), w.Add("job"))
 		w.Heal()
@@ -101,6 +104,32 @@ func TestSimulatedWitnessLeavesBeforeItSeesTheRestart(t *testing.T) {
 		w.run(time.Second)
 		witness.Leave()
 		w.run(10 * time.Millisecond)
+	})
+}
+
+func TestSimulatedSightingWaitsForRoom(t *testing.T) {
+	patientScenario(t, func(w *world, witness, sender *sim.Node) {
+		// Subscriptions use up the state budget.
+		ctx, makeRoom := context.WithCancel(context.Background())
+		defer makeRoom()
+		for i := 0; ; i++ {
+			messages, err := topic.Bytes(strconv.Itoa(i)).Subscribe(ctx, witness)
+			if err != nil {
+				break
+			}
+			witness.Go(func() {
+				for range messages {
+				}
+			})
+		}
+		w.shortLife(witness, sender, (*sim.Node).Crash)
+		sender.Start()
+		w.run(time.Second)
+		w.Heal()
+		w.run(2 * time.Minute)
+		if !w.hasFinding(witness, "topic_undelivered") {
+			w.t.Error("no finding says that the sighting does not fit")
+		}
 	})
 }
 

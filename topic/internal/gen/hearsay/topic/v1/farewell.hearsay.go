@@ -5,7 +5,6 @@ package topicv1
 import (
 	"bytes"
 	"encoding/binary"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,7 +16,7 @@ type Farewell struct {
 	Floors map[string]*Floor
 	// Up to 32 generations of other members that have appeared lately. A subscriber gives a notice for one that it
 	// does not list soon.
-	Recent []uint64
+	Recent []Sighting
 	// The member has been a publisher, and not all others have confirmed that they know it.
 	Unconfirmed bool
 
@@ -37,8 +36,8 @@ func (m *Farewell) Size() int {
 		size := 1 + wire.SizeBytes(len(key)) + 1 + wire.SizeBytes(value.Size())
 		n += 1 + wire.SizeBytes(size)
 	}
-	if len(m.Recent) > 0 {
-		n += 1 + wire.SizeBytes(len(m.Recent)*8)
+	for i := range m.Recent {
+		n += 1 + wire.SizeBytes(m.Recent[i].Size())
 	}
 	if m.Unconfirmed {
 		n += 2
@@ -79,11 +78,11 @@ func (m *Farewell) AppendTo(b []byte) []byte {
 			b = wire.EndLength(b, start)
 		}
 	}
-	if n := len(m.Recent); n > 0 {
-		b = wire.AppendVarint(append(b, 0x1a), uint64(n*8))
-		for _, x := range m.Recent {
-			b = binary.LittleEndian.AppendUint64(b, x)
-		}
+	for i := range m.Recent {
+		b = append(b, 0x1a, 0)
+		start := len(b)
+		b = m.Recent[i].AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if m.Unconfirmed {
 		b = append(b, 0x20, 1)
@@ -155,6 +154,7 @@ func (m *Farewell) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	// recent
 	m.Recent = m.Recent[:0]
 	for i+1 < len(b) && b[i] == 0x1a {
+		start := i
 		n := int(b[i+1])
 		i += 2
 		if n >= 0x80 {
@@ -166,17 +166,18 @@ func (m *Farewell) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if len(s)%8 != 0 {
-			return wire.ErrTruncated
-		}
-		k := len(s) / 8
-		if !budget.Charge(k, 8) {
+		if !budget.EnterItem(40) {
 			return wire.ErrLimit
 		}
-		m.Recent = wire.GrowBy(m.Recent, k, k, 8, budget)
-		for ; len(s) > 0; s = s[8:] {
-			m.Recent = append(m.Recent, binary.LittleEndian.Uint64(s))
+		k := len(m.Recent)
+		if k == cap(m.Recent) {
+			m.Recent = wire.Grow(m.Recent, b[start:], 0x1a, 40, budget)
 		}
+		m.Recent = m.Recent[:k+1]
+		if err := m.Recent[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
 	}
 	// unconfirmed
 	if i+1 < len(b) && b[i] == 0x20 {
@@ -230,36 +231,24 @@ func (m *Farewell) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
-		case 0x19:
-			// recent
-			var v uint64
-			if v, i = wire.Fixed64(b, i); i < 0 {
-				return wire.Err(i)
-			}
-			if !budget.Charge(1, 8) {
-				return wire.ErrLimit
-			}
-			if len(m.Recent) == cap(m.Recent) {
-				m.Recent = wire.Grow(m.Recent, b[start:], 0x19, 8, budget)
-			}
-			m.Recent = append(m.Recent, v)
 		case 0x1a:
-			// recent, packed
+			// recent
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if len(s)%8 != 0 {
-				return wire.ErrTruncated
-			}
-			k := len(s) / 8
-			if !budget.Charge(k, 8) {
+			if !budget.EnterItem(40) {
 				return wire.ErrLimit
 			}
-			m.Recent = wire.GrowBy(m.Recent, k, k, 8, budget)
-			for ; len(s) > 0; s = s[8:] {
-				m.Recent = append(m.Recent, binary.LittleEndian.Uint64(s))
+			k := len(m.Recent)
+			if k == cap(m.Recent) {
+				m.Recent = wire.Grow(m.Recent, b[start:], 0x1a, 40, budget)
 			}
+			m.Recent = m.Recent[:k+1]
+			if err := m.Recent[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		case 0x20:
 			// unconfirmed
 			var v uint64
@@ -348,8 +337,13 @@ func (m *Farewell) Equal(o *Farewell) bool {
 			return false
 		}
 	}
-	if !slices.Equal(m.Recent, o.Recent) {
+	if len(m.Recent) != len(o.Recent) {
 		return false
+	}
+	for i := range m.Recent {
+		if !m.Recent[i].Equal(&o.Recent[i]) {
+			return false
+		}
 	}
 	if m.Unconfirmed != o.Unconfirmed {
 		return false
@@ -385,7 +379,10 @@ func (m *Farewell) CopyFrom(o *Farewell) {
 	for key, value := range o.Floors {
 		m.Floors[key] = value.Clone()
 	}
-	m.Recent = append(m.Recent[:0], o.Recent...)
+	m.Recent = wire.Resize(m.Recent, len(o.Recent))
+	for i := range o.Recent {
+		m.Recent[i].CopyFrom(&o.Recent[i])
+	}
 	m.Unconfirmed = o.Unconfirmed
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }

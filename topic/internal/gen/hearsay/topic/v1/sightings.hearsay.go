@@ -4,8 +4,6 @@ package topicv1
 
 import (
 	"bytes"
-	"encoding/binary"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,7 +13,7 @@ type Sightings struct {
 	// The number of generations that this process has reported.
 	Count uint64
 	// The last 32 of them, the oldest first.
-	Latest []uint64
+	Latest []Sighting
 
 	unknown []byte
 }
@@ -29,8 +27,8 @@ func (m *Sightings) Size() int {
 	if m.Count != 0 {
 		n += 1 + wire.SizeVarint(m.Count)
 	}
-	if len(m.Latest) > 0 {
-		n += 1 + wire.SizeBytes(len(m.Latest)*8)
+	for i := range m.Latest {
+		n += 1 + wire.SizeBytes(m.Latest[i].Size())
 	}
 	return n
 }
@@ -48,11 +46,11 @@ func (m *Sightings) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x08), v)
 		}
 	}
-	if n := len(m.Latest); n > 0 {
-		b = wire.AppendVarint(append(b, 0x12), uint64(n*8))
-		for _, x := range m.Latest {
-			b = binary.LittleEndian.AppendUint64(b, x)
-		}
+	for i := range m.Latest {
+		b = append(b, 0x12, 0)
+		start := len(b)
+		b = m.Latest[i].AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -104,6 +102,7 @@ func (m *Sightings) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	// latest
 	m.Latest = m.Latest[:0]
 	for i+1 < len(b) && b[i] == 0x12 {
+		start := i
 		n := int(b[i+1])
 		i += 2
 		if n >= 0x80 {
@@ -115,17 +114,18 @@ func (m *Sightings) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if len(s)%8 != 0 {
-			return wire.ErrTruncated
-		}
-		k := len(s) / 8
-		if !budget.Charge(k, 8) {
+		if !budget.EnterItem(40) {
 			return wire.ErrLimit
 		}
-		m.Latest = wire.GrowBy(m.Latest, k, k, 8, budget)
-		for ; len(s) > 0; s = s[8:] {
-			m.Latest = append(m.Latest, binary.LittleEndian.Uint64(s))
+		k := len(m.Latest)
+		if k == cap(m.Latest) {
+			m.Latest = wire.Grow(m.Latest, b[start:], 0x12, 40, budget)
 		}
+		m.Latest = m.Latest[:k+1]
+		if err := m.Latest[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -153,36 +153,24 @@ func (m *Sightings) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Count = v
-		case 0x11:
-			// latest
-			var v uint64
-			if v, i = wire.Fixed64(b, i); i < 0 {
-				return wire.Err(i)
-			}
-			if !budget.Charge(1, 8) {
-				return wire.ErrLimit
-			}
-			if len(m.Latest) == cap(m.Latest) {
-				m.Latest = wire.Grow(m.Latest, b[start:], 0x11, 8, budget)
-			}
-			m.Latest = append(m.Latest, v)
 		case 0x12:
-			// latest, packed
+			// latest
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if len(s)%8 != 0 {
-				return wire.ErrTruncated
-			}
-			k := len(s) / 8
-			if !budget.Charge(k, 8) {
+			if !budget.EnterItem(40) {
 				return wire.ErrLimit
 			}
-			m.Latest = wire.GrowBy(m.Latest, k, k, 8, budget)
-			for ; len(s) > 0; s = s[8:] {
-				m.Latest = append(m.Latest, binary.LittleEndian.Uint64(s))
+			k := len(m.Latest)
+			if k == cap(m.Latest) {
+				m.Latest = wire.Grow(m.Latest, b[start:], 0x12, 40, budget)
 			}
+			m.Latest = m.Latest[:k+1]
+			if err := m.Latest[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -208,8 +196,13 @@ func (m *Sightings) Equal(o *Sightings) bool {
 	if m.Count != o.Count {
 		return false
 	}
-	if !slices.Equal(m.Latest, o.Latest) {
+	if len(m.Latest) != len(o.Latest) {
 		return false
+	}
+	for i := range m.Latest {
+		if !m.Latest[i].Equal(&o.Latest[i]) {
+			return false
+		}
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -235,7 +228,10 @@ func (m *Sightings) CopyFrom(o *Sightings) {
 		return
 	}
 	m.Count = o.Count
-	m.Latest = append(m.Latest[:0], o.Latest...)
+	m.Latest = wire.Resize(m.Latest, len(o.Latest))
+	for i := range o.Latest {
+		m.Latest[i].CopyFrom(&o.Latest[i])
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
