@@ -108,12 +108,6 @@ func (l *lease) beginLastRun() {
 	l.lastRun.since, l.lastRun.until, l.lastRun.missers = l.now, l.afterPeriods(recentPeriods), make(map[string]bool)
 }
 
-// hasLastRun reports whether the previous process has saved any members.
-func (l *lease) hasLastRun() bool {
-	r := &l.lastRun
-	return len(r.Members)+len(r.Outlivers)+len(r.addresses) > 0
-}
-
 // awaitsLastRun reports whether the last run still counts.
 func (l *lease) awaitsLastRun() bool { return l.now < l.lastRun.until && !l.lastRun.isOver }
 

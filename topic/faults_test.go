@@ -274,3 +274,20 @@ func TestSimulatedSenderLeavesWhileTheSubscriberJoins(t *testing.T) {
 		})
 	}
 }
+
+// The seed lists the sender, but has none of its state. A removal would make it look as if it had never published.
+func TestSimulatedLeaveDuringTheJoinGivesANotice(t *testing.T) {
+	scenario(t, func(w *world, _, _ *sim.Node) {
+		members := w.Nodes()
+		job := w.Add("job")
+		must(w.t, w.Until(func() bool { return job.Running() && job.Generation() != 0 }, time.Minute))
+		for _, n := range members {
+			w.Cut(n, job)
+		}
+		w.publish(job)
+		w.leave(job)
+		if !w.processes[job].isKnown || len(w.published) != 2 {
+			w.t.Fatal("the job has not published, or no member has listed it")
+		}
+	})
+}

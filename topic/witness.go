@@ -35,7 +35,7 @@ func (s sighting) encode() topicv1.Sighting {
 	return topicv1.Sighting{Member: s.member, Generation: uint64(s.generation)}
 }
 
-// isRunOf reports whether the sighting is one of the process that a member runs in a generation.
+// isRunOf reports whether the sighting belongs to the process that has an ID and a generation.
 func (s sighting) isRunOf(id string, g hearsay.Generation) bool {
 	return g.SameRun(s.generation) && wire.Key(id) == s.member
 }

@@ -116,8 +116,6 @@ var suites = []suite{
 		{"another member after the end of a requested one", "membership/agreement.go", "func (a *agreement) replaceGone(", "return", "TestRequestedJoinGoesOnAfterTheEndOfItsMember"},
 		{"end of vain waits for state", "membership/download.go", "func (l *download) noteVainWait(", "return", "TestNodeJoinsMembersThatAdvertiseWrongAddresses"},
 		{"no download in a crowd with partners", "membership/agreement.go", "func (a *agreement) sparesDownload(", "return false", "TestNodeOfACrowdWithPartnersJoinsWithoutADownload"},
-		{"leave during a join", "membership/leave.go", "func (l *lifecycle) withdraw(", "return", "TestLeaveBeforeTheTableArrives"},
-		{"leave during a join only without a last run", "membership/lastrun.go", "func (l *lease) hasLastRun(", "return false", "TestLeaveBeforeTheTableArrives"},
 		{"last member confirms a leave", "membership/leave.go", "func (l *lifecycle) noteLeave(", "return", "TestLastMemberStaysToConfirmALeave"},
 		{"polls of an observer", "membership/lifecycle.go", "func (l *lifecycle) poll(", "return", "TestObserverSeesAllMembersAndIsInNoView"},
 		{"reminders of accusations", "membership/detector.go", "func (d *detector) remind(", "return", "TestAccuserRemindsSuspectOncePeriod"},
