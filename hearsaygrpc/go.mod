@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261231084948-f72bf62776a5
+	github.com/hearsay-gossip/hearsay v0.0.0-20261231090116-5c2d102aac1a
 	google.golang.org/grpc v1.86.0
 )
 

@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20261231084948-f72bf62776a5
+	github.com/hearsay-gossip/hearsay v0.0.0-20261231090116-5c2d102aac1a
 	hearsay.invalid/memberlist v0.5.4
 )
 
