@@ -291,8 +291,10 @@ vuln: ## look for known vulnerabilities in the modules that users fetch, and the
 memberlist-suites: ## run the tests of serf, Alertmanager and dskit on hearsaymemberlist; SUITEFLAGS=-h lists options
 	$(GO) run ./internal/test/memberlistsuites $(SUITEFLAGS)
 
-memberlist-trial: ## move clusters of serf processes to hearsay and back, and rotate their keys; TRIALFLAGS='-runs 2 -processes 8'; needs Linux; takes 10 minutes
-	cd internal/test/serftrial && TEST_LONG=1 $(GO) test -count=1 -timeout=0 -v -run='^TestTrial$$|^TestKeysRotate' . -trial $(TRIALFLAGS)
+memberlist-trial: ## move clusters of serf processes to hearsay and back, and rotate their keys; TRIALFLAGS='-runs 2 -processes 8'; needs Linux, and no other load; takes 10 minutes
+	@mkdir -p dist
+	cd internal/test/serftrial && TEST_LONG=1 $(GO) test -count=1 -timeout=0 -v -artifacts -outputdir="$(CURDIR)/dist" \
+		-run='^TestTrial$$|^TestKeysRotate' . -trial $(TRIALFLAGS)
 
 compare-check: ## check the modules that compare hearsay with others
 	@$(MODULE) internal/tools/compare
