@@ -143,7 +143,7 @@ func (v *version1) push(ctx context.Context, sh *shard, to *member, p *shardedv1
 		}
 	}
 	sh.mu.Lock()
-	p.Sender, p.Shard, p.Copy, p.MayRefuse, p.IsLast = s.node.ID(), uint32(sh.number), sh.copy, true, p.IsLast && len(refused) == 0
+	p.Sender, p.Shard, p.Copy, p.MayRefuse, p.IsLast = s.node.ID(), uint32(sh.number), sh.copyNumber(to.ID), true, p.IsLast && len(refused) == 0
 	if p.ReceiverCopy != 0 {
 		p.Digest = sh.digest()
 	}
@@ -333,8 +333,9 @@ func (sh *shard) receivePush(ctx context.Context, m *shardedv1.ShardPush) (*shar
 	}
 	refused, _ := sh.merge(m.Entries, inside.NoLimit)
 	sh.mu.Lock()
-	reply := &shardedv1.ShardReply{Copy: sh.copy, IsEqual: m.IsLast && m.Digest == sh.digest()}
-	hasAll := reply.IsEqual || m.IsLast && m.ReceiverCopy == sh.copy && len(refused) == 0
+	sh.renumberCopy(m)
+	reply := &shardedv1.ShardReply{Copy: sh.copyNumber(m.Sender), IsEqual: m.IsLast && m.Digest == sh.digest()}
+	hasAll := reply.IsEqual || m.IsLast && m.ReceiverCopy == reply.Copy && len(refused) == 0
 	if hasAll && (m.IsHolder || m.Take > 0) && s.inside.InContact() {
 		sh.setComplete(s.node.Contact().Lapses)
 	}
@@ -360,6 +361,27 @@ func (sh *shard) receivePush(ctx context.Context, m *shardedv1.ShardPush) (*shar
 		reply.MayDrop = t.mayDrop(ctx, m.Sender, change)
 	}
 	return reply, nil
+}
+
+// copyNumber returns the number of the own copy for a version 1 member. The caller holds sh.mu.
+func (sh *shard) copyNumber(id string) uint64 {
+	if sh.copyNumbers == nil {
+		sh.copyNumbers = map[string]uint64{}
+	}
+	if sh.copyNumbers[id] == 0 {
+		sh.copyNumbers[id] = sh.s.newNumber()
+	}
+	return sh.copyNumbers[id]
+}
+
+// renumberCopy makes sure that no two pushes for an unknown or earlier copy get the same number in their replies. A version 1
+// holder can have two in flight. It would learn the number from the first reply, and conclude from the second that this copy has
+// all its entries. A new number makes it start again instead. The caller holds sh.mu.
+func (sh *shard) renumberCopy(m *shardedv1.ShardPush) {
+	// Followers send one push at a time, and need a number that agrees with the holder's own pushes.
+	if (sh.term == nil || m.IsHolder) && m.ReceiverCopy != sh.copyNumbers[m.Sender] {
+		delete(sh.copyNumbers, m.Sender)
+	}
 }
 
 // mayDrop reports whether a version 1 member may drop its copy, from which the changes up to one may have come.

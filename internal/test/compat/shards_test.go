@@ -104,16 +104,22 @@ func TestRecordOfTodayPassesAsARelease(t *testing.T) {
 	}
 }
 
+// startBehindReleasedHolder returns n1, which holds the only shard, and n2, which takes it once it is ready.
+func startBehindReleasedHolder(t *testing.T) (*releasedMember, *shardMember) {
+	c := newShardCluster(t)
+	old := c.startReleased("n1", placementName, firstSharded.exchanges(t))
+	testenv.Eventually(t, "a holder", func() bool { return old.shards.HoldsShard(0) })
+	old.shards.SetReady(0)
+	m := c.start("n2", nil)
+	time.Sleep(testenv.Hung)
+	return old, m
+}
+
 func TestPushOfAReleasedHolderMakesAMemberReady(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
-		c, recorded := newShardCluster(t), firstSharded.exchanges(t)
-		old := c.startReleased("n1", placementName, recorded)
-		testenv.Eventually(t, "a holder", func() bool { return old.shards.HoldsShard(0) })
-		old.shards.SetReady(0)
-		m := c.start("n2", nil)
+		old, m := startBehindReleasedHolder(t)
 		var p hearsayv1.ShardPush
-		must(t, p.Unmarshal(recorded[dataPush].Request.Body))
-		time.Sleep(testenv.Hung)
+		must(t, p.Unmarshal(old.answers[dataPush].Request.Body))
 		for _, p.IsHolder = range []bool{false, true} {
 			status := m.push(old.host, p)
 			time.Sleep(testenv.Hung)

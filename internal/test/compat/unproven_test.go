@@ -32,7 +32,11 @@ func (c *shardCluster) joinReleased(name string) *releasedMember {
 
 // push gives the member a push from a host, and returns the status.
 func (m *shardMember) push(from string, p hearsayv1.ShardPush) int {
-	return m.serve(m.cluster.t.Context(), from, exchange{Method: http.MethodPost, URI: sharded.Path + placementName, Request: content{Body: p.AppendTo(nil)}}).Status
+	return m.exchangePush(from, p).Status
+}
+
+func (m *shardMember) exchangePush(from string, p hearsayv1.ShardPush) exchange {
+	return m.serve(m.cluster.t.Context(), from, exchange{Method: http.MethodPost, URI: sharded.Path + placementName, Request: content{Body: p.AppendTo(nil)}})
 }
 
 // pushOf returns a push of a member that sets the key "pushed" now.
