@@ -1,7 +1,9 @@
 package topic_test
 
 import (
+	"context"
 	"flag"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -108,6 +110,25 @@ func TestSimulatedLeaveOvertakesTheStateOfANewPublisher(t *testing.T) {
 		w.Heal()
 		w.Cut(nil, other) // nobody can ask for its state
 	})
+}
+
+// A job publishes one message and leaves, at each stage of its join, with a context that is already done.
+func TestSimulatedHastyLeaveOfANewPublisher(t *testing.T) {
+	done, cancel := context.WithCancel(context.Background())
+	cancel()
+	for _, latency := range []time.Duration{time.Millisecond, 20 * time.Millisecond, 150 * time.Millisecond} {
+		for hops := range time.Duration(12) {
+			t.Run(fmt.Sprint(latency, "/", hops*latency), func(t *testing.T) {
+				w := newWorld(t, sim.Options{Nodes: 5, Seed: testenv.Seed(uint64(hops) + 1), Link: sim.Link{Latency: latency}})
+				job := w.Add("job")
+				must(t, w.Until(func() bool { return w.processes[job] != nil }, time.Minute))
+				w.run(hops * latency)
+				w.publish(job)
+				_ = w.await(job, func(context.Context) error { return job.LeaveAndWait(done) }) // an error excuses no silent loss
+				w.verify()
+			})
+		}
+	}
 }
 
 func TestSimulatedLeaveReportsALossThatNobodyElseCan(t *testing.T) {

@@ -3,6 +3,7 @@ package topic
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
@@ -67,8 +68,27 @@ func (h *hub) sayFarewell(ctx context.Context, outboxes []*outbox) error {
 	if err := h.SetFarewell(farewell); err != nil {
 		return err
 	}
+	if farewell.Generation == 0 {
+		return errNoSeed // a join at the end of the wait would leave no time for the farewell
+	}
+	if isOwed(farewell) {
+		ctx = context.WithoutCancel(ctx)
+	}
 	ctx, cancel := h.within(ctx, farewellPeriods)
 	defer cancel()
 	_, err := h.node.WaitConverged(ctx)
 	return err
+}
+
+var errNoSeed = errors.New("no seed has answered")
+
+// isOwed reports whether a node has published, and some members may not know that it uses topics. If the news of its leave came
+// first, they would miss no farewell, and give no notice.
+func isOwed(farewell *topicv1.Farewell) bool {
+	for _, floor := range farewell.Floors { // the order does not matter
+		if floor.Sequence > 0 {
+			return farewell.Unconfirmed
+		}
+	}
+	return false
 }
