@@ -375,11 +375,10 @@ func (sh *shard) copyNumber(id string) uint64 {
 }
 
 // renumberCopy makes sure that no two pushes for an unknown or earlier copy get the same number in their replies. A version 1
-// holder can have two in flight. It would learn the number from the first reply, and conclude from the second that this copy has
+// member can have two in flight. It would learn the number from the first reply, and conclude from the second that this copy has
 // all its entries. A new number makes it start again instead. The caller holds sh.mu.
 func (sh *shard) renumberCopy(m *shardedv1.ShardPush) {
-	// Followers send one push at a time, and need a number that agrees with the holder's own pushes.
-	if (sh.term == nil || m.IsHolder) && m.ReceiverCopy != sh.copyNumbers[m.Sender] {
+	if m.ReceiverCopy != sh.copyNumbers[m.Sender] {
 		delete(sh.copyNumbers, m.Sender)
 	}
 }

@@ -49,14 +49,7 @@ func TestOverlappingPushesOfAReleasedHolderFillTheCopy(t *testing.T) {
 func testOverlappingPushes(t *testing.T, holder releasedHolder, isReversed bool) {
 	old, m := startBehindReleasedHolder(t)
 	must(t, holder.all.Unmarshal(old.answers[dataPush].Request.Body))
-	push := func() (reply hearsayv1.ShardReply) {
-		e := m.exchangePush(old.host, holder.nextPush())
-		if e.Status != http.StatusOK {
-			t.Fatalf("a push gets %d %s", e.Status, e.Answer.Body)
-		}
-		must(t, reply.Unmarshal(e.Answer.Body))
-		return reply
-	}
+	push := func() hearsayv1.ShardReply { return m.replyTo(old.host, holder.nextPush()) }
 	overlapping := []hearsayv1.ShardReply{push(), push()}
 	if isReversed {
 		slices.Reverse(overlapping)
@@ -69,4 +62,30 @@ func testOverlappingPushes(t *testing.T, holder releasedHolder, isReversed bool)
 	if value, _ := m.Save("kept"); string(value) != "välue" || !holder.isSent || old.shards.Owner(nil) != "n2" {
 		t.Errorf("n2 has %q, the holder counts it as sent: %v, and %s is the first owner", value, holder.isSent, old.shards.Owner(nil))
 	}
+}
+
+// The released member can lose the shard between its two pushes.
+func TestOverlappingPushesToTheNextHolderAreNoProof(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		c, m := startHolder(t, nil)
+		old, first := c.joinReleased(placementName), hearsayv1.ShardPush{Sender: "n1", Copy: 1, IsLast: true, Digest: 1}
+		var former releasedHolder
+		former.note(m.replyTo(old.host, first))
+		former.note(m.replyTo(old.host, first))
+		if former.isSent {
+			t.Error("the released member counts its entries as sent")
+		}
+	})
+}
+
+// replyTo returns the reply to a push that must succeed.
+func (m *shardMember) replyTo(from string, p hearsayv1.ShardPush) (reply hearsayv1.ShardReply) {
+	t := m.cluster.t
+	t.Helper()
+	e := m.exchangePush(from, p)
+	if e.Status != http.StatusOK {
+		t.Fatalf("a push gets %d %s", e.Status, e.Answer.Body)
+	}
+	must(t, reply.Unmarshal(e.Answer.Body))
+	return reply
 }
