@@ -124,10 +124,23 @@ func TestSimulatedHastyLeaveOfANewPublisher(t *testing.T) {
 				must(t, w.Until(func() bool { return w.processes[job] != nil }, time.Minute))
 				w.run(hops * latency)
 				w.publish(job)
-				_ = w.await(job, func(context.Context) error { return job.LeaveAndWait(done) }) // an error excuses no silent loss
+				_ = w.await(job, func(context.Context) error { return job.LeaveAndWait(done) }) // it fails if the message is still queued
 				w.verify()
 			})
 		}
+	}
+}
+
+func TestSimulatedHastyLeaveNamesTheTopicDespiteSlowProbes(t *testing.T) {
+	w := newWorld(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Config: func(int) hearsay.Config {
+		return hearsay.Config{ProbeInterval: 30 * time.Second}
+	}})
+	sender := w.Node("n2")
+	w.Split([]*sim.Node{sender})
+	w.publish(sender)
+	err := w.await(sender, func(context.Context) error { return sender.LeaveAndWait(sender.Context(time.Millisecond)) })
+	if err == nil || !strings.Contains(err.Error(), `messages of "first" may be lost`) {
+		t.Errorf("the leave returns %v", err)
 	}
 }
 

@@ -69,22 +69,22 @@ func (h *hub) sayFarewell(ctx context.Context, outboxes []*outbox) error {
 		return err
 	}
 	if farewell.Generation == 0 {
-		return errNoSeed // a join at the end of the wait would leave no time for the farewell
+		// Nobody hears of this leave. If the node waited, it could join too late for the farewell, but in time to announce its leave.
+		return errors.New("no seed has answered")
 	}
-	if isOwed(farewell) {
-		ctx = context.WithoutCancel(ctx)
+	limit := farewellPeriods * h.period
+	if isFromNewPublisher(farewell) {
+		ctx, limit = context.WithoutCancel(ctx), min(limit, maxOvertime)
 	}
-	ctx, cancel := h.within(ctx, farewellPeriods)
+	ctx, cancel := h.node.WithTimeout(ctx, limit)
 	defer cancel()
 	_, err := h.node.WaitConverged(ctx)
 	return err
 }
 
-var errNoSeed = errors.New("no seed has answered")
-
-// isOwed reports whether a node has published, and some members may not know that it uses topics. If the news of its leave came
-// first, they would miss no farewell, and give no notice.
-func isOwed(farewell *topicv1.Farewell) bool {
+// isFromNewPublisher reports whether a node has published, and some members may not know that it uses topics. If the news of its
+// leave came first, they would not expect a farewell, and give no notice.
+func isFromNewPublisher(farewell *topicv1.Farewell) bool {
 	for _, floor := range farewell.Floors { // the order does not matter
 		if floor.Sequence > 0 {
 			return farewell.Unconfirmed

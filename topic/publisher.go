@@ -33,8 +33,7 @@ func (p *Publisher[T]) Publish(value *T) error {
 }
 
 // Flush waits until the node has joined and found the subscribers, and each live one has queued the messages that
-// were published before the call. A node that leaves flushes by itself. If not all members know it as a publisher yet, that
-// can take a probe interval longer than the context of Leave allows.
+// were published before the call. A node that leaves flushes by itself.
 //
 // It returns an error if ctx is done or the node stops first, if the node has lost contact with its cluster, or if a
 // message since the previous Flush was given up. Other subscribers may still have received it.
