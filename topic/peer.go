@@ -95,6 +95,7 @@ func (p *peer) readState() {
 		p.state, p.usesTopics = *state, true
 	}
 	if p.hasFarewell() {
+		p.hub.witness.noteFarewell(p)
 		p.hub.witness.readFarewell(p.state.Farewell)
 	}
 	hasLeft := p.status == hearsay.StatusLeaving || p.status == hearsay.StatusRemoved

@@ -11,7 +11,8 @@ import (
 
 // witness tells subscribers of generations that they may never list. A process without a state file takes its counter
 // from one seed. If that seed has not heard of the previous process, both get the same counter, and a member that
-// sees only the second cannot tell that there was a first.
+// sees only the second cannot tell that there was a first. It also tells them of publishers that they may have listed
+// without ever getting their state.
 //
 // The methods that do not lock the hub's mutex need it.
 type witness struct {
@@ -29,10 +30,17 @@ type witness struct {
 type sighting struct {
 	member     uint64
 	generation hearsay.Generation
+	// usesTopics is false if that is unknown, or does not matter.
+	usesTopics bool
+}
+
+// includes reports whether a sighting says all that another does.
+func (s sighting) includes(other sighting) bool {
+	return s.member == other.member && s.generation == other.generation && (s.usesTopics || !other.usesTopics)
 }
 
 func (s sighting) encode() topicv1.Sighting {
-	return topicv1.Sighting{Member: s.member, Generation: uint64(s.generation)}
+	return topicv1.Sighting{Member: s.member, Generation: uint64(s.generation), UsesTopics: s.usesTopics}
 }
 
 // isRunOf reports whether the sighting belongs to the process that has an ID and a generation.
@@ -40,7 +48,10 @@ func (s sighting) isRunOf(id string, g hearsay.Generation) bool {
 	return g.SameRun(s.generation) && wire.Key(id) == s.member
 }
 
-func sightingOf(p *peer) sighting { return sighting{wire.Key(p.id), p.generation} }
+// sightingOf returns what other members must know about a peer.
+func sightingOf(p *peer) sighting {
+	return sighting{wire.Key(p.id), p.generation, p.hasFarewell() && isFromNewPublisher(p.state.Farewell)}
+}
 
 // noteArrival makes a peer recent for a while.
 func (w *witness) noteArrival(p *peer) {
@@ -62,13 +73,24 @@ func (w *witness) noteRestart(p *peer) {
 	if p.status == hearsay.StatusUnknown {
 		return
 	}
-	ended := sightingOf(p)
-	w.account(ended)
+	w.account(sighting{wire.Key(p.id), p.generation, p.usesTopics})
 	if p.isDoubtful() {
-		w.sightings.Count++
-		w.sightings.Latest = lastOf(append(w.sightings.Latest, ended.encode()), maxSightings)
-		w.hub.wake()
+		w.report(sightingOf(p))
 	}
+}
+
+// noteFarewell reports a publisher whose state some members may lack. Nobody passes that on once it has left.
+func (w *witness) noteFarewell(p *peer) {
+	if s := sightingOf(p); s.usesTopics {
+		w.report(s)
+	}
+}
+
+// report adds a sighting, which the next tick gossips.
+func (w *witness) report(s sighting) {
+	w.sightings.Count++
+	w.sightings.Latest = lastOf(append(w.sightings.Latest, s.encode()), maxSightings)
+	w.hub.wake()
 }
 
 // recent returns the generations for a farewell, after which this node reports no restart.
@@ -131,11 +153,11 @@ func (w *witness) readFarewell(farewell *topicv1.Farewell) {
 	})
 }
 
-// hasMissed reports whether this node has never listed one of some generations. Each counts once, because many peers
+// hasMissed reports whether this node has missed one of some generations, or its use of topics. Each counts once, because many peers
 // may report it.
 func (w *witness) hasMissed(generations []topicv1.Sighting) (hasMissed bool) {
 	for _, reported := range generations {
-		s := sighting{reported.Member, hearsay.Generation(reported.Generation)}
+		s := sighting{reported.Member, hearsay.Generation(reported.Generation), reported.UsesTopics}
 		if w.account(s) && !w.isListed(s) {
 			hasMissed = true
 		}
@@ -145,7 +167,7 @@ func (w *witness) hasMissed(generations []topicv1.Sighting) (hasMissed bool) {
 
 // account remembers a generation, and reports whether it is new.
 func (w *witness) account(s sighting) (isNew bool) {
-	if slices.Contains(w.accounted, s) {
+	if slices.ContainsFunc(w.accounted, func(known sighting) bool { return known.includes(s) }) {
 		return false
 	}
 	w.accounted = lastOf(append(w.accounted, s), maxAccounted)
@@ -156,7 +178,7 @@ func (w *witness) account(s sighting) (isNew bool) {
 func (w *witness) isListed(s sighting) bool {
 	for _, p := range w.hub.peers {
 		if s.isRunOf(p.id, p.generation) {
-			return true
+			return p.usesTopics || !s.usesTopics // otherwise this node expects no farewell
 		}
 	}
 	return s.isRunOf(w.hub.node.ID(), w.hub.node.Generation())

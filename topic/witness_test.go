@@ -81,6 +81,19 @@ func TestSimulatedTwoProcessesGetTheSameCounter(t *testing.T) {
 	})
 }
 
+// The subscribers list the sender, and later see it removed. Only the witness has seen it use topics.
+func TestSimulatedFirstUseAndLeaveBehindAPartition(t *testing.T) {
+	patientScenario(t, func(w *world, witness, _ *sim.Node) {
+		sender := w.Add("plain")
+		w.run(settleTime)
+		w.Split([]*sim.Node{witness, sender})
+		w.start(sender)
+		w.processes[sender].isKnown = true
+		w.publish(sender)
+		w.leave(sender)
+	})
+}
+
 func TestSimulatedWitnessMissesTheSecondProcess(t *testing.T) {
 	for name, end := range map[string]func(*sim.Node){"crash": (*sim.Node).Crash, "leave": (*sim.Node).Leave} {
 		t.Run(name, func(t *testing.T) {

@@ -61,6 +61,7 @@ var suites = []suite{
 		{"topic: no start during a leave", "topic/hub.go", "func (h *hub) Attach(", "return h.StateReplica.Attach(host)", "TestSimulatedFirstMessageDuringALeave"},
 		{"topic: missing farewell", "topic/peer.go", "func (p *peer) readState(", "defer func() { p.hasFinished = p.hasFinished || p.status == hearsay.StatusRemoved }()", "TestSimulatedLeaveOvertakesTheStateOfANewPublisher"},
 		{"topic: farewell of a hasty publisher", "topic/leave.go", "func isFromNewPublisher(", "return false", "TestSimulatedHastyLeaveOfANewPublisher"},
+		{"topic: report of a hasty publisher", "topic/witness.go", "func (w *witness) noteFarewell(", "return", "TestSimulatedFirstUseAndLeaveBehindAPartition"},
 		{"topic: notice of an overflow", "topic/subscription.go", "func (s *subscription) push(", "if s.bytes+d.record.cost() > maxQueueBytes { return }", "TestSimulatedSlowReaderDelaysNoOther"},
 		{"topic: batches", "topic/outbox.go", "func (o *outbox) release(", "defer func() { o.isPausing = false }()", "TestSimulatedMessagesAreBatched"},
 		{"topic: longer pauses", "topic/outbox.go", "func (o *outbox) pause(", "o.gathered = 0", "TestSimulatedTricklesAreBatched"},

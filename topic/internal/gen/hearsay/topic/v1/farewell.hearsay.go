@@ -166,12 +166,12 @@ func (m *Farewell) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(40) {
+		if !budget.EnterItem(48) {
 			return wire.ErrLimit
 		}
 		k := len(m.Recent)
 		if k == cap(m.Recent) {
-			m.Recent = wire.Grow(m.Recent, b[start:], 0x1a, 40, budget)
+			m.Recent = wire.Grow(m.Recent, b[start:], 0x1a, 48, budget)
 		}
 		m.Recent = m.Recent[:k+1]
 		if err := m.Recent[k].UnmarshalWithin(s, budget); err != nil {
@@ -237,12 +237,12 @@ func (m *Farewell) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(40) {
+			if !budget.EnterItem(48) {
 				return wire.ErrLimit
 			}
 			k := len(m.Recent)
 			if k == cap(m.Recent) {
-				m.Recent = wire.Grow(m.Recent, b[start:], 0x1a, 40, budget)
+				m.Recent = wire.Grow(m.Recent, b[start:], 0x1a, 48, budget)
 			}
 			m.Recent = m.Recent[:k+1]
 			if err := m.Recent[k].UnmarshalWithin(s, budget); err != nil {

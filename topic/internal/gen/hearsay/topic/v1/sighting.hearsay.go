@@ -14,6 +14,8 @@ type Sighting struct {
 	// The key of the member's ID, as in the header of a datagram.
 	Member     uint64
 	Generation uint64
+	// Set if it has published and left before all members had its state. A member that has only listed it needs a notice, too.
+	UsesTopics bool
 
 	unknown []byte
 }
@@ -30,6 +32,9 @@ func (m *Sighting) Size() int {
 	if m.Generation != 0 {
 		n += 9
 	}
+	if m.UsesTopics {
+		n += 2
+	}
 	return n
 }
 
@@ -44,6 +49,9 @@ func (m *Sighting) AppendTo(b []byte) []byte {
 	}
 	if v := m.Generation; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x11), v)
+	}
+	if m.UsesTopics {
+		b = append(b, 0x18, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -95,6 +103,19 @@ func (m *Sighting) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Generation = 0
 	}
+	// uses_topics
+	if i+1 < len(b) && b[i] == 0x18 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.UsesTopics = v != 0
+	} else {
+		m.UsesTopics = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -128,6 +149,13 @@ func (m *Sighting) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Generation = v
+		case 0x18:
+			// uses_topics
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.UsesTopics = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -142,6 +170,7 @@ func (m *Sighting) MergeWithin(b []byte, budget *wire.Budget) error {
 func (m *Sighting) Reset() {
 	m.Member = 0
 	m.Generation = 0
+	m.UsesTopics = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -154,6 +183,9 @@ func (m *Sighting) Equal(o *Sighting) bool {
 		return false
 	}
 	if m.Generation != o.Generation {
+		return false
+	}
+	if m.UsesTopics != o.UsesTopics {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -181,6 +213,7 @@ func (m *Sighting) CopyFrom(o *Sighting) {
 	}
 	m.Member = o.Member
 	m.Generation = o.Generation
+	m.UsesTopics = o.UsesTopics
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

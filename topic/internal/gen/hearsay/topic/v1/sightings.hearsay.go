@@ -114,12 +114,12 @@ func (m *Sightings) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(40) {
+		if !budget.EnterItem(48) {
 			return wire.ErrLimit
 		}
 		k := len(m.Latest)
 		if k == cap(m.Latest) {
-			m.Latest = wire.Grow(m.Latest, b[start:], 0x12, 40, budget)
+			m.Latest = wire.Grow(m.Latest, b[start:], 0x12, 48, budget)
 		}
 		m.Latest = m.Latest[:k+1]
 		if err := m.Latest[k].UnmarshalWithin(s, budget); err != nil {
@@ -159,12 +159,12 @@ func (m *Sightings) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(40) {
+			if !budget.EnterItem(48) {
 				return wire.ErrLimit
 			}
 			k := len(m.Latest)
 			if k == cap(m.Latest) {
-				m.Latest = wire.Grow(m.Latest, b[start:], 0x12, 40, budget)
+				m.Latest = wire.Grow(m.Latest, b[start:], 0x12, 48, budget)
 			}
 			m.Latest = m.Latest[:k+1]
 			if err := m.Latest[k].UnmarshalWithin(s, budget); err != nil {
