@@ -18,6 +18,16 @@ type recentDelay struct {
 	until Instant
 }
 
+// longest returns the longest delay that still counts. Without one, it returns a delay of 0 that never expires.
+func (s strain) longest(now Instant) recentDelay {
+	for _, r := range s {
+		if now < r.until {
+			return r
+		}
+	}
+	return recentDelay{until: Never}
+}
+
 const (
 	// minForStrain is the number of members from which accusations and retries can feed an overload.
 	minForStrain = 100
@@ -57,10 +67,8 @@ func (p *prober) strainWait() time.Duration {
 		return 0
 	}
 	period := p.cfg.ProbeInterval
-	for _, r := range p.strain {
-		if p.now < r.until {
-			return min(strainFactor*r.delay, growthPeriods*period)
-		}
+	if r := p.strain.longest(p.now); r.delay > 0 {
+		return min(strainFactor*r.delay, growthPeriods*period)
 	}
 	return period / 2
 }
@@ -72,6 +80,6 @@ func (p *prober) awaitsStrainedAnswer(probe *pendingProbe) bool {
 		return false
 	}
 	p.noteMiss()
-	probe.deadline = dueAt
+	probe.deadline = min(dueAt, p.strain.longest(p.now).until) // the wait ends with its reason
 	return true
 }

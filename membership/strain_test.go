@@ -74,6 +74,21 @@ func TestShorterDelayOutlastsAnEarlierOne(t *testing.T) {
 	}
 }
 
+func TestWaitForAStrainedAnswerEndsWithTheStrain(t *testing.T) {
+	c := formedWithPartners(t, 5605, minForHandshakes)
+	p := &c.nodes[0].prober
+	p.noteStrain(period)
+	p.now = p.afterPeriods(calmPeriods)
+	probe := pendingProbe{mayBeStrained: true, attemptCount: 1}
+	probe.attempts[0].sentAt = p.now
+	for p.awaitsStrainedAnswer(&probe) {
+		p.now = probe.deadline
+	}
+	if wait := p.now.Sub(probe.attempts[0].sentAt); wait != period {
+		t.Errorf("the probe has waited for %v, but the strain has lasted for %v", wait, period)
+	}
+}
+
 func TestProofOfManyAccusersSpreadsOnlyInPart(t *testing.T) {
 	c := largeClusterWithPartners(t, 5601)
 	ended, passedOn := c.nodes[0], map[uint64]bool{}
