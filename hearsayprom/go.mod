@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20261231123035-26e755f2f516
+	github.com/hearsay-gossip/hearsay v0.0.0-20261231134508-dcc359d927f4
 	github.com/prometheus/client_golang v1.25.0
 )
 

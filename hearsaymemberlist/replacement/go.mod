@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20261231123035-26e755f2f516
+	github.com/hearsay-gossip/hearsay v0.0.0-20261231134508-dcc359d927f4
 	hearsay.invalid/memberlist v0.5.4
 )
 
