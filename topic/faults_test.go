@@ -144,6 +144,20 @@ func TestSimulatedHastyLeaveNamesTheTopicDespiteSlowProbes(t *testing.T) {
 	}
 }
 
+func TestSimulatedHastyLeaveWithoutASeedDoesNotWait(t *testing.T) {
+	scenario(t, func(w *world, _, _ *sim.Node) {
+		job := w.Add("job")
+		w.Split([]*sim.Node{job})
+		w.run(time.Second)
+		w.publish(job)
+		began := w.Now()
+		err := w.await(job, func(context.Context) error { return job.LeaveAndWait(job.Context(time.Millisecond)) })
+		if took := w.Now() - began; took >= time.Second || err == nil || !strings.Contains(err.Error(), "may be lost") {
+			w.t.Errorf("the leave returns %v after %v", err, took)
+		}
+	})
+}
+
 func TestSimulatedLeaveReportsALossThatNobodyElseCan(t *testing.T) {
 	scenario(t, func(w *world, _, other *sim.Node) {
 		w.Split([]*sim.Node{other})
