@@ -42,6 +42,8 @@ type ownRecord struct {
 	// The delay runs only while it is out.
 	delay returnDelay
 	need  returnNeed
+
+	leaveMark leaveMark
 }
 
 // ownerPartOf returns the owner part of the node's record under a status.
@@ -121,6 +123,8 @@ func (o *ownRecord) status() hearsayv1.NodeStatus {
 		return hearsayv1.NodeStatusReturning
 	case o.stage == stageUp:
 		return hearsayv1.NodeStatusUp
+	case o.stage == stageLeaving && o.leaveMark.isUnfinished:
+		return hearsayv1.NodeStatusLeavingUnfinished
 	case o.stage == stageLeaving:
 		return hearsayv1.NodeStatusLeaving
 	}

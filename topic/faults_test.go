@@ -114,8 +114,6 @@ func TestSimulatedLeaveOvertakesTheStateOfANewPublisher(t *testing.T) {
 
 // A job publishes one message and leaves, at each stage of its join, with a context that is already done.
 func TestSimulatedHastyLeaveOfANewPublisher(t *testing.T) {
-	done, cancel := context.WithCancel(context.Background())
-	cancel()
 	for _, latency := range []time.Duration{time.Millisecond, 20 * time.Millisecond, 150 * time.Millisecond} {
 		for hops := range time.Duration(12) {
 			t.Run(fmt.Sprint(latency, "/", hops*latency), func(t *testing.T) {
@@ -124,7 +122,7 @@ func TestSimulatedHastyLeaveOfANewPublisher(t *testing.T) {
 				must(t, w.Until(func() bool { return w.processes[job] != nil }, time.Minute))
 				w.run(hops * latency)
 				w.publish(job)
-				_ = w.await(job, func(context.Context) error { return job.LeaveAndWait(done) }) // it fails if the message is still queued
+				w.leaveInHaste(job)
 				w.verify()
 			})
 		}

@@ -31,6 +31,8 @@ type hub struct {
 	period  time.Duration
 	rand    *rand.Rand
 	process uint64
+	// finish lets the node leave in good order. Otherwise its leave gives a notice wherever the farewell is missing.
+	finish func()
 	// sending is the context of all calls.
 	sending     context.Context
 	stopSending context.CancelFunc
@@ -86,6 +88,7 @@ func (h *hub) Attach(host replica.Host) ([]state.Change, error) {
 	if h.machine.Methods.IsDrained() {
 		return nil, hearsay.ErrClosed
 	}
+	h.finish = h.machine.MarkUnfinished()
 	return h.StateReplica.Attach(host)
 }
 

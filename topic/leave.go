@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
@@ -20,19 +21,30 @@ func (h *hub) leave(ctx context.Context) error {
 
 	flushErr := h.flushAll(ctx, outboxes)
 	h.stopSending()
-	if err := h.sayFarewell(ctx, outboxes); err != nil {
+	if err := h.sayFarewell(ctx, outboxes); err == nil {
+		h.finish()
+		return nil
+	}
+	if h.isUnconfirmedPublisher(outboxes) {
 		return cmp.Or(flushErr, h.unreportedLoss(outboxes))
 	}
-	return nil
+	h.finish() // subscribers expect the farewell, or have missed nothing
+	return flushErr
 }
 
-// unreportedLoss returns an error if messages have been lost earlier, and the subscribers may not know that this node
-// uses topics. They would not miss its farewell.
+// isUnconfirmedPublisher reports whether this node has published, and some members may not know that it uses topics.
+func (h *hub) isUnconfirmedPublisher(outboxes []*outbox) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return !h.isKnown && slices.ContainsFunc(outboxes, func(o *outbox) bool { return o.head() > 0 })
+}
+
+// unreportedLoss returns an error if messages have been lost earlier. The subscribers may never hear of this node.
 func (h *hub) unreportedLoss(outboxes []*outbox) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, o := range outboxes {
-		if err := o.lossAfter(0); err != nil && !h.isKnown {
+		if err := o.lossAfter(0); err != nil {
 			return fmt.Errorf("topic: messages of %q may be lost: %w", o.topic, err)
 		}
 	}
@@ -69,26 +81,10 @@ func (h *hub) sayFarewell(ctx context.Context, outboxes []*outbox) error {
 		return err
 	}
 	if farewell.Generation == 0 {
-		// Nobody hears of this leave. If the node waited, it could join too late for the farewell, but in time to announce its leave.
 		return errors.New("no seed has answered")
 	}
-	limit := farewellPeriods * h.period
-	if isFromNewPublisher(farewell) {
-		ctx, limit = context.WithoutCancel(ctx), min(limit, maxOvertime)
-	}
-	ctx, cancel := h.node.WithTimeout(ctx, limit)
+	ctx, cancel := h.within(ctx, farewellPeriods)
 	defer cancel()
 	_, err := h.node.WaitConverged(ctx)
 	return err
-}
-
-// isFromNewPublisher reports whether a node has published, and some members may not know that it uses topics. If the news of its
-// leave came first, they would not expect a farewell, and give no notice.
-func isFromNewPublisher(farewell *topicv1.Farewell) bool {
-	for _, floor := range farewell.Floors { // the order does not matter
-		if floor.Sequence > 0 {
-			return farewell.Unconfirmed
-		}
-	}
-	return false
 }

@@ -37,8 +37,6 @@ const (
 	firstRetry = 10 * time.Millisecond
 	// reminderFactor is the growth of the time between the notices about a member that stays dead.
 	reminderFactor = 4
-	// maxOvertime limits a wait that ignores the context of Leave. The node would abandon a much longer one.
-	maxOvertime = 5 * time.Second
 )
 
 // These times are in probe intervals.

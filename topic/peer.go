@@ -40,6 +40,7 @@ func (p *peer) update(m hearsay.Member) {
 	if isRestart {
 		p.beginGeneration(m.Generation)
 	}
+	wasLive := !isRestart && p.status.Live()
 	p.status, p.incarnation = m.Status, m.Incarnation
 	hadFinished := p.hasFinished
 	p.readState()
@@ -48,6 +49,12 @@ func (p *peer) update(m hearsay.Member) {
 			p.hub.noticeAll()
 		}
 		p.resetReminder(m)
+	}
+	switch {
+	case p.status == hearsay.StatusDead && wasLive:
+		p.hub.witness.noteDeath(p)
+	case p.status == hearsay.StatusRemoved && hasChanged:
+		p.hub.witness.noteRemoval(p)
 	}
 	p.applyFloors()
 }
@@ -95,12 +102,13 @@ func (p *peer) readState() {
 		p.state, p.usesTopics = *state, true
 	}
 	if p.hasFarewell() {
-		p.hub.witness.noteFarewell(p)
 		p.hub.witness.readFarewell(p.state.Farewell)
 	}
-	hasLeft := p.status == hearsay.StatusLeaving || p.status == hearsay.StatusRemoved
-	p.hasFinished = p.hasFarewell() || hasLeft && !p.usesTopics
+	p.hasFinished = p.hasFarewell() || !p.usesTopics && p.hasLeftInOrder()
 }
+
+// hasLeftInOrder reports whether the member has announced a leave which says that no subscriber can have overlooked it.
+func (p *peer) hasLeftInOrder() bool { return p.hub.machine.LeftInOrder(p.hub.view, p.id) }
 
 func (p *peer) hasFarewell() bool {
 	return p.state.Farewell != nil && p.state.Farewell.Generation == uint64(p.generation)

@@ -92,3 +92,16 @@ func TestSimulatedOnlyRecentGenerationsAreSighted(t *testing.T) {
 		}
 	}
 }
+
+// A generation that was declared dead can go on publishing.
+func TestSimulatedEachEndOfAnUnlistedGenerationCountsOnce(t *testing.T) {
+	_, s := loneSubscription(t)
+	for i, row := range []struct {
+		death  uint32
+		isNews bool
+	}{{1, true}, {1, false}, {10, true}, {1, false}, {0, true}, {0, false}, {19, false}} {
+		if got := s.hub.witness.hasMissed([]topicv1.Sighting{sighting{1, 1, row.death}.encode()}); got != row.isNews {
+			t.Errorf("report %d, of death %d: missed is %v", i+1, row.death, got)
+		}
+	}
+}

@@ -11,8 +11,8 @@ import (
 
 // witness tells subscribers of generations that they may never list. A process without a state file takes its counter
 // from one seed. If that seed has not heard of the previous process, both get the same counter, and a member that
-// sees only the second cannot tell that there was a first. It also tells them of publishers that they may have listed
-// without ever getting their state.
+// sees only the second cannot tell that there was a first. And members compare only their live members, so one that was cut off
+// during the whole life of a process never hears of it.
 //
 // The methods that do not lock the hub's mutex need it.
 type witness struct {
@@ -30,17 +30,18 @@ type witness struct {
 type sighting struct {
 	member     uint64
 	generation hearsay.Generation
-	// usesTopics is false if that is unknown, or does not matter.
-	usesTopics bool
+	// death is 0, unless the generation was reported as dead. It may then still publish, so that its next death, or its
+	// replacement, needs another notice.
+	death uint32
 }
 
 // includes reports whether a sighting says all that another does.
 func (s sighting) includes(other sighting) bool {
-	return s.member == other.member && s.generation == other.generation && (s.usesTopics || !other.usesTopics)
+	return s.member == other.member && s.generation == other.generation && (s.death == 0 || s.death == other.death)
 }
 
 func (s sighting) encode() topicv1.Sighting {
-	return topicv1.Sighting{Member: s.member, Generation: uint64(s.generation), UsesTopics: s.usesTopics}
+	return topicv1.Sighting{Member: s.member, Generation: uint64(s.generation), Death: s.death}
 }
 
 // isRunOf reports whether the sighting belongs to the process that has an ID and a generation.
@@ -48,10 +49,7 @@ func (s sighting) isRunOf(id string, g hearsay.Generation) bool {
 	return g.SameRun(s.generation) && wire.Key(id) == s.member
 }
 
-// sightingOf returns what other members must know about a peer.
-func sightingOf(p *peer) sighting {
-	return sighting{wire.Key(p.id), p.generation, p.hasFarewell() && isFromNewPublisher(p.state.Farewell)}
-}
+func sightingOf(p *peer) sighting { return sighting{member: wire.Key(p.id), generation: p.generation} }
 
 // noteArrival makes a peer recent for a while.
 func (w *witness) noteArrival(p *peer) {
@@ -73,16 +71,25 @@ func (w *witness) noteRestart(p *peer) {
 	if p.status == hearsay.StatusUnknown {
 		return
 	}
-	w.account(sighting{wire.Key(p.id), p.generation, p.usesTopics})
+	w.account(sightingOf(p))
 	if p.isDoubtful() {
 		w.report(sightingOf(p))
 	}
 }
 
-// noteFarewell reports a publisher whose state some members may lack. Nobody passes that on once it has left.
-func (w *witness) noteFarewell(p *peer) {
-	if s := sightingOf(p); s.usesTopics {
+// noteDeath handles the death of a peer that this node has listed as live. Those that a joining node learns of are old.
+func (w *witness) noteDeath(p *peer) {
+	if p.isDoubtful() {
+		s := sightingOf(p)
+		s.death = p.incarnation + 1
 		w.report(s)
+	}
+}
+
+// noteRemoval handles a peer that has left, or that an operator has removed.
+func (w *witness) noteRemoval(p *peer) {
+	if p.isDoubtful() && !p.hasLeftInOrder() {
+		w.report(sightingOf(p))
 	}
 }
 
@@ -153,11 +160,10 @@ func (w *witness) readFarewell(farewell *topicv1.Farewell) {
 	})
 }
 
-// hasMissed reports whether this node has missed one of some generations, or its use of topics. Each counts once, because many peers
-// may report it.
+// hasMissed reports whether this node has missed one of some generations. Each counts once, because many peers may report it.
 func (w *witness) hasMissed(generations []topicv1.Sighting) (hasMissed bool) {
 	for _, reported := range generations {
-		s := sighting{reported.Member, hearsay.Generation(reported.Generation), reported.UsesTopics}
+		s := sighting{reported.Member, hearsay.Generation(reported.Generation), reported.Death}
 		if w.account(s) && !w.isListed(s) {
 			hasMissed = true
 		}
@@ -178,7 +184,7 @@ func (w *witness) account(s sighting) (isNew bool) {
 func (w *witness) isListed(s sighting) bool {
 	for _, p := range w.hub.peers {
 		if s.isRunOf(p.id, p.generation) {
-			return p.usesTopics || !s.usesTopics // otherwise this node expects no farewell
+			return true
 		}
 	}
 	return s.isRunOf(w.hub.node.ID(), w.hub.node.Generation())

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,11 +64,11 @@ type reader struct {
 	hasEnded          bool
 }
 
-// newWorld starts a cluster, and lets it settle. A node whose ID is "plain" uses no topics, like an earlier release.
+// newWorld starts a cluster, and lets it settle. A node whose ID begins with "plain" uses no topics, like an earlier release.
 func newWorld(t *testing.T, options sim.Options) *world {
 	w := &world{t: t, processes: map[*sim.Node]*process{}}
 	options.Main = func(n *sim.Node) error {
-		if n.ID() != "plain" {
+		if !strings.HasPrefix(n.ID(), "plain") {
 			w.start(n)
 		}
 		return nil

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 
+	"github.com/hearsay-gossip/hearsay/internal/private"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -34,6 +36,21 @@ type leaving struct {
 	handover             handover
 	// drainUntil limits the wait for calls before the announcement, and lingerUntil the time that callers get after it.
 	drainUntil, lingerUntil membership.Instant
+	// unfinished counts the calls of MarkUnfinished that are in force.
+	unfinished atomic.Int32
+}
+
+// MarkUnfinished makes the announcement of a leave say that members may lack state of this node that they need, unless
+// finish is called before it. Any goroutine may call both, and finish only once.
+func (m *Machine) MarkUnfinished() (finish func()) {
+	m.leaving.unfinished.Add(1)
+	return func() { m.leaving.unfinished.Add(-1) }
+}
+
+// LeftInOrder reports whether a view shows that a member has left by itself, without the mark of MarkUnfinished. Any
+// goroutine may call it.
+func (m *Machine) LeftInOrder(view *membership.View, id string) bool {
+	return private.Of(m.Coordinator).LeftInOrder(view, id)
 }
 
 // BeginLeave begins to leave, unless the node has done so. Only the loop may call it. ctx is that of WaitLeft.
@@ -90,6 +107,7 @@ func (m *Machine) announceAfterCalls(now membership.Instant) (next membership.In
 		return min(fetchedAt, l.drainUntil)
 	}
 	l.isAnnounced = true
+	private.Of(m.Coordinator).SetUnfinished(l.unfinished.Load() > 0)
 	_ = m.Coordinator.Leave(now) // it fails only if the node has ended
 	return now + 1
 }

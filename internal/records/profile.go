@@ -141,6 +141,9 @@ func (p *Profile) Zone() string {
 	return *p.zone
 }
 
+// LeavesInOrder reports whether the node has announced its leave, and has not marked it as unfinished.
+func (p *Profile) LeavesInOrder() bool { return p.ownStatus == hearsayv1.NodeStatusLeaving }
+
 // OwnStatus returns the status that the node publishes itself, or StatusUnknown if no owner
 // part is known. A returning node counts as StatusDead. OwnStatus returns StatusLeaving for a
 // status that this version does not define, because such a node still answers.

@@ -55,7 +55,7 @@ const fileDescriptorSet = "" +
 	"\x1b\n\x17NODE_HEALTH_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEAL" +
 	"THY\x10\x01\x12\x18\n\x14NODE_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_U" +
 	"NHEALTHY\x10\x03B<Z:github.com/hearsay-gossip/hearsay/" +
-	"gen/hearsay/v1;hearsayv1b\x06proto3\n\xdf\f\n\x1bhearsay/v1/" +
+	"gen/hearsay/v1;hearsayv1b\x06proto3\n\x83\r\n\x1bhearsay/v1/" +
 	"membership.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotat" +
 	"ions.proto\x1a\x19hearsay/v1/metadata.proto\"b\n\bEndpoin" +
 	"t\x12\x1c\n\ttransport\x18\x01 \x01(\tR\ttransport\x12\x0e\n\x02ip\x18\x02 \x01(\fR\x02ip\x12" +
@@ -81,180 +81,181 @@ const fileDescriptorSet = "" +
 	"dence\x18\x05 \x01(\x0e2\x14.hearsay.v1.EvidenceR\bevidence\"g\n\x0fM" +
 	"embershipDelta\x12\x12\n\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x02 \x01(\x04R\x02" +
 	"to\x120\n\arecords\x18\x03 \x03(\v2\x16.hearsay.v1.NodeRecordR\arec" +
-	"ords*\x8a\x01\n\nNodeStatus\x12\x1b\n\x17NODE_STATUS_UNSPECIFIED\x10\x00" +
+	"ords*\xae\x01\n\nNodeStatus\x12\x1b\n\x17NODE_STATUS_UNSPECIFIED\x10\x00" +
 	"\x12\x17\n\x13NODE_STATUS_JOINING\x10\x01\x12\x12\n\x0eNODE_STATUS_UP\x10\x02\x12\x17\n" +
 	"\x13NODE_STATUS_LEAVING\x10\x03\x12\x19\n\x15NODE_STATUS_RETURNING\x10" +
-	"\x04*B\n\aVerdict\x12\x10\n\fVERDICT_NONE\x10\x00\x12\x10\n\fVERDICT_DEAD\x10\x01" +
-	"\x12\x13\n\x0fVERDICT_REMOVED\x10\x02*\x84\x01\n\bEvidence\x12\x18\n\x14EVIDENCE_U" +
-	"NSPECIFIED\x10\x00\x12\x14\n\x10EVIDENCE_SILENCE\x10\x01\x12\x11\n\rEVIDENCE_N" +
-	"ACK\x10\x02\x12\x1b\n\x17EVIDENCE_WRONG_IDENTITY\x10\x03\x12\x18\n\x14EVIDENCE_U" +
-	"NREACHABLE\x10\x04B<Z:github.com/hearsay-gossip/hearsa" +
-	"y/gen/hearsay/v1;hearsayv1b\x06proto3\n\xec\a\n\x16hearsay/v" +
-	"1/state.proto\x12\nhearsay.v1\"\x87\x02\n\nStateDelta\x12\x14\n\x05owne" +
-	"r\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12" +
-	"\n\x04type\x18\x03 \x01(\aR\x04type\x12\x12\n\x04from\x18\x04 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x05 \x01" +
-	"(\x04R\x02to\x12,\n\achanges\x18\x06 \x03(\v2\x12.hearsay.v1.ChangeR\acha" +
-	"nges\x12\x1d\n\ngc_version\x18\a \x01(\x04R\tgcVersion\x12\x16\n\x06latest\x18\b " +
-	"\x01(\x04R\x06latest\x12&\n\x03end\x18\t \x01(\x0e2\x14.hearsay.v1.StateEndR\x03" +
-	"end\"\x8f\x02\n\x06Change\x12\x14\n\x05field\x18\x01 \x01(\rR\x05field\x12\x10\n\x03key\x18\x02 \x01(" +
-	"\fR\x03key\x12\x18\n\aversion\x18\x03 \x01(\x04R\aversion\x12\x16\n\x05value\x18\x04 \x01(\fH" +
-	"\x00R\x05value\x12\x1a\n\adeleted\x18\x05 \x01(\bH\x00R\adeleted\x12\x12\n\x04type\x18\x06 \x01" +
-	"(\aR\x04type\x12\x1a\n\bpriority\x18\a \x01(\rR\bpriority\x12\x1d\n\ndrop_aft" +
-	"er\x18\b \x01(\rR\tdropAfter\x12\x16\n\x06offset\x18\t \x01(\rR\x06offset\x12\x1d\n\nt" +
-	"otal_size\x18\n \x01(\rR\ttotalSizeB\t\n\acontent\"\x9d\x02\n\fStateR" +
-	"equest\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06" +
-	"R\ngeneration\x12\x12\n\x04from\x18\x03 \x01(\x04R\x04from\x12\x1d\n\ngc_version\x18\x04" +
-	" \x01(\x04R\tgcVersion\x12\x14\n\x05until\x18\x05 \x01(\x04R\x05until\x12!\n\fpart_ve" +
-	"rsion\x18\x06 \x01(\x04R\vpartVersion\x12\x1f\n\vpart_offset\x18\a \x01(\rR\np" +
-	"artOffset\x12\x1e\n\ncontinuing\x18\b \x01(\bR\ncontinuing\x12\x16\n\x06lat" +
-	"est\x18\t \x01(\x04R\x06latest\x12\x12\n\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEn" +
-	"d\x12\x12\n\x0eSTATE_END_NONE\x10\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTAT" +
-	"E_END_ALL\x10\x02B<Z:github.com/hearsay-gossip/hearsay" +
-	"/gen/hearsay/v1;hearsayv1b\x06proto3\n\xeb!\n\x19hearsay/v1" +
-	"/envelope.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotati" +
-	"ons.proto\x1a\x1bhearsay/v1/membership.proto\x1a\x16hearsay/" +
-	"v1/state.proto\"\xd8\b\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sen" +
-	"der\x12\x1e\n\ngeneration\x18\x02 \x01(\aR\ngeneration\x12 \n\vincarnati" +
-	"on\x18\x03 \x01(\aR\vincarnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequenc" +
-	"e\x12\x16\n\x06digest\x18\x05 \x01(\x06R\x06digest\x12\x14\n\x05flags\x18\x06 \x01(\rR\x05flags\x12" +
-	"\x14\n\x05probe\x18\a \x01(\x06R\x05probe\x12\x10\n\x03ack\x18\b \x01(\aR\x03ack\x121\n\x05delta" +
-	"\x18\t \x01(\v2\x1b.hearsay.v1.MembershipDeltaR\x05delta\x128\n\vac" +
-	"cusations\x18\n \x03(\v2\x16.hearsay.v1.AccusationR\vaccusat" +
-	"ions\x12=\n\rprobe_request\x18\v \x01(\v2\x18.hearsay.v1.ProbeRe" +
-	"questR\fprobeRequest\x127\n\vprobe_reply\x18\f \x01(\v2\x16.hears" +
-	"ay.v1.ProbeReplyR\nprobeReply\x12O\n\x13bucket_fingerpri" +
-	"nts\x18\r \x01(\v2\x1e.hearsay.v1.BucketFingerprintsR\x12bucke" +
-	"tFingerprints\x12O\n\x13record_fingerprints\x18\x0e \x01(\v2\x1e.hea" +
-	"rsay.v1.RecordFingerprintsR\x12recordFingerprints\x12:" +
-	"\n\fsync_request\x18\x0f \x01(\v2\x17.hearsay.v1.SyncRequestR\vs" +
-	"yncRequest\x12$\n\x04join\x18\x10 \x01(\v2\x10.hearsay.v1.JoinR\x04join" +
-	"\x12.\n\bjoin_ack\x18\x11 \x01(\v2\x13.hearsay.v1.JoinAckR\ajoinAck" +
-	"\x12\x1c\n\tchallenge\x18\x12 \x01(\fR\tchallenge\x12\x14\n\x05token\x18\x13 \x01(\fR\x05t" +
-	"oken\x12,\n\x05state\x18\x14 \x03(\v2\x16.hearsay.v1.StateDeltaR\x05sta" +
-	"te\x12(\n\x03app\x18\x15 \x03(\v2\x16.hearsay.v1.AppMessageR\x03app\x12\x18\n\a" +
-	"checkup\x18\x16 \x01(\fR\acheckup\x12-\n\alisting\x18\x17 \x01(\v2\x13.hearsa" +
-	"y.v1.ListingR\alisting\x123\n\tchecklist\x18\x18 \x01(\v2\x15.hears" +
-	"ay.v1.ChecklistR\tchecklist\x12C\n\x0fchecklist_reply\x18\x19 " +
-	"\x01(\v2\x1a.hearsay.v1.ChecklistReplyR\x0echecklistReply\x12" +
-	"\x18\n\apadding\x18\x1a \x01(\fR\apadding\"\xab\x01\n\fProbeRequest\x12\x16\n\x06ta" +
-	"rget\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngenerati" +
-	"on\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x1a\n\bsequence" +
-	"\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_micros\x18\x05 \x01(\rR\rtimeou" +
-	"tMicros\"\xb3\x01\n\nProbeReply\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1a" +
-	"\n\bsequence\x18\x02 \x01(\aR\bsequence\x12/\n\x06result\x18\x03 \x01(\x0e2\x17.hea" +
-	"rsay.v1.ProbeResultR\x06result\x12\x1e\n\ngeneration\x18\x04 \x01(\aR" +
-	"\ngeneration\x12 \n\vincarnation\x18\x05 \x01(\aR\vincarnation\"U\n" +
-	"\x12BucketFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+\n\ffinge" +
-	"rprints\x18\x02 \x03(\aB\a\x8a\xdb-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12RecordF" +
-	"ingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02 \x01(\r" +
-	"R\abuckets\x12\x18\n\acovered\x18\x03 \x01(\fR\acovered\x12,\n\ffingerpri" +
-	"nts\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\"\xa7\x01\n\vSyncReques" +
-	"t\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04sa" +
-	"lt\x12,\n\ffingerprints\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints" +
-	"\x129\n\x06states\x18\x04 \x03(\v2\x18.hearsay.v1.StateRequestB\a\x8a\xdb-\x03" +
-	"\b\x80\x02R\x06states\"X\n\aListing\x124\n\x06ranges\x18\x01 \x03(\v2\x14.hearsay" +
-	".v1.KeyRangeB\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12\x17\n\ais_last\x18\x02 \x01(\bR\x06i" +
-	"sLast\"4\n\bKeyRange\x12\x14\n\x05first\x18\x01 \x01(\x06R\x05first\x12\x12\n\x04last\x18" +
-	"\x02 \x01(\x06R\x04last\"\x9d\x01\n\tChecklist\x128\n\abuckets\x18\x01 \x01(\v2\x1e.hea" +
-	"rsay.v1.BucketFingerprintsR\abuckets\x12<\n\amembers\x18\x02" +
-	" \x03(\v2\x19.hearsay.v1.MemberVersionB\a\x8a\xdb-\x03\b\x80\x02R\amember" +
-	"s\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\xbb\x01\n\x0eChecklistReply\x12#" +
-	"\n\requal_buckets\x18\x01 \x01(\fR\fequalBuckets\x12\x18\n\areached\x18\x02" +
-	" \x01(\x06R\areached\x12+\n\x03own\x18\x03 \x01(\v2\x19.hearsay.v1.MemberVe" +
-	"rsionR\x03own\x12\x18\n\achanges\x18\x04 \x01(\x04R\achanges\x12#\n\rshown_ch" +
-	"anges\x18\x05 \x01(\x04R\fshownChanges\"\xdb\x01\n\rMemberVersion\x12\x10\n\x03k" +
-	"ey\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n" +
-	"\vincarnation\x18\x03 \x01(\rR\vincarnation\x12-\n\averdict\x18\x04 \x01(\x0e" +
-	"2\x13.hearsay.v1.VerdictR\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR" +
-	"\aversion\x12-\n\x12contiguous_version\x18\x06 \x01(\x04R\x11contiguous" +
-	"Version\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce\x18\x02 \x01(\aR\x05" +
-	"nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\x86\x02\n\aJoinAck\x12\x0e\n\x02i" +
-	"d\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generation\x18\x02 \x01(\x06R\x0fknownGene" +
-	"ration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\nobservedIp\x12#\n\robser" +
-	"ved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n\tmember_ip\x18\x05 \x01(\fR" +
-	"\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\tde" +
-	"puty_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\nde" +
-	"putyPort\"\xdc\x03\n\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\rR\achanne" +
-	"l\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06num" +
-	"ber\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiver\x12%\n\x0etimeout_milli" +
-	"s\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17.hearsa" +
-	"y.v1.CallOutcomeR\aoutcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12\x14\n" +
-	"\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\nlast_piece\x18\t \x01(\rR\tlastPie" +
-	"ce\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06isO" +
-	"ver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run\x12\x16\n\x06header\x18\r \x01(\fR\x06header\x12\x12\n" +
-	"\x04code\x18\x0e \x01(\rR\x04code\x12\x14\n\x05slots\x18\x0f \x01(\rR\x05slots\x12\x12\n\x04mark\x18" +
-	"\x10 \x01(\x04R\x04mark\x12\x12\n\x04echo\x18\x11 \x01(\x04R\x04echo\x12\x16\n\x06credit\x18\x12 \x01(\rR" +
-	"\x06credit*\x9f\x03\n\fEnvelopeFlag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00" +
-	"\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_V" +
-	"IEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENV" +
-	"ELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n" +
-	"\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cENVELOPE_FLAG_MISSES_M" +
-	"EMBERS\x10@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FL" +
-	"AG_PENDING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_LACKS_MEMBERS\x10\x80\x04\x12" +
-	"\x1a\n\x15ENVELOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PRO" +
-	"OF\x10\x80\x10\x12\"\n\x1dENVELOPE_FLAG_SMALL_DATAGRAMS\x10\x80 *X\n\vPro" +
-	"beResult\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_" +
-	"RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOutc" +
-	"ome\x12\x1c\n\x18CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOM" +
-	"E_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCO" +
-	"ME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16C" +
-	"ALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVED" +
-	"\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB<Z:github.com/hearsay-" +
-	"gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n" +
-	"\xf4\x02\n\x17hearsay/v1/method.proto\x12\nhearsay.v1\"E\n\nMetho" +
-	"dList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hearsay.v1.MethodDescri" +
-	"ptionR\amethods\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04name\x18\x01 \x01" +
-	"(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01(\tR\vrequestType\x12#\n\rr" +
-	"esponse_type\x18\x03 \x01(\tR\fresponseType\x12%\n\x0erequest_sche" +
-	"ma\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fresponse_schema\x18\x05 \x01(\f" +
-	"R\x0eresponseSchemaB<Z:github.com/hearsay-gossip/he" +
-	"arsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xe9\a\n\x1ahears" +
-	"ay/v1/placement.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/an" +
-	"notations.proto\"\xca\x01\n\x0ePlacementState\x12R\n\nplacements" +
-	"\x18\x01 \x03(\v2*.hearsay.v1.PlacementState.PlacementsEnt" +
-	"ryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03key" +
-	"\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.Placemen" +
-	"tSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xb3\x03\n\x11PlacementSettin" +
-	"gs\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16" +
-	"\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16" +
-	"\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06" +
-	"claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05an" +
-	"nex\x18\t \x01(\fR\x05annex\x120\n\x05stage\x18\n \x01(\x0e2\x1a.hearsay.v1.Pla" +
-	"cementStageR\x05stage\x126\n\asession\x18\v \x01(\x0e2\x1c.hearsay.v1" +
-	".PlacementSessionR\asession\x12\x1c\n\texclusive\x18\f \x01(\bR\te" +
-	"xclusive\x12#\n\rmisses_gossip\x18\r \x01(\bR\fmissesGossip\x12#\n" +
-	"\rmisses_quorum\x18\x0e \x01(\bR\fmissesQuorum*g\n\x0ePlacementS" +
-	"tage\x12\x1f\n\x1bPLACEMENT_STAGE_UNSPECIFIED\x10\x00\x12\x18\n\x14PLACEME" +
-	"NT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMENT_STAGE_QUORUM\x10\x02*o\n\x10P" +
-	"lacementSession\x12!\n\x1dPLACEMENT_SESSION_UNSPECIFIED" +
-	"\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION_LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SE" +
-	"SSION_NONE\x10\x02B<Z:github.com/hearsay-gossip/hearsa" +
-	"y/gen/hearsay/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v" +
-	"1/report.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotatio" +
-	"ns.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bset" +
-	"tings\x18\x02 \x03(\v2 .hearsay.v1.Report.SettingsEntryB\x06\x8a" +
-	"\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.R" +
-	"eportFindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.h" +
-	"earsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(" +
-	"\bR\x05isCut\x12?\n\vauthorities\x18\n \x03(\v2\x15.hearsay.v1.Repor" +
-	"tKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\rSettingsEntry\x12\x10\n\x03ke" +
-	"y\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReport" +
-	"Finding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12" +
-	"\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remed" +
-	"y\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfin" +
-	"gerprint\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n" +
-	"\nexpires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR" +
-	"\tauthorityB<Z:github.com/hearsay-gossip/hearsay/" +
-	"gen/hearsay/v1;hearsayv1b\x06proto3\n\xca\x04\n\x18hearsay/v1/" +
-	"sharded.proto\x12\nhearsay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sende" +
-	"r\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 " +
-	"\x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\freceiverCopy\x120" +
-	"\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1.ShardEntryR\aentries" +
-	"\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06diges" +
-	"t\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04ta" +
-	"ke\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\f" +
-	"R\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04" +
-	" \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n" +
-	"\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\b" +
-	"may_drop\x18\x03 \x01(\bR\amayDropB<Z:github.com/hearsay-go" +
-	"ssip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3"
+	"\x04\x12\"\n\x1eNODE_STATUS_LEAVING_UNFINISHED\x10\x05*B\n\aVerdict" +
+	"\x12\x10\n\fVERDICT_NONE\x10\x00\x12\x10\n\fVERDICT_DEAD\x10\x01\x12\x13\n\x0fVERDICT_" +
+	"REMOVED\x10\x02*\x84\x01\n\bEvidence\x12\x18\n\x14EVIDENCE_UNSPECIFIED\x10\x00" +
+	"\x12\x14\n\x10EVIDENCE_SILENCE\x10\x01\x12\x11\n\rEVIDENCE_NACK\x10\x02\x12\x1b\n\x17EVI" +
+	"DENCE_WRONG_IDENTITY\x10\x03\x12\x18\n\x14EVIDENCE_UNREACHABLE\x10\x04" +
+	"B<Z:github.com/hearsay-gossip/hearsay/gen/hearsa" +
+	"y/v1;hearsayv1b\x06proto3\n\xec\a\n\x16hearsay/v1/state.prot" +
+	"o\x12\nhearsay.v1\"\x87\x02\n\nStateDelta\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05own" +
+	"er\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n\x04type\x18\x03 \x01(\a" +
+	"R\x04type\x12\x12\n\x04from\x18\x04 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x05 \x01(\x04R\x02to\x12,\n\ach" +
+	"anges\x18\x06 \x03(\v2\x12.hearsay.v1.ChangeR\achanges\x12\x1d\n\ngc_v" +
+	"ersion\x18\a \x01(\x04R\tgcVersion\x12\x16\n\x06latest\x18\b \x01(\x04R\x06latest\x12" +
+	"&\n\x03end\x18\t \x01(\x0e2\x14.hearsay.v1.StateEndR\x03end\"\x8f\x02\n\x06Chan" +
+	"ge\x12\x14\n\x05field\x18\x01 \x01(\rR\x05field\x12\x10\n\x03key\x18\x02 \x01(\fR\x03key\x12\x18\n\ave" +
+	"rsion\x18\x03 \x01(\x04R\aversion\x12\x16\n\x05value\x18\x04 \x01(\fH\x00R\x05value\x12\x1a\n\a" +
+	"deleted\x18\x05 \x01(\bH\x00R\adeleted\x12\x12\n\x04type\x18\x06 \x01(\aR\x04type\x12\x1a\n\b" +
+	"priority\x18\a \x01(\rR\bpriority\x12\x1d\n\ndrop_after\x18\b \x01(\rR\tdr" +
+	"opAfter\x12\x16\n\x06offset\x18\t \x01(\rR\x06offset\x12\x1d\n\ntotal_size\x18\n " +
+	"\x01(\rR\ttotalSizeB\t\n\acontent\"\x9d\x02\n\fStateRequest\x12\x14\n\x05ow" +
+	"ner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration" +
+	"\x12\x12\n\x04from\x18\x03 \x01(\x04R\x04from\x12\x1d\n\ngc_version\x18\x04 \x01(\x04R\tgcVers" +
+	"ion\x12\x14\n\x05until\x18\x05 \x01(\x04R\x05until\x12!\n\fpart_version\x18\x06 \x01(\x04R" +
+	"\vpartVersion\x12\x1f\n\vpart_offset\x18\a \x01(\rR\npartOffset\x12\x1e\n" +
+	"\ncontinuing\x18\b \x01(\bR\ncontinuing\x12\x16\n\x06latest\x18\t \x01(\x04R\x06l" +
+	"atest\x12\x12\n\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_E" +
+	"ND_NONE\x10\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B" +
+	"<Z:github.com/hearsay-gossip/hearsay/gen/hearsay" +
+	"/v1;hearsayv1b\x06proto3\n\xeb!\n\x19hearsay/v1/envelope.pr" +
+	"oto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\x1a\x1bh" +
+	"earsay/v1/membership.proto\x1a\x16hearsay/v1/state.pro" +
+	"to\"\xd8\b\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngener" +
+	"ation\x18\x02 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\aR\vin" +
+	"carnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12\x16\n\x06digest\x18" +
+	"\x05 \x01(\x06R\x06digest\x12\x14\n\x05flags\x18\x06 \x01(\rR\x05flags\x12\x14\n\x05probe\x18\a \x01" +
+	"(\x06R\x05probe\x12\x10\n\x03ack\x18\b \x01(\aR\x03ack\x121\n\x05delta\x18\t \x01(\v2\x1b.hea" +
+	"rsay.v1.MembershipDeltaR\x05delta\x128\n\vaccusations\x18\n " +
+	"\x03(\v2\x16.hearsay.v1.AccusationR\vaccusations\x12=\n\rprob" +
+	"e_request\x18\v \x01(\v2\x18.hearsay.v1.ProbeRequestR\fprobe" +
+	"Request\x127\n\vprobe_reply\x18\f \x01(\v2\x16.hearsay.v1.ProbeR" +
+	"eplyR\nprobeReply\x12O\n\x13bucket_fingerprints\x18\r \x01(\v2\x1e." +
+	"hearsay.v1.BucketFingerprintsR\x12bucketFingerprint" +
+	"s\x12O\n\x13record_fingerprints\x18\x0e \x01(\v2\x1e.hearsay.v1.Reco" +
+	"rdFingerprintsR\x12recordFingerprints\x12:\n\fsync_reque" +
+	"st\x18\x0f \x01(\v2\x17.hearsay.v1.SyncRequestR\vsyncRequest\x12$" +
+	"\n\x04join\x18\x10 \x01(\v2\x10.hearsay.v1.JoinR\x04join\x12.\n\bjoin_ack" +
+	"\x18\x11 \x01(\v2\x13.hearsay.v1.JoinAckR\ajoinAck\x12\x1c\n\tchalleng" +
+	"e\x18\x12 \x01(\fR\tchallenge\x12\x14\n\x05token\x18\x13 \x01(\fR\x05token\x12,\n\x05stat" +
+	"e\x18\x14 \x03(\v2\x16.hearsay.v1.StateDeltaR\x05state\x12(\n\x03app\x18\x15 " +
+	"\x03(\v2\x16.hearsay.v1.AppMessageR\x03app\x12\x18\n\acheckup\x18\x16 \x01(" +
+	"\fR\acheckup\x12-\n\alisting\x18\x17 \x01(\v2\x13.hearsay.v1.Listing" +
+	"R\alisting\x123\n\tchecklist\x18\x18 \x01(\v2\x15.hearsay.v1.Checkl" +
+	"istR\tchecklist\x12C\n\x0fchecklist_reply\x18\x19 \x01(\v2\x1a.hearsa" +
+	"y.v1.ChecklistReplyR\x0echecklistReply\x12\x18\n\apadding\x18\x1a" +
+	" \x01(\fR\apadding\"\xab\x01\n\fProbeRequest\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06" +
+	"target\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarn" +
+	"ation\x18\x03 \x01(\rR\vincarnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequ" +
+	"ence\x12%\n\x0etimeout_micros\x18\x05 \x01(\rR\rtimeoutMicros\"\xb3\x01\n\n" +
+	"ProbeReply\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1a\n\bsequence\x18\x02" +
+	" \x01(\aR\bsequence\x12/\n\x06result\x18\x03 \x01(\x0e2\x17.hearsay.v1.Prob" +
+	"eResultR\x06result\x12\x1e\n\ngeneration\x18\x04 \x01(\aR\ngeneration\x12" +
+	" \n\vincarnation\x18\x05 \x01(\aR\vincarnation\"U\n\x12BucketFinge" +
+	"rprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+\n\ffingerprints\x18\x02 \x03(" +
+	"\aB\a\x8a\xdb-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12RecordFingerprints\x12" +
+	"\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02 \x01(\rR\abuckets\x12\x18\n" +
+	"\acovered\x18\x03 \x01(\fR\acovered\x12,\n\ffingerprints\x18\x04 \x03(\aB\b\x8a" +
+	"\xdb-\x04\b\x80\x80\x01R\ffingerprints\"\xa7\x01\n\vSyncRequest\x12\x1b\n\x04keys\x18\x01 " +
+	"\x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04salt\x12,\n\ffinger" +
+	"prints\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\x129\n\x06states\x18\x04" +
+	" \x03(\v2\x18.hearsay.v1.StateRequestB\a\x8a\xdb-\x03\b\x80\x02R\x06states\"" +
+	"X\n\aListing\x124\n\x06ranges\x18\x01 \x03(\v2\x14.hearsay.v1.KeyRange" +
+	"B\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12\x17\n\ais_last\x18\x02 \x01(\bR\x06isLast\"4\n\bKey" +
+	"Range\x12\x14\n\x05first\x18\x01 \x01(\x06R\x05first\x12\x12\n\x04last\x18\x02 \x01(\x06R\x04last\"" +
+	"\x9d\x01\n\tChecklist\x128\n\abuckets\x18\x01 \x01(\v2\x1e.hearsay.v1.Buck" +
+	"etFingerprintsR\abuckets\x12<\n\amembers\x18\x02 \x03(\v2\x19.hears" +
+	"ay.v1.MemberVersionB\a\x8a\xdb-\x03\b\x80\x02R\amembers\x12\x18\n\apadding" +
+	"\x18\x03 \x01(\fR\apadding\"\xbb\x01\n\x0eChecklistReply\x12#\n\requal_buck" +
+	"ets\x18\x01 \x01(\fR\fequalBuckets\x12\x18\n\areached\x18\x02 \x01(\x06R\areache" +
+	"d\x12+\n\x03own\x18\x03 \x01(\v2\x19.hearsay.v1.MemberVersionR\x03own\x12\x18" +
+	"\n\achanges\x18\x04 \x01(\x04R\achanges\x12#\n\rshown_changes\x18\x05 \x01(\x04R" +
+	"\fshownChanges\"\xdb\x01\n\rMemberVersion\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03ke" +
+	"y\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation" +
+	"\x18\x03 \x01(\rR\vincarnation\x12-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v" +
+	"1.VerdictR\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR\aversion\x12-\n\x12" +
+	"contiguous_version\x18\x06 \x01(\x04R\x11contiguousVersion\"F\n\x04J" +
+	"oin\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apad" +
+	"ding\x18\x03 \x01(\fR\apadding\"\x86\x02\n\aJoinAck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12" +
+	")\n\x10known_generation\x18\x02 \x01(\x06R\x0fknownGeneration\x12\x1f\n\vob" +
+	"served_ip\x18\x03 \x01(\fR\nobservedIp\x12#\n\robserved_port\x18\x04 \x01" +
+	"(\rR\fobservedPort\x12\x1b\n\tmember_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n" +
+	"\vmember_port\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\tdeputy_ip\x18\a \x01(" +
+	"\fR\bdeputyIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\ndeputyPort\"\xdc\x03\n" +
+	"\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\rR\achannel\x12\x18\n\apayload" +
+	"\x18\x02 \x01(\fR\apayload\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06number\x12\x1a\n\brecei" +
+	"ver\x18\x04 \x01(\aR\breceiver\x12%\n\x0etimeout_millis\x18\x05 \x01(\rR\rtim" +
+	"eoutMillis\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17.hearsay.v1.CallOut" +
+	"comeR\aoutcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12\x14\n\x05piece\x18\b \x01(\r" +
+	"R\x05piece\x12\x1d\n\nlast_piece\x18\t \x01(\rR\tlastPiece\x12\x16\n\x06serial" +
+	"\x18\n \x01(\rR\x06serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f" +
+	" \x01(\x06R\x03run\x12\x16\n\x06header\x18\r \x01(\fR\x06header\x12\x12\n\x04code\x18\x0e \x01(\rR" +
+	"\x04code\x12\x14\n\x05slots\x18\x0f \x01(\rR\x05slots\x12\x12\n\x04mark\x18\x10 \x01(\x04R\x04mark\x12" +
+	"\x12\n\x04echo\x18\x11 \x01(\x04R\x04echo\x12\x16\n\x06credit\x18\x12 \x01(\rR\x06credit*\x9f\x03\n\f" +
+	"EnvelopeFlag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE" +
+	"_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10" +
+	"\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_M" +
+	"INORITY\x10\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FL" +
+	"AG_CALLS\x10 \x12 \n\x1cENVELOPE_FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12" +
+	"ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FLAG_PENDING\x10\x80" +
+	"\x02\x12 \n\x1bENVELOPE_FLAG_LACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_" +
+	"FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PROOF\x10\x80\x10\x12\"\n\x1dENV" +
+	"ELOPE_FLAG_SMALL_DATAGRAMS\x10\x80 *X\n\vProbeResult\x12\x1c\n\x18" +
+	"PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01" +
+	"\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_" +
+	"OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14" +
+	"CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12" +
+	"\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_" +
+	"FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_O" +
+	"UTCOME_BUSY\x10\aB<Z:github.com/hearsay-gossip/hears" +
+	"ay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/" +
+	"v1/method.proto\x12\nhearsay.v1\"E\n\nMethodList\x127\n\amet" +
+	"hods\x18\x01 \x03(\v2\x1d.hearsay.v1.MethodDescriptionR\ametho" +
+	"ds\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\f" +
+	"request_type\x18\x02 \x01(\tR\vrequestType\x12#\n\rresponse_type" +
+	"\x18\x03 \x01(\tR\fresponseType\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rre" +
+	"questSchema\x12'\n\x0fresponse_schema\x18\x05 \x01(\fR\x0eresponseSc" +
+	"hemaB<Z:github.com/hearsay-gossip/hearsay/gen/he" +
+	"arsay/v1;hearsayv1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placem" +
+	"ent.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.pr" +
+	"oto\"\xca\x01\n\x0ePlacementState\x12R\n\nplacements\x18\x01 \x03(\v2*.hea" +
+	"rsay.v1.PlacementState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\n" +
+	"placements\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12" +
+	"3\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.PlacementSettingsR\x05v" +
+	"alue:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01" +
+	" \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01" +
+	"(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01" +
+	"(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\f" +
+	"R\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05a" +
+	"nnex\x120\n\x05stage\x18\n \x01(\x0e2\x1a.hearsay.v1.PlacementStageR" +
+	"\x05stage\x126\n\asession\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSe" +
+	"ssionR\asession\x12\x1c\n\texclusive\x18\f \x01(\bR\texclusive\x12#\n\r" +
+	"misses_gossip\x18\r \x01(\bR\fmissesGossip\x12#\n\rmisses_quor" +
+	"um\x18\x0e \x01(\bR\fmissesQuorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLAC" +
+	"EMENT_STAGE_UNSPECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOT" +
+	"H\x10\x01\x12\x1a\n\x16PLACEMENT_STAGE_QUORUM\x10\x02*o\n\x10PlacementSess" +
+	"ion\x12!\n\x1dPLACEMENT_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEM" +
+	"ENT_SESSION_LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02" +
+	"B<Z:github.com/hearsay-gossip/hearsay/gen/hearsa" +
+	"y/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/report.pro" +
+	"to\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\"\xeb\x02\n" +
+	"\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2" +
+	" .hearsay.v1.Report.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsetti" +
+	"ngs\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFinding" +
+	"B\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.Re" +
+	"portKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\v" +
+	"authorities\x18\n \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\b" +
+	"R\vauthorities\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key" +
+	"\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04k" +
+	"ind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03" +
+	" \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReport" +
+	"Key\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01" +
+	"(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18" +
+	"\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<" +
+	"Z:github.com/hearsay-gossip/hearsay/gen/hearsay/" +
+	"v1;hearsayv1b\x06proto3\n\xca\x04\n\x18hearsay/v1/sharded.prot" +
+	"o\x12\nhearsay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sen" +
+	"der\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n" +
+	"\rreceiver_copy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 " +
+	"\x03(\v2\x16.hearsay.v1.ShardEntryR\aentries\x12\x17\n\ais_last\x18" +
+	"\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_hold" +
+	"er\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardE" +
+	"ntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis" +
+	"_deleted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12" +
+	"\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R" +
+	"\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01" +
+	"(\bR\amayDropB<Z:github.com/hearsay-gossip/hearsay" +
+	"/gen/hearsay/v1;hearsayv1b\x06proto3"

@@ -20,6 +20,9 @@ const (
 	// The node was declared dead, answers again, and delays its return because its
 	// link may still be bad. Users see it as dead.
 	NodeStatusReturning NodeStatus = 4
+	// As Leaving, but some members may lack state of the node that they need. Earlier
+	// releases show it as Leaving, like every status that they do not know.
+	NodeStatusLeavingUnfinished NodeStatus = 5
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -35,6 +38,8 @@ func (v NodeStatus) String() string {
 		return "Leaving"
 	case NodeStatusReturning:
 		return "Returning"
+	case NodeStatusLeavingUnfinished:
+		return "LeavingUnfinished"
 	default:
 		return "NodeStatus(" + strconv.Itoa(int(v)) + ")"
 	}

@@ -14,8 +14,8 @@ type Sighting struct {
 	// The key of the member's ID, as in the header of a datagram.
 	Member     uint64
 	Generation uint64
-	// Set if it has published and left before all members had its state. A member that has only listed it needs a notice, too.
-	UsesTopics bool
+	// If it is reported because it was declared dead, its incarnation at that time plus 1. It may still run.
+	Death uint32
 
 	unknown []byte
 }
@@ -32,8 +32,8 @@ func (m *Sighting) Size() int {
 	if m.Generation != 0 {
 		n += 9
 	}
-	if m.UsesTopics {
-		n += 2
+	if m.Death != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Death))
 	}
 	return n
 }
@@ -50,8 +50,12 @@ func (m *Sighting) AppendTo(b []byte) []byte {
 	if v := m.Generation; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x11), v)
 	}
-	if m.UsesTopics {
-		b = append(b, 0x18, 1)
+	if v := uint64(m.Death); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x20, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x20), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -103,8 +107,8 @@ func (m *Sighting) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Generation = 0
 	}
-	// uses_topics
-	if i+1 < len(b) && b[i] == 0x18 {
+	// death
+	if i+1 < len(b) && b[i] == 0x20 {
 		v := uint64(b[i+1])
 		i += 2
 		if v >= 0x80 {
@@ -112,9 +116,9 @@ func (m *Sighting) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 		}
-		m.UsesTopics = v != 0
+		m.Death = uint32(v)
 	} else {
-		m.UsesTopics = false
+		m.Death = 0
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -149,13 +153,13 @@ func (m *Sighting) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Generation = v
-		case 0x18:
-			// uses_topics
+		case 0x20:
+			// death
 			var v uint64
 			if v, i = wire.Varint(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			m.UsesTopics = v != 0
+			m.Death = uint32(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -170,7 +174,7 @@ func (m *Sighting) MergeWithin(b []byte, budget *wire.Budget) error {
 func (m *Sighting) Reset() {
 	m.Member = 0
 	m.Generation = 0
-	m.UsesTopics = false
+	m.Death = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -185,7 +189,7 @@ func (m *Sighting) Equal(o *Sighting) bool {
 	if m.Generation != o.Generation {
 		return false
 	}
-	if m.UsesTopics != o.UsesTopics {
+	if m.Death != o.Death {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -213,7 +217,7 @@ func (m *Sighting) CopyFrom(o *Sighting) {
 	}
 	m.Member = o.Member
 	m.Generation = o.Generation
-	m.UsesTopics = o.UsesTopics
+	m.Death = o.Death
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -1,0 +1,19 @@
+package membership
+
+import "github.com/hearsay-gossip/hearsay/internal/private"
+
+// privatePart is the part of a Coordinator that other packages of this module use.
+type privatePart = private.Part[*leaveMark]
+
+// leaveMark writes and reads the mark of an unfinished leave. Nobody passes on the state of a member that has left, so
+// others cannot tell whether they have all of it. The mark is in the record, and so arrives with the removal.
+type leaveMark struct{ isUnfinished bool }
+
+// SetUnfinished sets or clears the mark of this node. The driver calls it before Leave.
+func (m *leaveMark) SetUnfinished(on bool) { m.isUnfinished = on }
+
+// LeftInOrder reports whether a view shows that a member has left by itself, without the mark. Any goroutine may call it.
+func (*leaveMark) LeftInOrder(view *View, id string) bool {
+	m, ok := view.find(id)
+	return ok && (m.status == StatusLeaving || m.status == StatusRemoved) && m.LeavesInOrder()
+}

@@ -1,0 +1,116 @@
+package topic_test
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+// leaveInHaste leaves with a context that is already done.
+func (w *world) leaveInHaste(n *sim.Node) {
+	done, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = w.await(n, func(context.Context) error { return n.LeaveAndWait(done) }) // it fails if a message is still queued
+}
+
+// A sender ends for good just after its first message, during outages that are mostly too short for a death.
+func TestSimulatedCheckerFindsNoGapAfterAFirstAndLastMessage(t *testing.T) {
+	ends := map[string]func(*world, *sim.Node){
+		"leave":       (*world).leave,
+		"hasty leave": (*world).leaveInHaste,
+		"crash":       func(_ *world, n *sim.Node) { n.Crash() },
+	}
+	for _, name := range slices.Sorted(maps.Keys(ends)) {
+		t.Run(name, func(t *testing.T) {
+			sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+				w := randomWorld(t, seed, sim.Link{Latency: time.Millisecond << (seed % 7)})
+				subscribers := w.Nodes()
+				w.Add("plain")
+				w.run(10 * time.Second)
+				sender := w.Add(draw.One(w.Rand(), "job", "plain-at-first"))
+				sender.Start()
+				if w.processes[sender] == nil {
+					w.agree()
+					w.start(sender)
+					w.processes[sender].isKnown = true
+				}
+				outage := draw.Below(w.Rand(), 10*time.Second)
+				for _, n := range draw.One(w.Rand(), subscribers, subscribers[len(subscribers)-1:]) {
+					n.CutOff(outage)
+				}
+				w.run(w.anyTime(time.Second))
+				sender.CutOff(w.anyTime(5 * time.Second))
+				w.publish(sender)
+				ends[name](w, sender)
+				w.verify()
+			})
+		})
+	}
+}
+
+// No user of topics gets any state of the sender. A member without topics tells them of the leave.
+func TestSimulatedNobodyGetsTheFarewell(t *testing.T) {
+	for name, publishes := range map[string]bool{"publisher": true, "subscriber": false} {
+		t.Run(name, func(t *testing.T) {
+			patientScenario(t, func(w *world, _, _ *sim.Node) {
+				relay, sender := w.Add("plain"), w.Add("plain-at-first")
+				w.run(settleTime)
+				w.resetCounts()
+				w.Split([]*sim.Node{relay, sender})
+				w.start(sender)
+				w.processes[sender].isKnown = true
+				if publishes {
+					w.publish(sender)
+				}
+				w.leave(sender)
+				w.Heal()
+				w.verify()
+				if !publishes {
+					w.expectNoNotices(w.Nodes()...)
+				}
+			})
+		})
+	}
+}
+
+// The other subscribers never list the sender, and the gossip about its leave has ended when they are back.
+func TestSimulatedWholeLifeBehindAPartition(t *testing.T) {
+	patientScenario(t, func(w *world, witness, _ *sim.Node) {
+		relay := w.Add("plain")
+		w.run(settleTime)
+		sender := w.Add("brief")
+		w.Split([]*sim.Node{witness, relay, sender})
+		sender.Start()
+		w.run(3 * time.Second)
+		w.publish(sender)
+		w.leave(sender)
+		w.run(settleTime)
+	})
+}
+
+// The subscriber is cut off while the sender joins, crashes and is declared dead. It survives that with about a third
+// of the seeds, in which it is probed late.
+func TestSimulatedSenderDiesUnseen(t *testing.T) {
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+		w := newWorld(t, sim.Options{Nodes: 5, Seed: seed})
+		w.Split([]*sim.Node{w.Node("n4")})
+		sender := w.Add("job")
+		sender.Start()
+		must(t, w.Until(func() bool { return w.processes[sender].isKnown }, time.Minute))
+		w.publish(sender)
+		sender.Crash()
+		must(t, w.Until(func() bool {
+			m, _ := w.Node("n0").View().Get(sender.ID())
+			return m.Status == hearsay.StatusDead
+		}, time.Minute))
+		w.run(time.Second) // the gossip about the death ends
+		w.Heal()
+		w.verify()
+	})
+}
